@@ -13,9 +13,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-// nextForSlot returns the jobs that may take a freed slot, which is the right to run one snapshot. It returns more than
-// one job, because something else may block the first jobs by now. It does not return all waiting jobs, because each of
-// them would inspect its cluster.
+// nextForSlot returns the jobs to reconcile when a slot is freed. A slot is the right to run one snapshot. It returns
+// up to MaxRunning jobs: one is not enough, because something else may block that job by now. All waiting jobs would be
+// too many, because each would inspect its cluster.
 func (r *Reconciler) nextForSlot(ctx context.Context, _ client.Object) []reconcile.Request {
 	// These are the cache's own objects, which must not be modified.
 	var jobs backupsv1alpha1.BackupJobList

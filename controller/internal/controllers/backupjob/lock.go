@@ -56,8 +56,8 @@ func (r *Reconciler) lockClaims(ctx context.Context, namespace, application stri
 	return append(restores, backups...), nil
 }
 
-// acquireLock takes the lock, unless the job already holds it. It is safe to repeat, so that it can be part of the
-// action that creates the snapshot.
+// acquireLock takes the lock, unless the job already holds it. It must be safe to repeat, because it is part of the
+// action that creates the snapshot, and that action is retried.
 func (r *Reconciler) acquireLock(ctx context.Context, job *backupsv1alpha1.BackupJob, o *observation) error {
 	if o.state.Queue.HoldsLock {
 		return nil

@@ -156,7 +156,7 @@ func jobFacts(job *backupsv1alpha1.BackupJob) JobFacts {
 		Deleting:  !job.DeletionTimestamp.IsZero(),
 		Phase:     job.Status.Phase,
 		CreatedAt: job.CreationTimestamp.Time,
-		// Any driver may write the conditions Ready and Reconciling, but only this controller writes Resolved.
+		// Only this controller writes the condition Resolved. Any driver may write Ready and Reconciling.
 		Claimed:  meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionResolved) != nil,
 		FromPlan: job.Spec.PlanRef != nil,
 		Blocker:  "no blocker was found",
@@ -237,15 +237,15 @@ func wrapUnlessNotFound(err error, format string, args ...any) error {
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=plans,verbs=get;list;watch
 
-// observeWindow finds the start time of a Plan's run within schedule.window, the period over which simultaneous runs
-// are spread. The window is applied here, and not by the Plan, so that it also covers the runs that Cozystack's
+// observeWindow finds the start time of a Plan's run. Runs that are due at the same time are spread over the period
+// schedule.window. The job applies this delay, and not the Plan, so that it also covers the runs that Cozystack's
 // controller creates.
 func (r *Reconciler) observeWindow(ctx context.Context, job *backupsv1alpha1.BackupJob, o *observation) error {
 	if !o.state.Job.FromPlan {
 		return nil
 	}
-	// A job that takes a base, the snapshot that a change log starts from, is not a scheduled run. So it does not wait
-	// for the window.
+	// A base is the snapshot that a change log starts from. The job that takes it is not a scheduled run, so it does
+	// not wait for the window.
 	if expiry.IsBaseName(job.Name) {
 		return nil
 	}

@@ -43,7 +43,8 @@ func (r *Reconciler) observeApplication(ctx context.Context, job *backupsv1alpha
 		return nil
 	}
 	if application == nil {
-		// The cluster exists, so the template gets an application that has only a name and a namespace.
+		// Only the cluster exists, or the template needs only names. The template gets an application with just a name
+		// and a namespace.
 		application = backupstrategy.Application(job.Spec.ApplicationRef, job.Namespace, nil)
 	}
 
@@ -112,8 +113,8 @@ func clusterFacts(cluster *etcdv1alpha2.EtcdCluster) ClusterFacts {
 	return facts
 }
 
-// observeMembers counts the ready voters among the members that the current cluster owns. If they are no quorum, it
-// also looks for the cause.
+// observeMembers counts the ready voters among the members that the current cluster owns. If they do not form a quorum,
+// it also looks for the cause.
 func (r *Reconciler) observeMembers(ctx context.Context, job *backupsv1alpha1.BackupJob, o *observation) error {
 	var list etcdv1alpha2.EtcdMemberList
 	if err := r.List(ctx, &list, client.InNamespace(job.Namespace)); err != nil {

@@ -28,6 +28,7 @@ func (r *Reconciler) observeCredentials(ctx context.Context, job *backupsv1alpha
 		facts.Message = err.Error()
 		return nil //nolint:nilerr // reported in the status
 	}
+	// Get fills secret if it exists, and RefreshSecret fills it when it writes the copy.
 	exists := secret.ResourceVersion != ""
 	if !exists {
 		return nil
@@ -42,9 +43,9 @@ func (r *Reconciler) observeCredentials(ctx context.Context, job *backupsv1alpha
 	return nil
 }
 
-// observeRootPassword checks the root password Secret of a cluster with spec.auth. Without that Secret, the operator
-// silently fails to enable authentication, which every snapshot waits for. And if authentication is already enabled,
-// the snapshot's Pod cannot start.
+// observeRootPassword checks the root password Secret of a cluster with spec.auth. No snapshot works without that
+// Secret. If authentication is not enabled yet, the operator silently fails to enable it, and the snapshot waits for
+// that. If it is enabled, the snapshot's Pod cannot start.
 func observeRootPassword(ctx context.Context, job *backupsv1alpha1.BackupJob, o *observation) error {
 	auth := o.cluster.Spec.Auth
 	authEnabled := auth != nil && auth.Enabled

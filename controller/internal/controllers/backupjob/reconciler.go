@@ -1,8 +1,8 @@
 // Package backupjob runs the BackupJobs of the Etcd strategy. Each job creates one EtcdSnapshot and one Backup.
 //
 // To create its snapshot, a job needs two things. The lock of its application keeps backups, restores and other
-// operations of one etcd from overlapping. A slot is one of the limited number of snapshots that may run at the same
-// time, over all namespaces. STATES.md defines the other terms, and lists the rules.
+// operations of one etcd from overlapping. A slot is the right to run one snapshot. All namespaces share a limited
+// number of slots. STATES.md defines the other terms, and lists the rules.
 package backupjob
 
 import (
@@ -133,9 +133,8 @@ func (r *Reconciler) limits() Limits {
 	}
 }
 
-// Started returns a job and the driver that started it. The job is nil if it cannot be read, or is not for an etcd. The
-// guard in package cozystack, which watches for Cozystack's built-in driver, calls this method through an optional
-// interface.
+// Started returns a job and the driver that started it. The job is nil if it cannot be read, or is not for an etcd.
+// Package cozystack calls this method through an optional interface, to detect Cozystack's built-in driver.
 func (r *Reconciler) Started(ctx context.Context, key types.NamespacedName) (client.Object, cozystack.JobOwner) {
 	job := &backupsv1alpha1.BackupJob{}
 	if err := r.Get(ctx, key, job); err != nil {

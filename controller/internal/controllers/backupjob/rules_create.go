@@ -167,8 +167,8 @@ func (f ClusterFacts) describeOutage() string {
 	return message
 }
 
-// corruptMessage tells the user what to do about a CORRUPT alarm. No snapshot is taken under that alarm, because it
-// would count as a success, and displace the Backups that a restore accepts.
+// corruptMessage tells the user what to do about a CORRUPT alarm. The job takes no snapshot under that alarm. A restore
+// would refuse such a Backup, but retention would count it as a success and delete good Backups in its favor.
 func corruptMessage(member string) string {
 	remedy := "Restore a Backup from before the alarm"
 	if member != "" {
@@ -184,8 +184,8 @@ func corruptMessage(member string) string {
 func (rc *reconcileContext) createSnapshot(ctx context.Context) error {
 	o := &rc.observation
 
-	// The members are inspected before the job holds the lock or a slot, because it can take minutes until they serve
-	// a certificate that the operator's Job accepts.
+	// The job inspects the members before it takes the lock or a slot, so that it blocks no other job meanwhile. It can
+	// take minutes until the members serve a certificate that the operator's Job accepts.
 	facts, memberStatus, err := rc.snapshotManager(o).Inspect(ctx, o.rawCluster)
 	if err != nil {
 		return err
@@ -235,11 +235,11 @@ func (rc *reconcileContext) submitSnapshot(ctx context.Context, facts backupstra
 	return rc.snapshotManager(&rc.observation).Submit(ctx, rc.job, snapshot)
 }
 
-// handleSubmitError gives up the slot and the lock after the creation of the snapshot has failed.
+// handleSubmitError handles a failed creation of the snapshot. It releases the slot and the lock, but only if the
+// snapshot does not exist.
 //
-// The snapshot may have been stored despite the error, for example if the API server went down before it responded.
-// Such a snapshot runs, so the job keeps the slot and the lock until it knows that there is none. If the snapshot
-// exists, the result is nil.
+// The EtcdSnapshot may exist despite the error, for example if the API server went down before it responded. The
+// snapshot then runs, and the result is nil. If the check itself fails, the job keeps the slot and the lock.
 func (rc *reconcileContext) handleSubmitError(ctx context.Context, key client.ObjectKey, submitErr error) error {
 	exists, err := rc.ownsSnapshot(ctx, key)
 	if err != nil {

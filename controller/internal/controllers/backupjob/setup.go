@@ -71,8 +71,8 @@ func isEtcdJob() predicate.Predicate {
 	})
 }
 
-// slotFreed accepts the event with which a snapshot finishes, or is deleted unfinished. A finished snapshot has already
-// freed its slot, so the event with which it leaves the cache is rejected.
+// slotFreed accepts the event with which a snapshot finishes, or is deleted unfinished. A finished snapshot also causes
+// a delete event, when it leaves the cache. That event is rejected, because the slot was freed earlier.
 func slotFreed() predicate.Predicate {
 	freed := enqueue.OnUpdateOrDelete(enqueue.Update(func(before, after *etcdv1alpha2.EtcdSnapshot) bool {
 		return inProgress(before) && !inProgress(after)

@@ -14,20 +14,20 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
-// reservationTTL is when a reservation expires if its snapshot never appears in the cache.
+// reservationTTL is how long a reservation lasts if its snapshot never appears in the cache.
 const reservationTTL = time.Minute
 
-// slotTTL is how long a snapshot keeps its slot. A large or stuck snapshot can take 30 minutes, and ten such snapshots
-// must not block all other backups for that long.
+// slotTTL is how long a snapshot keeps its slot at most. After that it continues to run, but is no longer counted. A
+// large or stuck snapshot can take 30 minutes, and ten such snapshots must not block all other backups for that long.
 const slotTTL = 10 * time.Minute
 
 // slotSlowAfter is the age from which a snapshot counts as slow when slots are counted. Slow snapshots cannot take all
 // slots, so that tenants with an unresponsive store do not block the others.
 const slotSlowAfter = time.Minute
 
-// slots enforces the limits on concurrent snapshots: each running snapshot takes one slot. The cache alone would let
-// jobs that start at the same time exceed the limits, so slots also remembers a reservation for each snapshot that is
-// not in the cache yet.
+// slots enforces the limits on concurrent snapshots: each running snapshot takes one slot. A new snapshot appears in
+// the cache only after a delay, so jobs that start together could exceed the limits. slots therefore holds a
+// reservation for each snapshot until it is in the cache.
 type slots struct {
 	mu sync.Mutex
 	// reservations has the names of the snapshots as its keys.
@@ -117,9 +117,9 @@ func (sl *slots) dropReservations(cached []etcdv1alpha2.EtcdSnapshot, now time.T
 	}
 }
 
-// countTaken returns how many slots the given snapshots and the reservations for a store take. It does not count own,
-// which is the job's snapshot. Slow snapshots count only up to their share of the limit. The caller must hold the
-// mutex.
+// countTaken returns how many slots are taken, by the given snapshots and by the reservations for the store. It does
+// not count own, which is the job's snapshot. Slow snapshots count only up to their share of the limit. The caller must
+// hold the mutex.
 func (sl *slots) countTaken(
 	own types.NamespacedName, cached []etcdv1alpha2.EtcdSnapshot, store string, limit int, now time.Time,
 ) int {
@@ -148,8 +148,8 @@ func (sl *slots) countTaken(
 	return recent + min(slow, maxSlow)
 }
 
-// fastSlots returns how many slots are kept free of slow snapshots, which is about a fifth. It is 0 for a limit of 1, 1
-// for limits from 2 to 6, 2 for limits from 7 to 11, and so on.
+// fastSlots returns how many slots slow snapshots cannot take. That is about a fifth of the limit. It is 0 for a limit
+// of 1, 1 for limits from 2 to 6, 2 for limits from 7 to 11, and so on.
 func fastSlots(limit int) int { return (limit + 3) / 5 }
 
 // release frees the slot of a snapshot that was not created.

@@ -28,9 +28,9 @@ func statusFields(job *backupsv1alpha1.BackupJob) statemachine.Status {
 	}
 }
 
-// onActionError fails a job that is past its deadline if the API server forbids its Backup. A job whose snapshot
-// completed in time normally has no deadline. But a quota or a policy would refuse every retry, and the job would never
-// end.
+// onActionError fails a job if the API server forbids its Backup and the deadline has passed. Normally a job whose
+// snapshot completed in time retries its Backup without a deadline. But a quota or a policy would refuse every retry,
+// and the job would never end.
 func onActionError(s Observed, _ *reconcileContext, d Decision, err error) (Decision, bool) {
 	backupForbidden := d.Detail == StageStored && apierrors.IsForbidden(err)
 	mustFail := backupForbidden && s.hasReached(s.deadline())
@@ -55,8 +55,9 @@ func observeDeadline(_ *backupsv1alpha1.BackupJob, s Observed) time.Time {
 	return s.queueEnd()
 }
 
-// abandon fails a job whose state still cannot be read at its deadline. The state machine also calls it for a job that
-// is being deleted or has ended. That alone changes nothing, because such a job has nothing to release.
+// abandon fails a job whose state still cannot be read at its deadline. It returns false in all other cases, and the
+// reconcile is retried. That includes a job that is being deleted or has ended, because a BackupJob has nothing to
+// release.
 func abandon(s Observed, _ *reconcileContext, unreadable statemachine.Unreadable) (Decision, bool) {
 	mustFail := unreadable.Expired && !unreadable.Ended
 
