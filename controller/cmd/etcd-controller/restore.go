@@ -55,7 +55,6 @@ func (w *wiring) downloadChecker() *downloadcheck.Checker {
 		Reader:      w.live,
 		Image:       os.Getenv("DOWNLOAD_CHECK_IMAGE"),
 		PullSecrets: strings.Fields(os.Getenv("READER_PULL_SECRETS")),
-		Now:         time.Now,
 	}
 }
 

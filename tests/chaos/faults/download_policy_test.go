@@ -83,6 +83,9 @@ func policyConfinesTheDownloadPod(t *testing.T) {
 	}
 
 	require.NoError(t, controller.Create(t.Context(), variant(), client.DryRunAll))
+	assigned := variant()
+	assigned.Spec.NodeName = "the-node-of-a-member"
+	require.NoError(t, controller.Create(t.Context(), assigned, client.DryRunAll))
 	for message, changes := range forbiddenDownloadPods {
 		for i, change := range changes {
 			pod := variant()

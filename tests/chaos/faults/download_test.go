@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -29,8 +30,10 @@ func TestNothingIsDeletedBeforeADownload(t *testing.T) {
 	runParallel(t, map[string]func(*testing.T){
 		"the Pods are blocked from the store": podsAreBlockedFromTheStore,
 		"the store refuses If-Match":          storeRefusesIfMatch,
+		"the store refuses only the rollback": storeRefusesOnlyTheRollback,
 		"the quota is exactly full":           quotaIsExactlyFull,
 		"a quorum recovery is blocked":        quorumRecoveryIsBlocked,
+		"a migration is cancelled":            migrationIsCancelled,
 		"a migration is blocked":              migrationIsBlocked,
 		"the policy confines the Pod":         policyConfinesTheDownloadPod,
 	})
@@ -83,7 +86,35 @@ func podsAreBlockedFromTheStore(t *testing.T) {
 	requireKeys(t, etcd, saved)
 }
 
-// SeaweedFS 3.97 to 3.99 refuses If-Match for a large object, although the ETag is its own.
+// refuseSecondRanges simulates SeaweedFS 3.97 to 3.99, which refuses If-Match for a large object, although the ETag is
+// its own.
+func refuseSecondRanges(tenant *harness.Tenant) (repair func()) {
+	return store.Inject(s3.Fault{
+		Match: func(r *http.Request) bool {
+			isLarge := strings.HasPrefix(r.Header.Get("Range"), "bytes=5242880-")
+			return isLarge && r.Header.Get("If-Match") != "" && strings.Contains(r.URL.Path, "/"+tenant.Namespace+"/")
+		},
+		Status: http.StatusPreconditionFailed,
+		Code:   "PreconditionFailed",
+	})
+}
+
+func storeRefusesOnlyTheRollback(t *testing.T) {
+	tenant, etcd, saved := backedUp(t, "grown")
+	for i := range 6 {
+		_, err := etcd.Put(t.Context(), fmt.Sprint("/registry/large/", i), strings.Repeat("x", 1<<20))
+		require.NoError(t, err)
+	}
+
+	repair := refuseSecondRanges(tenant)
+	defer repair()
+	require.Contains(t, requireRefused(t, tenant, "refused", nil, backupsv1alpha1.ReasonDownloadFailed), "412")
+
+	repair()
+	requireRestored(t, tenant, "repaired", nil)
+	requireKeys(t, etcd, saved)
+}
+
 func storeRefusesIfMatch(t *testing.T) {
 	tenant := stage.Tenant(t, platform, "conditional", time.Hour, harness.Quick(1))
 	etcd := stage.Login(t, tenant)
@@ -95,13 +126,7 @@ func storeRefusesIfMatch(t *testing.T) {
 	backUp(t, tenant, "b1")
 	current := write(t, etcd, "later")
 
-	repair := store.Inject(s3.Fault{
-		Match: func(r *http.Request) bool {
-			return r.Header.Get("If-Match") != "" && strings.Contains(r.URL.Path, "/"+tenant.Namespace+"/")
-		},
-		Status: http.StatusPreconditionFailed,
-		Code:   "PreconditionFailed",
-	})
+	repair := refuseSecondRanges(tenant)
 	defer repair()
 	for i, options := range []map[string]any{{"dryRun": true}, nil} {
 		message := requireRefused(t, tenant, fmt.Sprint("refused-", i), options, backupsv1alpha1.ReasonDownloadFailed)
@@ -226,4 +251,37 @@ func migrationIsBlocked(t *testing.T) {
 
 	unblockPods()
 	awaitRequest(t, tenant, createRequest(t, tenant, migration), opsv1alpha1.Successful)
+}
+
+// The request is deleted while the Pod of its download check does not start.
+func migrationIsCancelled(t *testing.T) {
+	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "unused"}, Provisioner: "cozy-etcd.test/loopback"}
+	create(t, class)
+	tenant := stage.Tenant(t, platform, "staying", time.Hour, harness.Quick(1))
+	controlPlane := stage.ControlPlane(t, tenant, "kube", "registry")
+	generation := controlPlane.Generation
+
+	stage.Inject(t, tenant, etcdoperator.Plan{HoldStart: everyPod})
+	request := createRequest(t, tenant, opsv1alpha1.EtcdOpsRequestSpec{
+		Type:             opsv1alpha1.StorageMigration,
+		StorageMigration: &opsv1alpha1.StorageMigrationSpec{StorageClassName: class.Name},
+		Confirm:          tenant.Namespace + "/" + harness.ReleaseName,
+	})
+	checking := func() bool { return strings.Contains(request.Status.Message, "can download the snapshot") }
+	require.NoError(t, tenant.Await(t.Context(), request.Name, request, waitTimeout, checking), request.Status.Message)
+
+	require.NoError(t, platform.Client.Delete(t.Context(), request))
+	require.Eventually(t, func() bool {
+		return apierrors.IsNotFound(platform.Client.Get(t.Context(), client.ObjectKeyFromObject(request), request))
+	}, waitTimeout, harness.Poll)
+
+	require.NoError(t, platform.Client.Get(t.Context(), client.ObjectKeyFromObject(controlPlane), controlPlane))
+	require.Equal(t, generation, controlPlane.Generation, "the control plane was scaled down")
+	pods := &corev1.PodList{}
+	ofChecks := client.HasLabels{backupsv1alpha1.LabelDownloadCheck}
+	require.NoError(t, platform.Client.List(t.Context(), pods, client.InNamespace(tenant.Namespace), ofChecks))
+	require.Empty(t, pods.Items)
+	stored, err := platform.S3.List(t.Context(), "example/"+tenant.Namespace+"/")
+	require.NoError(t, err)
+	require.Empty(t, stored, "the test object is deleted")
 }

@@ -5,6 +5,7 @@ import (
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
@@ -110,9 +111,22 @@ func addFinalizer(Observed) Decision {
 
 func removeFinalizer(Observed) Decision {
 	do := action("RemoveFinalizer", func(rc *reconcileContext) error {
+		rc.cleanUpClusterStep()
 		return client.IgnoreNotFound(rc.patchFinalizer(controllerutil.RemoveFinalizer))
 	})
 	return decide.Do(do, opsv1alpha1.ReasonWaitingForLock, "removing the finalizer").WithoutStatus()
+}
+
+// cleanUpClusterStep only logs a failure, because a store that is down must not keep a request from being deleted.
+func (rc *reconcileContext) cleanUpClusterStep() {
+	step := rc.handler.ClusterStep
+	hasCleanUp := step != nil && step.CleanUp != nil
+	if !hasCleanUp || !rc.state.hasStarted() {
+		return
+	}
+	if err := step.CleanUp(rc.ctx, &rc.Context); err != nil {
+		log.FromContext(rc.ctx).Error(err, "cannot clean up after the request")
+	}
 }
 
 func (rc *reconcileContext) patchFinalizer(change func(client.Object, string) bool) error {

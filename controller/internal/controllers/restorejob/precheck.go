@@ -160,9 +160,15 @@ const (
 // maxTestObjectBytes is enough for two ranges of the operator's download.
 const maxTestObjectBytes = 2 * s3.OperatorRangeBytes
 
+// HasDownloadCheck reports whether the owner's download check has a Pod.
+func (p *Planner) HasDownloadCheck(ctx context.Context, namespace string, owner types.UID) (bool, error) {
+	pod, err := p.Tools.Downloads.Pod(ctx, namespace, owner)
+	return pod != nil, err
+}
+
 // CheckDownload checks that a new member of a running cluster could download a snapshot of the source's size. That
-// snapshot does not exist yet, so a test object stands in for it. The call lasts as long as the Pod of the check. A
-// terminal fault is the refusal with which the restore would end.
+// snapshot does not exist yet, so a test object stands in for it. It returns a waiting fault until the Pod of the check
+// has a result. A terminal fault is the refusal with which the restore would end.
 func (p *Planner) CheckDownload(
 	ctx context.Context, owner metav1.OwnerReference, cluster *etcdv1alpha2.EtcdCluster, source location.Source,
 ) error {
@@ -170,33 +176,73 @@ func (p *Planner) CheckDownload(
 	if p.Tools.Downloads.Skipped(cluster) != nil {
 		return nil
 	}
-	if err := p.Tools.StoreCA.PrepareRestore(ctx, cluster.Namespace, source, false); err != nil {
+
+	target := downloadcheck.Target{Owner: owner, Cluster: cluster, Object: testObjectFor(source)}
+	result, err := p.advanceDownloadCheck(ctx, target)
+	if err != nil {
 		return err
 	}
-
-	testObject := source
-	testObject.Key += downloadCheckSuffix
-	testObject.SizeBytes = min(source.SizeBytes, maxTestObjectBytes)
-	putCtx, cancel := context.WithTimeout(ctx, downloadcheck.Limit)
-	defer cancel()
-	if err := p.Verifier.PutTestObject(putCtx, cluster.Namespace, testObject); err != nil {
-		return fmt.Errorf("store the test object of the download check: %w", err)
+	if result == nil {
+		waiting := fault.Waitingf(backupsv1alpha1.ReasonCheckingDownload, "%s", replace.CheckingDownloadMessage)
+		return statemachine.NewBackoffError(waiting, time.Now().Add(downloadcheck.PollInterval))
 	}
 
-	target := downloadcheck.Target{Owner: owner, Cluster: cluster, Object: testObject}
-	result, runErr := p.Tools.Downloads.Run(ctx, target)
-	if err := p.deleteTestObject(ctx, cluster.Namespace, testObject); err != nil {
+	if err := p.CleanUpDownloadCheck(ctx, cluster.Namespace, owner.UID, source); err != nil {
 		return err
 	}
-	if runErr != nil {
-		return runErr
-	}
-
 	stakes := downloadcheck.Stakes{ClusterExists: true, HasQuorum: true, LargestBytes: source.SizeBytes}
 	if refusal := result.Refusal(stakes); refusal != nil {
 		return fault.Terminalf(refusal.Reason, "%s. Nothing was stopped or deleted", refusal.Message)
 	}
 	return nil
+}
+
+func testObjectFor(source location.Source) location.Source {
+	source.Key += downloadCheckSuffix
+	source.SizeBytes = min(source.SizeBytes, maxTestObjectBytes)
+	return source
+}
+
+// advanceDownloadCheck stores the test object and starts the Pod, unless the Pod exists. It returns the result if there
+// is one.
+func (p *Planner) advanceDownloadCheck(
+	ctx context.Context, target downloadcheck.Target,
+) (*downloadcheck.Result, error) {
+	namespace := target.Cluster.Namespace
+	pod, err := p.Tools.Downloads.Pod(ctx, namespace, target.Owner.UID)
+	if err != nil {
+		return nil, err
+	}
+	if pod != nil {
+		return downloadcheck.ResultOf(pod, p.Tools.Now()), nil
+	}
+
+	if err := p.Tools.StoreCA.PrepareRestore(ctx, namespace, target.Object, false); err != nil {
+		return nil, err
+	}
+	putCtx, cancel := context.WithTimeout(ctx, downloadcheck.Limit)
+	defer cancel()
+	if err := p.Verifier.PutTestObject(putCtx, namespace, target.Object); err != nil {
+		return nil, fmt.Errorf("store the test object of the download check: %w", err)
+	}
+
+	result, err := p.Tools.Downloads.Start(ctx, target)
+	if err != nil {
+		return nil, fmt.Errorf("%w. To continue without the check, annotate the EtcdCluster with %s=true",
+			err, backupsv1alpha1.AnnotationSkipDownloadCheck)
+	}
+	return result, nil
+}
+
+// CleanUpDownloadCheck deletes the Pod and the test object of CheckDownload, if they exist.
+func (p *Planner) CleanUpDownloadCheck(
+	ctx context.Context, namespace string, owner types.UID, source location.Source,
+) error {
+	// The Pod is deleted first, so that no Pod reports a missing object as a failed download.
+	if err := p.Tools.Downloads.Delete(ctx, namespace, owner); err != nil {
+		return err
+	}
+	return p.deleteTestObject(ctx, namespace, testObjectFor(source))
 }
 
 // deleteTestObject returns only errors that a retry may resolve. Credentials that may not delete are good enough for a

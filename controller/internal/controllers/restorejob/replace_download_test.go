@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
@@ -33,6 +32,8 @@ type fakeDownloads struct {
 	outcome downloadcheck.Outcome
 	// createErr fails the creation of each Pod.
 	createErr error
+	// deleteErr fails the deletion of each Pod.
+	deleteErr error
 	// keys are the objects that the Pods were to download.
 	keys []string
 }
@@ -46,13 +47,17 @@ func (f *fixture) downloadChecker(c client.WithWatch) *downloadcheck.Checker {
 	if f.downloads == nil {
 		return nil
 	}
-	simulated := interceptor.NewClient(c, interceptor.Funcs{Create: f.downloads.create, Get: f.getAfterPodHasRun})
-	return &downloadcheck.Checker{Client: simulated, Reader: simulated, Image: f.downloads.image, Now: time.Now}
+	simulated := interceptor.NewClient(c, interceptor.Funcs{
+		Create: f.downloads.create,
+		Delete: f.downloads.delete,
+		Get:    f.getAfterPodHasRun,
+	})
+	return &downloadcheck.Checker{Client: simulated, Reader: simulated, Image: f.downloads.image}
 }
 
 func (d *fakeDownloads) create(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.CreateOption) error {
 	container := o.(*corev1.Pod).Spec.Containers[0]
-	if container.Image != d.image {
+	if container.Args[0] != downloadcheck.Command {
 		return forbiddenPod("ValidatingAdmissionPolicy 'etcd-volume-reader.cozy-etcd.io' denied request")
 	}
 	if d.createErr != nil {
@@ -64,6 +69,13 @@ func (d *fakeDownloads) create(ctx context.Context, c client.WithWatch, o client
 		}
 	}
 	return c.Create(ctx, o, opts...)
+}
+
+func (d *fakeDownloads) delete(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.DeleteOption) error {
+	if d.deleteErr != nil {
+		return d.deleteErr
+	}
+	return c.Delete(ctx, o, opts...)
 }
 
 func forbiddenPod(cause string) error {
@@ -139,6 +151,7 @@ func TestAFailedDownloadRefusesTheRestoreAndItsDryRun(t *testing.T) {
 			message := f.requireRefused("r", backupsv1alpha1.ReasonDownloadFailed)
 			require.Contains(t, message, "the fake cause")
 			require.Contains(t, message, "allow-etcd-to-store.yaml")
+			require.Contains(t, message, "spec.options.skipDownloadCheck")
 		})
 	}
 }
@@ -288,6 +301,52 @@ func TestADeletedRestoreJobLeavesNoDownloadPod(t *testing.T) {
 	f.requireNoDownloadPod()
 }
 
+func TestADownloadPodThatCannotBeDeletedDoesNotKeepItsJob(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.setupSingleMember("r")
+	f.checkDownloads("")
+	f.downloads.deleteErr = forbiddenPod("a webhook denies the deletion")
+	job := f.runUntilReason("r", backupsv1alpha1.ReasonCheckingDownload)
+
+	require.NoError(t, f.admin.Delete(t.Context(), job))
+	f.finish("r")
+	require.Nil(t, f.job("r"))
+}
+
+func TestTheSafetySnapshotIsDownloadedIfOnlyItNeedsASecondRange(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.setupSingleMember("r")
+	f.checkDownloads("")
+	f.runUntilReason("r", backupsv1alpha1.ReasonCheckingDownload)
+
+	// The small snapshot has passed by the time the large safety snapshot is staged.
+	cp := f.checkpoints()[0]
+	cp.DownloadCheck.Result = &downloadcheck.Result{Outcome: downloadcheck.Passed}
+	cp.Safety.Staged.SizeBytes = 6 << 20
+	require.NoError(t, f.reconciler().Checkpoints.Save(t.Context(), cp))
+	f.downloads.outcome = downloadcheck.SecondRangeFailed
+
+	f.requireRefused("r", backupsv1alpha1.ReasonDownloadFailed)
+	require.Equal(t, []string{cp.Staged.Key, cp.Safety.Staged.Key}, f.downloads.keys)
+}
+
+func TestADryRunDoesNotCountItsDownloadPodAgainstTheQuota(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.setupSingleMember("r")
+	f.setOptions("r", map[string]any{"dryRun": true})
+	f.checkDownloads("")
+	f.runUntilReason("r", backupsv1alpha1.ReasonCheckingDownload)
+
+	// The usage of a quota includes a deleted Pod until the quota controller has caught up.
+	f.quota(amounts("pods", "1"), amounts("pods", "2"))
+	f.downloads.outcome = downloadcheck.Passed
+	job := f.finish("r")
+	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
+}
+
 // The controller is killed after each write from the creation of the Pod to its deletion.
 func TestDownloadCheckDisturbedAtEachWrite(t *testing.T) {
 	t.Parallel()
@@ -371,9 +430,9 @@ func downloadCases() []decideCase {
 		},
 		{rule: "AwaitDownloadCheck", name: "running", observed: withDownload(captured(), running), verb: statemachine.Wait},
 		{
-			rule:     "CancelDownloadCheck",
-			name:     "ended",
-			observed: withDownload(finishedJob(phaseFailed, failedOutcome), running),
+			rule:     "DeleteDownloadPod",
+			name:     "outdated",
+			observed: withDownload(captured(), state.Download{Pending: true, PodExists: true, PodOutdated: true}),
 			verb:     statemachine.Do,
 			action:   actionDeleteDownloadPod,
 		},

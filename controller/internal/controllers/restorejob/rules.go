@@ -16,8 +16,8 @@ import (
 // because they apply after the end of a restore, or in place of its start.
 var Table = statemachine.Table[state.Observed, *steps.Context, steps.Detail]{
 	{Name: "ended", When: state.Terminal, Rules: slices.Concat(
-		steps.FinishedRules, replace.CancelDownloadRules, replace.DeleteStagedRules, steps.CleanupRules,
-		replace.OrphanedReleaseRules, steps.RemoveFinalizerRules,
+		steps.FinishedRules, replace.DeleteStagedRules, steps.CleanupRules, replace.OrphanedReleaseRules,
+		steps.RemoveFinalizerRules,
 	)},
 	{Name: "already run, or deleted early", Rules: steps.EarlyExitRules},
 

@@ -12,6 +12,8 @@ type DownloadCheck struct {
 	FailingSince metav1.Time `json:"failingSince,omitzero"`
 	// Result is nil until the check has ended.
 	Result *downloadcheck.Result `json:"result,omitempty"`
+	// OfRollback means that the result is for the staged safety snapshot.
+	OfRollback bool `json:"ofRollback,omitempty"`
 	// QuorumAnswered means that a quorum of members answered when the check ended incomplete.
 	QuorumAnswered bool `json:"quorumAnswered,omitempty"`
 	// Warning is set if the check has not passed, and the restore has continued.

@@ -24,7 +24,8 @@ import (
 )
 
 const (
-	// Limit is how long the creation of the Pod is retried, and how long the Pod may then take.
+	// Limit is how long the creation of the Pod is retried, how long the Pod may take to start, and how long its
+	// container may then run.
 	Limit = time.Minute
 	// PollInterval is how often the Pod is read. The controller's cache has only the operator's Pods.
 	PollInterval = 300 * time.Millisecond
@@ -41,7 +42,6 @@ type Checker struct {
 	Image string
 	// PullSecrets are the names of the controller's image pull Secrets.
 	PullSecrets []string
-	Now         func() time.Time
 }
 
 // Skipped returns the result of a check that is not to run for a cluster. It returns nil if the check is to run.
@@ -63,10 +63,17 @@ func (c *Checker) Skipped(cluster *etcdv1alpha2.EtcdCluster) *Result {
 // error if another attempt may succeed.
 func (c *Checker) Start(ctx context.Context, target Target) (*Result, error) {
 	pod := c.newPod(target)
+	if err := c.addPullSecrets(ctx, pod); err != nil {
+		return nil, err
+	}
+	if err := c.bypassAntiAffinity(ctx, pod); err != nil {
+		return nil, err
+	}
 
-	// The controller creates Pods only while its admission policy is active, which has to reject another image.
+	// The controller creates Pods only while its admission policy is active, which has to reject another command. The
+	// probe keeps the image, because a policy on registries could reject another image first.
 	probe := pod.DeepCopy()
-	probe.Spec.Containers[0].Image = "policy-probe.invalid/none"
+	probe.Spec.Containers[0].Args = []string{"policy-probe"}
 	err := c.Client.Create(ctx, probe, client.DryRunAll)
 	if err == nil {
 		cause := fmt.Sprintf("the controller creates no Pods while ValidatingAdmissionPolicy %s is not active; "+
@@ -81,8 +88,23 @@ func (c *Checker) Start(ctx context.Context, target Target) (*Result, error) {
 	if rejected {
 		return NotCreated(err), nil
 	}
-	if client.IgnoreAlreadyExists(err) != nil {
+	if apierrors.IsAlreadyExists(err) {
+		return c.adopt(ctx, target)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("create the Pod of the download check: %w", err)
+	}
+	return nil, nil
+}
+
+// adopt returns a result if the existing Pod with the check's name is not the check's own.
+func (c *Checker) adopt(ctx context.Context, target Target) (*Result, error) {
+	own, err := c.Pod(ctx, target.Cluster.Namespace, target.Owner.UID)
+	if err != nil {
+		return nil, err
+	}
+	if own == nil {
+		return NotCreated(fmt.Errorf("another Pod has the name %s", PodName(target.Owner.UID))), nil
 	}
 	return nil, nil
 }
@@ -92,7 +114,8 @@ func NotCreated(err error) *Result {
 	return &Result{Outcome: Incomplete, Cause: "its Pod cannot be created: " + status.Brief(err.Error())}
 }
 
-// Pod returns the Pod of a RestoreJob or an EtcdOpsRequest, or nil if there is none.
+// Pod returns the Pod of a RestoreJob or an EtcdOpsRequest, or nil if there is none. A Pod that has only the name does
+// not count: its result proves nothing, and the admission policy may forbid its deletion.
 func (c *Checker) Pod(ctx context.Context, namespace string, owner types.UID) (*corev1.Pod, error) {
 	pod := &corev1.Pod{}
 	err := c.Reader.Get(ctx, client.ObjectKey{Namespace: namespace, Name: PodName(owner)}, pod)
@@ -102,14 +125,21 @@ func (c *Checker) Pod(ctx context.Context, namespace string, owner types.UID) (*
 	if err != nil {
 		return nil, fmt.Errorf("read the Pod of the download check: %w", err)
 	}
+	if !belongsTo(pod, owner) {
+		return nil, nil
+	}
 	return pod, nil
 }
 
 // Delete deletes the Pod of a RestoreJob or an EtcdOpsRequest, if there is one.
 func (c *Checker) Delete(ctx context.Context, namespace string, owner types.UID) error {
-	pod := &corev1.Pod{}
-	pod.Namespace = namespace
-	pod.Name = PodName(owner)
+	pod, err := c.Pod(ctx, namespace, owner)
+	if err != nil {
+		return err
+	}
+	if pod == nil {
+		return nil
+	}
 	if err := c.Client.Delete(ctx, pod, actionlog.Quiet); client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("delete Pod %s: %w", pod.Name, err)
 	}
@@ -127,11 +157,26 @@ func ResultOf(pod *corev1.Pod, now time.Time) *Result {
 		cause := "its Pod has ended without a result: " + cmp.Or(problem, string(pod.Status.Phase))
 		return &Result{Outcome: Incomplete, Cause: cause}
 	}
-	if now.Sub(pod.CreationTimestamp.Time) > Limit {
+
+	// A slow start must not take the time that the program needs to find out that its packets are dropped.
+	since := pod.CreationTimestamp.Time
+	if started, running := pods.RunningSince(pod, containerName); running {
+		since = started
+	}
+	if now.Sub(since) > Limit {
 		problem = cmp.Or(problem, "it is in phase "+string(pod.Status.Phase))
 		return &Result{Outcome: Incomplete, Cause: fmt.Sprintf("its Pod did not finish within %s: %s", Limit, problem)}
 	}
 	return nil
+}
+
+// ResultOfOutdated is ResultOf for a Pod that has tried another object, and has to make way for a new Pod. It returns
+// nil unless the Pod's deletion is stuck.
+func ResultOfOutdated(pod *corev1.Pod, now time.Time) *Result {
+	if pod.DeletionTimestamp.IsZero() || now.Sub(pod.DeletionTimestamp.Time) <= Limit {
+		return nil
+	}
+	return NotCreated(fmt.Errorf("the previous Pod %s is still terminating", pod.Name))
 }
 
 // reportedResult returns the result in the Pod's termination message, or nil. The kubelet reports that message before
@@ -153,41 +198,4 @@ func reportedResult(pod *corev1.Pod) *Result {
 		}
 	}
 	return nil
-}
-
-// Run runs a whole check and deletes its Pod. It adopts the Pod of an interrupted call.
-func (c *Checker) Run(ctx context.Context, target Target) (Result, error) {
-	began := c.Now()
-	for {
-		result, err := c.advance(ctx, target)
-		if result != nil {
-			return *result, c.Delete(ctx, target.Cluster.Namespace, target.Owner.UID)
-		}
-		if err != nil && c.Now().Sub(began) > Limit {
-			return *NotCreated(err), nil
-		}
-		// Another client may delete each Pod before its time is up.
-		if c.Now().Sub(began) > 2*Limit {
-			result := Result{Outcome: Incomplete, Cause: "its Pods are deleted before they finish"}
-			return result, c.Delete(ctx, target.Cluster.Namespace, target.Owner.UID)
-		}
-
-		select {
-		case <-ctx.Done():
-			return Result{}, ctx.Err()
-		case <-time.After(PollInterval):
-		}
-	}
-}
-
-// advance starts the Pod if there is none, and returns the result if there is one.
-func (c *Checker) advance(ctx context.Context, target Target) (*Result, error) {
-	pod, err := c.Pod(ctx, target.Cluster.Namespace, target.Owner.UID)
-	if err != nil {
-		return nil, err
-	}
-	if pod == nil {
-		return c.Start(ctx, target)
-	}
-	return ResultOf(pod, c.Now()), nil
 }

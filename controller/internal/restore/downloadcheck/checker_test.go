@@ -1,13 +1,18 @@
 package downloadcheck
 
 import (
+	"context"
+	"errors"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -44,7 +49,7 @@ func TestThePodHasTheNetworkLabelsOfAMemberButNotItsIdentity(t *testing.T) {
 
 func TestNoPodIsCreatedWithoutTheAdmissionPolicy(t *testing.T) {
 	fakeClient := fake.NewClientBuilder().Build()
-	checker := &Checker{Client: fakeClient, Reader: fakeClient, Image: "controller", Now: time.Now}
+	checker := &Checker{Client: fakeClient, Reader: fakeClient, Image: "controller"}
 
 	result, err := checker.Start(t.Context(), newTarget())
 	require.NoError(t, err)
@@ -74,4 +79,116 @@ func TestOnlyAReportedResultCounts(t *testing.T) {
 	pending := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(created)}}
 	require.Nil(t, ResultOf(pending, created.Add(Limit)))
 	require.Equal(t, Incomplete, ResultOf(pending, created.Add(Limit+time.Second)).Outcome)
+}
+
+// fakeAdmission simulates an allow-list of registries, and after it the chart's policy.
+func fakeAdmission(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.CreateOption) error {
+	deny := func(cause string) error {
+		return apierrors.NewForbidden(corev1.Resource("pods"), o.GetName(), errors.New(cause))
+	}
+	container := o.(*corev1.Pod).Spec.Containers[0]
+	if container.Image != "controller" {
+		return deny("the registry is not allowed")
+	}
+	if container.Args[0] != Command {
+		return deny("ValidatingAdmissionPolicy '" + policyName + "' denied request")
+	}
+	return c.Create(ctx, o, opts...)
+}
+
+func newChecker(existing ...client.Object) *Checker {
+	admission := interceptor.Funcs{Create: fakeAdmission}
+	fakeClient := fake.NewClientBuilder().WithObjects(existing...).WithInterceptorFuncs(admission).Build()
+	return &Checker{Client: fakeClient, Reader: fakeClient, Image: "controller"}
+}
+
+func startPod(t *testing.T, checker *Checker) *corev1.Pod {
+	t.Helper()
+	result, err := checker.Start(t.Context(), newTarget())
+	require.NoError(t, err)
+	require.Nil(t, result)
+	pod, err := checker.Pod(t.Context(), "a", "1")
+	require.NoError(t, err)
+	require.NotNil(t, pod)
+	return pod
+}
+
+func TestThePodStartsUnderAnAllowListOfRegistriesAndIsAdopted(t *testing.T) {
+	checker := newChecker()
+	require.Equal(t, startPod(t, checker), startPod(t, checker))
+}
+
+func TestOnlyExistingPullSecretsAreAdded(t *testing.T) {
+	checker := newChecker(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "copied"}})
+	checker.PullSecrets = []string{"missing", "copied"}
+	require.Equal(t, []corev1.LocalObjectReference{{Name: "copied"}}, startPod(t, checker).Spec.ImagePullSecrets)
+}
+
+func TestThePodJoinsAMemberWhoseAntiAffinitySelectsIt(t *testing.T) {
+	ofCluster := map[string]string{etcdv1alpha2.LabelCluster: "etcd"}
+	member := func(node string, ready corev1.ConditionStatus, repelled map[string]string) *corev1.Pod {
+		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "on-" + node, Labels: ofCluster}}
+		pod.Spec.NodeName = node
+		pod.Spec.Affinity = &corev1.Affinity{PodAntiAffinity: &corev1.PodAntiAffinity{
+			RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{
+				{LabelSelector: &metav1.LabelSelector{MatchLabels: repelled}},
+			},
+		}}
+		pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: ready}}
+		return pod
+	}
+	nodeBeside := func(members ...client.Object) string { return startPod(t, newChecker(members...)).Spec.NodeName }
+
+	require.Equal(t, "b", nodeBeside(
+		member("a", corev1.ConditionFalse, ofCluster),
+		member("b", corev1.ConditionTrue, ofCluster),
+		member("c", corev1.ConditionFalse, ofCluster),
+	))
+	require.Equal(t, "a", nodeBeside(member("a", corev1.ConditionFalse, ofCluster)))
+	require.Empty(t, nodeBeside(member("a", corev1.ConditionTrue, map[string]string{"app.kubernetes.io/name": "etcd"})))
+}
+
+func TestAPodThatHasOnlyTheNameIsNeitherTrustedNorDeleted(t *testing.T) {
+	for name, change := range map[string]func(*corev1.Pod){
+		"no cluster label": func(pod *corev1.Pod) { delete(pod.Labels, etcdv1alpha2.LabelCluster) },
+		"no check label":   func(pod *corev1.Pod) { delete(pod.Labels, backupsv1alpha1.LabelDownloadCheck) },
+		"no owner":         func(pod *corev1.Pod) { pod.OwnerReferences = nil },
+	} {
+		t.Run(name, func(t *testing.T) {
+			foreign := newChecker().newPod(newTarget())
+			change(foreign)
+			checker := newChecker(foreign)
+
+			result, err := checker.Start(t.Context(), newTarget())
+			require.NoError(t, err)
+			require.NotNil(t, result)
+			require.Equal(t, Incomplete, result.Outcome)
+
+			require.NoError(t, checker.Delete(t.Context(), "a", "1"))
+			require.NoError(t, checker.Reader.Get(t.Context(), client.ObjectKeyFromObject(foreign), foreign))
+		})
+	}
+}
+
+func TestASlowStartLeavesTheContainerItsTime(t *testing.T) {
+	created := time.Unix(1000, 0)
+	started := created.Add(Limit - time.Second)
+	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(created)}}
+	pod.Status.ContainerStatuses = []corev1.ContainerStatus{{
+		Name:  containerName,
+		State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: metav1.NewTime(started)}},
+	}}
+
+	require.Nil(t, ResultOf(pod, started.Add(Limit)))
+	require.Equal(t, Incomplete, ResultOf(pod, started.Add(Limit+time.Second)).Outcome)
+}
+
+func TestAnOutdatedPodHasAResultOnlyIfItsDeletionIsStuck(t *testing.T) {
+	deleted := time.Unix(1000, 0)
+	pod := &corev1.Pod{}
+	require.Nil(t, ResultOfOutdated(pod, deleted))
+
+	pod.DeletionTimestamp = new(metav1.NewTime(deleted))
+	require.Nil(t, ResultOfOutdated(pod, deleted.Add(Limit)))
+	require.Equal(t, Incomplete, ResultOfOutdated(pod, deleted.Add(Limit+time.Second)).Outcome)
 }

@@ -48,6 +48,19 @@ type Target struct {
 // PodName returns the name of the Pod of a RestoreJob or an EtcdOpsRequest.
 func PodName(owner types.UID) string { return "download-check-" + string(owner) }
 
+// belongsTo reports whether a Pod has the labels and the owner that newPod gives it.
+func belongsTo(pod *corev1.Pod, owner types.UID) bool {
+	hasLabels := pod.Labels[backupsv1alpha1.LabelDownloadCheck] == string(owner) &&
+		pod.Labels[etcdv1alpha2.LabelCluster] != ""
+	isOwner := func(reference metav1.OwnerReference) bool { return reference.UID == owner }
+	return hasLabels && slices.ContainsFunc(pod.OwnerReferences, isOwner)
+}
+
+// Downloads reports whether a Pod tries the download of the object with this key.
+func Downloads(pod *corev1.Pod, key string) bool {
+	return slices.Contains(pod.Spec.Containers[0].Env, corev1.EnvVar{Name: envKey, Value: key})
+}
+
 // newPod builds the Pod of a check. The chart's policy etcd-store-ca adds the CA bundle, as it does for a member.
 func (c *Checker) newPod(target Target) *corev1.Pod {
 	// With BlockOwnerDeletion, the controller would need the permission to update the owner's finalizers.
@@ -55,7 +68,7 @@ func (c *Checker) newPod(target Target) *corev1.Pod {
 	owner.BlockOwnerDeletion = nil
 
 	// Nothing sets this condition. The operator's client Service selects all Pods with the cluster label, but sends
-	// traffic only to those that are ready.
+	// traffic only to those that are ready. The headless Service lists the Pod regardless, as it does a snapshot's Pod.
 	neverReady := corev1.PodReadinessGate{ConditionType: backupsv1alpha1.LabelDownloadCheck}
 
 	return &corev1.Pod{
@@ -76,7 +89,7 @@ func (c *Checker) newPod(target Target) *corev1.Pod {
 			TerminationGracePeriodSeconds: new(int64(0)),
 			AutomountServiceAccountToken:  new(false),
 			EnableServiceLinks:            new(false),
-			ImagePullSecrets:              c.pullSecrets(target.Cluster),
+			ImagePullSecrets:              slices.Clone(target.Cluster.Spec.ImagePullSecrets),
 			SecurityContext: &corev1.PodSecurityContext{
 				RunAsNonRoot:   new(true),
 				RunAsUser:      new(int64(etcdoperator.User)),
@@ -149,17 +162,4 @@ func nodeAffinityOf(cluster *etcdv1alpha2.EtcdCluster) *corev1.Affinity {
 		return nil
 	}
 	return &corev1.Affinity{NodeAffinity: affinity.NodeAffinity.DeepCopy()}
-}
-
-// pullSecrets returns the cluster's image pull Secrets, and the names of the controller's. Such a name works only if
-// the tenant's namespace has a Secret of that name.
-func (c *Checker) pullSecrets(cluster *etcdv1alpha2.EtcdCluster) []corev1.LocalObjectReference {
-	secrets := slices.Clone(cluster.Spec.ImagePullSecrets)
-	for _, name := range c.PullSecrets {
-		secret := corev1.LocalObjectReference{Name: name}
-		if !slices.Contains(secrets, secret) {
-			secrets = append(secrets, secret)
-		}
-	}
-	return secrets
 }

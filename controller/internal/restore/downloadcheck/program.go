@@ -10,6 +10,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
@@ -31,8 +32,11 @@ const (
 const (
 	// requestAttempts is the default of the operator's SDK.
 	requestAttempts = 3
-	// responseTimeout lets all attempts of a request end well within Limit, so that the result can name the cause.
-	responseTimeout = 10 * time.Second
+	// responseTimeout lets all attempts of a request end within Limit, so that the result can name the cause.
+	responseTimeout = 15 * time.Second
+	// outageTolerance is how long the download is repeated while the store responds with temporary errors.
+	outageTolerance = 30 * time.Second
+	outagePause     = time.Second
 	// maxCauseBytes keeps a result within the 4096 bytes of a termination message, even if JSON escapes every byte.
 	maxCauseBytes = 640
 )
@@ -49,7 +53,7 @@ func Run(ctx context.Context, args []string) error {
 		return errors.New("--result-file is required")
 	}
 
-	result := tryDownload(ctx, os.Getenv)
+	result := tryDownload(ctx, os.Getenv, outageTolerance)
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("the download was interrupted: %w", err)
 	}
@@ -62,7 +66,7 @@ func Run(ctx context.Context, args []string) error {
 	return os.WriteFile(*resultFile, encoded, 0o600)
 }
 
-func tryDownload(ctx context.Context, getenv func(string) string) Result {
+func tryDownload(ctx context.Context, getenv func(string) string, tolerance time.Duration) Result {
 	roots, err := readRoots(getenv(envCABundle))
 	if err != nil {
 		return Result{Outcome: Failed, Cause: err.Error()}
@@ -80,7 +84,7 @@ func tryDownload(ctx context.Context, getenv func(string) string) Result {
 		MaxAttempts:     requestAttempts,
 	})
 
-	failure := bucket.TryOperatorDownload(ctx, getenv(envKey))
+	failure := downloadDespiteOutage(ctx, bucket, getenv(envKey), tolerance)
 	switch {
 	case failure == nil:
 		return Result{Outcome: Passed}
@@ -90,6 +94,30 @@ func tryDownload(ctx context.Context, getenv func(string) string) Result {
 		return Result{Outcome: Unreachable, Cause: failure.Error()}
 	}
 	return Result{Outcome: Failed, Cause: failure.Error()}
+}
+
+// downloadDespiteOutage repeats a download that fails with a response such as 503 or 429. A member survives a short
+// outage too, because the kubelet restarts its restore container.
+func downloadDespiteOutage(
+	ctx context.Context, bucket *s3.Store, key string, tolerance time.Duration,
+) *s3.DownloadError {
+	began := time.Now()
+	for {
+		failure := bucket.TryOperatorDownload(ctx, key)
+		if failure == nil {
+			return nil
+		}
+		temporary := !failure.NoResponse && errors.Is(failure, store.ErrUnavailable)
+		if !temporary || time.Since(began) >= tolerance {
+			return failure
+		}
+
+		select {
+		case <-ctx.Done():
+			return failure
+		case <-time.After(outagePause):
+		}
+	}
 }
 
 // readRoots returns the CAs in a PEM file. As in the operator, they replace the system roots. Without a file name it

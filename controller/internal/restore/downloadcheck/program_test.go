@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -45,6 +46,10 @@ func (s *fakeStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func downloadFrom(t *testing.T, endpoint, caBundle string) Result {
 	t.Helper()
+	return tryDownload(t.Context(), environment(endpoint, caBundle), 0)
+}
+
+func environment(endpoint, caBundle string) func(string) string {
 	variables := map[string]string{
 		envEndpoint:             endpoint,
 		envBucket:               "backups",
@@ -54,7 +59,7 @@ func downloadFrom(t *testing.T, endpoint, caBundle string) Result {
 		"AWS_ACCESS_KEY_ID":     "the-access-key",
 		"AWS_SECRET_ACCESS_KEY": fakeSecretKey,
 	}
-	return tryDownload(t.Context(), func(name string) string { return variables[name] })
+	return func(name string) string { return variables[name] }
 }
 
 func TestTheRequestsAreThoseOfTheOperator(t *testing.T) {
@@ -168,4 +173,29 @@ func TestAPrivateCAIsTrustedOnlyThroughTheBundle(t *testing.T) {
 	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
 	require.NoError(t, os.WriteFile(bundle, certificate, 0o600))
 	require.Equal(t, Result{Outcome: Passed}, downloadFrom(t, server.URL, bundle))
+}
+
+func TestOnlyATemporaryErrorIsRetried(t *testing.T) {
+	for status, outcome := range map[int]Outcome{
+		http.StatusServiceUnavailable: Passed,
+		http.StatusTooManyRequests:    Passed,
+		http.StatusForbidden:          Failed,
+	} {
+		t.Run(http.StatusText(status), func(t *testing.T) {
+			t.Parallel()
+			var requests atomic.Int32
+			failAtFirst := func(w http.ResponseWriter, _ *http.Request) bool {
+				if requests.Add(1) > requestAttempts {
+					return false
+				}
+				w.WriteHeader(status)
+				return true
+			}
+			server := httptest.NewServer(&fakeStore{size: 1000, intercept: failAtFirst})
+			defer server.Close()
+
+			result := tryDownload(t.Context(), environment(server.URL, ""), time.Hour)
+			require.Equal(t, outcome, result.Outcome, result.Cause)
+		})
+	}
 }

@@ -2,6 +2,7 @@
 // runs in the tenant's namespace and is another program, so what the controller can read proves nothing.
 //
 //   - pod.go builds a Pod with the member's network labels, credentials and CA bundle.
+//   - namespace.go adapts that Pod to the Secrets and the members in its namespace.
 //   - program.go is the program in that Pod.
 //   - checker.go creates the Pod, and reads its result.
 //   - result.go decides whether a result refuses a restore.
@@ -59,7 +60,10 @@ func (r Result) Refusal(stakes Stakes) *observed.Problem {
 		return nil
 	}
 
-	failed := &observed.Problem{Reason: backupsv1alpha1.ReasonDownloadFailed, Message: r.Warning()}
+	failed := &observed.Problem{
+		Reason:  backupsv1alpha1.ReasonDownloadFailed,
+		Message: r.Warning() + ". Only if you are sure that a member can download it, " + howToSkip,
+	}
 	switch r.Outcome {
 	case Unreachable, Failed:
 		return failed
@@ -71,15 +75,14 @@ func (r Result) Refusal(stakes Stakes) *observed.Problem {
 		if stakes.HasQuorum {
 			return &observed.Problem{
 				Reason:  backupsv1alpha1.ReasonDownloadNotChecked,
-				Message: r.Warning() + ". " + skipAdvice,
+				Message: r.Warning() + ". Remove the cause. Or, to continue without the check, " + howToSkip,
 			}
 		}
 	}
 	return nil
 }
 
-const skipAdvice = "Remove the cause. Or, to continue without the check, " +
-	"set spec.options.skipDownloadCheck to true in the RestoreJob, " +
+const howToSkip = "set spec.options.skipDownloadCheck to true in the RestoreJob, " +
 	"or annotate the EtcdCluster with " + backupsv1alpha1.AnnotationSkipDownloadCheck + "=true"
 
 // examplePolicy is the path of the example network policy in this project's repository.

@@ -87,8 +87,12 @@ type Restores interface {
 	Blocked(ctx context.Context) string
 	// Ready checks that a snapshot can be stored at source right now, and that scratch space for it is free.
 	Ready(ctx context.Context, namespace string, source location.Source) error
-	// CheckDownload checks in a Pod that a new member could download a snapshot like the one at source. A terminal fault
-	// is the refusal that the restore would end with.
+	// HasDownloadCheck reports whether CheckDownload has begun a check that is not cleaned up yet.
+	HasDownloadCheck(ctx context.Context, namespace string, owner types.UID) (bool, error)
+	// CleanUpDownloadCheck deletes what an unfinished CheckDownload has left behind.
+	CleanUpDownloadCheck(ctx context.Context, namespace string, owner types.UID, source location.Source) error
+	// CheckDownload checks in a Pod that a new member could download a snapshot like the one at source. It returns a
+	// waiting fault while the Pod runs. A terminal fault is the refusal that the restore would end with.
 	CheckDownload(ctx context.Context, owner metav1.OwnerReference, cluster *etcdv1alpha2.EtcdCluster,
 		source location.Source) error
 }

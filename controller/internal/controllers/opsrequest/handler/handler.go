@@ -107,4 +107,7 @@ type ClusterStep struct {
 	Due func(*Context) string
 	// Do takes the step that is due.
 	Do func(context.Context, *Context) error
+	// CleanUp, if set, deletes what an interrupted step has left behind. It runs when a started request has ended, and
+	// the cluster may be gone by then. Its error is only logged.
+	CleanUp func(context.Context, *Context) error
 }

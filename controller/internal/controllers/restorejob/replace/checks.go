@@ -63,7 +63,9 @@ func Check(ctx context.Context, rc *steps.Context) (*observed.Problem, error) {
 	}
 
 	// This check takes 16 requests and lists all Nodes, so it does not run in every reconcile.
-	beforeStaging := cp.Staged == nil
+	// A dry run has passed it before its download check began, and the Pod of that check would count against quotas.
+	downloadCheckBegun := rc.State.Download.PodExists || cp.DownloadCheck.Result != nil
+	beforeStaging := cp.Staged == nil && !downloadCheckBegun
 	aboutToDelete := rc.State.Gates.Fenced
 	if beforeStaging || aboutToDelete {
 		if err := checkMembersCanStart(ctx, rc); err != nil {

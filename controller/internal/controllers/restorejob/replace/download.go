@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
@@ -21,7 +22,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
-const checkingDownloadMessage = "checking in a Pod of the namespace that a new member can download the snapshot"
+// CheckingDownloadMessage is the status message while the download check runs.
+const CheckingDownloadMessage = "checking in a Pod of the namespace that a new member can download the snapshot"
 
 // CheckDownloadRules start the download check and save its result. A restore usually does not wait for the Pod here,
 // so that the Pod runs beside the safety snapshot.
@@ -31,7 +33,7 @@ var CheckDownloadRules = []steps.Rule{
 		When: func(s state.Observed) bool { return downloadCheckDue(s) && !s.Download.PodExists && s.Refusal == nil },
 		Then: func(state.Observed) steps.Decision {
 			return steps.Do("StartDownloadCheck", startDownloadCheck, backupsv1alpha1.ReasonCheckingDownload,
-				checkingDownloadMessage)
+				CheckingDownloadMessage)
 		},
 	},
 	{
@@ -44,7 +46,7 @@ var CheckDownloadRules = []steps.Rule{
 	},
 	{
 		Name: "DeleteDownloadPod",
-		When: func(s state.Observed) bool { return !s.Download.Pending && hasDownloadPodToDelete(s) },
+		When: hasDownloadPodToDelete,
 		Then: decideDeleteDownloadPod,
 	},
 	{Name: "AwaitDownloadCheckFirst", When: needsDownloadResultNow, Then: decideAwaitDownloadCheck},
@@ -57,11 +59,6 @@ var AwaitDownloadRules = []steps.Rule{
 		When: func(s state.Observed) bool { return s.Download.Pending },
 		Then: decideAwaitDownloadCheck,
 	},
-}
-
-// CancelDownloadRules delete the Pod of a restore that has ended during its download check.
-var CancelDownloadRules = []steps.Rule{
-	{Name: "CancelDownloadCheck", When: hasDownloadPodToDelete, Then: decideDeleteDownloadPod},
 }
 
 // downloadCheckDue reports whether the check has no result, and the object to download is there. That is the staged
@@ -81,12 +78,13 @@ func needsDownloadResultNow(s state.Observed) bool {
 }
 
 func hasDownloadPodToDelete(s state.Observed) bool {
-	return s.Download.PodExists && !s.Download.PodDeleting
+	unneeded := !s.Download.Pending || s.Download.PodOutdated
+	return unneeded && s.Download.PodExists && !s.Download.PodDeleting
 }
 
 func decideAwaitDownloadCheck(state.Observed) steps.Decision {
 	return steps.Decide.Wait(downloadcheck.PollInterval, backupsv1alpha1.ReasonCheckingDownload,
-		checkingDownloadMessage)
+		CheckingDownloadMessage)
 }
 
 func decideDeleteDownloadPod(state.Observed) steps.Decision {
@@ -110,16 +108,39 @@ func ObserveDownload(ctx context.Context, rc *steps.Context) error {
 	if err != nil {
 		return err
 	}
-	rc.State.Download = state.Download{Pending: cp.DownloadCheck.Result == nil}
+	rc.State.Download = state.Download{Pending: downloadPending(cp)}
 	if pod == nil {
 		return nil
 	}
 
-	rc.DownloadResult = downloadcheck.ResultOf(pod, rc.State.Now)
+	if checksRollback(cp) && !downloadcheck.Downloads(pod, cp.Safety.Staged.Key) {
+		rc.State.Download.PodOutdated = true
+		rc.DownloadResult = downloadcheck.ResultOfOutdated(pod, rc.State.Now)
+	} else {
+		rc.DownloadResult = downloadcheck.ResultOf(pod, rc.State.Now)
+	}
 	rc.State.Download.PodExists = true
 	rc.State.Download.PodDeleting = !pod.DeletionTimestamp.IsZero()
 	rc.State.Download.PodFinished = rc.DownloadResult != nil
 	return nil
+}
+
+// downloadPending reports whether the restore lacks a result for the object that it has to check.
+func downloadPending(cp *checkpoint.Checkpoint) bool {
+	check := cp.DownloadCheck
+	if check.Result == nil {
+		return true
+	}
+	return check.Result.Outcome == downloadcheck.Passed && checksRollback(cp) && !check.OfRollback
+}
+
+// checksRollback reports whether the object to check is the staged safety snapshot. That is so if only the rollback
+// needs a second range, because a store may refuse that range only for large objects.
+func checksRollback(cp *checkpoint.Checkpoint) bool {
+	if !cp.Staged.Stored() || !cp.Safety.Ready() {
+		return false
+	}
+	return cp.Staged.SizeBytes <= s3.OperatorRangeBytes && cp.Safety.Staged.SizeBytes > s3.OperatorRangeBytes
 }
 
 // startDownloadCheck creates the Pod, or records why there is none.
@@ -147,7 +168,10 @@ func startDownloadCheck(ctx context.Context, rc *steps.Context) error {
 		Cluster: cluster,
 		Object:  cp.Source,
 	}
-	if !cp.DryRun {
+	if checksRollback(cp) {
+		target.Object = cp.Safety.Source
+		target.Object.Key = cp.Safety.Staged.Key
+	} else if !cp.DryRun {
 		target.Object.Key = cp.Staged.Key
 	}
 	refused, err := rc.Downloads.Start(ctx, target)
@@ -206,7 +230,7 @@ func recordPodResult(ctx context.Context, rc *steps.Context) error {
 // recordDownloadResult saves a result. One that has not passed and does not refuse the restore becomes a warning.
 func recordDownloadResult(ctx context.Context, rc *steps.Context, result downloadcheck.Result) error {
 	check := &rc.Checkpoint.DownloadCheck
-	*check = checkpoint.DownloadCheck{Result: &result}
+	*check = checkpoint.DownloadCheck{Result: &result, OfRollback: checksRollback(rc.Checkpoint)}
 	if result.Outcome == downloadcheck.Incomplete {
 		// Under an alarm no member is ready, so only their answers show the quorum.
 		_, quorumAnswers, err := liveAnswers(ctx, rc)

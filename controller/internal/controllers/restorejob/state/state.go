@@ -265,6 +265,8 @@ type Download struct {
 	PodExists   bool
 	PodDeleting bool
 	PodFinished bool
+	// PodOutdated reports that the Pod tries the staged snapshot, although the safety snapshot is the one to check.
+	PodOutdated bool
 }
 
 // ReadCheck is the result of reading a key as the DataStores' clients do, once the members agree.

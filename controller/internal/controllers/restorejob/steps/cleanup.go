@@ -190,9 +190,22 @@ func deleteSupersededCheckpoint(ctx context.Context, rc *Context) error {
 	return rc.deleteCheckpoint(ctx, older)
 }
 
+// cancelDownloadCheck deletes the Pod of a restore that has ended during its download check. A failure must not keep
+// the job from ending: the Pod has a deadline, and is deleted with the job.
+func cancelDownloadCheck(ctx context.Context, rc *Context) {
+	if rc.Downloads == nil {
+		return
+	}
+	if err := rc.Downloads.Delete(ctx, rc.Job.Namespace, rc.Job.UID); err != nil {
+		log.FromContext(ctx).Error(err, "cannot delete the Pod of the download check")
+	}
+}
+
 // removeFinalizer removes this controller's finalizer. From a deleted job, it also removes the finalizers of
 // Cozystack's built-in driver. That driver may be gone, and has nothing to clean up for an etcd.
 func removeFinalizer(ctx context.Context, rc *Context) error {
+	cancelDownloadCheck(ctx, rc)
+
 	before := rc.Job.DeepCopy()
 	controllerutil.RemoveFinalizer(rc.Job, backupsv1alpha1.RestoreFinalizer)
 	if rc.State.Job.Deleting {

@@ -38,7 +38,7 @@ func backupRequest(ctx context.Context, h *handler.Context) (backupstrategy.Back
 	application := corev1.TypedLocalObjectReference{
 		APIGroup: ptr.To(backupsv1alpha1.DefaultApplicationGroup),
 		Kind:     backupsv1alpha1.EtcdApplicationKind,
-		Name:     h.Cluster.Name,
+		Name:     h.Request.Spec.ClusterRef.Name,
 	}
 	return h.Locations.BackupRequest(ctx, h.Request.Spec.BackupClassName, h.Request.Namespace, application)
 }

@@ -62,14 +62,20 @@ func checkBeforeScaleDown(ctx context.Context, h *handler.Context) error {
 	if err := checkUnblocked(ctx, h); err != nil {
 		return err
 	}
-	request, err := backupRequest(ctx, h)
+	probe, err := probeObject(ctx, h)
 	if err != nil {
 		return err
 	}
-	// The probe stands in for the snapshot, under a name of its own.
-	probe := snapshotObject(request.Destination, backupstrategy.SnapshotName(h.Request)+"-check", h.LargestDatabase())
-	if err := h.Restores.Ready(ctx, h.Request.Namespace, probe); err != nil {
+
+	// Ready starts a worker, so it does not run again while the download check is polled.
+	polling, err := h.Restores.HasDownloadCheck(ctx, h.Request.Namespace, h.Request.UID)
+	if err != nil {
 		return err
+	}
+	if !polling {
+		if err := h.Restores.Ready(ctx, h.Request.Namespace, probe); err != nil {
+			return err
+		}
 	}
 
 	// While the scale-down has to wait, each retry would start another Pod.
@@ -78,6 +84,37 @@ func checkBeforeScaleDown(ctx context.Context, h *handler.Context) error {
 	}
 	owner := metav1.NewControllerRef(h.Request, opsv1alpha1.GroupVersion.WithKind("EtcdOpsRequest"))
 	return h.Restores.CheckDownload(ctx, *owner, h.Cluster, probe)
+}
+
+// probeObject returns the object that stands in for the snapshot in the checks, under a name of its own.
+func probeObject(ctx context.Context, h *handler.Context) (location.Source, error) {
+	request, err := backupRequest(ctx, h)
+	if err != nil {
+		return location.Source{}, err
+	}
+	name := backupstrategy.SnapshotName(h.Request) + "-check"
+	return snapshotObject(request.Destination, name, h.LargestDatabase()), nil
+}
+
+// cleanUpDownloadCheck deletes the Pod and the test object of a request that has ended during its download check.
+func cleanUpDownloadCheck(ctx context.Context, h *handler.Context) error {
+	if h.Restores == nil {
+		return nil
+	}
+	hasPod, err := h.Restores.HasDownloadCheck(ctx, h.Request.Namespace, h.Request.UID)
+	if err != nil {
+		return err
+	}
+	// A request that has got as far as its RestoreJob has cleaned up already, unless it has abandoned the check.
+	if !hasPod && h.Request.Status.RestoreJob != "" {
+		return nil
+	}
+
+	probe, err := probeObject(ctx, h)
+	if err != nil {
+		return err
+	}
+	return h.Restores.CleanUpDownloadCheck(ctx, h.Request.Namespace, h.Request.UID, probe)
 }
 
 // checkUnblocked returns a waiting fault while Cozystack's built-in driver could take the RestoreJob, and delete the

@@ -43,7 +43,7 @@ func (c specChange) handler() handler.Handler {
 		ScalesDown:  true,
 		Admit:       c.admit,
 		Propose:     c.propose,
-		ClusterStep: &handler.ClusterStep{Due: c.dueStep, Do: c.takeStep},
+		ClusterStep: &handler.ClusterStep{Due: c.dueStep, Do: c.takeStep, CleanUp: cleanUpDownloadCheck},
 		// No existing member ever gets the change, because the RestoreJob replaces all members.
 		Current: func(*handler.Context, *handler.Member) bool { return false },
 		// The request waits only while no step is due.

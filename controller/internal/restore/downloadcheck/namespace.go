@@ -1,0 +1,81 @@
+package downloadcheck
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
+)
+
+// addPullSecrets adds those of the controller's image pull Secrets that exist in the Pod's namespace. Any other name
+// would do harm, because only a Pod without pull Secrets gets those of its ServiceAccount.
+func (c *Checker) addPullSecrets(ctx context.Context, pod *corev1.Pod) error {
+	for _, name := range c.PullSecrets {
+		reference := corev1.LocalObjectReference{Name: name}
+		if slices.Contains(pod.Spec.ImagePullSecrets, reference) {
+			continue
+		}
+
+		err := c.Reader.Get(ctx, client.ObjectKey{Namespace: pod.Namespace, Name: name}, &corev1.Secret{})
+		if apierrors.IsNotFound(err) {
+			continue
+		}
+		if err != nil {
+			return fmt.Errorf("read the image pull Secret %q: %w", name, err)
+		}
+		pod.Spec.ImagePullSecrets = append(pod.Spec.ImagePullSecrets, reference)
+	}
+	return nil
+}
+
+// bypassAntiAffinity assigns the Pod to a member's node if that member's required anti-affinity selects the Pod. The
+// scheduler enforces such a term against the Pod too, and finds no node if each has a member. The kubelet ignores it.
+func (c *Checker) bypassAntiAffinity(ctx context.Context, pod *corev1.Pod) error {
+	members := &corev1.PodList{}
+	ofCluster := client.MatchingLabels{etcdv1alpha2.LabelCluster: pod.Labels[etcdv1alpha2.LabelCluster]}
+	if err := c.Reader.List(ctx, members, client.InNamespace(pod.Namespace), ofCluster); err != nil {
+		return fmt.Errorf("list the members' Pods: %w", err)
+	}
+
+	var host *corev1.Pod
+	for i := range members.Items {
+		member := &members.Items[i]
+		occupiesNode := member.Spec.NodeName != "" && !pods.Ended(member)
+		if !occupiesNode || !repels(member, pod) {
+			continue
+		}
+		// A ready member shows that its node works. Under an alarm or without a quorum, no member is ready.
+		if host == nil || pods.Serving(member) {
+			host = member
+		}
+	}
+	if host == nil {
+		return nil
+	}
+
+	pod.Spec.NodeName = host.Spec.NodeName
+	// The kubelet would reject the Pod if the cluster's node affinity has changed since the member was scheduled.
+	pod.Spec.Affinity = nil
+	return nil
+}
+
+// repels reports whether a required anti-affinity term of a member selects the Pod.
+func repels(member, pod *corev1.Pod) bool {
+	affinity := member.Spec.Affinity
+	if affinity == nil || affinity.PodAntiAffinity == nil {
+		return false
+	}
+	selectsPod := func(term corev1.PodAffinityTerm) bool {
+		selector, err := metav1.LabelSelectorAsSelector(term.LabelSelector)
+		return err == nil && selector.Matches(labels.Set(pod.Labels))
+	}
+	return slices.ContainsFunc(affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution, selectsPod)
+}
