@@ -220,13 +220,15 @@ func (b *builder) addKeys(ctx context.Context, cp *kamajiv1alpha1.TenantControlP
 func (b *builder) addSpec(
 	ctx context.Context, whole *unstructured.Unstructured, cp *kamajiv1alpha1.TenantControlPlane,
 ) error {
-	// The stored spec names the DataStore from the control plane's status. A recovery takes that as evidence that the
-	// DataStore was this etcd's. So the spec is left out while the control plane is still moving to this etcd.
-	running := *cp
-	running.Spec.DataStore = Describe(cp).DataStore
-	if !b.usesEtcd(&running) {
+	// A control plane that is moving to this etcd names the new DataStore in its spec, and the old one in its status.
+	// The stored spec would name the old one, and a recovery would conclude that it belonged to this etcd. So such a
+	// spec is left out. usesEtcd accepts a match in spec or status, so it gets a copy that has the status's DataStore
+	// in both.
+	statusOnly := *cp
+	statusOnly.Spec.DataStore = Describe(cp).DataStore
+	if !b.usesEtcd(&statusOnly) {
 		return fmt.Errorf("it has not moved from DataStore %q yet, so its spec %w",
-			running.Spec.DataStore, errUnavailable)
+			statusOnly.Spec.DataStore, errUnavailable)
 	}
 
 	// This writes the DataStore, schema and user that Kamaji chose into the spec, and undoes a job's scale-down.

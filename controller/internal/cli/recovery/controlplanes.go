@@ -50,8 +50,8 @@ type controlPlane struct {
 	// successorUID is set if the existing TenantControlPlane is a successor that will get the data. A successor is a
 	// control plane that was created again under the same name, with another key prefix in etcd.
 	successorUID types.UID
-	// whyNoData is why a successor does not get the data, or has not got it.
-	whyNoData string
+	// whySuccessorLacksData is why a successor does not get the data, or has not got it.
+	whySuccessorLacksData string
 	// whyNotCreated is why --apply did not create the control plane.
 	whyNotCreated string
 }

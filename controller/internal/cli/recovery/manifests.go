@@ -64,7 +64,9 @@ func (s *session) printControlPlane(t *tenant, cp *controlPlane) error {
 		s.commentf("Tenants can write the bucket that this comes from. Review it before you apply it.")
 	}
 
-	hasSuccessor := cp.successorUID != "" || cp.whyNoData != ""
+	// A successor is a control plane that was created again under the same name. Either it is to get the old data, or
+	// there is a reason why it does not.
+	hasSuccessor := cp.successorUID != "" || cp.whySuccessorLacksData != ""
 	switch {
 	case cp.listed.HalfRestored:
 		return s.printHalfRestored(cp)
@@ -88,6 +90,7 @@ func (s *session) printControlPlane(t *tenant, cp *controlPlane) error {
 		return nil
 
 	case !cp.inOwnNamespace:
+		// The keys in this message are the Secrets with its CA and its service account key, and not keys in etcd.
 		s.commentf("Its namespace is missing or is not this tenant's, so its keys were not restored. " +
 			"If you trust it, create the namespace")
 		s.commentf("and run '%s import --identity FILE -n %s' on the same source. Then apply this.",

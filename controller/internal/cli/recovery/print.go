@@ -130,8 +130,8 @@ func (s *session) describeAction(cp *controlPlane) string {
 	switch {
 	case cp.successorUID != "":
 		return "it has a new key prefix: stop it and replace its data"
-	case cp.whyNoData != "":
-		return cp.whyNoData
+	case cp.whySuccessorLacksData != "":
+		return cp.whySuccessorLacksData
 	case cp.exists:
 		return "it exists, and is not changed"
 	case !s.apply:
@@ -200,8 +200,9 @@ func (s *session) printLeftOut(t *tenant) bool {
 		case cp.whyNotCreated != "":
 			s.reportf(t, "control plane %s was %s: %s", cp.name, terminal.Red("not created"), cp.whyNotCreated)
 			anyLeftOut = true
-		case cp.whyNoData != "":
-			s.reportf(t, "control plane %s %s: %s", cp.name, terminal.Red("lacks its data"), cp.whyNoData)
+		case cp.whySuccessorLacksData != "":
+			s.reportf(t, "control plane %s %s: %s",
+				cp.name, terminal.Red("lacks its data"), cp.whySuccessorLacksData)
 			anyLeftOut = true
 		}
 	}

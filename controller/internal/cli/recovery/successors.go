@@ -33,15 +33,15 @@ func (s *session) observeSuccessor(t *tenant, cp *controlPlane, live *unstructur
 	included := s.includesControlPlane(cp)
 	switch {
 	case reportedSchema == "" && included:
-		cp.whyNoData = "Kamaji has not reported its key prefix yet"
+		cp.whySuccessorLacksData = "Kamaji has not reported its key prefix yet"
 	case reportedSchema == "":
 		t.warnf("Kamaji has not reported the key prefix of control plane %s yet. Run this command again once it has",
 			cp.name)
 	case cp.listed.HalfRestored:
-		cp.whyNoData = "it has a new key prefix, and is half restored in this snapshot"
+		cp.whySuccessorLacksData = "it has a new key prefix, and is half restored in this snapshot"
 	case !included:
-		cp.whyNoData = "it has a new key prefix. To replace its data with its predecessor's, Secrets included, add " +
-			cp.includeFlag()
+		cp.whySuccessorLacksData = "it has a new key prefix. " +
+			"To replace its data with its predecessor's, Secrets included, add " + cp.includeFlag()
 	default:
 		cp.successorUID = live.GetUID()
 	}
@@ -90,7 +90,7 @@ func (s *session) moveDataToSuccessors(ctx context.Context, t *tenant) error {
 			continue
 		}
 		if err := s.moveData(ctx, t, cp); err != nil {
-			cp.whyNoData = command.Explain(err)
+			cp.whySuccessorLacksData = command.Explain(err)
 			continue
 		}
 		s.reportf(t, "the previous keys of %s remain below /%s/. Once it works, delete them with etcdctl",

@@ -57,7 +57,8 @@ func (e *observedEtcd) health(stepsErr error) logHealth {
 			" has lost the key that signed them. Put that key back, or restore from a mirror"
 	}
 	if open := e.openLog(); open != nil && open.MergeBlocked {
-		message += ". Segments are not merged, which slows restores, because the bucket would only hide the old ones: " +
+		message += ". Segments are not merged, which slows restores, " +
+			"because the bucket would only hide the old ones: " +
 			"remove its default retention, or grant s3:DeleteObjectVersion"
 	}
 	message += e.describeRetention()

@@ -213,7 +213,10 @@ func (r *Reconciler) confirmAnchor(ctx context.Context, rs *retentionState, keys
 		return logIsKept(err)
 	}
 	sameBase := record.Application == rs.key.Name && record.Revision == anchor.Revision
-	if !sameBase || record.TakenBy.After(rs.cutoff) {
+	// The anchor was chosen because its annotation gives a time at or before the cutoff. The record must confirm that.
+	// TakenBy is the latest time at which the snapshot can have been taken.
+	takenAfterCutoff := record.TakenBy.After(rs.cutoff)
+	if !sameBase || takenAfterCutoff {
 		return logIsKept(fmt.Errorf("its annotation %s differs from its base record",
 			backupsv1alpha1.AnnotationChangeLog))
 	}

@@ -76,8 +76,8 @@ func awaitUnblocked(s Observed) Decision {
 	return stall(s.Blocked.Reason, "waiting: %s", s.Blocked.Message)
 }
 
-// awaitNextController pauses the request while this controller is being uninstalled. If the restart of another member
-// failed, no controller would be left to roll it back.
+// awaitNextController pauses the request while this controller is being uninstalled. It is not safe to restart the next
+// member: if the restart failed, no controller would be left to roll it back.
 func awaitNextController(s Observed) Decision {
 	return decide.Wait(recheckUninstall, opsv1alpha1.ReasonControllerLeaves,
 		"%s; the rest waits for the next controller: %s", s.progress(), s.Uninstalling)
@@ -117,7 +117,8 @@ func removeFinalizer(Observed) Decision {
 	return decide.Do(do, opsv1alpha1.ReasonWaitingForLock, "removing the finalizer").WithoutStatus()
 }
 
-// cleanUpClusterStep only logs a failure, because a store that is down must not keep a request from being deleted.
+// cleanUpClusterStep runs the handler's CleanUp for a request that has started. It only logs a failure, because a store
+// that is down must not keep a request from being deleted.
 func (rc *reconcileContext) cleanUpClusterStep() {
 	step := rc.handler.ClusterStep
 	hasCleanUp := step != nil && step.CleanUp != nil

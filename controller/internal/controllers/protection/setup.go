@@ -136,8 +136,10 @@ func (r *Reconciler) newResultsSource() (_ source.Source, notify func(namespace 
 
 	start := func(ctx context.Context, q queue) error {
 		enqueue := func(namespace string) {
-			inNamespace := &protectionv1alpha1.EtcdProtection{ObjectMeta: metav1.ObjectMeta{Namespace: namespace}}
-			r.enqueueChanged(ctx, q, inNamespace)
+			// enqueueChanged takes objects, so a placeholder carries the namespace. Its kind must be one that gets no
+			// special treatment there.
+			placeholder := &protectionv1alpha1.EtcdProtection{ObjectMeta: metav1.ObjectMeta{Namespace: namespace}}
+			r.enqueueChanged(ctx, q, placeholder)
 		}
 		enqueueNamespace.Store(&enqueue)
 		return nil

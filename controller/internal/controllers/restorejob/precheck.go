@@ -50,7 +50,7 @@ func (p *Planner) Precheck(
 		return err
 	}
 
-	// The rules refuse a new job for what it can see without the snapshot.
+	// First come the rules, which find the problems that do not depend on the snapshot.
 	if d := Decide(rc.State); d.Verb == statemachine.Fail {
 		return fault.Terminalf(d.Reason, "%s", d.Message)
 	}
@@ -133,7 +133,7 @@ func checkPlanned(
 	return replace.Check(ctx, rc)
 }
 
-// readyTimeout bounds each check of Ready, which runs inside a reconcile.
+// readyTimeout bounds each check of Ready, and the deletion of a test object. They run inside a reconcile.
 const readyTimeout = 10 * time.Second
 
 // Ready checks that a snapshot can be taken and restored right now: the store accepts an object at the source, the
@@ -172,7 +172,7 @@ func (p *Planner) HasDownloadCheck(ctx context.Context, namespace string, owner 
 func (p *Planner) CheckDownload(
 	ctx context.Context, owner metav1.OwnerReference, cluster *etcdv1alpha2.EtcdCluster, source location.Source,
 ) error {
-	// The RestoreJob warns that the check was skipped.
+	// A skipped check needs no warning here, because the RestoreJob gives one later.
 	if p.Tools.Downloads.Skipped(cluster) != nil {
 		return nil
 	}
@@ -203,8 +203,8 @@ func testObjectFor(source location.Source) location.Source {
 	return source
 }
 
-// advanceDownloadCheck stores the test object and starts the Pod, unless the Pod exists. It returns the result if there
-// is one.
+// advanceDownloadCheck stores the test object and starts the Pod, unless the Pod exists. The result is nil until the
+// check has ended.
 func (p *Planner) advanceDownloadCheck(
 	ctx context.Context, target downloadcheck.Target,
 ) (*downloadcheck.Result, error) {
@@ -245,8 +245,8 @@ func (p *Planner) CleanUpDownloadCheck(
 	return p.deleteTestObject(ctx, namespace, testObjectFor(source))
 }
 
-// deleteTestObject returns only errors that a retry may resolve. Credentials that may not delete are good enough for a
-// restore.
+// deleteTestObject deletes the test object. If the store refuses that, it only logs the error, because a restore works
+// without the permission to delete.
 func (p *Planner) deleteTestObject(ctx context.Context, namespace string, object location.Source) error {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()

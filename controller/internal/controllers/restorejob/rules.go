@@ -12,8 +12,8 @@ import (
 
 // Table lists the rules of a RestoreJob. In each reconcile, the first rule whose phase and condition hold decides.
 //
-// A restore passes through the numbered phases in the order of their numbers. The first two phases have no number,
-// because they apply after the end of a restore, or in place of its start.
+// The comments number the phases in the order in which a restore passes through them. The first two phases have no
+// number, because they apply after the end of a restore, or in place of its start.
 var Table = statemachine.Table[state.Observed, *steps.Context, steps.Detail]{
 	{Name: "ended", When: state.Terminal, Rules: slices.Concat(
 		steps.FinishedRules, replace.DeleteStagedRules, steps.CleanupRules, replace.OrphanedReleaseRules,

@@ -8,13 +8,13 @@ package remedies
 
 // Remedy is what a user has to do about a reason.
 type Remedy struct {
-	// Text has no punctuation at its end. It gets a colon if a command follows, and otherwise a period.
+	// Text has no punctuation at its end. Whoever prints it adds a colon if a command follows, and otherwise a period.
 	Text string
 	// Command has the arguments of kubectl. EtcdPlaceholder stands for the name of the etcd.
 	Command string
 	// AddFlag is a flag of the plugin. The operation succeeds if it is repeated with this flag.
 	AddFlag string
-	// DropFlag is a flag that was refused. The command that repeats the operation leaves it out.
+	// DropFlag is a flag that has caused the refusal. The operation has to be repeated without it.
 	DropFlag string
 	// NoRetry means that repeating the same operation does not help, or does harm.
 	NoRetry bool

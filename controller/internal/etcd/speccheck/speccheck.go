@@ -41,9 +41,11 @@ func Invalid(spec etcdv1alpha2.EtcdClusterSpec, running *etcdv1alpha2.EtcdCluste
 		return strings.Join(problems(spec), "; ")
 	}
 
-	// An unchanged quota is not checked, and the quota is the only option with a check. The reason is that problems are
-	// compared by their messages, and the quota's message names the volume's size. So an old problem would look new if
-	// the volume grows but stays below the quota. It would also look new if the spec spells out etcd's default.
+	// Skip the check of an unchanged quota. Dropping all options does that, because no other option has a check.
+	//
+	// The comparison below is not enough for the quota, because it compares messages. For example, a quota of 8Gi
+	// exceeds a volume of 2Gi. If the volume grows to 4Gi, the message names the new size, and the old problem looks
+	// new. It also looks new if the spec only spells out etcd's default quota.
 	if specdiff.Quota(spec.Options) == specdiff.Quota(running.Spec.Options) {
 		spec.Options = nil
 	}

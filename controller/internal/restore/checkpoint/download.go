@@ -14,7 +14,8 @@ type DownloadCheck struct {
 	Result *downloadcheck.Result `json:"result,omitempty"`
 	// OfRollback means that the result is for the staged safety snapshot.
 	OfRollback bool `json:"ofRollback,omitempty"`
-	// QuorumAnswered means that a quorum of members answered when the check ended incomplete.
+	// QuorumAnswered means that a quorum of members answered when the result was saved. It is set only for the outcome
+	// Incomplete.
 	QuorumAnswered bool `json:"quorumAnswered,omitempty"`
 	// Warning is set if the check has not passed, and the restore has continued.
 	Warning string `json:"warning,omitempty"`

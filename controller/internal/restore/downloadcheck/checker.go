@@ -27,7 +27,8 @@ const (
 	// Limit is how long the creation of the Pod is retried, how long the Pod may take to start, and how long its
 	// container may then run.
 	Limit = time.Minute
-	// PollInterval is how often the Pod is read. The controller's cache has only the operator's Pods.
+	// PollInterval is how often the Pod is read. It has to be polled, because the controller's cache has only the
+	// operator's Pods.
 	PollInterval = 300 * time.Millisecond
 )
 
@@ -38,7 +39,8 @@ const policyName = "etcd-volume-reader.cozy-etcd.io"
 type Checker struct {
 	Client client.Client
 	Reader client.Reader // uncached
-	// Image is the controller's image. It is empty if the chart is older than the check, and so would refuse its Pod.
+	// Image is the controller's image. It is empty if the chart is older than the check. Such a chart would refuse the
+	// check's Pod.
 	Image string
 	// PullSecrets are the names of the controller's image pull Secrets.
 	PullSecrets []string
@@ -70,8 +72,9 @@ func (c *Checker) Start(ctx context.Context, target Target) (*Result, error) {
 		return nil, err
 	}
 
-	// The controller creates Pods only while its admission policy is active, which has to reject another command. The
-	// probe keeps the image, because a policy on registries could reject another image first.
+	// The controller creates Pods only while its admission policy is active. To test that, it submits a Pod with a
+	// forbidden command in a dry run, which the policy must deny. This probe keeps the image, because a policy on
+	// registries could reject another image first.
 	probe := pod.DeepCopy()
 	probe.Spec.Containers[0].Args = []string{"policy-probe"}
 	err := c.Client.Create(ctx, probe, client.DryRunAll)
@@ -89,7 +92,7 @@ func (c *Checker) Start(ctx context.Context, target Target) (*Result, error) {
 		return NotCreated(err), nil
 	}
 	if apierrors.IsAlreadyExists(err) {
-		return c.adopt(ctx, target)
+		return c.checkNameConflict(ctx, target)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("create the Pod of the download check: %w", err)
@@ -97,8 +100,9 @@ func (c *Checker) Start(ctx context.Context, target Target) (*Result, error) {
 	return nil, nil
 }
 
-// adopt returns a result if the existing Pod with the check's name is not the check's own.
-func (c *Checker) adopt(ctx context.Context, target Target) (*Result, error) {
+// checkNameConflict is called when the name of the check's Pod is taken. It returns nil if the check's own Pod has the
+// name, and otherwise a result that ends the check.
+func (c *Checker) checkNameConflict(ctx context.Context, target Target) (*Result, error) {
 	own, err := c.Pod(ctx, target.Cluster.Namespace, target.Owner.UID)
 	if err != nil {
 		return nil, err
@@ -114,8 +118,8 @@ func NotCreated(err error) *Result {
 	return &Result{Outcome: Incomplete, Cause: "its Pod cannot be created: " + status.Brief(err.Error())}
 }
 
-// Pod returns the Pod of a RestoreJob or an EtcdOpsRequest, or nil if there is none. A Pod that has only the name does
-// not count: its result proves nothing, and the admission policy may forbid its deletion.
+// Pod returns the Pod that runs the check for a RestoreJob or an EtcdOpsRequest, or nil if there is none. It ignores a
+// foreign Pod of the same name: its result proves nothing, and the admission policy may forbid its deletion.
 func (c *Checker) Pod(ctx context.Context, namespace string, owner types.UID) (*corev1.Pod, error) {
 	pod := &corev1.Pod{}
 	err := c.Reader.Get(ctx, client.ObjectKey{Namespace: namespace, Name: PodName(owner)}, pod)
@@ -158,7 +162,7 @@ func ResultOf(pod *corev1.Pod, now time.Time) *Result {
 		return &Result{Outcome: Incomplete, Cause: cause}
 	}
 
-	// A slow start must not take the time that the program needs to find out that its packets are dropped.
+	// The limit starts again when the container runs, because the program needs that time to detect dropped packets.
 	since := pod.CreationTimestamp.Time
 	if started, running := pods.RunningSince(pod, containerName); running {
 		since = started

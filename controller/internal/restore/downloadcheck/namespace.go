@@ -15,8 +15,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 )
 
-// addPullSecrets adds those of the controller's image pull Secrets that exist in the Pod's namespace. Any other name
-// would do harm, because only a Pod without pull Secrets gets those of its ServiceAccount.
+// addPullSecrets adds those of the controller's image pull Secrets that exist in the Pod's namespace. Naming a missing
+// Secret would do harm: a Pod that names any pull Secret does not get those of its ServiceAccount.
 func (c *Checker) addPullSecrets(ctx context.Context, pod *corev1.Pod) error {
 	for _, name := range c.PullSecrets {
 		reference := corev1.LocalObjectReference{Name: name}
@@ -37,7 +37,8 @@ func (c *Checker) addPullSecrets(ctx context.Context, pod *corev1.Pod) error {
 }
 
 // bypassAntiAffinity assigns the Pod to a member's node if that member's required anti-affinity selects the Pod. The
-// scheduler enforces such a term against the Pod too, and finds no node if each has a member. The kubelet ignores it.
+// scheduler would keep the Pod away from such members, and would find no node if every node has one. An assigned Pod
+// skips the scheduler, and the kubelet ignores anti-affinity.
 func (c *Checker) bypassAntiAffinity(ctx context.Context, pod *corev1.Pod) error {
 	members := &corev1.PodList{}
 	ofCluster := client.MatchingLabels{etcdv1alpha2.LabelCluster: pod.Labels[etcdv1alpha2.LabelCluster]}
@@ -52,7 +53,8 @@ func (c *Checker) bypassAntiAffinity(ctx context.Context, pod *corev1.Pod) error
 		if !occupiesNode || !repels(member, pod) {
 			continue
 		}
-		// A ready member shows that its node works. Under an alarm or without a quorum, no member is ready.
+		// Prefer a ready member, because its node is known to work. Any member will do otherwise, since none is ready
+		// under an alarm or without a quorum.
 		if host == nil || pods.Serving(member) {
 			host = member
 		}

@@ -27,8 +27,8 @@ const (
 	operatorPrefix = "etcd-operator.cozystack.io/"
 )
 
-// memberLabels are the labels that, beside the operator's own, identify a member to Services, disruption budgets,
-// affinities and monitors.
+// memberLabels identify a member to Services, disruption budgets, affinities and monitors. The check's Pod gets neither
+// these labels nor those with operatorPrefix, except for the cluster label.
 var memberLabels = []string{
 	"app.kubernetes.io/name",
 	"app.kubernetes.io/instance",
@@ -67,8 +67,9 @@ func (c *Checker) newPod(target Target) *corev1.Pod {
 	owner := target.Owner
 	owner.BlockOwnerDeletion = nil
 
-	// Nothing sets this condition. The operator's client Service selects all Pods with the cluster label, but sends
-	// traffic only to those that are ready. The headless Service lists the Pod regardless, as it does a snapshot's Pod.
+	// Nothing sets this condition, so the Pod never becomes ready and gets no etcd traffic. The operator's client
+	// Service selects all Pods with the cluster label, but uses only the ready ones. The headless Service lists the Pod
+	// regardless, as it does a snapshot's Pod.
 	neverReady := corev1.PodReadinessGate{ConditionType: backupsv1alpha1.LabelDownloadCheck}
 
 	return &corev1.Pod{

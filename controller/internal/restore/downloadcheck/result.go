@@ -1,5 +1,5 @@
 // Package downloadcheck finds out whether the first member of a restored cluster can download its snapshot. That member
-// runs in the tenant's namespace and is another program, so what the controller can read proves nothing.
+// is another program and runs in the tenant's namespace, so it can fail where the controller's own download works.
 //
 //   - pod.go builds a Pod with the member's network labels, credentials and CA bundle.
 //   - namespace.go adapts that Pod to the Secrets and the members in its namespace.
@@ -21,7 +21,7 @@ type Outcome string
 
 // These outcomes are reported by the Pod.
 const (
-	// Passed means that both ranges were downloaded.
+	// Passed means that two byte ranges of the object were downloaded. The operator downloads in ranges.
 	Passed Outcome = "Passed"
 	// Unreachable means that the Pod got no response from the store.
 	Unreachable Outcome = "Unreachable"
@@ -54,7 +54,8 @@ type Stakes struct {
 	LargestBytes int64
 }
 
-// Refusal returns why a restore must not continue after this result, or nil.
+// Refusal returns why a restore must not continue after this result, or nil. A restore that deletes no cluster is never
+// refused. An incomplete check refuses only the deletion of a cluster that has a quorum.
 func (r Result) Refusal(stakes Stakes) *observed.Problem {
 	if !stakes.ClusterExists {
 		return nil

@@ -327,18 +327,18 @@ func (insp *inspection) podCIDRIsTaken(c *comparedKey) bool {
 // keepsLiveIPAddress reports whether an IPAddress must be withheld. Either the live IPAddress is still in use, or the
 // snapshot's IPAddress would be stale, because its Service does not have this IP after the restore.
 func (insp *inspection) keepsLiveIPAddress(c *comparedKey) bool {
-	if insp.serviceHasIP(c, before) {
+	if insp.addressFitsFinalService(c, before) {
 		return true
 	}
 
 	address := c.on[after]
 	belongsToService := address.readable() && address.parent.Resource == services
-	return belongsToService && !insp.serviceHasIP(c, after)
+	return belongsToService && !insp.addressFitsFinalService(c, after)
 }
 
-// serviceHasIP takes the IPAddress on one side of a key, and reports whether the Service that it names has that IP
-// after the restore.
-func (insp *inspection) serviceHasIP(c *comparedKey, s side) bool {
+// addressFitsFinalService reports whether an IPAddress names a Service that has this IP after the restore. The side
+// selects only the IPAddress: the live one (before), or the snapshot's (after).
+func (insp *inspection) addressFitsFinalService(c *comparedKey, s side) bool {
 	address := c.on[s]
 	if address == nil || address.parent.Resource != services {
 		return false

@@ -78,9 +78,9 @@ type Objects interface {
 
 // Restores runs the checks of the RestoreJob that a request is going to create.
 type Restores interface {
-	// Precheck runs the checks of a Replace restore with these options. The snapshot does not exist yet, so the checks
-	// assume that it is like the expected one and is stored at source. Precheck changes nothing. A terminal fault is
-	// the refusal that the restore would end with.
+	// Precheck runs the checks of a Replace restore with these options, and changes nothing. The snapshot does not
+	// exist yet: source says where it will be stored, and expected describes it. A terminal fault is the refusal that
+	// the restore would end with.
 	Precheck(ctx context.Context, cluster types.NamespacedName, options *runtime.RawExtension, source location.Source,
 		expected verifier.Verified) error
 	// Blocked explains why no RestoreJob may be created now. It returns an empty string if nothing prevents that.
@@ -102,8 +102,9 @@ type Member struct {
 	specdiff.Member
 	// Answer is the response to the status call, or the error of that call. QueryMembers sets it.
 	Answer observed.MemberStatus
-	// Done records that the request has been applied to the member, for a change whose result cannot be observed. The
-	// request's status keeps the value. If the controller crashes before it writes the status, the change is repeated.
+	// Done records that the request has been applied to the member. It is for changes whose result cannot be observed.
+	// The request's status keeps the value. If the controller crashes before it writes the status, the change is
+	// repeated.
 	Done bool
 	// SizeBefore is the size of the member's database when this request started to defragment it, and 0 until then.
 	// The request's status keeps the value.

@@ -15,7 +15,7 @@ import (
 // Handler implements one type of request. It must set Current, and either Outcome or Desired. The fields CopyValues,
 // Apply and ClusterStep select how it changes the cluster, and each of them starts a group of related fields.
 //
-// A function that explains something returns an empty string or nil if there is nothing to explain.
+// Several functions explain a problem. They return an empty string or nil if there is no problem.
 type Handler struct {
 	// Outcome completes a sentence in messages, such as "were restarted" in "2 of 3 members were restarted".
 	Outcome string
@@ -56,8 +56,8 @@ type Handler struct {
 	// for as long as it can.
 	IfInterrupted string
 
-	// ClusterStep scales the cluster, or backs it up and hands over to a RestoreJob that recreates it. The Impact of a
-	// recreation is Online, because the RestoreJob checks the members itself.
+	// ClusterStep changes the cluster as a whole. It either scales the cluster, or backs it up and lets a RestoreJob
+	// recreate it. A recreation sets Impact to Online, because the RestoreJob checks the members itself.
 	ClusterStep *ClusterStep
 	// Propose describes the request and how to confirm it.
 	Propose func(*Context) Proposal

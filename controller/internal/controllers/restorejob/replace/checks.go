@@ -27,7 +27,8 @@ import (
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=restorejobs,verbs=create
 
-// stuckPodGrace is how long after its start a restore waits for a member's node to come back, before it is refused.
+// stuckPodGrace is how long a restore waits for a member's node to come back, counted from the start of the restore.
+// After that, the restore is refused.
 const stuckPodGrace = time.Minute
 
 // Check returns why the verified snapshot cannot replace the captured cluster, or nil. Restores, dry runs and prechecks
@@ -62,8 +63,9 @@ func Check(ctx context.Context, rc *steps.Context) (*observed.Problem, error) {
 		return problem, nil
 	}
 
-	// This check takes 16 requests and lists all Nodes, so it does not run in every reconcile.
-	// A dry run has passed it before its download check began, and the Pod of that check would count against quotas.
+	// checkMembersCanStart takes 16 requests and lists all Nodes, so it runs only before the staging and before the
+	// deletion. A dry run never stages, so it stops repeating the call once its download check has begun. The Pod of
+	// that check would count against quotas.
 	downloadCheckBegun := rc.State.Download.PodExists || cp.DownloadCheck.Result != nil
 	beforeStaging := cp.Staged == nil && !downloadCheckBegun
 	aboutToDelete := rc.State.Gates.Fenced
@@ -154,7 +156,8 @@ func checkFit(cp *checkpoint.Checkpoint, minors []string) (*observed.Problem, er
 		StorageVersion: verified.Minor,
 		Auth:           artifact.Auth{Enabled: verified.AuthEnabled},
 	}
-	// The alarm CORRUPT counts only if a live cluster would be replaced. Otherwise such data are better than none.
+	// The alarm CORRUPT counts only if a live cluster would be replaced. Without a cluster, corrupt data are better
+	// than none.
 	replacesLiveCluster := cp.PreviousUID != ""
 	if verified.CorruptMember != "" && replacesLiveCluster {
 		facts.Alarms = []artifact.Alarm{{MemberID: verified.CorruptMember, Type: artifact.AlarmCorrupt}}
@@ -206,8 +209,8 @@ func checkMembersCanStart(ctx context.Context, rc *steps.Context) error {
 		return nil
 	}
 
-	// The nodes are not checked while a Pod would not terminate. Check reports that Pod first, and its node may still
-	// come back.
+	// The nodes are not checked while a member's Pod would not terminate, because its node may still come back. The
+	// function Check reports such a Pod.
 	if checkPodsCanTerminate(ctx, rc) == nil {
 		return rc.Preflight().CheckNodes(ctx, cluster, rc.State.Cluster.ReadyMembers)
 	}

@@ -61,15 +61,16 @@ var AwaitDownloadRules = []steps.Rule{
 	},
 }
 
-// downloadCheckDue reports whether the check has no result, and the object to download is there. That is the staged
-// snapshot. A dry run stages nothing, and uses the Backup's object.
+// downloadCheckDue reports whether the check has no result yet, and can begin. A restore must first stage the snapshot
+// that the check downloads. A dry run stages nothing, so its check downloads the Backup's own snapshot.
 func downloadCheckDue(s state.Observed) bool {
 	objectReady := s.Gates.Staged || s.Checkpoint.DryRun
 	return s.Download.Pending && objectReady
 }
 
-// needsDownloadResultNow reports whether the next rules have to wait for a running check. The report of a dry run has
-// its result. And if the safety snapshot has failed, the check may name the cause, since both need the store.
+// needsDownloadResultNow reports whether the next rules have to wait for a running check. A dry run waits, because its
+// report includes the result. A restore waits if its safety snapshot has failed: both need the store, so the check may
+// name the cause.
 func needsDownloadResultNow(s state.Observed) bool {
 	running := s.Download.Pending && s.Download.PodExists
 	safetyFailed := s.Safety.Problem != ""
@@ -125,7 +126,8 @@ func ObserveDownload(ctx context.Context, rc *steps.Context) error {
 	return nil
 }
 
-// downloadPending reports whether the restore lacks a result for the object that it has to check.
+// downloadPending reports whether the restore lacks a result for the object that it has to check. A passed check is
+// repeated if the safety snapshot turns out to be the object to check.
 func downloadPending(cp *checkpoint.Checkpoint) bool {
 	check := cp.DownloadCheck
 	if check.Result == nil {
@@ -134,8 +136,9 @@ func downloadPending(cp *checkpoint.Checkpoint) bool {
 	return check.Result.Outcome == downloadcheck.Passed && checksRollback(cp) && !check.OfRollback
 }
 
-// checksRollback reports whether the object to check is the staged safety snapshot. That is so if only the rollback
-// needs a second range, because a store may refuse that range only for large objects.
+// checksRollback reports whether the object to check is the staged safety snapshot. The operator downloads a large
+// object in several byte ranges, and a store may refuse the second range. So the safety snapshot is checked if it needs
+// a second range and the snapshot to restore does not.
 func checksRollback(cp *checkpoint.Checkpoint) bool {
 	if !cp.Staged.Stored() || !cp.Safety.Ready() {
 		return false
@@ -159,7 +162,7 @@ func startDownloadCheck(ctx context.Context, rc *steps.Context) error {
 		if !cp.DryRun {
 			return err
 		}
-		// Check has just passed the same step in a dry run, and reports the error if it persists.
+		// The function Check has just passed this step without writing. If the error persists, Check reports it.
 		return recordDownloadResult(ctx, rc, *downloadcheck.NotCreated(err))
 	}
 
@@ -227,7 +230,7 @@ func recordPodResult(ctx context.Context, rc *steps.Context) error {
 	return recordDownloadResult(ctx, rc, *rc.DownloadResult)
 }
 
-// recordDownloadResult saves a result. One that has not passed and does not refuse the restore becomes a warning.
+// recordDownloadResult saves a result. If the check has not passed but the restore may continue, it also warns.
 func recordDownloadResult(ctx context.Context, rc *steps.Context, result downloadcheck.Result) error {
 	check := &rc.Checkpoint.DownloadCheck
 	*check = checkpoint.DownloadCheck{Result: &result, OfRollback: checksRollback(rc.Checkpoint)}

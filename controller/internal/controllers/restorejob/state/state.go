@@ -157,7 +157,7 @@ type Checkpoint struct {
 	// Backup is the name of the restored Backup.
 	Backup  string
 	Timeout time.Duration
-	// Waited is how long the restore has waited for a worker that other restores used. It extends the deadline.
+	// Waited is how long the restore has waited because other restores occupied the workers. It extends the deadline.
 	Waited time.Duration
 	// UnsavedWait is the part of Waited that is not saved yet.
 	UnsavedWait time.Duration
@@ -166,7 +166,7 @@ type Checkpoint struct {
 
 	// SHA256 is the digest of the captured cluster.
 	SHA256 string
-	// OldUID and OldClusterID identify the cluster to delete. That is the captured cluster, or in a rollback the
+	// OldUID and OldClusterID identify the cluster to delete: normally the captured cluster, and in a rollback the
 	// cluster that failed.
 	OldUID       string
 	OldClusterID string
@@ -225,7 +225,8 @@ type Checkpoint struct {
 
 	// Outcome is nil until it is decided how the restore ends.
 	Outcome *Outcome
-	// Superseded names the checkpoint of an earlier restore, which the success of this restore has made obsolete.
+	// Superseded names a checkpoint that an earlier restore has kept. The success of this restore has made that
+	// checkpoint obsolete.
 	Superseded string
 	// UninstallNote says what is left after an uninstall timed out.
 	UninstallNote string
@@ -265,7 +266,7 @@ type Download struct {
 	PodExists   bool
 	PodDeleting bool
 	PodFinished bool
-	// PodOutdated reports that the Pod tries the staged snapshot, although the safety snapshot is the one to check.
+	// PodOutdated reports that the Pod downloads the snapshot to restore, but the check now needs the safety snapshot.
 	PodOutdated bool
 }
 
@@ -373,7 +374,8 @@ type Safety struct {
 	Complete bool
 	// Detail is the operator's message.
 	Detail string
-	// Orphaned reports that the restore has ended before the snapshot got its Backup, and has yet to deal with that.
+	// Orphaned reports that the restore has ended before the snapshot got its Backup. The rule SettleSafety has yet to
+	// deal with the snapshot.
 	Orphaned bool
 	// MayUpload reports that the Pod of an orphaned snapshot may still finish its upload.
 	MayUpload bool

@@ -132,7 +132,8 @@ func decideRemoveFinalizer(state.Observed) Decision {
 }
 
 // DeleteStaged deletes a staged snapshot, which is the copy in S3 that a recreated cluster starts from. It saves the
-// result in the checkpoint. It tries only once, so that the job can end. The periodic sweep retries a failed deletion.
+// result in the checkpoint. A failed deletion is only a warning, so that the job can end. The periodic sweep retries
+// the deletion.
 func (rc *Context) DeleteStaged(ctx context.Context, cp *checkpoint.Checkpoint, staged *verifier.StagedSnapshot) error {
 	if err := rc.Staging().Delete(ctx, cp, staged.Key); err != nil {
 		// If the controller is shutting down, the attempt does not count, and the next leader tries again.
@@ -190,8 +191,8 @@ func deleteSupersededCheckpoint(ctx context.Context, rc *Context) error {
 	return rc.deleteCheckpoint(ctx, older)
 }
 
-// cancelDownloadCheck deletes the Pod of a restore that has ended during its download check. A failure must not keep
-// the job from ending: the Pod has a deadline, and is deleted with the job.
+// cancelDownloadCheck deletes the Pod of the download check, if it still exists. A failure is only logged, so that the
+// job can end. The Pod has a deadline, and is deleted with the job anyway.
 func cancelDownloadCheck(ctx context.Context, rc *Context) {
 	if rc.Downloads == nil {
 		return

@@ -84,7 +84,7 @@ func AnyControlPlane(matches func(observed.ControlPlane) bool) func(state.Observ
 // needsHalfRestoredAnnotation reports whether a control plane ends half restored, and the annotation that says so is
 // missing or covers too little.
 func needsHalfRestoredAnnotation(s state.Observed, controlPlane observed.ControlPlane) bool {
-	if !leavesHalfRestored(s, controlPlane) {
+	if !mustStayStopped(s, controlPlane) {
 		return false
 	}
 	if !controlPlane.HalfRestored {
@@ -99,11 +99,11 @@ func needsHalfRestoredAnnotation(s state.Observed, controlPlane observed.Control
 
 // needsOwnerResume reports whether the restore has yet to resume the KamajiControlPlane that owns a control plane.
 func needsOwnerResume(s state.Observed, controlPlane observed.ControlPlane) bool {
-	return controlPlane.OwnerSuspendedByJob && !leavesHalfRestored(s, controlPlane)
+	return controlPlane.OwnerSuspendedByJob && !mustStayStopped(s, controlPlane)
 }
 
 func needsScaleUp(s state.Observed, controlPlane observed.ControlPlane) bool {
-	return controlPlane.ScaledDownByJob && !leavesHalfRestored(s, controlPlane)
+	return controlPlane.ScaledDownByJob && !mustStayStopped(s, controlPlane)
 }
 
 // AllStopped reports whether no control plane has an API server left, and none can start an API server.
@@ -143,9 +143,9 @@ func EndsHalfRestored(s state.Observed) bool {
 	return s.Checkpoint.WriteIntended && s.Checkpoint.Written == nil
 }
 
-// leavesHalfRestored reports whether the restore ends with only some of a control plane's keys in etcd. Either the
-// write is unfinished, or the Backup itself has only some of the keys.
-func leavesHalfRestored(s state.Observed, controlPlane observed.ControlPlane) bool {
+// mustStayStopped reports whether the restore ends with only some of a control plane's keys in etcd. There are two
+// causes: the write is unfinished (EndsHalfRestored), or the Backup itself has only some of the keys.
+func mustStayStopped(s state.Observed, controlPlane observed.ControlPlane) bool {
 	// How the restore ends is known only once it is Decided, which means that its outcome is recorded.
 	if !state.Decided(s) {
 		return false
@@ -155,9 +155,12 @@ func leavesHalfRestored(s state.Observed, controlPlane observed.ControlPlane) bo
 	}
 
 	wroteAllKeys := s.Checkpoint.Written != nil
-	replacedCluster := s.Checkpoint.DeleteIntended && s.Checkpoint.Outcome.Reason != backupsv1alpha1.ReasonRolledBack
-	hasBackupData := wroteAllKeys || replacedCluster
-	return hasBackupData && slices.Contains(s.Live.HalfInBackup, controlPlane.Name)
+	// Unlike in Replaced, a failed restore counts too. It can leave a cluster that serves the Backup's data, as with
+	// the reason Incomplete. Only a rollback is known to have brought the previous data back.
+	rolledBack := s.Checkpoint.Outcome.Reason == backupsv1alpha1.ReasonRolledBack
+	mayHaveReplacedCluster := s.Checkpoint.DeleteIntended && !rolledBack
+	mayHaveBackupData := wroteAllKeys || mayHaveReplacedCluster
+	return mayHaveBackupData && slices.Contains(s.Live.HalfInBackup, controlPlane.Name)
 }
 
 // WasScaledDown reports whether the restore has scaled control planes down and has yet to record their downtime. It is

@@ -21,7 +21,7 @@ func controlPlanesNote(s state.Observed) string {
 
 	var halfInBackup []string
 	for _, controlPlane := range s.Live.ControlPlanes {
-		if leavesHalfRestored(s, controlPlane) {
+		if mustStayStopped(s, controlPlane) {
 			halfInBackup = append(halfInBackup, controlPlane.Name)
 		}
 	}

@@ -118,8 +118,8 @@ type snapshotSource struct {
 	close         func() error
 }
 
-// openSource prepares a snapshot of the member. The snapshot comes from the member's volume if the request has read
-// that volume, which it does only for a member that does not respond. Otherwise it comes from the member's etcd.
+// openSource prepares a snapshot of the member. Normally the snapshot comes from the member's etcd. If the member does
+// not respond and the request has read its volume, the snapshot comes from that volume.
 func openSource(ctx context.Context, h *handler.Context, m *handler.Member) (snapshotSource, error) {
 	if knownVolume(h, m) != nil {
 		return openVolume(ctx, h, m)
@@ -186,7 +186,7 @@ func takeBackup(ctx context.Context, h *handler.Context, member *handler.Member,
 	request.Name = name
 	request.Snapshot = name
 	request.TakenAt = metav1.NewTime(h.Now)
-	// The label marks the Backup as this controller's, rather than as one of Cozystack's built-in driver.
+	// The label tells this controller's Backups from those of Cozystack's built-in driver.
 	request.Labels = map[string]string{backupsv1alpha1.LabelDriver: backupsv1alpha1.LabelDriverUs}
 	request.Artifact = backupsv1alpha1.BackupArtifact{
 		URI:       destination.URI(name),

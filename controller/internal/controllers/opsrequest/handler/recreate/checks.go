@@ -78,7 +78,8 @@ func checkBeforeScaleDown(ctx context.Context, h *handler.Context) error {
 		}
 	}
 
-	// While the scale-down has to wait, each retry would start another Pod.
+	// Put off the download check while the scale-down is blocked. A finished check deletes its Pod, so each retry would
+	// start another one.
 	if whyNoScaleDown(h) != "" {
 		return nil
 	}
@@ -86,7 +87,8 @@ func checkBeforeScaleDown(ctx context.Context, h *handler.Context) error {
 	return h.Restores.CheckDownload(ctx, *owner, h.Cluster, probe)
 }
 
-// probeObject returns the object that stands in for the snapshot in the checks, under a name of its own.
+// probeObject returns the location of the object that stands in for the snapshot in the checks. Its name differs from
+// the snapshot's.
 func probeObject(ctx context.Context, h *handler.Context) (location.Source, error) {
 	request, err := backupRequest(ctx, h)
 	if err != nil {
@@ -105,7 +107,8 @@ func cleanUpDownloadCheck(ctx context.Context, h *handler.Context) error {
 	if err != nil {
 		return err
 	}
-	// A request that has got as far as its RestoreJob has cleaned up already, unless it has abandoned the check.
+	// A request that has created its RestoreJob has normally finished the check, which cleans up after itself. A
+	// remaining Pod shows that the request has abandoned the check.
 	if !hasPod && h.Request.Status.RestoreJob != "" {
 		return nil
 	}
@@ -117,8 +120,8 @@ func cleanUpDownloadCheck(ctx context.Context, h *handler.Context) error {
 	return h.Restores.CleanUpDownloadCheck(ctx, h.Request.Namespace, h.Request.UID, probe)
 }
 
-// checkUnblocked returns a waiting fault while Cozystack's built-in driver could take the RestoreJob, and delete the
-// cluster again.
+// checkUnblocked returns a waiting fault while no RestoreJob may be created. That is so while Cozystack's built-in
+// driver could also run the job, and delete the cluster a second time.
 func checkUnblocked(ctx context.Context, h *handler.Context) error {
 	if h.Restores == nil {
 		return nil

@@ -75,8 +75,8 @@ func (c specChange) takeStep(ctx context.Context, h *handler.Context) error {
 		return nil
 	}
 
-	// An error from the creation has no time limit. The RestoreJob may exist despite the error, and the control planes
-	// must then stay scaled down.
+	// This error does not go through terminalAfterTimeout. The RestoreJob may exist despite the error, and the control
+	// planes must then stay scaled down.
 	return createRestoreJob(ctx, h, c.jobOptions(h))
 }
 
@@ -141,8 +141,8 @@ func (c specChange) admit(ctx context.Context, h *handler.Context) (*handler.Ref
 	)
 }
 
-// checkGit refuses a change that is not in Git. The Etcd would ask to revert the change, which would cause a second
-// outage.
+// checkGit refuses a change that is not in Git, if the cluster is in GitOps mode. The Etcd from Git would ask to revert
+// the change, which would cause a second outage.
 func (c specChange) checkGit(ctx context.Context, h *handler.Context) (*handler.Refusal, error) {
 	inGit, err := h.GitSpec(ctx)
 	if err != nil {
