@@ -42,6 +42,7 @@ func (w *wiring) setupBackups() {
 		Locks:              w.cachedLocks(),
 	})
 	w.add("the cleanup of cancelled snapshots", &backupjob.OrphanCleaner{
+		Events:  w.events,
 		Reader:  w.live,
 		Sources: w.sources,
 		Now:     time.Now,

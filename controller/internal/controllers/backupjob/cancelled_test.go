@@ -6,8 +6,10 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/events"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/controller-runtime/pkg/event"
@@ -18,6 +20,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 )
 
@@ -43,7 +46,7 @@ func (q *fakeDelayedQueue) AddAfter(request reconcile.Request, _ time.Duration) 
 	q.requests = append(q.requests, request)
 }
 
-func TestTheObjectOfACancelledSnapshotIsDeleted(t *testing.T) {
+func TestTheObjectOfACancelledSnapshotIsDeletedOnlyIfANewerBackupExists(t *testing.T) {
 	const key = "a/etcd/job-01234567.db"
 	strategy := &strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: "s3"}}
 	strategy.Spec.Template.Destination.S3 = &strategyv1alpha1.EtcdS3{
@@ -61,28 +64,69 @@ func TestTheObjectOfACancelledSnapshotIsDeleted(t *testing.T) {
 	backup := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "imported"}}
 	backup.Status.Artifact = &backupsv1alpha1.BackupArtifact{URI: "s3://primary/" + key}
 	snapshot := &etcdv1alpha2.EtcdSnapshot{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "job-01234567"}}
+	completeSnapshot := snapshot.DeepCopy()
+	completeSnapshot.Status.Phase = etcdv1alpha2.SnapshotComplete
+	terminatingSnapshot := completeSnapshot.DeepCopy()
+	terminatingSnapshot.Finalizers = []string{metav1.FinalizerDeleteDependents}
+	terminatingSnapshot.DeletionTimestamp = new(metav1.Now())
+	uploader := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "uploader"}}
+	uploader.Labels = map[string]string{batchv1.JobNameLabel: snapshot.Name + "-snapshot"}
 
+	now := time.Unix(1_000_000, 0)
+	cluster := etcdv1alpha2.WholeCluster()
+	cluster.SetNamespace("a")
+	cluster.SetName("etcd")
+	cluster.SetUID("cluster")
+	recreated := cluster.DeepCopy()
+	recreated.SetCreationTimestamp(metav1.NewTime(now.Add(time.Second)))
+
+	newer := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "next"}}
+	newer.Labels = map[string]string{backupsv1alpha1.LabelApplication: "etcd"}
+	newer.Spec.DriverMetadata = map[string]string{backupsv1alpha1.MetadataLineage: lineage.OfCluster(cluster)}
+	newer.Spec.TakenAt.Time = now.Add(time.Minute)
+	newer.Status.Phase = backupsv1alpha1.BackupReady
+	older := newer.DeepCopy()
+	older.Spec.TakenAt.Time = now.Add(-time.Minute)
+	unusable := newer.DeepCopy()
+	unusable.Status.Phase = ""
+	superseded := func(more ...client.Object) []client.Object { return append(more, namespace, cluster, newer) }
+
+	type outcome struct{ kept, retried, reported bool }
+	kept := outcome{kept: true}
+	awaited := outcome{kept: true, retried: true}
+	reported := outcome{kept: true, retried: true, reported: true}
 	for name, c := range map[string]struct {
 		fails, recorded bool
 		objects         []client.Object
-		wantKept        bool
+		want            outcome
 	}{
-		"the job is deleted":             {objects: []client.Object{namespace}},
-		"the job fails":                  {fails: true, objects: []client.Object{namespace}},
-		"the job had created its Backup": {recorded: true, objects: []client.Object{namespace}, wantKept: true},
-		"a Backup refers to the object":  {objects: []client.Object{namespace, backup}, wantKept: true},
-		"the EtcdSnapshot remains":       {objects: []client.Object{namespace, snapshot}, wantKept: true},
-		"the namespace was deleted":      {wantKept: true},
+		"the job is deleted":              {objects: superseded()},
+		"the job fails":                   {fails: true, objects: superseded()},
+		"the job had created its Backup":  {recorded: true, objects: superseded(), want: kept},
+		"a Backup refers to the object":   {objects: superseded(backup), want: kept},
+		"a complete EtcdSnapshot remains": {objects: superseded(completeSnapshot), want: kept},
+		"the namespace was deleted":       {objects: []client.Object{cluster, newer}, want: kept},
+		"the EtcdSnapshot still runs":     {objects: superseded(snapshot), want: awaited},
+		"the EtcdSnapshot is terminating": {objects: superseded(terminatingSnapshot), want: awaited},
+		"the Pod may still upload":        {objects: superseded(uploader), want: awaited},
+		"it is the only snapshot":         {objects: []client.Object{namespace, cluster}, want: reported},
+		"the Backup is older":             {objects: []client.Object{namespace, cluster, older}, want: reported},
+		"the newer Backup is unusable":    {objects: []client.Object{namespace, cluster, unusable}, want: reported},
+		"the cluster was deleted":         {objects: []client.Object{namespace, newer}, want: reported},
+		"the cluster was recreated":       {objects: []client.Object{namespace, recreated, newer}, want: reported},
 	} {
 		t.Run(name, func(t *testing.T) {
 			builder := fake.NewClientBuilder().WithScheme(api.NewScheme())
 			fakeAPI := builder.WithObjects(strategy, class).WithObjects(c.objects...).Build()
 			bucket := fakeOrphanStore{key: true}
 			sources := location.Resolver{Client: fakeAPI, Reader: fakeAPI}
-			cleaner := &OrphanCleaner{Reader: fakeAPI, Sources: sources, Store: bucket, Now: time.Now}
+			recorder := events.NewFakeRecorder(2)
+			cleaner := &OrphanCleaner{Reader: fakeAPI, Sources: sources, Store: bucket, Events: recorder}
+			cleaner.Now = func() time.Time { return now }
 
 			job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "job"}}
 			job.UID = "01234567"
+			job.CreationTimestamp = metav1.NewTime(now)
 			job.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: "Etcd", Name: "etcd"}
 			job.Spec.BackupClassName = "gold"
 			stored := metav1.Condition{Type: backupsv1alpha1.ConditionSnapshotStored, Status: metav1.ConditionFalse}
@@ -99,12 +143,20 @@ func TestTheObjectOfACancelledSnapshotIsDeleted(t *testing.T) {
 			} else {
 				cleaner.jobHandler().Delete(t.Context(), event.DeleteEvent{Object: job}, queue)
 			}
+			var got outcome
 			for _, request := range queue.requests {
-				result, err := cleaner.Reconcile(t.Context(), request)
-				require.NoError(t, err)
-				require.Zero(t, result)
+				for range 2 {
+					result, err := cleaner.Reconcile(t.Context(), request)
+					require.NoError(t, err)
+					got.retried = result.RequeueAfter > 0
+				}
 			}
-			require.Equal(t, c.wantKept, bucket[key])
+			got.kept = bucket[key]
+			got.reported = len(recorder.Events) == 1
+			require.Equal(t, c.want, got)
+			if got.reported {
+				require.Contains(t, <-recorder.Events, "s3://primary/"+key)
+			}
 		})
 	}
 }

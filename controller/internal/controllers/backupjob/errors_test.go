@@ -99,6 +99,7 @@ func TestForbiddenBackupFailsAtTheDeadline(t *testing.T) {
 	refusal = apierrors.NewForbidden(schema.GroupResource{Resource: "backups"}, "nightly", errors.New("exceeded quota: count/backups"))
 	s.reconcile(j)
 	s.requireFailed(j, backupsv1alpha1.ReasonDeadlineExceeded, "exceeded quota")
+	require.Contains(t, j.Status.Message, "the snapshot's object s3://")
 	require.NotEmpty(t, s.snapshot(j).Name, "the stored object can still be found")
 }
 

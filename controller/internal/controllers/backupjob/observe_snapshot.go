@@ -71,6 +71,9 @@ func setSnapshotFacts(facts *SnapshotFacts, job *backupsv1alpha1.BackupJob, snap
 	if ready != nil {
 		facts.FinishedAt = ready.LastTransitionTime.Time
 	}
+	if destination, ok := backupstrategy.DestinationOf(snapshot.Spec); ok {
+		facts.URI = destination.URI(snapshot.Name)
+	}
 	if _, err := backupstrategy.Artifact(snapshot); err != nil {
 		facts.Invalid = err.Error()
 	}

@@ -174,6 +174,8 @@ type SnapshotFacts struct {
 	FinishedAt time.Time
 	// Invalid says why the artifact of a complete snapshot is invalid.
 	Invalid string
+	// URI is where a complete snapshot was uploaded.
+	URI string
 }
 
 // BackupFacts describe the Backup that has the job's name.

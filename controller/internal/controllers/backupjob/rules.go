@@ -157,7 +157,7 @@ func succeeded(s Observed) Decision {
 
 func deadlineExceeded(s Observed) Decision {
 	return decide.Fail(backupsv1alpha1.ReasonDeadlineExceeded,
-		"not finished within %s of its start; last status: %s", s.Limits.Deadline, s.Job.Blocker)
+		"not finished within %s of its start; last status: %s%s", s.Limits.Deadline, s.Job.Blocker, s.uploadNote())
 }
 
 func (rc *reconcileContext) deleteSnapshot(ctx context.Context) error {

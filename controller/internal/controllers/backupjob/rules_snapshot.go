@@ -3,12 +3,14 @@ package backupjob
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"strings"
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -93,6 +95,14 @@ func (s Observed) snapshotIsSlow() bool {
 	return s.Snapshot.Exists && s.hasReached(s.slowAt())
 }
 
+// uploadNote ends the message of a job that fails although its snapshot is complete. It is empty for any other job.
+func (s Observed) uploadNote() string {
+	if !s.snapshotComplete() || s.Snapshot.URI == "" {
+		return ""
+	}
+	return "; the snapshot's object " + s.Snapshot.URI + " is kept without a Backup"
+}
+
 func snapshotForeign(s Observed) Decision {
 	return decide.Fail(backupsv1alpha1.ReasonSnapshotForeign,
 		"EtcdSnapshot %q exists and is not controlled by this BackupJob: remove it and create another BackupJob",
@@ -113,11 +123,19 @@ func snapshotFailed(s Observed) Decision {
 }
 
 func artifactInvalid(s Observed) Decision {
-	return decide.Fail(backupsv1alpha1.ReasonArtifactInvalid, "%s", s.Snapshot.Invalid).With(StageSnapshot)
+	return decide.Fail(backupsv1alpha1.ReasonArtifactInvalid, "%s%s", s.Snapshot.Invalid, s.uploadNote()).
+		With(StageSnapshot)
 }
 
 func succeedWithBackup(s Observed) Decision {
-	return succeeded(s).WithAction(action{Name: "StoreBackup", Do: (*reconcileContext).storeBackup})
+	store := func(rc *reconcileContext, ctx context.Context) error {
+		err := rc.storeBackup(ctx)
+		if fault.ClassOf(err) == fault.Terminal {
+			return fmt.Errorf("%w; the snapshot was uploaded to %s", err, s.Snapshot.URI)
+		}
+		return err
+	}
+	return succeeded(s).WithAction(action{Name: "StoreBackup", Do: store})
 }
 
 // snapshotUnreachable fails the job instead of waiting, because the job holds the etcd's lock, which a restore or a

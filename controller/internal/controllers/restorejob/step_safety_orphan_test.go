@@ -1,12 +1,15 @@
 package restorejob
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
@@ -79,4 +82,21 @@ func TestACompleteSafetySnapshotOfACancelledRestoreBecomesABackup(t *testing.T) 
 	require.NotNil(t, f.backup("again"))
 	require.Equal(t, []any{safety.Source.Key}, f.storedKeys())
 	require.Empty(t, f.checkpoints())
+}
+
+func TestASafetySnapshotWhoseBackupIsRefusedIsDeletedIfItsClusterRemains(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	safety := f.deleteJobDuringSafetySnapshot(etcdv1alpha2.SnapshotComplete)
+	f.stored.Store(safety.Source.Key, true)
+	f.failWrite = func(write string, _ client.Object) error {
+		if write != "create Backup" {
+			return nil
+		}
+		return apierrors.NewForbidden(schema.GroupResource{}, "again", errors.New("exceeded quota"))
+	}
+
+	f.run("again", jobIsGone)
+	require.Empty(t, f.checkpoints())
+	require.Empty(t, f.storedKeys())
 }

@@ -182,7 +182,7 @@ func isSafetySnapshot(cp *checkpoint.Checkpoint, key string) bool {
 }
 
 // deleteOrphanedSafety deletes the object of a safety snapshot whose restore ended before it created the Backup. The
-// object stays if a Backup may refer to it after all.
+// object stays if a Backup may refer to it after all, or if the cluster that it was taken from is gone.
 func (c *Cleaner) deleteOrphanedSafety(ctx context.Context, cp *checkpoint.Checkpoint) error {
 	ctx, cancel := context.WithTimeout(ctx, deleteTimeout)
 	defer cancel()
@@ -202,12 +202,39 @@ func (c *Cleaner) deleteOrphanedSafety(ctx context.Context, cp *checkpoint.Check
 	if errors.Is(err, store.ErrNotFound) {
 		return nil
 	}
+
+	target := actionlog.S3Object(source.Bucket, source.Key)
+	clusterRemains, err := c.safetyClusterRemains(ctx, cp)
+	if err != nil {
+		return err
+	}
+	if !clusterRemains {
+		job := &backupsv1alpha1.RestoreJob{
+			ObjectMeta: metav1.ObjectMeta{Namespace: cp.Job.Namespace, Name: cp.Job.Name, UID: cp.Job.UID},
+		}
+		c.Events.Eventf(job, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonSnapshotStored, "Restore",
+			"the safety snapshot %s has no Backup, and is kept because its EtcdCluster was deleted. "+
+				"It may be the last copy of that data. Delete it when you no longer need it", target)
+		return nil
+	}
+
 	if err := c.Artifacts.Remove(ctx, cp.Job.Namespace, source); err != nil {
 		return err
 	}
-	target := actionlog.S3Object(source.Bucket, source.Key)
 	actionlog.Log(ctx, actionlog.Delete, target, "deleted the cancelled safety snapshot "+target)
 	return nil
+}
+
+// safetyClusterRemains reports whether the EtcdCluster of the safety snapshot still exists, and is not being deleted.
+func (c *Cleaner) safetyClusterRemains(ctx context.Context, cp *checkpoint.Checkpoint) (bool, error) {
+	cluster, err := lineage.RunningCluster(ctx, c.Reader, cp.Job.Namespace, cp.Application)
+	if err != nil {
+		return false, err
+	}
+	if cluster == nil {
+		return false, nil
+	}
+	return cluster.GetUID() == cp.Safety.ClusterUID && cluster.GetDeletionTimestamp().IsZero(), nil
 }
 
 // deleteObject deletes an object in S3 with the tenant's credentials. If they are missing or invalid, it tries again

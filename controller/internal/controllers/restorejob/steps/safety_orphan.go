@@ -56,6 +56,7 @@ func decideAwaitCancelledUpload(s state.Observed) Decision {
 
 // settleOrphanedSafety records a complete safety snapshot as a Backup, because it may be the last copy of its data. If
 // the snapshot is incomplete, or the API server refuses the Backup, it deletes the snapshot's S3 object instead.
+// Rather than delete the last copy of a deleted cluster, staging.Cleaner keeps the object and names it in a warning.
 func settleOrphanedSafety(ctx context.Context, rc *Context) error {
 	if rc.State.Safety.Complete {
 		err := storeSafety(ctx, rc)
