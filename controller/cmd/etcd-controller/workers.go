@@ -36,6 +36,7 @@ func (w *wiring) newQueue(local worker.Environment) (*worker.Queue, error) {
 			return nil, err
 		}
 		o.Launcher = launcher
+		o.SpareBytes = workerjobs.SpareBytesOf(w.scratchDir, launcher.Template)
 		w.collect(w.mgr.Add(launcher))
 	}
 	return worker.NewQueue(o), nil

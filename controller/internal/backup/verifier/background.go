@@ -69,6 +69,7 @@ func (v *Verifier) inBackground(
 	attempt := func(ctx context.Context, w *worker.Worker) error { return task.runAttempt(ctx, w, do) }
 	asIfLarge := needs
 	asIfLarge.SnapshotBytes = max(needs.SnapshotBytes, v.Workers.SmallBytes+1)
+	asIfLarge.NoFallback = true // The task has killed the controller, or has not fitted into it.
 	if task.Interruptions != 0 {
 		return v.Workers.Background(ctx, owner, asIfLarge, attempt)
 	}

@@ -305,3 +305,11 @@ func TestVerificationDoesNotDependOnTheWorkerOfTheTestRestore(t *testing.T) {
 	requireOnlyVerified()
 	require.Len(t, launcher.launched, 1)
 }
+
+func TestWorkThatKilledTheControllerDoesNotFallBackOnIt(t *testing.T) {
+	f := newFixture(t, nil, &fakeLauncher{t: t, refusesTestRestores: true})
+	needs := backgroundNeeds("tenant", "verification", 1, true)
+	err := f.inBackground(t.Context(), "tenant", needs, Task{Interruptions: 1},
+		func(context.Context, *worker.Worker) error { return nil })
+	require.Equal(t, "WorkerUnavailable", fault.ReasonOf(err, ""))
+}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
@@ -39,12 +38,45 @@ func TestATaskThatGetsNoJobRunsInTheControllerIfItFits(t *testing.T) {
 }
 
 func TestATaskThatOutgrowsTheControllerReportsTheMissingJob(t *testing.T) {
-	q := newTestQueue(t, 150, Options{Launcher: &fakeLauncher{err: errNoNode}})
-	err := q.Background(t.Context(), "a", large("a"), func(context.Context, *Worker) error {
-		return fault.Terminalf(backupsv1alpha1.ReasonMemoryTooSmall, "the index is too large")
-	})
+	launcher := &fakeLauncher{err: errNoNode}
+	q := newTestQueue(t, 150, Options{Launcher: launcher})
+	ctx := ForRestore(t.Context(), "uid")
+	w, err := q.Acquire(ctx, large("a"))
+	require.NoError(t, err)
+	_, err = w.Do(ctx, Download{Reserve: 151})
 	require.ErrorIs(t, err, errNoNode)
 	require.Equal(t, fault.Transient, fault.ClassOf(err))
+	require.True(t, w.closed, "the restore must not keep this worker")
+
+	launcher.err = nil
+	w, err = q.Acquire(ctx, large("a"))
+	require.NoError(t, err)
+	require.False(t, w.InController())
+	require.NoError(t, w.Close())
+}
+
+func TestARestoreThatMayOutgrowTheControllerWaitsForAJobUnlessClientsAreStopped(t *testing.T) {
+	q := newTestQueue(t, 150, Options{Launcher: &fakeLauncher{err: errNoNode}})
+	needs := large("a")
+	needs.ExtraScratchBytes = 51
+	_, err := q.Acquire(t.Context(), needs)
+	require.ErrorIs(t, err, errNoNode)
+
+	w, err := q.Acquire(DuringDowntime(t.Context()), needs)
+	require.NoError(t, err)
+	require.NoError(t, w.Close())
+}
+
+func TestOnlySmallTasksFallBackOnANodeThatIsCloseToEvictions(t *testing.T) {
+	fakeFullDisk := func() int64 { return 99 }
+	q := newTestQueue(t, 150, Options{Launcher: &fakeLauncher{err: errNoNode}, SmallBytes: -1, SpareBytes: fakeFullDisk})
+	doNothing := func(context.Context, *Worker) error { return nil }
+	needs := large("a")
+	require.ErrorIs(t, q.Background(t.Context(), "a", needs, doNothing), errNoNode)
+	require.Empty(t, q.large.running)
+
+	needs.SnapshotBytes = DefaultSmallBytes
+	require.NoError(t, q.Background(t.Context(), "a", needs, doNothing))
 }
 
 func TestOnlyRestoresAreLaunchedInTheForeground(t *testing.T) {

@@ -21,6 +21,8 @@ type Needs struct {
 	TestRestore bool
 	// Background means that no restore waits for the task, so its worker must not preempt any Pod. The Queue sets it.
 	Background bool
+	// NoFallback keeps the task out of the controller if its Job does not start.
+	NoFallback bool
 }
 
 func (n Needs) allScratchBytes() int64 { return n.ScratchBytes + n.ExtraScratchBytes }

@@ -54,6 +54,9 @@ type Options struct {
 	MaxJobs int
 	// SmallBytes is the size up to which a snapshot is small. If it is negative, no snapshot is small.
 	SmallBytes int64
+	// SpareBytes, if set, returns how much the controller can write before its node's kubelet evicts Pods. It limits
+	// only the tasks whose Job did not start.
+	SpareBytes func() int64
 }
 
 // Queue hands out workers.
@@ -167,7 +170,7 @@ func (q *Queue) Background(
 
 		w, err := q.startAnywhere(attempt, owner, needs, preempt)
 		if err == nil {
-			err = w.explainFailure(do(attempt, w))
+			err = do(attempt, w)
 			_ = w.Close()
 		}
 		cancel(nil)

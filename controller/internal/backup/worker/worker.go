@@ -67,7 +67,8 @@ func (w *Worker) Do(ctx context.Context, task Task) (Result, error) {
 		return Result{}, err
 	}
 	if answer.Err != nil {
-		return Result{}, &fault.Error{Class: answer.Err.Class, Reason: answer.Err.Reason, Err: answer.Err}
+		taskErr := &fault.Error{Class: answer.Err.Class, Reason: answer.Err.Reason, Err: answer.Err}
+		return Result{}, w.explainFailure(taskErr)
 	}
 	return answer.Result, nil
 }

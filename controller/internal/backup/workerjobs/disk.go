@@ -75,6 +75,21 @@ func (g diskGuard) start(ctx context.Context) (spare int64) {
 	return free - minFree
 }
 
+// SpareBytesOf returns a function that reports how much the controller can write to its scratch directory before Pods
+// are evicted. It returns nil if the workers get volumes of their own, because the controller then has one too.
+func SpareBytesOf(dir string, template corev1.PodTemplateSpec) func() int64 {
+	if template.Spec.Volumes[0].Ephemeral != nil {
+		return nil
+	}
+	return diskOf(dir).spareBytes
+}
+
+// spareBytes returns how much can be written to the disk before it comes close to the eviction threshold.
+func (read diskReader) spareBytes() int64 {
+	capacity, free := read()
+	return max(free-evictionThreshold(capacity, free)-evictionMargin, 0)
+}
+
 // evictionThreshold estimates the free space below which the node's kubelet evicts Pods. If the disk is already below
 // one of the default thresholds, the kubelet does not use that threshold, or it would not have admitted this Pod.
 func evictionThreshold(capacity, free int64) int64 {

@@ -39,11 +39,16 @@ func testFullNodesFallBack(t *testing.T, f *fixture) {
 		Local:    worker.Environment{Scratch: folder},
 		Launcher: fakeFailingLauncher{err: launchErr},
 	})
-	verification := worker.Needs{SnapshotBytes: needs.SnapshotBytes, ScratchBytes: 1}
-	require.NoError(t, queue.Background(t.Context(), "a", verification, func(_ context.Context, w *worker.Worker) error {
+	verification := worker.Needs{SnapshotBytes: worker.DefaultSmallBytes + 1, ScratchBytes: 1}
+	inController := func(_ context.Context, w *worker.Worker) error {
 		require.True(t, w.InController())
 		return nil
-	}))
+	}
+	queue.SpareBytes = diskReader(fakeDisk).spareBytes
+	require.ErrorIs(t, queue.Background(t.Context(), "a", verification, inController), launchErr)
+
+	queue.SpareBytes = diskReader(func() (int64, int64) { return capacity, capacity / 2 }).spareBytes
+	require.NoError(t, queue.Background(t.Context(), "a", verification, inController))
 }
 
 // fakeFailingLauncher repeats the error of a real launch.

@@ -172,6 +172,20 @@ func TestATestRestoreThatLostItsWorkerIsRepeatedSoon(t *testing.T) {
 	require.Equal(t, "Restorable", b.Labels[backupsv1alpha1.LabelProof])
 }
 
+func TestATestRestoreThatKeepsLackingAWorkerBacksOff(t *testing.T) {
+	w := newFixture(t)
+	b := w.backup("b", map[string]string{proving.ParameterLevel: "Restorable"})
+	_, err := w.reconcile(b)
+	require.NoError(t, err)
+	w.testErr = fault.Transientf(backupsv1alpha1.ReasonWorkerUnavailable, "its Pod is refused")
+	w.dequeue(b)
+
+	since := meta.FindStatusCondition(b.Status.Conditions, backupsv1alpha1.ConditionRestorable).LastTransitionTime
+	w.now = since.Add(2 * time.Hour)
+	w.dequeue(b)
+	require.Equal(t, formatTime(w.now.Add(2*time.Hour)), b.Annotations[backupsv1alpha1.AnnotationNextProof])
+}
+
 func TestBackupIsVerified(t *testing.T) {
 	w := newFixture(t)
 	b := w.backup("b", map[string]string{proving.ParameterLevel: "Verified"})

@@ -18,7 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// workerRetry is the pause before a test restore is repeated if it lost its worker, or got none.
+// workerRetry is the shortest pause before a test restore is repeated if it lost its worker, or got none.
 const workerRetry = 10 * time.Minute
 
 func (rc *reconcileContext) verify(ctx context.Context) error {
@@ -58,12 +58,22 @@ func (rc *reconcileContext) runVerification(ctx context.Context, withTestRestore
 
 	next := rc.nextVerification(began, withTestRestore)
 	lackedWorker := fault.ReasonOf(outcome.TestRestoreErr, "") == backupsv1alpha1.ReasonWorkerUnavailable
-	retryAt := rc.Now().Add(workerRetry)
+	retryAt := rc.Now().Add(rc.workerBackoff())
 	if lackedWorker && retryAt.Before(next) {
 		next = retryAt
 	}
 	rc.schedule(next)
 	return nil
+}
+
+// workerBackoff returns the pause before a test restore without a worker is repeated. Each attempt downloads the
+// snapshot, so the pause is as long as the problem has lasted, which doubles it each time.
+func (rc *reconcileContext) workerBackoff() time.Duration {
+	previous := meta.FindStatusCondition(rc.backup.Status.Conditions, backupsv1alpha1.ConditionRestorable)
+	if previous == nil || previous.Reason != backupsv1alpha1.ReasonWorkerUnavailable {
+		return workerRetry
+	}
+	return max(workerRetry, rc.Now().Sub(previous.LastTransitionTime.Time))
 }
 
 // recheckMissingObject looks for the object if an earlier check did not find it, so that no worker is started for
