@@ -32,7 +32,7 @@ func (r *run) leaks(t *tenant) error {
 	backups := r.backups(t)
 	unexpired := errors.Join(r.leakedBackups(t, backups), r.leakedJobs(t, backups))
 	if unexpired != nil && t.retaining {
-		// An import or a new lineage starts the notice period again.
+		// The end of an exception starts the notice period again.
 		plan := client.ObjectKey{Namespace: t.Namespace, Name: planName}
 		unexpired = errors.Join(unexpired, r.env.StartRetention(r.ctx, plan))
 	}

@@ -59,7 +59,7 @@ const (
 	// ConditionRetentionPolicy has the retention rules as its reason, such as "maxCount:3,maxAge:2d". They apply from its lastTransitionTime.
 	ConditionRetentionPolicy = "RetentionPolicy"
 	// ConditionRetentionExceptions has a digest of the settings that keep Backups from the retention rules as its
-	// reason. When the digest changes, the rules are announced again. It is absent if there are no such settings.
+	// reason. When one of them ends, the rules are announced again. It is absent if there are no such settings.
 	ConditionRetentionExceptions = "RetentionExceptions"
 )
 

@@ -79,7 +79,7 @@ func (s Scope) CandidateOf(
 		HeldUntil: offsite.HoldUntil(backup),
 		MarkedBy:  markedBy,
 	}
-	candidate.NeededByLog = candidate.Usable && RetainedByLog(backup)
+	candidate.NeededByLog = NeededByLog(backup)
 
 	// A lineage is one cluster and the clusters restored from it. The Backups of an earlier lineage can be deleted once
 	// a user has released that lineage, but they never displace the Backups of the running cluster.
@@ -133,4 +133,9 @@ func timeFailed(backup *backupsv1alpha1.Backup) time.Time {
 func RetainedByLog(backup metav1.Object) bool {
 	base, _ := logstate.BaseOf(backup)
 	return base.Retained
+}
+
+// NeededByLog reports whether changeLog.retention keeps a Backup from the rules. It keeps no broken Backup.
+func NeededByLog(backup *backupsv1alpha1.Backup) bool {
+	return RetainedByLog(backup) && deletionmark.IsUsable(withoutDeletionMark(backup))
 }

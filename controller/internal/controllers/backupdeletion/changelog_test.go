@@ -149,3 +149,16 @@ func TestABaseStaysWhileItIsNeeded(t *testing.T) {
 		})
 	}
 }
+
+func TestRetentionsMarkIsCancelledIfTheLogRetainsTheBase(t *testing.T) {
+	l := newLogged(t)
+	l.annotate(l.older, logstate.Base{LogID: l.log.Head.LogID, Revision: 1, Audit: logstate.AuditPassed, Retained: true})
+	l.mark(l.older, deletionmark.Marked("nightly", "newer"))
+	require.NoError(t, l.remove(l.older, immortal))
+	require.Contains(t, <-l.events.Events, "changeLog.retention needs it")
+	l.expect(l.segments, 2)
+
+	l.mark(l.older, manualMark)
+	require.NoError(t, l.remove(l.older, immortal))
+	require.True(t, l.gone(l.older), "a user's mark stays valid")
+}

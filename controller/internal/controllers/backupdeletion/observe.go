@@ -16,6 +16,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
@@ -155,6 +156,9 @@ func canReplace(successor, marked *backupsv1alpha1.Backup) bool {
 func (rc *reconcileContext) whyExempt(ctx context.Context, successor *backupsv1alpha1.Backup) (string, error) {
 	if backupsv1alpha1.IsImported(rc.backup) {
 		return "it was imported and has not been adopted", nil
+	}
+	if expiry.NeededByLog(rc.backup) {
+		return "changeLog.retention needs it as a base", nil
 	}
 
 	// A lineage is one EtcdCluster and the clusters restored from it. A successor from another lineage has other data,

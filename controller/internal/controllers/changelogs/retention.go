@@ -244,6 +244,11 @@ func (rs *retentionState) expired(index int) bool {
 	return logEnded && !l.Head.Through.After(rs.cutoff)
 }
 
+// expiryAwaitsMirror reports whether the base at an index is older than the anchor, but still waits for a mirror.
+func (rs *retentionState) expiryAwaitsMirror(index int) bool {
+	return rs.olderThanAnchor(index) && offsite.HoldUntil(rs.bases[index].backup).After(rs.now)
+}
+
 // whyTrimmingPaused returns why no part of the log may be deleted although a Plan sets changeLog.retention, or "".
 func (e *observedEtcd) whyTrimmingPaused() string {
 	for _, p := range e.plans {
@@ -339,6 +344,10 @@ func (rs *retentionState) desiredAnnotation(index int, startsWindow bool) logsta
 	if base.Retained && rs.hasInvalidSettings() {
 		annotation.Retained = true
 	}
+	// The notice period of a base starts only after its wait for a mirror, so the base stays protected until then.
+	if base.Retained && rs.expiryAwaitsMirror(index) {
+		annotation.Retained = true
+	}
 	annotation.Expires = time.Time{}
 	return annotation
 }
@@ -367,7 +376,7 @@ func (r *Reconciler) annotateBase(ctx context.Context, base *baseBackup, annotat
 func (rs *retentionState) untilNextChange() time.Duration {
 	var next time.Duration
 	for i, base := range rs.bases {
-		if rs.olderThanAnchor(i) && offsite.HoldUntil(base.backup).After(rs.now) {
+		if rs.expiryAwaitsMirror(i) {
 			next = sooner(next, trimRetry)
 		}
 		if base.Expires.After(rs.now) {

@@ -380,3 +380,18 @@ func TestARoutineListingDoesNotGrowWithTheLog(t *testing.T) {
 	require.NoError(t, l.Dir.Delete(t.Context(), segments[0]))
 	assert.False(t, intact(10), "a lifecycle rule deletes the oldest first")
 }
+
+func TestABaseThatWaitsForAMirrorKeepsItsProtection(t *testing.T) {
+	f := threeBases(t, startEtcd(t))
+	first := f.backup("first")
+	pending := offsite.Record{Mirror: "m", State: mirrorv1alpha1.StatePending, HoldUntil: time.Now().Add(7 * day)}
+	offsite.SetRecords(first, []offsite.Record{pending}, func(string) bool { return true })
+	require.NoError(t, f.Update(t.Context(), first))
+	f.annotatePlan(logRetention, "7d")
+	f.after(3 * day)
+
+	f.annotatePlan(logRetention, "1d")
+	f.after(0)
+	require.True(t, f.base("first").Retained)
+	require.Zero(t, f.base("first").Expires)
+}

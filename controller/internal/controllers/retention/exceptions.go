@@ -2,13 +2,16 @@ package retention
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -23,7 +26,17 @@ import (
 // +kubebuilder:rbac:groups=mirror.cozy-etcd.io,resources=backupmirrors,verbs=get;list;watch
 // +kubebuilder:rbac:groups="",resources=namespaces,verbs=get;list;watch
 
-// observeExceptions starts the notice period again if an exception has changed. An exception is a setting that keeps
+const (
+	// A fingerprint starts with the kind of its exception.
+	settingPrefix = "s"
+	backupPrefix  = "b"
+	// fingerprintsLabel precedes the fingerprints in the condition's message.
+	fingerprintsLabel = "; fingerprints: "
+	// maxFingerprints fit into the 32768 bytes that the API server allows for a message.
+	maxFingerprints = 3000
+)
+
+// observeExceptions starts the notice period again if an exception has ended. An exception is a setting that keeps
 // Backups from the rules, so editing or removing it can delete as much as a new rule can. A new setting of that kind
 // belongs in this file.
 //
@@ -40,23 +53,67 @@ func (rc *reconcileContext) observeExceptions(ctx context.Context, s *Observed, 
 		return err
 	}
 
-	exceptions := slices.Concat(ofLogs, ofMirrors)
+	settings := slices.Concat(ofLogs, ofMirrors)
 	if s.DryRun {
-		exceptions = append(exceptions, "dryRun")
+		settings = append(settings, "dryRun")
 	}
+	for _, setting := range settings {
+		s.Exceptions = append(s.Exceptions, fingerprint(settingPrefix, setting))
+	}
+	unprotected := sets.New[string]()
 	for _, backup := range backups {
 		if backup.keptUntilEdited {
-			exceptions = append(exceptions, "Backup "+backup.Name)
+			s.Exceptions = append(s.Exceptions, fingerprint(backupPrefix, backup.Name))
+		} else {
+			unprotected.Insert(fingerprint(backupPrefix, backup.Name))
 		}
 	}
-	s.Exceptions = expiry.Digest(exceptions)
+	slices.Sort(s.Exceptions)
 
-	// Only the end of an exception deletes more. So the first exception of a Plan needs no notice.
-	previous := status.Find(rc.plan.Status.Conditions, backupsv1alpha1.ConditionRetentionExceptions).Reason
-	if previous != "" && previous != s.Exceptions {
+	previous := status.Find(rc.plan.Status.Conditions, backupsv1alpha1.ConditionRetentionExceptions)
+	if protectionEnded(previous, s.Exceptions, unprotected) {
 		s.EffectiveFrom = s.Now.Add(expiry.NoticePeriod)
 	}
 	return nil
+}
+
+// fingerprint returns a short name for an exception.
+func fingerprint(prefix, exception string) string {
+	sum := sha256.Sum256([]byte(exception))
+	return fmt.Sprintf("%s%x", prefix, sum[:4])
+}
+
+// exceptionsMessage returns the message of the condition RetentionExceptions, which stores the fingerprints.
+func exceptionsMessage(fingerprints []string) string {
+	const meaning = "other settings keep Backups from the rules; after one of those ends, nothing is deleted for an hour"
+	if len(fingerprints) > maxFingerprints {
+		return meaning
+	}
+	return meaning + fingerprintsLabel + strings.Join(fingerprints, " ")
+}
+
+// protectionEnded reports whether an exception that the condition has stored no longer applies. current has the
+// fingerprints of all exceptions, and unprotected those of the Backups that exist without one.
+func protectionEnded(stored metav1.Condition, current []string, unprotected sets.Set[string]) bool {
+	if stored.Reason == "" || stored.Reason == expiry.Digest(current) {
+		return false
+	}
+	_, previous, listed := strings.Cut(stored.Message, fingerprintsLabel)
+	if !listed {
+		// Without the fingerprints, any change may be the end of an exception.
+		return true
+	}
+
+	for exception := range strings.FieldsSeq(previous) {
+		// A Backup that no longer exists has lost no protection.
+		if unprotected.Has(exception) {
+			return true
+		}
+		if strings.HasPrefix(exception, settingPrefix) && !slices.Contains(current, exception) {
+			return true
+		}
+	}
+	return false
 }
 
 // changeLogExceptions describes changeLog.retention of each Plan of the application.

@@ -3,6 +3,7 @@ package retention
 import (
 	"context"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -159,4 +160,27 @@ func TestReleasingALineageIsAnnounced(t *testing.T) {
 	require.Empty(t, s.enforce())
 	s.annotate(backupsv1alpha1.AnnotationReleaseLineages, earlier)
 	s.requireAnHourOfNotice()
+}
+
+func TestAddingAPinOrDeletingAPinnedBackupDelaysNothing(t *testing.T) {
+	s := newFixture(t, keepOne)
+	s.backups(4)
+	pin := func(name string) {
+		s.patch(s.get(name), `{"metadata":{"annotations":{%q:"false"}}}`, backupsv1alpha1.AnnotationRemove)
+	}
+	pin("b3")
+	require.Empty(t, s.converge())
+
+	s.now = s.now.Add(expiry.NoticePeriod)
+	pin("b2")
+	require.NoError(t, s.Delete(t.Context(), s.get("b3")))
+	require.Equal(t, []string{"b1"}, s.converge())
+}
+
+func TestAnyChangeOfTooManyExceptionsCountsAsTheEndOfOne(t *testing.T) {
+	many := slices.Repeat([]string{fingerprint(backupPrefix, "b")}, maxFingerprints+1)
+	require.Less(t, len(exceptionsMessage(many[1:])), 32768)
+	stored := metav1.Condition{Reason: expiry.Digest(many), Message: exceptionsMessage(many)}
+	require.False(t, protectionEnded(stored, many, nil))
+	require.True(t, protectionEnded(stored, many[1:], nil))
 }

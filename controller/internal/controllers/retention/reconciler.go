@@ -127,16 +127,22 @@ func setPolicyCondition(conditions status.Conditions, s Observed) {
 	conditions.SetAt(s.EffectiveFrom, conditionType, metav1.ConditionTrue, reason, s.announcement())
 }
 
-// setExceptionsCondition stores the digest of the exceptions with which the policy was announced. An exception is a
+// setExceptionsCondition stores the exceptions with which the policy was announced. An exception is a
 // setting that keeps Backups from the rules, such as a pin or a dry run.
 func setExceptionsCondition(conditions status.Conditions, s Observed) {
 	const conditionType = backupsv1alpha1.ConditionRetentionExceptions
-	if s.Policy == "" || s.Exceptions == "" {
+	if s.Policy == "" || len(s.Exceptions) == 0 {
 		meta.RemoveStatusCondition(conditions.List, conditionType)
 		return
 	}
-	conditions.Set(conditionType, metav1.ConditionTrue, s.Exceptions,
-		"other settings keep Backups from the rules; after an edit of those, nothing is deleted for an hour")
+	// conditions.Set would truncate the fingerprints.
+	meta.SetStatusCondition(conditions.List, metav1.Condition{
+		Type:               conditionType,
+		Status:             metav1.ConditionTrue,
+		ObservedGeneration: conditions.Generation,
+		Reason:             expiry.Digest(s.Exceptions),
+		Message:            exceptionsMessage(s.Exceptions),
+	})
 }
 
 // emitEvent reports expired Backups and an invalid policy in an event, if the Plan's status has changed.

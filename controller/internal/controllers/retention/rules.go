@@ -26,8 +26,8 @@ type Observed struct {
 	ClusterGone bool
 	// Reported is the current message of the Retention condition.
 	Reported string
-	// Exceptions is the digest of the settings that keep Backups from the policy. It is empty if there are none.
-	Exceptions string
+	// Exceptions has a fingerprint of each setting, pin and exemption that keeps Backups from the policy.
+	Exceptions []string
 	// EffectiveFrom is when the policy takes effect.
 	EffectiveFrom time.Time
 	// Expired has the names of the expired Backups, oldest first.
