@@ -173,8 +173,11 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	b := ctrl.NewControllerManagedBy(mgr).Named("retention").
 		For(&backupsv1alpha1.Plan{}, builder.WithPredicates(edited)).
 		Watches(&backupsv1alpha1.BackupClass{}, allPlans, builder.WithPredicates(specChanged))
-	// Each Plan is reconciled at startup anyway, so these watches leave out the objects that exist by then.
+
+	// coverageWatches watches Backups, Plans, RestoreJobs and EtcdClusters for changes that affect which rules apply to
+	// which Backup. Here it ignores the objects that exist at startup, because each Plan is reconciled then anyway.
 	coverageWatches{requests: r.plansOfNamespace}.addTo(b)
+
 	if r.Mirrors {
 		b.Watches(&mirrorv1alpha1.BackupMirror{}, allPlans, builder.WithPredicates(specChanged))
 		b.WatchesMetadata(&corev1.Namespace{}, handler.EnqueueRequestsFromMapFunc(r.plansInNamespaceObject),
