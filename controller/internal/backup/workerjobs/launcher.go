@@ -191,10 +191,10 @@ func (l *Launcher) deleteJobEventually(ctx context.Context, name string) {
 		return
 	}
 
-	tryAgain := func(ctx context.Context) (bool, error) {
+	tryAgain := wait.ConditionWithContextFunc(func(ctx context.Context) (bool, error) {
 		deleted := l.deleteJob(ctx, name) == nil
 		return deleted, nil
-	}
+	})
 	go func() {
 		const tryAtOnce = false
 		err := wait.PollUntilContextTimeout(ctx, deleteRetryInterval, deleteRetryLimit, tryAtOnce, tryAgain)

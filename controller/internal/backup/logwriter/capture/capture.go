@@ -329,7 +329,7 @@ func (c *Capture) finishAttempt(ctx context.Context, stopCause error) error {
 	captureIsStopping := ctx.Err() != nil
 	resolvedByFlush := errors.Is(stopCause, errBufferFull)
 	if captureIsStopping || resolvedByFlush {
-		return nil
+		return nil //nolint:nilerr // stopping is no problem to report
 	}
 	return stopCause
 }
