@@ -54,7 +54,8 @@ func (r *Reconciler) setupMain(mgr ctrl.Manager) error {
 		Watches(etcdv1alpha2.WholeCluster(), byEtcd, editedOrReplaced()).
 		Watches(&backupsv1alpha1.BackupClass{}, etcdsWithPlans, specChanged).
 		Watches(&strategyv1alpha1.Etcd{}, etcdsWithPlans, specChanged)
-	return r.complete(b, max(r.Concurrency, 1), r)
+	options := controller.Options{MaxConcurrentReconciles: max(r.Concurrency, 1)}
+	return ratelimit.Complete(b, options, r, r.Wrap)
 }
 
 func (r *Reconciler) setupAudit(mgr ctrl.Manager) error {
@@ -63,7 +64,8 @@ func (r *Reconciler) setupAudit(mgr ctrl.Manager) error {
 	b := ctrl.NewControllerManagedBy(mgr).Named("change-log-audit").
 		Watches(&corev1.ConfigMap{}, byEtcd, filterUpdates(logEndedOrPlansChanged)).
 		WatchesMetadata(&backupsv1alpha1.Backup{}, byEtcd, filterUpdates(affectsAuditOrSweep))
-	return r.complete(b, auditConcurrency, reconcile.Func(r.auditAndSweep))
+	options := controller.Options{MaxConcurrentReconciles: auditConcurrency}
+	return ratelimit.Complete(b, options, reconcile.Func(r.auditAndSweep), r.Wrap)
 }
 
 func (r *Reconciler) setupSegments(mgr ctrl.Manager) error {
@@ -74,7 +76,8 @@ func (r *Reconciler) setupSegments(mgr ctrl.Manager) error {
 	b := ctrl.NewControllerManagedBy(mgr).Named("change-log-segments").
 		Watches(&corev1.ConfigMap{}, byEtcd, filterUpdates(logEndedOrPlansChanged)).
 		Watches(&backupsv1alpha1.RestoreJob{}, fullListing, restoreEndedOrDeleted)
-	return r.complete(b, segmentsConcurrency, reconcile.Func(r.findHoles))
+	options := controller.Options{MaxConcurrentReconciles: segmentsConcurrency}
+	return ratelimit.Complete(b, options, reconcile.Func(r.findHoles), r.Wrap)
 }
 
 func (r *Reconciler) setupRetention(mgr ctrl.Manager) error {
@@ -87,16 +90,13 @@ func (r *Reconciler) setupRetention(mgr ctrl.Manager) error {
 		Watches(&corev1.ConfigMap{}, byEtcd, filterUpdates(enqueue.Update(logstate.SettingsChanged))).
 		WatchesMetadata(&backupsv1alpha1.Backup{}, byEtcd, filterUpdates(affectsRetention)).
 		Watches(&backupsv1alpha1.BackupClass{}, etcdsWithPlans, specChanged)
-	return r.complete(b, retentionConcurrency, reconcile.Func(r.applyRetention))
+	options := controller.Options{MaxConcurrentReconciles: retentionConcurrency}
+	return ratelimit.Complete(b, options, reconcile.Func(r.applyRetention), r.Wrap)
 }
 
 func (r *Reconciler) setupKeys(mgr ctrl.Manager) error {
 	b := ctrl.NewControllerManagedBy(mgr).Named("change-log-keys").
 		For(&kamajiv1alpha1.TenantControlPlane{}, filterUpdates(keysChanged))
-	return r.complete(b, keysConcurrency, reconcile.Func(r.noteKeys))
-}
-
-// complete builds a controller, with the retry backoff and the middleware that all controllers share.
-func (r *Reconciler) complete(b *builder.Builder, concurrency int, reconciler reconcile.Reconciler) error {
-	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: concurrency}, reconciler, r.Wrap)
+	options := controller.Options{MaxConcurrentReconciles: keysConcurrency}
+	return ratelimit.Complete(b, options, reconcile.Func(r.noteKeys), r.Wrap)
 }
