@@ -2,6 +2,7 @@ package stores
 
 import (
 	"context"
+	"errors"
 	"io"
 	"iter"
 	"strings"
@@ -89,21 +90,33 @@ func (s *target) cleanUp(t *testing.T) {
 		}
 		previous = versions
 
+		byKey := map[string][]storedVersion{}
+		for _, version := range versions {
+			if assert.True(t, strings.HasPrefix(version.key, s.root), "the store lists %s", version.key) {
+				byKey[version.key] = append(byKey[version.key], version)
+			}
+		}
+
+		// The versions of one key are deleted one after another. After concurrent deletions, versitygw can keep a
+		// version that no request deletes.
 		var deletions errgroup.Group
 		deletions.SetLimit(parallelRequests)
-		for _, version := range versions {
-			if !assert.True(t, strings.HasPrefix(version.key, s.root), "the store lists %s", version.key) {
-				continue
-			}
-			deletions.Go(func() error {
-				input := &awss3.DeleteObjectInput{Bucket: &s.bucket, Key: &version.key, VersionId: version.id}
-				_, err := s.operator.DeleteObject(ctx, input)
-				return err
-			})
+		for _, versionsOfKey := range byKey {
+			deletions.Go(func() error { return s.deleteVersions(ctx, versionsOfKey) })
 		}
 		// The next listing shows what could not be deleted.
 		_ = deletions.Wait()
 	}
+}
+
+func (s *target) deleteVersions(ctx context.Context, versions []storedVersion) error {
+	var errs []error
+	for _, version := range versions {
+		input := &awss3.DeleteObjectInput{Bucket: &s.bucket, Key: &version.key, VersionId: version.id}
+		_, err := s.operator.DeleteObject(ctx, input)
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
 }
 
 // listEverything lists the versions and delete markers below the root or, if the store refuses that, the objects.
