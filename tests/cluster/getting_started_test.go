@@ -44,24 +44,15 @@ content > after
 func TestGettingStarted(t *testing.T) {
 	c := connect(t)
 	c.needKamaji(t)
-	for _, program := range []string{"bash", "kubectl", "helm"} {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Skipf("needs %s on the PATH", program)
-		}
-	}
+	needPrograms(t, "bash", "kubectl", "helm")
 	if setting("CREDENTIALS", "") == "" || setting("CHARTS", "") == "" {
 		t.Skip("needs CREDENTIALS and CHARTS")
 	}
 	tn := c.newTenant(t)
-	t.Cleanup(func() {
-		name := metav1.ObjectMeta{Name: "getting-started"}
-		for _, object := range []client.Object{&backupsv1alpha1.BackupClass{ObjectMeta: name}, &strategyv1alpha1.Etcd{ObjectMeta: name}} {
-			require.NoError(t, client.IgnoreNotFound(c.Delete(context.Background(), object)))
-		}
-	})
-	t.Cleanup(tn.remove) // first, because deleting the Backups needs their strategy
+	tn.removeAtEndWithClass("getting-started")
+	page := readPage(t, "docs/getting-started.md")
 
-	commands := helmForRegistry(t) + strings.Join(codeBlocks(t, "sh")[1:], "") + recoverObjects
+	commands := helmForRegistry(t) + strings.Join(codeBlocks(t, page, "sh")[1:], "") + recoverObjects
 	script := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", commands)
 	script.Dir, script.Env = t.TempDir(), append(os.Environ(), tn.pageVariables()...)
 	script.Stdin = strings.NewReader(tn.namespace + "/" + release + "\n") // the answer to the restore's prompt
@@ -70,7 +61,7 @@ func TestGettingStarted(t *testing.T) {
 	require.NoError(t, err)
 
 	printed := withoutNumbers(strings.ReplaceAll(string(output), tn.namespace, "tenant-a"))
-	for _, block := range codeBlocks(t, "text") {
+	for _, block := range codeBlocks(t, page, "text") {
 		for _, part := range strings.Split(block, "…\n") {
 			assert.Contains(t, printed, withoutNumbers(part))
 		}
@@ -84,6 +75,25 @@ func TestGettingStarted(t *testing.T) {
 	require.NoError(t, err)
 	require.Regexp(t, `^ConfigMap .*"greeting".*\nDeployment .*"containers".*\nWidget .*"sizes".*\n$`, string(before))
 	assert.Equal(t, string(before), string(after))
+}
+
+func needPrograms(t *testing.T, programs ...string) {
+	for _, program := range programs {
+		if _, err := exec.LookPath(program); err != nil {
+			t.Skipf("needs %s on the PATH", program)
+		}
+	}
+}
+
+// removeAtEndWithClass removes the tenant when the test ends, and then the BackupClass and the strategy of that name.
+func (tn *tenant) removeAtEndWithClass(class string) {
+	tn.t.Cleanup(func() {
+		name := metav1.ObjectMeta{Name: class}
+		for _, object := range []client.Object{&backupsv1alpha1.BackupClass{ObjectMeta: name}, &strategyv1alpha1.Etcd{ObjectMeta: name}} {
+			require.NoError(tn.t, client.IgnoreNotFound(tn.Delete(context.Background(), object)))
+		}
+	})
+	tn.t.Cleanup(tn.remove) // first, because deleting the Backups needs their strategy
 }
 
 // registry returns the REGISTRY that "make push" was given.
@@ -123,12 +133,17 @@ func (tn *tenant) controller() *appsv1.Deployment {
 	return deployment
 }
 
-// codeBlocks returns the page's blocks in one language.
-func codeBlocks(t *testing.T, language string) (blocks []string) {
-	page, err := os.ReadFile("../../docs/getting-started.md")
+// readPage returns a file of the checkout.
+func readPage(t *testing.T, path string) string {
+	page, err := os.ReadFile(filepath.Join(checkout, path))
 	require.NoError(t, err)
-	for _, match := range regexp.MustCompile("(?ms)^```"+language+"\n(.*?)^```").FindAllSubmatch(page, -1) {
-		blocks = append(blocks, string(match[1]))
+	return string(page)
+}
+
+// codeBlocks returns the page's blocks in one language.
+func codeBlocks(t *testing.T, page, language string) (blocks []string) {
+	for _, match := range regexp.MustCompile("(?ms)^```"+language+"\n(.*?)^```").FindAllStringSubmatch(page, -1) {
+		blocks = append(blocks, match[1])
 	}
 	require.NotEmpty(t, blocks)
 	return blocks
@@ -139,23 +154,31 @@ func withoutNumbers(text string) string {
 	return strings.Join(strings.Fields(regexp.MustCompile(`\S*\d\S*`).ReplaceAllString(text, "")), " ")
 }
 
-// pageVariables takes the version from the checkout, and the store from the parameters of the suite's BackupClass.
+// pageVariables returns the variables of the getting-started page. It takes the version from the checkout.
 func (tn *tenant) pageVariables() []string {
 	t := tn.t
-	class := &backupsv1alpha1.BackupClass{}
-	require.NoError(t, tn.Get(t.Context(), types.NamespacedName{Name: setting("BACKUP_CLASS", "etcd-s3")}, class))
-	store, credentials := class.Spec.Strategies[0].Parameters, tn.credentials()
 	version, err := exec.CommandContext(t.Context(), "../../hack/version.sh").CombinedOutput()
 	require.NoError(t, err, "%s", version)
 	testdata, err := filepath.Abs("testdata")
 	require.NoError(t, err)
+	return append(tn.storeVariables(),
+		"KUBECONFIG="+explicitKubeconfig(t), "PATH="+pluginDir(t)+":"+os.Getenv("PATH"), "TESTDATA="+testdata,
+		"REGISTRY="+registry(t), "VERSION="+strings.TrimPrefix(strings.TrimSpace(string(version)), "v"), "NAMESPACE="+tn.namespace,
+		"CLUSTER_DOMAIN="+setting("CLUSTER_DOMAIN", "cluster.local"), "KUBERNETES_VERSION="+setting("KUBERNETES_VERSION", "v1.34.3"),
+		"AWS_SESSION_TOKEN=",
+	)
+}
+
+// storeVariables takes the store from the parameters of the suite's BackupClass, and its credentials from CREDENTIALS.
+func (tn *tenant) storeVariables() []string {
+	class := &backupsv1alpha1.BackupClass{}
+	require.NoError(tn.t, tn.Get(tn.t.Context(), types.NamespacedName{Name: setting("BACKUP_CLASS", "etcd-s3")}, class))
+	store := class.Spec.Strategies[0].Parameters
+	credentials := tn.credentials()
 	return []string{
-		"KUBECONFIG=" + explicitKubeconfig(t), "PATH=" + pluginDir(t) + ":" + os.Getenv("PATH"), "TESTDATA=" + testdata,
-		"REGISTRY=" + registry(t), "VERSION=" + strings.TrimPrefix(strings.TrimSpace(string(version)), "v"), "NAMESPACE=" + tn.namespace,
-		"CLUSTER_DOMAIN=" + setting("CLUSTER_DOMAIN", "cluster.local"), "KUBERNETES_VERSION=" + setting("KUBERNETES_VERSION", "v1.34.3"),
 		"S3_ENDPOINT=" + store["endpoint"], "S3_BUCKET=" + store["bucket"], "S3_REGION=" + store["region"],
 		"AWS_ACCESS_KEY_ID=" + string(credentials.Data["AWS_ACCESS_KEY_ID"]),
-		"AWS_SECRET_ACCESS_KEY=" + string(credentials.Data["AWS_SECRET_ACCESS_KEY"]), "AWS_SESSION_TOKEN=",
+		"AWS_SECRET_ACCESS_KEY=" + string(credentials.Data["AWS_SECRET_ACCESS_KEY"]),
 	}
 }
 

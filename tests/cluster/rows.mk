@@ -8,6 +8,7 @@ CLUSTER_SETTINGS += OPERATOR BLOCK_CONTROLLER UNBLOCK_CONTROLLER BLOCK_STORE UNB
 
 # ROW=NAME runs the tests of CLUSTER_TEST_NAME. Any other ROW is a row of TestMatrix.
 CLUSTER_TEST_main := TestMainJob
+CLUSTER_TEST_quick-start := TestQuickStart/$(OPERATION)
 CLUSTER_TEST_getting-started := TestGettingStarted
 CLUSTER_TEST_autoscaler := TestAutoscaler
 CLUSTER_TEST_one-restart := TestOneRestartPerMember

@@ -1,0 +1,99 @@
+package cluster
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// checkout is the root of the repository, where the reader pastes the commands.
+const checkout = "../.."
+
+// withoutRegistry is shell code for a cluster whose images are loaded manually. The push is a dry run, and Helm
+// takes each chart from the checkout.
+const withoutRegistry = `
+make() { command make --dry-run "$@"; }
+helm() { command helm "${@/#"oci://$REGISTRY/"/./}"; }
+`
+
+// TestQuickStart runs the commands of docs/quick-start.md and of the README's section "Install" with the real kubectl,
+// helm and plugin. Each page gets a namespace, a strategy and a BackupClass of its own, which share one name.
+func TestQuickStart(t *testing.T) {
+	c := connect(t)
+	needPrograms(t, "bash", "kubectl", "helm", "make", "go")
+	if setting("CREDENTIALS", "") == "" {
+		t.Skip("needs CREDENTIALS")
+	}
+
+	t.Run("page", func(t *testing.T) {
+		tn := c.newTenant(t)
+		tn.removeAtEndWithClass(tn.namespace)
+		page := readPage(t, "docs/quick-start.md")
+
+		output := tn.paste(strings.ReplaceAll(page, "quick-start", tn.namespace))
+		for _, block := range codeBlocks(t, page, "text") {
+			assert.Contains(t, output, block)
+		}
+	})
+
+	t.Run("readme", func(t *testing.T) {
+		c.needKamaji(t)
+		tn := c.newTenant(t)
+		tn.removeAtEndWithClass(tn.namespace)
+		_, section, found := strings.Cut(readPage(t, "README.md"), "\n## Install\n")
+		require.True(t, found, "the README has no section Install")
+		section, _, _ = strings.Cut(section, "\n## ")
+
+		names := strings.NewReplacer("tenant-a", tn.namespace, "examples/backup", renamedExamples(t, tn.namespace))
+		output := tn.paste(names.Replace(section))
+		assert.Contains(t, output, "with BackupClass "+tn.namespace+" (as in its Plan)")
+	})
+}
+
+// renamedExamples returns a directory with copies of the examples in which the strategy and the BackupClass have
+// another name. The originals would overwrite the BackupClass that the other tests use.
+func renamedExamples(t *testing.T, name string) string {
+	dir := t.TempDir()
+	for _, file := range []string{"strategy.yaml", "backupclass.yaml", "plan.yaml"} {
+		renamed := strings.ReplaceAll(readPage(t, "examples/backup/"+file), "etcd-s3", name)
+		require.NoError(t, os.WriteFile(filepath.Join(dir, file), []byte(renamed), 0o600))
+	}
+	return dir
+}
+
+// paste runs the shell blocks of a page in the checkout, and returns their output. It replaces the first block, in
+// which the reader sets variables.
+func (tn *tenant) paste(page string) string {
+	t := tn.t
+	blocks := codeBlocks(t, page, "sh")
+	prelude := withoutRegistry
+	address := "registry.invalid"
+	if setting("CHARTS", "") != "" {
+		prelude = helmForRegistry(t)
+		address = registry(t)
+	}
+	variables := append(tn.storeVariables(), "REGISTRY="+address, "CLUSTER_DOMAIN="+setting("CLUSTER_DOMAIN", "cluster.local"))
+	for _, variable := range variables {
+		name, _, _ := strings.Cut(variable, "=")
+		require.Contains(t, blocks[0], " "+name+"=", "the page must ask the reader for each variable")
+	}
+
+	// A temporary GOPATH keeps "go install" from replacing the user's own plugin.
+	modules, err := exec.CommandContext(t.Context(), "go", "env", "GOMODCACHE").Output()
+	require.NoError(t, err)
+	variables = append(variables, "GOPATH="+t.TempDir(), "GOBIN=", "GOMODCACHE="+strings.TrimSpace(string(modules)))
+	variables = append(variables, "KUBECONFIG="+explicitKubeconfig(t), "AWS_SESSION_TOKEN=")
+
+	script := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", prelude+strings.Join(blocks[1:], ""))
+	script.Dir = checkout
+	script.Env = append(os.Environ(), variables...)
+	output, err := script.CombinedOutput()
+	t.Logf("%s", output)
+	require.NoError(t, err)
+	return string(output)
+}
