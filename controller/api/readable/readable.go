@@ -151,7 +151,7 @@ func quoteValue(data []byte) string {
 	return " " + string(data)
 }
 
-// salvageStruct decodes each field of a struct by itself, and returns the first problem.
+// salvageStruct decodes each field of a struct separately, and returns the first problem.
 func salvageStruct(data []byte, into reflect.Value, path string) (first string) {
 	var parts map[string]json.RawMessage
 	if utiljson.Unmarshal(data, &parts) != nil {

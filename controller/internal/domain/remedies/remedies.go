@@ -8,7 +8,7 @@ package remedies
 
 // Remedy is what a user has to do about a reason.
 type Remedy struct {
-	// Text has no punctuation at its end. Whoever prints it adds a colon if a command follows, and otherwise a period.
+	// Text has no punctuation at its end. The caller adds a colon if a command follows, and otherwise a period.
 	Text string
 	// Command has the arguments of kubectl. EtcdPlaceholder stands for the name of the etcd.
 	Command string
