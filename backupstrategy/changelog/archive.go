@@ -135,10 +135,6 @@ func (d bucketDirectory) List(ctx context.Context, prefix string) iter.Seq2[Entr
 }
 
 func (d bucketDirectory) listObjects(ctx context.Context, prefix string) iter.Seq2[store.Listed, error] {
-	// An incomplete listing would make an intact log look damaged, or shorter than it is.
-	if lister, ok := d.bucket.(store.ConfirmingLister); ok {
-		return lister.ListConfirmed(ctx, prefix, d.listAfter)
-	}
 	lister, canListAfter := d.bucket.(store.AfterLister)
 	if canListAfter && d.listAfter != "" {
 		return lister.ListAfter(ctx, prefix, d.listAfter)

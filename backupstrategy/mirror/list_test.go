@@ -2,8 +2,14 @@ package mirror_test
 
 import (
 	"fmt"
+	"io"
 	"math"
+	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -86,6 +92,66 @@ func TestCopiesAreFoundIfTheStoreListsTheLogsFirst(t *testing.T) {
 	b.Store = struct{ mirror.Store }{b.Store} // cannot list directories
 	entries, err = b.List(t.Context(), "")
 	requireCopies(t, names, entries, err)
+}
+
+func TestTheNewestCopyDoesNotExpireIfAListingEndsBeforeItsManifest(t *testing.T) {
+	names, keys := copiesIn("tenant-a")
+	newest := names[2]
+	manifestKey := mirror.Bucket{}.ManifestKey(newest)
+	keys = slices.DeleteFunc(keys, func(key string) bool { return key == manifestKey })
+	b := onSeaweedFS(t, envs3.SeaweedFS{Keys: keys, Unlisted: []string{manifestKey}, PageSize: 1000})
+
+	entries, err := b.List(t.Context(), "")
+	require.NoError(t, err)
+	for _, expired := range mirror.Expired(entries, mirror.Retention{MaxAge: time.Hour}, created.AddDate(1, 0, 0)) {
+		require.NotEqual(t, newest, expired.Name)
+	}
+}
+
+func TestPruningKeepsTheSegmentsOfABaseThatAListingOfObjectsSkips(t *testing.T) {
+	recordOf := func(name mirror.Name, revision int64) string {
+		return fmt.Sprintf("~changelog/bases/%s/0123456789abcdef-01234567-00000000000000aa-%019d.x.base.age",
+			name, revision)
+	}
+	names, _ := copiesIn("tenant-a", "tenant-b")
+	expired := names[0]
+	kept := names[1]
+	ofAnotherTenant := names[6]
+	b := onSeaweedFS(t, envs3.SeaweedFS{
+		Keys:     []string{recordOf(expired, 10), recordOf(ofAnotherTenant, 10)},
+		Unlisted: []string{recordOf(kept, 20)},
+		PageSize: 1000,
+	})
+
+	bases, err := b.ListBases(t.Context())
+	require.NoError(t, err)
+	copies := []mirror.Entry{{Name: kept}, {Name: ofAnotherTenant}}
+	prunings := mirror.ExpiredLogs(bases, copies, mirror.Retention{MaxAge: time.Hour}, created.AddDate(1, 0, 0))
+	require.Len(t, prunings, 1)
+	require.EqualValues(t, 20, prunings[0].Through)
+}
+
+func TestADamagedSegmentIsFoundAlthoughTheListingOfSegmentsEndsEarly(t *testing.T) {
+	s := newSite(t, envs3.Options{Locks: true})
+	name, segments := s.writeLog(t, store.Lock{})
+	s.put(t, segments[2], []byte("damaged"))
+
+	target, err := url.Parse(s.server.Endpoint)
+	require.NoError(t, err)
+	forward := httputil.NewSingleHostReverseProxy(target)
+	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		query := r.URL.Query()
+		if query.Has("list-type") && strings.Contains(query.Get("prefix"), "/segments/") {
+			_, _ = io.WriteString(w, "<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>")
+			return
+		}
+		forward.ServeHTTP(w, r)
+	}))
+	defer front.Close()
+	s.config.Endpoint = front.URL
+	s.Store = s3.New(s.config)
+
+	require.ErrorIs(t, s.CheckLog(t.Context(), name), mirror.ErrDamaged)
 }
 
 func TestTheLogOfACopyThatAListingMissedIsNotPruned(t *testing.T) {

@@ -21,11 +21,12 @@ type Listed struct {
 // Lister lists a bucket. Tenants can write to the primary bucket, so a listing alone is no reason to delete anything
 // there.
 type Lister interface {
-	// List yields the objects under a prefix. It stops after an error.
+	// List yields the objects under a prefix. It stops after an error. Callers decide from a listing what to keep, so a
+	// listing that ends without an error must be complete.
 	//
 	// The order of directories is undefined. Within a directory, names that first differ in a digit are in ascending
 	// order. No other order is guaranteed, because some stores sort letters and punctuation by the collation of their
-	// database.
+	// database. In a listing of several directories, an object that is written meanwhile may come last.
 	List(ctx context.Context, prefix string) iter.Seq2[Listed, error]
 }
 
@@ -34,13 +35,6 @@ type AfterLister interface {
 	// ListAfter is like Lister.List, but leaves out the keys up to and including afterKey. Some stores list those keys
 	// anyway, so the caller must still expect them.
 	ListAfter(ctx context.Context, prefix, afterKey string) iter.Seq2[Listed, error]
-}
-
-// ConfirmingLister lists a directory in which many objects may have been deleted.
-type ConfirmingLister interface {
-	// ListConfirmed is like AfterLister.ListAfter, for a prefix without directories under it. It confirms the end of
-	// the listing with another request, because some stores end a listing early if it meets delete markers.
-	ListConfirmed(ctx context.Context, prefix, afterKey string) iter.Seq2[Listed, error]
 }
 
 // DirectoryLister lets a caller leave a large directory out of a listing.

@@ -2,6 +2,7 @@ package stores
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -17,6 +18,8 @@ const (
 	baseRevision = 10
 	// logSegments is the number of segments in a test's log. Each has one revision.
 	logSegments = 5
+	// logObjects counts the segments and the base record.
+	logObjects = logSegments + 1
 	// overOnePage is more than the 1,000 entries in a page of a listing.
 	overOnePage = 1010
 )
@@ -93,8 +96,21 @@ func (s *target) testLongListing(t *testing.T) {
 
 	forEachFiller(func(name string) error { return log.Dir.Put(t.Context(), name, []byte("x")) })
 	requireWholeLog(t, log.Dir, log.Keys, baseChecksum)
+	require.Equal(t, overOnePage+logObjects, s.countObjects(t, s.root+"long/"))
 
 	// Unlike the directory's own deletion, this leaves a delete marker in a versioned bucket.
 	forEachFiller(func(name string) error { return s.Delete(t.Context(), s.root+"long/changelog/"+name) })
 	requireWholeLog(t, log.Dir, log.Keys, baseChecksum)
+	require.Equal(t, logObjects, s.countObjects(t, s.root+"long/"))
+}
+
+// countObjects lists several directories at once, as `import` and the retention of a mirror do.
+func (s *target) countObjects(t *testing.T, prefix string) (count int) {
+	for listed, err := range s.List(t.Context(), prefix) {
+		require.NoError(t, err)
+		if isFolder := strings.HasSuffix(listed.Key, "/"); !isFolder {
+			count++
+		}
+	}
+	return count
 }

@@ -2,7 +2,6 @@ package s3
 
 import (
 	"context"
-	"errors"
 	"iter"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -12,9 +11,8 @@ import (
 )
 
 var (
-	_ store.Lister           = (*Store)(nil)
-	_ store.AfterLister      = (*Store)(nil)
-	_ store.ConfirmingLister = (*Store)(nil)
+	_ store.Lister      = (*Store)(nil)
+	_ store.AfterLister = (*Store)(nil)
 )
 
 // List implements store.Lister.
@@ -22,9 +20,11 @@ func (s *Store) List(ctx context.Context, prefix string) iter.Seq2[store.Listed,
 	return s.ListAfter(ctx, prefix, "")
 }
 
-// ListAfter implements store.AfterLister.
+// ListAfter implements store.AfterLister. Some stores leave objects out of a listing without saying so. ListAfter
+// therefore ends with the objects that only a listing of versions shows.
 func (s *Store) ListAfter(ctx context.Context, prefix, after string) iter.Seq2[store.Listed, error] {
 	return func(yield func(store.Listed, error) bool) {
+		seen := newConfirmation(prefix, after)
 		input := awss3.ListObjectsV2Input{Prefix: &prefix, StartAfter: nilIfEmpty(after)}
 		for page, err := range s.objectPages(ctx, input) {
 			if err != nil {
@@ -38,52 +38,16 @@ func (s *Store) ListAfter(ctx context.Context, prefix, after string) iter.Seq2[s
 					Size:     aws.ToInt64(object.Size),
 					Modified: aws.ToTime(object.LastModified),
 				}
+				seen.add(listed.Key)
 				if !yield(listed, nil) {
 					return
 				}
 			}
 		}
-	}
-}
 
-// ListConfirmed implements store.ConfirmingLister.
-//
-// SeaweedFS before 4.39 counts the objects behind delete markers towards the size of a page, and then reports the short
-// page as the last one. Its listing of versions has no such fault. ListConfirmed therefore continues after the last key
-// with a listing of versions, if the store and the credentials allow that.
-func (s *Store) ListConfirmed(ctx context.Context, prefix, after string) iter.Seq2[store.Listed, error] {
-	return func(yield func(store.Listed, error) bool) {
-		highestKey := after
-		for listed, err := range s.ListAfter(ctx, prefix, after) {
-			if err != nil {
-				yield(store.Listed{}, err)
+		for missing, err := range s.listMissing(ctx, seen) {
+			if !yield(missing, err) {
 				return
-			}
-			if !yield(listed, nil) {
-				return
-			}
-			highestKey = max(highestKey, listed.Key)
-		}
-
-		for page, err := range s.versionPages(ctx, prefix, highestKey) {
-			// If the store or the credentials do not list versions, the first listing has to do.
-			if isRefusal(err) || errors.Is(err, store.ErrNotFound) {
-				return
-			}
-			if err != nil {
-				yield(store.Listed{}, err)
-				return
-			}
-
-			for _, version := range page.Versions {
-				key := aws.ToString(version.Key)
-				if key <= highestKey || !aws.ToBool(version.IsLatest) {
-					continue
-				}
-				size := aws.ToInt64(version.Size)
-				if !yield(store.Listed{Key: key, Size: size, Modified: aws.ToTime(version.LastModified)}, nil) {
-					return
-				}
 			}
 		}
 	}
@@ -162,18 +126,15 @@ func nextPageStart(page *awss3.ListObjectsV2Output) pageStart {
 	return pageStart{key: max(lastKey, lastDirectory)}
 }
 
-// versionPages yields the pages of a listing of the versions and directories directly under a prefix. It begins after
-// the key in after, or at the start if after is empty.
+// versionPages yields the pages of a listing of versions.
 func (s *Store) versionPages(
-	ctx context.Context, prefix, after string,
+	ctx context.Context, input awss3.ListObjectVersionsInput,
 ) iter.Seq2[*awss3.ListObjectVersionsOutput, error] {
+	input.Bucket = &s.config.Bucket
+	prefix := aws.ToString(input.Prefix)
+
 	return func(yield func(*awss3.ListObjectVersionsOutput, error) bool) {
-		request := awss3.ListObjectVersionsInput{
-			Bucket:    &s.config.Bucket,
-			Prefix:    &prefix,
-			Delimiter: aws.String("/"),
-			KeyMarker: nilIfEmpty(after),
-		}
+		request := input
 		visited := visitedPages{}
 		for {
 			page, err := s.client.ListObjectVersions(ctx, &request, s.withReadRetryer)

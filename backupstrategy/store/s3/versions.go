@@ -60,7 +60,8 @@ func (s *Store) listVersionsIn(ctx context.Context, prefix string) ([]store.List
 	subdirectories := directorySet{}
 	hasSeveralPages := false
 
-	for page, err := range s.versionPages(ctx, prefix, "") {
+	input := awss3.ListObjectVersionsInput{Prefix: &prefix, Delimiter: aws.String("/")}
+	for page, err := range s.versionPages(ctx, input) {
 		if err != nil {
 			return nil, nil, err
 		}

@@ -10,8 +10,11 @@ import (
 // SeaweedFS answers listings of fixed keys as SeaweedFS 4.18 does. It walks its directories by name, so "a/" comes before "a-b/", unlike
 // in S3. A listing of objects continues where the walk stopped. A listing of versions starts again, and skips keys below the marker.
 type SeaweedFS struct {
-	Keys     []string
-	Hidden   []string // behind delete markers, so only listed as versions
+	Keys   []string
+	Hidden []string // behind delete markers, so only listed as versions
+	// Unlisted are current objects that only a listing of versions shows. Before 4.39, a listing of objects can skip the
+	// rest of a directory that has delete markers, and then continues with the next directory.
+	Unlisted []string
 	PageSize int
 	// Collated sorts names as a PostgreSQL database with the locale en_US does, where a tilde comes before all letters.
 	Collated bool
@@ -19,7 +22,11 @@ type SeaweedFS struct {
 	NoDelimiter bool
 }
 
-type listedKey struct{ Key, VersionId string } //nolint:revive // the names of S3
+type listedKey struct {
+	Key       string
+	VersionID string `xml:"VersionId"`
+	IsLatest  bool
+}
 
 type listedPrefix struct{ Prefix string }
 
@@ -37,7 +44,7 @@ func (s SeaweedFS) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	grouped := q.Get("delimiter") == "/" && (!versions || !s.NoDelimiter)
 	var names []string
 	if versions {
-		names = s.walk(slices.Concat(s.Keys, s.Hidden), prefix, grouped)
+		names = s.walk(slices.Concat(s.Keys, s.Hidden, s.Unlisted), prefix, grouped)
 		names = slices.DeleteFunc(names, func(name string) bool { return name <= q.Get("key-marker") })
 		names = names[:min(len(names), s.PageSize+1)]
 		slices.Sort(names)
@@ -55,7 +62,8 @@ func (s SeaweedFS) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		case strings.HasSuffix(name, "/"):
 			page.CommonPrefixes = append(page.CommonPrefixes, listedPrefix{name})
 		case versions:
-			page.Version = append(page.Version, listedKey{name, "1"})
+			version := listedKey{Key: name, VersionID: "1", IsLatest: !slices.Contains(s.Hidden, name)}
+			page.Version = append(page.Version, version)
 		default:
 			page.Contents = append(page.Contents, listedKey{Key: name})
 		}

@@ -3,7 +3,6 @@ package importer
 import (
 	"context"
 	"errors"
-	"iter"
 	"path"
 	"strconv"
 
@@ -43,11 +42,3 @@ func (readOnlyStore) Put(context.Context, string, store.Content) error { return 
 
 // Delete implements store.Store.
 func (readOnlyStore) Delete(context.Context, string) error { return errors.ErrUnsupported }
-
-// ListConfirmed implements store.ConfirmingLister. A Bucket without that method lists the whole prefix.
-func (r readOnlyStore) ListConfirmed(ctx context.Context, prefix, after string) iter.Seq2[store.Listed, error] {
-	if lister, ok := r.Bucket.(store.ConfirmingLister); ok {
-		return lister.ListConfirmed(ctx, prefix, after)
-	}
-	return r.List(ctx, prefix)
-}

@@ -19,7 +19,8 @@ func setTemporaryCredentials(t *testing.T, token string) {
 
 func TestTheBucketIsReadWithTheSessionToken(t *testing.T) {
 	setTemporaryCredentials(t, "session")
-	tokens := make(chan string, 1)
+	// A listing takes a second request, which confirms its end.
+	tokens := make(chan string, 2)
 	fakeStore := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		tokens <- r.Header.Get("X-Amz-Security-Token")
 		_, _ = io.WriteString(w, "<ListBucketResult/>")

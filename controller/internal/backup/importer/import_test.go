@@ -3,7 +3,7 @@ package importer
 import (
 	"context"
 	"errors"
-	"iter"
+	"net/http/httptest"
 	"os"
 	"testing"
 
@@ -14,9 +14,10 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	envs3 "github.com/cozy-etcd/cozy-etcd/tests/env/s3"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/shared"
 )
 
@@ -107,25 +108,34 @@ func TestAnUnreadableNamespaceIsNotReportedAsMissing(t *testing.T) {
 	require.Equal(t, Found, secret.Outcome)
 }
 
-// shortListings is a fake bucket that lists its objects only in a confirmed listing.
-type shortListings struct{ *storetest.Memory }
+func TestSnapshotsAndSegmentsAreFoundAlthoughTheirDirectoriesEndEarly(t *testing.T) {
+	prefix, err := destinations().Prefix("")
+	require.NoError(t, err)
+	folder := prefix + "a/etcd/"
+	server := httptest.NewServer(envs3.SeaweedFS{
+		Keys:     []string{folder + "1.db", folder + "changelog/bases/1.base", prefix + "b/etcd/1.db"},
+		Unlisted: []string{folder + "2.db", folder + "changelog/0a/1.seg"},
+		PageSize: 1000,
+	})
+	defer server.Close()
+	bucket := s3.New(s3.Config{
+		Endpoint:        server.URL,
+		Bucket:          "backups",
+		ForcePathStyle:  true,
+		AccessKeyID:     "id",
+		SecretAccessKey: "secret",
+	})
+	inventory := &Inventory{Bucket: bucket, Destinations: destinations()}
 
-func (shortListings) List(context.Context, string) iter.Seq2[store.Listed, error] {
-	return func(func(store.Listed, error) bool) {}
-}
+	items, err := inventory.listBucket(t.Context())
+	require.NoError(t, err)
+	require.Len(t, items, 3)
 
-func (s shortListings) ListConfirmed(ctx context.Context, prefix, _ string) iter.Seq2[store.Listed, error] {
-	return s.Memory.List(ctx, prefix)
-}
-
-func TestTheListingOfAChangeLogIsConfirmed(t *testing.T) {
-	bucket := shortListings{Memory: storetest.NewMemory()}
-	require.NoError(t, bucket.Put(t.Context(), "a/changelog/log/1.seg", storetest.Content(nil)))
-
+	// The command recover lists all logs of an etcd at once.
 	var names []string
-	for entry, err := range (&Inventory{Bucket: bucket}).ChangeLog(&Item{Key: "a/one.db"}).List(t.Context(), "log/") {
+	for entry, err := range inventory.ChangeLog(&Item{Key: folder + "1.db"}).List(t.Context(), "") {
 		require.NoError(t, err)
 		names = append(names, entry.Name)
 	}
-	require.Equal(t, []string{"log/1.seg"}, names)
+	require.ElementsMatch(t, []string{"0a/1.seg", "bases/1.base"}, names)
 }
