@@ -48,7 +48,7 @@ spec:
     - expression: size(variables.annotations) == 0
       message: an unknown cozy-etcd.io annotation has no effect
       messageExpression: >-
-        'unknown annotation ' + variables.annotations.join(', ') + ' has no effect: see docs/reference/labels-annotations.md'
+        'unknown annotation ' + variables.annotations.join(', ') + ' has no effect: see https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/labels-annotations.md'
     - expression: size(variables.misspelled) == 0
       message: spec.options has an unknown option, so the restore of an etcd will fail
       messageExpression: >-

@@ -11,6 +11,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 )
 
 // maxApplicationWindows limits the size of a KubernetesProtection. The newest windows are kept.
@@ -56,7 +57,7 @@ var protectionMessages = map[protectionv1alpha1.Protection]string{
 	protectionv1alpha1.NoBackup:      "No usable Backup has the data that its etcd runs on now.",
 	protectionv1alpha1.NotRestorable: "The newest Backup of its etcd cannot be restored." + askOwner,
 	protectionv1alpha1.NoPlan: "No Plan backs it up. " +
-		"Create one, as in examples/cozystack/plan-kubernetes.yaml.",
+		"Create one, as in " + manual.ExampleKubernetesPlan + ".",
 	protectionv1alpha1.PlanNotReady:      "No Plan of its etcd starts runs." + askOwner,
 	protectionv1alpha1.Overdue:           "A scheduled run of its etcd left no usable Backup." + askOwner,
 	protectionv1alpha1.MirrorBehind:      "The newest Backups of its etcd have no off-site copy." + askOwner,

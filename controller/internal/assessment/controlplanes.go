@@ -16,6 +16,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
@@ -106,7 +107,7 @@ func (e *Etcd) controlPlaneSymptom(plane controlPlane) string {
 		return " is half restored. Restore it again to finish."
 	}
 	if plane.stoppedBy != "" {
-		return ` was left scaled to zero. See "Failures" in docs/guides/control-plane-restore.md.`
+		return " was left scaled to zero. See " + manual.ControlPlaneFailures + "."
 	}
 	if !plane.hasNoAPIServer(e.passed) {
 		return ""

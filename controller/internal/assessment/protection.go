@@ -11,6 +11,7 @@ import (
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/cron"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -152,7 +153,7 @@ func (e *Etcd) planProblems() []problem {
 		return nil
 	}
 	if len(e.Plans) == 0 {
-		const message = "No Plan backs it up. Create one, as in examples/backup/plan.yaml."
+		const message = "No Plan backs it up. Create one, as in " + manual.ExamplePlan + "."
 		return []problem{newProblem(protectionv1alpha1.NoPlan, message)}
 	}
 

@@ -27,6 +27,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
@@ -165,8 +166,8 @@ func (s *Set) Choose(target changelog.Target, suggest func(backup string) string
 func (s *Set) NoLog() error {
 	return command.Errorf(command.ExitFailed,
 		"no Backup of %s/%s is the base of a change log, so only the Backups themselves can be read or restored. "+
-			"List them with: %s\nTo record changes from now on, see docs/guides/change-log.md",
-		s.Namespace, s.Etcd, s.hints.Plugin("backups", "--etcd="+s.Etcd))
+			"List them with: %s\nTo record changes from now on, see %s",
+		s.Namespace, s.Etcd, s.hints.Plugin("backups", "--etcd="+s.Etcd), manual.ChangeLog)
 }
 
 // checkLineage refuses to guess between several lineages, and lists them in its error. There is nothing to guess if a

@@ -28,6 +28,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 )
 
 // maxObjects limits the number of objects in an explanation, in case many operations wait for each other.
@@ -177,7 +178,7 @@ func (w *walker) explain(ctx context.Context, object client.Object) *Finding {
 	// If nothing better is known about the deepest problem of a chain, the manual explains its reason.
 	isDeepestProblem := f.Problem && !f.causeNeedsAttention()
 	if isDeepestProblem && f.Reason != "" && len(f.fallback) == 0 {
-		step := fmt.Sprintf("Fix what the message of %s names. See %s in docs/reference/reasons.md.", ref, f.Reason)
+		step := fmt.Sprintf("Fix what the message of %s names. See %s in %s.", ref, f.Reason, manual.Reasons)
 		f.setFallback(step, "")
 	}
 	return f

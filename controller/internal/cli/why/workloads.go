@@ -16,6 +16,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 )
 
 // These are the times after which a delay counts as a problem.
@@ -80,8 +81,7 @@ func (w *walker) explainUnavailableController(ctx context.Context, deployment *a
 	if pod := newestOf(pods); pod != nil {
 		f.addCauses(w.explainPod(ctx, pod))
 	}
-	f.advise("Operations continue when the controller is ready. "+
-		"See \"The controller is not ready\" in docs/guides/troubleshooting.md:",
+	f.advise("Operations continue when the controller is ready. See "+manual.ControllerNotReady+", and run:",
 		hints.Kubectl("describe", "deployment/"+deployment.Name))
 	return f
 }

@@ -14,6 +14,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
@@ -112,7 +113,8 @@ func (rc *reconcileContext) chooseBackupClass(ctx context.Context) (string, erro
 	}
 	switch len(names) {
 	case 0:
-		rc.noBackupClass = "no BackupClass backs up etcds: ask an administrator to create one, as in examples/backup"
+		rc.noBackupClass = "no BackupClass backs up etcds: ask an administrator to create one, as in " +
+			manual.ExampleBackupClass
 		return "", nil
 	case 1:
 		return names[0], nil

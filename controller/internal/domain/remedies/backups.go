@@ -2,6 +2,7 @@ package remedies
 
 import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 )
 
 // Backup has the remedies for the reasons of Backups.
@@ -63,6 +64,6 @@ var ChangeLog = Table{
 	},
 	backupsv1alpha1.ReasonChangeLogMismatch: {
 		Text: "The Backups are not affected, but no time between those two bases can be restored. " +
-			"See \"Audit\" in docs/guides/change-log.md",
+			"See \"Audit\" at " + manual.ChangeLogAudit,
 	},
 }

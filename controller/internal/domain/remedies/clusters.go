@@ -5,12 +5,13 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 )
 
 // Cluster has the remedies for the reasons that the operator reports on an EtcdCluster.
 var Cluster = Table{
 	etcdv1alpha2.ReasonQuorumLost: {
-		Text: RegainQuorum + ". See \"Quorum lost\" in docs/guides/incidents.md",
+		Text: RegainQuorum + ". See \"Quorum lost\" at " + manual.QuorumLost,
 	},
 }
 

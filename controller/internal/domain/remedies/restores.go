@@ -2,6 +2,7 @@ package remedies
 
 import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 )
 
 // Restore has the remedies for the reasons of RestoreJobs. It takes precedence over Job.
@@ -49,7 +50,7 @@ var Restore = Table{
 		Text: "Install the etcd with its previous values first",
 	},
 	backupsv1alpha1.ReasonReleaseUnsafe: {
-		Text: "Change the HelmRelease. See \"ReleaseUnsafe\" in docs/guides/troubleshooting.md",
+		Text: "Change the HelmRelease. See \"ReleaseUnsafe\" at " + manual.ReleaseUnsafe,
 	},
 	backupsv1alpha1.ReasonFenceMissing: {
 		Text: "Upgrade the controller's chart. If the policy exists, restart kube-apiserver",
@@ -156,7 +157,7 @@ var Recovery = Table{
 	},
 	backupsv1alpha1.ReasonChangeLogUntrusted: {
 		Text: "If another installation wrote the log, an administrator must add its public key to ConfigMap " +
-			"cozy-etcd-change-log-keys. See \"The signing key\" in docs/guides/change-log.md",
+			"cozy-etcd-change-log-keys. See \"The signing key\" at " + manual.ChangeLogSigningKey,
 	},
 	backupsv1alpha1.ReasonSelectionNotFound: {
 		Text:    "Correct the namespace, type or name. 'ls' and 'history' show what existed when",

@@ -1,5 +1,7 @@
 package remedies
 
+import "github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
+
 // These sentences are part of the tables, and of the messages of the controllers and of the command "status". They have
 // no punctuation at their end, so that a message can continue them.
 const (
@@ -35,7 +37,7 @@ var (
 	}
 	DatabaseFull = Remedy{
 		Text: "The database is full (alarm NOSPACE). " + RaiseQuotaOrDeleteKeys +
-			", then run 'ops compact' and 'ops defrag'. See \"Database full\" in docs/guides/incidents.md",
+			", then run 'ops compact' and 'ops defrag'. See \"Database full\" at " + manual.DatabaseFull,
 	}
 	ReplaceCorruptMember = Remedy{
 		Text: "A member has different data (alarm CORRUPT). Replace it with 'ops replace-member', " +
@@ -63,6 +65,6 @@ var (
 	}
 	restoreAgain = Remedy{
 		Text: "The etcd is without its data. Fix the cause, " +
-			"and restore again as \"Restore again\" in docs/guides/failed-restore.md describes",
+			"and follow \"Restore again\" at " + manual.RestoreAgain,
 	}
 )

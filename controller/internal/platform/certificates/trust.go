@@ -10,6 +10,7 @@ import (
 
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
@@ -30,7 +31,7 @@ const doubleIssuanceWindow = 30 * time.Second
 // kamajiCertificateKey holds the client certificate in the Secret with which an API server connects to its DataStore.
 const kamajiCertificateKey = "server.crt"
 
-const procedure = `See "Renew the CAs" in charts/etcd/README.md.`
+const procedure = "See " + manual.RenewCAs + "."
 
 // checkCA follows a renewed CA certificate on its way to the programs that must trust it. A leaf is a certificate that
 // the CA has signed. cert-manager copies the CA certificate into a leaf's Secret only when it reissues that leaf.

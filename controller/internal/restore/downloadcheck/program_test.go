@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 )
 
 const (
@@ -155,8 +156,7 @@ func TestAStoreThatDropsConnectionsIsUnreachable(t *testing.T) {
 
 	result := downloadFrom(t, server.URL, "")
 	require.Equal(t, Unreachable, result.Outcome, result.Cause)
-	require.Contains(t, result.Warning(), examplePolicy)
-	require.FileExists(t, filepath.Join("../../../..", examplePolicy))
+	require.Contains(t, result.Warning(), manual.ExampleStorePolicy)
 }
 
 func TestAPrivateCAIsTrustedOnlyThroughTheBundle(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 )
 
@@ -86,9 +87,6 @@ func (r Result) Refusal(stakes Stakes) *observed.Problem {
 const howToSkip = "set spec.options.skipDownloadCheck to true in the RestoreJob, " +
 	"or annotate the EtcdCluster with " + backupsv1alpha1.AnnotationSkipDownloadCheck + "=true"
 
-// examplePolicy is the path of the example network policy in this project's repository.
-const examplePolicy = "examples/cozystack/allow-etcd-to-store.yaml"
-
 // Warning describes the result for a user. It is empty if the check has passed.
 func (r Result) Warning() string {
 	switch r.Outcome {
@@ -97,7 +95,7 @@ func (r Result) Warning() string {
 	case Unreachable:
 		return fmt.Sprintf("a new member could not download the snapshot, "+
 			"because a Pod in its namespace cannot reach the store: %s. "+
-			"Allow that connection in the network policies; on Cozystack, adapt cozy-etcd's %s", r.Cause, examplePolicy)
+			"Allow that connection in the network policies; on Cozystack, adapt %s", r.Cause, manual.ExampleStorePolicy)
 	case SecondRangeFailed:
 		return fmt.Sprintf("a new member could not download a snapshot above %d MiB, "+
 			"because the etcd-operator's request for the second range fails: %s", s3.OperatorRangeBytes>>20, r.Cause)

@@ -18,6 +18,7 @@ import (
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
@@ -105,8 +106,8 @@ func withMirrorAdvice(err error, backup *backupsv1alpha1.Backup) error {
 		return err
 	}
 	return fmt.Errorf("%w\nThis command reads only the primary store. BackupMirror %q has the copy %s: "+
-		"download and decrypt it as in docs/guides/mirror.md, and pass the file",
-		err, copies[0].Mirror, copies[0].Stored.Name)
+		"download and decrypt it as in %s, and pass the file",
+		err, copies[0].Mirror, copies[0].Stored.Name, manual.DecryptCopy)
 }
 
 // controlPlanesOf returns the control planes that a Backup lists, or else those that are in its namespace now. It

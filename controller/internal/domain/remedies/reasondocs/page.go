@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 )
 
@@ -40,8 +41,8 @@ var (
 	quotedCommand = regexp.MustCompile(`\B'([^']+)'\B`)
 	// bareFlag matches a flag in a remedy, and the space before it.
 	bareFlag = regexp.MustCompile(` (--[\w=-]+)`)
-	// guideSection matches a reference to a section of a guide. Its groups are the heading and the file.
-	guideSection = regexp.MustCompile(`"([^"]+)" in docs/guides/([\w-]+\.md)`)
+	// guideSection matches a reference to a section of a guide. Its groups are the heading, and the path below docs.
+	guideSection = regexp.MustCompile(`"([^"]+)" at ` + regexp.QuoteMeta(manual.Base) + `docs/(\S+)`)
 )
 
 // row is a line of the page that lists reasons.
@@ -135,7 +136,7 @@ func markdown(remedy remedies.Remedy) string {
 		withoutSpans := strings.ReplaceAll(quoted, "`", "")
 		return "`" + strings.Trim(withoutSpans, "'") + "`"
 	})
-	text = guideSection.ReplaceAllStringFunc(text, linkToGuide)
+	text = guideSection.ReplaceAllString(text, "[$1](../$2)")
 
 	switch {
 	case remedy.AddFlag != "":
@@ -145,20 +146,4 @@ func markdown(remedy remedies.Remedy) string {
 	default:
 		return text
 	}
-}
-
-// anchors has the anchors of those headings that a remedy does not quote in full.
-var anchors = map[string]string{"Database full": "database-full-nospace"}
-
-// linkToGuide turns a match of guideSection into a link.
-func linkToGuide(reference string) string {
-	groups := guideSection.FindStringSubmatch(reference)
-	heading := groups[1]
-	file := groups[2]
-
-	anchor, found := anchors[heading]
-	if !found {
-		anchor = strings.ReplaceAll(strings.ToLower(heading), " ", "-")
-	}
-	return fmt.Sprintf("[%s](../guides/%s#%s)", heading, file, anchor)
 }

@@ -12,6 +12,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 )
 
 // admitRotation refuses a rotation if etcd has no password, or if the new password could not be stored in the Secret
@@ -62,7 +63,7 @@ func checkSecretWritable(ctx context.Context, h *handler.Context, secret *corev1
 	switch {
 	case apierrors.IsForbidden(err):
 		return handler.Refuse(opsv1alpha1.ReasonSecretFixed, "the controller may not write Secret %q: "+
-			"grant it RBAC permission for that Secret, as in examples/changes/rotate-auth.yaml", secret.Name), nil
+			"grant it RBAC permission for that Secret, as in %s", secret.Name, manual.ExampleRotateAuth), nil
 	case apierrors.IsInvalid(err):
 		return handler.Refuse(opsv1alpha1.ReasonSecretFixed,
 			"Secret %q cannot be changed and may be immutable: replace it", secret.Name), nil

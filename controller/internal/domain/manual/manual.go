@@ -1,0 +1,32 @@
+// Package manual has the URLs of the pages and examples that messages link to. A message never names a path in the
+// repository, because a tenant has no checkout.
+package manual
+
+// Base precedes the path of a file in the repository. The runbook URLs of the alerts start with it too.
+const Base = "https://github.com/cozy-etcd/cozy-etcd/blob/main/"
+
+// Pages and their sections.
+const (
+	ChangeLog            = Base + "docs/guides/change-log.md"
+	ChangeLogAudit       = Base + "docs/guides/change-log.md#audit"
+	ChangeLogSigningKey  = Base + "docs/guides/change-log.md#the-signing-key"
+	ControllerNotReady   = Base + "docs/guides/troubleshooting.md#the-controller-is-not-ready"
+	ControlPlaneFailures = Base + "docs/guides/control-plane-restore.md#failures"
+	DatabaseFull         = Base + "docs/guides/incidents.md#database-full-nospace"
+	DecryptCopy          = Base + "docs/guides/mirror.md#without-cozy-etcd"
+	QuorumLost           = Base + "docs/guides/incidents.md#quorum-lost"
+	Reasons              = Base + "docs/reference/reasons.md"
+	ReleaseUnsafe        = Base + "docs/guides/troubleshooting.md#releaseunsafe"
+	RenewCAs             = Base + "charts/etcd/README.md#renew-the-cas"
+	RestoreAgain         = Base + "docs/guides/failed-restore.md#restore-again"
+)
+
+// Examples.
+const (
+	ExampleBackupClass    = Base + "examples/backup"
+	ExampleCredentials    = Base + "examples/backup/credentials.yaml"
+	ExampleKubernetesPlan = Base + "examples/cozystack/plan-kubernetes.yaml"
+	ExamplePlan           = Base + "examples/backup/plan.yaml"
+	ExampleRotateAuth     = Base + "examples/changes/rotate-auth.yaml"
+	ExampleStorePolicy    = Base + "examples/cozystack/allow-etcd-to-store.yaml"
+)
