@@ -73,6 +73,9 @@ type Remainder struct {
 	Incomplete bool `json:"incomplete,omitempty"`
 	// Missing is true if some deleted objects stay absent, and a wider selection would create them.
 	Missing bool `json:"missing,omitempty"`
+	// NeedsUndelete is true if the undelete brings back objects that the wider selection would not. That selection then
+	// cannot be restored in its place.
+	NeedsUndelete bool `json:"needsUndelete,omitempty"`
 	// Replaced is true if other objects have taken the names of deleted objects in the undeleted namespace.
 	Replaced bool `json:"replaced,omitempty"`
 	// Releases covers the records of Helm releases that stay marked as uninstalled.

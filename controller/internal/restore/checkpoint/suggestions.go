@@ -60,8 +60,12 @@ func (cp *Checkpoint) Suggestions() []Suggestion {
 
 	var suggestions []Suggestion
 	if inLog.Missing || inSnapshot.Missing {
-		selection := selectMissing(cp.deletionExtent(inSnapshot))
-		suggestions = append(suggestions, Suggestion{Purpose: purposeMissing, Moment: moment, Selection: selection})
+		suggestions = append(suggestions, Suggestion{
+			Purpose:    purposeMissing,
+			Moment:     moment,
+			Selection:  selectMissing(cp.deletionExtent(inSnapshot)),
+			Afterwards: inLog.NeedsUndelete,
+		})
 	}
 
 	switch {

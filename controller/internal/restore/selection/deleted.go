@@ -17,6 +17,8 @@ type Deleted struct {
 	wanted ref
 	// current is the live object that has the wanted name, or nil.
 	current *object
+	// repairs are collected from all change logs in which the object was searched.
+	repairs repairs
 }
 
 // LookUp resolves the type of an undelete's object with the live CRDs. It refuses the undelete while the deletion is
@@ -75,7 +77,8 @@ func resolveType(o checkpoint.Object, snapshot Snapshot, prefix string) (*Delete
 	}
 
 	place := keyspace.Place{Resource: resource, Namespace: cmp.Or(o.Namespace, "default")}
-	return &Deleted{controlPlane: controlPlane, wanted: ref{Place: place, name: o.Name}}, nil, nil
+	wanted := ref{Place: place, name: o.Name}
+	return &Deleted{controlPlane: controlPlane, wanted: wanted, repairs: newRepairs()}, nil, nil
 }
 
 // canUndelete is false for the resources whose objects only Kubernetes itself should create.

@@ -39,6 +39,8 @@ type Deletion struct {
 	// cutOff are steps in the anchor's namespace that happened just before the burst. They cannot join it, because a
 	// member was created after them. They are ordered from the newest to the oldest.
 	cutOff []*lifetime
+	// bringsBackNewerObjects is true if the undelete brings back objects that did not exist before the first step.
+	bringsBackNewerObjects bool
 }
 
 // newDeletion builds the Deletion around an anchor. It returns nil if the surroundings have no anchor.
@@ -58,6 +60,7 @@ func newDeletion(target *Deleted, around surroundings) *Deletion {
 	d.extendBackward(around, steps)
 	d.collectMembers(around.lifetimes, steps)
 	d.Revision = d.lastIntactRevision(around.lifetimes)
+	d.bringsBackNewerObjects = slices.ContainsFunc(around.lifetimes, d.bringsBackAsNewer)
 	return d
 }
 
@@ -71,13 +74,17 @@ func (d *Deletion) Reach() (from, to time.Time) {
 	return d.FoundAt().Add(-maxSpan), d.FoundAt().Add(maxSpan)
 }
 
-// OldestRevision returns the oldest revision that the undelete, or a restore that it suggests, may need.
-func (d *Deletion) OldestRevision() int64 {
-	oldestStep := d.first.deletionBegan.revision
+// IsReachableFrom reports whether a base of the change log can serve the undelete, and each restore that it suggests.
+// baseStart is the earliest recovery time of the base. That time is known only once the snapshot is complete, so a step
+// can come after baseRevision, and still precede baseStart.
+func (d *Deletion) IsReachableFrom(baseRevision int64, baseStart time.Time) bool {
+	oldestStep := d.first.deletionBegan
 	for _, l := range d.lostEarlier() {
-		oldestStep = min(oldestStep, l.deletionBegan.revision)
+		if l.deletionBegan.revision < oldestStep.revision {
+			oldestStep = l.deletionBegan
+		}
 	}
-	return oldestStep - 1
+	return oldestStep.revision > baseRevision && oldestStep.time.After(baseStart)
 }
 
 // inAnchorNamespace reports whether an object belongs to the same namespace as the anchor.

@@ -25,7 +25,7 @@ func (d *Deletion) lostEarlier() []*lifetime {
 		// If the undelete selects an object that is still being deleted, the inspection already names that object, and
 		// suggests a separate undelete for it.
 		isLeftTerminating := d.undeleteSelects(l.ref) && l.isBeingDeletedAt(d.Revision)
-		if precedesBurst && !isLeftTerminating && !l.recreated {
+		if precedesBurst && !isLeftTerminating && !d.target.repairs.isRecreated(l) {
 			lost = append(lost, l)
 		}
 	}

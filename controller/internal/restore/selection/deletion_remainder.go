@@ -35,16 +35,22 @@ const (
 // Assess returns what an undelete of the deletion's Revision does not bring back. The snapshot is the state at that
 // revision, and presence describes the undeleted object in that snapshot.
 func (d *Deletion) Assess(snapshot Snapshot, presence Presence) (Assessment, error) {
-	a := Assessment{Remainder: d.remainder()}
 	owned, err := d.ownedMembers(snapshot)
 	if err != nil {
-		return a, err
+		return Assessment{}, err
 	}
+	unselectable, err := d.volumesWithoutNamespace(snapshot)
+	if err != nil {
+		return Assessment{}, err
+	}
+
+	a := Assessment{Remainder: d.remainder(unselectable)}
+	a.Remainder.NeedsUndelete = d.bringsBackNewerObjects || unselectable[d.anchor]
 
 	// Only a Namespace can be undeleted while an object of its name exists.
 	namespaceRecreated := d.target.Exists() && !presence.Current
 
-	var missing, replaced, releases []string
+	var missing, replaced, releases, loneVolumes []string
 	for _, l := range d.members {
 		if d.staysUninstalled(l) {
 			a.Remainder.Releases.Add(l.Resource, l.Namespace)
@@ -57,14 +63,27 @@ func (d *Deletion) Assess(snapshot Snapshot, presence Presence) (Assessment, err
 			continue
 		}
 
-		if !l.recreated {
+		if d.target.repairs.isRecreated(l) {
+			if namespaceRecreated && l.Namespace == d.target.wanted.name {
+				replaced = append(replaced, l.String())
+			}
+			continue
+		}
+
+		if unselectable[l] {
+			loneVolumes = append(loneVolumes, l.String())
+		} else if !d.target.repairs.isSuperseded(l) {
 			missing = append(missing, l.String())
-		} else if namespaceRecreated && l.Namespace == d.target.wanted.name {
-			replaced = append(replaced, l.String())
 		}
 	}
 	a.Remainder.Missing = len(missing) > 0
 	a.Remainder.Replaced = len(replaced) > 0
+	if len(loneVolumes) > 0 {
+		a.Remainder.Incomplete = true
+		a.Warnings = append(a.Warnings, fmt.Sprintf(
+			"the same deletion also took %s, whose claims had already lost their namespace. Undelete each of them",
+			joinNames(loneVolumes)))
+	}
 
 	a.warnAbout(missing, warnMembersMissing)
 	a.warnAbout(replaced, warnMembersReplaced)
@@ -95,7 +114,7 @@ func (a *Assessment) warnAbout(names []string, format string) {
 // Refuse describes a deletion inside a Namespace that still exists. An undelete undoes such a deletion only if the user
 // chooses the moment before it, so the refusal names that moment.
 func (d *Deletion) Refuse() Assessment {
-	a := Assessment{Remainder: d.remainder()}
+	a := Assessment{Remainder: d.remainder(nil)}
 	a.Remainder.Missing = true
 	for _, l := range d.members {
 		if d.staysUninstalled(l) {
@@ -146,10 +165,13 @@ func (d *Deletion) memberNames() []string {
 }
 
 // remainder returns a Remainder with the moment before the deletion, the namespaces and types of its members, and the
-// steps that were cut off.
-func (d *Deletion) remainder() checkpoint.Remainder {
+// steps that were cut off. Its extent does not cover the members in leftOut.
+func (d *Deletion) remainder(leftOut map[*lifetime]bool) checkpoint.Remainder {
 	remainder := checkpoint.Remainder{Before: d.first.deletionBegan.momentBefore(), Earlier: d.earlierSteps()}
 	for _, l := range d.members {
+		if leftOut[l] {
+			continue
+		}
 		addToExtent(&remainder.Extent, l.Resource, l.selectingNamespace)
 		if l.Resource == volumes {
 			// A restore of the claim's namespace includes the volume only if it names the type persistentvolumes.
@@ -158,6 +180,36 @@ func (d *Deletion) remainder() checkpoint.Remainder {
 		}
 	}
 	return remainder
+}
+
+// volumesWithoutNamespace returns the members that no partial restore can select. A restore selects a volume by the
+// namespace of its claim, and refuses a namespace that its snapshot lacks. But a released volume can outlive that
+// namespace.
+func (d *Deletion) volumesWithoutNamespace(snapshot Snapshot) (map[*lifetime]bool, error) {
+	// The namespace of a member was intact before the first step, even if the snapshot no longer shows that.
+	wasIntact := map[string]bool{}
+	for _, l := range d.members {
+		if l.isNamespace() {
+			wasIntact[l.name] = true
+		}
+	}
+
+	found := map[*lifetime]bool{}
+	for _, l := range d.members {
+		isClaimedVolume := l.Resource == volumes && l.selectingNamespace != ""
+		if !isClaimedVolume || wasIntact[l.selectingNamespace] {
+			continue
+		}
+
+		_, namespace, err := d.target.findNamespace(snapshot, l.selectingNamespace)
+		if err != nil {
+			return nil, err
+		}
+		if namespace == nil || namespace.terminating() {
+			found[l] = true
+		}
+	}
+	return found, nil
 }
 
 // addToExtent adds an object's resource and namespace to an extent. It skips names that are not printable, because no
@@ -189,10 +241,18 @@ func (d *Deletion) bringsBack(l *lifetime) bool {
 	return d.undeleteSelects(l.ref) && l.deletionBegan.revision > d.Revision
 }
 
+// bringsBackAsNewer reports whether the undelete brings back an object that a user created after the first step had
+// ended. Only a Helm uninstall can be such a step: see extendBackward.
+func (d *Deletion) bringsBackAsNewer(l *lifetime) bool {
+	createdAfterFirstStep := l.neededRevision() > d.first.lastStep().revision
+	isInRestoredState := l.createdRevision <= d.Revision && d.bringsBack(l)
+	return createdAfterFirstStep && isInRestoredState && !l.automatic
+}
+
 // staysUninstalled reports whether the record of a Helm release exists after the undelete, and is marked as
 // uninstalled. Another undelete could not repair that, because an undelete replaces no object.
 func (d *Deletion) staysUninstalled(l *lifetime) bool {
-	if !l.uninstalled {
+	if !l.uninstalled || d.target.repairs.isSuperseded(l) {
 		return false
 	}
 	returnsMarked := d.undeleteSelects(l.ref) && l.isBeingDeletedAt(d.Revision)

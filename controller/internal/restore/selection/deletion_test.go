@@ -389,5 +389,5 @@ func TestARevisionIsSuggestedWhereATimeWouldLoseChanges(t *testing.T) {
 	r := record(t, false, objects{cm, other})
 	r.put(configMap("shop/other", "edited")).wait(-time.Second).remove(other, cm)
 	_, history := r.history(settings)
-	assert.Equal(t, checkpoint.Moment{RecoveryRevision: 1}, history.Deletion().remainder().Before)
+	assert.Equal(t, checkpoint.Moment{RecoveryRevision: 1}, history.Deletion().Refuse().Remainder.Before)
 }

@@ -1,6 +1,7 @@
 package selection
 
 import (
+	"strconv"
 	"strings"
 
 	utiljson "k8s.io/apimachinery/pkg/util/json"
@@ -15,6 +16,18 @@ const (
 // isHelmRelease reports whether an object is the record of a Helm release.
 func isHelmRelease(r ref) bool {
 	return r.isSecretOrConfigMap() && strings.HasPrefix(r.name, helmRecordPrefix)
+}
+
+// previousHelmRecord returns the record of the release's previous revision. The name of a record ends with ".v" and the
+// number of its revision.
+func previousHelmRecord(r ref) (previous ref, found bool) {
+	const separator = ".v"
+	numberStart := strings.LastIndex(r.name, separator) + len(separator)
+	number, err := strconv.Atoi(r.name[numberStart:])
+	if err != nil || number <= 1 {
+		return ref{}, false
+	}
+	return ref{Place: r.Place, name: r.name[:numberStart] + strconv.Itoa(number-1)}, true
 }
 
 // markedByHelm reports whether the record of a release shows that helm uninstall has begun.

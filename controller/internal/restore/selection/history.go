@@ -110,6 +110,7 @@ func (h *History) Add(revision changelog.Revision) error {
 
 // addEvent adds the change of one object in the target's control plane.
 func (h *History) addEvent(r ref, event changelog.Event, at instant) {
+	h.target.repairs.observe(r, event, at.revision)
 	l, deletionBegins := h.tracker.observe(r, event, at)
 	deleting := l != nil
 

@@ -71,7 +71,7 @@ func (d *Deleted) checkUnfinished(liveRef ref, live Snapshot) (*checkpoint.Refus
 		return d.checkTerminatingClaims(live)
 	}
 
-	namespaceRef, namespace, err := d.findLiveNamespace(live)
+	namespaceRef, namespace, err := d.findNamespace(live, d.wanted.Namespace)
 	if err != nil {
 		return nil, err
 	}
@@ -147,14 +147,14 @@ func (d *Deleted) doomedVolumes(live Snapshot) ([]doomedVolume, error) {
 	return findings.doomed, nil
 }
 
-// findLiveNamespace looks up the wanted object's Namespace in the running etcd. The returned object is nil if that
-// Namespace does not exist.
-func (d *Deleted) findLiveNamespace(live Snapshot) (ref, *object, error) {
-	path := namespaces + "/" + d.wanted.Namespace
+// findNamespace looks up a Namespace of the wanted object's control plane. The returned object is nil if the snapshot
+// lacks that Namespace.
+func (d *Deleted) findNamespace(snapshot Snapshot, name string) (ref, *object, error) {
+	path := namespaces + "/" + name
 	key := d.controlPlane.prefix + path
 
 	// This range contains at most the key itself.
-	for entry, err := range live.Range([]byte(key), []byte(key+"\x00")) {
+	for entry, err := range snapshot.Range([]byte(key), []byte(key+"\x00")) {
 		if err != nil {
 			return ref{}, nil, err
 		}

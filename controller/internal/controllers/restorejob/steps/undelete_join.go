@@ -41,7 +41,7 @@ func (s *deletionSearch) joinAcrossBases(
 	// The report suggests further restores from the candidate's Backup, so that Backup must be older than the whole
 	// deletion. If the deletion began before this period, the candidate switches to the older Backup.
 	base, _ := logstate.BaseOf(p.backup) // Only the period of a base has a deletion.
-	if joined.OldestRevision() < base.Revision {
+	if !joined.IsReachableFrom(base.Revision, base.Start) {
 		return candidateBefore(joined, wider.backup, widerSource), nil
 	}
 	return candidateBefore(joined, found.backup, found.source), nil

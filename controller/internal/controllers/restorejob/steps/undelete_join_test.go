@@ -31,6 +31,8 @@ type fakeSplitLog struct {
 	Sources
 	// pause is the time between the newer base and each of the deletions.
 	pause time.Duration
+	// slowSnapshot gives the first deletion the revision 13 and the second 14, so that the newer base has neither.
+	slowSnapshot bool
 	// olderDamaged makes the log of the older base unreadable.
 	olderDamaged bool
 	// olderReads counts the reads from the older base.
@@ -55,6 +57,13 @@ func (f *fakeSplitLog) Resolve(
 	deletion := func(revision int64, received time.Time, name string) changelog.Revision {
 		event := changelog.Event{Key: []byte("/kube/configmaps/shop/" + name), Deleted: true}
 		return changelog.Revision{Number: revision, Received: received, Events: []changelog.Event{event}}
+	}
+
+	if f.slowSnapshot {
+		if err := each(deletion(13, now.Add(-f.pause), "first")); err != nil {
+			return location.LogPoint{}, err
+		}
+		return location.LogPoint{}, each(deletion(14, now.Add(f.pause), "second"))
 	}
 
 	if source.Key == "older" {
@@ -128,6 +137,17 @@ func TestTheStepsOfADeletionAreJoinedAcrossABase(t *testing.T) {
 		require.Len(t, cp.RecoveryWarnings, 1)
 		require.Contains(t, cp.RecoveryWarnings[0], "also took configmaps shop/"+c.sibling)
 	}
+}
+
+// The suggested restore names the report's Backup, and a Backup refuses a time before its start.
+func TestADeletionDuringTheSnapshotOfABaseStartsFromTheOlderBase(t *testing.T) {
+	log := &fakeSplitLog{pause: time.Second, slowSnapshot: true}
+	_, cp := log.search(t, "second")
+
+	suggestedTime, err := time.Parse(time.RFC3339Nano, cp.Remainder.Before.RecoveryTime)
+	require.NoError(t, err)
+	require.True(t, suggestedTime.Before(splitBases[1].Start))
+	require.Equal(t, "older", cp.FoundBackup)
 }
 
 func TestAnUnrelatedDeletionBeforeABaseIsNotJoined(t *testing.T) {

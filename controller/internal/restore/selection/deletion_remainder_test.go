@@ -1,0 +1,127 @@
+package selection
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+)
+
+// search returns the checkpoint and the warnings of an undelete. If revisionsBeforeBase is not 0, a base follows that
+// many revisions, and the log after the base is read first, as a part of its own.
+func (r *recording) search(of checkpoint.Object, revisionsBeforeBase int) (*checkpoint.Checkpoint, string) {
+	deleted, history := r.history(of)
+	if revisionsBeforeBase > 0 {
+		var err error
+		deleted, _, err = LookUp(of, r.live(), prefix)
+		require.NoError(r.t, err)
+
+		newer := deleted.History(time.Unix(0, 0))
+		for _, revision := range r.revisions[revisionsBeforeBase:] {
+			require.NoError(r.t, newer.Add(revision))
+		}
+		history = deleted.History(time.Unix(0, 0))
+		for _, revision := range r.revisions[:revisionsBeforeBase] {
+			require.NoError(r.t, history.Add(revision))
+		}
+	}
+
+	deletion := history.Deletion()
+	require.NotNil(r.t, deletion)
+	assessment, err := deletion.Assess(r.states[deletion.Revision], Presence{Intact: true})
+	require.NoError(r.t, err)
+	return checkpointOf(of, assessment, Findings{}), strings.Join(assessment.Warnings, "\n")
+}
+
+func TestAnObjectThatReturnedAfterALaterBaseIsNotMissing(t *testing.T) {
+	cm := configMap("shop/settings", "")
+	other := configMap("shop/other", "")
+	r := record(t, false, objects{cm, other})
+	r.remove(cm, other).wait(time.Hour).put(other)
+
+	cp, warnings := r.search(settings, 2)
+	assert.Empty(t, warnings)
+	assert.Empty(t, cp.Suggestions())
+	assert.False(t, cp.LeavesRemainder())
+
+	r.remove(other)
+	_, warnings = r.search(settings, 2)
+	assert.Contains(t, warnings, "also took configmaps shop/other")
+}
+
+// The suggested restore would revert all Secrets of the namespace, and delete the record of the running release.
+func TestAHelmReleaseThatIsDeployedAgainIsNotReverted(t *testing.T) {
+	cm := configMap("shop/settings", "")
+	next := at("secrets", "shop/sh.helm.release.v1.shop.v2", stored{object: &corev1.Secret{}})
+	next = next.with(func(o metav1.Object) { o.SetLabels(map[string]string{"owner": "helm", "status": "deployed"}) })
+
+	for command, writes := range map[string]objects{
+		"helm rollback":          {next},
+		"helm install --replace": {helmRelease("superseded"), next},
+	} {
+		t.Run(command, func(t *testing.T) {
+			r := record(t, false, objects{cm, helmRelease("deployed")})
+			r.put(helmRelease("uninstalling")).remove(cm).put(helmRelease("uninstalled")).wait(time.Hour).put(writes...)
+
+			for _, revisionsBeforeBase := range []int{0, 3} {
+				cp, warnings := r.search(settings, revisionsBeforeBase)
+				assert.Empty(t, warnings)
+				assert.Empty(t, cp.Suggestions())
+			}
+		})
+	}
+}
+
+func TestASuggestionThatLacksNewerObjectsDoesNotReplaceTheUndelete(t *testing.T) {
+	cm := configMap("shop/settings", "")
+	newer := configMap("shop/newer", "")
+	release := helmRelease("deployed")
+
+	t.Run("a user creates an object after the uninstall", func(t *testing.T) {
+		r := record(t, false, objects{cm, release})
+		r.put(helmRelease("uninstalling")).remove(cm, release).put(newer).deleteNamespace(newer)
+
+		cp, _ := r.search(theShop, 0)
+		require.Len(t, cp.Suggestions(), 1)
+		assert.True(t, cp.Suggestions()[0].Afterwards)
+	})
+	t.Run("a hook of the uninstall leaves an object", func(t *testing.T) {
+		r := record(t, false, objects{cm, release})
+		r.put(helmRelease("uninstalling"), newer).remove(cm, release).deleteNamespace(newer)
+
+		cp, _ := r.search(theShop, 0)
+		require.Len(t, cp.Suggestions(), 1)
+		assert.False(t, cp.Suggestions()[0].Afterwards)
+	})
+}
+
+func TestNoSuggestionSelectsTheDeletedNamespaceOfAReleasedVolume(t *testing.T) {
+	first := volume("first", "data", "Retain", "Released")
+	second := volume("second", "logs", "Retain", "Released")
+	theFirst := checkpoint.Object{Type: volumes, Name: "first"}
+
+	t.Run("the namespace is gone", func(t *testing.T) {
+		r := record(t, false, objects{first, second})
+		r.deleteNamespace().wait(time.Hour).put(first.terminating(), second.terminating()).remove(first, second)
+
+		cp, warnings := r.search(theFirst, 0)
+		assert.Empty(t, cp.Suggestions())
+		assert.True(t, cp.LeavesRemainder())
+		assert.Regexp(t, "also took persistentvolumes second, .* Undelete each", warnings)
+	})
+	t.Run("the namespace exists", func(t *testing.T) {
+		r := record(t, false, objects{first, second})
+		r.put(first.terminating(), second.terminating()).remove(first, second)
+
+		cp, _ := r.search(theFirst, 0)
+		require.Len(t, cp.Suggestions(), 1)
+		_, written := created(t, cp.Suggestions()[0].Selection, r.states[0], r.live())
+		assert.Equal(t, "first second", written)
+	})
+}
