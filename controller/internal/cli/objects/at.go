@@ -93,7 +93,8 @@ func (s *session) parseInputs(
 // completeMoments turns the moments of --at into count inputs. It also uses the first argument, if that is a source.
 //
 // If there are count moments, the source is their base. Only diff can have fewer moments than inputs. "diff SOURCE --at
-// TIME" compares the source with the moment. "diff --at TIME" compares the moment with the end of the log.
+// TIME" compares the source with the moment, whose base may follow the source. "diff --at TIME" compares the moment
+// with the end of the log.
 func (s *session) completeMoments(
 	moments []input, args []string, count int,
 ) (inputs []input, rest []string, err error) {
@@ -109,19 +110,42 @@ func (s *session) completeMoments(
 
 	sourceArg := args[0]
 	if lacksInput {
-		// In a suggested command, the base takes the place of this source.
+		// In a suggested command, the base follows this source.
+		s.argsBeforeBase = []string{sourceArg}
 		s.repeatedArgs = s.repeatedArgs[1:]
-		return slices.Insert(moments, 0, input{arg: sourceArg}), args[1:], nil
+
+		rest = args[1:]
+		if len(rest) > 0 && s.backupNamed(rest[0]) != nil {
+			moments[0].arg = rest[0]
+			rest = rest[1:]
+		}
+		return slices.Insert(moments, 0, input{arg: sourceArg}), rest, nil
 	}
 
 	if isSnapshotFile(sourceArg) {
 		return nil, nil, command.Errorf(command.ExitUsage,
 			"%s is a file, and --at needs the change log of a Backup: leave out one", sourceArg)
 	}
+
+	// A base that is named to settle which end of a log is meant need not reach the other moment too.
+	namesLatest := slices.ContainsFunc(moments, func(in input) bool { return in.target.Latest })
 	for i := range moments {
-		moments[i].arg = sourceArg
+		getsOwnBase := namesLatest && isOutsideWindow(moments[i].target, s.backupNamed(sourceArg))
+		if !getsOwnBase {
+			moments[i].arg = sourceArg
+		}
 	}
 	return moments, args[1:], nil
+}
+
+// isOutsideWindow reports whether a target is a time that a base is known not to reach.
+func isOutsideWindow(target changelog.Target, base *backupsv1alpha1.Backup) bool {
+	recorded, isBase := logstate.BaseOf(base)
+	if !isBase || target.Time.IsZero() {
+		return false
+	}
+	isAfterEnd := !recorded.End.IsZero() && target.Time.After(recorded.End)
+	return isAfterEnd || target.Time.Before(recorded.Start)
 }
 
 // isSource reports whether an argument is an existing snapshot file or Backup, and not the start of the query.
@@ -165,7 +189,7 @@ func (s *session) backupNamed(arg string) *backupsv1alpha1.Backup {
 
 // commandWithBase returns the user's command with a Backup as its base.
 func (s *session) commandWithBase(backup string) string {
-	args := append([]string{s.commandName, backup}, s.repeatedArgs...)
+	args := slices.Concat([]string{s.commandName}, s.argsBeforeBase, []string{backup}, s.repeatedArgs)
 	s.flags.Visit(func(flag *pflag.Flag) {
 		switch {
 		case flag.Name == "object-namespace":

@@ -65,6 +65,8 @@ type session struct {
 	commandName  string
 	repeatedArgs []string
 	flags        *pflag.FlagSet
+	// argsBeforeBase are the user's arguments that precede the base in a suggested command.
+	argsBeforeBase []string
 
 	// log is nil unless the change log is read.
 	log *source.Log

@@ -29,7 +29,8 @@ const diffInputs = 2
 func diffCommand(env *command.Env) *cobra.Command {
 	d := &diffRun{session: session{env: env}}
 	cmd := &cobra.Command{
-		Use:   "diff (OLD NEW | [OLD] --at TIME | --at TIME --at TIME) [TYPE[,TYPE...] [NAME...] | TYPE/NAME...]",
+		Use: "diff (OLD NEW | [OLD [BASE]] --at TIME | --at TIME --at TIME) " +
+			"[TYPE[,TYPE...] [NAME...] | TYPE/NAME...]",
 		Short: "Compare the objects in two Backups, snapshot files or points in time",
 		Long: `Compare the objects in two sources. A single --at without a source is compared with the end of the change log.
 

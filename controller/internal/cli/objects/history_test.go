@@ -285,6 +285,25 @@ func TestMomentsAreListedAndCompared(t *testing.T) {
 	}
 }
 
+func TestTheCommandThatADiffSuggestsForTheEndOfTheLogWorks(t *testing.T) {
+	f := newFakeEtcd(t, activeShop, configMap(settingsKey, "one"))
+	f.write(configMap(settingsKey, "two"))
+	f.backUp()
+	f.write(configMap(settingsKey, "three"))
+	// The log is switched off, so the newest Backup is no base.
+	f.gap(configMap(settingsKey, "four"))
+	delete(f.backups[2].Annotations, backupsv1alpha1.AnnotationChangeLog)
+
+	for _, args := range []string{"diff at-5 --at latest cm/settings", "diff --at 2020-12-24T14:05:00Z cm/settings"} {
+		refusal := f.run(command.ExitFailed, args).stderr
+		_, suggested, found := strings.Cut(refusal, "run: kubectl cozy-etcd ")
+		require.True(t, found, refusal)
+
+		r := f.run(command.ExitFailed, strings.ReplaceAll(suggested, "'", ""))
+		assert.Contains(t, r.stdout, "- k: one\n+ k: three\n", "%s%s", suggested, r.stderr)
+	}
+}
+
 func TestOnlyASignedLogIsRead(t *testing.T) {
 	f := deletedNamespace(t)
 	require.NoError(t, f.log.Dir.Delete(t.Context(), f.segment))
