@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"maps"
 	"strings"
 	"testing"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
@@ -75,7 +77,7 @@ var undelete = scenario{
 	},
 }
 
-// checkRemainderIsReported requires the report to suggest a restore of the ClusterRole.
+// checkRemainderIsReported requires the report, and its copy for tenants, to suggest a restore of the ClusterRole.
 func checkRemainderIsReported(ctx context.Context, s *session) error {
 	configMap := &corev1.ConfigMap{}
 	key := client.ObjectKey{Namespace: s.tenant.Namespace, Name: "r-report"}
@@ -84,6 +86,15 @@ func checkRemainderIsReported(ctx context.Context, s *session) error {
 	}
 	if text := configMap.Data["report.txt"]; !strings.Contains(text, `"onlyResources":["clusterroles",`) {
 		return fmt.Errorf("the report suggests no restore of the ClusterRole:\n%s", text)
+	}
+
+	published := &protectionv1alpha1.EtcdRestoreReport{}
+	key.Name = "r"
+	if err := s.tenant.Client.Get(ctx, key, published); err != nil {
+		return err
+	}
+	if !maps.Equal(published.Data, configMap.Data) {
+		return fmt.Errorf("the EtcdRestoreReport differs from the ConfigMap:\n%s", published.Data["report.txt"])
 	}
 	return nil
 }
@@ -139,4 +150,5 @@ func TestUndeleteDisturbedAtEachWrite(t *testing.T) {
 		"/registry/configmaps/blog/a": storedObject("later"),
 	})
 	require.Contains(t, end.writes, "PATCH configmaps/change-log-<etcd>", "the flush request")
+	require.Contains(t, end.writes, "PATCH etcdrestorereports/r", "the report")
 }
