@@ -13,7 +13,7 @@ annotations: [
   retention.monthly, retention.othersMaxAge, retention.weekly, revalidate, revision, rotated-by, run-as-uid, safety-for,
   schedule.catchUp, schedule.maxRunning, schedule.window, scheduled, secrets-recipients, skip-pod-dry-run, source-namespace,
   source-proof, source-uid, strategy, successor, suspended-by, tenant-chart, under-way, uninstall, uninstall-since, unreadable,
-  verification-attempts, volume-reader, worker, wrapper
+  test-restore-pending, verification-attempts, volume-reader, worker, wrapper
 ]
 options: [
   addOnly, allowOtherMinor, allowUnknownEncryptionKeys, allowVolumeDeletion, controlPlane, controlPlaneUID, dryRun, fromPrefix,

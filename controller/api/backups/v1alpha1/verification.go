@@ -4,6 +4,10 @@ package v1alpha1
 // it reads the snapshot and removes it afterwards, so it remains only if the controller was killed in between.
 const AnnotationVerificationAttempts = "cozy-etcd.io/verification-attempts"
 
+// AnnotationTestRestorePending on a Backup means that a requested test restore has not run yet, because no worker was
+// available. The controller sets it to "true", and retries the test restore until it gets a worker.
+const AnnotationTestRestorePending = "cozy-etcd.io/test-restore-pending"
+
 // ReasonVerificationInterrupted means that the controller was killed repeatedly while it verified a Backup, and has stopped trying.
 const ReasonVerificationInterrupted = "VerificationInterrupted"
 

@@ -33,6 +33,8 @@ type reconcileContext struct {
 	newest bool
 	// testRestoreDue is the time until which the test restore of another Backup of the application counts as recent.
 	testRestoreDue time.Time
+	// requested means that this verification serves a request, and is not just periodic.
+	requested bool
 	// interrupted counts the earlier attempts during which the controller was killed.
 	interrupted int
 	// condition is the type of the condition that is being checked. An error of the action is reported on it.

@@ -39,6 +39,8 @@ type Observed struct {
 	Dequeued bool
 	// Requested means that a user requested the verification, or that the Backup has failed and is checked again.
 	Requested bool
+	// TestRestorePending means that an earlier request still lacks its test restore, because no worker was available.
+	TestRestorePending bool
 	// VerifyEnabled and TestRestoreEnabled come from the parameters of the BackupClass.
 	VerifyEnabled, TestRestoreEnabled bool
 	// Sampled means that the Backup is in the percentage of Backups that its class selects for verification.
@@ -73,7 +75,7 @@ func (s Observed) needsTestRestore() bool {
 		return false
 	}
 	periodicallyDue := s.Newest && s.TestRestoreDue
-	return s.Requested || periodicallyDue
+	return s.Requested || s.TestRestorePending || periodicallyDue
 }
 
 func (s Observed) needsVerification() bool {
@@ -176,6 +178,8 @@ func (r *Reconciler) observeDequeued(
 	scheduled := annotated || s.failed()
 	s.Dequeued = scheduled && !dueAt.After(s.Now)
 	s.Requested = parseErr != nil || s.failed()
+	s.TestRestorePending = b.Annotations[backupsv1alpha1.AnnotationTestRestorePending] != ""
+	rc.requested = s.Requested || s.TestRestorePending
 	return s, rc, nil //nolint:nilerr // an annotation that is not a time, such as "now", requests a verification
 }
 

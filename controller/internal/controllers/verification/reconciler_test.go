@@ -186,6 +186,50 @@ func TestATestRestoreThatKeepsLackingAWorkerBacksOff(t *testing.T) {
 	require.Equal(t, formatTime(w.now.Add(2*time.Hour)), b.Annotations[backupsv1alpha1.AnnotationNextProof])
 }
 
+func TestARequestedTestRestoreOfAnOlderBackupIsRetriedUntilItGetsAWorker(t *testing.T) {
+	w := newFixture(t)
+	older := w.backup("older", map[string]string{proving.ParameterLevel: "Restorable"})
+	_, err := w.reconcile(older)
+	require.NoError(t, err)
+	w.r.Backups = fakeNewerBackup{Reader: w.r.Backups}
+	w.dequeue(older)
+	require.Equal(t, "Verified", older.Labels[backupsv1alpha1.LabelProof], "only the newest gets a test restore")
+
+	request := `{"metadata":{"annotations":{"` + backupsv1alpha1.AnnotationNextProof + `":"now"}}}`
+	require.NoError(t, w.r.Patch(t.Context(), older, client.RawPatch(types.MergePatchType, []byte(request))))
+	w.testErr = fault.Transientf(backupsv1alpha1.ReasonWorkerUnavailable, "its Pod is refused")
+	for range 2 {
+		w.now = w.now.Add(workerRetry)
+		w.dequeue(older)
+		require.Equal(t, "Verified", older.Labels[backupsv1alpha1.LabelProof])
+	}
+
+	w.testErr = nil
+	w.now = w.now.Add(time.Hour)
+	w.dequeue(older)
+	require.Equal(t, "Restorable", older.Labels[backupsv1alpha1.LabelProof])
+	require.NotContains(t, older.Annotations, backupsv1alpha1.AnnotationTestRestorePending)
+	require.NotContains(t, older.Annotations, backupsv1alpha1.AnnotationNextProof)
+}
+
+// fakeNewerBackup adds a verified Backup to the metadata of Backups. It is an hour newer than the first one.
+type fakeNewerBackup struct{ client.Reader }
+
+func (f fakeNewerBackup) List(ctx context.Context, list client.ObjectList, options ...client.ListOption) error {
+	if err := f.Reader.List(ctx, list, options...); err != nil {
+		return err
+	}
+	backups := list.(*metav1.PartialObjectMetadataList)
+	newer := backups.Items[0].DeepCopy()
+	newer.Name = "newer"
+	newer.UID = "newer"
+	newer.CreationTimestamp.Time = newer.CreationTimestamp.Add(time.Hour)
+	newer.Labels[backupsv1alpha1.LabelProof] = backupsv1alpha1.ProofVerified
+	newer.Annotations = nil
+	backups.Items = append(backups.Items, *newer)
+	return nil
+}
+
 func TestBackupIsVerified(t *testing.T) {
 	w := newFixture(t)
 	b := w.backup("b", map[string]string{proving.ParameterLevel: "Verified"})

@@ -49,7 +49,9 @@ func (rc *reconcileContext) runVerification(ctx context.Context, withTestRestore
 
 	// The snapshot is intact, so an error from here on concerns only the condition Restorable.
 	rc.condition = backupsv1alpha1.ConditionRestorable
+	lackedWorker := fault.ReasonOf(outcome.TestRestoreErr, "") == backupsv1alpha1.ReasonWorkerUnavailable
 	if withTestRestore {
+		rc.setTestRestorePending(rc.requested && lackedWorker)
 		if verifier.IsDamage(outcome.TestRestoreErr) {
 			return outcome.TestRestoreErr
 		}
@@ -57,13 +59,23 @@ func (rc *reconcileContext) runVerification(ctx context.Context, withTestRestore
 	}
 
 	next := rc.nextVerification(began, withTestRestore)
-	lackedWorker := fault.ReasonOf(outcome.TestRestoreErr, "") == backupsv1alpha1.ReasonWorkerUnavailable
 	retryAt := rc.Now().Add(rc.workerBackoff())
-	if lackedWorker && retryAt.Before(next) {
+	retryComesFirst := next.IsZero() || retryAt.Before(next)
+	if lackedWorker && retryComesFirst {
 		next = retryAt
 	}
 	rc.schedule(next)
 	return nil
+}
+
+// setTestRestorePending saves whether a request still needs its test restore. The request needs an annotation of its
+// own, because the time of the retry replaces it in the annotation next-proof.
+func (rc *reconcileContext) setTestRestorePending(pending bool) {
+	value := ""
+	if pending {
+		value = "true"
+	}
+	rc.annotations[backupsv1alpha1.AnnotationTestRestorePending] = value
 }
 
 // workerBackoff returns the pause before a test restore without a worker is repeated. Each attempt downloads the
