@@ -167,18 +167,14 @@ func (l *Launcher) startJob(ctx context.Context, needs worker.Needs, fullNodes [
 	return p, nil
 }
 
-// checkPolicy checks that the admission policy is active. In a dry run, it creates the Job with a wrong image. An
-// active policy rejects that Job.
+// checkPolicy checks that the admission policy is active.
 func (l *Launcher) checkPolicy(ctx context.Context, job *batchv1.Job) error {
-	probe := job.DeepCopy()
-	probe.Spec.Template.Spec.Containers[0].Image = "policy-probe.invalid/none"
-
-	err := l.Client.Create(ctx, probe, client.DryRunAll)
-	if err == nil {
+	err := cozystack.CheckPodPolicy(ctx, l.Client, policyName, job)
+	if errors.Is(err, cozystack.ErrPolicyInactive) {
 		return unavailable("the controller creates no worker Jobs while ValidatingAdmissionPolicy %s is not active: "+
 			"upgrade its chart", policyName)
 	}
-	if !cozystack.DeniedByPolicy(err, policyName) {
+	if err != nil {
 		return unavailable("cannot create a worker Job: %v", err)
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -72,18 +73,13 @@ func (c *Checker) Start(ctx context.Context, target Target) (*Result, error) {
 		return nil, err
 	}
 
-	// The controller creates Pods only while its admission policy is active. To test that, it submits a Pod with a
-	// forbidden command in a dry run, which the policy must deny. This probe keeps the image, because a policy on
-	// registries could reject another image first.
-	probe := pod.DeepCopy()
-	probe.Spec.Containers[0].Args = []string{"policy-probe"}
-	err := c.Client.Create(ctx, probe, client.DryRunAll)
-	if err == nil {
+	err := cozystack.CheckPodPolicy(ctx, c.Client, policyName, pod)
+	if errors.Is(err, cozystack.ErrPolicyInactive) {
 		cause := fmt.Sprintf("the controller creates no Pods while ValidatingAdmissionPolicy %s is not active; "+
 			"upgrade the chart etcd-controller", policyName)
 		return &Result{Outcome: Incomplete, Cause: cause}, nil
 	}
-	if cozystack.DeniedByPolicy(err, policyName) {
+	if err == nil {
 		err = c.Client.Create(ctx, pod)
 	}
 

@@ -3,6 +3,7 @@ package volumereader
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -199,17 +200,14 @@ func (r *Readers) endpointOf(pod *corev1.Pod) (endpoint, error) {
 	return endpoint{address: address, config: config}, nil
 }
 
-// createPod creates a reader, but only while the admission policy is active. To find that out, it first creates the Pod
-// with another image in a dry run, which the policy has to reject.
+// createPod creates a reader, but only while the admission policy is active.
 func (r *Readers) createPod(ctx context.Context, pod *corev1.Pod) error {
-	probe := pod.DeepCopy()
-	probe.Spec.Containers[0].Image = "policy-probe.invalid/none"
-	err := r.Client.Create(ctx, probe, client.DryRunAll)
-	if err == nil {
+	err := cozystack.CheckPodPolicy(ctx, r.Client, policyName, pod)
+	if errors.Is(err, cozystack.ErrPolicyInactive) {
 		return unreadable("the controller creates no Pods while ValidatingAdmissionPolicy %s is not active: "+
 			"upgrade its chart", policyName)
 	}
-	if !cozystack.DeniedByPolicy(err, policyName) {
+	if err != nil {
 		return classifyCreateError(pod, err)
 	}
 

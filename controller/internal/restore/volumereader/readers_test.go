@@ -124,3 +124,39 @@ func TestAReaderThatDoesNotRun(t *testing.T) {
 		require.Len(t, pods, c.pods, name)
 	}
 }
+
+// fakeAdmission simulates an allow-list of registries, and after it the chart's policy.
+func fakeAdmission(ctx context.Context, c client.WithWatch, o client.Object, options ...client.CreateOption) error {
+	deny := func(cause string) error {
+		return apierrors.NewForbidden(corev1.Resource("pods"), o.GetName(), errors.New(cause))
+	}
+	container := o.(*corev1.Pod).Spec.Containers[0]
+	if container.Image != "controller" {
+		return deny("the registry is not allowed")
+	}
+	if container.Args[0] != Command {
+		return deny("ValidatingAdmissionPolicy '" + policyName + "' denied request")
+	}
+	return c.Create(ctx, o, options...)
+}
+
+// startReader returns the reader that is created for a member under fakeAdmission.
+func startReader(t *testing.T, options Options, m specdiff.Member, existing ...client.Object) corev1.Pod {
+	t.Helper()
+	admission := interceptor.Funcs{Create: fakeAdmission}
+	options.Client = fake.NewClientBuilder().WithObjects(existing...).WithInterceptorFuncs(admission).Build()
+	options.Reader = options.Client
+	options.Image = "controller"
+	r := &Readers{Options: options, identity: key(t)}
+
+	_, err := r.Report(t.Context(), request, m)
+	require.Equal(t, fault.Waiting, fault.ClassOf(err), "%v", err)
+	pods, err := r.List(t.Context(), request)
+	require.NoError(t, err)
+	require.Len(t, pods, 1)
+	return pods[0]
+}
+
+func TestAReaderStartsUnderAnAllowListOfRegistries(t *testing.T) {
+	startReader(t, Options{}, member())
+}
