@@ -66,7 +66,7 @@ func (c *Checker) Skipped(cluster *etcdv1alpha2.EtcdCluster) *Result {
 // error if another attempt may succeed.
 func (c *Checker) Start(ctx context.Context, target Target) (*Result, error) {
 	pod := c.newPod(target)
-	if err := c.addPullSecrets(ctx, pod); err != nil {
+	if err := pods.AddPullSecrets(ctx, c.Reader, pod, c.PullSecrets); err != nil {
 		return nil, err
 	}
 	if err := c.bypassAntiAffinity(ctx, pod); err != nil {

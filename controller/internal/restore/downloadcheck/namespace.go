@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -14,27 +13,6 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 )
-
-// addPullSecrets adds those of the controller's image pull Secrets that exist in the Pod's namespace. Naming a missing
-// Secret would do harm: a Pod that names any pull Secret does not get those of its ServiceAccount.
-func (c *Checker) addPullSecrets(ctx context.Context, pod *corev1.Pod) error {
-	for _, name := range c.PullSecrets {
-		reference := corev1.LocalObjectReference{Name: name}
-		if slices.Contains(pod.Spec.ImagePullSecrets, reference) {
-			continue
-		}
-
-		err := c.Reader.Get(ctx, client.ObjectKey{Namespace: pod.Namespace, Name: name}, &corev1.Secret{})
-		if apierrors.IsNotFound(err) {
-			continue
-		}
-		if err != nil {
-			return fmt.Errorf("read the image pull Secret %q: %w", name, err)
-		}
-		pod.Spec.ImagePullSecrets = append(pod.Spec.ImagePullSecrets, reference)
-	}
-	return nil
-}
 
 // bypassAntiAffinity assigns the Pod to a member's node if that member's required anti-affinity selects the Pod. The
 // scheduler would keep the Pod away from such members, and would find no node if every node has one. An assigned Pod

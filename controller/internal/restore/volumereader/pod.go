@@ -94,7 +94,7 @@ func (r *Readers) newPodSpec(member specdiff.Member) corev1.PodSpec {
 		AutomountServiceAccountToken:  new(false),
 		EnableServiceLinks:            new(false),
 		SecurityContext:               securityContext(member.Pod),
-		ImagePullSecrets:              r.pullSecrets(member),
+		ImagePullSecrets:              slices.Clone(member.Spec.ImagePullSecrets),
 		Tolerations: []corev1.Toleration{
 			{Key: corev1.TaintNodeUnschedulable, Operator: corev1.TolerationOpExists},
 		},
@@ -197,17 +197,4 @@ func adoptUserAndGroup(reader *corev1.PodSecurityContext, user, group *int64) {
 	if group != nil {
 		reader.RunAsGroup = group
 	}
-}
-
-// pullSecrets returns the names of the image pull Secrets of the member and of the controller. The controller never
-// copies its own Secrets to a tenant, so their names work only if the tenant has Secrets with the same names.
-func (r *Readers) pullSecrets(member specdiff.Member) []corev1.LocalObjectReference {
-	secrets := slices.Clone(member.Spec.ImagePullSecrets)
-	for _, name := range r.PullSecrets {
-		secret := corev1.LocalObjectReference{Name: name}
-		if !slices.Contains(secrets, secret) {
-			secrets = append(secrets, secret)
-		}
-	}
-	return secrets
 }

@@ -202,6 +202,10 @@ func (r *Readers) endpointOf(pod *corev1.Pod) (endpoint, error) {
 
 // createPod creates a reader, but only while the admission policy is active.
 func (r *Readers) createPod(ctx context.Context, pod *corev1.Pod) error {
+	if err := pods.AddPullSecrets(ctx, r.Reader, pod, r.PullSecrets); err != nil {
+		return err
+	}
+
 	err := cozystack.CheckPodPolicy(ctx, r.Client, policyName, pod)
 	if errors.Is(err, cozystack.ErrPolicyInactive) {
 		return unreadable("the controller creates no Pods while ValidatingAdmissionPolicy %s is not active: "+

@@ -30,14 +30,13 @@ func member() specdiff.Member {
 }
 
 func TestTheReaderRunsWhereAndAsTheMemberDoes(t *testing.T) {
-	r := &Readers{Options: Options{PullSecrets: []string{"platform", "both"}}, identity: key(t)}
+	r := &Readers{identity: key(t)}
 	m := member()
 	pod := r.newPod(request, m)
 	require.Empty(t, pod.Spec.NodeName)
 	require.EqualValues(t, operatorUser, *pod.Spec.SecurityContext.RunAsUser)
 
 	m.Annotations = map[string]string{annotationSubPath: "default.etcd"}
-	m.Spec.ImagePullSecrets = []corev1.LocalObjectReference{{Name: "both"}}
 	m.Pod = &corev1.Pod{Spec: corev1.PodSpec{
 		NodeName: "node2", Tolerations: []corev1.Toleration{{Key: "dedicated"}},
 		SecurityContext: &corev1.PodSecurityContext{RunAsUser: new(int64(1)), RunAsGroup: new(int64(2)), FSGroup: new(int64(3))},
@@ -49,7 +48,6 @@ func TestTheReaderRunsWhereAndAsTheMemberDoes(t *testing.T) {
 	c := spec.SecurityContext
 	require.Equal(t, []int64{4, 2, 3}, append([]int64{*c.RunAsUser, *c.RunAsGroup}, c.SupplementalGroups...))
 	require.Contains(t, spec.Containers[0].Args, "--data-dir=/var/lib/etcd/default.etcd")
-	require.Equal(t, []corev1.LocalObjectReference{{Name: "both"}, {Name: "platform"}}, spec.ImagePullSecrets)
 
 	m.Annotations[annotationSubPath] = "../other" // which the operator ignores too
 	require.Contains(t, r.newPod(request, m).Spec.Containers[0].Args, "--data-dir=/var/lib/etcd")
@@ -159,4 +157,13 @@ func startReader(t *testing.T, options Options, m specdiff.Member, existing ...c
 
 func TestAReaderStartsUnderAnAllowListOfRegistries(t *testing.T) {
 	startReader(t, Options{}, member())
+}
+
+func TestAReaderNamesOnlyThePullSecretsOfTheControllerThatExist(t *testing.T) {
+	m := member()
+	m.Spec.ImagePullSecrets = []corev1.LocalObjectReference{{Name: "both"}}
+	copied := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: request.Namespace, Name: "copied"}}
+
+	pod := startReader(t, Options{PullSecrets: []string{"missing", "copied", "both"}}, m, copied)
+	require.Equal(t, []corev1.LocalObjectReference{{Name: "both"}, {Name: "copied"}}, pod.Spec.ImagePullSecrets)
 }
