@@ -120,6 +120,9 @@ func deletesKey(revision changelog.Revision, key string) bool {
 }
 
 // lastBackupOfPredecessor returns the newest usable Backup that has all keys of the predecessor, or nil.
+//
+// This is not a task for logstate.ChooseBase, which needs a target. The time of the deletion is not known yet, and the
+// Backup need not be a base.
 func (r resolver) lastBackupOfPredecessor(ctx context.Context) (*backupsv1alpha1.Backup, error) {
 	backups, err := r.listBackups(ctx)
 	if err != nil {

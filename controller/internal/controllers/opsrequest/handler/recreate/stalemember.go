@@ -8,6 +8,7 @@ import (
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
@@ -74,30 +75,37 @@ func newestStoredState(ctx context.Context, h *handler.Context) (storedState, er
 		return newest, err
 	}
 
-	// A restore applies a change log to a base, which is a Backup from the time of that log. The newest Backups come
-	// first, so that the suggested command names the newest base of a log.
-	slices.SortFunc(backups, func(a, b backupsv1alpha1.Backup) int {
-		return b.Spec.TakenAt.Compare(a.Spec.TakenAt.Time)
-	})
+	if end := endOfChangeLog(backups, logs, string(h.Cluster.UID)); end.revision > newest.revision {
+		return end, nil
+	}
+	return newest, nil
+}
+
+// endOfChangeLog returns the latest state that a change log of the cluster reaches. A restore applies a change log to a
+// Backup, called its base. If no log of the cluster has a base, the result has revision 0.
+func endOfChangeLog(backups []backupsv1alpha1.Backup, logs logstate.State, clusterUID string) storedState {
+	var bases []logstate.Snapshot
 	for i := range backups {
-		base, usable := logstate.UsableBase(&backups[i])
+		base, usable := logstate.SnapshotOf(&backups[i])
 		if !usable {
 			continue
 		}
-		log, found := logs.Log(base.LogID)
-		ofThisCluster := found && log.ClusterUID == string(h.Cluster.UID)
-		if !ofThisCluster {
-			continue
-		}
-		if lastRevision := log.Head.Stored; lastRevision > newest.revision {
-			newest = storedState{
-				revision:         lastRevision,
-				source:           "the change log",
-				restoreArguments: backups[i].Name + " --to latest",
-			}
+		if log, found := logs.Log(base.LogID); found && log.ClusterUID == clusterUID {
+			bases = append(bases, base)
 		}
 	}
-	return newest, nil
+
+	// Every base reaches the target "latest", so an error means that there is no base.
+	base, err := logstate.ChooseBase(bases, changelog.Target{Latest: true}, logstate.Rules{})
+	if err != nil {
+		return storedState{}
+	}
+	log, _ := logs.Log(base.LogID)
+	return storedState{
+		revision:         log.Head.Stored,
+		source:           "the change log",
+		restoreArguments: base.Backup + " --to latest",
+	}
 }
 
 func stateOfBackup(backup *backupsv1alpha1.Backup) storedState {

@@ -2,6 +2,7 @@ package recreate
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
@@ -65,4 +66,29 @@ func TestRecoveryFromAMemberBehindABackupOrLogIsDenied(t *testing.T) {
 			require.Contains(t, refusal.Message, c.want, name)
 		}
 	}
+}
+
+func TestTheAdviceForAStaleMemberPassesOverAHalfRestoredBase(t *testing.T) {
+	const logID = "00000000000000aa"
+	newBase := func(name string, revision int64, controlPlanes string) backupsv1alpha1.Backup {
+		takenAt := time.Unix(revision, 0)
+		base := logstate.Base{LogID: logID, Revision: revision, Start: takenAt}
+		backup := backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		backup.Annotations = map[string]string{backupsv1alpha1.AnnotationChangeLog: base.Annotation()}
+		backup.Spec.TakenAt.Time = takenAt
+		backup.Spec.DriverMetadata = map[string]string{backupsv1alpha1.MetadataControlPlanes: controlPlanes}
+		backup.Status.Phase = backupsv1alpha1.BackupReady
+		return backup
+	}
+	backups := []backupsv1alpha1.Backup{
+		newBase("good", 1000, `[{"namespace":"a","name":"prod","uid":"1"}]`),
+		newBase("half-restored", 1100, `[{"namespace":"a","name":"prod","uid":"1","halfRestored":true}]`),
+	}
+	var logs logstate.State
+	head := changelog.Head{Identity: changelog.Identity{LogID: logID}, Stored: 1200}
+	logs.Logs.Open = &logstate.Log{Head: head, ClusterUID: "uid"}
+
+	end := endOfChangeLog(backups, logs, "uid")
+	require.Equal(t, "good --to latest", end.restoreArguments)
+	require.EqualValues(t, 1200, end.revision)
 }
