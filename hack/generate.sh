@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Generates the deepcopy functions, the CRDs and role of the controller's chart, the API and plugin references, the chart schemas,
-# the remedies in the reference of reasons, and the CRDs of the mirrored types for the local test environment.
+# the remedies in the manual, and the CRDs of the mirrored types for the local test environment.
 # Run it after editing a type, a marker, a remedy or a chart value.
 # usage: hack/generate.sh [--check]   (--check fails when the tree differs from what would be written)
 set -euo pipefail
@@ -13,7 +13,7 @@ ours=(backups/v1alpha1 strategy/v1alpha1 ops/v1alpha1 gitops/v1alpha1 autoscalin
 mirrors=(etcdoperator/v1alpha2 flux/v2 kamaji/v1alpha1 cozystack/v1alpha1)
 paths() { local p; for p in "$@"; do printf 'paths=./controller/api/%s\n' "$p"; done; }
 generated=(controller/api charts/etcd-controller tests/env/crds charts/etcd values.schema.json docs/reference/api.md
-  docs/reference/plugin.md docs/reference/reasons.md controller/internal/cli/check/role.yaml)
+  docs/reference/plugin.md docs/reference/reasons.md docs/guides/failed-restore.md controller/internal/cli/check/role.yaml)
 
 "$gen" object paths=./controller/api/...
 
@@ -33,7 +33,7 @@ rm -f charts/etcd-controller/files/role.yaml
 cp charts/etcd-controller/files/role.yaml controller/internal/cli/check/role.yaml
 
 go run ./controller/internal/cli/plugindocs docs/reference/plugin.md
-go run ./controller/internal/domain/remedies/reasondocs docs/reference/reasons.md
+go run ./controller/internal/domain/remedies/reasondocs docs/reference/reasons.md docs/guides/failed-restore.md
 
 # The charts' values schemas and the tables of their READMEs, from the comments in values.yaml.
 go run ./hack/chartdocs . charts/etcd charts/etcd-controller
