@@ -31,7 +31,7 @@ const (
 	slowestRate = 128 << 10
 	// unknownSize stands in for the size of a Backup that records none.
 	unknownSize = 8 << 30
-	// verifyNow is the value of AnnotationNextProof that requests a verification.
+	// verifyNow is a value of AnnotationNextProof that requests a verification.
 	verifyNow = "now"
 	// notDownloaded stands for the checksum of a download that has not been made yet.
 	notDownloaded = ""

@@ -10,6 +10,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 )
 
@@ -87,7 +88,10 @@ func awaitsVerification(b metav1.Object) bool {
 	level := b.GetLabels()[backupsv1alpha1.LabelProof]
 	next := b.GetAnnotations()[backupsv1alpha1.AnnotationNextProof]
 	firstIsScheduled := level == backupsv1alpha1.ProofStored && next != ""
-	return level == backupsv1alpha1.ProofPending || firstIsScheduled || next == verifyNow
+	// Any value that is not a time requests a verification.
+	_, parseErr := spelling.Clock{}.Time(next)
+	requested := next != "" && parseErr != nil
+	return level == backupsv1alpha1.ProofPending || firstIsScheduled || requested
 }
 
 // add counts a Backup in the backlog of its application. In a namespace that is not behind, the lag is zero, so it is

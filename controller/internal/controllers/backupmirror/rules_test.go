@@ -100,3 +100,14 @@ func TestQueue(t *testing.T) {
 	require.Empty(t, queueOf(backups, "another").waiting)
 	require.Empty(t, queueOf(backups, "another").applications)
 }
+
+func TestACopyWaitsForAnyRequestedVerification(t *testing.T) {
+	waits := map[string]bool{"now": true, "Now": true, "true": true, "": false, "2026-11-21T03:00:00Z": false}
+	for next, want := range waits {
+		backup := &metav1.ObjectMeta{
+			Labels:      map[string]string{backupsv1alpha1.LabelProof: backupsv1alpha1.ProofVerified},
+			Annotations: map[string]string{backupsv1alpha1.AnnotationNextProof: next},
+		}
+		require.Equal(t, want, awaitsVerification(backup), next)
+	}
+}
