@@ -70,11 +70,7 @@ func (s *session) planInstall(ctx context.Context, t *tenant) error {
 
 // isInstalled reports whether the etcd exists, or Flux, Helm or the GitOps controller is responsible for creating it.
 func (s *session) isInstalled(ctx context.Context, t *tenant) (bool, error) {
-	releaseName := t.name
-	if t.document.HelmRelease != nil {
-		releaseName.Name = t.document.HelmRelease.Name
-	}
-	hasHelmRelease, err := s.getIfExists(ctx, releaseName, fluxv2.WholeRelease())
+	hasHelmRelease, err := s.getIfExists(ctx, t.helmReleaseKey(), fluxv2.WholeRelease())
 	if err != nil {
 		return false, err
 	}
@@ -103,6 +99,15 @@ func (s *session) isInstalled(ctx context.Context, t *tenant) (bool, error) {
 		return true, nil
 	}
 	return s.getIfExists(ctx, t.name, &gitopsv1alpha1.Etcd{})
+}
+
+// helmReleaseKey identifies the etcd's HelmRelease. With spec.releaseName, its name can differ from the etcd's.
+func (t *tenant) helmReleaseKey() client.ObjectKey {
+	key := t.name
+	if t.document.HelmRelease != nil {
+		key.Name = t.document.HelmRelease.Name
+	}
+	return key
 }
 
 // ofCozystack reports whether the lost etcd was a Cozystack application.

@@ -109,7 +109,7 @@ func (s *session) startupObstacle(ctx context.Context, t *tenant) (string, error
 // sentence. It returns "" if Flux says nothing.
 func (s *session) helmReleaseMessage(ctx context.Context, t *tenant) string {
 	release := &fluxv2.HelmRelease{}
-	if err := s.client.Get(ctx, t.name, release); err != nil {
+	if err := s.client.Get(ctx, t.helmReleaseKey(), release); err != nil {
 		return ""
 	}
 	ready := meta.FindStatusCondition(release.Status.Conditions, fluxv2.ConditionReady)

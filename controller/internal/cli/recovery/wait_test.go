@@ -1,0 +1,27 @@
+package recovery
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
+	"github.com/cozy-etcd/cozy-etcd/controller/api"
+	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
+)
+
+func TestTheWaitQuotesAHelmReleaseWithAnotherNameThanTheEtcd(t *testing.T) {
+	release := &fluxv2.HelmRelease{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "datastore"}}
+	release.Spec.ReleaseName = "etcd"
+	release.Status.Conditions = []metav1.Condition{{Type: fluxv2.ConditionReady, Message: "the chart is missing"}}
+	s := &session{client: fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(release).Build()}
+	etcd := &tenant{
+		name:     client.ObjectKey{Namespace: "a", Name: "etcd"},
+		document: sealing.Secrets{HelmRelease: &sealing.Object{Name: "datastore"}},
+	}
+
+	require.Contains(t, s.helmReleaseMessage(t.Context(), etcd), "the chart is missing")
+}
