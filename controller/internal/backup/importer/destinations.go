@@ -54,20 +54,33 @@ func (d Destinations) For(namespace, name string) (backupstrategy.Destination, e
 	return backupstrategy.Render(d.Strategy.Spec.Template, application, d.Entry.Parameters)
 }
 
-// Bucket returns a destination in the bucket of the given namespace. If the namespace is empty, all namespaces must
-// share one bucket.
+// Bucket returns a destination in the bucket that all etcds of the given namespace share. If the namespace is empty, all
+// namespaces must share one bucket.
 func (d Destinations) Bucket(namespace string) (backupstrategy.Destination, error) {
-	first, second, err := d.renderSamples(namespace)
+	// This comes first, because selecting a namespace does not help if the bucket depends on the etcd's name.
+	first, second, err := d.renderSamples(cmp.Or(namespace, "a"))
 	if err != nil {
 		return first, err
 	}
+	if !sameBucket(first, second) {
+		return first, fmt.Errorf("strategy %q derives the bucket from the etcd's name, which is not known yet: "+
+			"set --class to a BackupClass whose strategy names the bucket literally",
+			d.Strategy.Name)
+	}
 
-	sameBucket := first.Bucket == second.Bucket && first.Endpoint == second.Endpoint
-	if !sameBucket {
+	first, second, err = d.renderSamples(namespace)
+	if err != nil {
+		return first, err
+	}
+	if !sameBucket(first, second) {
 		return first, fmt.Errorf("strategy %q uses a separate bucket for each namespace: "+
 			"select one with -n or --tenant", d.Strategy.Name)
 	}
 	return first, nil
+}
+
+func sameBucket(a, b backupstrategy.Destination) bool {
+	return a.Bucket == b.Bucket && a.Endpoint == b.Endpoint
 }
 
 // Prefix returns the key prefix that all etcds of the given namespace share. An empty namespace means all namespaces.
