@@ -75,16 +75,10 @@ func (rc *reconcileContext) isHorizontalScaling() bool {
 // layoutRefusal denies a request for a cluster that is scaled to zero, and a restart of members without volumes.
 func (rc *reconcileContext) layoutRefusal() (*Refusal, error) {
 	if rc.state.Replicas == 0 {
-		// Scaling the cluster back up does not apply a scaling, a new password or a recreation, so these get another
-		// message. IfInterrupted identifies RotateAuth, and ScalesDown identifies a recreation.
-		needsRunningCluster := rc.isHorizontalScaling() || rc.state.IfInterrupted != "" || rc.handler.ScalesDown
-		if needsRunningCluster {
-			return handler.Refuse(opsv1alpha1.ReasonClusterParked,
-				"the cluster is scaled to zero (spec.replicas is 0): "+
-					"scale it up first, by setting replicas to 1 in the release"), nil
-		}
+		// Even a rollout is still needed after scaling up, because the last member comes back with its old values.
 		return handler.Refuse(opsv1alpha1.ReasonClusterParked,
-			"the cluster is scaled to zero (spec.replicas is 0): new members get the new values anyway"), nil
+			"the cluster is scaled to zero (spec.replicas is 0): "+
+				"scale it up first, by setting replicas to 1 in the release"), nil
 	}
 
 	dataInMemory := rc.Cluster.Spec.Storage.Medium != ""

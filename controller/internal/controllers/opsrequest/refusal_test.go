@@ -25,3 +25,14 @@ func TestAnInvalidTimeoutIsRefused(t *testing.T) {
 		require.Equal(t, want, got)
 	}
 }
+
+func TestARequestForAClusterAtZeroAsksToScaleUp(t *testing.T) {
+	rc := &reconcileContext{}
+	rc.Request = &opsv1alpha1.EtcdOpsRequest{}
+	rc.Request.Spec.Type = "Defragment"
+
+	refusal, err := rc.layoutRefusal()
+	require.NoError(t, err)
+	require.Equal(t, opsv1alpha1.ReasonClusterParked, refusal.Reason)
+	require.Contains(t, refusal.Message, "scale it up first")
+}
