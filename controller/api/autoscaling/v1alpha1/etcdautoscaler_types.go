@@ -23,23 +23,25 @@ type EtcdAutoscalerSpec struct {
 
 // StorageSpec configures defragmentation, volume expansion and the quota.
 type StorageSpec struct {
-	// MaxSize is the largest size of a member's volume, such as 20Gi. The quota is raised to at most half of what is left after 384Mi for
-	// etcd's log, so that a defragmentation fits.
+	// MaxSize is the largest size of a member's volume, such as 20Gi. The volume also limits the quota. 384Mi are
+	// reserved for etcd's log, and the quota is raised to at most half of the rest, so that a defragmentation has space
+	// for a second database file.
 	// +kubebuilder:validation:XValidation:rule="isQuantity(string(self)) && quantity(string(self)).compareTo(quantity('1Mi')) >= 0 && quantity(string(self)).compareTo(quantity('1Pi')) <= 0",message="must be from 1Mi to 1Pi, such as 20Gi"
 	MaxSize resource.Quantity `json:"maxSize"`
-	// MaxQuota is the largest quota. Defaults to 8Gi, which etcd is tested with.
+	// MaxQuota is the upper limit for the database quota. Defaults to 8Gi, the largest size with which etcd is tested.
 	// +optional
 	// +kubebuilder:default="8Gi"
 	// +kubebuilder:validation:XValidation:rule="isQuantity(string(self)) && quantity(string(self)).compareTo(quantity('1Mi')) >= 0 && quantity(string(self)).compareTo(quantity('1Pi')) <= 0",message="must be from 1Mi to 1Pi, such as 8Gi"
 	MaxQuota resource.Quantity `json:"maxQuota,omitzero"`
-	// Threshold is the percentage of the quota from which the autoscaler acts. It acts earlier if the database would be full within ten
-	// minutes at its current rate of growth. Defaults to 80.
+	// Threshold is the percentage of the quota that the database must reach before the autoscaler acts. The autoscaler
+	// acts earlier if the database would be full within ten minutes at its current rate of growth. Defaults to 80.
 	// +optional
 	// +kubebuilder:default=80
 	// +kubebuilder:validation:Minimum=10
 	// +kubebuilder:validation:Maximum=95
 	Threshold int32 `json:"threshold,omitempty"`
-	// Step is the percentage by which the quota is raised. A fast-growing database gets up to 300. Defaults to 50.
+	// Step is the percentage by which the quota is raised. For a fast-growing database, the autoscaler uses a step of
+	// up to 300 percent. Defaults to 50.
 	// +optional
 	// +kubebuilder:default=50
 	// +kubebuilder:validation:Minimum=10
@@ -52,7 +54,8 @@ type ComputeSpec struct {
 	// MaxMemory is the largest memory limit of a member, such as 4Gi.
 	// +kubebuilder:validation:XValidation:rule="isQuantity(string(self)) && quantity(string(self)).compareTo(quantity('16Mi')) >= 0 && quantity(string(self)).compareTo(quantity('1Pi')) <= 0",message="must be from 16Mi to 1Pi, such as 4Gi"
 	MaxMemory resource.Quantity `json:"maxMemory"`
-	// Threshold is the percentage of the memory limit from which it is raised. The page cache does not count as usage. Defaults to 80.
+	// Threshold is the percentage of the memory limit that a member must use before the limit is raised. The page cache
+	// does not count as usage. Defaults to 80.
 	// +optional
 	// +kubebuilder:default=80
 	// +kubebuilder:validation:Minimum=10
@@ -64,7 +67,8 @@ type ComputeSpec struct {
 	// +kubebuilder:validation:Minimum=10
 	// +kubebuilder:validation:Maximum=300
 	Step int32 `json:"step,omitempty"`
-	// Cooldown is the time after a change of the memory during which usage and OOM kills cause no other. Defaults to 10m.
+	// Cooldown is how long the autoscaler waits after it has changed the memory. During that time, neither high usage
+	// nor an OOM kill causes another change. Defaults to 10m.
 	// +optional
 	// +kubebuilder:default="10m"
 	// +kubebuilder:validation:Type=string
@@ -73,7 +77,8 @@ type ComputeSpec struct {
 	Cooldown *metav1.Duration `json:"cooldown,omitempty"`
 }
 
-// EtcdAutoscalerStatus records the values that the autoscaler wants. The controller of the Etcd writes them to the EtcdCluster.
+// EtcdAutoscalerStatus records the values that the autoscaler wants. The controller of the Etcd writes them to the
+// EtcdCluster.
 type EtcdAutoscalerStatus struct {
 	// ObservedGeneration is the generation of the spec that this status describes.
 	// +optional
@@ -87,19 +92,19 @@ type EtcdAutoscalerStatus struct {
 	// Memory is the memory limit of each member. It is set while the autoscaler owns it.
 	// +optional
 	Memory *resource.Quantity `json:"memory,omitempty"`
-	// MemoryChangedAt is the start of the cool-down.
+	// MemoryChangedAt is the time from which spec.compute.cooldown is counted.
 	// +optional
 	MemoryChangedAt *metav1.Time `json:"memoryChangedAt,omitempty"`
-	// Conditions are Ready, Reconciling, Stalled, StoragePressure, StorageLimited, MemoryPressure and MemoryLimited. Ready stays true at a
-	// limit, so that tools that wait for it can still upgrade the release.
+	// Conditions are Ready, Reconciling, Stalled, StoragePressure, StorageLimited, MemoryPressure and MemoryLimited.
+	// Ready stays true at a limit, so that tools that wait for it can still upgrade the release.
 	// +optional
 	// +listType=map
 	// +listMapKey=type
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }
 
-// EtcdAutoscaler grows the volumes, the quota and the memory of a GitOps Etcd as its database and its usage grow. EtcdOpsRequests roll out
-// the changes. It never lowers a value.
+// EtcdAutoscaler grows the volumes, the quota and the memory of a GitOps Etcd as its database and its usage grow.
+// EtcdOpsRequests roll out the changes. It never lowers a value.
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:resource:shortName=etcdas

@@ -1,4 +1,5 @@
-// Package v1alpha1 contains the autoscaling.cozy-etcd.io API: EtcdAutoscaler, which grows the volumes, quota and memory of a GitOps Etcd.
+// Package v1alpha1 contains the autoscaling.cozy-etcd.io API: EtcdAutoscaler, which grows the volumes, quota and memory
+// of a GitOps Etcd.
 // +kubebuilder:object:generate=true
 // +groupName=autoscaling.cozy-etcd.io
 package v1alpha1

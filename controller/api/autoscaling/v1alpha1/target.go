@@ -8,8 +8,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// AnnotationAutoscaling lists sections of the spec, such as "storage,compute". If an EtcdAutoscaler has it, only those sections apply that
-// its Etcd lists too. A tool that writes the two objects one after the other can so turn autoscaling off and change a value in one commit.
+// AnnotationAutoscaling lists sections of an EtcdAutoscaler's spec, such as "storage,compute". If an EtcdAutoscaler has
+// the annotation, a section applies only if the same annotation on its Etcd lists that section. This lets one commit
+// turn autoscaling off and change a value, although a tool such as Helm writes the two objects one after the other.
 const AnnotationAutoscaling = "cozy-etcd.io/autoscaling"
 
 // For returns the autoscaler of an Etcd, or nil. The list must hold the autoscalers of the Etcd's namespace. If several
@@ -34,8 +35,9 @@ func (a *EtcdAutoscaler) isOlderThan(other *EtcdAutoscaler) bool {
 	return cmp.Or(byAge, cmp.Compare(a.Name, other.Name)) < 0
 }
 
-// Sections returns the sections of the spec that apply to its Etcd. The others are nil. If the autoscaler has
-// AnnotationAutoscaling, only the sections apply that the same annotation on the Etcd lists. Otherwise all apply.
+// Sections returns the sections of the spec that apply to the autoscaler's Etcd. The other sections are nil. If the
+// autoscaler has AnnotationAutoscaling, a section applies only if the same annotation on the Etcd lists it. Otherwise
+// all sections apply.
 func (a *EtcdAutoscaler) Sections(etcd metav1.Object) (storage *StorageSpec, compute *ComputeSpec) {
 	_, annotated := a.Annotations[AnnotationAutoscaling]
 	allApply := !annotated

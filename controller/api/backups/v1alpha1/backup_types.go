@@ -6,7 +6,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// Backup describes one stored snapshot of an application's data. It has no owner, so deleting its BackupJob or Plan does not delete it.
+// Backup describes one stored snapshot of an application's data. It has no owner, so deleting its BackupJob or Plan
+// does not delete it.
 //
 // The kind has no status subresource: the status is written together with the object.
 // +kubebuilder:object:root=true
@@ -53,8 +54,8 @@ type BackupSpec struct {
 	StrategyRef corev1.TypedLocalObjectReference `json:"strategyRef"`
 	// TakenAt is the time at which the snapshot was taken.
 	TakenAt metav1.Time `json:"takenAt"`
-	// DriverMetadata holds what the strategy needs to locate and restore the snapshot, such as the bucket and the etcd version. It contains no
-	// secrets.
+	// DriverMetadata holds what the strategy needs to locate and restore the snapshot, such as the bucket and the etcd
+	// version. It contains no secrets.
 	// +optional
 	DriverMetadata map[string]string `json:"driverMetadata,omitempty"`
 }
@@ -67,8 +68,8 @@ type BackupStatus struct {
 	// Artifact describes the stored object.
 	// +optional
 	Artifact *BackupArtifact `json:"artifact,omitempty"`
-	// UnderlyingResources is a strategy-specific document, identified by its kind and apiVersion. The Etcd strategy writes an
-	// EtcdBackupSnapshot, which holds the rendered destination and the class parameters.
+	// UnderlyingResources is a strategy-specific document, identified by its kind and apiVersion. The Etcd strategy
+	// writes an EtcdBackupSnapshot, which holds the rendered destination and the class parameters.
 	// +optional
 	// +kubebuilder:pruning:PreserveUnknownFields
 	UnderlyingResources *runtime.RawExtension `json:"underlyingResources,omitempty"`
@@ -89,8 +90,8 @@ type BackupArtifact struct {
 	Checksum string `json:"checksum,omitempty"`
 }
 
-// UnderlyingSnapshot is the document that the Etcd strategy writes to status.underlyingResources of a Backup. The API server does not serve
-// it as a kind.
+// UnderlyingSnapshot is the document that the Etcd strategy writes to status.underlyingResources of a Backup. The API
+// server does not serve it as a kind.
 // +kubebuilder:object:generate=false
 type UnderlyingSnapshot struct {
 	// Kind must be UnderlyingSnapshotKind.

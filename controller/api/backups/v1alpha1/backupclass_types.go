@@ -5,8 +5,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// BackupClass defines how each kind of application is backed up. An administrator creates it, and tenants refer to it in their BackupJobs
-// and Plans.
+// BackupClass defines how each kind of application is backed up. An administrator creates it, and tenants refer to it
+// in their BackupJobs and Plans.
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:resource:scope=Cluster,shortName=bclass
@@ -33,8 +33,8 @@ type BackupClassList struct {
 
 // BackupClassSpec maps kinds of applications to strategies.
 type BackupClassSpec struct {
-	// Strategies lists the entries of the class. The first entry that matches an application is used. An application that matches no entry
-	// cannot be backed up with this class.
+	// Strategies lists the entries of the class. The first entry that matches an application is used. An application
+	// that matches no entry cannot be backed up with this class.
 	Strategies []BackupClassStrategy `json:"strategies"`
 }
 
@@ -44,9 +44,9 @@ type BackupClassStrategy struct {
 	StrategyRef corev1.TypedLocalObjectReference `json:"strategyRef"`
 	// Application selects the kind of application to which the entry applies.
 	Application ApplicationSelector `json:"application"`
-	// Parameters are available to the strategy's templates as .Parameters. They also configure retention, scheduling, verification and
-	// restores, for example retention.maxCount: "14". They are copied into the status of each Backup, which tenants can read, so they must not
-	// contain secrets.
+	// Parameters are available to the strategy's templates as .Parameters. They also configure retention, scheduling,
+	// verification and restores, for example retention.maxCount: "14". They are copied into the status of each Backup,
+	// which tenants can read, so they must not contain secrets.
 	// +optional
 	Parameters map[string]string `json:"parameters,omitempty"`
 }

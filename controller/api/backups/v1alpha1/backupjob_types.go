@@ -45,8 +45,8 @@ type BackupJobSpec struct {
 	// PlanRef refers to the Plan that created this job. It is unset for a job that was created manually.
 	// +optional
 	PlanRef *corev1.LocalObjectReference `json:"planRef,omitempty"`
-	// ApplicationRef refers to the application to back up, in the namespace of the job. Its apiGroup defaults to apps.cozystack.io. For
-	// example: {kind: Etcd, name: etcd}.
+	// ApplicationRef refers to the application to back up, in the namespace of the job. Its apiGroup defaults to
+	// apps.cozystack.io. For example: {kind: Etcd, name: etcd}.
 	ApplicationRef corev1.TypedLocalObjectReference `json:"applicationRef"`
 	// BackupClassName is the name of the BackupClass that selects the strategy. It is immutable.
 	// +kubebuilder:validation:MinLength=1

@@ -1,11 +1,12 @@
 package v1alpha1
 
-// AnnotationChangeLog on a Backup says, as JSON, which change log continues its snapshot and how far. It is a hint: restores trust only
-// signatures and the head.
+// AnnotationChangeLog on a Backup says, as JSON, which change log can be applied to its snapshot, and how far that log
+// reaches. It is only a hint. A restore trusts only the log's signatures, and the head in which the writer records
+// where the log ends.
 const AnnotationChangeLog = "cozy-etcd.io/change-log"
 
-// ConditionChangeLog of a Plan reports the restorable windows of its etcd, their gaps and the lag. It is absent if the Plan has no change
-// log.
+// ConditionChangeLog of a Plan reports the restorable windows of its etcd, their gaps and the lag. It is absent if the
+// Plan has no change log.
 const ConditionChangeLog = "ChangeLog"
 
 // Reasons of ConditionChangeLog. It is True only for ReasonChangeLogCurrent.
@@ -19,7 +20,8 @@ const (
 	ReasonWaitingForBase    = "WaitingForBase"
 )
 
-// ReasonChangeLogGap is the reason of the event on a Plan when a change log has ended and the next one gets its first base.
+// ReasonChangeLogGap is the reason of an event on a Plan. The event reports the gap between a change log that has ended
+// and the first base of the next log. A base is a Backup to which a log can be applied.
 const ReasonChangeLogGap = "ChangeLogGap"
 
 // ReasonAuditSkipped is the reason of the event on a base whose change log could not be compared with the next base.

@@ -1,7 +1,7 @@
 package v1alpha1
 
-// Condition types of every job. They follow kstatus: Ready is the result, Reconciling means that work is in progress, and Stalled means
-// that a user has to intervene.
+// Condition types of every job. They follow kstatus: Ready is the result, Reconciling means that work is in progress,
+// and Stalled means that a user has to intervene.
 const (
 	ConditionReady       = "Ready"
 	ConditionReconciling = "Reconciling"
@@ -18,15 +18,18 @@ const (
 
 // Condition types of a RestoreJob.
 const (
-	// ConditionCaptured means that the cluster's spec is saved in the checkpoint. The message holds the checkpoint's sha256.
+	// ConditionCaptured means that the cluster's spec is saved in the checkpoint. The message holds the checkpoint's
+	// sha256.
 	ConditionCaptured = "Captured"
 	// ConditionSuspended means that this job has suspended the HelmRelease.
 	ConditionSuspended = "Suspended"
 	// ConditionFenced means that only this restore can create the EtcdCluster.
 	ConditionFenced = "Fenced"
-	// ConditionSafetyCopied means that a safety snapshot holds the state before the restore, and that the cluster can start from it.
+	// ConditionSafetyCopied means that a safety snapshot holds the state before the restore, and that the cluster can
+	// start from it.
 	ConditionSafetyCopied = "SafetyCopied"
-	// ConditionRolledBack means that the restore failed and the cluster has its previous data. It is absent if no rollback was attempted.
+	// ConditionRolledBack means that the restore failed and the cluster has its previous data. It is absent if no
+	// rollback was attempted.
 	ConditionRolledBack = "RolledBack"
 	// ConditionDeleted means that the previous cluster has been deleted completely.
 	ConditionDeleted = "Deleted"
@@ -40,26 +43,31 @@ const (
 	ConditionWhole = "Whole"
 )
 
-// ConditionRetention of a Plan reports its retention rules, since when they apply, and which Backups are deleted next. It is absent if
-// there are no rules.
+// ConditionRetention of a Plan reports its retention rules, since when they apply, and which Backups are deleted next.
+// It is absent if there are no rules.
 const ConditionRetention = "Retention"
 
-// The schema of a Plan belongs to Cozystack, so these conditions hold the controller's state in their reason and lastTransitionTime.
+// The schema of a Plan belongs to Cozystack, so these conditions hold the controller's state in their reason and
+// lastTransitionTime.
 const (
-	// ConditionLastRun reports the outcome of the last scheduled time that was handled, which is its lastTransitionTime. No run up to that
-	// time is started again.
+	// ConditionLastRun reports the outcome of the last scheduled run that the controller has handled. Its
+	// lastTransitionTime is the time for which that run was scheduled. No run at or before that time is started again.
 	ConditionLastRun = "LastRun"
-	// ConditionNextRun means that a run is scheduled for its lastTransitionTime.
+	// ConditionNextRun means that a run is scheduled. Its lastTransitionTime is the time of that run.
 	ConditionNextRun = "NextRun"
-	// ConditionScheduleApplied means that runs are due by the current schedule only after its lastTransitionTime. It is absent until the
-	// Plan is edited, or its etcd is missing or scaled to zero.
+	// ConditionScheduleApplied records since when the current schedule applies, in its lastTransitionTime. The schedule
+	// makes no run due before that time. The condition is absent until the Plan is edited, or its etcd is missing or
+	// scaled to zero.
 	ConditionScheduleApplied = "ScheduleApplied"
-	// ConditionEarlierRun has the last run that was due before then as its lastTransitionTime.
+	// ConditionEarlierRun records the last run that was due before the current schedule applied. Its lastTransitionTime
+	// is the time of that run.
 	ConditionEarlierRun = "EarlierRun"
-	// ConditionRetentionPolicy has the retention rules as its reason, such as "maxCount:3,maxAge:2d". They apply from its lastTransitionTime.
+	// ConditionRetentionPolicy has the retention rules as its reason, such as "maxCount:3,maxAge:2d". They apply from
+	// its lastTransitionTime.
 	ConditionRetentionPolicy = "RetentionPolicy"
-	// ConditionRetentionExceptions has a digest of the settings that keep Backups from the retention rules as its
-	// reason. When one of them ends, the rules are announced again. It is absent if there are no such settings.
+	// ConditionRetentionExceptions records the settings that protect Backups from the retention rules. Its reason is a
+	// digest of those settings. When one of them ends, the hour of notice for the rules starts again. The condition is
+	// absent if there are no such settings.
 	ConditionRetentionExceptions = "RetentionExceptions"
 )
 
@@ -105,7 +113,8 @@ const (
 	ReasonWaitingForStrategy    = "WaitingForStrategy"
 	ReasonWaitingForQuorum      = "WaitingForQuorum"
 	ReasonWaitingForCredentials = "WaitingForCredentials"
-	// ReasonWaitingForCertificate means that the server certificate is being reissued with the name that snapshot Jobs connect to.
+	// ReasonWaitingForCertificate means that the server certificate is being reissued with the name that snapshot Jobs
+	// connect to.
 	ReasonWaitingForCertificate = "WaitingForCertificate"
 	ReasonRetrying              = "Retrying"
 	// ReasonQueueLimitExceeded ends a job that waited for the lock too long.

@@ -60,8 +60,8 @@ const (
 	LabelBackupJobNamespace = "backups.cozystack.io/owned-by.BackupJobNamespace"
 )
 
-// LabelFinished is set on completed BackupJobs and their EtcdSnapshots. The controller ignores objects with this label, so a job that still
-// has to run must not have it.
+// LabelFinished is set on completed BackupJobs and their EtcdSnapshots. The controller ignores objects with this label,
+// so a job that still has to run must not have it.
 const LabelFinished = "cozy-etcd.io/finished"
 
 // Labels for selecting Backups.
@@ -86,24 +86,28 @@ const (
 	ProofFailed = "Failed"
 )
 
-// AnnotationNextProof on a Backup is the time of its next verification. A value that is not a time requests one now.
+// AnnotationNextProof on a Backup is the time of its next verification. A value that is not a time, such as "now",
+// requests a verification at once.
 const AnnotationNextProof = "cozy-etcd.io/next-proof"
 
-// AnnotationRestorableMinors on a Backup lists the etcd minor versions that the running operator can restore, separated by commas. It is
-// kept current only on an etcd's newest Backup.
+// AnnotationRestorableMinors on a Backup lists the etcd minor versions that the running operator can restore, separated
+// by commas. It is kept current only on an etcd's newest Backup.
 const AnnotationRestorableMinors = "cozy-etcd.io/restorable-minors"
 
-// AnnotationGeneratedJob marks a RestoreJob that an EtcdOpsRequest has created. Its value is the job's name, so it is void on a copy.
+// AnnotationGeneratedJob marks a RestoreJob that an EtcdOpsRequest has created. Its value is the job's name. So the
+// annotation has no effect on a copy of the job that has another name.
 const AnnotationGeneratedJob = "cozy-etcd.io/generated-job"
 
-// AnnotationDataBytes on a verified Backup is the size of its snapshot's live keys and values, in total and by key prefix, as JSON.
+// AnnotationDataBytes on a verified Backup is the size of its snapshot's live keys and values, in total and by key
+// prefix, as JSON.
 const AnnotationDataBytes = "cozy-etcd.io/data-bytes"
 
-// AnnotationBackupClass on a Backup names the BackupClass of its BackupJob. Other Backups, and those of earlier releases, do not have it.
+// AnnotationBackupClass on a Backup names the BackupClass of its BackupJob. Other Backups, and those of earlier
+// releases, do not have it.
 const AnnotationBackupClass = "cozy-etcd.io/backup-class"
 
-// LabelDriver is set on the EtcdSnapshots and Backups that this controller creates, and on the RestoreJobs that it has started. The
-// admission policies that block Cozystack's built-in driver exempt objects with this label.
+// LabelDriver is set on the EtcdSnapshots and Backups that this controller creates, and on the RestoreJobs that it has
+// started. The admission policies that block Cozystack's built-in driver exempt objects with this label.
 const LabelDriver = "cozy-etcd.io/driver"
 
 // LabelDriverUs is the value of LabelDriver.

@@ -7,7 +7,8 @@ const (
 	ReasonMirrorKeyRequired = "MirrorKeyRequired" // no available private key decrypts the copy
 )
 
-// ConditionFromMirror of a RestoreJob means that the snapshot was read from a mirror. It is absent if the primary object was used.
+// ConditionFromMirror of a RestoreJob means that the snapshot was read from a mirror. It is absent if the primary
+// object was used.
 const ConditionFromMirror = "FromMirror"
 
 // ReasonPrimaryUnusable is the reason of ConditionFromMirror: the primary object is missing, corrupt or unreadable.

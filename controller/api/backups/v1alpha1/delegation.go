@@ -8,32 +8,40 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 )
 
-// KubernetesApplicationKind is the kind of a tenant's cluster. Its Plans and jobs are delegated to Plans and jobs of its etcd.
+// KubernetesApplicationKind is the kind of a tenant's cluster. Its Plans and jobs are delegated to Plans and jobs of
+// its etcd.
 const KubernetesApplicationKind = "Kubernetes"
 
-// ConditionDelegated on a Plan or RestoreJob of a Kubernetes application says whether one of its etcd does the work.
+// ConditionDelegated on a Plan or RestoreJob of a Kubernetes application says whether a Plan or RestoreJob of the
+// application's etcd does the work for it.
 const ConditionDelegated = "Delegated"
 
 // Reasons of the Plans and jobs of Kubernetes applications.
 const (
 	// ReasonDelegated means that a Plan or job of the etcd does the work.
 	ReasonDelegated = "Delegated"
-	// ReasonEtcdNotShared means that the etcd is in another namespace, whose owner does not allow the application's jobs.
+	// ReasonEtcdNotShared means that the etcd is in another namespace, whose owner does not allow the application's
+	// jobs.
 	ReasonEtcdNotShared = "EtcdNotShared"
-	// ReasonControlPlaneNotInBackup means that the snapshot does not record the UID of the application's TenantControlPlane.
+	// ReasonControlPlaneNotInBackup means that the snapshot does not record the UID of the application's
+	// TenantControlPlane.
 	ReasonControlPlaneNotInBackup = "ControlPlaneNotInBackup"
-	// ReasonRateLimited means that the etcd's descendants have used up their snapshots for now.
+	// ReasonRateLimited means that the nested tenants that inherit the etcd have caused as many snapshots as they may
+	// for now.
 	ReasonRateLimited = "RateLimited"
 )
 
-// The Backup of a Kubernetes application refers to a Backup of its etcd, the source.
+// The Backup of a Kubernetes application has no snapshot of its own. It is a reference to a Backup of the application's
+// etcd, which is called the source. These are the labels of a reference.
 const (
-	// LabelSourceNamespace and LabelSourceUID identify the source. Its name is left out, because it may be that of a neighbor.
+	// LabelSourceNamespace and LabelSourceUID identify the source. There is no label for the source's name, because
+	// that name may reveal another application on the same etcd.
 	LabelSourceNamespace = "cozy-etcd.io/source-namespace"
 	LabelSourceUID       = "cozy-etcd.io/source-uid"
 	// LabelSourceProof is the LabelProof of the source.
 	LabelSourceProof = "cozy-etcd.io/source-proof"
-	// LabelAutomatic is "true" on a reference that no job has asked for. Newer ones replace it.
+	// LabelAutomatic is "true" on a reference that the controller has created without a BackupJob. Newer automatic
+	// references replace it.
 	LabelAutomatic = "cozy-etcd.io/automatic"
 )
 
@@ -55,8 +63,8 @@ func (p *Plan) IsDelegated() bool {
 
 var delegateName = regexp.MustCompile(`^kubernetes-[0-9a-f]{16}$`)
 
-// DelegateName names the job that works for a Kubernetes application. It hides the requester, because messages about
-// the lock repeat it.
+// DelegateName returns the name of the etcd's job that does the work for a job of a Kubernetes application. The name
+// does not reveal that application, because other tenants see it in messages about the etcd's lock.
 func DelegateName(requester string) string {
 	return fmt.Sprintf("kubernetes-%.8x", sha256.Sum256([]byte(requester)))
 }

@@ -6,15 +6,16 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// AnnotationRemove set to "true" marks a Backup for deletion, together with its object in S3. "false" protects it from retention. Retention
-// sets it before it deletes anything, and a user can set it too.
+// AnnotationRemove set to "true" marks a Backup for deletion, together with its object in S3. "false" protects it from
+// retention. Retention sets it before it deletes anything, and a user can set it too.
 const AnnotationRemove = "cozy-etcd.io/remove"
 
 // Annotations that retention sets together with AnnotationRemove.
 const (
 	// AnnotationRemoveBy names the Plan whose rules marked the Backup for deletion. It is absent if a user marked it.
 	AnnotationRemoveBy = "cozy-etcd.io/remove-by"
-	// AnnotationSuccessor names the newer Backup that replaces this one. If that is missing or corrupt, the deletion is cancelled.
+	// AnnotationSuccessor names the newer Backup that replaces this one. If that is missing or corrupt, the deletion is
+	// cancelled.
 	AnnotationSuccessor = "cozy-etcd.io/successor"
 )
 

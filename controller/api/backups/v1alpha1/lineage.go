@@ -2,7 +2,8 @@ package v1alpha1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// Keys of Backup.spec.driverMetadata that describe where the data came from. Backups of earlier releases do not have them.
+// Keys of Backup.spec.driverMetadata that describe where the data came from. Backups of earlier releases do not have
+// them.
 const (
 	// MetadataLineage is the lineage of the EtcdCluster that was backed up.
 	MetadataLineage = "cozy-etcd.io/lineage"
@@ -12,27 +13,32 @@ const (
 	MetadataSafetyFor = "cozy-etcd.io/safety-for"
 )
 
-// Annotations that record and release lineages.
+// Annotations that record and release lineages. A lineage is an EtcdCluster and the clusters that were restored from
+// it.
 const (
-	// AnnotationRestoredLineage on an EtcdCluster holds the lineage that it continues and the snapshot that it was restored from.
+	// AnnotationRestoredLineage on an EtcdCluster holds the lineage that it continues and the snapshot that it was
+	// restored from.
 	AnnotationRestoredLineage = "cozy-etcd.io/restored-lineage"
 	// AnnotationLineage on a Backup that was written without a lineage holds the lineage that it joined later.
 	AnnotationLineage = "cozy-etcd.io/lineage"
-	// AnnotationReleaseLineages on a Plan lists the earlier lineages whose Backups its retention rules may delete.
+	// AnnotationReleaseLineages on a Plan lists earlier lineages. The Plan's retention rules may delete the Backups of
+	// these lineages, which they would otherwise keep.
 	AnnotationReleaseLineages = "cozy-etcd.io/release-lineages"
 )
 
-// LabelImported is set on Backups that an import created. No retention rule deletes such a Backup; removing the label adopts it.
+// LabelImported is set on Backups that an import created. No retention rule deletes such a Backup. A user adopts the
+// Backup by removing the label, and retention then applies to it.
 const LabelImported = "cozy-etcd.io/imported"
 
 // AnnotationHalfRestored on a TenantControlPlane means that a restore wrote only some of its keys. Any value counts.
 const AnnotationHalfRestored = "cozy-etcd.io/half-restored"
 
-// ConditionHalfRestored of a Backup is True if its snapshot contains half-restored control planes. Its reason is ReasonWriteUnfinished.
+// ConditionHalfRestored of a Backup is True if its snapshot contains half-restored control planes. Its reason is
+// ReasonWriteUnfinished.
 const ConditionHalfRestored = "HalfRestored"
 
-// ConditionUnmanagedBackups of a Plan with retention rules counts the Backups of its application that no rule can delete.
-// It is absent if there are none.
+// ConditionUnmanagedBackups of a Plan with retention rules counts the Backups of its application that no rule can
+// delete. It is absent if there are none.
 const ConditionUnmanagedBackups = "UnmanagedBackups"
 
 // Reasons why no retention rule can delete a Backup.

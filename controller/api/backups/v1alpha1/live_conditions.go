@@ -13,8 +13,8 @@ const (
 	ReasonWaking               = "Waking" // control planes are being scaled back up
 )
 
-// ConditionObjectsPresent of a RestoreJob says whether the objects that it wrote beside running API servers were intact a few seconds
-// later. It is absent after any other restore.
+// ConditionObjectsPresent is set on a RestoreJob that has written objects while the API servers kept running. It says
+// whether those objects were still intact a few seconds later. It is absent after any other restore.
 const ConditionObjectsPresent = "ObjectsPresent"
 
 // Reasons of ConditionObjectsPresent.
@@ -27,16 +27,19 @@ const (
 // ReasonReadingBack means that all keys are written, and that the restore is about to read them again.
 const ReasonReadingBack = "ReadingBack"
 
-// ReasonControlPlaneNotReady fails a RestoreJob that has restored the data, if an API server that it restarted does not become ready.
+// ReasonControlPlaneNotReady fails a RestoreJob that has restored the data, if an API server that it restarted does not
+// become ready.
 const ReasonControlPlaneNotReady = "ControlPlaneNotReady"
 
 // ReasonControllerRestarted fails a RestoreJob if the controller has restarted repeatedly during the same step.
 const ReasonControllerRestarted = "ControllerRestarted"
 
-// ReasonReplicasConflict is the reason of the event about a field manager that scales a stopped control plane back up.
+// ReasonReplicasConflict is the reason of an event. The event reports that another field manager has scaled up a
+// control plane that the controller had scaled to zero.
 const ReasonReplicasConflict = "ReplicasConflict"
 
-// Annotations of a TenantControlPlane that is scaled to zero while its keys are restored, and of its KamajiControlPlane.
+// Annotations of a TenantControlPlane that is scaled to zero while its keys are restored, and of its
+// KamajiControlPlane.
 const (
 	// AnnotationAsleepFor is the UID of the RestoreJob or EtcdOpsRequest that scaled the control plane to zero.
 	AnnotationAsleepFor = "cozy-etcd.io/asleep-for"
@@ -55,5 +58,6 @@ const (
 	ReasonControlPlaneHalfRestored = "ControlPlaneHalfRestored"
 )
 
-// ReasonUndeleteUnfinished means that an undelete has written only some of its objects. The control plane keeps running.
+// ReasonUndeleteUnfinished means that an undelete has written only some of its objects. The control plane keeps
+// running.
 const ReasonUndeleteUnfinished = "UndeleteUnfinished"

@@ -40,8 +40,8 @@ type PlanList struct {
 
 // PlanSpec defines what to back up, with which class, and when.
 type PlanSpec struct {
-	// ApplicationRef refers to the application to back up, in the namespace of the Plan. Its apiGroup defaults to apps.cozystack.io. For
-	// example: {kind: Etcd, name: etcd}.
+	// ApplicationRef refers to the application to back up, in the namespace of the Plan. Its apiGroup defaults to
+	// apps.cozystack.io. For example: {kind: Etcd, name: etcd}.
 	ApplicationRef corev1.TypedLocalObjectReference `json:"applicationRef"`
 	// BackupClassName is the name of the BackupClass that each BackupJob uses.
 	BackupClassName string `json:"backupClassName"`
@@ -54,8 +54,8 @@ type PlanSchedule struct {
 	// Type is the format of the schedule. Defaults to cron, the only supported value.
 	// +optional
 	Type PlanScheduleType `json:"type,omitempty"`
-	// Cron is a five-field cron expression, such as "0 */6 * * *". It is evaluated in UTC unless it starts with a time zone, as in
-	// "CRON_TZ=Europe/Berlin 0 3 * * *".
+	// Cron is a five-field cron expression, such as "0 */6 * * *". It is evaluated in UTC unless it starts with a time
+	// zone, as in "CRON_TZ=Europe/Berlin 0 3 * * *".
 	// +optional
 	Cron string `json:"cron,omitempty"`
 }

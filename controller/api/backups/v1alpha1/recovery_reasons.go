@@ -1,7 +1,7 @@
 package v1alpha1
 
-// ConditionRecoveryTarget of a RestoreJob names the time and revision that recoveryTime or recoveryRevision resolved to. It is absent
-// without these options.
+// ConditionRecoveryTarget of a RestoreJob names the time and revision that recoveryTime or recoveryRevision resolved
+// to. It is absent without these options.
 const ConditionRecoveryTarget = "RecoveryTarget"
 
 // Reasons of ConditionRecoveryTarget.

@@ -1,6 +1,7 @@
 package v1alpha1
 
-// Reasons of the conditions that are specific to a RestoreJob. "Consumers" are the tenant API servers that use the etcd.
+// Reasons of the conditions that are specific to a RestoreJob. "Consumers" are the tenant API servers that use the
+// etcd.
 const (
 	ReasonCaptured          = "Captured"
 	ReasonSuspended         = "Suspended"
@@ -27,19 +28,21 @@ const (
 	ReasonFenceMissing          = "FenceMissing"
 )
 
-// ConditionPhaseOverwritten means that another client wrote a final phase, and that the restore continues. It is removed at the end.
+// ConditionPhaseOverwritten means that another client wrote a final phase, and that the restore continues. It is
+// removed at the end.
 const ConditionPhaseOverwritten = "PhaseOverwritten"
 
-// ReasonPhaseOverwritten is the reason of that condition and of its event.
+// ReasonPhaseOverwritten is the reason of ConditionPhaseOverwritten, and of the event that goes with it.
 const ReasonPhaseOverwritten = "PhaseOverwritten"
 
-// ReasonRunsOnce means that the status of a completed RestoreJob was cleared. The job does not run again.
+// ReasonRunsOnce means that a client has cleared the status of a completed RestoreJob. The job does not run again.
 const ReasonRunsOnce = "RunsOnce"
 
 // ReasonAlreadyRestored refuses a RestoreJob that was recreated after it had succeeded.
 const ReasonAlreadyRestored = "AlreadyRestored"
 
-// ReasonLeftBehind means that the restore ended without undoing a change, such as a suspension. The current state is unknown.
+// ReasonLeftBehind means that the restore ended without undoing a change, such as a suspension. The current state is
+// unknown.
 const ReasonLeftBehind = "LeftBehind"
 
 // Reasons related to the safety snapshot and rollback.
@@ -66,40 +69,46 @@ const (
 	AnnotationKeptClaim = "cozy-etcd.io/kept-claim-uid"
 )
 
-// RestoreFinalizer blocks the deletion of a RestoreJob, and of the HelmRelease that it suspended, until the restore has ended.
+// RestoreFinalizer blocks the deletion of a RestoreJob, and of the HelmRelease that it suspended, until the restore has
+// ended.
 const RestoreFinalizer = "cozy-etcd.io/restore"
 
 // RestoreFieldManager is the field manager of everything that a restore writes.
 const RestoreFieldManager = "cozy-etcd-restore"
 
-// ResultFinalizer blocks the deletion of a Kubernetes application's RestoreJob, and of its delegate, until the
-// application has the result of the restore.
+// ResultFinalizer blocks the deletion of a Kubernetes application's RestoreJob, and of the etcd's RestoreJob that does
+// its work, until the application has the result of the restore.
 const ResultFinalizer = "cozy-etcd.io/restore-result"
 
-// UninstallFinalizer blocks the deletion of a HelmRelease that a failed restore left suspended, until Flux has uninstalled it.
+// UninstallFinalizer blocks the deletion of a HelmRelease that a failed restore left suspended, until Flux has
+// uninstalled it.
 const UninstallFinalizer = "cozy-etcd.io/uninstall"
 
 // Annotations of a restore.
 const (
-	// AnnotationRunAs on a RestoreJob is its own UID, set before it changes anything. A different UID identifies a copy of a job that has
-	// already run.
+	// AnnotationRunAs on a RestoreJob holds the job's own UID. It is set before the job changes anything. If the value
+	// differs from the job's UID, the job is a copy of one that has already run.
 	AnnotationRunAs = "cozy-etcd.io/run-as-uid"
 	// AnnotationRestoredBy on an EtcdCluster is the UID of the RestoreJob that created it.
 	AnnotationRestoredBy = "cozy-etcd.io/restored-by"
-	// AnnotationRestored on an EtcdCluster lists the successful restores, so that a recreated RestoreJob does not overwrite newer data.
+	// AnnotationRestored on an EtcdCluster lists the successful restores, so that a recreated RestoreJob does not
+	// overwrite newer data.
 	AnnotationRestored = "cozy-etcd.io/restored"
-	// AnnotationSuspendedBy on a HelmRelease is the UID of the RestoreJob that suspended it. A restore lifts no other suspension.
+	// AnnotationSuspendedBy on a HelmRelease is the UID of the RestoreJob that suspended it. A restore lifts no other
+	// suspension.
 	AnnotationSuspendedBy = "cozy-etcd.io/suspended-by"
-	// AnnotationUninstallSince on a HelmRelease that is being deleted is the time at which a RestoreJob resumed it for the uninstall.
+	// AnnotationUninstallSince on a HelmRelease that is being deleted is the time at which a RestoreJob resumed it for
+	// the uninstall.
 	AnnotationUninstallSince = "cozy-etcd.io/uninstall-since"
 	// AnnotationLost on a report names control planes that are not in the snapshot.
 	AnnotationLost = "cozy-etcd.io/lost-control-planes"
-	// AnnotationConsumers on a report is the stage of the tenant API server restart that the report shows.
+	// AnnotationConsumers on a restore's report records how far the restart of the tenant API servers had come when the
+	// report was written.
 	AnnotationConsumers = "cozy-etcd.io/consumers"
 )
 
-// AnnotationAllowTLSDowngrade set to "true" on an EtcdCluster confirms that the next restore may drop its client authentication,
-// client TLS or peer TLS. The recreated cluster does not have it.
+// AnnotationAllowTLSDowngrade set to "true" on an EtcdCluster confirms that the next restore may drop its client
+// authentication, client TLS or peer TLS. The recreated cluster does not have it.
 const AnnotationAllowTLSDowngrade = "cozy-etcd.io/allow-tls-downgrade"
 
 // AnnotationSkipDownloadCheck set to "true" on an EtcdCluster turns off the download check, for its RestoreJobs and its
@@ -121,9 +130,11 @@ const (
 
 // Reasons for refusing a restore before it changes anything.
 const (
-	// ReasonTLSDowngrade means that the new spec.tls protects less than the current one, and that this was not confirmed.
+	// ReasonTLSDowngrade means that the new spec.tls protects less than the current one, and that this was not
+	// confirmed.
 	ReasonTLSDowngrade = "TLSDowngrade"
-	// ReasonAuthorityPolicyMissing means that the admission policy that checks who may change spec.tls through a restore is not active.
+	// ReasonAuthorityPolicyMissing means that the admission policy that checks who may change spec.tls through a
+	// restore is not active.
 	ReasonAuthorityPolicyMissing = "AuthorityPolicyMissing"
 	// ReasonMembersUnschedulable means that the nodes could not run all members of the recreated cluster.
 	ReasonMembersUnschedulable = "MembersUnschedulable"

@@ -41,12 +41,12 @@ type RestoreJobList struct {
 type RestoreJobSpec struct {
 	// BackupRef refers to the Backup to restore, in the namespace of the job.
 	BackupRef corev1.LocalObjectReference `json:"backupRef"`
-	// TargetApplicationRef refers to the application to restore. Defaults to the application of the Backup, which is the only target that the
-	// Etcd strategy supports.
+	// TargetApplicationRef refers to the application to restore. Defaults to the application of the Backup, which is
+	// the only target that the Etcd strategy supports.
 	// +optional
 	TargetApplicationRef *corev1.TypedLocalObjectReference `json:"targetApplicationRef,omitempty"`
-	// Options are specific to the strategy that created the Backup. For example, with the Etcd strategy {dryRun: true} runs all checks and
-	// changes nothing, and {controlPlane: NAMESPACE/NAME} restores a single control plane.
+	// Options are specific to the strategy that created the Backup. For example, with the Etcd strategy {dryRun: true}
+	// runs all checks and changes nothing, and {controlPlane: NAMESPACE/NAME} restores a single control plane.
 	// +optional
 	// +kubebuilder:pruning:PreserveUnknownFields
 	Options *runtime.RawExtension `json:"options,omitempty"`

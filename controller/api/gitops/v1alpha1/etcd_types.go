@@ -52,7 +52,8 @@ type Generation struct {
 	Requests []ChangeRequest `json:"requests,omitempty"`
 }
 
-// Override is a field of the spec whose committed value is not rolled out, because of an EtcdAutoscaler.
+// Override describes a field of the spec whose committed value is not rolled out, because the value of an
+// EtcdAutoscaler applies instead.
 type Override struct {
 	// Field is size, quota or memory.
 	Field string `json:"field"`
@@ -82,8 +83,8 @@ type GitOpsStatus struct {
 	Overrides []Override `json:"overrides,omitempty"`
 }
 
-// EtcdStatus is the status of the EtcdCluster plus the rollout of the spec. The conditions are those of the EtcdCluster, plus Ready,
-// Reconciling and Stalled for the rollout.
+// EtcdStatus is the status of the EtcdCluster plus the rollout of the spec. The conditions are those of the
+// EtcdCluster, plus Ready, Reconciling and Stalled for the rollout.
 type EtcdStatus struct {
 	etcdv1alpha2.EtcdClusterStatus `json:",inline"`
 	// ObservedGeneration is the generation of the spec that this status describes.
@@ -94,8 +95,8 @@ type EtcdStatus struct {
 	GitOps GitOpsStatus `json:"gitops,omitzero"`
 }
 
-// Etcd is the desired state of the EtcdCluster of the same name, for use with GitOps. The controller rolls out changes to the running
-// members with EtcdOpsRequests, one member at a time.
+// Etcd is the desired state of the EtcdCluster of the same name, for use with GitOps. The controller rolls out changes
+// to the running members with EtcdOpsRequests, one member at a time.
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:resource:shortName=etcdgit

@@ -6,8 +6,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// AnnotationOverridden on an EtcdCluster is a JSON object that maps Override.Field to Override.Committed. The cluster keeps its own value
-// of such a field for as long as the Etcd has that committed value, even if the autoscaler or the Etcd was deleted meanwhile.
+// AnnotationOverridden on an EtcdCluster is a JSON object that maps Override.Field to Override.Committed. The cluster
+// keeps its own value of such a field for as long as the Etcd has that committed value, even if the autoscaler or the
+// Etcd was deleted meanwhile.
 const AnnotationOverridden = "cozy-etcd.io/overridden"
 
 // Values of Override.Field.

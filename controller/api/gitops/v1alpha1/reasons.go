@@ -3,8 +3,9 @@ package v1alpha1
 // Finalizer is set on an Etcd whose EtcdCluster is deleted with it.
 const Finalizer = "cozy-etcd.io/delete-cluster"
 
-// AnnotationWrapper is set on an EtcdCluster that is managed by the Etcd of the same name. It holds the value to which cozy-etcd.io/changes
-// is reset when the Etcd is deleted. An owner reference is not used, because removing a file from Git would then delete a tenant's data.
+// AnnotationWrapper is set on an EtcdCluster that is managed by the Etcd of the same name. When the Etcd is deleted,
+// the annotation cozy-etcd.io/changes is reset to the value of this one. The Etcd is not the cluster's owner, because
+// removing a file from Git would then delete a tenant's data.
 const AnnotationWrapper = "cozy-etcd.io/wrapper"
 
 // Annotations of an EtcdCluster, or of its Etcd, that configure automatic defragmentation.
@@ -13,22 +14,25 @@ const (
 	AnnotationDefragment = "cozy-etcd.io/defragment"
 	// AnnotationDefragmentFree is the free space in a member's database file that triggers a defragmentation.
 	AnnotationDefragmentFree = "cozy-etcd.io/defragment-free"
-	// AnnotationDefragmentFull is the percentage of the quota from which less free space triggers one.
+	// AnnotationDefragmentFull is a percentage of the quota. Once a database file has reached that size, less free
+	// space than AnnotationDefragmentFree is enough to trigger a defragmentation.
 	AnnotationDefragmentFull = "cozy-etcd.io/defragment-full"
 )
 
-// AnnotationDeletionPolicy on an Etcd defines what happens to the EtcdCluster when the Etcd is deleted. The default is DeletionKeep.
+// AnnotationDeletionPolicy on an Etcd defines what happens to the EtcdCluster when the Etcd is deleted. The default is
+// DeletionKeep.
 const (
 	AnnotationDeletionPolicy = "cozy-etcd.io/deletion-policy"
 	DeletionKeep             = "Keep"
 	DeletionDelete           = "Delete"
 )
 
-// AnnotationAllowDeletion set to "true" on an Etcd or its EtcdCluster lets DeletionDelete delete a cluster that control planes still use.
+// AnnotationAllowDeletion set to "true" on an Etcd or its EtcdCluster lets DeletionDelete delete a cluster that control
+// planes still use.
 const AnnotationAllowDeletion = "cozy-etcd.io/allow-deletion"
 
-// AnnotationBackupClass on an Etcd names the BackupClass that stores the data while a commit recreates the cluster. It can be omitted if
-// only one class applies to etcd.
+// AnnotationBackupClass on an Etcd names the BackupClass that stores the data while a commit recreates the cluster. It
+// can be omitted if only one class applies to etcd.
 const AnnotationBackupClass = "cozy-etcd.io/backup-class"
 
 // Reasons of the Ready condition.

@@ -7,24 +7,26 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 )
 
-// Settings define how the controller manages the EtcdCluster. A field that is set overrides the annotation with the same purpose.
+// Settings define how the controller manages the EtcdCluster. A field that is set overrides the annotation with the
+// same purpose.
 type Settings struct {
-	// DeletionPolicy defines whether the EtcdCluster and its data are deleted with the Etcd: Keep or Delete. Defaults to Keep. If the
-	// annotation cozy-etcd.io/deletion-policy is set too, the cluster is deleted only if both are Delete.
+	// DeletionPolicy defines whether the EtcdCluster and its data are deleted with the Etcd: Keep or Delete. Defaults
+	// to Keep. If the annotation cozy-etcd.io/deletion-policy is set too, the cluster is deleted only if both are
+	// Delete.
 	// +optional
 	// +kubebuilder:validation:Enum=Keep;Delete
 	DeletionPolicy string `json:"deletionPolicy,omitempty"`
-	// Changes defines whether commits are rolled out to the running members: Automatic, Manual (after approval) or "Off", which needs quotes
-	// in YAML. Defaults to Automatic. It overrides the annotation cozy-etcd.io/changes.
+	// Changes defines whether commits are rolled out to the running members: Automatic, Manual (after approval) or
+	// "Off", which needs quotes in YAML. Defaults to Automatic. It overrides the annotation cozy-etcd.io/changes.
 	// +optional
 	// +kubebuilder:validation:Enum=Automatic;Manual;"Off"
 	Changes string `json:"changes,omitempty"`
-	// AllowDowntime allows restarts of a cluster with one or two members. Defaults to false. It overrides the annotation
-	// cozy-etcd.io/allow-downtime.
+	// AllowDowntime allows restarts of a cluster with one or two members. Defaults to false. It overrides the
+	// annotation cozy-etcd.io/allow-downtime.
 	// +optional
 	AllowDowntime *bool `json:"allowDowntime,omitempty"`
-	// BackupClassName is the BackupClass that stores the data while a commit recreates the cluster. It can be omitted if only one class
-	// applies to etcd. It overrides the annotation cozy-etcd.io/backup-class.
+	// BackupClassName is the BackupClass that stores the data while a commit recreates the cluster. It can be omitted
+	// if only one class applies to etcd. It overrides the annotation cozy-etcd.io/backup-class.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$`
@@ -36,20 +38,21 @@ type Settings struct {
 
 // DefragmentSettings configure scheduled defragmentation.
 type DefragmentSettings struct {
-	// Schedule is the cron schedule on which the controller checks whether to defragment, such as "0 3 * * *" or "@daily". By default it never
-	// does. It overrides the annotation cozy-etcd.io/defragment.
+	// Schedule is the cron schedule on which the controller checks whether to defragment, such as "0 3 * * *" or
+	// "@daily". By default there is no schedule. It overrides the annotation cozy-etcd.io/defragment.
 	// +optional
 	// +kubebuilder:validation:MaxLength=256
 	// +kubebuilder:validation:XValidation:rule="self.matches('^((CRON_)?TZ=[^ ]+ +)?(@(yearly|annually|monthly|weekly|daily|midnight|hourly)|[^ @=]+( +[^ ]+){4})$')",message="must be five cron fields, such as 0 3 * * *, or a name such as @daily"
 	Schedule string `json:"schedule,omitempty"`
-	// MinFree is the free space in a member's database file that triggers a defragmentation. Defaults to 200Mi. It overrides the annotation
-	// cozy-etcd.io/defragment-free.
+	// MinFree is the free space in a member's database file that triggers a defragmentation. Defaults to 200Mi. It
+	// overrides the annotation cozy-etcd.io/defragment-free.
 	// +optional
 	// +kubebuilder:validation:MaxLength=32
 	// +kubebuilder:validation:XValidation:rule="isQuantity(self) && quantity(self).isGreaterThan(quantity('0'))",message="must be a positive size, such as 200Mi"
 	MinFree string `json:"minFree,omitempty"`
-	// FullPercent is the percentage of the quota from which less free space triggers a defragmentation. Defaults to 80. It overrides the
-	// annotation cozy-etcd.io/defragment-full.
+	// FullPercent is a percentage of the quota. Once a database file has reached that size, less free space than
+	// minFree is enough to trigger a defragmentation. Defaults to 80. It overrides the annotation
+	// cozy-etcd.io/defragment-full.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=100

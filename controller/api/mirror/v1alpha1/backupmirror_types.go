@@ -8,7 +8,8 @@ const Kind = "BackupMirror"
 // IdentityKey is the key of the identity Secret that holds the age private keys.
 const IdentityKey = "identity.txt"
 
-// BackupMirror copies Backups to a second object store, compressed with zstd and encrypted with age. Deleting it deletes no copy.
+// BackupMirror copies Backups to a second object store, compressed with zstd and encrypted with age. Deleting it
+// deletes no copy.
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:resource:scope=Cluster,categories=cozy-etcd
@@ -55,13 +56,13 @@ type BackupMirrorSpec struct {
 	// +optional
 	// +listType=set
 	BackupClassNames []string `json:"backupClassNames,omitempty"`
-	// NamespaceSelector selects the Backups in namespaces with these labels. Defaults to all namespaces. To select by name, use the label
-	// kubernetes.io/metadata.name.
+	// NamespaceSelector selects the Backups in namespaces with these labels. Defaults to all namespaces. To select by
+	// name, use the label kubernetes.io/metadata.name.
 	// +optional
 	NamespaceSelector *metav1.LabelSelector `json:"namespaceSelector,omitempty"`
 	// Destination is where the copies are stored. Tenants must not be able to write there.
 	Destination Destination `json:"destination"`
-	// Encryption names the keys of the copies.
+	// Encryption configures the keys that encrypt and decrypt the copies.
 	Encryption Encryption `json:"encryption"`
 	// Retention deletes old copies. Without it, the controller deletes nothing.
 	// +optional
@@ -69,21 +70,22 @@ type BackupMirrorSpec struct {
 	// ObjectLock locks each new copy. The bucket must have Object Lock enabled.
 	// +optional
 	ObjectLock *ObjectLock `json:"objectLock,omitempty"`
-	// DailyLimit is the maximum number of copies written for one namespace in 24 hours. Further Backups wait. Backups that are older than
-	// a day are copied only while less than half of the limit is used. Defaults to 100.
+	// DailyLimit is the maximum number of copies that are written for one namespace in 24 hours. Further Backups wait.
+	// A Backup that is older than a day is copied only while less than half of the limit is used. Defaults to 100.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	DailyLimit *int32 `json:"dailyLimit,omitempty"`
-	// PrimaryRetentionWait is how long a Plan's retention keeps a Backup that has not been copied yet, counted from when this mirror
-	// selected it. Defaults to 7d. With 0, retention does not wait.
+	// PrimaryRetentionWait is how long a Plan's retention waits for the copy of a Backup before it may delete that
+	// Backup. The wait starts when this mirror selects the Backup. Defaults to 7d. With 0, retention does not wait.
 	// +optional
 	PrimaryRetentionWait Duration `json:"primaryRetentionWait,omitempty"`
-	// CheckInterval is the pause between two checks. A check downloads every copy and compares its size and hash. With an identity, it also
-	// test-restores the newest copy of each etcd. Any edit of the spec starts a check. Defaults to 7d; the minimum is 1m, and 0 means never.
+	// CheckInterval is the pause between two checks. A check downloads every copy and compares its size and hash. With
+	// an identity, it also test-restores the newest copy of each etcd. Any edit of the spec starts a check. Defaults to
+	// 7d; the minimum is 1m, and 0 means never.
 	// +optional
 	CheckInterval Duration `json:"checkInterval,omitempty"`
-	// ReadOnly stops all copying, checking and deleting. Restores still read the mirror. Set it in a cluster that rehearses a recovery
-	// from another cluster's mirror.
+	// ReadOnly stops all copying, checking and deleting. Restores still read the mirror. Set it in a cluster that
+	// rehearses a recovery from another cluster's mirror.
 	// +optional
 	ReadOnly bool `json:"readOnly,omitempty"`
 }
@@ -102,7 +104,8 @@ type S3 struct {
 	// Bucket is the name of the bucket.
 	// +kubebuilder:validation:MinLength=1
 	Bucket string `json:"bucket"`
-	// Key is the prefix of the object keys, such as the name of the Kubernetes cluster. It is not a template. Each cluster needs its own.
+	// Key is the prefix of the object keys, such as the name of the Kubernetes cluster. It is not a template. Each
+	// Kubernetes cluster needs its own prefix.
 	// +optional
 	Key string `json:"key,omitempty"`
 	// Region is the region of the bucket, if the object store requires one.
@@ -114,7 +117,8 @@ type S3 struct {
 	// CABundle holds PEM certificates that are trusted for this endpoint, in addition to the system roots.
 	// +optional
 	CABundle string `json:"caBundle,omitempty"`
-	// CredentialsSecretRef refers to a Secret in the controller's namespace with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+	// CredentialsSecretRef refers to a Secret in the controller's namespace with the keys AWS_ACCESS_KEY_ID and
+	// AWS_SECRET_ACCESS_KEY.
 	CredentialsSecretRef SecretRef `json:"credentialsSecretRef"`
 }
 
@@ -125,22 +129,25 @@ type SecretRef struct {
 	Name string `json:"name"`
 }
 
-// Encryption names the keys of the copies.
+// Encryption configures the keys that encrypt and decrypt the copies.
 type Encryption struct {
-	// Recipients are age public keys. The private key of any one of them reads a copy. A change applies to new copies only.
+	// Recipients are the age public keys to which each copy is encrypted. The private key of any one of them decrypts
+	// the copy. A change applies to new copies only.
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=20
 	// +listType=atomic
 	Recipients []Recipient `json:"recipients"`
-	// IdentitySecretRef refers to a Secret in the controller's namespace whose key identity.txt holds age private keys, one per line. Only
-	// test restores and restores from the mirror need it, so it may be missing. Defaults to the BackupMirror's name followed by -identity.
+	// IdentitySecretRef refers to a Secret in the controller's namespace whose key identity.txt holds age private keys,
+	// one per line. The Secret may be missing, because only test restores and restores from the mirror need it.
+	// Defaults to the BackupMirror's name followed by -identity.
 	// +optional
 	IdentitySecretRef *SecretRef `json:"identitySecretRef,omitempty"`
 }
 
 // Retention deletes old copies.
 type Retention struct {
-	// MaxAge is the age of a snapshot at which its copy is deleted, at least 1d. The newest copy of each lineage is always kept.
+	// MaxAge is how long a copy is kept, counted from when its snapshot was taken. The minimum is 1d. The newest copy
+	// of each lineage is always kept. A lineage is an EtcdCluster and the clusters that were restored from it.
 	MaxAge Duration `json:"maxAge"`
 }
 
@@ -154,7 +161,8 @@ const (
 type ObjectLock struct {
 	// Period is how long a copy is locked after it was written. It cannot exceed retention.maxAge.
 	Period Duration `json:"period"`
-	// Mode is Compliance, which no user can lift, or Governance, which users with a special permission can. Defaults to Compliance.
+	// Mode is Compliance or Governance. No user can remove a Compliance lock. Users with a special permission can
+	// remove a Governance lock. Defaults to Compliance.
 	// +optional
 	// +kubebuilder:validation:Enum=Compliance;Governance
 	Mode string `json:"mode,omitempty"`
@@ -173,13 +181,14 @@ type BackupMirrorStatus struct {
 	// PendingBackups counts the selected Backups that have no intact copy yet.
 	// +optional
 	PendingBackups *int32 `json:"pendingBackups,omitempty"`
-	// LaggingSince is since when a Backup has waited that is newer than the newest copy of its etcd. It is absent if none does.
+	// LaggingSince is the time since which the mirror has been behind. The mirror is behind while a Backup waits for
+	// its copy, and is newer than the newest copy of its etcd. The field is absent if the mirror is not behind.
 	// +optional
 	LaggingSince *metav1.Time `json:"laggingSince,omitempty"`
 	// Copies counts the complete copies in the store.
 	// +optional
 	Copies *int32 `json:"copies,omitempty"`
-	// StoredBytes is their total size.
+	// StoredBytes is the total size of the complete copies.
 	// +optional
 	StoredBytes int64 `json:"storedBytes,omitempty"`
 	// DamagedCopies names the copies that failed their last check, up to 100.
@@ -197,7 +206,7 @@ type CheckStatus struct {
 	Generation int64 `json:"generation"`
 	// StartedAt is when the check started.
 	StartedAt metav1.Time `json:"startedAt"`
-	// CompletedAt is when it ended. It is absent while the check runs.
+	// CompletedAt is when the check ended. It is absent while the check runs.
 	// +optional
 	CompletedAt *metav1.Time `json:"completedAt,omitempty"`
 	// LastCopy names the last copy that was checked. Copies are checked in the order of their names.
@@ -206,13 +215,15 @@ type CheckStatus struct {
 	// Checked counts the copies whose size and hash were compared.
 	// +optional
 	Checked int32 `json:"checked,omitempty"`
-	// Unreadable counts the copies that were skipped, because the store refused them or failed to send them for an hour.
+	// Unreadable counts the copies that were skipped, because the store refused them or failed to send them for an
+	// hour.
 	// +optional
 	Unreadable int32 `json:"unreadable,omitempty"`
 	// ReadProblem describes the first unreadable copy.
 	// +optional
 	ReadProblem string `json:"readProblem,omitempty"`
-	// RetryingSince is when the next copy first failed although the store answered other requests.
+	// RetryingSince is set while the check retries a copy that it cannot read, although the store answers other
+	// requests. It is the time of the first failed attempt.
 	// +optional
 	RetryingSince *metav1.Time `json:"retryingSince,omitempty"`
 	// TestRestored counts the copies from which an etcd was started.

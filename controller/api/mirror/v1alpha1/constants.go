@@ -1,7 +1,7 @@
 package v1alpha1
 
-// LabelMirror on a Backup is the state of its copy. With several mirrors it is the first of the states below that any of them has. It is
-// absent if no BackupMirror selects the Backup.
+// LabelMirror on a Backup is the state of its copy. If several mirrors select the Backup, their states may differ. The
+// label then has the state that comes first in the list below. It is absent if no BackupMirror selects the Backup.
 const LabelMirror = "cozy-etcd.io/mirror"
 
 // States of a Backup's copy.
@@ -40,8 +40,9 @@ const (
 	ConditionTestRestored = "TestRestored"
 	// ConditionPruned is False if expired copies cannot be deleted. It is absent without a retention.
 	ConditionPruned = "Pruned"
-	// ConditionRetentionPolicy has a digest of the retention and the destination as its reason. Copies are deleted from
-	// its lastTransitionTime on. It is absent without a retention.
+	// ConditionRetentionPolicy records when spec.retention takes effect. Its reason is a digest of spec.retention and
+	// the destination. No copy is deleted before its lastTransitionTime. The condition is absent without
+	// spec.retention.
 	ConditionRetentionPolicy = "RetentionPolicy"
 )
 

@@ -1,4 +1,5 @@
-// Package v1alpha1 contains the mirror.cozy-etcd.io API: BackupMirror, a store for encrypted off-site copies of Backups.
+// Package v1alpha1 contains the mirror.cozy-etcd.io API: BackupMirror, a store for encrypted off-site copies of
+// Backups.
 // +kubebuilder:object:generate=true
 // +groupName=mirror.cozy-etcd.io
 package v1alpha1

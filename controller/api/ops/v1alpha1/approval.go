@@ -7,8 +7,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// ConditionAutoApproved is set on a request that the controller approves automatically. It is False while the controller withholds the
-// approval. Unlike AnnotationApproved, it cannot be set by the author of a request.
+// ConditionAutoApproved is set on a request that the controller approves automatically. It is False while the
+// controller withholds the approval. Unlike AnnotationApproved, it cannot be set by the author of a request.
 const ConditionAutoApproved = "AutoApproved"
 
 // Reasons of ConditionAutoApproved.
@@ -19,8 +19,8 @@ const (
 	ReasonVersionNotRestorable = "VersionNotRestorable"
 )
 
-// AnnotationAutoApprove is set to "true" on a request that a commit to an Etcd has already authorized. The controller approves it as soon
-// as a slot is free, regardless of AnnotationChanges.
+// AnnotationAutoApprove is set to "true" on a request that a commit to an Etcd has already authorized. The controller
+// approves the request regardless of AnnotationChanges, as soon as its limit on concurrent rollouts allows.
 const AnnotationAutoApprove = "cozy-etcd.io/auto-approve"
 
 // ApprovalWithheld explains why the controller has not approved the request yet. It returns nil if the request does not
@@ -35,8 +35,8 @@ func (r *EtcdOpsRequest) ApprovalWithheld() *metav1.Condition {
 	return nil
 }
 
-// SharesSlot reports whether the controller allows another request of the same cluster to include this request's change
-// without further approval.
+// SharesSlot reports whether this request is approved only as part of another request's rolling restart. A request of
+// the same cluster may then apply this request's change without further approval.
 func (r *EtcdOpsRequest) SharesSlot() bool {
 	c := meta.FindStatusCondition(r.Status.Conditions, ConditionAutoApproved)
 	return c != nil && c.Status == metav1.ConditionTrue && c.Reason == ReasonSlotShared

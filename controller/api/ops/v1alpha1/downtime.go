@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// AnnotationAllowDowntime set to "true" on an EtcdCluster has the effect of spec.allowDowntime on every request that restarts or
-// defragments its members.
+// AnnotationAllowDowntime set to "true" on an EtcdCluster has the effect of spec.allowDowntime on every request that
+// restarts or defragments its members.
 const AnnotationAllowDowntime = "cozy-etcd.io/allow-downtime"
 
 // DowntimeAllowed reports whether the annotations of an EtcdCluster set AnnotationAllowDowntime to true.

@@ -13,8 +13,8 @@ import (
 // +kubebuilder:validation:Enum=Restart;VerticalScaling;Reconfigure;UpdateVersion;HorizontalScaling;VolumeExpansion;ReplaceMember;MoveLeader;Defragment;Compact;RecoverFromQuorumLoss;RotateAuth;StorageMigration;ReconfigureTLS
 type Type string
 
-// Request types. VerticalScaling, Reconfigure, UpdateVersion and VolumeExpansion roll out the current spec of the EtcdCluster to the
-// existing members.
+// Request types. VerticalScaling, Reconfigure, UpdateVersion and VolumeExpansion roll out the current spec of the
+// EtcdCluster to the existing members.
 const (
 	// Restart restarts each member once.
 	Restart Type = "Restart"
@@ -36,9 +36,11 @@ const (
 	RecoverFromQuorumLoss Type = "RecoverFromQuorumLoss"
 	// Compact discards old revisions.
 	Compact Type = "Compact"
-	// Defragment releases the free pages of each member's database file, and clears a NOSPACE alarm if that frees enough space.
+	// Defragment releases the free pages of each member's database file, and clears a NOSPACE alarm if that frees
+	// enough space.
 	Defragment Type = "Defragment"
-	// RotateAuth changes the password of etcd's root user, first in etcd and then in the Secret that spec.auth refers to.
+	// RotateAuth changes the password of etcd's root user, first in etcd and then in the Secret that spec.auth refers
+	// to.
 	RotateAuth Type = "RotateAuth"
 	// StorageMigration recreates the cluster, with all its data, on volumes of another StorageClass.
 	StorageMigration Type = "StorageMigration"
@@ -68,7 +70,8 @@ func (p Phase) Terminal() bool {
 	return p == Successful || p == Failed || p == Denied || p == Skipped
 }
 
-// EtcdOpsRequestSpec defines a one-time operation. It is immutable, except that member and confirm can be added to confirm a request.
+// EtcdOpsRequestSpec defines a one-time operation. It is immutable, except that member and confirm can be added to
+// confirm a request.
 // +kubebuilder:validation:XValidation:rule="self == oldSelf || (oldSelf.type == 'RecoverFromQuorumLoss' && !has(oldSelf.member) && self.type == oldSelf.type && self.clusterRef == oldSelf.clusterRef) || (has(self.confirm) && !has(oldSelf.confirm) && self.type == oldSelf.type && self.clusterRef == oldSelf.clusterRef)",message="spec is immutable: delete this request and create another"
 // +kubebuilder:validation:XValidation:rule="self.type == 'RecoverFromQuorumLoss' || (self.type in ['ReplaceMember', 'MoveLeader']) == has(self.member)",message="member is required for types ReplaceMember and MoveLeader, optional for RecoverFromQuorumLoss, and not allowed for other types"
 // +kubebuilder:validation:XValidation:rule="(self.type in ['RecoverFromQuorumLoss', 'StorageMigration', 'ReconfigureTLS']) == has(self.backupClassName)",message="backupClassName is required for types RecoverFromQuorumLoss, StorageMigration and ReconfigureTLS, and not allowed for other types"
@@ -83,27 +86,27 @@ type EtcdOpsRequestSpec struct {
 	ClusterRef corev1.LocalObjectReference `json:"clusterRef"`
 	// Type is the operation to perform.
 	//
-	// These types roll out the current spec of the EtcdCluster: VerticalScaling (spec.resources), Reconfigure (spec.options), UpdateVersion
-	// (spec.version), VolumeExpansion (spec.storage.size) and Restart (spec.affinity, spec.topologySpreadConstraints and
-	// spec.imagePullSecrets).
+	// These types roll out the current spec of the EtcdCluster: VerticalScaling (spec.resources), Reconfigure
+	// (spec.options), UpdateVersion (spec.version), VolumeExpansion (spec.storage.size) and Restart (spec.affinity,
+	// spec.topologySpreadConstraints and spec.imagePullSecrets).
 	//
-	// HorizontalScaling changes the number of members. ReplaceMember recreates one member with an empty volume. MoveLeader transfers
-	// leadership. Compact discards old revisions. Defragment releases free pages of the database files without a restart. RotateAuth changes
-	// the root password.
+	// HorizontalScaling changes the number of members. ReplaceMember recreates one member with an empty volume.
+	// MoveLeader transfers leadership. Compact discards old revisions. Defragment releases free pages of the database
+	// files without a restart. RotateAuth changes the root password.
 	//
 	// RecoverFromQuorumLoss, StorageMigration and ReconfigureTLS recreate the cluster, and wait for confirmation first.
 	Type Type `json:"type"`
-	// Member is the name of an EtcdMember: the member to replace for ReplaceMember, or the new leader for MoveLeader. RecoverFromQuorumLoss
-	// proposes a member in status.message, and changes nothing until that name is set here.
+	// Member is the name of an EtcdMember: the member to replace for ReplaceMember, or the new leader for MoveLeader.
+	// RecoverFromQuorumLoss proposes a member in status.message, and changes nothing until that name is set here.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	Member string `json:"member,omitempty"`
-	// AllowStaleMember lets RecoverFromQuorumLoss use a member that is behind the newest Backup or the change log, which loses the writes
-	// in between. Defaults to false. Other types ignore it.
+	// AllowStaleMember lets RecoverFromQuorumLoss use a member that is behind the newest Backup or the change log,
+	// which loses the writes in between. Defaults to false. Other types ignore it.
 	// +optional
 	AllowStaleMember bool `json:"allowStaleMember,omitempty"`
-	// BackupClassName is the BackupClass that stores the data while the cluster is recreated. Required for RecoverFromQuorumLoss,
-	// StorageMigration and ReconfigureTLS, and not allowed for other types.
+	// BackupClassName is the BackupClass that stores the data while the cluster is recreated. Required for
+	// RecoverFromQuorumLoss, StorageMigration and ReconfigureTLS, and not allowed for other types.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	BackupClassName string `json:"backupClassName,omitempty"`
@@ -118,31 +121,32 @@ type EtcdOpsRequestSpec struct {
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="spec is immutable: delete this request and create another"
 	ReconfigureTLS *ReconfigureTLSSpec `json:"reconfigureTLS,omitempty"`
-	// Confirm approves a StorageMigration or ReconfigureTLS. Set it to NAMESPACE/NAME of the EtcdCluster, such as tenant-a/etcd. Until then,
-	// the request reports the estimated downtime in status.message and changes nothing.
+	// Confirm approves a StorageMigration or ReconfigureTLS. Set it to NAMESPACE/NAME of the EtcdCluster, such as
+	// tenant-a/etcd. Until then, the request reports the estimated downtime in status.message and changes nothing.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=512
 	Confirm string `json:"confirm,omitempty"`
-	// Revision is the revision up to which Compact discards history. Defaults to the current revision when the request starts.
+	// Revision is the revision up to which Compact discards history. Defaults to the current revision when the request
+	// starts.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	Revision int64 `json:"revision,omitempty"`
-	// Timeout is how long each member may take to become healthy again, such as 90s or 1h30m. After that the member is rolled back, and the
-	// remaining members are not changed. Defaults to 10m.
+	// Timeout is how long each member may take to become healthy again, such as 90s or 1h30m. After that the member is
+	// rolled back, and the remaining members are not changed. Defaults to 10m.
 	// +optional
 	// +kubebuilder:default="10m"
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:MaxLength=32
 	// +kubebuilder:validation:XValidation:rule="self.matches('^ *[+]?(0|( *([0-9]+[.]?[0-9]*|[.][0-9]+|(?i:an? )) *(m|(?i:[nuµm]?s|[hdwy]|(sec|second|min|minute|hr|hour|day|wk|week|yr|year)s?)),?( *(?i:and ))?)+) *$') && self.matches('[1-9]|(?i:^ *an? )')",messageExpression=`'"' + self + '" is not a valid timeout: use a positive duration such as 90s, 10m or 1h30m'`
 	Timeout *metav1.Duration `json:"timeout,omitempty"`
-	// AllowDowntime allows a single-member cluster to be unavailable while its member restarts. Defaults to false. The annotation
-	// cozy-etcd.io/allow-downtime: "true" on the EtcdCluster has the same effect.
+	// AllowDowntime allows a single-member cluster to be unavailable while its member restarts. Defaults to false. The
+	// annotation cozy-etcd.io/allow-downtime: "true" on the EtcdCluster has the same effect.
 	// +optional
 	AllowDowntime bool `json:"allowDowntime,omitempty"`
-	// Apply defines whether the request starts while a member is unhealthy. IfReady, the default, waits until every member is either healthy
-	// or crashing, and changes the crashing members first. Always starts as soon as the cluster keeps quorum without the next member. Quorum
-	// is preserved in both cases.
+	// Apply defines whether the request starts while a member is unhealthy. With IfReady, the default, the request
+	// waits until every member is either healthy or crashing, and changes the crashing members first. With Always, it
+	// starts as soon as the cluster would keep its quorum without the next member. Quorum is preserved in both cases.
 	// +optional
 	// +kubebuilder:default=IfReady
 	Apply Apply `json:"apply,omitempty"`
@@ -153,7 +157,8 @@ type EtcdOpsRequestSpec struct {
 	MaxRetries int32 `json:"maxRetries,omitempty"`
 }
 
-// HorizontalScalingSpec configures a HorizontalScaling request, which writes the value to spec.replicas of the EtcdCluster.
+// HorizontalScalingSpec configures a HorizontalScaling request, which writes the value to spec.replicas of the
+// EtcdCluster.
 type HorizontalScalingSpec struct {
 	// Replicas is the desired number of members: 1, 3, 5 or 7.
 	Replicas int32 `json:"replicas"`
@@ -217,7 +222,8 @@ type CarriedRequest struct {
 type Proposal struct {
 	// Summary is the request's message without the command that approves it.
 	Summary string `json:"summary"`
-	// Member is the survivor from which a RecoverFromQuorumLoss would recreate the cluster. Setting spec.member to it confirms the request.
+	// Member is the survivor from which a RecoverFromQuorumLoss would recreate the cluster. Setting spec.member to it
+	// confirms the request.
 	// +optional
 	Member string `json:"member,omitempty"`
 	// Revision is the latest revision of that member.
@@ -227,8 +233,8 @@ type Proposal struct {
 
 // EtcdOpsRequestStatus reports the progress and the result of a request.
 type EtcdOpsRequestStatus struct {
-	// Phase is Proposed (waiting for approval), Pending, Progressing, Successful, Failed, Denied (refused without any change) or Skipped
-	// (superseded by a newer request). The last four are final.
+	// Phase is Proposed (waiting for approval), Pending, Progressing, Successful, Failed, Denied (refused without any
+	// change) or Skipped (superseded by a newer request). The last four are final.
 	// +optional
 	Phase Phase `json:"phase,omitempty"`
 	// StartedAt is the time at which the request started, just before its first change.
@@ -254,11 +260,13 @@ type EtcdOpsRequestStatus struct {
 	// +listType=map
 	// +listMapKey=name
 	Members []MemberStatus `json:"members,omitempty"`
-	// Carries lists the other requests whose changes this request applies in its rolling restart, so that each member restarts once.
+	// Carries lists the other requests whose changes this request applies in its rolling restart, so that each member
+	// restarts once.
 	// +optional
 	// +listType=atomic
 	Carries []CarriedRequest `json:"carries,omitempty"`
-	// CarriedBy is the name of the request that applies this request's change. That request holds the lock, and if it fails, so does this one.
+	// CarriedBy is the name of the request that applies this request's change. That request holds the lock, and if it
+	// fails, so does this one.
 	// +optional
 	CarriedBy string `json:"carriedBy,omitempty"`
 	// Retries counts the retries of members that did not become healthy again.
@@ -267,12 +275,12 @@ type EtcdOpsRequestStatus struct {
 	// Revision is the target revision of a Compact.
 	// +optional
 	Revision int64 `json:"revision,omitempty"`
-	// Replicas is the spec.replicas of the EtcdCluster that a HorizontalScaling last observed. If another client changes that field, the
-	// request ends.
+	// Replicas is the value of the EtcdCluster's spec.replicas that a HorizontalScaling request last observed. If
+	// another client changes that field, the request ends.
 	// +optional
 	Replicas int32 `json:"replicas,omitempty"`
-	// RestoreJob is the name of the RestoreJob that recreates the cluster for a RecoverFromQuorumLoss, StorageMigration or ReconfigureTLS. It
-	// restores the Backup of the same name.
+	// RestoreJob is the name of the RestoreJob that recreates the cluster for a RecoverFromQuorumLoss, StorageMigration
+	// or ReconfigureTLS. It restores the Backup of the same name.
 	// +optional
 	RestoreJob string `json:"restoreJob,omitempty"`
 	// Volumes describes the volumes that a RecoverFromQuorumLoss has read, for the members that do not respond.
@@ -280,7 +288,8 @@ type EtcdOpsRequestStatus struct {
 	// +listType=map
 	// +listMapKey=member
 	Volumes []VolumeStatus `json:"volumes,omitempty"`
-	// BlocksGeneration is the latest generation of the EtcdCluster whose rollout this failed or denied request has stopped.
+	// BlocksGeneration is set if this request has failed or was denied, and so has stopped a rollout. It is the latest
+	// generation of the EtcdCluster whose rollout was stopped.
 	// +optional
 	BlocksGeneration int64 `json:"blocksGeneration,omitempty"`
 	// WaitingSince is the time since which the request has made no progress.
@@ -293,8 +302,8 @@ type EtcdOpsRequestStatus struct {
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }
 
-// EtcdOpsRequest performs one operation on a running etcd cluster, such as a rolling update. It changes one member at a time and preserves
-// quorum, except for the types that recreate the cluster.
+// EtcdOpsRequest performs one operation on a running etcd cluster, such as a rolling update. It changes one member at a
+// time and preserves quorum, except for the types that recreate the cluster.
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:resource:shortName=etcdops

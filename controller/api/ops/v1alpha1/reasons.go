@@ -8,7 +8,8 @@ import (
 // Finalizer blocks the deletion of a request until the member that it is changing is healthy again.
 const Finalizer = "cozy-etcd.io/ops-request"
 
-// AnnotationUnderWay is set on an EtcdMember whose restart is in progress. It holds the request and the member's previous settings.
+// AnnotationUnderWay is set on an EtcdMember whose restart is in progress. It holds the request and the member's
+// previous settings.
 const AnnotationUnderWay = "cozy-etcd.io/under-way"
 
 // AnnotationChanges on an EtcdCluster defines how edits of its spec are rolled out to the running members.
@@ -19,7 +20,8 @@ const (
 	ChangesOff        = "Off"       // never
 )
 
-// LabelEdited is the name of the EtcdCluster, on the requests that the controller creates for an edit or a commit.
+// LabelEdited is set on the requests that the controller creates for an edit or a commit. Its value is the name of the
+// EtcdCluster.
 const LabelEdited = "cozy-etcd.io/edited-cluster"
 
 // AnnotationApproved approves a request that has LabelEdited, unless its value is "false", "no", "off" or "0".
@@ -28,8 +30,8 @@ const AnnotationApproved = "cozy-etcd.io/approved"
 // AnnotationPodMissing is set on an EtcdMember while it has no Pod. It holds the cause.
 const AnnotationPodMissing = "cozy-etcd.io/pod-missing"
 
-// AnnotationSkipPodDryRun set to "true" on an EtcdCluster turns off the dry runs of its members' Pods. It is for a policy that admits
-// these Pods only from the etcd-operator.
+// AnnotationSkipPodDryRun set to "true" on an EtcdCluster turns off the dry runs of its members' Pods. Use it if an
+// admission policy lets only the etcd-operator create these Pods.
 const AnnotationSkipPodDryRun = "cozy-etcd.io/skip-pod-dry-run"
 
 // AnnotationRotatedBy on the Secret of spec.auth is the UID of the request that set its password.

@@ -5,7 +5,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// LabelVolumeReader is the UID of the request, on the Pods through which a RecoverFromQuorumLoss reads the volumes of members.
+// LabelVolumeReader is set on the Pods through which a RecoverFromQuorumLoss reads the volumes of members. Its value is
+// the UID of the request.
 const LabelVolumeReader = "cozy-etcd.io/volume-reader"
 
 // Reasons of a RecoverFromQuorumLoss that reads volumes.
@@ -28,12 +29,12 @@ type VolumeStatus struct {
 	// RaftIndex is the index of the last entry that was applied to the database.
 	// +optional
 	RaftIndex int64 `json:"raftIndex,omitempty"`
-	// LogOnlyEntries is the number of committed entries that exist only in the write-ahead log. They are not recovered. It is unset if the log
-	// cannot be read.
+	// LogOnlyEntries is the number of committed entries that exist only in the write-ahead log. They are not recovered.
+	// It is unset if the log cannot be read.
 	// +optional
 	LogOnlyEntries *int64 `json:"logOnlyEntries,omitempty"`
-	// UncommittedEntries is the number of further entries in the log. The member does not know whether the others committed them. They are not
-	// recovered.
+	// UncommittedEntries is the number of further entries in the log. The member does not know whether the others
+	// committed them. They are not recovered.
 	// +optional
 	UncommittedEntries int64 `json:"uncommittedEntries,omitempty"`
 	// Empty is true if etcd has stored nothing on the volume.

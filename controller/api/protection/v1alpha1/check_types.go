@@ -5,14 +5,14 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// HealthCheck is what a look at the members' Pods and a new connection to etcd have shown. It has no time, so it stays the same while
-// nothing happens. The controller removes a result that it has not confirmed for three minutes.
+// HealthCheck is the result of reading the members' Pods and opening a new connection to etcd. It has no timestamp, so
+// it changes only when the result does. The controller removes a result that it has not confirmed for three minutes.
 type HealthCheck struct {
-	// ClusterUID is the EtcdCluster that was checked.
+	// ClusterUID is the UID of the EtcdCluster that was checked.
 	ClusterUID types.UID `json:"clusterUID"`
 	// Result is Serving, NoQuorum, NoRead, NotReady, Refused, Unreachable or NoCredentials.
 	Result CheckResult `json:"result"`
-	// Message is the cause of any result other than Serving, or of RefusingMembers.
+	// Message explains any result other than Serving. It also explains why members reject a new connection.
 	Message string `json:"message,omitempty"`
 	// ReadyMembers is the number of voting members whose Pod exists and is ready.
 	ReadyMembers int `json:"readyMembers"`
@@ -50,7 +50,8 @@ func (r CheckResult) Conclusive() bool {
 
 // Certificates is the result of the last inspection of an etcd's certificates.
 type Certificates struct {
-	// Problems are the certificates that are overdue for renewal, and the clients of CA certificates that have been renewed.
+	// Problems lists the certificates that are overdue for renewal, and the members and API servers that still use a CA
+	// certificate from before its renewal.
 	Problems []Problem `json:"problems,omitempty"`
 	// CAs describes the CA certificates that a member loads when it starts.
 	CAs []TrustedCA `json:"cas,omitempty"`
@@ -62,7 +63,7 @@ type TrustedCA struct {
 	Secret string `json:"secret"`
 	// NotAfter is when the CA certificate expires.
 	NotAfter metav1.Time `json:"notAfter"`
-	// Since is when it replaced an earlier CA certificate in the Secret. A member that started before then may still trust the earlier one.
-	// It is removed once all members and API servers have restarted.
+	// Since is when this CA certificate replaced an earlier one in the Secret. A member that started before then may
+	// still trust the earlier one. The field is removed once all members and API servers have restarted.
 	Since metav1.Time `json:"since,omitzero"`
 }

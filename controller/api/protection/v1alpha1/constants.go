@@ -1,10 +1,12 @@
 package v1alpha1
 
-// LeaseName is the Lease in the controller's namespace that is renewed while the EtcdProtections are current. Any user may get it.
+// LeaseName names a Lease in the controller's namespace. The controller renews that Lease while the EtcdProtections are
+// current. Any user may read it.
 const LeaseName = "cozy-etcd-protection"
 
-// AnnotationOutdated is set on that Lease while some namespaces have EtcdProtections that are missing or not current. For each of them
-// that has any, it lists the UID of one, separated by spaces. It has no names, because tenants must not learn of other namespaces.
+// AnnotationOutdated is set on that Lease while EtcdProtections are missing or outdated in some namespaces. Its value
+// is a list of UIDs, separated by spaces. Each affected namespace is represented by the UID of one of its
+// EtcdProtections, if it has any. The list has no names, because tenants must not learn of other namespaces.
 const AnnotationOutdated = Group + "/outdated"
 
 // AnnotationControllerVersion on that Lease is the version of the program that renews it.
@@ -28,7 +30,8 @@ const (
 	HealthUnknown Health = "Unknown"
 )
 
-// Values of Health that only the plugin shows, after it has asked all members. An EtcdProtection has Unavailable for both.
+// Only the plugin shows these values of Health, after it has queried all members. An EtcdProtection reports Unavailable
+// in both cases.
 const (
 	NoQuorum Health = "NoQuorum" // according to the members themselves
 	Alarm    Health = "Alarm"    // according to the members themselves
@@ -48,11 +51,12 @@ const (
 	PlanNotReady Protection = "PlanNotReady"
 	Overdue      Protection = "Overdue"      // a scheduled run left no usable Backup
 	MirrorBehind Protection = "MirrorBehind" // a Backup has waited too long for its off-site copy
-	// ChangeLogBehind means that a Plan enables the change log, but it lags, lacks a base, is misconfigured or failed its audit.
+	// ChangeLogBehind means that a Plan enables the change log, but it lags, lacks a base, is misconfigured or failed
+	// its audit.
 	ChangeLogBehind Protection = "ChangeLogBehind"
 	// NotRestorable means that this installation could not restore the newest good Backup.
 	NotRestorable Protection = "NotRestorable"
-	// ProtectionUnknown means that there is no recent evidence. A problem of the area Backups says why.
+	// ProtectionUnknown means that there is no recent evidence. A problem in the area Backups gives the cause.
 	ProtectionUnknown Protection = "Unknown"
 )
 
@@ -86,7 +90,8 @@ const (
 	ProblemCertificateOverdue = "CertificateOverdue"
 	// ProblemOldCATrusted means that a member or an API server still uses a CA certificate from before its renewal.
 	ProblemOldCATrusted = "OldCATrusted"
-	// ProblemVersionUnsupported means that the running etcd-operator cannot restore the etcd version of the newest Backup.
+	// ProblemVersionUnsupported means that the running etcd-operator cannot restore the etcd version of the newest
+	// Backup.
 	ProblemVersionUnsupported = "VersionUnsupported"
 	// ProblemEarlierLineage means that Backups of an earlier cluster have data that the running etcd lacks.
 	ProblemEarlierLineage = "EarlierLineage"

@@ -7,8 +7,9 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
 
-// EtcdProtection reports the health and the backups of the etcd with the same name. The controller creates it, updates it when the
-// assessment changes, and deletes it when no EtcdCluster, Plan, Backup or unfinished operation of that etcd is left.
+// EtcdProtection reports the health and the backups of the etcd with the same name. The controller creates it, updates
+// it when the assessment changes, and deletes it when no EtcdCluster, Plan, Backup or unfinished operation of that etcd
+// is left.
 // +kubebuilder:object:root=true
 // +kubebuilder:resource:shortName=etcdprot
 // +kubebuilder:printcolumn:name="Health",type=string,JSONPath=`.status.health`
@@ -22,8 +23,9 @@ type EtcdProtection struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 
-	// Status is the assessment. It is not a subresource, so the object is complete from its creation. The default makes Flux wait for an
-	// object that a user has created.
+	// Status is the assessment of the etcd. It is not a subresource, so the controller creates the object together with
+	// its status. If a user creates the object instead, the default status makes Flux wait until the controller has
+	// filled it in.
 	// +kubebuilder:default={health:"",protection:"",replicas:0,readyMembers:0,conditions:{{type:"Ready",status:"Unknown",reason:"Pending",message:"The etcd does not exist yet",lastTransitionTime:"1970-01-01T00:00:00Z"}}}
 	Status EtcdProtectionStatus `json:"status,omitzero"`
 }
@@ -39,7 +41,8 @@ type EtcdProtectionList struct {
 // EtcdProtectionStatus is the assessment as the controller stores it.
 type EtcdProtectionStatus struct {
 	Assessment `json:",inline"`
-	// ControllerNamespace holds the Lease cozy-etcd-protection. The status is current only while that Lease is renewed.
+	// ControllerNamespace is the namespace of the Lease cozy-etcd-protection. The status is current only while the
+	// controller renews that Lease.
 	ControllerNamespace string `json:"controllerNamespace,omitempty"`
 	// Check is the result of the controller's last health check. Health follows from it.
 	Check *HealthCheck `json:"check,omitempty"`
@@ -51,23 +54,26 @@ type EtcdProtectionStatus struct {
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }
 
-// Assessment is the state of one etcd. It has times and no ages, so that it stays the same while nothing happens.
+// Assessment is the state of one etcd. It holds timestamps instead of ages, so that it does not change just because
+// time passes.
 type Assessment struct {
-	// Health is Healthy, ScaledToZero, Starting, Restoring, Degraded, Unavailable, ControlPlaneDown, Missing or Unknown.
+	// Health is Healthy, ScaledToZero, Starting, Restoring, Degraded, Unavailable, ControlPlaneDown, Missing or
+	// Unknown.
 	Health Health `json:"health"`
 	// Replicas is the desired number of members.
 	Replicas int `json:"replicas"`
 	// ReadyMembers is the number of members that are ready, according to both the operator and their Pods.
 	ReadyMembers int `json:"readyMembers"`
-	// ReadySince is since when the operator has seen all members ready.
+	// ReadySince is the time since which the operator has reported all members as ready.
 	ReadySince metav1.Time `json:"readySince,omitzero"`
 	// Version is the etcd version in the EtcdCluster's spec.
 	Version string `json:"version,omitempty"`
-	// Protection is Protected, NoBackup, NotRestorable, NoPlan, PlanNotReady, Overdue, MirrorBehind, ChangeLogBehind or Unknown.
+	// Protection is Protected, NoBackup, NotRestorable, NoPlan, PlanNotReady, Overdue, MirrorBehind, ChangeLogBehind or
+	// Unknown.
 	Protection Protection `json:"protection"`
 	// NewestBackup is the newest usable Backup of the running cluster's lineage.
 	NewestBackup *Backup `json:"newestBackup,omitempty"`
-	// NewestVerifiedBackup is the newest of those Backups that was verified.
+	// NewestVerifiedBackup is the newest verified Backup of the running cluster's lineage.
 	NewestVerifiedBackup *Backup `json:"newestVerifiedBackup,omitempty"`
 	// NextRun is the next scheduled backup.
 	NextRun *Run `json:"nextRun,omitempty"`
@@ -79,9 +85,9 @@ type Assessment struct {
 	Mirror *Mirror `json:"mirror,omitempty"`
 	// Autoscaler is set if the etcd has an EtcdAutoscaler.
 	Autoscaler *Autoscaler `json:"autoscaler,omitempty"`
-	// ChangeLog is set if a Plan enables the change log, or bases remain.
+	// ChangeLog is set if a Plan enables the change log, or if a Backup remains to which an earlier log can be applied.
 	ChangeLog *ChangeLog `json:"changeLog,omitempty"`
-	// Attention lists what needs attention, starting with the members.
+	// Attention lists the problems that need attention. Problems of the members come first.
 	Attention []Problem `json:"attention,omitempty"`
 }
 
@@ -93,9 +99,10 @@ type Backup struct {
 	TakenAt metav1.Time `json:"takenAt"`
 	// SizeBytes is the size of its snapshot.
 	SizeBytes int64 `json:"sizeBytes"`
-	// Verification is the deepest verification that it has passed.
+	// Verification is the highest level of verification that the Backup has passed.
 	Verification string `json:"verification,omitempty"`
-	// StoreError is why the controller's last check of the object could not reach or read the store.
+	// StoreError is set if the controller could not reach or read the store when it last checked the Backup's object.
+	// It gives the cause.
 	StoreError string `json:"storeError,omitempty"`
 }
 
@@ -129,7 +136,8 @@ type Mirror struct {
 	NewestCopy *Backup `json:"newestCopy,omitempty"`
 	// PendingBackups counts the Backups that wait for a copy.
 	PendingBackups int `json:"pendingBackups"`
-	// LaggingSince is since when a Backup has waited that is newer than the newest copy.
+	// LaggingSince is the time since which the mirror has been behind. The mirror is behind while a Backup waits for
+	// its copy, and is newer than the newest copy.
 	LaggingSince metav1.Time `json:"laggingSince,omitzero"`
 }
 
@@ -145,7 +153,8 @@ type Autoscaler struct {
 	Quota *resource.Quantity `json:"quota,omitempty"`
 	// Memory is the memory of the members, if the autoscaler owns it.
 	Memory *resource.Quantity `json:"memory,omitempty"`
-	// Problems say why it does not work, or cannot grow what is needed now. Each has the remedy.
+	// Problems explain why the autoscaler does not work, or cannot raise a value that is too low. Each problem includes
+	// its remedy.
 	Problems []string `json:"problems,omitempty"`
 }
 
@@ -157,15 +166,17 @@ func (a *Autoscaler) OwnsQuota() bool { return a != nil && a.Quota != nil }
 
 // ChangeLog describes an etcd's change log.
 type ChangeLog struct {
-	// Plan is the Plan that reports on the log. It is empty if only bases remain.
+	// Plan is the name of the Plan that reports on the log. It is empty if no Plan enables the log any more.
 	Plan string `json:"plan,omitempty"`
-	// Reason is that of the Plan's ChangeLog condition.
+	// Reason is the reason of the Plan's ChangeLog condition.
 	Reason string `json:"reason,omitempty"`
-	// Message is that of the Plan's ChangeLog condition.
+	// Message is the message of the Plan's ChangeLog condition.
 	Message string `json:"message,omitempty"`
-	// Windows are the restorable periods, oldest first. A gap lies between each two.
+	// Windows are the periods in which any moment can be restored, oldest first. The time between two windows cannot be
+	// restored from the log.
 	Windows []Window `json:"windows"`
-	// Through is the time up to which the open log is stored. An EtcdProtection has it only while the log lags.
+	// Through is the time up to which the current log is stored. An EtcdProtection has this field only while the log
+	// lags.
 	Through metav1.Time `json:"through,omitzero"`
 	// Behind means that the log is enabled, but cannot be relied on.
 	Behind bool `json:"behind"`
@@ -182,7 +193,7 @@ type Window struct {
 	Start metav1.Time `json:"start"`
 	// End is the last restorable second. An EtcdProtection omits it while the window is open and current.
 	End metav1.Time `json:"end,omitzero"`
-	// Cause is why it ends. It is empty while the window is open and current.
+	// Cause explains why the window ends. It is empty while the window is open and current.
 	Cause string `json:"cause,omitempty"`
 	// Bases counts the Backups from which a restore into the window can start.
 	Bases int `json:"bases"`
@@ -192,13 +203,15 @@ type Window struct {
 type Problem struct {
 	// Area is Service, Certificates, Autoscaler, Backups or ChangeLog.
 	Area Area `json:"area"`
-	// Reason identifies the problem. It is a value of health or protection, or one of RestoreFailed, CommitRefused, RequestFailed,
-	// RequestStuck, MemberMissing, Unreachable, CertificateOverdue, OldCATrusted, AutoscalerBlocked and StoreUnreadable.
+	// Reason identifies the problem. It is a value of health or protection, or one of RestoreFailed, CommitRefused,
+	// RequestFailed, RequestStuck, MemberMissing, Unreachable, CertificateOverdue, OldCATrusted, AutoscalerBlocked and
+	// StoreUnreadable.
 	Reason string `json:"reason"`
-	// Message gives the cause, for people.
+	// Message describes the cause in human-readable form.
 	Message string `json:"message"`
-	// Command has the arguments of a "kubectl cozy-etcd" command that explains or fixes it, without the namespace.
+	// Command has the arguments of a "kubectl cozy-etcd" command that explains or fixes the problem. The arguments do
+	// not include the namespace.
 	Command []string `json:"command,omitempty"`
-	// Warning marks what may be intended, or is expected to pass.
+	// Warning is true if the problem may be intended, or is expected to go away without action.
 	Warning bool `json:"warning,omitempty"`
 }

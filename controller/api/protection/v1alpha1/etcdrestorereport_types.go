@@ -2,8 +2,8 @@ package v1alpha1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// EtcdRestoreReport says what the RestoreJob with the same name changes. It has the data of the job's report ConfigMap, for users who may
-// not read ConfigMaps, and is deleted with the job.
+// EtcdRestoreReport says what the RestoreJob with the same name changes. It has the data of the job's report ConfigMap,
+// for users who may not read ConfigMaps, and is deleted with the job.
 // +kubebuilder:object:root=true
 type EtcdRestoreReport struct {
 	metav1.TypeMeta   `json:",inline"`

@@ -1,5 +1,6 @@
-// Package v1alpha1 contains the protection.cozy-etcd.io API: EtcdProtection, the health and the backups of one etcd,
-// KubernetesProtection, those of one Kubernetes application, and EtcdRestoreReport.
+// Package v1alpha1 contains the protection.cozy-etcd.io API. An EtcdProtection reports the health and the backups of
+// one etcd, and a KubernetesProtection those of one Kubernetes application. An EtcdRestoreReport says what a restore
+// changes.
 // +kubebuilder:object:generate=true
 // +kubebuilder:validation:Optional
 // +groupName=protection.cozy-etcd.io

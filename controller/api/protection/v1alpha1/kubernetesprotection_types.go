@@ -2,15 +2,17 @@ package v1alpha1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// AnnotationOutdatedKubernetes is set on the Lease by a controller that maintains KubernetesProtections. It lists the UIDs of those that
-// are not current, separated by spaces. Without it none is current, because earlier releases renew the Lease too.
+// AnnotationOutdatedKubernetes is set on the Lease by a controller that maintains KubernetesProtections. It lists the
+// UIDs of the outdated KubernetesProtections, separated by spaces. If the annotation is missing, all of them count as
+// outdated: earlier releases renew the Lease too, but do not maintain them.
 const AnnotationOutdatedKubernetes = Group + "/outdated-kubernetes"
 
 // ProblemMigrating means that Kamaji is moving the control plane to another DataStore.
 const ProblemMigrating = "Migrating"
 
-// KubernetesProtection reports the health and the backups of the Kubernetes application with the same name. It is in the application's
-// namespace, and has nothing about other control planes on its etcd. The controller maintains it while the TenantControlPlane exists.
+// KubernetesProtection reports the health and the backups of the Kubernetes application with the same name. It is in
+// the application's namespace, and reveals nothing about other control planes on the same etcd. The controller
+// maintains it while the TenantControlPlane exists.
 // +kubebuilder:object:root=true
 // +kubebuilder:resource:shortName=k8sprot
 // +kubebuilder:printcolumn:name="Health",type=string,JSONPath=`.status.health`
@@ -24,7 +26,8 @@ type KubernetesProtection struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 
-	// Status is the assessment. It is not a subresource, so the object is complete from its creation.
+	// Status is the assessment of the application. It is not a subresource, so the controller creates the object
+	// together with its status.
 	Status KubernetesProtectionStatus `json:"status,omitzero"`
 }
 
@@ -39,7 +42,8 @@ type KubernetesProtectionList struct {
 // KubernetesProtectionStatus is the assessment of an application as the controller stores it.
 type KubernetesProtectionStatus struct {
 	ApplicationAssessment `json:",inline"`
-	// ControllerNamespace holds the Lease cozy-etcd-protection, which shows whether the status is current.
+	// ControllerNamespace is the namespace of the Lease cozy-etcd-protection, which shows whether the status is
+	// current.
 	ControllerNamespace string `json:"controllerNamespace,omitempty"`
 	// Conditions has Ready, which is True if nothing needs attention.
 	// +listType=map
@@ -47,20 +51,22 @@ type KubernetesProtectionStatus struct {
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }
 
-// ApplicationAssessment is the state of one Kubernetes application. It stays the same while nothing happens.
+// ApplicationAssessment is the state of one Kubernetes application. It does not change just because time passes.
 type ApplicationAssessment struct {
-	// Health is Healthy, ScaledToZero, Starting, Restoring, ControlPlaneDown or Unknown, or Degraded or Unavailable if its etcd is.
+	// Health is Healthy, ScaledToZero, Starting, Restoring, ControlPlaneDown or Unknown. It is Degraded or Unavailable
+	// if the application's etcd is in that state.
 	Health Health `json:"health"`
-	// Protection is Protected, NoBackup, NotRestorable, NoPlan, PlanNotReady, Overdue, MirrorBehind, ChangeLogBehind or Unknown.
+	// Protection is Protected, NoBackup, NotRestorable, NoPlan, PlanNotReady, Overdue, MirrorBehind, ChangeLogBehind or
+	// Unknown.
 	Protection Protection `json:"protection"`
 	// NewestBackup is the application's newest Backup that can be restored.
 	NewestBackup *ApplicationBackup `json:"newestBackup,omitempty"`
 	// NextRun is the time of the etcd's next scheduled backup.
 	NextRun metav1.Time `json:"nextRun,omitzero"`
-	// ChangeLog has the state of the etcd's change log, and the windows in which this application can be restored. It has no plan and no
-	// message, and is not set if the application may not use the etcd's Backups.
+	// ChangeLog has the state of the etcd's change log, and the windows in which this application can be restored. Its
+	// fields plan and message are always empty. It is not set if the application may not use the etcd's Backups.
 	ChangeLog *ChangeLog `json:"changeLog,omitempty"`
-	// Attention lists what needs attention, starting with the health.
+	// Attention lists the problems that need attention. Problems with the application's health come first.
 	Attention []Problem `json:"attention,omitempty"`
 }
 
@@ -70,6 +76,6 @@ type ApplicationBackup struct {
 	Name string `json:"name"`
 	// TakenAt is when its snapshot was taken.
 	TakenAt metav1.Time `json:"takenAt"`
-	// Verification is the deepest verification that its snapshot has passed.
+	// Verification is the highest level of verification that the Backup's snapshot has passed.
 	Verification string `json:"verification,omitempty"`
 }

@@ -37,8 +37,8 @@ type EtcdList struct {
 
 // EtcdSpec defines where snapshots are stored.
 type EtcdSpec struct {
-	// Template is rendered for each job. Every string in it is a Go template with the variables .Application (the application object) and
-	// .Parameters (the parameters of the BackupClass entry). A missing key is an error.
+	// Template is rendered for each job. Every string in it is a Go template with the variables .Application (the
+	// application object) and .Parameters (the parameters of the BackupClass entry). A missing key is an error.
 	Template EtcdTemplate `json:"template"`
 }
 
@@ -63,8 +63,9 @@ type EtcdS3 struct {
 	// Bucket is the name of the bucket.
 	// +kubebuilder:validation:MinLength=1
 	Bucket string `json:"bucket"`
-	// Key is the prefix of the object keys, such as "{{ .Application.metadata.namespace }}/{{ .Application.metadata.name }}/". The name of
-	// each snapshot is appended to it, after a slash if the prefix does not end with one.
+	// Key is the prefix of the object keys, such as "{{ .Application.metadata.namespace }}/{{
+	// .Application.metadata.name }}/". The name of each snapshot is appended to it, after a slash if the prefix does
+	// not end with one.
 	// +optional
 	Key string `json:"key,omitempty"`
 	// Region is the region of the bucket, if the object store requires one.
@@ -73,7 +74,8 @@ type EtcdS3 struct {
 	// ForcePathStyle puts the bucket name in the URL path instead of the host name. Defaults to false.
 	// +optional
 	ForcePathStyle bool `json:"forcePathStyle,omitempty"`
-	// CredentialsSecretRef refers to a Secret in the application's namespace with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+	// CredentialsSecretRef refers to a Secret in the application's namespace with the keys AWS_ACCESS_KEY_ID and
+	// AWS_SECRET_ACCESS_KEY.
 	CredentialsSecretRef SecretRef `json:"credentialsSecretRef"`
 }
 
