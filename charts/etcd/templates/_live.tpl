@@ -17,6 +17,7 @@ Checks of an upgrade against existing objects. Without cluster access (helm temp
 {{- if .Values.dataStore.enabled -}}
   {{- include "etcd.live.dataStore" . -}}
 {{- end -}}
+{{- include "etcd.live.reserved" . -}}
 {{- include "etcd.live.renamed" . -}}
 {{- include "etcd.live.gitopsDisabled" . -}}
 {{- end }}

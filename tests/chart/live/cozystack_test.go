@@ -92,3 +92,33 @@ func keepsOurChartThroughPlatformUpgrades(t *testing.T, f *fixture) {
 	require.Equal(t, "cozy-etcd-tenant", upgrade(t, "tenant-ours"), "the next upgrade")
 	require.Equal(t, "cozystack-etcd-application-default-etcd", upgrade(t, "tenant-theirs"))
 }
+
+// On Cozystack, a tenant cannot take another tenant's DataStore name or set the platform's labels. A release that
+// already has such values can still be upgraded.
+func refusesOnlyNewReservedValues(t *testing.T, f *fixture) {
+	const (
+		ns    = "tenant-first"
+		label = "policy.cozystack.io/allow-to-apiserver"
+	)
+	platform := values{"etcd": ns}
+	reserved := ecdsa(values{
+		"_namespace": platform,
+		"dataStore":  values{"name": "tenant-second"},
+		"podLabels":  values{label: "true"},
+	})
+	require.NoError(t, f.Namespace(t.Context(), ns))
+	_, err := f.helm.Install(t.Context(), ns, "etcd", dir(), reserved)
+	require.ErrorContains(t, err, `"tenant-second" is reserved`)
+
+	// Without _namespace, the chart accepts the values, as its earlier versions did on Cozystack too.
+	delete(reserved, "_namespace")
+	f.install(t, ns, reserved)
+	reserved["_namespace"] = platform
+	release, err := f.helm.Upgrade(t.Context(), ns, "etcd", dir(), reserved)
+	require.NoError(t, err)
+	require.Contains(t, release.Info.Notes, "WARNING dataStore.name")
+	require.Contains(t, release.Info.Notes, "WARNING podLabels: "+label)
+
+	reserved["podLabels"] = values{label: "changed"}
+	require.ErrorContains(t, f.upgrade(t, ns, reserved), "podLabels: "+label)
+}

@@ -58,6 +58,7 @@ func TestChartOnARealAPIServer(t *testing.T) {
 		"quick start in use":    keepsTheDataOfAQuickStart,
 		"fence":                 fencesAfterEachInstall,
 		"Cozystack's tenant":    changesTheChartOfATenant,
+		"reserved values":       refusesOnlyNewReservedValues,
 		"platform upgrades":     keepsOurChartThroughPlatformUpgrades,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, f) })
