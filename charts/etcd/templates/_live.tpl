@@ -66,6 +66,9 @@ etcd.live.refuse: {value, field, live, wanted, remedy, previous}. previous expla
 {{- $wantedText := ternary (get $wanted "storageClassName" | toString | quote) "unset" (hasKey $wanted "storageClassName") -}}
 {{- $migrates := and (get $wanted "storageClassName") (not (include "etcd.cluster.rendered" .context)) -}}
 {{- if and (ne $liveText $wantedText) (not $migrates) -}}
+  {{- if and (eq $liveText "unset") (get $wanted "storageClassName") -}}
+    {{- include "etcd.live.namesDefaultClass" (dict "context" .context "class" $wanted.storageClassName) -}}
+  {{- end -}}
   {{- include "etcd.live.refuse" (dict "value" "storageClass" "field" "spec.storage.storageClassName" "live" $liveText "wanted" $wantedText
     "remedy" (ternary "run an EtcdOpsRequest of type StorageMigration first" "" (not (empty (get $wanted "storageClassName"))))
     "previous" (get (dict "unset" ", which is empty" "\"\"" ", which is \"-\"") $liveText)) -}}
@@ -79,6 +82,26 @@ etcd.live.refuse: {value, field, live, wanted, remedy, previous}. previous expla
   {{- if include "etcd.digits.less" (dict "a" (include "etcd.storageBytes" .context) "b" $live) -}}
     {{- include "etcd.live.refuse" (dict "value" "size" "field" "spec.storage.size" "live" (.storage.size | toString | quote) "wanted" (printf "%q, which is smaller" (.context.Values.size | toString))) -}}
   {{- end -}}
+{{- end -}}
+{{- end }}
+
+{{/*
+etcd.live.namesDefaultClass: {context, class}. Fails if the EtcdCluster names no StorageClass, and all its volumes got this class as the
+default. The usual remedy does not apply then, because the controller denies a StorageMigration that changes nothing.
+*/}}
+{{- define "etcd.live.namesDefaultClass" -}}
+{{- $namespace := .context.Release.Namespace -}}
+{{- $classes := list -}}
+{{- range dig "items" list (lookup "etcd-operator.cozystack.io/v1alpha2" "EtcdMember" $namespace "") -}}
+  {{- $claimName := dig "status" "pvcName" "" . -}}
+  {{- if and $claimName (eq .spec.clusterName (include "etcd.name" $)) -}}
+    {{- with lookup "v1" "PersistentVolumeClaim" $namespace $claimName -}}
+      {{- $classes = append $classes (dig "spec" "storageClassName" "" .) | uniq -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+{{- if deepEqual $classes (list .class) -}}
+  {{- fail (printf "storageClass: all volumes already have StorageClass %q, so there is nothing to migrate. The running EtcdCluster was created without spec.storage.storageClassName, and that field is immutable; leave storageClass empty" .class) -}}
 {{- end -}}
 {{- end }}
 

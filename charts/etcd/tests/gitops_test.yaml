@@ -8,6 +8,7 @@ tests:
       scheme: &scheme
         v1/Secret: {gvr: {version: v1, resource: secrets}, namespaced: true}
         etcd-operator.cozystack.io/v1alpha2/EtcdCluster: {gvr: {group: etcd-operator.cozystack.io, version: v1alpha2, resource: etcdclusters}, namespaced: true}
+        etcd-operator.cozystack.io/v1alpha2/EtcdMember: {gvr: {group: etcd-operator.cozystack.io, version: v1alpha2, resource: etcdmembers}, namespaced: true}
         gitops.cozy-etcd.io/v1alpha1/Etcd: {gvr: {group: gitops.cozy-etcd.io, version: v1alpha1, resource: etcds}, namespaced: true}
         cert-manager.io/v1/Certificate: {gvr: {group: cert-manager.io, version: v1, resource: certificates}, namespaced: true}
         kamaji.clastix.io/v1alpha1/DataStore: {gvr: {group: kamaji.clastix.io, version: v1alpha1, resource: datastores}, namespaced: false}
@@ -38,6 +39,7 @@ tests:
     kubernetesProvider: &marked
       scheme: *scheme
       objects:
+        - {apiVersion: etcd-operator.cozystack.io/v1alpha2, kind: EtcdMember, metadata: {name: etcd-a, namespace: tenant-a}, spec: {clusterName: etcd}}
         - apiVersion: etcd-operator.cozystack.io/v1alpha2
           kind: EtcdCluster
           metadata: {name: etcd, namespace: tenant-a, annotations: {helm.sh/resource-policy: keep}}

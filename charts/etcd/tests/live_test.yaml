@@ -8,6 +8,8 @@ tests:
       scheme: &scheme
         v1/Secret: {gvr: {version: v1, resource: secrets}, namespaced: true}
         etcd-operator.cozystack.io/v1alpha2/EtcdCluster: {gvr: {group: etcd-operator.cozystack.io, version: v1alpha2, resource: etcdclusters}, namespaced: true}
+        etcd-operator.cozystack.io/v1alpha2/EtcdMember: {gvr: {group: etcd-operator.cozystack.io, version: v1alpha2, resource: etcdmembers}, namespaced: true}
+        v1/PersistentVolumeClaim: {gvr: {version: v1, resource: persistentvolumeclaims}, namespaced: true}
         cert-manager.io/v1/Certificate: {gvr: {group: cert-manager.io, version: v1, resource: certificates}, namespaced: true}
         kamaji.clastix.io/v1alpha1/DataStore: {gvr: {group: kamaji.clastix.io, version: v1alpha1, resource: datastores}, namespaced: false}
       objects:
@@ -43,8 +45,36 @@ tests:
       scheme: *scheme
       objects:
         - {apiVersion: etcd-operator.cozystack.io/v1alpha2, kind: EtcdCluster, metadata: {name: etcd, namespace: tenant-a}, spec: {storage: {size: 4Gi}, tls: {client: {serverSecretRef: {name: etcd-server-tls}, operatorClientSecretRef: {name: etcd-client-tls}}, peer: {secretRef: {name: etcd-peer-tls}}}}}
+        - {apiVersion: etcd-operator.cozystack.io/v1alpha2, kind: EtcdMember, metadata: {name: etcd-a, namespace: tenant-a}, spec: {clusterName: etcd}}
     asserts:
       - failedTemplate: {errorPattern: 'storageClass: the running EtcdCluster has spec.storage.storageClassName unset, these values give "fast". The field is immutable, so the change needs backup \+ restore: run an EtcdOpsRequest of type StorageMigration first; or revert the value, which is empty'}
+  - it: advises only an empty storageClass if the volumes already have the class as the default
+    set: {storageClass: fast}
+    kubernetesProvider:
+      scheme: *scheme
+      objects:
+        - &withoutClass {apiVersion: etcd-operator.cozystack.io/v1alpha2, kind: EtcdCluster, metadata: {name: etcd, namespace: tenant-a}, spec: {storage: {size: 4Gi}, tls: {client: {serverSecretRef: {name: etcd-server-tls}, operatorClientSecretRef: {name: etcd-client-tls}}, peer: {secretRef: {name: etcd-peer-tls}}}}}
+        - &memberA {apiVersion: etcd-operator.cozystack.io/v1alpha2, kind: EtcdMember, metadata: {name: etcd-a, namespace: tenant-a}, spec: {clusterName: etcd}, status: {pvcName: data-etcd-a}}
+        - &memberB {apiVersion: etcd-operator.cozystack.io/v1alpha2, kind: EtcdMember, metadata: {name: etcd-b, namespace: tenant-a}, spec: {clusterName: etcd}, status: {pvcName: data-etcd-b}}
+        - {apiVersion: etcd-operator.cozystack.io/v1alpha2, kind: EtcdMember, metadata: {name: etcd-new, namespace: tenant-a}, spec: {clusterName: etcd}}
+        - {apiVersion: etcd-operator.cozystack.io/v1alpha2, kind: EtcdMember, metadata: {name: other-a, namespace: tenant-a}, spec: {clusterName: other}, status: {pvcName: data-other-a}}
+        - &fastClaim {apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data-etcd-a, namespace: tenant-a}, spec: {storageClassName: fast}}
+        - {apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data-etcd-b, namespace: tenant-a}, spec: {storageClassName: fast}}
+        - {apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data-other-a, namespace: tenant-a}, spec: {storageClassName: slow}}
+    asserts:
+      - failedTemplate: {errorPattern: 'storageClass: all volumes already have StorageClass "fast", so there is nothing to migrate.*; leave storageClass empty$'}
+  - it: advises a StorageMigration if one volume has another class
+    set: {storageClass: fast}
+    kubernetesProvider:
+      scheme: *scheme
+      objects:
+        - *withoutClass
+        - *memberA
+        - *memberB
+        - *fastClaim
+        - {apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data-etcd-b, namespace: tenant-a}, spec: {storageClassName: slow}}
+    asserts:
+      - failedTemplate: {errorPattern: 'run an EtcdOpsRequest of type StorageMigration first'}
   - it: rejects removing the StorageClass
     kubernetesProvider:
       scheme: *scheme
