@@ -85,7 +85,7 @@ podSecurityContext: {}
 # PriorityClass of the Pod, and of the workers of restores.
 # @schema {"pattern": "^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$", "maxLength": 253}
 priorityClassName: ""
-# Additional labels of the Pod, for example policy.cozystack.io/allow-to-apiserver: "true" on Cozystack.
+# Additional labels of the Pod, for example those that your network policies select.
 # @type map
 # @schema {"additionalProperties": {"type": ["string", "number", "boolean", "null"], "pattern": "^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$", "maxLength": 63}}
 podLabels: {}

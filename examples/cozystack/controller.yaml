@@ -31,8 +31,6 @@ spec:
   upgrade:
     disableWait: true
   values:
-    podLabels:
-      policy.cozystack.io/allow-to-apiserver: "true"
     crds:
       install: false # Cozystack installs them
     controller:

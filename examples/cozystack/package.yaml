@@ -52,8 +52,6 @@ spec:
   components:
     etcd-controller:
       values:
-        podLabels:
-          policy.cozystack.io/allow-to-apiserver: "true"
         crds:
           install: false # Cozystack installs them
         controller:
