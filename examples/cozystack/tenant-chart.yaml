@@ -17,7 +17,10 @@ spec:
         resources: [helmreleases]
   matchConditions:
     - name: the-platforms-etcd
-      expression: object.metadata.name == "etcd" && has(object.spec.chartRef) && object.spec.chartRef.kind == "ExternalArtifact"
+      expression: object.metadata.name == "etcd" && has(object.spec.chartRef)
+    # A release that is already switched matches too, so that any update gives it the settings below.
+    - name: cozystacks-chart-or-ours
+      expression: object.spec.chartRef.kind == "ExternalArtifact" || object.spec.chartRef.name == "cozy-etcd-tenant"
   mutations:
     - patchType: JSONPatch
       jsonPatch:
@@ -30,6 +33,17 @@ spec:
           !has(object.spec.values) ? [JSONPatch{op: "add", path: "/spec/values", value: {"platform": {"verticalPodAutoscaler": true}}}] :
           !has(object.spec.values.platform) ? [JSONPatch{op: "add", path: "/spec/values/platform", value: {"verticalPodAutoscaler": true}}] :
           [JSONPatch{op: "test", path: "/metadata/name", value: "etcd"}]
+    # Before v1.7.0, Cozystack has Flux uninstall after a failed install, and roll back after a failed upgrade. Neither is safe for
+    # charts/etcd. With the strategy RetryOnFailure, Flux ignores that remediation. An existing retryInterval is kept.
+    - patchType: JSONPatch
+      jsonPatch:
+        expression: |
+          ["install", "upgrade"].map(action,
+            !(action in object.spec) ?
+              JSONPatch{op: "add", path: "/spec/" + action, value: {"strategy": {"name": "RetryOnFailure"}}} :
+            !has(object.spec[action].strategy) ?
+              JSONPatch{op: "add", path: "/spec/" + action + "/strategy", value: {"name": "RetryOnFailure"}} :
+              JSONPatch{op: "add", path: "/spec/" + action + "/strategy/name", value: "RetryOnFailure"})
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingAdmissionPolicyBinding

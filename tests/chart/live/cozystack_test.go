@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/tests/chart"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
@@ -91,6 +92,37 @@ func keepsOurChartThroughPlatformUpgrades(t *testing.T, f *fixture) {
 	}, time.Minute, 100*time.Millisecond, "the API server loads the new policy")
 	require.Equal(t, "cozy-etcd-tenant", upgrade(t, "tenant-ours"), "the next upgrade")
 	require.Equal(t, "cozystack-etcd-application-default-etcd", upgrade(t, "tenant-theirs"))
+
+	requireRetriesFailures(t, f, "tenant-ours")
+	require.Nil(t, f.helmRelease(t, "tenant-theirs").Spec.Upgrade.Strategy)
+}
+
+// requireRetriesFailures checks that Flux neither uninstalls nor rolls back a switched release, whatever the platform
+// writes to its install and upgrade settings.
+func requireRetriesFailures(t *testing.T, f *fixture, namespace string) {
+	t.Helper()
+	release := f.helmRelease(t, namespace)
+	for _, patch := range []string{
+		`{}`,
+		`{"spec": {"install": null, "upgrade": null}}`,
+		`{"spec": {"install": {"strategy": null}, "upgrade": {"strategy": {"name": "RemediateOnFailure"}}}}`,
+		`{"spec": {"upgrade": {"strategy": {"retryInterval": "30s"}}}}`,
+	} {
+		require.NoError(t, f.Client.Patch(t.Context(), release, client.RawPatch(types.MergePatchType, []byte(patch))))
+		release = f.helmRelease(t, namespace)
+		require.NotNil(t, release.Spec.Install.Strategy, patch)
+		require.NotNil(t, release.Spec.Upgrade.Strategy, patch)
+		require.Equal(t, fluxv2.StrategyRetryOnFailure, release.Spec.Install.Strategy.Name, patch)
+		require.Equal(t, fluxv2.StrategyRetryOnFailure, release.Spec.Upgrade.Strategy.Name, patch)
+	}
+	require.Equal(t, &metav1.Duration{Duration: 30 * time.Second}, release.Spec.Upgrade.Strategy.RetryInterval)
+}
+
+func (f *fixture) helmRelease(t *testing.T, namespace string) *fluxv2.HelmRelease {
+	t.Helper()
+	release := &fluxv2.HelmRelease{}
+	require.NoError(t, f.Client.Get(t.Context(), client.ObjectKey{Namespace: namespace, Name: "etcd"}, release))
+	return release
 }
 
 // On Cozystack, a tenant cannot take another tenant's DataStore name or set the platform's labels. A release that

@@ -160,14 +160,42 @@ func requireRestores(t *testing.T, tenant *harness.Tenant) {
 	now, err := c.Get(ctx, "/later")
 	require.NoError(t, err)
 	require.Less(t, now.Header.Revision, int64(1_000_000_000), "the revision bump is based on the revision of the replaced members")
+	requireFailedUpgradeIsRetried(t, tenant)
 	requireSurvivesHelmRollback(t, tenant)
 }
 
-// requireSurvivesHelmRollback makes the next upgrade fail. The remediation that Cozystack sets on every release rolls back to the previous
-// manifest, which must not affect the restored cluster.
+// requireFailedUpgradeIsRetried makes an upgrade fail. With the policy of the example, Flux does not roll back.
+func requireFailedUpgradeIsRetried(t *testing.T, tenant *harness.Tenant) {
+	t.Helper()
+	tenant.Flux.FailNext(tenant.Namespace, harness.ReleaseName, "upgrade", helmcontroller.AfterWrites, 1)
+	err := tenant.Flux.ForceReconcile(t.Context(), tenant.Namespace, harness.ReleaseName)
+	require.ErrorContains(t, err, "UpgradeFailed")
+	require.NotContains(t, err.Error(), "Rollback")
+	require.NoError(t, tenant.Flux.ForceReconcile(t.Context(), tenant.Namespace, harness.ReleaseName))
+}
+
+// restoreRemediation exempts the tenant from the policy of the example, and lets Cozystack's remediation apply again.
+func restoreRemediation(t *testing.T, tenant *harness.Tenant) {
+	t.Helper()
+	ctx := t.Context()
+	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: tenant.Namespace}}
+	removeLabel := merge(`{"metadata":{"labels":{"cozy-etcd.io/tenant-chart":null}}}`)
+	require.NoError(t, tenant.Client.Patch(ctx, namespace, removeLabel))
+
+	// Admission sees the namespace's labels after a short delay.
+	eventually(t, func() bool {
+		hr := &fluxv2.HelmRelease{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: harness.ReleaseName}}
+		err := tenant.Client.Patch(ctx, hr, merge(`{"spec":{"upgrade":{"strategy":null}}}`))
+		return err == nil && hr.Spec.Upgrade.Strategy == nil
+	})
+}
+
+// requireSurvivesHelmRollback makes the next upgrade fail. Without the policy, Cozystack's remediation rolls back to
+// the previous manifest, which must not affect the restored cluster.
 func requireSurvivesHelmRollback(t *testing.T, tenant *harness.Tenant) {
 	t.Helper()
 	ctx := t.Context()
+	restoreRemediation(t, tenant)
 	restored, err := tenant.Cluster(ctx)
 	require.NoError(t, err)
 	tenant.Flux.FailNext(tenant.Namespace, harness.ReleaseName, "upgrade", helmcontroller.AfterWrites, 1)
