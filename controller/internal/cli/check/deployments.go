@@ -27,8 +27,11 @@ func findDeployment(ctx context.Context, reader client.Reader, name string) (*ap
 		}
 	}
 	withName := client.MatchingLabels{etcdv1alpha2.LabelName: name}
-	err := command.Each(ctx, reader, &appsv1.DeploymentList{}, keepIfOldest, withName)
-	return oldest, err
+	if err := command.Each(ctx, reader, &appsv1.DeploymentList{}, keepIfOldest, withName); err != nil {
+		// An older Deployment may be on a page that was not read.
+		return nil, err
+	}
+	return oldest, nil
 }
 
 // flagOf returns the value of one of the controller's flags, or "". It knows only the form --FLAG=VALUE, which the

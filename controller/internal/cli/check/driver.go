@@ -98,8 +98,11 @@ func builtInDriverUnblocked(ctx context.Context, r client.Reader, now time.Time)
 
 	// The policy exists, but it has no effect until the controller has been ready.
 	controller, err := findDeployment(ctx, r, controllerName)
-	if controller == nil {
+	if err != nil {
 		return false, err
+	}
+	if controller == nil {
+		return false, nil
 	}
 	state, err := readTakeoverState(ctx, r, controller.Namespace)
 	if err != nil {

@@ -169,9 +169,12 @@ func (c *checker) checkReaderImage(ctx context.Context, r *result, policy *admis
 // takeover policies.
 func (c *checker) needsTakeover(ctx context.Context) (bool, error) {
 	controller, err := c.controller()
+	if err != nil {
+		return false, err
+	}
 	driverNamespace := flagOf(controller, "stock-driver-namespace")
 	if driverNamespace == "" {
-		return false, err
+		return false, nil
 	}
 	return builtInDriverRuns(ctx, c, driverNamespace, c.now)
 }

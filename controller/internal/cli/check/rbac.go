@@ -31,7 +31,7 @@ type permission = authorizationv1.ResourceAttributes
 // roles and bindings do not matter.
 func (c *checker) checkRBAC(ctx context.Context, r *result) error {
 	controller, err := c.requireController()
-	if controller == nil {
+	if err != nil {
 		return err
 	}
 	namespace := controller.Namespace
