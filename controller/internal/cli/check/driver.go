@@ -74,7 +74,7 @@ func requireSignOfController(ctx context.Context, r client.Reader, backup *backu
 
 // builtInDriverUnblocked reports whether the built-in driver is running, and no policy keeps it from RestoreJobs.
 func builtInDriverUnblocked(ctx context.Context, r client.Reader, now time.Time) (bool, error) {
-	runs, err := builtInDriverRuns(ctx, r, cozystack.DefaultNamespace, now)
+	runs, err := findBuiltInDriver(ctx, r, now)
 	if err != nil {
 		return false, err
 	}
@@ -109,6 +109,32 @@ func builtInDriverUnblocked(ctx context.Context, r client.Reader, now time.Time)
 		return false, err
 	}
 	return state == takeoverPending, nil
+}
+
+// findBuiltInDriver reports whether the built-in driver runs in Cozystack's namespace, or in the namespace that the
+// controller's flag --stock-driver-namespace names. It looks in both, so that a wrong flag does not hide the driver.
+func findBuiltInDriver(ctx context.Context, r client.Reader, now time.Time) (bool, error) {
+	runs, err := builtInDriverRuns(ctx, r, cozystack.DefaultNamespace, now)
+	if err != nil {
+		return false, err
+	}
+	if runs {
+		return true, nil
+	}
+
+	controller, err := findDeployment(ctx, r, controllerName)
+	if apierrors.IsForbidden(err) {
+		// A restore does not require the permission to list Deployments.
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	configured := flagOf(controller, "stock-driver-namespace")
+	if configured == "" || configured == cozystack.DefaultNamespace {
+		return false, nil
+	}
+	return builtInDriverRuns(ctx, r, configured, now)
 }
 
 // builtInDriverRuns reports whether the built-in driver holds its Lease in a namespace.
