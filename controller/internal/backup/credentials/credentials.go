@@ -135,13 +135,22 @@ func (c *Copier) writeCopy(
 	return nil
 }
 
+// ValidateSource returns an error if the data of the administrator's Secret cannot be copied. The error has the name of
+// the key, but never its value.
+func ValidateSource(source map[string][]byte) error {
+	for _, key := range []string{keyID, keySecret} {
+		if problem := backupstrategy.CredentialProblem(source[key]); problem != "" {
+			return fmt.Errorf("key %s %s", key, problem)
+		}
+	}
+	return nil
+}
+
 // secretData returns the credentials in the formats that the operators of all applications expect. If the source lacks
 // the endpoint or the region, they are taken from the destination.
 func secretData(source map[string][]byte, to backupstrategy.Destination) (map[string][]byte, error) {
-	for _, key := range []string{keyID, keySecret} {
-		if problem := backupstrategy.CredentialProblem(source[key]); problem != "" {
-			return nil, fmt.Errorf("key %s %s", key, problem)
-		}
+	if err := ValidateSource(source); err != nil {
+		return nil, err
 	}
 	id := string(source[keyID])
 	secret := string(source[keySecret])

@@ -19,7 +19,17 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
+)
+
+const (
+	// defaultStrategy and defaultCredentials are the objects that Cozystack creates for its default bucket.
+	defaultStrategy    = "cozy-default-etcd"
+	defaultCredentials = "tenant-root/bucket-cozy-backups-system-credentials" //nolint:gosec // a name, not a credential
+
+	provideDefaultBucket = "Enable seaweedfs and ingress in the Tenant of tenant-root, " +
+		"or set the platform's backupStorage to another S3 store. See " + manual.FreshCozystack
 )
 
 // classEntry is what a BackupClass configures for etcds.
@@ -61,7 +71,10 @@ func (c *checker) checkStore(ctx context.Context, r *result) error {
 
 	r.Summary = fmt.Sprintf("%d valid %s; the newest Backup of %s was found in the store",
 		len(entries), text.Form(len(entries), "BackupClass", "BackupClasses"), text.Count(foundInStore, "etcd"))
-	return c.checkCredentials(ctx, r, secrets.UnsortedList())
+	if err := c.checkCredentials(ctx, r, secrets.UnsortedList()); err != nil {
+		return err
+	}
+	return c.checkCredentialsSource(ctx, r)
 }
 
 // wasFoundInStore reports whether the controller's last check of a Backup has found its object. backup may be nil.
@@ -111,6 +124,12 @@ func checkStrategy(
 	r *result, class *backupsv1alpha1.BackupClass, ref corev1.TypedLocalObjectReference, all []strategyv1alpha1.Etcd,
 ) *strategyv1alpha1.Etcd {
 	i := slices.IndexFunc(all, func(strategy strategyv1alpha1.Etcd) bool { return strategy.Name == ref.Name })
+	isDefaultStrategy := backupstrategy.IsEtcdStrategy(ref) && ref.Name == defaultStrategy
+	if i < 0 && isDefaultStrategy {
+		r.failf("BackupClass %s refers to the strategy %s, which Cozystack creates only once it has a bucket for "+
+			"backups. %s", class.Name, ref.Name, provideDefaultBucket)
+		return nil
+	}
 	if i < 0 || !backupstrategy.IsEtcdStrategy(ref) {
 		r.failf("BackupClass %s refers to %s %q, which is not an existing Etcd strategy. "+
 			"Create it, or correct strategyRef.", class.Name, ref.Kind, ref.Name)
@@ -189,6 +208,7 @@ func (c *checker) secretProblem(ctx context.Context, key client.ObjectKey, contr
 	secret := &corev1.Secret{}
 	err := c.Get(ctx, key, secret)
 	if apierrors.IsNotFound(err) {
+		// checkCredentialsSource checks the original.
 		copiedByFirstJob := controllerCopies && key.Name == credentials.SecretName
 		if copiedByFirstJob {
 			return "", nil
@@ -204,4 +224,33 @@ func (c *checker) secretProblem(ctx context.Context, key client.ObjectKey, contr
 		return fmt.Sprintf("Secret %s: %s %s.", key, name, problem), nil
 	}
 	return "", nil
+}
+
+// checkCredentialsSource checks the Secret that the controller copies into the tenants' namespaces, if there is one.
+func (c *checker) checkCredentialsSource(ctx context.Context, r *result) error {
+	controller, _ := c.controller() // The check Controller reports the error.
+	namespace, name, configured := strings.Cut(flagOf(controller, "credentials-source"), "/")
+	if !configured {
+		return nil
+	}
+
+	key := client.ObjectKey{Namespace: namespace, Name: name}
+	source := &corev1.Secret{}
+	err := c.Get(ctx, key, source)
+	if apierrors.IsNotFound(err) {
+		remedy := "Create it with the keys accessKey and secretKey, or correct that chart value."
+		if key.String() == defaultCredentials {
+			remedy = "It belongs to Cozystack's bucket for backups. " + provideDefaultBucket
+		}
+		r.failf("Secret %s, which controller.credentialsSource names, is missing. %s", key, remedy)
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
+	if err := credentials.ValidateSource(source.Data); err != nil {
+		r.failf("Secret %s, which controller.credentialsSource names: %s.", key, err)
+	}
+	return nil
 }

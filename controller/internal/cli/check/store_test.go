@@ -1,0 +1,81 @@
+package check
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
+)
+
+const bucketAdvice = "Enable seaweedfs and ingress in the Tenant of tenant-root, or set the platform's backupStorage"
+
+func (i *installation) storeResult(t *testing.T) result {
+	results := i.check(t)
+	return results[slices.IndexFunc(results, func(r result) bool { return r.Name == "Store" })]
+}
+
+func TestAFreshCozystackIsToldHowToGetItsBucket(t *testing.T) {
+	i := newInstallation(t)
+	i.class.Spec.Strategies[0].StrategyRef.Name = "cozy-default-etcd"
+
+	r := i.storeResult(t)
+	require.Equal(t, failed, r.Outcome)
+	require.Len(t, r.Failures, 1)
+	require.Contains(t, r.Failures[0], bucketAdvice)
+	require.NotContains(t, r.Failures[0], "Create it")
+}
+
+func TestTheSourceOfSharedCredentialsIsRead(t *testing.T) {
+	valid := map[string][]byte{"accessKey": []byte("id"), "secretKey": []byte("hunter2")}
+	for name, test := range map[string]struct {
+		source string
+		// data is that of the Secret platform/s3.
+		data    map[string][]byte
+		outcome string
+		finding string
+	}{
+		"valid, and not copied yet": {source: "platform/s3", data: valid, outcome: passed},
+		"missing": {
+			source:  "platform/typo",
+			data:    valid,
+			outcome: failed,
+			finding: "platform/typo, which controller.credentialsSource names, is missing. Create it",
+		},
+		"missing with the default bucket": {
+			source:  "tenant-root/bucket-cozy-backups-system-credentials",
+			outcome: failed,
+			finding: bucketAdvice,
+		},
+		"with other keys": {
+			source:  "platform/s3",
+			data:    map[string][]byte{"AWS_ACCESS_KEY_ID": []byte("id"), "AWS_SECRET_ACCESS_KEY": []byte("hunter2")},
+			outcome: failed,
+			finding: "key accessKey is missing",
+		},
+		"with a line break": {
+			source:  "platform/s3",
+			data:    map[string][]byte{"accessKey": []byte("id"), "secretKey": []byte("hunter2\n")},
+			outcome: failed,
+			finding: "key secretKey has a line break",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			i := newInstallation(t)
+			i.controller = deployment(controllerName, "etcd-controller:v1", "--credentials-source="+test.source)
+			i.strategy.Spec.Template.Destination.S3.CredentialsSecretRef.Name = credentials.SecretName
+			i.Others = append(i.Others,
+				&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "platform", Name: "s3"}, Data: test.data})
+
+			r := i.storeResult(t)
+			findings := strings.Join(r.Failures, "\n")
+			require.Equal(t, test.outcome, r.Outcome, findings)
+			require.Contains(t, findings, test.finding)
+			require.NotContains(t, findings, "hunter2")
+		})
+	}
+}
