@@ -43,8 +43,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          EtcdAutoscaler grows the volumes, the quota and the memory of a GitOps Etcd as its database and its usage grow. EtcdOpsRequests roll out
-          the changes. It never lowers a value.
+          EtcdAutoscaler grows the volumes, the quota and the memory of a GitOps Etcd as its database and its usage grow.
+          EtcdOpsRequests roll out the changes. It never lowers a value.
         properties:
           apiVersion:
             description: |-
@@ -72,9 +72,9 @@ spec:
                 properties:
                   cooldown:
                     default: 10m
-                    description: Cooldown is the time after a change of the memory
-                      during which usage and OOM kills cause no other. Defaults to
-                      10m.
+                    description: |-
+                      Cooldown is how long the autoscaler waits after it has changed the memory. During that time, neither high usage
+                      nor an OOM kill causes another change. Defaults to 10m.
                     maxLength: 32
                     type: string
                     x-kubernetes-validations:
@@ -105,9 +105,9 @@ spec:
                     type: integer
                   threshold:
                     default: 80
-                    description: Threshold is the percentage of the memory limit from
-                      which it is raised. The page cache does not count as usage.
-                      Defaults to 80.
+                    description: |-
+                      Threshold is the percentage of the memory limit that a member must use before the limit is raised. The page cache
+                      does not count as usage. Defaults to 80.
                     format: int32
                     maximum: 95
                     minimum: 10
@@ -146,8 +146,8 @@ spec:
                     - type: integer
                     - type: string
                     default: 8Gi
-                    description: MaxQuota is the largest quota. Defaults to 8Gi, which
-                      etcd is tested with.
+                    description: MaxQuota is the upper limit for the database quota.
+                      Defaults to 8Gi, the largest size with which etcd is tested.
                     pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                     x-kubernetes-int-or-string: true
                     x-kubernetes-validations:
@@ -160,8 +160,9 @@ spec:
                     - type: integer
                     - type: string
                     description: |-
-                      MaxSize is the largest size of a member's volume, such as 20Gi. The quota is raised to at most half of what is left after 384Mi for
-                      etcd's log, so that a defragmentation fits.
+                      MaxSize is the largest size of a member's volume, such as 20Gi. The volume also limits the quota. 384Mi are
+                      reserved for etcd's log, and the quota is raised to at most half of the rest, so that a defragmentation has space
+                      for a second database file.
                     pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                     x-kubernetes-int-or-string: true
                     x-kubernetes-validations:
@@ -171,8 +172,9 @@ spec:
                         <= 0
                   step:
                     default: 50
-                    description: Step is the percentage by which the quota is raised.
-                      A fast-growing database gets up to 300. Defaults to 50.
+                    description: |-
+                      Step is the percentage by which the quota is raised. For a fast-growing database, the autoscaler uses a step of
+                      up to 300 percent. Defaults to 50.
                     format: int32
                     maximum: 300
                     minimum: 10
@@ -180,8 +182,8 @@ spec:
                   threshold:
                     default: 80
                     description: |-
-                      Threshold is the percentage of the quota from which the autoscaler acts. It acts earlier if the database would be full within ten
-                      minutes at its current rate of growth. Defaults to 80.
+                      Threshold is the percentage of the quota that the database must reach before the autoscaler acts. The autoscaler
+                      acts earlier if the database would be full within ten minutes at its current rate of growth. Defaults to 80.
                     format: int32
                     maximum: 95
                     minimum: 10
@@ -201,8 +203,8 @@ spec:
             properties:
               conditions:
                 description: |-
-                  Conditions are Ready, Reconciling, Stalled, StoragePressure, StorageLimited, MemoryPressure and MemoryLimited. Ready stays true at a
-                  limit, so that tools that wait for it can still upgrade the release.
+                  Conditions are Ready, Reconciling, Stalled, StoragePressure, StorageLimited, MemoryPressure and MemoryLimited.
+                  Ready stays true at a limit, so that tools that wait for it can still upgrade the release.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -270,7 +272,8 @@ spec:
                 pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                 x-kubernetes-int-or-string: true
               memoryChangedAt:
-                description: MemoryChangedAt is the start of the cool-down.
+                description: MemoryChangedAt is the time from which spec.compute.cooldown
+                  is counted.
                 format: date-time
                 type: string
               observedGeneration:

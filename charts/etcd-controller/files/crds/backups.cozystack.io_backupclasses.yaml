@@ -30,8 +30,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          BackupClass defines how each kind of application is backed up. An administrator creates it, and tenants refer to it in their BackupJobs
-          and Plans.
+          BackupClass defines how each kind of application is backed up. An administrator creates it, and tenants refer to it
+          in their BackupJobs and Plans.
         properties:
           apiVersion:
             description: |-
@@ -55,8 +55,8 @@ spec:
             properties:
               strategies:
                 description: |-
-                  Strategies lists the entries of the class. The first entry that matches an application is used. An application that matches no entry
-                  cannot be backed up with this class.
+                  Strategies lists the entries of the class. The first entry that matches an application is used. An application
+                  that matches no entry cannot be backed up with this class.
                 items:
                   description: BackupClassStrategy is one entry of a BackupClass.
                   properties:
@@ -79,9 +79,9 @@ spec:
                       additionalProperties:
                         type: string
                       description: |-
-                        Parameters are available to the strategy's templates as .Parameters. They also configure retention, scheduling, verification and
-                        restores, for example retention.maxCount: "14". They are copied into the status of each Backup, which tenants can read, so they must not
-                        contain secrets.
+                        Parameters are available to the strategy's templates as .Parameters. They also configure retention, scheduling,
+                        verification and restores, for example retention.maxCount: "14". They are copied into the status of each Backup,
+                        which tenants can read, so they must not contain secrets.
                       type: object
                     strategyRef:
                       description: StrategyRef refers to the cluster-scoped strategy

@@ -73,8 +73,8 @@ spec:
             properties:
               applicationRef:
                 description: |-
-                  ApplicationRef refers to the application to back up, in the namespace of the job. Its apiGroup defaults to apps.cozystack.io. For
-                  example: {kind: Etcd, name: etcd}.
+                  ApplicationRef refers to the application to back up, in the namespace of the job. Its apiGroup defaults to
+                  apps.cozystack.io. For example: {kind: Etcd, name: etcd}.
                 properties:
                   apiGroup:
                     description: |-

@@ -53,7 +53,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          Backup describes one stored snapshot of an application's data. It has no owner, so deleting its BackupJob or Plan does not delete it.
+          Backup describes one stored snapshot of an application's data. It has no owner, so deleting its BackupJob or Plan
+          does not delete it.
 
           The kind has no status subresource: the status is written together with the object.
         properties:
@@ -102,8 +103,8 @@ spec:
                 additionalProperties:
                   type: string
                 description: |-
-                  DriverMetadata holds what the strategy needs to locate and restore the snapshot, such as the bucket and the etcd version. It contains no
-                  secrets.
+                  DriverMetadata holds what the strategy needs to locate and restore the snapshot, such as the bucket and the etcd
+                  version. It contains no secrets.
                 type: object
               planRef:
                 description: PlanRef refers to the Plan that scheduled the backup,
@@ -234,8 +235,8 @@ spec:
                 type: string
               underlyingResources:
                 description: |-
-                  UnderlyingResources is a strategy-specific document, identified by its kind and apiVersion. The Etcd strategy writes an
-                  EtcdBackupSnapshot, which holds the rendered destination and the class parameters.
+                  UnderlyingResources is a strategy-specific document, identified by its kind and apiVersion. The Etcd strategy
+                  writes an EtcdBackupSnapshot, which holds the rendered destination and the class parameters.
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
             type: object

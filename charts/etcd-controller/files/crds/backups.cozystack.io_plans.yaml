@@ -66,8 +66,8 @@ spec:
             properties:
               applicationRef:
                 description: |-
-                  ApplicationRef refers to the application to back up, in the namespace of the Plan. Its apiGroup defaults to apps.cozystack.io. For
-                  example: {kind: Etcd, name: etcd}.
+                  ApplicationRef refers to the application to back up, in the namespace of the Plan. Its apiGroup defaults to
+                  apps.cozystack.io. For example: {kind: Etcd, name: etcd}.
                 properties:
                   apiGroup:
                     description: |-
@@ -95,8 +95,8 @@ spec:
                 properties:
                   cron:
                     description: |-
-                      Cron is a five-field cron expression, such as "0 */6 * * *". It is evaluated in UTC unless it starts with a time zone, as in
-                      "CRON_TZ=Europe/Berlin 0 3 * * *".
+                      Cron is a five-field cron expression, such as "0 */6 * * *". It is evaluated in UTC unless it starts with a time
+                      zone, as in "CRON_TZ=Europe/Berlin 0 3 * * *".
                     type: string
                   type:
                     description: Type is the format of the schedule. Defaults to cron,

@@ -88,14 +88,14 @@ spec:
                 x-kubernetes-map-type: atomic
               options:
                 description: |-
-                  Options are specific to the strategy that created the Backup. For example, with the Etcd strategy {dryRun: true} runs all checks and
-                  changes nothing, and {controlPlane: NAMESPACE/NAME} restores a single control plane.
+                  Options are specific to the strategy that created the Backup. For example, with the Etcd strategy {dryRun: true}
+                  runs all checks and changes nothing, and {controlPlane: NAMESPACE/NAME} restores a single control plane.
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
               targetApplicationRef:
                 description: |-
-                  TargetApplicationRef refers to the application to restore. Defaults to the application of the Backup, which is the only target that the
-                  Etcd strategy supports.
+                  TargetApplicationRef refers to the application to restore. Defaults to the application of the Backup, which is
+                  the only target that the Etcd strategy supports.
                 properties:
                   apiGroup:
                     description: |-

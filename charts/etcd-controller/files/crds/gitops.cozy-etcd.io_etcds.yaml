@@ -40,8 +40,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          Etcd is the desired state of the EtcdCluster of the same name, for use with GitOps. The controller rolls out changes to the running
-          members with EtcdOpsRequests, one member at a time.
+          Etcd is the desired state of the EtcdCluster of the same name, for use with GitOps. The controller rolls out changes
+          to the running members with EtcdOpsRequests, one member at a time.
         properties:
           apiVersion:
             description: |-
@@ -65,20 +65,20 @@ spec:
             properties:
               allowDowntime:
                 description: |-
-                  AllowDowntime allows restarts of a cluster with one or two members. Defaults to false. It overrides the annotation
-                  cozy-etcd.io/allow-downtime.
+                  AllowDowntime allows restarts of a cluster with one or two members. Defaults to false. It overrides the
+                  annotation cozy-etcd.io/allow-downtime.
                 type: boolean
               backupClassName:
                 description: |-
-                  BackupClassName is the BackupClass that stores the data while a commit recreates the cluster. It can be omitted if only one class
-                  applies to etcd. It overrides the annotation cozy-etcd.io/backup-class.
+                  BackupClassName is the BackupClass that stores the data while a commit recreates the cluster. It can be omitted
+                  if only one class applies to etcd. It overrides the annotation cozy-etcd.io/backup-class.
                 maxLength: 253
                 pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                 type: string
               changes:
                 description: |-
-                  Changes defines whether commits are rolled out to the running members: Automatic, Manual (after approval) or "Off", which needs quotes
-                  in YAML. Defaults to Automatic. It overrides the annotation cozy-etcd.io/changes.
+                  Changes defines whether commits are rolled out to the running members: Automatic, Manual (after approval) or
+                  "Off", which needs quotes in YAML. Defaults to Automatic. It overrides the annotation cozy-etcd.io/changes.
                 enum:
                 - Automatic
                 - Manual
@@ -89,16 +89,17 @@ spec:
                 properties:
                   fullPercent:
                     description: |-
-                      FullPercent is the percentage of the quota from which less free space triggers a defragmentation. Defaults to 80. It overrides the
-                      annotation cozy-etcd.io/defragment-full.
+                      FullPercent is a percentage of the quota. Once a database file has reached that size, less free space than
+                      minFree is enough to trigger a defragmentation. Defaults to 80. It overrides the annotation
+                      cozy-etcd.io/defragment-full.
                     format: int32
                     maximum: 100
                     minimum: 1
                     type: integer
                   minFree:
                     description: |-
-                      MinFree is the free space in a member's database file that triggers a defragmentation. Defaults to 200Mi. It overrides the annotation
-                      cozy-etcd.io/defragment-free.
+                      MinFree is the free space in a member's database file that triggers a defragmentation. Defaults to 200Mi. It
+                      overrides the annotation cozy-etcd.io/defragment-free.
                     maxLength: 32
                     type: string
                     x-kubernetes-validations:
@@ -106,8 +107,8 @@ spec:
                       rule: isQuantity(self) && quantity(self).isGreaterThan(quantity('0'))
                   schedule:
                     description: |-
-                      Schedule is the cron schedule on which the controller checks whether to defragment, such as "0 3 * * *" or "@daily". By default it never
-                      does. It overrides the annotation cozy-etcd.io/defragment.
+                      Schedule is the cron schedule on which the controller checks whether to defragment, such as "0 3 * * *" or
+                      "@daily". By default there is no schedule. It overrides the annotation cozy-etcd.io/defragment.
                     maxLength: 256
                     type: string
                     x-kubernetes-validations:
@@ -118,8 +119,9 @@ spec:
                 type: object
               deletionPolicy:
                 description: |-
-                  DeletionPolicy defines whether the EtcdCluster and its data are deleted with the Etcd: Keep or Delete. Defaults to Keep. If the
-                  annotation cozy-etcd.io/deletion-policy is set too, the cluster is deleted only if both are Delete.
+                  DeletionPolicy defines whether the EtcdCluster and its data are deleted with the Etcd: Keep or Delete. Defaults
+                  to Keep. If the annotation cozy-etcd.io/deletion-policy is set too, the cluster is deleted only if both are
+                  Delete.
                 enum:
                 - Keep
                 - Delete
@@ -1821,8 +1823,9 @@ spec:
                     description: Overrides lists the fields of the spec in which the
                       value of an EtcdAutoscaler applies instead.
                     items:
-                      description: Override is a field of the spec whose committed
-                        value is not rolled out, because of an EtcdAutoscaler.
+                      description: |-
+                        Override describes a field of the spec whose committed value is not rolled out, because the value of an
+                        EtcdAutoscaler applies instead.
                       properties:
                         committed:
                           description: Committed is the value in the spec, in bytes.

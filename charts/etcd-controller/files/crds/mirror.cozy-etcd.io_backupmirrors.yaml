@@ -45,8 +45,9 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: BackupMirror copies Backups to a second object store, compressed
-          with zstd and encrypted with age. Deleting it deletes no copy.
+        description: |-
+          BackupMirror copies Backups to a second object store, compressed with zstd and encrypted with age. Deleting it
+          deletes no copy.
         properties:
           apiVersion:
             description: |-
@@ -78,8 +79,9 @@ spec:
                 x-kubernetes-list-type: set
               checkInterval:
                 description: |-
-                  CheckInterval is the pause between two checks. A check downloads every copy and compares its size and hash. With an identity, it also
-                  test-restores the newest copy of each etcd. Any edit of the spec starts a check. Defaults to 7d; the minimum is 1m, and 0 means never.
+                  CheckInterval is the pause between two checks. A check downloads every copy and compares its size and hash. With
+                  an identity, it also test-restores the newest copy of each etcd. Any edit of the spec starts a check. Defaults to
+                  7d; the minimum is 1m, and 0 means never.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
@@ -89,8 +91,8 @@ spec:
                     *(?i:and ))?)+) *$')
               dailyLimit:
                 description: |-
-                  DailyLimit is the maximum number of copies written for one namespace in 24 hours. Further Backups wait. Backups that are older than
-                  a day are copied only while less than half of the limit is used. Defaults to 100.
+                  DailyLimit is the maximum number of copies that are written for one namespace in 24 hours. Further Backups wait.
+                  A Backup that is older than a day is copied only while less than half of the limit is used. Defaults to 100.
                 format: int32
                 minimum: 1
                 type: integer
@@ -110,8 +112,8 @@ spec:
                           for this endpoint, in addition to the system roots.
                         type: string
                       credentialsSecretRef:
-                        description: CredentialsSecretRef refers to a Secret in the
-                          controller's namespace with the keys AWS_ACCESS_KEY_ID and
+                        description: |-
+                          CredentialsSecretRef refers to a Secret in the controller's namespace with the keys AWS_ACCESS_KEY_ID and
                           AWS_SECRET_ACCESS_KEY.
                         properties:
                           name:
@@ -131,9 +133,9 @@ spec:
                           path instead of the host name. Defaults to false.
                         type: boolean
                       key:
-                        description: Key is the prefix of the object keys, such as
-                          the name of the Kubernetes cluster. It is not a template.
-                          Each cluster needs its own.
+                        description: |-
+                          Key is the prefix of the object keys, such as the name of the Kubernetes cluster. It is not a template. Each
+                          Kubernetes cluster needs its own prefix.
                         type: string
                       region:
                         description: Region is the region of the bucket, if the object
@@ -148,12 +150,14 @@ spec:
                 - s3
                 type: object
               encryption:
-                description: Encryption names the keys of the copies.
+                description: Encryption configures the keys that encrypt and decrypt
+                  the copies.
                 properties:
                   identitySecretRef:
                     description: |-
-                      IdentitySecretRef refers to a Secret in the controller's namespace whose key identity.txt holds age private keys, one per line. Only
-                      test restores and restores from the mirror need it, so it may be missing. Defaults to the BackupMirror's name followed by -identity.
+                      IdentitySecretRef refers to a Secret in the controller's namespace whose key identity.txt holds age private keys,
+                      one per line. The Secret may be missing, because only test restores and restores from the mirror need it.
+                      Defaults to the BackupMirror's name followed by -identity.
                     properties:
                       name:
                         description: Name is the name of the Secret.
@@ -163,9 +167,9 @@ spec:
                     - name
                     type: object
                   recipients:
-                    description: Recipients are age public keys. The private key of
-                      any one of them reads a copy. A change applies to new copies
-                      only.
+                    description: |-
+                      Recipients are the age public keys to which each copy is encrypted. The private key of any one of them decrypts
+                      the copy. A change applies to new copies only.
                     items:
                       description: Recipient is an age public key.
                       maxLength: 4096
@@ -182,8 +186,8 @@ spec:
                 type: object
               namespaceSelector:
                 description: |-
-                  NamespaceSelector selects the Backups in namespaces with these labels. Defaults to all namespaces. To select by name, use the label
-                  kubernetes.io/metadata.name.
+                  NamespaceSelector selects the Backups in namespaces with these labels. Defaults to all namespaces. To select by
+                  name, use the label kubernetes.io/metadata.name.
                 properties:
                   matchExpressions:
                     description: matchExpressions is a list of label selector requirements.
@@ -233,8 +237,9 @@ spec:
                   Object Lock enabled.
                 properties:
                   mode:
-                    description: Mode is Compliance, which no user can lift, or Governance,
-                      which users with a special permission can. Defaults to Compliance.
+                    description: |-
+                      Mode is Compliance or Governance. No user can remove a Compliance lock. Users with a special permission can
+                      remove a Governance lock. Defaults to Compliance.
                     enum:
                     - Compliance
                     - Governance
@@ -254,8 +259,8 @@ spec:
                 type: object
               primaryRetentionWait:
                 description: |-
-                  PrimaryRetentionWait is how long a Plan's retention keeps a Backup that has not been copied yet, counted from when this mirror
-                  selected it. Defaults to 7d. With 0, retention does not wait.
+                  PrimaryRetentionWait is how long a Plan's retention waits for the copy of a Backup before it may delete that
+                  Backup. The wait starts when this mirror selects the Backup. Defaults to 7d. With 0, retention does not wait.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
@@ -265,17 +270,17 @@ spec:
                     *(?i:and ))?)+) *$')
               readOnly:
                 description: |-
-                  ReadOnly stops all copying, checking and deleting. Restores still read the mirror. Set it in a cluster that rehearses a recovery
-                  from another cluster's mirror.
+                  ReadOnly stops all copying, checking and deleting. Restores still read the mirror. Set it in a cluster that
+                  rehearses a recovery from another cluster's mirror.
                 type: boolean
               retention:
                 description: Retention deletes old copies. Without it, the controller
                   deletes nothing.
                 properties:
                   maxAge:
-                    description: MaxAge is the age of a snapshot at which its copy
-                      is deleted, at least 1d. The newest copy of each lineage is
-                      always kept.
+                    description: |-
+                      MaxAge is how long a copy is kept, counted from when its snapshot was taken. The minimum is 1d. The newest copy
+                      of each lineage is always kept. A lineage is an EtcdCluster and the clusters that were restored from it.
                     maxLength: 32
                     type: string
                     x-kubernetes-validations:
@@ -302,8 +307,8 @@ spec:
                     format: int32
                     type: integer
                   completedAt:
-                    description: CompletedAt is when it ended. It is absent while
-                      the check runs.
+                    description: CompletedAt is when the check ended. It is absent
+                      while the check runs.
                     format: date-time
                     type: string
                   generation:
@@ -319,8 +324,9 @@ spec:
                     description: ReadProblem describes the first unreadable copy.
                     type: string
                   retryingSince:
-                    description: RetryingSince is when the next copy first failed
-                      although the store answered other requests.
+                    description: |-
+                      RetryingSince is set while the check retries a copy that it cannot read, although the store answers other
+                      requests. It is the time of the first failed attempt.
                     format: date-time
                     type: string
                   startedAt:
@@ -337,8 +343,9 @@ spec:
                     format: int32
                     type: integer
                   unreadable:
-                    description: Unreadable counts the copies that were skipped, because
-                      the store refused them or failed to send them for an hour.
+                    description: |-
+                      Unreadable counts the copies that were skipped, because the store refused them or failed to send them for an
+                      hour.
                     format: int32
                     type: integer
                 required:
@@ -417,8 +424,9 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               laggingSince:
-                description: LaggingSince is since when a Backup has waited that is
-                  newer than the newest copy of its etcd. It is absent if none does.
+                description: |-
+                  LaggingSince is the time since which the mirror has been behind. The mirror is behind while a Backup waits for
+                  its copy, and is newer than the newest copy of its etcd. The field is absent if the mirror is not behind.
                 format: date-time
                 type: string
               observedGeneration:
@@ -432,7 +440,7 @@ spec:
                 format: int32
                 type: integer
               storedBytes:
-                description: StoredBytes is their total size.
+                description: StoredBytes is the total size of the complete copies.
                 format: int64
                 type: integer
             type: object

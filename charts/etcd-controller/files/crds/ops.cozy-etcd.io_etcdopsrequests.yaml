@@ -40,8 +40,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          EtcdOpsRequest performs one operation on a running etcd cluster, such as a rolling update. It changes one member at a time and preserves
-          quorum, except for the types that recreate the cluster.
+          EtcdOpsRequest performs one operation on a running etcd cluster, such as a rolling update. It changes one member at a
+          time and preserves quorum, except for the types that recreate the cluster.
         properties:
           apiVersion:
             description: |-
@@ -65,28 +65,28 @@ spec:
             properties:
               allowDowntime:
                 description: |-
-                  AllowDowntime allows a single-member cluster to be unavailable while its member restarts. Defaults to false. The annotation
-                  cozy-etcd.io/allow-downtime: "true" on the EtcdCluster has the same effect.
+                  AllowDowntime allows a single-member cluster to be unavailable while its member restarts. Defaults to false. The
+                  annotation cozy-etcd.io/allow-downtime: "true" on the EtcdCluster has the same effect.
                 type: boolean
               allowStaleMember:
                 description: |-
-                  AllowStaleMember lets RecoverFromQuorumLoss use a member that is behind the newest Backup or the change log, which loses the writes
-                  in between. Defaults to false. Other types ignore it.
+                  AllowStaleMember lets RecoverFromQuorumLoss use a member that is behind the newest Backup or the change log,
+                  which loses the writes in between. Defaults to false. Other types ignore it.
                 type: boolean
               apply:
                 default: IfReady
                 description: |-
-                  Apply defines whether the request starts while a member is unhealthy. IfReady, the default, waits until every member is either healthy
-                  or crashing, and changes the crashing members first. Always starts as soon as the cluster keeps quorum without the next member. Quorum
-                  is preserved in both cases.
+                  Apply defines whether the request starts while a member is unhealthy. With IfReady, the default, the request
+                  waits until every member is either healthy or crashing, and changes the crashing members first. With Always, it
+                  starts as soon as the cluster would keep its quorum without the next member. Quorum is preserved in both cases.
                 enum:
                 - IfReady
                 - Always
                 type: string
               backupClassName:
                 description: |-
-                  BackupClassName is the BackupClass that stores the data while the cluster is recreated. Required for RecoverFromQuorumLoss,
-                  StorageMigration and ReconfigureTLS, and not allowed for other types.
+                  BackupClassName is the BackupClass that stores the data while the cluster is recreated. Required for
+                  RecoverFromQuorumLoss, StorageMigration and ReconfigureTLS, and not allowed for other types.
                 minLength: 1
                 type: string
               clusterRef:
@@ -110,8 +110,8 @@ spec:
                   rule: has(self.name) && size(self.name) <= 253 && self.name.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
               confirm:
                 description: |-
-                  Confirm approves a StorageMigration or ReconfigureTLS. Set it to NAMESPACE/NAME of the EtcdCluster, such as tenant-a/etcd. Until then,
-                  the request reports the estimated downtime in status.message and changes nothing.
+                  Confirm approves a StorageMigration or ReconfigureTLS. Set it to NAMESPACE/NAME of the EtcdCluster, such as
+                  tenant-a/etcd. Until then, the request reports the estimated downtime in status.message and changes nothing.
                 maxLength: 512
                 minLength: 1
                 type: string
@@ -136,8 +136,8 @@ spec:
                 type: integer
               member:
                 description: |-
-                  Member is the name of an EtcdMember: the member to replace for ReplaceMember, or the new leader for MoveLeader. RecoverFromQuorumLoss
-                  proposes a member in status.message, and changes nothing until that name is set here.
+                  Member is the name of an EtcdMember: the member to replace for ReplaceMember, or the new leader for MoveLeader.
+                  RecoverFromQuorumLoss proposes a member in status.message, and changes nothing until that name is set here.
                 minLength: 1
                 type: string
               reconfigureTLS:
@@ -291,8 +291,9 @@ spec:
                 - message: 'spec is immutable: delete this request and create another'
                   rule: self == oldSelf
               revision:
-                description: Revision is the revision up to which Compact discards
-                  history. Defaults to the current revision when the request starts.
+                description: |-
+                  Revision is the revision up to which Compact discards history. Defaults to the current revision when the request
+                  starts.
                 format: int64
                 minimum: 1
                 type: integer
@@ -322,8 +323,8 @@ spec:
               timeout:
                 default: 10m
                 description: |-
-                  Timeout is how long each member may take to become healthy again, such as 90s or 1h30m. After that the member is rolled back, and the
-                  remaining members are not changed. Defaults to 10m.
+                  Timeout is how long each member may take to become healthy again, such as 90s or 1h30m. After that the member is
+                  rolled back, and the remaining members are not changed. Defaults to 10m.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
@@ -336,13 +337,13 @@ spec:
                 description: |-
                   Type is the operation to perform.
 
-                  These types roll out the current spec of the EtcdCluster: VerticalScaling (spec.resources), Reconfigure (spec.options), UpdateVersion
-                  (spec.version), VolumeExpansion (spec.storage.size) and Restart (spec.affinity, spec.topologySpreadConstraints and
-                  spec.imagePullSecrets).
+                  These types roll out the current spec of the EtcdCluster: VerticalScaling (spec.resources), Reconfigure
+                  (spec.options), UpdateVersion (spec.version), VolumeExpansion (spec.storage.size) and Restart (spec.affinity,
+                  spec.topologySpreadConstraints and spec.imagePullSecrets).
 
-                  HorizontalScaling changes the number of members. ReplaceMember recreates one member with an empty volume. MoveLeader transfers
-                  leadership. Compact discards old revisions. Defragment releases free pages of the database files without a restart. RotateAuth changes
-                  the root password.
+                  HorizontalScaling changes the number of members. ReplaceMember recreates one member with an empty volume.
+                  MoveLeader transfers leadership. Compact discards old revisions. Defragment releases free pages of the database
+                  files without a restart. RotateAuth changes the root password.
 
                   RecoverFromQuorumLoss, StorageMigration and ReconfigureTLS recreate the cluster, and wait for confirmation first.
                 enum:
@@ -396,18 +397,20 @@ spec:
             description: Status reports the progress and the result of the operation.
             properties:
               blocksGeneration:
-                description: BlocksGeneration is the latest generation of the EtcdCluster
-                  whose rollout this failed or denied request has stopped.
+                description: |-
+                  BlocksGeneration is set if this request has failed or was denied, and so has stopped a rollout. It is the latest
+                  generation of the EtcdCluster whose rollout was stopped.
                 format: int64
                 type: integer
               carriedBy:
-                description: CarriedBy is the name of the request that applies this
-                  request's change. That request holds the lock, and if it fails,
-                  so does this one.
+                description: |-
+                  CarriedBy is the name of the request that applies this request's change. That request holds the lock, and if it
+                  fails, so does this one.
                 type: string
               carries:
-                description: Carries lists the other requests whose changes this request
-                  applies in its rolling restart, so that each member restarts once.
+                description: |-
+                  Carries lists the other requests whose changes this request applies in its rolling restart, so that each member
+                  restarts once.
                 items:
                   description: CarriedRequest refers to a request whose change another
                     request applies.
@@ -550,17 +553,17 @@ spec:
                 type: string
               phase:
                 description: |-
-                  Phase is Proposed (waiting for approval), Pending, Progressing, Successful, Failed, Denied (refused without any change) or Skipped
-                  (superseded by a newer request). The last four are final.
+                  Phase is Proposed (waiting for approval), Pending, Progressing, Successful, Failed, Denied (refused without any
+                  change) or Skipped (superseded by a newer request). The last four are final.
                 type: string
               proposal:
                 description: Proposal describes what the request would do. It is set
                   while the request waits for approval.
                 properties:
                   member:
-                    description: Member is the survivor from which a RecoverFromQuorumLoss
-                      would recreate the cluster. Setting spec.member to it confirms
-                      the request.
+                    description: |-
+                      Member is the survivor from which a RecoverFromQuorumLoss would recreate the cluster. Setting spec.member to it
+                      confirms the request.
                     type: string
                   revision:
                     description: Revision is the latest revision of that member.
@@ -575,8 +578,8 @@ spec:
                 type: object
               replicas:
                 description: |-
-                  Replicas is the spec.replicas of the EtcdCluster that a HorizontalScaling last observed. If another client changes that field, the
-                  request ends.
+                  Replicas is the value of the EtcdCluster's spec.replicas that a HorizontalScaling request last observed. If
+                  another client changes that field, the request ends.
                 format: int32
                 type: integer
               restarting:
@@ -584,8 +587,8 @@ spec:
                 type: string
               restoreJob:
                 description: |-
-                  RestoreJob is the name of the RestoreJob that recreates the cluster for a RecoverFromQuorumLoss, StorageMigration or ReconfigureTLS. It
-                  restores the Backup of the same name.
+                  RestoreJob is the name of the RestoreJob that recreates the cluster for a RecoverFromQuorumLoss, StorageMigration
+                  or ReconfigureTLS. It restores the Backup of the same name.
                 type: string
               retries:
                 description: Retries counts the retries of members that did not become
@@ -618,8 +621,8 @@ spec:
                       type: boolean
                     logOnlyEntries:
                       description: |-
-                        LogOnlyEntries is the number of committed entries that exist only in the write-ahead log. They are not recovered. It is unset if the log
-                        cannot be read.
+                        LogOnlyEntries is the number of committed entries that exist only in the write-ahead log. They are not recovered.
+                        It is unset if the log cannot be read.
                       format: int64
                       type: integer
                     member:
@@ -645,8 +648,8 @@ spec:
                       type: integer
                     uncommittedEntries:
                       description: |-
-                        UncommittedEntries is the number of further entries in the log. The member does not know whether the others committed them. They are not
-                        recovered.
+                        UncommittedEntries is the number of further entries in the log. The member does not know whether the others
+                        committed them. They are not recovered.
                       format: int64
                       type: integer
                   required:

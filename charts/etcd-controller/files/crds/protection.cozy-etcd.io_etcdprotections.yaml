@@ -43,8 +43,9 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          EtcdProtection reports the health and the backups of the etcd with the same name. The controller creates it, updates it when the
-          assessment changes, and deletes it when no EtcdCluster, Plan, Backup or unfinished operation of that etcd is left.
+          EtcdProtection reports the health and the backups of the etcd with the same name. The controller creates it, updates
+          it when the assessment changes, and deletes it when no EtcdCluster, Plan, Backup or unfinished operation of that etcd
+          is left.
         properties:
           apiVersion:
             description: |-
@@ -76,12 +77,13 @@ spec:
               readyMembers: 0
               replicas: 0
             description: |-
-              Status is the assessment. It is not a subresource, so the object is complete from its creation. The default makes Flux wait for an
-              object that a user has created.
+              Status is the assessment of the etcd. It is not a subresource, so the controller creates the object together with
+              its status. If a user creates the object instead, the default status makes Flux wait until the controller has
+              filled it in.
             properties:
               attention:
-                description: Attention lists what needs attention, starting with the
-                  members.
+                description: Attention lists the problems that need attention. Problems
+                  of the members come first.
                 items:
                   description: Problem is something that needs attention.
                   properties:
@@ -90,22 +92,24 @@ spec:
                         or ChangeLog.
                       type: string
                     command:
-                      description: Command has the arguments of a "kubectl cozy-etcd"
-                        command that explains or fixes it, without the namespace.
+                      description: |-
+                        Command has the arguments of a "kubectl cozy-etcd" command that explains or fixes the problem. The arguments do
+                        not include the namespace.
                       items:
                         type: string
                       type: array
                     message:
-                      description: Message gives the cause, for people.
+                      description: Message describes the cause in human-readable form.
                       type: string
                     reason:
                       description: |-
-                        Reason identifies the problem. It is a value of health or protection, or one of RestoreFailed, CommitRefused, RequestFailed,
-                        RequestStuck, MemberMissing, Unreachable, CertificateOverdue, OldCATrusted, AutoscalerBlocked and StoreUnreadable.
+                        Reason identifies the problem. It is a value of health or protection, or one of RestoreFailed, CommitRefused,
+                        RequestFailed, RequestStuck, MemberMissing, Unreachable, CertificateOverdue, OldCATrusted, AutoscalerBlocked and
+                        StoreUnreadable.
                       type: string
                     warning:
-                      description: Warning marks what may be intended, or is expected
-                        to pass.
+                      description: Warning is true if the problem may be intended,
+                        or is expected to go away without action.
                       type: boolean
                   type: object
                 type: array
@@ -124,8 +128,9 @@ spec:
                     description: Name is the name of the EtcdAutoscaler.
                     type: string
                   problems:
-                    description: Problems say why it does not work, or cannot grow
-                      what is needed now. Each has the remedy.
+                    description: |-
+                      Problems explain why the autoscaler does not work, or cannot raise a value that is too low. Each problem includes
+                      its remedy.
                     items:
                       type: string
                     type: array
@@ -169,15 +174,16 @@ spec:
                           type: string
                         since:
                           description: |-
-                            Since is when it replaced an earlier CA certificate in the Secret. A member that started before then may still trust the earlier one.
-                            It is removed once all members and API servers have restarted.
+                            Since is when this CA certificate replaced an earlier one in the Secret. A member that started before then may
+                            still trust the earlier one. The field is removed once all members and API servers have restarted.
                           format: date-time
                           type: string
                       type: object
                     type: array
                   problems:
-                    description: Problems are the certificates that are overdue for
-                      renewal, and the clients of CA certificates that have been renewed.
+                    description: |-
+                      Problems lists the certificates that are overdue for renewal, and the members and API servers that still use a CA
+                      certificate from before its renewal.
                     items:
                       description: Problem is something that needs attention.
                       properties:
@@ -186,52 +192,57 @@ spec:
                             Backups or ChangeLog.
                           type: string
                         command:
-                          description: Command has the arguments of a "kubectl cozy-etcd"
-                            command that explains or fixes it, without the namespace.
+                          description: |-
+                            Command has the arguments of a "kubectl cozy-etcd" command that explains or fixes the problem. The arguments do
+                            not include the namespace.
                           items:
                             type: string
                           type: array
                         message:
-                          description: Message gives the cause, for people.
+                          description: Message describes the cause in human-readable
+                            form.
                           type: string
                         reason:
                           description: |-
-                            Reason identifies the problem. It is a value of health or protection, or one of RestoreFailed, CommitRefused, RequestFailed,
-                            RequestStuck, MemberMissing, Unreachable, CertificateOverdue, OldCATrusted, AutoscalerBlocked and StoreUnreadable.
+                            Reason identifies the problem. It is a value of health or protection, or one of RestoreFailed, CommitRefused,
+                            RequestFailed, RequestStuck, MemberMissing, Unreachable, CertificateOverdue, OldCATrusted, AutoscalerBlocked and
+                            StoreUnreadable.
                           type: string
                         warning:
-                          description: Warning marks what may be intended, or is expected
-                            to pass.
+                          description: Warning is true if the problem may be intended,
+                            or is expected to go away without action.
                           type: boolean
                       type: object
                     type: array
                 type: object
               changeLog:
                 description: ChangeLog is set if a Plan enables the change log, or
-                  bases remain.
+                  if a Backup remains to which an earlier log can be applied.
                 properties:
                   behind:
                     description: Behind means that the log is enabled, but cannot
                       be relied on.
                     type: boolean
                   message:
-                    description: Message is that of the Plan's ChangeLog condition.
+                    description: Message is the message of the Plan's ChangeLog condition.
                     type: string
                   plan:
-                    description: Plan is the Plan that reports on the log. It is empty
-                      if only bases remain.
+                    description: Plan is the name of the Plan that reports on the
+                      log. It is empty if no Plan enables the log any more.
                     type: string
                   reason:
-                    description: Reason is that of the Plan's ChangeLog condition.
+                    description: Reason is the reason of the Plan's ChangeLog condition.
                     type: string
                   through:
-                    description: Through is the time up to which the open log is stored.
-                      An EtcdProtection has it only while the log lags.
+                    description: |-
+                      Through is the time up to which the current log is stored. An EtcdProtection has this field only while the log
+                      lags.
                     format: date-time
                     type: string
                   windows:
-                    description: Windows are the restorable periods, oldest first.
-                      A gap lies between each two.
+                    description: |-
+                      Windows are the periods in which any moment can be restored, oldest first. The time between two windows cannot be
+                      restored from the log.
                     items:
                       description: Window is a period in which any moment can be restored.
                       properties:
@@ -240,8 +251,8 @@ spec:
                             into the window can start.
                           type: integer
                         cause:
-                          description: Cause is why it ends. It is empty while the
-                            window is open and current.
+                          description: Cause explains why the window ends. It is empty
+                            while the window is open and current.
                           type: string
                         end:
                           description: End is the last restorable second. An EtcdProtection
@@ -265,11 +276,12 @@ spec:
                       type: string
                     type: array
                   clusterUID:
-                    description: ClusterUID is the EtcdCluster that was checked.
+                    description: ClusterUID is the UID of the EtcdCluster that was
+                      checked.
                     type: string
                   message:
-                    description: Message is the cause of any result other than Serving,
-                      or of RefusingMembers.
+                    description: Message explains any result other than Serving. It
+                      also explains why members reject a new connection.
                     type: string
                   readyMembers:
                     description: ReadyMembers is the number of voting members whose
@@ -346,19 +358,22 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               controllerNamespace:
-                description: ControllerNamespace holds the Lease cozy-etcd-protection.
-                  The status is current only while that Lease is renewed.
+                description: |-
+                  ControllerNamespace is the namespace of the Lease cozy-etcd-protection. The status is current only while the
+                  controller renews that Lease.
                 type: string
               health:
-                description: Health is Healthy, ScaledToZero, Starting, Restoring,
-                  Degraded, Unavailable, ControlPlaneDown, Missing or Unknown.
+                description: |-
+                  Health is Healthy, ScaledToZero, Starting, Restoring, Degraded, Unavailable, ControlPlaneDown, Missing or
+                  Unknown.
                 type: string
               mirror:
                 description: Mirror is set if a BackupMirror selects the etcd's Backups.
                 properties:
                   laggingSince:
-                    description: LaggingSince is since when a Backup has waited that
-                      is newer than the newest copy.
+                    description: |-
+                      LaggingSince is the time since which the mirror has been behind. The mirror is behind while a Backup waits for
+                      its copy, and is newer than the newest copy.
                     format: date-time
                     type: string
                   newestCopy:
@@ -373,16 +388,17 @@ spec:
                         format: int64
                         type: integer
                       storeError:
-                        description: StoreError is why the controller's last check
-                          of the object could not reach or read the store.
+                        description: |-
+                          StoreError is set if the controller could not reach or read the store when it last checked the Backup's object.
+                          It gives the cause.
                         type: string
                       takenAt:
                         description: TakenAt is when its snapshot was taken.
                         format: date-time
                         type: string
                       verification:
-                        description: Verification is the deepest verification that
-                          it has passed.
+                        description: Verification is the highest level of verification
+                          that the Backup has passed.
                         type: string
                     type: object
                   pendingBackups:
@@ -402,21 +418,22 @@ spec:
                     format: int64
                     type: integer
                   storeError:
-                    description: StoreError is why the controller's last check of
-                      the object could not reach or read the store.
+                    description: |-
+                      StoreError is set if the controller could not reach or read the store when it last checked the Backup's object.
+                      It gives the cause.
                     type: string
                   takenAt:
                     description: TakenAt is when its snapshot was taken.
                     format: date-time
                     type: string
                   verification:
-                    description: Verification is the deepest verification that it
-                      has passed.
+                    description: Verification is the highest level of verification
+                      that the Backup has passed.
                     type: string
                 type: object
               newestVerifiedBackup:
-                description: NewestVerifiedBackup is the newest of those Backups that
-                  was verified.
+                description: NewestVerifiedBackup is the newest verified Backup of
+                  the running cluster's lineage.
                 properties:
                   name:
                     description: Name is the name of the Backup.
@@ -426,16 +443,17 @@ spec:
                     format: int64
                     type: integer
                   storeError:
-                    description: StoreError is why the controller's last check of
-                      the object could not reach or read the store.
+                    description: |-
+                      StoreError is set if the controller could not reach or read the store when it last checked the Backup's object.
+                      It gives the cause.
                     type: string
                   takenAt:
                     description: TakenAt is when its snapshot was taken.
                     format: date-time
                     type: string
                   verification:
-                    description: Verification is the deepest verification that it
-                      has passed.
+                    description: Verification is the highest level of verification
+                      that the Backup has passed.
                     type: string
                 type: object
               nextRun:
@@ -504,16 +522,17 @@ spec:
                   type: object
                 type: array
               protection:
-                description: Protection is Protected, NoBackup, NotRestorable, NoPlan,
-                  PlanNotReady, Overdue, MirrorBehind, ChangeLogBehind or Unknown.
+                description: |-
+                  Protection is Protected, NoBackup, NotRestorable, NoPlan, PlanNotReady, Overdue, MirrorBehind, ChangeLogBehind or
+                  Unknown.
                 type: string
               readyMembers:
                 description: ReadyMembers is the number of members that are ready,
                   according to both the operator and their Pods.
                 type: integer
               readySince:
-                description: ReadySince is since when the operator has seen all members
-                  ready.
+                description: ReadySince is the time since which the operator has reported
+                  all members as ready.
                 format: date-time
                 type: string
               replicas:

@@ -18,8 +18,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          EtcdRestoreReport says what the RestoreJob with the same name changes. It has the data of the job's report ConfigMap, for users who may
-          not read ConfigMaps, and is deleted with the job.
+          EtcdRestoreReport says what the RestoreJob with the same name changes. It has the data of the job's report ConfigMap,
+          for users who may not read ConfigMaps, and is deleted with the job.
         properties:
           apiVersion:
             description: |-

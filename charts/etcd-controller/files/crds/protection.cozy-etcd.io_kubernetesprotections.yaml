@@ -43,8 +43,9 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          KubernetesProtection reports the health and the backups of the Kubernetes application with the same name. It is in the application's
-          namespace, and has nothing about other control planes on its etcd. The controller maintains it while the TenantControlPlane exists.
+          KubernetesProtection reports the health and the backups of the Kubernetes application with the same name. It is in
+          the application's namespace, and reveals nothing about other control planes on the same etcd. The controller
+          maintains it while the TenantControlPlane exists.
         properties:
           apiVersion:
             description: |-
@@ -64,12 +65,13 @@ spec:
           metadata:
             type: object
           status:
-            description: Status is the assessment. It is not a subresource, so the
-              object is complete from its creation.
+            description: |-
+              Status is the assessment of the application. It is not a subresource, so the controller creates the object
+              together with its status.
             properties:
               attention:
-                description: Attention lists what needs attention, starting with the
-                  health.
+                description: Attention lists the problems that need attention. Problems
+                  with the application's health come first.
                 items:
                   description: Problem is something that needs attention.
                   properties:
@@ -78,52 +80,56 @@ spec:
                         or ChangeLog.
                       type: string
                     command:
-                      description: Command has the arguments of a "kubectl cozy-etcd"
-                        command that explains or fixes it, without the namespace.
+                      description: |-
+                        Command has the arguments of a "kubectl cozy-etcd" command that explains or fixes the problem. The arguments do
+                        not include the namespace.
                       items:
                         type: string
                       type: array
                     message:
-                      description: Message gives the cause, for people.
+                      description: Message describes the cause in human-readable form.
                       type: string
                     reason:
                       description: |-
-                        Reason identifies the problem. It is a value of health or protection, or one of RestoreFailed, CommitRefused, RequestFailed,
-                        RequestStuck, MemberMissing, Unreachable, CertificateOverdue, OldCATrusted, AutoscalerBlocked and StoreUnreadable.
+                        Reason identifies the problem. It is a value of health or protection, or one of RestoreFailed, CommitRefused,
+                        RequestFailed, RequestStuck, MemberMissing, Unreachable, CertificateOverdue, OldCATrusted, AutoscalerBlocked and
+                        StoreUnreadable.
                       type: string
                     warning:
-                      description: Warning marks what may be intended, or is expected
-                        to pass.
+                      description: Warning is true if the problem may be intended,
+                        or is expected to go away without action.
                       type: boolean
                   type: object
                 type: array
               changeLog:
                 description: |-
-                  ChangeLog has the state of the etcd's change log, and the windows in which this application can be restored. It has no plan and no
-                  message, and is not set if the application may not use the etcd's Backups.
+                  ChangeLog has the state of the etcd's change log, and the windows in which this application can be restored. Its
+                  fields plan and message are always empty. It is not set if the application may not use the etcd's Backups.
                 properties:
                   behind:
                     description: Behind means that the log is enabled, but cannot
                       be relied on.
                     type: boolean
                   message:
-                    description: Message is that of the Plan's ChangeLog condition.
+                    description: Message is the message of the Plan's ChangeLog condition.
                     type: string
                   plan:
-                    description: Plan is the Plan that reports on the log. It is empty
-                      if only bases remain.
+                    description: Plan is the name of the Plan that reports on the
+                      log. It is empty if no Plan enables the log any more.
                     type: string
                   reason:
-                    description: Reason is that of the Plan's ChangeLog condition.
+                    description: Reason is the reason of the Plan's ChangeLog condition.
                     type: string
                   through:
-                    description: Through is the time up to which the open log is stored.
-                      An EtcdProtection has it only while the log lags.
+                    description: |-
+                      Through is the time up to which the current log is stored. An EtcdProtection has this field only while the log
+                      lags.
                     format: date-time
                     type: string
                   windows:
-                    description: Windows are the restorable periods, oldest first.
-                      A gap lies between each two.
+                    description: |-
+                      Windows are the periods in which any moment can be restored, oldest first. The time between two windows cannot be
+                      restored from the log.
                     items:
                       description: Window is a period in which any moment can be restored.
                       properties:
@@ -132,8 +138,8 @@ spec:
                             into the window can start.
                           type: integer
                         cause:
-                          description: Cause is why it ends. It is empty while the
-                            window is open and current.
+                          description: Cause explains why the window ends. It is empty
+                            while the window is open and current.
                           type: string
                         end:
                           description: End is the last restorable second. An EtcdProtection
@@ -209,13 +215,14 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               controllerNamespace:
-                description: ControllerNamespace holds the Lease cozy-etcd-protection,
-                  which shows whether the status is current.
+                description: |-
+                  ControllerNamespace is the namespace of the Lease cozy-etcd-protection, which shows whether the status is
+                  current.
                 type: string
               health:
-                description: Health is Healthy, ScaledToZero, Starting, Restoring,
-                  ControlPlaneDown or Unknown, or Degraded or Unavailable if its etcd
-                  is.
+                description: |-
+                  Health is Healthy, ScaledToZero, Starting, Restoring, ControlPlaneDown or Unknown. It is Degraded or Unavailable
+                  if the application's etcd is in that state.
                 type: string
               newestBackup:
                 description: NewestBackup is the application's newest Backup that
@@ -230,8 +237,8 @@ spec:
                     format: date-time
                     type: string
                   verification:
-                    description: Verification is the deepest verification that its
-                      snapshot has passed.
+                    description: Verification is the highest level of verification
+                      that the Backup's snapshot has passed.
                     type: string
                 type: object
               nextRun:
@@ -239,8 +246,9 @@ spec:
                 format: date-time
                 type: string
               protection:
-                description: Protection is Protected, NoBackup, NotRestorable, NoPlan,
-                  PlanNotReady, Overdue, MirrorBehind, ChangeLogBehind or Unknown.
+                description: |-
+                  Protection is Protected, NoBackup, NotRestorable, NoPlan, PlanNotReady, Overdue, MirrorBehind, ChangeLogBehind or
+                  Unknown.
                 type: string
             type: object
         type: object

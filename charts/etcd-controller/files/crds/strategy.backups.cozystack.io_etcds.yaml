@@ -64,8 +64,8 @@ spec:
             properties:
               template:
                 description: |-
-                  Template is rendered for each job. Every string in it is a Go template with the variables .Application (the application object) and
-                  .Parameters (the parameters of the BackupClass entry). A missing key is an error.
+                  Template is rendered for each job. Every string in it is a Go template with the variables .Application (the
+                  application object) and .Parameters (the parameters of the BackupClass entry). A missing key is an error.
                 properties:
                   destination:
                     description: Destination is where snapshots are stored.
@@ -78,9 +78,9 @@ spec:
                             minLength: 1
                             type: string
                           credentialsSecretRef:
-                            description: CredentialsSecretRef refers to a Secret in
-                              the application's namespace with the keys AWS_ACCESS_KEY_ID
-                              and AWS_SECRET_ACCESS_KEY.
+                            description: |-
+                              CredentialsSecretRef refers to a Secret in the application's namespace with the keys AWS_ACCESS_KEY_ID and
+                              AWS_SECRET_ACCESS_KEY.
                             properties:
                               name:
                                 description: Name is the name of the Secret. It can
@@ -101,8 +101,9 @@ spec:
                             type: boolean
                           key:
                             description: |-
-                              Key is the prefix of the object keys, such as "{{ .Application.metadata.namespace }}/{{ .Application.metadata.name }}/". The name of
-                              each snapshot is appended to it, after a slash if the prefix does not end with one.
+                              Key is the prefix of the object keys, such as "{{ .Application.metadata.namespace }}/{{
+                              .Application.metadata.name }}/". The name of each snapshot is appended to it, after a slash if the prefix does
+                              not end with one.
                             type: string
                           region:
                             description: Region is the region of the bucket, if the
