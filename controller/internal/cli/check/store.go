@@ -113,7 +113,8 @@ func (c *checker) checkClasses(ctx context.Context, r *result) (map[string]class
 	}
 
 	if len(entries) == 0 {
-		r.failf("No BackupClass has an entry for kind Etcd. Create a strategy and a class, as in examples/backup.")
+		r.failf("No BackupClass has an entry for kind Etcd. Create a strategy and a class, as in %s.",
+			manual.ExampleBackupClass)
 	}
 	return entries, nil
 }
@@ -214,7 +215,7 @@ func (c *checker) secretProblem(ctx context.Context, key client.ObjectKey, contr
 			return "", nil
 		}
 		return fmt.Sprintf("Secret %s with the store's credentials is missing. "+
-			"Create it, as in examples/backup/credentials.yaml.", key), nil
+			"Create it, as in %s.", key, manual.ExampleCredentials), nil
 	}
 	if err != nil {
 		return "", err
