@@ -121,10 +121,12 @@ func (c *controlPlane) write(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
+	recordRevision := c.tenant.revisions.beginRequest()
 	response, err := c.tenant.etcd.Load().Txn(ctx).If(unchanged).Then(ops...).Else(clientv3.OpGet(guard)).Commit()
 	if err != nil {
 		return
 	}
+	recordRevision(response.Header.Revision)
 	if !response.Succeeded {
 		found := response.Responses[0].GetResponseRange().Kvs
 		if len(found) == 0 || string(found[0].Value) != encode(sequenceKey, to[sequenceKey]) {
@@ -173,10 +175,12 @@ func (r *run) read(c *controlPlane) state {
 	r.await(settles, func() error {
 		ctx, cancel := context.WithTimeout(r.ctx, callTimeout)
 		defer cancel()
+		recordRevision := c.tenant.revisions.beginRequest()
 		response, err := c.tenant.etcd.Load().Get(ctx, c.prefix(), clientv3.WithPrefix())
 		if err != nil {
 			return fmt.Errorf("read %s: %w", c, err)
 		}
+		recordRevision(response.Header.Revision)
 		for _, kv := range response.Kvs {
 			objects = append(objects, kv.Value)
 		}

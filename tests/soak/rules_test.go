@@ -24,6 +24,7 @@ type rule string
 
 const (
 	nothingIsLost   rule = "nothing is lost"
+	revisionIsKept  rule = "the revision is never lowered"
 	promisesAreKept rule = "promises are kept"
 	statusIsTrue    rule = "the status is true"
 	settles         rule = "everything settles"
@@ -147,11 +148,15 @@ func mentions(messages []string, text string) bool {
 	return strings.Contains(strings.Join(messages, "\n"), text)
 }
 
-// checkClients fails if a client has found that etcd lacks its last acknowledged write, or that a good verdict is wrong.
+// checkClients fails if a client has found that etcd lacks its last acknowledged write, that etcd's revision was
+// lowered, or that a good verdict is wrong.
 func (r *run) checkClients() {
 	for _, t := range r.tenants {
 		if err := t.falseHealth.Load(); err != nil {
 			r.broke(statusIsTrue, "%v", *err)
+		}
+		if err := t.revisions.lowered(); err != nil {
+			r.broke(revisionIsKept, "%s: %v", t.Namespace, err)
 		}
 		for _, c := range t.controlPlanes {
 			if err := c.lost.Load(); err != nil {

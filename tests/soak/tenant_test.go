@@ -42,6 +42,7 @@ type tenant struct {
 	committed     time.Time
 	etcd          atomic.Pointer[clientv3.Client]
 	controlPlanes []*controlPlane
+	revisions     revisionRecord
 
 	backups     []source // manual Backups and safety snapshots, which retention keeps
 	disruptions disruptions
