@@ -120,17 +120,48 @@ func loseQuorum(r *run, t *tenant) {
 		time.Sleep(3*flushInterval + clockSlack)
 		through = r.status(t).ChangeLog.Through
 	}
-	r.loseMembers(t, slices.DeleteFunc(members, func(name string) bool { return name == survivor }))
-	began := t.pause()
+	loss := r.loseAllBut(t, survivor, through)
 	r.must(start())
+	r.awaitNoQuorum(t)
+	r.recoverQuorum(t, loss, noFaults())
+}
+
+// quorumLoss is what the model knows of a lost quorum. No write before through may be lost, and none was sent after at.
+type quorumLoss struct {
+	survivor    string
+	through, at time.Time
+}
+
+// loseAllBut loses the other members, and pauses the clients.
+func (r *run) loseAllBut(t *tenant, survivor string, through time.Time) quorumLoss {
+	r.loseMembers(t, slices.DeleteFunc(r.members(t), func(name string) bool { return name == survivor }))
+	return quorumLoss{survivor: survivor, through: through, at: t.pause()}
+}
+
+// loseSettledQuorum lets a tenant settle, and then loses all members but one. It does nothing to a single member.
+func (r *run) loseSettledQuorum(t *tenant) (loss quorumLoss, lost bool) {
+	through := r.awaitProtected(t, false)
+	members := r.members(t)
+	if len(members) < 3 {
+		return quorumLoss{}, false
+	}
+	loss = r.loseAllBut(t, pick(r.rand, members), through)
+	r.awaitNoQuorum(t)
+	return loss, true
+}
+
+func (r *run) awaitNoQuorum(t *tenant) {
 	r.await(statusIsTrue, func() error {
 		if health := r.status(t).Health; health != "NoQuorum" {
 			return fmt.Errorf("%s has lost its quorum, but is %s", t.Namespace, health)
 		}
 		return nil
 	})
+}
 
-	request := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: t.named(r.jobName())}
+// proposeQuorumRecovery creates a request, and waits for its proposal. stale means that the survivor is too far behind.
+func (r *run) proposeQuorumRecovery(t *tenant, name string) (request *opsv1alpha1.EtcdOpsRequest, stale bool) {
+	request = &opsv1alpha1.EtcdOpsRequest{ObjectMeta: t.named(name)}
 	request.Spec.Type, request.Spec.BackupClassName = opsv1alpha1.RecoverFromQuorumLoss, className
 	request.Spec.ClusterRef.Name = harness.ReleaseName
 	r.must(t.Client.Create(r.ctx, request))
@@ -144,21 +175,35 @@ func loseQuorum(r *run, t *tenant) {
 		}
 		return nil
 	})
-	if ready.Reason == opsv1alpha1.ReasonMemberStale {
-		r.logf("denied: %s", ready.Message)
-		r.restoreLatest(t, through)
-		r.must(t.Client.Delete(r.ctx, request))
-		return
+	return request, ready.Reason == opsv1alpha1.ReasonMemberStale
+}
+
+// recoverQuorum recovers from the survivor, or restores if that is too far behind. If a request fails during a fault,
+// the user creates another once the faults have ended.
+func (r *run) recoverQuorum(t *tenant, loss quorumLoss, faults *recoveryFaults) {
+	for attempt := 1; ; attempt++ {
+		request, stale := r.proposeQuorumRecovery(t, fmt.Sprint(r.jobName(), "-attempt-", attempt))
+		if stale {
+			r.logf("denied: %s", request.Status.Message)
+			r.restoreLatest(t, loss.through)
+			r.must(t.Client.Delete(r.ctx, request))
+			return
+		}
+		err := r.runDisturbed(t, faults, "ops", "approve", request.Name, "--yes", "--member", loss.survivor)
+		if err == nil {
+			r.checkRecovered(t, loss.at, period{from: loss.through.Add(-clockSlack), to: loss.at})
+			return
+		}
+		if !r.excuseFailure(faults, err) {
+			r.broke(promisesAreKept, "%v\nThe request was %s: %s", err, request.Status.Phase, request.Status.Message)
+		}
+		r.deleteAndWait(t, request)
 	}
-	if _, err := r.plugin(t, "ops", "approve", request.Name, "--yes", "--member", survivor); err != nil {
-		r.broke(promisesAreKept, "%v\nThe request was %s: %s", err, request.Status.Phase, request.Status.Message)
-	}
-	r.checkRecovered(t, began, period{through.Add(-clockSlack), began})
 }
 
 // loseNamespace deletes the namespace, and recovers it from the bucket. If that is lost too, it uses the mirror. In half of the cases,
 // Kamaji deletes the control planes' data first, so that the change log ends with an emptied etcd.
-func (r *run) loseNamespace(t *tenant, withBucket bool) {
+func (r *run) loseNamespace(t *tenant, withBucket bool, faults *recoveryFaults) {
 	// Protected allows a mirror to be six hours behind.
 	promised := period{from: r.awaitProtected(t, r.sudden() && !withBucket).Add(-clockSlack)}
 	if withBucket {
@@ -189,7 +234,7 @@ func (r *run) loseNamespace(t *tenant, withBucket bool) {
 	}
 
 	lost := promised.to
-	promised = r.recoverTenant(t, withBucket, emptied, promised, backups)
+	promised = r.recoverTenant(t, withBucket, emptied, promised, backups, faults)
 	r.login(t)
 	for _, c := range t.controlPlanes {
 		recovered := r.checkRestored(c, lost, c.data.during(promised))
@@ -256,9 +301,11 @@ var (
 
 // recoverTenant runs "recover", and returns the period whose data it must have restored. The command may refuse once, if a control plane
 // was deleted. The user then follows its advice: to undo the deletions that were the disaster, and to accept those before the RPO.
-func (r *run) recoverTenant(t *tenant, fromMirror, emptied bool, promised period, backups []backupsv1alpha1.Backup) period {
+func (r *run) recoverTenant(
+	t *tenant, fromMirror, emptied bool, promised period, backups []backupsv1alpha1.Backup, faults *recoveryFaults,
+) period {
 	args := append([]string{"recover", "--yes", t.includeAll()}, r.env.RecoverFlags(fromMirror)...)
-	_, err := r.plugin(t, args...)
+	err := r.runRecover(t, faults, args)
 	if err == nil {
 		return promised
 	}
@@ -273,10 +320,23 @@ func (r *run) recoverTenant(t *tenant, fromMirror, emptied bool, promised period
 		}
 	}
 	r.logf("following the advice %q, because %v", advice[0], err)
-	if _, err := r.plugin(t, append(args, advice[1:]...)...); err != nil {
+	if err := r.runRecover(t, faults, append(args, advice[1:]...)); err != nil {
 		r.broke(promisesAreKept, "following the advice %q: %v", advice[0], err)
 	}
 	return promised
+}
+
+// runRecover runs "recover". The user repeats it after it has failed during a fault.
+func (r *run) runRecover(t *tenant, faults *recoveryFaults, args []string) error {
+	for {
+		err := r.runDisturbed(t, faults, args...)
+		if err == nil {
+			return nil
+		}
+		if !r.excuseFailure(faults, err) {
+			return err
+		}
+	}
 }
 
 // advised returns the time of a target or a Backup, and the period whose data it has. An unlisted Backup was taken during the disaster.

@@ -66,6 +66,15 @@ type environment interface {
 	Upgrade(ctx context.Context, downtime time.Duration) error
 }
 
+// storeBlocker is an environment that can keep a tenant's Pods from the store. A real cluster is none, because its
+// network plugin may ignore NetworkPolicies.
+type storeBlocker interface {
+	// BlockStore affects the Pods of one namespace. The controller and its workers still reach the store.
+	BlockStore(namespace string) (unblock func())
+	// CreateStorageClass creates a class to which a blocked tenant can try to migrate.
+	CreateStorageClass(ctx context.Context, name string) error
+}
+
 type program string
 
 const (

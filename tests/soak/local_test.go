@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -35,9 +36,12 @@ type local struct {
 	logs     string
 	programs map[program]*child
 	stopped  map[client.ObjectKey]int // by how many faults each member is stopped
+	blocked  map[string]bool          // the namespaces whose Pods cannot reach the store
 	// upgrade switches to the current programs. It is nil unless those of a release run.
 	upgrade func()
 }
+
+var _ storeBlocker = (*local)(nil)
 
 type child struct {
 	sync.Mutex
@@ -55,6 +59,7 @@ func startLocal(t *testing.T, logs string) *local {
 	l := &local{
 		platform: startPlatform(t, prepared, s3.Loopback), logs: logs,
 		programs: map[program]*child{controller: {}, writer: {}}, stopped: map[client.ObjectKey]int{},
+		blocked: map[string]bool{},
 	}
 	if dir := os.Getenv("SOAK_RELEASE"); dir != "" {
 		binary, plugin := l.Binary, l.plugin
@@ -66,6 +71,11 @@ func startLocal(t *testing.T, logs string) *local {
 			l.mu.Lock()
 			defer l.mu.Unlock()
 			return l.stopped[client.ObjectKey{Namespace: namespace, Name: pod}] > 0
+		}
+		p.BlockStore = func(namespace, _ string) bool {
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			return l.blocked[namespace]
 		}
 	})
 	for p, c := range l.programs {
@@ -187,6 +197,21 @@ func (l *local) StopMember(_ context.Context, namespace, member string) (start f
 	_ = count(1)
 	_ = l.Operator.KillMember(namespace, member) // it may be down already
 	return func() error { return count(-1) }, nil
+}
+
+func (l *local) BlockStore(namespace string) (unblock func()) {
+	setBlocked := func(blocked bool) {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.blocked[namespace] = blocked
+	}
+	setBlocked(true)
+	return func() { setBlocked(false) }
+}
+
+func (l *local) CreateStorageClass(ctx context.Context, name string) error {
+	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: name}, Provisioner: "cozy-etcd.test/loopback"}
+	return l.Client.Create(ctx, class)
 }
 
 func (l *local) StopOperator(ctx context.Context) (start func() error, err error) {

@@ -151,14 +151,21 @@ func (r *run) do(l line) {
 	r.logf("step %d: %s", len(r.done.lines), l)
 	s, t := stepNamed(l.step), r.tenants[slices.Index(tenantNames, l.tenant)]
 	r.rand = rand.New(rand.NewPCG(l.seed, 0))
-	for _, other := range r.tenants {
-		if s.effect == sharedFault || s.effect != harmless && other == t {
-			other.disrupt(s.effect)
-		}
-	}
-	s.do(r, t)
+	r.apply(s, t)
 	r.checkClients()
 	r.checkHealth(t)
+}
+
+// apply runs a step, and tells the tenants that it affects what their rules must allow for.
+func (r *run) apply(s step, t *tenant) {
+	if s.effect == sharedFault {
+		for _, affected := range r.tenants {
+			affected.disrupt(s.effect)
+		}
+	} else if s.effect != harmless {
+		t.disrupt(s.effect)
+	}
+	s.do(r, t)
 }
 
 func (r *run) logf(format string, args ...any) {

@@ -55,36 +55,50 @@ var steps = []step{
 	{"kill-writer", 3, sharedFault, func(r *run, _ *tenant) { r.kill(writer) }},
 	{"kill-member", 3, fault, killMember},
 	{"fill-etcd", 2, fault, fillEtcd},
-	{"slow-store", 1, sharedFault, func(r *run, _ *tenant) { r.endLater(r.env.SlowStore()) }},
-	{"stop-store", 2, sharedFault, func(r *run, _ *tenant) { r.endLater(r.env.StopStore()) }},
+	{"slow-store", 1, sharedFault, slowStore},
+	{"stop-store", 2, sharedFault, stopStore},
 	{"add-quota", 2, fault, addQuota},
 	{"add-policy", 2, fault, addPolicy},
 
 	{"lose-object", 2, restarts, loseObject},
 	{"lose-quorum", 2, restarts, loseQuorum},
 	{"lose-volumes", 1, restarts, loseVolumes},
-	{"lose-namespace", 2, restarts, func(r *run, t *tenant) { r.loseNamespace(t, false) }},
-	{"lose-bucket", 2, restarts, func(r *run, t *tenant) { r.loseNamespace(t, true) }},
+	{"lose-namespace", 2, restarts, func(r *run, t *tenant) { r.loseNamespace(t, false, noFaults()) }},
+	{"lose-bucket", 2, restarts, func(r *run, t *tenant) { r.loseNamespace(t, true, noFaults()) }},
 
 	{"expire-certificate", 0, fault, expireCertificate},
 	{"stop-operator", 0, sharedFault, stopOperator},
 	{"withdraw-sharing", 0, harmless, withdrawSharing},
+	{"block-restore", 0, restarts, blockRestore},
+	{"block-quorum-recovery", 0, restarts, blockQuorumRecovery},
+	{"block-migration", 0, fault, blockMigration},
 
 	{"undelete", 0, harmless, undelete},
 	{"restore-application", 0, harmless, restoreApplication},
 	{"restore-predecessor", 0, harmless, restorePredecessor},
 	{"kill-workers", 0, fault, killWorkers},
+	{"disturb-quorum-recovery", 0, restarts, disturbQuorumRecovery},
+	{"disturb-recover", 0, restarts, disturbRecover},
+	{"disturb-recover-from-mirror", 0, restarts, disturbRecoverFromMirror},
 	{"upgrade", 0, sharedFault, upgrade},
 	{"settle", 0, harmless, settleAndDryRun},
 }
 
-// outages are the steps that last until the status shows them. Each gets a round of its own.
-var outages = []string{"expire-certificate", "stop-operator", "withdraw-sharing"}
+// outages are the steps that last until the status or a refusal shows them. Each gets a round of its own.
+var outages = []string{
+	"expire-certificate", "stop-operator", "withdraw-sharing",
+	"block-restore", "block-quorum-recovery", "block-migration",
+}
 
 // variants replace a step whose seed is odd, except in a run of a release. So a seed keeps the steps that found a fault of that release.
 var variants = map[string]string{
-	"restore-namespace": "undelete", "restore-control-plane": "restore-application", "recreate-control-plane": "restore-predecessor",
-	"kill-member": "kill-workers",
+	"restore-namespace":      "undelete",
+	"restore-control-plane":  "restore-application",
+	"recreate-control-plane": "restore-predecessor",
+	"kill-member":            "kill-workers",
+	"lose-quorum":            "disturb-quorum-recovery",
+	"lose-namespace":         "disturb-recover",
+	"lose-bucket":            "disturb-recover-from-mirror",
 }
 
 func stepNamed(name string) step {
@@ -271,16 +285,21 @@ func rotateCredentials(r *run, t *tenant) {
 }
 
 // kill kills a program during one of the next steps, and starts it again up to 15 seconds later.
-func (r *run) kill(p program) {
+func (r *run) kill(p program) { r.killWithin(p, 8*time.Second) }
+
+func (r *run) killWithin(p program, limit time.Duration) {
 	downtime := r.upTo(15 * time.Second)
 	restart := func() error { return r.env.Kill(r.ctx, p, downtime) }
-	r.after(r.upTo(8*time.Second), func() error {
+	r.after(r.upTo(limit), func() error {
 		if p == controller {
 			return r.restartController(restart)
 		}
 		return restart()
 	})
 }
+
+func slowStore(r *run, _ *tenant) { r.endLater(r.env.SlowStore()) }
+func stopStore(r *run, _ *tenant) { r.endLater(r.env.StopStore()) }
 
 func killMember(r *run, t *tenant) {
 	if members := r.members(t); len(members) > 0 {

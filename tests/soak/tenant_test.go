@@ -193,6 +193,7 @@ func (r *run) deleteAndWait(t *tenant, o client.Object) {
 
 // Exit codes of the plugin.
 const (
+	exitKilled   = -1 // as package os reports a signal
 	exitNegative = 3
 	exitNotFound = 5
 )
@@ -216,21 +217,58 @@ func exitedWith(err error, code int) bool {
 // plugin runs a command in the tenant's namespace, and returns its standard output.
 func (r *run) plugin(t *tenant, args ...string) ([]byte, error) {
 	r.Helper()
+	return r.awaitPlugin(r.startPlugin(t, args...))
+}
+
+// pluginCall is a command of the plugin that runs in the background. Its results are set once ended is closed.
+type pluginCall struct {
+	cmd   *exec.Cmd
+	ended chan struct{}
+
+	stdout, stderr bytes.Buffer
+	err            error
+	timedOut       bool
+}
+
+func (r *run) startPlugin(t *tenant, args ...string) *pluginCall {
+	r.Helper()
 	ctx, cancel := context.WithTimeout(r.ctx, r.patience)
-	defer cancel()
-	var stderr bytes.Buffer
-	cmd := r.env.Plugin(ctx, slices.Concat(args, []string{"-n", t.Namespace})...)
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if _, exited := errors.AsType[*exec.ExitError](err); !exited {
-		r.must(err)
-		return out, nil
+	call := &pluginCall{
+		cmd:   r.env.Plugin(ctx, slices.Concat(args, []string{"-n", t.Namespace})...),
+		ended: make(chan struct{}),
 	}
-	err = &exitError{cmd.Args[1:], cmd.ProcessState.ExitCode(), stderr.String() + string(out)}
-	if ctx.Err() != nil {
+	call.cmd.Stdout = &call.stdout
+	call.cmd.Stderr = &call.stderr
+	if err := call.cmd.Start(); err != nil {
+		cancel()
+		r.must(err)
+	}
+	go func() {
+		defer close(call.ended)
+		defer cancel()
+		call.err = call.cmd.Wait()
+		call.timedOut = ctx.Err() != nil
+	}()
+	return call
+}
+
+// awaitPlugin waits until a command has ended, and returns its standard output.
+func (r *run) awaitPlugin(call *pluginCall) ([]byte, error) {
+	r.Helper()
+	<-call.ended
+	if _, exited := errors.AsType[*exec.ExitError](call.err); !exited {
+		r.must(call.err)
+		return call.stdout.Bytes(), nil
+	}
+	err := &exitError{
+		args:   call.cmd.Args[1:],
+		code:   call.cmd.ProcessState.ExitCode(),
+		output: call.stderr.String() + call.stdout.String(),
+	}
+	if call.timedOut {
 		r.timedOut(settles, err)
 	}
-	return out, err
+	return call.stdout.Bytes(), err
 }
 
 // status is the output of the command "status".
