@@ -48,6 +48,19 @@ func TestStoredStateOpens(t *testing.T) {
 	require.ErrorContains(t, err, "its name does not match")
 }
 
+func TestAStoredFlushRequestIsRead(t *testing.T) {
+	cm := &corev1.ConfigMap{Data: map[string]string{
+		"namespace":    "tenant-a",
+		"application":  "etcd",
+		"flushRequest": `"2026-12-30T07:03:59.038875Z"`,
+	}}
+	cm.Name = Name("tenant-a", "etcd")
+
+	s, err := Decode(cm)
+	require.NoError(t, err)
+	assert.Equal(t, "2026-12-30T07:03:59.038875Z", s.FlushRequest.Format(time.RFC3339Nano))
+}
+
 func TestHeadMovesOnlyFromTheVersionThatWasRead(t *testing.T) {
 	ctx, c := t.Context(), fake.NewClientBuilder().Build()
 	s, found, err := Get(ctx, c, system, "tenant-a", "etcd")
