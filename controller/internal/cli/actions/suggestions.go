@@ -26,7 +26,7 @@ var inheritedOptions = []string{
 
 // The headings above the suggested commands, before and after the undelete has run.
 const (
-	titleInPlace    = "This undelete does not bring back the whole deletion. In its place, or afterwards:"
+	titleInPlace    = "This undelete does not bring back the whole deletion. Run this instead, or afterwards:"
 	titleNotInPlace = "This undelete does not bring back the whole deletion. Let it run, and then:"
 	titleAfterwards = "The undelete does not cover the whole deletion. Next:"
 )
@@ -70,9 +70,27 @@ func (r *restoration) suggestions(findings *report.Report, when suggestionTime) 
 			steps = append(steps, hint.Step{Text: suggestion.Purpose + advice})
 			continue
 		}
-		steps = append(steps, hint.Step{Text: suggestion.Purpose + ":", Command: r.hints.Plugin(args...)})
+		text := suggestion.Purpose + pauseNote(suggestion, when) + ":"
+		steps = append(steps, hint.Step{Text: text, Command: r.hints.Plugin(args...)})
 	}
 	return steps
+}
+
+// pauseNote tells the user that a suggested undelete of a namespace can stop the API servers. It is empty for all other
+// suggestions.
+func pauseNote(suggestion checkpoint.Suggestion, when suggestionTime) string {
+	if suggestion.Selection.Undelete.Type != "namespaces" {
+		return ""
+	}
+	if followsUndelete(suggestion, when) {
+		return " (this stops the API servers)"
+	}
+	return " (if the namespace exists, this stops the API servers, and --yes needs --pause-control-plane)"
+}
+
+// followsUndelete reports whether a suggested command runs after the user's undelete, so that the namespace exists.
+func followsUndelete(suggestion checkpoint.Suggestion, when suggestionTime) bool {
+	return when == afterUndelete || suggestion.Afterwards
 }
 
 // printSuggestionsBeforeUndelete prints the suggestions of an undelete that has not run yet. findings may be nil.
@@ -109,8 +127,7 @@ func (r *restoration) suggestedArgs(
 	options := r.suggestedOptions(suggestion)
 	object := suggestion.Selection.Undelete
 	undeletesNamespace := object.Type == "namespaces"
-	namespaceExists := when == afterUndelete || suggestion.Afterwards
-	if undeletesNamespace && namespaceExists {
+	if undeletesNamespace && followsUndelete(suggestion, when) {
 		options[restoreflags.PauseControlPlane] = true
 	}
 

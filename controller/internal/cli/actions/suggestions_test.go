@@ -58,3 +58,12 @@ func TestASuggestedCommandNamesTheSameControlPlane(t *testing.T) {
 		assert.Equal(t, c.want, strings.Join(r.suggestedArgs(c.suggestion, "found", c.when), " "))
 	}
 }
+
+func TestASuggestedUndeleteOfANamespaceMentionsThePause(t *testing.T) {
+	namespace := checkpoint.Suggestion{Selection: checkpoint.Selection{Undelete: checkpoint.Object{Type: "namespaces", Name: "shop"}}}
+	assert.Contains(t, pauseNote(namespace, inPlaceOfUndelete), "--yes needs --pause-control-plane")
+	assert.Equal(t, " (this stops the API servers)", pauseNote(namespace, afterUndelete))
+
+	secret := checkpoint.Suggestion{Selection: checkpoint.Selection{Undelete: checkpoint.Object{Type: "secrets", Name: "a"}}}
+	assert.Empty(t, pauseNote(secret, afterUndelete))
+}

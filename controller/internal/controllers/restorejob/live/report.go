@@ -27,10 +27,14 @@ func completeReport(ctx context.Context, rc *steps.Context, out *report.Report) 
 		return nil
 	}
 
+	// A restore that is refused for lack of a pause can only run with one, so its report forecasts that downtime.
+	needsPause := rc.Checkpoint.Findings.Scope.Reason == backupsv1alpha1.ReasonPauseNeeded
+	stopsAPIServers := rc.Checkpoint.ScalesDown() || needsPause
+
 	out.Scope.KeepsRunning = true
 	for _, controlPlane := range rc.State.Live.ControlPlanes {
 		running := controlPlane.WantsServers || hasAPIServers(controlPlane)
-		if running && rc.Checkpoint.ScalesDown() {
+		if running && stopsAPIServers {
 			out.Scope.KeepsRunning = false
 			out.Scope.StartupSeconds = max(out.Scope.StartupSeconds, int64(controlPlane.Startup.Seconds()))
 		}
