@@ -35,7 +35,7 @@ func (s *session) printPlan(tenants []*tenant) {
 	}
 	if len(s.signingKeys) > 0 {
 		keyIDs := slices.Sorted(maps.Keys(s.signingKeys))
-		s.Notef("From now on, the controller trusts change logs that are signed with key %s.\n",
+		s.Notef("If you continue, the controller will permanently trust change logs that are signed with key %s.\n",
 			strings.Join(keyIDs, " or "))
 	}
 
