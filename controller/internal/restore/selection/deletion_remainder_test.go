@@ -16,10 +16,9 @@ import (
 // search returns the checkpoint and the warnings of an undelete. If revisionsBeforeBase is not 0, a base follows that
 // many revisions, and the log after the base is read first, as a part of its own.
 func (r *recording) search(of checkpoint.Object, revisionsBeforeBase int) (*checkpoint.Checkpoint, string) {
-	deleted, history := r.history(of)
+	_, history := r.history(of)
 	if revisionsBeforeBase > 0 {
-		var err error
-		deleted, _, err = LookUp(of, r.live(), prefix)
+		deleted, _, err := LookUp(of, r.live(), prefix)
 		require.NoError(r.t, err)
 
 		newer := deleted.History(time.Unix(0, 0))
