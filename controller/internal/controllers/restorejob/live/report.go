@@ -29,12 +29,10 @@ func completeReport(ctx context.Context, rc *steps.Context, out *report.Report) 
 
 	// A restore that is refused for lack of a pause can only run with one, so its report forecasts that downtime.
 	needsPause := rc.Checkpoint.Findings.Scope.Reason == backupsv1alpha1.ReasonPauseNeeded
-	stopsAPIServers := rc.Checkpoint.ScalesDown() || needsPause
-
-	out.Scope.KeepsRunning = true
+	out.Scope.KeepsRunning = !needsPause
 	for _, controlPlane := range rc.State.Live.ControlPlanes {
 		running := controlPlane.WantsServers || hasAPIServers(controlPlane)
-		if running && stopsAPIServers {
+		if running && rc.Checkpoint.ScalesDown() {
 			out.Scope.KeepsRunning = false
 			out.Scope.StartupSeconds = max(out.Scope.StartupSeconds, int64(controlPlane.Startup.Seconds()))
 		}
