@@ -9,6 +9,7 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
@@ -17,6 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/proving"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
@@ -229,6 +231,9 @@ func (d *demo) status(ctx context.Context) error {
 	if err := d.tenant.AwaitProof(ctx, backupName, backupsv1alpha1.ProofVerified, time.Minute); err != nil {
 		return err
 	}
+	if err := d.awaitAssessment(ctx); err != nil {
+		return err
+	}
 	output, err := d.kubectl(ctx, "", "status")
 	if err != nil {
 		return err
@@ -237,6 +242,25 @@ func (d *demo) status(ctx context.Context) error {
 		return fmt.Errorf("the status does not name Backup %s", backupName)
 	}
 	d.report.passed("the etcd is healthy, and its newest verified Backup is %s", backupName)
+	return nil
+}
+
+// awaitAssessment waits until the controller has assessed everything that has happened so far, which it confirms by
+// renewing a Lease. Before the first renewal, the plugin reports the protection as unknown.
+func (d *demo) awaitAssessment(ctx context.Context) error {
+	began := time.Now()
+	key := client.ObjectKey{Namespace: harness.SystemNamespace, Name: protectionv1alpha1.LeaseName}
+	isRenewed := func(ctx context.Context) (bool, error) {
+		lease := &coordinationv1.Lease{}
+		if err := d.env.Client.Get(ctx, key, lease); err != nil {
+			return false, client.IgnoreNotFound(err)
+		}
+		return lease.Spec.RenewTime != nil && lease.Spec.RenewTime.After(began), nil
+	}
+
+	if err := wait.PollUntilContextTimeout(ctx, harness.Poll, 2*time.Minute, true, isRenewed); err != nil {
+		return fmt.Errorf("waiting for the controller to renew Lease %s: %w", key, err)
+	}
 	return nil
 }
 
