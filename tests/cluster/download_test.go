@@ -4,7 +4,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -24,15 +23,12 @@ func TestDownload(t *testing.T) {
 }
 
 func testPodsBlockedFromStore(t *testing.T, c *cluster) {
-	if setting("BLOCK_STORE", "") == "" || setting("UNBLOCK_STORE", "") == "" {
-		t.Skip("needs BLOCK_STORE and UNBLOCK_STORE; see README.md")
-	}
+	needStoreFirewall(t)
 	tn := c.installLight(t, nil)
 	backup := tn.backUpThenChange(tn)
 	tn.awaitVerified(backup)
 
-	tn.runFirewallCommand("BLOCK_STORE")
-	unblock := sync.OnceFunc(func() { tn.runFirewallCommand("UNBLOCK_STORE") })
+	unblock := tn.blockStore()
 	defer unblock()
 	tn.requireDownloadRefused(backup, "cannot reach the store")
 
