@@ -4,11 +4,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
 )
 
 // checkout is the root of the repository, where the reader pastes the commands.
@@ -77,7 +79,11 @@ func (tn *tenant) paste(page string) string {
 		prelude = helmForRegistry(t)
 		address = registry(t)
 	}
-	variables := append(tn.storeVariables(), "REGISTRY="+address, "CLUSTER_DOMAIN="+setting("CLUSTER_DOMAIN", "cluster.local"))
+	variables := append(tn.storeVariables(),
+		"REGISTRY="+address,
+		"IMAGE_PLATFORMS="+strings.Join(tn.nodeArchitectures(), ","),
+		"CLUSTER_DOMAIN="+setting("CLUSTER_DOMAIN", "cluster.local"),
+	)
 	for _, variable := range variables {
 		name, _, _ := strings.Cut(variable, "=")
 		require.Contains(t, blocks[0], " "+name+"=", "the page must ask the reader for each variable")
@@ -88,6 +94,8 @@ func (tn *tenant) paste(page string) string {
 	require.NoError(t, err)
 	variables = append(variables, "GOPATH="+t.TempDir(), "GOBIN=", "GOMODCACHE="+strings.TrimSpace(string(modules)))
 	variables = append(variables, "KUBECONFIG="+explicitKubeconfig(t), "AWS_SESSION_TOKEN=")
+	// The reader's shell has none of the flags with which the Makefile compiles tests.
+	variables = append(variables, "GOFLAGS=", "MAKEFLAGS=")
 
 	script := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", prelude+strings.Join(blocks[1:], ""))
 	script.Dir = checkout
@@ -96,4 +104,15 @@ func (tn *tenant) paste(page string) string {
 	t.Logf("%s", output)
 	require.NoError(t, err)
 	return string(output)
+}
+
+// nodeArchitectures returns the architectures of the cluster's nodes, each once.
+func (tn *tenant) nodeArchitectures() (architectures []string) {
+	nodes := &corev1.NodeList{}
+	require.NoError(tn.t, tn.List(tn.t.Context(), nodes))
+	for _, node := range nodes.Items {
+		architectures = append(architectures, node.Status.NodeInfo.Architecture)
+	}
+	slices.Sort(architectures)
+	return slices.Compact(architectures)
 }
