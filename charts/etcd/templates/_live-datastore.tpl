@@ -6,18 +6,30 @@
   {{- $annotations := $store.metadata.annotations | default dict -}}
   {{- $owner := printf "%s/%s" (get $annotations "meta.helm.sh/release-namespace") (get $annotations "meta.helm.sh/release-name") -}}
   {{- if and (ne $owner "/") (ne $owner (printf "%s/%s" .Release.Namespace .Release.Name)) -}}
-    {{- fail (printf "dataStore.name: DataStore %q belongs to the release %s; set dataStore.name to a name of your own, or dataStore.enabled to false" $name $owner) -}}
+    {{- fail (printf "dataStore.name: DataStore %q belongs to the release %s; %s" $name $owner (include "etcd.live.dataStoreTaken" .)) -}}
   {{- end -}}
   {{- /* Helm refuses a DataStore without a release, but Flux adopts it, which would move its control planes to this etcd. */}}
   {{- $endpoints := dig "spec" "endpoints" list $store | join ", " -}}
   {{- if and (eq $owner "/") (not (contains (printf ".%s.svc" .Release.Namespace) $endpoints)) -}}
-    {{- fail (printf "dataStore.name: DataStore %q already exists and points to %s; set dataStore.name to a name of your own, or dataStore.enabled to false" $name $endpoints) -}}
+    {{- fail (printf "dataStore.name: DataStore %q already exists and points to %s; %s" $name $endpoints (include "etcd.live.dataStoreTaken" .)) -}}
   {{- end -}}
   {{- $hint := "it stays until no TenantControlPlane uses it; delete or move those first" -}}
   {{- if not (dig "status" "usedBy" list $store) -}}
     {{- $hint = printf "wait a moment. If it stays, Kamaji is older than 26.4.4 and does not finalize an unused DataStore. If no TenantControlPlane refers to it, run kubectl patch datastore %s --type=json -p '[{\"op\":\"remove\",\"path\":\"/metadata/finalizers\"}]'" $name -}}
   {{- end -}}
   {{- include "etcd.live.terminating" (dict "kind" "DataStore" "object" $store "hint" $hint) -}}
+{{- end -}}
+{{- end }}
+
+{{/*
+etcd.live.dataStoreTaken: the remedy if the DataStore's name is taken. On Cozystack, Kubernetes applications always use the DataStore that
+is named after the tenant's namespace. With another name, the install would succeed, but they would store their data in the other etcd.
+*/}}
+{{- define "etcd.live.dataStoreTaken" -}}
+{{- if and .Values._namespace (eq (include "etcd.dataStoreName" .) .Release.Namespace) -}}
+ask an administrator to free that name, and create no Kubernetes application until then. Another dataStore.name does not help: on Cozystack, this tenant's applications would still store their data in the other etcd. See {{ include "etcd.reserved.manual" . }}
+{{- else -}}
+set dataStore.name to a name of your own, or dataStore.enabled to false
 {{- end -}}
 {{- end }}
 

@@ -161,3 +161,25 @@ tests:
         template: checks.yaml
       - matchRegexRaw: {pattern: 'WARNING dataStore.name: '}
         template: NOTES.txt
+  - it: advises no other name to a tenant whose own DataStore belongs to another release
+    template: checks.yaml
+    kubernetesProvider: &taken
+      scheme: *scheme
+      objects:
+        - {apiVersion: kamaji.clastix.io/v1alpha1, kind: DataStore, metadata: {name: tenant-a, annotations: {meta.helm.sh/release-name: etcd, meta.helm.sh/release-namespace: tenant-b}}}
+    asserts:
+      - failedTemplate: {errorPattern: 'belongs to the release tenant-b/etcd; ask an administrator to free that name.*Another dataStore.name does not help.*See https://'}
+  - it: advises no other name to a tenant whose own DataStore points elsewhere
+    template: checks.yaml
+    kubernetesProvider:
+      scheme: *scheme
+      objects:
+        - {apiVersion: kamaji.clastix.io/v1alpha1, kind: DataStore, metadata: {name: tenant-a}, spec: {endpoints: ["etcd.tenant-b.svc:2379"]}}
+    asserts:
+      - failedTemplate: {errorPattern: 'points to etcd.tenant-b.svc:2379; ask an administrator to free that name'}
+  - it: advises another name outside Cozystack
+    set: {_namespace: null}
+    template: checks.yaml
+    kubernetesProvider: *taken
+    asserts:
+      - failedTemplate: {errorPattern: 'set dataStore.name to a name of your own'}
