@@ -30,6 +30,11 @@ const (
 
 	provideDefaultBucket = "Enable seaweedfs and ingress in the Tenant of tenant-root, " +
 		"or set the platform's backupStorage to another S3 store. See " + manual.FreshCozystack
+
+	// Cozystack creates defaultCredentials only for a bucket that it provisions itself.
+	provideDefaultSource = "If the platform's backupStorage already names another S3 store, " +
+		"create the Secret with the keys accessKey, secretKey, endpoint and bucketName. " +
+		"Otherwise Cozystack has no bucket for backups yet. " + provideDefaultBucket
 )
 
 // classEntry is what a BackupClass configures for etcds.
@@ -241,7 +246,7 @@ func (c *checker) checkCredentialsSource(ctx context.Context, r *result) error {
 	if apierrors.IsNotFound(err) {
 		remedy := "Create it with the keys accessKey and secretKey, or correct that chart value."
 		if key.String() == defaultCredentials {
-			remedy = "It belongs to Cozystack's bucket for backups. " + provideDefaultBucket
+			remedy = provideDefaultSource
 		}
 		r.failf("Secret %s, which controller.credentialsSource names, is missing. %s", key, remedy)
 		return nil

@@ -51,6 +51,11 @@ func TestTheSourceOfSharedCredentialsIsRead(t *testing.T) {
 			outcome: failed,
 			finding: bucketAdvice,
 		},
+		"missing although backupStorage names another store": {
+			source:  "tenant-root/bucket-cozy-backups-system-credentials",
+			outcome: failed,
+			finding: "already names another S3 store, create the Secret with the keys accessKey, secretKey",
+		},
 		"with other keys": {
 			source:  "platform/s3",
 			data:    map[string][]byte{"AWS_ACCESS_KEY_ID": []byte("id"), "AWS_SECRET_ACCESS_KEY": []byte("hunter2")},
