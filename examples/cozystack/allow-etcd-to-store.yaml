@@ -2,7 +2,8 @@
 # tenant from tenant-root's ingress, and every tenant below the root from the Services of tenant-root.
 #
 # The label selects members, snapshot Jobs and the Pods of download checks. A tenant that can create Pods can set it too.
-# Keep only the rule for the endpoint that your BackupClass names.
+# Keep only the rule for the endpoint that your BackupClass names. For another store in the cluster, put the namespace,
+# the labels and the port of its Pods into the second rule.
 apiVersion: cilium.io/v2
 kind: CiliumClusterwideNetworkPolicy
 metadata:
@@ -11,8 +12,9 @@ spec:
   endpointSelector:
     matchExpressions:
       - {key: etcd-operator.cozystack.io/cluster, operator: Exists}
-      # Only tenants: in a namespace without policies, this policy would deny all other egress.
-      - {key: "k8s:io.cilium.k8s.namespace.labels.tenant.cozystack.io/tenant-root", operator: Exists}
+      # Only tenants: in a namespace without policies, this policy would deny all other egress. Every tenant's
+      # namespace has this label. The labels below tenant.cozystack.io are missing from tenant-root.
+      - {key: "k8s:io.cilium.k8s.namespace.labels.namespace.cozystack.io/host", operator: Exists}
   egress:
     # The endpoint is https://s3.DOMAIN, at the ingress of tenant-root.
     - toEndpoints:
