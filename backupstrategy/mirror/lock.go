@@ -15,6 +15,9 @@ import (
 // snapshot.
 const metadataLockFailed = "cozy-etcd-lock-failed"
 
+// minPartBytes is the smallest part that S3 allows. A smaller object is always written with a single request.
+const minPartBytes = 5 << 20
+
 // lockFailedError reports that a version was stored without its lock, and that locking it afterwards failed too.
 type lockFailedError struct {
 	version string
@@ -68,6 +71,26 @@ func (b Bucket) ensureLock(ctx context.Context, key string, info store.Info, loc
 		return &lockFailedError{version: info.Version, cause: lockNotConfirmed(key)}
 	}
 	return nil
+}
+
+// LockSegment locks a listed segment that WriteSegment has left without any lock. A large segment may get its lock only
+// after its upload, and that step can fail or be interrupted. A segment counts as copied only after this call. For a
+// small segment, or a lock that has ended, it sends no request.
+func (b Bucket) LockSegment(ctx context.Context, segment SegmentEntry, lock store.Lock, now time.Time) error {
+	if segment.SizeBytes < minPartBytes || !lock.Until.After(now) {
+		return nil
+	}
+	info, err := b.Store.Head(ctx, segment.Key)
+	if err != nil {
+		return err
+	}
+
+	wasLocked := !info.LockedUntil.IsZero()
+	predatesObjectLock := info.Version == ""
+	if wasLocked || predatesObjectLock {
+		return nil
+	}
+	return b.ensureLock(ctx, segment.Key, info, lock)
 }
 
 // discardUnlocked replaces a snapshot with an empty marker after its lock has failed. On the next attempt, probeLock

@@ -50,8 +50,19 @@ func TestACopyIsLockedAfterAnUploadThatIgnoredTheLock(t *testing.T) {
 
 	t.Run("the store locks the version", func(t *testing.T) { requireLockedCopy(t, request("accepted")) })
 
+	setsLock := func(r *http.Request) bool { return r.URL.Query().Has("retention") }
+	t.Run("a temporary error of the lock is retried without another upload", func(t *testing.T) {
+		retrying := s.config
+		retrying.MaxAttempts = 2
+		withoutRetries := s.Store
+		s.Store = ignoresLockOfData{s3.New(retrying)}
+		defer func() { s.Store = withoutRetries }()
+
+		s.proxy.Inject(envs3.Fault{Match: setsLock, Status: http.StatusServiceUnavailable, Code: "SlowDown", Times: 1})
+		requireLockedCopy(t, request("delayed"))
+	})
+
 	t.Run("a version that cannot be locked is removed, and not uploaded again", func(t *testing.T) {
-		setsLock := func(r *http.Request) bool { return r.URL.Query().Has("retention") }
 		allow := s.proxy.Inject(envs3.Fault{Match: setsLock, Status: http.StatusForbidden, Code: "AccessDenied"})
 		r := request("refused")
 		for range 3 {

@@ -74,18 +74,22 @@ type coverage struct {
 // span is a range of revisions. It excludes from, and includes to.
 type span struct{ from, to int64 }
 
-// list reads the segments of a span from the mirror, unless that was done within a day.
-func (c *coverage) list(ctx context.Context, bucket mirror.Bucket, l mirror.Log, wanted span, now time.Time) error {
+// list reads the segments of a span from the mirror, unless that was done within a day. It completes the lock of a
+// segment whose write has failed or was interrupted.
+func (c *coverage) list(ctx context.Context, to destination, l mirror.Log, wanted span, now time.Time) error {
 	if now.Sub(c.listed) < day {
 		return nil
 	}
 	found := coverage{log: l, listed: now}
-	for entry, err := range bucket.SegmentsAfter(ctx, l, wanted.from) {
+	for entry, err := range to.Bucket.SegmentsAfter(ctx, l, wanted.from) {
 		if err != nil {
 			return err
 		}
 		if entry.From > wanted.to {
 			break
+		}
+		if err := to.Bucket.LockSegment(ctx, entry, to.Protection(entry.Written).Lock, now); err != nil {
+			return err
 		}
 		found.add(entry)
 	}

@@ -156,7 +156,7 @@ func (c *logCopier) copyNow(
 	}
 
 	wanted := span{from: s.verified.Revision, to: p.goal}
-	if err := s.copied.list(ctx, to.Bucket, id, wanted, c.Now()); err != nil {
+	if err := s.copied.list(ctx, to, id, wanted, c.Now()); err != nil {
 		return false, storeError{err}
 	}
 	return c.copySegments(ctx, to, id, s, p)
@@ -281,6 +281,8 @@ func (c *logCopier) copyBatch(
 	}
 	entry, err := to.Bucket.WriteSegment(ctx, s.name, joined, to.Protection(c.Now()))
 	if err != nil {
+		// The segment may be stored without its lock. The next attempt lists the log, so as not to upload it again.
+		s.copied.listed = time.Time{}
 		return storeError{err}
 	}
 	entry.Written = c.Now()
