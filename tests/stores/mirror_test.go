@@ -49,6 +49,10 @@ func (s *target) testMirror(t *testing.T) {
 		require.NoError(t, s.Delete(ctx, bucket.ManifestKey(stored.Name)))
 	}
 
+	copies, err = bucket.ListAll(ctx, "")
+	require.NoError(t, err)
+	require.Len(t, copies, 1)
+
 	manifest, err := bucket.Open(ctx, stored.Name, "", identities)
 	require.NoError(t, err)
 	reader := bucket.Read(ctx, manifest, identities)
@@ -71,6 +75,27 @@ func (s *target) testMirror(t *testing.T) {
 	require.NoError(t, err)
 	_, err = bucket.Stat(ctx, stored.Name)
 	require.ErrorIs(t, err, store.ErrNotFound)
+	pruneLog(t, bucket)
+}
+
+// pruneLog deletes the log of a copy that is gone, as retention does a year later.
+func pruneLog(t *testing.T, bucket mirror.Bucket) {
+	ctx := t.Context()
+	bases, err := bucket.ListBases(ctx)
+	require.NoError(t, err)
+	prunings := mirror.ExpiredLogs(bases, nil, mirror.Retention{MaxAge: time.Hour}, time.Now().AddDate(1, 0, 0))
+	require.Len(t, prunings, 1)
+
+	done, err := bucket.Prune(ctx, prunings[0])
+	require.NoError(t, err)
+	require.True(t, done)
+	for segment, err := range bucket.ListSegments(ctx, prunings[0].Log) {
+		require.NoError(t, err)
+		require.Fail(t, "a segment remains", segment.Key)
+	}
+	bases, err = bucket.ListBases(ctx)
+	require.NoError(t, err)
+	require.Empty(t, bases)
 }
 
 func copySnapshot(t *testing.T, bucket mirror.Bucket, snapshot []byte, protection mirror.Protection) mirror.Stored {
