@@ -26,7 +26,8 @@ type Lister interface {
 	//
 	// The order of directories is undefined. Within a directory, names that first differ in a digit are in ascending
 	// order. No other order is guaranteed, because some stores sort letters and punctuation by the collation of their
-	// database. In a listing of several directories, an object that is written meanwhile may come last.
+	// database. An object that is written meanwhile may come last, unless all names under the prefix begin with a digit
+	// and are in one directory.
 	List(ctx context.Context, prefix string) iter.Seq2[Listed, error]
 }
 

@@ -66,7 +66,7 @@ type Content struct {
 // version.
 type Purger interface {
 	// Purge deletes all versions of an object, if the object exists. It returns a HiddenError if the store refuses to
-	// delete a version.
+	// name or to delete a version.
 	Purge(ctx context.Context, key string) error
 }
 

@@ -21,11 +21,32 @@ func (s *Store) List(ctx context.Context, prefix string) iter.Seq2[store.Listed,
 }
 
 // ListAfter implements store.AfterLister. Some stores leave objects out of a listing without saying so. ListAfter
-// therefore ends with the objects that only a listing of versions shows.
+// therefore ends with the objects that only a second listing shows.
 func (s *Store) ListAfter(ctx context.Context, prefix, after string) iter.Seq2[store.Listed, error] {
 	return func(yield func(store.Listed, error) bool) {
 		seen := newConfirmation(prefix, after)
-		input := awss3.ListObjectsV2Input{Prefix: &prefix, StartAfter: nilIfEmpty(after)}
+		for listed, err := range s.listUnconfirmed(ctx, seen.firstRequest()) {
+			if err != nil {
+				yield(store.Listed{}, err)
+				return
+			}
+			seen.add(listed.Key)
+			if !yield(listed, nil) {
+				return
+			}
+		}
+
+		for missing, err := range s.listMissing(ctx, seen) {
+			if !yield(missing, err) {
+				return
+			}
+		}
+	}
+}
+
+// listUnconfirmed yields the objects that a listing of current objects shows. It stops after an error.
+func (s *Store) listUnconfirmed(ctx context.Context, input awss3.ListObjectsV2Input) iter.Seq2[store.Listed, error] {
+	return func(yield func(store.Listed, error) bool) {
 		for page, err := range s.objectPages(ctx, input) {
 			if err != nil {
 				yield(store.Listed{}, err)
@@ -38,16 +59,9 @@ func (s *Store) ListAfter(ctx context.Context, prefix, after string) iter.Seq2[s
 					Size:     aws.ToInt64(object.Size),
 					Modified: aws.ToTime(object.LastModified),
 				}
-				seen.add(listed.Key)
 				if !yield(listed, nil) {
 					return
 				}
-			}
-		}
-
-		for missing, err := range s.listMissing(ctx, seen) {
-			if !yield(missing, err) {
-				return
 			}
 		}
 	}
@@ -147,6 +161,13 @@ func (s *Store) versionPages(
 				return
 			}
 
+			isFirstPage := len(visited) == 0
+			if isFirstPage && isListingOfObjects(page) {
+				yield(nil, store.Failed(s.describeRequest(verbList, prefix), store.ErrRefused,
+					"the store does not list versions"))
+				return
+			}
+
 			next := pageStart{key: aws.ToString(page.NextKeyMarker), version: aws.ToString(page.NextVersionIdMarker)}
 			if !visited.advance(next) {
 				yield(nil, s.incompleteListing(prefix))
@@ -160,6 +181,13 @@ func (s *Store) versionPages(
 			request.VersionIdMarker = page.NextVersionIdMarker
 		}
 	}
+}
+
+// isListingOfObjects reports whether a truncated page has nothing that belongs to a listing of versions. SeaweedFS
+// before 3.94 answers a request for versions with a listing of objects.
+func isListingOfObjects(page *awss3.ListObjectVersionsOutput) bool {
+	hasVersions := len(page.Versions) > 0 || len(page.DeleteMarkers) > 0
+	return !hasVersions && page.NextKeyMarker == nil
 }
 
 func (s *Store) incompleteListing(prefix string) error {

@@ -51,5 +51,6 @@ func useContentMD5(stack *middleware.Stack) error {
 
 // DeleteVersion implements store.Locker.
 func (s *Store) DeleteVersion(ctx context.Context, key, version string) error {
-	return s.deleteObject(ctx, key, &version)
+	_, err := s.deleteObject(ctx, key, &version)
+	return err
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
@@ -123,6 +124,27 @@ func TestPurgeReportsAnOutageAsTemporary(t *testing.T) {
 	}
 }
 
+func TestPurgeReportsAnObjectThatItMayNotReadAsHidden(t *testing.T) {
+	for _, versioned := range []bool{false, true} {
+		server := serveWith(t, envs3.Options{Locks: versioned})
+		s, proxy := behindProxy(t, server)
+		require.NoError(t, server.Put(t.Context(), "k", []byte("x"), nil))
+		for _, method := range []string{http.MethodHead, http.MethodGet} {
+			proxy.Inject(envs3.Fault{Match: envs3.Object(method, "k"), Status: 403, Code: "AccessDenied"})
+		}
+
+		err := s.Purge(t.Context(), "k")
+		if versioned {
+			require.ErrorAs(t, err, new(*store.HiddenError))
+			require.ErrorContains(t, err, "s3:GetObject")
+		} else {
+			require.NoError(t, err)
+		}
+		_, err = s3.New(config(server)).Head(t.Context(), "k")
+		require.ErrorIs(t, err, store.ErrNotFound)
+	}
+}
+
 // withoutTokens simulates a store whose truncated pages do not say where the next one starts.
 func withoutTokens(t *testing.T, server *envs3.Server) *s3.Store {
 	t.Helper()
@@ -160,7 +182,7 @@ func TestATruncatedListingWithoutATokenContinuesAfterItsLastKey(t *testing.T) {
 
 func TestAListingThatDoesNotAdvanceFails(t *testing.T) {
 	for name, content := range map[string]string{
-		"an empty page":  "",
+		"no objects":     "<Version><Key>a</Key></Version>",
 		"the same page":  "<Contents><Key>a</Key></Contents><Version><Key>a</Key></Version>",
 		"the same token": "<NextContinuationToken>t</NextContinuationToken><NextKeyMarker>a</NextKeyMarker>",
 	} {
@@ -227,6 +249,8 @@ func TestAStoreThatRejectsOnlyTheOperatorsUploadsIsRecognized(t *testing.T) {
 	signsEncoding := func(r *http.Request) bool {
 		return strings.Contains(r.Header.Get("Authorization"), "accept-encoding")
 	}
+	// The store checks the checksum of the first request before it checks the quota.
+	storesAByte := func(r *http.Request) bool { return strings.HasSuffix(r.URL.Path, ".write-check") }
 	for _, c := range []struct {
 		fault envs3.Fault
 		want  error
@@ -238,11 +262,17 @@ func TestAStoreThatRejectsOnlyTheOperatorsUploadsIsRecognized(t *testing.T) {
 			fault: envs3.Fault{Match: signsEncoding, Status: 403, Code: "SignatureDoesNotMatch"},
 			want:  store.ErrEncodingRewritten,
 		},
+		{
+			fault: envs3.Fault{Match: signsEncoding, Status: 403, Code: "AccessDenied"},
+			want:  store.ErrEncodingRewritten,
+		},
+		{fault: envs3.Fault{Match: storesAByte, Status: 403, Code: "QuotaExceeded"}, want: store.ErrRefused},
 	} {
 		remove := proxy.Inject(c.fault)
 		err := s.TakesFromOperator(t.Context(), "k")
-		require.ErrorIs(t, err, c.want)
-		require.ErrorContains(t, err, c.fault.Code)
+		assert.ErrorIs(t, err, c.want)
+		assert.ErrorContains(t, err, c.fault.Code)
 		remove()
+		requireNoVersions(t, server, "")
 	}
 }

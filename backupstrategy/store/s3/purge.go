@@ -52,8 +52,7 @@ func (s *Store) deleteAllVersions(ctx context.Context, key string) error {
 			return nil
 		}
 		if errors.Is(err, store.ErrForbidden) {
-			// Without s3:ListBucket, a missing object is reported as forbidden too. A plain deletion works either way.
-			return s.Delete(ctx, key)
+			return s.deleteUnreadable(ctx, key, err)
 		}
 		if err != nil {
 			return err
@@ -72,6 +71,20 @@ func (s *Store) deleteAllVersions(ctx context.Context, key string) error {
 	}
 	return store.Failed(s.describeRequest(http.MethodDelete, key), store.ErrRefused,
 		fmt.Sprintf("versions remain after %d were deleted", maxPurgedVersions))
+}
+
+// deleteUnreadable deletes an object whose version the credentials may not read. Without s3:ListBucket, that includes a
+// missing object. If the store answers with a delete marker, versions may remain, and the error is a HiddenError.
+func (s *Store) deleteUnreadable(ctx context.Context, key string, denial error) error {
+	addedMarker, err := s.deleteObject(ctx, key, nil)
+	if err != nil {
+		return err
+	}
+	if !addedMarker {
+		return nil
+	}
+	cause := fmt.Errorf("the bucket keeps versions, and the object may only be hidden: %w", denial)
+	return &store.HiddenError{Err: cause}
 }
 
 // hideObject is the fallback when the store has refused to delete the current version. It makes sure that a delete

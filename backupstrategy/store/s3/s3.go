@@ -135,21 +135,22 @@ func (p *Pool) New(c Config) *Store {
 
 // Delete implements store.Store.
 func (s *Store) Delete(ctx context.Context, key string) error {
-	return s.deleteObject(ctx, key, nil)
+	_, err := s.deleteObject(ctx, key, nil)
+	return err
 }
 
 // deleteObject deletes an object, or only one of its versions if the version is not nil. A missing object or version is
-// not an error.
-func (s *Store) deleteObject(ctx context.Context, key string, version *string) error {
+// not an error. It reports whether the store has added or deleted a delete marker.
+func (s *Store) deleteObject(ctx context.Context, key string, version *string) (isDeleteMarker bool, err error) {
 	input := &awss3.DeleteObjectInput{Bucket: &s.config.Bucket, Key: &key, VersionId: version}
-	_, err := s.client.DeleteObject(ctx, input)
+	output, err := s.client.DeleteObject(ctx, input)
 	if parseResponse(err).isNotFound() {
-		return nil
+		return false, nil
 	}
 	if err != nil {
-		return s.convertError(ctx, http.MethodDelete, key, err)
+		return false, s.convertError(ctx, http.MethodDelete, key, err)
 	}
-	return nil
+	return aws.ToBool(output.DeleteMarker), nil
 }
 
 // describeRequest names a request in messages.

@@ -64,22 +64,69 @@ func (s *Store) TakesFromOperator(ctx context.Context, key string) error {
 	}
 
 	checkKey := key + writeCheckSuffix
-	input := &awss3.PutObjectInput{Bucket: &s.config.Bucket, Key: &checkKey, Body: strings.NewReader("x")}
-	_, err := s.client.PutObject(ctx, input, awss3.WithAPIOptions(signEncoding))
-	if err == nil {
-		return s.purgeCheckByte(ctx, checkKey)
+	asOperator, err := s.tryUpload(ctx, checkKey, uploadStyle{signsEncoding: true})
+	if err != nil {
+		return err
+	}
+	if asOperator == nil {
+		return nil
 	}
 
-	// Takes has shown that the credentials and the permissions are not at fault.
-	converted := s.convertError(ctx, http.MethodPut, checkKey, err)
-	answer := s.describeResponse(parseResponse(err))
-	if errors.Is(converted, store.ErrUnauthorized) {
-		return fmt.Errorf("%w (%s)", store.ErrEncodingRewritten, answer)
+	// Each further upload differs from the one before in one respect. The first that succeeds shows the cause.
+	withChecksum, err := s.tryUpload(ctx, checkKey, uploadStyle{signsEncoding: true, sendsChecksum: true})
+	if err != nil {
+		return err
 	}
-	if isRefusal(converted) {
-		return fmt.Errorf("%w (%s)", store.ErrChecksumRequired, answer)
+	if withChecksum == nil {
+		return fmt.Errorf("%w (%s)", store.ErrChecksumRequired, asOperator.answer)
 	}
-	return converted
+
+	asController, err := s.tryUpload(ctx, checkKey, uploadStyle{sendsChecksum: true})
+	if err != nil {
+		return err
+	}
+	if asController == nil {
+		return fmt.Errorf("%w (%s)", store.ErrEncodingRewritten, withChecksum.answer)
+	}
+	return asController.err
+}
+
+// uploadStyle has the respects in which the operator's uploads differ from the controller's.
+type uploadStyle struct{ signsEncoding, sendsChecksum bool }
+
+// rejection is a store's final refusal of an upload.
+type rejection struct {
+	// answer is the status, the code and the message of the response.
+	answer string
+	err    error
+}
+
+// tryUpload stores one byte, and deletes it again. The rejection is nil if the store has accepted the byte. An error
+// means that the attempt shows nothing, as during an outage.
+func (s *Store) tryUpload(ctx context.Context, key string, style uploadStyle) (*rejection, error) {
+	body := strings.NewReader("x")
+	input := &awss3.PutObjectInput{Bucket: &s.config.Bucket, Key: &key, Body: body}
+	if style.sendsChecksum {
+		checksum, err := contentMD5(body)
+		if err != nil {
+			return nil, err
+		}
+		input.ContentMD5 = &checksum
+	}
+	var options []func(*awss3.Options)
+	if style.signsEncoding {
+		options = append(options, awss3.WithAPIOptions(signEncoding))
+	}
+
+	_, err := s.client.PutObject(ctx, input, options...)
+	if err == nil {
+		return nil, s.purgeCheckByte(ctx, key)
+	}
+	converted := s.convertError(ctx, http.MethodPut, key, err)
+	if isRefusal(converted) || errors.Is(converted, store.ErrUnauthorized) {
+		return &rejection{answer: s.describeResponse(parseResponse(err)), err: converted}, nil
+	}
+	return nil, converted
 }
 
 // purgeCheckByte deletes the byte that a check has stored. If the store refuses the deletion, the byte remains, and

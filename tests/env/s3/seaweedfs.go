@@ -13,7 +13,8 @@ type SeaweedFS struct {
 	Keys   []string
 	Hidden []string // behind delete markers, so only listed as versions
 	// Unlisted are current objects that only a listing of versions shows. Before 4.39, a listing of objects can skip the
-	// rest of a directory that has delete markers, and then continues with the next directory.
+	// rest of a directory that has delete markers, and then continues with the next directory. A listing that asks
+	// for pages of a given size shows them too, because the fake assumes that such a page holds the whole directory.
 	Unlisted []string
 	PageSize int
 	// Collated sorts names as a PostgreSQL database with the locale en_US does, where a tilde comes before all letters.
@@ -49,7 +50,11 @@ func (s SeaweedFS) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		names = names[:min(len(names), s.PageSize+1)]
 		slices.Sort(names)
 	} else {
-		names = s.walk(s.Keys, prefix, grouped)
+		keys := s.Keys
+		if q.Has("max-keys") {
+			keys = slices.Concat(s.Keys, s.Unlisted)
+		}
+		names = s.walk(keys, prefix, grouped)
 		names = names[slices.Index(names, q.Get("continuation-token"))+1:]
 	}
 	page := listingPage{IsTruncated: len(names) > s.PageSize}
@@ -85,6 +90,10 @@ func (s SeaweedFS) walk(keys []string, prefix string, grouped bool) (names []str
 	if s.Collated {
 		order = strings.NewReplacer("/", "\x00", "~", "\x01")
 	}
-	slices.SortFunc(names, func(a, b string) int { return strings.Compare(order.Replace(a), order.Replace(b)) })
+	// The versions of an object are in a directory with this suffix, so "a.db.json" comes before "a.db".
+	const versionsSuffix = ".versions"
+	slices.SortFunc(names, func(a, b string) int {
+		return strings.Compare(order.Replace(a+versionsSuffix), order.Replace(b+versionsSuffix))
+	})
 	return slices.Compact(names)
 }
