@@ -260,7 +260,7 @@ func watchArrivals(ctx context.Context, t *harness.Tenant) (*arrivals, error) {
 	go func() {
 		for e := range snapshots.ResultChan() {
 			if s, ok := e.Object.(*etcdv1alpha2.EtcdSnapshot); ok && s.Status.Phase == etcdv1alpha2.SnapshotComplete &&
-				len(s.OwnerReferences) == 1 {
+				len(s.OwnerReferences) > 0 {
 				a.complete <- arrival{s.OwnerReferences[0].Name, time.Now()}
 			}
 		}

@@ -14,6 +14,7 @@ CLUSTER_TEST_autoscaler := TestAutoscaler
 CLUSTER_TEST_one-restart := TestOneRestartPerMember
 CLUSTER_TEST_point-in-time := TestPointInTimeNamespace
 CLUSTER_TEST_point-in-time-latest := TestPointInTimeLatest
+CLUSTER_TEST_cancelled-backup := TestCancelledBackup
 CLUSTER_TEST_power-cut := TestPowerCut
 CLUSTER_TEST_private-ca := TestPrivateCA
 CLUSTER_TEST_recover := TestRecover

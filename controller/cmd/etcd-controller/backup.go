@@ -22,6 +22,7 @@ import (
 
 // setupBackups adds the BackupJob controller and its supporting controllers.
 func (w *wiring) setupBackups() {
+	cancelled := backupjob.CancelledRecords{Client: w.client, Reader: w.live, Namespace: w.namespace}
 	w.add("BackupJobs", &backupjob.Reconciler{
 		Client:             w.client,
 		APIReader:          w.live,
@@ -40,8 +41,11 @@ func (w *wiring) setupBackups() {
 		Wrap:               w.guard.Wrap,
 		Leases:             w.leases,
 		Locks:              w.cachedLocks(),
+		Cancelled:          cancelled,
 	})
 	w.add("the cleanup of cancelled snapshots", &backupjob.OrphanCleaner{
+		Client:  w.client,
+		Records: cancelled,
 		Events:  w.events,
 		Reader:  w.live,
 		Sources: w.sources,

@@ -17,6 +17,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
@@ -104,6 +105,10 @@ func (r *Reconciler) excludeFromCache(ctx context.Context, job *backupsv1alpha1.
 		return labelJob(ctx, r.Client, job)
 	}
 	if !hasFinished(snapshot) {
+		return nil
+	}
+	// Likewise, a failed job must stay cached until that controller has released its snapshot.
+	if job.Status.Phase == backupsv1alpha1.BackupJobFailed && snapshots.IsHeld(snapshot) {
 		return nil
 	}
 	return labelJobAndSnapshot(ctx, r.Client, job)

@@ -4,20 +4,24 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/tools/events"
-	"k8s.io/client-go/util/workqueue"
 	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/cluster"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/log"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -26,12 +30,13 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
 const (
-	// orphanTimeout bounds one attempt to delete an object.
+	// orphanTimeout bounds the work on the objects of one namespace.
 	orphanTimeout = 30 * time.Second
 	// An object is looked at every orphanRetry, until orphanPatience has passed since its job has ended. That is long
 	// enough for the next run of a daily Plan.
@@ -53,104 +58,104 @@ type OrphanStore interface {
 // OrphanCleaner deletes the object of a snapshot whose BackupJob has failed or was deleted before it created a Backup.
 // The operator may have uploaded that snapshot nevertheless, and no retention would ever delete it.
 //
-// A BackupJob has no finalizer, so the cleaner remembers such jobs in memory. After a restart, it finds only the failed
-// jobs that are still cached.
+// Such a snapshot gets a record before its EtcdSnapshot is deleted or released, so a restart loses nothing. A failed
+// job writes that record itself. For a deleted job, reconcileAbandoned does.
 //
-// Such an object can be a complete snapshot, and the only one of its etcd. So it stays until a newer Backup exists.
+// The object can be a complete snapshot, and the only one of its etcd. So it stays until a newer Backup exists.
 type OrphanCleaner struct {
+	// Client reads from the cache.
+	Client client.Client
 	// Reader reads from the API server.
 	Reader  client.Reader
+	Records CancelledRecords
 	Sources location.Resolver
 	Store   OrphanStore
 	Events  events.EventRecorder
 	Now     func() time.Time
-	// Wrap is optional middleware around the reconciler.
+	// Wrap is optional middleware around the reconcilers.
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
-
-	cancelled sync.Map // cancelledJob by the namespace and name of its EtcdSnapshot
 }
 
-// cancelledJob is a job that has ended without a Backup.
-type cancelledJob struct {
-	*backupsv1alpha1.BackupJob
-	// noticedAt is when the cleaner learned that the job has ended. The snapshot's data is older than that.
-	noticedAt time.Time
-	// reported means that an Event has named the object.
-	reported bool
-}
-
-type requestQueue = workqueue.TypedRateLimitingInterface[reconcile.Request]
-
-// SetupWithManager watches BackupJobs.
+// SetupWithManager watches EtcdSnapshots and the ConfigMaps with the records.
 func (c *OrphanCleaner) SetupWithManager(mgr ctrl.Manager) error {
+	return errors.Join(c.watchAbandoned(mgr), c.watchRecords(mgr))
+}
+
+// watchRecords adds the controller that deletes the objects. It needs a cache of its own, because the manager's cache
+// selects other ConfigMaps.
+func (c *OrphanCleaner) watchRecords(mgr ctrl.Manager) error {
+	records, err := cluster.New(mgr.GetConfig(), func(o *cluster.Options) {
+		o.Scheme = mgr.GetScheme()
+		o.HTTPClient = mgr.GetHTTPClient()
+		o.Cache.DefaultNamespaces = map[string]cache.Config{c.Records.Namespace: {}}
+		o.Cache.DefaultLabelSelector = labels.SelectorFromSet(labels.Set{checkpoint.LabelKind: recordKind})
+	})
+	if err != nil {
+		return fmt.Errorf("set up the cache of cancelled snapshots: %w", err)
+	}
+	if err := mgr.Add(records); err != nil {
+		return err
+	}
+
+	// A ConfigMap is requeued for as long as it exists. If an update also triggered a reconcile, every failed job would
+	// repeat the checks of all earlier ones.
+	created := predicate.Funcs{
+		UpdateFunc: func(e event.UpdateEvent) bool { return e.ObjectOld.GetUID() != e.ObjectNew.GetUID() },
+	}
+	var configMap client.Object = &corev1.ConfigMap{}
 	b := ctrl.NewControllerManagedBy(mgr).Named("cancelled-snapshots").
-		Watches(&backupsv1alpha1.BackupJob{}, c.jobHandler())
+		WatchesRawSource(source.Kind(records.GetCache(), configMap, &handler.EnqueueRequestForObject{}, created))
 	return ratelimit.Complete(b, controller.Options{}, c, c.Wrap)
 }
 
-// jobHandler notes the jobs that have failed, and those that are deleted while they run.
-func (c *OrphanCleaner) jobHandler() handler.Funcs {
-	hasFailed := func(job client.Object) bool {
-		return job.(*backupsv1alpha1.BackupJob).Status.Phase == backupsv1alpha1.BackupJobFailed
-	}
-	return handler.Funcs{
-		CreateFunc: func(_ context.Context, e event.CreateEvent, q requestQueue) {
-			if hasFailed(e.Object) {
-				c.note(e.Object, q)
-			}
-		},
-		UpdateFunc: func(_ context.Context, e event.UpdateEvent, q requestQueue) {
-			if hasFailed(e.ObjectNew) && !hasFailed(e.ObjectOld) {
-				c.note(e.ObjectNew, q)
-			}
-		},
-		DeleteFunc: func(_ context.Context, e event.DeleteEvent, q requestQueue) {
-			// If the watch has missed the deletion, the job may have succeeded since it was last seen.
-			if !hasFailed(e.Object) && !e.DeleteStateUnknown {
-				c.note(e.Object, q)
-			}
-		},
-	}
-}
-
-// note enqueues a job whose snapshot was requested but not recorded, for when the snapshot's Pod has ended.
-func (c *OrphanCleaner) note(object client.Object, q requestQueue) {
-	job := object.(*backupsv1alpha1.BackupJob)
-	unrecorded := meta.IsStatusConditionFalse(job.Status.Conditions, backupsv1alpha1.ConditionSnapshotStored)
-	if !unrecorded || !backupstrategy.IsEtcdApplication(job.Spec.ApplicationRef) {
-		return
-	}
-	snapshot := client.ObjectKey{Namespace: job.Namespace, Name: backupstrategy.SnapshotName(job)}
-	c.cancelled.Store(snapshot, &cancelledJob{BackupJob: job.DeepCopy(), noticedAt: c.Now()})
-	q.AddAfter(reconcile.Request{NamespacedName: snapshot}, snapshots.CancelGrace)
-}
-
-// Reconcile implements reconcile.Reconciler. The request names the EtcdSnapshot.
+// Reconcile works on the records of one tenant namespace. The request names their ConfigMap.
 func (c *OrphanCleaner) Reconcile(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
-	value, _ := c.cancelled.Load(req.NamespacedName)
-	job, found := value.(*cancelledJob)
-	if !found {
+	records, err := c.Records.list(ctx, strings.TrimPrefix(req.Name, recordPrefix))
+	if err != nil {
+		return reconcile.Result{}, err
+	}
+	if len(records) == 0 {
 		return reconcile.Result{}, nil
 	}
 
-	if err := c.deleteOrphan(ctx, req.NamespacedName, job); err != nil {
-		log.FromContext(ctx).Info("a cancelled snapshot may have left its object in the bucket", "cause", err.Error())
-		if c.Now().Sub(job.noticedAt) < orphanPatience {
-			return reconcile.Result{RequeueAfter: orphanRetry}, nil
+	ctx = actionlog.WithCause(ctx, "a BackupJob has ended without a Backup")
+	deadline := time.Now().Add(orphanTimeout)
+	// The ConfigMap is requeued even if these records are all removed, because another one may be added meanwhile.
+	requeueAfter := orphanRetry
+	for _, record := range records {
+		if graceLeft := record.CancelledAt.Add(snapshots.CancelGrace).Sub(c.Now()); graceLeft > 0 {
+			requeueAfter = min(requeueAfter, graceLeft)
+			continue
+		}
+		if err := c.settle(ctx, record, deadline); err != nil {
+			return reconcile.Result{}, err
 		}
 	}
-	c.cancelled.Delete(req.NamespacedName)
-	return reconcile.Result{}, nil
+	return reconcile.Result{RequeueAfter: requeueAfter}, nil
+}
+
+// settle tries until the deadline to delete the object of a record. It removes the record if nothing is left to do, or
+// if orphanPatience has passed.
+func (c *OrphanCleaner) settle(ctx context.Context, record cancelledSnapshot, deadline time.Time) error {
+	attemptCtx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	err := c.deleteOrphan(attemptCtx, record)
+	if err == nil {
+		return c.Records.remove(ctx, record)
+	}
+
+	log.FromContext(ctx).Info("a cancelled snapshot may have left its object in the bucket",
+		"snapshot", record.Namespace+"/"+record.Name, "cause", err.Error())
+	if c.Now().Sub(record.CancelledAt) >= orphanPatience {
+		return c.Records.remove(ctx, record)
+	}
+	return nil
 }
 
 // deleteOrphan deletes a snapshot's object, unless an EtcdSnapshot or a Backup still refers to it. It returns an error
 // if the object has to be looked at again.
-func (c *OrphanCleaner) deleteOrphan(ctx context.Context, snapshotKey client.ObjectKey, job *cancelledJob) error {
-	ctx, cancel := context.WithTimeout(ctx, orphanTimeout)
-	defer cancel()
-	namespace := snapshotKey.Namespace
-
-	remains, err := c.completeSnapshotRemains(ctx, snapshotKey)
+func (c *OrphanCleaner) deleteOrphan(ctx context.Context, record cancelledSnapshot) error {
+	remains, err := c.completeSnapshotRemains(ctx, client.ObjectKey{Namespace: record.Namespace, Name: record.Name})
 	if err != nil {
 		return err
 	}
@@ -158,48 +163,81 @@ func (c *OrphanCleaner) deleteOrphan(ctx context.Context, snapshotKey client.Obj
 		return nil
 	}
 
-	// A tenant can write the EtcdSnapshot, so the location comes from the administrator's strategy.
-	request, err := c.Sources.BackupRequest(ctx, job.Spec.BackupClassName, namespace, job.Spec.ApplicationRef)
+	orphan, err := c.findOrphan(ctx, record)
 	if err != nil {
 		return err
 	}
-	source := location.Source{S3Object: request.Destination.Object(request.Destination.ObjectKey(snapshotKey.Name))}
-
-	orphan, err := snapshots.IsOrphan(ctx, c.Reader, namespace, source.Key)
-	if err != nil {
-		return err
-	}
-	if !orphan {
+	if orphan == nil {
 		return nil
 	}
-	exists, err := c.Store.Exists(ctx, namespace, source, "")
+	// The check for deleting a Backup's object refuses a destination that tenants may share.
+	object, err := c.Sources.Removable(ctx, orphan)
 	if err != nil {
 		return err
 	}
-	if !exists {
-		return nil
-	}
 
-	target := actionlog.S3Object(source.Bucket, source.Key)
-	superseded, err := c.hasNewerBackup(ctx, job)
+	target := actionlog.S3Object(object.Bucket, object.Key)
+	superseded, err := c.hasNewerBackup(ctx, record)
 	if err != nil {
 		return err
 	}
 	if !superseded {
-		c.reportKept(job, target)
-		return errNoNewerBackup
+		return errors.Join(errNoNewerBackup, c.reportKept(ctx, record, target))
 	}
 
-	if err := c.Store.Remove(ctx, namespace, source); err != nil {
+	if err := c.Store.Remove(ctx, record.Namespace, object); err != nil {
 		return err
 	}
-	ctx = actionlog.WithCause(ctx, "its BackupJob has ended without a Backup")
 	actionlog.Log(ctx, actionlog.Delete, target, "deleted the cancelled snapshot "+target)
 	return nil
 }
 
-// completeSnapshotRemains reports whether the EtcdSnapshot is complete, and is not being deleted. It returns
-// errMayUpload while the snapshot or its Pod has not ended.
+// findOrphan looks for the object of a snapshot that never got a Backup. It returns the Backup that the object would
+// have, or nil if there is no such object.
+func (c *OrphanCleaner) findOrphan(ctx context.Context, record cancelledSnapshot) (*backupsv1alpha1.Backup, error) {
+	// A tenant may be able to write the EtcdSnapshot, so the location comes from the administrator's strategy.
+	application := corev1.TypedLocalObjectReference{
+		APIGroup: new(backupsv1alpha1.DefaultApplicationGroup),
+		Kind:     backupsv1alpha1.EtcdApplicationKind,
+		Name:     record.Application,
+	}
+	request, err := c.Sources.BackupRequest(ctx, record.Class, record.Namespace, application)
+	if err != nil {
+		return nil, err
+	}
+	object := location.Snapshot(request.Destination, record.Name)
+
+	unreferenced, err := snapshots.IsOrphan(ctx, c.Reader, record.Namespace, object.Key)
+	if err != nil {
+		return nil, err
+	}
+	if !unreferenced {
+		return nil, nil
+	}
+	exists, err := c.Store.Exists(ctx, record.Namespace, object, "")
+	if err != nil {
+		return nil, err
+	}
+	if !exists {
+		return nil, nil
+	}
+	// Only a Backup gets a manifest. A user who deletes a Backup with kubectl expects its object to stay.
+	hadBackup, err := c.Store.Exists(ctx, record.Namespace, object, backupstrategy.ManifestSuffix)
+	if err != nil {
+		return nil, err
+	}
+	if hadBackup {
+		return nil, nil
+	}
+
+	request.Name = record.Name
+	request.Snapshot = record.Name
+	request.Artifact.URI = request.Destination.URI(record.Name)
+	return backupstrategy.NewBackup(request)
+}
+
+// completeSnapshotRemains reports whether the EtcdSnapshot is complete, and stays with its failed job. It returns
+// errMayUpload while the snapshot is about to be deleted, or it or its Pod has not ended.
 func (c *OrphanCleaner) completeSnapshotRemains(ctx context.Context, key client.ObjectKey) (bool, error) {
 	snapshot := &etcdv1alpha2.EtcdSnapshot{}
 	err := c.Reader.Get(ctx, key, snapshot)
@@ -207,7 +245,7 @@ func (c *OrphanCleaner) completeSnapshotRemains(ctx context.Context, key client.
 		return false, err
 	}
 	if exists := err == nil; exists {
-		if !snapshot.DeletionTimestamp.IsZero() {
+		if isAbandoned(snapshot) || !snapshot.DeletionTimestamp.IsZero() {
 			return false, errMayUpload
 		}
 		if snapshot.Status.Phase == etcdv1alpha2.SnapshotComplete {
@@ -228,31 +266,26 @@ func (c *OrphanCleaner) completeSnapshotRemains(ctx context.Context, key client.
 	return false, nil
 }
 
-// hasNewerBackup reports whether the job's EtcdCluster has a usable Backup that was taken after the job had ended.
-func (c *OrphanCleaner) hasNewerBackup(ctx context.Context, job *cancelledJob) (bool, error) {
-	application := job.Spec.ApplicationRef.Name
-	cluster, err := lineage.RunningCluster(ctx, c.Reader, job.Namespace, application)
+// hasNewerBackup reports whether the snapshot's EtcdCluster has a usable Backup that was taken after the job had ended.
+func (c *OrphanCleaner) hasNewerBackup(ctx context.Context, record cancelledSnapshot) (bool, error) {
+	running, err := lineage.RunningCluster(ctx, c.Reader, record.Namespace, record.Application)
 	if err != nil {
 		return false, err
 	}
 	// The Backups of a cluster that was created later may lack the snapshot's data.
-	if cluster == nil || cluster.GetCreationTimestamp().After(job.CreationTimestamp.Time) {
+	if running == nil || running.GetCreationTimestamp().After(record.RequestedAt) {
 		return false, nil
 	}
 
-	endedAt := job.noticedAt
-	if job.Status.CompletedAt != nil {
-		endedAt = job.Status.CompletedAt.Time
-	}
 	var backups backupsv1alpha1.BackupList
-	ofApplication := client.MatchingLabels{backupsv1alpha1.LabelApplication: application}
-	if err := c.Reader.List(ctx, &backups, client.InNamespace(job.Namespace), ofApplication); err != nil {
+	ofApplication := client.MatchingLabels{backupsv1alpha1.LabelApplication: record.Application}
+	if err := c.Reader.List(ctx, &backups, client.InNamespace(record.Namespace), ofApplication); err != nil {
 		return false, fmt.Errorf("list Backups: %w", err)
 	}
 	for i := range backups.Items {
 		backup := &backups.Items[i]
-		newer := backup.Spec.TakenAt.Time.After(endedAt)
-		sameLineage := lineage.OfBackup(backup, cluster) == lineage.OfCluster(cluster)
+		newer := backup.Spec.TakenAt.Time.After(record.CancelledAt)
+		sameLineage := lineage.OfBackup(backup, running) == lineage.OfCluster(running)
 		if newer && sameLineage && deletionmark.CanReplaceOlder(backup) {
 			return true, nil
 		}
@@ -260,14 +293,18 @@ func (c *OrphanCleaner) hasNewerBackup(ctx context.Context, job *cancelledJob) (
 	return false, nil
 }
 
-// reportKept names the object in one Event.
-func (c *OrphanCleaner) reportKept(job *cancelledJob, uri string) {
-	if job.reported {
-		return
+// reportKept names the object in one Event of its EtcdSnapshot.
+func (c *OrphanCleaner) reportKept(ctx context.Context, record cancelledSnapshot, uri string) error {
+	if record.Reported {
+		return nil
 	}
-	job.reported = true
-	c.Events.Eventf(job.BackupJob, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonSnapshotStored, "Backup",
+	snapshot := &etcdv1alpha2.EtcdSnapshot{
+		ObjectMeta: metav1.ObjectMeta{Namespace: record.Namespace, Name: record.Name},
+	}
+	c.Events.Eventf(snapshot, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonSnapshotStored, "Backup",
 		"the snapshot %s has no Backup, and is kept because the etcd has no newer Backup. "+
 			"It is deleted if there is one within %d hours. Otherwise, delete it when you no longer need it",
 		uri, int(orphanPatience.Hours()))
+	record.Reported = true
+	return c.Records.replace(ctx, record)
 }

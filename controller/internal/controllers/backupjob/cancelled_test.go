@@ -2,6 +2,7 @@ package backupjob
 
 import (
 	"context"
+	"sync"
 	"testing"
 	"time"
 
@@ -12,7 +13,6 @@ import (
 	"k8s.io/client-go/tools/events"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
-	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -22,28 +22,32 @@ import (
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
 )
 
 // fakeOrphanStore has the keys of its objects.
-type fakeOrphanStore map[string]bool
+type fakeOrphanStore struct{ keys sync.Map }
 
-func (s fakeOrphanStore) Exists(_ context.Context, _ string, source location.Source, _ string) (bool, error) {
-	return s[source.Key], nil
+func newFakeOrphanStore(keys ...string) *fakeOrphanStore {
+	s := &fakeOrphanStore{}
+	for _, key := range keys {
+		s.keys.Store(key, true)
+	}
+	return s
 }
 
-func (s fakeOrphanStore) Remove(_ context.Context, _ string, source location.Source) error {
-	delete(s, source.Key)
+func (s *fakeOrphanStore) has(key string) bool {
+	_, exists := s.keys.Load(key)
+	return exists
+}
+
+func (s *fakeOrphanStore) Exists(_ context.Context, _ string, source location.Source, suffix string) (bool, error) {
+	return s.has(source.Key + suffix), nil
+}
+
+func (s *fakeOrphanStore) Remove(_ context.Context, _ string, source location.Source) error {
+	s.keys.Delete(source.Key)
 	return nil
-}
-
-// fakeDelayedQueue records the requests that are added with a delay.
-type fakeDelayedQueue struct {
-	requestQueue
-	requests []reconcile.Request
-}
-
-func (q *fakeDelayedQueue) AddAfter(request reconcile.Request, _ time.Duration) {
-	q.requests = append(q.requests, request)
 }
 
 func TestTheObjectOfACancelledSnapshotIsDeletedOnlyIfANewerBackupExists(t *testing.T) {
@@ -80,6 +84,10 @@ func TestTheObjectOfACancelledSnapshotIsDeletedOnlyIfANewerBackupExists(t *testi
 	recreated := cluster.DeepCopy()
 	recreated.SetCreationTimestamp(metav1.NewTime(now.Add(time.Second)))
 
+	abandonedSnapshot := completeSnapshot.DeepCopy()
+	abandonedSnapshot.Labels = map[string]string{backupsv1alpha1.LabelBackupJobNamespace: "a"}
+	snapshots.Hold(abandonedSnapshot, cluster)
+
 	newer := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "next"}}
 	newer.Labels = map[string]string{backupsv1alpha1.LabelApplication: "etcd"}
 	newer.Spec.DriverMetadata = map[string]string{backupsv1alpha1.MetadataLineage: lineage.OfCluster(cluster)}
@@ -96,13 +104,17 @@ func TestTheObjectOfACancelledSnapshotIsDeletedOnlyIfANewerBackupExists(t *testi
 	awaited := outcome{kept: true, retried: true}
 	reported := outcome{kept: true, retried: true, reported: true}
 	for name, c := range map[string]struct {
-		fails, recorded bool
-		objects         []client.Object
-		want            outcome
+		// hasManifest means that the object has a manifest beside it.
+		hasManifest bool
+		// shared means that the strategy gives the object's folder to all tenants.
+		shared  bool
+		objects []client.Object
+		want    outcome
 	}{
-		"the job is deleted":              {objects: superseded()},
-		"the job fails":                   {fails: true, objects: superseded()},
-		"the job had created its Backup":  {recorded: true, objects: superseded(), want: kept},
+		"a newer Backup exists":           {objects: superseded()},
+		"its Backup was deleted":          {hasManifest: true, objects: superseded(), want: kept},
+		"tenants share the folder":        {shared: true, objects: superseded(), want: awaited},
+		"the EtcdSnapshot is abandoned":   {objects: superseded(abandonedSnapshot), want: awaited},
 		"a Backup refers to the object":   {objects: superseded(backup), want: kept},
 		"a complete EtcdSnapshot remains": {objects: superseded(completeSnapshot), want: kept},
 		"the namespace was deleted":       {objects: []client.Object{cluster, newer}, want: kept},
@@ -116,42 +128,42 @@ func TestTheObjectOfACancelledSnapshotIsDeletedOnlyIfANewerBackupExists(t *testi
 		"the cluster was recreated":       {objects: []client.Object{namespace, recreated, newer}, want: reported},
 	} {
 		t.Run(name, func(t *testing.T) {
+			strategy := strategy.DeepCopy()
+			if c.shared {
+				strategy.Spec.Template.Destination.S3.Key = "a/etcd/"
+			}
 			builder := fake.NewClientBuilder().WithScheme(api.NewScheme())
 			fakeAPI := builder.WithObjects(strategy, class).WithObjects(c.objects...).Build()
-			bucket := fakeOrphanStore{key: true}
-			sources := location.Resolver{Client: fakeAPI, Reader: fakeAPI}
+			bucket := newFakeOrphanStore(key)
+			if c.hasManifest {
+				bucket = newFakeOrphanStore(key, key+backupstrategy.ManifestSuffix)
+			}
 			recorder := events.NewFakeRecorder(2)
-			cleaner := &OrphanCleaner{Reader: fakeAPI, Sources: sources, Store: bucket, Events: recorder}
-			cleaner.Now = func() time.Time { return now }
-
-			job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "job"}}
-			job.UID = "01234567"
-			job.CreationTimestamp = metav1.NewTime(now)
-			job.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: "Etcd", Name: "etcd"}
-			job.Spec.BackupClassName = "gold"
-			stored := metav1.Condition{Type: backupsv1alpha1.ConditionSnapshotStored, Status: metav1.ConditionFalse}
-			if c.recorded {
-				stored.Status = metav1.ConditionTrue
+			cleaner := &OrphanCleaner{
+				Reader:  fakeAPI,
+				Records: CancelledRecords{Client: fakeAPI, Reader: fakeAPI, Namespace: "system"},
+				Sources: location.Resolver{Client: fakeAPI, Reader: fakeAPI},
+				Store:   bucket,
+				Events:  recorder,
+				Now:     func() time.Time { return now.Add(snapshots.CancelGrace) },
 			}
-			job.Status.Conditions = []metav1.Condition{stored}
+			require.NoError(t, cleaner.Records.add(t.Context(), cancelledSnapshot{
+				Namespace:   "a",
+				Name:        snapshot.Name,
+				Application: "etcd",
+				Class:       "gold",
+				RequestedAt: now,
+				CancelledAt: now,
+			}))
 
-			queue := &fakeDelayedQueue{}
-			if c.fails {
-				failed := job.DeepCopy()
-				failed.Status.Phase = backupsv1alpha1.BackupJobFailed
-				cleaner.jobHandler().Update(t.Context(), event.UpdateEvent{ObjectOld: job, ObjectNew: failed}, queue)
-			} else {
-				cleaner.jobHandler().Delete(t.Context(), event.DeleteEvent{Object: job}, queue)
-			}
+			request := reconcile.Request{NamespacedName: client.ObjectKey{Name: recordPrefix + "a"}}
 			var got outcome
-			for _, request := range queue.requests {
-				for range 2 {
-					result, err := cleaner.Reconcile(t.Context(), request)
-					require.NoError(t, err)
-					got.retried = result.RequeueAfter > 0
-				}
+			for range 2 {
+				result, err := cleaner.Reconcile(t.Context(), request)
+				require.NoError(t, err)
+				got.retried = result.RequeueAfter > 0
 			}
-			got.kept = bucket[key]
+			got.kept = bucket.has(key)
 			got.reported = len(recorder.Events) == 1
 			require.Equal(t, c.want, got)
 			if got.reported {

@@ -78,7 +78,8 @@ func (s *fixture) reconciler(c client.Client) *Reconciler {
 	now := func() time.Time { return s.now }
 	return &Reconciler{
 		Client: c, APIReader: platform(s.T).Client, Backups: c, Events: s.recorder, Etcd: healthyEtcd{}, Store: s, Now: now,
-		Locks: &lock.Store{Client: c, Leases: c, Live: platform(s.T).Client, Now: now},
+		Locks:     &lock.Store{Client: c, Leases: c, Live: platform(s.T).Client, Now: now},
+		Cancelled: CancelledRecords{Client: c, Reader: platform(s.T).Client, Namespace: metav1.NamespaceDefault},
 	}
 }
 

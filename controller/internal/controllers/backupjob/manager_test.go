@@ -54,7 +54,7 @@ func (s *fixture) manager(edits ...func(*Reconciler)) (ctrl.Manager, *Reconciler
 			Now: time.Now},
 		Client: mgr.GetClient(), APIReader: mgr.GetAPIReader(), Backups: mgr.GetCache(), Events: mgr.GetEventRecorder("etcd-controller"),
 		Etcd: healthyEtcd{}, Store: s, Now: time.Now, Concurrency: 2,
-		MaxRunning: 1 + s.running(), Wrap: withoutTimers,
+		MaxRunning: 1 + s.running(), Wrap: withoutTimers, Cancelled: s.r.Cancelled,
 	}
 	for _, edit := range edits {
 		edit(r)

@@ -65,7 +65,7 @@ func (r *Reconciler) observe(ctx context.Context, job *backupsv1alpha1.BackupJob
 	}
 
 	// No further fact can affect the decision about an ignored or succeeded job. A failed job is still observed,
-	// because it may have to delete its snapshot.
+	// because it may have to delete or release its snapshot.
 	ignored := !o.state.Application.Supported || o.state.Job.Deleting
 	if ignored || job.Status.Phase == backupsv1alpha1.BackupJobSucceeded {
 		return o, nil

@@ -57,6 +57,7 @@ func (r *Reconciler) observeSnapshot(ctx context.Context, job *backupsv1alpha1.B
 func setSnapshotFacts(facts *SnapshotFacts, job *backupsv1alpha1.BackupJob, snapshot *etcdv1alpha2.EtcdSnapshot) {
 	facts.Exists = true
 	facts.Owned = metav1.IsControlledBy(snapshot, job)
+	facts.Held = snapshots.IsHeld(snapshot)
 	facts.Deleting = !snapshot.DeletionTimestamp.IsZero()
 	facts.CreatedAt = snapshot.CreationTimestamp.Time
 	facts.Phase = snapshot.Status.Phase

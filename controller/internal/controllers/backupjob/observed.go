@@ -164,7 +164,9 @@ type SnapshotFacts struct {
 	// Exists is true if the snapshot was found. The API server confirms the absence of a requested snapshot.
 	Exists bool
 	// Owned is true if the snapshot's controller is this job, by UID.
-	Owned     bool
+	Owned bool
+	// Held is true if the EtcdCluster is a second owner, so that the snapshot would outlive the job.
+	Held      bool
 	Deleting  bool
 	CreatedAt time.Time
 	Phase     etcdv1alpha2.EtcdSnapshotPhase

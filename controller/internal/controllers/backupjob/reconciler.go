@@ -57,6 +57,8 @@ type Reconciler struct {
 	RepairCertificates bool
 	// Store is probed to diagnose a failing snapshot.
 	Store snapshots.Store
+	// Cancelled records the snapshots of failed jobs, for the OrphanCleaner.
+	Cancelled CancelledRecords
 	// Locks holds the applications' locks. It may read Leases from a cache.
 	Locks *lock.Store
 	// Leases, if set, is watched for released locks.

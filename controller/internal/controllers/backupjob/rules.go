@@ -4,9 +4,6 @@ import (
 	"context"
 	"time"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
-
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -61,6 +58,7 @@ var lifecycleRules = []rule{
 	statemachine.On("OtherKind", func(s Observed) bool { return !s.Application.Supported }, ignore),
 	statemachine.On("Deleting", func(s Observed) bool { return s.Job.Deleting }, ignore),
 	statemachine.On("CleanUp", Observed.failedWithUnfinishedSnapshot, cleanUpSnapshot),
+	statemachine.On("Release", Observed.failedWithHeldSnapshot, releaseSnapshot),
 	statemachine.On("Finished", func(s Observed) bool { return s.Job.Phase.Terminal() }, ignore),
 	statemachine.On("OtherDriver", Observed.belongsToOtherDriver, ignore),
 	statemachine.On("Window", Observed.isBeforeWindow, awaitWindow),
@@ -78,6 +76,14 @@ func (s Observed) failedWithUnfinishedSnapshot() bool {
 		return false
 	}
 	return s.snapshotUnfinished() && s.Snapshot.Owned && !s.Snapshot.Deleting
+}
+
+// failedWithHeldSnapshot reports whether a failed job still has to release its snapshot.
+func (s Observed) failedWithHeldSnapshot() bool {
+	if s.Job.Phase != backupsv1alpha1.BackupJobFailed {
+		return false
+	}
+	return s.Snapshot.Held && s.Snapshot.Owned && !s.Snapshot.Deleting
 }
 
 // belongsToOtherDriver reports whether the driver of another strategy has started the job. Such a job is not failed
@@ -111,9 +117,15 @@ func (s Observed) missedDeadline() bool {
 func ignore(Observed) Decision { return decide.Idle() }
 
 func cleanUpSnapshot(s Observed) Decision {
-	deletion := action{Name: "DeleteSnapshot", Do: (*reconcileContext).deleteSnapshot}
+	deletion := action{Name: "DeleteSnapshot", Do: (*reconcileContext).cancelSnapshot}
 	const noReason = ""
 	return decide.Do(deletion, noReason, "deleting EtcdSnapshot %q of the failed job", s.Snapshot.Name).Requeue(noTimer)
+}
+
+func releaseSnapshot(s Observed) Decision {
+	release := action{Name: "ReleaseSnapshot", Do: (*reconcileContext).releaseSnapshot}
+	const noReason = ""
+	return decide.Do(release, noReason, "releasing EtcdSnapshot %q of the failed job", s.Snapshot.Name).Requeue(noTimer)
 }
 
 func awaitWindow(s Observed) Decision {
@@ -160,8 +172,33 @@ func deadlineExceeded(s Observed) Decision {
 		"not finished within %s of its start; last status: %s%s", s.Limits.Deadline, s.Job.Blocker, s.uploadNote())
 }
 
-func (rc *reconcileContext) deleteSnapshot(ctx context.Context) error {
-	err := rc.Delete(ctx, rc.snapshot,
-		client.Preconditions{UID: &rc.snapshot.UID}, client.PropagationPolicy(metav1.DeletePropagationBackground))
-	return client.IgnoreNotFound(err)
+// cancelSnapshot deletes the unfinished snapshot of a failed job.
+func (rc *reconcileContext) cancelSnapshot(ctx context.Context) error {
+	if err := rc.recordCancelled(ctx); err != nil {
+		return err
+	}
+	return deleteSnapshot(ctx, rc.Client, rc.snapshot)
+}
+
+// releaseSnapshot releases the finished snapshot of a failed job. A complete snapshot gets no record, because the job's
+// message says that its object is kept.
+func (rc *reconcileContext) releaseSnapshot(ctx context.Context) error {
+	if !rc.state.snapshotComplete() {
+		if err := rc.recordCancelled(ctx); err != nil {
+			return err
+		}
+	}
+	return rc.snapshotManager(&rc.observation).Release(ctx, rc.snapshot)
+}
+
+// recordCancelled leaves the object of the job's snapshot to the OrphanCleaner.
+func (rc *reconcileContext) recordCancelled(ctx context.Context) error {
+	return rc.Cancelled.add(ctx, cancelledSnapshot{
+		Namespace:   rc.job.Namespace,
+		Name:        rc.state.Snapshot.Name,
+		Application: rc.job.Spec.ApplicationRef.Name,
+		Class:       rc.job.Spec.BackupClassName,
+		RequestedAt: rc.job.CreationTimestamp.Time,
+		CancelledAt: rc.state.Now,
+	})
 }

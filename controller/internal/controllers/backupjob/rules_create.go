@@ -18,7 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdsnapshots,verbs=create;delete
+// +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdsnapshots,verbs=create;patch;delete
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backupjobs/finalizers,verbs=update
 
 // createRules check the cluster, the credentials and the queue. If nothing blocks the job, the last rule creates the
@@ -232,6 +232,9 @@ func (rc *reconcileContext) submitSnapshot(ctx context.Context, facts backupstra
 	if err != nil {
 		return err
 	}
+	// If the job is deleted, the OrphanCleaner needs the snapshot and its class to find the object.
+	snapshots.Hold(snapshot, rc.cluster)
+	snapshot.Annotations[backupsv1alpha1.AnnotationBackupClass] = rc.job.Spec.BackupClassName
 	return rc.snapshotManager(&rc.observation).Submit(ctx, rc.job, snapshot)
 }
 

@@ -111,9 +111,11 @@ func snapshotForeign(s Observed) Decision {
 }
 
 func snapshotGone(s Observed) Decision {
+	record := action{Name: "RecordCancelled", Do: (*reconcileContext).recordCancelled}
 	return decide.Fail(backupsv1alpha1.ReasonSnapshotGone,
 		"EtcdSnapshot %q was deleted before its Backup was created: create another BackupJob", s.Snapshot.Name).
-		With(StageSnapshot)
+		With(StageSnapshot).
+		WithAction(record)
 }
 
 func snapshotFailed(s Observed) Decision {

@@ -96,6 +96,10 @@ var examples = []example{
 		s.Job.Phase = backupsv1alpha1.BackupJobFailed
 		s.Snapshot.Owned = false
 	}), "Finished", statemachine.Idle, "", "", ""},
+	{"a failed job releases its finished snapshot", with(stored, func(s *Observed) {
+		s.Job.Phase = backupsv1alpha1.BackupJobFailed
+		s.Snapshot.Held = true
+	}), "Release", statemachine.Do, "ReleaseSnapshot", "", ""},
 	{"a late snapshot does not revive a failed job", with(stored, func(s *Observed) { s.Job.Phase = backupsv1alpha1.BackupJobFailed }),
 		"Finished", statemachine.Idle, "", "", ""},
 	{"a succeeded job is final", with(ready, func(s *Observed) { s.Job.Phase = backupsv1alpha1.BackupJobSucceeded }),
@@ -144,9 +148,9 @@ var examples = []example{
 	{"a foreign snapshot is not adopted", with(snapshotting, func(s *Observed) { s.Snapshot.Owned = false }),
 		"SnapshotForeign", statemachine.Fail, "", backupsv1alpha1.ReasonSnapshotForeign, "nightly-0a1b2c3d"},
 	{"the snapshot was deleted manually", with(snapshotting, func(s *Observed) { s.Snapshot = SnapshotFacts{Name: "x", Requested: true} }),
-		"SnapshotGone", statemachine.Fail, "", backupsv1alpha1.ReasonSnapshotGone, ""},
+		"SnapshotGone", statemachine.Fail, "RecordCancelled", backupsv1alpha1.ReasonSnapshotGone, ""},
 	{"the snapshot is being deleted", with(snapshotting, func(s *Observed) { s.Snapshot.Deleting = true }),
-		"SnapshotGone", statemachine.Fail, "", backupsv1alpha1.ReasonSnapshotGone, ""},
+		"SnapshotGone", statemachine.Fail, "RecordCancelled", backupsv1alpha1.ReasonSnapshotGone, ""},
 	{"a complete snapshot that is being deleted is still stored", with(stored, func(s *Observed) { s.Snapshot.Deleting = true }),
 		"StoreBackup", statemachine.Succeed, "StoreBackup", backupsv1alpha1.ReasonSucceeded, "nightly"},
 	{"the operator failed", with(snapshotting, func(s *Observed) {

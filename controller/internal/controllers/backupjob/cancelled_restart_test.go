@@ -1,0 +1,283 @@
+package backupjob
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/events"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
+	"sigs.k8s.io/controller-runtime/pkg/config"
+	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/controller/api"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/jobcache"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
+)
+
+// cancellation is a running job whose snapshot has been uploaded, although the operator has not reported that yet.
+type cancellation struct {
+	*fixture
+	running *backupsv1alpha1.BackupJob
+	bucket  *fakeOrphanStore
+	key     string
+}
+
+func newCancellation(t *testing.T) *cancellation {
+	t.Helper()
+	s := newFixture(t)
+	job := s.job("nightly")
+	s.converge(job)
+	key := fmt.Sprintf("prod/%s/etcd/%s.db", s.namespace, backupstrategy.SnapshotName(job))
+	return &cancellation{fixture: s, running: job, bucket: newFakeOrphanStore(key), key: key}
+}
+
+// cleaner returns a new OrphanCleaner, whose clock is ahead of the fixture's.
+func (c *cancellation) cleaner(through client.Client, ahead time.Duration) *OrphanCleaner {
+	now := c.now.Add(ahead)
+	return &OrphanCleaner{
+		Client:  through,
+		Reader:  c.Client,
+		Records: CancelledRecords{Client: through, Reader: c.Client, Namespace: c.r.Cancelled.Namespace},
+		Sources: location.Resolver{Client: c.Client, Reader: c.Client},
+		Store:   c.bucket,
+		Events:  &events.FakeRecorder{},
+		Now:     func() time.Time { return now },
+	}
+}
+
+// startCleaner runs a new OrphanCleaner in a manager of its own, as a new process would.
+func (c *cancellation) startCleaner(ahead time.Duration) (stop func()) {
+	c.Helper()
+	mgr, err := ctrl.NewManager(platform(c.T).Config, ctrl.Options{
+		Scheme:     api.NewScheme(),
+		Cache:      cache.Options{ByObject: jobcache.CacheSelectors()},
+		Metrics:    metricsserver.Options{BindAddress: "0"},
+		Controller: config.Controller{SkipNameValidation: new(true)},
+	})
+	require.NoError(c, err)
+	require.NoError(c, c.cleaner(mgr.GetClient(), ahead).SetupWithManager(mgr))
+
+	ctx, cancel := context.WithCancel(c.Context())
+	done := make(chan error, 1)
+	go func() { done <- mgr.Start(ctx) }()
+	stop = sync.OnceFunc(func() {
+		cancel()
+		<-done
+	})
+	c.Cleanup(stop)
+	return stop
+}
+
+// storeNewerBackup creates a Backup that was taken after the job has ended.
+func (c *cancellation) storeNewerBackup() {
+	c.Helper()
+	backup, err := backupstrategy.NewBackup(backupstrategy.BackupRequest{
+		Name:           "next",
+		Namespace:      c.namespace,
+		ApplicationRef: c.running.Spec.ApplicationRef,
+		Strategy:       c.class,
+		Artifact:       backupsv1alpha1.BackupArtifact{URI: "s3://backups/next.db"},
+		TakenAt:        metav1.NewTime(c.now.Add(time.Minute)),
+		Facts:          backupstrategy.Facts{ClusterUID: string(c.getCluster().UID)},
+	})
+	require.NoError(c, err)
+	c.create(backup)
+}
+
+// deleteJob deletes the job, and waits until the garbage collector has dealt with its snapshot.
+func (c *cancellation) deleteJob(propagation metav1.DeletionPropagation) {
+	c.Helper()
+	require.NoError(c, c.Delete(c.Context(), c.running, client.PropagationPolicy(propagation)))
+	c.eventually("the job is gone, and controls no snapshot", func() bool {
+		err := c.Get(c.Context(), client.ObjectKeyFromObject(c.running), &backupsv1alpha1.BackupJob{})
+		return apierrors.IsNotFound(err) && metav1.GetControllerOf(c.snapshot(c.running)) == nil
+	})
+}
+
+func (c *cancellation) eventually(what string, condition func() bool) {
+	c.Helper()
+	require.Eventually(c, condition, time.Minute, 20*time.Millisecond, what)
+}
+
+func (c *cancellation) snapshotIsGone() bool { return c.snapshot(c.running).Name == "" }
+
+func (c *cancellation) records() []cancelledSnapshot {
+	c.Helper()
+	records, err := c.r.Cancelled.list(c.Context(), c.namespace)
+	require.NoError(c, err)
+	return records
+}
+
+// requireCleanupAfterRestart starts a cleaner after the grace period, and expects it to leave nothing behind.
+func (c *cancellation) requireCleanupAfterRestart() {
+	c.Helper()
+	require.Len(c, c.records(), 1)
+	require.True(c, c.bucket.has(c.key))
+	c.storeNewerBackup()
+
+	c.startCleaner(time.Hour)
+	configMap := client.ObjectKey{Namespace: c.r.Cancelled.Namespace, Name: recordPrefix + c.namespace}
+	c.eventually("the ConfigMap is deleted", func() bool {
+		return apierrors.IsNotFound(c.Get(c.Context(), configMap, &corev1.ConfigMap{}))
+	})
+	require.False(c, c.bucket.has(c.key))
+}
+
+func TestTheObjectOfADeletedJobIsDeletedAfterARestart(t *testing.T) {
+	c := newCancellation(t)
+	stop := c.startCleaner(0)
+	c.deleteJob(metav1.DeletePropagationBackground)
+	c.eventually("the snapshot is cancelled", c.snapshotIsGone)
+	stop()
+	c.requireCleanupAfterRestart()
+}
+
+func TestAJobThatIsDeletedWhileNoControllerRunsLeavesNoObject(t *testing.T) {
+	for _, propagation := range []metav1.DeletionPropagation{
+		metav1.DeletePropagationBackground, metav1.DeletePropagationForeground, metav1.DeletePropagationOrphan,
+	} {
+		t.Run(string(propagation), func(t *testing.T) {
+			c := newCancellation(t)
+			c.deleteJob(propagation)
+			require.False(t, c.snapshotIsGone(), "the snapshot waits for the controller")
+			c.complete(c.snapshot(c.running))
+
+			stop := c.startCleaner(0)
+			c.eventually("the snapshot is deleted", c.snapshotIsGone)
+			stop()
+			c.requireCleanupAfterRestart()
+		})
+	}
+}
+
+func TestTheObjectOfAFailedJobIsDeletedAfterTheJobIsGone(t *testing.T) {
+	for name, fail := range map[string]func(*cancellation){
+		"the snapshot fails": func(c *cancellation) {
+			c.setPhase(c.snapshot(c.running), etcdv1alpha2.SnapshotFailed, etcdv1alpha2.ReasonSnapshotJobLost, "lost")
+		},
+		"the snapshot is deleted": func(c *cancellation) {
+			require.NoError(c, c.Delete(c.Context(), c.snapshot(c.running)))
+		},
+		"the deadline passes": func(c *cancellation) { c.now = c.now.Add(DefaultDeadline) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCancellation(t)
+			fail(c)
+			c.converge(c.running)
+			require.Equal(t, backupsv1alpha1.BackupJobFailed, c.running.Status.Phase)
+			c.deleteJob(metav1.DeletePropagationBackground)
+			require.True(t, c.snapshotIsGone())
+			c.requireCleanupAfterRestart()
+		})
+	}
+}
+
+func TestACancelledSnapshotIsRecordedBeforeItIsDeleted(t *testing.T) {
+	t.Run("the job is deleted", func(t *testing.T) {
+		c := newCancellation(t)
+		c.deleteJob(metav1.DeletePropagationBackground)
+		request := ctrl.Request{NamespacedName: client.ObjectKeyFromObject(c.snapshot(c.running))}
+		killed := interceptor.NewClient(platform(t).Client, (&killSwitch{dieAt: 1}).funcs())
+		_, err := c.cleaner(killed, 0).reconcileAbandoned(t.Context(), request)
+		require.ErrorIs(t, err, errKilled)
+
+		_, err = c.cleaner(c.Client, 0).reconcileAbandoned(t.Context(), request)
+		require.NoError(t, err)
+		require.True(t, c.snapshotIsGone())
+		require.Len(t, c.records(), 1)
+	})
+	t.Run("the job fails", func(t *testing.T) {
+		c := newCancellation(t)
+		c.now = c.now.Add(DefaultDeadline)
+		c.reconcile(c.running)
+		killed := interceptor.NewClient(platform(t).Client, (&killSwitch{dieAt: 1}).funcs())
+		request := ctrl.Request{NamespacedName: client.ObjectKeyFromObject(c.running)}
+		_, err := c.reconciler(killed).Reconcile(t.Context(), request)
+		require.ErrorIs(t, err, errKilled)
+
+		c.converge(c.running)
+		require.True(t, c.snapshotIsGone())
+		require.Len(t, c.records(), 1)
+	})
+}
+
+// labelFinished does what package jobcache does after its grace period.
+func (c *cancellation) labelFinished() {
+	c.Helper()
+	later := func() time.Time { return c.now.Add(time.Hour) }
+	labeller := jobcache.Reconciler{Client: c.Client, Reader: c.Client, Now: later}
+	_, err := labeller.Reconcile(c.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(c.running)})
+	require.NoError(c, err)
+}
+
+func TestTheSnapshotOfAnOldJobIsDeletedWithoutAController(t *testing.T) {
+	c := newCancellation(t)
+	c.drive(c.running, nil)
+	c.labelFinished()
+	c.deleteJob(metav1.DeletePropagationBackground)
+	require.True(t, c.snapshotIsGone())
+}
+
+func TestAFailedJobStaysCachedUntilItsSnapshotIsReleased(t *testing.T) {
+	c := newCancellation(t)
+	c.setPhase(c.snapshot(c.running), etcdv1alpha2.SnapshotFailed, etcdv1alpha2.ReasonJobFailed, "no luck")
+	c.reconcile(c.running)
+	// The last job of an etcd stays cached anyway if it has failed.
+	c.drive(c.job("next"), nil)
+
+	c.labelFinished()
+	require.NotContains(t, c.snapshot(c.running).Labels, backupsv1alpha1.LabelFinished)
+	c.converge(c.running)
+	c.labelFinished()
+	require.Contains(t, c.snapshot(c.running).Labels, backupsv1alpha1.LabelFinished)
+}
+
+func TestASucceededJobThatIsDeletedEarlyLeavesNoRecord(t *testing.T) {
+	c := newCancellation(t)
+	c.drive(c.running, nil)
+	c.deleteJob(metav1.DeletePropagationBackground)
+	c.startCleaner(0)
+	c.eventually("the snapshot is deleted", c.snapshotIsGone)
+	require.Empty(t, c.records())
+	require.True(t, c.bucket.has(c.key))
+}
+
+func TestAFailedJobKeepsTheObjectOfItsCompleteSnapshot(t *testing.T) {
+	c := newCancellation(t)
+	c.now = c.now.Add(DefaultDeadline + time.Minute)
+	c.complete(c.snapshot(c.running))
+	c.converge(c.running)
+	c.requireFailed(c.running, backupsv1alpha1.ReasonDeadlineExceeded, "is kept without a Backup")
+	assert.False(t, snapshots.IsHeld(c.snapshot(c.running)))
+	assert.Empty(t, c.records())
+}
+
+func TestTheRecordsOfANamespaceAreLimited(t *testing.T) {
+	c := newCancellation(t)
+	for i := range maxRecords + 1 {
+		record := cancelledSnapshot{Namespace: c.namespace, Name: fmt.Sprint("job-", i)}
+		require.NoError(t, c.r.Cancelled.add(t.Context(), record))
+	}
+	require.Len(t, c.records(), maxRecords)
+
+	// These records have expired, and name no class.
+	request := ctrl.Request{NamespacedName: client.ObjectKey{Name: recordPrefix + c.namespace}}
+	_, err := c.cleaner(c.Client, 0).Reconcile(t.Context(), request)
+	require.NoError(t, err)
+	require.Empty(t, c.records())
+}
