@@ -11,6 +11,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
 )
 
 // NewInformer returns an informer for the manager's cache. For BackupJobs and EtcdSnapshots, the informer lists in
@@ -74,6 +75,10 @@ func (b *Backfill) filterPage(page runtime.Object) {
 func (b *Backfill) isOldSnapshot(snapshot *etcdv1alpha2.EtcdSnapshot) bool {
 	owner := metav1.GetControllerOf(snapshot)
 	if owner == nil || owner.Kind != jobKind.Kind {
+		return false
+	}
+	// A failed job finds the snapshot that it has to release only in the cache. Few snapshots are held at a time.
+	if snapshots.IsHeld(snapshot) {
 		return false
 	}
 	age := b.started.Sub(snapshot.CreationTimestamp.Time)

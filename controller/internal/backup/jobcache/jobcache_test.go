@@ -24,6 +24,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/shared"
 )
 
@@ -177,6 +178,16 @@ func TestCacheExcludesFinishedJobs(t *testing.T) {
 	version := postgres.ResourceVersion
 	require.NoError(t, s.Get(t.Context(), client.ObjectKeyFromObject(postgres), postgres))
 	require.Equal(t, version, postgres.ResourceVersion, "jobs of other kinds are not ours to label")
+}
+
+func TestAHeldSnapshotIsCachedHoweverOldItIs(t *testing.T) {
+	snapshot := &etcdv1alpha2.EtcdSnapshot{}
+	snapshot.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(&backupsv1alpha1.BackupJob{}, jobKind)}
+	snapshot.Status.Phase = etcdv1alpha2.SnapshotComplete
+	backfill := NewBackfill(time.Unix(0, 0))
+	require.True(t, backfill.isOldSnapshot(snapshot))
+	snapshots.Hold(snapshot, &etcdv1alpha2.EtcdCluster{})
+	require.False(t, backfill.isOldSnapshot(snapshot))
 }
 
 // cached returns the names of the jobs in the client's cache.

@@ -225,12 +225,13 @@ func (c *cancellation) labelFinished() {
 	require.NoError(c, err)
 }
 
-func TestTheSnapshotOfAnOldJobIsDeletedWithoutAController(t *testing.T) {
+func TestDeletingAnOldJobDeletesItsSnapshotAndKeepsItsBackup(t *testing.T) {
 	c := newCancellation(t)
 	c.drive(c.running, nil)
 	c.labelFinished()
 	c.deleteJob(metav1.DeletePropagationBackground)
 	require.True(t, c.snapshotIsGone())
+	require.Equal(t, backupsv1alpha1.BackupReady, c.backup(c.running.Name).Status.Phase)
 }
 
 func TestAFailedJobStaysCachedUntilItsSnapshotIsReleased(t *testing.T) {
@@ -238,6 +239,7 @@ func TestAFailedJobStaysCachedUntilItsSnapshotIsReleased(t *testing.T) {
 	c.setPhase(c.snapshot(c.running), etcdv1alpha2.SnapshotFailed, etcdv1alpha2.ReasonJobFailed, "no luck")
 	c.reconcile(c.running)
 	// The last job of an etcd stays cached anyway if it has failed.
+	c.now = c.now.Add(time.Second)
 	c.drive(c.job("next"), nil)
 
 	c.labelFinished()
@@ -255,6 +257,7 @@ func TestASucceededJobThatIsDeletedEarlyLeavesNoRecord(t *testing.T) {
 	c.eventually("the snapshot is deleted", c.snapshotIsGone)
 	require.Empty(t, c.records())
 	require.True(t, c.bucket.has(c.key))
+	require.Equal(t, backupsv1alpha1.BackupReady, c.backup(c.running.Name).Status.Phase)
 }
 
 func TestAFailedJobKeepsTheObjectOfItsCompleteSnapshot(t *testing.T) {

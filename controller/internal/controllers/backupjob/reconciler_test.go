@@ -8,7 +8,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -129,20 +128,6 @@ func TestClassIsRepointedWhileTheRunWaits(t *testing.T) {
 	s.editClass(func(c *backupsv1alpha1.BackupClass) { c.Spec.Strategies[0].StrategyRef.APIGroup = &other })
 	s.converge(j)
 	s.requireFailed(j, backupsv1alpha1.ReasonStrategyKindUnsupported, other)
-}
-
-func TestDeletingAJobKeepsTheBackup(t *testing.T) {
-	s := newFixture(t)
-	j := s.job("nightly")
-	s.converge(j)
-	snapshot := s.snapshot(j)
-	s.complete(snapshot)
-	s.converge(j)
-	s.requireSucceeded(j)
-	require.NoError(t, s.Delete(t.Context(), j, client.PropagationPolicy(metav1.DeletePropagationBackground)))
-	require.Eventually(t, func() bool { return len(s.snapshots()) == 0 }, time.Minute, 50*time.Millisecond,
-		"the snapshot is deleted with its job")
-	require.Equal(t, backupsv1alpha1.BackupReady, s.backup("nightly").Status.Phase)
 }
 
 // A recreated job overwrites neither the object nor the Backup of the first one.
