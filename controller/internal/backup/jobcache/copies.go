@@ -42,7 +42,7 @@ func (r *Reconciler) setupCopies(mgr ctrl.Manager) error {
 }
 
 func (r *Reconciler) unlabelCopy(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
-	return reconcile.Result{}, patchMetadata(ctx, r.Client, jobKind, request.NamespacedName, finishedLabel(nil))
+	return reconcile.Result{}, patchFinishedLabel(ctx, r.Client, jobKind, request.NamespacedName, removeLabel)
 }
 
 // addLabelledJobsCache adds a second cache to the manager, for the jobs that the manager's own cache excludes.

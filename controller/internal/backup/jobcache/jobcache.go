@@ -5,8 +5,8 @@ package jobcache
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
+	"strconv"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -86,15 +86,8 @@ func mayBeOurs(job *backupsv1alpha1.BackupJob) bool {
 
 // labelJobAndSnapshot labels a job and its snapshot as finished. It labels the snapshot first. If the controller
 // crashes in between, the job is still in the cache, and is reconciled again.
-//
-// The same patch releases the snapshot of a job that has stored a Backup: it makes the job the only owner. See
-// snapshots.Hold.
 func labelJobAndSnapshot(ctx context.Context, c client.Client, job *backupsv1alpha1.BackupJob) error {
-	metadata := finishedLabel(job.UID)
-	if meta.IsStatusConditionTrue(job.Status.Conditions, backupsv1alpha1.ConditionSnapshotStored) {
-		metadata["ownerReferences"] = []*metav1.OwnerReference{metav1.NewControllerRef(job, jobKind)}
-	}
-	if err := patchMetadata(ctx, c, snapshotKind, snapshotOf(job), metadata); err != nil {
+	if err := patchFinishedLabel(ctx, c, snapshotKind, snapshotOf(job), strconv.Quote(string(job.UID))); err != nil {
 		return err
 	}
 	return labelJob(ctx, c, job)
@@ -102,27 +95,22 @@ func labelJobAndSnapshot(ctx context.Context, c client.Client, job *backupsv1alp
 
 // labelJob labels a job as finished. The label's value is the job's UID, so on a copy of the job the two differ.
 func labelJob(ctx context.Context, c client.Client, job *backupsv1alpha1.BackupJob) error {
-	return patchMetadata(ctx, c, jobKind, client.ObjectKeyFromObject(job), finishedLabel(job.UID))
+	return patchFinishedLabel(ctx, c, jobKind, client.ObjectKeyFromObject(job), strconv.Quote(string(job.UID)))
 }
 
-// finishedLabel returns the metadata of a merge patch that sets the label to a UID. The value nil removes the label.
-func finishedLabel(value any) map[string]any {
-	return map[string]any{"labels": map[string]any{backupsv1alpha1.LabelFinished: value}}
-}
+// removeLabel is the JSON value with which a merge patch removes a label.
+const removeLabel = "null"
 
-// patchMetadata applies a merge patch to an object's metadata. A missing object is not an error.
-func patchMetadata(
-	ctx context.Context, c client.Client, kind schema.GroupVersionKind, key types.NamespacedName,
-	metadata map[string]any,
+// patchFinishedLabel sets an object's label to a JSON value, which is a quoted string or removeLabel. A missing object
+// is not an error.
+func patchFinishedLabel(
+	ctx context.Context, c client.Client, kind schema.GroupVersionKind, key types.NamespacedName, jsonValue string,
 ) error {
-	patch, err := json.Marshal(map[string]any{"metadata": metadata})
-	if err != nil {
-		return err
-	}
 	o := apis.Metadata(kind)
 	o.Namespace = key.Namespace
 	o.Name = key.Name
-	if err := c.Patch(ctx, o, client.RawPatch(types.MergePatchType, patch)); client.IgnoreNotFound(err) != nil {
+	patch := `{"metadata":{"labels":{"` + backupsv1alpha1.LabelFinished + `":` + jsonValue + `}}}`
+	if err := c.Patch(ctx, o, client.RawPatch(types.MergePatchType, []byte(patch))); client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("label %s %s: %w", kind.Kind, key, err)
 	}
 	return nil

@@ -148,13 +148,14 @@ func TestTheCallsOfABackupJob(t *testing.T) {
 		"PATCH backupjobs/status": 3 + 1, // start, snapshot and end; and the next job's wait
 		"GET secrets":             4,     // the S3 credentials and their source, the certificates of etcd and of its clients
 		listDataStores:            1,     // and one list of control planes, if a DataStore points to the etcd
-		"PUT leases":              1, "POST etcdsnapshots": 1, "POST backups": 1, "PATCH etcdsnapshots": 1, "PATCH backupjobs": 1,
+		"PUT leases":              1, "POST etcdsnapshots": 1, "POST backups": 1, "PATCH backupjobs": 1,
+		"PATCH etcdsnapshots": 2, // the release and the label
 	}, s.calls.since(before))
 	before = s.calls.total()
 	finish(next)
 	require.Equal(t, map[string]int{
 		listDataStores:            1,
-		"PATCH backupjobs/status": 3, "PUT leases": 1, "POST etcdsnapshots": 1, "POST backups": 1, "PATCH etcdsnapshots": 1,
+		"PATCH backupjobs/status": 3, "PUT leases": 1, "POST etcdsnapshots": 1, "POST backups": 1, "PATCH etcdsnapshots": 2,
 		"PATCH backupjobs": 1,
 	}, s.calls.since(before))
 }

@@ -225,10 +225,9 @@ func (c *cancellation) labelFinished() {
 	require.NoError(c, err)
 }
 
-func TestDeletingAnOldJobDeletesItsSnapshotAndKeepsItsBackup(t *testing.T) {
+func TestDeletingASucceededJobDeletesItsSnapshotAndKeepsItsBackup(t *testing.T) {
 	c := newCancellation(t)
 	c.drive(c.running, nil)
-	c.labelFinished()
 	c.deleteJob(metav1.DeletePropagationBackground)
 	require.True(t, c.snapshotIsGone())
 	require.Equal(t, backupsv1alpha1.BackupReady, c.backup(c.running.Name).Status.Phase)
@@ -249,15 +248,48 @@ func TestAFailedJobStaysCachedUntilItsSnapshotIsReleased(t *testing.T) {
 	require.Contains(t, c.snapshot(c.running).Labels, backupsv1alpha1.LabelFinished)
 }
 
-func TestASucceededJobThatIsDeletedEarlyLeavesNoRecord(t *testing.T) {
+// The object has no manifest, so nothing in the store shows that it had a Backup.
+func TestDeletingANewBackupAndItsJobKeepsTheObject(t *testing.T) {
 	c := newCancellation(t)
 	c.drive(c.running, nil)
+	require.NoError(t, c.Delete(t.Context(), c.backup(c.running.Name)))
 	c.deleteJob(metav1.DeletePropagationBackground)
-	c.startCleaner(0)
+	stop := c.startCleaner(0)
 	c.eventually("the snapshot is deleted", c.snapshotIsGone)
-	require.Empty(t, c.records())
+	stop()
+
+	c.storeNewerBackup()
+	request := ctrl.Request{NamespacedName: client.ObjectKey{Name: recordPrefix + c.namespace}}
+	_, err := c.cleaner(c.Client, time.Hour).Reconcile(t.Context(), request)
+	require.NoError(t, err)
 	require.True(t, c.bucket.has(c.key))
-	require.Equal(t, backupsv1alpha1.BackupReady, c.backup(c.running.Name).Status.Phase)
+}
+
+func TestASnapshotIsReleasedBeforeItsBackupIsCreated(t *testing.T) {
+	c := newCancellation(t)
+	c.complete(c.snapshot(c.running))
+	var held []bool
+	watching := interceptor.NewClient(platform(t).Client, interceptor.Funcs{
+		Create: func(ctx context.Context, next client.WithWatch, o client.Object, opts ...client.CreateOption) error {
+			if _, isBackup := o.(*backupsv1alpha1.Backup); isBackup {
+				held = append(held, snapshots.IsHeld(c.snapshot(c.running)))
+			}
+			return next.Create(ctx, o, opts...)
+		},
+	})
+	request := ctrl.Request{NamespacedName: client.ObjectKeyFromObject(c.running)}
+	_, err := c.reconciler(watching).Reconcile(t.Context(), request)
+	require.NoError(t, err)
+	require.Equal(t, []bool{false}, held)
+}
+
+// The operator can fail a snapshot after its upload.
+func TestTheObjectOfAFailedSnapshotIsDeletedWhileItsJobStays(t *testing.T) {
+	c := newCancellation(t)
+	c.setPhase(c.snapshot(c.running), etcdv1alpha2.SnapshotFailed, etcdv1alpha2.ReasonSnapshotJobLost, "lost")
+	c.converge(c.running)
+	c.requireCleanupAfterRestart()
+	require.False(t, c.snapshotIsGone())
 }
 
 func TestAFailedJobKeepsTheObjectOfItsCompleteSnapshot(t *testing.T) {

@@ -252,7 +252,7 @@ func TestBackupDisturbedAtEachWrite(t *testing.T) {
 	s.converge(j)
 	want, total := s.outcome(j), quiet.writes
 	require.Equal(t, backupsv1alpha1.BackupJobSucceeded, want.Phase)
-	require.Equal(t, 6, total, "start, lock, snapshot, status, Backup, end")
+	require.Equal(t, 7, total, "start, lock, snapshot, status, release, Backup, end")
 	require.NotEmpty(t, s.lease().Name)
 
 	for n := 1; n <= total; n++ {
@@ -299,7 +299,7 @@ func TestBackupOutlivesTheCluster(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// A backup costs six writes, including the lock, and three uncached reads, including TLS.
+// A backup costs seven writes, including the lock, and three uncached reads, including TLS.
 func TestCallsOfARun(t *testing.T) {
 	s := newFixture(t)
 	m := &killSwitch{}
@@ -321,11 +321,11 @@ func TestCallsOfARun(t *testing.T) {
 	s.complete(o)
 	s.converge(j)
 	s.requireSucceeded(j)
-	require.Equal(t, 6, m.writes)
+	require.Equal(t, 7, m.writes)
 	require.LessOrEqual(t, reads+2, 3, "two more for TLS")
 	require.Len(t, s.recorder.Events, 1)
 	reads = 0
 	s.converge(j)
 	require.Zero(t, reads, "a finished job costs nothing")
-	require.Equal(t, 6, m.writes)
+	require.Equal(t, 7, m.writes)
 }

@@ -186,6 +186,13 @@ func (rc *reconcileContext) storeBackup(ctx context.Context) error {
 		return err
 	}
 	manager := rc.snapshotManager(&rc.observation)
+	// The release comes first. If a user deleted the Backup and the job, a held snapshot would count as cancelled, and
+	// its object would be deleted.
+	if rc.state.Snapshot.Held {
+		if err := manager.Release(ctx, rc.snapshot); err != nil {
+			return err
+		}
+	}
 	request.TakenAt = manager.TakenAt(ctx, request)
 	return manager.CreateBackup(ctx, request)
 }
