@@ -204,6 +204,11 @@ func (m *killSwitch) funcs() interceptor.Funcs {
 		Update: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.UpdateOption) error {
 			return m.write(func() error { return c.Update(ctx, o, opts...) })
 		},
+		Patch: func(
+			ctx context.Context, c client.WithWatch, o client.Object, patch client.Patch, opts ...client.PatchOption,
+		) error {
+			return m.write(func() error { return c.Patch(ctx, o, patch, opts...) })
+		},
 		Delete: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.DeleteOption) error {
 			return m.write(func() error { return c.Delete(ctx, o, opts...) })
 		},
