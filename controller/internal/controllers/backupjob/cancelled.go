@@ -24,6 +24,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
@@ -185,7 +186,12 @@ func (c *OrphanCleaner) deleteOrphan(ctx context.Context, record cancelledSnapsh
 		return errors.Join(errNoNewerBackup, c.reportKept(ctx, record, target))
 	}
 
-	if err := c.Store.Remove(ctx, record.Namespace, object); err != nil {
+	err = c.Store.Remove(ctx, record.Namespace, object)
+	if errors.As(err, new(*store.HiddenError)) {
+		actionlog.Log(ctx, actionlog.Delete, target, "hid the cancelled snapshot "+target, "versionsLeft", err.Error())
+		return nil
+	}
+	if err != nil {
 		return err
 	}
 	actionlog.Log(ctx, actionlog.Delete, target, "deleted the cancelled snapshot "+target)

@@ -21,6 +21,7 @@ import (
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -314,5 +315,48 @@ func TestTheRecordsOfANamespaceAreLimited(t *testing.T) {
 	request := ctrl.Request{NamespacedName: client.ObjectKey{Name: recordPrefix + c.namespace}}
 	_, err := c.cleaner(c.Client, 0).Reconcile(t.Context(), request)
 	require.NoError(t, err)
+	require.Empty(t, c.records())
+}
+
+// A Replace deletes the EtcdCluster, and waits until it is gone.
+func TestAHeldSnapshotStaysWithItsJobIfTheClusterIsDeleted(t *testing.T) {
+	for _, propagation := range []metav1.DeletionPropagation{
+		metav1.DeletePropagationBackground, metav1.DeletePropagationForeground,
+	} {
+		t.Run(string(propagation), func(t *testing.T) {
+			c := newCancellation(t)
+			c.complete(c.snapshot(c.running))
+			cluster := c.getCluster()
+			require.NoError(t, c.Delete(t.Context(), cluster, client.PropagationPolicy(propagation)))
+			c.eventually("the cluster is gone, and holds no snapshot", func() bool {
+				err := c.Get(t.Context(), client.ObjectKeyFromObject(cluster), &etcdv1alpha2.EtcdCluster{})
+				return apierrors.IsNotFound(err) && !snapshots.IsHeld(c.snapshot(c.running))
+			})
+			c.converge(c.running)
+			c.requireSucceeded(c.running)
+		})
+	}
+}
+
+// fakeHidingStore is a fake store that keeps the versions of deleted objects.
+type fakeHidingStore struct{ *fakeOrphanStore }
+
+func (s fakeHidingStore) Remove(_ context.Context, _ string, source location.Source) error {
+	s.keys.Delete(source.Key)
+	return &store.HiddenError{Err: store.ErrForbidden}
+}
+
+func TestAnObjectThatCanOnlyBeHiddenCountsAsDeleted(t *testing.T) {
+	c := newCancellation(t)
+	c.now = c.now.Add(DefaultDeadline)
+	c.converge(c.running)
+	c.storeNewerBackup()
+
+	cleaner := c.cleaner(c.Client, time.Hour)
+	cleaner.Store = fakeHidingStore{c.bucket}
+	request := ctrl.Request{NamespacedName: client.ObjectKey{Name: recordPrefix + c.namespace}}
+	_, err := cleaner.Reconcile(t.Context(), request)
+	require.NoError(t, err)
+	require.False(t, c.bucket.has(c.key))
 	require.Empty(t, c.records())
 }
