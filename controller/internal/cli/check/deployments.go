@@ -71,7 +71,8 @@ func findOperator(
 
 func checkAvailable(r *result, deployment *appsv1.Deployment) {
 	if deployment.Status.AvailableReplicas == 0 {
-		r.failf("Deployment %s/%s has no available replica. See: kubectl -n %[1]s describe deployment %[2]s",
+		r.failf("Deployment %s/%s has no available replica. "+
+			"See: kubectl -n %[1]s get pods, and kubectl -n %[1]s describe deployment %[2]s",
 			deployment.Namespace, deployment.Name)
 	}
 }
