@@ -49,11 +49,16 @@ type State struct {
 	ControlPlanes map[string]string
 	// HalfRestored lists, in sorted order, the keys of ControlPlanes that are half restored in this state.
 	HalfRestored []string
+	// ClusterUID is the UID of the EtcdCluster that the snapshot was taken of. It may be empty. New does not set it.
+	ClusterUID string
+
+	// listed has the manifest's entries for the control planes.
+	listed []backupstrategy.ManifestControlPlane
 }
 
 // New describes a snapshot from the fields of its manifest.
 func New(name string, at time.Time, safetyFor string, controlPlanes []backupstrategy.ManifestControlPlane) State {
-	s := State{Name: name, Time: at}
+	s := State{Name: name, Time: at, listed: controlPlanes}
 	if controlPlanes != nil {
 		s.ControlPlanes = make(map[string]string, len(controlPlanes))
 	}
@@ -93,7 +98,9 @@ func (s State) hasComplete(controlPlane string) bool {
 // OfBackup describes a Backup, under its name.
 func OfBackup(b *backupsv1alpha1.Backup) State {
 	controlPlanes, _ := backupstrategy.ControlPlanesOf(b)
-	return New(b.Name, b.Spec.TakenAt.Time, backupstrategy.SafetyFor(b), controlPlanes)
+	state := New(b.Name, b.Spec.TakenAt.Time, backupstrategy.SafetyFor(b), controlPlanes)
+	state.ClusterUID = b.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterUID]
+	return state
 }
 
 // Loss is a deleted control plane: an earlier state has its data, and the newest state does not. Kamaji deletes the
@@ -104,6 +111,9 @@ type Loss struct {
 	Last State
 	// Recreated means that the newest state has another control plane of the same name.
 	Recreated bool
+	// Recovered means that the new control plane continues the data of this one, as after a disaster recovery. Users
+	// need no warning then. Retention still keeps Last, because this is inferred from the snapshots' descriptions.
+	Recovered bool
 }
 
 // Choice is the result of Choose.
@@ -163,7 +173,7 @@ func Choose(states []State) Choice {
 		if current == nil {
 			current = s.ControlPlanes
 		}
-		c.addLosses(s, current)
+		c.addLosses(s, states[:i], current)
 		if len(s.ControlPlanes) > 0 {
 			servingTimes = append(servingTimes, s.Time)
 		}
@@ -174,8 +184,8 @@ func Choose(states []State) Choice {
 func newestFirst(a, b State) int { return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(b.Name, a.Name)) }
 
 // addLosses adds the control planes that are complete in a state and no longer exist, sorted by name. It skips those
-// that a newer state has already added.
-func (c *Choice) addLosses(s State, current map[string]string) {
+// that a newer state has already added. newer has all states after s, newest first.
+func (c *Choice) addLosses(s State, newer []State, current map[string]string) {
 	firstAdded := len(c.Lost)
 	for name, uid := range s.ControlPlanes {
 		if !s.hasComplete(name) {
@@ -183,7 +193,12 @@ func (c *Choice) addLosses(s State, current map[string]string) {
 		}
 		_, recreated := current[name]
 		if !stillExists(name, uid, current) && !c.isLost(name, uid) {
-			c.Lost = append(c.Lost, Loss{ControlPlane: name, Last: s, Recreated: recreated})
+			c.Lost = append(c.Lost, Loss{
+				ControlPlane: name,
+				Last:         s,
+				Recreated:    recreated,
+				Recovered:    recreated && wasRecovered(name, s, newer),
+			})
 		}
 	}
 

@@ -58,7 +58,9 @@ type Item struct {
 // State describes the snapshot for package goodstate, which finds the newest good snapshot for a recovery. The state's
 // name is the item's key.
 func (i *Item) State() goodstate.State {
-	return goodstate.New(i.Key, i.TakenAt, i.SafetyFor, i.ControlPlanes)
+	state := goodstate.New(i.Key, i.TakenAt, i.SafetyFor, i.ControlPlanes)
+	state.ClusterUID = i.request.Facts.ClusterUID
+	return state
 }
 
 // Usable reports whether the snapshot can be imported, and has no flaw. A snapshot has a flaw if it is a safety

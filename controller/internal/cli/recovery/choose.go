@@ -34,9 +34,10 @@ func (s selection) choose(snapshots []*importer.Item) (*importer.Item, error) {
 		return nil, s.errNoSnapshot(snapshots)
 	}
 
-	for _, candidate := range candidates {
-		if strings.HasPrefix(s.earlierJob, snapshotJobPrefix(candidate)) {
-			return candidate, nil
+	// The earlier job's snapshot need not be a candidate. It can be the empty base of a change log.
+	for _, snapshot := range s.allowedByFlags(snapshots) {
+		if strings.HasPrefix(s.earlierJob, snapshotJobPrefix(snapshot)) {
+			return snapshot, nil
 		}
 	}
 
@@ -50,14 +51,20 @@ func (s selection) choose(snapshots []*importer.Item) (*importer.Item, error) {
 	return candidates[0], nil
 }
 
-// candidates returns the snapshots that the flags allow, newest first.
-func (s selection) candidates(snapshots []*importer.Item) []*importer.Item {
-	candidates := filterSnapshots(snapshots, s.allows)
+// allowedByFlags returns the snapshots that --backup and --lineage allow.
+func (s selection) allowedByFlags(snapshots []*importer.Item) []*importer.Item {
+	allowed := filterSnapshots(snapshots, s.allows)
 
 	// --lineage can list IDs for several etcds. It does not affect an etcd that has none of those lineages.
-	if named := filterSnapshots(candidates, s.namesLineageOf); len(named) > 0 {
-		candidates = named
+	if named := filterSnapshots(allowed, s.namesLineageOf); len(named) > 0 {
+		return named
 	}
+	return allowed
+}
+
+// candidates returns the snapshots among which a first run chooses, newest first.
+func (s selection) candidates(snapshots []*importer.Item) []*importer.Item {
+	candidates := s.allowedByFlags(snapshots)
 
 	// Snapshots of an etcd that was never written to are dropped, unless there are no others. If only such snapshots
 	// exist, a change log may still add data. checkNotEmpty checks that later.

@@ -59,6 +59,9 @@ func (t *tenant) losses(snapshots []*importer.Item) []loss {
 
 	// Then come the deletions that only the snapshots show.
 	for _, lost := range lostInSnapshots {
+		if lost.Recovered {
+			continue
+		}
 		losses = append(losses, loss{
 			controlPlane: lost.ControlPlane,
 			recreated:    lost.Recreated,

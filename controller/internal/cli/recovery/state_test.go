@@ -387,3 +387,49 @@ func TestNoTimeIsAdvisedAtWhichADeletedControlPlaneWasHalfRestored(t *testing.T)
 	l.snapshot("deleted", true)
 	require.Regexp(t, "Refused:.*a/kube was deleted.*To get that back, use --backup complete", l.plan(command.ExitFailed, options{}))
 }
+
+// ofCluster sets the UID of the EtcdCluster that a snapshot was taken of.
+func ofCluster(uid string) func(*backupstrategy.Manifest) {
+	return func(m *backupstrategy.Manifest) { m.Etcd.ClusterUID = uid }
+}
+
+func TestAControlPlaneThatWasRecoveredDoesNotCountAsDeleted(t *testing.T) {
+	planAfter := func(cluster, schema string) string {
+		l := newLogged(t)
+		l.hosts("ca", plane("kube", "first"))
+		l.snapshot("before", true, ofCluster("old"))
+		l.write()
+
+		successor := plane("kube", "second")
+		successor.DataStoreSchema = schema
+		l.hosts("ca", successor)
+		l.snapshot("after", true, ofCluster(cluster))
+		return l.plan(0, options{})
+	}
+
+	recovered := planAfter("new", "kube")
+	require.Regexp(t, "(?s)Backup after of.*Control plane: +a/kube", recovered)
+	require.NotContains(t, recovered, "was deleted")
+
+	const warning = "a/kube was deleted or moved after Backup before"
+	require.Contains(t, planAfter("old", "kube"), warning, "the etcd has outlived the control plane")
+	require.Contains(t, planAfter("", "kube"), warning, "the cluster is unknown")
+	require.Contains(t, planAfter("new", "other"), warning, "the new control plane does not read the old data")
+}
+
+func TestARepeatedRunFindsTheRestoreFromAnEmptyBase(t *testing.T) {
+	l := newLogged(t)
+	l.snapshot("empty", true, func(m *backupstrategy.Manifest) { m.Etcd.Revision = "1" })
+	l.write(creates("kube"))
+
+	s := l.session(options{}, "", &outcome{})
+	tenants, err := s.plan(t.Context())
+	require.NoError(t, err)
+	job, err := s.createJob(t.Context(), tenants[0])
+	require.NoError(t, err)
+	job.Status.Phase = backupsv1alpha1.RestoreJobRunning
+	require.NoError(t, l.Update(t.Context(), job))
+
+	l.snapshot("written", false)
+	require.Regexp(t, "(?s)Backup empty of.*of an earlier run", l.plan(0, options{}))
+}

@@ -237,6 +237,27 @@ func TestAResolvedTargetSaysWhatMayBeMissing(t *testing.T) {
 	}
 }
 
+func TestARecoveredControlPlaneIsNotReportedAsDeleted(t *testing.T) {
+	backup := func(uid string, age time.Duration) *backupsv1alpha1.Backup {
+		b := newBackup()
+		b.Name = uid
+		b.Spec.TakenAt = metav1.NewTime(now.Add(-age))
+		b.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterUID] = uid
+		b.Spec.DriverMetadata[backupsv1alpha1.MetadataLineage] = "lineage"
+		b.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes] = `[{"namespace":"tenant","name":"a",` +
+			`"dataStoreSchema":"a","uid":"` + uid + `"}]`
+		return b
+	}
+	r := newResolverCase()
+	r.cp.Lineage = "lineage"
+	r.Reader = fake.NewClientBuilder().WithScheme(api.NewScheme()).
+		WithObjects(backup("old", 3*time.Hour), backup("new", 2*time.Hour)).Build()
+
+	warnings, err := r.lostControlPlaneWarnings(t.Context(), r.point)
+	require.NoError(t, err)
+	require.Empty(t, warnings)
+}
+
 func TestOnlyAReplaceAcrossAChangeOfUsersWarns(t *testing.T) {
 	for _, c := range []struct {
 		prefix string

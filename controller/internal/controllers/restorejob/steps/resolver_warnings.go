@@ -139,7 +139,7 @@ func (r resolver) lostControlPlaneWarnings(ctx context.Context, point location.L
 
 	for _, lost := range lineage.NewestGood(backups, r.cp.Application, r.cp.Lineage, r.cluster).Lost {
 		concernsRestore := !r.cp.Live() || r.cp.ControlPlane == lost.ControlPlane
-		if !concernsRestore {
+		if !concernsRestore || lost.Recovered {
 			continue
 		}
 		warning := fmt.Sprintf("control plane %s was deleted or moved after Backup %q of %s. "+
