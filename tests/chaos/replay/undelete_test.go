@@ -84,7 +84,7 @@ func checkRemainderIsReported(ctx context.Context, s *session) error {
 	if err := s.tenant.Client.Get(ctx, key, configMap); err != nil {
 		return err
 	}
-	if text := configMap.Data["report.txt"]; !strings.Contains(text, `"onlyResources":["clusterroles",`) {
+	if text := configMap.Data["report.txt"]; !strings.Contains(text, "restore clusterroles, ") {
 		return fmt.Errorf("the report suggests no restore of the ClusterRole:\n%s", text)
 	}
 

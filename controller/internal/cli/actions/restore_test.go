@@ -32,3 +32,15 @@ func TestTheSuggestedRestoreLeavesOutTheRefusedFlag(t *testing.T) {
 	output, _ := execute(t, fakeCluster(b, job), nil, "follow restorejob/r")
 	require.Contains(t, output, "restore b --control-plane=a -n ns\n")
 }
+
+func TestTheRemedyOfAnUndeleteSaysWhyItUsesRestore(t *testing.T) {
+	b := &backupsv1alpha1.Backup{ObjectMeta: named("b"), Spec: backupsv1alpha1.BackupSpec{ApplicationRef: etcd("etcd")}}
+	job := &backupsv1alpha1.RestoreJob{ObjectMeta: named("r")}
+	job.Spec.BackupRef.Name = "b"
+	job.Spec.Options = &runtime.RawExtension{Raw: []byte(`{"undelete":"ns/shop"}`)}
+	job.Status.Phase = backupsv1alpha1.RestoreJobFailed
+	job.Status.Conditions = []metav1.Condition{{Type: "Ready", Reason: backupsv1alpha1.ReasonPauseNeeded}}
+
+	output, _ := execute(t, fakeCluster(b, job), nil, "follow restorejob/r")
+	require.Regexp(t, `still an undelete.*\n.*restore b --undelete=ns/shop --pause-control-plane`, output)
+}

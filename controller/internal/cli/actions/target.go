@@ -146,7 +146,9 @@ func (r *restoration) pinTarget(ctx context.Context, findings *report.Report) er
 		return nil
 	}
 
-	if findings.Recovery != nil {
+	// A time always selects the same state, so the job keeps it. With a revision, the job would report when that
+	// revision was written, which is another time than the user has confirmed.
+	if findings.Recovery != nil && r.target.Time.IsZero() {
 		r.target = changelog.Target{Revision: findings.Recovery.Revision}
 		delete(r.jobOptions, restoreflags.RecoveryTime)
 		r.jobOptions[restoreflags.RecoveryRevision] = strconv.FormatInt(r.target.Revision, 10)

@@ -23,7 +23,7 @@ import (
 func restoreWithFakeController(t *testing.T, args string) (jobs []string, output string, code int) {
 	tenant := fleettest.NewTenant("ns")
 	tenant.Log(backupsv1alpha1.ReasonChangeLogCurrent, 0)
-	findings, err := json.Marshal(report.Report{Recovery: &report.Recovery{Revision: 77, Time: fleettest.Now}})
+	findings, err := json.Marshal(report.Report{Backup: "earlier", Recovery: &report.Recovery{Revision: 77, Time: fleettest.Now}})
 	require.NoError(t, err)
 	c := fleettest.Builder(tenant).WithInterceptorFuncs(interceptor.Funcs{
 		Create: func(ctx context.Context, c client.WithWatch, o client.Object, _ ...client.CreateOption) error {
@@ -55,6 +55,13 @@ func TestTheDryRunAndTheRestoreGetTheSameTarget(t *testing.T) {
 	assert.Equal(t, strings.Replace(jobs[0], `"dryRun":true,`, "", 1), jobs[1])
 	assert.Regexp(t, `^earlier .*"recoveryTime":"\d{4}-.*Z"`, jobs[1])
 	assert.NotContains(t, output, "is lost")
+}
+
+func TestAnUndeleteKeepsTheTimeThatTheUserHasConfirmed(t *testing.T) {
+	jobs, output, code := restoreWithFakeController(t, "--undelete ns/shop --control-plane prod --to 2026-11-19T14:02:00Z")
+	require.Zero(t, code, output)
+	require.Len(t, jobs, 2, output)
+	assert.Equal(t, `earlier {"controlPlane":"prod","recoveryTime":"2026-11-19T14:02:00Z","undelete":"ns/shop"}`, jobs[1])
 }
 
 func TestABadTargetCreatesNoJob(t *testing.T) {

@@ -44,12 +44,21 @@ func printTable(t *terminal.Terminal, items []item, namespace string, now time.T
 		)
 	}
 
+	anyOfKubernetes := slices.ContainsFunc(items, func(i item) bool { return i.Kubernetes != "" })
+	anyOfEtcd := slices.ContainsFunc(items, func(i item) bool { return i.Kubernetes == "" })
 	table.KeepColumnIf("NAMESPACE", namespace == "")
 	table.KeepColumnIf("ETCD", slices.ContainsFunc(items, func(i item) bool { return i.Etcd != items[0].Etcd }))
-	table.KeepColumnIf("KUBERNETES", slices.ContainsFunc(items, func(i item) bool { return i.Kubernetes != "" }))
+	table.KeepColumnIf("KUBERNETES", anyOfKubernetes)
+	table.KeepColumnIf("SIZE", anyOfEtcd)
+	table.KeepColumnIf("LINEAGE", anyOfEtcd)
 	table.KeepColumnIf("CHANGE LOG", slices.ContainsFunc(items, func(i item) bool { return i.Base != nil }))
 	table.KeepColumnIf("MIRROR", slices.ContainsFunc(items, func(i item) bool { return i.Mirror != "" }))
 	table.Print()
+
+	if anyOfKubernetes {
+		t.Notef("\nA Backup of a Kubernetes application refers to a Backup of the whole etcd. " +
+			"It shows that Backup's verification, and has no size or lineage of its own.\n")
+	}
 }
 
 func (i item) sizeCell() any {
@@ -68,7 +77,8 @@ func (i item) verificationCell() any {
 	case i.Verification == backupsv1alpha1.ProofVerified, i.Verification == backupsv1alpha1.ProofRestorable:
 		return terminal.Green(i.Verification)
 	}
-	return i.Verification
+	// The Backup of a Kubernetes application has no verification until the etcd's Backup has one.
+	return cmp.Or(i.Verification, backupsv1alpha1.ProofPending)
 }
 
 func (i item) changeLogCell() any {

@@ -27,3 +27,18 @@ func TestBasesAreMarked(t *testing.T) {
 	require.Regexp(t, `VERIFICATION +CHANGE LOG +LINEAGE.*\n.*Verified +- .*\n.*Verified +base  .*\n.*base until 2026-11-20T01:00:00Z`,
 		table(plain, logged.Backup, logged.Others[0].(*backupsv1alpha1.Backup)))
 }
+
+func TestBackupsOfKubernetesApplicationsHaveNoUnexplainedEmptyCells(t *testing.T) {
+	table := func(items ...item) string {
+		var out strings.Builder
+		printTable(terminal.New(strings.NewReader(""), &out, &out), items, "a", fleettest.Now)
+		return out.String()
+	}
+	ofKubernetes := item{Name: "mine", Kubernetes: "prod"}
+	ofEtcd := newEtcdItem(fleettest.NewTenant("a").Backup, nil, nil)
+	const note = "has no size or lineage of its own"
+
+	require.Regexp(t, `(?s)AGE +VERIFICATION +RETENTION\n.*Pending.*`+note, table(ofKubernetes))
+	require.Regexp(t, `(?s)SIZE +VERIFICATION +LINEAGE.*`+note, table(ofEtcd, ofKubernetes))
+	require.NotContains(t, table(ofEtcd), note)
+}

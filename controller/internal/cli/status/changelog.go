@@ -23,7 +23,7 @@ func formatChangeLog(log *protectionv1alpha1.ChangeLog, now time.Time) any {
 	if len(log.Windows) > 0 {
 		reach := terminal.Age(now, log.Windows[0].Start.Time)
 		gaps := len(log.Windows) - 1
-		summary = fmt.Sprintf("%s back, %s, %s", reach, text.Count(gaps, "gap"), summary)
+		summary = fmt.Sprintf("restorable from %s ago, %s, %s", reach, text.Count(gaps, "gap"), summary)
 	}
 	if log.Behind {
 		return terminal.Red(summary)

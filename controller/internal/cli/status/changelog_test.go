@@ -24,7 +24,7 @@ func TestStatusShowsWindowsGapsAndLag(t *testing.T) {
 		lag    time.Duration
 		output string
 	}{
-		{"ChangeLogCurrent", 40 * time.Second, `(?s)Protected.*34h back, 1 gap, lag 40s.*2026-11-19T02:00:00Z +2026-11-20T01:00:00Z +1 +` +
+		{"ChangeLogCurrent", 40 * time.Second, `(?s)Protected.*restorable from 34h ago, 1 gap, lag 40s.*2026-11-19T02:00:00Z +2026-11-20T01:00:00Z +1 +` +
 			`gap of 60m \(Compacted\)\n2026-11-20T02:00:00Z +2026-11-20T11:59:20Z +1 +-\n`},
 		{"ChangeLogCurrent", 0, `(?s)Protected.*1 gap, current.*02:00:00Z +now`},
 		{"ChangeLogCurrent", time.Hour, `(?s)ChangeLogBehind.*lag 60m.*why plan/nightly`},
@@ -64,6 +64,6 @@ func TestTheFleetReadsAllHeadsAtOnceAndIgnoresATenantsCopy(t *testing.T) {
 	require.NoError(t, err)
 	var out strings.Builder
 	printAll(terminal.New(strings.NewReader(""), &out, &out), etcds, fleettest.Now)
-	require.Regexp(t, `CHANGE LOG +NEXT.*\nb .*ChangeLogBehind.*lag 60m.*\na .*34h back, 1 gap, lag 5s.*\nc .*10h +- +14h`, out.String())
+	require.Regexp(t, `CHANGE LOG +NEXT.*\nb .*ChangeLogBehind.*lag 60m.*\na .*restorable from 34h ago, 1 gap, lag 5s.*\nc .*10h +- +14h`, out.String())
 	require.Equal(t, 1, lists)
 }

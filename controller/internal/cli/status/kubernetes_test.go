@@ -46,7 +46,7 @@ func TestAnApplicationShowsItsVerdictsAndWindows(t *testing.T) {
 	require.Empty(t, a.Problems)
 	var out strings.Builder
 	a.print(terminal.New(strings.NewReader(""), &out, &out), fleettest.Now)
-	require.Regexp(t, `(?s)Health: +Healthy.*Protection: +Protected.*last-night, 10h ago.*10h back, 0 gaps, current.*RESTORABLE FROM`, out.String())
+	require.Regexp(t, `(?s)Health: +Healthy.*Protection: +Protected.*last-night, 10h ago.*restorable from 10h ago, 0 gaps, current.*RESTORABLE FROM`, out.String())
 	raw, err := json.Marshal(a)
 	require.NoError(t, err)
 	require.Contains(t, string(raw),

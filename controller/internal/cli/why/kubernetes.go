@@ -37,7 +37,7 @@ func (w *walker) describeDelegatedJob(f *Finding, job client.Object, repeatArgs 
 		const unknownEtcd = ""
 		w.applyAdvice(f, remedy, unknownEtcd, repeatArgs)
 	case !remedy.NoRetry:
-		f.setRetry(startAnother, w.Hints.Plugin(repeatArgs...))
+		w.setRepeat(f, repeatArgs)
 	}
 }
 

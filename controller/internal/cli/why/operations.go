@@ -3,6 +3,7 @@ package why
 import (
 	"context"
 	"slices"
+	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -29,7 +30,15 @@ type operation struct {
 	remedyTables []remedies.Table
 }
 
-const startAnother = "A finished operation never runs again. Once the cause is gone, start another:"
+// setRepeat adds the command that repeats a failed operation.
+func (w *walker) setRepeat(f *Finding, repeatArgs []string) {
+	advice := "A finished operation never runs again. Once the cause is gone, start another"
+	isUndeleteFlag := func(arg string) bool { return strings.HasPrefix(arg, "--undelete=") }
+	if slices.ContainsFunc(repeatArgs, isUndeleteFlag) {
+		advice += `. This is still an undelete: "restore --undelete" is its long form, which has all options`
+	}
+	f.setRetry(advice+":", w.Hints.Plugin(repeatArgs...))
+}
 
 // describeOperation adds what is common to all operations: the state, the advice for its reason, and how to follow or
 // repeat the operation. The controller and the holder of the lock can be the causes of an unfinished operation.
@@ -51,7 +60,7 @@ func (w *walker) describeOperation(ctx context.Context, f *Finding, op operation
 
 	if state.Ended {
 		if repeatArgs != nil && !remedy.NoRetry {
-			f.setRetry(startAnother, w.Hints.Plugin(repeatArgs...))
+			w.setRepeat(f, repeatArgs)
 		}
 		return state
 	}

@@ -84,7 +84,7 @@ func TestLatestIsResolvedOnceAndBumpedAboveTheHead(t *testing.T) {
 	require.Equal(t, "True/TargetRounded", condition(job, backupsv1alpha1.ConditionRecoveryTarget))
 	require.Contains(t, job.Status.Message, "Recovery target: 2027-01-15T08:00:00Z, revision 900")
 	_, cm := f.report("again")
-	require.Contains(t, cm.Data["report.txt"], "Target:    2027-01-15 08:00:00 UTC, revision 900 (requested: latest)")
+	require.Contains(t, cm.Data["report.txt"], "Target:    2027-01-15T08:00:00Z, revision 900 (requested: latest)")
 	require.Contains(t, cm.Data["report.txt"], "keys with an etcd lease")
 }
 

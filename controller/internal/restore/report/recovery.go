@@ -42,8 +42,15 @@ func (r Report) writeRecovery(line linePrinter) {
 	if recovery == nil {
 		return
 	}
-	line("Target:    %s, revision %d (requested: %s); the change log is applied to the Backup's revision %d",
-		formatTime(recovery.Time), recovery.Revision, recovery.Requested, recovery.BaseRevision)
+
+	// Any other request is the time or the revision that the line already shows.
+	requested := ""
+	if recovery.Requested == checkpoint.RecoveryLatest {
+		requested = " (requested: latest)"
+	}
+	// The time has the same form as in the plugin's prompt and in the job's message.
+	line("Target:    %s, revision %d%s; the change log is applied to the Backup's revision %d",
+		checkpoint.FormatTime(recovery.Time), recovery.Revision, requested, recovery.BaseRevision)
 }
 
 // entryAtTarget returns the Backup's entry for a control plane, corrected for what happened between the Backup and the

@@ -137,5 +137,30 @@ func TestTextHasReadableSizes(t *testing.T) {
 	f := &r.Compatibility
 	f.Compatible, f.InUseBytes, f.QuotaBytes, f.VolumeBytes = true, 3<<19, 2<<30, 4<<30
 	require.Contains(t, r.Text(), "8.8 KiB of data, 80.0 KiB in S3")
-	require.Contains(t, r.Text(), "1.5 MiB in use, a quota of 2.0 GiB, a volume of 4.0 GiB;")
+	require.Contains(t, r.Text(), "uses 1.5 MiB; the cluster has a quota of 2.0 GiB and a volume of 4.0 GiB\n")
+	require.Contains(t, r.Text(), "etcd authentication: off in the snapshot, off in the cluster\n")
+}
+
+func TestTextOfAnUndeleteExplainsItsTimesAndNextSteps(t *testing.T) {
+	shop := checkpoint.Selection{Undelete: checkpoint.Object{Type: "namespaces", Name: "shop"}}
+	roles := checkpoint.Selection{OnlyResources: []string{"roles"}, AddOnly: true}
+	r := Report{
+		Recovery: &Recovery{Requested: "revision 7", Revision: 7, Time: time.Date(2026, 3, 1, 12, 0, 0, 5e8, time.UTC)},
+		Scope: &Scope{Suggestions: []checkpoint.Suggestion{
+			{Purpose: "To do A", Selection: shop, Moment: checkpoint.Moment{RecoveryTime: "2026-03-01T12:00:09Z"}},
+			{Purpose: "To do B", Selection: shop},
+			{Purpose: "To do C", Selection: roles, Moment: checkpoint.Moment{RecoveryRevision: 6}},
+			{Purpose: "To do D", Selection: checkpoint.Selection{OnlyNamespaces: []string{"shop"}}},
+		}},
+	}
+	require.Contains(t, r.Text(), "Target:    2026-03-01T12:00:00.5Z, revision 7; ")
+	require.Contains(t, r.Text(), `Next:      To do A:
+  undelete namespaces/shop, as of 2026-03-01T12:00:09Z (the last moment before that deletion began)
+Next:      To do B:
+  undelete namespaces/shop
+Next:      To do C:
+  restore roles, only where they are missing, as of revision 6
+Next:      To do D:
+  restore all objects in namespace shop, from the same Backup
+`)
 }

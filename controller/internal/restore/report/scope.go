@@ -88,9 +88,38 @@ func (r Report) writeScope(line linePrinter) {
 	scope.writeNeeds(line)
 
 	for _, suggestion := range scope.Suggestions {
-		line("Next:      %s. Use the options %s", suggestion.Purpose, suggestion.Options())
+		line("Next:      %s:", suggestion.Purpose)
+		line("  %s%s", describeSuggestedRestore(suggestion.Selection), r.describeSuggestedMoment(suggestion))
 	}
 	line("Downtime:  %s", scope.describeDowntime(r.Downtime))
+}
+
+// describeSuggestedRestore says in words what a suggestion restores.
+func describeSuggestedRestore(selection checkpoint.Selection) string {
+	switch {
+	case selection.Undeletes():
+		return "undelete " + selection.Objects()
+	case selection.AddOnly:
+		return "restore " + selection.Objects() + ", only where they are missing"
+	}
+	return "restore " + selection.Objects()
+}
+
+// describeSuggestedMoment continues describeSuggestedRestore with the state to restore. It is empty if the suggested
+// undelete finds that state itself.
+func (r Report) describeSuggestedMoment(suggestion checkpoint.Suggestion) string {
+	isTimeOfThisRestore := r.Recovery != nil && r.Recovery.Requested == suggestion.RecoveryTime
+	switch {
+	case suggestion.RecoveryRevision > 0:
+		return fmt.Sprint(", as of revision ", suggestion.RecoveryRevision)
+	case suggestion.RecoveryTime != "" && isTimeOfThisRestore:
+		return ", as of " + suggestion.RecoveryTime
+	case suggestion.RecoveryTime != "":
+		return ", as of " + suggestion.RecoveryTime + " (the last moment before that deletion began)"
+	case suggestion.Selection.Undeletes():
+		return ""
+	}
+	return ", from the same Backup"
 }
 
 // writeGroups writes the changed objects by resource and namespace.

@@ -240,8 +240,8 @@ func (r Report) writeCompatibility(line linePrinter) {
 		line("Checks:    FAILED: %s: %s", checks.Reason, checks.Message)
 		return
 	}
+	line("Checks:    passed")
 	if r.ControlPlaneOnly {
-		line("Checks:    passed")
 		return
 	}
 
@@ -249,11 +249,19 @@ func (r Report) writeCompatibility(line linePrinter) {
 	if checks.QuotaBytes > 0 {
 		quota = "a quota of " + text.Size(checks.QuotaBytes)
 	}
-	line("Checks:    passed: %s in use, %s, a volume of %s; etcd %s onto %s; "+
-		"auth %v in the snapshot, %v in the cluster",
-		text.Size(checks.InUseBytes), quota, text.Size(checks.VolumeBytes),
-		cmp.Or(checks.SnapshotVersion, "unknown"), checks.ClusterVersion,
-		checks.SnapshotAuth, checks.ClusterAuth)
+	line("  size: the snapshot's database uses %s; the cluster has %s and a volume of %s",
+		text.Size(checks.InUseBytes), quota, text.Size(checks.VolumeBytes))
+	line("  etcd version: %s in the snapshot, %s in the cluster",
+		cmp.Or(checks.SnapshotVersion, "unknown"), checks.ClusterVersion)
+	line("  etcd authentication: %s in the snapshot, %s in the cluster",
+		onOrOff(checks.SnapshotAuth), onOrOff(checks.ClusterAuth))
+}
+
+func onOrOff(enabled bool) string {
+	if enabled {
+		return "on"
+	}
+	return "off"
 }
 
 func (r Report) writeDowntime(line linePrinter) {
