@@ -14,6 +14,7 @@ const (
 	ControlPlaneFailures = Base + "docs/guides/control-plane-restore.md#failures"
 	DatabaseFull         = Base + "docs/guides/incidents.md#database-full-nospace"
 	DecryptCopy          = Base + "docs/guides/mirror.md#without-cozy-etcd"
+	FenceMissing         = Base + "docs/guides/troubleshooting.md#fencemissing"
 	FreshCozystack       = Base + "docs/guides/cozystack.md#what-a-fresh-cozystack-lacks"
 	QuorumLost           = Base + "docs/guides/incidents.md#quorum-lost"
 	Reasons              = Base + "docs/reference/reasons.md"

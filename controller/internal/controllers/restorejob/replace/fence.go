@@ -15,6 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
@@ -71,7 +72,7 @@ func decideFence(state.Observed) steps.Decision {
 func decideAwaitFence(s state.Observed) steps.Decision {
 	if fenceGraceOver(s) {
 		return steps.Decide.Wait(recheckMissingFence, backupsv1alpha1.ReasonFenceMissing,
-			"%s: nothing is deleted before that", steps.FenceMissingMessage(s))
+			"%s. The restore waits, and has deleted nothing. See %s", steps.FenceMissingMessage(s), manual.FenceMissing)
 	}
 	return steps.Decide.Wait(recheckFence, backupsv1alpha1.ReasonFencing,
 		"waiting until the API server refuses an empty EtcdCluster")
