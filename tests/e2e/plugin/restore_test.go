@@ -128,6 +128,7 @@ func TestRestoreAndBackup(t *testing.T) {
 		require.Equal(t, 20, report.Vanish.Keys)
 		wrong := logged(u.typing("yes\n"), 1, "restore", backup)
 		require.Contains(t, wrong.stdout, "Deletes:   20 keys")
+		require.Contains(t, wrong.stdout, "Updates:   not counted")
 		require.Contains(t, wrong.stderr, "Nothing was changed")
 		require.Contains(t, logged(u, 2, "restore", backup, "--yes", "--keep-old-volumes", "1m").stderr, "--keep-old-volumes is")
 		require.Contains(t, logged(u, 3, "restore", backup, "--yes", "--prefix", "/none").stderr, "PrefixNotFound")

@@ -88,6 +88,9 @@ func (r Report) Text() string {
 	}
 	writeKeyCounts(line, "Deletes:  ", r.Deleted)
 	writeKeyCounts(line, "Creates:  ", r.Created)
+	if r.replacesCluster() && r.Created != nil {
+		line("Updates:   not counted; every other key gets its restored value")
+	}
 	r.writeScope(line)
 	r.writeControlPlanes(line)
 	r.writeNodes(line)
