@@ -84,7 +84,7 @@ func (r Result) Refusal(stakes Stakes) *observed.Problem {
 	return nil
 }
 
-const howToSkip = "set spec.options.skipDownloadCheck to true in the RestoreJob, " +
+const howToSkip = "set spec.options.skipDownloadCheck to true for the restore, " +
 	"or annotate the EtcdCluster with " + backupsv1alpha1.AnnotationSkipDownloadCheck + "=true"
 
 // Warning describes the result for a user. It is empty if the check has passed.
