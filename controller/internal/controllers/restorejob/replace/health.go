@@ -279,7 +279,7 @@ func keepSecretNote(s state.Observed) string {
 	for _, member := range s.Members {
 		if member.Credentials != "" {
 			return fmt.Sprintf(". Keep Secret %q until the Pod of member %s is replaced: "+
-				"that Pod downloaded the snapshot, and needs the Secret to start again on its node",
+				"that Pod read the snapshot, and needs the Secret to start again on its node",
 				member.Credentials, member.Name)
 		}
 	}
