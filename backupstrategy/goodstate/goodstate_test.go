@@ -19,7 +19,12 @@ func on(day int, controlPlanes ...string) goodstate.State {
 	for _, p := range controlPlanes {
 		name, uid, _ := strings.Cut(strings.TrimRight(p, "!~"), ":")
 		listed = append(listed, backupstrategy.ManifestControlPlane{
-			Namespace: "t", Name: name, UID: uid, Deleting: strings.Contains(p, "!"), HalfRestored: strings.Contains(p, "~"),
+			Namespace:       "t",
+			Name:            name,
+			UID:             uid,
+			DataStoreSchema: name,
+			Deleting:        strings.Contains(p, "!"),
+			HalfRestored:    strings.Contains(p, "~"),
 		})
 	}
 	return goodstate.New(fmt.Sprint(day), time.Date(2026, 1, day, 0, 0, 0, 0, time.UTC), "", listed)
