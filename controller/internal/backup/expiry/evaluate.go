@@ -251,7 +251,7 @@ func (e *evaluator) applyExceptions(candidate Candidate, verdict Verdict) Verdic
 	case verdict.deletes() && halfRestoredControlPlane != "":
 		return Verdict{Reason: "newest good Backup of half-restored control plane " + halfRestoredControlPlane}
 	case verdict.deletes() && e.goodStates.Needs(candidate.Name):
-		return Verdict{Reason: "newest good Backup of deleted control plane " + e.goodStates.LostIn(candidate.Name)}
+		return Verdict{Reason: e.describeLoss(candidate.Name)}
 	case isNewestVerified:
 		return Verdict{Reason: "newest verified Backup"}
 	case verdict.deletes() && candidate.NeededByLog:
@@ -263,6 +263,19 @@ func (e *evaluator) applyExceptions(candidate Candidate, verdict Verdict) Verdic
 	default:
 		return verdict
 	}
+}
+
+// describeLoss says why a Backup is kept for a control plane that the newer Backups lack. A disaster recovery also
+// recreates a control plane, so a recreated control plane is not called deleted.
+func (e *evaluator) describeLoss(backup string) string {
+	controlPlane := e.goodStates.LostIn(backup)
+	wasRecreated := slices.ContainsFunc(e.goodStates.Lost, func(loss goodstate.Loss) bool {
+		return loss.ControlPlane == controlPlane && loss.Recreated
+	})
+	if wasRecreated {
+		return "newest good Backup from before control plane " + controlPlane + " was recreated"
+	}
+	return "newest good Backup of deleted control plane " + controlPlane
 }
 
 // expireAtAge returns a verdict that deletes a Backup once it has reached an age. An age of 0 means at once. The time

@@ -34,3 +34,19 @@ func TestRetentionKeepsTheBackupThatARecoveryNeeds(t *testing.T) {
 		require.Equal(t, candidates[:1], Evaluate(backupstrategy.Retention{OthersMaxAge: time.Hour}, "plan", candidates, today).Expired, name)
 	}
 }
+
+func TestTheReasonTellsARecreatedControlPlaneFromADeletedOne(t *testing.T) {
+	today := time.Date(2026, 3, 1, 0, 0, 0, 0, time.UTC)
+	reasonWhenNewestHas := func(controlPlanes map[string]string) string {
+		candidates := []Candidate{
+			{Name: "old", Good: true, TakenAt: today.AddDate(0, 0, -2), ControlPlanes: map[string]string{"a/kube": "1"}},
+			{Name: "new", Good: true, TakenAt: today.AddDate(0, 0, -1), ControlPlanes: controlPlanes},
+		}
+		policy := backupstrategy.Retention{OthersMaxAge: time.Hour}
+		return Evaluate(policy, "plan", candidates, today).Verdicts["old"].Reason
+	}
+
+	require.Equal(t, "newest good Backup of deleted control plane a/kube", reasonWhenNewestHas(map[string]string{}))
+	require.Equal(t, "newest good Backup from before control plane a/kube was recreated",
+		reasonWhenNewestHas(map[string]string{"a/kube": "2"}))
+}
