@@ -3,9 +3,9 @@ package cluster
 import (
 	"context"
 	"path"
+	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
@@ -18,56 +18,96 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
-// A running BackupJob is deleted while the controller is down. The controller is restarted once more before it may
-// delete the object.
+// TestCancelledBackup deletes a running BackupJob while the controller is down, and then breaks the etcd. The snapshot's
+// object must stay for as long as it is the only one, and be deleted after the next Backup. The subtests run one after
+// the other, because each stops the controller.
 func TestCancelledBackup(t *testing.T) {
 	if setting("CREDENTIALS", "") == "" {
 		t.Skip("needs CREDENTIALS")
 	}
-	tn := connect(t).install(t, map[string]any{"replicas": 1})
-	cancelled := tn.backUp()
-	tn.await(cancelled, func(p progress) bool { return p.reason == backupsv1alpha1.ReasonSnapshotRunning })
+	cl := connect(t)
+	for _, s := range states() {
+		if !slices.Contains([]string{"one-member", "nospace", "node-dead", "pods-ended"}, s.name) {
+			continue
+		}
+		t.Run(s.name, func(t *testing.T) {
+			runRow(t, cl, s, []operation{{name: "cancel"}}, func(t *testing.T, _ operation, node *nodeUser) {
+				c := newCell(t, cl, s, node)
+				defer node.release() // before the cleanup, which needs the node
+				c.cancelThenBreak()
+			})
+		})
+	}
+}
 
-	startController := tn.stopController()
+func (c *cell) cancelThenBreak() {
+	c.member = c.chooseMember()
+	cancelled := c.backUp()
+	c.await(cancelled, func(p progress) bool { return p.reason == backupsv1alpha1.ReasonSnapshotRunning })
+	startController := c.stopController()
+	snapshot := c.deleteJobAndAwaitUpload(cancelled.name)
+	destination, inS3 := backupstrategy.DestinationOf(snapshot.Spec)
+	require.True(c.t, inS3)
+
+	c.node.awaitBroken()
+	c.state.enter(c)
+	startController()
+	eventually(c.t, "the EtcdSnapshot to be deleted", func(ctx context.Context) error {
+		err := c.Get(ctx, c.key(snapshot.Name), &etcdv1alpha2.EtcdSnapshot{})
+		return unless(apierrors.IsNotFound(err), "it still exists (%v)", err)
+	})
+	c.awaitWarningThatNames(destination.URI(snapshot.Name))
+	require.Equal(c.t, []string{snapshot.Name}, c.storedSnapshots(destination))
+
+	backup := &backupsv1alpha1.Backup{}
+	c.t.Log(c.attempt(operation{
+		name:  "backup",
+		start: func(c *cell) job { return c.backUp() },
+		check: func(c *cell, j job) { require.NoError(c.t, c.Get(c.t.Context(), c.key(j.name), backup)) },
+	}))
+
+	// The controller would look again after ten minutes. A restart makes it look at once.
+	startController = c.stopController()
+	startController()
+	eventually(c.t, "the object to be deleted", func(context.Context) error {
+		stored := c.storedSnapshots(destination)
+		return unless(!slices.Contains(stored, snapshot.Name), "the bucket has %v", stored)
+	})
+	require.Contains(c.t, c.storedSnapshots(destination), backup.Spec.DriverMetadata[backupsv1alpha1.MetadataBackupName])
+}
+
+// deleteJobAndAwaitUpload deletes a running BackupJob, and returns its EtcdSnapshot once that is complete.
+func (tn *tenant) deleteJobAndAwaitUpload(name string) *etcdv1alpha2.EtcdSnapshot {
+	tn.t.Helper()
 	backupJob := &backupsv1alpha1.BackupJob{}
-	require.NoError(t, tn.Get(t.Context(), tn.key(cancelled.name), backupJob))
-	err := tn.Get(t.Context(), tn.key(cancelled.name), &backupsv1alpha1.Backup{})
-	require.True(t, apierrors.IsNotFound(err), "the job got its Backup before the controller had stopped: run again")
-	require.NoError(t, tn.Delete(t.Context(), backupJob))
+	require.NoError(tn.t, tn.Get(tn.t.Context(), tn.key(name), backupJob))
+	err := tn.Get(tn.t.Context(), tn.key(name), &backupsv1alpha1.Backup{})
+	require.True(tn.t, apierrors.IsNotFound(err), "the job got its Backup before the controller had stopped: run again")
+	require.NoError(tn.t, tn.Delete(tn.t.Context(), backupJob))
 
-	snapshotKey := tn.key(backupstrategy.SnapshotName(backupJob))
 	snapshot := &etcdv1alpha2.EtcdSnapshot{}
-	eventually(t, "the upload", func(ctx context.Context) error {
-		if err := tn.Get(ctx, snapshotKey, snapshot); err != nil {
+	eventually(tn.t, "the upload", func(ctx context.Context) error {
+		if err := tn.Get(ctx, tn.key(backupstrategy.SnapshotName(backupJob)), snapshot); err != nil {
 			return err
 		}
 		return unless(snapshot.Status.Phase == etcdv1alpha2.SnapshotComplete, "it is %s", snapshot.Status.Phase)
 	})
-	destination, inS3 := backupstrategy.DestinationOf(snapshot.Spec)
-	require.True(t, inS3)
-	require.Equal(t, []string{snapshot.Name}, tn.storedSnapshots(destination))
+	return snapshot
+}
 
-	startController()
-	eventually(t, "the EtcdSnapshot to be deleted", func(ctx context.Context) error {
-		err := tn.Get(ctx, snapshotKey, &etcdv1alpha2.EtcdSnapshot{})
-		return unless(apierrors.IsNotFound(err), "it still exists (%v)", err)
+// awaitWarningThatNames waits for the SnapshotStored warning about an object.
+func (tn *tenant) awaitWarningThatNames(uri string) {
+	tn.t.Helper()
+	namesObject := func(event corev1.Event) bool {
+		return event.Reason == backupsv1alpha1.ReasonSnapshotStored && strings.Contains(event.Message, uri)
+	}
+	eventually(tn.t, "a warning that names "+uri, func(ctx context.Context) error {
+		events := &corev1.EventList{}
+		if err := tn.List(ctx, events, client.InNamespace(tn.namespace)); err != nil {
+			return err
+		}
+		return unless(slices.ContainsFunc(events.Items, namesObject), "there is none")
 	})
-
-	// The object is deleted only if a newer Backup exists. A Backup records its time in whole seconds.
-	time.Sleep(time.Second)
-	next := tn.backUp()
-	tn.mustSucceed(next)
-	backup := &backupsv1alpha1.Backup{}
-	require.NoError(t, tn.Get(t.Context(), tn.key(next.name), backup))
-
-	startController = tn.stopController()
-	startController()
-	eventually(t, "the object to be deleted", func(context.Context) error {
-		stored := tn.storedSnapshots(destination)
-		return unless(len(stored) == 1, "the bucket has %v", stored)
-	})
-	want := backup.Spec.DriverMetadata[backupsv1alpha1.MetadataBackupName]
-	require.Equal(t, []string{want}, tn.storedSnapshots(destination))
 }
 
 // stopController scales the controller to zero, and waits until its Pods are gone. The end of the test starts it too.
