@@ -41,7 +41,7 @@ func (m Manager) Release(ctx context.Context, snapshot *etcdv1alpha2.EtcdSnapsho
 	released := snapshot.DeepCopy()
 	released.OwnerReferences = slices.DeleteFunc(released.OwnerReferences, isHold)
 	patch := client.MergeFromWithOptions(snapshot, client.MergeFromWithOptimisticLock{})
-	if err := m.Client.Patch(ctx, released, patch); client.IgnoreNotFound(err) != nil {
+	if err := m.Client.Patch(ctx, released, patch); err != nil {
 		return fmt.Errorf("remove the EtcdCluster from the owners of EtcdSnapshot %q: %w", snapshot.Name, err)
 	}
 	return nil

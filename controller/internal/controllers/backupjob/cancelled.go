@@ -34,6 +34,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 const (
@@ -47,7 +48,7 @@ const (
 
 var (
 	errMayUpload     = errors.New("the snapshot has not ended yet")
-	errNoNewerBackup = errors.New("the etcd has no newer Backup")
+	errNoNewerBackup = errors.New("the EtcdCluster has no newer Backup with all control planes of the snapshot")
 )
 
 // OrphanStore finds and deletes objects in S3.
@@ -62,7 +63,8 @@ type OrphanStore interface {
 // Such a snapshot gets a record before its EtcdSnapshot is deleted or released, so a restart loses nothing. A failed
 // job writes that record itself. For a deleted job, reconcileAbandoned does.
 //
-// The object can be a complete snapshot, and the only one of its etcd. So it stays until a newer Backup exists.
+// The object can be a complete snapshot, and the only one of its etcd or of a control plane. So it stays until a newer
+// Backup has all of its control planes.
 type OrphanCleaner struct {
 	// Client reads from the cache.
 	Client client.Client
@@ -147,10 +149,12 @@ func (c *OrphanCleaner) settle(ctx context.Context, record cancelledSnapshot, de
 
 	log.FromContext(ctx).Info("a cancelled snapshot may have left its object in the bucket",
 		"snapshot", record.Namespace+"/"+record.Name, "cause", err.Error())
-	if c.Now().Sub(record.CancelledAt) >= orphanPatience {
-		return c.Records.remove(ctx, record)
+	if c.Now().Sub(record.CancelledAt) < orphanPatience {
+		return nil
 	}
-	return nil
+	c.warn(record, "the controller has stopped trying to delete the object of the cancelled snapshot "+record.Name+
+		". If the snapshot was uploaded, its object stays in the bucket. Delete it when you no longer need it")
+	return c.Records.remove(ctx, record)
 }
 
 // deleteOrphan deletes a snapshot's object, unless an EtcdSnapshot or a Backup still refers to it. It returns an error
@@ -272,7 +276,8 @@ func (c *OrphanCleaner) completeSnapshotRemains(ctx context.Context, key client.
 	return false, nil
 }
 
-// hasNewerBackup reports whether the snapshot's EtcdCluster has a usable Backup that was taken after the job had ended.
+// hasNewerBackup reports whether the snapshot's EtcdCluster has a usable Backup that was taken after the job had ended,
+// and that has all control planes of the snapshot.
 func (c *OrphanCleaner) hasNewerBackup(ctx context.Context, record cancelledSnapshot) (bool, error) {
 	running, err := lineage.RunningCluster(ctx, c.Reader, record.Namespace, record.Application)
 	if err != nil {
@@ -292,7 +297,7 @@ func (c *OrphanCleaner) hasNewerBackup(ctx context.Context, record cancelledSnap
 		backup := &backups.Items[i]
 		newer := backup.Spec.TakenAt.Time.After(record.CancelledAt)
 		sameLineage := lineage.OfBackup(backup, running) == lineage.OfCluster(running)
-		if newer && sameLineage && deletionmark.CanReplaceOlder(backup) {
+		if newer && sameLineage && deletionmark.CanReplaceOlder(backup) && record.isCoveredBy(backup) {
 			return true, nil
 		}
 	}
@@ -304,13 +309,19 @@ func (c *OrphanCleaner) reportKept(ctx context.Context, record cancelledSnapshot
 	if record.Reported {
 		return nil
 	}
+	lastAttempt := record.CancelledAt.Add(orphanPatience).UTC().Format(time.RFC3339)
+	c.warn(record, fmt.Sprintf("the cancelled snapshot %s has no Backup. Its object is kept until the same "+
+		"EtcdCluster has a newer Backup with all of the snapshot's control planes. "+
+		"If there is none by %s, the object stays: delete it when you no longer need it", uri, lastAttempt))
+	record.Reported = true
+	return c.Records.replace(ctx, record)
+}
+
+// warn emits an Event for the EtcdSnapshot of a record, which need not exist any more.
+func (c *OrphanCleaner) warn(record cancelledSnapshot, message string) {
 	snapshot := &etcdv1alpha2.EtcdSnapshot{
 		ObjectMeta: metav1.ObjectMeta{Namespace: record.Namespace, Name: record.Name},
 	}
 	c.Events.Eventf(snapshot, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonSnapshotStored, "Backup",
-		"the snapshot %s has no Backup, and is kept because the etcd has no newer Backup. "+
-			"It is deleted if there is one within %d hours. Otherwise, delete it when you no longer need it",
-		uri, int(orphanPatience.Hours()))
-	record.Reported = true
-	return c.Records.replace(ctx, record)
+		"%s", statemachine.EventNote(message))
 }

@@ -45,12 +45,13 @@ func (c *OrphanCleaner) reconcileAbandoned(ctx context.Context, req reconcile.Re
 
 	ctx = actionlog.WithCause(ctx, "the BackupJob of the snapshot was deleted")
 	record := cancelledSnapshot{
-		Namespace:   snapshot.Namespace,
-		Name:        snapshot.Name,
-		Application: snapshot.Spec.ClusterRef.Name,
-		Class:       snapshot.Annotations[backupsv1alpha1.AnnotationBackupClass],
-		RequestedAt: snapshot.CreationTimestamp.Time,
-		CancelledAt: c.Now(),
+		Namespace:     snapshot.Namespace,
+		Name:          snapshot.Name,
+		Application:   snapshot.Spec.ClusterRef.Name,
+		Class:         snapshot.Annotations[backupsv1alpha1.AnnotationBackupClass],
+		RequestedAt:   snapshot.CreationTimestamp.Time,
+		CancelledAt:   c.Now(),
+		ControlPlanes: controlPlanesOf(snapshot),
 	}
 	if err := c.Records.add(ctx, record); err != nil {
 		return reconcile.Result{}, err

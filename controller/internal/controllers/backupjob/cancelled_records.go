@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -14,6 +15,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 )
@@ -37,12 +41,34 @@ type cancelledSnapshot struct {
 	Name        string `json:"-"`
 	Application string `json:"application"`
 	Class       string `json:"backupClassName"`
-	// RequestedAt is when the snapshot or its job was created.
+	// RequestedAt is when the EtcdSnapshot was created, or its job if the EtcdSnapshot was gone.
 	RequestedAt time.Time `json:"requestedAt"`
 	// CancelledAt is when the controller noticed that the job has ended.
 	CancelledAt time.Time `json:"cancelledAt"`
+	// ControlPlanes maps namespace/name to the UID of each control plane in the snapshot. It is empty if the
+	// EtcdSnapshot was gone before it could be read.
+	ControlPlanes map[string]string `json:"controlPlanes,omitempty"`
 	// Reported means that an Event has named the object.
 	Reported bool `json:"reported,omitempty"`
+}
+
+// controlPlanesOf returns the control planes of a snapshot, as its record lists them.
+func controlPlanesOf(snapshot *etcdv1alpha2.EtcdSnapshot) map[string]string {
+	// The annotations of a snapshot become the driverMetadata of its Backup.
+	backup := &backupsv1alpha1.Backup{Spec: backupsv1alpha1.BackupSpec{DriverMetadata: snapshot.Annotations}}
+	return goodstate.OfBackup(backup).ControlPlanes
+}
+
+// isCoveredBy reports whether a Backup holds all the data of each control plane in the snapshot.
+func (s cancelledSnapshot) isCoveredBy(backup *backupsv1alpha1.Backup) bool {
+	state := goodstate.OfBackup(backup)
+	for name, uid := range s.ControlPlanes {
+		uidInBackup, listed := state.ControlPlanes[name]
+		if !listed || uidInBackup != uid || slices.Contains(state.HalfRestored, name) {
+			return false
+		}
+	}
+	return true
 }
 
 // CancelledRecords stores the cancelled snapshots whose objects may still be in S3. Each tenant namespace with such

@@ -11,7 +11,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// Later releases must read the sample, which was written by hand.
+// Later releases must read the sample, which no test generates.
 func TestStoredCancelledSnapshotsKeepAllFields(t *testing.T) {
 	sample, err := os.ReadFile("testdata/cancelled-snapshots.yaml")
 	require.NoError(t, err)
@@ -22,13 +22,14 @@ func TestStoredCancelledSnapshotsKeepAllFields(t *testing.T) {
 	records, err := CancelledRecords{Reader: reader, Namespace: stored.Namespace}.list(t.Context(), "tenant-a")
 	require.NoError(t, err)
 	want := cancelledSnapshot{
-		Namespace:   "tenant-a",
-		Name:        "nightly-0a1b2c3d",
-		Application: "etcd",
-		Class:       "daily",
-		RequestedAt: time.Date(2026, time.December, 30, 2, 0, 0, 0, time.UTC),
-		CancelledAt: time.Date(2026, time.December, 30, 2, 45, 0, 123456789, time.UTC),
-		Reported:    true,
+		Namespace:     "tenant-a",
+		Name:          "nightly-0a1b2c3d",
+		Application:   "etcd",
+		Class:         "daily",
+		RequestedAt:   time.Date(2026, time.December, 30, 2, 0, 0, 0, time.UTC),
+		CancelledAt:   time.Date(2026, time.December, 30, 2, 45, 0, 123456789, time.UTC),
+		ControlPlanes: map[string]string{"tenant-a/prod": "5d1f0c52-7a4e-4c0b-9a57-0e2f6b1d3c88"},
+		Reported:      true,
 	}
 	require.Equal(t, []cancelledSnapshot{want}, records)
 

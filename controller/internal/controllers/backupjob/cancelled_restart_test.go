@@ -3,6 +3,7 @@ package backupjob
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -260,9 +261,7 @@ func TestDeletingANewBackupAndItsJobKeepsTheObject(t *testing.T) {
 	stop()
 
 	c.storeNewerBackup()
-	request := ctrl.Request{NamespacedName: client.ObjectKey{Name: recordPrefix + c.namespace}}
-	_, err := c.cleaner(c.Client, time.Hour).Reconcile(t.Context(), request)
-	require.NoError(t, err)
+	c.cleanUpAfter(time.Hour)
 	require.True(t, c.bucket.has(c.key))
 }
 
@@ -297,10 +296,98 @@ func TestAFailedJobKeepsTheObjectOfItsCompleteSnapshot(t *testing.T) {
 	c := newCancellation(t)
 	c.now = c.now.Add(DefaultDeadline + time.Minute)
 	c.complete(c.snapshot(c.running))
+	c.reconcile(c.running)
+	assert.False(t, snapshots.IsHeld(c.snapshot(c.running)), "the controller may be killed after this reconcile")
+
 	c.converge(c.running)
 	c.requireFailed(c.running, backupsv1alpha1.ReasonDeadlineExceeded, "is kept without a Backup")
-	assert.False(t, snapshots.IsHeld(c.snapshot(c.running)))
 	assert.Empty(t, c.records())
+}
+
+// emittedEvents returns the Events that a fake recorder has collected since the last call.
+func emittedEvents(recorder *events.FakeRecorder) string {
+	var all strings.Builder
+	for len(recorder.Events) > 0 {
+		all.WriteString(<-recorder.Events + "\n")
+	}
+	return all.String()
+}
+
+func TestAWarningNamesASnapshotThatCompletesAfterItsJobHasFailed(t *testing.T) {
+	c := newCancellation(t)
+	c.now = c.now.Add(DefaultDeadline)
+	c.reconcile(c.running)
+	require.NotContains(t, emittedEvents(c.recorder), c.key)
+
+	c.complete(c.snapshot(c.running))
+	c.converge(c.running)
+	require.Regexp(t, "Warning SnapshotStored .*"+c.key, emittedEvents(c.recorder))
+	require.False(t, snapshots.IsHeld(c.snapshot(c.running)))
+}
+
+func TestTheLastSnapshotOfADeletedClusterIsKeptAndNamed(t *testing.T) {
+	c := newCancellation(t)
+	require.NoError(t, c.Delete(t.Context(), c.getCluster()))
+	c.eventually("the cluster holds no snapshot", func() bool { return !snapshots.IsHeld(c.snapshot(c.running)) })
+	c.setPhase(c.snapshot(c.running), etcdv1alpha2.SnapshotFailed, "ClusterNotFound", "EtcdCluster not found")
+	c.converge(c.running)
+
+	require.Contains(t, c.cleanUpAfter(time.Hour), c.key)
+	require.Contains(t, c.cleanUpAfter(orphanPatience), "has stopped trying to delete")
+	require.Empty(t, c.records())
+	require.True(t, c.bucket.has(c.key))
+}
+
+// cleanUpAfter lets a cleaner look at the records once, at a later time. It returns the cleaner's Events.
+func (c *cancellation) cleanUpAfter(ahead time.Duration) string {
+	c.Helper()
+	recorder := events.NewFakeRecorder(maxRecords)
+	cleaner := c.cleaner(c.Client, ahead)
+	cleaner.Events = recorder
+	request := ctrl.Request{NamespacedName: client.ObjectKey{Name: recordPrefix + c.namespace}}
+	_, err := cleaner.Reconcile(c.Context(), request)
+	require.NoError(c, err)
+	return emittedEvents(recorder)
+}
+
+func TestTheRecordDescribesTheSnapshot(t *testing.T) {
+	for name, cancel := range map[string]func(*cancellation){
+		"the job fails": func(c *cancellation) {
+			c.now = c.now.Add(DefaultDeadline)
+			c.converge(c.running)
+		},
+		"the job is deleted": func(c *cancellation) {
+			c.deleteJob(metav1.DeletePropagationBackground)
+			request := ctrl.Request{NamespacedName: client.ObjectKeyFromObject(c.snapshot(c.running))}
+			_, err := c.cleaner(c.Client, 0).reconcileAbandoned(c.Context(), request)
+			require.NoError(c, err)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newFixture(t)
+			s.dataStore()
+			controlPlane := s.tenantControlPlane("kube", 1, nil)
+			c := &cancellation{fixture: s, running: s.job("nightly")}
+			// The API server records whole seconds, and the snapshot must be younger than its job.
+			time.Sleep(time.Second)
+			c.converge(c.running)
+			snapshot := c.snapshot(c.running)
+
+			cancel(c)
+			require.Len(t, c.records(), 1)
+			record := c.records()[0]
+			require.WithinDuration(t, snapshot.CreationTimestamp.Time, record.RequestedAt, 0)
+			require.Equal(t, map[string]string{s.namespace + "/kube": string(controlPlane.UID)}, record.ControlPlanes)
+		})
+	}
+}
+
+func TestADeletedSnapshotCannotBeReleased(t *testing.T) {
+	c := newCancellation(t)
+	stale := c.snapshot(c.running)
+	require.NoError(t, c.Delete(t.Context(), stale.DeepCopy()))
+	err := snapshots.Manager{Client: c.Client}.Release(t.Context(), stale)
+	require.True(t, apierrors.IsNotFound(err), "its object may be recorded for deletion, so no Backup must follow")
 }
 
 func TestTheRecordsOfANamespaceAreLimited(t *testing.T) {
@@ -312,9 +399,7 @@ func TestTheRecordsOfANamespaceAreLimited(t *testing.T) {
 	require.Len(t, c.records(), maxRecords)
 
 	// These records have expired, and name no class.
-	request := ctrl.Request{NamespacedName: client.ObjectKey{Name: recordPrefix + c.namespace}}
-	_, err := c.cleaner(c.Client, 0).Reconcile(t.Context(), request)
-	require.NoError(t, err)
+	c.cleanUpAfter(0)
 	require.Empty(t, c.records())
 }
 

@@ -90,13 +90,23 @@ func TestTheObjectOfACancelledSnapshotIsDeletedOnlyIfANewerBackupExists(t *testi
 
 	newer := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "next"}}
 	newer.Labels = map[string]string{backupsv1alpha1.LabelApplication: "etcd"}
-	newer.Spec.DriverMetadata = map[string]string{backupsv1alpha1.MetadataLineage: lineage.OfCluster(cluster)}
+	newer.Spec.DriverMetadata = map[string]string{
+		backupsv1alpha1.MetadataLineage:       lineage.OfCluster(cluster),
+		backupsv1alpha1.MetadataControlPlanes: `[{"namespace":"a","name":"kube","uid":"1"}]`,
+	}
 	newer.Spec.TakenAt.Time = now.Add(time.Minute)
 	newer.Status.Phase = backupsv1alpha1.BackupReady
 	older := newer.DeepCopy()
 	older.Spec.TakenAt.Time = now.Add(-time.Minute)
 	unusable := newer.DeepCopy()
 	unusable.Status.Phase = ""
+	// newerWith returns the objects of a namespace whose newer Backup has a neighbor and another control plane.
+	newerWith := func(controlPlane string) []client.Object {
+		changed := newer.DeepCopy()
+		const neighbor = `{"namespace":"a","name":"neighbor","uid":"9"}`
+		changed.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes] = "[" + neighbor + "," + controlPlane + "]"
+		return []client.Object{namespace, cluster, changed}
+	}
 	superseded := func(more ...client.Object) []client.Object { return append(more, namespace, cluster, newer) }
 
 	type outcome struct{ kept, retried, reported bool }
@@ -126,6 +136,20 @@ func TestTheObjectOfACancelledSnapshotIsDeletedOnlyIfANewerBackupExists(t *testi
 		"the newer Backup is unusable":    {objects: []client.Object{namespace, cluster, unusable}, want: reported},
 		"the cluster was deleted":         {objects: []client.Object{namespace, newer}, want: reported},
 		"the cluster was recreated":       {objects: []client.Object{namespace, recreated, newer}, want: reported},
+
+		"the control plane has a new neighbor": {objects: newerWith(`{"namespace":"a","name":"kube","uid":"1"}`)},
+		"the control plane was deleted": {
+			objects: newerWith(`{"namespace":"a","name":"other","uid":"2"}`),
+			want:    reported,
+		},
+		"the control plane was recreated": {
+			objects: newerWith(`{"namespace":"a","name":"kube","uid":"2"}`),
+			want:    reported,
+		},
+		"the control plane is half restored": {
+			objects: newerWith(`{"namespace":"a","name":"kube","uid":"1","halfRestored":true}`),
+			want:    reported,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			strategy := strategy.DeepCopy()
@@ -148,12 +172,13 @@ func TestTheObjectOfACancelledSnapshotIsDeletedOnlyIfANewerBackupExists(t *testi
 				Now:     func() time.Time { return now.Add(snapshots.CancelGrace) },
 			}
 			require.NoError(t, cleaner.Records.add(t.Context(), cancelledSnapshot{
-				Namespace:   "a",
-				Name:        snapshot.Name,
-				Application: "etcd",
-				Class:       "gold",
-				RequestedAt: now,
-				CancelledAt: now,
+				Namespace:     "a",
+				Name:          snapshot.Name,
+				Application:   "etcd",
+				Class:         "gold",
+				RequestedAt:   now,
+				CancelledAt:   now,
+				ControlPlanes: map[string]string{"a/kube": "1"},
 			}))
 
 			request := reconcile.Request{NamespacedName: client.ObjectKey{Name: recordPrefix + "a"}}

@@ -1,7 +1,6 @@
 package backupjob
 
 import (
-	"context"
 	"time"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -123,7 +122,7 @@ func cleanUpSnapshot(s Observed) Decision {
 }
 
 func releaseSnapshot(s Observed) Decision {
-	release := action{Name: "ReleaseSnapshot", Do: (*reconcileContext).releaseSnapshot}
+	release := action{Name: "ReleaseSnapshot", Do: (*reconcileContext).releaseAfterFailure}
 	const noReason = ""
 	return decide.Do(release, noReason, "releasing EtcdSnapshot %q of the failed job", s.Snapshot.Name).Requeue(noTimer)
 }
@@ -168,37 +167,6 @@ func succeeded(s Observed) Decision {
 }
 
 func deadlineExceeded(s Observed) Decision {
-	return decide.Fail(backupsv1alpha1.ReasonDeadlineExceeded,
-		"not finished within %s of its start; last status: %s%s", s.Limits.Deadline, s.Job.Blocker, s.uploadNote())
-}
-
-// cancelSnapshot deletes the unfinished snapshot of a failed job.
-func (rc *reconcileContext) cancelSnapshot(ctx context.Context) error {
-	if err := rc.recordCancelled(ctx); err != nil {
-		return err
-	}
-	return deleteSnapshot(ctx, rc.Client, rc.snapshot)
-}
-
-// releaseSnapshot releases the finished snapshot of a failed job. A complete snapshot gets no record, because the job's
-// message says that its object is kept.
-func (rc *reconcileContext) releaseSnapshot(ctx context.Context) error {
-	if !rc.state.snapshotComplete() {
-		if err := rc.recordCancelled(ctx); err != nil {
-			return err
-		}
-	}
-	return rc.snapshotManager(&rc.observation).Release(ctx, rc.snapshot)
-}
-
-// recordCancelled leaves the object of the job's snapshot to the OrphanCleaner.
-func (rc *reconcileContext) recordCancelled(ctx context.Context) error {
-	return rc.Cancelled.add(ctx, cancelledSnapshot{
-		Namespace:   rc.job.Namespace,
-		Name:        rc.state.Snapshot.Name,
-		Application: rc.job.Spec.ApplicationRef.Name,
-		Class:       rc.job.Spec.BackupClassName,
-		RequestedAt: rc.job.CreationTimestamp.Time,
-		CancelledAt: rc.state.Now,
-	})
+	return s.keepingObject(decide.Fail(backupsv1alpha1.ReasonDeadlineExceeded,
+		"not finished within %s of its start; last status: %s", s.Limits.Deadline, s.Job.Blocker))
 }

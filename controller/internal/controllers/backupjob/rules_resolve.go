@@ -32,10 +32,10 @@ func (s Observed) strategyMayAppear() bool {
 }
 
 func backupExists(s Observed) Decision {
-	return decide.Fail(backupsv1alpha1.ReasonBackupExists,
+	return s.keepingObject(decide.Fail(backupsv1alpha1.ReasonBackupExists,
 		"Backup %q already exists for another snapshot, and is never overwritten: "+
-			"create a BackupJob with an unused name%s",
-		s.Backup.Name, s.uploadNote())
+			"create a BackupJob with an unused name",
+		s.Backup.Name))
 }
 
 func awaitClass(s Observed) Decision {

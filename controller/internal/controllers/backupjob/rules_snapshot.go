@@ -95,14 +95,6 @@ func (s Observed) snapshotIsSlow() bool {
 	return s.Snapshot.Exists && s.hasReached(s.slowAt())
 }
 
-// uploadNote ends the message of a job that fails although its snapshot is complete. It is empty for any other job.
-func (s Observed) uploadNote() string {
-	if !s.snapshotComplete() || s.Snapshot.URI == "" {
-		return ""
-	}
-	return "; the snapshot's object " + s.Snapshot.URI + " is kept without a Backup"
-}
-
 func snapshotForeign(s Observed) Decision {
 	return decide.Fail(backupsv1alpha1.ReasonSnapshotForeign,
 		"EtcdSnapshot %q exists and is not controlled by this BackupJob: remove it and create another BackupJob",
@@ -111,21 +103,26 @@ func snapshotForeign(s Observed) Decision {
 }
 
 func snapshotGone(s Observed) Decision {
-	record := action{Name: "RecordCancelled", Do: (*reconcileContext).recordCancelled}
 	return decide.Fail(backupsv1alpha1.ReasonSnapshotGone,
 		"EtcdSnapshot %q was deleted before its Backup was created: create another BackupJob", s.Snapshot.Name).
 		With(StageSnapshot).
-		WithAction(record)
+		WithAction(recordCancellation)
 }
 
 func snapshotFailed(s Observed) Decision {
-	return decide.Fail(backupsv1alpha1.ReasonSnapshotFailed,
+	failure := decide.Fail(backupsv1alpha1.ReasonSnapshotFailed,
 		"EtcdSnapshot %q failed: %s", s.Snapshot.Name, s.Snapshot.Detail).
 		With(StageSnapshot)
+	if s.Snapshot.Held {
+		// The rule Release records the snapshot.
+		return failure
+	}
+	// The EtcdCluster was deleted. The operator then fails the snapshot even if the upload has finished.
+	return failure.WithAction(recordCancellation)
 }
 
 func artifactInvalid(s Observed) Decision {
-	return decide.Fail(backupsv1alpha1.ReasonArtifactInvalid, "%s%s", s.Snapshot.Invalid, s.uploadNote()).
+	return s.keepingObject(decide.Fail(backupsv1alpha1.ReasonArtifactInvalid, "%s", s.Snapshot.Invalid)).
 		With(StageSnapshot)
 }
 
@@ -185,14 +182,14 @@ func (rc *reconcileContext) storeBackup(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	manager := rc.snapshotManager(&rc.observation)
 	// The release comes first. If a user deleted the Backup and the job, a held snapshot would count as cancelled, and
 	// its object would be deleted.
 	if rc.state.Snapshot.Held {
-		if err := manager.Release(ctx, rc.snapshot); err != nil {
+		if err := rc.releaseSnapshot(ctx); err != nil {
 			return err
 		}
 	}
+	manager := rc.snapshotManager(&rc.observation)
 	request.TakenAt = manager.TakenAt(ctx, request)
 	return manager.CreateBackup(ctx, request)
 }

@@ -155,6 +155,7 @@ var examples = []example{
 		"StoreBackup", statemachine.Succeed, "StoreBackup", backupsv1alpha1.ReasonSucceeded, "nightly"},
 	{"the operator failed", with(snapshotting, func(s *Observed) {
 		s.Snapshot.Phase, s.Snapshot.Detail = etcdv1alpha2.SnapshotFailed, "JobFailed: no luck"
+		s.Snapshot.Held = true
 	}), "SnapshotFailed", statemachine.Fail, "", backupsv1alpha1.ReasonSnapshotFailed, "JobFailed: no luck"},
 	{"the artifact is invalid", with(stored, func(s *Observed) { s.Snapshot.Invalid = "no checksum" }),
 		"ArtifactInvalid", statemachine.Fail, "", backupsv1alpha1.ReasonArtifactInvalid, "no checksum"},

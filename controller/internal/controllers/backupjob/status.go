@@ -38,6 +38,8 @@ func onActionError(s Observed, _ *reconcileContext, d Decision, err error) (Deci
 		return d, false
 	}
 	s.Job.Blocker = err.Error()
+	// The failed action has either released the snapshot, or was forbidden to do so.
+	s.Snapshot.Held = false
 	return deadlineExceeded(s), true
 }
 
