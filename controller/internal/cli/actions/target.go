@@ -137,6 +137,13 @@ func (r *restoration) describeTarget() string {
 	return moment.Describe(r.target.Time, r.Now())
 }
 
+// timeIsFinal reports whether the target is a time that will select the same state again. That is not so if the change
+// log may still receive earlier revisions. The job keeps a final time, because with a revision it would report when
+// that revision was written, which is another time than the user has confirmed.
+func (r *restoration) timeIsFinal(found report.Recovery) bool {
+	return !r.target.Time.IsZero() && !found.Uncertain
+}
+
 // pinTarget makes sure that the restore does exactly what the user confirms. The target "latest" and the search for a
 // deletion could give another result later, so pinTarget replaces them with what the dry run has found. It also tells
 // the job if the undelete covers only a part of the deletion. findings may be nil.
@@ -146,9 +153,7 @@ func (r *restoration) pinTarget(ctx context.Context, findings *report.Report) er
 		return nil
 	}
 
-	// A time always selects the same state, so the job keeps it. With a revision, the job would report when that
-	// revision was written, which is another time than the user has confirmed.
-	if findings.Recovery != nil && r.target.Time.IsZero() {
+	if findings.Recovery != nil && !r.timeIsFinal(*findings.Recovery) {
 		r.target = changelog.Target{Revision: findings.Recovery.Revision}
 		delete(r.jobOptions, restoreflags.RecoveryTime)
 		r.jobOptions[restoreflags.RecoveryRevision] = strconv.FormatInt(r.target.Revision, 10)

@@ -21,9 +21,13 @@ import (
 
 // restoreWithFakeController runs a restore whose jobs succeed at once, at revision 77. It returns the Backup and the options of each.
 func restoreWithFakeController(t *testing.T, args string) (jobs []string, output string, code int) {
+	return restoreThatFinds(t, report.Recovery{Revision: 77, Time: fleettest.Now}, args)
+}
+
+func restoreThatFinds(t *testing.T, found report.Recovery, args string) (jobs []string, output string, code int) {
 	tenant := fleettest.NewTenant("ns")
 	tenant.Log(backupsv1alpha1.ReasonChangeLogCurrent, 0)
-	findings, err := json.Marshal(report.Report{Backup: "earlier", Recovery: &report.Recovery{Revision: 77, Time: fleettest.Now}})
+	findings, err := json.Marshal(report.Report{Backup: "earlier", Recovery: &found})
 	require.NoError(t, err)
 	c := fleettest.Builder(tenant).WithInterceptorFuncs(interceptor.Funcs{
 		Create: func(ctx context.Context, c client.WithWatch, o client.Object, _ ...client.CreateOption) error {
@@ -62,6 +66,14 @@ func TestAnUndeleteKeepsTheTimeThatTheUserHasConfirmed(t *testing.T) {
 	require.Zero(t, code, output)
 	require.Len(t, jobs, 2, output)
 	assert.Equal(t, `earlier {"controlPlane":"prod","recoveryTime":"2026-11-19T14:02:00Z","undelete":"ns/shop"}`, jobs[1])
+}
+
+func TestAnUndeleteToAnUncertainTimeKeepsTheRevisionOfItsDryRun(t *testing.T) {
+	found := report.Recovery{Revision: 77, Time: fleettest.Now, Uncertain: true}
+	jobs, output, code := restoreThatFinds(t, found, "--undelete ns/shop --control-plane prod --to 2026-11-19T14:02:00Z")
+	require.Zero(t, code, output)
+	require.Len(t, jobs, 2, output)
+	assert.Equal(t, `earlier {"controlPlane":"prod","recoveryRevision":"77","undelete":"ns/shop"}`, jobs[1])
 }
 
 func TestABadTargetCreatesNoJob(t *testing.T) {
