@@ -111,7 +111,7 @@ type Loss struct {
 	Last State
 	// Recreated means that the newest state has another control plane of the same name.
 	Recreated bool
-	// Recovered means that the new control plane continues the data of this one, as after a disaster recovery. Users
+	// Recovered means that a later control plane continued the data of this one, as after a disaster recovery. Users
 	// need no warning then. Retention still keeps Last, because this is inferred from the snapshots' descriptions.
 	Recovered bool
 }
@@ -197,7 +197,7 @@ func (c *Choice) addLosses(s State, newer []State, current map[string]string) {
 				ControlPlane: name,
 				Last:         s,
 				Recreated:    recreated,
-				Recovered:    recreated && wasRecovered(name, s, newer),
+				Recovered:    wasRecovered(name, s, newer),
 			})
 		}
 	}

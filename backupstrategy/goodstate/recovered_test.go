@@ -43,6 +43,10 @@ func TestARecoveryIsToldFromADeletion(t *testing.T) {
 			later: []goodstate.State{of("new", on(2, "a:2")), of("new", on(3, "a:3"))},
 			want:  []string{"deleted after 2", "recovered after 1"},
 		},
+		"recovered, backed up and deleted": {
+			later: []goodstate.State{of("new", on(2, "a:2")), of("new", on(3))},
+			want:  []string{"deleted after 2", "recovered after 1"},
+		},
 		"recovered, seen only in a safety snapshot, and recreated": {
 			later: []goodstate.State{asSafety(of("new", on(2, "a:2"))), of("new", on(3, "a:3"))},
 			want:  []string{"deleted after 1"},

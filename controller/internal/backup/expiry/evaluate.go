@@ -268,14 +268,12 @@ func (e *evaluator) applyExceptions(candidate Candidate, verdict Verdict) Verdic
 // describeLoss says why a Backup is kept for a control plane that the newer Backups lack. A disaster recovery also
 // recreates a control plane, so a recreated control plane is not called deleted.
 func (e *evaluator) describeLoss(backup string) string {
-	controlPlane := e.goodStates.LostIn(backup)
-	wasRecreated := slices.ContainsFunc(e.goodStates.Lost, func(loss goodstate.Loss) bool {
-		return loss.ControlPlane == controlPlane && loss.Recreated
-	})
-	if wasRecreated {
-		return "newest good Backup from before control plane " + controlPlane + " was recreated"
+	for _, loss := range e.goodStates.Lost {
+		if loss.Last.Name == backup && !loss.Recreated {
+			return "newest good Backup of deleted control plane " + loss.ControlPlane
+		}
 	}
-	return "newest good Backup of deleted control plane " + controlPlane
+	return "newest good Backup from before control plane " + e.goodStates.LostIn(backup) + " was recreated"
 }
 
 // expireAtAge returns a verdict that deletes a Backup once it has reached an age. An age of 0 means at once. The time

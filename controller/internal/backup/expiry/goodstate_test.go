@@ -38,15 +38,17 @@ func TestRetentionKeepsTheBackupThatARecoveryNeeds(t *testing.T) {
 func TestTheReasonTellsARecreatedControlPlaneFromADeletedOne(t *testing.T) {
 	today := time.Date(2026, 3, 1, 0, 0, 0, 0, time.UTC)
 	reasonWhenNewestHas := func(controlPlanes map[string]string) string {
+		both := map[string]string{"a/first": "1", "a/second": "2"}
 		candidates := []Candidate{
-			{Name: "old", Good: true, TakenAt: today.AddDate(0, 0, -2), ControlPlanes: map[string]string{"a/kube": "1"}},
+			{Name: "old", Good: true, TakenAt: today.AddDate(0, 0, -2), ControlPlanes: both},
 			{Name: "new", Good: true, TakenAt: today.AddDate(0, 0, -1), ControlPlanes: controlPlanes},
 		}
 		policy := backupstrategy.Retention{OthersMaxAge: time.Hour}
 		return Evaluate(policy, "plan", candidates, today).Verdicts["old"].Reason
 	}
 
-	require.Equal(t, "newest good Backup of deleted control plane a/kube", reasonWhenNewestHas(map[string]string{}))
-	require.Equal(t, "newest good Backup from before control plane a/kube was recreated",
-		reasonWhenNewestHas(map[string]string{"a/kube": "2"}))
+	require.Equal(t, "newest good Backup from before control plane a/first was recreated",
+		reasonWhenNewestHas(map[string]string{"a/first": "3", "a/second": "2"}))
+	require.Equal(t, "newest good Backup of deleted control plane a/second",
+		reasonWhenNewestHas(map[string]string{"a/first": "3"}))
 }
