@@ -187,7 +187,7 @@ func (c *OrphanCleaner) deleteOrphan(ctx context.Context, record cancelledSnapsh
 		return err
 	}
 	if !superseded {
-		return errors.Join(errNoNewerBackup, c.reportKept(ctx, record, target))
+		return errors.Join(fmt.Errorf("%s: %w", target, errNoNewerBackup), c.reportKept(ctx, record, target))
 	}
 
 	err = c.Store.Remove(ctx, record.Namespace, object)

@@ -44,8 +44,8 @@ func (rc *reconcileContext) releaseSnapshot(ctx context.Context) error {
 	return rc.snapshotManager(&rc.observation).Release(ctx, rc.snapshot)
 }
 
-// releaseAfterFailure releases the finished snapshot of a failed job. If that snapshot is complete, it has completed
-// after the job's last message was written, so a warning names its object.
+// releaseAfterFailure releases the finished snapshot of a failed job. If that snapshot is complete, it may have
+// completed after the job's last message was written, so a warning names its object.
 func (rc *reconcileContext) releaseAfterFailure(ctx context.Context) error {
 	if !rc.state.snapshotComplete() {
 		if err := rc.recordCancelled(ctx); err != nil {

@@ -304,6 +304,31 @@ func TestAFailedJobKeepsTheObjectOfItsCompleteSnapshot(t *testing.T) {
 	assert.Empty(t, c.records())
 }
 
+func TestAJobFailsEvenIfItsSnapshotCannotBeReleased(t *testing.T) {
+	c := newCancellation(t)
+	c.now = c.now.Add(DefaultDeadline + time.Minute)
+	c.complete(c.snapshot(c.running))
+	webhookDown := interceptor.NewClient(platform(t).Client, interceptor.Funcs{
+		Patch: func(
+			ctx context.Context, next client.WithWatch, o client.Object, p client.Patch, opts ...client.PatchOption,
+		) error {
+			if _, isSnapshot := o.(*etcdv1alpha2.EtcdSnapshot); isSnapshot {
+				return apierrors.NewServiceUnavailable("fake webhook")
+			}
+			return next.Patch(ctx, o, p, opts...)
+		},
+	})
+	key := client.ObjectKeyFromObject(c.running)
+	_, err := c.reconciler(webhookDown).Reconcile(t.Context(), ctrl.Request{NamespacedName: key})
+	require.NoError(t, err)
+	require.NoError(t, c.Get(t.Context(), key, c.running))
+	require.Equal(t, backupsv1alpha1.BackupJobFailed, c.running.Status.Phase)
+
+	c.converge(c.running)
+	require.False(t, snapshots.IsHeld(c.snapshot(c.running)))
+	require.Empty(t, c.records())
+}
+
 // emittedEvents returns the Events that a fake recorder has collected since the last call.
 func emittedEvents(recorder *events.FakeRecorder) string {
 	var all strings.Builder

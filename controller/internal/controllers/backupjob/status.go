@@ -28,19 +28,29 @@ func statusFields(job *backupsv1alpha1.BackupJob) statemachine.Status {
 	}
 }
 
-// onActionError fails a job if the API server forbids its Backup and the deadline has passed. Normally a job whose
-// snapshot completed in time retries its Backup without a deadline. But a quota or a policy would refuse every retry,
-// and the job would never end.
+// onActionError ends a job that would otherwise retry its action beyond the deadline, and keep the etcd's lock.
+//
+// Normally a job whose snapshot completed in time retries its Backup without a deadline. But a quota or a policy would
+// refuse every retry. And a job that is failing does so even if it cannot release or record its snapshot first.
 func onActionError(s Observed, _ *reconcileContext, d Decision, err error) (Decision, bool) {
-	backupForbidden := d.Detail == StageStored && apierrors.IsForbidden(err)
-	mustFail := backupForbidden && s.hasReached(s.deadline())
-	if !mustFail {
+	if !s.hasReached(s.deadline()) {
 		return d, false
 	}
-	s.Job.Blocker = err.Error()
-	// The failed action has either released the snapshot, or was forbidden to do so.
-	s.Snapshot.Held = false
-	return deadlineExceeded(s), true
+
+	backupForbidden := d.Detail == StageStored && apierrors.IsForbidden(err)
+	if backupForbidden {
+		s.Job.Blocker = err.Error()
+		return withoutAction(deadlineExceeded(s)), true
+	}
+
+	cacheWasStale := apierrors.IsConflict(err) || apierrors.IsNotFound(err)
+	return withoutAction(d), d.Verb == statemachine.Fail && !cacheWasStale
+}
+
+// withoutAction returns a decision that only writes the status. If a failed job's snapshot is still held, the rule
+// Release deals with it later.
+func withoutAction(d Decision) Decision {
+	return d.WithAction(action{})
 }
 
 // onObserveError reports a read error in the status of an unfinished job.
@@ -70,7 +80,7 @@ func abandon(s Observed, _ *reconcileContext, unreadable statemachine.Unreadable
 		return queueLimitExceeded(s), mustFail
 	}
 	s.Job.Blocker = cause
-	return deadlineExceeded(s), mustFail
+	return withoutAction(deadlineExceeded(s)), mustFail
 }
 
 // requeueDeadline returns when a job is reconciled at the latest, even without an event. That is the deadline of a
