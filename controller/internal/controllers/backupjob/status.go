@@ -31,7 +31,7 @@ func statusFields(job *backupsv1alpha1.BackupJob) statemachine.Status {
 // onActionError ends a job that would otherwise retry its action beyond the deadline, and keep the etcd's lock.
 //
 // Normally a job whose snapshot completed in time retries its Backup without a deadline. But a quota or a policy would
-// refuse every retry. And a job that is failing does so even if it cannot release or record its snapshot first.
+// refuse every retry. And a job that is failing does so even if it cannot release its snapshot first.
 func onActionError(s Observed, _ *reconcileContext, d Decision, err error) (Decision, bool) {
 	if !s.hasReached(s.deadline()) {
 		return d, false
@@ -48,7 +48,7 @@ func onActionError(s Observed, _ *reconcileContext, d Decision, err error) (Deci
 }
 
 // withoutAction returns a decision that only writes the status. If a failed job's snapshot is still held, the rule
-// Release deals with it later.
+// Release deals with it later. Until then, deleting the job cancels that snapshot.
 func withoutAction(d Decision) Decision {
 	return d.WithAction(action{})
 }
