@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
@@ -16,6 +17,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 )
 
 // TestCancelledBackup deletes a running BackupJob while the controller is down, and then breaks the etcd. The snapshot's
@@ -27,7 +29,7 @@ func TestCancelledBackup(t *testing.T) {
 	}
 	cl := connect(t)
 	for _, s := range states() {
-		if !slices.Contains([]string{"one-member", "nospace", "node-dead", "pods-ended"}, s.name) {
+		if !slices.Contains([]string{"nospace", "node-dead", "pods-ended"}, s.name) {
 			continue
 		}
 		t.Run(s.name, func(t *testing.T) {
@@ -38,26 +40,17 @@ func TestCancelledBackup(t *testing.T) {
 			})
 		})
 	}
+	t.Run("control-plane-deleted", func(t *testing.T) { testCancelAroundADeletion(t, cl) })
 }
 
 func (c *cell) cancelThenBreak() {
 	c.member = c.chooseMember()
-	cancelled := c.backUp()
-	c.await(cancelled, func(p progress) bool { return p.reason == backupsv1alpha1.ReasonSnapshotRunning })
-	startController := c.stopController()
-	snapshot := c.deleteJobAndAwaitUpload(cancelled.name)
-	destination, inS3 := backupstrategy.DestinationOf(snapshot.Spec)
-	require.True(c.t, inS3)
-
-	c.node.awaitBroken()
-	c.state.enter(c)
-	startController()
-	eventually(c.t, "the EtcdSnapshot to be deleted", func(ctx context.Context) error {
-		err := c.Get(ctx, c.key(snapshot.Name), &etcdv1alpha2.EtcdSnapshot{})
-		return unless(apierrors.IsNotFound(err), "it still exists (%v)", err)
+	cancelled, destination := c.cancelBackup(func() {
+		c.node.awaitBroken()
+		c.state.enter(c)
 	})
-	c.awaitWarningThatNames(destination.URI(snapshot.Name))
-	require.Equal(c.t, []string{snapshot.Name}, c.storedSnapshots(destination))
+	c.awaitWarningThatNames(destination.URI(cancelled))
+	require.Equal(c.t, []string{cancelled}, c.storedSnapshots(destination))
 
 	backup := &backupsv1alpha1.Backup{}
 	c.t.Log(c.attempt(operation{
@@ -65,15 +58,63 @@ func (c *cell) cancelThenBreak() {
 		start: func(c *cell) job { return c.backUp() },
 		check: func(c *cell, j job) { require.NoError(c.t, c.Get(c.t.Context(), c.key(j.name), backup)) },
 	}))
-
-	// The controller would look again after ten minutes. A restart makes it look at once.
-	startController = c.stopController()
-	startController()
-	eventually(c.t, "the object to be deleted", func(context.Context) error {
-		stored := c.storedSnapshots(destination)
-		return unless(!slices.Contains(stored, snapshot.Name), "the bucket has %v", stored)
-	})
+	c.awaitObjectDeleted(destination, cancelled)
 	require.Contains(c.t, c.storedSnapshots(destination), backup.Spec.DriverMetadata[backupsv1alpha1.MetadataBackupName])
+}
+
+// testCancelAroundADeletion cancels one backup before a control plane is deleted, and one after. The next Backup
+// replaces only the second snapshot.
+func testCancelAroundADeletion(t *testing.T, cl *cluster) {
+	cl.needKamaji(t)
+	tn := cl.installLight(t, map[string]any{"replicas": 1})
+	for _, name := range []string{"prod", "trial"} {
+		tn.startNamedControlPlane(name).put("note", "written")
+	}
+
+	withTrial, destination := tn.cancelBackup(func() {
+		eventually(t, "the control plane to be deleted", func(ctx context.Context) error {
+			err := tn.Delete(ctx, &kamajiv1alpha1.TenantControlPlane{ObjectMeta: tn.meta("trial")})
+			return unless(apierrors.IsNotFound(err), "it still exists (%v)", err)
+		})
+	})
+	withoutTrial, _ := tn.cancelBackup(func() {})
+	time.Sleep(time.Second) // a Backup records its time in whole seconds
+	tn.mustSucceed(tn.backUp())
+
+	tn.awaitWarningThatNames(destination.URI(withTrial))
+	tn.awaitObjectDeleted(destination, withoutTrial)
+	require.Contains(t, tn.storedSnapshots(destination), withTrial)
+}
+
+// cancelBackup deletes a running BackupJob while the controller is down, and calls afterUpload before it starts the
+// controller again. It returns the snapshot's name and destination once the controller has deleted the EtcdSnapshot.
+func (tn *tenant) cancelBackup(afterUpload func()) (string, backupstrategy.Destination) {
+	tn.t.Helper()
+	cancelled := tn.backUp()
+	tn.await(cancelled, func(p progress) bool { return p.reason == backupsv1alpha1.ReasonSnapshotRunning })
+	startController := tn.stopController()
+	snapshot := tn.deleteJobAndAwaitUpload(cancelled.name)
+	afterUpload()
+
+	startController()
+	eventually(tn.t, "the EtcdSnapshot to be deleted", func(ctx context.Context) error {
+		err := tn.Get(ctx, tn.key(snapshot.Name), &etcdv1alpha2.EtcdSnapshot{})
+		return unless(apierrors.IsNotFound(err), "it still exists (%v)", err)
+	})
+	destination, inS3 := backupstrategy.DestinationOf(snapshot.Spec)
+	require.True(tn.t, inS3)
+	return snapshot.Name, destination
+}
+
+// awaitObjectDeleted restarts the controller, which would otherwise look for the object only after ten minutes.
+func (tn *tenant) awaitObjectDeleted(destination backupstrategy.Destination, snapshot string) {
+	tn.t.Helper()
+	startController := tn.stopController()
+	startController()
+	eventually(tn.t, "the object to be deleted", func(context.Context) error {
+		stored := tn.storedSnapshots(destination)
+		return unless(!slices.Contains(stored, snapshot), "the bucket has %v", stored)
+	})
 }
 
 // deleteJobAndAwaitUpload deletes a running BackupJob, and returns its EtcdSnapshot once that is complete.
