@@ -38,7 +38,7 @@ type fixture struct {
 	recorder  *events.FakeRecorder
 	r         *Reconciler
 	readErr   error // returned by CheckExists
-	writeErr  error // returned by CheckWritable
+	writeErr  error // returned by CheckOperatorCanWrite
 	calls     calls // API calls of managers
 }
 
@@ -47,7 +47,7 @@ func (s *fixture) CheckExists(context.Context, string, location.Source, verifier
 	return s.readErr
 }
 
-// CheckWritable fakes a write to the object store.
+// CheckOperatorCanWrite fakes a write to the object store.
 func (s *fixture) CheckOperatorCanWrite(context.Context, string, location.Source) error {
 	return s.writeErr
 }

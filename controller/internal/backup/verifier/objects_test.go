@@ -1,6 +1,7 @@
 package verifier
 
 import (
+	"net/http"
 	"net/http/httptest"
 	"testing"
 
@@ -11,24 +12,45 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/s3"
 )
 
-// A staged snapshot holds all data of a tenant, so a versioned bucket must not keep old versions of it.
-func TestDiscardDeletesAllVersions(t *testing.T) {
-	bucket := &s3.Versioned{}
-	front := httptest.NewServer(bucket)
-	defer front.Close()
+// verifierOf returns a Verifier for a fake store, and the location of an object in that store.
+func verifierOf(t *testing.T, fakeStore http.Handler) (*Verifier, location.Source) {
+	t.Helper()
+	front := httptest.NewServer(fakeStore)
+	t.Cleanup(front.Close)
 	v := &Verifier{Reader: fake.NewClientBuilder().WithObjects(&corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "creds"},
 		Data:       map[string][]byte{etcdv1alpha2.AccessKeyIDKey: []byte("a"), etcdv1alpha2.SecretAccessKeyKey: []byte("s")},
 	}).Build()}
-	source := location.Source{S3Object: backupstrategy.S3Object{
+	return v, location.Source{S3Object: backupstrategy.S3Object{
 		Endpoint: front.URL, Bucket: "b", Key: "x.db", ForcePathStyle: true, CredentialsSecretName: "creds",
 	}}
+}
+
+func TestOnlyTheOperatorCannotWriteToABucketThatRequiresChecksums(t *testing.T) {
+	bucket := &s3.Versioned{}
+	v, source := verifierOf(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPut && r.Header.Get("Content-Md5") == "" {
+			http.Error(w, "<Error><Code>InvalidRequest</Code></Error>", http.StatusBadRequest)
+			return
+		}
+		bucket.ServeHTTP(w, r)
+	}))
+
+	require.NoError(t, v.CheckWritable(t.Context(), "tenant", source))
+	require.ErrorIs(t, v.CheckOperatorCanWrite(t.Context(), "tenant", source), store.ErrChecksumRequired)
+}
+
+// A staged snapshot holds all data of a tenant, so a versioned bucket must not keep old versions of it.
+func TestDiscardDeletesAllVersions(t *testing.T) {
+	bucket := &s3.Versioned{}
+	v, source := verifierOf(t, bucket)
 	to, err := v.openStore(t.Context(), "tenant", source)
 	require.NoError(t, err)
 	key := artifact.PreparedKey(source.Key, "u")
