@@ -108,13 +108,17 @@ def indent_lists(markdown):
     lines = []
     indent = 0
     fenced = False
+    several_blocks = False
     for line in markdown.splitlines():
+        if indent and not line.strip():
+            several_blocks = True
         if line.strip() and not fenced:
             item = re.match(r"(-|\d+\.) ", line)
             if item:
                 # Python-Markdown ends a paragraph or a code block only at a blank line.
-                if not indent or lines[-1].lstrip().startswith("```"):
+                if not indent or several_blocks or lines[-1].lstrip().startswith("```"):
                     lines.append("")
+                several_blocks = False
                 indent = item.end()
             elif not line.startswith(" "):
                 indent = 0
