@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/s3"
 )
 
@@ -18,6 +19,8 @@ import (
 func TestDownload(t *testing.T) {
 	c := connect(t)
 	t.Run("blocked", func(t *testing.T) { testPodsBlockedFromStore(t, c) })
+	t.Run("migration", func(t *testing.T) { testMigrationWhileBlocked(t, c) })
+	t.Run("recover", func(t *testing.T) { testRecoverWhileBlocked(t, c) })
 	t.Run("if-match", func(t *testing.T) { testStoreRefusesIfMatch(t, c) })
 	t.Run("duration", func(t *testing.T) { printReplaceDuration(t, c) })
 }
@@ -34,6 +37,60 @@ func testPodsBlockedFromStore(t *testing.T, c *cluster) {
 
 	unblock()
 	tn.mustSucceed(tn.restore(backup, map[string]any{"method": "Replace"}))
+	tn.checkData(tn, true)
+}
+
+// testMigrationWhileBlocked checks that a blocked migration fails before it stops the control plane.
+func testMigrationWhileBlocked(t *testing.T, c *cluster) {
+	needStoreFirewall(t)
+	c.needKamaji(t)
+	if setting("LOCAL_CLASS", "") == "" {
+		t.Skip("needs LOCAL_CLASS")
+	}
+	tn := c.installLight(t, map[string]any{"replicas": 1})
+	plane := tn.startControlPlane()
+	plane.put("note", "before the migration")
+	migration := opsv1alpha1.EtcdOpsRequestSpec{
+		Type:             opsv1alpha1.StorageMigration,
+		StorageMigration: &opsv1alpha1.StorageMigrationSpec{StorageClassName: setting("LOCAL_CLASS", "")},
+		BackupClassName:  setting("BACKUP_CLASS", "etcd-s3"),
+		Confirm:          tn.namespace + "/" + release,
+	}
+
+	unblock := tn.blockStore()
+	defer unblock()
+	observer := &cell{tenant: tn}
+	undisturbed := observer.inventory()
+	end := tn.awaitEnd(tn.request(migration))
+	require.False(t, end.succeeded)
+	require.Contains(t, end.message, "cannot reach the store")
+	require.Equal(t, undisturbed, observer.inventory())
+
+	unblock()
+	tn.mustSucceed(tn.request(migration))
+	require.Equal(t, "before the migration", plane.get("note"))
+}
+
+// testRecoverWhileBlocked checks that a blocked recover --overwrite leaves the running etcd alone.
+func testRecoverWhileBlocked(t *testing.T, c *cluster) {
+	needStoreFirewall(t)
+	needMirror(t)
+	tn := c.installLight(t, map[string]any{"replicas": 1})
+	recovery := tn.newRecovery(tn.createOffsiteMirror())
+	tn.awaitCopy(tn.backUpThenChange(tn))
+
+	unblock := tn.blockStore()
+	defer unblock()
+	observer := &cell{tenant: tn}
+	undisturbed := observer.inventory()
+	output, err := recovery.run("--yes", "--overwrite")
+	require.Error(t, err, output)
+	require.Contains(t, output, "cannot reach the store")
+	require.Equal(t, undisturbed, observer.inventory())
+	tn.checkData(tn, false)
+
+	unblock()
+	recovery.mustRun("--yes", "--overwrite")
 	tn.checkData(tn, true)
 }
 
