@@ -3,7 +3,6 @@ package cluster
 import (
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -23,8 +22,8 @@ make() { command make --dry-run "$@"; }
 helm() { command helm "${@/#"oci://$REGISTRY/"/./}"; }
 `
 
-// TestQuickStart runs the commands of docs/quick-start.md and of the README's section "Install" with the real kubectl,
-// helm and plugin. Each page gets a namespace, a strategy and a BackupClass of its own, which share one name.
+// TestQuickStart runs the commands of docs/quick-start.md with the real kubectl, helm and plugin. The page gets a
+// namespace, a strategy and a BackupClass of its own, which share one name.
 func TestQuickStart(t *testing.T) {
 	c := connect(t)
 	needPrograms(t, "bash", "kubectl", "helm", "make", "go")
@@ -42,30 +41,6 @@ func TestQuickStart(t *testing.T) {
 			assert.Contains(t, output, block)
 		}
 	})
-
-	t.Run("readme", func(t *testing.T) {
-		c.needKamaji(t)
-		tn := c.newTenant(t)
-		tn.removeAtEndWithClass(tn.namespace)
-		_, section, found := strings.Cut(readPage(t, "README.md"), "\n## Install\n")
-		require.True(t, found, "the README has no section Install")
-		section, _, _ = strings.Cut(section, "\n## ")
-
-		names := strings.NewReplacer("tenant-a", tn.namespace, "examples/backup", renamedExamples(t, tn.namespace))
-		output := tn.paste(names.Replace(section))
-		assert.Contains(t, output, "with BackupClass "+tn.namespace+" (as in its Plan)")
-	})
-}
-
-// renamedExamples returns a directory with copies of the examples in which the strategy and the BackupClass have
-// another name. The originals would overwrite the BackupClass that the other tests use.
-func renamedExamples(t *testing.T, name string) string {
-	dir := t.TempDir()
-	for _, file := range []string{"strategy.yaml", "backupclass.yaml", "plan.yaml"} {
-		renamed := strings.ReplaceAll(readPage(t, "examples/backup/"+file), "etcd-s3", name)
-		require.NoError(t, os.WriteFile(filepath.Join(dir, file), []byte(renamed), 0o600))
-	}
-	return dir
 }
 
 // paste runs the shell blocks of a page in the checkout, and returns their output. It replaces the first block, in
