@@ -156,6 +156,8 @@ def on_page_markdown(markdown, page, **_):
 
 
 def on_page_content(html, page, **_):
+    # The theme replaces a diagram's own element, so the element that scrolls must be around it.
+    html = re.sub(r'<pre class="mermaid">.*?</pre>', r'<div class="diagram">\g<0></div>', html, flags=re.DOTALL)
     # The theme loads Mermaid from another host unless the page has already loaded it.
     if 'class="mermaid"' in html:
         return f'{html}<script src="{get_relative_url(MERMAID, page.url)}"></script>'

@@ -26,6 +26,7 @@ theme:
     - navigation.tabs
     - search.highlight
 extra_css: [assets/manual.css]
+extra_javascript: [assets/search.js]
 
 plugins:
   - search:
