@@ -57,9 +57,21 @@ func Recipients(annotations map[string]string) ([]age.Recipient, error) {
 	return all, nil
 }
 
-// Identities parses private keys in the format of age-keygen.
+// Identities parses private keys in the format of age-keygen. It ignores spaces around a line, which pasting may add.
 func Identities(file io.Reader) ([]age.Identity, error) {
-	identities, err := age.ParseIdentities(file)
+	const maxFileBytes = 16 << 20 // age reads no more either.
+	content, err := io.ReadAll(io.LimitReader(file, maxFileBytes))
+	if err != nil {
+		return nil, fmt.Errorf("read the age private keys: %w", err)
+	}
+
+	var trimmed bytes.Buffer
+	for line := range bytes.Lines(content) {
+		trimmed.Write(bytes.TrimSpace(line))
+		trimmed.WriteByte('\n')
+	}
+
+	identities, err := age.ParseIdentities(&trimmed)
 	if err != nil {
 		return nil, errors.New("it contains no age private key: use the file that age-keygen wrote")
 	}

@@ -56,3 +56,12 @@ func TestKeysOfTheWrongKind(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, none)
 }
+
+func TestSpacesAroundAPrivateKeyAreIgnored(t *testing.T) {
+	pair, err := age.GenerateX25519Identity()
+	require.NoError(t, err)
+
+	identities, err := Identities(strings.NewReader("  # a comment\n \n\t" + pair.String() + " \r\n"))
+	require.NoError(t, err)
+	require.Equal(t, []age.Identity{pair}, identities)
+}
