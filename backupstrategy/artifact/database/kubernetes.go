@@ -3,6 +3,7 @@ package database
 import (
 	"bytes"
 	"cmp"
+	"crypto/aes"
 	"slices"
 )
 
@@ -20,7 +21,8 @@ type EncryptionKey struct {
 // EncryptionKeyOf returns the name of the key that a value is encrypted with, such as aescbc:v1:key1, or "" if it is
 // not encrypted.
 func EncryptionKeyOf(value []byte) string {
-	rest, ok := bytes.CutPrefix(value[:min(len(value), maxNameBytes)], []byte("k8s:enc:"))
+	const marker = "k8s:enc:"
+	rest, ok := bytes.CutPrefix(value[:min(len(value), maxNameBytes)], []byte(marker))
 	if !ok {
 		return ""
 	}
@@ -30,7 +32,19 @@ func EncryptionKeyOf(value []byte) string {
 	if len(parts) < 4 {
 		return ""
 	}
-	return string(bytes.Join(parts[:3], []byte(":")))
+	firstColon := len(rest) - len(parts[3]) - 1
+
+	// Both the name and the ciphertext may have colons. Only aescbc shows where the name ends, because its ciphertext
+	// consists of whole blocks.
+	if string(parts[0]) == "aescbc" {
+		for end := firstColon; end < len(rest); end++ {
+			ciphertext := value[len(marker)+end+1:]
+			if rest[end] == ':' && len(ciphertext)%aes.BlockSize == 0 {
+				return string(rest[:end])
+			}
+		}
+	}
+	return string(rest[:firstColon])
 }
 
 // splitKey divides /root/resource/rest. All parts are empty for a key of another shape.

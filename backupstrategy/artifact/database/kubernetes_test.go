@@ -72,3 +72,12 @@ func TestLongKeyNamesAreNotKept(t *testing.T) {
 	require.Equal(t, int64(2), facts.Rest.Keys)
 	require.False(t, facts.MoreRoots)
 }
+
+func TestTheNameOfAnAESCBCKeyMayHaveColons(t *testing.T) {
+	// Ciphertext can have any bytes. This is an initialization vector and one block.
+	ciphertext := strings.Repeat("a:", 16)
+
+	for _, name := range []string{"aescbc:v1:key-2026-01-02T10:20:30Z", "aescbc:v1:key", "secretbox:v1:key"} {
+		require.Equal(t, name, EncryptionKeyOf([]byte("k8s:enc:"+name+":"+ciphertext)))
+	}
+}

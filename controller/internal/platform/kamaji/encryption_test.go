@@ -25,7 +25,7 @@ resources:
   - identity: {}
 `), &c))
 	for name, forSecrets := range map[string]bool{
-		"kms:v2:cloud": true, "aescbc:v1:new": true, "aescbc:v1:a": true, "aescbc:v1:2026": true,
+		"kms:v2:cloud": true, "aescbc:v1:new": true, "aescbc:v1:a:b": true, "aescbc:v1:2026": true,
 		"secretbox:v1:box": false, "kms:v1:legacy": false, database.Identity: false,
 	} {
 		require.Equal(t, forSecrets, c.CanDecrypt(database.EncryptionKey{Name: name, Secrets: true}), name)
