@@ -28,6 +28,10 @@ const (
 	warnDeletion    = "these are being deleted in the snapshot, so Kubernetes deletes them with all their objects"
 	warnTerminating = "these are being deleted in the snapshot, so Kubernetes deletes them again. " +
 		"Restore an earlier state for them"
+
+	warnHelmStatus = "these Helm records are encrypted, so their status is unknown. " +
+		"If 'helm status RELEASE -n NAMESPACE' shows uninstalling or uninstalled, " +
+		"run 'helm rollback RELEASE REVISION -n NAMESPACE' with the revision that it shows"
 )
 
 // These warnings are followed by a list of objects that a partial restore or an undelete does not bring back.
@@ -97,6 +101,13 @@ func (insp *inspection) noteEffects(c *comparedKey) {
 	}
 	if createsObject && result.isLoadBalancer {
 		insp.warn(warnLoadBalancer, c)
+	}
+
+	// The search for a deletion cannot see Helm's mark in an encrypted record, so it may choose or suggest a state in
+	// which the uninstall had begun.
+	createsEncryptedRelease := createsObject && result.opaque && isHelmRelease(c.ref)
+	if createsEncryptedRelease && !insp.whole {
+		insp.warn(warnHelmStatus, c)
 	}
 
 	if c.resumesDeletion() {
