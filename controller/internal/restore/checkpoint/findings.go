@@ -94,6 +94,8 @@ type Review struct {
 
 	// Skipped are the prefixes, with both slashes, that a live restore of all control planes leaves unchanged.
 	Skipped []string `json:"skipped,omitempty"`
+	// Recreated are the prefixes, with both slashes, of the control planes that get the data of a predecessor.
+	Recreated []string `json:"recreated,omitempty"`
 	// ControlPlaneUID identifies the control plane that the options name.
 	ControlPlaneUID string `json:"controlPlaneUID,omitempty"`
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 )
@@ -27,6 +28,8 @@ type Diff struct {
 	Bytes int64
 	// Running are the restored prefixes that have the lease of a running API server.
 	Running []string
+	// encryptionKeys are the keys of the values to write. They are collected only for a partial restore.
+	encryptionKeys []database.EncryptionKey
 }
 
 func (diff *Diff) addRunning(prefix string) {
@@ -92,6 +95,7 @@ func (s *Syncer) addToDiff(diff *Diff, change keyspace.Change) error {
 		return err
 	}
 	diff.Bytes += int64(len(value))
+	s.noteEncryptionKey(diff, change.Key, value)
 
 	// The missing UIDs matter only for a write beside running API servers, which is refused beyond this limit.
 	if diff.Sum() > maxChangesWhileRunning {

@@ -1,6 +1,7 @@
 package keysync
 
 import (
+	"bytes"
 	"context"
 	"slices"
 	"strings"
@@ -96,11 +97,17 @@ func (s *Syncer) fullKey(path string) []byte {
 	return []byte(string(s.prefix) + path)
 }
 
-// deletesBootstrapToken reports whether a change would delete a bootstrap token of the successor. The successor's new
-// machines join with that token, and nothing would recreate it.
-func (s *Syncer) deletesBootstrapToken(change keyspace.Change) bool {
-	deletesSuccessorsKey := s.moved && change.Verdict == keyspace.Vanishes
-	return deletesSuccessorsKey && s.isBelow(change.Key, "secrets/kube-system/bootstrap-token-")
+// revokesTokenOfSuccessor reports whether a change would delete or overwrite a bootstrap token of a successor. Its new
+// machines join with that token, and nothing would recreate it. Any other control plane loses its newer tokens, because
+// the restore may be meant to lock an intruder out.
+func (s *Syncer) revokesTokenOfSuccessor(change keyspace.Change, relativeKey []byte) bool {
+	isToken := bytes.HasPrefix(relativeKey, []byte("secrets/kube-system/bootstrap-token-"))
+	if !isToken || change.Verdict == keyspace.Appears {
+		return false
+	}
+
+	prefix := bytes.TrimSuffix(change.Key, relativeKey)
+	return s.moved || slices.Contains(s.recreatedPrefixes, string(prefix))
 }
 
 // inheritsFromPredecessor reports whether a change creates a key that the successor lacks. A successor has no record

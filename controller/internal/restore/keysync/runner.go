@@ -59,11 +59,18 @@ type Request struct {
 	KeepRunning bool
 	// ScaledDown are the prefixes of the control planes that are scaled to zero. No other API server may be running.
 	ScaledDown []string
-	// Skip lists the prefixes, in the form /ROOT/, that a restore of all control planes leaves unchanged. It is called
-	// with the facts of the opened snapshot. The function may be nil.
-	Skip func(context.Context, artifact.Facts) ([]string, error)
+	// Exceptions is called with the facts of the opened snapshot. The function may be nil.
+	Exceptions func(context.Context, artifact.Facts) (Exceptions, error)
 	// Resumed is true if an earlier attempt may have written keys. The restore must then not give up.
 	Resumed bool
+}
+
+// Exceptions are the prefixes, in the form /ROOT/, of the control planes that do not get exactly the snapshot's keys.
+type Exceptions struct {
+	// Skipped are left unchanged by a restore of all control planes.
+	Skipped []string
+	// Recreated get the data of a predecessor, and keep their own bootstrap tokens.
+	Recreated []string
 }
 
 // snapshotPrefix returns the prefix below which the snapshot has the keys to restore.
@@ -74,7 +81,8 @@ func (req Request) snapshotPrefix() string {
 // Preview is what a verified snapshot would change.
 type Preview struct {
 	Verified verifier.Verified
-	Facts    artifact.Facts
+	// Facts describe the snapshot. For a partial restore, they have only the encryption keys of the values to write.
+	Facts artifact.Facts
 	// Scope counts the changes. If the restore is refused, it also has the reason and the message.
 	Scope checkpoint.Scope
 	// Warnings are about the result of the restore.
@@ -186,12 +194,13 @@ func newSyncerFor(ctx context.Context, req Request, opened *verifier.OpenSnapsho
 		s.move(&opened.Facts, req.FromPrefix)
 	}
 
-	if req.Skip != nil {
-		skipped, err := req.Skip(ctx, opened.Facts)
+	if req.Exceptions != nil {
+		exceptions, err := req.Exceptions(ctx, opened.Facts)
 		if err != nil {
 			return nil, err
 		}
-		s.skippedPrefixes = skipped
+		s.skippedPrefixes = exceptions.Skipped
+		s.recreatedPrefixes = exceptions.Recreated
 	}
 
 	if err := s.limitTo(req.Selection); err != nil {
@@ -255,9 +264,14 @@ func (c *connection) preview(
 		scope.Message = message
 	}
 
+	facts := opened.Facts
+	if req.Selection.Partial() {
+		facts = s.withWrittenEncryptionKeys(facts, diff)
+	}
+
 	return &Preview{
 		Verified:  opened.Verified,
-		Facts:     opened.Facts,
+		Facts:     facts,
 		Scope:     scope,
 		Warnings:  findings.Warnings,
 		Remainder: findings.Remainder,

@@ -34,6 +34,8 @@ type Syncer struct {
 	allPrefixes bool
 	// skippedPrefixes are the control planes that a restore of all prefixes leaves unchanged.
 	skippedPrefixes []string
+	// recreatedPrefixes are the control planes that get the data of a predecessor.
+	recreatedPrefixes []string
 	// controlPlanes are the prefixes that the inspection checks.
 	controlPlanes []string
 	// moved is true if the snapshot has the keys below the prefix of a predecessor.
@@ -120,7 +122,7 @@ func (s *Syncer) leavesUnchanged(change keyspace.Change) bool {
 	if s.skips(controlPlane) || s.outsideSelection(change) {
 		return true
 	}
-	if s.deletesBootstrapToken(change) {
+	if s.revokesTokenOfSuccessor(change, relativeKey) {
 		return true
 	}
 	// A control plane that is newer than the snapshot keeps all its keys.

@@ -64,6 +64,7 @@ func (s Survey) Review(facts artifact.Facts) checkpoint.Review {
 	review := checkpoint.Review{
 		Refusal:         cmp.Or(s.Refusal(), s.checkEncryptionAllowsMove(facts)),
 		Skipped:         s.skippedPrefixes,
+		Recreated:       s.Recreated(),
 		ControlPlaneUID: s.NamedUID(),
 	}
 
@@ -82,6 +83,7 @@ func (s Survey) Review(facts artifact.Facts) checkpoint.Review {
 
 	if !s.cp.Live() {
 		s.warnAboutBlockers(&review)
+		s.warnAboutTokens(&review)
 		s.reviewNodes(&review, facts)
 	}
 	return review
@@ -96,6 +98,17 @@ func warnAbout(review *checkpoint.Review, names Names, format string) {
 
 func getsDataOfPredecessor(s Survey, plane controlPlane) bool {
 	return plane.state == stateRecreated && s.restores(plane)
+}
+
+// Recreated returns the prefixes of the control planes that get the data of a predecessor.
+func (s Survey) Recreated() []string {
+	var prefixes []string
+	for _, plane := range s.controlPlanes {
+		if getsDataOfPredecessor(s, plane) {
+			prefixes = append(prefixes, prefixOf(plane.root))
+		}
+	}
+	return prefixes
 }
 
 // minorVersionChanges lists the restored control planes whose Kubernetes minor version has changed since the backup.
@@ -124,6 +137,16 @@ func (s Survey) warnAboutBlockers(review *checkpoint.Review) {
 	warnAbout(review, s.namesWhere(halfRestoredBlocker.applies), halfRestoredBlocker.problem+
 		". No API server is left running on it. "+
 		"Restore another Backup with spec.options.controlPlane before you start one")
+}
+
+// warnAboutTokens warns that the method Replace cannot keep the bootstrap tokens of recreated control planes.
+func (s Survey) warnAboutTokens(review *checkpoint.Review) {
+	if review.Refusal != nil || s.cp.RequireUnmodified {
+		return
+	}
+	warnAbout(review, s.namesWhere(getsDataOfPredecessor),
+		"the restore removes the new bootstrap tokens of %s. Create them again afterwards, so that machines can join. "+
+			"A restore with method Live keeps them")
 }
 
 // reviewNodes lists the Nodes that the method Replace removes and recreates, if the live keys could be compared.

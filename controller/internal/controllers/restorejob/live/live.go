@@ -37,8 +37,7 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 	etcdVersion := rc.Checkpoint.EtcdVersion
 	reviewer := rc.NewReviewer()
 	request := syncRequest(rc)
-	// Skip returns the prefixes that the restore leaves unchanged. The comparison leaves them out.
-	request.Skip = reviewer.SkippedPrefixes
+	request.Exceptions = reviewer.Exceptions
 
 	verify := func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
 		preview, err := rc.KeySync.Preview(ctx, request)

@@ -184,8 +184,10 @@ func syncRequest(rc *steps.Context) keysync.Request {
 		Resumed:             cp.HasIntent(checkpoint.StepWrite),
 	}
 	if findings := cp.Findings; findings != nil {
-		// The verification has already decided which prefixes stay unchanged.
-		request.Skip = func(context.Context, artifact.Facts) ([]string, error) { return findings.Skipped, nil }
+		// The verification has already decided on the exceptions.
+		request.Exceptions = func(context.Context, artifact.Facts) (keysync.Exceptions, error) {
+			return keysync.Exceptions{Skipped: findings.Skipped, Recreated: findings.Recreated}, nil
+		}
 	}
 	for _, controlPlane := range rc.ControlPlanes {
 		request.ScaledDown = append(request.ScaledDown, controlPlane.Observed.Prefix)

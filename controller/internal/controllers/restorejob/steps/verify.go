@@ -14,6 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
@@ -78,19 +79,18 @@ func (rc *Context) NewReviewer() Reviewer {
 	return Reviewer{Tools: rc.Tools, Checkpoint: *rc.Checkpoint, cluster: rc.Cluster.DeepCopy()}
 }
 
-// SkippedPrefixes returns the key prefixes that a live restore of all control planes neither compares nor writes. Their
-// control planes cannot take the snapshot's keys. For example, a control plane was recreated since the backup, or is
-// migrating to another DataStore. A restore of a single control plane or prefix skips nothing.
-func (r Reviewer) SkippedPrefixes(ctx context.Context, facts artifact.Facts) ([]string, error) {
+// Exceptions returns the control planes that a live restore skips, and those that were recreated since the backup. Only
+// a restore of all control planes skips any, such as one that is migrating to another DataStore.
+func (r Reviewer) Exceptions(ctx context.Context, facts artifact.Facts) (keysync.Exceptions, error) {
 	// The live keys are compared later. The survey needs only the snapshot's part of the findings.
 	var noLiveKeys report.Live
 	snapshotFindings := report.NewFindings(facts, noLiveKeys)
 
 	survey, err := report.ReadSurvey(ctx, r.Finder(), &r.Checkpoint, snapshotFindings)
 	if err != nil {
-		return nil, err
+		return keysync.Exceptions{}, err
 	}
-	return survey.Skipped(), nil
+	return keysync.Exceptions{Skipped: survey.Skipped(), Recreated: survey.Recreated()}, nil
 }
 
 // Review checks the control planes and their encryption keys against the snapshot, and adds its warnings and any
