@@ -76,3 +76,14 @@ func TestControllerWarnsOfSharedCredentials(t *testing.T) {
 	require.NoError(t, err)
 	require.NotContains(t, release.Info.Notes, warning)
 }
+
+func TestNotesSayThatAGlobalRegistryIsIgnored(t *testing.T) {
+	const values = "global: {imageRegistry: registry.example.com}"
+	for _, chart := range []string{"charts/etcd-controller", "charts/etcd"} {
+		t.Run(chart, func(t *testing.T) {
+			release, err := Render(Request{Chart: chart, Values: values})
+			require.NoError(t, err)
+			require.Contains(t, release.Info.Notes, "WARNING global.imageRegistry is ignored")
+		})
+	}
+}
