@@ -22,6 +22,7 @@ func TestDownload(t *testing.T) {
 	t.Run("migration", func(t *testing.T) { testMigrationWhileBlocked(t, c) })
 	t.Run("recover", func(t *testing.T) { testRecoverWhileBlocked(t, c) })
 	t.Run("if-match", func(t *testing.T) { testStoreRefusesIfMatch(t, c) })
+	t.Run("proxy", func(t *testing.T) { testStoreBehindProxy(t, c) })
 	t.Run("duration", func(t *testing.T) { printReplaceDuration(t, c) })
 }
 

@@ -208,14 +208,13 @@ metadata: {name: %[1]s}
 spec: {policyName: %[1]s}
 `
 
-// patchWorkers has admission change the Pods of this tenant's workers, until the test ends or calls the result.
-func (tn *tenant) patchWorkers(patches string) (remove func()) {
+// createMutatingPolicy creates a policy and its binding, which stay until the test ends or calls the result.
+func (tn *tenant) createMutatingPolicy(documents string) (remove func()) {
 	t, group := tn.t, "admissionregistration.k8s.io"
 	if !tn.serves(t, group, "MutatingAdmissionPolicy") {
 		t.Skip("needs a cluster that serves MutatingAdmissionPolicies")
 	}
-	expression := `[JSONPatch{op: "add", path: "/metadata/labels/patched", value: "true"}, ` + patches + `]`
-	manifests := strings.Split(fmt.Sprintf(workerPolicy, tn.namespace, workerTenantLabel, expression), "---")
+	manifests := strings.Split(documents, "---")
 	var created []client.Object
 	remove = sync.OnceFunc(func() {
 		for _, object := range created {
@@ -232,7 +231,14 @@ func (tn *tenant) patchWorkers(patches string) (remove func()) {
 		require.NoError(t, tn.Create(t.Context(), object))
 		created = append(created, object)
 	}
-	eventually(t, "the policy to take effect", func(ctx context.Context) error {
+	return remove
+}
+
+// patchWorkers has admission change the Pods of this tenant's workers, until the test ends or calls the result.
+func (tn *tenant) patchWorkers(patches string) (remove func()) {
+	expression := `[JSONPatch{op: "add", path: "/metadata/labels/patched", value: "true"}, ` + patches + `]`
+	remove = tn.createMutatingPolicy(fmt.Sprintf(workerPolicy, tn.namespace, workerTenantLabel, expression))
+	eventually(tn.t, "the policy to take effect", func(ctx context.Context) error {
 		pod := &corev1.Pod{ObjectMeta: tn.meta("dry-run"), Spec: corev1.PodSpec{
 			InitContainers: []corev1.Container{{Name: "init", Image: "none"}}, Containers: []corev1.Container{{Name: "main", Image: "none"}},
 		}}

@@ -82,7 +82,7 @@ func (s *Store) proxyHint() string {
 	if proxy == nil {
 		return ""
 	}
-	return fmt.Sprintf("; the request used the proxy %s from the controller's environment: "+
+	return fmt.Sprintf("; the request used the proxy %s from the environment: "+
 		"add the store to NO_PROXY if it is directly reachable", proxy.Host)
 }
 

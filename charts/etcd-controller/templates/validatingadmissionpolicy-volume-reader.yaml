@@ -81,21 +81,30 @@ spec:
     - expression: >-
         !variables.createsCheck || size(variables.containers) == 1
         && variables.containers.all(c, c.?args.orValue([]) == ['check-download', '--result-file=/dev/termination-log']
-        && !has(c.command) && !has(c.envFrom) && !has(c.lifecycle) && !has(c.ports)
+        && !has(c.command) && !has(c.lifecycle) && !has(c.ports)
         && !has(c.startupProbe) && !has(c.readinessProbe) && !has(c.livenessProbe))
       reason: Forbidden
       message: the Pod may run only the command check-download, without hooks, probes or ports
+    # The controller passes a member's proxy variables with the prefix MEMBER_, under which no other variable has an effect.
+    # The names without the prefix, and the mount /proxy-ca, are for policies that inject the proxy into this Pod too.
     - expression: >-
-        !variables.createsCheck || variables.containers.all(c, c.?env.orValue([]).all(e, has(e.valueFrom)
+        !variables.createsCheck || variables.containers.all(c, c.?envFrom.orValue([]).all(s, s.?prefix.orValue('').startsWith('MEMBER_'))
+        && c.?env.orValue([]).all(e, e.name.startsWith('MEMBER_')
+        || e.name.upperAscii() in ['HTTP_PROXY', 'HTTPS_PROXY', 'ALL_PROXY', 'NO_PROXY', 'SSL_CERT_DIR'] || (has(e.valueFrom)
         ? e.name in ['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY'] && e.valueFrom.?secretKeyRef.?key.orValue('') == e.name
-        : e.name in ['S3_ENDPOINT', 'S3_BUCKET', 'S3_KEY', 'S3_REGION', 'S3_FORCE_PATH_STYLE', 'AWS_CA_BUNDLE']))
+        : e.name in ['S3_ENDPOINT', 'S3_BUCKET', 'S3_KEY', 'S3_REGION', 'S3_FORCE_PATH_STYLE', 'AWS_CA_BUNDLE'])))
       reason: Forbidden
-      message: the Pod of a download check may have only the variables that name an S3 object, its credentials and its CA bundle
+      message: >-
+        the Pod of a download check may have only the variables for S3 and a proxy.
+        Inject no others, and no envFrom, into Pods with the label cozy-etcd.io/download-check
     - expression: >-
-        !variables.createsCheck || variables.spec.?volumes.orValue([]).all(v, v.?configMap.?name.orValue('') == 'cozy-etcd-store-ca')
-        && variables.containers.all(c, c.?volumeMounts.orValue([]).all(m, m.mountPath == '/etc/cozy-etcd/store-ca'))
+        !variables.createsCheck || variables.spec.?volumes.orValue([]).all(v, has(v.configMap))
+        && variables.containers.all(c, c.?volumeMounts.orValue([]).all(m, m.mountPath in ['/etc/cozy-etcd/store-ca', '/proxy-ca']
+        || m.mountPath.startsWith('/member/') && !m.mountPath.contains('..')))
       reason: Forbidden
-      message: the Pod of a download check may mount only the store's CA bundle
+      message: >-
+        the Pod of a download check may mount only the store's CA bundle and a proxy's CA.
+        Inject no volumes into Pods with the label cozy-etcd.io/download-check
     - expression: >-
         variables.deletes || !variables.spec.?hostNetwork.orValue(false) && !variables.spec.?hostPID.orValue(false)
         && !variables.spec.?hostIPC.orValue(false) && !variables.spec.?automountServiceAccountToken.orValue(true)

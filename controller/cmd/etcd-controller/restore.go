@@ -51,10 +51,11 @@ func (w *wiring) restoreTools() restorejob.Tools {
 // admission policy would refuse the Pod. Each restore then warns that the check did not run.
 func (w *wiring) downloadChecker() *downloadcheck.Checker {
 	return &downloadcheck.Checker{
-		Client:      w.client,
-		Reader:      w.live,
-		Image:       os.Getenv("DOWNLOAD_CHECK_IMAGE"),
-		PullSecrets: strings.Fields(os.Getenv("READER_PULL_SECRETS")),
+		Client:         w.client,
+		Reader:         w.live,
+		Image:          os.Getenv("DOWNLOAD_CHECK_IMAGE"),
+		PullSecrets:    strings.Fields(os.Getenv("READER_PULL_SECRETS")),
+		OperatorImages: w.operator.Images,
 	}
 }
 

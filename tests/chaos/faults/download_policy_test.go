@@ -35,10 +35,13 @@ var forbiddenDownloadPods = map[string][]func(*corev1.Pod){
 		func(p *corev1.Pod) { p.Spec.Containers[0].Ports = []corev1.ContainerPort{{ContainerPort: 2379}} },
 	},
 	"only the variables": {
-		func(p *corev1.Pod) { p.Spec.Containers[0].Env[0].Name = "HTTPS_PROXY" },
+		func(p *corev1.Pod) { p.Spec.Containers[0].Env[0].Name = "GODEBUG" },
+		func(p *corev1.Pod) { addProxy(p).EnvFrom[0].Prefix = "" },
 		func(p *corev1.Pod) { p.Spec.Containers[0].Env[5].ValueFrom.SecretKeyRef.Key = "tls.key" },
 	},
 	"only the store's CA bundle": {
+		func(p *corev1.Pod) { addProxy(p).VolumeMounts[0].MountPath = "/usr" },
+		func(p *corev1.Pod) { addProxy(p).VolumeMounts[0].MountPath = "/member/../usr" },
 		func(p *corev1.Pod) {
 			secret := corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "other"}}
 			p.Spec.Volumes = []corev1.Volume{{Name: "other", VolumeSource: secret}}
@@ -48,6 +51,27 @@ var forbiddenDownloadPods = map[string][]func(*corev1.Pod){
 		func(p *corev1.Pod) { p.Spec.HostNetwork = true },
 		func(p *corev1.Pod) { p.Spec.ActiveDeadlineSeconds = nil },
 	},
+}
+
+// addProxy adds the proxy settings that the controller copies from a member, and those that a policy may inject.
+func addProxy(pod *corev1.Pod) *corev1.Container {
+	proxy := corev1.LocalObjectReference{Name: "proxy"}
+	ca := corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: proxy}}
+	pod.Spec.Volumes = []corev1.Volume{{Name: "ca", VolumeSource: ca}}
+
+	check := &pod.Spec.Containers[0]
+	check.VolumeMounts = []corev1.VolumeMount{
+		{Name: "ca", MountPath: "/member/proxy-ca"},
+		{Name: "ca", MountPath: "/proxy-ca"},
+	}
+	check.EnvFrom = []corev1.EnvFromSource{
+		{Prefix: "MEMBER_", SecretRef: &corev1.SecretEnvSource{LocalObjectReference: proxy}},
+	}
+	for _, name := range []string{"MEMBER_HTTPS_PROXY", "HTTPS_PROXY", "no_proxy", "SSL_CERT_DIR"} {
+		key := &corev1.SecretKeySelector{LocalObjectReference: proxy, Key: "value"}
+		check.Env = append(check.Env, corev1.EnvVar{Name: name, ValueFrom: &corev1.EnvVarSource{SecretKeyRef: key}})
+	}
+	return check
 }
 
 // policyConfinesTheDownloadPod sends variants of a Pod that the controller has created to the API server, as dry runs
@@ -86,6 +110,9 @@ func policyConfinesTheDownloadPod(t *testing.T) {
 	assigned := variant()
 	assigned.Spec.NodeName = "the-node-of-a-member"
 	require.NoError(t, controller.Create(t.Context(), assigned, client.DryRunAll))
+	proxied := variant()
+	addProxy(proxied)
+	require.NoError(t, controller.Create(t.Context(), proxied, client.DryRunAll))
 	for message, changes := range forbiddenDownloadPods {
 		for i, change := range changes {
 			pod := variant()

@@ -56,6 +56,9 @@ func (f *fixture) downloadChecker(c client.WithWatch) *downloadcheck.Checker {
 }
 
 func (d *fakeDownloads) create(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.CreateOption) error {
+	if isMemberDryRun := o.GetGenerateName() != ""; isMemberDryRun {
+		return nil
+	}
 	container := o.(*corev1.Pod).Spec.Containers[0]
 	if container.Args[0] != downloadcheck.Command {
 		return forbiddenPod("ValidatingAdmissionPolicy 'etcd-volume-reader.cozy-etcd.io' denied request")

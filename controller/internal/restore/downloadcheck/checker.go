@@ -19,6 +19,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
@@ -45,6 +46,8 @@ type Checker struct {
 	Image string
 	// PullSecrets are the names of the controller's image pull Secrets.
 	PullSecrets []string
+	// OperatorImages, if set, returns the images of a member's Pod.
+	OperatorImages func(context.Context) (etcdoperator.Images, error)
 }
 
 // Skipped returns the result of a check that is not to run for a cluster. It returns nil if the check is to run.
@@ -72,6 +75,9 @@ func (c *Checker) Start(ctx context.Context, target Target) (*Result, error) {
 	if err := c.bypassAntiAffinity(ctx, pod); err != nil {
 		return nil, err
 	}
+	if err := c.addMemberProxy(ctx, pod, target); err != nil {
+		return nil, err
+	}
 
 	err := cozystack.CheckPodPolicy(ctx, c.Client, policyName, pod)
 	if errors.Is(err, cozystack.ErrPolicyInactive) {
@@ -83,8 +89,7 @@ func (c *Checker) Start(ctx context.Context, target Target) (*Result, error) {
 		err = c.Client.Create(ctx, pod)
 	}
 
-	rejected := apierrors.IsForbidden(err) || apierrors.IsInvalid(err) || apierrors.IsBadRequest(err)
-	if rejected {
+	if isRejection(err) {
 		return NotCreated(err), nil
 	}
 	if apierrors.IsAlreadyExists(err) {
@@ -94,6 +99,11 @@ func (c *Checker) Start(ctx context.Context, target Target) (*Result, error) {
 		return nil, fmt.Errorf("create the Pod of the download check: %w", err)
 	}
 	return nil, nil
+}
+
+// isRejection reports whether the API server would refuse the same Pod again.
+func isRejection(err error) bool {
+	return apierrors.IsForbidden(err) || apierrors.IsInvalid(err) || apierrors.IsBadRequest(err)
 }
 
 // checkNameConflict is called when the name of the check's Pod is taken. It returns nil if the check's own Pod has the

@@ -34,9 +34,11 @@ const (
 	requestAttempts = 3
 	// responseTimeout lets all attempts of a request end within Limit, so that the result can name the cause.
 	responseTimeout = 15 * time.Second
-	// outageTolerance is how long the download is repeated while the store responds with temporary errors.
+	// outageTolerance is how long the download is repeated while the store is unavailable.
 	outageTolerance = 30 * time.Second
 	outagePause     = time.Second
+	// lastAttemptGrace is how long a repetition may continue after outageTolerance. Their sum is below Limit.
+	lastAttemptGrace = 25 * time.Second
 	// maxCauseBytes keeps a result within the 4096 bytes of a termination message, even if JSON escapes every byte.
 	maxCauseBytes = 640
 )
@@ -53,6 +55,9 @@ func Run(ctx context.Context, args []string) error {
 		return errors.New("--result-file is required")
 	}
 
+	if err := useMemberProxy(); err != nil {
+		return err
+	}
 	result := tryDownload(ctx, os.Getenv, outageTolerance)
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("the download was interrupted: %w", err)
@@ -84,7 +89,8 @@ func tryDownload(ctx context.Context, getenv func(string) string, tolerance time
 		MaxAttempts:     requestAttempts,
 	})
 
-	failure := downloadDespiteOutage(ctx, bucket, getenv(envKey), tolerance)
+	download := func(ctx context.Context) *s3.DownloadError { return bucket.TryOperatorDownload(ctx, getenv(envKey)) }
+	failure := downloadDespiteOutage(ctx, download, tolerance)
 	switch {
 	case failure == nil:
 		return Result{Outcome: Passed}
@@ -96,28 +102,31 @@ func tryDownload(ctx context.Context, getenv func(string) string, tolerance time
 	return Result{Outcome: Failed, Cause: failure.Error()}
 }
 
-// downloadDespiteOutage repeats a download that fails with a response such as 503 or 429. A member survives a short
+// downloadDespiteOutage repeats a download that gets no response, or one such as 503 or 429. A member survives a short
 // outage too, because the kubelet restarts its restore container.
 func downloadDespiteOutage(
-	ctx context.Context, bucket *s3.Store, key string, tolerance time.Duration,
+	ctx context.Context, download func(context.Context) *s3.DownloadError, tolerance time.Duration,
 ) *s3.DownloadError {
-	began := time.Now()
-	for {
-		failure := bucket.TryOperatorDownload(ctx, key)
-		if failure == nil {
-			return nil
-		}
-		temporary := !failure.NoResponse && errors.Is(failure, store.ErrUnavailable)
-		if !temporary || time.Since(began) >= tolerance {
-			return failure
-		}
+	giveUp := time.Now().Add(tolerance)
+	failure := download(ctx)
 
+	// A repetition that hangs must not hide the failure: a check without a result refuses fewer restores.
+	ctx, cancel := context.WithDeadline(ctx, giveUp.Add(lastAttemptGrace))
+	defer cancel()
+	for failure != nil && errors.Is(failure, store.ErrUnavailable) && time.Now().Before(giveUp) {
 		select {
 		case <-ctx.Done():
 			return failure
 		case <-time.After(outagePause):
 		}
+
+		repeated := download(ctx)
+		if repeated != nil && ctx.Err() != nil {
+			return failure
+		}
+		failure = repeated
 	}
+	return failure
 }
 
 // readRoots returns the CAs in a PEM file. As in the operator, they replace the system roots. Without a file name it

@@ -2,6 +2,7 @@ package downloadcheck
 
 import (
 	"bytes"
+	"context"
 	"encoding/pem"
 	"net/http"
 	"net/http/httptest"
@@ -10,10 +11,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 )
@@ -198,4 +201,39 @@ func TestOnlyATemporaryErrorIsRetried(t *testing.T) {
 			require.Equal(t, outcome, result.Outcome, result.Cause)
 		})
 	}
+}
+
+func TestTheCheckOutlastsAStoreThatBrieflyDropsConnections(t *testing.T) {
+	var requests atomic.Int32
+	dropAtFirst := func(http.ResponseWriter, *http.Request) bool {
+		if requests.Add(1) <= requestAttempts {
+			panic(http.ErrAbortHandler)
+		}
+		return false
+	}
+	server := httptest.NewServer(&fakeStore{size: 1000, intercept: dropAtFirst})
+	defer server.Close()
+
+	require.Equal(t, Result{Outcome: Passed}, tryDownload(t.Context(), environment(server.URL, ""), time.Hour))
+}
+
+func TestARepetitionThatHangsEndsWithThePreviousFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		refused := &s3.DownloadError{NoResponse: true, Err: store.ErrUnavailable}
+		attempts := 0
+		refuseThenHang := func(ctx context.Context) *s3.DownloadError {
+			attempts++
+			if attempts == 1 {
+				return refused
+			}
+			<-ctx.Done()
+			return &s3.DownloadError{Err: ctx.Err()}
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), Limit)
+		defer cancel()
+
+		require.Same(t, refused, downloadDespiteOutage(ctx, refuseThenHang, outageTolerance))
+		require.Equal(t, 2, attempts)
+		require.NoError(t, ctx.Err(), "the controller has given up on the Pod")
+	})
 }

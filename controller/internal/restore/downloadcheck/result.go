@@ -3,6 +3,7 @@
 //
 //   - pod.go builds a Pod with the member's network labels, credentials and CA bundle.
 //   - namespace.go adapts that Pod to the Secrets and the members in its namespace.
+//   - proxy.go gives it the proxy that the member will get.
 //   - program.go is the program in that Pod.
 //   - checker.go creates the Pod, and reads its result.
 //   - result.go decides whether a result refuses a restore.
@@ -95,7 +96,9 @@ func (r Result) Warning() string {
 	case Unreachable:
 		return fmt.Sprintf("a new member could not download the snapshot, "+
 			"because a Pod in its namespace cannot reach the store: %s. "+
-			"Allow that connection in the network policies; on Cozystack, adapt %s", r.Cause, manual.ExampleStorePolicy)
+			"If the store is up, give the member's init container a proxy, "+
+			"or allow that connection in the network policies; on Cozystack, adapt %s",
+			r.Cause, manual.ExampleStorePolicy)
 	case SecondRangeFailed:
 		return fmt.Sprintf("a new member could not download a snapshot above %d MiB, "+
 			"because the etcd-operator's request for the second range fails: %s", s3.OperatorRangeBytes>>20, r.Cause)

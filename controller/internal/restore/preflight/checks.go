@@ -35,11 +35,15 @@ type Checks struct {
 
 // For returns the checks for an EtcdCluster with these annotations. An annotation can turn the dry runs of Pods off.
 func (c *Checks) For(annotations map[string]string) *Checks {
-	skipDryRuns := strings.TrimSpace(annotations[opsv1alpha1.AnnotationSkipPodDryRun])
-	if strings.EqualFold(skipDryRuns, "true") {
+	if SkipsDryRuns(annotations) {
 		return c.withoutDryRuns()
 	}
 	return c
+}
+
+// SkipsDryRuns reports whether the annotations of an EtcdCluster turn the dry runs of its members' Pods off.
+func SkipsDryRuns(annotations map[string]string) bool {
+	return strings.EqualFold(strings.TrimSpace(annotations[opsv1alpha1.AnnotationSkipPodDryRun]), "true")
 }
 
 func (c *Checks) withoutDryRuns() *Checks { return &Checks{Reader: c.Reader, Images: c.Images} }

@@ -47,6 +47,22 @@ func (c *Checks) podTemplateOf(ctx context.Context, running []corev1.Pod) (membe
 	return template, nil
 }
 
+// PodForDryRun returns a member's Pod, with the name under which the controller may create it in a dry run.
+func (c *Checks) PodForDryRun(ctx context.Context, member *etcdv1alpha2.EtcdMember) (*corev1.Pod, error) {
+	running, err := c.memberPods(ctx, member.Namespace, member.Spec.ClusterName)
+	if err != nil {
+		return nil, err
+	}
+	template, err := c.podTemplateOf(ctx, running)
+	if err != nil {
+		return nil, err
+	}
+
+	pod := etcdoperator.MemberPod(member, template.images)
+	pod.GenerateName = dryRunName
+	return pod, nil
+}
+
 // templateOf returns a template for Pods and claims.
 func (c *Checks) templateOf(
 	ctx context.Context, storage etcdv1alpha2.StorageSpec, existing Objects,

@@ -1,0 +1,142 @@
+package downloadcheck
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/storeca"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
+)
+
+// The check's Pod gets the member's proxy settings under other names and paths. Admission may inject a proxy into that
+// Pod too, and a download through a proxy that the member lacks would prove nothing.
+const (
+	memberPrefix = "MEMBER_"
+	memberRoot   = "/member"
+)
+
+// envCertDirs lists the directories of the system roots. It adds the CA of a proxy that intercepts TLS.
+const envCertDirs = "SSL_CERT_DIR"
+
+var proxyVariables = []string{
+	"HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY",
+	"http_proxy", "https_proxy", "no_proxy",
+	envCertDirs,
+}
+
+// addMemberProxy gives the Pod the proxy settings that admission injects into the first member's restore container.
+// Values from Secrets stay references. If the member's Pod cannot be tried, the check connects directly.
+func (c *Checker) addMemberProxy(ctx context.Context, pod *corev1.Pod, target Target) error {
+	if preflight.SkipsDryRuns(target.Cluster.Annotations) {
+		return nil
+	}
+	member, err := c.firstMemberPod(ctx, target)
+	if err != nil {
+		return err
+	}
+	err = c.Client.Create(ctx, member, client.DryRunAll)
+	if isRejection(err) {
+		return nil // Package preflight decides whether that refuses the restore.
+	}
+	if err != nil {
+		return fmt.Errorf("create a member's Pod in a dry run, to find its proxy: %w", err)
+	}
+	restore := etcdoperator.RestoreAgent.ContainerOf(member)
+	if restore == nil {
+		return nil
+	}
+
+	check := &pod.Spec.Containers[0]
+	variables := renamedProxyVariables(restore.Env)
+	check.Env = append(check.Env, variables...)
+	for _, source := range restore.EnvFrom {
+		source.Prefix = memberPrefix + source.Prefix
+		check.EnvFrom = append(check.EnvFrom, source)
+	}
+	if len(variables) > 0 || len(check.EnvFrom) > 0 {
+		mountProxyCAs(pod, member.Spec.Volumes, restore.VolumeMounts)
+	}
+	return nil
+}
+
+// firstMemberPod returns the Pod that would download the target, for a dry run.
+func (c *Checker) firstMemberPod(ctx context.Context, target Target) (*corev1.Pod, error) {
+	member := etcdoperator.NewMember(target.Cluster)
+	// A quota still counts the old members. With these resources, the Pod fits wherever the check's Pod does.
+	member.Spec.Resources = c.newContainer(target.Object).Resources
+	member.Spec.Restore = &etcdv1alpha2.RestoreSpec{}
+	member.Spec.Restore.Source.S3 = &etcdv1alpha2.S3Location{
+		Endpoint:             target.Object.Endpoint,
+		Bucket:               target.Object.Bucket,
+		ForcePathStyle:       target.Object.ForcePathStyle,
+		CredentialsSecretRef: corev1.LocalObjectReference{Name: target.Object.CredentialsSecretName},
+	}
+	checks := preflight.Checks{Reader: c.Reader, Images: c.OperatorImages}
+	return checks.PodForDryRun(ctx, member)
+}
+
+// renamedProxyVariables returns the proxy variables with memberPrefix. It includes the variables to which they refer,
+// as in http://user:$(PASSWORD)@proxy. A variable can refer only to earlier ones.
+func renamedProxyVariables(all []corev1.EnvVar) []corev1.EnvVar {
+	renameReferences := strings.NewReplacer("$$", "$$", "$(", "$("+memberPrefix) // $$ is an escaped $.
+	var renamed []corev1.EnvVar
+	for _, variable := range slices.Backward(all) {
+		isProxy := slices.Contains(proxyVariables, variable.Name)
+		variable.Name = memberPrefix + variable.Name
+		variable.Value = renameReferences.Replace(variable.Value)
+
+		refersToIt := func(later corev1.EnvVar) bool { return strings.Contains(later.Value, "$("+variable.Name+")") }
+		if isProxy || slices.ContainsFunc(renamed, refersToIt) {
+			renamed = slices.Insert(renamed, 0, variable)
+		}
+	}
+	return renamed
+}
+
+// mountProxyCAs mounts the ConfigMaps of the restore container below memberRoot, because envCertDirs may name them.
+func mountProxyCAs(pod *corev1.Pod, volumes []corev1.Volume, mounts []corev1.VolumeMount) {
+	check := &pod.Spec.Containers[0]
+	for i, mount := range mounts {
+		found := slices.IndexFunc(volumes, func(v corev1.Volume) bool {
+			return v.Name == mount.Name && v.ConfigMap != nil && v.ConfigMap.Name != storeca.ConfigMapName
+		})
+		if found < 0 {
+			continue
+		}
+
+		volume := volumes[found]
+		volume.Name = fmt.Sprint("member-", i)
+		pod.Spec.Volumes = append(pod.Spec.Volumes, volume)
+
+		mount.Name = volume.Name
+		mount.MountPath = path.Join(memberRoot, mount.MountPath)
+		check.VolumeMounts = append(check.VolumeMounts, mount)
+	}
+}
+
+// useMemberProxy replaces the proxy settings of this process with the member's. It must precede the first request,
+// because Go reads them only once.
+func useMemberProxy() error {
+	for _, name := range proxyVariables {
+		value := os.Getenv(memberPrefix + name)
+		if name == envCertDirs && value != "" {
+			// Each directory is either in the image or mounted by mountProxyCAs.
+			for _, dir := range strings.Split(value, ":") {
+				value += ":" + path.Join(memberRoot, dir)
+			}
+		}
+		if err := os.Setenv(name, value); err != nil {
+			return fmt.Errorf("set the variable %s: %w", name, err)
+		}
+	}
+	return nil
+}
