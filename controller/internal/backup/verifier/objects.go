@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
@@ -21,18 +22,50 @@ func (v *Verifier) CheckExists(
 	if err != nil {
 		return err
 	}
-	info, err := bucket.Head(ctx, expected.Key)
+	_, err = checkSize(ctx, bucket, expected)
+	return err
+}
+
+// CheckReadable is like CheckExists, but also reads the object's last byte. A store that keeps its metadata apart from
+// its data, as SeaweedFS does, still answers HEAD after it has lost the data.
+func (v *Verifier) CheckReadable(
+	ctx context.Context, namespace string, source location.Source, expected StagedSnapshot,
+) error {
+	bucket, err := v.openStore(ctx, namespace, source)
 	if err != nil {
 		return err
+	}
+	size, err := checkSize(ctx, bucket, expected)
+	if err != nil {
+		return err
+	}
+
+	body, err := bucket.Get(ctx, expected.Key, store.Range{Offset: max(size-1, 0)})
+	if err != nil {
+		return err
+	}
+	defer func() { _ = body.Close() }()
+	_, err = io.CopyN(io.Discard, body, 1)
+	if errors.Is(err, io.EOF) {
+		return store.Failed("GET "+expected.Key, store.ErrUnavailable, "the response has no data")
+	}
+	return err
+}
+
+// checkSize returns the size of an object, or an error if that is not the expected size.
+func checkSize(ctx context.Context, bucket store.Reader, expected StagedSnapshot) (int64, error) {
+	info, err := bucket.Head(ctx, expected.Key)
+	if err != nil {
+		return 0, err
 	}
 
 	// A Backup that was written manually may record no size.
 	sizeIsKnown := expected.SizeBytes > 0
 	if sizeIsKnown && info.Size != expected.SizeBytes {
-		return store.Failed("HEAD "+expected.Key, store.ErrChanged,
+		return 0, store.Failed("HEAD "+expected.Key, store.ErrChanged,
 			fmt.Sprintf("it has %d bytes, but %d were stored", info.Size, expected.SizeBytes))
 	}
-	return nil
+	return info.Size, nil
 }
 
 // PutIfAbsent writes an object whose key is the source's key plus the suffix. It never overwrites an object. The

@@ -44,6 +44,12 @@ func (f *fakeBucket) CheckExists(_ context.Context, _ string, source location.So
 	return f.errs[source.Key]
 }
 
+func (f *fakeBucket) CheckReadable(
+	ctx context.Context, namespace string, source location.Source, wanted verifier.StagedSnapshot,
+) error {
+	return f.CheckExists(ctx, namespace, source, wanted)
+}
+
 func (f *fakeBucket) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
 	err := f.Reader.List(ctx, list, opts...)
 	items := list.(*metav1.PartialObjectMetadataList).Items

@@ -98,25 +98,25 @@ func (r *Reconciler) compareWithStatus(
 	return result
 }
 
-// lookForObject asks the store whether it has the object with the recorded size, and counts the request in a metric.
+// lookForObject checks that the object has the recorded size and can be read, and counts the probe in a metric.
 func (r *Reconciler) lookForObject(ctx context.Context, namespace string, source location.Source) error {
 	probeCtx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 
-	err := r.checkExists(probeCtx, namespace, source)
+	err := r.checkReadable(probeCtx, namespace, source)
 	probeTimedOut := errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil
 	if probeTimedOut {
-		err = store.Failed("HEAD "+source.Key, store.ErrUnavailable, "no answer within "+probeTimeout.String())
+		err = store.Failed("read "+source.Key, store.ErrUnavailable, "no answer within "+probeTimeout.String())
 	}
 	metrics.BackupProbes.WithLabelValues(string(findingOf(err))).Inc()
 	return err
 }
 
-// checkExists checks that the object exists. If the request is refused, it tries again with fresh credentials: after a
+// checkReadable reads a byte of the object. If the request is refused, it tries again with fresh credentials: after a
 // rotation, the namespace's copy of the credentials is stale until its next backup or restore.
-func (r *Reconciler) checkExists(ctx context.Context, namespace string, source location.Source) error {
+func (r *Reconciler) checkReadable(ctx context.Context, namespace string, source location.Source) error {
 	wanted := verifier.StagedSnapshot{Key: source.Key, SizeBytes: source.SizeBytes}
-	err := r.Objects.CheckExists(ctx, namespace, source, wanted)
+	err := r.Objects.CheckReadable(ctx, namespace, source, wanted)
 	refused := findingOf(err) == unreadable && fault.ClassOf(err) == fault.Terminal
 	if !refused || r.RefreshCredentials == nil {
 		return err
@@ -125,7 +125,7 @@ func (r *Reconciler) checkExists(ctx context.Context, namespace string, source l
 	if err := r.RefreshCredentials(ctx, namespace, source.Folder()); err != nil {
 		log.FromContext(ctx).Info("cannot refresh the S3 credentials in a namespace", "cause", err.Error())
 	}
-	return r.UncachedObjects.CheckExists(ctx, namespace, source, wanted)
+	return r.UncachedObjects.CheckReadable(ctx, namespace, source, wanted)
 }
 
 // hasCopy reports whether a restore can read a Backup from a mirror. The label is absent once all mirrors of the Backup

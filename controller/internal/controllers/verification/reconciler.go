@@ -46,6 +46,8 @@ type Sources interface {
 type Objects interface {
 	// CheckExists checks that an object exists and has the expected size.
 	CheckExists(ctx context.Context, namespace string, source location.Source, wanted verifier.StagedSnapshot) error
+	// CheckReadable also reads one byte of the object.
+	CheckReadable(ctx context.Context, namespace string, source location.Source, wanted verifier.StagedSnapshot) error
 	// PutIfAbsent writes an object whose key is the source's key plus the suffix, unless that object exists.
 	PutIfAbsent(ctx context.Context, namespace string, source location.Source, suffix string, text []byte) error
 	// Exists reports whether the store has an object whose key is the source's key plus the suffix.

@@ -50,6 +50,10 @@ func (w *fixture) CheckExists(context.Context, string, location.Source, verifier
 	return w.existsErr
 }
 
+func (w *fixture) CheckReadable(context.Context, string, location.Source, verifier.StagedSnapshot) error {
+	return w.existsErr
+}
+
 func (w *fixture) PutIfAbsent(_ context.Context, _ string, _ location.Source, suffix string, text []byte) error {
 	if w.companions == nil {
 		w.companions = map[string][]byte{}

@@ -1,0 +1,62 @@
+package verification
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+)
+
+func TestAProbeNoticesAStoreThatHasOnlyTheMetadata(t *testing.T) {
+	serve := func(w http.ResponseWriter, r *http.Request) {
+		http.ServeContent(w, r, "", time.Time{}, strings.NewReader("0123456789"))
+	}
+	fail := func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusInternalServerError) }
+	sendOnlyHeaders := func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Range", "bytes 9-9/10")
+		w.Header().Set("Content-Length", "1")
+		w.WriteHeader(http.StatusPartialContent)
+	}
+	credentials := fake.NewClientBuilder().WithObjects(&corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "s3"},
+		Data:       map[string][]byte{"AWS_ACCESS_KEY_ID": []byte("id"), "AWS_SECRET_ACCESS_KEY": []byte("secret")},
+	}).Build()
+
+	for name, test := range map[string]struct {
+		get  http.HandlerFunc
+		want finding
+	}{
+		"the data is there":   {get: serve, want: present},
+		"GET fails":           {get: fail, want: unreadable},
+		"the body is missing": {get: sendOnlyHeaders, want: unreadable},
+	} {
+		t.Run(name, func(t *testing.T) {
+			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if r.Method == http.MethodHead {
+					serve(w, r)
+					return
+				}
+				assert.Equal(t, "bytes=9-", r.Header.Get("Range"), "only one byte is downloaded")
+				test.get(w, r)
+			}))
+			defer server.Close()
+			source := location.Source{S3Object: backupstrategy.S3Object{
+				Endpoint: server.URL, Bucket: "b", Key: "x.db", ForcePathStyle: true, CredentialsSecretName: "s3",
+			}}
+			r := &Reconciler{Objects: &verifier.Verifier{Reader: credentials}}
+
+			err := r.lookForObject(t.Context(), "a", source)
+			assert.Equal(t, test.want, findingOf(err), "%v", err)
+		})
+	}
+}
