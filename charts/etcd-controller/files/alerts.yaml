@@ -68,12 +68,12 @@
     summary: "The certificates of etcd {{ $labels.namespace }}/{{ $labels.application }} could not be inspected for an hour"
 - alert: EtcdOldCATrusted # the hour leaves time for the restarts that follow a renewal
   by: [namespace, application]
-  expr: cozy_etcd_problem{area="Certificates", reason="OldCATrusted"}
+  expr: cozy_etcd_problem{area="Certificates", reason=~"OldCATrusted|CAKeyChanged"}
   for: 1h
   labels: {severity: warning}
   annotations:
     summary: >-
-      Members or API servers of etcd {{ $labels.namespace }}/{{ $labels.application }} still trust a CA certificate from before its renewal
+      Members or API servers of etcd {{ $labels.namespace }}/{{ $labels.application }} still trust a previous CA certificate
 - alert: EtcdUnprotected # the second metric is absent if the etcd was never backed up, is scaled to zero or is uninstalled
   by: [namespace, application, protection]
   warmUp: true

@@ -143,7 +143,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, namespace: a, application: etcd, service: cozy-etcd, exported_instance: a/etcd}
             exp_annotations:
-              summary: "Members or API servers of etcd a/etcd still trust a CA certificate from before its renewal"
+              summary: "Members or API servers of etcd a/etcd still trust a previous CA certificate"
               runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdoldcatrusted
       - {alertname: EtcdOldCATrusted, eval_time: 66m}
 

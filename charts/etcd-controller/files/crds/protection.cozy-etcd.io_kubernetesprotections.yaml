@@ -92,8 +92,8 @@ spec:
                     reason:
                       description: |-
                         Reason identifies the problem. It is a value of health or protection, or one of RestoreFailed, CommitRefused,
-                        RequestFailed, RequestStuck, MemberMissing, Unreachable, CertificateOverdue, OldCATrusted, AutoscalerBlocked and
-                        StoreUnreadable.
+                        RequestFailed, RequestStuck, MemberMissing, Unreachable, CertificateOverdue, OldCATrusted, AutoscalerBlocked,
+                        CAKeyChanged, MirrorReadOnly and StoreUnreadable.
                       type: string
                     warning:
                       description: Warning is true if the problem may be intended,

@@ -90,6 +90,10 @@ const (
 	ProblemCertificateOverdue = "CertificateOverdue"
 	// ProblemOldCATrusted means that a member or an API server still uses a CA certificate from before its renewal.
 	ProblemOldCATrusted = "OldCATrusted"
+	// ProblemCAKeyChanged means that a CA has a new key, which a member or an API server does not trust yet.
+	ProblemCAKeyChanged = "CAKeyChanged"
+	// ProblemMirrorReadOnly means that new Backups get no off-site copy, because the etcd's mirrors are read-only.
+	ProblemMirrorReadOnly = "MirrorReadOnly"
 	// ProblemVersionUnsupported means that the running etcd-operator cannot restore the etcd version of the newest
 	// Backup.
 	ProblemVersionUnsupported = "VersionUnsupported"

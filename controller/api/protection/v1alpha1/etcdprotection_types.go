@@ -204,8 +204,8 @@ type Problem struct {
 	// Area is Service, Certificates, Autoscaler, Backups or ChangeLog.
 	Area Area `json:"area"`
 	// Reason identifies the problem. It is a value of health or protection, or one of RestoreFailed, CommitRefused,
-	// RequestFailed, RequestStuck, MemberMissing, Unreachable, CertificateOverdue, OldCATrusted, AutoscalerBlocked and
-	// StoreUnreadable.
+	// RequestFailed, RequestStuck, MemberMissing, Unreachable, CertificateOverdue, OldCATrusted, AutoscalerBlocked,
+	// CAKeyChanged, MirrorReadOnly and StoreUnreadable.
 	Reason string `json:"reason"`
 	// Message describes the cause in human-readable form.
 	Message string `json:"message"`

@@ -93,6 +93,7 @@ func Inspect(
 			return insp.result, err
 		}
 	}
+	insp.withdrawRenewalAdvice()
 	return insp.result, nil
 }
 
@@ -101,6 +102,8 @@ type secret struct {
 	*corev1.Secret
 	certificate *x509.Certificate
 	ca          *x509.Certificate // nil if the Secret has none
+	// bundle has all CA certificates of the Secret, including ca.
+	bundle []*x509.Certificate
 }
 
 // readSecret returns nil if the name is empty, the Secret does not exist, or it has no certificate under key.
@@ -126,6 +129,7 @@ func (insp *inspection) readSecret(ctx context.Context, namespace, name, key str
 
 	// In a CA bundle, the certificate that expires last decides how long clients can connect.
 	if bundle, _ := cert.ParseCertsPEM(s.Data[caKey]); len(bundle) > 0 {
+		s.bundle = bundle
 		s.ca = slices.MaxFunc(bundle, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
 	}
 	return s, nil

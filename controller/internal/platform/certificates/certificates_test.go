@@ -184,3 +184,52 @@ func TestACAThatWasIssuedTwiceDuringTheInstallIsNoRenewal(t *testing.T) {
 	f.renewLeaf()
 	require.Empty(t, f.after(day))
 }
+
+// deleteCASecret lets cert-manager create the CA's Secret again, with a new key.
+func (f *fixture) deleteCASecret() {
+	f.ca = nil
+	f.renewCA()
+	f.objects["Secret/ca"].SetCreationTimestamp(metav1.NewTime(f.now))
+}
+
+const onlyNewKey = "^CAKeyChanged: .*has changed.*#recover-from-a-new-ca-key.\n$"
+
+func TestANewCAKeyIsNeverCalledARenewal(t *testing.T) {
+	f := newFixture(t)
+	f.updateControlPlaneSecret()
+	f.startAPIServer()
+	require.Empty(t, f.after(day))
+
+	f.deleteCASecret()
+	require.Regexp(t, onlyNewKey, f.after(time.Minute))
+	f.renewLeaf()
+	require.Regexp(t, onlyNewKey, f.after(time.Minute), "the members have not restarted")
+	f.etcd.OldestStart = f.now
+	require.Regexp(t, onlyNewKey, f.after(time.Minute), "the control plane has the previous CA")
+	f.updateControlPlaneSecret()
+	f.startAPIServer()
+	require.Empty(t, f.after(day))
+
+	f.renewCA()
+	require.Regexp(t, "^OldCATrusted", f.after(time.Minute), "a later renewal keeps the key")
+}
+
+func TestANewCAKeyIsFoundAfterTheLeavesWereReissued(t *testing.T) {
+	f := newFixture(t)
+	require.Empty(t, f.after(day))
+
+	f.deleteCASecret()
+	f.renewLeaf()
+	require.Regexp(t, onlyNewKey, f.after(time.Minute))
+}
+
+func TestANewCAKeyThatMembersAlreadyTrustIsNoProblem(t *testing.T) {
+	f := newFixture(t)
+	require.Empty(t, f.after(day))
+
+	f.deleteCASecret()
+	server := f.objects["Secret/server"].(*corev1.Secret)
+	server.Data[caKey] = append(server.Data[caKey], f.ca.PEM...)
+	f.etcd.OldestStart = f.now
+	require.Empty(t, f.after(time.Minute))
+}

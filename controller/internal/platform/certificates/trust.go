@@ -61,6 +61,12 @@ func (insp *inspection) checkCA(ctx context.Context, leaf *secret) error {
 	secretIsOutdated := outlasts(newestExpiry, leaf.ca.NotAfter)
 	memberIsOutdated := !insp.OldestStart.IsZero() && insp.OldestStart.Before(trusted.Since.Time)
 	switch {
+	case hasUnknownKey(issuer, leaf):
+		insp.reportNewKey(fmt.Sprintf(
+			"The key of the CA in Secret %s has changed, but members load the previous CA from Secret %s. "+
+				"They will reject each certificate that is issued or renewed from now on.", issuer.Name, leaf.Name))
+	case memberIsOutdated && wasRecreatedAfter(issuer, insp.OldestStart):
+		insp.reportNewKey(newKeyNotLoaded)
 	case secretIsOutdated:
 		insp.report(protectionv1alpha1.ProblemOldCATrusted, fmt.Sprintf(
 			"The CA in Secret %s was renewed, but members load the previous one from Secret %s. It expires at %s. "+

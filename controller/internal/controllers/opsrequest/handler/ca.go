@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 )
@@ -53,6 +54,7 @@ func (h *Context) checkMemberTrustsCA(ctx context.Context, m *Member, clientTLS 
 		"member %s does not trust the CA that now signs the certificates of %s, "+
 			"because it reads ca.crt only at startup. A restarted member could not connect to the others. "+
 			"Reissue the certificates from the previous CA, "+
-			"keep both CAs in ca.crt until every member has been restarted, and only then switch",
-		m.Name, rejected)
+			"keep both CAs in ca.crt until every member has been restarted, and only then switch. "+
+			"If the previous key is lost, see %s",
+		m.Name, rejected, manual.CAKeyChanged)
 }
