@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -43,10 +44,17 @@ type backupSummary struct {
 	controllerNamespace string
 	restorability       restorability
 	lineages            lineages
+	// mirrorNames has the mirrors that hold a copy of a Backup, or are to write one.
+	mirrorNames map[string]bool
+	// unselectedSince is the time of the first Backup after the newest copy that no mirror has selected. It is zero if
+	// there is no such Backup, or if the etcd has no mirror.
+	unselectedSince time.Time
 
 	// These fields are set only while the Backups are listed.
 	bases   []logstate.Base
 	backlog offsite.Backlog
+	// unselected has the times of the usable Backups that no mirror has selected.
+	unselected []time.Time
 }
 
 // readBackups adds the summary of its Backups to each etcd, and assigns the restores to their etcds. It lists the
@@ -171,10 +179,17 @@ func (s *backupSummary) add(backup *backupsv1alpha1.Backup, cluster *unstructure
 func (s *backupSummary) addMirrorState(backup *backupsv1alpha1.Backup, usable *protectionv1alpha1.Backup) {
 	state := backup.Labels[mirrorv1alpha1.LabelMirror]
 	if state == "" {
+		if usable != nil {
+			s.unselected = append(s.unselected, usable.TakenAt.Time)
+		}
 		return
 	}
 	if s.mirror == nil {
 		s.mirror = &protectionv1alpha1.Mirror{}
+		s.mirrorNames = map[string]bool{}
+	}
+	for _, record := range offsite.RecordsOf(backup) {
+		s.mirrorNames[record.Mirror] = true
 	}
 
 	const allMirrors = ""
@@ -216,6 +231,7 @@ func (s *backupSummary) conclude() {
 	if s.mirror != nil {
 		s.mirror.PendingBackups = s.backlog.Pending
 		s.mirror.LaggingSince = metav1.NewTime(s.backlog.LaggingSince())
+		s.unselectedSince = s.firstUnselectedAfterCopy()
 	}
 	if len(s.bases) > 0 {
 		s.windows = windowsOf(s.bases)
@@ -224,6 +240,7 @@ func (s *backupSummary) conclude() {
 	}
 
 	s.bases = nil
+	s.unselected = nil
 	s.backlog = offsite.Backlog{}
 }
 

@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -42,6 +43,8 @@ type controlPlane struct {
 	// halfRestored means that a restore has written only some of the control plane's keys.
 	halfRestored bool
 	deleted      bool
+	// scaledToZero means that the spec asks for no API server.
+	scaledToZero bool
 	// startDeadline is when the first API server must be ready. It is zero once the control plane has been ready.
 	startDeadline time.Time
 }
@@ -53,12 +56,18 @@ func controlPlaneOf(tcp *kamajiv1alpha1.TenantControlPlane) controlPlane {
 		stoppedBy:    types.UID(tcp.Annotations[backupsv1alpha1.AnnotationAsleepFor]),
 		halfRestored: metav1.HasAnnotation(tcp.ObjectMeta, backupsv1alpha1.AnnotationHalfRestored),
 		deleted:      !tcp.DeletionTimestamp.IsZero(),
+		scaledToZero: ptr.Deref(tcp.Spec.ControlPlane.Deployment.Replicas, 1) == 0,
 	}
 	// Kamaji records the version when the control plane first becomes ready.
 	if tcp.Status.Kubernetes.Version.Version == "" {
 		plane.startDeadline = tcp.CreationTimestamp.Add(controlPlaneStartTimeout)
 	}
 	return plane
+}
+
+// IsNotReady reports whether Kamaji waits for an API server of a control plane to become ready.
+func IsNotReady(tcp *kamajiv1alpha1.TenantControlPlane) bool {
+	return tcp.Status.Kubernetes.Version.Status == kamajiNotReady
 }
 
 // hasNoAPIServer reports whether no API server is ready, although the control plane has had time to start. The function
@@ -109,15 +118,18 @@ func (e *Etcd) controlPlaneSymptom(plane controlPlane) string {
 	if plane.stoppedBy != "" {
 		return " was left scaled to zero. See " + manual.ControlPlaneFailures + "."
 	}
-	if !plane.hasNoAPIServer(e.passed) {
+	if plane.scaledToZero || !e.passed(plane.startDeadline) {
 		return ""
 	}
 
+	// Kamaji updates the state of a control plane only while it can connect to etcd. So the etcd's state comes first.
 	switch {
 	case e.Health == protectionv1alpha1.Missing:
 		return " has no ready API server, because its etcd is missing."
 	case e.Health == protectionv1alpha1.ScaledToZero:
-		return " has no ready API server, because its etcd is scaled to zero."
+		return " has no ready API server, because its etcd is scaled to zero. Raise replicas in the etcd's release."
+	case !plane.hasNoAPIServer(e.passed):
+		return ""
 	case e.ReadyMembers > 0 && !e.isScalingUpControlPlanes():
 		return " has no ready API server. Read the log of its Pods."
 	default:

@@ -18,7 +18,6 @@ func TestAControlPlaneIsDownAlsoWhenItsEtcdHasNoMembers(t *testing.T) {
 	}{
 		"missing":                      {health: protectionv1alpha1.Missing, state: "NotReady", down: true},
 		"scaled to zero":               {health: protectionv1alpha1.ScaledToZero, state: "NotReady", down: true},
-		"both are scaled to zero":      {health: protectionv1alpha1.ScaledToZero, state: "Sleeping"},
 		"missing during an operation":  {health: protectionv1alpha1.Missing, state: "NotReady", disrupted: true},
 		"the outage is already listed": {health: protectionv1alpha1.Unavailable, state: "NotReady"},
 	} {

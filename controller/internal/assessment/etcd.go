@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/requests"
@@ -79,6 +80,8 @@ type Etcd struct {
 	protectionHidden bool
 	// newestAwaitingCopy is the name of the newest Backup that waits for its off-site copy.
 	newestAwaitingCopy string
+	// mirrorReadOnly means that new Backups get no copy, because the etcd's mirrors are read-only.
+	mirrorReadOnly bool
 	// logConditionSince is when the Plan's ChangeLog condition got its current status.
 	logConditionSince time.Time
 
@@ -163,6 +166,16 @@ func (e *Etcd) concludeOperations() {
 // beingReplaced reports whether a restore is replacing the cluster, or is restarting its API servers afterwards.
 func (e *Etcd) beingReplaced() bool {
 	return slices.ContainsFunc(e.restores, func(r restoreSummary) bool { return r.replacing && !r.finished })
+}
+
+// wasJustReplaced reports whether a restore has just succeeded in replacing the cluster. A restore asks the members
+// directly, so it can end before their Pods are ready.
+func (e *Etcd) wasJustReplaced() bool {
+	last := e.lastFinishedRestore
+	if last == nil || !last.replacing {
+		return false
+	}
+	return last.reason == backupsv1alpha1.ReasonSucceeded && !e.passed(last.Since.Add(maxWait))
 }
 
 // compareOperations orders operations from the oldest to the newest.

@@ -25,6 +25,8 @@ type Evidence struct {
 	Observed *protectionv1alpha1.HealthCheck
 	// CertificateProblems are the problems that the controller's last inspection of the certificates has found.
 	CertificateProblems []protectionv1alpha1.Problem
+	// MirrorReadOnly means that the controller reports the problem of that name.
+	MirrorReadOnly bool
 }
 
 // forCluster returns the evidence that applies to a cluster. It drops the stored check if that check was made of an
@@ -77,6 +79,8 @@ type MemberObservation struct {
 func Summarize(all []MemberObservation) protectionv1alpha1.HealthCheck {
 	var check protectionv1alpha1.HealthCheck
 	var voters, running int
+	// refusals are the probes of members that reject a new client, or ignore it although their Pod is ready.
+	var refusals []etcd.ProbeResult
 	probes := map[etcd.ProbeOutcome][]etcd.ProbeResult{}
 	for _, member := range all {
 		if !member.Voter {
@@ -89,6 +93,10 @@ func Summarize(all []MemberObservation) protectionv1alpha1.HealthCheck {
 		if member.Ready {
 			check.ReadyMembers++
 		}
+		readyButSilent := member.Ready && member.Probe.Outcome == etcd.ProbeNoAnswer
+		if readyButSilent || member.Probe.Outcome == etcd.ProbeRefused {
+			refusals = append(refusals, member.Probe)
+		}
 		probes[member.Probe.Outcome] = append(probes[member.Probe.Outcome], member.Probe)
 		check.Alarms = append(check.Alarms, alarmsOf(member.Probe)...)
 	}
@@ -99,7 +107,7 @@ func Summarize(all []MemberObservation) protectionv1alpha1.HealthCheck {
 	switch {
 	case len(probes[etcd.ProbeServed]) > 0:
 		check.Result = protectionv1alpha1.CheckServing
-		if refusals := probes[etcd.ProbeRefused]; len(refusals) > 0 {
+		if len(refusals) > 0 {
 			check.RefusingMembers = len(refusals)
 			check.Message = refusals[0].Cause
 		}

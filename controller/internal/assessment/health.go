@@ -156,7 +156,7 @@ func (e *Etcd) healthProblems() []problem {
 		if e.checkedOutageCause != "" {
 			p.Message += " A new client cannot connect to some of them, because " + e.checkedOutageCause + "."
 		}
-		p.Warning = e.disrupted
+		p.Warning = e.disrupted || e.wasJustReplaced()
 		p.Command = []string{"why", "etcdcluster/" + e.Name}
 	case protectionv1alpha1.Starting:
 		p.Message = "etcd has not started yet."

@@ -89,46 +89,47 @@ func (s Source) Assess(ctx context.Context, namespace string) ([]*Etcd, error) {
 	l := newLoader(s)
 	inNamespace := client.InNamespace(namespace)
 	var clustersErr, plansErr, backupsErr error
-	group, ctx := errgroup.WithContext(ctx)
+	group, groupCtx := errgroup.WithContext(ctx)
 
 	// The Backups are read after the clusters and the RestoreJobs, because their summary depends on both.
 	group.Go(func() error {
-		clustersErr = addAll(ctx, l, &etcdv1alpha2.EtcdClusterList{}, l.addCluster, inNamespace)
-		restoresErr := addAll(ctx, l, &backupsv1alpha1.RestoreJobList{}, l.addRestore, inNamespace)
+		clustersErr = addAll(groupCtx, l, &etcdv1alpha2.EtcdClusterList{}, l.addCluster, inNamespace)
+		restoresErr := addAll(groupCtx, l, &backupsv1alpha1.RestoreJobList{}, l.addRestore, inNamespace)
 		if err := cmp.Or(s.Tolerate("health", clustersErr), s.Tolerate("restores", restoresErr)); err != nil {
 			return err
 		}
-		backupsErr = l.readBackups(ctx, namespace)
+		backupsErr = l.readBackups(groupCtx, namespace)
 		return s.Tolerate("Backups", backupsErr)
 	})
 	group.Go(func() error {
-		plansErr = addAll(ctx, l, &backupsv1alpha1.PlanList{}, l.addPlan, inNamespace)
+		plansErr = addAll(groupCtx, l, &backupsv1alpha1.PlanList{}, l.addPlan, inNamespace)
 		return s.Tolerate("Plans", plansErr)
 	})
 	group.Go(func() error {
-		err := addAll(ctx, l, &backupsv1alpha1.BackupJobList{}, l.addBackupJob, inNamespace, onlyUnfinishedJobs())
+		unfinished := onlyUnfinishedJobs()
+		err := addAll(groupCtx, l, &backupsv1alpha1.BackupJobList{}, l.addBackupJob, inNamespace, unfinished)
 		return s.Tolerate("running backups", err)
 	})
 
 	// The CRDs of the remaining kinds are optional.
 	group.Go(func() error {
-		err := addAll(ctx, l, &opsv1alpha1.EtcdOpsRequestList{}, l.addRequest, inNamespace)
+		err := addAll(groupCtx, l, &opsv1alpha1.EtcdOpsRequestList{}, l.addRequest, inNamespace)
 		return s.tolerateOptional("EtcdOpsRequests", err)
 	})
 	group.Go(func() error {
-		err := addAll(ctx, l, &etcdv1alpha2.EtcdMemberList{}, l.addMember, inNamespace)
+		err := addAll(groupCtx, l, &etcdv1alpha2.EtcdMemberList{}, l.addMember, inNamespace)
 		return s.tolerateOptional("the members", err)
 	})
 	group.Go(func() error {
-		err := addAll(ctx, l, &autoscalingv1alpha1.EtcdAutoscalerList{}, l.addAutoscaler, inNamespace)
+		err := addAll(groupCtx, l, &autoscalingv1alpha1.EtcdAutoscalerList{}, l.addAutoscaler, inNamespace)
 		return s.tolerateOptional("the autoscaler", err)
 	})
 	group.Go(func() error {
-		err := addAll(ctx, l, &gitopsv1alpha1.EtcdList{}, l.addRefusedCommit, inNamespace)
+		err := addAll(groupCtx, l, &gitopsv1alpha1.EtcdList{}, l.addRefusedCommit, inNamespace)
 		return s.tolerateOptional("refused commits", err)
 	})
 	group.Go(func() error {
-		return s.tolerateOptional("current control planes", l.readControlPlanes(ctx))
+		return s.tolerateOptional("current control planes", l.readControlPlanes(groupCtx))
 	})
 
 	if err := group.Wait(); err != nil {
@@ -137,6 +138,9 @@ func (s Source) Assess(ctx context.Context, namespace string) ([]*Etcd, error) {
 	nothingToShow := clustersErr != nil && backupsErr != nil
 	if nothingToShow {
 		return nil, clustersErr
+	}
+	if err := s.tolerateOptional("BackupMirrors", l.findReadOnlyMirrors(ctx)); err != nil {
+		return nil, err
 	}
 
 	healthKnown := clustersErr == nil

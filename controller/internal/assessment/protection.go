@@ -88,7 +88,7 @@ func (e *Etcd) concludeProtection(listed bool) {
 		e.Protection = protectionv1alpha1.PlanNotReady
 	case overdue:
 		e.Protection = protectionv1alpha1.Overdue
-	case e.mirrorIsBehind():
+	case e.mirrorReadOnly || e.mirrorIsBehind():
 		e.Protection = protectionv1alpha1.MirrorBehind
 	case e.ChangeLog != nil && e.ChangeLog.Behind:
 		e.Protection = protectionv1alpha1.ChangeLogBehind
@@ -134,6 +134,11 @@ func (e *Etcd) protectionProblems() []problem {
 		const message = "A scheduled run left no usable Backup."
 		return []problem{newProblem(e.Protection, message, "why", "plan/"+e.NextRun.Plan)}
 	case protectionv1alpha1.MirrorBehind:
+		if e.mirrorReadOnly {
+			const message = "Its BackupMirror is read-only, so its new Backups have no off-site copy. " +
+				"An administrator can remove spec.readOnly, if no other cluster writes to that mirror."
+			return []problem{newProblem(protectionv1alpha1.ProblemMirrorReadOnly, message)}
+		}
 		// newestAwaitingCopy is empty if only the change log waits for its copy.
 		backup := cmp.Or(e.newestAwaitingCopy, e.NewestBackup.Name)
 		const message = "Its newest Backups have no off-site copy."

@@ -178,6 +178,11 @@ func TestEachFaultIsFound(t *testing.T) {
 		{"Mirrors", passed, "1 BackupMirror for the Backups of 1 etcd", func(i in) { i.Mirror("True", "Copied") }},
 		{"Mirrors", failed, "offsite: Not Ready (Why): details", func(i in) { i.Mirror("False", "Copied") }},
 		{"Mirrors", failed, "why backup/last-night", func(i in) { i.Mirror("True", "Pending") }},
+		{"Mirrors", warning, "offsite: It is read-only", func(i in) { i.ReadOnlyMirror() }},
+		{"Mirrors", failed, "read-only, so its new Backups have no off-site copy", func(i in) {
+			i.ReadOnlyMirror()
+			i.BackUpWithoutCopy()
+		}},
 		{"ChangeLogs", passed, "1 writer records the changes of 1 etcd", func(i in) { i.log("ChangeLogCurrent") }},
 		{"ChangeLogs", failed, "why plan/nightly", func(i in) { i.log("ChangeLogLagging") }},
 		{"ChangeLogs", failed, "changeLogWriter.enabled=true", func(i in) { i.log("ChangeLogCurrent").Namespace = "tenant" }},

@@ -20,7 +20,8 @@ func (c *checker) checkMirrors(ctx context.Context, r *result) error {
 		if e.Mirror != nil {
 			mirroredEtcds++
 		}
-		r.addProblems(e, protectionv1alpha1.AreaBackups, string(protectionv1alpha1.MirrorBehind))
+		r.addProblems(e, protectionv1alpha1.AreaBackups,
+			string(protectionv1alpha1.MirrorBehind), protectionv1alpha1.ProblemMirrorReadOnly)
 	}
 
 	mirrors := &mirrorv1alpha1.BackupMirrorList{}

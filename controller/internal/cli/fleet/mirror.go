@@ -37,6 +37,11 @@ func MirrorFindings(mirror *mirrorv1alpha1.BackupMirror, now time.Time) (failure
 		warnings = append(warnings, "The controller has not checked it yet.")
 	}
 
+	if mirror.Spec.ReadOnly {
+		warnings = append(warnings, "It is read-only, so new Backups have no copy in it. "+
+			"Remove spec.readOnly, if no other cluster writes to it.")
+	}
+
 	laggingSince := mirror.Status.LaggingSince
 	lagsTooLong := laggingSince != nil && now.Sub(laggingSince.Time) > offsite.MaxLag
 	// A read-only mirror copies nothing, so its lag is no failure.

@@ -124,6 +124,7 @@ func (s Source) readEvidence(ctx context.Context, namespace string) func(client.
 		if protection := byEtcd[etcd]; protection != nil {
 			evidence.Stored = protection.Status.Check
 			evidence.CertificateProblems = protection.Status.Certificates.Problems
+			evidence.MirrorReadOnly = assessment.HasReadOnlyMirror(protection.Status.Assessment)
 		}
 		return evidence
 	}

@@ -18,6 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
@@ -185,7 +186,7 @@ func (c *Controllers) isRestoring(ctx context.Context, app application) (bool, e
 		if job.Status.Phase.Terminal() {
 			continue
 		}
-		if job.UID == stoppedBy || isWriting(job, app.controlPlane.UID) {
+		if job.UID == stoppedBy || isWriting(job, app.controlPlane) {
 			return true, nil
 		}
 	}
@@ -208,7 +209,7 @@ func (c *Controllers) isRestoring(ctx context.Context, app application) (bool, e
 
 // isWriting reports whether an etcd's RestoreJob writes the keys of a control plane, or waits for its API servers
 // afterwards.
-func isWriting(job *backupsv1alpha1.RestoreJob, controlPlane types.UID) bool {
+func isWriting(job *backupsv1alpha1.RestoreJob, controlPlane *kamajiv1alpha1.TenantControlPlane) bool {
 	if job.Spec.Options == nil {
 		return false
 	}
@@ -217,8 +218,12 @@ func isWriting(job *backupsv1alpha1.RestoreJob, controlPlane types.UID) bool {
 		return false
 	}
 	reason := status.ReadyReason(job.Status.Conditions)
+	if target.ControlPlaneUID == "" {
+		// A job of the etcd's owner may have stopped any control plane.
+		return reason == backupsv1alpha1.ReasonWaking && assessment.IsNotReady(controlPlane)
+	}
 	writesHaveBegun := reason == backupsv1alpha1.ReasonWriting || reason == backupsv1alpha1.ReasonWaking
-	return writesHaveBegun && target.ControlPlaneUID == controlPlane
+	return writesHaveBegun && target.ControlPlaneUID == controlPlane.UID
 }
 
 // writeVerdict creates the KubernetesProtection, or patches it if it differs.

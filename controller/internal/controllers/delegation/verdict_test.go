@@ -205,6 +205,13 @@ func TestVerdictOfAnApplicationWithoutAPlan(t *testing.T) {
 			f.setState("NotReady")
 			restore(f, "job", "prod", "Waking")
 		}, "Restoring Protected [Restoring]"},
+		"it starts after a restore by the etcd's owner": {func(f *verdictFixture) {
+			f.setState("NotReady")
+			restore(f, "job", "null", "Waking")
+		}, "Restoring Protected [Restoring]"},
+		"it stays up during a restore by the etcd's owner": {func(f *verdictFixture) {
+			restore(f, "job", "null", "Waking")
+		}, good},
 		"it is down, and its restore waits": {func(f *verdictFixture) {
 			f.setState("NotReady")
 			restore(f, "job", "prod", "WaitingForLock")

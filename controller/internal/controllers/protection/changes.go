@@ -11,6 +11,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
 )
 
@@ -40,9 +42,27 @@ func (r *Reconciler) namespacesOf(ctx context.Context, object client.Object) []s
 		store := &kamajiv1alpha1.DataStore{}
 		_ = r.Cache.Get(ctx, client.ObjectKey{Name: assessment.DataStoreOf(object)}, store)
 		return assessment.NamespacesOf(store)
+	case *mirrorv1alpha1.BackupMirror:
+		return r.namespacesWithReadOnlyMirror(ctx)
 	default:
 		return []string{object.GetNamespace()}
 	}
+}
+
+// namespacesWithReadOnlyMirror returns the namespaces whose problem a change of a BackupMirror can end. The problem
+// begins with a Backup, which has its own event.
+func (r *Reconciler) namespacesWithReadOnlyMirror(ctx context.Context) []string {
+	list := &protectionv1alpha1.EtcdProtectionList{}
+	// The cache fails only while it starts or stops, and every namespace is assessed after a start.
+	_ = r.Cache.List(ctx, list, client.UnsafeDisableDeepCopy)
+
+	var namespaces []string
+	for i := range list.Items {
+		if protection := &list.Items[i]; assessment.HasReadOnlyMirror(protection.Status.Assessment) {
+			namespaces = append(namespaces, protection.Namespace)
+		}
+	}
+	return namespaces
 }
 
 // noteChange records that a namespace has a change which its EtcdProtections do not reflect yet. If a Backup has

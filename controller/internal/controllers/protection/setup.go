@@ -30,6 +30,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
@@ -105,6 +106,7 @@ func (r *Reconciler) watchOptionalKinds(mgr ctrl.Manager, b *builder.Builder, en
 		{object: &opsv1alpha1.EtcdOpsRequest{}},
 		{object: &gitopsv1alpha1.Etcd{}},
 		{object: &autoscalingv1alpha1.EtcdAutoscaler{}},
+		{object: &mirrorv1alpha1.BackupMirror{}},
 		{object: &kamajiv1alpha1.DataStore{}, index: byEtcdNamespace, indexValues: etcdNamespaces},
 		{object: &kamajiv1alpha1.TenantControlPlane{}, index: byDataStore, indexValues: dataStores},
 	}

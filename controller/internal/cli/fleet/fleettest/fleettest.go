@@ -154,6 +154,23 @@ func (t *Tenant) Mirror(ready metav1.ConditionStatus, state string) {
 	offsite.SetRecords(t.Backup, []offsite.Record{record}, mirrorExists)
 }
 
+// ReadOnlyMirror adds a read-only BackupMirror that has a copy of the tenant's Backup.
+func (t *Tenant) ReadOnlyMirror() *mirrorv1alpha1.BackupMirror {
+	t.Mirror(metav1.ConditionTrue, mirrorv1alpha1.StateCopied)
+	added := t.Others[len(t.Others)-1].(*mirrorv1alpha1.BackupMirror)
+	added.Spec.ReadOnly = true
+	return added
+}
+
+// BackUpWithoutCopy adds a Backup from an hour ago that no mirror has selected.
+func (t *Tenant) BackUpWithoutCopy() {
+	backup := t.Backup.DeepCopy()
+	backup.Name = "without-copy"
+	backup.Spec.TakenAt.Time = Now.Add(-time.Hour)
+	offsite.SetRecords(backup, nil, nil)
+	t.Others = append(t.Others, backup)
+}
+
 // Autoscale adds an autoscaler that owns the volume size and the quota. Ready and the given conditions are True.
 func (t *Tenant) Autoscale(conditions ...string) {
 	autoscaler := &autoscalingv1alpha1.EtcdAutoscaler{
