@@ -41,6 +41,9 @@ func TestVerdicts(t *testing.T) {
 	}
 	start("expired-certificate", func(t *testing.T) { testExpiredCertificate(t, c) })
 	start("renewed-ca", func(t *testing.T) { testRenewedCA(t, c) })
+	start("control-plane", func(t *testing.T) { testAdviceUnderControlPlane(t, c) })
+	start("members", func(t *testing.T) { testAdviceOnMembers(t, c) })
+	start("database-full", func(t *testing.T) { testAdviceOnFullDatabase(t, c) })
 	start("unreachable", func(t *testing.T) { testUnreachableMembers(t, c, &controllerPods) })
 	start("shared-etcd", func(t *testing.T) { testSharedEtcd(t, c, &controllerPods) })
 	t.Run("operator-stopped", func(t *testing.T) { testStoppedOperator(t, c, needOperator.Wait) })
