@@ -19,6 +19,7 @@ CLUSTER_TEST_power-cut := TestPowerCut
 CLUSTER_TEST_private-ca := TestPrivateCA
 CLUSTER_TEST_recover := TestRecover
 CLUSTER_TEST_new-prefix := TestNewPrefix
+CLUSTER_TEST_bootstrap-token := TestBootstrapToken
 CLUSTER_TEST_undelete := TestUndelete$$/$(OPERATION)
 CLUSTER_TEST_undelete-incident := TestUndeleteIncident/$(OPERATION)
 CLUSTER_TEST_undelete-tenant := TestUndeleteAsATenant/$(OPERATION)
