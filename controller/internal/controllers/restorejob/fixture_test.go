@@ -34,6 +34,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/targets"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/tests/crash/points"
 )
@@ -49,7 +50,7 @@ type fixture struct {
 	source      location.Source
 	// sources, if set, is used instead of source.
 	sources    steps.Sources
-	changeLogs steps.ChangeLogs
+	changeLogs targets.ChangeLogs
 	ops        fakeOperator
 	// storeHook, if set, can fail an operation of the object store. revisions maps each staged snapshot's key to its revision.
 	storeHook func(verb string) error

@@ -12,6 +12,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/targets"
 )
 
 // The writer of a change log collects changes, and uploads them in batches. Such an upload is a flush. After each flush
@@ -23,8 +24,6 @@ const (
 	flushMargin = 30 * time.Second
 	// searchMargin is how long an undelete waits beyond the flush interval.
 	searchMargin = 2 * time.Second
-	// maxFlushWait bounds the wait for a log with a long flush interval.
-	maxFlushWait = 5 * time.Minute
 )
 
 // needsFlush reports whether the restore waits for the running change log to reach its target.
@@ -63,14 +62,14 @@ func observeFlush(rc *Context) error {
 	}
 
 	interval := rc.ChangeLog.Assignment.FlushInterval.Duration
-	limit := min(maxFlushWait, rc.State.Timeout()/2)
+	limit := min(targets.MaxFlushWait, rc.State.Timeout()/2)
 	if cp.SearchesDeletion() {
 		// If the deletion is not stored yet, the next flush stores it. So an undelete waits for one flush interval
 		// only, and not for idleHeadInterval.
 		limit = min(limit, interval+searchMargin)
 	}
 
-	began := beganBy(cp)
+	began := targets.BeganBy(cp)
 	recovery := &rc.State.Recovery
 	recovery.FlushBy = flushDeadline(target, *head, interval, began, limit)
 	recovery.FlushRequested = rc.ChangeLog.FlushRequest.Equal(neededThrough(target, began))
@@ -138,7 +137,8 @@ func requestFlush(ctx context.Context, rc *Context) error {
 	if err != nil {
 		return err
 	}
-	return logstate.RequestFlush(ctx, rc.Client, rc.ChangeLog, neededThrough(target, beganBy(rc.Checkpoint)))
+	through := neededThrough(target, targets.BeganBy(rc.Checkpoint))
+	return logstate.RequestFlush(ctx, rc.Client, rc.ChangeLog, through)
 }
 
 // lookUpDeletedObject looks up the object of an undelete in the running etcd. The lookup may already refuse the
@@ -162,7 +162,7 @@ func lookUpDeletedObject(ctx context.Context, rc *Context) error {
 // that case the wrapper adds a note to the search's refusal, or a warning to its result.
 func (rc *Context) warnIfUnflushed(search backgroundWork) backgroundWork {
 	head := rc.runningHead()
-	lacksLastChanges := head != nil && head.Through.Before(beganBy(rc.Checkpoint))
+	lacksLastChanges := head != nil && head.Through.Before(targets.BeganBy(rc.Checkpoint))
 	if !lacksLastChanges {
 		return search
 	}

@@ -2,19 +2,11 @@ package steps
 
 import (
 	"context"
-	"fmt"
-	"strings"
-	"time"
 
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
-	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/targets"
 )
 
 // BeforePredecessorsDeletion returns advice for a restore with the option fromPrefix. That option has the key prefix of
@@ -30,128 +22,12 @@ func (r Reviewer) BeforePredecessorsDeletion(ctx context.Context) string {
 	return advice
 }
 
-// predecessorAdvice looks for the last state that has the predecessor. It may return both advice and an error: if it
-// finds a Backup but cannot read the change log, the advice names just that Backup.
 func (r Reviewer) predecessorAdvice(ctx context.Context) (string, error) {
 	cp := r.Checkpoint
 	logs, _, err := logstate.Get(ctx, r.Reader, r.Checkpoints.Namespace, cp.Job.Namespace, cp.Application)
 	if err != nil {
 		return "", err
 	}
-	search := resolver{Tools: r.Tools, cp: cp, logs: logs, cluster: r.cluster}
-
-	// If the deletion lies between the job's Backup and its recovery target, an earlier target is enough.
-	if point := cp.Source.Log; point != nil {
-		before, err := search.timeBeforePredecessorDeletion(ctx, cp.Source, changelog.Target{Revision: point.Revision})
-		if err != nil {
-			return "", err
-		}
-		if !before.IsZero() {
-			return "It was deleted after " + checkpoint.FormatTime(before) +
-				": set spec.options.recoveryTime to that", nil
-		}
-	}
-
-	// Otherwise the user needs the last Backup that has the predecessor.
-	last, err := search.lastBackupOfPredecessor(ctx)
-	if err != nil {
-		return "", err
-	}
-	if last == nil {
-		return "", nil
-	}
-	backupAdvice := fmt.Sprintf("Backup %q of %s is the last that has it",
-		last.Name, checkpoint.FormatTime(last.Spec.TakenAt.Time))
-	// Only a base has a change log that can be applied to it.
-	if _, isBase := logstate.UsableBase(last); !isBase {
-		return backupAdvice, nil
-	}
-
-	// The change log of that Backup may reach the moment before the deletion.
-	source, err := r.SourceOf(ctx, last)
-	if err != nil {
-		return backupAdvice, err
-	}
-	before, err := search.timeBeforePredecessorDeletion(ctx, source, changelog.Target{Latest: true})
-	if err != nil {
-		return backupAdvice, err
-	}
-	if before.IsZero() {
-		return backupAdvice, nil
-	}
-	return fmt.Sprintf("It was deleted after %s: restore Backup %q with that as spec.options.recoveryTime",
-		checkpoint.FormatTime(before), last.Name), nil
-}
-
-// timeBeforePredecessorDeletion reads the change log from a Backup's source up to end. It returns a time just before
-// the predecessor's keys were last deleted, or the zero time if the log has no such deletion.
-func (r resolver) timeBeforePredecessorDeletion(
-	ctx context.Context, source location.Source, end changelog.Target,
-) (time.Time, error) {
-	// No API server deletes the namespace kube-system, so this key disappears only together with all other keys.
-	kubeSystemKey := r.cp.FromPrefix + "namespaces/kube-system"
-
-	var before time.Time
-	noteDeletion := func(revision changelog.Revision) error {
-		if !deletesKey(revision, kubeSystemKey) {
-			return nil
-		}
-		// NotBefore is set if the deletion may have happened some time before the writer received it.
-		earliest := revision.Received
-		if !revision.NotBefore.IsZero() {
-			earliest = revision.NotBefore
-		}
-		before = earliest.Add(-time.Millisecond)
-		return nil
-	}
-	if _, err := r.ChangeLogs.Resolve(ctx, r.cp.Job.Namespace, source, end, r.headOf, noteDeletion); err != nil {
-		return time.Time{}, err
-	}
-	return before, nil
-}
-
-func deletesKey(revision changelog.Revision, key string) bool {
-	for _, event := range revision.Events {
-		if event.Deleted && string(event.Key) == key {
-			return true
-		}
-	}
-	return false
-}
-
-// lastBackupOfPredecessor returns the newest usable Backup that has all keys of the predecessor, or nil.
-//
-// This is not a task for logstate.ChooseBase, which needs a target. The time of the deletion is not known yet, and the
-// Backup need not be a base.
-func (r resolver) lastBackupOfPredecessor(ctx context.Context) (*backupsv1alpha1.Backup, error) {
-	backups, err := r.listBackups(ctx)
-	if err != nil {
-		return nil, err
-	}
-
-	schema := strings.Trim(r.cp.FromPrefix, "/")
-	var last *backupsv1alpha1.Backup
-	for i := range backups {
-		backup := &backups[i]
-		if !deletionmark.IsUsable(backup) || !hasIntactControlPlane(backup, schema) {
-			continue
-		}
-		if last == nil || backup.Spec.TakenAt.After(last.Spec.TakenAt.Time) {
-			last = backup
-		}
-	}
-	return last, nil
-}
-
-// hasIntactControlPlane reports whether a Backup lists a control plane with this spec.dataStoreSchema, and that control
-// plane was neither being deleted nor half restored.
-func hasIntactControlPlane(backup *backupsv1alpha1.Backup, schema string) bool {
-	controlPlanes, _ := backupstrategy.ControlPlanesOf(backup)
-	for _, controlPlane := range controlPlanes {
-		intact := !controlPlane.Deleting && !controlPlane.HalfRestored
-		if intact && controlPlane.DataStoreSchema == schema {
-			return true
-		}
-	}
-	return false
+	resolver := targets.Resolver{Clients: r.targetClients(), Checkpoint: cp, Logs: logs, Cluster: r.cluster}
+	return resolver.PredecessorAdvice(ctx)
 }

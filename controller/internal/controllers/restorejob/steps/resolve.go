@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"strconv"
-	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -12,6 +11,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/targets"
 )
 
 const resolvingMessage = "verifying the change log up to the recovery target"
@@ -68,16 +68,6 @@ func (rc *Context) hasQuorum() bool {
 	return rc.State.Bootstrapped() && rc.State.Quorum.CanServe()
 }
 
-// beganBy returns when the restore began. The result is never too early, so that it covers every write before the
-// restore.
-func beganBy(cp *checkpoint.Checkpoint) time.Time {
-	if !cp.BeganAt.IsZero() {
-		return cp.BeganAt.Time
-	}
-	// The checkpoints of earlier releases store only whole seconds, so the time is rounded up.
-	return cp.CreatedAt.Truncate(time.Second).Add(time.Second)
-}
-
 // targetOf returns the recovery target that the options name.
 func targetOf(options checkpoint.Options) (changelog.Target, error) {
 	const noTime, noRevision = "", ""
@@ -103,19 +93,18 @@ func resolveTarget(ctx context.Context, rc *Context) error {
 		return err
 	}
 
-	r := resolver{
-		Tools:      rc.Tools,
-		cp:         *rc.Checkpoint,
-		backupName: rc.Job.Spec.BackupRef.Name,
-		target:     target,
-		logs:       rc.ChangeLog,
-		lock:       rc.Lock,
-		cluster:    rc.Cluster.DeepCopy(),
-		serving:    rc.hasQuorum(),
+	r := targets.Resolver{
+		Clients:    rc.targetClients(),
+		Checkpoint: *rc.Checkpoint,
+		BackupName: rc.Job.Spec.BackupRef.Name,
+		Target:     target,
+		Logs:       rc.ChangeLog,
+		Lock:       rc.Lock,
+		Cluster:    rc.Cluster.DeepCopy(),
+		Serving:    rc.hasQuorum(),
 	}
-	if r.cp.SearchesDeletion() {
-		search := deletionSearch{resolver: r}
-		return rc.RunUntilDeadline(ctx, stepResolve, rc.warnIfUnflushed(search.run))
+	if r.Checkpoint.SearchesDeletion() {
+		return rc.RunUntilDeadline(ctx, stepResolve, rc.warnIfUnflushed(r.FindDeletion))
 	}
-	return rc.RunUntilDeadline(ctx, stepResolve, r.resolve)
+	return rc.RunUntilDeadline(ctx, stepResolve, r.Resolve)
 }

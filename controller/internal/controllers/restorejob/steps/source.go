@@ -2,17 +2,10 @@ package steps
 
 import (
 	"context"
-	"strconv"
 
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/proving"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
 // SourceOf returns the S3 object of a Backup, with its copies on mirrors. A terminal error says why the object must not
@@ -45,68 +38,4 @@ func copiesOf(backup *backupsv1alpha1.Backup) []location.Copy {
 		})
 	}
 	return copies
-}
-
-// setBackup describes the restored Backup in a checkpoint. cluster is the running EtcdCluster, or nil.
-func setBackup(
-	cp *checkpoint.Checkpoint, backup *backupsv1alpha1.Backup, source location.Source,
-	cluster *unstructured.Unstructured,
-) {
-	cp.Source = source
-	cp.TakenAt = backup.Spec.TakenAt
-	cp.EtcdVersion = backup.Spec.DriverMetadata[backupsv1alpha1.MetadataEtcdVersion]
-	cp.Revision = recordedRevision(backup)
-	cp.Strategy = backup.Spec.StrategyRef.Name
-	cp.Parameters = proving.ParametersOf(backup)
-	cp.Lineage = lineage.OfBackup(backup, cluster)
-	cp.Origin = originOf(backup, cluster)
-
-	controlPlanes, _ := backupstrategy.ControlPlanesOf(backup)
-	cp.HalfRestored = backupstrategy.HalfRestored(controlPlanes)
-}
-
-// recordedRevision returns the revision in a Backup's metadata, or 0 if it is missing or invalid.
-func recordedRevision(backup *backupsv1alpha1.Backup) int64 {
-	revision, err := strconv.ParseInt(backup.Spec.DriverMetadata[backupsv1alpha1.MetadataRevision], 10, 64)
-	if err != nil {
-		return 0
-	}
-	return max(revision, 0)
-}
-
-// originOf returns what the Reviewer needs to know about a Backup. cluster is the running EtcdCluster, or nil.
-func originOf(backup *backupsv1alpha1.Backup, cluster *unstructured.Unstructured) checkpoint.Origin {
-	origin := checkpoint.Origin{SafetySnapshot: backup.Spec.DriverMetadata[backupsv1alpha1.MetadataSafetyFor] != ""}
-
-	if controlPlanes, recorded := backupstrategy.ControlPlanesOf(backup); recorded {
-		origin.ControlPlanes = make([]checkpoint.OriginControlPlane, 0, len(controlPlanes))
-		for _, controlPlane := range controlPlanes {
-			origin.ControlPlanes = append(origin.ControlPlanes, checkpoint.OriginControlPlane{
-				Name:         controlPlane.Namespace + "/" + controlPlane.Name,
-				UID:          controlPlane.UID,
-				Schema:       controlPlane.DataStoreSchema,
-				DataStore:    controlPlane.DataStore,
-				Version:      controlPlane.KubernetesVersion,
-				HalfRestored: controlPlane.HalfRestored,
-			})
-		}
-	}
-
-	if cluster != nil {
-		origin.SameLineage = lineage.OfBackup(backup, cluster) == lineage.OfCluster(cluster)
-		origin.OtherCluster = isOfOtherCluster(backup, cluster)
-	}
-	return origin
-}
-
-// isOfOtherCluster reports whether a Backup was taken of another EtcdCluster than the running cluster.
-func isOfOtherCluster(backup *backupsv1alpha1.Backup, cluster *unstructured.Unstructured) bool {
-	if uid := backup.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterUID]; uid != "" {
-		return uid != string(cluster.GetUID())
-	}
-
-	// The Backup does not record its cluster. If a restore created the running cluster after the Backup was taken, the
-	// Backup must be of another cluster.
-	_, restored, _ := unstructured.NestedFieldNoCopy(cluster.Object, "spec", "bootstrap", "restore")
-	return restored && cluster.GetCreationTimestamp().After(backup.Spec.TakenAt.Time)
 }

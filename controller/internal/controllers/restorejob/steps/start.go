@@ -18,6 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/targets"
 )
 
 // StartRules queue the job, take the application's lock and create the checkpoint.
@@ -200,7 +201,7 @@ func (rc *Context) newCheckpoint() *checkpoint.Checkpoint {
 		SpecFrom:    rc.State.Request.SpecFrom,
 		HighWater:   rc.Lock.HighWater,
 	}
-	setBackup(cp, rc.Request.Backup, rc.Request.Source, rc.Cluster)
+	targets.SetBackup(cp, rc.Request.Backup, rc.Request.Source, rc.Cluster)
 
 	if older := rc.Request.Older; older != nil {
 		cp.Supersedes = checkpoint.Name(older.Job.UID)

@@ -7,12 +7,10 @@ import (
 	"k8s.io/client-go/tools/events"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/storeca"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
@@ -23,6 +21,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/staging"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/targets"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -33,14 +32,6 @@ type Sources interface {
 	Source(ctx context.Context, backup *backupsv1alpha1.Backup) (location.Source, error)
 	// RestoreMethod returns the default restore method of the BackupClass, or "".
 	RestoreMethod(ctx context.Context, backup *backupsv1alpha1.Backup) (string, error)
-}
-
-// ChangeLogs reads the change log of a Backup.
-type ChangeLogs interface {
-	// Resolve verifies the log up to a target, and returns the point that the target stands for. If each is not nil,
-	// Resolve calls it for the revisions that it reads.
-	Resolve(ctx context.Context, namespace string, source location.Source, target changelog.Target,
-		heads verifier.Heads, each func(changelog.Revision) error) (location.LogPoint, error)
 }
 
 // Tools are the dependencies of a restore.
@@ -66,7 +57,7 @@ type Tools struct {
 	Downloads *downloadcheck.Checker
 	// Artifacts verifies and stages snapshots.
 	Artifacts  staging.Artifacts
-	ChangeLogs ChangeLogs
+	ChangeLogs targets.ChangeLogs
 	// Background runs the long steps outside the reconciles.
 	Background *statemachine.Background[*checkpoint.Checkpoint]
 	Dialer     etcd.Dialer
@@ -107,6 +98,17 @@ func (t *Tools) Staging() *staging.Cleaner {
 		Finished:    Finished,
 		Events:      t.Events,
 		Now:         t.Now,
+	}
+}
+
+// targetClients returns what the search for a recovery target reads from.
+func (t *Tools) targetClients() targets.Clients {
+	return targets.Clients{
+		Reader:     t.Reader,
+		ChangeLogs: t.ChangeLogs,
+		SourceOf:   t.SourceOf,
+		KeySync:    t.KeySync,
+		Members:    t.Members(),
 	}
 }
 

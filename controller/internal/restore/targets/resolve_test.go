@@ -1,4 +1,4 @@
-package steps
+package targets
 
 import (
 	"context"
@@ -54,38 +54,9 @@ func (f fakeChangeLogs) Resolve(
 	return f()
 }
 
-func TestHowLongARestoreWaitsForTheNextFlush(t *testing.T) {
-	const noWait, second = time.Duration(0), time.Second
-	at := func(d time.Duration) changelog.Target { return changelog.Target{Time: now.Add(d)} }
-	latest := changelog.Target{Latest: true}
-	for name, c := range map[string]struct {
-		target                  changelog.Target
-		through, interval, want time.Duration
-	}{
-		"a time within the log":      {at(-20 * second), -10 * second, 10 * second, noWait},
-		"a time just after the head": {at(-5 * second), -10 * second, 10 * second, 80 * second},
-		"a client's clock is ahead":  {at(5 * second), -10 * second, 10 * second, 80 * second},
-		"a time in the future":       {at(time.Hour), -10 * second, 10 * second, noWait},
-		"a revision within the log":  {changelog.Target{Revision: 100}, -10 * second, 10 * second, noWait},
-		"a revision after the head":  {changelog.Target{Revision: 101}, -10 * second, 10 * second, 80 * second},
-		"a revision that never came": {changelog.Target{Revision: 101}, second, 10 * second, noWait},
-		"latest":                     {latest, -10 * second, 10 * second, 80 * second},
-		"latest, after the flush":    {latest, second, 10 * second, noWait},
-		"latest of a stalled log":    {latest, -10 * time.Minute, 10 * second, -510 * second},
-		"a long flush interval":      {latest, -10 * second, time.Hour, maxFlushWait},
-	} {
-		want := time.Time{}
-		if c.want != noWait {
-			want = now.Add(c.want)
-		}
-		head := changelog.Head{Revision: 100, Through: now.Add(c.through)}
-		require.Equal(t, want, flushDeadline(c.target, head, c.interval, now, maxFlushWait), name)
-	}
-}
-
 // resolverCase has Backup "old" of log a, which ended an hour ago, and Backup "new" of the open log b.
 type resolverCase struct {
-	resolver
+	Resolver
 	point location.LogPoint
 	err   error
 }
@@ -102,17 +73,17 @@ func newResolverCase() *resolverCase {
 	}
 	ended := now.Add(-time.Hour)
 	c := &resolverCase{point: location.LogPoint{Point: changelog.Point{LogID: "a", Revision: 50, Time: ended}, BaseRevision: 10}}
-	c.resolver = resolver{
-		Tools: &Tools{
+	c.Resolver = Resolver{
+		Clients: Clients{
 			ChangeLogs: fakeChangeLogs(func() (location.LogPoint, error) { return c.point, c.err }),
 			Reader: fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(
 				base("old", logstate.Base{LogID: "a", Revision: 10, Start: ended.Add(-time.Hour), End: ended, EndRevision: 60, Cause: "Compacted"}),
 				base("new", logstate.Base{LogID: "b", Revision: 80, Start: now.Add(-30 * time.Minute)}),
 			).Build(),
 		},
-		cp:         checkpoint.Checkpoint{Application: "etcd", Lineage: lineage.Unknown, CreatedAt: metav1.NewTime(now)},
-		backupName: "old", target: changelog.Target{Time: ended}, lock: &lock.Lock{},
-		logs: logstate.State{Logs: logstate.Logs{Ended: []logstate.Log{log("a", 60, ended)}, Open: new(log("b", 90, now))}},
+		Checkpoint: checkpoint.Checkpoint{Application: "etcd", Lineage: lineage.Unknown, CreatedAt: metav1.NewTime(now)},
+		BackupName: "old", Target: changelog.Target{Time: ended}, Lock: &lock.Lock{},
+		Logs: logstate.State{Logs: logstate.Logs{Ended: []logstate.Log{log("a", 60, ended)}, Open: new(log("b", 90, now))}},
 	}
 	return c
 }
@@ -121,7 +92,7 @@ func TestARefusedTargetNamesWhatIsReachable(t *testing.T) {
 	const unreachable = backupsv1alpha1.ReasonRecoveryTargetUnreachable
 	beyond := func(d time.Duration) func(*resolverCase) {
 		return func(c *resolverCase) {
-			c.target.Time, c.err = now.Add(d), fault.Terminalf(unreachable, "after the end")
+			c.Target.Time, c.err = now.Add(d), fault.Terminalf(unreachable, "after the end")
 		}
 	}
 	for name, c := range map[string]struct {
@@ -130,14 +101,14 @@ func TestARefusedTargetNamesWhatIsReachable(t *testing.T) {
 	}{
 		"in another window": {beyond(-time.Minute), unreachable, `after the end. Backup "new" reaches the target`},
 		"in the gap":        {beyond(-45 * time.Minute), unreachable, "07:00:00Z (before a gap: Compacted) and 2027-01-15T07:30:00Z"},
-		"latest of an earlier log": {func(c *resolverCase) { c.target = changelog.Target{Latest: true} }, unreachable,
+		"latest of an earlier log": {func(c *resolverCase) { c.Target = changelog.Target{Latest: true} }, unreachable,
 			`restore Backup "new". For the end of this log, set spec.options.recoveryRevision to 50`},
-		"a failed audit": {func(c *resolverCase) { c.logs.Ledger.Mismatches = []logstate.Mismatch{{LogID: "a", From: 10, To: 55}} },
+		"a failed audit": {func(c *resolverCase) { c.Logs.Ledger.Mismatches = []logstate.Mismatch{{LogID: "a", From: 10, To: 55}} },
 			backupsv1alpha1.ReasonChangeLogDamaged, "failed its audit between revisions 10 and 55"},
 	} {
 		r := newResolverCase()
 		c.change(r)
-		_, err := r.resolve(t.Context())
+		_, err := r.Resolve(t.Context())
 		require.ErrorContains(t, err, c.message, name)
 		require.Equal(t, fault.Terminal, fault.ClassOf(err), name)
 		require.Equal(t, c.reason, fault.ReasonOf(err, ""), name)
@@ -160,8 +131,8 @@ func TestABackupThatFailsTooIsNotSuggested(t *testing.T) {
 		"damage before the newer base": {changelog.Target{Revision: 90}, damagedAfter(79), true},
 	} {
 		r := newResolverCase()
-		r.target, r.err = c.target, c.err
-		_, err := r.resolve(t.Context())
+		r.Target, r.err = c.target, c.err
+		_, err := r.Resolve(t.Context())
 		require.ErrorIs(t, err, c.err, name)
 		require.Equal(t, c.suggested, strings.Contains(err.Error(), `Backup "new" reaches`), name)
 	}
@@ -171,9 +142,9 @@ func TestABackupThatFailsTooIsNotSuggested(t *testing.T) {
 func TestTheLastRevisionAfterAFinishedLiveRestoreIsNotHalfRestored(t *testing.T) {
 	for revision, half := range map[int64]int{89: 1, 90: 0} {
 		r, written := newResolverCase(), metav1.NewTime(now.Add(-time.Minute))
-		r.logs.Logs.Open.Head.Stored = 90
-		r.target, r.point.Point = changelog.Target{Revision: revision}, changelog.Point{LogID: "b", Revision: revision, Time: written.Time}
-		r.lock.RecordWrite(lock.LiveWrite{ControlPlane: "tenant/a", From: written, Until: written})
+		r.Logs.Logs.Open.Head.Stored = 90
+		r.Target, r.point.Point = changelog.Target{Revision: revision}, changelog.Point{LogID: "b", Revision: revision, Time: written.Time}
+		r.Lock.RecordWrite(lock.LiveWrite{ControlPlane: "tenant/a", From: written, Until: written})
 		names, err := r.halfRestoredAt(t.Context(), r.point)
 		require.NoError(t, err)
 		require.Len(t, names, half, revision)
@@ -183,19 +154,19 @@ func TestTheLastRevisionAfterAFinishedLiveRestoreIsNotHalfRestored(t *testing.T)
 func TestAResolvedTargetSaysWhatMayBeMissing(t *testing.T) {
 	latestOf := func(log string) func(*resolverCase) {
 		return func(c *resolverCase) {
-			c.target, c.point.LogID, c.point.Time = changelog.Target{Latest: true}, log, now.Add(-time.Minute)
+			c.Target, c.point.LogID, c.point.Time = changelog.Target{Latest: true}, log, now.Add(-time.Minute)
 		}
 	}
 	unverified := func(c *resolverCase) { c.point.EndUnverified = true }
 	for want, changes := range map[string][]func(*resolverCase){
-		"keys with an etcd lease":                    {func(c *resolverCase) { c.cp.Prefix = "" }},
+		"keys with an etcd lease":                    {func(c *resolverCase) { c.Checkpoint.Prefix = "" }},
 		"rounded down to revision 50":                {func(c *resolverCase) { c.point.Uncertain = true }},
 		"its head is not recorded":                   {latestOf("imported"), unverified},
 		"but it reached revision 90":                 {latestOf("b"), unverified},
-		"before this restore began":                  {latestOf("b"), func(c *resolverCase) { c.serving = true }},
+		"before this restore began":                  {latestOf("b"), func(c *resolverCase) { c.Serving = true }},
 		"ends at 2027-01-15T07:50:00Z, 10m1s before": {latestOf("b"), func(c *resolverCase) { c.point.Time = now.Add(-10 * time.Minute) }},
 		"After a gap, etcd was still running": {latestOf("b"), func(c *resolverCase) {
-			c.logs.Logs.Open.Head.Identity = changelog.Identity{LogID: "without a base", Lineage: c.cp.Lineage}
+			c.Logs.Logs.Open.Head.Identity = changelog.Identity{LogID: "without a base", Lineage: c.Checkpoint.Lineage}
 		}},
 		`Backup "manual" of 2027-01-15T08:00:00Z is newer`: {latestOf("b"), func(c *resolverCase) {
 			b := newBackup()
@@ -215,25 +186,25 @@ func TestAResolvedTargetSaysWhatMayBeMissing(t *testing.T) {
 				b.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes] = controlPlanes
 				return b
 			}
-			c.cp.ControlPlane = "tenant/a"
+			c.Checkpoint.ControlPlane = "tenant/a"
 			c.Reader = fake.NewClientBuilder().WithScheme(api.NewScheme()).
 				WithObjects(backup("with", `[{"namespace":"tenant","name":"a"}]`, 3*time.Hour), backup("without", "[]", 2*time.Hour)).Build()
 		}},
 		"had not finished writing tenant/a": {func(c *resolverCase) {
-			c.lock.RecordWrite(lock.LiveWrite{ControlPlane: "tenant/a", From: metav1.NewTime(now.Add(-90 * time.Minute))})
+			c.Lock.RecordWrite(lock.LiveWrite{ControlPlane: "tenant/a", From: metav1.NewTime(now.Add(-90 * time.Minute))})
 		}},
 	} {
 		r := newResolverCase()
-		r.cp.Prefix = "/a/"
+		r.Checkpoint.Prefix = "/a/"
 		for _, change := range changes {
 			change(r)
 		}
-		apply, err := r.resolve(t.Context())
+		apply, err := r.Resolve(t.Context())
 		require.NoError(t, err, want)
-		apply(&r.cp)
-		require.Len(t, r.cp.RecoveryWarnings, 1, want)
-		require.Contains(t, r.cp.RecoveryWarnings[0], want)
-		require.Len(t, r.cp.HalfRestored, len(r.lock.Writes), want)
+		apply(&r.Checkpoint)
+		require.Len(t, r.Checkpoint.RecoveryWarnings, 1, want)
+		require.Contains(t, r.Checkpoint.RecoveryWarnings[0], want)
+		require.Len(t, r.Checkpoint.HalfRestored, len(r.Lock.Writes), want)
 	}
 }
 
@@ -249,7 +220,7 @@ func TestARecoveredControlPlaneIsNotReportedAsDeleted(t *testing.T) {
 		return b
 	}
 	r := newResolverCase()
-	r.cp.Lineage = "lineage"
+	r.Checkpoint.Lineage = "lineage"
 	r.Reader = fake.NewClientBuilder().WithScheme(api.NewScheme()).
 		WithObjects(backup("old", 3*time.Hour), backup("new", 2*time.Hour)).Build()
 
@@ -265,8 +236,8 @@ func TestOnlyAReplaceAcrossAChangeOfUsersWarns(t *testing.T) {
 		warns  bool
 	}{{"", 90 * time.Minute, true}, {"/a/", 90 * time.Minute, false}, {"", 3 * time.Hour, false}, {"", time.Minute, false}} {
 		r := newResolverCase()
-		r.cp.Prefix, r.cp.TakenAt = c.prefix, metav1.NewTime(now.Add(-2*time.Hour))
-		r.logs.Logs.Ended[0].AuthChanges = []logstate.Period{{From: now.Add(-c.ago), To: now.Add(time.Second - c.ago)}}
+		r.Checkpoint.Prefix, r.Checkpoint.TakenAt = c.prefix, metav1.NewTime(now.Add(-2*time.Hour))
+		r.Logs.Logs.Ended[0].AuthChanges = []logstate.Period{{From: now.Add(-c.ago), To: now.Add(time.Second - c.ago)}}
 		require.Equal(t, c.warns, strings.Contains(strings.Join(r.warnings(r.point, "", nil), " "), "passwords"), "%+v", c)
 	}
 }
@@ -274,16 +245,16 @@ func TestOnlyAReplaceAcrossAChangeOfUsersWarns(t *testing.T) {
 // A namespace that is deleted long after a live restore may be the next change of an idle etcd.
 func TestARevisionThatOutlastsALiveRestoreIsNotHalfRestored(t *testing.T) {
 	r, written := newResolverCase(), metav1.NewTime(now.Add(-time.Minute))
-	r.target, r.logs.Logs.Open.Head.Stored = changelog.Target{Revision: 85}, 90
-	r.lock.RecordWrite(lock.LiveWrite{ControlPlane: "a/kube", From: written, Until: written})
+	r.Target, r.Logs.Logs.Open.Head.Stored = changelog.Target{Revision: 85}, 90
+	r.Lock.RecordWrite(lock.LiveWrite{ControlPlane: "a/kube", From: written, Until: written})
 	next := changelog.Point{LogID: "b", Revision: 85, Time: written.Time}
 	r.ChangeLogs = fakeChangeLogs(func() (point location.LogPoint, _ error) {
 		point.Point, next = next, changelog.Point{LogID: "b", Revision: 86, Time: now}
 		return point, nil
 	})
-	apply, err := r.resolve(t.Context())
+	apply, err := r.Resolve(t.Context())
 	require.NoError(t, err)
-	apply(&r.cp)
-	require.Empty(t, r.cp.HalfRestored)
-	require.EqualValues(t, 85, r.cp.Revision)
+	apply(&r.Checkpoint)
+	require.Empty(t, r.Checkpoint.HalfRestored)
+	require.EqualValues(t, 85, r.Checkpoint.Revision)
 }

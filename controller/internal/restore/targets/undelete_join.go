@@ -1,4 +1,4 @@
-package steps
+package targets
 
 import (
 	"context"
@@ -55,6 +55,6 @@ func (s *deletionSearch) readHistory(ctx context.Context, p period) (*selection.
 	}
 
 	history := s.object.History(p.start)
-	_, err = s.ChangeLogs.Resolve(ctx, s.cp.Job.Namespace, source, p.end, s.headOf, history.Add)
+	_, err = s.ChangeLogs.Resolve(ctx, s.Checkpoint.Job.Namespace, source, p.end, s.headOf, history.Add)
 	return history, source, err
 }

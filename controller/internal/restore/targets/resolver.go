@@ -1,4 +1,4 @@
-package steps
+package targets
 
 import (
 	"context"
@@ -21,28 +21,28 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
-// resolver resolves a recovery target in the background, on copies of what the reconcile has read.
+// Resolver resolves the recovery target of one restore. It may run in the background, so give it copies.
 //
 // A base is a Backup to which a change log can be applied. A window is a period in which any moment can be restored
 // from a base. A lineage is an EtcdCluster and the clusters that were restored from it.
-type resolver struct {
-	*Tools
-	cp checkpoint.Checkpoint
-	// backupName names the Backup whose change log is read.
-	backupName string
-	target     changelog.Target
-	logs       logstate.State
-	// lock lists the periods in which earlier live restores wrote keys.
-	lock *lock.Lock
-	// cluster is the running EtcdCluster, or nil.
-	cluster *unstructured.Unstructured
-	// serving reports that the cluster has a quorum, so that clients may still write.
-	serving bool
+type Resolver struct {
+	Clients
+	Checkpoint checkpoint.Checkpoint
+	// BackupName names the Backup whose change log is read.
+	BackupName string
+	Target     changelog.Target
+	Logs       logstate.State
+	// Lock lists the periods in which earlier live restores wrote keys.
+	Lock *lock.Lock
+	// Cluster is the running EtcdCluster, or nil.
+	Cluster *unstructured.Unstructured
+	// Serving reports that the cluster has a quorum, so that clients may still write.
+	Serving bool
 }
 
-// resolve finds the target's point in the change log. The update that it returns pins the point in the checkpoint,
+// Resolve finds the target's point in the change log. The update that it returns pins the point in the checkpoint,
 // together with the warnings about that state.
-func (r resolver) resolve(ctx context.Context) (checkpointUpdate, error) {
+func (r Resolver) Resolve(ctx context.Context) (Update, error) {
 	point, err := r.findPoint(ctx)
 	if err != nil {
 		return nil, r.withAlternative(ctx, err)
@@ -68,7 +68,7 @@ func (r resolver) resolve(ctx context.Context) (checkpointUpdate, error) {
 		cp.HalfRestored = slices.Concat(cp.HalfRestored, halfRestored)
 
 		// HighWater is the highest revision that clients may have seen. It includes the revisions after the target.
-		for _, changeLog := range r.logs.All() {
+		for _, changeLog := range r.Logs.All() {
 			cp.HighWater = max(cp.HighWater, changeLog.Head.Revision)
 		}
 	}, nil
@@ -76,39 +76,39 @@ func (r resolver) resolve(ctx context.Context) (checkpointUpdate, error) {
 
 // findPoint verifies the change log up to the target. An audit may have found that a part of the log does not match
 // etcd's keys. findPoint refuses a target that needs such a part.
-func (r resolver) findPoint(ctx context.Context) (location.LogPoint, error) {
-	point, err := r.pointOf(ctx, r.target)
+func (r Resolver) findPoint(ctx context.Context) (location.LogPoint, error) {
+	point, err := r.pointOf(ctx, r.Target)
 	if err != nil {
 		return location.LogPoint{}, err
 	}
-	if err := r.logs.Audited(point.LogID, point.BaseRevision, point.Revision); err != nil {
+	if err := r.Logs.Audited(point.LogID, point.BaseRevision, point.Revision); err != nil {
 		return location.LogPoint{}, fault.Terminalf(backupsv1alpha1.ReasonChangeLogDamaged, "%w", err)
 	}
 	return point, nil
 }
 
 // pointOf verifies the change log of the restored Backup up to a target, and returns the target's point in that log.
-func (r resolver) pointOf(ctx context.Context, target changelog.Target) (location.LogPoint, error) {
+func (r Resolver) pointOf(ctx context.Context, target changelog.Target) (location.LogPoint, error) {
 	var noRevisionCallback func(changelog.Revision) error
-	return r.ChangeLogs.Resolve(ctx, r.cp.Job.Namespace, r.cp.Source, target, r.headOf, noRevisionCallback)
+	return r.ChangeLogs.Resolve(ctx, r.Checkpoint.Job.Namespace, r.Checkpoint.Source, target, r.headOf, noRevisionCallback)
 }
 
 // headOf returns the head of a change log, which records how far the log has been written. It returns nil if this
 // Kubernetes cluster has no record of the log.
-func (r resolver) headOf(logID string) *changelog.Head {
-	return r.logs.Head(logID)
+func (r Resolver) headOf(logID string) *changelog.Head {
+	return r.Logs.Head(logID)
 }
 
 // listBackups returns the application's Backups in the restored lineage. With the option controlPlaneUID, it returns
 // only the Backups that hold the data of that control plane.
-func (r resolver) listBackups(ctx context.Context) ([]backupsv1alpha1.Backup, error) {
+func (r Resolver) listBackups(ctx context.Context) ([]backupsv1alpha1.Backup, error) {
 	list := &backupsv1alpha1.BackupList{}
-	if err := r.Reader.List(ctx, list, client.InNamespace(r.cp.Job.Namespace)); err != nil {
+	if err := r.Reader.List(ctx, list, client.InNamespace(r.Checkpoint.Job.Namespace)); err != nil {
 		return nil, fmt.Errorf("list Backups: %w", err)
 	}
 
 	backups := list.Items
-	if r.cp.ControlPlaneUID != "" {
+	if r.Checkpoint.ControlPlaneUID != "" {
 		backups = r.holdingControlPlane(backups)
 	}
 	return slices.DeleteFunc(backups, func(backup backupsv1alpha1.Backup) bool {
@@ -117,20 +117,20 @@ func (r resolver) listBackups(ctx context.Context) ([]backupsv1alpha1.Backup, er
 }
 
 // inRestoredLineage reports whether a Backup has the same application and lineage as the restored Backup.
-func (r resolver) inRestoredLineage(backup *backupsv1alpha1.Backup) bool {
+func (r Resolver) inRestoredLineage(backup *backupsv1alpha1.Backup) bool {
 	ref := backup.Spec.ApplicationRef
-	sameApplication := backupstrategy.IsEtcdApplication(ref) && ref.Name == r.cp.Application
-	return sameApplication && lineage.OfBackup(backup, r.cluster) == r.cp.Lineage
+	sameApplication := backupstrategy.IsEtcdApplication(ref) && ref.Name == r.Checkpoint.Application
+	return sameApplication && lineage.OfBackup(backup, r.Cluster) == r.Checkpoint.Lineage
 }
 
 // holdingControlPlane keeps the Backups that have all keys of the control plane. Such a Backup records the control
 // plane, on the same DataStore as the job's Backup does. The DataStore matters during a migration to this etcd: until
 // Kamaji has copied all keys, a Backup records the previous DataStore.
-func (r resolver) holdingControlPlane(backups []backupsv1alpha1.Backup) []backupsv1alpha1.Backup {
-	uid := r.cp.ControlPlaneUID
+func (r Resolver) holdingControlPlane(backups []backupsv1alpha1.Backup) []backupsv1alpha1.Backup {
+	uid := r.Checkpoint.ControlPlaneUID
 	dataStore := ""
 	for i := range backups {
-		if backups[i].Name == r.backupName {
+		if backups[i].Name == r.BackupName {
 			dataStore = recordedDataStore(&backups[i], uid)
 			break
 		}
@@ -167,16 +167,16 @@ func snapshotsOf(backups []backupsv1alpha1.Backup) []logstate.Snapshot {
 
 // baseRules returns the rules for choosing a base. They name no lineage, because listBackups has already filtered by
 // it.
-func (r resolver) baseRules() logstate.Rules {
-	rules := logstate.Rules{ControlPlaneUID: r.cp.ControlPlaneUID}
-	if open := r.logs.Logs.Open; open != nil {
+func (r Resolver) baseRules() logstate.Rules {
+	rules := logstate.Rules{ControlPlaneUID: r.Checkpoint.ControlPlaneUID}
+	if open := r.Logs.Logs.Open; open != nil {
 		rules.Through = open.Head.Through
 	}
 	return rules
 }
 
 // windowsOf returns the windows of these Backups, oldest first, with the bases from which a restore should start.
-func (r resolver) windowsOf(backups []backupsv1alpha1.Backup) []logstate.Window {
+func (r Resolver) windowsOf(backups []backupsv1alpha1.Backup) []logstate.Window {
 	return logstate.WindowsToRestore(snapshotsOf(backups), r.baseRules())
 }
 
@@ -189,7 +189,7 @@ var reasonsWithAlternative = []string{
 
 // withAlternative adds advice to a refusal. It names another Backup that reaches the target, or else says what the
 // other Backups do reach.
-func (r resolver) withAlternative(ctx context.Context, refusal error) error {
+func (r Resolver) withAlternative(ctx context.Context, refusal error) error {
 	reason := fault.ReasonOf(refusal, "")
 	if !slices.Contains(reasonsWithAlternative, reason) {
 		return refusal
@@ -204,14 +204,14 @@ func (r resolver) withAlternative(ctx context.Context, refusal error) error {
 	// base would need the damaged part too, so the newer base may be the only alternative.
 	rules := r.baseRules()
 	rules.KeepFlawed = reason == backupsv1alpha1.ReasonChangeLogDamaged
-	base, err := logstate.ChooseBase(snapshotsOf(backups), r.target, rules)
+	base, err := logstate.ChooseBase(snapshotsOf(backups), r.Target, rules)
 	if fault.ReasonOf(err, "") == backupsv1alpha1.ReasonChangeLogNotFound {
 		return refusal
 	}
 	if err != nil {
 		return fault.Terminalf(reason, "%w. No other Backup reaches it: %w", refusal, err)
 	}
-	if base.Backup == r.backupName || !r.avoidsRefusal(base.Base, refusal) {
+	if base.Backup == r.BackupName || !r.avoidsRefusal(base.Base, refusal) {
 		return refusal
 	}
 	return fault.Terminalf(reason, "%w. Backup %q reaches the target, so restore that one", refusal, base.Backup)
@@ -219,11 +219,11 @@ func (r resolver) withAlternative(ctx context.Context, refusal error) error {
 
 // avoidsRefusal reports whether a restore from another base would succeed where this restore was refused. It is not
 // enough that the base's window covers the target.
-func (r resolver) avoidsRefusal(base logstate.Base, refusal error) bool {
+func (r Resolver) avoidsRefusal(base logstate.Base, refusal error) bool {
 	// An open window has no end, so it also covers targets that the log will not reach in time.
 	if head := r.headOf(base.LogID); head != nil {
-		timeTooLate := r.target.Time.After(head.Through.Add(maxFlushWait))
-		revisionTooHigh := r.target.Revision > head.Revision
+		timeTooLate := r.Target.Time.After(head.Through.Add(MaxFlushWait))
+		revisionTooHigh := r.Target.Revision > head.Revision
 		if timeTooLate || revisionTooHigh {
 			return false
 		}
@@ -239,8 +239,8 @@ func (r resolver) avoidsRefusal(base logstate.Base, refusal error) bool {
 
 // checkLatest applies only to the target "latest". It refuses the restore if a later change log has a newer state.
 // Otherwise it returns a note if a Backup or another log is newer than the point, and "" if nothing is.
-func (r resolver) checkLatest(ctx context.Context, point location.LogPoint) (string, error) {
-	if !r.target.Latest {
+func (r Resolver) checkLatest(ctx context.Context, point location.LogPoint) (string, error) {
+	if !r.Target.Latest {
 		return "", nil
 	}
 
@@ -263,7 +263,7 @@ func (r resolver) checkLatest(ctx context.Context, point location.LogPoint) (str
 
 // checkNotFollowed returns a refusal if the newest window belongs to a later change log than the point. The point is
 // then the end of its own log, but not the latest state.
-func (r resolver) checkNotFollowed(newest logstate.Window, point location.LogPoint) error {
+func (r Resolver) checkNotFollowed(newest logstate.Window, point location.LogPoint) error {
 	sameLog := newest.LogID == point.LogID
 	startsEarlier := newest.Start.Before(point.Time.Truncate(time.Second))
 	if sameLog || startsEarlier {
@@ -274,5 +274,5 @@ func (r resolver) checkNotFollowed(newest logstate.Window, point location.LogPoi
 	return fault.Terminalf(backupsv1alpha1.ReasonRecoveryTargetUnreachable,
 		"the change log of Backup %q ends at %s, and a newer one follows it. For the latest state, restore Backup %q. "+
 			"For the end of this log, set spec.options.recoveryRevision to %d",
-		r.backupName, checkpoint.FormatTime(point.Time), newestBase.Backup, point.Revision)
+		r.BackupName, checkpoint.FormatTime(point.Time), newestBase.Backup, point.Revision)
 }

@@ -1,4 +1,4 @@
-package steps
+package targets
 
 import (
 	"context"
@@ -27,7 +27,7 @@ const maxSearched = 30
 // the last state in which the object existed and was not being deleted. A period is a Backup and the part of the change
 // log that follows it.
 type deletionSearch struct {
-	resolver
+	Resolver
 
 	// object recognizes the deleted object in snapshots and change logs.
 	object *selection.Deleted
@@ -58,7 +58,7 @@ type searchResult struct {
 	// cluster is the running EtcdCluster.
 	cluster *unstructured.Unstructured
 	// pinRevision pins the candidate's revision as the recovery target. It is nil if the Backup itself is restored.
-	pinRevision      checkpointUpdate
+	pinRevision      Update
 	unreadLogWarning string
 	// assessment says what the undelete does not bring back.
 	assessment selection.Assessment
@@ -66,7 +66,7 @@ type searchResult struct {
 
 // applyTo makes a checkpoint restore the chosen state in place of the job's Backup.
 func (r *searchResult) applyTo(cp *checkpoint.Checkpoint) {
-	setBackup(cp, r.backup, r.source, r.cluster)
+	SetBackup(cp, r.backup, r.source, r.cluster)
 	cp.FoundBackup = r.backup.Name
 	cp.RecoveryRevision = r.revision
 	if r.pinRevision != nil {
@@ -91,8 +91,9 @@ func (r *searchResult) applyTo(cp *checkpoint.Checkpoint) {
 	}
 }
 
-// run is the background work of the search.
-func (s *deletionSearch) run(ctx context.Context) (checkpointUpdate, error) {
+// FindDeletion finds the last state before the object of an undelete was deleted. It ignores the Target.
+func (r Resolver) FindDeletion(ctx context.Context) (Update, error) {
+	s := &deletionSearch{Resolver: r}
 	result, err := s.findState(ctx)
 	if err != nil {
 		return nil, err
@@ -103,10 +104,10 @@ func (s *deletionSearch) run(ctx context.Context) (checkpointUpdate, error) {
 // findState returns the state before the deletion. If there is no such state, it returns a terminal error.
 func (s *deletionSearch) findState(ctx context.Context) (*searchResult, error) {
 	object, err := s.KeySync.LookUp(ctx, keysync.Request{
-		Members:   s.Members(),
-		Cluster:   s.cluster,
-		Prefix:    s.cp.Prefix,
-		Selection: s.cp.Selection,
+		Members:   s.Members,
+		Cluster:   s.Cluster,
+		Prefix:    s.Checkpoint.Prefix,
+		Selection: s.Checkpoint.Selection,
 	})
 	if err != nil {
 		return nil, err
@@ -116,14 +117,11 @@ func (s *deletionSearch) findState(ctx context.Context) (*searchResult, error) {
 		return nil, err
 	}
 
-	// The same search runs again after an error about missing credentials, so it resets its progress.
 	s.object = object
-	s.searched = 0
-	s.emptied = nil
 
-	searchedBackTo := s.cp.TakenAt.Time
+	searchedBackTo := s.Checkpoint.TakenAt.Time
 	advice := ""
-	for _, p := range periodsOf(backups, s.windowsOf(backups), s.cp.TakenAt.Time) {
+	for _, p := range periodsOf(backups, s.windowsOf(backups), s.Checkpoint.TakenAt.Time) {
 		if s.searched >= maxSearched {
 			advice = s.limitAdvice(p.backup.Name)
 			break
@@ -148,7 +146,7 @@ func (s *deletionSearch) findState(ctx context.Context) (*searchResult, error) {
 func (s *deletionSearch) limitAdvice(nextBackup string) string {
 	// The option controlPlaneUID means that a tenant restores its own Kubernetes application. Such a search always
 	// starts from the newest Backup, so the tenant cannot continue it.
-	if s.cp.ControlPlaneUID != "" {
+	if s.Checkpoint.ControlPlaneUID != "" {
 		return ". The search ends there: restore it from an older Backup, with spec.options.addOnly and a selection"
 	}
 	return fmt.Sprintf(". The search ends after %s: to continue it, start from Backup %q",
@@ -166,11 +164,11 @@ func (s *deletionSearch) notFoundError(since time.Time, advice string) error {
 		return fault.Terminalf(backupsv1alpha1.ReasonNotDeleted,
 			"%s exists, and no deletion of it is recorded since %s. For what a Backup has and it lacks, "+
 				"use 'kubectl cozy-etcd restore BACKUP --add-only --only-namespace %s'%s",
-			s.cp.Undelete, checkpoint.FormatTime(since), s.cp.Undelete.Name, advice)
+			s.Checkpoint.Undelete, checkpoint.FormatTime(since), s.Checkpoint.Undelete.Name, advice)
 	}
 	return fault.Terminalf(backupsv1alpha1.ReasonSelectionNotFound,
 		"no Backup or change log since %s has %s in %s. Check its name and namespace%s",
-		checkpoint.FormatTime(since), s.cp.Undelete, s.cp.Subject(), advice)
+		checkpoint.FormatTime(since), s.Checkpoint.Undelete, s.Checkpoint.Subject(), advice)
 }
 
 // searchPeriod returns the state before the deletion, or nil if that state is not in this period.
@@ -191,7 +189,7 @@ func (s *deletionSearch) searchPeriod(ctx context.Context, p period) (*searchRes
 		}
 
 		// A copy of the checkpoint shows the source that a restore of this candidate would read.
-		trial := s.cp
+		trial := s.Checkpoint
 		result.applyTo(&trial)
 		presence, assessment, err := s.examine(ctx, trial.Source, c)
 		if err != nil {
@@ -221,7 +219,7 @@ func (s *deletionSearch) searchPeriod(ctx context.Context, p period) (*searchRes
 // state before that loss, so that its report shows what the suggested restore would create.
 func (s *deletionSearch) refuseEmptied(ctx context.Context) (*searchResult, error) {
 	assessment := s.emptied.deletion.Refuse()
-	if !s.cp.DryRun {
+	if !s.Checkpoint.DryRun {
 		return nil, fault.Terminalf(assessment.Refusal.Reason, "%s", assessment.Refusal.Message)
 	}
 
@@ -243,11 +241,11 @@ func (s *deletionSearch) candidatesIn(ctx context.Context, p period, source loca
 	}
 
 	history := s.object.History(p.start)
-	end, err := s.ChangeLogs.Resolve(ctx, s.cp.Job.Namespace, source, p.end, s.headOf, history.Add)
+	end, err := s.ChangeLogs.Resolve(ctx, s.Checkpoint.Job.Namespace, source, p.end, s.headOf, history.Add)
 	if isUnusableLog(err) {
 		s.unreadLogWarning = fmt.Sprintf("the change log of Backup %q was not searched", p.backup.Name)
 		// The cause may describe the store. A tenant that restores its own Kubernetes application must not see that.
-		if s.cp.ControlPlaneUID == "" {
+		if s.Checkpoint.ControlPlaneUID == "" {
 			s.unreadLogWarning += ": " + status.Brief(err.Error())
 		}
 		return []candidate{backupItself}, nil
@@ -299,16 +297,16 @@ func isUnusableLog(err error) bool {
 // resultFor returns the result that restores a candidate, still without an assessment. It resolves the candidate's
 // revision like any recovery target, so that the same checks and warnings apply.
 func (s *deletionSearch) resultFor(ctx context.Context, c candidate) (*searchResult, error) {
-	result := &searchResult{candidate: c, cluster: s.cluster, unreadLogWarning: s.unreadLogWarning}
+	result := &searchResult{candidate: c, cluster: s.Cluster, unreadLogWarning: s.unreadLogWarning}
 	if c.revision <= 0 {
 		return result, nil
 	}
 
-	r := s.resolver
-	r.backupName = c.backup.Name
-	r.target = changelog.Target{Revision: c.revision}
-	setBackup(&r.cp, c.backup, c.source, s.cluster)
-	pinRevision, err := r.resolve(ctx)
+	r := s.Resolver
+	r.BackupName = c.backup.Name
+	r.Target = changelog.Target{Revision: c.revision}
+	SetBackup(&r.Checkpoint, c.backup, c.source, s.Cluster)
+	pinRevision, err := r.Resolve(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -322,7 +320,7 @@ func (s *deletionSearch) examine(
 	ctx context.Context, source location.Source, c candidate,
 ) (presence selection.Presence, assessment selection.Assessment, err error) {
 	s.searched++
-	snapshot, err := s.KeySync.Opener.Open(ctx, s.cp.Job.Namespace, source, s.cp.Prefix)
+	snapshot, err := s.KeySync.Opener.Open(ctx, s.Checkpoint.Job.Namespace, source, s.Checkpoint.Prefix)
 	if err != nil {
 		return presence, assessment, err
 	}

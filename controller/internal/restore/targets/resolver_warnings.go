@@ -1,9 +1,10 @@
-package steps
+package targets
 
 import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
@@ -13,12 +14,13 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
 // warnings returns how the restored data may differ from what the user expects. newerNote is the result of checkLatest,
 // and halfRestored the result of halfRestoredAtTarget.
-func (r resolver) warnings(point location.LogPoint, newerNote string, halfRestored []string) []string {
+func (r Resolver) warnings(point location.LogPoint, newerNote string, halfRestored []string) []string {
 	var warnings []string
 	at := checkpoint.FormatTime(point.Time)
 
@@ -31,39 +33,41 @@ func (r resolver) warnings(point location.LogPoint, newerNote string, halfRestor
 		warnings = append(warnings, r.unverifiedEndWarning(point))
 	}
 
-	age := beganBy(&r.cp).Sub(point.Time)
+	age := BeganBy(&r.Checkpoint).Sub(point.Time)
 	mayBeOutdated := newerNote != "" || r.mayHaveMissedWrites(age)
-	if r.target.Latest && mayBeOutdated {
+	if r.Target.Latest && mayBeOutdated {
 		warnings = append(warnings, fmt.Sprintf(
 			"the change log ends at %s, %s before this restore began. "+
 				"Anything that etcd accepted since is not restored%s", at, max(age, 0).Round(time.Second), newerNote))
 	}
 
 	if len(halfRestored) > 0 {
+		const maxListed = 20
+		listed := halfRestored[:min(len(halfRestored), maxListed)]
 		warnings = append(warnings, fmt.Sprintf(
 			"at %s, a live restore had not finished writing %s. Choose a time before or after that restore",
-			at, JoinNames(halfRestored)))
+			at, strings.Join(listed, ", ")))
 	}
 
 	// The remaining warnings apply only to the method Replace, which builds the whole database from the Backup and the
 	// change log.
-	if r.cp.Live() {
+	if r.Checkpoint.Live() {
 		return warnings
 	}
-	changeLog, _ := r.logs.Log(point.LogID)
-	if change, changed := changeLog.AuthChangeBetween(r.cp.TakenAt.Time, point.Time); changed {
+	changeLog, _ := r.Logs.Log(point.LogID)
+	if change, changed := changeLog.AuthChangeBetween(r.Checkpoint.TakenAt.Time, point.Time); changed {
 		warnings = append(warnings, fmt.Sprintf(
 			"etcd's users, passwords and roles return to those of Backup %q, "+
 				"because the change log does not record them. "+
 				"They changed between %s and %s: repeat that change afterwards, or restore from a later Backup",
-			r.backupName, checkpoint.FormatTime(change.From), checkpoint.FormatTime(change.To)))
+			r.BackupName, checkpoint.FormatTime(change.From), checkpoint.FormatTime(change.To)))
 	}
 	return append(warnings,
 		"keys with an etcd lease, such as Events, are dropped, because the change log does not record them")
 }
 
 // unverifiedEndWarning says that the change log may be incomplete, and by how much if the head shows that.
-func (r resolver) unverifiedEndWarning(point location.LogPoint) string {
+func (r Resolver) unverifiedEndWarning(point location.LogPoint) string {
 	head := r.headOf(point.LogID)
 	if head == nil {
 		return fmt.Sprintf("the end of the change log is unverified, "+
@@ -76,8 +80,8 @@ func (r resolver) unverifiedEndWarning(point location.LogPoint) string {
 
 // mayHaveMissedWrites reports whether etcd may have accepted writes after the end of the change log. age is how long
 // before the restore the log ends.
-func (r resolver) mayHaveMissedWrites(age time.Duration) bool {
-	if r.serving && age > 0 {
+func (r Resolver) mayHaveMissedWrites(age time.Duration) bool {
+	if r.Serving && age > 0 {
 		return true
 	}
 	// A cluster without a quorum accepts no writes. But a log that ends long before the restore may have stalled while
@@ -87,12 +91,12 @@ func (r resolver) mayHaveMissedWrites(age time.Duration) bool {
 }
 
 // newerBackupNote names the newest usable Backup that was taken after the point, or returns "".
-func (r resolver) newerBackupNote(backups []backupsv1alpha1.Backup, point location.LogPoint) string {
+func (r Resolver) newerBackupNote(backups []backupsv1alpha1.Backup, point location.LogPoint) string {
 	var newest *backupsv1alpha1.Backup
 	newestTime := point.Time
 	for i := range backups {
 		backup := &backups[i]
-		if backup.Name == r.backupName || !deletionmark.IsUsable(backup) {
+		if backup.Name == r.BackupName || !deletionmark.IsUsable(backup) {
 			continue
 		}
 		if backup.Spec.TakenAt.After(newestTime) {
@@ -113,11 +117,11 @@ func (r resolver) newerBackupNote(backups []backupsv1alpha1.Backup, point locati
 }
 
 // newerLogNote says that another change log of the same lineage continues after the point, or returns "".
-func (r resolver) newerLogNote(point location.LogPoint) string {
+func (r Resolver) newerLogNote(point location.LogPoint) string {
 	note := ""
-	for _, changeLog := range r.logs.All() {
+	for _, changeLog := range r.Logs.All() {
 		head := changeLog.Head
-		otherLogOfLineage := head.LogID != point.LogID && head.Lineage == r.cp.Lineage
+		otherLogOfLineage := head.LogID != point.LogID && head.Lineage == r.Checkpoint.Lineage
 		if otherLogOfLineage && head.Through.After(point.Time) {
 			note = fmt.Sprintf(". After a gap, etcd was still running at %s, with revision %d",
 				checkpoint.FormatTime(head.Through), head.Revision)
@@ -128,7 +132,7 @@ func (r resolver) newerLogNote(point location.LogPoint) string {
 
 // lostControlPlaneWarnings warns if a control plane to restore was deleted or moved before the point. It finds that out
 // from the Backups, and returns at most one warning.
-func (r resolver) lostControlPlaneWarnings(ctx context.Context, point location.LogPoint) ([]string, error) {
+func (r Resolver) lostControlPlaneWarnings(ctx context.Context, point location.LogPoint) ([]string, error) {
 	backups, err := r.listBackups(ctx)
 	if err != nil {
 		return nil, err
@@ -137,8 +141,8 @@ func (r resolver) lostControlPlaneWarnings(ctx context.Context, point location.L
 		return backup.Spec.TakenAt.After(point.Time)
 	})
 
-	for _, lost := range lineage.NewestGood(backups, r.cp.Application, r.cp.Lineage, r.cluster).Lost {
-		concernsRestore := !r.cp.Live() || r.cp.ControlPlane == lost.ControlPlane
+	for _, lost := range lineage.NewestGood(backups, r.Checkpoint.Application, r.Checkpoint.Lineage, r.Cluster).Lost {
+		concernsRestore := !r.Checkpoint.Live() || r.Checkpoint.ControlPlane == lost.ControlPlane
 		if !concernsRestore || lost.Recovered {
 			continue
 		}
@@ -152,12 +156,12 @@ func (r resolver) lostControlPlaneWarnings(ctx context.Context, point location.L
 
 // halfRestoredAtTarget names the control planes that are half restored in the state that the target stands for. A
 // control plane is half restored while a live restore has written only some of its keys.
-func (r resolver) halfRestoredAtTarget(ctx context.Context, point location.LogPoint) ([]string, error) {
+func (r Resolver) halfRestoredAtTarget(ctx context.Context, point location.LogPoint) ([]string, error) {
 	halfRestored, err := r.halfRestoredAt(ctx, point)
 	if err != nil {
 		return nil, err
 	}
-	targetIsRevision := r.target.Revision > 0
+	targetIsRevision := r.Target.Revision > 0
 	if len(halfRestored) == 0 || !targetIsRevision {
 		return halfRestored, nil
 	}
@@ -172,19 +176,19 @@ func (r resolver) halfRestoredAtTarget(ctx context.Context, point location.LogPo
 }
 
 // pointAfterTarget returns the point of the revision that follows the target, if the change log reaches it.
-func (r resolver) pointAfterTarget(ctx context.Context) (point location.LogPoint, reachable bool) {
-	next := changelog.Target{Revision: r.target.Revision + 1}
+func (r Resolver) pointAfterTarget(ctx context.Context) (point location.LogPoint, reachable bool) {
+	next := changelog.Target{Revision: r.Target.Revision + 1}
 	point, err := r.pointOf(ctx, next)
 	return point, err == nil
 }
 
 // halfRestoredAt names the control planes that a live restore was writing at the point, or had left unfinished.
-func (r resolver) halfRestoredAt(ctx context.Context, point location.LogPoint) ([]string, error) {
-	since := r.cp.TakenAt.Time
+func (r Resolver) halfRestoredAt(ctx context.Context, point location.LogPoint) ([]string, error) {
+	since := r.Checkpoint.TakenAt.Time
 	at := r.lastTimeOfState(point)
 
 	var names []string
-	for _, write := range r.lock.Writes {
+	for _, write := range r.Lock.Writes {
 		if write.ControlPlane != "" {
 			names = append(names, write.ControlPlane)
 		}
@@ -192,8 +196,9 @@ func (r resolver) halfRestoredAt(ctx context.Context, point location.LogPoint) (
 
 	// A restore of all control planes is recorded without a name, so the names come from Kamaji.
 	const allControlPlanes = ""
-	if r.lock.HalfWritten(allControlPlanes, since, at) {
-		_, controlPlanes, err := r.Finder().ControlPlanes(ctx, r.cp.Job.Namespace, r.cp.Application)
+	if r.Lock.HalfWritten(allControlPlanes, since, at) {
+		finder := &kamaji.Finder{Reader: r.Reader}
+		_, controlPlanes, err := finder.ControlPlanes(ctx, r.Checkpoint.Job.Namespace, r.Checkpoint.Application)
 		if err != nil {
 			return nil, err
 		}
@@ -204,14 +209,14 @@ func (r resolver) halfRestoredAt(ctx context.Context, point location.LogPoint) (
 
 	// The option controlPlaneUID means that a tenant restores its own Kubernetes application. That tenant must not
 	// learn the names of other control planes.
-	if r.cp.ControlPlaneUID != "" {
-		names = []string{r.cp.ControlPlane}
+	if r.Checkpoint.ControlPlaneUID != "" {
+		names = []string{r.Checkpoint.ControlPlane}
 	}
 
 	slices.Sort(names)
 	var halfRestored []string
 	for _, name := range slices.Compact(names) {
-		if r.lock.HalfWritten(name, since, at) {
+		if r.Lock.HalfWritten(name, since, at) {
 			halfRestored = append(halfRestored, name)
 		}
 	}
@@ -222,12 +227,12 @@ func (r resolver) halfRestoredAt(ctx context.Context, point location.LogPoint) (
 //
 // That is usually the time of the point, when the writer received the revision. The exception is a target revision that
 // is the last in the log. Its state lasted until the time in the log's head, just as for the target "latest".
-func (r resolver) lastTimeOfState(point location.LogPoint) time.Time {
+func (r Resolver) lastTimeOfState(point location.LogPoint) time.Time {
 	head := r.headOf(point.LogID)
 	if head == nil {
 		return point.Time
 	}
-	targetIsLastRevision := r.target.Revision > 0 && r.target.Revision >= head.Stored
+	targetIsLastRevision := r.Target.Revision > 0 && r.Target.Revision >= head.Stored
 	if targetIsLastRevision && head.Through.After(point.Time) {
 		return head.Through
 	}

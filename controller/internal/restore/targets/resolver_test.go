@@ -1,4 +1,4 @@
-package steps
+package targets
 
 import (
 	"testing"
@@ -25,12 +25,12 @@ func TestSearchOfAnApplicationSkipsSnapshotsFromDuringAMigration(t *testing.T) {
 		b.Spec.DriverMetadata = map[string]string{backupsv1alpha1.MetadataControlPlanes: backupstrategy.EncodeControlPlanes(listed)}
 		builder.WithObjects(b)
 	}
-	r := resolver{Tools: &Tools{}, backupName: "newest"}
+	r := Resolver{BackupName: "newest"}
 	r.Reader = builder.Build()
-	r.cp.Job.Namespace = "a"
-	r.cp.Application = "etcd"
-	r.cp.Lineage = lineage.Unknown
-	r.cp.ControlPlaneUID = "prod"
+	r.Checkpoint.Job.Namespace = "a"
+	r.Checkpoint.Application = "etcd"
+	r.Checkpoint.Lineage = lineage.Unknown
+	r.Checkpoint.ControlPlaneUID = "prod"
 
 	backups, err := r.listBackups(t.Context())
 	require.NoError(t, err)

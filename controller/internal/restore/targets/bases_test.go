@@ -1,4 +1,4 @@
-package steps
+package targets
 
 import (
 	"testing"
@@ -61,10 +61,10 @@ func TestARefusalSuggestsTheBaseThatThePluginWouldChoose(t *testing.T) {
 		}
 		r := newResolverCase()
 		r.Reader = fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(good, half).Build()
-		r.target = changelog.Target{Revision: 90}
+		r.Target = changelog.Target{Revision: 90}
 		r.err = c.refusal
 
-		_, err := r.resolve(t.Context())
+		_, err := r.Resolve(t.Context())
 		require.ErrorContains(t, err, `Backup "`+c.want+`" reaches the target`, name)
 	}
 }

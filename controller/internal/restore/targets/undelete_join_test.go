@@ -1,4 +1,4 @@
-package steps
+package targets
 
 import (
 	"context"
@@ -28,7 +28,6 @@ func (noKeys) Range(_, _ []byte) iter.Seq2[keyspace.Entry, error] {
 // fakeSplitLog is a change log with two bases. The newer base was taken between the deletions of the ConfigMaps first
 // and second, at revisions 11 and 13. A source has the name of its Backup as its key.
 type fakeSplitLog struct {
-	Sources
 	// pause is the time between the newer base and each of the deletions.
 	pause time.Duration
 	// slowSnapshot gives the first deletion the revision 13 and the second 14, so that the newer base has neither.
@@ -96,7 +95,7 @@ func (f *fakeSplitLog) search(t *testing.T, name string) (candidate, *checkpoint
 	object, refusal, err := selection.LookUp(wanted, noKeys{}, "/kube/")
 	require.NoError(t, err)
 	require.Nil(t, refusal)
-	s := deletionSearch{resolver: resolver{Tools: &Tools{Sources: f, ChangeLogs: f}}, object: object}
+	s := deletionSearch{Resolver: Resolver{Clients: Clients{SourceOf: f.Source, ChangeLogs: f}}, object: object}
 
 	var candidates []candidate
 	for _, p := range periodsOf(backups, s.windowsOf(backups), now) {

@@ -1,0 +1,54 @@
+// Package targets finds the state that a restore brings back: the point of a recovery target in a change log, or the
+// last state before a deletion. It only reads, and its caller saves the result.
+package targets
+
+import (
+	"context"
+	"time"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
+)
+
+// MaxFlushWait bounds how long a restore waits for a change log to reach its target.
+const MaxFlushWait = 5 * time.Minute
+
+// Update records the chosen state in a checkpoint.
+type Update = func(*checkpoint.Checkpoint)
+
+// Clients are what a Resolver reads from.
+type Clients struct {
+	// Reader lists Backups and control planes.
+	Reader     client.Reader
+	ChangeLogs ChangeLogs
+	// SourceOf returns the S3 object of a Backup. A terminal error says why the object must not be read.
+	SourceOf func(context.Context, *backupsv1alpha1.Backup) (location.Source, error)
+	// KeySync and Members let FindDeletion read snapshots and the running etcd.
+	KeySync *keysync.Runner
+	Members *members.Connector
+}
+
+// ChangeLogs reads the change log of a Backup.
+type ChangeLogs interface {
+	// Resolve verifies the log up to a target, and returns the point that the target stands for. If each is not nil,
+	// Resolve calls it for the revisions that it reads.
+	Resolve(ctx context.Context, namespace string, source location.Source, target changelog.Target,
+		heads verifier.Heads, each func(changelog.Revision) error) (location.LogPoint, error)
+}
+
+// BeganBy returns when the restore began. The result is never too early, so that it covers every write before the
+// restore.
+func BeganBy(cp *checkpoint.Checkpoint) time.Time {
+	if !cp.BeganAt.IsZero() {
+		return cp.BeganAt.Time
+	}
+	// The checkpoints of earlier releases store only whole seconds, so the time is rounded up.
+	return cp.CreatedAt.Truncate(time.Second).Add(time.Second)
+}
