@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/selection"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
 )
 
 const (
@@ -112,7 +112,7 @@ func (s *Syncer) awaitsOwner(value []byte) bool {
 		return false
 	}
 
-	owners, readable := selection.Owners(value)
+	owners, readable := kube.Owners(value)
 	if !readable {
 		return true
 	}

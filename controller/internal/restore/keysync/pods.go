@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/selection"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
 )
 
 // restartPod gives a restored Pod the status of a new Pod, if it has to run again. It edits the change in place, and
@@ -12,7 +12,7 @@ import (
 // adjusted value of a Pod is computed each time and is not kept, because a control plane may have very many Pods.
 func (s *Syncer) restartPod(change *keyspace.Change) (stillDiffers bool, _ error) {
 	_, relativeKey := s.splitKey(change.Key)
-	if change.Verdict == keyspace.Vanishes || !selection.IsPod(relativeKey) {
+	if change.Verdict == keyspace.Vanishes || !kube.IsPod(relativeKey) {
 		return true, nil
 	}
 
@@ -25,7 +25,7 @@ func (s *Syncer) restartPod(change *keyspace.Change) (stillDiffers bool, _ error
 		return false, err
 	}
 
-	adjusted := selection.RestartedPod(snapshotValue, liveValue)
+	adjusted := kube.RestartedPod(snapshotValue, liveValue)
 	change.Then.Value = func() ([]byte, error) { return adjusted, nil }
 	return change.Verdict == keyspace.Appears || !bytes.Equal(adjusted, liveValue), nil
 }

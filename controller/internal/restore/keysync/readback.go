@@ -8,7 +8,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/selection"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
 )
 
 // Running controllers can delete what a restore has just written. So a restore beside running API servers lists its
@@ -93,9 +93,9 @@ func readBack(
 
 		switch {
 		case !exists || replaced:
-			addName(&result.Deleted, selection.Describe(object.Key))
-		case selection.IsTerminating(value):
-			addName(&result.Terminating, selection.Describe(object.Key))
+			addName(&result.Deleted, kube.Describe(object.Key))
+		case kube.IsTerminating(value):
+			addName(&result.Terminating, kube.Describe(object.Key))
 		}
 	}
 	return result, nil

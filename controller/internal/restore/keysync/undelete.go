@@ -10,6 +10,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/selection"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/undelete"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/backoff"
 )
 
@@ -22,10 +23,10 @@ const cacheDelay = 500 * time.Millisecond
 // maxAllocations limits the attempts to allocate the addresses of one Service. After that, the whole write is retried.
 const maxAllocations = 5
 
-// liveKeys presents the running etcd as a selection.Snapshot.
+// liveKeys presents the running etcd as a kube.Snapshot.
 type liveKeys func(from, to []byte) iter.Seq2[keyspace.Entry, error]
 
-// Range implements selection.Snapshot.
+// Range implements kube.Snapshot.
 func (l liveKeys) Range(from, to []byte) iter.Seq2[keyspace.Entry, error] {
 	return l(from, to)
 }
@@ -106,7 +107,7 @@ func (s *Syncer) writeService(ctx context.Context, b *batch, key, value []byte) 
 }
 
 func (s *Syncer) reserveAndWriteService(ctx context.Context, b *batch, key, value []byte) error {
-	reservation, err := s.filter.Reserve(key, value, s.liveKeys(ctx))
+	reservation, err := undelete.Reserve(string(s.prefix), key, value, s.liveKeys(ctx))
 	if err != nil {
 		return err
 	}

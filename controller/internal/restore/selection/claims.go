@@ -3,6 +3,8 @@ package selection
 import (
 	"strconv"
 	"strings"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
 )
 
 // claimDeletionProblem says why Kubernetes deletes a PersistentVolumeClaim after the restore. It returns "" if the
@@ -25,12 +27,12 @@ func (insp *inspection) claimDeletionProblem(
 		}
 	}
 
-	itsClaim := "its claim " + printable(claim.path())
+	itsClaim := "its claim " + kube.Printable(claim.Path())
 	switch {
 	case outcomeAfter == unknown:
 		return "whether " + itsClaim + " is deleted afterwards " +
 			"depends on objects that are encrypted at rest or unreadable", true
-	case claim.on[after].terminating():
+	case claim.on[after].Terminating():
 		return itsClaim + " is being deleted", false
 	case insp.scaleDownOutcome(claim, after) == deleted:
 		return "the restore scales down a StatefulSet whose whenScaled policy deletes " + itsClaim, false
@@ -43,7 +45,7 @@ func (insp *inspection) claimDeletionProblem(
 func (insp *inspection) claimOutcome(claim *comparedKey, s side) outcome {
 	worst := insp.graph.keyOutcome(claim, s)
 
-	namespace := insp.lookUp(namespaces, claim.Namespace)
+	namespace := insp.lookUp(kube.Namespaces, claim.Namespace)
 	if namespace.on[s] != nil {
 		worst = max(worst, insp.graph.keyOutcome(namespace, s))
 	}
@@ -52,18 +54,18 @@ func (insp *inspection) claimOutcome(claim *comparedKey, s side) outcome {
 
 // scaleDownOutcome returns what a StatefulSet does to a claim whose name has the form TEMPLATE-SET-ORDINAL.
 func (insp *inspection) scaleDownOutcome(claim *comparedKey, s side) outcome {
-	lastDash := strings.LastIndexByte(claim.name, '-')
+	lastDash := strings.LastIndexByte(claim.Name, '-')
 	if lastDash < 0 {
 		return stays
 	}
-	ordinal, err := strconv.ParseInt(claim.name[lastDash+1:], 10, 64)
+	ordinal, err := strconv.ParseInt(claim.Name[lastDash+1:], 10, 64)
 	if err != nil {
 		return stays
 	}
 
 	// The names of both the template and the set may contain dashes, so the set's name may start after any dash.
 	worst := stays
-	rest := claim.name[:lastDash]
+	rest := claim.Name[:lastDash]
 	for {
 		_, setName, found := strings.Cut(rest, "-")
 		if !found {
@@ -77,7 +79,7 @@ func (insp *inspection) scaleDownOutcome(claim *comparedKey, s side) outcome {
 // ordinalOutcome returns what a StatefulSet does to the claims of one replica. setPath is the namespace/name of the
 // StatefulSet. The claims count as staying unless the restore writes the StatefulSet or its autoscaler.
 func (insp *inspection) ordinalOutcome(setPath string, ordinal int64, s side) outcome {
-	setKey := insp.lookUp(statefulSets, setPath)
+	setKey := insp.lookUp(kube.StatefulSets, setPath)
 	set := setKey.on[s]
 	if set == nil {
 		return stays
@@ -89,7 +91,7 @@ func (insp *inspection) ordinalOutcome(setPath string, ordinal int64, s side) ou
 		return stays
 	}
 
-	if set.opaque {
+	if set.Opaque {
 		mayShrinkLiveSet := s == after && setKey.on[before] != nil
 		if mayShrinkLiveSet {
 			return unknown
@@ -97,13 +99,13 @@ func (insp *inspection) ordinalOutcome(setPath string, ordinal int64, s side) ou
 		return stays
 	}
 
-	replicas := set.replicas
+	replicas := set.Replicas
 	if autoscaler != nil && autoscaler.on[s] != nil {
-		replicas = min(replicas, autoscaler.on[s].maxReplicas)
+		replicas = min(replicas, autoscaler.on[s].MaxReplicas)
 	}
 
-	hasReplica := ordinal >= set.firstOrdinal && ordinal < set.firstOrdinal+replicas
-	if !hasReplica && set.whenScaled == "Delete" {
+	hasReplica := ordinal >= set.FirstOrdinal && ordinal < set.FirstOrdinal+replicas
+	if !hasReplica && set.WhenScaled == "Delete" {
 		return deleted
 	}
 	return stays

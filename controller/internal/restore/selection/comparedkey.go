@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
 )
 
@@ -18,12 +19,12 @@ const (
 
 // comparedKey is one key of the control plane, with the objects that it holds before and after the restore.
 type comparedKey struct {
-	ref
+	kube.Ref
 	// on has the object on each side, or nil where it does not exist. The sides differ only if the key is written.
-	on [2]*object
+	on [2]*kube.Object
 	// inSnapshot is the snapshot's object, whether it is written or not. To save memory, it is kept only where a check
 	// reads it: see keepsSnapshotObject.
-	inSnapshot *object
+	inSnapshot *kube.Object
 	// key is the full key. It is set only if the restore writes the key, or has withheld it.
 	key string
 
@@ -43,12 +44,12 @@ type comparedKey struct {
 func (c *comparedKey) sameObject() bool {
 	live := c.on[before]
 	result := c.on[after]
-	return live != nil && result != nil && live.uid == result.uid
+	return live != nil && result != nil && live.UID == result.UID
 }
 
 // resumesDeletion reports whether the object is being deleted after the restore, but not before it.
 func (c *comparedKey) resumesDeletion() bool {
-	return c.on[after].terminating() && !c.on[before].terminating()
+	return c.on[after].Terminating() && !c.on[before].Terminating()
 }
 
 // mayRemoveLiveObject reports whether the restore deletes the live object, or may replace it with another one.
@@ -56,7 +57,7 @@ func (c *comparedKey) mayRemoveLiveObject() bool {
 	if !c.written || c.on[before] == nil {
 		return false
 	}
-	return !c.on[after].readable() || !c.sameObject()
+	return !c.on[after].Readable() || !c.sameObject()
 }
 
 // mayRemoveOwner reports whether the dependents of this object may lose it as their owner. The restore may remove the
@@ -69,8 +70,8 @@ func (c *comparedKey) mayRemoveOwner() bool {
 		return true
 	}
 
-	ownersChange := !slices.Equal(c.on[after].owners, c.on[before].owners)
-	return c.on[after].terminating() || ownersChange
+	ownersChange := !slices.Equal(c.on[after].Owners, c.on[before].Owners)
+	return c.on[after].Terminating() || ownersChange
 }
 
 // readKey compares one key, and passes it to the planner. restored says whether the restore would write the key if it
@@ -80,8 +81,8 @@ func (insp *inspection) readKey(change keyspace.Change, restored bool) error {
 	existsNow := change.Verdict != keyspace.Appears
 	existsInSnapshot := change.Verdict != keyspace.Vanishes
 
-	r := refOf(insp.relativeKey(change.Key))
-	c := &comparedKey{ref: r, selected: insp.selects(r), restored: restored}
+	r := kube.RefOf(insp.relativeKey(change.Key))
+	c := &comparedKey{Ref: r, selected: insp.selects(r), restored: restored}
 
 	var liveValue, snapshotValue []byte
 	var err error
@@ -90,7 +91,7 @@ func (insp *inspection) readKey(change keyspace.Change, restored bool) error {
 		if err != nil {
 			return err
 		}
-		c.on[before] = decode(c.Resource, liveValue)
+		c.on[before] = kube.Decode(c.Resource, liveValue)
 	}
 	if existsInSnapshot {
 		snapshotValue, err = change.Then.Value()
@@ -98,7 +99,7 @@ func (insp *inspection) readKey(change keyspace.Change, restored bool) error {
 			return err
 		}
 	}
-	if restored && c.Resource == jobs {
+	if restored && c.Resource == kube.Jobs {
 		snapshotValue = insp.restartDeadline(change.Key, snapshotValue, liveValue)
 	}
 
@@ -116,7 +117,7 @@ func (insp *inspection) readKey(change keyspace.Change, restored bool) error {
 	}
 
 	writesObject := c.written && c.on[after] != nil
-	if writesObject && c.treatment() == resources.Scheduled {
+	if writesObject && c.Treatment() == resources.Scheduled {
 		insp.keepSchedule(c, snapshotValue, liveValue)
 	}
 
@@ -131,7 +132,7 @@ func (insp *inspection) decodeSnapshotValue(c *comparedKey, value []byte) {
 		return
 	}
 
-	decoded := decode(c.Resource, value)
+	decoded := kube.Decode(c.Resource, value)
 	if c.written {
 		c.on[after] = decoded
 	}
@@ -143,10 +144,10 @@ func (insp *inspection) decodeSnapshotValue(c *comparedKey, value []byte) {
 // keepsSnapshotObject reports whether a check reads the snapshot's object of a key, even if the key is not written.
 // That applies to every Namespace, to a differing CRD in a partial restore, and to every difference in an undelete.
 func (insp *inspection) keepsSnapshotObject(c *comparedKey) bool {
-	if c.isNamespace() {
+	if c.IsNamespace() {
 		return true
 	}
-	isDefinitionInPartialRestore := c.Resource == definitions && !insp.whole
+	isDefinitionInPartialRestore := c.Resource == kube.Definitions && !insp.whole
 	needsDifference := isDefinitionInPartialRestore || insp.Undeletes()
 	return c.differs && needsDifference
 }

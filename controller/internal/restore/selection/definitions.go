@@ -10,17 +10,18 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
 )
 
 // checkTerminatingDefinitions refuses to resume the deletion of a CRD, which would delete all current objects of its
 // type.
 func (insp *inspection) checkTerminatingDefinitions() *checkpoint.Refusal {
-	for _, definition := range insp.sortedKeys(definitions) {
+	for _, definition := range insp.sortedKeys(kube.Definitions) {
 		if definition.written && definition.resumesDeletion() {
 			return refuse(backupsv1alpha1.ReasonVolumeAtRisk,
 				"CustomResourceDefinition %s is being deleted in the snapshot, so Kubernetes would delete all "+
 					"objects of that type, and the claims that they own. Restore a time or Backup before %s",
-				printable(definition.name), formatTimestamp(definition.on[after].deletedAt))
+				kube.Printable(definition.Name), formatTimestamp(definition.on[after].DeletedAt))
 		}
 	}
 	return nil
@@ -45,13 +46,13 @@ func (insp *inspection) noteStoredVersion(c *comparedKey) {
 
 	result := c.on[after]
 	stored := storedVersion{resource: c.Resource}
-	if !result.opaque {
-		stored.version = path.Base(result.apiVersion)
+	if !result.Opaque {
+		stored.version = path.Base(result.APIVersion)
 	}
 
 	if insp.storedVersions[stored] == "" {
-		insp.storedVersions[stored] = c.path()
-		insp.memory += entryBytes + maxKey + len(result.apiVersion)
+		insp.storedVersions[stored] = c.Path()
+		insp.memory += entryBytes + kube.MaxKey + len(result.APIVersion)
 	}
 }
 
@@ -59,38 +60,38 @@ func (insp *inspection) noteStoredVersion(c *comparedKey) {
 // object makes every list of its type fail.
 func (insp *inspection) checkStoredVersions() *checkpoint.Refusal {
 	for _, stored := range slices.SortedFunc(maps.Keys(insp.storedVersions), compareStoredVersions) {
-		definition := insp.lookUp(definitions, stored.resource)
-		if !definition.written || !definition.on[after].readable() {
+		definition := insp.lookUp(kube.Definitions, stored.resource)
+		if !definition.written || !definition.on[after].Readable() {
 			continue
 		}
 
 		needed := []string{stored.version}
 		if stored.version == "" && definition.on[before] != nil {
 			// An unreadable object may be stored in any version that its CRD has now.
-			needed = definition.on[before].versions
+			needed = definition.on[before].Versions
 		}
 
 		for _, version := range needed {
-			if version == "" || slices.Contains(definition.on[after].versions, version) {
+			if version == "" || slices.Contains(definition.on[after].Versions, version) {
 				continue
 			}
 			return refuse(backupsv1alpha1.ReasonStoredVersionMissing,
 				"CustomResourceDefinition %s has no version %s in the snapshot, which %s needs, "+
 					"so every list of that type would fail. "+
 					"Add %[1]s to spec.options.onlyResources, or set spec.options.addOnly",
-				printable(stored.resource), printable(version), printable(insp.storedVersions[stored]))
+				kube.Printable(stored.resource), kube.Printable(version), kube.Printable(insp.storedVersions[stored]))
 		}
 	}
 	return nil
 }
 
 // definitionsByKind returns the readable CRDs that exist after the restore.
-func (insp *inspection) definitionsByKind() map[schema.GroupKind]*object {
-	byKind := map[schema.GroupKind]*object{}
-	for name, c := range insp.objects[definitions] {
+func (insp *inspection) definitionsByKind() map[schema.GroupKind]*kube.Object {
+	byKind := map[schema.GroupKind]*kube.Object{}
+	for name, c := range insp.objects[kube.Definitions] {
 		definition := c.on[after]
-		if definition != nil && definition.definedKind != "" {
-			byKind[schema.GroupKind{Group: groupIn(name), Kind: definition.definedKind}] = definition
+		if definition != nil && definition.DefinedKind != "" {
+			byKind[schema.GroupKind{Group: kube.GroupIn(name), Kind: definition.DefinedKind}] = definition
 		}
 	}
 	return byKind

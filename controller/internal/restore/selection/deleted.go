@@ -5,6 +5,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
 )
 
@@ -12,18 +13,16 @@ import (
 type Deleted struct {
 	// controlPlane is a Filter for all keys of the object's control plane.
 	controlPlane *Filter
-	// wanted is the object as the user named it. Its namespace is "default" if the user gave none, even if the object
+	// Wanted is the object as the user named it. Its namespace is "default" if the user gave none, even if the object
 	// is cluster-scoped.
-	wanted ref
+	Wanted kube.Ref
 	// current is the live object that has the wanted name, or nil.
-	current *object
-	// repairs are collected from all change logs in which the object was searched.
-	repairs repairs
+	current *kube.Object
 }
 
 // LookUp resolves the type of an undelete's object with the live CRDs. It refuses the undelete while the deletion is
 // still running. It also refuses an object that exists, except for a Namespace, which may have been recreated empty.
-func LookUp(o checkpoint.Object, live Snapshot, prefix string) (*Deleted, *checkpoint.Refusal, error) {
+func LookUp(o checkpoint.Object, live kube.Snapshot, prefix string) (*Deleted, *checkpoint.Refusal, error) {
 	d, refusal, err := resolveType(o, live, prefix)
 	if err != nil {
 		return nil, nil, err
@@ -46,7 +45,7 @@ func LookUp(o checkpoint.Object, live Snapshot, prefix string) (*Deleted, *check
 		return nil, refusal, nil
 	}
 
-	if d.Exists() && !found.isNamespace() {
+	if d.Exists() && !found.IsNamespace() {
 		return nil, refuseExisting(found, current), nil
 	}
 	return d, nil, nil
@@ -54,7 +53,7 @@ func LookUp(o checkpoint.Object, live Snapshot, prefix string) (*Deleted, *check
 
 // resolveType translates the type that the user wrote, such as "deploy", into a resource. It returns a Deleted or a
 // refusal.
-func resolveType(o checkpoint.Object, snapshot Snapshot, prefix string) (*Deleted, *checkpoint.Refusal, error) {
+func resolveType(o checkpoint.Object, snapshot kube.Snapshot, prefix string) (*Deleted, *checkpoint.Refusal, error) {
 	controlPlane := Whole(prefix)
 
 	// Only the built-in types and the CRDs are searched, not the resources that have keys.
@@ -68,62 +67,68 @@ func resolveType(o checkpoint.Object, snapshot Snapshot, prefix string) (*Delete
 			o.Type), nil
 	}
 	if len(candidates) > 1 {
-		return nil, refuseNotFound("the type %q is ambiguous. Write one of: %s", o.Type, joinNames(candidates)), nil
+		return nil, refuseNotFound("the type %q is ambiguous. Write one of: %s",
+			o.Type, kube.JoinNames(candidates)), nil
 	}
 
 	resource := candidates[0]
-	if !canUndelete(resource) {
+	if !CanUndelete(resource) {
 		return nil, refuseNotFound("%s cannot be undeleted, because Kubernetes manages them", resource), nil
 	}
 
 	place := keyspace.Place{Resource: resource, Namespace: cmp.Or(o.Namespace, "default")}
-	wanted := ref{Place: place, name: o.Name}
-	return &Deleted{controlPlane: controlPlane, wanted: wanted, repairs: newRepairs()}, nil, nil
+	wanted := kube.Ref{Place: place, Name: o.Name}
+	return &Deleted{controlPlane: controlPlane, Wanted: wanted}, nil, nil
 }
 
-// canUndelete is false for the resources whose objects only Kubernetes itself should create.
-func canUndelete(resource string) bool {
-	return resources.TreatmentOf(resource) != resources.LeftAlone && resource != ipAddresses
+// CanUndelete is false for the resources whose objects only Kubernetes itself should create.
+func CanUndelete(resource string) bool {
+	return resources.TreatmentOf(resource) != resources.LeftAlone && resource != kube.IPAddresses
 }
 
-// matches reports whether an object is the wanted one. Like kubectl, it ignores the wanted namespace for a
+// Prefix returns the prefix of the keys of the object's control plane.
+func (d *Deleted) Prefix() string {
+	return d.controlPlane.prefix
+}
+
+// Matches reports whether an object is the wanted one. Like kubectl, it ignores the wanted namespace for a
 // cluster-scoped object.
-func (d *Deleted) matches(r ref) bool {
-	if r.name != d.wanted.name || r.Resource != d.wanted.Resource {
+func (d *Deleted) Matches(r kube.Ref) bool {
+	if r.Name != d.Wanted.Name || r.Resource != d.Wanted.Resource {
 		return false
 	}
-	return r.Namespace == "" || r.Namespace == d.wanted.Namespace
+	return r.Namespace == "" || r.Namespace == d.Wanted.Namespace
 }
 
-// wantsNamespace reports whether the object of the undelete is a Namespace.
-func (d *Deleted) wantsNamespace() bool {
-	return d.wanted.Resource == namespaces
+// WantsNamespace reports whether the object of the undelete is a Namespace.
+func (d *Deleted) WantsNamespace() bool {
+	return d.Wanted.Resource == kube.Namespaces
 }
 
 // findIn returns the wanted object of a snapshot. The object is nil if the snapshot lacks it.
-func (d *Deleted) findIn(snapshot Snapshot) (ref, *object, error) {
+func (d *Deleted) findIn(snapshot kube.Snapshot) (kube.Ref, *kube.Object, error) {
 	for entry, err := range d.controlPlane.keysBelow(snapshot, "") {
 		if err != nil {
-			return ref{}, nil, err
+			return kube.Ref{}, nil, err
 		}
 
-		r := refOf(d.controlPlane.relativeKey(entry.Key))
-		if !d.matches(r) {
+		r := kube.RefOf(d.controlPlane.relativeKey(entry.Key))
+		if !d.Matches(r) {
 			continue
 		}
 
 		value, err := entry.Value()
 		if err != nil {
-			return ref{}, nil, err
+			return kube.Ref{}, nil, err
 		}
-		return r, decode(r.Resource, value), nil
+		return r, kube.Decode(r.Resource, value), nil
 	}
-	return ref{}, nil, nil
+	return kube.Ref{}, nil, nil
 }
 
 // Exists reports whether an object with the wanted name exists now, and is not being deleted.
 func (d *Deleted) Exists() bool {
-	return d.current != nil && !d.current.terminating()
+	return d.current != nil && !d.current.Terminating()
 }
 
 // Presence is the state of an undelete's object in a snapshot.
@@ -135,18 +140,18 @@ type Presence struct {
 }
 
 // In looks for the object in a snapshot.
-func (d *Deleted) In(snapshot Snapshot) (Presence, error) {
+func (d *Deleted) In(snapshot kube.Snapshot) (Presence, error) {
 	r, inSnapshot, err := d.findIn(snapshot)
 	if err != nil {
 		return Presence{}, err
 	}
-	if inSnapshot == nil || inSnapshot.terminating() {
+	if inSnapshot == nil || inSnapshot.Terminating() {
 		return Presence{}, nil
 	}
 
 	presence := Presence{
 		Intact:  true,
-		Current: d.Exists() && d.current.uid == inSnapshot.uid,
+		Current: d.Exists() && d.current.UID == inSnapshot.UID,
 	}
 	if r.Namespace != "" {
 		refusal, err := d.controlPlane.checkNamespaceInSnapshot(snapshot, r.Namespace)

@@ -7,6 +7,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
 )
 
 // These checks follow syncVolume in Kubernetes' PersistentVolume controller. That controller releases a volume if the
@@ -63,17 +64,17 @@ func (insp *inspection) checkDisks(scope diskScope) *checkpoint.Refusal {
 		reason = backupsv1alpha1.ReasonSelectionUnchecked
 	}
 	refusal := refuse(reason, "the disk of PersistentVolume %s could be lost: %s. %s",
-		printable(first.volume.name), first.problem, remedy)
+		kube.Printable(first.volume.Name), first.problem, remedy)
 
 	var others []string
 	for _, risk := range risks {
-		if risk.volume.name != first.volume.name {
-			others = append(others, risk.volume.name)
+		if risk.volume.Name != first.volume.Name {
+			others = append(others, risk.volume.Name)
 		}
 	}
 	if len(others) > 0 {
 		slices.Sort(others)
-		refusal.Message += ". Also at risk: " + joinNames(slices.Compact(others))
+		refusal.Message += ". Also at risk: " + kube.JoinNames(slices.Compact(others))
 	}
 	return refusal
 }
@@ -82,16 +83,16 @@ func (insp *inspection) checkDisks(scope diskScope) *checkpoint.Refusal {
 func (insp *inspection) findDiskRisks(scope diskScope) []*diskRisk {
 	var risks []*diskRisk
 	var firstOpaqueVolume *comparedKey
-	for _, volume := range insp.sortedKeys(volumes) {
+	for _, volume := range insp.sortedKeys(kube.Volumes) {
 		if risk := insp.volumeRisk(volume); insp.isInScope(risk, scope) {
 			risks = append(risks, risk)
 		}
-		if firstOpaqueVolume == nil && volume.on[after].unreadable() {
+		if firstOpaqueVolume == nil && volume.on[after].Unreadable() {
 			firstOpaqueVolume = volume
 		}
 	}
 
-	for _, claim := range insp.sortedKeys(claims) {
+	for _, claim := range insp.sortedKeys(kube.Claims) {
 		if risk := insp.claimRisk(claim, firstOpaqueVolume); insp.isInScope(risk, scope) {
 			risks = append(risks, risk)
 		}
@@ -116,7 +117,7 @@ func (insp *inspection) hasLastingDisk(volume *comparedKey) bool {
 	if live == nil {
 		return false
 	}
-	if !live.losesDiskWithClaim() {
+	if !live.LosesDiskWithClaim() {
 		return true
 	}
 	if insp.isReclaimed(volume, before) {
@@ -125,22 +126,9 @@ func (insp *inspection) hasLastingDisk(volume *comparedKey) bool {
 	return insp.claimOutcome(insp.claimOf(volume, before), before) != deleted
 }
 
-// hasDestructivePolicy reports whether a volume exists, and its disk is deleted or erased once it is released.
-func (o *object) hasDestructivePolicy() bool {
-	if o == nil {
-		return false
-	}
-	return o.reclaimPolicy == "Delete" || o.reclaimPolicy == "Recycle"
-}
-
-// losesDiskWithClaim reports whether a volume has been bound to a claim, and loses its disk once that claim is gone.
-func (o *object) losesDiskWithClaim() bool {
-	return o.hasDestructivePolicy() && o.claimUID != ""
-}
-
 // claimOf returns the key of the claim that a volume refers to on a side. That claim may exist on neither side.
 func (insp *inspection) claimOf(volume *comparedKey, s side) *comparedKey {
-	return insp.lookUp(claims, volume.on[s].claim)
+	return insp.lookUp(kube.Claims, volume.on[s].Claim)
 }
 
 // isHeldByClaim reports whether a volume's claim keeps the volume from being released. An unreadable claim is assumed
@@ -150,22 +138,22 @@ func (insp *inspection) isHeldByClaim(volume *comparedKey, s side) bool {
 	if claim == nil {
 		return false
 	}
-	if claim.opaque {
+	if claim.Opaque {
 		return true
 	}
 
-	isReferencedClaim := claim.uid == volume.on[s].claimUID
-	boundToOtherVolume := claim.volumeName != "" && claim.volumeName != volume.name
+	isReferencedClaim := claim.UID == volume.on[s].ClaimUID
+	boundToOtherVolume := claim.VolumeName != "" && claim.VolumeName != volume.Name
 	return isReferencedClaim && !boundToOtherVolume
 }
 
 // isReclaimed reports whether Kubernetes destroys a volume's disk, or may already have begun to.
 func (insp *inspection) isReclaimed(volume *comparedKey, s side) bool {
 	state := volume.on[s]
-	if !state.losesDiskWithClaim() {
+	if !state.LosesDiskWithClaim() {
 		return false
 	}
-	alreadyReleased := state.phase == "Released" || state.phase == "Failed"
+	alreadyReleased := state.Phase == "Released" || state.Phase == "Failed"
 	return alreadyReleased || !insp.isHeldByClaim(volume, s)
 }
 
@@ -174,7 +162,7 @@ func (insp *inspection) volumeRisk(volume *comparedKey) *diskRisk {
 	live := volume.on[before]
 	result := volume.on[after]
 
-	unreadable := live.unreadable() || result.unreadable()
+	unreadable := live.Unreadable() || result.Unreadable()
 	if volume.written && unreadable {
 		return &diskRisk{
 			volume:    volume,
@@ -184,7 +172,7 @@ func (insp *inspection) volumeRisk(volume *comparedKey) *diskRisk {
 		}
 	}
 
-	removesBoundVolume := volume.mayRemoveLiveObject() && live.claimUID != ""
+	removesBoundVolume := volume.mayRemoveLiveObject() && live.ClaimUID != ""
 	if removesBoundVolume && !insp.whole {
 		return &diskRisk{
 			volume:  volume,
@@ -193,7 +181,7 @@ func (insp *inspection) volumeRisk(volume *comparedKey) *diskRisk {
 		}
 	}
 
-	if !result.losesDiskWithClaim() {
+	if !result.LosesDiskWithClaim() {
 		return nil
 	}
 	problem, uncertain := insp.releaseProblem(volume, insp.claimOf(volume, after))
@@ -212,7 +200,7 @@ func (insp *inspection) volumeRisk(volume *comparedKey) *diskRisk {
 func reclaimRisk(volume *comparedKey, problem string, uncertain bool) *diskRisk {
 	return &diskRisk{
 		volume:    volume,
-		problem:   fmt.Sprintf("its reclaim policy is %s, and %s", volume.on[after].reclaimPolicy, problem),
+		problem:   fmt.Sprintf("its reclaim policy is %s, and %s", volume.on[after].ReclaimPolicy, problem),
 		remedy:    retainRemedy,
 		uncertain: uncertain,
 	}
@@ -231,8 +219,8 @@ func (insp *inspection) releaseProblem(volume, claim *comparedKey) (problem stri
 		return insp.claimDeletionProblem(claim, bindingRestored)
 	}
 
-	itsClaim := "its claim " + printable(volume.on[after].claim)
-	if claim.on[before].unreadable() || claim.on[after].unreadable() {
+	itsClaim := "its claim " + kube.Printable(volume.on[after].Claim)
+	if claim.on[before].Unreadable() || claim.on[after].Unreadable() {
 		return itsClaim + " is encrypted at rest or unreadable", true
 	}
 
@@ -246,7 +234,7 @@ func (insp *inspection) releaseProblem(volume, claim *comparedKey) (problem stri
 
 	// No claim holds the volume after the restore. That is not the restore's doing if the volume has already lost the
 	// same claim.
-	if reclaimedNow && volume.on[before].claimUID == volume.on[after].claimUID {
+	if reclaimedNow && volume.on[before].ClaimUID == volume.on[after].ClaimUID {
 		return "", false
 	}
 
@@ -267,7 +255,7 @@ func (insp *inspection) releaseProblem(volume, claim *comparedKey) (problem stri
 // unreadable volume, or nil if there is none.
 func (insp *inspection) claimRisk(claim, opaqueVolume *comparedKey) *diskRisk {
 	liveVolume := insp.volumeOf(claim.on[before], opaqueVolume)
-	if liveVolume.on[after].unreadable() && claim.mayRemoveLiveObject() {
+	if liveVolume.on[after].Unreadable() && claim.mayRemoveLiveObject() {
 		return opaqueVolumeRisk(liveVolume, claim)
 	}
 
@@ -281,12 +269,12 @@ func (insp *inspection) claimRisk(claim, opaqueVolume *comparedKey) *diskRisk {
 	if problem == "" {
 		return nil
 	}
-	if result.opaque {
+	if result.Opaque {
 		return opaqueVolumeRisk(volume, claim)
 	}
 
-	isAvailable := result.claimUID == ""
-	if isAvailable && result.hasDestructivePolicy() {
+	isAvailable := result.ClaimUID == ""
+	if isAvailable && result.HasDestructivePolicy() {
 		return reclaimRisk(volume, problem, uncertain)
 	}
 	return nil
@@ -294,14 +282,14 @@ func (insp *inspection) claimRisk(claim, opaqueVolume *comparedKey) *diskRisk {
 
 // volumeOf returns the key of the volume that a claim names, or opaqueVolume for an unreadable claim. It returns an
 // empty comparedKey if there is no such volume.
-func (insp *inspection) volumeOf(claim *object, opaqueVolume *comparedKey) *comparedKey {
+func (insp *inspection) volumeOf(claim *kube.Object, opaqueVolume *comparedKey) *comparedKey {
 	if claim == nil {
 		return &comparedKey{}
 	}
-	if claim.opaque {
+	if claim.Opaque {
 		return cmp.Or(opaqueVolume, &comparedKey{})
 	}
-	return insp.lookUp(volumes, claim.volumeName)
+	return insp.lookUp(kube.Volumes, claim.VolumeName)
 }
 
 // opaqueVolumeRisk describes the risk that the restore deletes the claim of an unreadable volume.
@@ -309,7 +297,7 @@ func opaqueVolumeRisk(volume, claim *comparedKey) *diskRisk {
 	return &diskRisk{
 		volume: volume,
 		problem: "it is encrypted at rest or unreadable, and the restore may delete its claim " +
-			printable(claim.path()),
+			kube.Printable(claim.Path()),
 		remedy: "Set spec.options.addOnly, list other types in spec.options.onlyResources, " +
 			"or restore the whole control plane",
 		uncertain: true,

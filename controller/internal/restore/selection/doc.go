@@ -5,17 +5,13 @@
 //	filter.Writes(change)                                       // for each key that differs
 //	findings, err := filter.Inspect(snapshot, live, writes)     // reads both sides once
 //
-// An undelete has to find its snapshot first. LookUp resolves the deleted object, a History follows that object
-// through a change log, and the resulting Deletion says which revision to restore.
+// An undelete has to find its snapshot first. LookUp resolves the deleted object and checks that it can be undeleted.
+// Package undelete then finds its deletion in a change log.
 //
-// The package uses these terms:
+// The package uses the terms of package kube, and these:
 //
 //   - A whole restore covers all keys of a control plane. A partial restore covers a selection of them. An undelete is
 //     a partial restore that creates one deleted object, together with its contents or dependents.
 //   - The live object is the one in the running etcd. The result is the object that a key holds after the restore.
-//   - A claim is a PersistentVolumeClaim, a volume is a PersistentVolume, and a disk is the storage behind a volume.
-//     A definition is a CustomResourceDefinition (CRD).
-//   - An object is terminating if it has a deletionTimestamp.
-//   - An object is opaque, or unreadable, if it is encrypted at rest or cannot be decoded. Only its key is known.
 //   - A difference is withheld if it is selected, but the inspection decides that it must not be written.
 package selection

@@ -3,6 +3,8 @@ package selection
 import (
 	"slices"
 	"strings"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
 )
 
 // doomedVolume is a PersistentVolume whose disk Kubernetes is going to delete or erase, whatever the restore does.
@@ -11,7 +13,7 @@ type doomedVolume struct {
 	// claim is the namespace/name of the volume's claim.
 	claim string
 	// causes are the terminating objects that lead to the loss: the claim itself, or its direct or indirect owners.
-	causes []ref
+	causes []kube.Ref
 	// untraced is true if the claim or one of those owners is gone, so that another deletion may be the cause.
 	untraced bool
 }
@@ -19,13 +21,13 @@ type doomedVolume struct {
 // doomedVolumes returns the live volumes whose claims are deleted, or are about to be. A released volume counts too,
 // because its disk may still be waiting to be detached.
 func (insp *inspection) doomedVolumes() []doomedVolume {
-	terminating := map[*graphNode]ref{}
+	terminating := map[*graphNode]kube.Ref{}
 	for id, r := range insp.terminatingNow {
 		terminating[insp.graph.find(before, id)] = r
 	}
 
 	var doomed []doomedVolume
-	for _, volume := range insp.sortedKeys(volumes) {
+	for _, volume := range insp.sortedKeys(kube.Volumes) {
 		if volume.on[before] != nil && !insp.hasLastingDisk(volume) {
 			doomed = append(doomed, insp.traceDoomedVolume(volume, terminating))
 		}
@@ -34,8 +36,8 @@ func (insp *inspection) doomedVolumes() []doomedVolume {
 }
 
 // traceDoomedVolume finds the terminating objects whose deletion leads to the loss of a volume's disk.
-func (insp *inspection) traceDoomedVolume(volume *comparedKey, terminating map[*graphNode]ref) doomedVolume {
-	doomed := doomedVolume{name: volume.name, claim: volume.on[before].claim}
+func (insp *inspection) traceDoomedVolume(volume *comparedKey, terminating map[*graphNode]kube.Ref) doomedVolume {
+	doomed := doomedVolume{name: volume.Name, claim: volume.on[before].Claim}
 	if !insp.isHeldByClaim(volume, before) {
 		doomed.untraced = true
 		return doomed
@@ -77,20 +79,20 @@ func (g *ownerGraph) withOwners(n *graphNode) (all []*graphNode, complete bool) 
 }
 
 // reachedBy reports whether the deletion of an object also deletes the volume's claim.
-func (v doomedVolume) reachedBy(deleting ref) bool {
+func (v doomedVolume) reachedBy(deleting kube.Ref) bool {
 	for _, cause := range v.causes {
-		deletingDefinesCause := deleting.Resource == definitions && cause.Resource == deleting.name
+		deletingDefinesCause := deleting.Resource == kube.Definitions && cause.Resource == deleting.Name
 		if cause == deleting || deletingDefinesCause {
 			return true
 		}
 	}
 
-	namespace := deleting.homeNamespace()
+	namespace := deleting.HomeNamespace()
 	claimInSameNamespace := strings.HasPrefix(v.claim, namespace+"/")
-	if deleting.isNamespace() {
+	if deleting.IsNamespace() {
 		return claimInSameNamespace
 	}
-	if deleting.Resource == claims || !v.untraced {
+	if deleting.Resource == kube.Claims || !v.untraced {
 		return false
 	}
 

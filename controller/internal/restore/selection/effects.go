@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -72,7 +73,7 @@ func (insp *inspection) warn(warning string, c *comparedKey) {
 	}
 	e.count++
 
-	name := printable(c.String())
+	name := kube.Printable(c.String())
 	if e.nameBytes+len(name) <= maxListedBytes {
 		e.names = append(e.names, name)
 		e.nameBytes += len(name)
@@ -83,7 +84,7 @@ func (insp *inspection) warn(warning string, c *comparedKey) {
 // incomplete, unless controllers generate such objects anyway.
 func (insp *inspection) warnNotReturning(warning string, c *comparedKey) {
 	insp.warn(warning, c)
-	if !isGenerated(c.Resource) {
+	if !kube.IsGenerated(c.Resource) {
 		insp.remainder.Incomplete = true
 	}
 }
@@ -95,23 +96,23 @@ func (insp *inspection) noteEffects(c *comparedKey) {
 	removesLiveObject := live != nil && !c.sameObject()
 	createsObject := result != nil && !c.sameObject()
 
-	skipsFinalizers := removesLiveObject && live.hasFinalizers
-	if skipsFinalizers && c.Resource != pods {
+	skipsFinalizers := removesLiveObject && live.HasFinalizers
+	if skipsFinalizers && c.Resource != kube.Pods {
 		insp.warn(warnFinalizers, c)
 	}
-	if createsObject && result.isLoadBalancer {
+	if createsObject && result.IsLoadBalancer {
 		insp.warn(warnLoadBalancer, c)
 	}
 
 	// The search for a deletion cannot see Helm's mark in an encrypted record, so it may choose or suggest a state in
 	// which the uninstall had begun.
-	createsEncryptedRelease := createsObject && result.opaque && isHelmRelease(c.ref)
+	createsEncryptedRelease := createsObject && result.Opaque && kube.IsHelmRelease(c.Ref)
 	if createsEncryptedRelease && !insp.whole {
 		insp.warn(warnHelmStatus, c)
 	}
 
 	if c.resumesDeletion() {
-		deletesOtherObjects := c.isNamespace() || c.Resource == definitions
+		deletesOtherObjects := c.IsNamespace() || c.Resource == kube.Definitions
 		if !insp.whole {
 			insp.warn(warnTerminating, c)
 		} else if deletesOtherObjects {
@@ -119,13 +120,13 @@ func (insp *inspection) noteEffects(c *comparedKey) {
 		}
 	}
 
-	writesUnfinishedJob := c.Resource == jobs && result != nil && !result.finished
+	writesUnfinishedJob := c.Resource == kube.Jobs && result != nil && !result.Finished
 	switch {
 	case c.Resource == "volumeattachments":
 		insp.warn(warnAttached, c)
 	case writesUnfinishedJob:
 		insp.warn(warnJobs, c)
-	case createsObject && c.treatment() == resources.Warned:
+	case createsObject && c.Treatment() == resources.Warned:
 		insp.warn(warnRecreated, c)
 	}
 }

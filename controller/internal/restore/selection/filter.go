@@ -4,19 +4,10 @@ import (
 	"bytes"
 	"iter"
 	"slices"
-	"strings"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
 )
-
-// allocatorsPath holds the bitmaps of allocated Service IPs and node ports. API servers rebuild these bitmaps from the
-// Services, so a partial restore does not copy them from the snapshot.
-const allocatorsPath = "ranges/"
-
-// Snapshot gives access to the sorted keys of a snapshot, or of the running etcd.
-type Snapshot interface {
-	Range(from, to []byte) iter.Seq2[keyspace.Entry, error]
-}
 
 // Filter decides which differences a partial restore writes.
 type Filter struct {
@@ -41,10 +32,10 @@ type Filter struct {
 	methodReplace bool
 
 	// undeleted is the object that an undelete names. It is nil for other restores.
-	undeleted *ref
+	undeleted *kube.Ref
 	// dependents are the objects that return with the undeleted object because it owns them, directly or indirectly.
 	// The set is empty for a Namespace, whose contents are selected by their namespace.
-	dependents map[ref]bool
+	dependents map[kube.Ref]bool
 }
 
 // Whole returns the Filter that inspects the restore of a whole control plane.
@@ -66,17 +57,17 @@ func (f *Filter) Writes(change keyspace.Change) bool {
 		return false
 	}
 
-	r := refOf(key)
+	r := kube.RefOf(key)
 	switch {
 	case f.selects(r):
 		return true
-	case r.Resource == volumes && slices.Contains(f.resources, volumes):
+	case r.Resource == kube.Volumes && slices.Contains(f.resources, kube.Volumes):
 		return f.writesVolume(change)
-	case r.Resource == ipAddresses && !f.Undeletes():
+	case r.Resource == kube.IPAddresses && !f.Undeletes():
 		// An undelete copies no IPAddresses. It allocates new ones when it writes their Service.
 		return f.writesIPAddress(change)
 	default:
-		isNeededNamespace := r.isNamespace() && f.neededNamespaces[r.name]
+		isNeededNamespace := r.IsNamespace() && f.neededNamespaces[r.Name]
 		return isNeededNamespace && creates
 	}
 }
@@ -99,7 +90,7 @@ func (f *Filter) writesVolume(change keyspace.Change) bool {
 	if !ok {
 		return false
 	}
-	return liveClaim == noClaim || f.selectsClaim(liveClaim)
+	return liveClaim == kube.NoClaim || f.selectsClaim(liveClaim)
 }
 
 // selectsClaimOf reports whether a stored volume refers to a claim in a selected namespace.
@@ -110,7 +101,7 @@ func (f *Filter) selectsClaimOf(volume keyspace.Entry) bool {
 
 // selectsClaim reports whether the options name the namespace of a claim, which is given as namespace/name.
 func (f *Filter) selectsClaim(claim string) bool {
-	return slices.Contains(f.namespaces, namespaceOfClaim(claim))
+	return slices.Contains(f.namespaces, kube.NamespaceOfClaim(claim))
 }
 
 // readClaimOf returns the namespace/name of a stored volume's claim. It returns false if reading the value fails.
@@ -119,13 +110,7 @@ func readClaimOf(volume keyspace.Entry) (claim string, ok bool) {
 	if err != nil {
 		return "", false
 	}
-	return decode(volumes, value).claim, true
-}
-
-// namespaceOfClaim returns the first part of namespace/name.
-func namespaceOfClaim(claim string) string {
-	namespace, _, _ := strings.Cut(claim, "/")
-	return namespace
+	return kube.Decode(kube.Volumes, value).Claim, true
 }
 
 // writesIPAddress reports whether an IPAddress belongs to a selected Service, in both the snapshot and the running
@@ -151,28 +136,28 @@ func (f *Filter) selectsServiceOf(address keyspace.Entry) bool {
 	if err != nil {
 		return false
 	}
-	parent := decode(ipAddresses, value).parent
-	return parent.Resource == services && f.selects(ref{Place: parent})
+	parent := kube.Decode(kube.IPAddresses, value).Parent
+	return parent.Resource == kube.Services && f.selects(kube.Ref{Place: parent})
 }
 
 // selects reports whether an object is in the selection. Writes adds the objects that the selected ones need.
-func (f *Filter) selects(r ref) bool {
-	if f.Undeletes() && !f.undeleted.isNamespace() {
+func (f *Filter) selects(r kube.Ref) bool {
+	if f.Undeletes() && !f.undeleted.IsNamespace() {
 		return f.isUndeleted(r) || f.dependents[r] || f.definedByUndeleted(r)
 	}
 
-	isClusterScoped := r.homeNamespace() == ""
+	isClusterScoped := r.HomeNamespace() == ""
 	if isClusterScoped && slices.Contains(f.clusterScoped, r.Resource) {
 		return true
 	}
 	return f.selectsNamespaceOf(r) && f.selectsResourceOf(r)
 }
 
-func (f *Filter) selectsNamespaceOf(r ref) bool {
-	return len(f.namespaces) == 0 || slices.Contains(f.namespaces, r.homeNamespace())
+func (f *Filter) selectsNamespaceOf(r kube.Ref) bool {
+	return len(f.namespaces) == 0 || slices.Contains(f.namespaces, r.HomeNamespace())
 }
 
-func (f *Filter) selectsResourceOf(r ref) bool {
+func (f *Filter) selectsResourceOf(r kube.Ref) bool {
 	return len(f.resources) == 0 || slices.Contains(f.resources, r.Resource)
 }
 
@@ -181,15 +166,12 @@ func (f *Filter) relativeKey(key []byte) []byte {
 	return key[len(f.prefix):]
 }
 
-// keysBelow yields the control plane's keys below a path. The path is empty or ends with a slash.
-func (f *Filter) keysBelow(snapshot Snapshot, path string) iter.Seq2[keyspace.Entry, error] {
-	from := f.prefix + path
-	// The character 0 follows the slash in ASCII, so this is the first key that is not below the path.
-	to := strings.TrimSuffix(from, "/") + "0"
-	return snapshot.Range([]byte(from), []byte(to))
+// KeysBelow yields the control plane's keys below a path. The path is empty or ends with a slash.
+func (f *Filter) keysBelow(snapshot kube.Snapshot, path string) iter.Seq2[keyspace.Entry, error] {
+	return kube.KeysBelow(snapshot, f.prefix+path)
 }
 
 // isAllocatorKey reports whether a relative key holds a bitmap of allocated addresses.
 func isAllocatorKey(key []byte) bool {
-	return bytes.HasPrefix(key, []byte(allocatorsPath))
+	return bytes.HasPrefix(key, []byte(kube.AllocatorsPath))
 }

@@ -1,28 +1,26 @@
 package selection
 
 import (
-	"bytes"
 	"fmt"
-	"runtime"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
+	. "github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube/kubetest"
 )
 
 func TestOnlyTheSelectionIsWritten(t *testing.T) {
-	then := encode(t, false, objects{
-		namespace("shop"), namespace("shop2"), namespace("gone"), namespace("empty"), definition("a.io", "v1"), widget("a.io", "shop/w"),
-		configMap("shop/lost", ""), configMap("shop/edited", "then"), configMap("shop2/lost", ""), configMap("gone/lost", ""),
-		service("shop/web", "10.0.0.1", 0, 0), widget("a.io", "shop"),
+	then := Encode(t, false, Objects{
+		Namespace("shop"), Namespace("shop2"), Namespace("gone"), Namespace("empty"), Definition("a.io", "v1"), Widget("a.io", "shop/w"),
+		ConfigMap("shop/lost", ""), ConfigMap("shop/edited", "then"), ConfigMap("shop2/lost", ""), ConfigMap("gone/lost", ""),
+		Service("shop/web", "10.0.0.1", 0, 0), Widget("a.io", "shop"),
 	})
-	then[prefix+"ranges/servicenodeports"] = []byte("bitmap")
-	now := encode(t, false, objects{
-		namespace("shop").recreated(), namespace("shop2"), definition("a.io", "v1"),
-		configMap("shop/edited", "now"), configMap("shop/new", ""), configMap("shop2/new", ""),
+	then[Prefix+"ranges/servicenodeports"] = []byte("bitmap")
+	now := Encode(t, false, Objects{
+		Namespace("shop").Recreated(), Namespace("shop2"), Definition("a.io", "v1"),
+		ConfigMap("shop/edited", "now"), ConfigMap("shop/new", ""), ConfigMap("shop2/new", ""),
 	})
 	const inShop = "~configmaps/shop/edited +configmaps/shop/lost -configmaps/shop/new"
 	for selected, want := range map[string]string{
@@ -42,43 +40,43 @@ func TestOnlyTheSelectionIsWritten(t *testing.T) {
 }
 
 // writtenBy lists the keys that a selection creates (+), deletes (-) and updates (~).
-func writtenBy(t *testing.T, selected string, then, now keys) string {
+func writtenBy(t *testing.T, selected string, then, now Keys) string {
 	t.Helper()
-	f, refusal, err := Resolve(only(selected), then, prefix)
+	f, refusal, err := Resolve(only(selected), then, Prefix)
 	require.NoError(t, err)
 	require.Nil(t, refusal, selected)
 	var written []string
 	for c, err := range keyspace.Compare(then.Range(nil, nil), now.Range(nil, nil), keyspace.SameValue) {
 		require.NoError(t, err)
 		if f.Writes(c) {
-			written = append(written, fmt.Sprintf("%c%s", "+-~"[c.Verdict], c.Key[len(prefix):]))
+			written = append(written, fmt.Sprintf("%c%s", "+-~"[c.Verdict], c.Key[len(Prefix):]))
 		}
 	}
 	return strings.Join(written, " ")
 }
 
 func TestAnIPAddressIsRestoredWithItsService(t *testing.T) {
-	same := objects{namespace("shop"), configMap("shop/a", ""), service("shop/web", "10.0.0.1", 0, 0)}
-	then := append(objects{
-		ipAddress("lost", "", "shop"), ipAddress("reused", "", "shop"), ipAddress("taken", "", "shop"), ipAddress("moved", "", "blog"),
-		ipAddress("theirs", "", "blog"), ipAddress("custom", "a.io", "shop"), ipAddress("hidden", "", "shop").encrypted(),
+	same := Objects{Namespace("shop"), ConfigMap("shop/a", ""), Service("shop/web", "10.0.0.1", 0, 0)}
+	then := append(Objects{
+		IPAddress("lost", "", "shop"), IPAddress("reused", "", "shop"), IPAddress("taken", "", "shop"), IPAddress("moved", "", "blog"),
+		IPAddress("theirs", "", "blog"), IPAddress("custom", "a.io", "shop"), IPAddress("hidden", "", "shop").Encrypted(),
 	}, same...)
-	now := append(objects{
-		ipAddress("newer", "", "shop"), ipAddress("reused", "", "shop").recreated(), ipAddress("taken", "", "blog"),
-		ipAddress("moved", "", "shop"), ipAddress("newer-theirs", "", "blog"),
+	now := append(Objects{
+		IPAddress("newer", "", "shop"), IPAddress("reused", "", "shop").Recreated(), IPAddress("taken", "", "blog"),
+		IPAddress("moved", "", "shop"), IPAddress("newer-theirs", "", "blog"),
 	}, same...)
 	const inShop = "+ipaddresses/lost -ipaddresses/newer ~ipaddresses/reused"
 	for selected, want := range map[string]string{"shop": inShop, "shop svc": inShop, "shop - add": "+ipaddresses/lost", "shop cm": ""} {
 		for _, asJSON := range []bool{false, true} {
-			require.Equal(t, want, writtenBy(t, selected, encode(t, asJSON, then), encode(t, asJSON, now)), selected)
+			require.Equal(t, want, writtenBy(t, selected, Encode(t, asJSON, then), Encode(t, asJSON, now)), selected)
 		}
 	}
 }
 
 func TestASelectionThatMatchesNothingIsRefused(t *testing.T) {
-	then := objects{
-		namespace("blog"), configMap("shop/a", ""), volume("pv", "", "Retain", "Available"),
-		definition("a.io", "v1"), definition("b.io", "v1"), widget("a.io", "shop/w"),
+	then := Objects{
+		Namespace("blog"), ConfigMap("shop/a", ""), Volume("pv", "", "Retain", "Available"),
+		Definition("a.io", "v1"), Definition("b.io", "v1"), Widget("a.io", "shop/w"),
 	}
 	for selected, want := range map[string]string{
 		"shopp":            `no namespace shopp \(it has shop\).*earlier time or Backup.*history namespace/shopp`,
@@ -107,22 +105,22 @@ func TestTerminatingNamespaces(t *testing.T) {
 		isDeleted  = "^NamespaceTerminating: namespace shop is Terminating now"
 		hidden     = "^SelectionUnchecked: Namespace shop is encrypted"
 	)
-	shop, a, blog, post := namespace("shop"), configMap("shop/a", ""), namespace("blog"), configMap("blog/post", "")
+	shop, a, blog, post := Namespace("shop"), ConfigMap("shop/a", ""), Namespace("blog"), ConfigMap("blog/post", "")
 	for _, c := range []struct {
 		name, selected string
-		then, now      objects
+		then, now      Objects
 		want           string
 	}{
-		{"at the target", "shop", objects{shop.terminating(), a}, nil, wasDeleted},
-		{"at the target, and emptied", "shop cm", objects{shop.terminating()}, nil, wasDeleted},
-		{"at the target, not named", "- cm", objects{shop.terminating(), a}, nil, wasDeleted + ".*list the others"},
-		{"now", "shop", objects{a}, objects{shop.terminating()}, isDeleted},
-		{"now, adding", "shop cm add", objects{a}, objects{shop.terminating()}, isDeleted},
-		{"now, not named", "- - add", objects{a}, objects{shop.terminating()}, isDeleted},
-		{"nothing is written there", "- cm", objects{shop.terminating(), a, blog, post}, objects{shop.terminating(), a}, "^passed"},
-		{"another one", "blog", objects{shop.terminating(), blog, post}, objects{shop.terminating()}, "^passed"},
-		{"encrypted at the target", "shop", objects{shop.encrypted()}, nil, hidden},
-		{"encrypted now", "- cm", objects{a}, objects{shop.encrypted()}, hidden},
+		{"at the target", "shop", Objects{shop.Terminating(), a}, nil, wasDeleted},
+		{"at the target, and emptied", "shop cm", Objects{shop.Terminating()}, nil, wasDeleted},
+		{"at the target, not named", "- cm", Objects{shop.Terminating(), a}, nil, wasDeleted + ".*list the others"},
+		{"now", "shop", Objects{a}, Objects{shop.Terminating()}, isDeleted},
+		{"now, adding", "shop cm add", Objects{a}, Objects{shop.Terminating()}, isDeleted},
+		{"now, not named", "- - add", Objects{a}, Objects{shop.Terminating()}, isDeleted},
+		{"nothing is written there", "- cm", Objects{shop.Terminating(), a, blog, post}, Objects{shop.Terminating(), a}, "^passed"},
+		{"another one", "blog", Objects{shop.Terminating(), blog, post}, Objects{shop.Terminating()}, "^passed"},
+		{"encrypted at the target", "shop", Objects{shop.Encrypted()}, nil, hidden},
+		{"encrypted now", "- cm", Objects{a}, Objects{shop.Encrypted()}, hidden},
 	} {
 		inBothEncodings(t, c.name, c.selected, c.then, c.now, func(t *testing.T, found Findings) {
 			require.Regexp(t, c.want, refusalOf(found))
@@ -131,30 +129,11 @@ func TestTerminatingNamespaces(t *testing.T) {
 }
 
 func TestAControlPlaneBeyondTheMemoryLimitIsRefused(t *testing.T) {
-	all := objects{namespace("shop")}
+	all := Objects{Namespace("shop")}
 	for i := range 1000 {
-		all = append(all, configMap(fmt.Sprint("blog/", i), ""))
+		all = append(all, ConfigMap(fmt.Sprint("blog/", i), ""))
 	}
-	k := encode(t, false, all)
+	k := Encode(t, false, all)
 	require.Equal(t, "passed", refusalOf(run(t, only("shop"), k, k, 1100*nodeBytes)))
 	require.Regexp(t, "^SelectionUnchecked: .*too many objects", refusalOf(run(t, only("shop"), k, k, 900*nodeBytes)))
-}
-
-func TestValuesWithEndlessListsAreNotDecoded(t *testing.T) {
-	nested := func(number protowire.Number, inner []byte) []byte {
-		return protowire.AppendBytes(protowire.AppendTag(nil, number, protowire.BytesType), inner)
-	}
-	metadata := append(nested(5, []byte("uid")), bytes.Repeat(nested(13, nil), 700_000)...)
-	for name, value := range map[string][]byte{
-		"protobuf":  append([]byte("k8s\x00"), nested(2, nested(1, metadata))...),
-		"JSON":      []byte(`{"metadata":{"uid":"uid","ownerReferences":[` + strings.Repeat("{},", 470_000) + `{}]}}`),
-		"truncated": []byte("k8s\x00\x12\x7f"),
-	} {
-		var start, end runtime.MemStats
-		runtime.ReadMemStats(&start)
-		o := decode("pods", value)
-		runtime.ReadMemStats(&end)
-		require.True(t, o.opaque, name)
-		require.Less(t, end.TotalAlloc-start.TotalAlloc, uint64(4<<20), name)
-	}
 }

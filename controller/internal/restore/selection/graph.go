@@ -1,6 +1,10 @@
 package selection
 
-import "hash/maphash"
+import (
+	"hash/maphash"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
+)
 
 // outcome is what Kubernetes' garbage collector and finalizers do to an object. A higher value is worse.
 type outcome uint8
@@ -90,11 +94,11 @@ func (g *ownerGraph) bytes() int {
 	return len(g.nodes)*nodeBytes + len(g.edges)*edgeBytes + g.namesakeBytes
 }
 
-func (g *ownerGraph) idOf(r ref, o *object) nodeID {
-	if o.opaque {
+func (g *ownerGraph) idOf(r kube.Ref, o *kube.Object) nodeID {
+	if o.Opaque {
 		return nodeID(maphash.Comparable(g.seed, r))
 	}
-	return g.idOfUID(o.uid)
+	return g.idOfUID(o.UID)
 }
 
 func (g *ownerGraph) idOfUID(uid string) nodeID {
@@ -102,7 +106,7 @@ func (g *ownerGraph) idOfUID(uid string) nodeID {
 }
 
 // edgeTo returns the edge for an owner reference of an object in a namespace.
-func (g *ownerGraph) edgeTo(namespace string, reference owner) ownerEdge {
+func (g *ownerGraph) edgeTo(namespace string, reference kube.Owner) ownerEdge {
 	return ownerEdge{
 		id:         g.idOfUID(reference.UID),
 		kindHash:   maphash.String(g.seed, reference.Kind),
@@ -118,13 +122,13 @@ func (g *ownerGraph) edgesOf(state nodeState) []ownerEdge {
 // add adds the objects on both sides of a key. They share one node, unless the restore replaces the live object with an
 // object that has another UID.
 func (g *ownerGraph) add(c *comparedKey) {
-	if c.Resource == definitions {
+	if c.Resource == kube.Definitions {
 		g.noteKind(c)
 	}
 
 	var liveState nodeState
 	if live := c.on[before]; live != nil {
-		liveState = g.newState(c.ref, live)
+		liveState = g.newState(c.Ref, live)
 		g.nodeFor(c, live).on[before] = liveState
 	}
 
@@ -136,8 +140,8 @@ func (g *ownerGraph) add(c *comparedKey) {
 	// An unwritten object is the same on both sides, so the sides share their edges.
 	resultState := liveState
 	if c.written {
-		resultState = g.newState(c.ref, result)
-		if result.opaque {
+		resultState = g.newState(c.Ref, result)
+		if result.Opaque {
 			// The written value may have a deletionTimestamp, or owners that are gone.
 			resultState.ownOutcome = unknown
 		}
@@ -147,8 +151,8 @@ func (g *ownerGraph) add(c *comparedKey) {
 
 // nodeFor returns the node of a key's object, and adds that node if it is missing. The pointer is valid until the next
 // node is added.
-func (g *ownerGraph) nodeFor(c *comparedKey, o *object) *graphNode {
-	id := g.idOf(c.ref, o)
+func (g *ownerGraph) nodeFor(c *comparedKey, o *kube.Object) *graphNode {
+	id := g.idOf(c.Ref, o)
 	if i, known := g.index[id]; known {
 		return &g.nodes[i]
 	}
@@ -156,14 +160,14 @@ func (g *ownerGraph) nodeFor(c *comparedKey, o *object) *graphNode {
 	i := len(g.nodes)
 	g.index[id] = i
 	g.nodes = append(g.nodes, graphNode{
-		opaque:   o.opaque,
+		opaque:   o.Opaque,
 		written:  c.written,
 		selected: c.selected,
 		restored: c.restored,
 		diverged: c.differs && !c.written,
 	})
-	if o.opaque {
-		g.addNamesake(c.ref, id)
+	if o.Opaque {
+		g.addNamesake(c.Ref, id)
 	}
 	return &g.nodes[i]
 }
@@ -171,18 +175,18 @@ func (g *ownerGraph) nodeFor(c *comparedKey, o *object) *graphNode {
 // newState adds the edges of an object, and returns the state that refers to them.
 //
 //nolint:gosec // the memory budget keeps the number of edges far below MaxInt32
-func (g *ownerGraph) newState(r ref, o *object) nodeState {
+func (g *ownerGraph) newState(r kube.Ref, o *kube.Object) nodeState {
 	state := nodeState{
 		firstEdge:  int32(len(g.edges)),
-		edgeCount:  int32(len(o.owners)),
+		edgeCount:  int32(len(o.Owners)),
 		ownOutcome: stays,
-		finished:   o.finished,
+		finished:   o.Finished,
 	}
-	if o.terminating() {
+	if o.Terminating() {
 		state.ownOutcome = deleted
 	}
 
-	for _, reference := range o.owners {
+	for _, reference := range o.Owners {
 		g.edges = append(g.edges, g.edgeTo(r.Namespace, reference))
 	}
 	return state
@@ -202,7 +206,7 @@ func (g *ownerGraph) find(s side, id nodeID) *graphNode {
 
 // findKey returns the object that a key holds on a side. The key must have been added, and must hold an object there.
 func (g *ownerGraph) findKey(c *comparedKey, s side) *graphNode {
-	return g.find(s, g.idOf(c.ref, c.on[s]))
+	return g.find(s, g.idOf(c.Ref, c.on[s]))
 }
 
 // findOnBothSides returns the object with a UID if it exists before and after the restore, and otherwise nil.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
 )
 
 // maxMemory limits the bytes that one inspection keeps. That is enough for about 500,000 objects.
@@ -74,7 +75,7 @@ type inspection struct {
 	// storedVersions has the versions in which unwritten custom objects are stored, each with the path of one example.
 	storedVersions map[storedVersion]string
 	// terminatingNow has the objects that are being deleted before the restore.
-	terminatingNow map[nodeID]ref
+	terminatingNow map[nodeID]kube.Ref
 	// undeletedIsTerminating is true if the object of an undelete is still being deleted.
 	undeletedIsTerminating bool
 
@@ -96,12 +97,12 @@ func newInspection(f *Filter) *inspection {
 		Filter: f,
 		graph:  newOwnerGraph(),
 		objects: map[string]map[string]*comparedKey{
-			namespaces:   {},
-			volumes:      {},
-			claims:       {},
-			definitions:  {},
-			services:     {},
-			statefulSets: {},
+			kube.Namespaces:   {},
+			kube.Volumes:      {},
+			kube.Claims:       {},
+			kube.Definitions:  {},
+			kube.Services:     {},
+			kube.StatefulSets: {},
 		},
 		filledNamespaces:   map[string]bool{},
 		reducedNamespaces:  map[string]bool{},
@@ -109,7 +110,7 @@ func newInspection(f *Filter) *inspection {
 		setAutoscalers:     map[string]*comparedKey{},
 		customObjects:      map[string][]nodeID{},
 		storedVersions:     map[storedVersion]string{},
-		terminatingNow:     map[nodeID]ref{},
+		terminatingNow:     map[nodeID]kube.Ref{},
 		effects:            map[string]*effect{},
 		withheldKeys:       map[string]bool{},
 		adjustedValues:     map[string][]byte{},
@@ -203,11 +204,11 @@ func (insp *inspection) keepForLookup(c *comparedKey) {
 		return
 	}
 
-	path := c.path()
+	path := c.Path()
 	byPath[path] = c
-	insp.memory += 2*(entryBytes+len(path)) + c.on[before].size() + c.inSnapshot.size()
+	insp.memory += 2*(entryBytes+len(path)) + c.on[before].Size() + c.inSnapshot.Size()
 	if c.written {
-		insp.memory += c.on[after].size()
+		insp.memory += c.on[after].Size()
 	}
 }
 
@@ -215,20 +216,20 @@ func (insp *inspection) keepForLookup(c *comparedKey) {
 func (insp *inspection) recordResult(c *comparedKey) {
 	result := c.on[after]
 	if c.written {
-		insp.addToSet(insp.filledNamespaces, c.homeNamespace())
-	} else if result.opaque {
+		insp.addToSet(insp.filledNamespaces, c.HomeNamespace())
+	} else if result.Opaque {
 		insp.noteOpaqueObject(c)
 	}
 
-	if result.scaledSetName != "" {
-		insp.setAutoscalers[c.Namespace+"/"+result.scaledSetName] = c
-		insp.memory += entryBytes + 2*result.size()
+	if result.ScaledSetName != "" {
+		insp.setAutoscalers[c.Namespace+"/"+result.ScaledSetName] = c
+		insp.memory += entryBytes + 2*result.Size()
 	}
 
-	if hasGroup(c.Resource) {
+	if kube.HasGroup(c.Resource) {
 		insp.addToSet(insp.nonEmpty, c.Resource)
 		insp.noteStoredVersion(c)
-		insp.customObjects[c.Resource] = append(insp.customObjects[c.Resource], insp.graph.idOf(c.ref, result))
+		insp.customObjects[c.Resource] = append(insp.customObjects[c.Resource], insp.graph.idOf(c.Ref, result))
 		insp.memory += nodeIDBytes
 	}
 
@@ -241,9 +242,9 @@ func (insp *inspection) noteOpaqueObject(c *comparedKey) {
 	ids := insp.opaqueObjects[c.Namespace]
 	if ids == nil {
 		// The name of the namespace is a substring of the object's key, and keeps that whole key in memory.
-		insp.memory += entryBytes + maxKey
+		insp.memory += entryBytes + kube.MaxKey
 	}
-	insp.opaqueObjects[c.Namespace] = append(ids, insp.graph.idOf(c.ref, c.on[after]))
+	insp.opaqueObjects[c.Namespace] = append(ids, insp.graph.idOf(c.Ref, c.on[after]))
 	insp.memory += nodeIDBytes
 }
 
@@ -297,7 +298,7 @@ func (insp *inspection) markOpaqueObjectsUnknown() {
 // markObjectsOfTerminatingDefinitions handles the CRDs that the restore writes with a deletionTimestamp. It marks their
 // objects as deleted, because Kubernetes deletes them with the CRD.
 func (insp *inspection) markObjectsOfTerminatingDefinitions() {
-	for resource, definition := range insp.objects[definitions] {
+	for resource, definition := range insp.objects[kube.Definitions] {
 		if !definition.resumesDeletion() {
 			continue
 		}

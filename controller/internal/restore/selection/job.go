@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
 )
 
 // restartDeadline returns the value to write for a snapshot's Job. Each value is nil if its side lacks the key.
@@ -16,16 +17,10 @@ func (insp *inspection) restartDeadline(key, snapshotValue, liveValue []byte) []
 		return snapshotValue
 	}
 
-	job := bodyOf(snapshotValue)
-	status := job.child(objectStatus)
-	hasDeadline := job.child(objectSpec).hasInteger(jobSpecActiveDeadlineSeconds)
-	hasStarted := status.child(jobStatusStartTime) != nil
-	deadlineRuns := hasDeadline && hasStarted && !decode(jobs, snapshotValue).finished
-	if !deadlineRuns {
+	restarted := kube.WithoutStartTime(snapshotValue)
+	if restarted == nil {
 		return snapshotValue
 	}
-
-	restarted := withBody(snapshotValue, job.with(objectStatus, status.without(jobStatusStartTime)))
 
 	// A Job that still exists keeps its deadline. If an interrupted restore has already recreated the Job, it gets the
 	// same adjusted value again, so that it no longer differs.

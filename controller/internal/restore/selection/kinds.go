@@ -3,6 +3,7 @@ package selection
 import (
 	"hash/maphash"
 
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
 )
 
@@ -24,20 +25,20 @@ func (g *ownerGraph) hashPath(namespace, name string) uint64 {
 	return maphash.Comparable(g.seed, [2]string{namespace, name})
 }
 
-func (g *ownerGraph) addNamesake(r ref, id nodeID) {
-	pathHash := g.hashPath(r.Namespace, r.name)
+func (g *ownerGraph) addNamesake(r kube.Ref, id nodeID) {
+	pathHash := g.hashPath(r.Namespace, r.Name)
 	if len(g.namesakes[pathHash]) >= maxNamesakes {
 		return
 	}
 	g.namesakes[pathHash] = append(g.namesakes[pathHash], namesake{id: id, resource: r.Resource})
-	g.namesakeBytes += entryBytes + len(r.Resource) + len(r.path())
+	g.namesakeBytes += entryBytes + len(r.Resource) + len(r.Path())
 }
 
 // noteKind records the kind that a CRD defines on either side. The name of a CRD is the name of its resource.
 func (g *ownerGraph) noteKind(c *comparedKey) {
 	for _, definition := range c.on {
-		if definition != nil && definition.definedKind != "" {
-			g.customKinds[c.name] = definition.definedKind
+		if definition != nil && definition.DefinedKind != "" {
+			g.customKinds[c.Name] = definition.DefinedKind
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
@@ -26,11 +27,11 @@ type need struct {
 	name     string
 
 	// owner and namespace are set for an owner. They are the reference, and the namespace of the object that has it.
-	owner     owner
+	owner     kube.Owner
 	namespace string
 	// version is set for a CRD. It is the version in which the restored object is stored.
 	version string
-	// claimUID is set for a volume. It identifies the restored claim that names the volume.
+	// ClaimUID is set for a volume. It identifies the restored claim that names the volume.
 	claimUID string
 }
 
@@ -67,16 +68,16 @@ func newNeedsCollector() needsCollector {
 
 // nonEmptyNamespaceEntry returns the entry of a namespace in nonEmpty, which cannot collide with a resource.
 func nonEmptyNamespaceEntry(name string) string {
-	return namespaces + " " + name
+	return kube.Namespaces + " " + name
 }
 
 // addressesOf returns the cluster IPs and node ports of a Service.
-func addressesOf(service *object) []need {
+func addressesOf(service *kube.Object) []need {
 	var addresses []need
-	for _, ip := range service.clusterIPs {
+	for _, ip := range service.ClusterIPs {
 		addresses = append(addresses, need{needType: checkpoint.NeedServiceIP, name: ip})
 	}
-	for _, port := range service.nodePorts {
+	for _, port := range service.NodePorts {
 		addresses = append(addresses, need{needType: checkpoint.NeedNodePort, name: port})
 	}
 	return addresses
@@ -95,24 +96,24 @@ func (insp *inspection) collectNeeds(c *comparedKey) {
 // noteHeldAddresses records the addresses that an unwritten Service occupies.
 func (insp *inspection) noteHeldAddresses(c *comparedKey) {
 	result := c.on[after]
-	if result.opaque && c.Resource == services {
+	if result.Opaque && c.Resource == kube.Services {
 		insp.hasOpaqueServices = true
 	}
 
 	for _, address := range addressesOf(result) {
-		insp.addressHolders[address] = c.path()
-		insp.memory += 2*entryBytes + len(address.name) + len(c.path())
+		insp.addressHolders[address] = c.Path()
+		insp.memory += 2*entryBytes + len(address.name) + len(c.Path())
 	}
 }
 
 // addNeedsOf records everything that a written object refers to.
 func (insp *inspection) addNeedsOf(c *comparedKey) {
 	result := c.on[after]
-	if result.opaque {
+	if result.Opaque {
 		insp.addToSet(insp.uncheckedResources, c.Resource)
 	}
 
-	for _, reference := range result.owners {
+	for _, reference := range result.Owners {
 		insp.addNeed(c, need{
 			needType:  checkpoint.NeedOwner,
 			name:      reference.Kind + " " + reference.Name,
@@ -125,21 +126,21 @@ func (insp *inspection) addNeedsOf(c *comparedKey) {
 		insp.addNeed(c, address)
 	}
 
-	if isCustom(c.Resource) {
-		// For the empty apiVersion of an opaque object, path.Base returns a dot.
-		version := strings.TrimPrefix(path.Base(result.apiVersion), ".")
+	if kube.IsCustom(c.Resource) {
+		// For the empty APIVersion of an opaque object, path.Base returns a dot.
+		version := strings.TrimPrefix(path.Base(result.APIVersion), ".")
 		insp.addNeed(c, need{needType: checkpoint.NeedDefinition, name: c.Resource, version: version})
 	}
 
-	if result.volumeName != "" {
-		insp.addNeed(c, need{needType: checkpoint.NeedVolume, name: result.volumeName, claimUID: result.uid})
+	if result.VolumeName != "" {
+		insp.addNeed(c, need{needType: checkpoint.NeedVolume, name: result.VolumeName, claimUID: result.UID})
 	}
 }
 
 func (insp *inspection) addNeed(c *comparedKey, n need) {
 	name := c.String()
 	if known := insp.needs[n]; known != nil {
-		// One object can have the same need twice, as a Service has with clusterIP and clusterIPs.
+		// One object can have the same need twice, as a Service has with clusterIP and ClusterIPs.
 		if known.first != name {
 			known.others++
 		}
@@ -203,11 +204,11 @@ func compareNeeds(a, b checkpoint.Need) int {
 
 // makePrintable escapes the fields of a need that come from a tenant's objects.
 func makePrintable(n *checkpoint.Need) {
-	n.Name = printable(n.Name)
-	n.UID = printable(n.UID)
-	n.Version = printable(n.Version)
-	n.TakenBy = printable(n.TakenBy)
-	n.NeededBy = printable(n.NeededBy)
+	n.Name = kube.Printable(n.Name)
+	n.UID = kube.Printable(n.UID)
+	n.Version = kube.Printable(n.Version)
+	n.TakenBy = kube.Printable(n.TakenBy)
+	n.NeededBy = kube.Printable(n.NeededBy)
 }
 
 // stateOf returns the state of a need after the restore, or notListed. For NeedTaken, it also names the holder.
@@ -260,14 +261,14 @@ func (insp *inspection) ownerState(n need) string {
 }
 
 func (insp *inspection) definitionState(n need) string {
-	c := insp.lookUp(definitions, n.name)
+	c := insp.lookUp(kube.Definitions, n.name)
 	definition := c.on[after]
 	switch {
 	case definition == nil:
 		return checkpoint.NeedMissing
-	case definition.opaque:
+	case definition.Opaque:
 		return checkpoint.NeedUnknown
-	case definition.terminating():
+	case definition.Terminating():
 		return checkpoint.NeedTerminating
 	}
 	return stateOfPresent(c.selected)
@@ -275,16 +276,16 @@ func (insp *inspection) definitionState(n need) string {
 
 // volumeState follows syncBoundClaim in Kubernetes' PersistentVolume controller.
 func (insp *inspection) volumeState(n need) (state, takenBy string) {
-	c := insp.lookUp(volumes, n.name)
+	c := insp.lookUp(kube.Volumes, n.name)
 	volume := c.on[after]
 	switch {
 	case volume == nil:
 		return checkpoint.NeedMissing, ""
-	case volume.opaque:
+	case volume.Opaque:
 		return checkpoint.NeedUnknown, ""
-	case volume.claim != noClaim && volume.claimUID != n.claimUID:
-		return checkpoint.NeedTaken, "another claim, " + volume.claim
-	case volume.terminating():
+	case volume.Claim != kube.NoClaim && volume.ClaimUID != n.claimUID:
+		return checkpoint.NeedTaken, "another claim, " + volume.Claim
+	case volume.Terminating():
 		return checkpoint.NeedTerminating, ""
 	}
 	return stateOfPresent(c.selected), ""
@@ -359,13 +360,13 @@ func (insp *inspection) needWarnings(all []checkpoint.Need) []string {
 		if isAddress && insp.Undeletes() {
 			format = "other Services now have these addresses, so the restored ones get free ones instead: %s"
 		}
-		warnings = append(warnings, fmt.Sprintf(format, joinNames(unmet)))
+		warnings = append(warnings, fmt.Sprintf(format, kube.JoinNames(unmet)))
 	}
 
 	if len(unknownNeeds) > 0 {
 		warnings = append(warnings, fmt.Sprintf(
 			"objects that are encrypted at rest or unreadable hide whether these are available: %s",
-			joinNames(unknownNeeds)))
+			kube.JoinNames(unknownNeeds)))
 	}
 	return warnings
 }
@@ -377,7 +378,7 @@ func (insp *inspection) sideEffectWarnings() []string {
 	if len(insp.uncheckedResources) > 0 {
 		warnings = append(warnings, fmt.Sprintf(
 			"restored %s are encrypted at rest or unreadable, so their owners and other needs were not checked",
-			joinNames(slices.Sorted(maps.Keys(insp.uncheckedResources)))))
+			kube.JoinNames(slices.Sorted(maps.Keys(insp.uncheckedResources)))))
 	}
 
 	if orphaned := insp.graph.countOrphaned(); orphaned > 0 {
@@ -388,7 +389,7 @@ func (insp *inspection) sideEffectWarnings() []string {
 	if names := insp.deletedWithoutContents(); len(names) > 0 {
 		warnings = append(warnings,
 			"the restore deletes newer Namespaces or CRDs, but not their objects, which stay in etcd: "+
-				joinNames(names)+". Delete them yourself first, or set spec.options.addOnly")
+				kube.JoinNames(names)+". Delete them yourself first, or set spec.options.addOnly")
 	}
 	return warnings
 }
@@ -396,15 +397,15 @@ func (insp *inspection) sideEffectWarnings() []string {
 // deletedWithoutContents names the Namespaces and CRDs that the restore deletes while their objects stay.
 func (insp *inspection) deletedWithoutContents() []string {
 	var names []string
-	for _, c := range slices.Concat(insp.sortedKeys(namespaces), insp.sortedKeys(definitions)) {
-		entry := c.name
-		if c.isNamespace() {
-			entry = nonEmptyNamespaceEntry(c.name)
+	for _, c := range slices.Concat(insp.sortedKeys(kube.Namespaces), insp.sortedKeys(kube.Definitions)) {
+		entry := c.Name
+		if c.IsNamespace() {
+			entry = nonEmptyNamespaceEntry(c.Name)
 		}
 
 		isDeleted := c.written && c.on[after] == nil
 		if isDeleted && insp.nonEmpty[entry] {
-			names = append(names, c.name)
+			names = append(names, c.Name)
 		}
 	}
 	return names

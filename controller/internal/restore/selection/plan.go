@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
 )
 
@@ -65,9 +66,9 @@ func (insp *inspection) plan(c *comparedKey, existsInSnapshot bool) {
 	// Pending keys and their objects count toward maxMemory.
 	insp.memory += 2*entryBytes + 2*len(c.key)
 	for _, o := range c.on {
-		insp.memory += o.size()
-		if o.readable() {
-			insp.pendingByUID[o.uid] = c
+		insp.memory += o.Size()
+		if o.Readable() {
+			insp.pendingByUID[o.UID] = c
 		}
 	}
 }
@@ -77,20 +78,20 @@ func (insp *inspection) noteLiveObject(c *comparedKey, existsInSnapshot bool) {
 	live := c.on[before]
 
 	// A controller can give a new Pod or Job the name of the previous one, as a StatefulSet does.
-	reusesName := c.treatment() == resources.Running && !c.sameObject()
+	reusesName := c.Treatment() == resources.Running && !c.sameObject()
 	isNewer := !existsInSnapshot || reusesName
-	if isNewer && live.controllerUID != "" {
-		insp.replacedFamilies[family{controllerUID: live.controllerUID, resource: c.Resource}] = true
-		insp.memory += entryBytes + len(live.controllerUID)
+	if isNewer && live.ControllerUID != "" {
+		insp.replacedFamilies[family{controllerUID: live.ControllerUID, resource: c.Resource}] = true
+		insp.memory += entryBytes + len(live.ControllerUID)
 	}
 
-	for _, cidr := range live.podCIDRs {
+	for _, cidr := range live.PodCIDRs {
 		insp.addToSet(insp.podCIDRsInUse, cidr)
 	}
 
 	// A live restore never deletes a Node or a CSINode.
-	if !existsInSnapshot && c.treatment() == resources.CreatedOnly {
-		insp.addToSet(insp.staysLive, live.uid)
+	if !existsInSnapshot && c.Treatment() == resources.CreatedOnly {
+		insp.addToSet(insp.staysLive, live.UID)
 	}
 }
 
@@ -99,8 +100,8 @@ func (insp *inspection) mayWithhold(c *comparedKey) bool {
 	if !c.written || insp.methodReplace {
 		return false
 	}
-	hasOwners := c.on[before].hasOwners() || c.on[after].hasOwners()
-	hasSpecialRules := c.treatment() != resources.Restored
+	hasOwners := c.on[before].HasOwners() || c.on[after].HasOwners()
+	hasSpecialRules := c.Treatment() != resources.Restored
 	return hasOwners || hasSpecialRules || insp.mayDoHarm(c)
 }
 
@@ -108,17 +109,17 @@ func (insp *inspection) mayWithhold(c *comparedKey) bool {
 // versions of its CRD. IPAddresses come last, because they depend on all Services.
 func (insp *inspection) decidePending() {
 	for _, c := range insp.pending {
-		if c.Resource == definitions {
+		if c.Resource == kube.Definitions {
 			insp.decide(c, 0)
 		}
 	}
 	for _, c := range insp.pending {
-		if c.Resource != ipAddresses {
+		if c.Resource != kube.IPAddresses {
 			insp.decide(c, 0)
 		}
 	}
 	for _, c := range insp.pending {
-		if c.Resource == ipAddresses {
+		if c.Resource == kube.IPAddresses {
 			insp.decide(c, 0)
 		}
 	}
@@ -141,7 +142,7 @@ func (insp *inspection) decide(c *comparedKey, depth int) {
 	}
 
 	snapshotObject := c.on[after]
-	for _, uid := range slices.Concat(c.on[before].parents(), snapshotObject.parents()) {
+	for _, uid := range slices.Concat(c.on[before].Parents(), snapshotObject.Parents()) {
 		insp.decide(insp.pendingByUID[uid], depth+1)
 	}
 
@@ -159,10 +160,10 @@ func (insp *inspection) withhold(c *comparedKey) {
 	snapshotObject := c.on[after]
 	if !c.sameObject() {
 		if snapshotObject != nil {
-			insp.staysAbsent[snapshotObject.uid] = true
+			insp.staysAbsent[snapshotObject.UID] = true
 		}
 		if live != nil {
-			insp.staysLive[live.uid] = true
+			insp.staysLive[live.UID] = true
 		}
 	}
 
@@ -172,29 +173,13 @@ func (insp *inspection) withhold(c *comparedKey) {
 	insp.withheldKeys[c.key] = true
 }
 
-// parents returns the UIDs of an object's owners. For a volume, it adds the UID of its claim. The object may be nil.
-func (o *object) parents() []string {
-	if o == nil {
-		return nil
-	}
-
-	var uids []string
-	for _, owner := range o.owners {
-		uids = append(uids, owner.UID)
-	}
-	if o.claimUID != "" {
-		uids = append(uids, o.claimUID)
-	}
-	return uids
-}
-
 // keepsLiveState reports whether a key must stay as it is now, because the snapshot's state of it is outdated.
 func (insp *inspection) keepsLiveState(c *comparedKey) bool {
 	if insp.allParentsStayAbsent(c) || insp.liveParentStays(c) {
 		return true
 	}
 
-	switch c.treatment() {
+	switch c.Treatment() {
 	case resources.Data:
 		return false
 	case resources.WithService:
@@ -202,7 +187,7 @@ func (insp *inspection) keepsLiveState(c *comparedKey) bool {
 	case resources.CreatedOnly:
 		return insp.podCIDRIsTaken(c)
 	case resources.Running:
-		if c.Resource == jobs {
+		if c.Resource == kube.Jobs {
 			return insp.keepsLiveJob(c)
 		}
 		return insp.keepsLivePod(c)
@@ -213,7 +198,7 @@ func (insp *inspection) keepsLiveState(c *comparedKey) bool {
 
 // allParentsStayAbsent reports whether the snapshot's object has parents, and the restore withholds all of them.
 func (insp *inspection) allParentsStayAbsent(c *comparedKey) bool {
-	parents := c.on[after].parents()
+	parents := c.on[after].Parents()
 	for _, uid := range parents {
 		if !insp.staysAbsent[uid] {
 			return false
@@ -227,7 +212,7 @@ func (insp *inspection) liveParentStays(c *comparedKey) bool {
 	if c.sameObject() {
 		return false
 	}
-	for _, uid := range c.on[before].parents() {
+	for _, uid := range c.on[before].Parents() {
 		if insp.staysLive[uid] {
 			return true
 		}
@@ -242,7 +227,7 @@ func (insp *inspection) liveParentStays(c *comparedKey) bool {
 // still differs from the snapshot after the restore, or it has created a newer dependent of the same resource. The
 // second sign can also apply to an owner that is restored.
 func (insp *inspection) controllerThatMovedOn(c *comparedKey) *graphNode {
-	controllerUID := cmp.Or(c.on[after], c.on[before]).controllerUID
+	controllerUID := cmp.Or(c.on[after], c.on[before]).ControllerUID
 	controller := insp.graph.findOnBothSides(controllerUID)
 	if controller == nil {
 		return nil
@@ -266,7 +251,7 @@ func (insp *inspection) keepsLiveDependent(c *comparedKey) bool {
 
 	creates := c.on[before] == nil
 	deletes := c.on[after] == nil
-	if creates && c.isSecretOrConfigMap() {
+	if creates && c.IsSecretOrConfigMap() {
 		// No controller can be relied on to regenerate a deleted Secret or ConfigMap.
 		return false
 	}
@@ -281,10 +266,10 @@ func (insp *inspection) keepsLiveJob(c *comparedKey) bool {
 	}
 
 	live := c.on[before]
-	stillExists := c.sameObject() && !live.unreadable() && !live.terminating()
+	stillExists := c.sameObject() && !live.Unreadable() && !live.Terminating()
 
 	job := c.on[after]
-	isUnfinishedCronJobRun := job != nil && !job.finished && job.controlledBy("CronJob")
+	isUnfinishedCronJobRun := job != nil && !job.Finished && job.ControlledBy("CronJob")
 	return stillExists || isUnfinishedCronJobRun
 }
 
@@ -311,7 +296,7 @@ func (c *comparedKey) removesStatefulPod() bool {
 	}
 
 	hasStableName := c.on[after] != nil
-	isInterchangeable := live.controlledBy("ReplicaSet", "ReplicationController", "DaemonSet", "Job")
+	isInterchangeable := live.ControlledBy("ReplicaSet", "ReplicationController", "DaemonSet", "Job")
 	return hasStableName || !isInterchangeable
 }
 
@@ -321,7 +306,7 @@ func (insp *inspection) podCIDRIsTaken(c *comparedKey) bool {
 	if node == nil {
 		return false
 	}
-	return slices.ContainsFunc(node.podCIDRs, func(cidr string) bool { return insp.podCIDRsInUse[cidr] })
+	return slices.ContainsFunc(node.PodCIDRs, func(cidr string) bool { return insp.podCIDRsInUse[cidr] })
 }
 
 // keepsLiveIPAddress reports whether an IPAddress must be withheld. Either the live IPAddress is still in use, or the
@@ -332,7 +317,7 @@ func (insp *inspection) keepsLiveIPAddress(c *comparedKey) bool {
 	}
 
 	address := c.on[after]
-	belongsToService := address.readable() && address.parent.Resource == services
+	belongsToService := address.Readable() && address.Parent.Resource == kube.Services
 	return belongsToService && !insp.addressFitsFinalService(c, after)
 }
 
@@ -340,16 +325,16 @@ func (insp *inspection) keepsLiveIPAddress(c *comparedKey) bool {
 // selects only the IPAddress: the live one (before), or the snapshot's (after).
 func (insp *inspection) addressFitsFinalService(c *comparedKey, s side) bool {
 	address := c.on[s]
-	if address == nil || address.parent.Resource != services {
+	if address == nil || address.Parent.Resource != kube.Services {
 		return false
 	}
 
-	service := insp.lookUp(services, address.parent.Namespace+"/"+address.parentName)
+	service := insp.lookUp(kube.Services, address.Parent.Namespace+"/"+address.ParentName)
 	if service.on[after] == nil {
 		return false
 	}
-	if !service.on[after].opaque {
-		return slices.Contains(service.on[after].clusterIPs, c.name)
+	if !service.on[after].Opaque {
+		return slices.Contains(service.on[after].ClusterIPs, c.Name)
 	}
 
 	// The IPs of an unreadable Service are hidden. Assume that a Service that stays live matches the live IPAddress,

@@ -10,6 +10,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
 )
 
@@ -20,7 +21,7 @@ const maxNames = 50_000
 const resourceOption = "spec.options.onlyResources: "
 
 // Resolve looks up a selection in a snapshot. It returns either a Filter or a refusal.
-func Resolve(s checkpoint.Selection, snapshot Snapshot, prefix string) (*Filter, *checkpoint.Refusal, error) {
+func Resolve(s checkpoint.Selection, snapshot kube.Snapshot, prefix string) (*Filter, *checkpoint.Refusal, error) {
 	if s.Undeletes() {
 		return resolveUndelete(s.Undelete, snapshot, prefix)
 	}
@@ -57,24 +58,24 @@ func Resolve(s checkpoint.Selection, snapshot Snapshot, prefix string) (*Filter,
 }
 
 // checkNamespaceInSnapshot refuses a namespace that is missing, terminating or unreadable in the snapshot.
-func (f *Filter) checkNamespaceInSnapshot(snapshot Snapshot, name string) (*checkpoint.Refusal, error) {
+func (f *Filter) checkNamespaceInSnapshot(snapshot kube.Snapshot, name string) (*checkpoint.Refusal, error) {
 	suggestion := ""
-	for entry, err := range f.keysBelow(snapshot, namespaces+"/") {
+	for entry, err := range f.keysBelow(snapshot, kube.Namespaces+"/") {
 		if err != nil {
 			return nil, err
 		}
 
-		r := refOf(f.relativeKey(entry.Key))
-		if r.isNamespace() && r.name == name {
+		r := kube.RefOf(f.relativeKey(entry.Key))
+		if r.IsNamespace() && r.Name == name {
 			value, err := entry.Value()
 			if err != nil {
 				return nil, err
 			}
-			return checkSnapshotNamespace(name, decode(namespaces, value)), nil
+			return checkSnapshotNamespace(name, kube.Decode(kube.Namespaces, value)), nil
 		}
 
-		if spelling.Closest(name, []string{r.name}) != "" {
-			suggestion = fmt.Sprintf(" (it has %s)", printable(r.name))
+		if spelling.Closest(name, []string{r.Name}) != "" {
+			suggestion = fmt.Sprintf(" (it has %s)", kube.Printable(r.Name))
 		}
 	}
 	return refuseNotFound(
@@ -87,7 +88,7 @@ func (f *Filter) checkNamespaceInSnapshot(snapshot Snapshot, name string) (*chec
 // selectResources limits the Filter to the resource types that a user has named, in any of kubectl's spellings. It
 // refuses a type that is unknown, ambiguous or cannot be restored. It then records the namespaces of the selected
 // objects.
-func (f *Filter) selectResources(snapshot Snapshot, typeNames []string) (*checkpoint.Refusal, error) {
+func (f *Filter) selectResources(snapshot kube.Snapshot, typeNames []string) (*checkpoint.Refusal, error) {
 	usages, err := f.findResourceUsages(snapshot)
 	if err != nil {
 		return nil, err
@@ -104,7 +105,7 @@ func (f *Filter) selectResources(snapshot Snapshot, typeNames []string) (*checkp
 		}
 		if len(candidates) > 1 {
 			return refuseNotFound(resourceOption+"the type %q is ambiguous. Write one of: %s",
-				typeName, joinNames(candidates)), nil
+				typeName, kube.JoinNames(candidates)), nil
 		}
 
 		resource := candidates[0]
@@ -128,7 +129,7 @@ type resourceUsage struct {
 }
 
 // findResourceUsages returns the resources that have objects in the snapshot.
-func (f *Filter) findResourceUsages(snapshot Snapshot) (map[string]resourceUsage, error) {
+func (f *Filter) findResourceUsages(snapshot kube.Snapshot) (map[string]resourceUsage, error) {
 	usages := map[string]resourceUsage{}
 	for entry, err := range f.keysBelow(snapshot, "") {
 		if err != nil {
@@ -143,13 +144,13 @@ func (f *Filter) findResourceUsages(snapshot Snapshot) (map[string]resourceUsage
 			continue
 		}
 
-		r := refOf(key)
+		r := kube.RefOf(key)
 		usage, known := usages[r.Resource]
 		if !known && len(usages) >= maxNames {
 			continue
 		}
 
-		usage.clusterScoped = r.homeNamespace() == "" && r.Resource != volumes
+		usage.clusterScoped = r.HomeNamespace() == "" && r.Resource != kube.Volumes
 		if !usage.inSelectedNamespace {
 			usage.inSelectedNamespace = f.isInSelectedNamespace(r, entry)
 		}
@@ -160,16 +161,16 @@ func (f *Filter) findResourceUsages(snapshot Snapshot) (map[string]resourceUsage
 }
 
 // isInSelectedNamespace reports whether an object, or the claim of a volume, is in a selected namespace.
-func (f *Filter) isInSelectedNamespace(r ref, entry keyspace.Entry) bool {
+func (f *Filter) isInSelectedNamespace(r kube.Ref, entry keyspace.Entry) bool {
 	if f.selectsNamespaceOf(r) {
 		return true
 	}
-	return r.Resource == volumes && f.selectsClaimOf(entry)
+	return r.Resource == kube.Volumes && f.selectsClaimOf(entry)
 }
 
 // resourcesNamed returns the resources that a type name may mean. A built-in type wins. Otherwise the candidates are
 // the resources that have keys, and the resources that the snapshot's CRDs define.
-func (f *Filter) resourcesNamed(typeName string, withKeys iter.Seq[string], snapshot Snapshot) ([]string, error) {
+func (f *Filter) resourcesNamed(typeName string, withKeys iter.Seq[string], snapshot kube.Snapshot) ([]string, error) {
 	if builtIn := resources.BuiltIn(typeName); builtIn != "" {
 		return []string{builtIn}, nil
 	}
@@ -184,7 +185,7 @@ func (f *Filter) resourcesNamed(typeName string, withKeys iter.Seq[string], snap
 
 // checkResource refuses a resource that the restore never writes, or that does not fit the selected namespaces.
 func (f *Filter) checkResource(resource string, usage resourceUsage) *checkpoint.Refusal {
-	name := printable(resource)
+	name := kube.Printable(resource)
 	if resources.TreatmentOf(resource) == resources.LeftAlone {
 		return refuseNotFound(resourceOption+"a live restore never writes %s. Leave them out", name)
 	}
@@ -221,20 +222,20 @@ func suggestResource(typeName string, usages map[string]resourceUsage) string {
 		plural, _, _ := strings.Cut(resource, ".")
 		singular := strings.TrimSuffix(plural, "s")
 		if spelling.Closest(withoutGroup, []string{plural, singular}) != "" {
-			return "Write " + printable(resource)
+			return "Write " + kube.Printable(resource)
 		}
 	}
 	return "'kubectl cozy-etcd ls' lists its types"
 }
 
 // findNeededNamespaces records the namespaces in which the snapshot has selected objects.
-func (f *Filter) findNeededNamespaces(snapshot Snapshot) (*checkpoint.Refusal, error) {
+func (f *Filter) findNeededNamespaces(snapshot kube.Snapshot) (*checkpoint.Refusal, error) {
 	for entry, err := range f.keysBelow(snapshot, "") {
 		if err != nil {
 			return nil, err
 		}
 
-		r := refOf(f.relativeKey(entry.Key))
+		r := kube.RefOf(f.relativeKey(entry.Key))
 		inNewNamespace := r.Namespace != "" && !f.neededNamespaces[r.Namespace]
 		if inNewNamespace && f.selects(r) {
 			f.neededNamespaces[strings.Clone(r.Namespace)] = true

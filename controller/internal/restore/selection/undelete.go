@@ -2,6 +2,7 @@ package selection
 
 import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
 )
 
 // maxOwnerUIDs limits the owners whose dependents an undelete looks for. They include the objects of an undeleted CRD.
@@ -12,7 +13,7 @@ const maxOwnerUIDs = 2 * maxNames
 // For a Namespace, the Filter selects the Namespace and its contents. For any other object, it selects the object and
 // its dependents. If the object's Namespace is missing, the undelete creates that too. The objects of a CRD count as
 // its dependents.
-func resolveUndelete(o checkpoint.Object, snapshot Snapshot, prefix string) (*Filter, *checkpoint.Refusal, error) {
+func resolveUndelete(o checkpoint.Object, snapshot kube.Snapshot, prefix string) (*Filter, *checkpoint.Refusal, error) {
 	d, refusal, err := resolveType(o, snapshot, prefix)
 	if err != nil {
 		return nil, nil, err
@@ -25,10 +26,10 @@ func resolveUndelete(o checkpoint.Object, snapshot Snapshot, prefix string) (*Fi
 	if err != nil {
 		return nil, nil, err
 	}
-	if inSnapshot == nil || inSnapshot.terminating() {
+	if inSnapshot == nil || inSnapshot.Terminating() {
 		return nil, refuseNotFound(
 			"%s is missing or being deleted at the recovery target. Choose an earlier one, or none",
-			printable(o.String())), nil
+			kube.Printable(o.String())), nil
 	}
 
 	f := &Filter{
@@ -36,17 +37,17 @@ func resolveUndelete(o checkpoint.Object, snapshot Snapshot, prefix string) (*Fi
 		addOnly:          true,
 		undeleted:        &found,
 		neededNamespaces: map[string]bool{},
-		dependents:       map[ref]bool{},
+		dependents:       map[kube.Ref]bool{},
 	}
-	if namespace := found.homeNamespace(); namespace != "" {
+	if namespace := found.HomeNamespace(); namespace != "" {
 		f.namespaces = []string{namespace}
 		f.neededNamespaces[namespace] = true
 	}
-	if found.isNamespace() {
+	if found.IsNamespace() {
 		return f, nil, nil
 	}
 
-	err = f.findDependents(snapshot, inSnapshot.uid)
+	err = f.findDependents(snapshot, inSnapshot.UID)
 	// Check the limit before the error. The dependents found so far are valid even after an error, and a retry would
 	// only exceed the limit again.
 	if len(f.dependents) > maxNames {
@@ -60,7 +61,7 @@ func resolveUndelete(o checkpoint.Object, snapshot Snapshot, prefix string) (*Fi
 
 // findDependents selects the direct and indirect dependents of the undeleted object. The key of a dependent may precede
 // the key of its owner, so the search reads the snapshot again until it finds no new owner.
-func (f *Filter) findDependents(snapshot Snapshot, undeletedUID string) error {
+func (f *Filter) findDependents(snapshot kube.Snapshot, undeletedUID string) error {
 	ownerUIDs := map[string]bool{undeletedUID: true}
 	for range maxDepth {
 		knownOwners := len(ownerUIDs)
@@ -78,7 +79,7 @@ func (f *Filter) findDependents(snapshot Snapshot, undeletedUID string) error {
 //
 // It skips generated objects, such as Pods. The other dependents, such as Secrets and claims, have to return, because
 // no controller can be relied on to recreate them.
-func (f *Filter) addDependentsOf(snapshot Snapshot, ownerUIDs map[string]bool) error {
+func (f *Filter) addDependentsOf(snapshot kube.Snapshot, ownerUIDs map[string]bool) error {
 	for entry, err := range f.keysBelow(snapshot, "") {
 		if err != nil {
 			return err
@@ -88,9 +89,9 @@ func (f *Filter) addDependentsOf(snapshot Snapshot, ownerUIDs map[string]bool) e
 		}
 
 		// The objects of a CRD are in any namespace. Other dependents return only in the namespace of their owner.
-		r := refOf(f.relativeKey(entry.Key))
-		inReach := f.undeletesDefinition() || r.homeNamespace() == f.undeleted.Namespace
-		if !inReach || isGenerated(r.Resource) {
+		r := kube.RefOf(f.relativeKey(entry.Key))
+		inReach := f.undeletesDefinition() || r.HomeNamespace() == f.undeleted.Namespace
+		if !inReach || kube.IsGenerated(r.Resource) {
 			continue
 		}
 
@@ -98,18 +99,18 @@ func (f *Filter) addDependentsOf(snapshot Snapshot, ownerUIDs map[string]bool) e
 		if err != nil {
 			return err
 		}
-		o := decodeMetadata(value)
-		exceedsLimits := len(o.uid) > maxText || len(ownerUIDs) > maxOwnerUIDs
+		o := kube.DecodeMetadata(value)
+		exceedsLimits := len(o.UID) > kube.MaxText || len(ownerUIDs) > maxOwnerUIDs
 		if exceedsLimits {
 			continue
 		}
 
 		if f.definedByUndeleted(r) {
 			// The Filter selects this object by its resource.
-			ownerUIDs[o.uid] = true
-		} else if o.hasOwnerAmong(ownerUIDs) {
+			ownerUIDs[o.UID] = true
+		} else if o.HasOwnerAmong(ownerUIDs) {
 			f.dependents[r] = true
-			ownerUIDs[o.uid] = true
+			ownerUIDs[o.UID] = true
 		}
 	}
 	return nil
@@ -121,16 +122,16 @@ func (f *Filter) Undeletes() bool {
 }
 
 // isUndeleted reports whether an object is the one that an undelete names. The Filter may be nil.
-func (f *Filter) isUndeleted(r ref) bool {
+func (f *Filter) isUndeleted(r kube.Ref) bool {
 	return f.Undeletes() && r == *f.undeleted
 }
 
 // undeletesDefinition reports whether the Filter belongs to the undelete of a CRD.
 func (f *Filter) undeletesDefinition() bool {
-	return f.Undeletes() && f.undeleted.Resource == definitions
+	return f.Undeletes() && f.undeleted.Resource == kube.Definitions
 }
 
 // definedByUndeleted reports whether an object is of the type whose CRD is undeleted.
-func (f *Filter) definedByUndeleted(r ref) bool {
-	return f.undeletesDefinition() && r.Resource == f.undeleted.name
+func (f *Filter) definedByUndeleted(r kube.Ref) bool {
+	return f.undeletesDefinition() && r.Resource == f.undeleted.Name
 }

@@ -10,6 +10,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
 )
 
 // undeleteChecks is the part of an inspection that holds the results of the checks that only an undelete has.
@@ -21,7 +22,7 @@ type undeleteChecks struct {
 
 // checkUndelete checks one key of an undelete.
 func (insp *inspection) checkUndelete(c *comparedKey) {
-	isNamedObject := insp.isUndeleted(c.ref)
+	isNamedObject := insp.isUndeleted(c.Ref)
 	switch {
 	case isNamedObject && c.on[before] != nil:
 		insp.checkExistingNamedObject(c)
@@ -32,7 +33,7 @@ func (insp *inspection) checkUndelete(c *comparedKey) {
 		insp.undeleteRefusal = refuse(backupsv1alpha1.ReasonNotDeleted,
 			"a controller has replaced %s, or has run it. "+
 				"Use its successor, or create a copy from 'kubectl cozy-etcd get'",
-			printable(c.String()))
+			kube.Printable(c.String()))
 	}
 }
 
@@ -40,25 +41,25 @@ func (insp *inspection) checkUndelete(c *comparedKey) {
 // contents back, but only while no controller runs.
 func (insp *inspection) checkExistingNamedObject(c *comparedKey) {
 	live := c.on[before]
-	if !c.isNamespace() {
-		insp.undeleteRefusal = refuseExisting(c.ref, live)
+	if !c.IsNamespace() {
+		insp.undeleteRefusal = refuseExisting(c.Ref, live)
 		return
 	}
 
 	existence := "exists again"
-	if c.inSnapshot != nil && c.inSnapshot.uid == live.uid {
+	if c.inSnapshot != nil && c.inSnapshot.UID == live.UID {
 		existence = "exists"
 	}
 	insp.hazard = fmt.Sprintf(
 		"namespace %s %s, so running controllers would create new Pods and claims in it "+
 			"before the deleted ones are back",
-		printable(c.name), existence)
+		kube.Printable(c.Name), existence)
 }
 
 // refuseExisting refuses the undelete of an object that exists, or that is still being deleted.
-func refuseExisting(r ref, live *object) *checkpoint.Refusal {
-	name := printable(r.String())
-	if live.terminating() {
+func refuseExisting(r kube.Ref, live *kube.Object) *checkpoint.Refusal {
+	name := kube.Printable(r.String())
+	if live.Terminating() {
 		return refuse(backupsv1alpha1.ReasonNotDeleted,
 			"%s is still being deleted. Wait until it is gone; its finalizers say what it waits for", name)
 	}
@@ -71,34 +72,24 @@ func refuseExisting(r ref, live *object) *checkpoint.Refusal {
 // checkCreatedObject checks an object that the undelete writes.
 func (insp *inspection) checkCreatedObject(c *comparedKey) {
 	result := c.on[after]
-	storedAsJSON := result.apiVersion != ""
-	isReadableProtobuf := !result.opaque && !storedAsJSON
+	storedAsJSON := result.APIVersion != ""
+	isReadableProtobuf := !result.Opaque && !storedAsJSON
 
 	switch {
-	case c.Resource == services && !isReadableProtobuf:
+	case c.Resource == kube.Services && !isReadableProtobuf:
 		insp.undeleteRefusal = refuse(backupsv1alpha1.ReasonSelectionUnchecked,
 			"Service %s is encrypted at rest or not stored as protobuf, so its addresses cannot be reserved. "+
 				"Use a restore with spec.options.onlyNamespaces and spec.options.addOnly",
-			printable(c.path()))
-	case result.ownedByNamespace(c.Namespace):
+			kube.Printable(c.Path()))
+	case result.OwnedByNamespace(c.Namespace):
 		insp.hazard = fmt.Sprintf(
 			"%s is owned by its Namespace, which is written last, so a running garbage collector could delete it",
-			printable(c.String()))
-	case insp.dependents[c.ref]:
+			kube.Printable(c.String()))
+	case insp.dependents[c.Ref]:
 		insp.hazard = fmt.Sprintf(
 			"%s was deleted with its owner, whose running controller could create a new one before it is back",
-			printable(c.String()))
+			kube.Printable(c.String()))
 	}
-}
-
-// ownedByNamespace reports whether an object has an owner reference to the Namespace with a name.
-func (o *object) ownedByNamespace(name string) bool {
-	for _, owner := range o.owners {
-		if owner.Kind == "Namespace" && owner.Name == name {
-			return true
-		}
-	}
-	return false
 }
 
 // concludeUndelete runs the checks of an undelete that need all keys.
@@ -123,7 +114,7 @@ func (insp *inspection) checkOwnerVersions() {
 	for n, dependents := range insp.needs {
 		reference := schema.FromAPIVersionAndKind(n.owner.APIVersion, n.owner.Kind)
 		definition := byKind[reference.GroupKind()]
-		if definition == nil || len(definition.versions) == 0 {
+		if definition == nil || len(definition.Versions) == 0 {
 			continue
 		}
 
@@ -132,12 +123,12 @@ func (insp *inspection) checkOwnerVersions() {
 			continue
 		}
 
-		newestVersion := slices.MaxFunc(definition.versions, version.CompareKubeAwareVersionStrings)
+		newestVersion := slices.MaxFunc(definition.Versions, version.CompareKubeAwareVersionStrings)
 		if reference.Version != newestVersion {
 			insp.hazard = fmt.Sprintf(
 				"%s refers to its owner through %s, which is not the newest version, "+
 					"so a running garbage collector would delete it",
-				printable(dependents.first), printable(n.owner.APIVersion))
+				kube.Printable(dependents.first), kube.Printable(n.owner.APIVersion))
 		}
 	}
 }
@@ -145,7 +136,7 @@ func (insp *inspection) checkOwnerVersions() {
 // refuseNothingToCreate refuses an undelete that would write nothing into an existing namespace. A refused job shows no
 // warnings, so the message repeats them.
 func (insp *inspection) refuseNothingToCreate() *checkpoint.Refusal {
-	name := printable(insp.undeleted.name)
+	name := kube.Printable(insp.undeleted.Name)
 	if warnings := insp.effectWarnings(); len(warnings) > 0 {
 		return refuse(backupsv1alpha1.ReasonNotDeleted,
 			"namespace %s exists, and none of its objects can be created: %s", name, strings.Join(warnings, "; "))

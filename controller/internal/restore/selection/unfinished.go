@@ -8,6 +8,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
@@ -22,13 +23,13 @@ const maxDoomedBytes = 2800
 // noteTerminating records the live object of a key if that object is being deleted.
 func (insp *inspection) noteTerminating(c *comparedKey) {
 	live := c.on[before]
-	if !live.terminating() {
+	if !live.Terminating() {
 		return
 	}
 
-	insp.terminatingNow[insp.graph.idOf(c.ref, live)] = c.ref
-	insp.memory += 2*entryBytes + len(c.Resource) + len(c.path())
-	if insp.isUndeleted(c.ref) {
+	insp.terminatingNow[insp.graph.idOf(c.Ref, live)] = c.Ref
+	insp.memory += 2*entryBytes + len(c.Resource) + len(c.Path())
+	if insp.isUndeleted(c.Ref) {
 		insp.undeletedIsTerminating = true
 	}
 }
@@ -36,14 +37,14 @@ func (insp *inspection) noteTerminating(c *comparedKey) {
 // checkUnfinishedDeletions refuses a partial restore if its object or namespace is being deleted, and that deletion is
 // going to destroy a disk. For an undelete, the same applies to the deletion of any other selected object.
 func (insp *inspection) checkUnfinishedDeletions() *checkpoint.Refusal {
-	var unfinished []ref
+	var unfinished []kube.Ref
 	if insp.undeletedIsTerminating {
 		unfinished = append(unfinished, *insp.undeleted)
 	}
-	for _, namespace := range insp.sortedKeys(namespaces) {
-		restoredInto := slices.Contains(insp.namespaces, namespace.name) || insp.filledNamespaces[namespace.name]
-		if restoredInto && namespace.on[before].terminating() {
-			unfinished = append(unfinished, namespace.ref)
+	for _, namespace := range insp.sortedKeys(kube.Namespaces) {
+		restoredInto := slices.Contains(insp.namespaces, namespace.Name) || insp.filledNamespaces[namespace.Name]
+		if restoredInto && namespace.on[before].Terminating() {
+			unfinished = append(unfinished, namespace.Ref)
 		}
 	}
 
@@ -63,19 +64,19 @@ func (insp *inspection) checkUnfinishedDeletions() *checkpoint.Refusal {
 // checkUnfinished refuses an undelete while its object, or the namespace of that object, is being deleted. It also
 // refuses the undelete of a Namespace while a claim in it is about to lose its disk. It needs only the running etcd. If
 // the object exists now, liveRef is its resource, namespace and name.
-func (d *Deleted) checkUnfinished(liveRef ref, live Snapshot) (*checkpoint.Refusal, error) {
-	if d.current.terminating() {
+func (d *Deleted) checkUnfinished(liveRef kube.Ref, live kube.Snapshot) (*checkpoint.Refusal, error) {
+	if d.current.Terminating() {
 		return d.refuseUnfinished(liveRef, d.current, live)
 	}
-	if d.wantsNamespace() {
+	if d.WantsNamespace() {
 		return d.checkTerminatingClaims(live)
 	}
 
-	namespaceRef, namespace, err := d.findNamespace(live, d.wanted.Namespace)
+	namespaceRef, namespace, err := d.FindNamespace(live, d.Wanted.Namespace)
 	if err != nil {
 		return nil, err
 	}
-	if namespace.terminating() {
+	if namespace.Terminating() {
 		return d.refuseUnfinished(namespaceRef, namespace, live)
 	}
 	return nil, nil
@@ -83,7 +84,7 @@ func (d *Deleted) checkUnfinished(liveRef ref, live Snapshot) (*checkpoint.Refus
 
 // refuseUnfinished returns the refusal for an object that is being deleted. If its deletion is going to destroy disks,
 // the refusal says how to save them. Otherwise it advises waiting.
-func (d *Deleted) refuseUnfinished(deleting ref, o *object, live Snapshot) (*checkpoint.Refusal, error) {
+func (d *Deleted) refuseUnfinished(deleting kube.Ref, o *kube.Object, live kube.Snapshot) (*checkpoint.Refusal, error) {
 	doomed, err := d.doomedVolumes(live)
 	if err != nil {
 		return nil, err
@@ -92,15 +93,15 @@ func (d *Deleted) refuseUnfinished(deleting ref, o *object, live Snapshot) (*che
 		return refusal, nil
 	}
 
-	if deleting.isNamespace() {
-		return checkLiveNamespace(deleting.name, o), nil
+	if deleting.IsNamespace() {
+		return checkLiveNamespace(deleting.Name, o), nil
 	}
 	return refuseExisting(deleting, o), nil
 }
 
 // checkTerminatingClaims refuses the undelete of a namespace while a claim in it is about to lose its disk. The
 // Namespace itself may already be gone. The other keys are read only if a claim is being deleted.
-func (d *Deleted) checkTerminatingClaims(live Snapshot) (*checkpoint.Refusal, error) {
+func (d *Deleted) checkTerminatingClaims(live kube.Snapshot) (*checkpoint.Refusal, error) {
 	found, err := d.hasTerminatingClaim(live)
 	if err != nil {
 		return nil, err
@@ -113,13 +114,13 @@ func (d *Deleted) checkTerminatingClaims(live Snapshot) (*checkpoint.Refusal, er
 	if err != nil {
 		return nil, err
 	}
-	inNamespace := func(r ref) bool { return r.Namespace == d.wanted.name }
+	inNamespace := func(r kube.Ref) bool { return r.Namespace == d.Wanted.Name }
 	return refuseToLoseDisksOfSelected(inNamespace, doomed), nil
 }
 
 // hasTerminatingClaim reports whether a claim is being deleted in the namespace that the undelete names.
-func (d *Deleted) hasTerminatingClaim(live Snapshot) (bool, error) {
-	for entry, err := range d.controlPlane.keysBelow(live, claims+"/"+d.wanted.name+"/") {
+func (d *Deleted) hasTerminatingClaim(live kube.Snapshot) (bool, error) {
+	for entry, err := range d.controlPlane.keysBelow(live, kube.Claims+"/"+d.Wanted.Name+"/") {
 		if err != nil {
 			return false, err
 		}
@@ -127,7 +128,7 @@ func (d *Deleted) hasTerminatingClaim(live Snapshot) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		if IsTerminating(value) {
+		if kube.IsTerminating(value) {
 			return true, nil
 		}
 	}
@@ -136,7 +137,7 @@ func (d *Deleted) hasTerminatingClaim(live Snapshot) (bool, error) {
 
 // doomedVolumes finds the volumes of the running etcd whose disks Kubernetes is going to destroy. It does so by
 // inspecting a restore that writes nothing.
-func (d *Deleted) doomedVolumes(live Snapshot) ([]doomedVolume, error) {
+func (d *Deleted) doomedVolumes(live kube.Snapshot) ([]doomedVolume, error) {
 	emptySnapshot := func(func(keyspace.Entry, error) bool) {}
 	writesNothing := func(keyspace.Change) bool { return false }
 
@@ -147,28 +148,28 @@ func (d *Deleted) doomedVolumes(live Snapshot) ([]doomedVolume, error) {
 	return findings.doomed, nil
 }
 
-// findNamespace looks up a Namespace of the wanted object's control plane. The returned object is nil if the snapshot
+// FindNamespace looks up a Namespace of the wanted object's control plane. The returned object is nil if the snapshot
 // lacks that Namespace.
-func (d *Deleted) findNamespace(snapshot Snapshot, name string) (ref, *object, error) {
-	path := namespaces + "/" + name
+func (d *Deleted) FindNamespace(snapshot kube.Snapshot, name string) (kube.Ref, *kube.Object, error) {
+	path := kube.Namespaces + "/" + name
 	key := d.controlPlane.prefix + path
 
 	// This range contains at most the key itself.
 	for entry, err := range snapshot.Range([]byte(key), []byte(key+"\x00")) {
 		if err != nil {
-			return ref{}, nil, err
+			return kube.Ref{}, nil, err
 		}
 		value, err := entry.Value()
 		if err != nil {
-			return ref{}, nil, err
+			return kube.Ref{}, nil, err
 		}
-		return refOf([]byte(path)), decode(namespaces, value), nil
+		return kube.RefOf([]byte(path)), kube.Decode(kube.Namespaces, value), nil
 	}
-	return ref{}, nil, nil
+	return kube.Ref{}, nil, nil
 }
 
 // refuseToLoseDisks names the disks that the deletion of an object destroys. It returns nil if there are none.
-func refuseToLoseDisks(deleting ref, doomed []doomedVolume) *checkpoint.Refusal {
+func refuseToLoseDisks(deleting kube.Ref, doomed []doomedVolume) *checkpoint.Refusal {
 	var reached []doomedVolume
 	for _, volume := range doomed {
 		if volume.reachedBy(deleting) {
@@ -178,19 +179,19 @@ func refuseToLoseDisks(deleting ref, doomed []doomedVolume) *checkpoint.Refusal 
 	if len(reached) == 0 {
 		return nil
 	}
-	return adviseRetain(printable(deleting.String()), reached)
+	return adviseRetain(kube.Printable(deleting.String()), reached)
 }
 
 // refuseToLoseDisksOfSelected names the disks that are lost when the deletion of selected objects ends. It returns nil
 // if there are none. Without this refusal, an undelete would advise removing the finalizers of those objects.
 //
 // Generated objects do not count, because the end of a Pod or a Job is routine.
-func refuseToLoseDisksOfSelected(selects func(ref) bool, doomed []doomedVolume) *checkpoint.Refusal {
+func refuseToLoseDisksOfSelected(selects func(kube.Ref) bool, doomed []doomedVolume) *checkpoint.Refusal {
 	var reached []doomedVolume
-	var causes []ref
+	var causes []kube.Ref
 	for _, volume := range doomed {
 		for _, cause := range volume.causes {
-			if selects(cause) && !isGenerated(cause.Resource) {
+			if selects(cause) && !kube.IsGenerated(cause.Resource) {
 				reached = append(reached, volume)
 				causes = append(causes, cause)
 				break
@@ -201,7 +202,7 @@ func refuseToLoseDisksOfSelected(selects func(ref) bool, doomed []doomedVolume) 
 		return nil
 	}
 
-	subject := printable(causes[0].String())
+	subject := kube.Printable(causes[0].String())
 	hasSeveralCauses := len(slices.Compact(causes)) > 1
 	if hasSeveralCauses {
 		subject += ", among others,"
@@ -215,8 +216,8 @@ func adviseRetain(subject string, doomed []doomedVolume) *checkpoint.Refusal {
 	var names, descriptions []string
 	size := 0
 	for _, volume := range doomed {
-		name := printable(volume.name)
-		description := fmt.Sprintf("%s (claim %s)", name, printable(volume.claim))
+		name := kube.Printable(volume.name)
+		description := fmt.Sprintf("%s (claim %s)", name, kube.Printable(volume.claim))
 		size += len(name) + len(description)
 		if size > maxDoomedBytes {
 			break

@@ -6,6 +6,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
 )
 
 // A difference is withheld if it is selected, but must not be written. This file finds the objects that are withheld
@@ -21,21 +22,21 @@ func (insp *inspection) mayDoHarm(c *comparedKey) bool {
 	if insp.whole || result == nil {
 		return false
 	}
-	undeletesTerminatingObject := insp.Undeletes() && result.terminating()
-	return undeletesTerminatingObject || isCustom(c.Resource) || insp.undeletesDefinition()
+	undeletesTerminatingObject := insp.Undeletes() && result.Terminating()
+	return undeletesTerminatingObject || kube.IsCustom(c.Resource) || insp.undeletesDefinition()
 }
 
 // harmOf returns the warning that says why the snapshot's object must not be written. It returns "" if writing that
 // object does no harm.
 func (insp *inspection) harmOf(c *comparedKey) string {
-	if !insp.mayDoHarm(c) || c.isNamespace() {
+	if !insp.mayDoHarm(c) || c.IsNamespace() {
 		return ""
 	}
 
 	switch {
 	case insp.lacksVersion(c):
 		return warnVersionDropped
-	case insp.Undeletes() && c.on[after].terminating():
+	case insp.Undeletes() && c.on[after].Terminating():
 		return warnLeftTerminating
 	case insp.undeletesDefinition() && insp.lacksNamespace(c):
 		return warnNamespaceGone
@@ -46,21 +47,21 @@ func (insp *inspection) harmOf(c *comparedKey) string {
 // lacksVersion reports whether an object is stored in a version that its CRD no longer has. One such object makes every
 // list of its type fail, in all namespaces.
 func (insp *inspection) lacksVersion(c *comparedKey) bool {
-	definition := insp.lookUp(definitions, c.Resource)
-	if !definition.on[after].readable() {
+	definition := insp.lookUp(kube.Definitions, c.Resource)
+	if !definition.on[after].Readable() {
 		return false
 	}
-	versions := definition.on[after].versions
+	versions := definition.on[after].Versions
 
-	if result := c.on[after]; !result.opaque {
-		return !slices.Contains(versions, path.Base(result.apiVersion))
+	if result := c.on[after]; !result.Opaque {
+		return !slices.Contains(versions, path.Base(result.APIVersion))
 	}
 
 	// An encrypted object may be stored in any version that its CRD had in the snapshot.
 	if definition.inSnapshot == nil {
 		return false
 	}
-	for _, version := range definition.inSnapshot.versions {
+	for _, version := range definition.inSnapshot.Versions {
 		if !slices.Contains(versions, version) {
 			return true
 		}
@@ -75,16 +76,16 @@ func (insp *inspection) lacksNamespace(c *comparedKey) bool {
 		return false
 	}
 
-	namespace := insp.lookUp(namespaces, c.Namespace)
+	namespace := insp.lookUp(kube.Namespaces, c.Namespace)
 	if namespace.on[after] == nil {
 		return true
 	}
-	return namespace.on[after].terminating() || namespace.inSnapshot.terminating()
+	return namespace.on[after].Terminating() || namespace.inSnapshot.Terminating()
 }
 
 // noteWithheld records why a key is withheld. snapshotObject is the object that is not written, and is nil if the key
 // was going to be deleted. harm is the result of harmOf.
-func (insp *inspection) noteWithheld(c *comparedKey, snapshotObject *object, harm string) {
+func (insp *inspection) noteWithheld(c *comparedKey, snapshotObject *kube.Object, harm string) {
 	if harm == "" && insp.hasHarmfulParent(snapshotObject) {
 		harm = warnLeftWithOwner
 	}
@@ -94,33 +95,33 @@ func (insp *inspection) noteWithheld(c *comparedKey, snapshotObject *object, har
 	}
 
 	insp.warnNotReturning(harm, c)
-	if snapshotObject.readable() {
-		insp.addToSet(insp.harmful, snapshotObject.uid)
+	if snapshotObject.Readable() {
+		insp.addToSet(insp.harmful, snapshotObject.UID)
 	}
 
-	if harm == warnVersionDropped && insp.isUndeleted(c.ref) {
+	if harm == warnVersionDropped && insp.isUndeleted(c.Ref) {
 		insp.undeleteRefusal = refuse(backupsv1alpha1.ReasonStoredVersionMissing,
 			"%s is stored in a version that its CRD no longer has, so lists of that type would fail in all "+
 				"namespaces. Add that version to the CRD, and repeat the undelete",
-			printable(c.String()))
+			kube.Printable(c.String()))
 	}
 	if harm == warnLeftTerminating {
-		insp.suggestUndelete(c.ref)
+		insp.suggestUndelete(c.Ref)
 	}
 }
 
-func (insp *inspection) hasHarmfulParent(o *object) bool {
-	return slices.ContainsFunc(o.parents(), func(uid string) bool { return insp.harmful[uid] })
+func (insp *inspection) hasHarmfulParent(o *kube.Object) bool {
+	return slices.ContainsFunc(o.Parents(), func(uid string) bool { return insp.harmful[uid] })
 }
 
 // suggestUndelete suggests a separate undelete for an object that was already being deleted in the snapshot.
-func (insp *inspection) suggestUndelete(r ref) {
-	worthSuggesting := !isGenerated(r.Resource) && isPrintable(r.String())
+func (insp *inspection) suggestUndelete(r kube.Ref) {
+	worthSuggesting := !kube.IsGenerated(r.Resource) && kube.IsPrintable(r.String())
 	listIsFull := len(insp.remainder.Terminating) == maxSuggestedObjects
 	if !worthSuggesting || listIsFull {
 		return
 	}
 
-	suggested := checkpoint.Object{Type: r.Resource, Namespace: r.Namespace, Name: r.name}
+	suggested := checkpoint.Object{Type: r.Resource, Namespace: r.Namespace, Name: r.Name}
 	insp.remainder.Terminating = append(insp.remainder.Terminating, suggested)
 }

@@ -40,7 +40,7 @@ func recordedRevision(backup *backupsv1alpha1.Backup) int64 {
 	return max(revision, 0)
 }
 
-// originOf returns what the review of a snapshot needs to know about a Backup. cluster is the running EtcdCluster, or nil.
+// originOf returns what a restore needs to know about a Backup. cluster is the running EtcdCluster, or nil.
 func originOf(backup *backupsv1alpha1.Backup, cluster *unstructured.Unstructured) checkpoint.Origin {
 	origin := checkpoint.Origin{SafetySnapshot: backup.Spec.DriverMetadata[backupsv1alpha1.MetadataSafetyFor] != ""}
 

@@ -84,7 +84,8 @@ func (r Resolver) timeBeforePredecessorDeletion(
 		before = earliest.Add(-time.Millisecond)
 		return nil
 	}
-	if _, err := r.ChangeLogs.Resolve(ctx, r.Checkpoint.Job.Namespace, source, end, r.headOf, noteDeletion); err != nil {
+	_, err := r.ChangeLogs.Resolve(ctx, r.Checkpoint.Job.Namespace, source, end, r.headOf, noteDeletion)
+	if err != nil {
 		return time.Time{}, err
 	}
 	return before, nil

@@ -90,7 +90,8 @@ func (r Resolver) findPoint(ctx context.Context) (location.LogPoint, error) {
 // pointOf verifies the change log of the restored Backup up to a target, and returns the target's point in that log.
 func (r Resolver) pointOf(ctx context.Context, target changelog.Target) (location.LogPoint, error) {
 	var noRevisionCallback func(changelog.Revision) error
-	return r.ChangeLogs.Resolve(ctx, r.Checkpoint.Job.Namespace, r.Checkpoint.Source, target, r.headOf, noRevisionCallback)
+	namespace := r.Checkpoint.Job.Namespace
+	return r.ChangeLogs.Resolve(ctx, namespace, r.Checkpoint.Source, target, r.headOf, noRevisionCallback)
 }
 
 // headOf returns the head of a change log, which records how far the log has been written. It returns nil if this

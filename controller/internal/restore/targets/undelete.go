@@ -15,6 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/selection"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/undelete"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -30,7 +31,7 @@ type deletionSearch struct {
 	Resolver
 
 	// object recognizes the deleted object in snapshots and change logs.
-	object *selection.Deleted
+	object *undelete.Search
 	// searched counts the snapshots that were downloaded.
 	searched int
 	// unreadLogWarning names the last change log that could not be searched, or is empty.
@@ -47,7 +48,7 @@ type candidate struct {
 	// revision is how far the Backup's change log is applied. It is 0 for the Backup itself.
 	revision int64
 	// deletion begins after the revision. It is nil if no change log has the deletion.
-	deletion *selection.Deletion
+	deletion *undelete.Deletion
 	// partlyRead is true if the deletion may have further steps in a part of the change log that could not be read.
 	partlyRead bool
 }
@@ -61,7 +62,7 @@ type searchResult struct {
 	pinRevision      Update
 	unreadLogWarning string
 	// assessment says what the undelete does not bring back.
-	assessment selection.Assessment
+	assessment undelete.Assessment
 }
 
 // applyTo makes a checkpoint restore the chosen state in place of the job's Backup.
@@ -117,7 +118,7 @@ func (s *deletionSearch) findState(ctx context.Context) (*searchResult, error) {
 		return nil, err
 	}
 
-	s.object = object
+	s.object = undelete.NewSearch(object)
 
 	searchedBackTo := s.Checkpoint.TakenAt.Time
 	advice := ""
@@ -260,7 +261,7 @@ func (s *deletionSearch) candidatesIn(ctx context.Context, p period, source loca
 		candidates = append(candidates, candidate{backup: p.backup, source: source, revision: end.Revision})
 	}
 	if deletion := history.Deletion(); deletion != nil {
-		c, err := s.joinAcrossBases(ctx, p, candidateBefore(deletion, p.backup, source), (*selection.History).Deletion)
+		c, err := s.joinAcrossBases(ctx, p, candidateBefore(deletion, p.backup, source), (*undelete.History).Deletion)
 		if err != nil {
 			return nil, err
 		}
@@ -272,7 +273,7 @@ func (s *deletionSearch) candidatesIn(ctx context.Context, p period, source loca
 	emptying := history.Emptying()
 	isLatestEmptying := emptying != nil && s.emptied == nil
 	if isLatestEmptying && s.object.Exists() {
-		c, err := s.joinAcrossBases(ctx, p, candidateBefore(emptying, p.backup, source), (*selection.History).Emptying)
+		c, err := s.joinAcrossBases(ctx, p, candidateBefore(emptying, p.backup, source), (*undelete.History).Emptying)
 		if err != nil {
 			return nil, err
 		}
@@ -282,7 +283,7 @@ func (s *deletionSearch) candidatesIn(ctx context.Context, p period, source loca
 }
 
 // candidateBefore returns the state just before a deletion in the change log of a Backup.
-func candidateBefore(deletion *selection.Deletion, backup *backupsv1alpha1.Backup, source location.Source) candidate {
+func candidateBefore(deletion *undelete.Deletion, backup *backupsv1alpha1.Backup, source location.Source) candidate {
 	return candidate{backup: backup, source: source, revision: deletion.Revision, deletion: deletion}
 }
 
@@ -318,7 +319,7 @@ func (s *deletionSearch) resultFor(ctx context.Context, c candidate) (*searchRes
 // candidate has a deletion, examine also assesses what an undelete would not bring back.
 func (s *deletionSearch) examine(
 	ctx context.Context, source location.Source, c candidate,
-) (presence selection.Presence, assessment selection.Assessment, err error) {
+) (presence selection.Presence, assessment undelete.Assessment, err error) {
 	s.searched++
 	snapshot, err := s.KeySync.Opener.Open(ctx, s.Checkpoint.Job.Namespace, source, s.Checkpoint.Prefix)
 	if err != nil {

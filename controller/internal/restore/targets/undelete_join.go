@@ -6,7 +6,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/selection"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/undelete"
 )
 
 const partlyReadWarning = "a part of the change log near the deletion could not be read, so the deletion may have " +
@@ -16,7 +16,7 @@ const partlyReadWarning = "a part of the change log near the deletion could not 
 // a Namespace loses its objects one by one, and a base may have been taken between two of them. deletionIn finds the
 // deletion again in the history of the joined periods.
 func (s *deletionSearch) joinAcrossBases(
-	ctx context.Context, p period, found candidate, deletionIn func(*selection.History) *selection.Deletion,
+	ctx context.Context, p period, found candidate, deletionIn func(*undelete.History) *undelete.Deletion,
 ) (candidate, error) {
 	wider, hasNeighbors := p.widened(found.deletion.Reach())
 	if !hasNeighbors {
@@ -48,7 +48,7 @@ func (s *deletionSearch) joinAcrossBases(
 }
 
 // readHistory reads the change log of a period, and also returns the source of the period's Backup.
-func (s *deletionSearch) readHistory(ctx context.Context, p period) (*selection.History, location.Source, error) {
+func (s *deletionSearch) readHistory(ctx context.Context, p period) (*undelete.History, location.Source, error) {
 	source, err := s.SourceOf(ctx, p.backup)
 	if err != nil {
 		return nil, location.Source{}, err

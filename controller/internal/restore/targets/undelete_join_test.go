@@ -16,6 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/selection"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/undelete"
 )
 
 // noKeys is a snapshot without keys.
@@ -95,7 +96,8 @@ func (f *fakeSplitLog) search(t *testing.T, name string) (candidate, *checkpoint
 	object, refusal, err := selection.LookUp(wanted, noKeys{}, "/kube/")
 	require.NoError(t, err)
 	require.Nil(t, refusal)
-	s := deletionSearch{Resolver: Resolver{Clients: Clients{SourceOf: f.Source, ChangeLogs: f}}, object: object}
+	resolver := Resolver{Clients: Clients{SourceOf: f.Source, ChangeLogs: f}}
+	s := deletionSearch{Resolver: resolver, object: undelete.NewSearch(object)}
 
 	var candidates []candidate
 	for _, p := range periodsOf(backups, s.windowsOf(backups), now) {

@@ -1,4 +1,4 @@
-package selection
+package kube
 
 // This file has the protobuf field numbers that the package reads or edits. They come from the files generated.proto
 // in k8s.io/api and k8s.io/apimachinery. A test compares them with the struct tags in those modules.

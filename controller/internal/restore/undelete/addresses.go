@@ -1,22 +1,14 @@
-package selection
+package undelete
 
 import (
 	"cmp"
 	"fmt"
 	"math/big"
-	"net/netip"
 	"slices"
-	"strconv"
-	"time"
-
-	"google.golang.org/protobuf/encoding/protowire"
-	networkingv1 "k8s.io/api/networking/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/util/uuid"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
 )
 
 // An undelete creates Services while API servers are running, so it has to allocate their addresses as an API server
@@ -25,7 +17,10 @@ import (
 // An API server allocates node ports in a bitmap. It allocates cluster IPs as IPAddress objects if it has ServiceCIDRs,
 // which is the default since Kubernetes 1.33. Otherwise it uses one bitmap for each IP family.
 
-// bitmapNames are the keys below allocatorsPath that hold the bitmaps of Services' addresses.
+// maxHolders limits the IPAddresses that an allocator keeps in memory.
+const maxHolders = 50_000
+
+// bitmapNames are the keys below kube.AllocatorsPath that hold the bitmaps of Services' addresses.
 var bitmapNames = []string{"serviceips", "secondaryserviceips", "servicenodeports"}
 
 // Reservation says how to write a Service while API servers are running.
@@ -40,30 +35,30 @@ type Reservation struct {
 // allocator knows the current allocations of a control plane, and adds those of one Service.
 type allocator struct {
 	prefix  string
-	service ref
+	service kube.Ref
 	pools   []*addressPool
 	// holders maps the IP of each IPAddress to the object that it is allocated to.
-	holders map[string]ref
+	holders map[string]kube.Ref
 	// ipAddressWrites create the IPAddresses that were allocated to the Service.
 	ipAddressWrites []etcd.Write
 }
 
 // Reserve returns the transaction that creates a Service of the snapshot. If an address of the Service is taken, the
 // Service gets the last free address of the same range instead.
-func (f *Filter) Reserve(key, service []byte, live Snapshot) (Reservation, error) {
-	a, err := f.newAllocator(refOf(f.relativeKey(key)), live)
+func Reserve(prefix string, key, service []byte, live kube.Snapshot) (Reservation, error) {
+	a, err := newAllocator(prefix, kube.RefOf(key[len(prefix):]), live)
 	if err != nil {
 		return Reservation{}, err
 	}
 
-	name := printable(a.service.path())
-	decoded := decode(services, service)
+	name := kube.Printable(a.service.Path())
+	decoded := kube.Decode(kube.Services, service)
 	// assigned maps each address in the snapshot to the address that the Service gets for it.
 	assigned := map[string]string{}
 	var warnings []string
-	for _, wanted := range slices.Concat(decoded.clusterIPs, decoded.nodePorts) {
+	for _, wanted := range slices.Concat(decoded.ClusterIPs, decoded.NodePorts) {
 		if assigned[wanted] != "" {
-			// A Service can name an address twice, for example in both clusterIP and clusterIPs.
+			// A Service can name an address twice, for example in both clusterIP and ClusterIPs.
 			continue
 		}
 
@@ -85,7 +80,7 @@ func (f *Filter) Reserve(key, service []byte, live Snapshot) (Reservation, error
 
 	addressesChanged := len(warnings) > 0
 	if addressesChanged {
-		service = withAddresses(service, assigned)
+		service = kube.WithAddresses(service, assigned)
 	}
 
 	writes := []etcd.Write{{Key: key, Value: service, CreateOnly: true}}
@@ -95,13 +90,13 @@ func (f *Filter) Reserve(key, service []byte, live Snapshot) (Reservation, error
 }
 
 // newAllocator reads the current allocations from the running etcd.
-func (f *Filter) newAllocator(service ref, live Snapshot) (*allocator, error) {
-	a := &allocator{prefix: f.prefix, service: service, holders: map[string]ref{}}
+func newAllocator(prefix string, service kube.Ref, live kube.Snapshot) (*allocator, error) {
+	a := &allocator{prefix: prefix, service: service, holders: map[string]kube.Ref{}}
 
 	// An address is allocated in the first pool that contains it. ServiceCIDRs are read first, so that they take
 	// precedence over bitmaps.
-	for _, path := range []string{serviceCIDRs + "/", ipAddresses + "/", allocatorsPath} {
-		for entry, err := range f.keysBelow(live, path) {
+	for _, path := range []string{kube.ServiceCIDRs + "/", kube.IPAddresses + "/", kube.AllocatorsPath} {
+		for entry, err := range kube.KeysBelow(live, prefix+path) {
 			if err != nil {
 				return nil, err
 			}
@@ -120,14 +115,14 @@ func (a *allocator) readEntry(entry keyspace.Entry) error {
 		return err
 	}
 
-	r := refOf(entry.Key[len(a.prefix):])
+	r := kube.RefOf(entry.Key[len(a.prefix):])
 	switch {
-	case r.Resource == ipAddresses && len(a.holders) < maxNames:
-		address := decode(ipAddresses, value)
-		a.holders[r.name] = ref{Place: address.parent, name: address.parentName}
-	case r.Resource == serviceCIDRs:
+	case r.Resource == kube.IPAddresses && len(a.holders) < maxHolders:
+		address := kube.Decode(kube.IPAddresses, value)
+		a.holders[r.Name] = kube.Ref{Place: address.Parent, Name: address.ParentName}
+	case r.Resource == kube.ServiceCIDRs:
 		a.addServiceCIDRPools(value)
-	case slices.Contains(bitmapNames, r.path()):
+	case slices.Contains(bitmapNames, r.Path()):
 		a.addBitmapPool(entry, value)
 	}
 	return nil
@@ -135,28 +130,27 @@ func (a *allocator) readEntry(entry keyspace.Entry) error {
 
 // addServiceCIDRPools adds a pool for each range of a stored ServiceCIDR.
 func (a *allocator) addServiceCIDRPools(value []byte) {
-	spec := bodyOf(value).child(objectSpec)
-	for _, cidr := range spec.children(serviceCIDRSpecCIDRs) {
-		pool := newIPPool(string(cidr))
-		if pool == nil || len(a.pools) >= maxItems {
+	cidrs, apiVersion := kube.ReadServiceCIDR(value)
+	for _, cidr := range cidrs {
+		pool := newIPPool(cidr)
+		if pool == nil || len(a.pools) >= kube.MaxItems {
 			continue
 		}
 		// New IPAddresses get the API version in which the API server has stored the ServiceCIDR.
-		pool.apiVersion = envelopeOf(value).child(envelopeTypeMeta).text(typeMetaAPIVersion)
+		pool.apiVersion = apiVersion
 		a.pools = append(a.pools, pool)
 	}
 }
 
 // addBitmapPool adds the pool of a stored RangeAllocation, which has a range of either IPs or ports.
 func (a *allocator) addBitmapPool(entry keyspace.Entry, value []byte) {
-	allocation := bodyOf(value)
-	addressRange := allocation.text(rangeAllocationRange)
+	addressRange, bitmap := kube.ReadRangeAllocation(value)
 	pool := cmp.Or(newIPPool(addressRange), newPortPool(addressRange))
 	if pool == nil {
 		return
 	}
 
-	pool.bitmap = new(big.Int).SetBytes(allocation.child(rangeAllocationData))
+	pool.bitmap = new(big.Int).SetBytes(bitmap)
 	pool.storedBitmap = etcd.Write{Key: entry.Key, Value: value, IfRevision: &entry.Revision}
 	a.pools = append(a.pools, pool)
 }
@@ -184,13 +178,13 @@ func (a *allocator) allocate(wanted string) (string, error) {
 		return address, nil
 	}
 
-	value, err := a.encodeIPAddress(address, pool.apiVersion)
+	value, err := kube.EncodeIPAddress(a.service, address, pool.apiVersion)
 	if err != nil {
 		return "", err
 	}
 	a.holders[address] = a.service
 	a.ipAddressWrites = append(a.ipAddressWrites, etcd.Write{
-		Key:   []byte(a.prefix + ipAddresses + "/" + address),
+		Key:   []byte(a.prefix + kube.IPAddresses + "/" + address),
 		Value: value,
 		// Revision 0 makes the transaction fail if an API server has created this IPAddress in the meantime.
 		IfRevision: new(int64),
@@ -234,75 +228,8 @@ func (a *allocator) bitmapWrites() []etcd.Write {
 			continue
 		}
 		write := pool.storedBitmap
-		allocation := bodyOf(write.Value).with(rangeAllocationData, pool.bitmap.Bytes())
-		write.Value = withBody(write.Value, allocation)
+		write.Value = kube.WithBitmap(write.Value, pool.bitmap.Bytes())
 		writes = append(writes, write)
 	}
 	return writes
-}
-
-// encodeIPAddress returns the stored value of a new IPAddress for the Service.
-//
-// The IPAddress of the snapshot is not reused, because of its age. An API server that saw an old IPAddress before it
-// saw the Service would delete that IPAddress as leaked.
-func (a *allocator) encodeIPAddress(ip, apiVersion string) ([]byte, error) {
-	family := "IPv6"
-	if netip.MustParseAddr(ip).Is4() {
-		family = "IPv4"
-	}
-
-	address := &networkingv1.IPAddress{
-		ObjectMeta: metav1.ObjectMeta{
-			Name:              ip,
-			UID:               uuid.NewUUID(),
-			CreationTimestamp: metav1.NewTime(time.Now()),
-			Labels: map[string]string{
-				networkingv1.LabelIPAddressFamily: family,
-				networkingv1.LabelManagedBy:       "ipallocator.k8s.io",
-			},
-		},
-		Spec: networkingv1.IPAddressSpec{
-			ParentRef: &networkingv1.ParentReference{
-				Resource:  services,
-				Namespace: a.service.Namespace,
-				Name:      a.service.name,
-			},
-		},
-	}
-	body, err := address.Marshal()
-	if err != nil {
-		return nil, err
-	}
-
-	envelope := &runtime.Unknown{TypeMeta: runtime.TypeMeta{APIVersion: apiVersion, Kind: "IPAddress"}, Raw: body}
-	encoded, err := envelope.Marshal()
-	if err != nil {
-		return nil, err
-	}
-	return append([]byte(protobufMagic), encoded...), nil
-}
-
-// withAddresses returns a copy of a stored Service with new cluster IPs and node ports. assigned maps each old address
-// to its replacement.
-func withAddresses(service []byte, assigned map[string]string) []byte {
-	replaceIP := func(old message) message {
-		return message(cmp.Or(assigned[string(old)], string(old)))
-	}
-	replacePort := func(encoded []byte) []byte {
-		oldPort, _ := protowire.ConsumeVarint(encoded)
-		// newPort is 0 if no port is assigned for the old one.
-		newPort, _ := strconv.ParseUint(assigned[strconv.FormatUint(oldPort, 10)], 10, 16)
-		return protowire.AppendVarint(nil, cmp.Or(newPort, oldPort))
-	}
-	editServicePort := func(servicePort message) message {
-		return servicePort.edit(servicePortNodePort, protowire.VarintType, replacePort)
-	}
-	editSpec := func(spec message) message {
-		spec = spec.editChildren(serviceSpecClusterIP, replaceIP)
-		spec = spec.editChildren(serviceSpecClusterIPs, replaceIP)
-		spec = spec.edit(serviceSpecHealthCheckNodePort, protowire.VarintType, replacePort)
-		return spec.editChildren(serviceSpecPorts, editServicePort)
-	}
-
-	return withBody(service, bodyOf(service).editChildren(objectSpec, editSpec))
 }

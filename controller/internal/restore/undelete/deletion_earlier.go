@@ -1,10 +1,11 @@
-package selection
+package undelete
 
 import (
 	"fmt"
 	"strings"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
 )
 
 // A Deletion is a burst of steps, such as single deletes, around the step that the search has found, the anchor. Its
@@ -24,7 +25,7 @@ func (d *Deletion) lostEarlier() []*lifetime {
 		precedesBurst := l.deletionBegan.revision < d.first.deletionBegan.revision
 		// If the undelete selects an object that is still being deleted, the inspection already names that object, and
 		// suggests a separate undelete for it.
-		isLeftTerminating := d.undeleteSelects(l.ref) && l.isBeingDeletedAt(d.Revision)
+		isLeftTerminating := d.undeleteSelects(l.Ref) && l.isBeingDeletedAt(d.Revision)
 		if precedesBurst && !isLeftTerminating && !d.target.repairs.isRecreated(l) {
 			lost = append(lost, l)
 		}
@@ -35,8 +36,8 @@ func (d *Deletion) lostEarlier() []*lifetime {
 // earlierSteps returns the moments from which the objects of lostEarlier can return, newest first. One moment serves
 // several objects, unless one of them was created after another was deleted.
 func (d *Deletion) earlierSteps() []checkpoint.EarlierSteps {
-	namespace := d.anchor.homeNamespace()
-	if !isPrintable(namespace) {
+	namespace := d.anchor.HomeNamespace()
+	if !kube.IsPrintable(namespace) {
 		return nil
 	}
 
@@ -80,5 +81,5 @@ func (d *Deletion) warnAboutEarlierSteps(a *Assessment) {
 	a.Warnings = append(a.Warnings, fmt.Sprintf(
 		"an earlier deletion took %s, shortly before other deleted objects were created, so no moment has them all. "+
 			"For the earlier ones, undelete their namespace again with %s",
-		joinNames(names), strings.Join(options, ", and then with ")))
+		kube.JoinNames(names), strings.Join(options, ", and then with ")))
 }

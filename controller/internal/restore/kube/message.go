@@ -1,4 +1,4 @@
-package selection
+package kube
 
 import (
 	"bytes"
@@ -57,11 +57,11 @@ func (m message) findField(number protowire.Number, wireType protowire.Type) ([]
 	}
 }
 
-// children returns the items of a repeated field. It stops after maxItems+1 items, so that a caller can still see that
+// children returns the items of a repeated field. It stops after MaxItems+1 items, so that a caller can still see that
 // the list is too long.
 func (m message) children(number protowire.Number) []message {
 	var items []message
-	for len(items) <= maxItems {
+	for len(items) <= MaxItems {
 		encoded, rest, found := m.findField(number, protowire.BytesType)
 		if !found {
 			break
@@ -159,8 +159,8 @@ func appendChild(m message, number protowire.Number, value []byte) message {
 	return protowire.AppendBytes(m, value)
 }
 
-// isProtobuf reports whether an API server wrote a stored value as protobuf.
-func isProtobuf(value []byte) bool {
+// IsProtobuf reports whether an API server wrote a stored value as protobuf.
+func IsProtobuf(value []byte) bool {
 	return bytes.HasPrefix(value, []byte(protobufMagic))
 }
 
@@ -171,7 +171,7 @@ func envelopeOf(value []byte) message {
 
 // bodyOf returns the object in a stored value, or nil if the value is not protobuf.
 func bodyOf(value []byte) message {
-	if !isProtobuf(value) {
+	if !IsProtobuf(value) {
 		return nil
 	}
 	return envelopeOf(value).child(envelopeRaw)

@@ -1,4 +1,4 @@
-package selection
+package undelete
 
 import (
 	"math/big"
@@ -35,7 +35,7 @@ type addressPool struct {
 	// fails if an API server has changed the key since.
 	storedBitmap etcd.Write
 
-	// apiVersion is the version in which the pool's IPAddress objects are stored.
+	// APIVersion is the version in which the pool's IPAddress objects are stored.
 	apiVersion string
 }
 

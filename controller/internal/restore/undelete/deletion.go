@@ -1,8 +1,10 @@
-package selection
+package undelete
 
 import (
 	"slices"
 	"time"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
 )
 
 // The steps of one deletion are at most this far apart. The anchor is the step that the search through the change log
@@ -27,7 +29,7 @@ type Deletion struct {
 	Revision int64
 
 	// target is the object of the undelete.
-	target *Deleted
+	target *Search
 	// anchor is the step that the search through the change log has found. The burst is built around it.
 	anchor *lifetime
 	// first is the earliest step of the burst, and end is the moment of its latest step.
@@ -44,7 +46,7 @@ type Deletion struct {
 }
 
 // newDeletion builds the Deletion around an anchor. It returns nil if the surroundings have no anchor.
-func newDeletion(target *Deleted, around surroundings) *Deletion {
+func newDeletion(target *Search, around surroundings) *Deletion {
 	if around.anchor == nil {
 		return nil
 	}
@@ -89,8 +91,8 @@ func (d *Deletion) IsReachableFrom(baseRevision int64, baseStart time.Time) bool
 
 // inAnchorNamespace reports whether an object belongs to the same namespace as the anchor.
 func (d *Deletion) inAnchorNamespace(l *lifetime) bool {
-	namespace := l.homeNamespace()
-	return namespace != "" && namespace == d.anchor.homeNamespace()
+	namespace := l.HomeNamespace()
+	return namespace != "" && namespace == d.anchor.HomeNamespace()
 }
 
 // longestPause returns how far a step may be from the burst, and still belong to it.
@@ -194,7 +196,7 @@ func (d *Deletion) collectMembers(all []*lifetime, steps map[*lifetime]bool) {
 		}
 
 		// An API server registers the APIServices of a CRD again when the CRD returns.
-		servesDeletedDefinition := l.Resource == apiServices && reach.groups[groupIn(l.name)]
+		servesDeletedDefinition := l.Resource == kube.APIServices && reach.groups[kube.GroupIn(l.Name)]
 		if servesDeletedDefinition {
 			continue
 		}
@@ -226,12 +228,12 @@ func reachOf(steps map[*lifetime]bool) stepReach {
 		groups:          map[string]bool{},
 	}
 	for step := range steps {
-		if namespace := step.homeNamespace(); namespace != "" {
+		if namespace := step.HomeNamespace(); namespace != "" {
 			reach.namespaces[namespace] = true
 		}
-		if step.Resource == definitions {
-			reach.customResources[step.name] = true
-			reach.groups[groupIn(step.name)] = true
+		if step.Resource == kube.Definitions {
+			reach.customResources[step.Name] = true
+			reach.groups[kube.GroupIn(step.Name)] = true
 		}
 		if step.uninstalled {
 			reach.releases = append(reach.releases, step)
@@ -242,7 +244,7 @@ func reachOf(steps map[*lifetime]bool) stepReach {
 
 // includes reports whether one of the steps may have caused the deletion of an object.
 func (r stepReach) includes(l *lifetime) bool {
-	return r.namespaces[l.homeNamespace()] || r.customResources[l.Resource] || r.deletedByHelm(l)
+	return r.namespaces[l.HomeNamespace()] || r.customResources[l.Resource] || r.deletedByHelm(l)
 }
 
 // deletedByHelm reports whether an object was deleted on request while Helm was uninstalling one of the releases.
@@ -266,7 +268,7 @@ func (r stepReach) deletedByHelm(l *lifetime) bool {
 // again. The result then moves to before their deletion, but never to before the creation of other contents.
 func (d *Deletion) lastIntactRevision(all []*lifetime) int64 {
 	revision := d.anchor.deletionBegan.revision - 1
-	undeletesNamespace := d.target.matches(d.anchor.ref) && d.anchor.isNamespace()
+	undeletesNamespace := d.target.Matches(d.anchor.Ref) && d.anchor.IsNamespace()
 	if !undeletesNamespace {
 		return revision
 	}
@@ -282,7 +284,7 @@ func (d *Deletion) lastIntactRevision(all []*lifetime) int64 {
 	// Visit the newest deletion first. Each move to an earlier revision can land in the middle of an older deletion,
 	// which a later iteration then finds.
 	for _, l := range slices.Backward(d.members) {
-		isStepInNamespace := l.deliberate() && l.Namespace == d.anchor.name
+		isStepInNamespace := l.deliberate() && l.Namespace == d.anchor.Name
 		// Helm's mark is only a label, so Kubernetes does not delete a marked release again.
 		wouldBeDeletedAgain := l.isBeingDeletedAt(revision) && !l.uninstalled
 		allObjectsExisted := l.deletionBegan.revision > newestCreation

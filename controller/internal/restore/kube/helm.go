@@ -1,4 +1,4 @@
-package selection
+package kube
 
 import (
 	"strconv"
@@ -13,25 +13,25 @@ const (
 	helmStatusLabel  = "status"
 )
 
-// isHelmRelease reports whether an object is the record of a Helm release.
-func isHelmRelease(r ref) bool {
-	return r.isSecretOrConfigMap() && strings.HasPrefix(r.name, helmRecordPrefix)
+// IsHelmRelease reports whether an object is the record of a Helm release.
+func IsHelmRelease(r Ref) bool {
+	return r.IsSecretOrConfigMap() && strings.HasPrefix(r.Name, helmRecordPrefix)
 }
 
-// previousHelmRecord returns the record of the release's previous revision. The name of a record ends with ".v" and the
+// PreviousHelmRecord returns the record of the release's previous revision. The name of a record ends with ".v" and the
 // number of its revision.
-func previousHelmRecord(r ref) (previous ref, found bool) {
+func PreviousHelmRecord(r Ref) (previous Ref, found bool) {
 	const separator = ".v"
-	numberStart := strings.LastIndex(r.name, separator) + len(separator)
-	number, err := strconv.Atoi(r.name[numberStart:])
+	numberStart := strings.LastIndex(r.Name, separator) + len(separator)
+	number, err := strconv.Atoi(r.Name[numberStart:])
 	if err != nil || number <= 1 {
-		return ref{}, false
+		return Ref{}, false
 	}
-	return ref{Place: r.Place, name: r.name[:numberStart] + strconv.Itoa(number-1)}, true
+	return Ref{Place: r.Place, Name: r.Name[:numberStart] + strconv.Itoa(number-1)}, true
 }
 
-// markedByHelm reports whether the record of a release shows that helm uninstall has begun.
-func markedByHelm(value []byte) bool {
+// MarkedByHelm reports whether the record of a release shows that helm uninstall has begun.
+func MarkedByHelm(value []byte) bool {
 	status := labelOf(value, helmStatusLabel)
 	return status == "uninstalling" || status == "uninstalled"
 }

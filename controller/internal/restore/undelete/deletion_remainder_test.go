@@ -1,4 +1,4 @@
-package selection
+package undelete
 
 import (
 	"strings"
@@ -11,6 +11,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
+	. "github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube/kubetest"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/selection"
 )
 
 // search returns the checkpoint and the warnings of an undelete. If revisionsBeforeBase is not 0, a base follows that
@@ -18,14 +21,15 @@ import (
 func (r *recording) search(of checkpoint.Object, revisionsBeforeBase int) (*checkpoint.Checkpoint, string) {
 	_, history := r.history(of)
 	if revisionsBeforeBase > 0 {
-		deleted, _, err := LookUp(of, r.live(), prefix)
+		deleted, _, err := selection.LookUp(of, r.live(), Prefix)
 		require.NoError(r.t, err)
 
-		newer := deleted.History(time.Unix(0, 0))
+		search := NewSearch(deleted)
+		newer := search.History(time.Unix(0, 0))
 		for _, revision := range r.revisions[revisionsBeforeBase:] {
 			require.NoError(r.t, newer.Add(revision))
 		}
-		history = deleted.History(time.Unix(0, 0))
+		history = search.History(time.Unix(0, 0))
 		for _, revision := range r.revisions[:revisionsBeforeBase] {
 			require.NoError(r.t, history.Add(revision))
 		}
@@ -33,15 +37,15 @@ func (r *recording) search(of checkpoint.Object, revisionsBeforeBase int) (*chec
 
 	deletion := history.Deletion()
 	require.NotNil(r.t, deletion)
-	assessment, err := deletion.Assess(r.states[deletion.Revision], Presence{Intact: true})
+	assessment, err := deletion.Assess(r.states[deletion.Revision], selection.Presence{Intact: true})
 	require.NoError(r.t, err)
-	return checkpointOf(of, assessment, Findings{}), strings.Join(assessment.Warnings, "\n")
+	return checkpointOf(of, assessment, selection.Findings{}), strings.Join(assessment.Warnings, "\n")
 }
 
 func TestAnObjectThatReturnedAfterALaterBaseIsNotMissing(t *testing.T) {
-	cm := configMap("shop/settings", "")
-	other := configMap("shop/other", "")
-	r := record(t, false, objects{cm, other})
+	cm := ConfigMap("shop/settings", "")
+	other := ConfigMap("shop/other", "")
+	r := record(t, false, Objects{cm, other})
 	r.remove(cm, other).wait(time.Hour).put(other)
 
 	cp, warnings := r.search(settings, 2)
@@ -56,17 +60,17 @@ func TestAnObjectThatReturnedAfterALaterBaseIsNotMissing(t *testing.T) {
 
 // The suggested restore would revert all Secrets of the namespace, and delete the record of the running release.
 func TestAHelmReleaseThatIsDeployedAgainIsNotReverted(t *testing.T) {
-	cm := configMap("shop/settings", "")
-	next := at("secrets", "shop/sh.helm.release.v1.shop.v2", stored{object: &corev1.Secret{}})
-	next = next.with(func(o metav1.Object) { o.SetLabels(map[string]string{"owner": "helm", "status": "deployed"}) })
+	cm := ConfigMap("shop/settings", "")
+	next := At("secrets", "shop/sh.helm.release.v1.shop.v2", Stored{Object: &corev1.Secret{}})
+	next = next.With(func(o metav1.Object) { o.SetLabels(map[string]string{"owner": "helm", "status": "deployed"}) })
 
-	for command, writes := range map[string]objects{
+	for command, writes := range map[string]Objects{
 		"helm rollback":          {next},
-		"helm install --replace": {helmRelease("superseded"), next},
+		"helm install --replace": {HelmRelease("superseded"), next},
 	} {
 		t.Run(command, func(t *testing.T) {
-			r := record(t, false, objects{cm, helmRelease("deployed")})
-			r.put(helmRelease("uninstalling")).remove(cm).put(helmRelease("uninstalled")).wait(time.Hour).put(writes...)
+			r := record(t, false, Objects{cm, HelmRelease("deployed")})
+			r.put(HelmRelease("uninstalling")).remove(cm).put(HelmRelease("uninstalled")).wait(time.Hour).put(writes...)
 
 			for _, revisionsBeforeBase := range []int{0, 3} {
 				cp, warnings := r.search(settings, revisionsBeforeBase)
@@ -78,21 +82,21 @@ func TestAHelmReleaseThatIsDeployedAgainIsNotReverted(t *testing.T) {
 }
 
 func TestASuggestionThatLacksNewerObjectsDoesNotReplaceTheUndelete(t *testing.T) {
-	cm := configMap("shop/settings", "")
-	newer := configMap("shop/newer", "")
-	release := helmRelease("deployed")
+	cm := ConfigMap("shop/settings", "")
+	newer := ConfigMap("shop/newer", "")
+	release := HelmRelease("deployed")
 
 	t.Run("a user creates an object after the uninstall", func(t *testing.T) {
-		r := record(t, false, objects{cm, release})
-		r.put(helmRelease("uninstalling")).remove(cm, release).put(newer).deleteNamespace(newer)
+		r := record(t, false, Objects{cm, release})
+		r.put(HelmRelease("uninstalling")).remove(cm, release).put(newer).deleteNamespace(newer)
 
 		cp, _ := r.search(theShop, 0)
 		require.Len(t, cp.Suggestions(), 1)
 		assert.True(t, cp.Suggestions()[0].Afterwards)
 	})
 	t.Run("a hook of the uninstall leaves an object", func(t *testing.T) {
-		r := record(t, false, objects{cm, release})
-		r.put(helmRelease("uninstalling"), newer).remove(cm, release).deleteNamespace(newer)
+		r := record(t, false, Objects{cm, release})
+		r.put(HelmRelease("uninstalling"), newer).remove(cm, release).deleteNamespace(newer)
 
 		cp, _ := r.search(theShop, 0)
 		require.Len(t, cp.Suggestions(), 1)
@@ -101,13 +105,13 @@ func TestASuggestionThatLacksNewerObjectsDoesNotReplaceTheUndelete(t *testing.T)
 }
 
 func TestNoSuggestionSelectsTheDeletedNamespaceOfAReleasedVolume(t *testing.T) {
-	first := volume("first", "data", "Retain", "Released")
-	second := volume("second", "logs", "Retain", "Released")
-	theFirst := checkpoint.Object{Type: volumes, Name: "first"}
+	first := Volume("first", "data", "Retain", "Released")
+	second := Volume("second", "logs", "Retain", "Released")
+	theFirst := checkpoint.Object{Type: kube.Volumes, Name: "first"}
 
 	t.Run("the namespace is gone", func(t *testing.T) {
-		r := record(t, false, objects{first, second})
-		r.deleteNamespace().wait(time.Hour).put(first.terminating(), second.terminating()).remove(first, second)
+		r := record(t, false, Objects{first, second})
+		r.deleteNamespace().wait(time.Hour).put(first.Terminating(), second.Terminating()).remove(first, second)
 
 		cp, warnings := r.search(theFirst, 0)
 		assert.Empty(t, cp.Suggestions())
@@ -115,12 +119,12 @@ func TestNoSuggestionSelectsTheDeletedNamespaceOfAReleasedVolume(t *testing.T) {
 		assert.Regexp(t, "also took persistentvolumes second, .* Undelete each", warnings)
 	})
 	t.Run("the namespace exists", func(t *testing.T) {
-		r := record(t, false, objects{first, second})
-		r.put(first.terminating(), second.terminating()).remove(first, second)
+		r := record(t, false, Objects{first, second})
+		r.put(first.Terminating(), second.Terminating()).remove(first, second)
 
 		cp, _ := r.search(theFirst, 0)
 		require.Len(t, cp.Suggestions(), 1)
-		_, written := created(t, cp.Suggestions()[0].Selection, r.states[0], r.live())
+		written := createdBy(t, cp.Suggestions()[0].Selection, r.states[0], r.live())
 		assert.Equal(t, "first second", written)
 	})
 }

@@ -1,4 +1,4 @@
-package selection
+package undelete
 
 import (
 	"maps"
@@ -11,22 +11,13 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	rbacv1 "k8s.io/api/rbac/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
+	. "github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube/kubetest"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/selection"
 )
-
-func clusterRole(name string) stored {
-	return at("clusterroles", name, stored{object: &rbacv1.ClusterRole{}})
-}
-
-func helmRelease(status string) stored {
-	return at("secrets", "shop/sh.helm.release.v1.shop.v1", stored{object: &corev1.Secret{}}).with(func(o metav1.Object) {
-		o.SetLabels(map[string]string{"owner": "helm", "status": status})
-	})
-}
 
 // recording is a fake change log. Its clock starts at the Unix epoch, and moves by a second with each revision.
 type recording struct {
@@ -35,10 +26,10 @@ type recording struct {
 	now       time.Time
 	revisions []changelog.Revision
 	// states has the keys after each revision, beginning with those of the base.
-	states []keys
+	states []Keys
 }
 
-func (r *recording) live() keys { return r.states[len(r.states)-1] }
+func (r *recording) live() Keys { return r.states[len(r.states)-1] }
 
 func (r *recording) add(e changelog.Event) {
 	state := maps.Clone(r.live())
@@ -51,10 +42,10 @@ func (r *recording) add(e changelog.Event) {
 	r.states = append(r.states, state)
 }
 
-func (r *recording) put(all ...stored) *recording {
+func (r *recording) put(all ...Stored) *recording {
 	for _, s := range all {
-		e := changelog.Event{Key: []byte(prefix + s.key), Value: encode(r.t, r.asJSON, objects{s})[prefix+s.key], Version: 1}
-		if r.live()[prefix+s.key] != nil {
+		e := changelog.Event{Key: []byte(Prefix + s.Key), Value: Encode(r.t, r.asJSON, Objects{s})[Prefix+s.Key], Version: 1}
+		if r.live()[Prefix+s.Key] != nil {
 			e.Version = 2
 		}
 		r.add(e)
@@ -62,9 +53,9 @@ func (r *recording) put(all ...stored) *recording {
 	return r
 }
 
-func (r *recording) remove(all ...stored) *recording {
+func (r *recording) remove(all ...Stored) *recording {
 	for _, s := range all {
-		r.add(changelog.Event{Key: []byte(prefix + s.key), Deleted: true})
+		r.add(changelog.Event{Key: []byte(Prefix + s.Key), Deleted: true})
 	}
 	return r
 }
@@ -75,33 +66,33 @@ func (r *recording) wait(d time.Duration) *recording {
 }
 
 // deleteNamespace marks the namespace shop, and then removes its contents and itself.
-func (r *recording) deleteNamespace(contents ...stored) *recording {
-	return r.put(namespace("shop").terminating()).wait(10 * time.Second).remove(contents...).remove(namespace("shop"))
+func (r *recording) deleteNamespace(contents ...Stored) *recording {
+	return r.put(Namespace("shop").Terminating()).wait(10 * time.Second).remove(contents...).remove(Namespace("shop"))
 }
 
-func (r *recording) history(of checkpoint.Object) (*Deleted, *History) {
-	d, refusal, err := LookUp(of, r.live(), prefix)
+func (r *recording) history(of checkpoint.Object) (*selection.Deleted, *History) {
+	d, refusal, err := selection.LookUp(of, r.live(), Prefix)
 	require.NoError(r.t, err)
 	require.Nil(r.t, refusal)
-	h := d.History(time.Unix(0, 0))
+	h := NewSearch(d).History(time.Unix(0, 0))
 	for _, revision := range r.revisions {
 		require.NoError(r.t, h.Add(revision))
 	}
 	return d, h
 }
 
-func record(t *testing.T, asJSON bool, base objects) *recording {
-	return &recording{t: t, asJSON: asJSON, now: time.Unix(0, 0), states: []keys{encode(t, asJSON, append(objects{namespace("shop")}, base...))}}
+func record(t *testing.T, asJSON bool, base Objects) *recording {
+	return &recording{t: t, asJSON: asJSON, now: time.Unix(0, 0), states: []Keys{Encode(t, asJSON, append(Objects{Namespace("shop")}, base...))}}
 }
 
-func checkpointOf(of checkpoint.Object, a Assessment, found Findings) *checkpoint.Checkpoint {
+func checkpointOf(of checkpoint.Object, a Assessment, found selection.Findings) *checkpoint.Checkpoint {
 	cp := &checkpoint.Checkpoint{Remainder: a.Remainder, Findings: &checkpoint.Findings{Remainder: found.Remainder}}
 	cp.Undelete = of
 	return cp
 }
 
 // suggested returns the options of the suggestions, with the times shortened to their minutes and seconds.
-func suggested(of checkpoint.Object, a Assessment, found Findings) string {
+func suggested(of checkpoint.Object, a Assessment, found selection.Findings) string {
 	var all []string
 	for _, s := range checkpointOf(of, a, found).Suggestions() {
 		all = append(all, s.Options())
@@ -111,139 +102,139 @@ func suggested(of checkpoint.Object, a Assessment, found Findings) string {
 
 func TestADeletionBeginsWithItsFirstStep(t *testing.T) {
 	var (
-		shop, blog = namespace("shop"), namespace("blog")
-		cm, other  = configMap("shop/settings", ""), configMap("shop/other", "")
-		far, hook  = configMap("blog/far", ""), configMap("shop/hook", "")
-		rootCA     = configMap("shop/kube-root-ca.crt", "")
-		data, role = claim("shop/data", ""), clusterRole("reader")
-		release    = helmRelease("deployed")
-		pod        = at(pods, "shop/bare", stored{object: &corev1.Pod{}})
-		crd, blue  = definition("a.io", "v1"), widget("a.io", "shop/blue")
-		theCRD     = checkpoint.Object{Type: definitions, Name: "widgets.a.io"}
+		shop, blog = Namespace("shop"), Namespace("blog")
+		cm, other  = ConfigMap("shop/settings", ""), ConfigMap("shop/other", "")
+		far, hook  = ConfigMap("blog/far", ""), ConfigMap("shop/hook", "")
+		rootCA     = ConfigMap("shop/kube-root-ca.crt", "")
+		data, role = Claim("shop/data", ""), ClusterRole("reader")
+		release    = HelmRelease("deployed")
+		pod        = At(kube.Pods, "shop/bare", Stored{Object: &corev1.Pod{}})
+		crd, blue  = Definition("a.io", "v1"), Widget("a.io", "shop/blue")
+		theCRD     = checkpoint.Object{Type: kube.Definitions, Name: "widgets.a.io"}
 	)
 	const wholeShop = "{after:00:00,undelete:namespaces/shop}"
 	for name, c := range map[string]struct {
 		of       checkpoint.Object
-		base     objects
+		base     Objects
 		accident func(*recording)
 		// revision is the state that is restored by default.
 		revision           int64
 		suggested, warning string
 	}{
 		"a namespace alone": {
-			of: theShop, base: objects{cm, rootCA},
+			of: theShop, base: Objects{cm, rootCA},
 			accident: func(r *recording) { r.deleteNamespace(cm, rootCA) },
 		},
 		"a claim with a finalizer, and then its namespace": {
-			of: theShop, base: objects{data},
-			accident: func(r *recording) { r.put(data.terminating()).remove(data).wait(30 * time.Second).deleteNamespace() },
+			of: theShop, base: Objects{data},
+			accident: func(r *recording) { r.put(data.Terminating()).remove(data).wait(30 * time.Second).deleteNamespace() },
 			revision: 2, suggested: wholeShop, warning: "also took persistentvolumeclaims shop/data",
 		},
 		"an object that is still being deleted when its namespace is": {
-			of: theShop, base: objects{cm},
-			accident: func(r *recording) { r.put(cm.terminating()).deleteNamespace(cm) },
+			of: theShop, base: Objects{cm},
+			accident: func(r *recording) { r.put(cm.Terminating()).deleteNamespace(cm) },
 			warning:  "already being deleted when its own deletion began",
 		},
 		"an object that has been terminating for long": {
-			of: theShop, base: objects{cm},
-			accident: func(r *recording) { r.put(cm.terminating()).wait(time.Hour).deleteNamespace(cm) },
+			of: theShop, base: Objects{cm},
+			accident: func(r *recording) { r.put(cm.Terminating()).wait(time.Hour).deleteNamespace(cm) },
 			revision: 1, suggested: "{undelete:configmaps/shop/settings}", warning: "left out.*being deleted.*: configmaps shop/settings",
 		},
 		"a slow Helm uninstall with a hook, and then the namespace": {
-			of: theShop, base: objects{release, cm},
+			of: theShop, base: Objects{release, cm},
 			accident: func(r *recording) {
-				r.put(helmRelease("uninstalling")).remove(cm).put(hook).wait(5*time.Minute).remove(hook, release).deleteNamespace()
+				r.put(HelmRelease("uninstalling")).remove(cm).put(hook).wait(5*time.Minute).remove(hook, release).deleteNamespace()
 			},
 			revision: 5, suggested: wholeShop, warning: "also took secrets shop/sh.helm.release.v1.shop.v1, configmaps shop/settings, which",
 		},
 		"a Helm release with a ClusterRole": {
-			of: settings, base: objects{release, cm, role},
+			of: settings, base: Objects{release, cm, role},
 			accident: func(r *recording) {
-				r.put(helmRelease("uninstalling")).remove(cm).wait(time.Minute).remove(role, release)
+				r.put(HelmRelease("uninstalling")).remove(cm).wait(time.Minute).remove(role, release)
 			},
 			revision: 1, warning: "clusterroles reader",
 			suggested: "{after:00:00,onlyNamespaces:[shop],onlyResources:[clusterroles,configmaps,secrets],addOnly:true}",
 		},
 		"a Helm uninstall that keeps its history": {
-			of: settings, base: objects{release, cm},
-			accident: func(r *recording) { r.put(helmRelease("uninstalling")).remove(cm).put(helmRelease("uninstalled")) },
+			of: settings, base: Objects{release, cm},
+			accident: func(r *recording) { r.put(HelmRelease("uninstalling")).remove(cm).put(HelmRelease("uninstalled")) },
 			revision: 1, suggested: "{after:00:00,onlyNamespaces:[shop],onlyResources:[secrets]}", warning: "Helm has marked",
 		},
 		"a burst in two namespaces": {
-			of: settings, base: objects{blog, cm, far},
+			of: settings, base: Objects{blog, cm, far},
 			accident:  func(r *recording) { r.remove(cm, far) },
 			suggested: "{after:00:00,onlyNamespaces:[blog,shop],addOnly:true}", warning: "also took configmaps blog/far",
 		},
 		"a burst that begins with a Pod without an owner": {
-			of: settings, base: objects{cm, pod},
-			accident: func(r *recording) { r.put(pod.terminating()).remove(pod, cm) },
+			of: settings, base: Objects{cm, pod},
+			accident: func(r *recording) { r.put(pod.Terminating()).remove(pod, cm) },
 			revision: 2, suggested: wholeShop, warning: "also took pods shop/bare",
 		},
 		"one object of a deleted namespace": {
-			of: settings, base: objects{cm, other},
+			of: settings, base: Objects{cm, other},
 			accident:  func(r *recording) { r.deleteNamespace(cm, other) },
 			suggested: wholeShop, warning: "also took configmaps shop/other, which",
 		},
 		"a foreground deletion": {
-			of: settings, base: objects{cm, other.ownedBy(cm)},
-			accident: func(r *recording) { r.put(cm.terminating()).remove(other, cm) },
+			of: settings, base: Objects{cm, other.OwnedBy(cm)},
+			accident: func(r *recording) { r.put(cm.Terminating()).remove(other, cm) },
 		},
 		"a CRD with its objects": {
-			of: theCRD, base: objects{crd, blue},
+			of: theCRD, base: Objects{crd, blue},
 			accident: func(r *recording) {
-				r.put(crd.terminating()).remove(blue, crd, stored{key: "apiregistration.k8s.io/apiservices/v1.a.io"})
+				r.put(crd.Terminating()).remove(blue, crd, Stored{Key: "apiregistration.k8s.io/apiservices/v1.a.io"})
 			},
 		},
 		"unrelated deletions": {
-			of: settings, base: objects{blog, cm, other, far},
+			of: settings, base: Objects{blog, cm, other, far},
 			accident: func(r *recording) {
 				r.remove(other).wait(2 * time.Minute).remove(far).wait(10 * time.Second).remove(cm)
 			},
 			revision: 2,
 		},
 		"a deletion before the object was created": {
-			of: settings, base: objects{other},
+			of: settings, base: Objects{other},
 			accident: func(r *recording) { r.remove(other).put(cm).remove(cm) },
 			revision: 2,
 		},
 		"a deletion before another deleted object was created": {
-			of: theShop, base: objects{other},
+			of: theShop, base: Objects{other},
 			accident: func(r *recording) { r.remove(other).put(cm).deleteNamespace(cm) },
 			revision: 2, suggested: wholeShop,
 			warning: "an earlier deletion took configmaps shop/other, .*recoveryTime 1970-01-01T00:00:00.9",
 		},
 		"earlier deletions that share a moment": {
-			of: theShop, base: objects{other, hook},
+			of: theShop, base: Objects{other, hook},
 			accident: func(r *recording) { r.remove(other, hook).put(cm).deleteNamespace(cm) },
 			revision: 3, suggested: wholeShop,
 			warning: "an earlier deletion took configmaps shop/hook, configmaps shop/other",
 		},
 		"earlier deletions that share no moment": {
-			of: theShop, base: objects{other},
+			of: theShop, base: Objects{other},
 			accident: func(r *recording) { r.remove(other).put(hook).remove(hook).put(cm).deleteNamespace(cm) },
 			revision: 4, suggested: "{after:00:02,undelete:namespaces/shop} " + wholeShop, warning: ", and then with ",
 		},
 		"an earlier deletion that has not ended": {
-			of: theShop, base: objects{other},
-			accident: func(r *recording) { r.put(other.terminating(), cm).deleteNamespace(cm, other) },
+			of: theShop, base: Objects{other},
+			accident: func(r *recording) { r.put(other.Terminating(), cm).deleteNamespace(cm, other) },
 			revision: 2, suggested: "{undelete:configmaps/shop/other}", warning: "left out.*: configmaps shop/other",
 		},
 		"an object that is created while one of a Helm release is being deleted": {
-			of: theShop, base: objects{release, cm},
+			of: theShop, base: Objects{release, cm},
 			accident: func(r *recording) {
-				r.put(helmRelease("uninstalling"), cm.terminating()).remove(release).put(other).deleteNamespace(cm, other)
+				r.put(HelmRelease("uninstalling"), cm.Terminating()).remove(release).put(other).deleteNamespace(cm, other)
 			},
 			revision: 4, suggested: wholeShop + " {undelete:configmaps/shop/settings}", warning: "left out.*: configmaps shop/settings",
 		},
 		"a prune, after which the tool recreates the namespace": {
-			of: theShop, base: objects{cm, other},
+			of: theShop, base: Objects{cm, other},
 			accident: func(r *recording) {
-				r.remove(cm).deleteNamespace(other).wait(time.Hour).put(shop.recreated(), cm.recreated())
+				r.remove(cm).deleteNamespace(other).wait(time.Hour).put(shop.Recreated(), cm.Recreated())
 			},
 			revision: 1, suggested: "{after:00:00,onlyNamespaces:[shop]}", warning: "configmaps shop/settings, whose names other objects have",
 		},
 		"a deletion that was undone": {
-			of: theShop, base: objects{cm, other},
+			of: theShop, base: Objects{cm, other},
 			accident: func(r *recording) { r.deleteNamespace(cm, other).put(cm, shop) },
 			warning:  "already undone",
 		},
@@ -263,8 +254,8 @@ func TestADeletionBeginsWithItsFirstStep(t *testing.T) {
 				require.NoError(t, err)
 				assessment, err := deletion.Assess(state, presence)
 				require.NoError(t, err)
-				found := run(t, checkpoint.Selection{Undelete: c.of, AddOnly: true}, state, r.live(), maxMemory)
-				require.Equal(t, "passed", refusalOf(found))
+				found := inspectRestore(t, checkpoint.Selection{Undelete: c.of, AddOnly: true}, state, r.live())
+				require.Nil(t, found.Refusal)
 				assert.Equal(t, c.suggested, suggested(c.of, assessment, found))
 				assert.Equal(t, c.suggested != "", checkpointOf(c.of, assessment, found).LeavesRemainder())
 				warnings := strings.Join(append(assessment.Warnings, found.Warnings...), "\n")
@@ -278,27 +269,27 @@ func TestADeletionBeginsWithItsFirstStep(t *testing.T) {
 }
 
 func TestDeletionsInsideAnExistingNamespaceAreNamedWithTheirMoment(t *testing.T) {
-	cm, other, rootCA := configMap("shop/settings", ""), configMap("shop/other", ""), configMap("shop/kube-root-ca.crt", "")
-	owned := configMap("shop/owned", "").ownedBy(cm)
-	r := record(t, false, objects{cm, other, rootCA})
-	r.deleteNamespace(cm, other, rootCA).put(cm, other, rootCA, namespace("shop")).wait(time.Minute)
-	r.put(configMap("shop/settings", "edited")).remove(other, rootCA).put(rootCA.recreated()).remove(cm)
+	cm, other, rootCA := ConfigMap("shop/settings", ""), ConfigMap("shop/other", ""), ConfigMap("shop/kube-root-ca.crt", "")
+	owned := ConfigMap("shop/owned", "").OwnedBy(cm)
+	r := record(t, false, Objects{cm, other, rootCA})
+	r.deleteNamespace(cm, other, rootCA).put(cm, other, rootCA, Namespace("shop")).wait(time.Minute)
+	r.put(ConfigMap("shop/settings", "edited")).remove(other, rootCA).put(rootCA.Recreated()).remove(cm)
 	r.wait(time.Hour).put(owned).remove(owned)
 
 	_, history := r.history(theShop)
 	emptying := history.Emptying()
 	require.NotNil(t, emptying)
-	assert.Contains(t, string(r.states[emptying.Revision][prefix+cm.key]), "edited")
+	assert.Contains(t, string(r.states[emptying.Revision][Prefix+cm.Key]), "edited")
 	assessment := emptying.Refuse()
 	assert.Regexp(t, "took configmaps shop/settings, configmaps shop/other. .*recoveryTime 1970-01-01T00:01:20.9", assessment.Refusal.Message)
-	assert.Equal(t, "{after:01:20,undelete:namespaces/shop}", suggested(theShop, assessment, Findings{}))
+	assert.Equal(t, "{after:01:20,undelete:namespaces/shop}", suggested(theShop, assessment, selection.Findings{}))
 }
 
 func TestADeletionInsideARecreatedNamespaceIsSuggestedInPlaceOfAnOverwrite(t *testing.T) {
-	cm := configMap("shop/settings", "")
-	other := configMap("shop/other", "")
-	r := record(t, false, objects{cm, other})
-	r.deleteNamespace(cm, other).put(namespace("shop").recreated(), cm.recreated(), other.recreated())
+	cm := ConfigMap("shop/settings", "")
+	other := ConfigMap("shop/other", "")
+	r := record(t, false, Objects{cm, other})
+	r.deleteNamespace(cm, other).put(Namespace("shop").Recreated(), cm.Recreated(), other.Recreated())
 	r.wait(2 * time.Minute).remove(other)
 
 	deleted, history := r.history(theShop)
@@ -308,48 +299,48 @@ func TestADeletionInsideARecreatedNamespaceIsSuggestedInPlaceOfAnOverwrite(t *te
 	require.NoError(t, err)
 	ofEarlier, err := deletion.Assess(state, presence)
 	require.NoError(t, err)
-	found := run(t, checkpoint.Selection{Undelete: theShop, AddOnly: true}, state, r.live(), maxMemory)
+	found := inspectRestore(t, checkpoint.Selection{Undelete: theShop, AddOnly: true}, state, r.live())
 	require.True(t, found.Remainder.Replaced)
 
 	assessment := history.Emptying().PreferAsLater(ofEarlier)
 	assert.Nil(t, assessment.Refusal)
 	assert.Equal(t, "{after:02:17,undelete:namespaces/shop}", suggested(theShop, assessment, found))
-	assert.True(t, checkpointOf(theShop, assessment, Findings{}).LeavesRemainder())
+	assert.True(t, checkpointOf(theShop, assessment, selection.Findings{}).LeavesRemainder())
 	assert.Regexp(t, "took configmaps shop/other. .*T00:02:17.9.* earlier namespace, use .*T00:00:00.9",
 		strings.Join(assessment.Warnings, "\n"))
 }
 
 func TestTheRefusalOfAnEmptiedNamespaceSuggestsItsEarlierStepsToo(t *testing.T) {
-	cm := configMap("shop/settings", "")
-	other := configMap("shop/other", "")
-	r := record(t, false, objects{other})
+	cm := ConfigMap("shop/settings", "")
+	other := ConfigMap("shop/other", "")
+	r := record(t, false, Objects{other})
 	r.remove(other).put(cm).remove(cm)
 
 	_, history := r.history(theShop)
 	assert.Equal(t, "{after:00:02,undelete:namespaces/shop} {after:00:00,undelete:namespaces/shop}",
-		suggested(theShop, history.Emptying().Refuse(), Findings{}))
+		suggested(theShop, history.Emptying().Refuse(), selection.Findings{}))
 }
 
 func TestASuggestionThatOnlyCreatesPrecedesOneThatOverwrites(t *testing.T) {
-	cm, other := configMap("shop/settings", ""), configMap("shop/other", "")
-	r := record(t, false, objects{cm, other})
-	r.remove(cm, other).put(other.recreated())
+	cm, other := ConfigMap("shop/settings", ""), ConfigMap("shop/other", "")
+	r := record(t, false, Objects{cm, other})
+	r.remove(cm, other).put(other.Recreated())
 
 	_, history := r.history(theShop)
 	emptying := history.Emptying()
-	found := run(t, checkpoint.Selection{Undelete: theShop, AddOnly: true}, r.states[emptying.Revision], r.live(), maxMemory)
+	found := inspectRestore(t, checkpoint.Selection{Undelete: theShop, AddOnly: true}, r.states[emptying.Revision], r.live())
 	assert.Equal(t, "{after:00:00,undelete:namespaces/shop} {after:00:00,onlyNamespaces:[shop]}", suggested(theShop, emptying.Refuse(), found))
 }
 
 func TestASuggestionCreatesADeletedVolumeWhoseDiskWasRetained(t *testing.T) {
-	data := claim("shop/data", "pv")
-	retained := volume("pv", "data", "Retain", "Bound")
-	r := record(t, false, objects{data, retained})
-	r.put(retained.terminating(), data.terminating()).remove(data, retained).deleteNamespace()
+	data := Claim("shop/data", "pv")
+	retained := Volume("pv", "data", "Retain", "Bound")
+	r := record(t, false, Objects{data, retained})
+	r.put(retained.Terminating(), data.Terminating()).remove(data, retained).deleteNamespace()
 
 	_, history := r.history(theShop)
 	deletion := history.Deletion()
-	assessment, err := deletion.Assess(r.states[deletion.Revision], Presence{Intact: true})
+	assessment, err := deletion.Assess(r.states[deletion.Revision], selection.Presence{Intact: true})
 	require.NoError(t, err)
 	cp := &checkpoint.Checkpoint{Remainder: assessment.Remainder, Findings: &checkpoint.Findings{}}
 	cp.Undelete = theShop
@@ -357,25 +348,25 @@ func TestASuggestionCreatesADeletedVolumeWhoseDiskWasRetained(t *testing.T) {
 	require.Len(t, suggestions, 1)
 	selected := suggestions[0].Selection
 	selected.AddOnly = true
-	_, written := created(t, selected, r.states[0], r.live())
+	written := createdBy(t, selected, r.states[0], r.live())
 	assert.Equal(t, "shop data pv", written)
 }
 
 func TestABusyLogDoesNotHideTheEndOfAHelmUninstall(t *testing.T) {
-	cm, release := configMap("shop/settings", ""), helmRelease("deployed")
-	r := record(t, false, objects{cm, release})
-	r.put(helmRelease("uninstalling")).remove(cm, release)
+	cm, release := ConfigMap("shop/settings", ""), HelmRelease("deployed")
+	r := record(t, false, Objects{cm, release})
+	r.put(HelmRelease("uninstalling")).remove(cm, release)
 	for i := range maxLifetimes {
-		creation := changelog.Event{Key: []byte(prefix + "configmaps/blog/" + strconv.Itoa(i)), Version: 1}
+		creation := changelog.Event{Key: []byte(Prefix + "configmaps/blog/" + strconv.Itoa(i)), Version: 1}
 		r.revisions[0].Events = append(r.revisions[0].Events, creation)
 	}
 	slices.Reverse(r.revisions[0].Events)
 
 	_, history := r.history(settings)
 	deletion := history.Deletion()
-	assessment, err := deletion.Assess(r.states[deletion.Revision], Presence{Intact: true})
+	assessment, err := deletion.Assess(r.states[deletion.Revision], selection.Presence{Intact: true})
 	require.NoError(t, err)
-	assert.Equal(t, "{after:00:00,undelete:namespaces/shop}", suggested(settings, assessment, Findings{}))
+	assert.Equal(t, "{after:00:00,undelete:namespaces/shop}", suggested(settings, assessment, selection.Findings{}))
 }
 
 func TestAMarkedHelmReleaseLeavesAnUndeleteIncomplete(t *testing.T) {
@@ -385,9 +376,9 @@ func TestAMarkedHelmReleaseLeavesAnUndeleteIncomplete(t *testing.T) {
 }
 
 func TestARevisionIsSuggestedWhereATimeWouldLoseChanges(t *testing.T) {
-	cm, other := configMap("shop/settings", ""), configMap("shop/other", "")
-	r := record(t, false, objects{cm, other})
-	r.put(configMap("shop/other", "edited")).wait(-time.Second).remove(other, cm)
+	cm, other := ConfigMap("shop/settings", ""), ConfigMap("shop/other", "")
+	r := record(t, false, Objects{cm, other})
+	r.put(ConfigMap("shop/other", "edited")).wait(-time.Second).remove(other, cm)
 	_, history := r.history(settings)
 	assert.Equal(t, checkpoint.Moment{RecoveryRevision: 1}, history.Deletion().Refuse().Remainder.Before)
 }

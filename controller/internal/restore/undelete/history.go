@@ -1,4 +1,4 @@
-package selection
+package undelete
 
 import (
 	"bytes"
@@ -6,13 +6,27 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/selection"
 )
+
+// Search looks for the deletion of one object, in one or more parts of a change log.
+type Search struct {
+	*selection.Deleted
+	// repairs are collected from all Histories of the search.
+	repairs repairs
+}
+
+// NewSearch starts the search for an object.
+func NewSearch(deleted *selection.Deleted) *Search {
+	return &Search{Deleted: deleted, repairs: newRepairs()}
+}
 
 // History follows the object of an undelete through a change log. It also records which other objects were deleted
 // around the same time.
 type History struct {
 	// target is the object of the undelete.
-	target  *Deleted
+	target  *Search
 	tracker *lifetimeTracker
 
 	// lastRevision and lastReceived are the highest revision and the latest time that were added.
@@ -56,8 +70,8 @@ func (s *surroundings) extend(recent []*lifetime) {
 }
 
 // History returns an empty History for a change log whose earliest recovery time is start.
-func (d *Deleted) History(start time.Time) *History {
-	return &History{target: d, tracker: newLifetimeTracker(), lastReceived: start}
+func (s *Search) History(start time.Time) *History {
+	return &History{target: s, tracker: newLifetimeTracker(), lastReceived: start}
 }
 
 // EndsDeleted reports whether the object is deleted or being deleted after the last revision.
@@ -100,24 +114,24 @@ func (h *History) Add(revision changelog.Revision) error {
 	}
 
 	for _, event := range revision.Events {
-		key, inControlPlane := bytes.CutPrefix(event.Key, []byte(h.target.controlPlane.prefix))
+		key, inControlPlane := bytes.CutPrefix(event.Key, []byte(h.target.Prefix()))
 		if inControlPlane {
-			h.addEvent(refOf(key), event, at)
+			h.addEvent(kube.RefOf(key), event, at)
 		}
 	}
 	return nil
 }
 
 // addEvent adds the change of one object in the target's control plane.
-func (h *History) addEvent(r ref, event changelog.Event, at instant) {
+func (h *History) addEvent(r kube.Ref, event changelog.Event, at instant) {
 	h.target.repairs.observe(r, event, at.revision)
 	l, deletionBegins := h.tracker.observe(r, event, at)
 	deleting := l != nil
 
-	wanted := h.target.wanted
-	isTarget := h.target.matches(r)
-	isNamespaceOfTarget := r.isNamespace() && r.name == wanted.Namespace
-	isInsideTarget := h.target.wantsNamespace() && r.Namespace == wanted.name
+	wanted := h.target.Wanted
+	isTarget := h.target.Matches(r)
+	isNamespaceOfTarget := r.IsNamespace() && r.Name == wanted.Namespace
+	isInsideTarget := h.target.WantsNamespace() && r.Namespace == wanted.Name
 
 	if isTarget && isCreation(event) {
 		h.targetCreatedRevision = at.revision
@@ -160,7 +174,7 @@ func (h *History) beginTargetDeletion(anchor *lifetime) {
 // noteDeletionInsideTarget records that an object in the target Namespace is being deleted. It ignores the routine work
 // of controllers.
 func (h *History) noteDeletionInsideTarget(l *lifetime) {
-	if l.deliberate() && !isGenerated(l.Resource) {
+	if l.deliberate() && !kube.IsGenerated(l.Resource) {
 		h.emptying = surroundings{anchor: l, targetCreatedRevision: h.targetCreatedRevision}
 	}
 }

@@ -1,6 +1,9 @@
-package selection
+package undelete
 
-import "github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+import (
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
+)
 
 // repairs records the writes that may have undone a part of a deletion.
 //
@@ -20,8 +23,8 @@ func newRepairs() repairs {
 }
 
 // observe adds the change of one object. It leaves out generated objects, because they would soon fill the list.
-func (rs repairs) observe(r ref, event changelog.Event, revision int64) {
-	if isGenerated(r.Resource) {
+func (rs repairs) observe(r kube.Ref, event changelog.Event, revision int64) {
+	if kube.IsGenerated(r.Resource) {
 		return
 	}
 	if event.Deleted {
@@ -32,9 +35,9 @@ func (rs repairs) observe(r ref, event changelog.Event, revision int64) {
 		rs.created.add(r, revision)
 	}
 
-	if isHelmRelease(r) && !markedByHelm(event.Value) {
+	if kube.IsHelmRelease(r) && !kube.MarkedByHelm(event.Value) {
 		rs.superseded.add(r, revision)
-		if previous, found := previousHelmRecord(r); found {
+		if previous, found := kube.PreviousHelmRecord(r); found {
 			rs.superseded.add(previous, revision)
 		}
 	}
@@ -42,20 +45,20 @@ func (rs repairs) observe(r ref, event changelog.Event, revision int64) {
 
 // isRecreated reports whether a later object has taken the name of a deleted object.
 func (rs repairs) isRecreated(l *lifetime) bool {
-	created := rs.created[l.ref]
-	existsAgain := created > l.deletionBegan.revision && created > rs.removed[l.ref]
+	created := rs.created[l.Ref]
+	existsAgain := created > l.deletionBegan.revision && created > rs.removed[l.Ref]
 	return l.recreated || existsAgain
 }
 
 // isSuperseded reports whether a Helm release was installed again or rolled back after Helm had marked this record.
 func (rs repairs) isSuperseded(l *lifetime) bool {
-	return l.uninstalled && rs.superseded[l.ref] > l.deletionBegan.revision
+	return l.uninstalled && rs.superseded[l.Ref] > l.deletionBegan.revision
 }
 
 // lastRevisions has a revision for each of at most maxLifetimes objects.
-type lastRevisions map[ref]int64
+type lastRevisions map[kube.Ref]int64
 
-func (last lastRevisions) add(r ref, revision int64) {
+func (last lastRevisions) add(r kube.Ref, revision int64) {
 	known, isKnown := last[r]
 	if isKnown || len(last) < maxLifetimes {
 		last[r] = max(known, revision)

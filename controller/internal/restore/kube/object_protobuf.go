@@ -1,4 +1,4 @@
-package selection
+package kube
 
 import (
 	"time"
@@ -7,7 +7,7 @@ import (
 )
 
 // readProtobuf fills the object from the body of a stored protobuf value. It returns false if there is no body.
-func (o *object) readProtobuf(resource string, body message) bool {
+func (o *Object) readProtobuf(resource string, body message) bool {
 	if body == nil {
 		return false
 	}
@@ -15,38 +15,38 @@ func (o *object) readProtobuf(resource string, body message) bool {
 
 	spec := body.child(objectSpec)
 	switch resource {
-	case pods:
-		o.unfinishedPod = isUnfinishedPod(body)
+	case Pods:
+		o.UnfinishedPod = isUnfinishedPod(body)
 	case nodes:
 		o.readProtobufNode(spec)
-	case jobs:
+	case Jobs:
 		o.readProtobufJob(spec, body.child(objectStatus))
-	case autoscalers:
+	case Autoscalers:
 		o.readProtobufAutoscaler(spec)
-	case volumes:
+	case Volumes:
 		o.readProtobufVolume(spec, body.child(objectStatus))
-	case claims:
-		o.volumeName = spec.text(claimSpecVolumeName)
-	case ipAddresses:
+	case Claims:
+		o.VolumeName = spec.text(claimSpecVolumeName)
+	case IPAddresses:
 		o.readProtobufIPAddress(spec)
-	case statefulSets:
+	case StatefulSets:
 		o.readProtobufStatefulSet(spec)
-	case services:
+	case Services:
 		o.readProtobufService(spec)
 	}
 	return true
 }
 
-func (o *object) readProtobufMetadata(metadata message) {
-	o.uid = metadata.text(metadataUID)
-	o.hasFinalizers = metadata.child(metadataFinalizers) != nil
+func (o *Object) readProtobufMetadata(metadata message) {
+	o.UID = metadata.text(metadataUID)
+	o.HasFinalizers = metadata.child(metadataFinalizers) != nil
 
 	if seconds := metadata.child(metadataDeletionTimestamp).integer(timestampSeconds); seconds != 0 {
-		o.deletedAt = time.Unix(seconds, 0)
+		o.DeletedAt = time.Unix(seconds, 0)
 	}
 
 	for _, reference := range metadata.children(metadataOwnerReferences) {
-		o.owners = append(o.owners, owner{
+		o.Owners = append(o.Owners, Owner{
 			APIVersion: reference.text(ownerReferenceAPIVersion),
 			Kind:       reference.text(ownerReferenceKind),
 			Name:       reference.text(ownerReferenceName),
@@ -56,57 +56,57 @@ func (o *object) readProtobufMetadata(metadata message) {
 	}
 }
 
-func (o *object) readProtobufNode(spec message) {
+func (o *Object) readProtobufNode(spec message) {
 	for _, cidr := range spec.children(nodeSpecPodCIDRs) {
-		o.podCIDRs = append(o.podCIDRs, string(cidr))
+		o.PodCIDRs = append(o.PodCIDRs, string(cidr))
 	}
 }
 
-func (o *object) readProtobufJob(spec, status message) {
-	o.hasTTL = spec.hasInteger(jobSpecTTLSecondsAfterFinished)
+func (o *Object) readProtobufJob(spec, status message) {
+	o.HasTTL = spec.hasInteger(jobSpecTTLSecondsAfterFinished)
 
 	for _, condition := range status.children(jobStatusConditions) {
 		if isFinalJobCondition(condition.text(jobConditionType), condition.text(jobConditionStatus)) {
-			o.finished = true
+			o.Finished = true
 			break
 		}
 	}
 }
 
-func (o *object) readProtobufAutoscaler(spec message) {
+func (o *Object) readProtobufAutoscaler(spec message) {
 	target := spec.child(autoscalerSpecScaleTargetRef)
 	if target.text(scaleTargetKind) != "StatefulSet" {
 		return
 	}
-	o.scaledSetName = target.text(scaleTargetName)
-	o.maxReplicas = spec.integer(autoscalerSpecMaxReplicas)
+	o.ScaledSetName = target.text(scaleTargetName)
+	o.MaxReplicas = spec.integer(autoscalerSpecMaxReplicas)
 }
 
-func (o *object) readProtobufVolume(spec, status message) {
+func (o *Object) readProtobufVolume(spec, status message) {
 	claim := spec.child(volumeSpecClaimRef)
-	o.claim = claim.text(claimRefNamespace) + "/" + claim.text(claimRefName)
-	o.claimUID = claim.text(claimRefUID)
-	o.reclaimPolicy = spec.text(volumeSpecReclaimPolicy)
-	o.phase = status.text(volumeStatusPhase)
+	o.Claim = claim.text(claimRefNamespace) + "/" + claim.text(claimRefName)
+	o.ClaimUID = claim.text(claimRefUID)
+	o.ReclaimPolicy = spec.text(volumeSpecReclaimPolicy)
+	o.Phase = status.text(volumeStatusPhase)
 }
 
-func (o *object) readProtobufIPAddress(spec message) {
+func (o *Object) readProtobufIPAddress(spec message) {
 	parent := spec.child(ipAddressSpecParentRef)
 	if parent.text(parentRefGroup) != "" {
 		return
 	}
-	o.parent = keyspace.Place{Resource: parent.text(parentRefResource), Namespace: parent.text(parentRefNamespace)}
-	o.parentName = parent.text(parentRefName)
+	o.Parent = keyspace.Place{Resource: parent.text(parentRefResource), Namespace: parent.text(parentRefNamespace)}
+	o.ParentName = parent.text(parentRefName)
 }
 
-func (o *object) readProtobufStatefulSet(spec message) {
-	o.whenScaled = spec.child(statefulSetSpecClaimRetention).text(claimRetentionWhenScaled)
-	o.firstOrdinal = spec.child(statefulSetSpecOrdinals).integer(ordinalsStart)
-	o.replicas = spec.integer(statefulSetSpecReplicas)
+func (o *Object) readProtobufStatefulSet(spec message) {
+	o.WhenScaled = spec.child(statefulSetSpecClaimRetention).text(claimRetentionWhenScaled)
+	o.FirstOrdinal = spec.child(statefulSetSpecOrdinals).integer(ordinalsStart)
+	o.Replicas = spec.integer(statefulSetSpecReplicas)
 }
 
-func (o *object) readProtobufService(spec message) {
-	o.isLoadBalancer = spec.text(serviceSpecType) == serviceTypeLoadBalancer
+func (o *Object) readProtobufService(spec message) {
+	o.IsLoadBalancer = spec.text(serviceSpecType) == serviceTypeLoadBalancer
 
 	for _, ip := range spec.children(serviceSpecClusterIPs) {
 		o.addClusterIP(string(ip))

@@ -1,4 +1,4 @@
-package selection
+package undelete
 
 import (
 	"fmt"
@@ -6,6 +6,8 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/selection"
 )
 
 // This file compares a Deletion with what its undelete brings back. The members of a Deletion are the objects that it
@@ -34,7 +36,7 @@ const (
 
 // Assess returns what an undelete of the deletion's Revision does not bring back. The snapshot is the state at that
 // revision, and presence describes the undeleted object in that snapshot.
-func (d *Deletion) Assess(snapshot Snapshot, presence Presence) (Assessment, error) {
+func (d *Deletion) Assess(snapshot kube.Snapshot, presence selection.Presence) (Assessment, error) {
 	owned, err := d.ownedMembers(snapshot)
 	if err != nil {
 		return Assessment{}, err
@@ -58,13 +60,13 @@ func (d *Deletion) Assess(snapshot Snapshot, presence Presence) (Assessment, err
 			continue
 		}
 
-		followsItsOwner := l.automatic || owned[l.ref]
+		followsItsOwner := l.automatic || owned[l.Ref]
 		if followsItsOwner || d.bringsBack(l) {
 			continue
 		}
 
 		if d.target.repairs.isRecreated(l) {
-			if namespaceRecreated && l.Namespace == d.target.wanted.name {
+			if namespaceRecreated && l.Namespace == d.target.Wanted.Name {
 				replaced = append(replaced, l.String())
 			}
 			continue
@@ -82,7 +84,7 @@ func (d *Deletion) Assess(snapshot Snapshot, presence Presence) (Assessment, err
 		a.Remainder.Incomplete = true
 		a.Warnings = append(a.Warnings, fmt.Sprintf(
 			"the same deletion also took %s, whose claims had already lost their namespace. Undelete each of them",
-			joinNames(loneVolumes)))
+			kube.JoinNames(loneVolumes)))
 	}
 
 	a.warnAbout(missing, warnMembersMissing)
@@ -107,7 +109,7 @@ func (d *Deletion) Assess(snapshot Snapshot, presence Presence) (Assessment, err
 // warnAbout adds a warning about some objects, unless there are none.
 func (a *Assessment) warnAbout(names []string, format string) {
 	if len(names) > 0 {
-		a.Warnings = append(a.Warnings, fmt.Sprintf(format, joinNames(names), a.Remainder.Before.Option()))
+		a.Warnings = append(a.Warnings, fmt.Sprintf(format, kube.JoinNames(names), a.Remainder.Before.Option()))
 	}
 }
 
@@ -124,11 +126,12 @@ func (d *Deletion) Refuse() Assessment {
 
 	d.warnAboutEarlierSteps(&a)
 
-	a.Refusal = refuse(backupsv1alpha1.ReasonNotDeleted,
+	message := fmt.Sprintf(
 		"namespace %s exists, but a deletion that began at %s took %s. "+
 			"To bring back what the namespace had before, use %s",
-		printable(d.target.wanted.name), checkpoint.FormatTime(d.first.deletionBegan.time),
-		joinNames(d.memberNames()), a.Remainder.Before.Option())
+		kube.Printable(d.target.Wanted.Name), checkpoint.FormatTime(d.first.deletionBegan.time),
+		kube.JoinNames(d.memberNames()), a.Remainder.Before.Option())
+	a.Refusal = &checkpoint.Refusal{Reason: backupsv1alpha1.ReasonNotDeleted, Message: message}
 	return a
 }
 
@@ -142,7 +145,8 @@ func (d *Deletion) PreferAsLater(earlier Assessment) Assessment {
 	warning := fmt.Sprintf(
 		"this is the state of an earlier namespace of that name. A later deletion, which began at %s, took %s. "+
 			"To undo that one instead, use %s",
-		checkpoint.FormatTime(d.first.deletionBegan.time), joinNames(d.memberNames()), later.Remainder.Before.Option())
+		checkpoint.FormatTime(d.first.deletionBegan.time), kube.JoinNames(d.memberNames()),
+		later.Remainder.Before.Option())
 	if before := earlier.Remainder.Before; before != (checkpoint.Moment{}) {
 		warning += ". For all of the earlier namespace, use " + before.Option()
 	}
@@ -172,8 +176,8 @@ func (d *Deletion) remainder(leftOut map[*lifetime]bool) checkpoint.Remainder {
 		if leftOut[l] {
 			continue
 		}
-		addToExtent(&remainder.Extent, l.Resource, l.selectingNamespace)
-		if l.Resource == volumes {
+		selection.AddToExtent(&remainder.Extent, l.Resource, l.selectingNamespace)
+		if l.Resource == kube.Volumes {
 			// A restore of the claim's namespace includes the volume only if it names the type persistentvolumes.
 			// ClusterScoped makes the suggested restore name its types.
 			remainder.Extent.ClusterScoped = true
@@ -185,60 +189,52 @@ func (d *Deletion) remainder(leftOut map[*lifetime]bool) checkpoint.Remainder {
 // volumesWithoutNamespace returns the members that no partial restore can select. A restore selects a volume by the
 // namespace of its claim, and refuses a namespace that its snapshot lacks. But a released volume can outlive that
 // namespace.
-func (d *Deletion) volumesWithoutNamespace(snapshot Snapshot) (map[*lifetime]bool, error) {
+func (d *Deletion) volumesWithoutNamespace(snapshot kube.Snapshot) (map[*lifetime]bool, error) {
 	// The namespace of a member was intact before the first step, even if the snapshot no longer shows that.
 	wasIntact := map[string]bool{}
 	for _, l := range d.members {
-		if l.isNamespace() {
-			wasIntact[l.name] = true
+		if l.IsNamespace() {
+			wasIntact[l.Name] = true
 		}
 	}
 
 	found := map[*lifetime]bool{}
 	for _, l := range d.members {
-		isClaimedVolume := l.Resource == volumes && l.selectingNamespace != ""
+		isClaimedVolume := l.Resource == kube.Volumes && l.selectingNamespace != ""
 		if !isClaimedVolume || wasIntact[l.selectingNamespace] {
 			continue
 		}
 
-		_, namespace, err := d.target.findNamespace(snapshot, l.selectingNamespace)
+		_, namespace, err := d.target.FindNamespace(snapshot, l.selectingNamespace)
 		if err != nil {
 			return nil, err
 		}
-		if namespace == nil || namespace.terminating() {
+		if namespace == nil || namespace.Terminating() {
 			found[l] = true
 		}
 	}
 	return found, nil
 }
 
-// addToExtent adds an object's resource and namespace to an extent. It skips names that are not printable, because no
-// option could select them, and no Kubernetes object has them.
-func addToExtent(extent *checkpoint.Extent, resource, namespace string) {
-	if isPrintable(resource) && isPrintable(namespace) {
-		extent.Add(resource, namespace)
-	}
-}
-
 // undeleteSelects reports whether the undelete selects an object. It always selects the named object. With a Namespace
 // it selects the contents, with a CRD the objects of that type, and with anything else the Namespace around it.
 // Dependents that return with their owner do not count here.
-func (d *Deletion) undeleteSelects(r ref) bool {
-	wanted := d.target.wanted
+func (d *Deletion) undeleteSelects(r kube.Ref) bool {
+	wanted := d.target.Wanted
 	switch {
-	case d.target.matches(r):
+	case d.target.Matches(r):
 		return true
-	case wanted.Resource == namespaces:
-		return r.Namespace == wanted.name
-	case wanted.Resource == definitions:
-		return r.Resource == wanted.name
+	case wanted.Resource == kube.Namespaces:
+		return r.Namespace == wanted.Name
+	case wanted.Resource == kube.Definitions:
+		return r.Resource == wanted.Name
 	}
-	return r.isNamespace() && r.name == wanted.Namespace
+	return r.IsNamespace() && r.Name == wanted.Namespace
 }
 
 // bringsBack reports whether the undelete selects an object that was still intact at the restored revision.
 func (d *Deletion) bringsBack(l *lifetime) bool {
-	return d.undeleteSelects(l.ref) && l.deletionBegan.revision > d.Revision
+	return d.undeleteSelects(l.Ref) && l.deletionBegan.revision > d.Revision
 }
 
 // bringsBackAsNewer reports whether the undelete brings back an object that a user created after the first step had
@@ -255,7 +251,7 @@ func (d *Deletion) staysUninstalled(l *lifetime) bool {
 	if !l.uninstalled || d.target.repairs.isSuperseded(l) {
 		return false
 	}
-	returnsMarked := d.undeleteSelects(l.ref) && l.isBeingDeletedAt(d.Revision)
+	returnsMarked := d.undeleteSelects(l.Ref) && l.isBeingDeletedAt(d.Revision)
 	stillExists := !l.removed.happened()
 	return returnsMarked || stillExists
 }
@@ -265,27 +261,27 @@ func (d *Deletion) staysUninstalled(l *lifetime) bool {
 //
 // Assess does not name such a dependent. The inspection of the undelete decides whether the dependent returns, is left
 // to its controller, or has to be named.
-func (d *Deletion) ownedMembers(snapshot Snapshot) (map[ref]bool, error) {
-	candidates := map[ref]bool{}
+func (d *Deletion) ownedMembers(snapshot kube.Snapshot) (map[kube.Ref]bool, error) {
+	candidates := map[kube.Ref]bool{}
 	for _, l := range d.members {
 		mayBeNamed := !l.automatic && !d.bringsBack(l)
 		if mayBeNamed && l.remainsAt(d.Revision) {
-			candidates[l.ref] = true
+			candidates[l.Ref] = true
 		}
 	}
 
-	owned := map[ref]bool{}
+	owned := map[kube.Ref]bool{}
 	if len(candidates) == 0 {
 		return owned, nil
 	}
 
-	controlPlane := d.target.controlPlane
-	for entry, err := range controlPlane.keysBelow(snapshot, "") {
+	prefix := d.target.Prefix()
+	for entry, err := range kube.KeysBelow(snapshot, prefix) {
 		if err != nil {
 			return nil, err
 		}
 
-		r := refOf(controlPlane.relativeKey(entry.Key))
+		r := kube.RefOf(entry.Key[len(prefix):])
 		if !candidates[r] {
 			continue
 		}
@@ -294,7 +290,7 @@ func (d *Deletion) ownedMembers(snapshot Snapshot) (map[ref]bool, error) {
 		if err != nil {
 			return nil, err
 		}
-		owned[r] = decodeMetadata(value).hasOwners()
+		owned[r] = kube.DecodeMetadata(value).HasOwners()
 	}
 	return owned, nil
 }

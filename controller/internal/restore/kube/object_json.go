@@ -1,4 +1,4 @@
-package selection
+package kube
 
 import (
 	"bytes"
@@ -58,7 +58,7 @@ type jsonSpec struct {
 	TTLSecondsAfterFinished *int32 `json:"ttlSecondsAfterFinished"`
 
 	// Fields of a HorizontalPodAutoscaler.
-	Target      owner `json:"scaleTargetRef"`
+	Target      Owner `json:"scaleTargetRef"`
 	MaxReplicas int64 `json:"maxReplicas"`
 
 	// Fields of a CustomResourceDefinition.
@@ -89,7 +89,7 @@ type jsonStatus struct {
 }
 
 // readJSON fills the object from a stored JSON value. It returns false if the value is invalid or exceeds a limit.
-func (o *object) readJSON(resource string, value []byte) bool {
+func (o *Object) readJSON(resource string, value []byte) bool {
 	var header jsonHeader
 	if err := utiljson.Unmarshal(value, &header); err != nil {
 		return false
@@ -100,26 +100,26 @@ func (o *object) readJSON(resource string, value []byte) bool {
 		return false
 	}
 	if len(metadata.Owners) > 0 {
-		if err := utiljson.Unmarshal(metadata.Owners, &o.owners); err != nil {
+		if err := utiljson.Unmarshal(metadata.Owners, &o.Owners); err != nil {
 			return false
 		}
 	}
 
-	o.apiVersion = header.APIVersion
-	o.uid = metadata.UID
-	o.deletedAt = metadata.DeletedAt
+	o.APIVersion = header.APIVersion
+	o.UID = metadata.UID
+	o.DeletedAt = metadata.DeletedAt
 	// A list of strings contains a quotation mark unless it is empty or null.
-	o.hasFinalizers = bytes.ContainsRune(metadata.Finalizers, '"')
+	o.HasFinalizers = bytes.ContainsRune(metadata.Finalizers, '"')
 
 	switch resource {
-	case volumes, claims, services, ipAddresses, statefulSets, definitions, nodes, jobs, autoscalers:
+	case Volumes, Claims, Services, IPAddresses, StatefulSets, Definitions, nodes, Jobs, Autoscalers:
 		return o.readJSONSpecAndStatus(value)
 	}
 	return true
 }
 
 // readJSONSpecAndStatus fills the fields of all kinds at once, because a value lacks the fields of the other kinds.
-func (o *object) readJSONSpecAndStatus(value []byte) bool {
+func (o *Object) readJSONSpecAndStatus(value []byte) bool {
 	var body struct {
 		Spec   jsonSpec   `json:"spec"`
 		Status jsonStatus `json:"status"`
@@ -130,49 +130,49 @@ func (o *object) readJSONSpecAndStatus(value []byte) bool {
 
 	spec := &body.Spec
 	longestList := max(len(spec.ClusterIPs), len(spec.Ports), len(spec.Versions))
-	if longestList > maxItems {
+	if longestList > MaxItems {
 		return false
 	}
 
-	o.claim = spec.ClaimRef.Namespace + "/" + spec.ClaimRef.Name
-	o.claimUID = spec.ClaimRef.UID
-	o.reclaimPolicy = spec.ReclaimPolicy
-	o.phase = body.Status.Phase
-	o.volumeName = spec.VolumeName
+	o.Claim = spec.ClaimRef.Namespace + "/" + spec.ClaimRef.Name
+	o.ClaimUID = spec.ClaimRef.UID
+	o.ReclaimPolicy = spec.ReclaimPolicy
+	o.Phase = body.Status.Phase
+	o.VolumeName = spec.VolumeName
 
-	o.whenScaled = spec.ClaimRetention.WhenScaled
-	o.firstOrdinal = int64(spec.Ordinals.Start)
-	o.replicas = int64(spec.Replicas)
+	o.WhenScaled = spec.ClaimRetention.WhenScaled
+	o.FirstOrdinal = int64(spec.Ordinals.Start)
+	o.Replicas = int64(spec.Replicas)
 	if spec.Target.Kind == "StatefulSet" {
-		o.scaledSetName = spec.Target.Name
-		o.maxReplicas = spec.MaxReplicas
+		o.ScaledSetName = spec.Target.Name
+		o.MaxReplicas = spec.MaxReplicas
 	}
 
-	o.podCIDRs = spec.PodCIDRs
+	o.PodCIDRs = spec.PodCIDRs
 
-	o.hasTTL = spec.TTLSecondsAfterFinished != nil
+	o.HasTTL = spec.TTLSecondsAfterFinished != nil
 	for _, condition := range body.Status.Conditions {
 		if isFinalJobCondition(condition.Type, condition.Status) {
-			o.finished = true
+			o.Finished = true
 		}
 	}
 
 	o.readJSONService(spec)
 
-	o.parentName = spec.ParentRef.Name
+	o.ParentName = spec.ParentRef.Name
 	if spec.ParentRef.Group == "" {
-		o.parent = spec.ParentRef.Place
+		o.Parent = spec.ParentRef.Place
 	}
 
-	o.definedKind = spec.Names.Kind
+	o.DefinedKind = spec.Names.Kind
 	for _, version := range spec.Versions {
-		o.versions = append(o.versions, version.Name)
+		o.Versions = append(o.Versions, version.Name)
 	}
 	return true
 }
 
-func (o *object) readJSONService(spec *jsonSpec) {
-	o.isLoadBalancer = spec.Type == serviceTypeLoadBalancer
+func (o *Object) readJSONService(spec *jsonSpec) {
+	o.IsLoadBalancer = spec.Type == serviceTypeLoadBalancer
 
 	for _, ip := range spec.ClusterIPs {
 		o.addClusterIP(ip)

@@ -1,4 +1,4 @@
-package selection
+package kube
 
 import (
 	"reflect"

@@ -1,11 +1,13 @@
-package selection
+package undelete
 
 import (
 	"bytes"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/selection"
 )
 
 // maxLifetimes limits the recent deletions that a History keeps. It keeps at most as many other objects besides them.
@@ -13,7 +15,7 @@ const maxLifetimes = 20_000
 
 // lifetime is what a change log shows of one object, from its creation to its removal.
 type lifetime struct {
-	ref
+	kube.Ref
 	// selectingNamespace is the namespace whose partial restore covers the object. For a volume, that is the namespace
 	// of its claim.
 	selectingNamespace string
@@ -74,60 +76,60 @@ func (l *lifetime) neededRevision() int64 {
 
 // classify decides whether the object's deletion is automatic, and whether the object is unwanted. It takes the latest
 // value of the object, which is nil if the log has none.
-func (l *lifetime) classify(latest *object) {
+func (l *lifetime) classify(latest *kube.Object) {
 	switch {
-	case l.Resource == volumes:
+	case l.Resource == kube.Volumes:
 		l.classifyVolume(latest)
-	case l.treatment() == resources.CreatedOnly:
+	case l.Treatment() == resources.CreatedOnly:
 		l.unwanted = true
-	case l.isNamespace():
+	case l.IsNamespace():
 		// The contents of a Namespace belong to the deletion, regardless of what deleted the Namespace.
 		l.automatic = false
 	case latest == nil:
 		// The owners are unknown. Users often declare Jobs, but other generated objects nearly always have an owner.
-		l.automatic = isRegenerated(l.ref) && l.Resource != jobs
+		l.automatic = kube.IsRegenerated(l.Ref) && l.Resource != kube.Jobs
 	default:
-		usersMayDeclare := l.Resource == pods || l.Resource == jobs
-		createdByKubernetes := isRegenerated(l.ref) && !usersMayDeclare
-		l.automatic = latest.hasOwners() || createdByKubernetes
+		usersMayDeclare := l.Resource == kube.Pods || l.Resource == kube.Jobs
+		createdByKubernetes := kube.IsRegenerated(l.Ref) && !usersMayDeclare
+		l.automatic = latest.HasOwners() || createdByKubernetes
 	}
 }
 
 // classifyVolume marks a volume as unwanted, unless it had a claim and its reclaim policy has retained the disk.
-func (l *lifetime) classifyVolume(latest *object) {
-	diskRetained := latest != nil && latest.reclaimPolicy == "Retain" && latest.claimUID != ""
+func (l *lifetime) classifyVolume(latest *kube.Object) {
+	diskRetained := latest != nil && latest.ReclaimPolicy == "Retain" && latest.ClaimUID != ""
 	l.unwanted = !diskRetained
 	if diskRetained {
-		l.selectingNamespace = namespaceOfClaim(latest.claim)
+		l.selectingNamespace = kube.NamespaceOfClaim(latest.Claim)
 	}
 }
 
 // lifetimeTracker follows the objects that a change log creates and deletes.
 type lifetimeTracker struct {
 	// byRef has the latest lifetime of each name.
-	byRef map[ref]*lifetime
+	byRef map[kube.Ref]*lifetime
 	// recent has the latest objects whose deletion has begun, in the order of those beginnings. Its elements are never
 	// overwritten, so a History can keep an earlier value of the slice.
 	recent []*lifetime
 }
 
 func newLifetimeTracker() *lifetimeTracker {
-	return &lifetimeTracker{byRef: map[ref]*lifetime{}}
+	return &lifetimeTracker{byRef: map[kube.Ref]*lifetime{}}
 }
 
 // observe adds the change of one object. If the object is then deleted or being deleted, observe returns its lifetime,
 // and whether the deletion begins with this change. Otherwise it returns nil.
-func (t *lifetimeTracker) observe(r ref, event changelog.Event, at instant) (_ *lifetime, deletionBegins bool) {
-	if !canUndelete(r.Resource) {
+func (t *lifetimeTracker) observe(r kube.Ref, event changelog.Event, at instant) (_ *lifetime, deletionBegins bool) {
+	if !selection.CanUndelete(r.Resource) {
 		return nil, false
 	}
 
-	var decoded *object
+	var decoded *kube.Object
 	if isCreation(event) || mayBeMarked(r, event.Value) {
-		decoded = decode(r.Resource, event.Value)
+		decoded = kube.Decode(r.Resource, event.Value)
 	}
-	uninstalled := decoded != nil && isHelmRelease(r) && markedByHelm(event.Value)
-	deleting := event.Deleted || decoded.terminating() || uninstalled
+	uninstalled := decoded != nil && kube.IsHelmRelease(r) && kube.MarkedByHelm(event.Value)
+	deleting := event.Deleted || decoded.Terminating() || uninstalled
 
 	// A restore can end a deletion, by writing the earlier value over the marked one. That counts as a creation.
 	deletionReverted := !deleting && t.deletionHasBegun(r)
@@ -153,7 +155,7 @@ func (t *lifetimeTracker) observe(r ref, event changelog.Event, at instant) (_ *
 		l.classify(decoded)
 	}
 	l.uninstalled = uninstalled
-	if isHelmRelease(r) {
+	if kube.IsHelmRelease(r) {
 		// Helm deletes an unmarked record when it prunes the earlier revisions of a release, at each upgrade.
 		l.automatic = !uninstalled
 	}
@@ -162,13 +164,13 @@ func (t *lifetimeTracker) observe(r ref, event changelog.Event, at instant) (_ *
 }
 
 // deletionHasBegun reports whether the latest object with a name is deleted or being deleted.
-func (t *lifetimeTracker) deletionHasBegun(r ref) bool {
+func (t *lifetimeTracker) deletionHasBegun(r kube.Ref) bool {
 	l := t.byRef[r]
 	return l != nil && l.deletionBegan.happened()
 }
 
 // recordCreation starts the lifetime of a new object, and relates it to the previous object of the same name.
-func (t *lifetimeTracker) recordCreation(r ref, decoded *object, at instant) {
+func (t *lifetimeTracker) recordCreation(r kube.Ref, decoded *kube.Object, at instant) {
 	previous := t.byRef[r]
 
 	l := t.startLifetime(r, decoded)
@@ -184,8 +186,8 @@ func (t *lifetimeTracker) recordCreation(r ref, decoded *object, at instant) {
 
 // startLifetime returns a new lifetime, and remembers it if there is space. The object is nil if the log has only its
 // removal.
-func (t *lifetimeTracker) startLifetime(r ref, decoded *object) *lifetime {
-	l := &lifetime{ref: r, selectingNamespace: r.homeNamespace()}
+func (t *lifetimeTracker) startLifetime(r kube.Ref, decoded *kube.Object) *lifetime {
+	l := &lifetime{Ref: r, selectingNamespace: r.HomeNamespace()}
 	l.classify(decoded)
 
 	_, known := t.byRef[r]
@@ -202,7 +204,7 @@ func (t *lifetimeTracker) beginDeletion(l *lifetime, at instant) {
 
 	// Store the lifetime even if startLifetime had no space for it, because later events of this deletion must find it.
 	// forgetOldestDeletion removes it again.
-	t.byRef[l.ref] = l
+	t.byRef[l.Ref] = l
 	l.deletedWithNamespace = t.terminatingNamespace(l.Namespace)
 
 	t.recent = append(t.recent, l)
@@ -213,7 +215,7 @@ func (t *lifetimeTracker) beginDeletion(l *lifetime, at instant) {
 
 // terminatingNamespace returns the Namespace with a name if it is being deleted, and otherwise nil.
 func (t *lifetimeTracker) terminatingNamespace(name string) *lifetime {
-	namespace := t.byRef[ref{Place: keyspace.Place{Resource: namespaces}, name: name}]
+	namespace := t.byRef[kube.Ref{Place: keyspace.Place{Resource: kube.Namespaces}, Name: name}]
 	if namespace == nil {
 		return nil
 	}
@@ -226,8 +228,8 @@ func (t *lifetimeTracker) terminatingNamespace(name string) *lifetime {
 func (t *lifetimeTracker) forgetOldestDeletion() {
 	oldest := t.recent[0]
 	t.recent = t.recent[1:]
-	if t.byRef[oldest.ref] == oldest {
-		delete(t.byRef, oldest.ref)
+	if t.byRef[oldest.Ref] == oldest {
+		delete(t.byRef, oldest.Ref)
 	}
 }
 
@@ -238,6 +240,6 @@ func isCreation(event changelog.Event) bool {
 
 // mayBeMarked reports whether a value may have a deletionTimestamp or Helm's mark. It saves parsing the many updates
 // in JSON that have neither. Protobuf is cheap to parse.
-func mayBeMarked(r ref, value []byte) bool {
-	return isHelmRelease(r) || isProtobuf(value) || bytes.Contains(value, []byte(`"deletionTimestamp"`))
+func mayBeMarked(r kube.Ref, value []byte) bool {
+	return kube.IsHelmRelease(r) || kube.IsProtobuf(value) || bytes.Contains(value, []byte(`"deletionTimestamp"`))
 }

@@ -1,0 +1,42 @@
+package kube
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
+)
+
+// maxJoinedNames is the number of names that JoinNames spells out.
+const maxJoinedNames = 5
+
+// Printable escapes and truncates text that comes from a tenant's keys and values.
+func Printable(s string) string {
+	quoted := fmt.Sprintf("%+q", s[:min(len(s), MaxKey)])
+	withoutQuotes := quoted[1 : len(quoted)-1]
+	return text.Truncate(withoutQuotes, MaxText+len("…"))
+}
+
+// IsPrintable reports whether a message can show a text unchanged. That is true for every valid name in Kubernetes.
+func IsPrintable(s string) bool {
+	return Printable(s) == s
+}
+
+// JoinNames joins the first few names for a message, and counts the others.
+func JoinNames(names []string) string {
+	listed := make([]string, min(len(names), maxJoinedNames))
+	for i := range listed {
+		listed[i] = Printable(names[i])
+	}
+
+	joined := strings.Join(listed, ", ")
+	if len(names) > maxJoinedNames {
+		return fmt.Sprintf("%s and %d more", joined, len(names)-maxJoinedNames)
+	}
+	return joined
+}
+
+// Describe names the object of a key for messages. The key is relative to its control plane's prefix.
+func Describe(key []byte) string {
+	return Printable(RefOf(key).String())
+}
