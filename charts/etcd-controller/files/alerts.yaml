@@ -78,7 +78,7 @@
   by: [namespace, application, protection]
   warmUp: true
   expr: |
-    cozy_etcd_protection_status{health!="Missing", protection=~"NoBackup|NoPlan|PlanNotReady|Overdue"}
+    cozy_etcd_protection_status{health!="Missing", protection=~"NoBackup|NotRestorable|NoPlan|PlanNotReady|Overdue"}
       and on (namespace, application) cozy_etcd_last_successful_backup_timestamp_seconds
   for: 1h
   labels: {severity: warning}

@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
@@ -76,6 +77,8 @@ type Etcd struct {
 	disrupted bool
 
 	backups backupSummary
+	// restoreTarget is the cluster that a Backup has to fit. It is nil without an EtcdCluster.
+	restoreTarget *artifact.Target
 	// protectionHidden means that the user may not list Backups or Plans.
 	protectionHidden bool
 	// newestAwaitingCopy is the name of the newest Backup that waits for its off-site copy.

@@ -249,6 +249,7 @@ func (l *loader) addCluster(cluster *etcdv1alpha2.EtcdCluster) {
 	e.Replicas = specdiff.Replicas(cluster.Spec)
 	e.ReadyMembers = int(cluster.Status.ReadyMembers)
 	e.Version = cluster.Spec.Version
+	e.restoreTarget = restoreTargetOf(cluster)
 	e.clusterCreatedAt = cluster.CreationTimestamp.Time
 	e.bootstrapped = cluster.Status.ClusterID != ""
 

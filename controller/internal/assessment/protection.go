@@ -94,6 +94,9 @@ func (e *Etcd) concludeProtection(listed bool) {
 		e.Protection = protectionv1alpha1.ChangeLogBehind
 	case len(e.storeProblems()) > 0 || e.evidence.ControllerDown:
 		e.Protection = protectionv1alpha1.ProtectionUnknown
+	case len(e.fitProblems()) > 0:
+		// This comes last, because the user can still get past the refusal at the time of the restore.
+		e.Protection = protectionv1alpha1.NotRestorable
 	default:
 		e.Protection = protectionv1alpha1.Protected
 	}
@@ -119,6 +122,7 @@ func (e *Etcd) backupProblems() []problem {
 		e.protectionProblems(),
 		e.planProblems(),
 		e.storeProblems(),
+		e.fitProblems(),
 	)
 }
 

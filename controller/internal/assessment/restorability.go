@@ -12,6 +12,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 )
 
@@ -37,6 +38,9 @@ type restorability struct {
 	// newestChecked is the newest Backup that has passed its first check. It stands in for the newest Backup while that
 	// check is pending.
 	newestChecked backupEvidence
+	// dataBytes is the size of the keys and values in newestMeasured, the newest Backup that records it.
+	dataBytes      int64
+	newestMeasured *protectionv1alpha1.Backup
 }
 
 // add includes a usable Backup. usable is its description.
@@ -53,6 +57,12 @@ func (r *restorability) add(backup *backupsv1alpha1.Backup, usable *protectionv1
 	checked := usable.Verification != backupsv1alpha1.ProofPending
 	if checked && isNewerBackup(usable, r.newestChecked.backup) {
 		r.newestChecked = evidence
+	}
+
+	sizes, measured := verifier.ParseDataSizes(backup.Annotations[backupsv1alpha1.AnnotationDataBytes])
+	if measured && isNewerBackup(usable, r.newestMeasured) {
+		r.newestMeasured = usable
+		r.dataBytes = sizes.Total
 	}
 }
 

@@ -60,7 +60,7 @@ func TestAVersionThatTheOperatorCannotRestoreIsNotProtected(t *testing.T) {
 	require.Equal(t, "NotRestorable VersionUnsupported", protectionOf(t, a), "a new Backup changes nothing")
 	a.Others = nil
 	a.Cluster.Spec.Version = "3.6.11"
-	require.Equal(t, "Protected", protectionOf(t, a), "the version of the cluster counts, as in a restore")
+	require.NotContains(t, protectionOf(t, a), "VersionUnsupported", "the cluster's version counts, as in a restore")
 	a.Cluster = nil
 	require.Equal(t, "NotRestorable VersionUnsupported", protectionOf(t, a), "without a cluster, that of the Backup does")
 }

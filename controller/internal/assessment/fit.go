@@ -1,0 +1,83 @@
+package assessment
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+)
+
+// restoreTargetOf describes the cluster that a restore would create. It returns nil if the version is not known.
+func restoreTargetOf(cluster *etcdv1alpha2.EtcdCluster) *artifact.Target {
+	minor := database.MinorOf(cluster.Spec.Version)
+	if minor == "" {
+		return nil
+	}
+	return &artifact.Target{
+		Version:     cluster.Spec.Version,
+		QuotaBytes:  specdiff.Quota(cluster.Spec.Options),
+		VolumeBytes: cluster.Spec.Storage.Size.Value(),
+		// versionProblems reports a version that the operator cannot restore.
+		OperatorMinors: []string{minor},
+	}
+}
+
+// MinRestoreBytes returns a lower bound for the size of the database that the newest Backup would restore, or 0. A
+// restore drops the snapshot's free pages, so the exact size is known only to a restore or its dry run.
+func (e *Etcd) MinRestoreBytes() int64 {
+	if e.NewestBackup == nil {
+		return 0
+	}
+	return min(e.backups.restorability.dataBytes, e.NewestBackup.SizeBytes)
+}
+
+// fitProblems reports that a restore with the method Replace would be refused, because the newest Backup does not fit
+// the cluster.
+func (e *Etcd) fitProblems() []problem {
+	if e.NewestBackup == nil || e.restoreTarget == nil {
+		return nil
+	}
+	return slices.Concat(e.specProblems(), e.passwordProblems())
+}
+
+// specProblems compares the newest Backup with the cluster's version, quota and volume size.
+func (e *Etcd) specProblems() []problem {
+	target := *e.restoreTarget
+	facts := artifact.Facts{StorageVersion: e.backups.restorability.newest.etcdVersion}
+	// If the Backup records no version, a restore reads it from the snapshot.
+	target.AllowMinor = facts.Minor() == ""
+	if artifact.Fit(facts, e.MinRestoreBytes(), target) == nil {
+		return nil
+	}
+
+	// The advice is for the whole snapshot, so that following it is certain to be enough.
+	refusal := artifact.Fit(facts, e.NewestBackup.SizeBytes, target)
+	message := fmt.Sprintf("A restore of Backup %s with the method Replace would be refused: %v.",
+		e.NewestBackup.Name, refusal)
+	if fault.ReasonOf(refusal, "") == backupsv1alpha1.ReasonVersionUnsupported {
+		message += " To be protected again, take a Backup once all members run " + target.Version + "."
+		return []problem{newProblem(protectionv1alpha1.NotRestorable, message, e.Select("backup", "--wait")...)}
+	}
+	return []problem{newProblem(protectionv1alpha1.NotRestorable, message)}
+}
+
+// passwordProblems reports that the root password was rotated after the newest Backup.
+func (e *Etcd) passwordProblems() []problem {
+	for _, request := range e.requests {
+		rotated := request.Spec.Type == opsv1alpha1.RotateAuth && request.Status.Phase == opsv1alpha1.Successful
+		if rotated && e.NewestBackup.TakenAt.Before(request.Status.CompletedAt) {
+			message := fmt.Sprintf("EtcdOpsRequest %s rotated the root password after Backup %s. "+
+				"A restore with the method Replace needs the previous password. Take a new Backup.",
+				request.Name, e.NewestBackup.Name)
+			return []problem{newProblem(protectionv1alpha1.NotRestorable, message, e.Select("backup", "--wait")...)}
+		}
+	}
+	return nil
+}
