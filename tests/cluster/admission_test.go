@@ -40,6 +40,7 @@ func TestAdmissionPolicyAndARestore(t *testing.T) {
 	c := &cell{tenant: connectParallel(t).install(t, map[string]any{"replicas": 1})}
 	backup := c.backUpThenChange(c.tenant)
 	c.requireMemoryLimits()
+	c.newPlugin().awaitExit(exitFailed, backupsv1alpha1.ReasonMembersNotAdmitted, "check")
 	undisturbed := c.inventory()
 	end := c.awaitEnd(c.restore(backup, map[string]any{"method": "Replace"}))
 	require.Equal(t, backupsv1alpha1.ReasonMembersNotAdmitted, end.reason, "%s", end)
@@ -56,9 +57,10 @@ func TestAdmissionPolicyAndARestore(t *testing.T) {
 	c.checkData(c.tenant, true)
 }
 
-func (tn *tenant) requireMemoryLimits() {
+// createPolicy creates an admission policy and its binding, both with the name of the namespace.
+func (tn *tenant) createPolicy(documents string) {
 	t := tn.t
-	for document := range strings.SplitSeq(fmt.Sprintf(limitsPolicy, tn.namespace, limitsMessage), "---") {
+	for document := range strings.SplitSeq(documents, "---") {
 		u := &unstructured.Unstructured{}
 		require.NoError(t, yaml.Unmarshal([]byte(document), &u.Object))
 		u.SetAPIVersion("admissionregistration.k8s.io/v1")
@@ -66,7 +68,11 @@ func (tn *tenant) requireMemoryLimits() {
 		require.NoError(t, tn.Create(t.Context(), u))
 		t.Cleanup(func() { require.NoError(t, tn.Delete(context.Background(), u)) })
 	}
-	eventually(t, "the policy to apply", func(ctx context.Context) error {
+}
+
+func (tn *tenant) requireMemoryLimits() {
+	tn.createPolicy(fmt.Sprintf(limitsPolicy, tn.namespace, limitsMessage))
+	eventually(tn.t, "the policy to apply", func(ctx context.Context) error {
 		err := tn.Create(ctx, &corev1.Pod{ObjectMeta: tn.meta("probe"), Spec: podsOf("probe", "").Spec}, client.DryRunAll)
 		return unless(err != nil && strings.Contains(err.Error(), limitsMessage), "a Pod without limits gets: %v", err)
 	})

@@ -115,7 +115,9 @@ func (i *installation) check(t *testing.T) []result {
 		return nil
 	}
 	c := fleettest.Builder(i.Tenant).WithRESTMapper(mapper).WithInterceptorFuncs(interceptor.Funcs{Create: authorize}).Build()
-	return newChecker(t.Context(), c, fleettest.Source(c), "").run(t.Context())
+	checks := newChecker(t.Context(), c, fleettest.Source(c), "")
+	checks.impersonate = func(string) (client.Writer, error) { return c, nil }
+	return checks.run(t.Context())
 }
 
 func TestASoundInstallationPasses(t *testing.T) {

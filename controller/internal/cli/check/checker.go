@@ -30,6 +30,8 @@ type checker struct {
 	omitted *command.Omissions
 	// controller returns the controller's Deployment, or nil. It reads the Deployment only once.
 	controller func() (*appsv1.Deployment, error)
+	// impersonate is needed for the dry runs of checkRestores.
+	impersonate impersonator
 }
 
 // newChecker returns a checker for the etcds of a namespace, or of all namespaces if namespace is empty.
@@ -84,6 +86,7 @@ func (c *checker) run(ctx context.Context) []result {
 		{name: "Drivers", run: c.checkDrivers},
 		{name: "Health", run: c.checkHealth},
 		{name: "Plans", run: c.checkPlans},
+		{name: "Restores", run: c.checkRestores},
 		{name: "Autoscalers", run: c.checkAutoscalers},
 		{name: "Mirrors", run: c.checkMirrors},
 		{name: "ChangeLogs", run: c.checkChangeLogs},

@@ -35,6 +35,9 @@ Other backup drivers that could serve etcds are reported. Each finding names its
 The etcds of all namespaces are checked, unless -n is given or you may not list them. The store is judged by its configuration, the
 credentials and the controller's last read of it, because it is often reachable only from inside the cluster.
 
+The row Restores runs those checks of a restore that need no snapshot. It creates Pods in server-side dry runs as the
+controller's ServiceAccount, so it needs the permission to impersonate that account.
+
 The exit code is 3 if a check fails, and otherwise 4 if one was skipped for lack of RBAC permissions.`
 
 // Command returns the command "check".
@@ -86,7 +89,9 @@ func runCheck(ctx context.Context, env *command.Env, allNamespaces bool, output 
 		namespace = metav1.NamespaceAll
 	}
 
-	results := newChecker(ctx, c, source, namespace).run(ctx)
+	checks := newChecker(ctx, c, source, namespace)
+	checks.impersonate = newImpersonator(env, c)
+	results := checks.run(ctx)
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}

@@ -52,6 +52,18 @@ func flagOf(controller *appsv1.Deployment, flag string) string {
 	return lastValue
 }
 
+// environmentOf returns the value of one of the controller's environment variables, or "".
+func environmentOf(controller *appsv1.Deployment, name string) string {
+	for _, container := range controller.Spec.Template.Spec.Containers {
+		for _, variable := range container.Env {
+			if variable.Name == name {
+				return variable.Value
+			}
+		}
+	}
+	return ""
+}
+
 // findOperator returns the operator's Deployment, or nil. It uses the name in the controller's flags if there is one,
 // and otherwise the operator's label.
 func findOperator(

@@ -74,16 +74,11 @@ func releaseName(rc *steps.Context) (name, foreignRelease string) {
 		return rc.Application(), ""
 	}
 
-	labels := rc.Cluster.GetLabels()
-	labelledName := labels[fluxv2.LabelName]
-	labelledNamespace := labels[fluxv2.LabelNamespace]
-	if labelledName == "" {
-		return rc.Application(), ""
+	release := flux.ReleaseOf(rc.Cluster)
+	if release.Namespace != rc.Job.Namespace {
+		return rc.Application(), release.String()
 	}
-	if labelledNamespace != rc.Job.Namespace {
-		return rc.Application(), labelledNamespace + "/" + labelledName
-	}
-	return labelledName, ""
+	return release.Name, ""
 }
 
 // foreignReleaseIsHarmless reports whether a restore may proceed although a HelmRelease in another namespace manages

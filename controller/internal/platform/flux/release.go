@@ -33,6 +33,15 @@ func TypedRelease(u *unstructured.Unstructured) (*fluxv2.HelmRelease, error) {
 	return hr, nil
 }
 
+// ReleaseOf returns the HelmRelease that a cluster's Flux labels name, or else the one with the cluster's name.
+func ReleaseOf(cluster metav1.Object) types.NamespacedName {
+	labels := cluster.GetLabels()
+	if name := labels[fluxv2.LabelName]; name != "" {
+		return types.NamespacedName{Namespace: labels[fluxv2.LabelNamespace], Name: name}
+	}
+	return types.NamespacedName{Namespace: cluster.GetNamespace(), Name: cluster.GetName()}
+}
+
 // Observe returns the state of a release that a restore needs. cluster is the live EtcdCluster, or nil.
 func Observe(r *Release, cluster *unstructured.Unstructured, job types.UID) *observed.Release {
 	release := &observed.Release{
@@ -41,7 +50,7 @@ func Observe(r *Release, cluster *unstructured.Unstructured, job types.UID) *obs
 		Suspended:        r.Typed.Spec.Suspend,
 		Finalizer:        controllerutil.ContainsFinalizer(r.Typed, backupsv1alpha1.RestoreFinalizer),
 		SuspendedByJob:   r.Typed.Annotations[backupsv1alpha1.AnnotationSuspendedBy] == string(job),
-		Unsafe:           UnsafeReason(r.Typed, appliedByFlux(cluster)),
+		Unsafe:           UnsafeReason(r.Typed, cluster != nil && AppliedServerSide(cluster)),
 		UninstallTimeout: max(defaultReleaseTimeout, releaseTimeout(r.Typed)),
 	}
 	if history := r.Typed.Status.History; len(history) > 0 {
@@ -90,12 +99,9 @@ func IsBusy(hr *fluxv2.HelmRelease, suspendedAt, now time.Time) bool {
 	return progressing && now.Sub(reconciling.LastTransitionTime.Time) < longestAction
 }
 
-// appliedByFlux reports whether helm-controller applied the cluster server-side. It keeps doing so unless
+// AppliedServerSide reports whether helm-controller applied the cluster server-side. It keeps doing so unless
 // spec.upgrade.serverSideApply is set.
-func appliedByFlux(cluster *unstructured.Unstructured) bool {
-	if cluster == nil {
-		return false
-	}
+func AppliedServerSide(cluster metav1.Object) bool {
 	for _, entry := range cluster.GetManagedFields() {
 		appliedObject := entry.Operation == metav1.ManagedFieldsOperationApply && entry.Subresource == ""
 		if entry.Manager == fluxFieldManager && appliedObject {

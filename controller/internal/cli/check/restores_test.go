@@ -1,0 +1,220 @@
+package check
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet/fleettest"
+)
+
+const controllerImage = "private.example/etcd-controller:v1"
+
+// restoreSite is a tenant whose etcd could be replaced, until a test changes it. Only the controller may create Pods.
+type restoreSite struct {
+	*fleettest.Tenant
+	forbiddenRegistry string
+	pullSecret        string
+	mayNotImpersonate bool
+	mayNotListQuotas  bool
+}
+
+func forbidden(message string) error {
+	return apierrors.NewForbidden(corev1.Resource("pods"), "", errors.New(message))
+}
+
+func inTenant(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: "a", Name: name} }
+
+func (s *restoreSite) admit(pod *corev1.Pod) error {
+	container := pod.Spec.Containers[0]
+	registry, _, _ := strings.Cut(container.Image, "/")
+	switch {
+	case s.mayNotImpersonate:
+		return forbidden(`User "u" cannot impersonate resource "serviceaccounts" in API group ""`)
+	case slices.Contains(container.Args, "policy-probe"):
+		return forbidden("ValidatingAdmissionPolicy 'etcd-volume-reader.cozy-etcd.io' with binding 'b' denied request")
+	case registry == s.forbiddenRegistry:
+		return forbidden("this registry is not allowed")
+	default:
+		return nil
+	}
+}
+
+func (s *restoreSite) check(t *testing.T) result {
+	controller := deployment(controllerName, controllerImage)
+	controller.Spec.Template.Spec.ServiceAccountName = "controller"
+	controller.Spec.Template.Spec.Containers[0].Env = []corev1.EnvVar{
+		{Name: "DOWNLOAD_CHECK_IMAGE", Value: controllerImage},
+		{Name: "READER_PULL_SECRETS", Value: s.pullSecret},
+	}
+	server := fleettest.Builder(s.Tenant).WithObjects(controller).Build()
+
+	asUser := interceptor.NewClient(server, interceptor.Funcs{
+		Create: func(context.Context, client.WithWatch, client.Object, ...client.CreateOption) error {
+			return forbidden("people may not create Pods")
+		},
+		List: func(ctx context.Context, c client.WithWatch, list client.ObjectList, opts ...client.ListOption) error {
+			if _, ofQuotas := list.(*corev1.ResourceQuotaList); ofQuotas && s.mayNotListQuotas {
+				return forbidden(`User "u" cannot list resource "resourcequotas" in API group ""`)
+			}
+			return c.List(ctx, list, opts...)
+		},
+	})
+	asController := interceptor.NewClient(server, interceptor.Funcs{
+		Create: func(_ context.Context, _ client.WithWatch, pod client.Object, opts ...client.CreateOption) error {
+			assert.Contains(t, opts, client.DryRunAll)
+			return s.admit(pod.(*corev1.Pod))
+		},
+	})
+
+	c := newChecker(t.Context(), asUser, fleettest.Source(asUser), "")
+	c.impersonate = func(user string) (client.Writer, error) {
+		require.Equal(t, "system:serviceaccount:system:controller", user)
+		return asController, nil
+	}
+	var r result
+	r.conclude(c.checkRestores(t.Context(), &r))
+	return r
+}
+
+func (s *restoreSite) runOnCordonedNode() {
+	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node"}, Spec: corev1.NodeSpec{Unschedulable: true}}
+	pod := &corev1.Pod{ObjectMeta: inTenant("etcd-0"), Spec: corev1.PodSpec{NodeName: node.Name}}
+	pod.Labels = map[string]string{etcdv1alpha2.LabelCluster: "etcd"}
+	pod.OwnerReferences = []metav1.OwnerReference{{Kind: "EtcdMember", Controller: new(true)}}
+	s.Others = append(s.Others, node, pod)
+}
+
+func TestRefusalsOfARestoreAreFoundBeforehand(t *testing.T) {
+	for _, c := range []struct {
+		name    string
+		change  func(*restoreSite)
+		outcome string
+		finding string
+	}{{
+		name:    "nothing is wrong",
+		change:  func(*restoreSite) {},
+		outcome: passed,
+		finding: "1 running etcd",
+	}, {
+		name:    "the namespace may not run the controller's image",
+		change:  func(s *restoreSite) { s.forbiddenRegistry = "private.example" },
+		outcome: failed,
+		finding: "(DownloadNotChecked)",
+	}, {
+		name: "that image is not needed without the download check",
+		change: func(s *restoreSite) {
+			s.forbiddenRegistry = "private.example"
+			s.Cluster.Annotations = map[string]string{backupsv1alpha1.AnnotationSkipDownloadCheck: "true"}
+		},
+		outcome: passed,
+	}, {
+		name:    "the pull Secret is missing",
+		change:  func(s *restoreSite) { s.pullSecret = "registry" },
+		outcome: warning,
+		finding: "image pull Secret registry",
+	}, {
+		name: "the pull Secret was copied",
+		change: func(s *restoreSite) {
+			s.pullSecret = "registry"
+			s.Others = append(s.Others, &corev1.Secret{ObjectMeta: inTenant("registry")})
+		},
+		outcome: passed,
+	}, {
+		name: "the ServiceAccount has a pull Secret",
+		change: func(s *restoreSite) {
+			s.pullSecret = "registry"
+			account := &corev1.ServiceAccount{ObjectMeta: inTenant("default")}
+			account.ImagePullSecrets = []corev1.LocalObjectReference{{Name: "own"}}
+			s.Others = append(s.Others, account)
+		},
+		outcome: passed,
+	}, {
+		name:    "a policy refuses new members",
+		change:  func(s *restoreSite) { s.forbiddenRegistry = "quay.io" },
+		outcome: failed,
+		finding: "(MembersNotAdmitted)",
+	}, {
+		name: "a quota was lowered",
+		change: func(s *restoreSite) {
+			quota := &corev1.ResourceQuota{ObjectMeta: inTenant("quota")}
+			quota.Spec.Hard = corev1.ResourceList{corev1.ResourcePods: resource.MustParse("2")}
+			quota.Status.Hard = quota.Spec.Hard
+			s.Others = append(s.Others, quota)
+		},
+		outcome: failed,
+		finding: "(MembersNotAdmitted)",
+	}, {
+		name:    "the StorageClass was deleted",
+		change:  func(s *restoreSite) { s.Cluster.Spec.Storage.StorageClassName = new("deleted") },
+		outcome: failed,
+		finding: "(StorageClassNotFound)",
+	}, {
+		name:    "the node was cordoned",
+		change:  (*restoreSite).runOnCordonedNode,
+		outcome: failed,
+		finding: "(MembersUnschedulable)",
+	}, {
+		name: "the peer Secret was deleted",
+		change: func(s *restoreSite) {
+			peer := &etcdv1alpha2.PeerTLS{SecretRef: &corev1.LocalObjectReference{Name: "deleted"}}
+			s.Cluster.Spec.TLS = &etcdv1alpha2.TLSSpec{Peer: peer}
+		},
+		outcome: failed,
+		finding: "(MemberSecretInvalid)",
+	}, {
+		name: "Flux forces upgrades",
+		change: func(s *restoreSite) {
+			release := &fluxv2.HelmRelease{ObjectMeta: inTenant("etcd")}
+			release.Spec.Upgrade = &fluxv2.Upgrade{Force: true}
+			s.Others = append(s.Others, release)
+		},
+		outcome: failed,
+		finding: "(ReleaseUnsafe)",
+	}, {
+		name: "the HelmRelease is in another namespace",
+		change: func(s *restoreSite) {
+			s.Cluster.Labels = map[string]string{fluxv2.LabelNamespace: "flux", fluxv2.LabelName: "a"}
+		},
+		outcome: warning,
+		finding: "HelmRelease flux/a",
+	}, {
+		name:    "etcd was upgraded after the Backup",
+		change:  func(s *restoreSite) { s.Backup.Spec.DriverMetadata[backupsv1alpha1.MetadataEtcdVersion] = "3.5.33" },
+		outcome: failed,
+		finding: "the snapshot is from etcd 3.5",
+	}, {
+		name:    "the user may not impersonate the controller",
+		change:  func(s *restoreSite) { s.mayNotImpersonate = true },
+		outcome: skipped,
+		finding: "impersonate serviceaccounts",
+	}, {
+		name:    "the user may not list quotas",
+		change:  func(s *restoreSite) { s.mayNotListQuotas = true },
+		outcome: skipped,
+		finding: "list resourcequotas",
+	}} {
+		t.Run(c.name, func(t *testing.T) {
+			site := &restoreSite{Tenant: fleettest.NewTenant("a")}
+			c.change(site)
+
+			r := site.check(t)
+			require.Equal(t, c.outcome, r.Outcome, "%+v", r)
+			require.Contains(t, strings.Join(detailLines(r), "\n"), c.finding)
+		})
+	}
+}
