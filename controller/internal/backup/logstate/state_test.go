@@ -153,3 +153,18 @@ func TestAReplacedKeyStaysTrusted(t *testing.T) {
 	assert.Contains(t, keys, first.ID())
 	assert.Contains(t, keys, second.ID())
 }
+
+func TestAStoredBlockedMergeIsRead(t *testing.T) {
+	raw, err := os.ReadFile("testdata/format-7/logs.json")
+	require.NoError(t, err)
+	cm := &corev1.ConfigMap{Data: map[string]string{
+		"namespace":   "tenant-a",
+		"application": "etcd",
+		"logs":        string(raw),
+	}}
+	cm.Name = Name("tenant-a", "etcd")
+
+	s, err := Decode(cm)
+	require.NoError(t, err)
+	assert.True(t, s.Logs.Open.MergeBlocked)
+}

@@ -71,3 +71,14 @@ func TestStoredRetentionOpensAndAnExpiredBaseIsInNoWindow(t *testing.T) {
 	_, awaits := AwaitsAudit(&backups[0], backups, at(1))
 	assert.False(t, awaits, "its segments may be gone")
 }
+
+func TestAStoredBaseWithALostKeyIsRead(t *testing.T) {
+	raw, err := os.ReadFile("testdata/format-7/base.json")
+	require.NoError(t, err)
+	backup := &metav1.ObjectMeta{Annotations: map[string]string{backupsv1alpha1.AnnotationChangeLog: string(raw)}}
+
+	base, isBase := BaseOf(backup)
+	require.True(t, isBase)
+	assert.True(t, base.Untrusted)
+	assert.JSONEq(t, string(raw), base.Annotation())
+}

@@ -26,3 +26,20 @@ func TestStoredCheckpointsKeepAllFields(t *testing.T) {
 		require.JSONEq(t, string(stored), string(written), file)
 	}
 }
+
+// Release dab0817d also writes these fields, which the samples lack. Do not update the literal.
+func TestStoredOptionalFieldsAreRead(t *testing.T) {
+	const stored = `{
+		"skipDownloadCheck": true,
+		"partOfDeletion": true,
+		"searchRefusal": {"reason": "NotDeleted", "message": "it exists"},
+		"safety": {"orphan": {"key": "tenant-a/etcd/safety.db", "bump": 0}}
+	}`
+	cp := &Checkpoint{}
+	require.NoError(t, json.Unmarshal([]byte(stored), cp))
+
+	require.True(t, cp.SkipDownloadCheck)
+	require.True(t, cp.PartOfDeletion)
+	require.Equal(t, &Refusal{Reason: "NotDeleted", Message: "it exists"}, cp.SearchRefusal)
+	require.Equal(t, "tenant-a/etcd/safety.db", cp.Safety.Orphan.Key)
+}

@@ -1,0 +1,49 @@
+package api
+
+import (
+	"os"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	coordinationv1 "k8s.io/api/coordination/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"sigs.k8s.io/yaml"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
+)
+
+func readSample[T any](t *testing.T, name string) *T {
+	t.Helper()
+	raw, err := os.ReadFile("testdata/format-7/" + name + ".yaml")
+	require.NoError(t, err)
+	object := new(T)
+	require.NoError(t, yaml.UnmarshalStrict(raw, object))
+	return object
+}
+
+// The samples whose values need interpreting are tested beside their readers.
+func TestStoredMarkersAreFoundByTheirNames(t *testing.T) {
+	backup := readSample[backupsv1alpha1.Backup](t, "backup")
+	assert.NotEmpty(t, backup.Annotations[backupsv1alpha1.AnnotationTestRestorePending])
+
+	reference := readSample[backupsv1alpha1.Backup](t, "reference")
+	assert.Equal(t, "true", reference.Labels[backupsv1alpha1.LabelAutomatic])
+
+	snapshot := readSample[etcdv1alpha2.EtcdSnapshot](t, "etcdsnapshot")
+	assert.Equal(t, "etcd-s3", snapshot.Annotations[backupsv1alpha1.AnnotationBackupClass])
+
+	generated := readSample[backupsv1alpha1.RestoreJob](t, "restorejob-generated")
+	assert.Equal(t, generated.Name, generated.Annotations[backupsv1alpha1.AnnotationGeneratedJob])
+
+	delegate := readSample[backupsv1alpha1.RestoreJob](t, "restorejob-delegate")
+	assert.Contains(t, delegate.Finalizers, backupsv1alpha1.ResultFinalizer)
+	assert.True(t, meta.IsStatusConditionTrue(delegate.Status.Conditions, backupsv1alpha1.ConditionObjectsPresent))
+
+	lease := readSample[coordinationv1.Lease](t, "lease")
+	assert.Equal(t, protectionv1alpha1.LeaseName, lease.Name)
+	assert.Contains(t, lease.Annotations, protectionv1alpha1.AnnotationControllerVersion)
+	assert.Contains(t, lease.Annotations, protectionv1alpha1.AnnotationOutdatedKubernetes)
+}

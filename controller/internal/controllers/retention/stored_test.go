@@ -1,0 +1,41 @@
+package retention
+
+import (
+	"os"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"sigs.k8s.io/yaml"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+)
+
+func TestStoredExceptionsRestartTheNoticePeriodOnlyWhenOneEnds(t *testing.T) {
+	raw, err := os.ReadFile("../../../api/testdata/format-7/plan.yaml")
+	require.NoError(t, err)
+	stored := &backupsv1alpha1.Plan{}
+	require.NoError(t, yaml.UnmarshalStrict(raw, stored))
+
+	for _, c := range []struct {
+		name         string
+		logRetention string
+		backups      int
+		marked       []string
+	}{
+		{name: "the pinned Backup is gone", logRetention: "7d", backups: 4, marked: []string{"b3"}},
+		{name: "it is no longer pinned", logRetention: "7d", backups: 5},
+		{name: "the log's retention is shorter", logRetention: "1d", backups: 4},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := newFixture(t, map[string]string{
+				"retention.maxCount":  "3",
+				"changeLog.enabled":   "true",
+				"changeLog.retention": c.logRetention,
+			})
+			s.backups(c.backups)
+			s.store(stored.DeepCopy().Status.Conditions...)
+
+			require.ElementsMatch(t, c.marked, s.converge())
+		})
+	}
+}
