@@ -82,12 +82,13 @@ soak-shorten: tools programs released-programs ## Remove steps from a failure of
 	@$(SOAK) -run '^TestShorten$$'
 
 .PHONY: test-upgrade
-test-upgrade: ## Upgrade from a release while Plans and change logs run (COMMIT=730a147)
-	@$(MAKE) soak COMMIT=$(or $(COMMIT),730a147) STEPS=tests/soak/testdata/upgrade.steps
+test-upgrade: ## Upgrade from a release while Plans and change logs run (COMMIT=…; by default the last release)
+	@$(MAKE) soak COMMIT=$(or $(COMMIT),$(lastword $(RELEASES))) STEPS=tests/soak/testdata/upgrade.steps
 
 .PHONY: released-programs
 released-programs:
-	@[ -z "$(COMMIT)" ] || $(GO) build -C "$$(hack/release-tree.sh $(COMMIT))" $(LINK) -o $(PROGRAMS)/$(COMMIT)/ ./controller/cmd/{etcd-controller,kubectl-cozy_etcd}
+	@[ -z "$(COMMIT)" ] || { tree=$$(hack/release-tree.sh $(COMMIT)); \
+	  $(GO) build -C "$$tree" $(LINK) -o $(PROGRAMS)/$(COMMIT)/ ./controller/cmd/{etcd-controller,kubectl-cozy_etcd}; }
 
 .PHONY: bench
 bench: tools ## Measure overhead, calls, memory, downtime, artifacts (BENCH_… in docs/development/benchmarks.md; by default up to 4 GiB, with 20 GiB of scratch)
@@ -178,7 +179,7 @@ ci: ## Everything that a change must pass
 
 .PHONY: verify
 verify: generate lint ## Generated files are current, lint is clean, the released Go API is intact
-	hack/check-api.sh d325007 f25a9c6 730a147 ae5e8c8a
+	hack/check-api.sh $(RELEASES)
 	@git diff --exit-code --stat || { echo "generated files are not current: commit what 'make generate' wrote"; exit 1; }
 	@test -z "$$(git status --porcelain --untracked-files=normal)" || { git status --short; echo "uncommitted or ungenerated files"; exit 1; }
 

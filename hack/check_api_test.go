@@ -26,7 +26,11 @@ func TestAnIncompatibleChangeOfAPublicPackageFailsTheCheck(t *testing.T) {
 	write("go.mod", "module example.com/m\n")
 	write("backupstrategy/a.go", "package a\ntype Options struct{ Prefix string }\n")
 	write("controller/internal/b/b.go", "package b\nfunc Old() {}\n")
-	out, err := shell(`"$0" released`)
+	out, err := shell(`CI=true "$0" released`)
+	require.Error(t, err, "in CI, a missing release is not skipped")
+	require.Contains(t, out, "lacks release released")
+
+	out, err = shell(`CI= "$0" released`)
 	require.NoError(t, err, out)
 	require.Contains(t, out, "skipped the comparison with release released")
 

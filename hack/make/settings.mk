@@ -4,6 +4,7 @@ SHELL := bash
 BIN := $(CURDIR)/bin
 GO ?= go
 GOTEST_TIMEOUT ?= 50m
+RELEASES := $(shell grep '^[[:alnum:]]' hack/releases.txt)
 UPSTREAM_CRDS ?= $(abspath $(wildcard ../shared/upstream/crds))
 TRANSCRIPTS ?= $(abspath $(wildcard ../shared/transcripts))
 export UPSTREAM_CRDS TRANSCRIPTS
