@@ -1,3 +1,5 @@
+//go:build linux
+
 // Command batch runs a command, and all that it starts, with Linux's batch scheduling and long time slices. The tests' servers wake each
 // other for every request. By default each wake-up can preempt another server, which then has to fill the CPU's caches again.
 //

@@ -1,6 +1,10 @@
-# How the Makefile compiles and runs tests. These flags save CPU time on a machine with two cores.
+# How the Makefile compiles and runs tests.
 
 LINK := -ldflags=-w
+
+# SMALL_MACHINE=1 saves CPU time, but then make and a plain `go test` share no compiled packages. It is the default with up to two cores.
+SMALL_MACHINE ?= $(if $(filter 1 2,$(shell nproc 2>/dev/null)),1)
+ifeq ($(SMALL_MACHINE),1)
 # Nothing built here is debugged. These libraries are large and use little CPU time, and they compile faster without inlining.
 # Releases set their own flags.
 NOT_INLINED := $(addprefix k8s.io/,api@ apiextensions-apiserver apiserver client-go cloud-provider component-helpers controller-manager)
@@ -10,18 +14,19 @@ NOT_INLINED += $(addprefix github.com/,aws cert-manager google/cel-go hashicorp/
 # minutes. Such a pattern must be relative, so it first climbs to the root.
 MODULES := ../../../../../../../../../../../../../../../..$(shell $(GO) env GOMODCACHE)
 export GOFLAGS := $(shell $(GO) env GOFLAGS) -gcflags=all=-dwarf=false $(foreach m,$(NOT_INLINED),'-gcflags=$(MODULES)/$m...=-l -dwarf=false')
-
-# Three or four packages keep two cores busy. With more, each test polls for longer, and all of them take more CPU time.
-AT_ONCE = $(or $(PACKAGES_AT_ONCE),3)
-# Test binaries are kept there, about 7 GB, and are linked again only when their sources change. Empty keeps none.
-TEST_BINARIES ?= $(BIN)/tests
 # Runs a command with fewer context switches.
-BATCH := $(GO) run ./hack/batch
-# Go's cached results would miss a change of the controller or the plugin, hence -count=1. `make lint` runs go vet.
-GOTEST = COZY_ETCD_CONTROLLER=$${COZY_ETCD_CONTROLLER:-$(PROGRAMS)/etcd-controller} COZY_ETCD_PLUGIN=$${COZY_ETCD_PLUGIN:-$(PROGRAMS)/kubectl-cozy_etcd} \
-  COZY_ETCD_SERVER_THREADS=1 $(BATCH) $(GO) test $(RACE) -count=1 -vet=off -ldflags='-s -w' -p $(AT_ONCE) -timeout $(GOTEST_TIMEOUT) \
-  $(if $(TEST_BINARIES),-toolexec '$(CURDIR)/hack/reuse-links.sh $(TEST_BINARIES)')
+BATCH := $(if $(filter Linux,$(shell uname)),$(GO) run ./hack/batch)
 # Dozens of servers share the cores, so each gets one thread, collects garbage rarely and uses the cheaper TLS key exchange. The race
 # detector needs several threads.
 SHARED_CORES := GOMAXPROCS=1 GOGC=400 GODEBUG=gcshrinkstackoff=1,tlsmlkem=0
+endif
+
+# Three or four packages keep two cores busy. With more, each test polls for longer, and all of them take more CPU time.
+AT_ONCE = $(or $(PACKAGES_AT_ONCE),3)
+# If this names a directory, test binaries are kept there, about 7 GB, and are linked again only when their sources change.
+TEST_BINARIES ?=
+# Go's cached results would miss a change of the controller or the plugin, hence -count=1. `make lint` runs go vet.
+GOTEST = COZY_ETCD_CONTROLLER=$${COZY_ETCD_CONTROLLER:-$(PROGRAMS)/etcd-controller} COZY_ETCD_PLUGIN=$${COZY_ETCD_PLUGIN:-$(PROGRAMS)/kubectl-cozy_etcd} \
+  COZY_ETCD_SERVER_THREADS=1 $(BATCH) $(GO) test $(RACE) -count=1 -vet=off -ldflags='-s -w' -p $(AT_ONCE) -timeout $(GOTEST_TIMEOUT) \
+  $(if $(TEST_BINARIES),-toolexec '$(CURDIR)/hack/reuse-links.sh $(abspath $(TEST_BINARIES))')
 GOTEST_E2E = $(if $(RACE),,$(SHARED_CORES)) $(GOTEST) -parallel 2

@@ -84,7 +84,7 @@ func (p *Process) launch() error {
 	p.cmd.Dir = p.spec.Dir
 	p.cmd.Env = Environ(append([]string{"PATH=" + os.Getenv("PATH"), "HOME=" + p.spec.Dir}, p.spec.Env...)...)
 	p.cmd.Stdout, p.cmd.Stderr = log, log
-	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
+	p.cmd.SysProcAttr = childAttributes()
 	started := make(chan error, 1)
 	go func() {
 		runtime.LockOSThread()
