@@ -98,9 +98,15 @@ bench: tools ## Measure overhead, calls, memory, downtime, artifacts (BENCH_… 
 flip-rows: ## Disable each rule of the decision tables in turn: a test must fail for each
 	hack/flip-rows.sh
 
+.PHONY: upstream-crds
+upstream-crds: ## Download the pinned upstream CRDs, which make conformance and make test then use
+	rm -rf $(BIN)/upstream-crds{,.new}
+	hack/upstream-crds.sh $(BIN)/upstream-crds.new
+	mv $(BIN)/upstream-crds{.new,}
+
 .PHONY: conformance
 conformance: ## Check that our CRDs validate like the upstream ones (UPSTREAM_CRDS=folder)
-	@if [ -z "$$UPSTREAM_CRDS" ]; then echo "conformance: UPSTREAM_CRDS does not name a folder with the upstream CRDs; skipped"; \
+	@if [ -z "$$UPSTREAM_CRDS" ]; then echo "conformance: skipped; run make upstream-crds first, or set UPSTREAM_CRDS"; \
 	else $(MAKE) tools && $(GO) test $(LINK) -count=1 -timeout $(GOTEST_TIMEOUT) ./tests/conformance/...; fi
 
 .PHONY: contract

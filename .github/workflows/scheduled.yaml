@@ -8,6 +8,9 @@ on:
 permissions:
   contents: read
 
+env:
+  SMALL_MACHINE: "1" # as in CI, whose build cache these jobs restore
+
 jobs:
   # CI always draws the same sample. To repeat a failure, set both seeds to the ID of the run.
   crash-replay:
@@ -17,7 +20,6 @@ jobs:
     env:
       CRASH_SEED: ${{ github.run_id }}
       HISTORY_SEED: ${{ github.run_id }}
-      TEST_BINARIES: ""
     steps:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with:
@@ -42,6 +44,47 @@ jobs:
           go-version: "1.26"
           cache-dependency-path: "**/go.sum"
       - run: make test-race
+
+  upgrade:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+        with:
+          persist-credentials: false
+          fetch-depth: 0 # the last release is built from its commit
+      - uses: actions/setup-go@924ae3a1cded613372ab5595356fb5720e22ba16 # v6.5.0
+        with:
+          go-version: "1.26"
+          cache-dependency-path: "**/go.sum"
+      - run: make test-upgrade
+
+  flip-rows:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@924ae3a1cded613372ab5595356fb5720e22ba16 # v6.5.0
+        with:
+          go-version: "1.26"
+          cache-dependency-path: "**/go.sum"
+      - run: make flip-rows
+
+  conformance:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@924ae3a1cded613372ab5595356fb5720e22ba16 # v6.5.0
+        with:
+          go-version: "1.26"
+          cache-dependency-path: "**/go.sum"
+      - run: make upstream-crds
+      - run: make conformance
 
   soak:
     name: soak test with seed ${{ github.run_id }}

@@ -5,8 +5,6 @@ BIN := $(CURDIR)/bin
 GO ?= go
 GOTEST_TIMEOUT ?= 50m
 RELEASES := $(shell grep '^[[:alnum:]]' hack/releases.txt)
-UPSTREAM_CRDS ?= $(abspath $(wildcard ../shared/upstream/crds))
-TRANSCRIPTS ?= $(abspath $(wildcard ../shared/transcripts))
-export UPSTREAM_CRDS TRANSCRIPTS
+export UPSTREAM_CRDS ?= $(wildcard $(BIN)/upstream-crds)
 # Pure Go links faster and needs no C library on the machine that runs it; only the race detector needs cgo.
 export CGO_ENABLED ?= 0

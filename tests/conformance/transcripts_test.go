@@ -2,6 +2,7 @@ package conformance
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"os"
 	"path/filepath"
@@ -19,10 +20,7 @@ const transcriptsVariable = "TRANSCRIPTS"
 // TestMirrorsReadTheRealOperator decodes every object in recorded histories of the real operator strictly: a field that
 // the mirror does not have is an error.
 func TestMirrorsReadTheRealOperator(t *testing.T) {
-	dir := os.Getenv(transcriptsVariable)
-	if dir == "" {
-		t.Skipf("%s is not set: recordings of the real operator are not part of this repository", transcriptsVariable)
-	}
+	dir := cmp.Or(os.Getenv(transcriptsVariable), "tests/contract/testdata/transcripts")
 	if !filepath.IsAbs(dir) {
 		dir = filepath.Join(root(), dir)
 	}

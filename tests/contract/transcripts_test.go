@@ -2,6 +2,7 @@ package contract
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -46,12 +47,9 @@ var scenarios = []scenario{
 	{transcript: "09-snapshot-hangs-without-client-service-san", act: (*replay).hang, before: (*replay).prepareHang},
 }
 
-// TestTranscripts compares the fake's order of events with recordings of the real operator in the directory TRANSCRIPTS.
+// TestTranscripts compares the fake's order of events with recordings of the real operator.
 func TestTranscripts(t *testing.T) {
-	dir := os.Getenv("TRANSCRIPTS")
-	if dir == "" {
-		t.Skip("TRANSCRIPTS is not set to a directory with recordings of the real operator")
-	}
+	dir := cmp.Or(os.Getenv("TRANSCRIPTS"), "testdata/transcripts")
 	t.Parallel()
 	_, err := sharedOperator()
 	require.NoError(t, err)
