@@ -30,9 +30,6 @@ const (
 	statusPollInterval = 2 * fastPollInterval
 )
 
-// imageFailures are the kubelet's reasons for an image that it cannot use.
-var imageFailures = []string{"ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull"}
-
 // taintPattern matches a taint in the scheduler's message.
 var taintPattern = regexp.MustCompile(` \{[^}]*\}`)
 
@@ -47,7 +44,7 @@ func (p *process) startFailure(ctx context.Context, pod *corev1.Pod, waited time
 		return p.unavailable("ended before it was used: %s", p.explainEnd(pod))
 	}
 	containers := slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses)
-	if slices.ContainsFunc(containers, lacksImage) {
+	if slices.ContainsFunc(containers, pods.LacksImage) {
 		return p.unavailable("cannot pull its image: %s. Check image and imagePullSecrets of the controller's chart",
 			p.launcher.diagnose(pod))
 	}
@@ -70,8 +67,7 @@ func (p *process) missingPodFailure(ctx context.Context, waited time.Duration) e
 
 // schedulingFailure returns an error if the Pod has been unschedulable for too long, and no node is on its way.
 func (p *process) schedulingFailure(ctx context.Context, pod *corev1.Pod, waited time.Duration) error {
-	unschedulable := podCondition(pod, corev1.PodScheduled).Reason == corev1.PodReasonUnschedulable
-	pendingTooLong := unschedulable && waited > pendingLimit
+	pendingTooLong := pods.LacksNode(pod) && waited > pendingLimit
 	if !pendingTooLong {
 		return nil
 	}
@@ -88,10 +84,6 @@ func (p *process) schedulingFailure(ctx context.Context, pod *corev1.Pod, waited
 
 func endedOrDeleted(pod *corev1.Pod) bool {
 	return !pod.DeletionTimestamp.IsZero() || pods.Ended(pod)
-}
-
-func lacksImage(c corev1.ContainerStatus) bool {
-	return c.State.Waiting != nil && slices.Contains(imageFailures, c.State.Waiting.Reason)
 }
 
 // expectsNode reports whether the scheduler is freeing a node for the Pod, or an autoscaler is adding a node for it.

@@ -1,5 +1,5 @@
 // Package drift creates an EtcdOpsRequest for each edit of an EtcdCluster that has not reached the members. It approves
-// the request if the cluster's policy for changes is Automatic.
+// the request if the cluster's policy for changes is Automatic. A member that cannot start gets the edit directly.
 //
 // An automatic approval needs a slot. There are Reconciler.MaxChanging slots, and a namespace holds at most one.
 //
@@ -92,8 +92,7 @@ func (r *Reconciler) reconcile(ctx context.Context, key client.ObjectKey) (time.
 	if err != nil {
 		return 0, err
 	}
-	bootstrapping := cluster.Status.ClusterID == "" && specdiff.Replicas(cluster.Spec) > 0
-	if bootstrapping || !cluster.DeletionTimestamp.IsZero() {
+	if !cluster.DeletionTimestamp.IsZero() {
 		return 0, nil
 	}
 
@@ -104,6 +103,13 @@ func (r *Reconciler) reconcile(ctx context.Context, key client.ObjectKey) (time.
 	want, err := r.desiredStateOf(ctx, cluster, existing)
 	if err != nil {
 		return 0, err
+	}
+
+	if err := r.followCorrection(ctx, cluster, want); err != nil {
+		return 0, err
+	}
+	if bootstrapping := cluster.Status.ClusterID == "" && specdiff.Replicas(cluster.Spec) > 0; bootstrapping {
+		return 0, nil
 	}
 
 	if err := r.deleteObsolete(ctx, cluster, existing, want); err != nil {

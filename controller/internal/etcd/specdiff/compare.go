@@ -74,6 +74,17 @@ func SameResources(a, b corev1.ResourceRequirements) bool {
 		equality.Semantic.DeepEqual(effectiveRequests(a), effectiveRequests(b))
 }
 
+// LowersRequest reports whether a change of resources asks the scheduler for less of any resource.
+func LowersRequest(from, to corev1.ResourceRequirements) bool {
+	requests := effectiveRequests(to)
+	for name, amount := range effectiveRequests(from) {
+		if amount.Cmp(requests[name]) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // effectiveRequests returns the requests, with the limit in place of each request that is missing.
 func effectiveRequests(resources corev1.ResourceRequirements) corev1.ResourceList {
 	requests := corev1.ResourceList{}

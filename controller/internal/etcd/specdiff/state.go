@@ -8,6 +8,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/utils/ptr"
 
@@ -127,6 +128,11 @@ func StaleTarget(cluster *etcdv1alpha2.EtcdCluster) string {
 	}
 	if !SameOptions(target.Options, spec.Options) {
 		stale = append(stale, "the previous options")
+	}
+	sameAffinity := equality.Semantic.DeepEqual(target.Affinity, spec.Affinity)
+	sameSpread := equality.Semantic.DeepEqual(target.TopologySpreadConstraints, spec.TopologySpreadConstraints)
+	if !sameAffinity || !sameSpread {
+		stale = append(stale, "the previous placement")
 	}
 
 	if len(stale) == 0 {

@@ -175,7 +175,7 @@ func (r *Readers) checkRunning(pod *corev1.Pod) error {
 		cause := cmp.Or(pods.Diagnose(pod, r.Now()), string(pod.Status.Phase))
 		return unreadable("Pod %s has ended: %s", pod.Name, cause)
 	}
-	if slices.ContainsFunc(pod.Status.Conditions, unschedulable) {
+	if pods.LacksNode(pod) {
 		return r.waitOrGiveUp(pod, scheduleLimit, pods.Diagnose(pod, r.Now()))
 	}
 
@@ -185,10 +185,6 @@ func (r *Readers) checkRunning(pod *corev1.Pod) error {
 		return r.waitOrGiveUp(pod, startLimit, cmp.Or(pods.Diagnose(pod, r.Now()), "it has not started"))
 	}
 	return nil
-}
-
-func unschedulable(c corev1.PodCondition) bool {
-	return c.Type == corev1.PodScheduled && c.Reason == corev1.PodReasonUnschedulable
 }
 
 func (r *Readers) endpointOf(pod *corev1.Pod) (endpoint, error) {

@@ -1,0 +1,156 @@
+package drift
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/api/equality"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+)
+
+// +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdmembers,verbs=patch
+// +kubebuilder:rbac:groups="",resources=pods,verbs=delete
+
+// correctionManager is the field manager of corrections. Its entry on a member has the time of the last one.
+const correctionManager = "cozy-etcd-correction"
+
+// followCorrection applies the spec to members that cannot start. No request could do that, because requests and the
+// operator both wait for these members. It stops no running etcd, and so needs neither a slot nor the lock.
+func (r *Reconciler) followCorrection(
+	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, want desiredState,
+) error {
+	progressing := status.Find(cluster.Status.Conditions, etcdv1alpha2.ConditionProgressing)
+	abandoned := progressing.Reason == etcdv1alpha2.ReasonBootstrapFailed
+	if !want.compared || abandoned {
+		return nil
+	}
+	if err := r.expireUnreachableTarget(ctx, cluster, want.members); err != nil {
+		return err
+	}
+
+	for i, m := range slices.SortedFunc(slices.Values(want.members), specdiff.ByAge) {
+		leaves := i >= specdiff.Replicas(cluster.Spec) && cluster.Status.ClusterID != ""
+		// The request that restarts a member follows corrections itself.
+		restarting := m.Annotations[opsv1alpha1.AnnotationUnderWay] != ""
+		if !m.Stuck() || leaves || restarting {
+			continue
+		}
+		if err := r.correctMember(ctx, cluster, m, want.correctedSpec(cluster, m)); err != nil {
+			return fmt.Errorf("apply the spec to member %s, which cannot start: %w", m.Name, err)
+		}
+	}
+	return nil
+}
+
+// correctedSpec returns the spec with which a stuck member should try again.
+func (want desiredState) correctedSpec(
+	cluster *etcdv1alpha2.EtcdCluster, m specdiff.Member,
+) etcdv1alpha2.EtcdMemberSpec {
+	spec := m.Spec
+	if m.Joining() {
+		copyPlacement(&spec, cluster.Spec)
+		spec.Resources = cluster.Spec.Resources
+		if want.canJoinWithVersion(m) {
+			spec.Version = want.version
+		}
+		return spec
+	}
+
+	// A member that has served may only be waiting for its node to return. An edit that is older than its Pod is no
+	// answer to that, and could keep the member down.
+	editedSince := pods.LacksNode(m.Pod) && lastSpecWrite(cluster).After(m.Pod.CreationTimestamp.Time)
+	if !want.automatic || !editedSince {
+		return spec
+	}
+	copyPlacement(&spec, cluster.Spec)
+	if specdiff.LowersRequest(spec.Resources, cluster.Spec.Resources) {
+		spec.Resources = cluster.Spec.Resources
+	}
+	return spec
+}
+
+// copyPlacement copies the fields that decide whether a Pod is admitted, where it runs, and how it gets its image.
+func copyPlacement(to *etcdv1alpha2.EtcdMemberSpec, from etcdv1alpha2.EtcdClusterSpec) {
+	to.Affinity = from.Affinity
+	to.TopologySpreadConstraints = from.TopologySpreadConstraints
+	to.ImagePullSecrets = from.ImagePullSecrets
+	to.AdditionalMetadata = from.AdditionalMetadata
+}
+
+// canJoinWithVersion reports whether the spec's version fits the other members, and any data on the member's volume.
+func (want desiredState) canJoinWithVersion(joining specdiff.Member) bool {
+	withData := slices.DeleteFunc(slices.Clone(want.members), func(m specdiff.Member) bool {
+		volumeIsEmpty := !m.Crashed() && m.Spec.Restore == nil
+		return m.Name == joining.Name && volumeIsEmpty
+	})
+	return specdiff.VersionConflict(withData, want.version) == ""
+}
+
+// correctMember gives a member a spec, and deletes its Pod so that the operator creates one from that spec. It does
+// nothing if the new Pod would be refused.
+func (r *Reconciler) correctMember(
+	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, m specdiff.Member, spec etcdv1alpha2.EtcdMemberSpec,
+) error {
+	if equality.Semantic.DeepEqual(m.Spec, spec) {
+		if podPredatesCorrection(m) {
+			return r.deleteStuckPod(ctx, m)
+		}
+		return nil
+	}
+
+	corrected := m
+	corrected.EtcdMember = m.DeepCopy()
+	corrected.Spec = spec
+	if m.Pod != nil {
+		checks := &preflight.Checks{Reader: r.Reader, Writer: r.Client}
+		err := checks.CheckRestart(ctx, cluster, corrected)
+		if preflight.IsRefusal(err) && fault.ClassOf(err) == fault.Terminal {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+
+	unlessChanged := client.MergeFromWithOptions(m.EtcdMember, client.MergeFromWithOptimisticLock{})
+	err := r.Client.Patch(ctx, corrected.EtcdMember, unlessChanged, client.FieldOwner(correctionManager))
+	if err != nil {
+		return err
+	}
+	return r.deleteStuckPod(ctx, m)
+}
+
+// podPredatesCorrection reports whether the Pod may lack the member's last correction. That happens if the controller
+// stopped before it deleted the Pod, or if the operator recreated the Pod from its cache. The Pod's fields cannot show
+// it, because admission may change them.
+func podPredatesCorrection(m specdiff.Member) bool {
+	if m.Pod == nil {
+		return false
+	}
+	for _, entry := range m.ManagedFields {
+		if entry.Manager == correctionManager && entry.Time != nil {
+			return !m.Pod.CreationTimestamp.After(entry.Time.Time)
+		}
+	}
+	return false
+}
+
+// deleteStuckPod deletes a member's Pod, unless that has changed since it was seen stuck.
+func (r *Reconciler) deleteStuckPod(ctx context.Context, m specdiff.Member) error {
+	if m.Pod == nil || !m.Pod.DeletionTimestamp.IsZero() {
+		return nil
+	}
+	ctx = actionlog.WithCause(ctx, "the member cannot start, and the EtcdCluster has other values")
+	unchanged := client.Preconditions{UID: &m.Pod.UID, ResourceVersion: &m.Pod.ResourceVersion}
+	return client.IgnoreNotFound(r.Client.Delete(ctx, m.Pod, unchanged))
+}

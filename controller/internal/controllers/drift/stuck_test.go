@@ -1,0 +1,175 @@
+package drift
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+)
+
+var (
+	noNode = corev1.PodStatus{
+		Conditions: []corev1.PodCondition{{Type: corev1.PodScheduled, Reason: corev1.PodReasonUnschedulable}},
+	}
+	wrongAffinity = &corev1.Affinity{NodeAffinity: &corev1.NodeAffinity{}}
+	stuckKey      = client.ObjectKey{Namespace: "a", Name: "a-b"}
+)
+
+// withCorrectedAffinity returns a cluster "a" whose second member fits no node. The spec no longer has that affinity.
+func withCorrectedAffinity(t *testing.T, policy string) *platform {
+	p := newPlatform(t)
+	cluster := p.cluster("a", policy, func(*etcdv1alpha2.EtcdClusterSpec) {})
+	p.addMember(cluster, &etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Name: stuckKey.Name}})
+	p.editStuckMember(func(m *etcdv1alpha2.EtcdMember) {
+		m.Spec.Version = cluster.Spec.Version
+		m.Spec.Affinity = wrongAffinity
+		m.Status = etcdv1alpha2.EtcdMemberStatus{}
+	})
+	update(p, "a", stuckKey.Name, &corev1.Pod{}, func(pod *corev1.Pod) { pod.Status = noNode })
+	p.editStuckCluster(func(c *etcdv1alpha2.EtcdCluster) {
+		c.Status.Observed = &etcdv1alpha2.ObservedSpec{
+			Version:   c.Spec.Version,
+			Replicas:  3,
+			Resources: c.Spec.Resources,
+			Affinity:  wrongAffinity,
+		}
+		c.Status.ProgressDeadline = &metav1.Time{Time: p.now.Add(time.Hour)}
+	})
+	return p
+}
+
+func (p *platform) editStuckCluster(edit func(*etcdv1alpha2.EtcdCluster)) {
+	update(p, "a", "a", &etcdv1alpha2.EtcdCluster{}, edit)
+}
+
+func (p *platform) editStuckMember(edit func(*etcdv1alpha2.EtcdMember)) {
+	update(p, "a", stuckKey.Name, &etcdv1alpha2.EtcdMember{}, edit)
+}
+
+func TestAMemberThatCannotStartFollowsACorrection(t *testing.T) {
+	servedAndEdited := func(afterPodCreation time.Duration) func(*platform) {
+		return func(p *platform) {
+			p.editStuckMember(func(m *etcdv1alpha2.EtcdMember) { m.Status.MemberID = "1" })
+			p.edited["a"] = p.now.Add(afterPodCreation)
+		}
+	}
+	for _, c := range []struct {
+		name          string
+		policy        string
+		arrange       func(*platform)
+		wantCorrected bool
+		wantExpired   bool
+	}{
+		{name: "a joining member", wantCorrected: true, wantExpired: true},
+		{name: "changes are off", policy: "Off"},
+		{
+			name: "the scale-up is reverted",
+			arrange: func(p *platform) {
+				p.editStuckCluster(func(c *etcdv1alpha2.EtcdCluster) { c.Spec.Replicas = new(int32(1)) })
+			},
+			wantExpired: true,
+		},
+		{
+			name: "before the first start",
+			arrange: func(p *platform) {
+				p.editStuckCluster(func(c *etcdv1alpha2.EtcdCluster) { c.Status.ClusterID = "" })
+			},
+			wantCorrected: true,
+		},
+		{
+			name: "a request is restarting the member",
+			arrange: func(p *platform) {
+				p.editStuckMember(func(m *etcdv1alpha2.EtcdMember) {
+					m.Annotations = map[string]string{opsv1alpha1.AnnotationUnderWay: "{}"}
+				})
+			},
+			wantExpired: true,
+		},
+		{name: "a voter after an edit", policy: "Automatic", arrange: servedAndEdited(time.Minute), wantCorrected: true},
+		{name: "a voter with an old edit", policy: "Automatic", arrange: servedAndEdited(-time.Minute)},
+		{name: "a voter without approval", policy: "Manual", arrange: servedAndEdited(time.Minute)},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			p := withCorrectedAffinity(t, c.policy)
+			if c.arrange != nil {
+				c.arrange(p)
+			}
+
+			p.reconcileCluster("a")
+
+			member := &etcdv1alpha2.EtcdMember{}
+			require.NoError(t, p.Get(t.Context(), stuckKey, member))
+			require.Equal(t, c.wantCorrected, member.Spec.Affinity == nil, "the member is corrected")
+			podDeleted := apierrors.IsNotFound(p.Get(t.Context(), stuckKey, &corev1.Pod{}))
+			require.Equal(t, c.wantCorrected, podDeleted, "its Pod is deleted")
+
+			cluster := &etcdv1alpha2.EtcdCluster{}
+			require.NoError(t, p.Get(t.Context(), keyOf("a"), cluster))
+			require.Equal(t, c.wantExpired, cluster.Status.ProgressDeadline.Time.Before(p.now), "the deadline has passed")
+		})
+	}
+}
+
+func TestTheOperatorIsNeverMadeToScaleDownPastTheQuorum(t *testing.T) {
+	type member = etcdv1alpha2.EtcdMemberStatus
+	joining := member{}
+	down := member{MemberID: "1"}
+	ready := member{MemberID: "1", Conditions: []metav1.Condition{{Type: "Ready", Status: metav1.ConditionTrue}}}
+
+	for _, c := range []struct {
+		name        string
+		oldestFirst []member
+		replicas    int
+		want        bool
+	}{
+		{name: "a joining member leaves", oldestFirst: []member{ready, joining}, replicas: 1, want: true},
+		{name: "the newest voter is down", oldestFirst: []member{ready, ready, down}, replicas: 1, want: true},
+		{name: "two voters would have no quorum", oldestFirst: []member{ready, down, ready}, replicas: 1},
+		{name: "a member that stays is down", oldestFirst: []member{down, ready, ready, joining}, replicas: 3},
+		{name: "no member is stuck", oldestFirst: []member{ready, ready}, replicas: 1},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			var members []specdiff.Member
+			for i, status := range c.oldestFirst {
+				m := specdiff.Member{EtcdMember: &etcdv1alpha2.EtcdMember{Status: status}, Pod: &corev1.Pod{}}
+				m.Name = fmt.Sprint(i)
+				if len(status.Conditions) == 0 {
+					m.Pod.Status = noNode
+				}
+				members = append(members, m)
+			}
+			require.Equal(t, c.want, onlyStuckMembersBlock(members, c.replicas))
+		})
+	}
+}
+
+func TestAnInterruptedCorrectionDeletesOnlyTheOldPod(t *testing.T) {
+	for name, c := range map[string]struct {
+		correctedAfterPod time.Duration
+		wantDeleted       bool
+	}{
+		"the old Pod": {correctedAfterPod: time.Second, wantDeleted: true},
+		"the new Pod": {correctedAfterPod: -time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := withCorrectedAffinity(t, "Automatic")
+			m := specdiff.Member{EtcdMember: &etcdv1alpha2.EtcdMember{}, Pod: &corev1.Pod{}}
+			require.NoError(t, p.Get(t.Context(), stuckKey, m.Pod))
+			correctedAt := metav1.NewTime(p.now.Add(c.correctedAfterPod))
+			m.ManagedFields = []metav1.ManagedFieldsEntry{{Manager: correctionManager, Time: &correctedAt}}
+
+			require.NoError(t, p.correctMember(t.Context(), &etcdv1alpha2.EtcdCluster{}, m, m.Spec))
+
+			require.Equal(t, c.wantDeleted, apierrors.IsNotFound(p.Get(t.Context(), stuckKey, &corev1.Pod{})))
+		})
+	}
+}
