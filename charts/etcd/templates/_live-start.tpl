@@ -22,3 +22,11 @@ data.
   {{- end -}}
 {{- end -}}
 {{- end }}
+
+{{/* etcd.live.awaitsFirstStart: "true" if the operator is working on a new, empty EtcdCluster, and has seen no member ready. */}}
+{{- define "etcd.live.awaitsFirstStart" -}}
+{{- $starting := and (dig "status" "observed" "" .) (not (dig "status" "clusterID" "" .)) -}}
+{{- if and $starting (not (hasKey .spec "bootstrap")) (not (include "etcd.live.serves" .)) -}}
+true
+{{- end -}}
+{{- end }}

@@ -10,8 +10,11 @@ Checks of an upgrade against existing objects. Without cluster access (helm temp
   {{- include "etcd.live.overridden" (dict "context" . "cluster" $cluster) -}}
   {{- include "etcd.live.storage" (dict "context" . "storage" ($cluster.spec.storage | default dict)) -}}
   {{- include "etcd.live.security" (dict "context" . "spec" $cluster.spec) -}}
-  {{- include "etcd.live.version" (dict "context" . "version" (dig "version" "" $cluster.spec)) -}}
+  {{- if not (include "etcd.live.awaitsFirstStart" $cluster) -}}
+    {{- include "etcd.live.version" (dict "context" . "version" (dig "version" "" $cluster.spec)) -}}
+  {{- end -}}
 {{- end -}}
+{{- include "etcd.live.size" (dict "context" . "cluster" $cluster) -}}
 {{- include "etcd.live.caKey" . -}}
 {{- include "etcd.live.leftovers" . -}}
 {{- if .Values.dataStore.enabled -}}
@@ -46,11 +49,13 @@ the check is skipped.
 {{- end -}}
 {{- end }}
 
-{{/* etcd.live.quota: the quota of the running EtcdCluster in bytes, or nothing. */}}
+{{/* etcd.live.quota: the quota of the running EtcdCluster in bytes, or nothing if no cluster has data. */}}
 {{- define "etcd.live.quota" -}}
 {{- include "etcd.live.served" . -}}
 {{- $cluster := lookup "etcd-operator.cozystack.io/v1alpha2" "EtcdCluster" .Release.Namespace (include "etcd.name" .) -}}
-{{- include "etcd.quantity.text" (dig "spec" "options" "quotaBackendBytes" "" $cluster) -}}
+{{- if not (include "etcd.live.awaitsFirstStart" $cluster) -}}
+  {{- include "etcd.quantity.text" (dig "spec" "options" "quotaBackendBytes" "" $cluster) -}}
+{{- end -}}
 {{- end }}
 
 {{/*
@@ -75,13 +80,6 @@ etcd.live.refuse: {value, field, live, wanted, remedy, previous}. previous expla
 {{- end -}}
 {{- with get .storage "medium" -}}
   {{- include "etcd.live.refuse" (dict "value" "size" "field" "spec.storage.medium" "live" (quote .) "wanted" "a volume") -}}
-{{- end -}}
-{{- $autoscaled := or (contains "storage" (include "etcd.autoscaling.sections" .context)) (eq (include "etcd.live.committed" (dict "context" .context "field" "size")) (include "etcd.storageBytes" .context)) -}}
-{{- if and (hasKey .storage "size") (not $autoscaled) -}}
-  {{- $live := include "etcd.quantity.whole" (dict "field" "spec.storage.size of the running EtcdCluster" "value" .storage.size "example" "4Gi") -}}
-  {{- if include "etcd.digits.less" (dict "a" (include "etcd.storageBytes" .context) "b" $live) -}}
-    {{- include "etcd.live.refuse" (dict "value" "size" "field" "spec.storage.size" "live" (.storage.size | toString | quote) "wanted" (printf "%q, which is smaller" (.context.Values.size | toString))) -}}
-  {{- end -}}
 {{- end -}}
 {{- end }}
 

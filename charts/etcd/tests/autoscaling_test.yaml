@@ -62,11 +62,11 @@ tests:
   - it: renders the same after autoscaling is turned off
     kubernetesProvider: *grown
     asserts: *unchanged
-  - it: then refuses a new size below the grown one
+  - it: then leaves a new size below the grown one for the controller to refuse
     set: {size: 5Gi}
     kubernetesProvider: *grown
     asserts:
-      - {failedTemplate: {errorPattern: 'spec.storage.size "11Gi"'}, template: checks.yaml}
+      - {equal: {path: spec.storage.size, value: 5Gi}, template: gitops.yaml}
   - it: refuses to take the grown EtcdCluster back
     set: {gitops: {enabled: false}}
     kubernetesProvider: *grown

@@ -112,7 +112,7 @@ tests:
       objects:
         - {apiVersion: etcd-operator.cozystack.io/v1alpha2, kind: EtcdCluster, metadata: {name: etcd, namespace: tenant-a}, spec: {storage: {size: 4Gi}, tls: {client: {serverSecretRef: {name: etcd-server-tls}, operatorClientSecretRef: {name: etcd-client-tls}}, peer: {secretRef: {name: etcd-peer-tls}}}}}
     asserts:
-      - failedTemplate: {errorPattern: 'size: the running EtcdCluster has spec.storage.size "4Gi", these values give "3Gi", which is smaller.*backup \+ restore'}
+      - failedTemplate: {errorPattern: 'size: the running EtcdCluster has spec.storage.size "4Gi", these values give "3Gi", which is smaller.*StorageMigration'}
   - it: rejects a smaller size in another unit
     set: {size: 4G}
     kubernetesProvider:

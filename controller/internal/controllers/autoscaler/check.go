@@ -2,8 +2,6 @@ package autoscaler
 
 import (
 	"context"
-	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -113,7 +111,7 @@ func (rc *reconcileContext) namespaceRefusal(
 		return nil, err
 	}
 	// Only the first refusal is reported, so a refusal for another resource would hide the refusal for this resource.
-	dropUnrelatedLimits(&limits, resource)
+	limits.KeepOnly(resource)
 
 	// Refusal checks whether the limits would admit a cluster's members in place of the members that run now.
 	const clusterIsLive = true
@@ -134,29 +132,4 @@ func (rc *reconcileContext) namespaceRefusal(
 	}
 	return problem(autoscalingv1alpha1.ReasonNamespaceLimit,
 		"the namespace would not admit the next step: %s", refusal), nil
-}
-
-// dropUnrelatedLimits removes the quotas on other resources. For storage, it keeps only the LimitRange items for volume
-// claims. For any other resource, it drops those items.
-func dropUnrelatedLimits(limits *preflight.Limits, resource corev1.ResourceName) {
-	for i := range limits.Quotas {
-		hard := limits.Quotas[i].Status.Hard
-		for name := range hard {
-			if !strings.HasSuffix(string(name), string(resource)) {
-				delete(hard, name)
-			}
-		}
-	}
-
-	unrelated := func(item corev1.LimitRangeItem) bool {
-		isForVolumeClaims := item.Type == corev1.LimitTypePersistentVolumeClaim
-		if resource == corev1.ResourceStorage {
-			return !isForVolumeClaims
-		}
-		return isForVolumeClaims
-	}
-	for i := range limits.Ranges {
-		spec := &limits.Ranges[i].Spec
-		spec.Limits = slices.DeleteFunc(spec.Limits, unrelated)
-	}
 }

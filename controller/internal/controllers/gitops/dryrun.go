@@ -29,6 +29,15 @@ func (rc *reconcileContext) dryRunSpec(ctx context.Context) error {
 		return nil
 	}
 
+	refusal, err := rc.sizeRefusal(ctx)
+	if err != nil {
+		return err
+	}
+	if refusal != "" {
+		rc.state.Refused = refusal
+		return nil
+	}
+
 	spec, err := rc.readRawSpec(ctx)
 	if err != nil {
 		return err
@@ -94,15 +103,4 @@ func (rc *reconcileContext) storageClassHint() string {
 		return ""
 	}
 	return fmt.Sprintf(". Set spec.storage.storageClassName to %q, or to the class to migrate to", *liveClass)
-}
-
-// describeShrinkingVolume explains that the spec asks for a smaller volume than the cluster has, or returns "".
-func (rc *reconcileContext) describeShrinkingVolume() string {
-	wanted, live := rc.spec.Storage.Size, rc.cluster.Spec.Storage.Size
-	if wanted.Cmp(live) >= 0 {
-		return ""
-	}
-	return fmt.Sprintf(
-		"spec.storage.size: %s is less than the %s of the running etcd, and volumes cannot shrink: use %s or more",
-		&wanted, &live, &live)
 }

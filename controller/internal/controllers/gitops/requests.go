@@ -30,6 +30,7 @@ func requestOf(request *opsv1alpha1.EtcdOpsRequest) *Request {
 		Message:        request.Status.Message,
 		AwaitsApproval: request.AwaitsWord(),
 		Recreates:      recreatesCluster(request),
+		Expands:        request.Spec.Type == opsv1alpha1.VolumeExpansion,
 		Failed:         request.Status.Phase == opsv1alpha1.Failed || request.Status.Phase == opsv1alpha1.Denied,
 		Automatic:      request.Annotations[opsv1alpha1.AnnotationAutoApprove] == "true",
 	}

@@ -13,6 +13,7 @@ import (
 
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
@@ -51,7 +52,7 @@ func deleteObsoleteRequest(s Observed) Decision {
 		return client.IgnoreNotFound(rc.Client.Delete(ctx, request, unchanged, actionlog.Quiet))
 	}
 	return do("DeleteObsoleteRequest", action, gitopsv1alpha1.ReasonChanging,
-		"deleting EtcdOpsRequest %q, which has changed nothing", s.Cluster.Obsolete).WithoutStatus()
+		"deleting EtcdOpsRequest %q, which is obsolete", s.Cluster.Obsolete).WithoutStatus()
 }
 
 // recordFailure saves the failure in the status history before the rollback. After the rollback, the drift controller
@@ -112,10 +113,13 @@ func (rc *reconcileContext) resetPart(p part, cluster *unstructured.Unstructured
 
 func failRollout(s Observed) Decision {
 	step := s.nextStep()
+	alternative := "Or commit another value"
+	if step.Request.Expands {
+		alternative = remedies.LowerSize
+	}
 	return fail(gitopsv1alpha1.ReasonRequestFailed,
-		"%s was not rolled out: %s. "+
-			"Commit another value, or fix the cause and delete EtcdOpsRequest %q if it still exists",
-		step.Part, step.Request.Message, step.Request.Name)
+		"%s was not rolled out: %s. To retry, fix the cause and delete EtcdOpsRequest %q if it still exists. %s",
+		step.Part, step.Request.Message, step.Request.Name, alternative)
 }
 
 func failNoBackupClass(s Observed) Decision {

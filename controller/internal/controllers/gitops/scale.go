@@ -1,6 +1,8 @@
 package gitops
 
 import (
+	"slices"
+
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
@@ -18,6 +20,12 @@ func (rc *reconcileContext) scalesByRequest(want etcdv1alpha2.EtcdClusterSpec) b
 // example is a commit that scales from one member to three.
 func (rc *reconcileContext) scalesOutFirst(want *etcdv1alpha2.EtcdCluster) bool {
 	return !specdiff.MayRestart(rc.cluster) && specdiff.MayRestart(want)
+}
+
+// scalesInFirst reports whether a commit removes members while one cannot start. A rollout would wait for that member.
+func (rc *reconcileContext) scalesInFirst(want *etcdv1alpha2.EtcdCluster) bool {
+	removesMembers := specdiff.Replicas(want.Spec) < specdiff.Replicas(rc.cluster.Spec)
+	return removesMembers && slices.ContainsFunc(rc.members, specdiff.Member.Stuck)
 }
 
 // scalingRequest returns the existing or new HorizontalScaling request of the current commit. Each commit has its own
@@ -44,11 +52,15 @@ func (rc *reconcileContext) observeScaling(step *Step) {
 	}
 }
 
-// isSupersededScaling reports whether a request is the scaling of an earlier commit, and still waits for approval.
+// isSupersededScaling reports whether a request is the unfinished scaling of an earlier commit. An approved request
+// continues for as long as it has the committed number of members.
 func (rc *reconcileContext) isSupersededScaling(request *opsv1alpha1.EtcdOpsRequest) bool {
-	if request.Spec.Type != opsv1alpha1.HorizontalScaling || !request.DeletionTimestamp.IsZero() {
+	scaling := request.Spec.HorizontalScaling
+	if scaling == nil || !request.DeletionTimestamp.IsZero() || request.Status.Phase.Terminal() {
 		return false
 	}
-	awaitsApproval := request.AwaitsWord() && !request.Status.Phase.Terminal()
-	return awaitsApproval && request.Name != rc.scalingRequest().Name
+	if request.AwaitsWord() {
+		return request.Name != rc.scalingRequest().Name
+	}
+	return int(scaling.Replicas) != specdiff.Replicas(rc.etcd.Spec)
 }

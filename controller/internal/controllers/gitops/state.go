@@ -60,8 +60,7 @@ type Cluster struct {
 
 	// StaleTarget describes the values with which the operator still creates members, if they differ from the spec.
 	StaleTarget string
-	// Obsolete is the name of a request to delete. It has changed nothing, and either the spec no longer needs it or
-	// its denial has expired.
+	// Obsolete is the name of a request to delete. Either the spec no longer needs it, or its denial has expired.
 	Obsolete string
 	// RootSecret is the Secret from which the operator reads root's password. It is set only if the spec names
 	// another Secret.
@@ -102,6 +101,8 @@ type Request struct {
 	Withheld string
 	// Recreates reports that the request recreates the cluster.
 	Recreates bool
+	// Expands reports that the request rolls out a size, which no commit can take back.
+	Expands bool
 	// Recorded reports that the status history of the current generation lists the request as ended.
 	Recorded bool
 }

@@ -106,13 +106,13 @@ func (rc *reconcileContext) partsSharingRestart(want *etcdv1alpha2.EtcdCluster, 
 
 // isUpgrade reports whether a part is a version that no member runs yet. Such a version waits until all members are
 // ready. A return to a version that some member still runs does not wait, because the new version may be why a member
-// is down.
+// is down. Neither does the correction of a version whose image is missing.
 func (rc *reconcileContext) isUpgrade(p part, want *etcdv1alpha2.EtcdCluster) bool {
 	if p.requestType != opsv1alpha1.UpdateVersion || !rc.state.Cluster.Started {
 		return false
 	}
 	for _, member := range rc.members {
-		if member.RunningVersion() == want.Spec.Version {
+		if member.RunningVersion() == want.Spec.Version || member.LacksImage() {
 			return false
 		}
 	}
@@ -122,7 +122,7 @@ func (rc *reconcileContext) isUpgrade(p part, want *etcdv1alpha2.EtcdCluster) bo
 // pendingEdits returns the differences between the desired spec and the running members. Each has to be rolled out
 // before a later part is written.
 func (rc *reconcileContext) pendingEdits(want *etcdv1alpha2.EtcdCluster) []specdiff.Edit {
-	if !rc.state.Cluster.Started {
+	if !rc.state.Cluster.Started || rc.scalesInFirst(want) {
 		return nil
 	}
 	edits := specdiff.Edits(want.Spec, specdiff.Active(rc.cluster, rc.members))

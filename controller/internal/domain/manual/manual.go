@@ -22,6 +22,7 @@ const (
 	ReleaseUnsafe        = Base + "docs/guides/troubleshooting.md#releaseunsafe"
 	RenewCAs             = Base + "charts/etcd/README.md#renew-the-cas"
 	RestoreAgain         = Base + "docs/guides/failed-restore.md#restore-again"
+	SmallerSize          = Base + "docs/guides/migration.md#return-to-a-smaller-size"
 )
 
 // Examples.

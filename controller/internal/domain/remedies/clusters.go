@@ -75,7 +75,7 @@ var GitOps = Table{
 		Text: "Commit a spec that corrects what the message names",
 	},
 	gitopsv1alpha1.ReasonVolumeShrinks: {
-		Text: "Commit the current size of the volumes",
+		Text: "Commit the size of the EtcdCluster, or lower that with a StorageMigration request",
 	},
 	gitopsv1alpha1.ReasonRequestFailed: {
 		Text: "Commit another value, or delete the failed request to retry it",

@@ -68,3 +68,6 @@ var (
 			"and follow \"Restore again\" at " + manual.RestoreAgain,
 	}
 )
+
+// LowerSize is the advice for an EtcdCluster whose size the volumes cannot get.
+const LowerSize = "Only a StorageMigration request can lower the size: " + manual.SmallerSize

@@ -13,6 +13,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -160,7 +161,16 @@ func admitExpansion(ctx context.Context, h *handler.Context) (*handler.Refusal, 
 	}
 
 	if anyGrows {
-		return nil, nil
+		return refuseUnlessVolumesFit(ctx, h)
 	}
 	return cannotShrink, nil
+}
+
+// refuseUnlessVolumesFit checks the quota for all volumes together, so that an expansion does not stop halfway.
+func refuseUnlessVolumesFit(ctx context.Context, h *handler.Context) (*handler.Refusal, error) {
+	refusal, err := h.Preflight.SizeRefusal(ctx, h.Cluster)
+	if err != nil || refusal == "" {
+		return nil, err
+	}
+	return handler.Refuse(opsv1alpha1.ReasonVolumeNotExpanded, "%s. %s", refusal, remedies.LowerSize), nil
 }

@@ -1,0 +1,82 @@
+{{/*
+etcd.live.size: {context, cluster}. The cluster is empty before the install. An EtcdCluster never accepts a smaller size, so a size that
+the namespace would not admit is refused before it is written. In GitOps mode, the controller makes both checks.
+*/}}
+{{- define "etcd.live.size" -}}
+{{- $wanted := include "etcd.storageBytes" .context -}}
+{{- $autoscaled := or (contains "storage" (include "etcd.autoscaling.sections" .context)) (eq (include "etcd.live.committed" (dict "context" .context "field" "size")) $wanted) -}}
+{{- if and (include "etcd.cluster.rendered" .context) (not $autoscaled) -}}
+  {{- $liveText := dig "spec" "storage" "size" "0" .cluster -}}
+  {{- $live := include "etcd.live.bytes" $liveText -}}
+  {{- if include "etcd.digits.less" (dict "a" $wanted "b" $live) -}}
+    {{- $remedy := "run an EtcdOpsRequest of type StorageMigration first (https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/guides/migration.md#return-to-a-smaller-size)" -}}
+    {{- if include "etcd.live.awaitsFirstStart" .cluster -}}
+      {{- $remedy = printf "but if no member ever ran, it holds no data: kubectl -n %s delete etcdcluster %s, and try again" .cluster.metadata.namespace .cluster.metadata.name -}}
+    {{- end -}}
+    {{- include "etcd.live.refuse" (dict "value" "size" "field" "spec.storage.size" "live" ($liveText | toString | quote)
+      "wanted" (printf "%q, which is smaller" (.context.Values.size | toString)) "remedy" $remedy) -}}
+  {{- else if and (ne $wanted $live) (.context.Capabilities.APIVersions.Has "v1/ResourceQuota") -}}
+    {{- include "etcd.live.sizeRange" .context -}}
+    {{- include "etcd.live.sizeQuota" .context -}}
+  {{- end -}}
+{{- end -}}
+{{- end }}
+
+{{/* etcd.live.bytes: a quantity of an existing object, in bytes. */}}
+{{- define "etcd.live.bytes" -}}
+{{- if eq (toString .) "0" -}}
+  0
+{{- else -}}
+  {{- include "etcd.quantity.whole" (dict "field" "a size in the namespace" "value" . "example" "4Gi") -}}
+{{- end -}}
+{{- end }}
+
+{{- define "etcd.live.sizeRange" -}}
+{{- range $range := dig "items" list (lookup "v1" "LimitRange" .Release.Namespace "") -}}
+  {{- range $range.spec.limits -}}
+    {{- $max := dig "max" "storage" "" . -}}
+    {{- if and (eq .type "PersistentVolumeClaim") $max -}}
+      {{- if include "etcd.digits.less" (dict "a" (include "etcd.live.bytes" $max) "b" (include "etcd.storageBytes" $)) -}}
+        {{- fail (printf "size: %v does not fit the namespace. LimitRange %q allows at most %v for a volume; raise that first, or choose a smaller size" $.Values.size $range.metadata.name $max) -}}
+      {{- end -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+{{- end }}
+
+{{/* The usage is counted from the claims, because a quota's status also counts the members' volumes, and lags behind deletions. */}}
+{{- define "etcd.live.sizeQuota" -}}
+{{- with $quotas := dig "items" list (lookup "v1" "ResourceQuota" $.Release.Namespace "") -}}
+  {{- $class := $.Values.storageClass | default "" -}}
+  {{- $others := dict -}}
+  {{- range dig "items" list (lookup "v1" "PersistentVolumeClaim" $.Release.Namespace "") -}}
+    {{- $claimClass := dig "spec" "storageClassName" "" . -}}
+    {{- if .metadata.deletionTimestamp -}}
+    {{- else if eq (dig "metadata" "labels" "etcd-operator.cozystack.io/cluster" "" .) (include "etcd.name" $) -}}
+      {{- $class = $class | default $claimClass -}}
+    {{- else -}}
+      {{- $bytes := include "etcd.live.bytes" .spec.resources.requests.storage -}}
+      {{- range $name := include "etcd.storageQuotaNames" $claimClass | splitList " " -}}
+        {{- $_ := set $others $name (addf (get $others $name | default 0) $bytes) -}}
+      {{- end -}}
+    {{- end -}}
+  {{- end -}}
+
+  {{- $volumes := max 1 (include "etcd.quantity.text" $.Values.replicas) -}}
+  {{- $needed := mulf $volumes (include "etcd.storageBytes" $) -}}
+  {{- range $quota := $quotas -}}
+    {{- range $name := include "etcd.storageQuotaNames" $class | splitList " " -}}
+      {{- $allowed := dig "spec" "hard" $name "" $quota -}}
+      {{- $used := get $others $name | default 0.0 -}}
+      {{- if and $allowed (not $quota.spec.scopeSelector) (gt (addf $needed $used) (include "etcd.live.bytes" $allowed | float64)) -}}
+        {{- fail (printf "size: %v does not fit the namespace. ResourceQuota %q allows %v of %s, the members need %d x %v, and other volumes use %.0fMi; raise the quota first, or choose a smaller size" $.Values.size $quota.metadata.name $allowed $name $volumes $.Values.size (divf $used 1048576)) -}}
+      {{- end -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+{{- end }}
+
+{{/* etcd.storageQuotaNames: the resources of a ResourceQuota that limit the volumes of a StorageClass. */}}
+{{- define "etcd.storageQuotaNames" -}}
+requests.storage {{ . }}.storageclass.storage.k8s.io/requests.storage
+{{- end }}
