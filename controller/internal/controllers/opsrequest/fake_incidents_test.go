@@ -162,7 +162,12 @@ func (f *fakeCluster) schedule(pod *corev1.Pod, claim *corev1.PersistentVolumeCl
 
 func unschedulable() corev1.PodStatus {
 	return corev1.PodStatus{Phase: corev1.PodPending, Conditions: []corev1.PodCondition{
-		{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Message: "0/3 nodes are available"},
+		{
+			Type:    corev1.PodScheduled,
+			Status:  corev1.ConditionFalse,
+			Reason:  corev1.PodReasonUnschedulable,
+			Message: "0/3 nodes are available",
+		},
 	}}
 }
 

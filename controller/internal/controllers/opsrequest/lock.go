@@ -8,18 +8,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
-// lockClaim returns a request's claim to the lock of its etcd. Requests, backups and restores all compete for that
-// lock.
-func lockClaim(request *opsv1alpha1.EtcdOpsRequest) lock.Claim {
-	return lock.Claim{
-		Kind:      "EtcdOpsRequest",
-		Name:      request.Name,
-		UID:       request.UID,
-		CreatedAt: request.CreationTimestamp.Time,
-		Started:   request.Status.StartedAt != nil,
-	}
-}
-
 // observeLock finds out whether the request holds the lock, or which job it has to wait for.
 func (rc *reconcileContext) observeLock() error {
 	current, err := rc.locks.Get(rc.ctx, rc.Request.Namespace, rc.Request.Spec.ClusterRef.Name)
@@ -34,7 +22,7 @@ func (rc *reconcileContext) observeLock() error {
 		return nil
 	}
 
-	rc.state.Lock, err = rc.locks.Evaluate(rc.ctx, current, lockClaim(rc.Request), rc.lockContenders)
+	rc.state.Lock, err = rc.locks.Evaluate(rc.ctx, current, lock.RequestClaim(rc.Request), rc.lockContenders)
 	return err
 }
 
@@ -56,7 +44,7 @@ func (rc *reconcileContext) lockContenders() ([]lock.Claim, error) {
 		other := &others[i]
 		waitsForRequest := predecessor(other, all) != nil || specdiff.Carries(rc.Request, other)
 		if inQueue(other) && !waitsForRequest {
-			claims = append(claims, lockClaim(other))
+			claims = append(claims, lock.RequestClaim(other))
 		}
 	}
 	return claims, nil
@@ -68,7 +56,7 @@ func awaitLock(s Observed) Decision {
 
 func acquireLock(Observed) Decision {
 	do := action("Lock", func(rc *reconcileContext) error {
-		rc.lock.Acquire(lockClaim(rc.Request))
+		rc.lock.Acquire(lock.RequestClaim(rc.Request))
 		return rc.locks.Save(rc.ctx, rc.lock)
 	})
 	return decide.Do(do, opsv1alpha1.ReasonWaitingForLock, "acquiring the application's lock").WithoutStatus()

@@ -142,6 +142,7 @@ func (rc *reconcileContext) memberState(m *handler.Member) Member {
 		Ended:    m.PodEnded(),
 		Crashing: rc.isCrashing(m),
 		Down:     m.Down(),
+		Stuck:    m.Stuck(),
 		Broken:   rc.isBroken(m),
 	}
 	if m.Pod != nil {

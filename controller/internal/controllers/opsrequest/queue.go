@@ -7,6 +7,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
@@ -56,7 +57,7 @@ func supersedingRequest(
 		if !pending || !approved {
 			continue
 		}
-		later := lockClaim(request).Before(lockClaim(other))
+		later := lock.RequestClaim(request).Before(lock.RequestClaim(other))
 		if later && sameOperation(request, other) {
 			found = other
 		}
@@ -97,7 +98,9 @@ func precedes(a, b *opsv1alpha1.EtcdOpsRequest) bool {
 // observeQueue looks for a later request that supersedes this request, and for requests that have to run before it.
 func (rc *reconcileContext) observeQueue() error {
 	s := &rc.state
-	if s.hasStarted() || s.Ended {
+	// Only a scaling can be superseded after its start. The other types follow an edit of the EtcdCluster.
+	canBeSuperseded := !s.hasStarted() || rc.isHorizontalScaling()
+	if s.Ended || !canBeSuperseded {
 		return nil
 	}
 	others, err := rc.otherRequests()

@@ -123,6 +123,12 @@ func awaitMissingMembers(s Observed) Decision {
 
 // tooUnhealthyToStart reports whether the health of the members keeps the request from starting.
 func (s Observed) tooUnhealthyToStart() bool {
+	// A step of a scaling is due only if the members that stay are healthy, and keep the quorum.
+	isHorizontalScaling := s.TargetReplicas != 0
+	if isHorizontalScaling && s.ClusterStep != "" {
+		return false
+	}
+
 	// With spec.apply: IfReady, the request waits for unhealthy members, unless it is going to replace one.
 	waitsForHealth := s.IfReady && !s.replacesUnhealthyMember()
 	if waitsForHealth && s.unhealthyBeyondCrashes() {
@@ -131,7 +137,6 @@ func (s Observed) tooUnhealthyToStart() bool {
 
 	// Regardless of spec.apply, the quorum must allow taking the first member down. An online request takes no member
 	// down, and a HorizontalScaling checks the quorum for each of its steps.
-	isHorizontalScaling := s.TargetReplicas != 0
 	if s.Online || isHorizontalScaling {
 		return false
 	}

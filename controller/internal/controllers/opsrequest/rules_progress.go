@@ -23,8 +23,10 @@ var progressRules = []Rule{
 	on("Aborted", Observed.abortedWithWorkLeft, failAborted),
 	on("DeferRest", Observed.canPauseForUninstall, awaitNextController),
 	on("AddFinalizerLate", Observed.needsFinalizer, addFinalizer),
+	on("ScalingCorrected", Observed.scalingIsCorrected, failCorrected),
+	on("YieldLock", Observed.mustYieldLock, unlock),
 	on("LockAgain", Observed.canAcquireLock, acquireLock),
-	on("AwaitLock", func(s Observed) bool { return !s.Lock.Held }, awaitLock),
+	on("AwaitLock", Observed.needsLock, awaitLock),
 	on("Carry", func(s Observed) bool { return len(s.Joining) > 0 }, carryJoining),
 	on("ClusterStep", Observed.canTakeClusterStep, takeClusterStep),
 	on("NotInTime", Observed.waitedTooLong, failNotInTime),
@@ -117,10 +119,6 @@ func (s Observed) canPauseForUninstall() bool {
 // request's rolling restart, and now has to do the rest itself.
 func (s Observed) needsFinalizer() bool {
 	return !s.HasFinalizer && !s.Deleting
-}
-
-func (s Observed) canAcquireLock() bool {
-	return !s.Lock.Held && s.Lock.BlockedBy == ""
 }
 
 func (s Observed) canTakeClusterStep() bool {

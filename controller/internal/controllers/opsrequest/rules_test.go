@@ -78,6 +78,15 @@ var examples = []struct {
 	state Observed
 }{
 	{"ended during a restart", "ClearRestart", statemachine.Do, with(duringRestart(podRecreated), func(s *Observed) { s.Ended = true })},
+	{"a restarted member cannot start", "YieldLockMidway", statemachine.Do, duringRestart(newPodStuck)},
+	{"it still cannot start", "AwaitMember", statemachine.Wait, with(duringRestart(newPodStuck), backupRuns)},
+	{"it has started", "LockAgainMidway", statemachine.Do, with(duringRestart(podRecreated), lockIsFree)},
+	{"it has started during a backup", "AwaitLockMidway", statemachine.Wait, with(duringRestart(podRecreated), backupRuns)},
+	{"a new member cannot start", "YieldLock", statemachine.Do, stuckScaleUp()},
+	{"a new member still cannot start", "AwaitInPlace", statemachine.Wait, with(stuckScaleUp(), lockIsFree)},
+	{"a new member never starts", "NotInTime", statemachine.Fail, with(stuckScaleUp(), backupRuns, timedOut)},
+	{"a stuck scaling is corrected", "ScalingCorrected", statemachine.Fail, with(stuckScaleUp(), superseded)},
+	{"a volume does not grow", "YieldLock", statemachine.Do, slowExpansion()},
 	{"ended with control planes scaled to zero", "ScaleUp", statemachine.Do, with(started(), func(s *Observed) {
 		s.Ended, s.ScaledDown, s.HasData = true, true, true
 	})},

@@ -133,6 +133,8 @@ type Member struct {
 	Crashing bool
 	// Down means that the Pod is not running etcd.
 	Down bool
+	// Stuck means that the member cannot start with its spec.
+	Stuck bool
 	// Broken means that the member is down or corrupt, and was already unready when the request started.
 	Broken bool
 	// NeedsRestart means that an in-place change takes effect only after a restart.

@@ -218,7 +218,12 @@ func observeLock(ctx context.Context, rc *steps.Context) error {
 	}
 
 	listQueue := func() ([]lock.Claim, error) {
-		return lock.RestoreClaims(ctx, rc.Reader, rc.Job.Namespace, application)
+		restores, err := lock.RestoreClaims(ctx, rc.Reader, rc.Job.Namespace, application)
+		if err != nil {
+			return nil, err
+		}
+		requests, err := lock.StartedRequestClaims(ctx, rc.Reader, rc.Job.Namespace, application)
+		return append(restores, requests...), err
 	}
 	verdict, err := rc.Locks.Evaluate(ctx, current, lock.RestoreClaim(rc.Job), listQueue)
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 )
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backups,verbs=get
@@ -162,4 +163,40 @@ func backupJobsOf(e event.UpdateEvent) (before, after *backupsv1alpha1.BackupJob
 
 func refersTo(ref corev1.TypedLocalObjectReference, application string) bool {
 	return backupstrategy.IsEtcdApplication(ref) && ref.Name == application
+}
+
+// RequestClaim returns the claim of an EtcdOpsRequest.
+func RequestClaim(request *opsv1alpha1.EtcdOpsRequest) Claim {
+	return Claim{
+		Kind:      "EtcdOpsRequest",
+		Name:      request.Name,
+		UID:       request.UID,
+		CreatedAt: request.CreationTimestamp.Time,
+		Started:   request.Status.StartedAt != nil,
+	}
+}
+
+// StartedRequestClaims returns the claims of the EtcdOpsRequests that are changing an etcd's members. Such a request
+// may release the lock for backups, but a restore must still wait for its end.
+func StartedRequestClaims(ctx context.Context, r client.Reader, namespace, application string) ([]Claim, error) {
+	requests := &opsv1alpha1.EtcdOpsRequestList{}
+	err := r.List(ctx, requests, client.InNamespace(namespace))
+	if kindMissing := meta.IsNoMatchError(err) || apierrors.IsNotFound(err); kindMissing {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("list EtcdOpsRequests: %w", err)
+	}
+
+	var claims []Claim
+	for i := range requests.Items {
+		request := &requests.Items[i]
+		inProgress := request.Status.StartedAt != nil && !request.Status.Phase.Terminal()
+		// A request with a BackupClass recreates the cluster, and passes the lock to a RestoreJob of its own.
+		changesMembers := request.Spec.ClusterRef.Name == application && request.Spec.BackupClassName == ""
+		if inProgress && changesMembers {
+			claims = append(claims, RequestClaim(request))
+		}
+	}
+	return claims, nil
 }
