@@ -60,6 +60,16 @@ func (c *cluster) install(t *testing.T, values map[string]any) *tenant {
 }
 
 func (tn *tenant) installEtcd(values map[string]any) *tenant {
+	tn.t.Helper()
+	tn.prepareInstall(values)
+	_, err := tn.helm.Install(tn.t.Context(), tn.namespace, release, chart, tn.values)
+	require.NoError(tn.t, err)
+	tn.awaitHealthy()
+	return tn
+}
+
+// prepareInstall creates the credentials, and sets the values of the release.
+func (tn *tenant) prepareInstall(values map[string]any) {
 	t := tn.t
 	t.Helper()
 	t.Cleanup(tn.remove)
@@ -73,10 +83,6 @@ func (tn *tenant) installEtcd(values map[string]any) *tenant {
 	if !tn.hasKamaji() {
 		tn.values["dataStore"] = map[string]any{"enabled": false}
 	}
-	_, err := tn.helm.Install(t.Context(), tn.namespace, release, chart, tn.values)
-	require.NoError(t, err)
-	tn.awaitHealthy()
-	return tn
 }
 
 func (tn *tenant) hasKamaji() bool { return tn.serves(tn.t, "kamaji.clastix.io", "DataStore") }
