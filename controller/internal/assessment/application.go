@@ -240,10 +240,7 @@ func (a Application) protection(
 		return badVerdict(protectionv1alpha1.NoBackup, "It has no usable Backup.", backupCommand...)
 	}
 
-	etcdProtection := protectionv1alpha1.ProtectionUnknown
-	if a.Etcd != nil {
-		etcdProtection = a.Etcd.Protection
-	}
+	etcdProtection := a.etcdProtection()
 	if message, known := protectionMessages[etcdProtection]; known {
 		return badVerdict(etcdProtection, message)
 	}
@@ -260,6 +257,26 @@ func (a Application) protection(
 			"The newest Backup of its etcd has no complete state of this application.", backupCommand...)
 	}
 	return protectionv1alpha1.Protected, nil
+}
+
+// etcdProtection returns the protection of the etcd, as far as it concerns the application. An application is restored
+// with the method Live, so the Backup need not fit a recreated cluster. That problem has the lowest priority, and
+// therefore hides no other value.
+func (a Application) etcdProtection() protectionv1alpha1.Protection {
+	if a.Etcd == nil {
+		return protectionv1alpha1.ProtectionUnknown
+	}
+
+	has := func(reason string) bool {
+		return slices.ContainsFunc(a.Etcd.Attention, func(p problem) bool { return p.Reason == reason })
+	}
+	onlyDoesNotFit := a.Etcd.Protection == protectionv1alpha1.NotRestorable &&
+		has(string(protectionv1alpha1.NotRestorable)) &&
+		!has(protectionv1alpha1.ProblemVersionUnsupported)
+	if onlyDoesNotFit {
+		return protectionv1alpha1.Protected
+	}
+	return a.Etcd.Protection
 }
 
 // sharedProblems returns the etcd's problems in the given areas, if they are listed in sharedProblemMessages. It
