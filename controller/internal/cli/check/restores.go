@@ -130,13 +130,14 @@ func (c *restoreChecks) run(ctx context.Context, r *result, e *fleet.Etcd) error
 		retainsVolumes = false
 		clusterExists  = true
 	)
+	hasQuorum := e.ReadyMembers > e.Replicas/2
 	outcomes := []error{
 		c.checkRelease(ctx, r, cluster),
 		etcd.CheckMemberSecrets(ctx, c.client, cluster, c.now),
 		c.preflight.CheckStorageClass(ctx, cluster, retainsVolumes),
 		c.preflight.CheckRecreation(ctx, cluster, clusterExists, e.MinRestoreBytes()),
 		c.preflight.CheckNodes(ctx, cluster, int64(cluster.Status.ReadyMembers)),
-		c.checkDownloadPod(ctx, r, cluster),
+		c.checkDownloadPod(ctx, r, cluster, hasQuorum),
 	}
 
 	var firstErr error
@@ -176,7 +177,9 @@ func (c *restoreChecks) checkRelease(ctx context.Context, r *result, cluster *et
 }
 
 // checkDownloadPod checks that the cluster's namespace admits the Pod of the download check.
-func (c *restoreChecks) checkDownloadPod(ctx context.Context, r *result, cluster *etcdv1alpha2.EtcdCluster) error {
+func (c *restoreChecks) checkDownloadPod(
+	ctx context.Context, r *result, cluster *etcdv1alpha2.EtcdCluster, hasQuorum bool,
+) error {
 	if c.downloads.Skipped(cluster) != nil {
 		return nil
 	}
@@ -197,11 +200,16 @@ func (c *restoreChecks) checkDownloadPod(ctx context.Context, r *result, cluster
 	if err != nil {
 		return err
 	}
-	if notCreated != nil {
-		refusal := notCreated.Refusal(downloadcheck.Stakes{ClusterExists: true, HasQuorum: true})
+	if notCreated == nil {
+		return c.checkPullSecrets(ctx, r, cluster)
+	}
+
+	if refusal := notCreated.Refusal(downloadcheck.Stakes{ClusterExists: true, HasQuorum: hasQuorum}); refusal != nil {
 		return fault.Terminalf(refusal.Reason, "%s", refusal.Message)
 	}
-	return c.checkPullSecrets(ctx, r, cluster)
+	r.warnf("%s/%s: A restore with the method Replace would continue only while etcd has no quorum, because %s.",
+		cluster.Namespace, cluster.Name, notCreated.Warning())
+	return nil
 }
 
 // checkPullSecrets warns if the controller pulls its image with a Secret, and the Pod of the download check would have

@@ -116,6 +116,15 @@ func TestRefusalsOfARestoreAreFoundBeforehand(t *testing.T) {
 		outcome: failed,
 		finding: "(DownloadNotChecked)",
 	}, {
+		name: "an etcd without a quorum is restored without that image",
+		change: func(s *restoreSite) {
+			s.forbiddenRegistry = "private.example"
+			s.Cluster.Status.ReadyMembers = 1
+			s.Cluster.Status.Conditions = nil
+		},
+		outcome: warning,
+		finding: "this registry is not allowed",
+	}, {
 		name: "that image is not needed without the download check",
 		change: func(s *restoreSite) {
 			s.forbiddenRegistry = "private.example"
