@@ -39,16 +39,12 @@ func (c *Checker) addMemberProxy(ctx context.Context, pod *corev1.Pod, target Ta
 	if preflight.SkipsDryRuns(target.Cluster.Annotations) {
 		return nil
 	}
-	member, err := c.firstMemberPod(ctx, target)
+	member, err := c.admittedMemberPod(ctx, target)
 	if err != nil {
 		return err
 	}
-	err = c.Client.Create(ctx, member, client.DryRunAll)
-	if isRejection(err) {
+	if member == nil {
 		return nil // Package preflight decides whether that refuses the restore.
-	}
-	if err != nil {
-		return fmt.Errorf("create a member's Pod in a dry run, to find its proxy: %w", err)
 	}
 	restore := etcdoperator.RestoreAgent.ContainerOf(member)
 	if restore == nil {
@@ -68,11 +64,35 @@ func (c *Checker) addMemberProxy(ctx context.Context, pod *corev1.Pod, target Ta
 	return nil
 }
 
+// admittedMemberPod returns the first member's Pod after a dry run, or nil if admission rejects it.
+func (c *Checker) admittedMemberPod(ctx context.Context, target Target) (*corev1.Pod, error) {
+	for _, resources := range []corev1.ResourceRequirements{
+		// A quota still counts the old members. With these resources, the Pod fits wherever the check's Pod does.
+		c.newContainer(target.Object).Resources,
+		// A policy may require the member's own resources, such as its limits.
+		target.Cluster.Spec.Resources,
+	} {
+		pod, err := c.firstMemberPod(ctx, target, resources)
+		if err != nil {
+			return nil, err
+		}
+		err = c.Client.Create(ctx, pod, client.DryRunAll)
+		if err == nil {
+			return pod, nil
+		}
+		if !isRejection(err) {
+			return nil, fmt.Errorf("create a member's Pod in a dry run, to find its proxy: %w", err)
+		}
+	}
+	return nil, nil
+}
+
 // firstMemberPod returns the Pod that would download the target, for a dry run.
-func (c *Checker) firstMemberPod(ctx context.Context, target Target) (*corev1.Pod, error) {
+func (c *Checker) firstMemberPod(
+	ctx context.Context, target Target, resources corev1.ResourceRequirements,
+) (*corev1.Pod, error) {
 	member := etcdoperator.NewMember(target.Cluster)
-	// A quota still counts the old members. With these resources, the Pod fits wherever the check's Pod does.
-	member.Spec.Resources = c.newContainer(target.Object).Resources
+	member.Spec.Resources = resources
 	member.Spec.Restore = &etcdv1alpha2.RestoreSpec{}
 	member.Spec.Restore.Source.S3 = &etcdv1alpha2.S3Location{
 		Endpoint:             target.Object.Endpoint,

@@ -87,6 +87,22 @@ func TestFindingTheProxyNeedsNoMoreQuotaThanTheCheck(t *testing.T) {
 	require.Equal(t, checker.newContainer(target.Object).Resources, requested)
 }
 
+func TestTheProxyIsFoundIfAPolicyRequiresTheMembersLimits(t *testing.T) {
+	checker := checkerWithMemberAdmission(func(member *corev1.Pod) error {
+		if member.Spec.Containers[0].Resources.Limits.Memory().IsZero() {
+			return apierrors.NewForbidden(corev1.Resource("pods"), "", errors.New("etcd needs a memory limit"))
+		}
+		member.Spec.InitContainers[0].Env = []corev1.EnvVar{{Name: "HTTPS_PROXY", Value: "http://proxy"}}
+		return nil
+	})
+	target := newTarget()
+	target.Cluster.Spec.Resources.Limits = corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("1Gi")}
+
+	pod := checker.newPod(target)
+	require.NoError(t, checker.addMemberProxy(t.Context(), pod, target))
+	require.Contains(t, pod.Spec.Containers[0].Env, corev1.EnvVar{Name: "MEMBER_HTTPS_PROXY", Value: "http://proxy"})
+}
+
 func TestTheCheckWaitsForTheMembersWebhookUnlessDryRunsAreSkipped(t *testing.T) {
 	webhookDown := apierrors.NewInternalError(errors.New("failed calling webhook"))
 	checker := checkerWithMemberAdmission(func(*corev1.Pod) error { return webhookDown })
