@@ -32,7 +32,9 @@ func (a Agent) Pod(namespace, endpoint string) *corev1.Pod {
 	// plain is the template of the agent. If the agent is an init container, plain is also the main container.
 	plain := restrictedContainer(EtcdContainer, "ghcr.io/cozystack/etcd-operator:v"+OldestSupported.String())
 	plain.Resources = corev1.ResourceRequirements{Requests: resources, Limits: resources}
-	plain.VolumeMounts = nil
+	// The real Pods mount Secrets too, so a policy may append to their volumes and mounts.
+	data := corev1.Volume{Name: "data"}
+	data.Secret = &corev1.SecretVolumeSource{SecretName: "dry-run"}
 
 	agent := *plain.DeepCopy()
 	agent.Name = a.container
@@ -46,6 +48,7 @@ func (a Agent) Pod(namespace, endpoint string) *corev1.Pod {
 		},
 		Spec: corev1.PodSpec{
 			Containers:                   []corev1.Container{agent},
+			Volumes:                      []corev1.Volume{data},
 			AutomountServiceAccountToken: new(false),
 			SecurityContext: &corev1.PodSecurityContext{
 				RunAsNonRoot:   new(true),

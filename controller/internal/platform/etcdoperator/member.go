@@ -231,7 +231,8 @@ func restoreContainer(image string, source *etcdv1alpha2.S3Location) corev1.Cont
 	c := restrictedContainer(RestoreContainer, image, "/manager", RestoreAgent.command)
 	c.Resources = requests("50m", "64Mi")
 	if source == nil {
-		return c
+		// The variables must exist anyway, because a policy that appends to a missing list rejects the Pod.
+		source = &etcdv1alpha2.S3Location{}
 	}
 	c.Env = []corev1.EnvVar{
 		{Name: "S3_ENDPOINT", Value: source.Endpoint},
