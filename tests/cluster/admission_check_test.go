@@ -29,14 +29,14 @@ spec: {policyName: %[1]s, validationActions: [Deny]}
 func TestAdmissionOfTheControllerImageIsChecked(t *testing.T) {
 	owner := connectParallel(t).installLight(t, map[string]any{"replicas": 1}).newPlugin()
 	owner.protect()
-	owner.awaitExit(0, "found no obstacle to recreating 1 running etcd", "check")
+	owner.awaitExit(0, "found no obstacle to recreating 1 running etcd", "check", "-n", owner.namespace)
 
 	owner.createPolicy(fmt.Sprintf(imagePolicy, owner.namespace))
-	owner.awaitExit(exitFailed, backupsv1alpha1.ReasonDownloadNotChecked, "check")
+	owner.awaitExit(exitFailed, backupsv1alpha1.ReasonDownloadNotChecked, "check", "-n", owner.namespace)
 
 	// This follows the advice of the finding.
 	skip := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:"true"}}}`, backupsv1alpha1.AnnotationSkipDownloadCheck)
 	etcd := &etcdv1alpha2.EtcdCluster{ObjectMeta: owner.meta(release)}
 	require.NoError(t, owner.Patch(t.Context(), etcd, client.RawPatch(types.MergePatchType, skip)))
-	owner.awaitExit(0, "", "check")
+	owner.awaitExit(0, "", "check", "-n", owner.namespace)
 }

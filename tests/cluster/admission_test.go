@@ -40,7 +40,7 @@ func TestAdmissionPolicyAndARestore(t *testing.T) {
 	c := &cell{tenant: connectParallel(t).install(t, map[string]any{"replicas": 1})}
 	backup := c.backUpThenChange(c.tenant)
 	c.requireMemoryLimits()
-	c.newPlugin().awaitExit(exitFailed, backupsv1alpha1.ReasonMembersNotAdmitted, "check")
+	c.newPlugin().awaitExit(exitFailed, backupsv1alpha1.ReasonMembersNotAdmitted, "check", "-n", c.namespace)
 	undisturbed := c.inventory()
 	end := c.awaitEnd(c.restore(backup, map[string]any{"method": "Replace"}))
 	require.Equal(t, backupsv1alpha1.ReasonMembersNotAdmitted, end.reason, "%s", end)

@@ -44,6 +44,7 @@ func TestVerdicts(t *testing.T) {
 	start("control-plane", func(t *testing.T) { testAdviceUnderControlPlane(t, c) })
 	start("members", func(t *testing.T) { testAdviceOnMembers(t, c) })
 	start("database-full", func(t *testing.T) { testAdviceOnFullDatabase(t, c) })
+	start("minor-upgrade", func(t *testing.T) { testMinorUpgrade(t, c) })
 	start("unreachable", func(t *testing.T) { testUnreachableMembers(t, c, &controllerPods) })
 	start("shared-etcd", func(t *testing.T) { testSharedEtcd(t, c, &controllerPods) })
 	t.Run("operator-stopped", func(t *testing.T) { testStoppedOperator(t, c, needOperator.Wait) })
