@@ -25,8 +25,9 @@ type mistake struct {
 	name string
 	// initial are the values of the install.
 	initial chartValues
-	// neverStarts means that the mistake is in those values.
-	neverStarts  bool
+	// atInstall means that the mistake is in those values.
+	atInstall    bool
+	losesQuorum  bool
 	controlPlane bool
 	alsoWithFlux bool
 	// commit makes the mistake, and returns once its effect is visible.
@@ -34,14 +35,18 @@ type mistake struct {
 	correct func(*managedRelease)
 }
 
-func mistakes() []mistake {
-	// All nodes have the same operating system, so only one member fits.
-	onlyOneFits := chartValues{"podAntiAffinity": chartValues{
+func oneMemberPer(topologyKey string) chartValues {
+	return chartValues{"podAntiAffinity": chartValues{
 		"requiredDuringSchedulingIgnoredDuringExecution": []any{chartValues{
-			"topologyKey":   corev1.LabelOSStable,
+			"topologyKey":   topologyKey,
 			"labelSelector": chartValues{"matchLabels": chartValues{"cozystack.io/service": "etcd"}},
 		}},
 	}}
+}
+
+func mistakes() []mistake {
+	// All nodes have the same operating system, so only one member fits.
+	onlyOneFits := oneMemberPer(corev1.LabelOSStable)
 	noneFits := chartValues{"podAffinity": chartValues{
 		"requiredDuringSchedulingIgnoredDuringExecution": []any{chartValues{
 			"topologyKey":   corev1.LabelHostname,
@@ -107,11 +112,24 @@ func mistakes() []mistake {
 			correct: committing(chartValues{"version": "3.6.16"}),
 		},
 		{
-			name:        "first-start",
-			initial:     chartValues{"replicas": 3, "affinity": noneFits, "resources": tooMuchMemory, "version": "3.66.11"},
-			neverStarts: true,
-			commit:      (*managedRelease).awaitStuckMember,
-			correct:     committing(chartValues{"affinity": chartValues{}, "resources": usualMemory, "version": "3.6.11"}),
+			name:      "too-few-nodes",
+			initial:   chartValues{"replicas": 7, "affinity": oneMemberPer(corev1.LabelHostname)},
+			atInstall: true,
+			commit:    (*managedRelease).awaitStuckMember,
+			correct:   committing(chartValues{"replicas": 3}),
+		},
+		{
+			name:        "rescheduled",
+			commit:      strandTheOnlyMember,
+			losesQuorum: true,
+			correct:     committing(chartValues{"affinity": onlyOneFits}),
+		},
+		{
+			name:      "first-start",
+			initial:   chartValues{"replicas": 3, "affinity": noneFits, "resources": tooMuchMemory, "version": "3.66.11"},
+			atInstall: true,
+			commit:    (*managedRelease).awaitStuckMember,
+			correct:   committing(chartValues{"affinity": chartValues{}, "resources": usualMemory, "version": "3.6.11"}),
 		},
 	}
 }
@@ -144,7 +162,7 @@ func (m mistake) run(r *managedRelease) {
 	r.create(values)
 
 	var data store = r.tenant
-	if !m.neverStarts {
+	if !m.atInstall {
 		r.awaitValues()
 		if m.controlPlane && r.hasKamaji() {
 			data = r.startControlPlane()
@@ -153,16 +171,28 @@ func (m mistake) run(r *managedRelease) {
 	}
 
 	m.commit(r)
-	if !m.neverStarts {
+	if !m.atInstall && !m.losesQuorum {
 		r.mustSucceed(r.backUp())
 	}
 
 	m.correct(r)
 	r.awaitValues()
 	data.put("probe", "after the correction")
-	if !m.neverStarts {
+	if !m.atInstall {
 		require.Equal(r.t, "before the mistake", data.get("written"))
 	}
+}
+
+// strandTheOnlyMember leaves a member that has served with an affinity that no node satisfies any more.
+func strandTheOnlyMember(r *managedRelease) {
+	makePending(&cell{tenant: r.tenant, member: r.members()[0].Name})
+	eventually(r.t, "the operator to notice", func(ctx context.Context) error {
+		etcd := &etcdv1alpha2.EtcdCluster{}
+		if err := r.Get(ctx, r.key(release), etcd); err != nil {
+			return err
+		}
+		return unless(etcd.Status.ReadyMembers == 0, "the member is ready")
+	})
 }
 
 func (tn *tenant) limitStorage() {

@@ -128,16 +128,6 @@ func (q *slotQueue) hasSynced(ctx context.Context, cached client.Reader) (bool, 
 // editTime estimates when an edit was made. The edit happened before its request was created, and no later than the
 // last write by a field manager of the spec. So the estimate is the earlier of these two times.
 func editTime(cluster *unstructured.Unstructured, request *opsv1alpha1.EtcdOpsRequest) time.Time {
-	lastChange := lastSpecWrite(cluster)
-	requestCreated := request.CreationTimestamp.Time
-	if lastChange.IsZero() || requestCreated.Before(lastChange) {
-		return requestCreated
-	}
-	return lastChange
-}
-
-// lastSpecWrite returns the time of the last write by a field manager of the spec, or zero if that is unknown.
-func lastSpecWrite(cluster client.Object) time.Time {
 	var lastChange time.Time
 	for _, entry := range cluster.GetManagedFields() {
 		if entry.Subresource != "" || entry.Time == nil {
@@ -147,6 +137,11 @@ func lastSpecWrite(cluster client.Object) time.Time {
 		if managesSpec && entry.Time.After(lastChange) {
 			lastChange = entry.Time.Time
 		}
+	}
+
+	requestCreated := request.CreationTimestamp.Time
+	if lastChange.IsZero() || requestCreated.Before(lastChange) {
+		return requestCreated
 	}
 	return lastChange
 }

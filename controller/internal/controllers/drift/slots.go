@@ -26,7 +26,7 @@ func (r *Reconciler) slotDelay(
 		return waitForSlot("automatic changes are turned off (controller.maxChangingClusters is 0)"), nil
 	}
 
-	busy, ownRequest, err := r.slotHolders(ctx, cluster, request)
+	busy, ownRequest, err := r.slotHolders(ctx, cluster)
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +69,7 @@ func waitForSlot(format string, args ...any) *delay {
 //
 // The cache may miss the latest approval. So if the cache shows a free slot, the API server is asked too.
 func (r *Reconciler) slotHolders(
-	ctx context.Context, cluster client.Object, candidate *opsv1alpha1.EtcdOpsRequest,
+	ctx context.Context, cluster client.Object,
 ) (busy sets.Set[string], ownRequest string, err error) {
 	busy = sets.New[string]()
 	for _, reader := range []client.Reader{r.Client, r.Reader} {
@@ -85,9 +85,7 @@ func (r *Reconciler) slotHolders(
 			if awaitsApproval || request.Status.Phase.Terminal() {
 				continue
 			}
-			sameNamespace := request.Namespace == cluster.GetNamespace()
-			sameCluster := sameNamespace && request.Spec.ClusterRef.Name == cluster.GetName()
-			if sameCluster && !overtakes(candidate, request) {
+			if request.Namespace == cluster.GetNamespace() && request.Spec.ClusterRef.Name == cluster.GetName() {
 				return busy, request.Name, nil
 			}
 			// Slots limit only automatic changes, so a request that a user has approved holds none.
@@ -102,13 +100,6 @@ func (r *Reconciler) slotHolders(
 		}
 	}
 	return busy, "", nil
-}
-
-// overtakes reports whether a request may go before another request of its cluster. A scaling may remove the member for
-// which the other request is waiting.
-func overtakes(request, other *opsv1alpha1.EtcdOpsRequest) bool {
-	waitsBeforeStart := other.Status.StartedAt == nil && other.Status.WaitingSince != nil
-	return request.Spec.Type == opsv1alpha1.HorizontalScaling && waitsBeforeStart
 }
 
 // isAutoApproved reports whether the controller has given a request a slot, either its own or a shared one.

@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"k8s.io/apimachinery/pkg/api/equality"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -21,8 +23,9 @@ import (
 // +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdmembers,verbs=patch
 // +kubebuilder:rbac:groups="",resources=pods,verbs=delete
 
-// correctionManager is the field manager of corrections. Its entry on a member has the time of the last one.
-const correctionManager = "cozy-etcd-correction"
+// restartedAtAnnotation on a member has the time of its last correction. As with "kubectl rollout restart", an older
+// Pod is to be replaced.
+const restartedAtAnnotation = "kubectl.kubernetes.io/restartedAt"
 
 // followCorrection applies the spec to members that cannot start. No request could do that, because requests and the
 // operator both wait for these members. It stops no running etcd, and so needs neither a slot nor the lock.
@@ -66,14 +69,21 @@ func (want desiredState) correctedSpec(
 		return spec
 	}
 
-	// A member that has served may only be waiting for its node to return. An edit that is older than its Pod is no
-	// answer to that, and could keep the member down.
-	editedSince := pods.LacksNode(m.Pod) && lastSpecWrite(cluster).After(m.Pod.CreationTimestamp.Time)
-	if !want.automatic || !editedSince {
+	adopted := cluster.Status.Observed
+	if !want.automatic || !pods.LacksNode(m.Pod) || adopted == nil {
 		return spec
 	}
-	copyPlacement(&spec, cluster.Spec)
-	if specdiff.LowersRequest(spec.Resources, cluster.Spec.Resources) {
+
+	// A member that has served may only be waiting for its node, and an old edit that was never rolled out could keep
+	// it down. So only edits during the outage count. The operator has not adopted those. The revert of such an edit
+	// counts too.
+	downSince := status.Find(m.Status.Conditions, etcdv1alpha2.ConditionReady).LastTransitionTime
+	correctedBefore := correctedAt(m).After(downSince.Time)
+	if correctedBefore || !specdiff.SamePlacement(adopted, cluster.Spec) {
+		copyPlacement(&spec, cluster.Spec)
+	}
+	resourcesEdited := !specdiff.SameResources(adopted.Resources, cluster.Spec.Resources) && want.autoscaler == ""
+	if resourcesEdited && !specdiff.RaisesRequest(spec.Resources, cluster.Spec.Resources) {
 		spec.Resources = cluster.Spec.Resources
 	}
 	return spec
@@ -111,6 +121,7 @@ func (r *Reconciler) correctMember(
 	corrected := m
 	corrected.EtcdMember = m.DeepCopy()
 	corrected.Spec = spec
+	metav1.SetMetaDataAnnotation(&corrected.ObjectMeta, restartedAtAnnotation, r.Now().UTC().Format(time.RFC3339))
 	if m.Pod != nil {
 		checks := &preflight.Checks{Reader: r.Reader, Writer: r.Client}
 		err := checks.CheckRestart(ctx, cluster, corrected)
@@ -123,7 +134,7 @@ func (r *Reconciler) correctMember(
 	}
 
 	unlessChanged := client.MergeFromWithOptions(m.EtcdMember, client.MergeFromWithOptimisticLock{})
-	err := r.Client.Patch(ctx, corrected.EtcdMember, unlessChanged, client.FieldOwner(correctionManager))
+	err := r.Client.Patch(ctx, corrected.EtcdMember, unlessChanged, client.FieldOwner(fieldManager))
 	if err != nil {
 		return err
 	}
@@ -134,15 +145,13 @@ func (r *Reconciler) correctMember(
 // stopped before it deleted the Pod, or if the operator recreated the Pod from its cache. The Pod's fields cannot show
 // it, because admission may change them.
 func podPredatesCorrection(m specdiff.Member) bool {
-	if m.Pod == nil {
-		return false
-	}
-	for _, entry := range m.ManagedFields {
-		if entry.Manager == correctionManager && entry.Time != nil {
-			return !m.Pod.CreationTimestamp.After(entry.Time.Time)
-		}
-	}
-	return false
+	return m.Pod != nil && !m.Pod.CreationTimestamp.After(correctedAt(m))
+}
+
+// correctedAt returns the time of a member's last correction, or zero.
+func correctedAt(m specdiff.Member) time.Time {
+	at, _ := time.Parse(time.RFC3339, m.Annotations[restartedAtAnnotation])
+	return at
 }
 
 // deleteStuckPod deletes a member's Pod, unless that has changed since it was seen stuck.

@@ -56,11 +56,13 @@ func (p *platform) editStuckMember(edit func(*etcdv1alpha2.EtcdMember)) {
 }
 
 func TestAMemberThatCannotStartFollowsACorrection(t *testing.T) {
-	servedAndEdited := func(afterPodCreation time.Duration) func(*platform) {
-		return func(p *platform) {
-			p.editStuckMember(func(m *etcdv1alpha2.EtcdMember) { m.Status.MemberID = "1" })
-			p.edited["a"] = p.now.Add(afterPodCreation)
-		}
+	hasServed := func(p *platform) {
+		p.editStuckMember(func(m *etcdv1alpha2.EtcdMember) { m.Status.MemberID = "1" })
+	}
+	editedBeforeTheOutage := func(p *platform) {
+		hasServed(p)
+		p.editStuckCluster(func(c *etcdv1alpha2.EtcdCluster) { c.Status.Observed.Affinity = c.Spec.Affinity })
+		p.edited["a"] = p.now.Add(time.Minute) // another field was edited since
 	}
 	for _, c := range []struct {
 		name          string
@@ -94,9 +96,9 @@ func TestAMemberThatCannotStartFollowsACorrection(t *testing.T) {
 			},
 			wantExpired: true,
 		},
-		{name: "a voter after an edit", policy: "Automatic", arrange: servedAndEdited(time.Minute), wantCorrected: true},
-		{name: "a voter with an old edit", policy: "Automatic", arrange: servedAndEdited(-time.Minute)},
-		{name: "a voter without approval", policy: "Manual", arrange: servedAndEdited(time.Minute)},
+		{name: "a voter after an edit", policy: "Automatic", arrange: hasServed, wantCorrected: true},
+		{name: "a voter with an old edit", policy: "Automatic", arrange: editedBeforeTheOutage},
+		{name: "a voter without approval", policy: "Manual", arrange: hasServed},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			p := withCorrectedAffinity(t, c.policy)
@@ -147,7 +149,7 @@ func TestTheOperatorIsNeverMadeToScaleDownPastTheQuorum(t *testing.T) {
 				}
 				members = append(members, m)
 			}
-			require.Equal(t, c.want, onlyStuckMembersBlock(members, c.replicas))
+			require.Equal(t, c.want, specdiff.OnlyStuckMembersBlock(members, c.replicas))
 		})
 	}
 }
@@ -162,12 +164,14 @@ func TestAnInterruptedCorrectionDeletesOnlyTheOldPod(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := withCorrectedAffinity(t, "Automatic")
-			m := specdiff.Member{EtcdMember: &etcdv1alpha2.EtcdMember{}, Pod: &corev1.Pod{}}
-			require.NoError(t, p.Get(t.Context(), stuckKey, m.Pod))
-			correctedAt := metav1.NewTime(p.now.Add(c.correctedAfterPod))
-			m.ManagedFields = []metav1.ManagedFieldsEntry{{Manager: correctionManager, Time: &correctedAt}}
+			pod := &corev1.Pod{}
+			require.NoError(t, p.Get(t.Context(), stuckKey, pod))
+			p.reconcileCluster("a")
 
-			require.NoError(t, p.correctMember(t.Context(), &etcdv1alpha2.EtcdCluster{}, m, m.Spec))
+			p.now = p.now.Add(-c.correctedAfterPod)
+			pod.ResourceVersion = ""
+			require.NoError(t, p.Create(t.Context(), pod))
+			p.reconcileCluster("a")
 
 			require.Equal(t, c.wantDeleted, apierrors.IsNotFound(p.Get(t.Context(), stuckKey, &corev1.Pod{})))
 		})

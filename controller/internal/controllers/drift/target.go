@@ -2,16 +2,13 @@ package drift
 
 import (
 	"context"
-	"slices"
 	"time"
 
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
@@ -32,7 +29,8 @@ func (r *Reconciler) expireUnreachableTarget(
 	if expired := deadline != nil && deadline.Time.Before(r.Now()); expired {
 		return nil
 	}
-	if specdiff.StaleTarget(cluster) == "" || !onlyStuckMembersBlock(members, specdiff.Replicas(cluster.Spec)) {
+	adopted := specdiff.StaleTarget(cluster) == ""
+	if adopted || !specdiff.OnlyStuckMembersBlock(members, specdiff.Replicas(cluster.Spec)) {
 		return nil
 	}
 
@@ -40,28 +38,4 @@ func (r *Reconciler) expireUnreachableTarget(
 	unlessChanged := client.MergeFromWithOptions(cluster.DeepCopy(), client.MergeFromWithOptimisticLock{})
 	cluster.Status.ProgressDeadline = &metav1.Time{Time: r.Now().Add(-clockSkew)}
 	return r.Client.Status().Patch(ctx, cluster, unlessChanged, client.FieldOwner(fieldManager))
-}
-
-// onlyStuckMembersBlock reports whether the operator waits for stuck members that the cluster does not depend on, and
-// for no others. The operator scales down without regard to the quorum, so that is checked here.
-func onlyStuckMembersBlock(members []specdiff.Member, replicas int) bool {
-	anyStuck := false
-	var voterHealth []bool
-	for i, m := range slices.SortedFunc(slices.Values(members), specdiff.ByAge) {
-		leaves := i >= replicas
-		dispensable := m.Joining() || leaves
-		switch {
-		case m.Stuck() && dispensable:
-			anyStuck = true
-			if m.Status.IsVoter || !m.Joining() {
-				voterHealth = append(voterHealth, false)
-			}
-		// Serving would not do: the operator updates status.isVoter only once all members exist.
-		case meta.IsStatusConditionTrue(m.Status.Conditions, etcdv1alpha2.ConditionReady):
-			voterHealth = append(voterHealth, true)
-		default:
-			return false
-		}
-	}
-	return anyStuck && quorum.CanShrink(voterHealth, replicas)
 }

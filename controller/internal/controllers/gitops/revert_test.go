@@ -77,6 +77,6 @@ func TestAScaleDownGoesBeforeARolloutThatWaitsForAStuckMember(t *testing.T) {
 
 	p.commit(scaleTo(3))
 
-	require.Len(t, p.requests(), 1)
-	require.Equal(t, opsv1alpha1.HorizontalScaling, p.requests()[0].Spec.Type)
+	require.EqualValues(t, 3, *p.cluster().Spec.Replicas)
+	require.Empty(t, p.requests(), "a request would wait for votes that the operator has not recorded")
 }

@@ -1,8 +1,6 @@
 package gitops
 
 import (
-	"slices"
-
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
@@ -11,6 +9,9 @@ import (
 // scalesByRequest reports whether a change of replicas is made by a HorizontalScaling request. A request scales only
 // from one odd number to another. Any other change, such as scaling to or from zero, is left to the operator.
 func (rc *reconcileContext) scalesByRequest(want etcdv1alpha2.EtcdClusterSpec) bool {
+	if rc.dropsStuckMembers(want) {
+		return false
+	}
 	fromOdd := specdiff.Replicas(rc.cluster.Spec)%2 == 1
 	toOdd := specdiff.Replicas(want)%2 == 1
 	return rc.state.Cluster.Started && fromOdd && toOdd
@@ -22,10 +23,11 @@ func (rc *reconcileContext) scalesOutFirst(want *etcdv1alpha2.EtcdCluster) bool 
 	return !specdiff.MayRestart(rc.cluster) && specdiff.MayRestart(want)
 }
 
-// scalesInFirst reports whether a commit removes members while one cannot start. A rollout would wait for that member.
-func (rc *reconcileContext) scalesInFirst(want *etcdv1alpha2.EtcdCluster) bool {
-	removesMembers := specdiff.Replicas(want.Spec) < specdiff.Replicas(rc.cluster.Spec)
-	return removesMembers && slices.ContainsFunc(rc.members, specdiff.Member.Stuck)
+// dropsStuckMembers reports whether a commit lowers a number of members that the cluster cannot reach, and keeps the
+// quorum. Such a number is written at once, because every request would wait for the members that cannot start.
+func (rc *reconcileContext) dropsStuckMembers(want etcdv1alpha2.EtcdClusterSpec) bool {
+	replicas := specdiff.Replicas(want)
+	return replicas < specdiff.Replicas(rc.cluster.Spec) && specdiff.OnlyStuckMembersBlock(rc.members, replicas)
 }
 
 // scalingRequest returns the existing or new HorizontalScaling request of the current commit. Each commit has its own

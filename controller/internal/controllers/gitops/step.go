@@ -122,7 +122,7 @@ func (rc *reconcileContext) isUpgrade(p part, want *etcdv1alpha2.EtcdCluster) bo
 // pendingEdits returns the differences between the desired spec and the running members. Each has to be rolled out
 // before a later part is written.
 func (rc *reconcileContext) pendingEdits(want *etcdv1alpha2.EtcdCluster) []specdiff.Edit {
-	if !rc.state.Cluster.Started || rc.scalesInFirst(want) {
+	if !rc.state.Cluster.Started || rc.dropsStuckMembers(want.Spec) {
 		return nil
 	}
 	edits := specdiff.Edits(want.Spec, specdiff.Active(rc.cluster, rc.members))

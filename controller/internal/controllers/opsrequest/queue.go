@@ -34,6 +34,10 @@ func unfinished(request *opsv1alpha1.EtcdOpsRequest) bool {
 
 // inQueue reports whether a request holds the lock or wants it now.
 func inQueue(request *opsv1alpha1.EtcdOpsRequest) bool {
+	// Even a deleted request needs the lock to finish a restart.
+	if request.Status.Restarting != "" && !request.Status.Phase.Terminal() {
+		return true
+	}
 	awaitsApproval := request.AwaitsWord()
 	if !unfinished(request) || awaitsApproval {
 		return false

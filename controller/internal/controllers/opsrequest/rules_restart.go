@@ -184,6 +184,10 @@ func (s Observed) needsRollback() bool {
 		return false
 	}
 
+	if cancelled := s.Deleting && m.Stuck && !m.hasOldPod(); cancelled {
+		return true
+	}
+
 	// Crashes of the old Pod do not count, because the change may fix them.
 	newPodCrashes := m.hasNewPod() && m.Crashing
 	valuesNeverArrive := m.Restart.Mismatches >= maxMismatches

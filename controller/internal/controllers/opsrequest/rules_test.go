@@ -80,6 +80,7 @@ var examples = []struct {
 	{"ended during a restart", "ClearRestart", statemachine.Do, with(duringRestart(podRecreated), func(s *Observed) { s.Ended = true })},
 	{"a restarted member cannot start", "YieldLockMidway", statemachine.Do, duringRestart(newPodStuck)},
 	{"it still cannot start", "AwaitMember", statemachine.Wait, with(duringRestart(newPodStuck), backupRuns)},
+	{"it cannot start, and the request is deleted", "RollBack", statemachine.Do, with(duringRestart(newPodStuck), requestDeleted)},
 	{"it has started", "LockAgainMidway", statemachine.Do, with(duringRestart(podRecreated), lockIsFree)},
 	{"it has started during a backup", "AwaitLockMidway", statemachine.Wait, with(duringRestart(podRecreated), backupRuns)},
 	{"a new member cannot start", "YieldLock", statemachine.Do, stuckScaleUp()},

@@ -15,9 +15,10 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 )
 
-func lockIsFree(s *Observed) { s.Lock = lock.Verdict{} }
-func backupRuns(s *Observed) { s.Lock = lock.Verdict{BlockedBy: "a BackupJob holds the lock"} }
-func superseded(s *Observed) { s.SupersededBy = "later" }
+func lockIsFree(s *Observed)     { s.Lock = lock.Verdict{} }
+func backupRuns(s *Observed)     { s.Lock = lock.Verdict{BlockedBy: "a BackupJob holds the lock"} }
+func requestDeleted(s *Observed) { s.Deleting = true }
+func superseded(s *Observed)     { s.SupersededBy = "later" }
 
 func newPodStuck(_ *Observed, m *Member) {
 	m.Pod = "4"

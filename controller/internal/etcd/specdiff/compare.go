@@ -74,10 +74,10 @@ func SameResources(a, b corev1.ResourceRequirements) bool {
 		equality.Semantic.DeepEqual(effectiveRequests(a), effectiveRequests(b))
 }
 
-// LowersRequest reports whether a change of resources asks the scheduler for less of any resource.
-func LowersRequest(from, to corev1.ResourceRequirements) bool {
-	requests := effectiveRequests(to)
-	for name, amount := range effectiveRequests(from) {
+// RaisesRequest reports whether a change of resources asks the scheduler for more of any resource.
+func RaisesRequest(from, to corev1.ResourceRequirements) bool {
+	requests := effectiveRequests(from)
+	for name, amount := range effectiveRequests(to) {
 		if amount.Cmp(requests[name]) > 0 {
 			return true
 		}

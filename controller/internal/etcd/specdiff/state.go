@@ -23,8 +23,12 @@ func Replicas(spec etcdv1alpha2.EtcdClusterSpec) int {
 
 // Serving reports whether the member is a ready voter.
 func (m Member) Serving() bool {
-	readyVoter := m.Status.IsVoter && meta.IsStatusConditionTrue(m.Status.Conditions, etcdv1alpha2.ConditionReady)
-	if !readyVoter || !m.DeletionTimestamp.IsZero() {
+	return m.Status.IsVoter && m.ready()
+}
+
+func (m Member) ready() bool {
+	reportedReady := meta.IsStatusConditionTrue(m.Status.Conditions, etcdv1alpha2.ConditionReady)
+	if !reportedReady || !m.DeletionTimestamp.IsZero() {
 		return false
 	}
 
@@ -129,9 +133,7 @@ func StaleTarget(cluster *etcdv1alpha2.EtcdCluster) string {
 	if !SameOptions(target.Options, spec.Options) {
 		stale = append(stale, "the previous options")
 	}
-	sameAffinity := equality.Semantic.DeepEqual(target.Affinity, spec.Affinity)
-	sameSpread := equality.Semantic.DeepEqual(target.TopologySpreadConstraints, spec.TopologySpreadConstraints)
-	if !sameAffinity || !sameSpread {
+	if !SamePlacement(target, spec) {
 		stale = append(stale, "the previous placement")
 	}
 
@@ -140,4 +142,11 @@ func StaleTarget(cluster *etcdv1alpha2.EtcdCluster) string {
 	}
 	return fmt.Sprintf("The operator still creates members from status.observed, with %s. "+
 		"It adopts the spec when all members are ready, or at status.progressDeadline", strings.Join(stale, ", "))
+}
+
+// SamePlacement reports whether the operator's target has the affinity and the topology spread of a spec.
+func SamePlacement(target *etcdv1alpha2.ObservedSpec, spec etcdv1alpha2.EtcdClusterSpec) bool {
+	sameAffinity := equality.Semantic.DeepEqual(target.Affinity, spec.Affinity)
+	sameSpread := equality.Semantic.DeepEqual(target.TopologySpreadConstraints, spec.TopologySpreadConstraints)
+	return sameAffinity && sameSpread
 }
