@@ -12,8 +12,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 )
+
+var hasNewCAKey = hasProblem(protectionv1alpha1.AreaCertificates, protectionv1alpha1.ProblemCAKeyChanged)
 
 // testAdviceUnderControlPlane breaks one member in ways that take its control plane down.
 func testAdviceUnderControlPlane(t *testing.T, c *cluster) {
@@ -25,6 +28,10 @@ func testAdviceUnderControlPlane(t *testing.T, c *cluster) {
 	owner.followAdvice("new-ca-key", plane, func() {
 		owner.deleteCASecret("etcd-ca-tls")
 		owner.restartWithNewCAKey()
+		owner.awaitVerdict(hasHealth(protectionv1alpha1.Healthy, protectionv1alpha1.ControlPlaneDown), hasNewCAKey)
+
+		dataStore := &kamajiv1alpha1.DataStore{ObjectMeta: metav1.ObjectMeta{Name: owner.namespace}}
+		owner.patch(dataStore, `{"metadata":{"annotations":{"cozy-etcd.io/revalidate":"now"}}}`)
 		plane.restartWithCA(owner.secret("etcd-ca-tls").Data[corev1.TLSCertKey])
 	})
 	owner.followAdvice("scaled-to-zero", plane, func() {
@@ -123,7 +130,7 @@ func (p pluginUser) deleteCASecret(name string) {
 		return p.Get(ctx, p.key(name), &corev1.Secret{})
 	})
 	p.refreshMemberSecrets() // A change of a Pod also starts the next inspection.
-	p.awaitVerdict(hasProblem(protectionv1alpha1.AreaCertificates, protectionv1alpha1.ProblemCAKeyChanged))
+	p.awaitVerdict(hasNewCAKey)
 	p.awaitExit(exitFailed, "#recover-from-a-new-ca-key", "status")
 }
 

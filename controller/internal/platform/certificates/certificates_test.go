@@ -198,7 +198,7 @@ func TestANewCAKeyIsNeverCalledARenewal(t *testing.T) {
 	f := newFixture(t)
 	f.updateControlPlaneSecret()
 	f.startAPIServer()
-	require.Empty(t, f.after(day))
+	require.Empty(t, f.after(doubleIssuanceWindow/2))
 
 	f.deleteCASecret()
 	require.Regexp(t, onlyNewKey, f.after(time.Minute))

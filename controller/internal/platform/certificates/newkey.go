@@ -45,8 +45,7 @@ func wasRecreatedAfter(issuer *secret, t time.Time) bool {
 // would lock out clients. Reissued leaves no longer show the change of the key, so the previous result counts too.
 func (insp *inspection) withdrawRenewalAdvice() {
 	foundNow := slices.ContainsFunc(insp.result.Problems, isNewKey)
-	foundBefore := slices.ContainsFunc(insp.Previous.Problems, isNewKey)
-	if !foundNow && !foundBefore {
+	if !foundNow && !insp.followsNewKey() {
 		return
 	}
 
@@ -54,6 +53,11 @@ func (insp *inspection) withdrawRenewalAdvice() {
 		insp.reportNewKey(newKeyNotLoaded)
 	}
 	insp.result.Problems = slices.DeleteFunc(insp.result.Problems, isOldCA)
+}
+
+// followsNewKey reports whether the previous inspection has reported a new key.
+func (insp *inspection) followsNewKey() bool {
+	return slices.ContainsFunc(insp.Previous.Problems, isNewKey)
 }
 
 func isNewKey(p protectionv1alpha1.Problem) bool {

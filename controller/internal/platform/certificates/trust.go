@@ -22,8 +22,13 @@ const firstIssuance = time.Hour
 
 // outlasts compares the expiry times of two CA certificates, and reports whether the newer certificate is a renewal.
 // During an install, cert-manager sometimes issues a CA twice within seconds, and it does not matter which of the two a
-// program trusts.
-func outlasts(newer, older time.Time) bool { return newer.Sub(older) > doubleIssuanceWindow }
+// program trusts, unless their keys differ.
+func (insp *inspection) outlasts(newer, older time.Time) bool {
+	if insp.followsNewKey() {
+		return newer.After(older)
+	}
+	return newer.Sub(older) > doubleIssuanceWindow
+}
 
 // doubleIssuanceWindow is how far apart two CA certificates may expire and still count as the same.
 const doubleIssuanceWindow = 30 * time.Second
@@ -58,7 +63,7 @@ func (insp *inspection) checkCA(ctx context.Context, leaf *secret) error {
 	}
 
 	problemsBefore := len(insp.result.Problems)
-	secretIsOutdated := outlasts(newestExpiry, leaf.ca.NotAfter)
+	secretIsOutdated := insp.outlasts(newestExpiry, leaf.ca.NotAfter)
 	memberIsOutdated := !insp.OldestStart.IsZero() && insp.OldestStart.Before(trusted.Since.Time)
 	switch {
 	case hasUnknownKey(issuer, leaf):
@@ -117,7 +122,7 @@ func (insp *inspection) trackCA(leaf *secret) protectionv1alpha1.TrustedCA {
 		if previous.Secret != leaf.Name {
 			continue
 		}
-		if !outlasts(leaf.ca.NotAfter, previous.NotAfter.Time) {
+		if !insp.outlasts(leaf.ca.NotAfter, previous.NotAfter.Time) {
 			previous.NotAfter = metav1.NewTime(leaf.ca.NotAfter)
 			return previous
 		}
@@ -165,7 +170,7 @@ func (insp *inspection) checkAPIServers(
 	if controlPlane.Namespace == insp.Cluster.Namespace {
 		name = "control plane " + kamaji.QualifiedName(controlPlane)
 	}
-	if outlasts(newestExpiry, s.ca.NotAfter) {
+	if insp.outlasts(newestExpiry, s.ca.NotAfter) {
 		insp.report(protectionv1alpha1.ProblemOldCATrusted, fmt.Sprintf(
 			"Kamaji has not given the renewed CA certificate to %s. The previous one expires at %s. %s",
 			name, formatTime(s.ca.NotAfter), procedure))
