@@ -31,7 +31,7 @@ const leafLifetime = 90 * 24 * time.Hour
 func testExpiredCertificate(t *testing.T, c *cluster) {
 	owner := c.installLight(t, map[string]any{"replicas": 1}).newPlugin()
 	owner.protect()
-	owner.awaitExit(0, "", "check")
+	owner.awaitExit(0, "", "check", "-n", owner.namespace)
 	overdue := hasProblem(protectionv1alpha1.AreaCertificates, protectionv1alpha1.ProblemCertificateOverdue)
 
 	owner.removeAll(&cmapi.Certificate{}, &cmapi.CertificateList{})
@@ -41,7 +41,7 @@ func testExpiredCertificate(t *testing.T, c *cluster) {
 	owner.replaceServerCertificate(time.Now().Add(-time.Hour))
 	owner.awaitVerdict(overdue, hasHealth(protectionv1alpha1.Unavailable), hasReady(metav1.ConditionFalse))
 	owner.requireExit(exitFailed, "status")
-	code, output := owner.runForExit("check")
+	code, output := owner.runForExit("check", "-n", owner.namespace)
 	require.NotZero(t, code, "check has passed:\n%s", output)
 
 	// An upgrade with the same values recreates the Certificates.
@@ -52,7 +52,7 @@ func testExpiredCertificate(t *testing.T, c *cluster) {
 	})
 	owner.refreshMemberSecrets()
 	owner.awaitAllWell()
-	owner.awaitExit(0, "", "check")
+	owner.awaitExit(0, "", "check", "-n", owner.namespace)
 }
 
 func (tn *tenant) secret(name string) *corev1.Secret {
