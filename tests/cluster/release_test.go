@@ -46,7 +46,7 @@ func (r *managedRelease) create(values chartValues) {
 	}
 
 	r.publishChart(chart)
-	retry := map[string]any{"strategy": map[string]any{"name": "RetryOnFailure"}}
+	retry := map[string]any{"strategy": map[string]any{"name": "RetryOnFailure", "retryInterval": "15s"}}
 	upgrade := maps.Clone(retry)
 	// Flux applies a commit only after it has given up waiting for the previous one.
 	upgrade["timeout"] = "45s"
