@@ -36,6 +36,7 @@ spec:
     - {name: images, expression: {{ $images | toJson | toJson }}}
     - {name: spec, expression: object.spec}
     - {name: containers, expression: "variables.spec.?initContainers.orValue([]) + variables.spec.containers"}
+    - {name: proxyName, expression: "'(MEMBER_)?((HTTP|HTTPS|NO)_PROXY|(http|https|no)_proxy|SSL_CERT_DIR)|ALL_PROXY|all_proxy'"}
   validations:
     - expression: >-
         !variables.deletes || ['cozy-etcd.io/volume-reader', 'etcd-operator.cozystack.io/cluster'].exists(l, l in oldObject.metadata.?labels.orValue({}))
@@ -85,14 +86,14 @@ spec:
         && !has(c.startupProbe) && !has(c.readinessProbe) && !has(c.livenessProbe))
       reason: Forbidden
       message: the Pod may run only the command check-download, without hooks, probes or ports
-    # The controller passes a member's proxy variables with the prefix MEMBER_, under which no other variable has an effect.
+    # The controller passes a member's proxy variables with the prefix MEMBER_. No S3 variable may refer to them.
     # The names without the prefix, and the mount /proxy-ca, are for policies that inject the proxy into this Pod too.
     - expression: >-
-        !variables.createsCheck || variables.containers.all(c, c.?envFrom.orValue([]).all(s, s.?prefix.orValue('').startsWith('MEMBER_'))
-        && c.?env.orValue([]).all(e, e.name.startsWith('MEMBER_')
-        || e.name.upperAscii() in ['HTTP_PROXY', 'HTTPS_PROXY', 'ALL_PROXY', 'NO_PROXY', 'SSL_CERT_DIR'] || (has(e.valueFrom)
+        !variables.createsCheck || variables.containers.all(c, !has(c.envFrom)
+        && c.?env.orValue([]).all(e, e.name.matches('^(' + variables.proxyName + ')$') || (has(e.valueFrom)
         ? e.name in ['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY'] && e.valueFrom.?secretKeyRef.?key.orValue('') == e.name
-        : e.name in ['S3_ENDPOINT', 'S3_BUCKET', 'S3_KEY', 'S3_REGION', 'S3_FORCE_PATH_STYLE', 'AWS_CA_BUNDLE'])))
+        : e.name in ['S3_ENDPOINT', 'S3_BUCKET', 'S3_KEY', 'S3_REGION', 'S3_FORCE_PATH_STYLE', 'AWS_CA_BUNDLE']
+        && !e.?value.orValue('').matches('[$][(](' + variables.proxyName + ')[)]'))))
       reason: Forbidden
       message: >-
         the Pod of a download check may have only the variables for S3 and a proxy.

@@ -36,7 +36,12 @@ var forbiddenDownloadPods = map[string][]func(*corev1.Pod){
 	},
 	"only the variables": {
 		func(p *corev1.Pod) { p.Spec.Containers[0].Env[0].Name = "GODEBUG" },
-		func(p *corev1.Pod) { addProxy(p).EnvFrom[0].Prefix = "" },
+		func(p *corev1.Pod) { p.Spec.Containers[0].Env[0].Name = "MEMBER_PASSWORD" },
+		func(p *corev1.Pod) { addProxy(p).Env[0].Value = "$(MEMBER_HTTPS_PROXY)" },
+		func(p *corev1.Pod) {
+			secret := &corev1.SecretEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: "other"}}
+			p.Spec.Containers[0].EnvFrom = []corev1.EnvFromSource{{Prefix: "MEMBER_", SecretRef: secret}}
+		},
 		func(p *corev1.Pod) { p.Spec.Containers[0].Env[5].ValueFrom.SecretKeyRef.Key = "tls.key" },
 	},
 	"only the store's CA bundle": {
@@ -64,12 +69,12 @@ func addProxy(pod *corev1.Pod) *corev1.Container {
 		{Name: "ca", MountPath: "/member/proxy-ca"},
 		{Name: "ca", MountPath: "/proxy-ca"},
 	}
-	check.EnvFrom = []corev1.EnvFromSource{
-		{Prefix: "MEMBER_", SecretRef: &corev1.SecretEnvSource{LocalObjectReference: proxy}},
-	}
-	for _, name := range []string{"MEMBER_HTTPS_PROXY", "HTTPS_PROXY", "no_proxy", "SSL_CERT_DIR"} {
+	for _, name := range []string{
+		"HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY", "http_proxy", "https_proxy", "no_proxy", "SSL_CERT_DIR",
+	} {
 		key := &corev1.SecretKeySelector{LocalObjectReference: proxy, Key: "value"}
 		check.Env = append(check.Env, corev1.EnvVar{Name: name, ValueFrom: &corev1.EnvVarSource{SecretKeyRef: key}})
+		check.Env = append(check.Env, corev1.EnvVar{Name: "MEMBER_" + name, Value: "$(" + name + ")"})
 	}
 	return check
 }

@@ -75,11 +75,15 @@ func (c *Checker) Start(ctx context.Context, target Target) (*Result, error) {
 	if err := c.bypassAntiAffinity(ctx, pod); err != nil {
 		return nil, err
 	}
-	if err := c.addMemberProxy(ctx, pod, target); err != nil {
+	err := c.addMemberProxy(ctx, pod, target)
+	if errors.Is(err, errProxyNotCopied) {
+		return &Result{Outcome: Incomplete, Cause: err.Error()}, nil
+	}
+	if err != nil {
 		return nil, err
 	}
 
-	err := cozystack.CheckPodPolicy(ctx, c.Client, policyName, pod)
+	err = cozystack.CheckPodPolicy(ctx, c.Client, policyName, pod)
 	if errors.Is(err, cozystack.ErrPolicyInactive) {
 		cause := fmt.Sprintf("the controller creates no Pods while ValidatingAdmissionPolicy %s is not active; "+
 			"upgrade the chart etcd-controller", policyName)

@@ -2,9 +2,11 @@ package downloadcheck
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -33,6 +35,11 @@ var proxyVariables = []string{
 	envCertDirs,
 }
 
+// referencePattern matches $(NAME) in the value of a variable, and $$, which is an escaped $.
+var referencePattern = regexp.MustCompile(`\$\$|\$\([^)]+\)`)
+
+var errProxyNotCopied = errors.New("the check's Pod may get only the proxy variables of a member")
+
 // addMemberProxy gives the Pod the proxy settings that admission injects into the first member's restore container.
 // Values from Secrets stay references. If the member's Pod cannot be tried, the check connects directly.
 func (c *Checker) addMemberProxy(ctx context.Context, pod *corev1.Pod, target Target) error {
@@ -51,14 +58,14 @@ func (c *Checker) addMemberProxy(ctx context.Context, pod *corev1.Pod, target Ta
 		return nil
 	}
 
-	check := &pod.Spec.Containers[0]
-	variables := renamedProxyVariables(restore.Env)
-	check.Env = append(check.Env, variables...)
-	for _, source := range restore.EnvFrom {
-		source.Prefix = memberPrefix + source.Prefix
-		check.EnvFrom = append(check.EnvFrom, source)
+	// A later variable overrides an earlier one, as env overrides envFrom.
+	variables, err := renamedProxyVariables(append(proxyVariablesOf(restore.EnvFrom), restore.Env...))
+	if err != nil {
+		return err
 	}
-	if len(variables) > 0 || len(check.EnvFrom) > 0 {
+	check := &pod.Spec.Containers[0]
+	check.Env = append(check.Env, variables...)
+	if len(variables) > 0 {
 		mountProxyCAs(pod, member.Spec.Volumes, restore.VolumeMounts)
 	}
 	return nil
@@ -104,22 +111,65 @@ func (c *Checker) firstMemberPod(
 	return checks.PodForDryRun(ctx, member)
 }
 
-// renamedProxyVariables returns the proxy variables with memberPrefix. It includes the variables to which they refer,
-// as in http://user:$(PASSWORD)@proxy. A variable can refer only to earlier ones.
-func renamedProxyVariables(all []corev1.EnvVar) []corev1.EnvVar {
-	renameReferences := strings.NewReplacer("$$", "$$", "$(", "$("+memberPrefix) // $$ is an escaped $.
-	var renamed []corev1.EnvVar
-	for _, variable := range slices.Backward(all) {
-		isProxy := slices.Contains(proxyVariables, variable.Name)
-		variable.Name = memberPrefix + variable.Name
-		variable.Value = renameReferences.Replace(variable.Value)
-
-		refersToIt := func(later corev1.EnvVar) bool { return strings.Contains(later.Value, "$("+variable.Name+")") }
-		if isProxy || slices.ContainsFunc(renamed, refersToIt) {
-			renamed = slices.Insert(renamed, 0, variable)
+// proxyVariablesOf returns a reference to each key of the sources that would become a proxy variable.
+func proxyVariablesOf(sources []corev1.EnvFromSource) []corev1.EnvVar {
+	var variables []corev1.EnvVar
+	for _, source := range sources {
+		for _, name := range proxyVariables {
+			if key, found := strings.CutPrefix(name, source.Prefix); found && key != "" {
+				variables = append(variables, corev1.EnvVar{Name: name, ValueFrom: optionalKeyOf(source, key)})
+			}
 		}
 	}
-	return renamed
+	return variables
+}
+
+func optionalKeyOf(source corev1.EnvFromSource, key string) *corev1.EnvVarSource {
+	if source.SecretRef != nil {
+		return &corev1.EnvVarSource{SecretKeyRef: &corev1.SecretKeySelector{
+			LocalObjectReference: source.SecretRef.LocalObjectReference, Key: key, Optional: new(true),
+		}}
+	}
+	return &corev1.EnvVarSource{ConfigMapKeyRef: &corev1.ConfigMapKeySelector{
+		LocalObjectReference: source.ConfigMapRef.LocalObjectReference, Key: key, Optional: new(true),
+	}}
+}
+
+// renamedProxyVariables returns the proxy variables with memberPrefix.
+func renamedProxyVariables(all []corev1.EnvVar) ([]corev1.EnvVar, error) {
+	var renamed []corev1.EnvVar
+	for _, variable := range all {
+		if !slices.Contains(proxyVariables, variable.Name) {
+			continue
+		}
+		value, complete := renameReferences(variable.Value)
+		if !complete {
+			return nil, fmt.Errorf("%w, but %s refers to another variable; inject its whole value",
+				errProxyNotCopied, variable.Name)
+		}
+		variable.Name = memberPrefix + variable.Name
+		variable.Value = value
+		renamed = append(renamed, variable)
+	}
+	return renamed, nil
+}
+
+// renameReferences adds memberPrefix to the references to proxy variables. complete is false if the value refers to a
+// variable that the check's Pod lacks.
+func renameReferences(value string) (renamed string, complete bool) {
+	complete = true
+	renamed = referencePattern.ReplaceAllStringFunc(value, func(reference string) string {
+		name := strings.Trim(reference, "$()")
+		if slices.Contains(proxyVariables, name) {
+			return "$(" + memberPrefix + name + ")"
+		}
+		isInEveryPod := strings.HasPrefix(name, "KUBERNETES_SERVICE_")
+		if reference != "$$" && !isInEveryPod {
+			complete = false
+		}
+		return reference
+	})
+	return renamed, complete
 }
 
 // mountProxyCAs mounts the ConfigMaps of the restore container below memberRoot, because envCertDirs may name them.

@@ -33,14 +33,14 @@ func checkerWithMemberAdmission(admit func(member *corev1.Pod) error) *Checker {
 }
 
 func TestThePodGetsTheProxyVariablesOfTheRestoreContainer(t *testing.T) {
-	password := variableFromSecret("proxy", "PASSWORD")
+	fromSecret := variableFromSecret("proxy", "HTTP_PROXY")
 	checker := checkerWithMemberAdmission(func(member *corev1.Pod) error {
 		member.Spec.Containers[0].Env = []corev1.EnvVar{{Name: "HTTP_PROXY", Value: "http://only-for-etcd"}}
 		member.Spec.InitContainers[0].Env = []corev1.EnvVar{
 			{Name: "UNRELATED", Value: "x"},
-			password,
-			{Name: "HTTPS_PROXY", Value: "http://$$(user):$(PASSWORD)@proxy"},
-			{Name: "no_proxy", Value: ".svc"},
+			fromSecret,
+			{Name: "HTTPS_PROXY", Value: "$(HTTP_PROXY)/$$(escaped)"},
+			{Name: "no_proxy", Value: ".svc,$(KUBERNETES_SERVICE_HOST)"},
 		}
 		return nil
 	})
@@ -48,9 +48,9 @@ func TestThePodGetsTheProxyVariablesOfTheRestoreContainer(t *testing.T) {
 	withoutProxy := checker.newContainer(newTarget().Object).Env
 	added := startPod(t, checker).Spec.Containers[0].Env[len(withoutProxy):]
 	require.Equal(t, []corev1.EnvVar{
-		{Name: "MEMBER_PASSWORD", ValueFrom: password.ValueFrom},
-		{Name: "MEMBER_HTTPS_PROXY", Value: "http://$$(user):$(MEMBER_PASSWORD)@proxy"},
-		{Name: "MEMBER_no_proxy", Value: ".svc"},
+		{Name: "MEMBER_HTTP_PROXY", ValueFrom: fromSecret.ValueFrom},
+		{Name: "MEMBER_HTTPS_PROXY", Value: "$(MEMBER_HTTP_PROXY)/$$(escaped)"},
+		{Name: "MEMBER_no_proxy", Value: ".svc,$(KUBERNETES_SERVICE_HOST)"},
 	}, added)
 }
 
@@ -68,9 +68,30 @@ func TestThePodGetsTheVariableSourcesAndTheProxyCAOfTheRestoreContainer(t *testi
 
 	pod := startPod(t, checker)
 	check := pod.Spec.Containers[0]
-	require.Equal(t, []corev1.EnvFromSource{{Prefix: "MEMBER_", SecretRef: secret}}, check.EnvFrom)
+	require.Empty(t, check.EnvFrom)
+	for _, name := range proxyVariables {
+		key := &corev1.SecretKeySelector{LocalObjectReference: proxy, Key: name, Optional: new(true)}
+		reference := &corev1.EnvVarSource{SecretKeyRef: key}
+		require.Contains(t, check.Env, corev1.EnvVar{Name: "MEMBER_" + name, ValueFrom: reference})
+	}
 	require.Equal(t, []corev1.Volume{{Name: "member-1", VolumeSource: ca}}, pod.Spec.Volumes)
 	require.Equal(t, []corev1.VolumeMount{{Name: "member-1", MountPath: "/member/proxy-ca"}}, check.VolumeMounts)
+}
+
+func TestAProxyThatNeedsAnotherVariableIsNotChecked(t *testing.T) {
+	checker := checkerWithMemberAdmission(func(member *corev1.Pod) error {
+		member.Spec.InitContainers[0].Env = []corev1.EnvVar{
+			variableFromSecret("proxy", "PASSWORD"),
+			{Name: "HTTPS_PROXY", Value: "http://user:$(PASSWORD)@proxy"},
+		}
+		return nil
+	})
+
+	result, err := checker.Start(t.Context(), newTarget())
+	require.NoError(t, err)
+	require.NotNil(t, result)
+	require.Equal(t, Incomplete, result.Outcome)
+	require.Contains(t, result.Cause, "HTTPS_PROXY refers to another variable")
 }
 
 func TestFindingTheProxyNeedsNoMoreQuotaThanTheCheck(t *testing.T) {
