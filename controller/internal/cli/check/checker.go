@@ -86,7 +86,7 @@ func (c *checker) run(ctx context.Context) []result {
 		{name: "Drivers", run: c.checkDrivers},
 		{name: "Health", run: c.checkHealth},
 		{name: "Plans", run: c.checkPlans},
-		{name: "Restores", run: c.checkRestores},
+		{name: rowRestores, run: c.checkRestores},
 		{name: "Autoscalers", run: c.checkAutoscalers},
 		{name: "Mirrors", run: c.checkMirrors},
 		{name: "ChangeLogs", run: c.checkChangeLogs},

@@ -38,7 +38,7 @@ credentials and the controller's last read of it, because it is often reachable 
 The row Restores runs those checks of a restore that need no snapshot. It creates Pods in server-side dry runs as the
 controller's ServiceAccount, so it needs the permission to impersonate that account.
 
-The exit code is 3 if a check fails, and otherwise 4 if one was skipped for lack of RBAC permissions.`
+The exit code is 3 if a check fails, and otherwise 4 if one other than Restores was skipped for lack of RBAC permissions.`
 
 // Command returns the command "check".
 func Command(env *command.Env) *cobra.Command {
@@ -102,10 +102,18 @@ func runCheck(ctx context.Context, env *command.Env, allNamespaces bool, output 
 		return err
 	}
 
+	return exitOf(results)
+}
+
+// exitOf returns the error that sets the exit code. A skipped row Restores does not count, because it needs more
+// permissions than scripts that only read have.
+func exitOf(results []result) error {
+	isFailed := func(r result) bool { return r.Outcome == failed }
+	isIncomplete := func(r result) bool { return r.Outcome == skipped && r.Name != rowRestores }
 	switch {
-	case hasOutcome(results, failed):
+	case slices.ContainsFunc(results, isFailed):
 		return command.Exit(command.ExitFailed)
-	case hasOutcome(results, skipped):
+	case slices.ContainsFunc(results, isIncomplete):
 		return command.Exit(command.ExitForbidden)
 	default:
 		return nil
@@ -120,10 +128,6 @@ func tryListInAllNamespaces(ctx context.Context, reader client.Reader) error {
 		return nil
 	}
 	return err
-}
-
-func hasOutcome(results []result, outcome string) bool {
-	return slices.ContainsFunc(results, func(r result) bool { return r.Outcome == outcome })
 }
 
 func printResults(t *terminal.Terminal, results []result) {

@@ -32,6 +32,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
+const rowRestores = "Restores"
+
 // notRunning are the values of the health with which an etcd has no settled cluster to replace.
 var notRunning = []protectionv1alpha1.Health{
 	protectionv1alpha1.Missing,

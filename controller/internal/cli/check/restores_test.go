@@ -99,6 +99,17 @@ func (s *restoreSite) runOnCordonedNode() {
 	s.Others = append(s.Others, node, pod)
 }
 
+func TestSkippingTheDryRunsDoesNotChangeTheExitCode(t *testing.T) {
+	site := &restoreSite{Tenant: fleettest.NewTenant("a"), mayNotImpersonate: true}
+	restores := site.check(t)
+	restores.Name = rowRestores
+	require.Equal(t, skipped, restores.Outcome)
+
+	require.NoError(t, exitOf([]result{restores}))
+	require.Error(t, exitOf([]result{restores, {Name: "Controller", Outcome: skipped}}))
+	require.Error(t, exitOf([]result{{Name: rowRestores, Outcome: failed}}))
+}
+
 func TestRefusalsOfARestoreAreFoundBeforehand(t *testing.T) {
 	for _, c := range []struct {
 		name    string
