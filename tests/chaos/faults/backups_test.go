@@ -140,7 +140,8 @@ func slowStoreDoesNotBlockOthers(t *testing.T) {
 	begin := sync.OnceFunc(func() { close(begun) })
 	t.Cleanup(store.Inject(s3.Fault{Drip: time.Second / 2, Match: func(r *http.Request) bool {
 		download := r.Method == http.MethodGet && strings.Contains(r.URL.Path, "/slow/") && strings.HasSuffix(r.URL.Path, ".db")
-		if download {
+		fromStart := r.Header.Get("Range") == "" // The periodic probe reads only the last byte.
+		if download && fromStart {
 			begin()
 		}
 		return download

@@ -86,7 +86,8 @@ func TestTasksRunInWorkerJobs(t *testing.T) {
 	var downloads atomic.Bool
 	release := store.Inject(s3.Fault{Drip: time.Second, Match: func(r *http.Request) bool {
 		snapshot := r.Method == http.MethodGet && strings.Contains(r.URL.Path, "/workers/") && strings.HasSuffix(r.URL.Path, ".db")
-		return snapshot && !downloads.Swap(true)
+		fromStart := r.Header.Get("Range") == "" // The periodic probe reads only the last byte.
+		return snapshot && fromStart && !downloads.Swap(true)
 	}})
 	defer release()
 	restore("replace", nil, func() {

@@ -41,6 +41,10 @@ func (v *Verifier) CheckReadable(
 	}
 
 	body, err := bucket.Get(ctx, expected.Key, store.Range{Offset: max(size-1, 0)})
+	if errors.Is(err, store.ErrRefused) {
+		// The store may not support ranges. The first byte needs none.
+		body, err = bucket.Get(ctx, expected.Key, store.Range{})
+	}
 	if err != nil {
 		return err
 	}

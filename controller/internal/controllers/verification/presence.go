@@ -285,7 +285,8 @@ func (r *Reconciler) probeDueBackups(
 		// If the newest Backup is missing, an older Backup is about to take its place, and may be missing too.
 		due := newestIsMissing || hasTurn(backup.uid, state.lastRound, round)
 		if due && !storeIsUnreadable {
-			storeIsUnreadable = probe(backup).finding == unreadable
+			result := probe(backup)
+			storeIsUnreadable = result.finding == unreadable && !result.refused
 		}
 	}
 	return results

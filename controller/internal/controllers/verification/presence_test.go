@@ -129,6 +129,16 @@ func TestAnOlderBackupWhoseObjectExpiredFailsWithinADay(t *testing.T) {
 	require.Equal(t, "Stored", f.level("new"))
 }
 
+func TestAnArchivedBackupDoesNotHideAMissingOne(t *testing.T) {
+	f := newFakeBucket(t, "archived", "missing", "new")
+	f.errs["archived"] = store.Failed("GET", store.ErrRefused, "the object is archived")
+	f.errs["missing"] = store.Failed("HEAD", store.ErrNotFound, "")
+	f.now = f.now.Add(24 * time.Hour)
+	f.runFor(roundInterval)
+	require.Equal(t, "Failed", f.level("missing"))
+	f.requireState(f.backups["archived"], "Stored", "Ready", map[string]string{"Ready": good, "Stored": good})
+}
+
 func TestAnEmptiedBucketFailsAllBackupsAndCausesOneRetake(t *testing.T) {
 	f := newFakeBucket(t, "b1", "b2", "b3")
 	f.createPlan(f.backups["b1"])

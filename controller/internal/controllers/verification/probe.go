@@ -47,6 +47,8 @@ type probeResult struct {
 	finding finding
 	// changed means that the Backup does not show this result yet, and has to be updated.
 	changed bool
+	// refused means that the store answers, but does not serve this object, for example because it is archived.
+	refused bool
 }
 
 // knownMissing reports whether the object is missing, and the Backup's status already shows that only a mirror has it.
@@ -81,7 +83,7 @@ func (r *Reconciler) compareWithStatus(
 	// Only the reason is compared, because the message may differ with each attempt.
 	showsThisProblem := showsAProblem && stored.Reason == fault.ReasonOf(problem, stored.Reason)
 
-	result := probeResult{finding: findingOf(problem)}
+	result := probeResult{finding: findingOf(problem), refused: errors.Is(problem, store.ErrRefused)}
 	switch result.finding {
 	case present:
 		// The newest Backup also carries the list of etcd minor versions that the operator can restore.

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -27,6 +28,13 @@ func TestAProbeNoticesAStoreThatHasOnlyTheMetadata(t *testing.T) {
 		w.Header().Set("Content-Length", "1")
 		w.WriteHeader(http.StatusPartialContent)
 	}
+	ignoreRange := func(w http.ResponseWriter, r *http.Request) {
+		r.Header.Del("Range")
+		serve(w, r)
+	}
+	archived := func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, "<Error><Code>InvalidObjectState</Code></Error>", http.StatusForbidden)
+	}
 	credentials := fake.NewClientBuilder().WithObjects(&corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "s3"},
 		Data:       map[string][]byte{"AWS_ACCESS_KEY_ID": []byte("id"), "AWS_SECRET_ACCESS_KEY": []byte("secret")},
@@ -37,16 +45,19 @@ func TestAProbeNoticesAStoreThatHasOnlyTheMetadata(t *testing.T) {
 		want finding
 	}{
 		"the data is there":   {get: serve, want: present},
+		"ranges are ignored":  {get: ignoreRange, want: present},
+		"it is archived":      {get: archived, want: unreadable},
 		"GET fails":           {get: fail, want: unreadable},
 		"the body is missing": {get: sendOnlyHeaders, want: unreadable},
 	} {
 		t.Run(name, func(t *testing.T) {
+			var firstGet sync.Once
 			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				if r.Method == http.MethodHead {
 					serve(w, r)
 					return
 				}
-				assert.Equal(t, "bytes=9-", r.Header.Get("Range"), "only one byte is downloaded")
+				firstGet.Do(func() { assert.Equal(t, "bytes=9-", r.Header.Get("Range"), "only one byte is read") })
 				test.get(w, r)
 			}))
 			defer server.Close()
