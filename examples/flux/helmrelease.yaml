@@ -22,6 +22,7 @@ spec:
   upgrade:
     # Retries are safe. Do not use remediation: it would roll back or uninstall an etcd whose members are only slow, and restores
     # refuse such a release. Do not set force either, unless Flux uses server-side apply.
+    # If a release in GitOps mode is older than Flux 2.8, add "serverSideApply: enabled". Otherwise Flux skips the revert of a failed upgrade.
     strategy:
       name: RetryOnFailure
   values:

@@ -185,13 +185,14 @@ func (m mistake) run(r *managedRelease) {
 
 // strandTheOnlyMember leaves a member that has served with an affinity that no node satisfies any more.
 func strandTheOnlyMember(r *managedRelease) {
-	makePending(&cell{tenant: r.tenant, member: r.members()[0].Name})
+	name := r.members()[0].Name
+	makePending(&cell{tenant: r.tenant, member: name})
 	eventually(r.t, "the operator to notice", func(ctx context.Context) error {
-		etcd := &etcdv1alpha2.EtcdCluster{}
-		if err := r.Get(ctx, r.key(release), etcd); err != nil {
+		member := &etcdv1alpha2.EtcdMember{}
+		if err := r.Get(ctx, r.key(name), member); err != nil {
 			return err
 		}
-		return unless(etcd.Status.ReadyMembers == 0, "the member is ready")
+		return unless(meta.IsStatusConditionFalse(member.Status.Conditions, "Ready"), "the member is ready")
 	})
 }
 
