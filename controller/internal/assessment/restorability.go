@@ -13,6 +13,7 @@ import (
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 )
 
@@ -127,8 +128,7 @@ func (e *Etcd) versionProblems() []problem {
 	}
 
 	message := fmt.Sprintf(
-		"Backup %s cannot replace this etcd: its version is %s, and the running etcd-operator restores only %s. "+
-			"Upgrade the etcd-operator, or run one of those versions.",
-		known.newest.backup.Name, version, strings.Join(minors, ", "))
+		"Backup %s cannot replace this etcd: its version is %s, and the running etcd-operator restores only %s. %s.",
+		known.newest.backup.Name, version, strings.Join(minors, ", "), remedies.MakeVersionRestorable)
 	return []problem{newProblem(protectionv1alpha1.ProblemVersionUnsupported, message)}
 }

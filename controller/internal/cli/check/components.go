@@ -18,6 +18,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -155,9 +156,8 @@ func (c *checker) checkOperator(ctx context.Context, r *result) error {
 	minorList := strings.Join(minors, ", ")
 	for _, e := range etcds {
 		if e.Version != "" && !belongsToMinor(e.Version, minors) {
-			r.failf("%s/%s runs etcd %s, but only %s can be restored. Change its version, "+
-				"or upgrade the etcd-operator and set controller.operatorDeployment.",
-				e.Namespace, e.Name, e.Version, minorList)
+			r.failf("%s/%s runs etcd %s, but only %s can be restored. %s.",
+				e.Namespace, e.Name, e.Version, minorList, remedies.MakeVersionRestorable)
 		}
 	}
 	r.Summary = fmt.Sprintf("%s/%s, version %s, restores etcd %s", operator.Namespace, operator.Name, tag, minorList)

@@ -65,6 +65,18 @@ func TestAVersionThatTheOperatorCannotRestoreIsNotProtected(t *testing.T) {
 	require.Equal(t, "NotRestorable VersionUnsupported", protectionOf(t, a), "without a cluster, that of the Backup does")
 }
 
+func TestAnEtcdThatIsTooNewIsNotToldToDowngrade(t *testing.T) {
+	a := fleettest.NewTenant("a")
+	a.Cluster.Spec.Version = "3.7.1"
+	a.Backup.Spec.DriverMetadata[backupsv1alpha1.MetadataEtcdVersion] = "3.7.1"
+	a.Backup.Annotations = map[string]string{backupsv1alpha1.AnnotationRestorableMinors: "3.6"}
+
+	problems := load(t, a)[0].Attention
+	require.Len(t, problems, 1)
+	require.Contains(t, problems[0].Message, "cannot be downgraded")
+	require.Contains(t, problems[0].Message, "controller.operatorDeployment")
+}
+
 func TestAnUnreadableStoreMakesTheProtectionUnknown(t *testing.T) {
 	for _, reason := range []string{backupsv1alpha1.ReasonStoreUnavailable, backupsv1alpha1.ReasonStrategyNotFound} {
 		a := fleettest.NewTenant("a")

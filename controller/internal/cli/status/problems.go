@@ -27,8 +27,8 @@ func (r *report) listProblems() {
 		case m.Problem != "" && membersShouldRun:
 			r.problemf("Member %s: %s", m.Name, m.Problem)
 		case r.needsQuotaWarning(m):
-			r.problemf("Member %s is near its quota. %s, or run: %s",
-				m.Name, remedies.RaiseQuota, r.CommandOn("ops", "defrag"))
+			r.problemf("Member %s is near its quota. %s; or delete keys, then run: %s && %s",
+				m.Name, remedies.RaiseQuota, r.CommandOn("ops", "compact"), r.CommandOn("ops", "defrag"))
 		}
 	}
 

@@ -92,6 +92,7 @@ func TestTheMembersAnswersDecide(t *testing.T) {
 		{[]answer{leaderless, leaderless, leaderless}, protectionv1alpha1.NoQuorum, "no quorum"},
 		{[]answer{corrupt, corrupt, corrupt}, protectionv1alpha1.Alarm, "replace-member b"},
 		{[]answer{led, led, large}, protectionv1alpha1.Healthy, "Member c is near its quota"},
+		{[]answer{led, led, large}, protectionv1alpha1.Healthy, "delete keys, then run: kubectl cozy-etcd ops compact"},
 		{[]answer{slow, slow, slow}, protectionv1alpha1.Unavailable, "none has completed a read in time"},
 		{[]answer{refused, refused, refused}, protectionv1alpha1.Unavailable, "a new client cannot connect, because it has expired"},
 	} {

@@ -18,6 +18,11 @@ const (
 	// RegainQuorum is the remedy for a lost quorum.
 	RegainQuorum = "Bring back enough members for a quorum, and do not restart the remaining ones. " +
 		"If the others are lost permanently, create an EtcdOpsRequest of type RecoverFromQuorumLoss"
+
+	// MakeVersionRestorable is the remedy for an etcd version that the operator cannot restore. The caller first names
+	// the versions that it can restore.
+	MakeVersionRestorable = "If the etcd is older than that, upgrade it and take a Backup. It cannot be downgraded. " +
+		"Otherwise upgrade the etcd-operator, and set controller.operatorDeployment in the chart etcd-controller"
 )
 
 // These commands are part of the remedies for several reasons.
