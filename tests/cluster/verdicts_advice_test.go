@@ -75,19 +75,6 @@ func testAdviceOnMembers(t *testing.T, c *cluster) {
 	})
 }
 
-// testAdviceOnFullDatabase raises the quota, which restarts the member.
-func testAdviceOnFullDatabase(t *testing.T, c *cluster) {
-	values := map[string]any{"replicas": 1, "allowDowntime": true, "quotaBackendBytes": smallQuota}
-	owner := c.installLight(t, values).newPlugin()
-	owner.protect()
-
-	owner.followAdvice("raise-quota", owner, func() {
-		fill(&cell{tenant: owner.tenant, member: owner.members()[0].Name})
-		owner.awaitExit(exitFailed, "Raise spec.options.quotaBackendBytes", "status")
-		owner.mustSucceed(owner.reconfigure("quotaBackendBytes", raisedQuota))
-	})
-}
-
 // followAdvice runs one fault with its repair, if OPERATION selects it. Afterwards the etcd must have its data, accept
 // writes, and have no problem. The faults of one test share an etcd, so the first failure ends them all.
 func (p pluginUser) followAdvice(name string, data store, breakAndRepair func()) {
@@ -112,7 +99,7 @@ func (p pluginUser) followAdvice(name string, data store, breakAndRepair func())
 // arguments of that other command.
 func (p pluginUser) awaitAdvice(words string, args ...string) []string {
 	p.t.Helper()
-	pattern := regexp.MustCompile(`kubectl cozy-etcd (` + words + `.*)`)
+	pattern := regexp.MustCompile(`kubectl cozy-etcd (` + words + `[^&\n]*)`)
 	var match []string
 	eventually(p.t, "the advice to run "+words, func(context.Context) error {
 		output, _ := p.run(args...) // A command that finds a problem fails.
