@@ -135,7 +135,12 @@ func memberOf(c *etcdv1alpha2.EtcdCluster, suffix string) *etcdv1alpha2.EtcdMemb
 		TypeMeta: metav1.TypeMeta{APIVersion: etcdv1alpha2.GroupVersion.String(), Kind: "EtcdMember"},
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: c.Namespace, Name: c.Name + "-" + suffix, UID: uuid.NewUUID(), Generation: 1, CreationTimestamp: c.CreationTimestamp,
-			Labels:          map[string]string{etcdv1alpha2.LabelCluster: c.Name},
+			Labels: map[string]string{
+				etcdv1alpha2.LabelCluster:      c.Name,
+				"app.kubernetes.io/name":       "etcd",
+				"app.kubernetes.io/instance":   c.Name,
+				"app.kubernetes.io/managed-by": "etcd-operator",
+			},
 			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(c, etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))},
 		},
 		Spec: etcdv1alpha2.EtcdMemberSpec{
