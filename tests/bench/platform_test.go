@@ -208,9 +208,9 @@ func (g *largePlatform) job(ctx context.Context, application int, name string) (
 // batch is the number of jobs written over one connection to etcd.
 const batch = 40
 
-// createHistory creates years of finished backups as copies of a real one, without labels, as an earlier version left them. For speed, it
-// writes directly to the API server's storage.
-func (g *largePlatform) createHistory(b *testing.B, like *backupsv1alpha1.BackupJob, finished int) {
+// createHistory creates years of finished backups as copies of a real one. For speed, it writes directly to the API
+// server's storage.
+func (g *largePlatform) createHistory(b *testing.B, like *backupsv1alpha1.BackupJob, finished int, labelled bool) {
 	b.Helper()
 	snapshot, backup := &etcdv1alpha2.EtcdSnapshot{}, &backupsv1alpha1.Backup{}
 	require.NoError(b, g.Client.Get(b.Context(), client.ObjectKey{Namespace: like.Namespace, Name: backupstrategy.SnapshotName(like)},
@@ -236,6 +236,10 @@ func (g *largePlatform) createHistory(b *testing.B, like *backupsv1alpha1.Backup
 			job.Spec.ApplicationRef.Name, kept.Spec.ApplicationRef.Name = nameOf(application), nameOf(application)
 			job.Status.StartedAt, job.Status.CompletedAt = &ended, &ended
 			kept.Labels, kept.Annotations = nil, nil // earlier versions did not request verification
+			if labelled {
+				metav1.SetMetaDataLabel(&job.ObjectMeta, backupsv1alpha1.LabelFinished, string(job.UID))
+				metav1.SetMetaDataLabel(&s.ObjectMeta, backupsv1alpha1.LabelFinished, string(job.UID))
+			}
 			plant("backupjobs", "BackupJob", backupsv1alpha1.GroupVersion, job, fmt.Sprintf("%s-%05d", nameOf(application), i), application)
 			plant("backups", "Backup", backupsv1alpha1.GroupVersion, kept, job.Name, application)
 			s.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(job, backupsv1alpha1.GroupVersion.WithKind("BackupJob"))}

@@ -20,10 +20,9 @@ import (
 // chartLimit is the memory limit of charts/etcd-controller, which the controller gets as GOMEMLIMIT.
 const chartLimit = "GOMEMLIMIT=512MiB"
 
-// BenchmarkScale runs the controller binary on a platform with many applications and years of backups. It measures memory, the time to the
-// first job after a start, and jobs per second.
-func BenchmarkScale(b *testing.B) {
-	finished := envInt(b, "BENCH_FINISHED", 20_000)
+// newOldPlatform returns a platform with many applications and years of backups. No controller runs on it.
+func newOldPlatform(b *testing.B, jobsLabelled bool) *largePlatform {
+	b.Helper()
 	g := newLargePlatform(b, envInt(b, "BENCH_APPLICATIONS", 2_000), nil)
 	g.Variables = []string{chartLimit}
 	g.runFakeOperator(b)
@@ -33,20 +32,33 @@ func BenchmarkScale(b *testing.B) {
 	require.NoError(b, err)
 	g.await(b, []*backupsv1alpha1.BackupJob{pattern}, time.Minute)
 	c.Stop(time.Minute)
-	began := time.Now()
-	g.createHistory(b, pattern, finished)
-	b.Logf("created %d backups in %s", finished, time.Since(began).Round(time.Second))
 
-	began = time.Now()
-	c, took := g.restart(b, "upgrade") // labels the jobs that an earlier version left
+	g.createHistory(b, pattern, envInt(b, "BENCH_FINISHED", 20_000), jobsLabelled)
+	return g
+}
+
+// BenchmarkOldJobs measures the first start on finished jobs that no controller has labelled yet.
+func BenchmarkOldJobs(b *testing.B) {
+	const jobsLabelled = false
+	g := newOldPlatform(b, jobsLabelled)
+
+	began := time.Now()
+	c, took := g.restart(b, "upgrade")
 	b.ReportMetric(took.Seconds(), "upgrade-first-job-s")
 	require.Eventually(b, func() bool {
 		return strings.Contains(c.LogTail(1<<20), "labelled old BackupJobs as finished")
-	}, 20*time.Minute, 100*time.Millisecond)
+	}, 20*time.Minute, time.Second)
 	b.ReportMetric(time.Since(began).Seconds(), "upgrade-labelled-s")
 	report(b, peak(b, c), "upgrade-MiB", "at most 200")
 	c.Stop(time.Minute)
-	c, took = g.restart(b, "start")
+}
+
+// BenchmarkScale measures the controller's memory, the time to the first job after a start, and jobs per second.
+func BenchmarkScale(b *testing.B) {
+	const jobsLabelled = true
+	g := newOldPlatform(b, jobsLabelled)
+
+	c, took := g.restart(b, "start")
 	report(b, took.Seconds(), "start-first-job-s", "at most 8")
 	report(b, peak(b, c), "start-MiB", "at most 200")
 	g.burst(b, "burst", 75, 75)
