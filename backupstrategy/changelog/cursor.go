@@ -18,6 +18,8 @@ type cursor struct {
 	head *Head
 	// visit is called for each recorded revision after the position.
 	visit visitFunc
+	// excerpt, if not nil, stands in for the segments that it has.
+	excerpt *Excerpt
 
 	// position is the last revision that the cursor has passed.
 	position int64
@@ -37,15 +39,22 @@ type cursor struct {
 	revision Revision
 }
 
-// load downloads a segment whose name has been verified, and returns its header and its compressed body. It does not
-// move the cursor.
+// load returns the header and the compressed body of a segment whose name has been verified, or those of its excerpt.
+// It does not move the cursor.
 func (c *cursor) load(ctx context.Context, name signedName) (segmentHeader, []byte, error) {
-	content, err := download(ctx, c.archive, name, c.content)
-	if err != nil {
-		return segmentHeader{}, nil, err
+	if c.excerpt.find(name) == nil {
+		content, err := download(ctx, c.archive, name, c.content)
+		if err != nil {
+			return segmentHeader{}, nil, err
+		}
+		c.content = content
+		c.remember(ctx, name)
 	}
-	c.content = content
-	return parseSegment(c.id, name, content)
+
+	if excerpt := c.excerpt.find(name); excerpt != nil {
+		return parseSegment(c.id, name, excerpt)
+	}
+	return parseSegment(c.id, name, c.content)
 }
 
 // consume visits the revisions of a loaded segment, which must cover the revision after the cursor's position.
@@ -54,10 +63,11 @@ func (c *cursor) consume(ctx context.Context, name signedName, header segmentHea
 		return damaged("%s cannot be decompressed: %v", name, err)
 	}
 
+	isExcerpt := c.excerpt.find(name) != nil
 	chain := header.Before
 	lastDecoded := header.From - 1
 	for ctx.Err() == nil {
-		record, err := c.decodeNext(lastDecoded, header.To)
+		record, chainAfter, err := c.decodeNext(chain, isExcerpt)
 		if err != nil {
 			return damaged("%s cannot be decoded after revision %d: %v", name, lastDecoded, err)
 		}
@@ -65,8 +75,12 @@ func (c *cursor) consume(ctx context.Context, name signedName, header segmentHea
 			return c.finishSegment(name, header, chain)
 		}
 
+		if c.revision.Number <= lastDecoded || c.revision.Number > header.To {
+			return damaged("%s cannot be decoded after revision %d: %v", name, lastDecoded, errMalformed)
+		}
+
 		chainBefore := chain
-		chain = chain.next(record)
+		chain = chainAfter
 		lastDecoded = c.revision.Number
 		c.lastReceived = laterOf(c.lastReceived, c.revision.Received)
 		if lastDecoded <= c.position {
@@ -91,24 +105,21 @@ func (c *cursor) consume(ctx context.Context, name signedName, header segmentHea
 	return ctx.Err()
 }
 
-// decodeNext decodes the next record into c.revision, and checks that the revision is in order and within the segment.
-// It returns the record, or nil at the end of the segment.
-func (c *cursor) decodeNext(previousRevision, segmentEnd int64) ([]byte, error) {
+// decodeNext decodes the next record into c.revision. It returns the record and the chain's value after it. The record
+// is nil at the end of the segment.
+func (c *cursor) decodeNext(chainBefore Chain, isExcerpt bool) ([]byte, Chain, error) {
 	record, err := c.body.next()
-	if err != nil {
-		return nil, err
+	if err != nil || record == nil {
+		return nil, Chain{}, err
 	}
-	if record == nil {
-		return nil, nil
+	if isExcerpt {
+		chainAfter, err := decodeExcerptRecord(record, &c.revision)
+		return record, chainAfter, err
 	}
-
 	if err := decodeRecord(record, &c.revision); err != nil {
-		return nil, err
+		return nil, Chain{}, err
 	}
-	if c.revision.Number <= previousRevision || c.revision.Number > segmentEnd {
-		return nil, errMalformed
-	}
-	return record, nil
+	return record, chainBefore.next(record), nil
 }
 
 // finishSegment moves the cursor to the end of a segment. The chain is the value after the segment's last record.

@@ -14,6 +14,8 @@ type Log struct {
 	// Head is the end of the log as its writer has recorded it, or nil. Without the head, a reader cannot tell whether
 	// the last segments are missing.
 	Head *Head
+	// Excerpt, if not nil, limits Read to some keys, and saves it from downloading a segment twice.
+	Excerpt *Excerpt
 }
 
 // Open returns the log that follows the snapshot with a checksum. The error is ErrNoLog if the snapshot is not a base.
@@ -29,7 +31,9 @@ func Open(ctx context.Context, a Archive, keys Keys, namespace, checksum string)
 
 // Read calls onRevision for the revisions between the base and a target. See the function Read for details.
 func (l Log) Read(ctx context.Context, target Target, onRevision func(Revision) error) (Point, error) {
-	return Read(ctx, l.Archive, l.Keys, l.Namespace, l.Base, l.Head, target, onRevision)
+	r := newReader(l.Archive, l.Keys, l.Base, l.Head, target, onRevision)
+	r.excerpt = l.Excerpt
+	return r.read(ctx, l.Namespace)
 }
 
 // End returns the revision and the time at which the log ends. See the function End for details.

@@ -176,6 +176,7 @@ func (r *reader) deliver(revision Revision, _ []byte, chainAfter Chain) (bool, e
 	if r.onRevision == nil {
 		return true, nil
 	}
+	revision.Events = r.excerpt.selected(revision.Events)
 	return true, r.onRevision(revision)
 }
 

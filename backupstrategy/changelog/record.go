@@ -91,6 +91,17 @@ func appendRecord(record []byte, revision Revision) []byte {
 // decodeRecord decodes a record into a revision, and reuses the memory of the revision's Events. The keys and values
 // point into the record.
 func decodeRecord(record []byte, revision *Revision) error {
+	if err := decodeFields(record, revision); err != nil {
+		return err
+	}
+	if len(revision.Events) == 0 {
+		return errMalformed
+	}
+	return nil
+}
+
+// decodeFields is decodeRecord for a record that may have no events.
+func decodeFields(record []byte, revision *Revision) error {
 	if len(record) < bothTimesBytes {
 		return errMalformed
 	}
@@ -118,7 +129,7 @@ func decodeRecord(record []byte, revision *Revision) error {
 		revision.Events = append(revision.Events, event)
 	}
 
-	if fields.failed || len(revision.Events) == 0 {
+	if fields.failed {
 		return errMalformed
 	}
 	return nil

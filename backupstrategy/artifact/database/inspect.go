@@ -45,7 +45,8 @@ func InspectFile(ctx context.Context, f *os.File, o Options) (_ Facts, err error
 
 	r := newReport(o.SpillDir)
 	defer r.keys.close()
-	d, err := walk(ctx, f, o.DatabaseBytes, r.addEntry)
+	ahead := &readAhead{file: f, size: o.DatabaseBytes, buffer: make([]byte, 0, walkBuffer)}
+	d, err := walk(ctx, ahead, o.DatabaseBytes, r.addEntry)
 	if err != nil {
 		return Facts{}, fmt.Errorf("%s: %w", filepath.Base(path), err)
 	}

@@ -11,6 +11,7 @@
 package overlay
 
 import (
+	"bytes"
 	"context"
 	"os"
 
@@ -41,6 +42,8 @@ type Options struct {
 	Reserve func(bytes int64) error
 	// Filter is the version of the filter that the log was written with. Only Audit uses it.
 	Filter changelog.FilterVersion
+	// Prefix limits the result to the keys below it. All pages of the base are still checked. Only Write uses it.
+	Prefix string
 
 	spoolLimit int64 // 0 means defaultSpoolLimit
 }
@@ -56,6 +59,14 @@ type Result struct {
 
 // Apply replaces a verified base in a workspace with the state at the log's target. If it fails, the base is unchanged.
 func Apply(ctx context.Context, base artifact.File, log Log, w *artifact.Workspace) (artifact.File, Result, error) {
+	const allKeys = ""
+	return ApplyBelow(ctx, allKeys, base, log, w)
+}
+
+// ApplyBelow is like Apply, but its result has only the keys below a prefix.
+func ApplyBelow(
+	ctx context.Context, prefix string, base artifact.File, log Log, w *artifact.Workspace,
+) (artifact.File, Result, error) {
 	in, err := os.Open(base.Path)
 	if err != nil {
 		return artifact.File{}, Result{}, scratch.Failed(err)
@@ -79,7 +90,7 @@ func Apply(ctx context.Context, base artifact.File, log Log, w *artifact.Workspa
 		return w.Need(bytes - written.Size())
 	}
 
-	result, err := Write(ctx, out, in, log, Options{SpillDir: w.Dir, Reserve: reserve})
+	result, err := Write(ctx, out, in, log, Options{SpillDir: w.Dir, Reserve: reserve, Prefix: prefix})
 	if err != nil {
 		return artifact.File{}, Result{}, err
 	}
@@ -95,7 +106,7 @@ func Apply(ctx context.Context, base artifact.File, log Log, w *artifact.Workspa
 // Write writes the state at the log's target to an empty file, and leaves both files open. The same base and target
 // revision always give the same bytes. Errors of the log are returned unchanged.
 func Write(ctx context.Context, out, base *os.File, log Log, o Options) (Result, error) {
-	j := &job{base: base, dir: o.SpillDir, space: &space{reserve: o.Reserve}}
+	j := &job{base: base, prefix: []byte(o.Prefix), dir: o.SpillDir, space: &space{reserve: o.Reserve}}
 	var err error
 	if j.spool, err = newSpool(o, j.space); err != nil {
 		return Result{}, err
@@ -123,6 +134,7 @@ func Write(ctx context.Context, out, base *os.File, log Log, o Options) (Result,
 // job is the state of one Write.
 type job struct {
 	base   *os.File
+	prefix []byte
 	spool  *spool
 	dir    string
 	space  *space
@@ -130,8 +142,14 @@ type job struct {
 }
 
 // revisions visits the revisions of the base, and then those of the log that follow the base. It fails if the base or
-// the log is already past the target.
-func (j *job) revisions(ctx context.Context, visit func(database.Revision) error) error {
+// the log is already past the target. It skips the keys outside the prefix.
+func (j *job) revisions(ctx context.Context, visitSelected func(database.Revision) error) error {
+	visit := func(r database.Revision) error {
+		if !bytes.HasPrefix(r.Key, j.prefix) {
+			return nil
+		}
+		return visitSelected(r)
+	}
 	baseRevision, err := revisionsOf(ctx, j.base, visit)
 	if err != nil {
 		return err

@@ -175,3 +175,19 @@ func TestFailedApplyLeavesOnlyTheBase(t *testing.T) {
 	cancel()
 	require.ErrorIs(t, fail(cancelled, good, 0), context.Canceled)
 }
+
+func TestAPrefixDropsAllOtherKeys(t *testing.T) {
+	base := fakeSnapshot(t,
+		stored(2, 0, "/ab/x", "1", 0),
+		stored(3, 0, "/a/x", "2", 0),
+		stored(4, 0, "/a/y", "3", 0),
+	)
+	log := fakeLog(6,
+		at(5, put("/b/x", "4"), del("/a/y")),
+		at(6, put("/a/z", "5")),
+	)
+
+	path, _ := write(t, base, log, Options{Prefix: "/a/"})
+
+	require.Equal(t, []string{"3.0 /a/x=2", "6.0 /a/z=5"}, entries(t, path))
+}
