@@ -53,8 +53,7 @@ func (s *Syncer) Compare(ctx context.Context) (*Diff, error) {
 		s.noteRunningAPIServer(diff, kv.Key)
 	})
 
-	// A range without bounds covers the whole snapshot, which was opened with the Syncer's prefix.
-	for change, err := range s.changes(s.snapshot.Range(nil, nil), live, s.compareAndRemember) {
+	for change, err := range s.changes(s.snapshotEntries(prefixSpan(s.prefix)), live, s.compareAndRemember) {
 		if err != nil {
 			return nil, err
 		}

@@ -129,7 +129,7 @@ func (s *Syncer) inspectControlPlane(ctx context.Context, prefix string) (select
 	keys := prefixSpan([]byte(prefix))
 	filter := cmp.Or(s.filter, selection.Whole(prefix))
 	writes := func(change keyspace.Change) bool { return !s.leavesUnchanged(change) }
-	return filter.Inspect(s.snapshot.Range(keys.from, keys.to), s.liveEntries(ctx, keys), writes)
+	return filter.Inspect(s.snapshotEntries(keys), s.liveEntries(ctx, keys), writes)
 }
 
 // InspectReplace checks the control planes of a snapshot that replaces all keys. roots are the first path segments that

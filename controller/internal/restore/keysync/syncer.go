@@ -196,13 +196,28 @@ func (s *Syncer) snapshotHasKeys(keys span) bool {
 	return false
 }
 
-// liveEntries yields the live keys of a span.
+// snapshotEntries yields the snapshot's keys of a span that are related to the selection.
+func (s *Syncer) snapshotEntries(keys span) iter.Seq2[keyspace.Entry, error] {
+	return s.filter.Related(s.snapshot, keys.from, keys.to)
+}
+
+// liveEntries yields the live keys of a span that are related to the selection.
 func (s *Syncer) liveEntries(ctx context.Context, keys span) iter.Seq2[keyspace.Entry, error] {
 	return s.observedLiveEntries(ctx, keys, func(etcd.KeyValue) {})
 }
 
-// observedLiveEntries yields the live keys of a span, and first passes each key to observe.
+// observedLiveEntries is liveEntries, but first passes each key to observe.
 func (s *Syncer) observedLiveEntries(
+	ctx context.Context, keys span, observe func(etcd.KeyValue),
+) iter.Seq2[keyspace.Entry, error] {
+	all := func(from, to []byte) iter.Seq2[keyspace.Entry, error] {
+		return s.readLive(ctx, span{from: from, to: to}, observe)
+	}
+	return s.filter.Related(liveKeys(all), keys.from, keys.to)
+}
+
+// readLive yields all live keys of a span, and first passes each key to observe.
+func (s *Syncer) readLive(
 	ctx context.Context, keys span, observe func(etcd.KeyValue),
 ) iter.Seq2[keyspace.Entry, error] {
 	return func(yield func(keyspace.Entry, error) bool) {

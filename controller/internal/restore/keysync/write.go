@@ -36,7 +36,7 @@ func (s *Syncer) Write(ctx context.Context, keepRunning bool) (keyspace.Counts, 
 
 // changesIn yields the differences that the restore writes in a span.
 func (s *Syncer) changesIn(ctx context.Context, keys span) iter.Seq2[keyspace.Change, error] {
-	return s.changes(s.snapshot.Range(keys.from, keys.to), s.liveEntries(ctx, keys), s.compareUnlessRemembered)
+	return s.changes(s.snapshotEntries(keys), s.liveEntries(ctx, keys), s.compareUnlessRemembered)
 }
 
 // writeInBatches writes all differences while no API server runs.

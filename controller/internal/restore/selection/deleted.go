@@ -107,6 +107,10 @@ func (d *Deleted) WantsNamespace() bool {
 
 // findIn returns the wanted object of a snapshot. The object is nil if the snapshot lacks it.
 func (d *Deleted) findIn(snapshot kube.Snapshot) (kube.Ref, *kube.Object, error) {
+	if d.WantsNamespace() {
+		return d.FindNamespace(snapshot, d.Wanted.Name)
+	}
+
 	for entry, err := range d.controlPlane.keysBelow(snapshot, "") {
 		if err != nil {
 			return kube.Ref{}, nil, err

@@ -44,6 +44,9 @@ func resolveUndelete(o checkpoint.Object, snapshot kube.Snapshot, prefix string)
 		f.neededNamespaces[namespace] = true
 	}
 	if found.IsNamespace() {
+		if err := f.findUnrelated(snapshot); err != nil {
+			return nil, nil, err
+		}
 		return f, nil, nil
 	}
 
