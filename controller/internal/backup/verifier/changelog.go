@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
@@ -36,14 +37,14 @@ type Heads func(logID string) *changelog.Head
 
 // Resolve verifies the change log from the source's snapshot (the base) up to a target, and returns the target's point
 // in the log. onRevision, if not nil, gets each revision on the way. If the read starts over, onRevision gets the
-// revisions again.
+// revisions again. The revisions may lack the events of keys outside the prefix.
 func (v *Verifier) Resolve(
-	ctx context.Context, namespace string, source location.Source, target changelog.Target, heads Heads,
+	ctx context.Context, namespace string, source location.Source, prefix string, target changelog.Target, heads Heads,
 	onRevision func(changelog.Revision) error,
 ) (location.LogPoint, error) {
 	var point location.LogPoint
 	resolve := func(ctx context.Context) error {
-		return v.withLog(ctx, namespace, source, func(log storedLog) error {
+		return v.withLog(ctx, namespace, source, prefix, func(log storedLog) error {
 			log.Head = heads(log.Base.LogID)
 			var err error
 			point, err = readToTarget(ctx, log.Log, target, onRevision)
@@ -99,17 +100,6 @@ func (v *Verifier) LogDirectory(
 	return changelog.Beside(bucket, source.Key), nil
 }
 
-// LogArchive opens the change logs beside a snapshot in the primary store, for reading.
-func (v *Verifier) LogArchive(
-	ctx context.Context, namespace string, source location.Source,
-) (changelog.Archive, error) {
-	object, err := v.primaryObject(ctx, namespace, source)
-	if err != nil {
-		return nil, err
-	}
-	return object.ChangeLog()
-}
-
 // storedLog is the change log of a base in one store.
 type storedLog struct {
 	changelog.Log
@@ -144,12 +134,38 @@ func (l storedLog) forWorker(target changelog.Target) worker.Log {
 		Base:      l.Base,
 		Head:      l.Head,
 		Target:    target,
+		Excerpt:   l.Excerpt,
 	}
 }
 
-// withLog calls use with the primary change log of a source. If that fails because of the log or its store, withLog
-// calls use with the log in each mirror, until one call succeeds.
+// allKeys is the prefix of a restore that needs the whole database.
+const allKeys = ""
+
+// rootPrefixOf returns the /ROOT/ that a prefix begins with, or else allKeys. The facts of a snapshot describe whole
+// roots, so a restore reads no less than that.
+func rootPrefixOf(prefix string) string {
+	root := artifact.Root([]byte(prefix))
+	if root == "" {
+		return allKeys
+	}
+	return "/" + root + "/"
+}
+
+// withLog calls use with the change log of a source, limited to the root of a prefix.
 func (v *Verifier) withLog(
+	ctx context.Context, namespace string, source location.Source, prefix string, use func(storedLog) error,
+) error {
+	return v.Workers.WithExcerpt(ctx, rootPrefixOf(prefix), func(excerpt *changelog.Excerpt) error {
+		return v.withPrimaryOrMirroredLog(ctx, namespace, source, func(log storedLog) error {
+			log.Excerpt = excerpt
+			return use(log)
+		})
+	})
+}
+
+// withPrimaryOrMirroredLog calls use with the primary change log of a source. If that fails because of the log or its
+// store, it calls use with the log in each mirror, until one call succeeds.
+func (v *Verifier) withPrimaryOrMirroredLog(
 	ctx context.Context, namespace string, source location.Source, use func(storedLog) error,
 ) error {
 	if source.Checksum == "" {

@@ -103,7 +103,7 @@ func TestAMirrorStandsInForALostChangeLog(t *testing.T) {
 	ctx := OnLogFallback(t.Context(), func(n string) { note = n })
 	resolve := func(source location.Source, target changelog.Target) (location.LogPoint, error) {
 		note = ""
-		return v.Resolve(ctx, "tenant", source, target, func(string) *changelog.Head { return &l.Head }, nil)
+		return v.Resolve(ctx, "tenant", source, allKeys, target, func(string) *changelog.Head { return &l.Head }, nil)
 	}
 	latest := changelog.Target{Latest: true}
 

@@ -38,13 +38,13 @@ func (v *Verifier) acquireWorker(
 
 // workerWithSnapshot returns a worker that has downloaded the source.
 func (v *Verifier) workerWithSnapshot(
-	ctx context.Context, namespace string, source location.Source,
+	ctx context.Context, namespace string, source location.Source, prefix string,
 ) (*worker.Worker, error) {
 	w, needs, err := v.acquireWorker(ctx, namespace, source)
 	if err != nil {
 		return nil, err
 	}
-	if err := v.download(ctx, w, needs, source); err != nil {
+	if err := v.download(ctx, w, needs, source, prefix); err != nil {
 		// The restore's next attempt can reuse the worker.
 		v.Workers.Keep(ctx, w)
 		return nil, err
@@ -53,8 +53,10 @@ func (v *Verifier) workerWithSnapshot(
 }
 
 // download has a worker download the source's snapshot. If the source names a point in its change log, the worker also
-// applies the log, and then has the state at that point.
-func (v *Verifier) download(ctx context.Context, w *worker.Worker, needs worker.Needs, source location.Source) error {
+// applies the log, and then has the state at that point. That state may lack the keys outside the prefix.
+func (v *Verifier) download(
+	ctx context.Context, w *worker.Worker, needs worker.Needs, source location.Source, prefix string,
+) error {
 	w.Holds = "" // the download replaces any snapshot that the worker has verified
 	err := v.fetchPrimaryOrCopy(ctx, needs.Namespace, source, func(object worker.Object) error {
 		_, err := w.Do(ctx, worker.Download{Object: object, Reserve: needs.ScratchBytes})
@@ -67,10 +69,10 @@ func (v *Verifier) download(ctx context.Context, w *worker.Worker, needs worker.
 		return nil
 	}
 
-	return v.withLog(ctx, needs.Namespace, source, func(log storedLog) error {
+	return v.withLog(ctx, needs.Namespace, source, prefix, func(log storedLog) error {
 		// The target is pinned to the exact point in the log that Resolve has returned earlier.
 		target := changelog.Target{Pinned: &source.Log.Point}
-		_, err := w.Do(ctx, worker.ApplyLog{Log: log.forWorker(target)})
+		_, err := w.Do(ctx, worker.ApplyLog{Log: log.forWorker(target), Prefix: log.Excerpt.Prefix})
 		return err
 	})
 }

@@ -29,22 +29,27 @@ func (o *OpenSnapshot) Close() error { return o.Release() }
 // the keys on Close.
 type keptSnapshot struct {
 	OpenSnapshot
-	identity string // from identityOfKeys
+	identity    string // from identityOfKeys
+	inheritable bool
 }
+
+// CanBeInherited implements worker.Inheritable.
+func (k *keptSnapshot) CanBeInherited() bool { return k.inheritable }
 
 // Open verifies a snapshot as Verify does, but without the login check, and makes the keys below a prefix readable.
 // Reading them needs no worker. If the restore has opened the same keys before, Open reuses them.
+//
+// If a change log is applied, the facts count only the keys in the root of the prefix.
 func (v *Verifier) Open(
 	ctx context.Context, namespace string, source location.Source, prefix string,
 ) (*OpenSnapshot, error) {
-	identity := identityOfKeys(source, prefix)
-	kept := v.takeKeptSnapshot(ctx, identity)
+	kept := v.takeKeptSnapshot(ctx, identityOfKeys(source, prefix))
 	if kept == nil {
-		snapshot, err := v.downloadAndOpen(ctx, namespace, source, prefix)
+		var err error
+		kept, err = v.downloadAndOpen(ctx, namespace, source, prefix)
 		if err != nil {
 			return nil, err
 		}
-		kept = &keptSnapshot{OpenSnapshot: snapshot, identity: identity}
 	}
 
 	// The caller gets a copy whose Close leaves the keys open for the restore's next step.
@@ -81,25 +86,31 @@ func (v *Verifier) takeKeptSnapshot(ctx context.Context, identity string) *keptS
 
 func (v *Verifier) downloadAndOpen(
 	ctx context.Context, namespace string, source location.Source, prefix string,
-) (OpenSnapshot, error) {
-	w, err := v.workerWithSnapshot(ctx, namespace, source)
+) (*keptSnapshot, error) {
+	w, err := v.workerWithSnapshot(ctx, namespace, source, prefix)
 	if err != nil {
-		return OpenSnapshot{}, err
+		return nil, err
 	}
 	inspected, err := w.Do(ctx, worker.Inspect{})
 	if err != nil {
-		return OpenSnapshot{}, errors.Join(err, w.Close())
+		return nil, errors.Join(err, w.Close())
 	}
 
 	keys, release, err := v.Workers.OpenKeys(ctx, w, prefix, estimateBytesBelow(prefix, inspected.Facts))
 	if err != nil {
-		return OpenSnapshot{}, err
+		return nil, err
 	}
-	return OpenSnapshot{
+	snapshot := OpenSnapshot{
 		Verified: verifiedOf(inspected.Sums.Size, inspected.Sums.Checksum(), inspected.Facts),
 		Facts:    inspected.Facts,
 		Keys:     keys,
 		Release:  func() error { return errors.Join(keys.Close(), release()) },
+	}
+	return &keptSnapshot{
+		OpenSnapshot: snapshot,
+		identity:     identityOfKeys(source, prefix),
+		// A worker in the controller stays open for as long as its keys do.
+		inheritable: source.Checksum != "" && !w.InController(),
 	}, nil
 }
 

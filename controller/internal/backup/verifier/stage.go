@@ -33,7 +33,7 @@ func (v *Verifier) Stage(
 	// Holds is the checksum of the snapshot that the worker has verified, or empty.
 	hasVerifiedSnapshot := w.Holds != "" && w.Holds == verified.Checksum
 	if !hasVerifiedSnapshot {
-		if err := v.download(ctx, w, needs, source); err != nil {
+		if err := v.download(ctx, w, needs, source, allKeys); err != nil {
 			return plan, err
 		}
 	}

@@ -53,7 +53,7 @@ func (v *Verifier) Examine(
 	ctx context.Context, namespace string, source location.Source, login Login,
 	liveKeys iter.Seq2[[]byte, error], useKeys func(Keys, artifact.Facts),
 ) (Verified, artifact.Facts, error) {
-	w, err := v.workerWithSnapshot(ctx, namespace, source)
+	w, err := v.workerWithSnapshot(ctx, namespace, source, allKeys)
 	if err != nil {
 		return Verified{}, artifact.Facts{}, err
 	}

@@ -103,9 +103,11 @@ func (q *Queue) Workspace(ctx context.Context, need int64) (*scratch.Workspace, 
 }
 
 // usesLocalScratch reports whether an idle entry takes up scratch space in the controller. Open keys always do.
-func usesLocalScratch(_ idleKey, entry *idleEntry) bool {
-	w, isWorker := entry.value.(*Worker)
-	return !isWorker || w.InController()
+func usesLocalScratch(key idleKey, entry *idleEntry) bool {
+	if w, isWorker := entry.value.(*Worker); isWorker {
+		return w.InController()
+	}
+	return key.kind == idleKeys
 }
 
 // preemptLocalTasks cancels the background tasks in the controller, and keeps them from starting again for a while.

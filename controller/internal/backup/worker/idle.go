@@ -22,6 +22,7 @@ type idleKind int
 const (
 	idleWorker idleKind = iota
 	idleKeys
+	idleExcerpt
 )
 
 type idleKey struct {
@@ -31,8 +32,10 @@ type idleKey struct {
 
 // idleEntry is what a restore keeps between two steps, so that it need not download its snapshot again.
 type idleEntry struct {
-	value  io.Closer // a *Worker, or the open keys of a snapshot
+	value  io.Closer // a *Worker, the open keys of a snapshot, or the excerpt of a change log
 	timers []*time.Timer
+	// heir, if set, takes the place of the restore in the entry's key once the restore has ended.
+	heir types.UID
 }
 
 // idleFilter selects entries of Queue.idle.
@@ -61,10 +64,11 @@ func (q *Queue) Keep(ctx context.Context, w *Worker) {
 func (q *Queue) KeepKeys(ctx context.Context, keys io.Closer) { q.keepIdle(ctx, idleKeys, keys) }
 
 // TakeKeys returns the keys that the restore passed to KeepKeys, or nil if the Queue does not have them.
-func (q *Queue) TakeKeys(ctx context.Context) io.Closer { return q.takeIdle(ctx, idleKeys) }
+func (q *Queue) TakeKeys(ctx context.Context) io.Closer { return q.takeIdleOrInherited(ctx, idleKeys) }
 
-// Forget closes everything that a restore has kept.
+// Forget closes everything that a restore has kept, except what a dry run leaves to its undelete.
 func (q *Queue) Forget(job types.UID) {
+	q.handOver(job)
 	q.closeIdle(func(key idleKey, _ *idleEntry) bool { return key.restore == job })
 }
 
@@ -81,7 +85,7 @@ func (q *Queue) keepIdle(ctx context.Context, kind idleKind, value io.Closer) {
 	}
 
 	key := idleKey{restore: job, kind: kind}
-	entry := &idleEntry{value: value}
+	entry := &idleEntry{value: value, heir: heirOf(ctx, value)}
 
 	q.mu.Lock()
 	defer q.mu.Unlock()

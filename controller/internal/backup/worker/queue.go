@@ -7,6 +7,8 @@
 // which workers are shared fairly, usually a tenant's namespace.
 //
 //   - queue.go and pool.go decide who gets a worker, and which kind. idle.go keeps a restore's worker between steps.
+//   - excerpt.go keeps what a restore has read of a change log. handover.go lets an undelete reuse its dry run's reads.
+//   - progress.go reports how much a long download has read.
 //   - capacity.go puts restores first when nodes or scratch space are short.
 //   - fallback.go moves a task to the controller if its Job does not start.
 //   - probe.go checks that a worker would start, and checkstore.go that it reaches the object store.
@@ -24,6 +26,7 @@ import (
 	"errors"
 	"sync"
 
+	"golang.org/x/sync/semaphore"
 	"k8s.io/apimachinery/pkg/util/cache"
 )
 
@@ -71,6 +74,8 @@ type Queue struct {
 	// preemptedInVain has the namespaces whose restores have recently preempted the background Jobs, and have not got
 	// a worker since.
 	preemptedInVain *cache.Expiring
+	// excerptMemory counts the bytes of all excerpts of change logs.
+	excerptMemory *semaphore.Weighted
 
 	mu     sync.Mutex
 	idle   map[idleKey]*idleEntry
@@ -89,6 +94,7 @@ func NewQueue(o Options) *Queue {
 		reading:         pool{name: "reading", capacity: smallSlots},
 		longReading:     pool{name: "long-reading", capacity: smallSlots / 2},
 		preemptedInVain: cache.NewExpiring(),
+		excerptMemory:   semaphore.NewWeighted(maxAllExcerptsBytes),
 		idle:            map[idleKey]*idleEntry{},
 		probes:          map[string]*probe{},
 	}

@@ -88,10 +88,11 @@ func (c *Copy) parseIdentities() ([]age.Identity, error) {
 
 // ChangeLog opens the change logs that are stored beside the object.
 func (o Object) ChangeLog() (changelog.Archive, error) {
-	bucket, err := o.Bucket.Open()
+	client, err := o.Bucket.Open()
 	if err != nil {
 		return nil, err
 	}
+	bucket := meteredStore{Store: client, meter: newMeter(unknownTotal)}
 	if o.Copy == nil {
 		return changelog.Beside(bucket, o.Key), nil
 	}
@@ -114,6 +115,8 @@ type Log struct {
 	// Head is the end of the log as its writer has recorded it, or nil.
 	Head   *changelog.Head
 	Target changelog.Target
+	// Excerpt has the segments that the controller has read already. It may be nil.
+	Excerpt *changelog.Excerpt
 }
 
 // Revisions returns a function that reads the revisions from the base to the target.
@@ -123,7 +126,14 @@ func (l Log) Revisions(ctx context.Context) overlay.Log {
 		if err != nil {
 			return changelog.Point{}, err
 		}
-		log := changelog.Log{Archive: archive, Keys: l.Keys, Namespace: l.Namespace, Base: l.Base, Head: l.Head}
+		log := changelog.Log{
+			Archive:   archive,
+			Keys:      l.Keys,
+			Namespace: l.Namespace,
+			Base:      l.Base,
+			Head:      l.Head,
+			Excerpt:   l.Excerpt,
+		}
 		return log.Read(ctx, l.Target, each)
 	}
 }

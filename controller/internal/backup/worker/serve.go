@@ -33,6 +33,8 @@ type Task interface {
 type response struct {
 	Result Result
 	Err    *remoteError
+	// Progress is set if the task still runs, and another response follows.
+	Progress string
 }
 
 // session is the state of a worker between its tasks.
@@ -92,6 +94,12 @@ func (s *session) serve(ctx context.Context, conn io.ReadWriter) error {
 	go func() { end(receiveTasks(conn, tasks)) }()
 
 	responses := gob.NewEncoder(conn)
+	respond := func(answer response) {
+		if err := responses.Encode(answer); err != nil {
+			end(err)
+		}
+	}
+	ctx = OnProgress(ctx, func(progress string) { respond(response{Progress: progress}) })
 	for {
 		select {
 		case task := <-tasks:
@@ -100,9 +108,7 @@ func (s *session) serve(ctx context.Context, conn io.ReadWriter) error {
 				// The result of a cancelled task says nothing about the snapshot, so it is not sent.
 				continue
 			}
-			if err := responses.Encode(answer); err != nil {
-				end(err)
-			}
+			respond(answer)
 		case <-ctx.Done():
 			cause := context.Cause(ctx)
 			if errors.Is(cause, io.EOF) {

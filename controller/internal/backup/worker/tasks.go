@@ -92,15 +92,20 @@ func (t Download) run(ctx context.Context, s *session, _ *Result) error {
 		s.snapshotName = mirrorCopy.Name.String()
 	}
 
+	from = meteredReader{Reader: from, meter: newMeter(t.Object.SizeBytes)}
 	s.snapshot, err = artifact.Fetch(ctx, from, s.snapshotName, t.Object.expectedSums(), s.space)
 	return err
 }
 
 // ApplyLog replaces the snapshot with the state at the log's target. If the task fails, the snapshot is unchanged.
-type ApplyLog struct{ Log Log }
+type ApplyLog struct {
+	Log Log
+	// Prefix, if set, drops all other keys.
+	Prefix string
+}
 
 func (t ApplyLog) run(ctx context.Context, s *session, _ *Result) error {
-	atTarget, _, err := overlay.Apply(ctx, s.snapshot, t.Log.Revisions(ctx), s.space)
+	atTarget, _, err := overlay.ApplyBelow(ctx, t.Prefix, s.snapshot, t.Log.Revisions(ctx), s.space)
 	if err != nil {
 		return err
 	}

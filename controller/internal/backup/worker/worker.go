@@ -82,7 +82,7 @@ func (w *Worker) exchange(ctx context.Context, task Task) (response, error) {
 	w.responseLimit.N = maxResponseBytes
 	err := w.requests.Encode(&task)
 	if err == nil {
-		err = w.responses.Decode(&answer)
+		answer, err = w.awaitResponse(ctx)
 	}
 
 	if cancelled := !stopWatching(); cancelled {
@@ -96,6 +96,20 @@ func (w *Worker) exchange(ctx context.Context, task Task) (response, error) {
 		return response{}, fmt.Errorf("the connection to the worker broke: %v", err) //nolint:errorlint // see above
 	}
 	return answer, nil
+}
+
+// awaitResponse passes on the progress of the running task, and returns its last response.
+func (w *Worker) awaitResponse(ctx context.Context) (response, error) {
+	for {
+		var answer response
+		if err := w.responses.Decode(&answer); err != nil {
+			return response{}, err
+		}
+		if answer.Progress == "" {
+			return answer, nil
+		}
+		reportProgress(ctx, answer.Progress)
+	}
 }
 
 // Yield gives up the slot of a worker in the controller, so that other tasks can start. From then on the worker may

@@ -22,7 +22,8 @@ type fakeLogOfDeletion struct{}
 
 // Resolve implements ChangeLogs.
 func (fakeLogOfDeletion) Resolve(
-	_ context.Context, _ string, _ location.Source, _ changelog.Target, _ verifier.Heads, each func(changelog.Revision) error,
+	_ context.Context, _ string, _ location.Source, _ string, _ changelog.Target, _ verifier.Heads,
+	each func(changelog.Revision) error,
 ) (location.LogPoint, error) {
 	point := location.LogPoint{Point: changelog.Point{LogID: "a", Revision: 20, Time: now.Add(time.Minute)}}
 	if each == nil {

@@ -83,7 +83,7 @@ var backgroundReasons = []string{
 	backupsv1alpha1.ReasonReadingChangeLog,
 }
 
-// backgroundNote says that a background step is queued, or why its previous attempt failed.
+// backgroundNote says that a background step is queued, how far it has come, or why its previous attempt failed.
 func (r *Reconciler) backgroundNote(rc *steps.Context, d steps.Decision) string {
 	if !slices.Contains(backgroundReasons, d.Reason) {
 		return ""
@@ -91,10 +91,15 @@ func (r *Reconciler) backgroundNote(rc *steps.Context, d steps.Decision) string 
 	if queued, _ := r.Background.Waiting(rc.Job.UID); queued {
 		return "; waiting for a worker, which other restores use. This wait does not count against the deadline"
 	}
-	if failure := r.Background.LastFailure(rc.Job.UID); failure != nil {
-		return fmt.Sprintf("; the last attempt failed: %v", failure)
+
+	note := ""
+	if progress := r.Background.Progress(rc.Job.UID); progress != "" {
+		note = "; " + progress
 	}
-	return ""
+	if failure := r.Background.LastFailure(rc.Job.UID); failure != nil {
+		note += fmt.Sprintf("; the last attempt failed: %v", failure)
+	}
+	return note
 }
 
 // completedAt returns when the job ended. That is now, unless the job had ended before and its status was reset. It

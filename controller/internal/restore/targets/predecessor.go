@@ -84,7 +84,7 @@ func (r Resolver) timeBeforePredecessorDeletion(
 		before = earliest.Add(-time.Millisecond)
 		return nil
 	}
-	_, err := r.ChangeLogs.Resolve(ctx, r.Checkpoint.Job.Namespace, source, end, r.headOf, noteDeletion)
+	_, err := r.readLog(ctx, source, end, noteDeletion)
 	if err != nil {
 		return time.Time{}, err
 	}

@@ -49,7 +49,7 @@ type fakeChangeLogs func() (location.LogPoint, error)
 
 // Resolve implements ChangeLogs.
 func (f fakeChangeLogs) Resolve(
-	context.Context, string, location.Source, changelog.Target, verifier.Heads, func(changelog.Revision) error,
+	context.Context, string, location.Source, string, changelog.Target, verifier.Heads, func(changelog.Revision) error,
 ) (location.LogPoint, error) {
 	return f()
 }

@@ -1,6 +1,7 @@
 package targets
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -90,8 +91,15 @@ func (r Resolver) findPoint(ctx context.Context) (location.LogPoint, error) {
 // pointOf verifies the change log of the restored Backup up to a target, and returns the target's point in that log.
 func (r Resolver) pointOf(ctx context.Context, target changelog.Target) (location.LogPoint, error) {
 	var noRevisionCallback func(changelog.Revision) error
-	namespace := r.Checkpoint.Job.Namespace
-	return r.ChangeLogs.Resolve(ctx, namespace, r.Checkpoint.Source, target, r.headOf, noRevisionCallback)
+	return r.readLog(ctx, r.Checkpoint.Source, target, noRevisionCallback)
+}
+
+// readLog verifies a change log up to a target, and calls each with the changes of the keys that are restored.
+func (r Resolver) readLog(
+	ctx context.Context, source location.Source, target changelog.Target, each func(changelog.Revision) error,
+) (location.LogPoint, error) {
+	prefix := cmp.Or(r.Checkpoint.FromPrefix, r.Checkpoint.Prefix) // The method Replace has neither.
+	return r.ChangeLogs.Resolve(ctx, r.Checkpoint.Job.Namespace, source, prefix, target, r.headOf, each)
 }
 
 // headOf returns the head of a change log, which records how far the log has been written. It returns nil if this

@@ -38,8 +38,8 @@ type Clients struct {
 // ChangeLogs reads the change log of a Backup.
 type ChangeLogs interface {
 	// Resolve verifies the log up to a target, and returns the point that the target stands for. If each is not nil,
-	// Resolve calls it for the revisions that it reads.
-	Resolve(ctx context.Context, namespace string, source location.Source, target changelog.Target,
+	// Resolve calls it for the revisions that it reads. They may lack the events of keys outside the prefix.
+	Resolve(ctx context.Context, namespace string, source location.Source, prefix string, target changelog.Target,
 		heads verifier.Heads, each func(changelog.Revision) error) (location.LogPoint, error)
 }
 

@@ -242,7 +242,7 @@ func (s *deletionSearch) candidatesIn(ctx context.Context, p period, source loca
 	}
 
 	history := s.object.History(p.start)
-	end, err := s.ChangeLogs.Resolve(ctx, s.Checkpoint.Job.Namespace, source, p.end, s.headOf, history.Add)
+	end, err := s.readLog(ctx, source, p.end, history.Add)
 	if isUnusableLog(err) {
 		s.unreadLogWarning = fmt.Sprintf("the change log of Backup %q was not searched", p.backup.Name)
 		// The cause may describe the store. A tenant that restores its own Kubernetes application must not see that.

@@ -55,6 +55,6 @@ func (s *deletionSearch) readHistory(ctx context.Context, p period) (*undelete.H
 	}
 
 	history := s.object.History(p.start)
-	_, err = s.ChangeLogs.Resolve(ctx, s.Checkpoint.Job.Namespace, source, p.end, s.headOf, history.Add)
+	_, err = s.readLog(ctx, source, p.end, history.Add)
 	return history, source, err
 }

@@ -50,6 +50,8 @@ type task[R any] struct {
 	since   time.Time
 	timer   *time.Timer
 	waiting bool
+	// progress is the last text that SetProgress got.
+	progress string
 	// apply and err are read after done is closed.
 	apply func(R)
 	err   error
@@ -245,4 +247,24 @@ func (b *Background[R]) MarkRecorded(job types.UID, part time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.waited[job] -= part
+}
+
+// SetProgress records how far the job's step has come, and enqueues the job to update its status.
+func (b *Background[R]) SetProgress(job client.Object, progress string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if t := b.tasks[job.GetUID()]; t != nil {
+		t.progress = progress
+		b.Enqueue(job)
+	}
+}
+
+// Progress returns how far the job's step has come, or "".
+func (b *Background[R]) Progress(job types.UID) string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if t := b.tasks[job]; t != nil {
+		return t.progress
+	}
+	return ""
 }

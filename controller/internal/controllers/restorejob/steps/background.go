@@ -126,11 +126,17 @@ func (rc *Context) RunInBackground(
 		return err
 	}
 
-	ctx = worker.ForRestore(ctx, rc.Job.UID)
+	job := rc.Job.DeepCopy()
+	ctx = worker.ForRestore(ctx, job.UID)
+	ctx = worker.OnProgress(ctx, func(progress string) { rc.Background.SetProgress(job, progress) })
+	// With fromPrefix, a restore renames the open keys, so they suit no other restore.
+	if rc.Checkpoint.Undeletes() && rc.Checkpoint.FromPrefix == "" {
+		ctx = worker.ForUndelete(ctx, job.Namespace, rc.Checkpoint.DryRun)
+	}
 	if rc.clientsAreWaiting() {
 		ctx = worker.DuringDowntime(ctx)
 	}
-	apply, err := rc.Background.Advance(ctx, rc.Job.DeepCopy(), string(step), limit, recordingFallback(work))
+	apply, err := rc.Background.Advance(ctx, job, string(step), limit, recordingFallback(work))
 	if err != nil {
 		return err
 	}
