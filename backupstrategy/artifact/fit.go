@@ -87,6 +87,13 @@ func fitVersion(snapshot string, t Target) error {
 			snapshot, t.Version, snapshot)
 	case t.AllowMinor:
 		return nil
+	case !slices.Contains(t.OperatorMinors, snapshot):
+		risk := ""
+		if isDowngrade {
+			risk = ", although an older etcd may not understand newer data"
+		}
+		return versionUnsupported("the snapshot is from etcd %s and spec.version is %s: "+
+			"choose a Backup of %s, or set spec.options.allowOtherMinor to true%s", snapshot, t.Version, target, risk)
 	case isDowngrade:
 		return versionUnsupported("the snapshot is from etcd %s and spec.version is %s: "+
 			"an older etcd may not understand newer data; "+

@@ -36,6 +36,15 @@ func TestBumpExceedsEveryKnownRevision(t *testing.T) {
 	}
 }
 
+func TestFitAdvisesOnlyAVersionThatTheOperatorRestores(t *testing.T) {
+	snapshot := database.Facts{ClusterVersion: "3.5.0"}
+	target := Target{Version: "3.6.11", OperatorMinors: []string{"3.6"}}
+	require.ErrorContains(t, Fit(snapshot, 1, target), ": choose a Backup of 3.6, or set spec.options.allowOtherMinor")
+
+	target.OperatorMinors = []string{"3.5", "3.6"}
+	require.ErrorContains(t, Fit(snapshot, 1, target), "restore onto 3.5 and upgrade afterwards")
+}
+
 func TestFit(t *testing.T) {
 	snapshot := database.Facts{ClusterVersion: "3.6.0", StorageVersion: "3.6.0", InUseBytes: 500 << 20}
 	target := Target{Version: "3.6.11", QuotaBytes: 1 << 30, VolumeBytes: 4 << 30, OperatorMinors: []string{"3.6"}}
