@@ -13,6 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/recovery"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 )
 
@@ -102,9 +103,22 @@ func (rc *reconcileContext) checkStored(ctx context.Context) error {
 	// A mirror copies only a verified Backup, and a change log needs the snapshot's revision.
 	neededByOthers := awaitsCopy(rc.backup) || candidate
 	if rc.policy.Wants(backupsv1alpha1.ProofVerified) || neededByOthers {
-		rc.schedule(rc.Now())
+		rc.schedule(rc.Now().Add(firstReadDelay(rc.backup)))
 	}
 	return nil
+}
+
+// safetyDelay postpones the first read of a large safety snapshot. Its restore is still running, and a second worker
+// would compete with it for the store and the nodes.
+const safetyDelay = 2 * time.Minute
+
+func firstReadDelay(b *backupsv1alpha1.Backup) time.Duration {
+	takenByRestore := b.Labels[backupsv1alpha1.LabelRestoreJobName] != ""
+	large := b.Status.Artifact != nil && b.Status.Artifact.SizeBytes > worker.DefaultSmallBytes
+	if takenByRestore && large {
+		return safetyDelay
+	}
+	return 0
 }
 
 // isBaseCandidate reports whether the Backup may become the base of a change log, and is not a base already. A base is
