@@ -100,6 +100,17 @@ func (v *Verifier) LogDirectory(
 	return changelog.Beside(bucket, source.Key), nil
 }
 
+// LogArchive opens the change logs beside a snapshot in the primary store, for reading.
+func (v *Verifier) LogArchive(
+	ctx context.Context, namespace string, source location.Source,
+) (changelog.Archive, error) {
+	object, err := v.primaryObject(ctx, namespace, source)
+	if err != nil {
+		return nil, err
+	}
+	return object.ChangeLog()
+}
+
 // storedLog is the change log of a base in one store.
 type storedLog struct {
 	changelog.Log
