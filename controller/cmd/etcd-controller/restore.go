@@ -29,6 +29,7 @@ func (w *wiring) restoreTools() restorejob.Tools {
 		Sources:            w.sources,
 		Artifacts:          w.verifier,
 		ChangeLogs:         w.verifier,
+		StartWorker:        w.verifier.Workers.StartEarly,
 		Background:         background,
 		Dialer:             w.dialer,
 		KeySync:            &keysync.Runner{Opener: w.verifier, DialKeySpace: w.dialer.DialKeySpace},

@@ -14,9 +14,19 @@ import (
 // start, the task gets a worker in the controller instead, provided that it fits into the controller's scratch space.
 // Such workers run one at a time. A background task passes the function that preempts it, and a restore passes nil.
 func (q *Queue) startAnywhere(ctx context.Context, owner string, needs Needs, preempt func()) (*Worker, error) {
-	w, launchErr := q.startWorker(ctx, q.poolFor(needs), owner, needs, preempt)
+	w, err := q.startWorker(ctx, q.poolFor(needs), owner, needs, preempt)
+	if err != nil {
+		return q.fallBack(ctx, owner, needs, preempt, err)
+	}
+	return w, nil
+}
+
+// fallBack starts a worker in the controller if launchErr says that a Job did not start. It returns any other error.
+func (q *Queue) fallBack(
+	ctx context.Context, owner string, needs Needs, preempt func(), launchErr error,
+) (*Worker, error) {
 	if fault.ReasonOf(launchErr, "") != backupsv1alpha1.ReasonWorkerUnavailable {
-		return w, launchErr
+		return nil, launchErr
 	}
 	need := needs.allScratchBytes()
 	if isDuringDowntime(ctx) {

@@ -23,6 +23,7 @@ const (
 	idleWorker idleKind = iota
 	idleKeys
 	idleExcerpt
+	idleStart
 )
 
 type idleKey struct {
@@ -32,7 +33,7 @@ type idleKey struct {
 
 // idleEntry is what a restore keeps between two steps, so that it need not download its snapshot again.
 type idleEntry struct {
-	value  io.Closer // a *Worker, the open keys of a snapshot, or the excerpt of a change log
+	value  io.Closer // a *Worker, an *earlyStart, the open keys of a snapshot, or the excerpt of a change log
 	timers []*time.Timer
 	// heir, if set, takes the place of the restore in the entry's key once the restore has ended.
 	heir types.UID
@@ -69,6 +70,8 @@ func (q *Queue) TakeKeys(ctx context.Context) io.Closer { return q.takeIdleOrInh
 // Forget closes everything that a restore has kept, except what a dry run leaves to its undelete.
 func (q *Queue) Forget(job types.UID) {
 	q.handOver(job)
+	// An early start ends first, because it may still add an idle worker.
+	q.closeIdle(func(key idleKey, _ *idleEntry) bool { return key == idleKey{restore: job, kind: idleStart} })
 	q.closeIdle(func(key idleKey, _ *idleEntry) bool { return key.restore == job })
 }
 

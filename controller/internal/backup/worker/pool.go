@@ -61,6 +61,18 @@ func (p *pool) acquire(ctx context.Context, owner string, preempt func()) (*slot
 	return s, nil
 }
 
+// acquireIfFree returns a slot for a restore, or nil if the restore would have to wait or to preempt a holder.
+func (p *pool) acquireIfFree(owner string) *slot {
+	var free *slot
+	p.update(func() {
+		if len(p.running) < p.capacity && p.heldByOwner()[owner] < p.ownerShare() {
+			free = &slot{pool: p, owner: owner, forRestore: true}
+			p.running = append(p.running, free)
+		}
+	})
+	return free
+}
+
 // withRestoreSlot waits for a slot with the priority of a restore, and holds the slot while do runs.
 func (p *pool) withRestoreSlot(ctx context.Context, owner string, do func(*slot) error) error {
 	s, err := p.acquire(ctx, owner, notPreemptible)
@@ -221,17 +233,22 @@ func (p *pool) nextRestore() *slot {
 
 // nextBackgroundTask returns the first waiting background task whose owner is below its share.
 func (p *pool) nextBackgroundTask() *slot {
-	heldByOwner := map[string]int{}
-	for _, s := range p.running {
-		heldByOwner[s.owner]++
-	}
-
+	heldByOwner := p.heldByOwner()
 	for _, s := range p.waiting {
 		if !s.forRestore && heldByOwner[s.owner] < p.ownerShare() {
 			return s
 		}
 	}
 	return nil
+}
+
+// heldByOwner counts the slots of each owner.
+func (p *pool) heldByOwner() map[string]int {
+	held := map[string]int{}
+	for _, s := range p.running {
+		held[s.owner]++
+	}
+	return held
 }
 
 // ownerShare returns how many slots one owner may hold.

@@ -9,6 +9,7 @@
 //   - queue.go and pool.go decide who gets a worker, and which kind. idle.go keeps a restore's worker between steps.
 //   - excerpt.go keeps what a restore has read of a change log. handover.go lets an undelete reuse its dry run's reads.
 //   - progress.go reports how much a long download has read.
+//   - early.go starts the Job of a restore while that restore is busy with its change log.
 //   - capacity.go puts restores first when nodes or scratch space are short.
 //   - fallback.go moves a task to the controller if its Job does not start.
 //   - probe.go checks that a worker would start, and checkstore.go that it reaches the object store.
@@ -137,6 +138,11 @@ func isDuringDowntime(ctx context.Context) bool { return ctx.Value(downtimeKey{}
 // Acquire returns a worker for a restore. It reuses the worker that the restore has kept if that worker meets the
 // needs, and otherwise starts a new worker.
 func (q *Queue) Acquire(ctx context.Context, needs Needs) (*Worker, error) {
+	// An early start preempts nothing, so a start that lacked capacity is repeated below.
+	if err := q.awaitEarlyStart(ctx, needs); err != nil && !lacksCapacity(err) {
+		return q.fallBack(ctx, needs.Namespace, needs, notPreemptible, err)
+	}
+
 	if kept, ok := q.takeIdle(ctx, idleWorker).(*Worker); ok {
 		if q.canReuse(kept, needs) {
 			kept.slot.setPreempt(notPreemptible)
@@ -160,8 +166,13 @@ func (q *Queue) canReuse(kept *Worker, needs Needs) bool {
 		}
 	}
 
+	return hasSpaceFor(kept.needs, needs)
+}
+
+// hasSpaceFor reports whether a worker that was sized for other needs has enough scratch space.
+func hasSpaceFor(sizedFor, needs Needs) bool {
 	// A Job's volume is larger than requested, so a slightly higher need still fits.
-	requested := kept.needs.allScratchBytes()
+	requested := sizedFor.allScratchBytes()
 	tolerance := requested / 16
 	return needs.allScratchBytes() <= requested+tolerance
 }

@@ -127,12 +127,8 @@ func (rc *Context) RunInBackground(
 	}
 
 	job := rc.Job.DeepCopy()
-	ctx = worker.ForRestore(ctx, job.UID)
+	ctx = rc.workerContext(ctx)
 	ctx = worker.OnProgress(ctx, func(progress string) { rc.Background.SetProgress(job, progress) })
-	// With fromPrefix, a restore renames the open keys, so they suit no other restore.
-	if rc.Checkpoint.Undeletes() && rc.Checkpoint.FromPrefix == "" {
-		ctx = worker.ForUndelete(ctx, job.Namespace, rc.Checkpoint.DryRun)
-	}
 	if rc.clientsAreWaiting() {
 		ctx = worker.DuringDowntime(ctx)
 	}
@@ -147,6 +143,24 @@ func (rc *Context) RunInBackground(
 	apply(rc.Checkpoint)
 	rc.Checkpoint.Attempt = checkpoint.Attempt{}
 	return rc.SaveCheckpoint(ctx)
+}
+
+// workerContext tells the workers' queue which restore is asking.
+func (rc *Context) workerContext(ctx context.Context) context.Context {
+	// With fromPrefix, a restore renames the open keys, so they suit no other restore.
+	if rc.Checkpoint.Undeletes() && rc.Checkpoint.FromPrefix == "" {
+		ctx = worker.ForUndelete(ctx, rc.Job.Namespace, rc.Checkpoint.DryRun)
+	}
+	return worker.ForRestore(ctx, rc.Job.UID)
+}
+
+// startWorkerEarly lets the worker for the Backup's snapshot start while the change log is flushed and read.
+func (rc *Context) startWorkerEarly(ctx context.Context) {
+	if rc.StartWorker == nil {
+		return
+	}
+	needs := verifier.RestoreNeeds(rc.Job.Namespace, rc.Checkpoint.Source.SizeBytes)
+	rc.StartWorker(rc.workerContext(ctx), needs)
 }
 
 // clientsAreWaiting reports whether a delay of the restore may prolong the downtime of etcd's clients.

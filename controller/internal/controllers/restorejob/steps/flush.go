@@ -137,6 +137,7 @@ func requestFlush(ctx context.Context, rc *Context) error {
 	if err != nil {
 		return err
 	}
+	rc.startWorkerEarly(ctx)
 	through := neededThrough(target, targets.BeganBy(rc.Checkpoint))
 	return logstate.RequestFlush(ctx, rc.Client, rc.ChangeLog, through)
 }

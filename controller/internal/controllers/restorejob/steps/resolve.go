@@ -93,6 +93,10 @@ func resolveTarget(ctx context.Context, rc *Context) error {
 		return err
 	}
 
+	if isFirstAttempt := rc.Checkpoint.Attempt.Step != string(stepResolve); isFirstAttempt {
+		rc.startWorkerEarly(ctx)
+	}
+
 	r := targets.Resolver{
 		Clients:    rc.targetClients(),
 		Checkpoint: *rc.Checkpoint,

@@ -11,6 +11,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/storeca"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
@@ -58,6 +59,8 @@ type Tools struct {
 	// Artifacts verifies and stages snapshots.
 	Artifacts  staging.Artifacts
 	ChangeLogs targets.ChangeLogs
+	// StartWorker, if set, starts the worker that a later step will need, and returns at once.
+	StartWorker func(context.Context, worker.Needs)
 	// Background runs the long steps outside the reconciles.
 	Background *statemachine.Background[*checkpoint.Checkpoint]
 	Dialer     etcd.Dialer
