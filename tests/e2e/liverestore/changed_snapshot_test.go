@@ -22,10 +22,10 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-func TestASnapshotThatChangesAfterTheDryRunIsRefused(t *testing.T) {
-	stage.Parallel(t, platform)
+func TestASnapshotThatChangesAfterTheDryRunIsNotRestored(t *testing.T) {
 	const undelete, replace = "undelete cm/lost", "restore b --method Replace"
 	ctx := t.Context()
+	controller := stage.Controller(t, platform)
 	tenant := stage.Tenant(t, platform, "changed-snapshot", time.Hour, harness.Quick(1))
 	p := startControlPlane(t, "changeda", tenant.Namespace)
 	configMaps := p.client.CoreV1().ConfigMaps("default")
@@ -61,12 +61,19 @@ func TestASnapshotThatChangesAfterTheDryRunIsRefused(t *testing.T) {
 		}
 	}
 
-	t.Log("an object that is uploaded again with the same content is restored")
-	_, err = plugin(undelete, func() { store(original) })
-	require.NoError(t, err)
-	back, err := configMaps.Get(ctx, "lost", metav1.GetOptions{})
-	require.NoError(t, err)
-	require.Equal(t, "original-value", back.Data["v"])
+	t.Log("with worker Jobs, an undelete writes the keys that its dry run has verified")
+	controller.Stop(time.Minute)
+	stage.Controller(t, platform, harness.AllInJobs)
+	for _, changed := range [][]byte{damaged, replaced} {
+		_, err = plugin(undelete, func() { store(changed) })
+		require.NoError(t, err)
+		back, err := configMaps.Get(ctx, "lost", metav1.GetOptions{})
+		require.NoError(t, err)
+		require.Equal(t, "original-value", back.Data["v"])
+
+		require.NoError(t, configMaps.Delete(ctx, "lost", metav1.DeleteOptions{}))
+		store(original)
+	}
 }
 
 // withValidTrailer corrects the sha256 at the end of a snapshot, so that etcd itself would accept it.
