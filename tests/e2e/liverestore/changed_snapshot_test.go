@@ -74,6 +74,11 @@ func TestASnapshotThatChangesAfterTheDryRunIsNotRestored(t *testing.T) {
 		require.NoError(t, configMaps.Delete(ctx, "lost", metav1.DeleteOptions{}))
 		store(original)
 	}
+
+	t.Log("but it stops no control plane unless the store has the snapshot")
+	output, err := plugin(undelete+" --pause-control-plane", func() { store(damaged) })
+	require.Error(t, err)
+	require.Contains(t, output, backupsv1alpha1.ReasonArtifactChecksumMismatch)
 }
 
 // withValidTrailer corrects the sha256 at the end of a snapshot, so that etcd itself would accept it.

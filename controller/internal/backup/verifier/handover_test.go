@@ -14,11 +14,13 @@ import (
 func TestOnlyTheNextUndeleteOfATenantReusesItsDryRun(t *testing.T) {
 	// The namespace is empty for a restore that is no undelete.
 	type job struct {
-		namespace, prefix string
-		dryRun            bool
+		namespace, prefix  string
+		dryRun, fromMirror bool
 	}
 	dryRun := job{namespace: "tenant", prefix: "/tenant/", dryRun: true}
 	undelete := job{namespace: "tenant", prefix: "/tenant/"}
+	fromMirror := dryRun
+	fromMirror.fromMirror = true
 	cases := map[string]struct {
 		jobs            []job
 		withoutChecksum bool
@@ -30,6 +32,7 @@ func TestOnlyTheNextUndeleteOfATenantReusesItsDryRun(t *testing.T) {
 		"another tenant":    {jobs: []job{dryRun, {namespace: "other", prefix: "/tenant/"}}, downloads: 2},
 		"another prefix":    {jobs: []job{dryRun, {namespace: "tenant", prefix: "/"}}, downloads: 2},
 		"another restore":   {jobs: []job{dryRun, {prefix: "/tenant/"}}, downloads: 2},
+		"after a fallback":  {jobs: []job{fromMirror, undelete}, downloads: 2},
 		"no checksum":       {jobs: []job{dryRun, undelete}, withoutChecksum: true, downloads: 2},
 	}
 
@@ -47,6 +50,9 @@ func TestOnlyTheNextUndeleteOfATenantReusesItsDryRun(t *testing.T) {
 				ctx := worker.ForRestore(t.Context(), uid)
 				if j.namespace != "" {
 					ctx = worker.ForUndelete(ctx, j.namespace, j.dryRun)
+				}
+				if j.fromMirror {
+					worker.LeaveNothing(ctx)
 				}
 				opened, err := f.Open(ctx, "tenant", f.source, j.prefix)
 				require.NoError(t, err)

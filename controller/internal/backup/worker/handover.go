@@ -3,6 +3,7 @@ package worker
 import (
 	"context"
 	"io"
+	"sync/atomic"
 
 	"k8s.io/apimachinery/pkg/types"
 )
@@ -24,19 +25,30 @@ type undeleteKey struct{}
 type undelete struct {
 	heir   types.UID
 	dryRun bool
+	// withheld is set by LeaveNothing.
+	withheld *atomic.Bool
 }
 
 // ForUndelete marks the restore of a context as an undelete in a namespace, or as the dry run of one.
 func ForUndelete(ctx context.Context, namespace string, dryRun bool) context.Context {
 	heir := types.UID("undelete/" + namespace) // No real UID has a slash.
-	return context.WithValue(ctx, undeleteKey{}, undelete{heir: heir, dryRun: dryRun})
+	return context.WithValue(ctx, undeleteKey{}, undelete{heir: heir, dryRun: dryRun, withheld: &atomic.Bool{}})
+}
+
+// LeaveNothing keeps an undelete from inheriting what is kept with this context from now on.
+func LeaveNothing(ctx context.Context) {
+	if restore, isUndelete := ctx.Value(undeleteKey{}).(undelete); isUndelete {
+		restore.withheld.Store(true)
+	}
 }
 
 // heirOf returns idleEntry.heir for a value that the restore of the context keeps.
 func heirOf(ctx context.Context, value io.Closer) types.UID {
 	restore, _ := ctx.Value(undeleteKey{}).(undelete)
-	inheritable, ok := value.(Inheritable)
-	if restore.dryRun && ok && inheritable.CanBeInherited() {
+	if !restore.dryRun || restore.withheld.Load() {
+		return ""
+	}
+	if inheritable, ok := value.(Inheritable); ok && inheritable.CanBeInherited() {
 		return restore.heir
 	}
 	return ""

@@ -147,11 +147,23 @@ func (rc *Context) RunInBackground(
 
 // workerContext tells the workers' queue which restore is asking.
 func (rc *Context) workerContext(ctx context.Context) context.Context {
-	// With fromPrefix, a restore renames the open keys, so they suit no other restore.
-	if rc.Checkpoint.Undeletes() && rc.Checkpoint.FromPrefix == "" {
+	if sharesReads(rc.Checkpoint) {
 		ctx = worker.ForUndelete(ctx, rc.Job.Namespace, rc.Checkpoint.DryRun)
 	}
 	return worker.ForRestore(ctx, rc.Job.UID)
+}
+
+// sharesReads reports whether a restore may reuse the reads of a dry run, or as a dry run may leave its own.
+func sharesReads(cp *checkpoint.Checkpoint) bool {
+	switch {
+	case cp.ScalesDown():
+		return false // If the controller restarts, only the store can end the downtime.
+	case cp.FromPrefix != "":
+		return false // The open keys are renamed.
+	case cp.MirrorNote() != "":
+		return false // The next job has to notice and report that too.
+	}
+	return cp.Undeletes()
 }
 
 // startWorkerEarly lets the worker for the Backup's snapshot start while the change log is flushed and read.
@@ -233,8 +245,14 @@ func (t *Tools) RecordShutdown(ctx context.Context) error {
 func recordingFallback(work backgroundWork) backgroundWork {
 	return func(ctx context.Context) (checkpointUpdate, error) {
 		var snapshotNote, logNote string
-		ctx = verifier.OnFallback(ctx, func(note string) { snapshotNote = note })
-		ctx = verifier.OnLogFallback(ctx, func(note string) { logNote = note })
+		recordIn := func(recorded *string) func(string) {
+			return func(note string) {
+				*recorded = note
+				worker.LeaveNothing(ctx)
+			}
+		}
+		ctx = verifier.OnFallback(ctx, recordIn(&snapshotNote))
+		ctx = verifier.OnLogFallback(ctx, recordIn(&logNote))
 
 		apply, err := work(ctx)
 		if err != nil {
