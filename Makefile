@@ -129,7 +129,7 @@ test-cluster: ## The main job and the incident matrix on a real cluster (KUBECON
 	@[ "$(origin KUBECONFIG)" = "command line" ] && [ -n "$(KUBECONFIG)" ] || { echo "name the cluster on the command line: make test-cluster KUBECONFIG=…"; exit 1; }
 	@export TEST_CLUSTER_KUBECONFIG='$(abspath $(KUBECONFIG))' $(foreach s,$(CLUSTER_SETTINGS),TEST_CLUSTER_$(s)='$($(s))'); \
 	if [ '$(ROW)' = soak ]; then $(MAKE) soak; else $(GO) test $(LINK) -vet=off -count=1 -timeout 240m -v ./tests/cluster \
-	  -run '$(if $(ROW),$(or $(CLUSTER_TEST_$(ROW)),TestMatrix/^$(ROW)$$/^$(or $(OPERATION),.*)$$),.)' $(if $(ROW),,-skip 'TestPrivateCA|TestWorkersBench'); fi
+	  -run '$(if $(ROW),$(or $(CLUSTER_TEST_$(ROW)),TestMatrix/^$(ROW)$$/^$(or $(OPERATION),.*)$$),.)' $(if $(ROW),,-skip 'TestPrivateCA|TestWorkersBench|TestSpeed'); fi
 
 ##@ Build
 # Shell code that sets $version, and the linker flag that puts it into a program.

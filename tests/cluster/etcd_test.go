@@ -21,6 +21,16 @@ import (
 
 // onMember calls one member with the chart's client certificate.
 func (tn *tenant) onMember(ctx context.Context, member string, call func(*clientv3.Client) error) error {
+	forward := func(ctx context.Context, _ string) (net.Conn, error) {
+		return portforward.Dial(ctx, tn.config, tn.key(member), 2379)
+	}
+	return tn.onMemberThrough(ctx, forward, member, call)
+}
+
+func (tn *tenant) onMemberThrough(
+	ctx context.Context, dial func(context.Context, string) (net.Conn, error), member string,
+	call func(*clientv3.Client) error,
+) error {
 	secret := &corev1.Secret{}
 	if err := tn.Get(ctx, tn.key("etcd-client-tls"), secret); err != nil {
 		return err
@@ -32,12 +42,10 @@ func (tn *tenant) onMember(ctx context.Context, member string, call func(*client
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(secret.Data["ca.crt"])
 	c, err := clientv3.New(clientv3.Config{
-		Endpoints: []string{fmt.Sprintf("https://%s.%s.%s.svc:2379", member, release, tn.namespace)},
-		TLS:       &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12},
-		Logger:    zap.NewNop(),
-		DialOptions: []grpc.DialOption{grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
-			return portforward.Dial(ctx, tn.config, tn.key(member), 2379)
-		})},
+		Endpoints:   []string{fmt.Sprintf("https://%s.%s.%s.svc:2379", member, release, tn.namespace)},
+		TLS:         &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12},
+		Logger:      zap.NewNop(),
+		DialOptions: []grpc.DialOption{grpc.WithContextDialer(dial)},
 	})
 	if err != nil {
 		return err

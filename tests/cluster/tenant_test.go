@@ -173,6 +173,21 @@ func (tn *tenant) remove() {
 	tn.removeAll(&backupsv1alpha1.BackupJob{}, &backupsv1alpha1.BackupJobList{})
 	tn.removeAll(&backupsv1alpha1.RestoreJob{}, &backupsv1alpha1.RestoreJobList{})
 	tn.removeControlPlane()
+	tn.removeBackups()
+	if _, err := tn.helm.Get(tn.namespace, release); err == nil {
+		tn.awaitUnusedDataStore()
+		require.NoError(tn.t, tn.helm.Uninstall(tn.namespace, release))
+	}
+	tn.removeAll(&opsv1alpha1.EtcdOpsRequest{}, &opsv1alpha1.EtcdOpsRequestList{})
+	tn.removeDataStore()
+	eventually(tn.t, "the namespace to be deleted", func(ctx context.Context) error {
+		err := tn.Delete(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: tn.namespace}})
+		return unless(apierrors.IsNotFound(err), "it still exists (%v)", err)
+	})
+}
+
+// removeBackups deletes the Backups with their objects.
+func (tn *tenant) removeBackups() {
 	eventually(tn.t, "the Backups to be removed", func(ctx context.Context) error {
 		backups := &backupsv1alpha1.BackupList{}
 		if err := tn.List(ctx, backups, client.InNamespace(tn.namespace)); err != nil {
@@ -186,16 +201,6 @@ func (tn *tenant) remove() {
 			}
 		}
 		return unless(len(backups.Items) == 0, "%d are left", len(backups.Items))
-	})
-	if _, err := tn.helm.Get(tn.namespace, release); err == nil {
-		tn.awaitUnusedDataStore()
-		require.NoError(tn.t, tn.helm.Uninstall(tn.namespace, release))
-	}
-	tn.removeAll(&opsv1alpha1.EtcdOpsRequest{}, &opsv1alpha1.EtcdOpsRequestList{})
-	tn.removeDataStore()
-	eventually(tn.t, "the namespace to be deleted", func(ctx context.Context) error {
-		err := tn.Delete(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: tn.namespace}})
-		return unless(apierrors.IsNotFound(err), "it still exists (%v)", err)
 	})
 }
 

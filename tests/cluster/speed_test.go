@@ -1,0 +1,195 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	batchv1 "k8s.io/api/batch/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+)
+
+const (
+	// quietPeriod is how long background work must be absent to count as finished.
+	quietPeriod = 2 * time.Second
+
+	speedHeader = "| Line | Time | Rounds | Read | Small | Goal | Controller | Worker |\n" +
+		"|---|---|---|---|---|---|---|---|"
+)
+
+var (
+	replaceLines  = []string{"replace", "replace-no-safety"}
+	undeleteLines = []string{"small", "log", "base", "large", "own"}
+)
+
+// TestSpeed prints how long restores and undeletes take. It asserts only that the data came back.
+func TestSpeed(t *testing.T) {
+	c := connect(t)
+	run := newSpeedRun(t)
+	if slices.ContainsFunc(replaceLines, run.selects) {
+		t.Run("replace", func(t *testing.T) { run.measureReplaces(t, c) })
+	}
+	if slices.ContainsFunc(undeleteLines, run.selects) {
+		t.Run("undelete", func(t *testing.T) { run.measureUndeletes(t, c) })
+	}
+	t.Logf("\n%s\n%s\n\n%s", speedHeader, strings.Join(run.table, "\n"), strings.Join(run.phases, "\n"))
+}
+
+// speedRun has the settings and the results of TestSpeed.
+type speedRun struct {
+	selected        []string
+	rounds, percent int
+	table, phases   []string
+}
+
+func newSpeedRun(t *testing.T) *speedRun {
+	known := slices.Concat(replaceLines, undeleteLines)
+	selected := strings.Split(setting("OPERATION", strings.Join(known, ",")), ",")
+	require.Subset(t, known, selected, "OPERATION: write names of lines, separated by commas")
+	return &speedRun{
+		selected: selected,
+		rounds:   positiveSetting(t, "ROUNDS", "3"),
+		percent:  positiveSetting(t, "PERCENT", "100"),
+	}
+}
+
+func positiveSetting(t *testing.T, name, fallback string) int {
+	text := setting(name, fallback)
+	number, err := strconv.Atoi(text)
+	require.True(t, err == nil && number > 0, "%s=%s: write a whole number above 0", name, text)
+	return number
+}
+
+func (r *speedRun) selects(line string) bool { return slices.Contains(r.selected, line) }
+
+// scaled applies PERCENT to a size, and returns it in bytes.
+func (r *speedRun) scaled(megabytes int64) int64 { return megabytes * 1e6 * int64(r.percent) / 100 }
+
+// speedLine is one line of the table. Fields that do not apply to it are zero.
+type speedLine struct {
+	title             string
+	rounds            []timing
+	read, small, goal time.Duration
+	memoryGoal        int64
+}
+
+func (l speedLine) medianOf(part func(timing) time.Duration) time.Duration {
+	var durations []time.Duration
+	for _, round := range l.rounds {
+		durations = append(durations, part(round))
+	}
+	return medianDuration(durations)
+}
+
+func (l speedLine) median() time.Duration {
+	return l.medianOf(func(round timing) time.Duration { return round.total })
+}
+
+func (l speedLine) tableRow() string {
+	var totals []string
+	var peak peakMemory
+	for _, round := range l.rounds {
+		totals = append(totals, formatSeconds(round.total))
+		peak.controller = max(peak.controller, round.memory.controller)
+		peak.worker = max(peak.worker, round.memory.worker)
+	}
+
+	goal := formatSeconds(l.goal)
+	if l.goal > 0 {
+		goal += goalOutcome(l.median() <= l.goal)
+	}
+	if l.memoryGoal > 0 && peak.controller > 0 {
+		goal += "; " + formatMemory(l.memoryGoal) + goalOutcome(max(peak.controller, peak.worker) < l.memoryGoal)
+	}
+	cells := []string{
+		l.title, formatSeconds(l.median()), strings.Join(totals, ", "),
+		formatSeconds(l.read), formatSeconds(l.small), goal,
+		formatMemory(peak.controller), formatMemory(peak.worker),
+	}
+	return "| " + strings.Join(cells, " | ") + " |"
+}
+
+func (l speedLine) phaseList() string {
+	var names []string
+	for _, round := range l.rounds {
+		for _, p := range round.phases {
+			if !slices.Contains(names, p.name) {
+				names = append(names, p.name)
+			}
+		}
+	}
+
+	lines := []string{l.title}
+	for _, name := range names {
+		median := l.medianOf(func(round timing) time.Duration { return round.timeIn(name) })
+		lines = append(lines, fmt.Sprintf("%8s  %s", formatSeconds(median), name))
+	}
+	return strings.Join(lines, "\n")
+}
+
+// report prints a line at once, and keeps it for the table.
+func (r *speedRun) report(t *testing.T, line speedLine) {
+	r.table = append(r.table, line.tableRow())
+	r.phases = append(r.phases, line.phaseList())
+	t.Logf("RESULT %s\n%s", line.tableRow(), line.phaseList())
+}
+
+func goalOutcome(met bool) string {
+	if met {
+		return ", met"
+	}
+	return ", missed"
+}
+
+func formatSeconds(d time.Duration) string {
+	if d == 0 {
+		return "-"
+	}
+	return fmt.Sprintf("%.1f s", d.Seconds())
+}
+
+func formatMemory(bytes int64) string {
+	if bytes == 0 {
+		return "-"
+	}
+	return fmt.Sprintf("%d MiB", bytes>>20)
+}
+
+func formatSize(bytes int64) string { return fmt.Sprintf("%.1f MB", float64(bytes)/1e6) }
+
+// awaitIdle waits until the verifications of the tenant's Backups have ended.
+func (tn *tenant) awaitIdle() {
+	lastBusy := time.Now()
+	eventually(tn.t, "the background work to end", func(ctx context.Context) error {
+		if err := tn.checkIdle(ctx); err != nil {
+			lastBusy = time.Now()
+			return err
+		}
+		return unless(time.Since(lastBusy) >= quietPeriod, "it has only just ended")
+	})
+	tn.awaitNoWorker()
+}
+
+func (tn *tenant) checkIdle(ctx context.Context) error {
+	backups := &backupsv1alpha1.BackupList{}
+	pending := client.MatchingLabels{backupsv1alpha1.LabelProof: backupsv1alpha1.ProofPending}
+	if err := tn.List(ctx, backups, client.InNamespace(tn.namespace), pending); err != nil {
+		return err
+	}
+	if len(backups.Items) > 0 {
+		return fmt.Errorf("Backup %s is not verified", backups.Items[0].Name)
+	}
+
+	workers := &batchv1.JobList{}
+	if err := tn.List(ctx, workers, client.MatchingLabels{workerTenantLabel: tn.namespace}); err != nil {
+		return err
+	}
+	return unless(len(workers.Items) == 0, "%d workers are running", len(workers.Items))
+}
