@@ -3,7 +3,7 @@
 // Read it in this order: model.go, soak_test.go (the run), steps_test.go, disasters_test.go, recoveryfaults_test.go,
 // outages_test.go, blocked_test.go and time_test.go (the steps), rules_test.go, revisions_test.go and verdicts_test.go
 // (the rules). local_test.go and cluster_test.go have all that depends on the environment.
-// docs/development/testing.md explains how to run it.
+// README.md explains how to run it.
 package soak
 
 import (
