@@ -8,7 +8,6 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// TestRestoreOptionsAreDocumented compares the options in the manual with the code.
 func TestTheChartKnowsAllAnnotationsAndOptions(t *testing.T) {
 	var known map[string][]string
 	require.NoError(t, yaml.Unmarshal([]byte(read(t, "../charts/etcd-controller/files/known-names.yaml")), &known))
