@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"net/url"
 	"os"
@@ -39,8 +40,8 @@ kubectl cozy-etcd get "$backup" -n "$NAMESPACE" "${objects[@]}" -N shop | tenant
 content > after
 `
 
-// TestGettingStarted runs the commands of docs/getting-started.md with the real kubectl, helm and plugin, and compares their output with
-// the page. It replaces only the first block, in which the reader sets variables.
+// TestGettingStarted runs the commands of docs/getting-started.md with the real kubectl, helm and plugin, and compares
+// their output with the page. It replaces the first block, in which the reader sets variables, and renames the class.
 func TestGettingStarted(t *testing.T) {
 	c := connect(t)
 	c.needKamaji(t)
@@ -49,10 +50,12 @@ func TestGettingStarted(t *testing.T) {
 		t.Skip("needs CREDENTIALS and CHARTS")
 	}
 	tn := c.newTenant(t)
-	tn.removeAtEndWithClass("getting-started")
-	page := readPage(t, "docs/getting-started.md")
+	const class = "getting-started"
+	tn.removeAtEndWithClass(class)
+	page := strings.ReplaceAll(readPage(t, "docs/getting-started.md"), "quick-start", class)
 
-	commands := helmForRegistry(t) + strings.Join(codeBlocks(t, page, "sh")[1:], "") + recoverObjects
+	pageCommands := strings.Join(codeBlocks(t, page, "sh")[1:], "")
+	commands := helmForRegistry(t) + quickStartInstallation(t, class) + pageCommands + recoverObjects
 	script := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", commands)
 	script.Dir, script.Env = t.TempDir(), append(os.Environ(), tn.pageVariables()...)
 	script.Stdin = strings.NewReader(tn.namespace + "/" + release + "\n") // the answer to the restore's prompt
@@ -75,6 +78,19 @@ func TestGettingStarted(t *testing.T) {
 	require.NoError(t, err)
 	require.Regexp(t, `^ConfigMap .*"greeting".*\nDeployment .*"containers".*\nWidget .*"sizes".*\n$`, string(before))
 	assert.Equal(t, string(before), string(after))
+}
+
+// quickStartInstallation returns the commands of the quick start that install the controller and define a BackupClass.
+// They run in the checkout.
+func quickStartInstallation(t *testing.T, class string) string {
+	_, section, _ := strings.Cut(readPage(t, "docs/quick-start.md"), "\n## Install\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	blocks := codeBlocks(t, strings.ReplaceAll(section, "quick-start", class), "sh")
+	require.Contains(t, blocks[0], "make push", "the first block is left out, because CHARTS is already pushed")
+
+	root, err := filepath.Abs(checkout)
+	require.NoError(t, err)
+	return fmt.Sprintf("(\ncd %q\n%s)\n", root, strings.Join(blocks[1:], ""))
 }
 
 func needPrograms(t *testing.T, programs ...string) {
