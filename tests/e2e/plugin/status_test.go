@@ -191,14 +191,13 @@ func TestStatusOfAllMakesNoCallPerTenant(t *testing.T) {
 	defer counter.Close()
 	r := admin(t, "default").exits(3, "status", "-A", "--server", counter.URL)
 	t.Log(r)
-	require.NotContains(t, r.stderr, "field label", "the API server must accept the selector of Events")
 	require.Regexp(t, `(?s)status-all-0 +etcd +Missing +- +- +NoBackup.*status-all-2 `, r.stdout)
 	mu.Lock()
 	defer mu.Unlock()
 	require.ElementsMatch(t, []string{
 		"etcdprotections?limit=1000", "etcdprotections?limit=1000", // no controller runs, so the plugin also reads the objects and their checks
 		"etcdclusters?limit=1000", "backups?limit=1000", "plans?limit=1000", "backupjobs?limit=1000", "restorejobs?limit=1000",
-		"etcdopsrequests?limit=1000", "events?limit=1000", "etcdautoscalers?limit=1000", "etcds?limit=1000", "datastores?limit=1000",
+		"etcdopsrequests?limit=1000", "etcdautoscalers?limit=1000", "etcds?limit=1000", "datastores?limit=1000",
 		"tenantcontrolplanes?limit=1000", "etcdmembers?limit=1000",
 	}, paths)
 }

@@ -31,10 +31,6 @@ func New(namespace, name string) *Etcd {
 	return &Etcd{Etcd: &assessment.Etcd{Namespace: namespace, Name: name}}
 }
 
-func (e *Etcd) key() client.ObjectKey {
-	return client.ObjectKey{Namespace: e.Namespace, Name: e.Name}
-}
-
 // Command returns a command of the plugin for this etcd's Kubernetes cluster and namespace.
 func (e *Etcd) Command(args ...string) string { return e.hints.In(e.Namespace).Plugin(args...) }
 
@@ -108,33 +104,6 @@ func (s Source) Load(ctx context.Context, namespace string, omitted *command.Omi
 		return nil, err
 	}
 	return s.completeAndSort(ctx, assessed)
-}
-
-// Reassess assesses the namespaces of the etcds in s.Observed again. It returns all etcds, and those that need
-// attention come first. An etcd keeps its assessment if the user may not read its objects.
-func (s Source) Reassess(ctx context.Context, etcds []*Etcd) []*Etcd {
-	namespaces := map[string]bool{}
-	for key := range s.Observed {
-		namespaces[key.Namespace] = true
-	}
-
-	reassessed := map[client.ObjectKey]*Etcd{}
-	for namespace := range namespaces {
-		// If the objects cannot be read, the earlier assessment stays. So errors and omissions are not reported.
-		var ignoredOmissions command.Omissions
-		loaded, _ := s.Load(ctx, namespace, &ignoredOmissions)
-		for _, e := range loaded {
-			reassessed[e.key()] = e
-		}
-	}
-
-	for i, e := range etcds {
-		if newer := reassessed[e.key()]; newer != nil && !newer.Incomplete {
-			etcds[i] = newer
-		}
-	}
-	slices.SortFunc(etcds, compareByUrgency)
-	return etcds
 }
 
 // each implements assessment.Source.Each with requests to the API server.

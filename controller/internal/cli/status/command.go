@@ -15,13 +15,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 )
 
-const (
-	// requestTimeout is the default of --request-timeout.
-	requestTimeout = 30 * time.Second
-	// probesTimeout is how long "status -A" waits for the Events after the other lists have arrived. The API server
-	// has no cache of Events, so listing them may be slow.
-	probesTimeout = time.Second
-)
+// requestTimeout is the default of --request-timeout.
+const requestTimeout = 30 * time.Second
 
 const longHelp = `Show an etcd's members, control planes, newest Backups, restorable windows, next run, running operations and pending approvals.
 
@@ -33,8 +28,8 @@ For a Kubernetes application, it shows the health, protection, newest Backup, re
 and the conditions of its Plans. If the controller's Lease does not show that this is current, health and protection are Unknown. The exit
 code is 3 if there is a problem.
 
-With -A, each etcd gets one line from the API server alone, and those that need attention come first. An alarm then shows as Unavailable,
-from the first failed readiness probes.
+With -A, each etcd gets one line from the API server alone, and those that need attention come first. An alarm then shows as Unavailable
+once the members are unready, and by its name after the controller's next check.
 
 With -A, and if you may not read all of an etcd's objects, the result comes from the controller's EtcdProtections. They follow a change
 within seconds. If the controller's Lease does not show that they are current, the plugin reads the objects instead.
@@ -89,7 +84,6 @@ func runAll(ctx context.Context, env *command.Env, opts options) error {
 	env.Progressf("Reading all namespaces…")
 
 	var omitted command.Omissions
-	probes := source.ReadProbes(ctx)
 	etcds, err := assessAll(ctx, env, source, &omitted)
 	incomplete := errors.Is(err, fleet.ErrIncomplete)
 	if incomplete {
@@ -97,19 +91,6 @@ func runAll(ctx context.Context, env *command.Env, opts options) error {
 	} else if err != nil {
 		return err
 	}
-
-	// Failed readiness probes show an alarm before the assessments do. So Reassess looks again at each etcd whose
-	// members have just failed their probes.
-	probesCtx, cancel := context.WithTimeout(ctx, probesTimeout)
-	defer cancel()
-	const recentAlarms = "alarms of the last 20 seconds"
-	source.Observed, err = probes.Observations(probesCtx, etcds)
-	err = omitted.Tolerate(recentAlarms, err)
-	interrupted := ctx.Err() != nil
-	if err != nil && !interrupted {
-		env.Notef("Not shown: %s: %s\n", recentAlarms, err)
-	}
-	etcds = source.Reassess(ctx, etcds)
 
 	if opts.output == "" {
 		printAll(env.Terminal, etcds, source.Now)
