@@ -122,6 +122,9 @@ func memberProblem(
 ) string {
 	for i := range clusterPods {
 		if pod := &clusterPods[i]; metav1.IsControlledBy(pod, member) {
+			if exitedWhileJoining(member, pod, rc.State.Now) {
+				return ""
+			}
 			return podProblem(pod, rc.State.Now)
 		}
 	}
