@@ -36,8 +36,17 @@ func fakeCluster(objects ...client.Object) client.WithWatch {
 // execute runs a command in namespace ns, and returns all its output.
 func execute(t *testing.T, c client.WithWatch, stdin io.Reader, args string) (output string, code int) {
 	t.Helper()
+	return executeWith(t, c, stdin, args, func(*command.Env) {})
+}
+
+// executeWith is like execute, but lets the test change the command's environment.
+func executeWith(
+	t *testing.T, c client.WithWatch, stdin io.Reader, args string, configure func(*command.Env),
+) (output string, code int) {
+	t.Helper()
 	var out strings.Builder
 	env := command.NewEnv(terminal.New(stdin, &out, &out))
+	configure(env)
 	env.Client, *env.Flags.Namespace = func() (client.WithWatch, error) { return c, nil }, "ns"
 	root := &cobra.Command{SilenceUsage: true}
 	root.AddCommand(Commands(env)...)

@@ -22,8 +22,7 @@ func (r *restoration) printConsequences(findings *report.Report) {
 		return
 	}
 
-	r.Notef("\nThis restores %s%s from %s.%s\n",
-		r.describeSelection(), r.describeScope(findings), r.describeSource(), r.describeDowntime(findings))
+	r.Notef("\n%s\n", r.describeRestore(findings))
 
 	restoredMoment := r.describeRestoredMoment(findings)
 	if r.jobOptions[restoreflags.AddOnly] == true {
@@ -32,14 +31,27 @@ func (r *restoration) printConsequences(findings *report.Report) {
 		r.Notef("%s\n", terminal.Yellow("Everything written there since "+restoredMoment+" is lost."))
 	}
 
+	if warning := r.whyIrreversible(findings); warning != "" {
+		r.Notef("%s\n", terminal.Yellow(warning))
+	}
+}
+
+// describeRestore says what is restored, from where, and what is stopped meanwhile.
+func (r *restoration) describeRestore(findings *report.Report) string {
+	return fmt.Sprintf("This restores %s%s from %s.%s",
+		r.describeSelection(), r.describeScope(findings), r.describeSource(), r.describeDowntime(findings))
+}
+
+// whyIrreversible says why the restore cannot be undone. It is empty if a safety snapshot is expected.
+func (r *restoration) whyIrreversible(findings *report.Report) string {
 	currentDataUnreadable := findings != nil && findings.Live.Error != ""
 	switch {
 	case r.jobOptions[restoreflags.SafetySnapshot] == false:
-		r.Notef("%s\n", terminal.Yellow("No safety snapshot is taken, so this cannot be undone."))
+		return "No safety snapshot is taken, so this cannot be undone."
 	case currentDataUnreadable:
-		r.Notef("%s\n", terminal.Yellow(
-			"The current data could not be read. Without a safety snapshot of it, this cannot be undone."))
+		return "The current data could not be read. Without a safety snapshot of it, this cannot be undone."
 	}
+	return ""
 }
 
 // describeSelection names the selected part of a control plane as the start of a phrase, such as "configmaps in

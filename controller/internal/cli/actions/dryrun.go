@@ -22,8 +22,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 )
 
-// dryRun runs a RestoreJob that only checks, prints its report and deletes the job. The returned report is nil if it
-// could not be read. If the checks have failed, dryRun returns both the report and an error.
+// dryRun runs a RestoreJob that only checks, and deletes it. It prints the report unless the output is brief. The
+// returned report is nil if it could not be read. If the checks have failed, dryRun returns both it and an error.
 func (r *restoration) dryRun(ctx context.Context) (*report.Report, error) {
 	options := maps.Clone(r.jobOptions)
 	options[restoreflags.DryRun] = true
@@ -36,7 +36,11 @@ func (r *restoration) dryRun(ctx context.Context) (*report.Report, error) {
 	}
 	defer r.deleteDryRun(ctx, job)
 
-	r.say("Dry run of Backup %s:\n", r.backup.Name)
+	if r.OnScreen && !r.dryRunOnly() {
+		r.say("Checking what would change…\n")
+	} else {
+		r.say("Dry run of Backup %s:\n", r.backup.Name)
+	}
 	last, err := r.follower().Until(ctx, job, follow.Ended)
 	if err != nil {
 		return nil, r.reportUnfinishedDryRun(ctx, last, err)
@@ -74,7 +78,7 @@ func (r *restoration) dryRunResult(ctx context.Context, job *backupsv1alpha1.Res
 		return r.dryRun(ctx)
 	}
 
-	if readErr == nil {
+	if readErr == nil && !r.brief {
 		r.say("\n%s", terminal.Lines(reportText))
 	}
 	if !state.Succeeded {
@@ -113,7 +117,8 @@ func (r *restoration) explainFailedDryRun(
 
 	reason := kinds.StateOf(job).Reason
 	explanation := r.explain(ctx, job)
-	reportShowedMessage := findings != nil && findings.Compatibility.Reason == reason
+	reportWasShown := findings != nil && !r.brief
+	reportShowedMessage := reportWasShown && findings.Compatibility.Reason == reason
 	if reportShowedMessage {
 		explanation.Object.Message = ""
 	}
@@ -121,6 +126,9 @@ func (r *restoration) explainFailedDryRun(
 		explanation.Remedy = withSuggestions(explanation.Remedy, r.suggestions(findings, afterUndelete), reason)
 	}
 
+	if r.brief && findings != nil {
+		r.printWarnings(warningsOf(findings))
+	}
 	r.Notef("\n")
 	explanation.Print(r.Notef)
 	return findings, command.Errorf(command.ExitFailed, "the dry run failed. Nothing was changed")

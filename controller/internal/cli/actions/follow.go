@@ -60,7 +60,14 @@ The exit code is 3 if the operation has failed.`,
 }
 
 func (s *session) follower() follow.Follower {
-	return follow.Follower{Env: s.Env, Client: s.client, Hints: s.hints, Printf: s.say, Timeout: s.timeout}
+	return follow.Follower{
+		Env:             s.Env,
+		Client:          s.client,
+		Hints:           s.hints,
+		Printf:          s.say,
+		Timeout:         s.timeout,
+		OmitShortPhases: s.brief,
+	}
 }
 
 // start creates an operation, and follows it unless --wait is false. details ends the sentence "Created KIND NAME".
@@ -122,7 +129,14 @@ func silentIfInterrupted(cause error) error {
 }
 
 func (s *session) printSuccess(ctx context.Context, operation client.Object) {
-	s.say("%s %s: %s\n", kinds.RefOf(operation), terminal.Green("succeeded"), kinds.StateOf(operation).Message)
+	message := kinds.StateOf(operation).Message
+	var newWarnings []string
+	if s.brief {
+		message, newWarnings = withoutRepetitions(message, s.summarized)
+	}
+	s.say("%s %s: %s\n", kinds.RefOf(operation), terminal.Green("succeeded"), message)
+	s.printWarnings(newWarnings)
+
 	switch job := operation.(type) {
 	case *backupsv1alpha1.BackupJob:
 		s.printArtifact(ctx, job)

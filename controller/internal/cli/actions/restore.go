@@ -38,6 +38,8 @@ type restoration struct {
 	// yes skips the prompt.
 	yes        bool
 	skipDryRun bool
+	// details asks for the full report on a terminal.
+	details bool
 }
 
 const restoreHelp = `Restore an etcd, one of its control planes, or a part of one, from a Backup. Everything written there later is lost.
@@ -46,8 +48,11 @@ With --to or --to-revision, the change log is applied to the Backup, and the com
 Write a time like ` + moment.Examples + `.
 It needs a zone, which may be "local". "latest" is the end of the log.
 
-The command runs a dry run, prints its report, and asks you to type the cluster's name. Then it creates the RestoreJob and prints each
-phase with its time. Ctrl-C only detaches. The exit code is 3 if the target is unreachable, or the dry run or the restore fails.
+The command checks the restore, prints what it changes, and asks you to type the cluster's name. Then it creates the
+RestoreJob and follows it. Ctrl-C only detaches. The exit code is 3 if the target is unreachable, or the checks or the
+restore fail.
+
+` + detailsHelp + `
 
 With -o, it prints the RestoreJob, or the report of --dry-run.`
 
@@ -92,6 +97,7 @@ func restoreCommand(env *command.Env) *cobra.Command {
 	restoreflags.Add(cmd.Flags())
 	env.AddTargetFlags(cmd, &r.application)
 	cmd.Flags().BoolVarP(&r.yes, "yes", "y", false, "Do not ask for the cluster's name")
+	cmd.Flags().BoolVar(&r.details, "details", false, detailsUsage)
 	cmd.Flags().BoolVar(&r.skipDryRun, "skip-dry-run", false,
 		"Save the time of the dry run. The restore runs the same checks")
 	cobra.CheckErr(cmd.RegisterFlagCompletionFunc("control-plane", completeControlPlanes(env)))
@@ -143,6 +149,7 @@ func completeControlPlanes(env *command.Env) cobra.CompletionFunc {
 
 // run restores from a Backup. If the Backup's name is empty, run chooses the Backup.
 func (r *restoration) run(ctx context.Context, backup kinds.Ref) error {
+	r.brief = r.OnScreen && !r.wantsFullReport()
 	if err := r.selectBackup(ctx, backup); err != nil {
 		return err
 	}
@@ -154,7 +161,9 @@ func (r *restoration) run(ctx context.Context, backup kinds.Ref) error {
 		return err
 	}
 
-	r.printTarget()
+	if !r.brief {
+		r.printTarget()
+	}
 	if r.dryRunOnly() {
 		return r.printDryRun(ctx)
 	}
@@ -207,7 +216,11 @@ func (r *restoration) confirmAndStart(ctx context.Context) error {
 		return err
 	}
 
-	r.printConsequences(findings)
+	if r.brief {
+		r.printSummary(findings)
+	} else {
+		r.printConsequences(findings)
+	}
 	// The suggestions come now if the user can still decline, or if the command will not be there when the job ends.
 	if !r.yes || !r.wait {
 		r.printSuggestionsBeforeUndelete(findings)

@@ -24,6 +24,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/status"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/why"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 )
 
 const (
@@ -72,6 +73,10 @@ type session struct {
 	say func(format string, args ...any)
 	// nextSteps are printed once a restore has succeeded.
 	nextSteps []hint.Step
+	// brief means that a restore prints a summary in place of its full report.
+	brief bool
+	// summarized is the report whose summary was printed, if any. The result of the restore does not repeat it.
+	summarized report.Report
 }
 
 // connect checks the shared flags, and starts a session in the cluster and namespace that the user has selected.

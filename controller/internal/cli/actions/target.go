@@ -178,7 +178,7 @@ func (r *restoration) describeRestoredMoment(findings *report.Report) string {
 		if findings != nil && r.delegated() {
 			taken = findings.Snapshot.TakenAt.Time
 		}
-		return fmt.Sprintf("%s UTC (%s ago)", taken.UTC().Format(time.DateTime), terminal.Age(r.Now(), taken))
+		return r.describeTime(taken)
 	}
 
 	if findings != nil && findings.Recovery != nil {
@@ -207,7 +207,9 @@ func (r *restoration) chooseControlPlane(ctx context.Context) error {
 	switch {
 	case len(names) == 1 && complete:
 		r.jobOptions[restoreflags.ControlPlane] = names[0]
-		r.Notef("Using control plane %s, the only one on %s.\n", names[0], r.clusterName())
+		if !r.brief {
+			r.Notef("Using control plane %s, the only one on %s.\n", names[0], r.clusterName())
+		}
 	case len(names) > 0:
 		return command.Errorf(command.ExitUsage,
 			"these flags apply to a single control plane. Set --control-plane to one of: %s", strings.Join(names, ", "))

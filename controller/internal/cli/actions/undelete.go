@@ -22,7 +22,9 @@ Objects return with their UIDs. Nothing that exists is changed, and data on dele
 If the same deletion took more, the command prints another one that brings back all of it.
 
 The command prints what comes back, and asks once. If the API servers have to be stopped, it says why before it asks.
-With --yes, it stops them only if --pause-control-plane is set. The exit code is 3 if the dry run or the restore fails.`
+With --yes, it stops them only if --pause-control-plane is set. The exit code is 3 if the checks or the restore fail.
+
+` + detailsHelp
 
 func undeleteCommand(env *command.Env) *cobra.Command {
 	var (
@@ -64,6 +66,7 @@ func undeleteCommand(env *command.Env) *cobra.Command {
 		"The object's `namespace` inside the control plane (default: default)")
 	flags.StringVar(&backupName, "backup", "",
 		"Search from the Backup with this `name` backwards (default: the newest)")
+	flags.BoolVar(&r.details, "details", false, detailsUsage)
 	flags.BoolVarP(&r.yes, "yes", "y", false, "Do not ask for the cluster's name")
 	cobra.CheckErr(cmd.RegisterFlagCompletionFunc("control-plane", env.CompleteControlPlanes("")))
 	return cmd

@@ -33,6 +33,8 @@ type Follower struct {
 	Printf func(format string, args ...any)
 	// Timeout bounds each wait, unless it is zero.
 	Timeout time.Duration
+	// OmitShortPhases shows a short phase only in the progress line.
+	OmitShortPhases bool
 }
 
 // Ended is the condition for a wait until the end of an operation.
@@ -57,7 +59,7 @@ func (f Follower) Until(ctx context.Context, o client.Object, done func(kinds.St
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
 
-	t := &tracker{Follower: f, timeline: timeline{printf: f.Printf}}
+	t := &tracker{Follower: f, timeline: timeline{printf: f.Printf, omitShortPhases: f.OmitShortPhases}}
 	defer f.Env.ClearProgress()
 	t.observe(o)
 	for !done(kinds.StateOf(t.last)) {

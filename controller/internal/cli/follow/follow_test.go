@@ -171,3 +171,20 @@ func TestAbortIsOfferedOnlyWhileItCanWork(t *testing.T) {
 		require.Equal(t, command, HowToAbort(job, hint.Scope{Namespace: "ns"}).Command, fmt.Sprint(job.Status))
 	}
 }
+
+func TestWaitsAreShownEvenIfShortPhasesAreOmitted(t *testing.T) {
+	var out strings.Builder
+	phases := timeline{
+		printf:          func(format string, args ...any) { fmt.Fprintf(&out, format, args...) },
+		omitShortPhases: true,
+	}
+	second := func(n int64) time.Time { return time.Unix(n, 0) }
+
+	phases.observe(second(0), "Starting", "")
+	phases.observe(second(1), "Reading", "read 1 MiB")
+	require.Contains(t, phases.progress(second(2)), "read 1 MiB")
+
+	phases.printLastingMessage(second(20))
+	phases.finishPhase(second(31))
+	require.Equal(t, "     ...  Reading: read 1 MiB\n   30.0s  Reading\n", out.String())
+}

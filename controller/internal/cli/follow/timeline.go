@@ -10,10 +10,14 @@ import (
 // operation.
 const printMessageAfter = 10 * time.Second
 
+// shortPhase is the time below which a phase counts as short.
+const shortPhase = 10 * time.Second
+
 // timeline prints each phase when it is over. It does not mark phases as successful, because the next phase may be the
 // rollback after a failure.
 type timeline struct {
-	printf func(format string, args ...any)
+	printf          func(format string, args ...any)
+	omitShortPhases bool
 
 	phase      string
 	phaseSince time.Time
@@ -49,8 +53,10 @@ func (t *timeline) printLastingMessage(now time.Time) {
 
 // finishPhase prints the current phase with the time that it took.
 func (t *timeline) finishPhase(now time.Time) {
-	if t.phase != "" {
-		t.printf("%8s  %s\n", formatElapsed(now.Sub(t.phaseSince)), t.phase)
+	elapsed := now.Sub(t.phaseSince)
+	omitted := t.omitShortPhases && elapsed < shortPhase
+	if t.phase != "" && !omitted {
+		t.printf("%8s  %s\n", formatElapsed(elapsed), t.phase)
 	}
 }
 

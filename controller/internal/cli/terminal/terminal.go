@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 
@@ -23,6 +24,8 @@ type Terminal struct {
 	Out, Err io.Writer
 	// Interactive reports whether stdin is a terminal.
 	Interactive bool
+	// OnScreen reports whether both stdout and stderr are terminals that can show a progress line.
+	OnScreen bool
 	// Reword is applied to all text for people, but not to JSON and YAML. Set it before anything is printed.
 	Reword func(string) string
 
@@ -53,6 +56,7 @@ func New(in io.Reader, out, errOut io.Writer) *Terminal {
 		out:         newStream(out),
 		err:         newStream(errOut),
 	}
+	t.OnScreen = t.out.width > 0 && t.err.width > 0
 	t.Out = &safeWriter{terminal: t, stream: &t.out}
 	t.Err = &safeWriter{terminal: t, stream: &t.err}
 	return t
@@ -86,13 +90,26 @@ func (t *Terminal) Progressf(format string, args ...any) {
 	}
 	const noColor = false
 	line := []rune(sanitize(t.Reword(sprintf(noColor, format, args...)), isUnsafe))
-	// The line is cut off because a line that wraps could not be erased.
-	line = line[:min(len(line), t.err.width-1)]
+	// A line that wraps could not be erased.
+	line = cutMiddle(line, t.err.width-1)
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	_ = t.writeLocked(&t.err, string(line))
 	t.progressShown = true
+}
+
+// cutMiddle shortens a line to a width. It keeps the end, where a message says how far the work has come.
+func cutMiddle(line []rune, width int) []rune {
+	if len(line) <= width {
+		return line
+	}
+	if width == 0 {
+		return nil
+	}
+	head := width / 2
+	tail := width - head - 1
+	return slices.Concat(line[:head], []rune("…"), line[len(line)-tail:])
 }
 
 // ClearProgress erases the progress line.

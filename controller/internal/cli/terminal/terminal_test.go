@@ -77,7 +77,17 @@ func TestProgressIsErasedAndNeedsATerminal(t *testing.T) {
 	terminal.err.width = 5
 	terminal.Progressf("waiting")
 	terminal.Printf("done\n")
-	require.Equal(t, "wait\r    \rdone\n", out.String())
+	require.Equal(t, "wa…g\r    \rdone\n", out.String())
+}
+
+func TestALongProgressLineKeepsItsEnd(t *testing.T) {
+	terminal, out := capture("")
+	terminal.err.width = 80
+
+	terminal.Progressf("Verifying the change log: %s: read 120 MiB of 300 MiB", strings.Repeat("x", 60))
+
+	require.Regexp(t, `^Verifying the change log: .*read 120 MiB of 300 MiB$`, out.String())
+	require.Len(t, []rune(out.String()), 79)
 }
 
 func TestConfirm(t *testing.T) {

@@ -1,0 +1,191 @@
+package actions
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet/fleettest"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
+)
+
+const undeleteShop = "undelete ns/shop --control-plane prod --name r"
+
+var beforeDeletion = time.Date(2026, 11, 19, 14, 2, 0, 123456789, time.UTC)
+
+// scriptedRestore is a restore whose jobs end at once, with a given report and final message.
+type scriptedRestore struct {
+	findings   report.Report
+	message    string
+	redirected bool
+}
+
+func plainUndelete() scriptedRestore {
+	scope := &report.Scope{ControlPlane: "ns/prod", KeepsRunning: true}
+	scope.Created = 4
+	scope.Groups = []checkpoint.Group{
+		{Resource: "namespaces", Created: 1},
+		{Resource: "pods", Namespace: "shop", Created: 2},
+	}
+	return scriptedRestore{
+		findings: report.Report{
+			Backup:        "earlier",
+			Recovery:      &report.Recovery{Time: beforeDeletion, Revision: 77},
+			Scope:         scope,
+			Compatibility: report.Compatibility{Compatible: true},
+		},
+		message: "it is back. Recovery target: 2026-11-19T14:01:58.5Z, revision 77",
+	}
+}
+
+// run confirms the prompt, and returns all output.
+func (s scriptedRestore) run(t *testing.T, args string) string {
+	t.Helper()
+	data, err := s.findings.Data()
+	require.NoError(t, err)
+
+	endAtOnce := func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.CreateOption) error {
+		job := o.(*backupsv1alpha1.RestoreJob)
+		job.Status.Phase = backupsv1alpha1.RestoreJobSucceeded
+		job.Status.Message = s.message
+		if checks := s.findings.Compatibility; !checks.Compatible {
+			job.Status.Phase = backupsv1alpha1.RestoreJobFailed
+			job.Status.Message = checks.Message
+			job.Status.Conditions = []metav1.Condition{{Type: "Ready", Reason: checks.Reason}}
+		}
+		stored := &corev1.ConfigMap{ObjectMeta: named(report.ConfigMapName(job.Name)), Data: data}
+		require.NoError(t, c.Create(ctx, stored, opts...))
+		return c.Create(ctx, job, opts...)
+	}
+	tenant := fleettest.NewTenant("ns")
+	tenant.Log(backupsv1alpha1.ReasonChangeLogCurrent, 0)
+	cluster := fleettest.Builder(tenant).WithInterceptorFuncs(interceptor.Funcs{Create: endAtOnce}).Build()
+
+	output, _ := executeWith(t, cluster, strings.NewReader("ns/etcd\n"), args, func(env *command.Env) {
+		env.OnScreen = !s.redirected
+		env.Now = func() time.Time { return beforeDeletion.Add(time.Minute) }
+	})
+	return output
+}
+
+func TestATerminalShowsASummaryOfAnUndelete(t *testing.T) {
+	require.Equal(t, `Checking what would change…
+
+This undeletes ns/shop in control plane prod on ns/etcd.
+As of:     2026-11-19 14:02:00 UTC (60s ago)
+Returns:   4 objects: pods (2), namespaces (1), 1 other
+Lost:      nothing, because no existing object is updated or deleted
+Downtime:  none
+Created RestoreJob r.
+RestoreJob r succeeded: it is back
+`, plainUndelete().run(t, undeleteShop+" --yes"))
+}
+
+func TestFlagsAndRedirectionShowTheFullReport(t *testing.T) {
+	restore := plainUndelete()
+	for _, flag := range []string{"--details", "--dry-run", "-o json"} {
+		require.Contains(t, restore.run(t, undeleteShop+" "+flag), restore.findings.Text(), flag)
+	}
+
+	restore.redirected = true
+	output := restore.run(t, undeleteShop)
+	require.Regexp(t, "^Dry run of Backup", output)
+	require.Contains(t, output, restore.findings.Text())
+	require.Contains(t, output, restore.message)
+}
+
+func TestATerminalShowsEachWarningOnce(t *testing.T) {
+	restore := plainUndelete()
+	restore.findings.Warnings = []string{"a disk is gone"}
+	restore.message += ". Warning: a disk is gone. Warning: an address has changed"
+
+	beforePrompt, afterPrompt, _ := strings.Cut(restore.run(t, undeleteShop), "to continue:")
+
+	require.Contains(t, beforePrompt, "\nWarning:   a disk is gone.\n")
+	require.NotContains(t, afterPrompt, "a disk is gone")
+	require.Contains(t, afterPrompt, "\nWarning:   an address has changed.\n")
+}
+
+func TestOnlyTimesToCopyKeepTheirFraction(t *testing.T) {
+	option := checkpoint.Moment{RecoveryTime: checkpoint.FormatTime(beforeDeletion)}.Option()
+	restore := plainUndelete()
+	restore.findings.Warnings = []string{"it began at 2026-11-19T14:02:00.9Z", "use " + option}
+
+	output := restore.run(t, undeleteShop)
+
+	require.Contains(t, output, "it began at 2026-11-19 14:02:00 UTC.")
+	require.Contains(t, output, option)
+}
+
+func TestTheResultNamesATargetThatDiffersFromTheSummary(t *testing.T) {
+	restore := plainUndelete()
+	restore.findings.Recovery.Revision = 7
+
+	require.Contains(t, restore.run(t, undeleteShop), "Recovery target: 2026-11-19 14:01:58 UTC, revision 77")
+}
+
+func TestTheSummaryOfAnUndeleteAnnouncesAPause(t *testing.T) {
+	restore := plainUndelete()
+	restore.findings.Scope.KeepsRunning = false
+	restore.findings.Scope.WriteSeconds = 1
+	restore.findings.Downtime = report.Downtime{Restores: 1, MedianSeconds: 40}
+
+	output := restore.run(t, undeleteShop+" --pause-control-plane")
+
+	require.Contains(t, output, "Downtime:  about 41s. The API servers are stopped meanwhile\n")
+}
+
+func TestTheSummaryOfALiveRestoreNamesWhatIsDeleted(t *testing.T) {
+	restore := plainUndelete()
+	restore.findings.Scope.Deleted = 3
+	restore.findings.Scope.Groups[1].Deleted = 3
+
+	output := restore.run(t, "restore earlier --control-plane prod")
+
+	require.Contains(t, output, "Deletes:   3 objects: pods in shop (3)\nLost:      everything written")
+}
+
+func TestTheSummaryOfAReplaceNamesItsRisks(t *testing.T) {
+	restore := plainUndelete()
+	restore.findings.Scope = nil
+	restore.findings.Live.Error = "no member answers"
+	restore.findings.ControlPlanes.Affected.Add("ns/prod")
+	restore.findings.ControlPlanes.Lost.Add("ns/new")
+
+	output := restore.run(t, "restore earlier")
+
+	require.Contains(t, output, "Affects:   control plane ns/prod\n")
+	require.Regexp(t, "Warning: .* lose all their data.*: ns/new", output)
+	require.Regexp(t, "Warning: .* cannot be undone", output)
+	require.Regexp(t, "Warning: .* Node that joined", output)
+}
+
+func TestASummaryWithoutADryRunStillNamesTheLoss(t *testing.T) {
+	output := plainUndelete().run(t, "restore earlier --skip-dry-run")
+
+	require.Contains(t, output, "Lost:      everything written there since that time\nDowntime:  not estimated\n")
+}
+
+func TestATerminalShowsARefusalWithItsWarnings(t *testing.T) {
+	restore := plainUndelete()
+	restore.findings.Warnings = []string{"a disk is gone"}
+	restore.findings.Compatibility = report.Compatibility{
+		Reason:  backupsv1alpha1.ReasonNotDeleted,
+		Message: "shop exists",
+	}
+
+	output := restore.run(t, undeleteShop)
+
+	require.Regexp(t, "(?s)a disk is gone.*shop exists.*Nothing was changed", output)
+	require.NotContains(t, output, "Snapshot:")
+}
