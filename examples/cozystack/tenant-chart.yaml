@@ -21,6 +21,9 @@ spec:
     # A release that is already switched matches too, so that any update gives it the settings below.
     - name: cozystacks-chart-or-ours
       expression: object.spec.chartRef.kind == "ExternalArtifact" || object.spec.chartRef.name == "cozy-etcd-tenant"
+    # The controller may change only a release's suspension, so its write would be refused with these mutations.
+    - name: not-by-the-controller
+      expression: request.userInfo.username != "system:serviceaccount:cozy-etcd-system:etcd-controller"
   mutations:
     - patchType: JSONPatch
       jsonPatch:

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
@@ -95,6 +96,30 @@ func keepsOurChartThroughPlatformUpgrades(t *testing.T, f *fixture) {
 
 	requireRetriesFailures(t, f, "tenant-ours")
 	require.Nil(t, f.helmRelease(t, "tenant-theirs").Spec.Upgrade.Strategy)
+	requireSuspensionSwitchesNoChart(t, f, "tenant-theirs")
+}
+
+// requireSuspensionSwitchesNoChart labels a namespace, and has the controller make the next update of its release.
+func requireSuspensionSwitchesNoChart(t *testing.T, f *fixture, namespace string) {
+	t.Helper()
+	ctx := t.Context()
+	optIn := mergePatch{"metadata": values{"labels": values{"cozy-etcd.io/tenant-chart": "enabled"}}}
+	require.NoError(t, f.Client.Patch(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}, optIn))
+	stored := f.helmRelease(t, namespace)
+	suspend := mergePatch{"spec": values{"suspend": true}}
+	require.EventuallyWithT(t, func(t *assert.CollectT) {
+		release := stored.DeepCopy()
+		require.NoError(t, f.Client.Patch(ctx, release, suspend, client.DryRunAll))
+		require.NotNil(t, release.Spec.Upgrade.Strategy)
+	}, time.Minute, 100*time.Millisecond, "the API server sees the label")
+
+	config := rest.CopyConfig(f.Config)
+	config.Impersonate.UserName = "system:serviceaccount:" + harness.SystemNamespace + ":etcd-controller"
+	config.Impersonate.Groups = []string{"system:masters"}
+	controller, err := client.New(config, client.Options{Scheme: f.Client.Scheme()})
+	require.NoError(t, err)
+	require.NoError(t, controller.Patch(ctx, stored, suspend))
+	require.Nil(t, stored.Spec.Upgrade.Strategy)
 }
 
 // requireRetriesFailures checks that Flux neither uninstalls nor rolls back a switched release, whatever the platform

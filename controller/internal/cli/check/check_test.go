@@ -146,6 +146,7 @@ func TestEachFaultIsFound(t *testing.T) {
 		{"Operator", warning, "not a version", func(i in) { i.operator = deployment(operatorName, "etcd-operator:latest") }},
 		{"Operator", failed, "a/etcd runs etcd 3.5.1, but only 3.6", func(i in) { i.Cluster.Spec.Version = "3.5.1" }},
 		{"Policies", failed, "etcd-in-use.cozy-etcd.io is missing", func(i in) { i.policies["etcd-in-use"].Name = "" }},
+		{"Policies", warning, "any HelmRelease", func(i in) { i.policies["etcd-controller-writes"].Name = "" }},
 		{"Policies", failed, "no binding with the action Deny", func(i in) { i.bindings["etcd-in-use"].Spec.ValidationActions[0] = "Warn" }},
 		{"Policies", failed, "takeover.enabled=true", func(i in) {
 			lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "cozy", Name: backupsv1alpha1.CozystackStrategyLease}}

@@ -22,6 +22,7 @@ const policySuffix = ".cozy-etcd.io"
 // names start with etcd-takeover can be disabled in the chart.
 var policies = map[string]admissionv1.ValidationAction{
 	"etcd-authority":            admissionv1.Deny,
+	"etcd-controller-writes":    admissionv1.Deny,
 	"etcd-in-use":               admissionv1.Deny,
 	"etcd-versions":             admissionv1.Deny,
 	"etcd-restore-fence":        admissionv1.Deny,
@@ -94,6 +95,12 @@ func (c *checker) checkPolicies(ctx context.Context, r *result) error {
 	for _, shortName := range slices.Sorted(maps.Keys(policies)) {
 		name := shortName + policySuffix
 		if !exists[name] && policyMayBeMissing(shortName, takeoverNeeded, currentChart) {
+			continue
+		}
+		if !exists[name] && shortName == "etcd-controller-writes" {
+			// Earlier charts lack this policy, and everything works without it.
+			r.warnf("ValidatingAdmissionPolicy %s is missing, so the controller may change any HelmRelease. %s.",
+				name, upgradeChart)
 			continue
 		}
 		checked++

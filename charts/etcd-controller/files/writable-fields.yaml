@@ -1,0 +1,65 @@
+# The fields that the policy etcd-controller-writes lets the controller and the writer change, for each of its targets.
+# A final * matches any text. Keep a field for as long as the previous release writes it.
+
+# Objects of other programs. The controller may also add and remove finalizers that start with cozy-etcd.io/.
+helmreleases:
+  - spec.suspend
+  - metadata.annotations.cozy-etcd.io/*
+tenantcontrolplanes:
+  - spec.controlPlane.deployment.replicas
+  - metadata.annotations.kamaji.clastix.io/paused
+  - metadata.annotations.cozy-etcd.io/*
+kamajicontrolplanes:
+  - metadata.annotations.cluster.x-k8s.io/paused
+  - metadata.annotations.cozy-etcd.io/*
+certificates:
+  - spec.dnsNames
+persistentvolumes:
+  - spec.persistentVolumeReclaimPolicy
+  - metadata.labels.cozy-etcd.io/*
+  - metadata.annotations.cozy-etcd.io/*
+persistentvolumeclaims:
+  - spec.resources.requests
+  # Cozystack's lineage webhook adds these labels in any update of a claim or a Secret that lacks them.
+  - metadata.labels.apps.cozystack.io/application.*
+  - metadata.labels.internal.cozystack.io/*
+rootPassword:
+  - data.password
+  - data.next-password
+  - data.password-until-*
+  - metadata.annotations.cozy-etcd.io/*
+  - metadata.labels.apps.cozystack.io/application.*
+  - metadata.labels.internal.cozystack.io/*
+
+# Objects that the controller creates. Admission may give them any metadata. Their keys are fixed, because Helm and other
+# programs find their own Secrets and ConfigMaps by labels, and act on the content.
+report:
+  - metadata.*
+  - data.report.json
+  - data.report.txt
+storeCA:
+  - metadata.*
+  - data.ca-bundle.crt
+ownSecret:
+  - metadata.*
+  - data.AWS_ACCESS_KEY_ID
+  - data.AWS_SECRET_ACCESS_KEY
+  - data.key.pem
+sharedCredentials:
+  - metadata.*
+  - data.AWS_ACCESS_KEY_ID
+  - data.AWS_SECRET_ACCESS_KEY
+  - data.accessKey
+  - data.secretKey
+  - data.endpoint
+  - data.forcePathStyle
+  - data.bucketName
+  - data.region
+  - data.cloud
+  - data.blob_credentials.json
+
+# The writer's only target.
+changeLogHead:
+  - metadata.labels.*
+  - metadata.annotations.*
+  - data.logs

@@ -1,0 +1,179 @@
+{{- /*
+Confines the writes of the controller and the writer where RBAC cannot. The policy first finds the target of a request, and then compares
+the changed fields with that target's list in files/writable-fields.yaml. It has no parameters, so it depends on no cache.
+Every denial is Forbidden: a restore retries such a write, whereas Invalid would end it.
+*/ -}}
+{{- include "etcd-controller.normalize" . -}}
+{{- $controller := printf "system:serviceaccount:%s:%s" .Release.Namespace (include "etcd-controller.name" .) -}}
+{{- $writer := printf "system:serviceaccount:%s:%s" .Release.Namespace (include "etcd-controller.writer.name" .) -}}
+{{- /* These maps are compared key by key. The status is a subresource, and the API server maintains most other metadata. */ -}}
+{{- $maps := list "metadata.labels" "metadata.annotations" "data" "binaryData" -}}
+{{- $maps = concat $maps (list "spec" "spec.resources" "spec.controlPlane" "spec.controlPlane.deployment") -}}
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: etcd-controller-writes.cozy-etcd.io
+  labels:
+    {{- include "etcd-controller.labels" . | nindent 4 }}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [""], apiVersions: ["*"], resources: [configmaps, secrets], operations: [CREATE, UPDATE, DELETE]}
+      - {apiGroups: [""], apiVersions: ["*"], resources: [persistentvolumes, persistentvolumeclaims], operations: [UPDATE]}
+      - {apiGroups: [backups.cozystack.io], apiVersions: ["*"], resources: [backups, plans], operations: [CREATE, UPDATE, DELETE]}
+      - {apiGroups: [cert-manager.io], apiVersions: ["*"], resources: [certificates], operations: [UPDATE]}
+      - {apiGroups: [controlplane.cluster.x-k8s.io], apiVersions: ["*"], resources: [kamajicontrolplanes], operations: [UPDATE]}
+      - {apiGroups: [coordination.k8s.io], apiVersions: ["*"], resources: [leases], operations: [CREATE, UPDATE]}
+      - {apiGroups: [helm.toolkit.fluxcd.io], apiVersions: ["*"], resources: [helmreleases], operations: [UPDATE]}
+      - {apiGroups: [kamaji.clastix.io], apiVersions: ["*"], resources: [tenantcontrolplanes], operations: [UPDATE]}
+      - {apiGroups: [rbac.authorization.k8s.io], apiVersions: ["*"], resources: [rolebindings], operations: [CREATE, UPDATE]}
+  matchConditions:
+    - name: by-the-controller-or-the-writer
+      expression: request.userInfo.username in ['{{ $controller }}', '{{ $writer }}']
+  variables:
+    - {name: resource, expression: request.resource.resource}
+    - {name: deletes, expression: request.operation == 'DELETE'}
+    - {name: before, expression: "request.operation == 'CREATE' ? dyn({}) : dyn(oldObject)"}
+    # An existing object is judged as it is stored, so that a write cannot make it ours.
+    - {name: subject, expression: "request.operation == 'CREATE' ? dyn(object) : dyn(oldObject)"}
+    - {name: name, expression: variables.subject.metadata.name}
+    - {name: labels, expression: "variables.subject.metadata.?labels.orValue({})"}
+    - {name: ownerKinds, expression: "variables.subject.metadata.?ownerReferences.orValue([]).map(o, o.kind)"}
+    - {name: inOwnNamespace, expression: "request.namespace == '{{ .Release.Namespace }}'"}
+
+    # A target is a key of writable-fields.yaml, or 'anyField', or 'foreign' for an object that must not be written.
+    - name: configMapTarget
+      expression: >-
+        variables.inOwnNamespace && variables.name.matches('^(restore|change-log|cancelled-snapshots)-') ? 'anyField'
+        : variables.inOwnNamespace && variables.name == 'cozy-etcd-change-log-keys' ? 'anyField'
+        : variables.deletes ? 'foreign'
+        : variables.name == 'cozy-etcd-store-ca' ? 'storeCA'
+        : variables.name.endsWith('-report') && 'RestoreJob' in variables.ownerKinds ? 'report'
+        : 'foreign'
+    # In other namespaces, the chart grants only cozy-backups-creds. What an administrator grants there is not confined.
+    - name: secretTarget
+      expression: >-
+        variables.name == 'cozy-backups-creds' ? 'sharedCredentials'
+        : !variables.inOwnNamespace ? 'anyField'
+        : variables.name.startsWith('restore-') || variables.name == 'cozy-etcd-change-log-key' ? 'ownSecret'
+        : request.operation == 'UPDATE' ? 'rootPassword'
+        : 'foreign'
+    - name: isOurLease
+      expression: >-
+        variables.name.endsWith('-lock.cozy-etcd.io')
+        || variables.inOwnNamespace && variables.name in ['etcd-controller.cozy-etcd.io', 'cozy-etcd-protection']
+    - name: isOurBackup
+      expression: >-
+        variables.subject.?spec.?strategyRef.?kind.orValue('') == 'Etcd'
+        || variables.subject.?spec.?applicationRef.?kind.orValue('') == 'Etcd'
+    - name: isOurPlan
+      expression: variables.subject.?spec.?applicationRef.?kind.orValue('') == 'Etcd' || 'Plan' in variables.ownerKinds
+    # With another role, the controller could pass its permissions to an account that no policy confines.
+    - name: isOurBinding
+      expression: object.roleRef.kind == 'Role' && object.roleRef.name == 'cozy-etcd-takeover'
+    - name: isMemberClaim
+      expression: "'etcd-operator.cozystack.io/cluster' in variables.labels"
+    # A volume shows only its claim's name. A retained volume may have lost its claim.
+    - name: mayBeMemberVolume
+      expression: oldObject.spec.?claimRef.?name.orValue('').startsWith('data-') || 'cozy-etcd.io/kept-by' in variables.labels
+    - name: isChangeLog
+      expression: variables.resource == 'configmaps' && variables.name.startsWith('change-log-')
+    - name: target
+      expression: >-
+        request.userInfo.username == '{{ $writer }}' ? (variables.isChangeLog ? 'changeLogHead' : 'foreign')
+        : variables.resource == 'configmaps' ? variables.configMapTarget
+        : variables.resource == 'secrets' ? variables.secretTarget
+        : variables.resource == 'leases' ? (variables.isOurLease ? 'anyField' : 'foreign')
+        : variables.resource == 'backups' ? (variables.isOurBackup ? 'anyField' : 'foreign')
+        : variables.resource == 'plans' ? (variables.isOurPlan ? 'anyField' : 'foreign')
+        : variables.resource == 'rolebindings' ? (variables.isOurBinding ? 'anyField' : 'foreign')
+        : variables.resource == 'persistentvolumeclaims' && !variables.isMemberClaim ? 'foreign'
+        : variables.resource == 'persistentvolumes' && !variables.mayBeMemberVolume ? 'foreign'
+        : variables.resource
+
+    - name: writable
+      expression: {{ printf "%s[variables.target]" (.Files.Get "files/writable-fields.yaml" | fromYaml | toJson) | quote }}
+    - name: finalizersChanged
+      expression: >-
+        object.metadata.?finalizers.orValue([]).filter(f, !f.startsWith('cozy-etcd.io/'))
+        != variables.before.?metadata.?finalizers.orValue([]).filter(f, !f.startsWith('cozy-etcd.io/'))
+    - name: ownersChanged
+      expression: object.metadata.?ownerReferences.orValue([]) != variables.before.?metadata.?ownerReferences.orValue([])
+    - name: written
+      expression: >-
+        (variables.finalizersChanged ? ['metadata.finalizers'] : [])
+        + (variables.ownersChanged ? ['metadata.ownerReferences'] : [])
+        + (object.?immutable.orValue(false) != variables.before.?immutable.orValue(false) ? ['immutable'] : [])
+        {{- range $maps }}
+        {{- $new := printf "object.?%s.orValue({})" (replace "." ".?" .) }}
+        {{- $old := printf "variables.before.?%s.orValue({})" (replace "." ".?" .) }}
+        + {{ $new }}.filter(k, !(k in {{ $old }}) || {{ $old }}[k] != {{ $new }}[k]).map(k, '{{ . }}.' + k)
+        {{- end }}
+    - name: removed
+      expression: >-
+        {{- range $i, $path := $maps }}
+        {{- $new := printf "object.?%s.orValue({})" (replace "." ".?" $path) }}
+        {{- $old := printf "variables.before.?%s.orValue({})" (replace "." ".?" $path) }}
+        {{ if $i }}+ {{ end }}{{ $old }}.filter(k, !(k in {{ $new }})).map(k, '{{ $path }}.' + k)
+        {{- end }}
+    # The controller replaces the data of these two, and so removes any key that a user has added.
+    - name: changed
+      expression: "variables.target in ['report', 'ownSecret'] ? variables.written : variables.written + variables.removed"
+    # If a control plane has no deployment section, setting its replicas also adds the other defaults of Kamaji's CRD.
+    - name: addsKamajiDefaults
+      expression: >-
+        variables.target == 'tenantcontrolplanes' && !oldObject.spec.?controlPlane.?deployment.hasValue()
+        && object.spec.?controlPlane.?deployment.?serviceAccountName.orValue('') == 'default'
+        && object.spec.controlPlane.deployment.?registrySettings.orValue({}) == {'registry': 'registry.k8s.io',
+        'apiServerImage': 'kube-apiserver', 'controllerManagerImage': 'kube-controller-manager', 'schedulerImage': 'kube-scheduler'}
+    - name: defaulted
+      expression: >-
+        variables.addsKamajiDefaults ? ['serviceAccountName', 'registrySettings', 'strategy'].map(k, 'spec.controlPlane.deployment.' + k) : []
+    - name: refused
+      expression: >-
+        variables.changed.filter(field, !(field in {{ toJson $maps }}) && !(field in variables.defaulted)
+        && !variables.writable.exists(w, w.endsWith('*') ? field.startsWith(w.replace('*', '')) : field == w))
+
+    - name: priorPolicy
+      expression: object.metadata.?annotations[?'cozy-etcd.io/prior-reclaim-policy'].orValue('Retain')
+    - name: knownPolicies
+      expression: >-
+        ['Retain', string(oldObject.spec.persistentVolumeReclaimPolicy),
+        string(oldObject.metadata.?annotations[?'cozy-etcd.io/prior-reclaim-policy'].orValue('Retain'))]
+  validations:
+    - expression: variables.target != 'foreign'
+      reason: Forbidden
+      message: this object is not one that cozy-etcd writes
+    - expression: variables.target in ['foreign', 'anyField'] || variables.deletes || size(variables.refused) == 0
+      reason: Forbidden
+      message: cozy-etcd may not change these fields
+      messageExpression: >-
+        'cozy-etcd may not change ' + variables.refused[0] + '. If a mutating webhook or policy makes that change, exempt '
+        + request.userInfo.username + ' from it'
+    # Kubernetes would fill a Secret of the type service-account-token with the token of any account in its namespace.
+    - expression: "!(variables.target in ['ownSecret', 'sharedCredentials']) || variables.deletes || object.type == 'Opaque'"
+      reason: Forbidden
+      message: the Secret must have the type Opaque
+    - expression: >-
+        variables.target != 'persistentvolumes'
+        || object.spec.persistentVolumeReclaimPolicy in variables.knownPolicies && variables.priorPolicy in variables.knownPolicies
+      reason: Forbidden
+      message: cozy-etcd may only retain a volume, and give it its previous reclaim policy back
+    - expression: >-
+        variables.target != 'certificates'
+        || oldObject.spec.?dnsNames.orValue([]).all(n, n in object.spec.?dnsNames.orValue([]))
+        && object.spec.?dnsNames.orValue([]).all(n, n in oldObject.spec.?dnsNames.orValue([])
+        || n.endsWith('-client.' + request.namespace + '.svc'))
+      reason: Forbidden
+      message: cozy-etcd may only add the name of an etcd's client Service to a Certificate
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: etcd-controller-writes.cozy-etcd.io
+  labels:
+    {{- include "etcd-controller.labels" . | nindent 4 }}
+spec:
+  policyName: etcd-controller-writes.cozy-etcd.io
+  validationActions: [Deny]

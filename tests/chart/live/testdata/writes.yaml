@@ -1,0 +1,344 @@
+# The writes of the controller and the writer, in the order in which they happen, and those that must be refused.
+# writes_test.go describes the format. The controller runs in the namespace "system".
+
+- name: HelmRelease
+  object:
+    apiVersion: helm.toolkit.fluxcd.io/v2
+    kind: HelmRelease
+    metadata: {namespace: tenant, name: etcd, finalizers: [finalizers.fluxcd.io], labels: {team: a}}
+    spec:
+      interval: 5m
+      serviceAccountName: tenant
+      chartRef: {kind: HelmChart, name: etcd}
+      values: {replicas: 3, ratio: 0.5, unset: null, mixed: [1, a, null, {b: []}]}
+  writes:
+    - patch:
+        metadata:
+          finalizers: [finalizers.fluxcd.io, cozy-etcd.io/restore]
+          annotations: {cozy-etcd.io/suspended-by: job}
+        spec: {suspend: true}
+    - {patch: {spec: {chartRef: {name: other}}}, refused: spec.chartRef}
+    - {patch: {spec: {values: {mixed: [1, a, null, {b: [c]}]}}}, refused: spec.values}
+    - {patch: {spec: {serviceAccountName: null}}, refused: spec.serviceAccountName}
+    - {patch: {spec: {suspend: false, targetNamespace: kube-system}}, refused: spec.targetNamespace}
+    - {patch: {metadata: {labels: null}}, refused: metadata.labels.team}
+    - {patch: {metadata: {annotations: {reconcile.fluxcd.io/forceAt: now}}}, refused: forceAt}
+    - {patch: {metadata: {finalizers: [cozy-etcd.io/restore]}}, refused: metadata.finalizers}
+    - patch: {metadata: {ownerReferences: [{apiVersion: v1, kind: Pod, name: gone, uid: gone}]}}
+      refused: metadata.ownerReferences
+    - {by: administrator, patch: {spec: {values: {replicas: 5}}}}
+    - patch: {metadata: {finalizers: [finalizers.fluxcd.io, cozy-etcd.io/uninstall]}}
+    - {by: administrator, delete: true}
+    - patch:
+        metadata: {annotations: {cozy-etcd.io/suspended-by: null, cozy-etcd.io/uninstall-since: now}}
+        spec: {suspend: null}
+    - {by: administrator, patch: {metadata: {finalizers: [cozy-etcd.io/uninstall]}}}
+    - patch: {metadata: {finalizers: []}}
+
+- name: TenantControlPlane
+  object:
+    apiVersion: kamaji.clastix.io/v1alpha1
+    kind: TenantControlPlane
+    metadata: {namespace: tenant, name: shop}
+    spec:
+      controlPlane: {service: {serviceType: ClusterIP}}
+      kubernetes: {version: v1.33.0, kubelet: {}}
+      networkProfile: {port: 6443}
+  writes:
+    - {patch: {spec: {controlPlane: {deployment: {serviceAccountName: a}}}}, refused: spec.controlPlane.deployment.}
+    - patch: {spec: {controlPlane: {deployment: {registrySettings: {registry: example.com}}}}}
+      refused: spec.controlPlane.deployment.
+    - patch:
+        metadata: {annotations: {cozy-etcd.io/asleep-for: job, cozy-etcd.io/replicas-before: absent}}
+        spec: {controlPlane: {deployment: {replicas: 0}}}
+    - patch: {metadata: {annotations: {kamaji.clastix.io/paused: cozy-etcd.io}}}
+    - patch: {metadata: {annotations: {cozy-etcd.io/half-restored: job}}}
+    - patch: {metadata: {annotations: null}, spec: {controlPlane: {deployment: {replicas: null}}}}
+    - patch: {spec: {controlPlane: {deployment: {replicas: 3}}}}
+    - {patch: {spec: {kubernetes: {version: v1.34.0}}}, refused: spec.kubernetes}
+    - {patch: {spec: {controlPlane: {service: {serviceType: NodePort}}}}, refused: spec.controlPlane.service}
+    - {patch: {spec: {controlPlane: {deployment: {serviceAccountName: a}}}}, refused: deployment.serviceAccountName}
+
+- name: KamajiControlPlane
+  object:
+    apiVersion: controlplane.cluster.x-k8s.io/v1alpha1
+    kind: KamajiControlPlane
+    metadata: {namespace: tenant, name: shop}
+  writes:
+    - patch: {metadata: {annotations: {cluster.x-k8s.io/paused: "true", cozy-etcd.io/asleep-for: job}}}
+    - patch: {metadata: {annotations: null}}
+    - {patch: {spec: {replicas: 0}}, refused: spec.replicas}
+
+- name: Certificate
+  object:
+    apiVersion: cert-manager.io/v1
+    kind: Certificate
+    metadata: {namespace: tenant, name: etcd-server}
+    spec: {secretName: etcd-server-tls, issuerRef: {name: etcd}, dnsNames: [etcd]}
+  writes:
+    - patch: {spec: {dnsNames: [etcd, etcd-client.tenant.svc]}}
+    - {patch: {spec: {dnsNames: [etcd, etcd-client.tenant.svc, example.com]}}, refused: may only add the name}
+    - {patch: {spec: {dnsNames: [etcd]}}, refused: may only add the name}
+    - {patch: {spec: {issuerRef: {name: other}}}, refused: spec.issuerRef}
+
+- name: a member's volume
+  object:
+    apiVersion: v1
+    kind: PersistentVolume
+    metadata: {name: member}
+    spec: &volume
+      accessModes: [ReadWriteOnce]
+      capacity: {storage: 1Gi}
+      csi: {driver: example.com, volumeHandle: a}
+      claimRef: {namespace: tenant, name: data-etcd-a}
+      persistentVolumeReclaimPolicy: Delete
+  writes:
+    - patch: &retain
+        metadata:
+          labels: {cozy-etcd.io/kept-by: job}
+          annotations:
+            cozy-etcd.io/kept-until: tomorrow
+            cozy-etcd.io/kept-claim-uid: claim
+            cozy-etcd.io/prior-reclaim-policy: Delete
+        spec: {persistentVolumeReclaimPolicy: Retain}
+    - patch: {metadata: {labels: {cozy-etcd.io/kept-by: next-job}}}
+    - {patch: {spec: {claimRef: {namespace: other}}}, refused: spec.claimRef}
+    - patch: {metadata: {labels: null, annotations: null}, spec: {persistentVolumeReclaimPolicy: Delete}}
+    - patch: *retain
+    - {by: administrator, patch: {spec: {claimRef: null}}}
+    - patch: {metadata: {labels: null, annotations: null}}
+    - {patch: {metadata: {labels: {cozy-etcd.io/kept-by: job}}}, refused: &foreign not one that cozy-etcd writes}
+
+- name: a volume that its owner retains
+  object: {apiVersion: v1, kind: PersistentVolume, metadata: {name: retained}, spec: *volume}
+  writes:
+    - {by: administrator, patch: {spec: {persistentVolumeReclaimPolicy: Retain}}}
+    - {patch: {spec: {persistentVolumeReclaimPolicy: Delete}}, refused: may only retain}
+    - {patch: *retain, refused: may only retain}
+    - patch: {metadata: {annotations: {cozy-etcd.io/prior-reclaim-policy: Retain}}}
+
+- name: the class of the next claim
+  object:
+    apiVersion: storage.k8s.io/v1
+    kind: StorageClass
+    metadata: {name: growing}
+    provisioner: example.com
+    allowVolumeExpansion: true
+
+- name: a claim
+  object:
+    apiVersion: v1
+    kind: PersistentVolumeClaim
+    metadata: {namespace: tenant, name: data-etcd-b, labels: {etcd-operator.cozystack.io/cluster: etcd}}
+    spec: {accessModes: [ReadWriteOnce], storageClassName: growing, resources: {requests: {storage: 1Gi}}}
+  writes:
+    - {by: administrator, status: {phase: Bound}}
+    - patch:
+        metadata:
+          labels: &lineage
+            internal.cozystack.io/managed-by-cozystack: "true"
+            internal.cozystack.io/tenantresource: "false"
+            apps.cozystack.io/application.group: apps.cozystack.io
+            apps.cozystack.io/application.kind: Etcd
+            apps.cozystack.io/application.name: etcd
+        spec: {resources: {requests: {storage: 2Gi}}}
+    - {patch: {spec: {volumeName: retained}}, refused: spec.volumeName}
+    - {by: administrator, patch: {metadata: {labels: null}}}
+    - {patch: {spec: {resources: {requests: {storage: 3Gi}}}}, refused: *foreign}
+    - {patch: {metadata: {labels: {etcd-operator.cozystack.io/cluster: etcd}}}, refused: *foreign}
+
+- name: a report
+  absent: true
+  object:
+    apiVersion: v1
+    kind: ConfigMap
+    metadata:
+      namespace: tenant
+      name: job-report
+      # The garbage collector leaves the object alone, because this version is not served.
+      ownerReferences: &job [{apiVersion: backups.cozystack.io/v0, kind: RestoreJob, name: job, uid: job}]
+    data: {report.json: "{}", report.txt: ""}
+  writes:
+    - {create: {metadata: {name: settings}}, refused: *foreign}
+    - {create: {data: {components: a}}, refused: data.components}
+    - {create: {binaryData: {components: YQ==}}, refused: binaryData.components}
+    - create: {}
+    - {by: administrator, patch: {data: {note: a}}}
+    - patch: {metadata: {annotations: {cozy-etcd.io/consumers: 1/2}}, data: {report.txt: a, note: null}}
+    - {by: administrator, patch: {metadata: {ownerReferences: null}}}
+    - {patch: {metadata: {ownerReferences: *job}}, refused: *foreign}
+
+- name: the store's CA bundle
+  absent: true
+  object: {apiVersion: v1, kind: ConfigMap, metadata: {namespace: tenant, name: cozy-etcd-store-ca}}
+  writes:
+    - apply: {data: {ca-bundle.crt: a}}
+    - {by: administrator, patch: {data: {note: a}}}
+    - apply: {data: {ca-bundle.crt: b}}
+    - {patch: {data: {note: b}}, refused: data.note}
+
+- name: another program's ConfigMap
+  object: {apiVersion: v1, kind: ConfigMap, metadata: {namespace: kube-system, name: restore-settings}}
+  writes:
+    - {patch: {data: {a: b}}, refused: *foreign}
+
+- name: another ConfigMap beside the controller
+  object: {apiVersion: v1, kind: ConfigMap, metadata: {namespace: system, name: values}}
+  writes:
+    - {patch: {data: {a: b}}, refused: *foreign}
+    - {delete: true, refused: *foreign}
+
+- name: a checkpoint
+  absent: true
+  object: {apiVersion: v1, kind: ConfigMap, metadata: {namespace: system, name: restore-uid}}
+  writes: &state
+    - create: {data: {a: b}}
+    - update: {data: {a: c}}
+    - {by: writer, patch: {data: {logs: a}}, refused: *foreign}
+    - delete: true
+
+- name: cancelled snapshots
+  absent: true
+  object: {apiVersion: v1, kind: ConfigMap, metadata: {namespace: system, name: cancelled-snapshots-tenant}}
+  writes: *state
+
+- name: the public keys
+  absent: true
+  object: {apiVersion: v1, kind: ConfigMap, metadata: {namespace: system, name: cozy-etcd-change-log-keys}}
+  writes: *state
+
+- name: a change log
+  absent: true
+  object: {apiVersion: v1, kind: ConfigMap, metadata: {namespace: system, name: change-log-tenant-0a}}
+  writes:
+    - create: {data: {assignment: a}}
+    - {by: writer, patch: {data: {logs: a}}}
+    - {by: writer, patch: {data: {assignment: b}}, refused: data.assignment}
+    - {by: writer, patch: {immutable: true}, refused: immutable}
+    - patch: {data: {ledger: a, flushRequest: a}}
+    - delete: true
+
+- name: shared credentials
+  absent: true
+  object: {apiVersion: v1, kind: Secret, metadata: {namespace: tenant, name: cozy-backups-creds}}
+  writes:
+    - apply: &token
+        metadata: {annotations: {kubernetes.io/service-account.name: default}}
+        type: kubernetes.io/service-account-token
+      refused: must have the type Opaque
+    - {apply: {data: {release: YQ==}}, refused: data.release}
+    - apply:
+        metadata: {labels: {apps.cozystack.io/managed-by: cozystack-backups}}
+        data:
+          AWS_ACCESS_KEY_ID: YQ==
+          AWS_SECRET_ACCESS_KEY: YQ==
+          accessKey: YQ==
+          secretKey: YQ==
+          endpoint: YQ==
+          forcePathStyle: YQ==
+          bucketName: YQ==
+          region: YQ==
+          cloud: YQ==
+          blob_credentials.json: YQ==
+    - patch: {metadata: {labels: *lineage}, data: {accessKey: Yg==, region: null}}
+
+- name: the controller's own Secrets
+  absent: true
+  object: {apiVersion: v1, kind: Secret, metadata: {namespace: system, name: restore-uid}}
+  writes:
+    - {create: *token, refused: must have the type Opaque}
+    - {create: {metadata: {name: other}}, refused: *foreign}
+    - create: {metadata: {name: cozy-etcd-change-log-key}, data: {key.pem: YQ==}}
+    - create: {data: {AWS_ACCESS_KEY_ID: YQ==, AWS_SECRET_ACCESS_KEY: YQ==}}
+    - update: {data: {AWS_ACCESS_KEY_ID: Yg==}}
+    - delete: true
+
+- name: the controller's Helm release
+  object: {apiVersion: v1, kind: Secret, metadata: {namespace: system, name: sh.helm.release.v1.etcd-controller.v1}}
+  writes:
+    - {update: {data: {release: YQ==}}, refused: data.release}
+    - {delete: true, refused: *foreign}
+
+- name: root's password beside the controller
+  object:
+    apiVersion: v1
+    kind: Secret
+    metadata: {namespace: system, name: etcd-root}
+    type: kubernetes.io/basic-auth
+    data: {username: YQ==, password: YQ==, empty: ""}
+  writes:
+    - update: {metadata: {labels: *lineage}, data: {next-password: Yg==}}
+    - update:
+        metadata: {annotations: {cozy-etcd.io/rotated-by: request}}
+        data: {next-password: null, password: Yg==, password-until-20260101: YQ==}
+
+- name: a lock
+  absent: true
+  object: {apiVersion: coordination.k8s.io/v1, kind: Lease, metadata: {namespace: tenant, name: etcd-lock.cozy-etcd.io}}
+  writes:
+    - create: {}
+    - update: &hold {spec: {holderIdentity: a}}
+
+- name: the controller's Leases
+  absent: true
+  object:
+    apiVersion: coordination.k8s.io/v1
+    kind: Lease
+    metadata: {namespace: system, name: etcd-controller.cozy-etcd.io}
+  writes:
+    - create: {}
+    - update: *hold
+    - apply: {metadata: {name: cozy-etcd-protection}}
+
+- name: another program's Lease
+  object: {apiVersion: coordination.k8s.io/v1, kind: Lease, metadata: {namespace: kube-system, name: kube-scheduler}}
+  writes:
+    - {update: *hold, refused: *foreign}
+    - {create: {metadata: {name: other}}, refused: *foreign}
+
+- name: the takeover's RoleBinding
+  absent: true
+  object:
+    apiVersion: rbac.authorization.k8s.io/v1
+    kind: RoleBinding
+    metadata: {namespace: system, name: cozy-etcd-takeover}
+    roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: cozy-etcd-takeover}
+    subjects: [{kind: Group, name: "system:serviceaccounts:system"}]
+  writes:
+    - {apply: {roleRef: {name: etcd-controller-workers}}, refused: *foreign}
+    - apply: {}
+
+- name: Backups
+  absent: true
+  object:
+    apiVersion: backups.cozystack.io/v1alpha1
+    kind: Backup
+    metadata: {namespace: tenant, name: nightly}
+    spec:
+      applicationRef: {kind: Kubernetes, name: shop}
+      strategyRef: {apiGroup: strategy.backups.cozystack.io, kind: Etcd, name: s3}
+      takenAt: "2026-01-01T00:00:00Z"
+  writes:
+    - create: {}
+    - patch: {status: {phase: Ready}}
+    - delete: true
+    - {create: &velero {spec: {strategyRef: {kind: Velero}}}, refused: *foreign}
+    - {by: administrator, create: *velero}
+    - {patch: {spec: {strategyRef: {kind: Etcd}}}, refused: *foreign}
+    - {delete: true, refused: *foreign}
+
+- name: Plans
+  absent: true
+  object:
+    apiVersion: backups.cozystack.io/v1alpha1
+    kind: Plan
+    metadata: {namespace: tenant, name: nightly}
+    spec: {applicationRef: {kind: Etcd, name: etcd}, backupClassName: s3, schedule: {cron: "0 2 * * *"}}
+  writes:
+    - create: {}
+    - patch: {spec: {backupClassName: other}}
+    - delete: true
+    - {by: administrator, create: {spec: {applicationRef: {kind: Kubernetes}}}}
+    - status: {conditions: []}
+    - {patch: {spec: {backupClassName: other}}, refused: *foreign}
+    - {delete: true, refused: *foreign}
