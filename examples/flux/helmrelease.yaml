@@ -26,5 +26,6 @@ spec:
     strategy:
       name: RetryOnFailure
   values:
+    version: 3.6.16
     replicas: 3
     size: 10Gi

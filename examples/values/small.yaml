@@ -1,4 +1,5 @@
 # One member, for trying things out: no redundancy, and every restart of the member is an outage.
+version: "3.6.16"
 replicas: 1
 size: 1Gi
 resources:

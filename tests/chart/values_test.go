@@ -104,7 +104,7 @@ func TestNotesWarnOfAVersionThatCannotBeRestored(t *testing.T) {
 	release, err := Render(Request{Values: "version: 3.7.0"})
 	require.NoError(t, err)
 	require.Contains(t, release.Info.Notes, "Backups of etcd 3.7.0 cannot be restored")
-	release, err = Render(Request{})
+	release, err = Render(Request{Values: "version: 3.6.16"})
 	require.NoError(t, err)
 	require.NotContains(t, release.Info.Notes, "WARNING")
 }

@@ -33,7 +33,7 @@ tests:
     template: NOTES.txt
     kubernetesProvider: *new
     asserts:
-      - notMatchRegexRaw: {pattern: WARNING}
+      - notMatchRegexRaw: {pattern: 'WARNING (dataStore|pod)'}
   - it: accepts the tenant's own name with a suffix
     set: {dataStore: {name: tenant-a.extra}}
     template: checks.yaml
@@ -96,7 +96,7 @@ tests:
     asserts:
       - notFailedTemplate: {}
         template: checks.yaml
-      - notMatchRegexRaw: {pattern: WARNING}
+      - notMatchRegexRaw: {pattern: 'WARNING (dataStore|pod)'}
         template: NOTES.txt
   - it: upgrades a release that already has reserved values, and warns about each
     release: {upgrade: true}

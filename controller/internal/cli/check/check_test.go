@@ -68,6 +68,7 @@ func newInstallation(t *testing.T) *installation {
 	}
 	i.Plan.Spec.BackupClassName, i.secret.Namespace, i.secret.Name = i.class.Name, "a", "etcd-backup-credentials"
 	i.secret.Data = map[string][]byte{etcdv1alpha2.AccessKeyIDKey: []byte("id"), etcdv1alpha2.SecretAccessKeyKey: []byte("key")}
+	i.Cluster.Spec.Version = "3.6.16"
 	i.store.Name, i.store.Status.Ready = "a", true
 	i.store.Spec = kamajiv1alpha1.DataStoreSpec{Driver: kamajiv1alpha1.DriverEtcd, Endpoints: []string{"etcd.a.svc:2379"}}
 	for short, action := range policies {

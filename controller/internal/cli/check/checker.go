@@ -85,6 +85,7 @@ func (c *checker) run(ctx context.Context) []result {
 		{name: "DataStores", run: c.checkDataStores},
 		{name: "Drivers", run: c.checkDrivers},
 		{name: "Health", run: c.checkHealth},
+		{name: "Versions", run: c.checkVersions},
 		{name: "Plans", run: c.checkPlans},
 		{name: rowRestores, run: c.checkRestores},
 		{name: "Autoscalers", run: c.checkAutoscalers},

@@ -1,0 +1,33 @@
+package chart
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+func notesFor(t *testing.T, values string) string {
+	t.Helper()
+	release, err := Render(Request{Values: values})
+	require.NoError(t, err)
+	return release.Info.Notes
+}
+
+func TestNotesWarnOfAVulnerableVersion(t *testing.T) {
+	for affected, fixed := range map[string]string{"3.5.32": "3.5.33", "v3.6.2": "3.6.14", "3.7.0": "3.7.1"} {
+		assert.Contains(t, notesFor(t, "version: "+affected), "Set version to "+fixed)
+		assert.NotContains(t, notesFor(t, "version: "+fixed), "CVE")
+	}
+}
+
+func TestNotesSayWhetherAnUninstallDeletesTheData(t *testing.T) {
+	for values, want := range map[string]string{
+		"gitops: null": "Uninstalling deletes",
+		"gitops: {enabled: false, deletionPolicy: Keep}":  "Uninstalling deletes",
+		"gitops: {enabled: true}":                         "Uninstalling keeps",
+		"gitops: {enabled: true, deletionPolicy: delete}": "Uninstalling deletes",
+	} {
+		assert.Contains(t, notesFor(t, values), want, values)
+	}
+}
