@@ -159,7 +159,7 @@ chart-tools:
 	@hack/build-tools.sh chart
 
 ##@ Release (docs/development/releasing.md)
-# hack/release reads REGISTRY, IMAGE_PLATFORMS, PLUGIN_PLATFORMS, SOURCE_URL and OVERWRITE from the environment.
+# hack/release reads REGISTRY, IMAGE_PLATFORMS, PLUGIN_PLATFORMS, SOURCE_URL, OVERWRITE and SIGN from the environment.
 RELEASE := $(SET_VERSION); GO='$(GO)' VERSION=$$version $(GO) run $(LINK) ./hack/release
 
 .PHONY: image
@@ -195,6 +195,11 @@ lint: ## go vet, golangci-lint and actionlint
 	$(BIN)/actionlint -shellcheck= -pyflakes= .github/workflows/*.yaml
 	$(GO) vet ./...
 	$(BIN)/golangci-lint run ./...
+
+.PHONY: vulncheck
+vulncheck: ## govulncheck on the programs of the image and on the plugin (needs vuln.go.dev)
+	@hack/build-tools.sh vuln
+	BIN=$(BIN) hack/vulncheck.sh
 
 .PHONY: clean
 clean: ## Remove built tools and dist/

@@ -29,6 +29,7 @@ updates:
       - /hack/tools/lint
       - /hack/tools/prometheus
       - /hack/tools/s3
+      - /hack/tools/vuln
     schedule:
       interval: monthly
     allow:
@@ -38,6 +39,7 @@ updates:
       - {dependency-name: github.com/prometheus/prometheus, dependency-type: all}
       - {dependency-name: github.com/rhysd/actionlint, dependency-type: all}
       - {dependency-name: github.com/yannh/kubeconform, dependency-type: all}
+      - {dependency-name: golang.org/x/vuln, dependency-type: all}
       - {dependency-name: sigs.k8s.io/controller-tools, dependency-type: all}
     groups:
       tools:

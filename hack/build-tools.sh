@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs the named tools into bin/, at the versions pinned by their modules in hack/tools. Up-to-date tools are skipped.
 # With PREBUILT=1, the binaries that Kubernetes and etcd publish are downloaded instead of built.
-# usage: hack/build-tools.sh [demo|etcd|kube|s3|gen|lint|apidiff|chart|prometheus|all]...   (demo: only what the demo runs; all: not prometheus)
+# usage: hack/build-tools.sh [demo|etcd|kube|s3|gen|lint|apidiff|chart|prometheus|vuln|all]...   (demo: only what the demo runs; all: not prometheus and vuln)
 set -euo pipefail
 cd "$(dirname "$0")/.."
 BIN=${BIN:-$PWD/bin}
@@ -49,6 +49,7 @@ lint() {
   want actionlint actionlint github.com/rhysd/actionlint/cmd/actionlint 0
 }
 apidiff() { want apidiff apidiff github.com/cozy-etcd/cozy-etcd/hack/tools/apidiff 0; }
+vuln() { want govulncheck vuln golang.org/x/vuln/cmd/govulncheck 1; }
 prometheus() { for name in prometheus promtool; do want $name prometheus github.com/prometheus/prometheus/cmd/$name 4; done; }
 chart() {
   want kubeconform gen github.com/yannh/kubeconform/cmd/kubeconform 0

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Publishes a tagged commit: pushes the image and the charts to REGISTRY, then creates the GitHub release with the files of make dist.
+# With SIGN=1, cosign signs the checksums here, and the image and the charts in make push.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 fail() { echo "publish: $*; nothing was published" >&2; exit 1; }
@@ -11,6 +12,7 @@ version=$(hack/version.sh)
 command -v gh >/dev/null || fail "gh is not installed: see https://cli.github.com"
 
 make dist
+[ "${SIGN:-0}" != 1 ] || cosign sign-blob --yes --bundle dist/checksums.txt.sigstore.json dist/checksums.txt
 make push
 prerelease=false
 [[ ${version%+*} != *-* ]] || prerelease=true

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// checkout is a directory with the release scripts. Its make and gh are fakes that print their arguments.
+// checkout is a directory with the release scripts. Its make, gh and cosign are fakes that print their arguments.
 type checkout struct {
 	t          *testing.T
 	dir, fakes string
@@ -23,7 +23,7 @@ func newCheckout(t *testing.T) checkout {
 	here, err := os.Getwd()
 	require.NoError(t, err)
 	c.must(`mkdir hack && cp "$1/version.sh" "$1/publish.sh" hack &&
-		for name in make gh; do printf '#!/bin/sh\necho %s "$@"\n' $name >"$2/$name"; chmod +x "$2/$name"; done`, here, c.fakes)
+		for name in make gh cosign; do printf '#!/bin/sh\necho %s "$@"\n' $name >"$2/$name"; chmod +x "$2/$name"; done`, here, c.fakes)
 	return c
 }
 
@@ -85,6 +85,7 @@ func TestOnlyACleanTaggedCommitIsPublished(t *testing.T) {
 	refused("hack/publish.sh", "REGISTRY is not set")
 	assert.Regexp(t, `^make dist\nmake push\ngh release create v1.0.0-rc.1 .*--prerelease=true`, c.must(publish))
 	assert.Regexp(t, `gh release create v1.0.0 .*--prerelease=false`, c.must("git tag v1.0.0; "+publish))
+	assert.Regexp(t, `^make dist\ncosign sign-blob .* dist/checksums.txt\nmake push\ngh `, c.must("SIGN=1 "+publish))
 	refused("touch new; VERSION=v1.0.0 "+publish, "uncommitted changes")
 }
 

@@ -22,6 +22,7 @@ jobs:
     permissions:
       contents: write # the GitHub release
       packages: write # the image and the charts
+      id-token: write # cosign signs as this workflow
     steps:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with:
@@ -37,8 +38,12 @@ jobs:
           registry: ghcr.io
           username: ${{ github.actor }}
           password: ${{ github.token }}
+      - uses: sigstore/cosign-installer@faadad0cce49287aee09b3a48701e75088a2c6ad # v4.0.0
+        with:
+          cosign-release: v3.0.4
       - run: make publish
         env:
+          SIGN: "1"
           VERSION: ${{ github.ref_name }}
           REGISTRY: ghcr.io/${{ github.repository_owner }}
           SOURCE_URL: ${{ github.server_url }}/${{ github.repository }}

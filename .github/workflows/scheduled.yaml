@@ -86,6 +86,20 @@ jobs:
       - run: make upstream-crds
       - run: make conformance
 
+  vulncheck:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@924ae3a1cded613372ab5595356fb5720e22ba16 # v6.5.0
+        with:
+          go-version: "1.26"
+          check-latest: true # the standard library that a release would have
+          cache-dependency-path: "**/go.sum"
+      - run: make vulncheck
+
   soak:
     name: soak test with seed ${{ github.run_id }}
     runs-on: ubuntu-24.04

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
@@ -67,6 +66,16 @@ func (r *release) push(ctx context.Context) error {
 			}
 		}
 	}
+	if r.sign {
+		if err := r.signPushed(ctx, imageRef, image.digest.String()); err != nil {
+			return err
+		}
+		for _, chart := range chartNames {
+			if err := r.signPushed(ctx, chartRefs[chart], "sha256:"+checksum(charts[chart].data)); err != nil {
+				return err
+			}
+		}
+	}
 	r.printInstallCommands(image.digest)
 	return nil
 }
@@ -110,16 +119,27 @@ func (r *release) published(ctx context.Context, ref name.Tag, digest string) (b
 	} else if err != nil {
 		return false, fmt.Errorf("cannot check whether %s exists; OVERWRITE=1 pushes without this check: %w", ref, err)
 	}
-	manifest, err := v1.ParseManifest(bytes.NewReader(existing.Manifest))
+	same, err := hasContent(existing, digest)
 	if err != nil {
 		return false, fmt.Errorf("reading %s: %w", ref, err)
 	}
-	matches := func(d v1.Descriptor) bool { return d.Digest.String() == digest }
-	if matches(existing.Descriptor) || slices.ContainsFunc(manifest.Layers, matches) {
+	if same {
 		fmt.Fprintln(r.log, ref, "is up to date")
 		return true, nil
 	}
 	return false, fmt.Errorf("%s exists with other content; nothing was pushed: use a new version, or replace it with OVERWRITE=1", ref)
+}
+
+// hasContent reports whether a manifest has a digest itself, as an image does, or in its only layer, as a chart does.
+func hasContent(existing *remote.Descriptor, digest string) (bool, error) {
+	if existing.Digest.String() == digest {
+		return true, nil
+	}
+	manifest, err := v1.ParseManifest(bytes.NewReader(existing.Manifest))
+	if err != nil {
+		return false, err
+	}
+	return len(manifest.Layers) == 1 && manifest.Layers[0].Digest.String() == digest, nil
 }
 
 // pushChart gives Helm the credentials that the image uses, so that one login is enough.
@@ -165,8 +185,8 @@ func (r *release) printInstallCommands(digest v1.Hash) {
 Install the controller, once per cluster:
   helm install etcd-controller %s -n cozy-etcd-system --create-namespace
 Create a tenant's etcd:
-  helm install etcd %s -n tenant-a --create-namespace
+  helm install etcd %s -n tenant-a --create-namespace --set version=3.6.16
 Or both in one release, for a trial:
-  helm install etcd %s -n tenant-a --create-namespace
+  helm install etcd %s -n tenant-a --create-namespace --set etcd.version=3.6.16
 `, r.imageName(), digest, source(controllerName), source(tenantChart), source(quickStartChart))
 }

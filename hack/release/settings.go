@@ -42,6 +42,7 @@ type release struct {
 	sourceURL       string
 	registry        registry
 	overwrite       bool
+	sign            bool
 	imagePlatforms  []platform
 	pluginPlatforms []platform
 	compile         func(context.Context, program, platform) (binary, error)
@@ -59,7 +60,7 @@ func newRelease(ctx context.Context, root, command string, getenv func(string) s
 		imagePlatforms = cmp.Or(imagePlatforms, runtime.GOARCH)
 	}
 	r := &release{root: root, out: os.Stdout, log: os.Stderr}
-	var errs [7]error
+	var errs [8]error
 	r.version, errs[0] = parseVersion(setting("VERSION"))
 	r.registry, errs[1] = parseRegistry(cmp.Or(setting("REGISTRY"), defaultRegistry))
 	r.sourceURL, errs[2] = parseSourceURL(cmp.Or(setting("SOURCE_URL"), defaultSourceURL))
@@ -69,6 +70,7 @@ func newRelease(ctx context.Context, root, command string, getenv func(string) s
 	if r.overwrite, errs[6] = strconv.ParseBool(cmp.Or(setting("OVERWRITE"), "0")); errs[6] != nil {
 		errs[6] = fmt.Errorf("OVERWRITE=%q: use 1 or 0", setting("OVERWRITE"))
 	}
+	r.sign, errs[7] = parseSign(setting("SIGN"))
 	r.compile = compiler{command: cmp.Or(setting("GO"), "go"), root: root, version: "v" + r.version}.compile
 	return r, errors.Join(errs[:]...)
 }
