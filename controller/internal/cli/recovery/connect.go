@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -28,6 +29,9 @@ func connect(ctx context.Context, env *command.Env, o *options) (*session, error
 	s := &session{Env: env, options: o, client: c}
 	s.countKeys = func(ctx context.Context, etcd client.ObjectKey) (int64, error) {
 		return status.CountKeys(ctx, env, c, etcd)
+	}
+	s.neverWritten = func(ctx context.Context, etcd client.ObjectKey) bool {
+		return status.NeverWritten(ctx, env, c, etcd)
 	}
 
 	if err := s.loadStagingCredentials(ctx); err != nil {
@@ -113,7 +117,7 @@ func (s *session) bucketCredentials() (importer.Credentials, error) {
 }
 
 // classForMirror returns the BackupClass whose store stages the restores from a mirror. If no flag names a class,
-// exactly one BackupClass must cover etcds.
+// exactly one BackupClass must cover etcds, or only those of Cozystack and of the package.
 func (s *session) classForMirror(ctx context.Context) (string, error) {
 	if s.rehearse {
 		return s.stagingClass, nil
@@ -135,11 +139,21 @@ func (s *session) classForMirror(ctx context.Context) (string, error) {
 		return "", command.Errorf(command.ExitNotFound, "no BackupClass covers etcds. "+
 			"A restore stages its snapshot in the store of one: apply a BackupClass and its strategy first")
 	}
+	if slices.Contains(names, packageClass) && !slices.ContainsFunc(names, isCustomClass) {
+		return packageClass, nil
+	}
 	if len(names) > 1 {
 		return "", command.Errorf(command.ExitUsage, "several BackupClasses cover etcds: %s. "+
 			"Select the one whose store stages the restores with --class", strings.Join(names, ", "))
 	}
 	return names[0], nil
+}
+
+// packageClass is the BackupClass that the package for Cozystack installs.
+const packageClass = "cozy-etcd"
+
+func isCustomClass(name string) bool {
+	return !slices.Contains([]string{"cozy-default", packageClass, packageClass + "-shared"}, name)
 }
 
 func coversEtcds(class *backupsv1alpha1.BackupClass) bool {

@@ -14,7 +14,6 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
-	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
@@ -40,6 +39,10 @@ type controlPlane struct {
 
 	// inOwnNamespace means that its namespace is one of the tenant's own.
 	inOwnNamespace bool
+	// leftOut means that its namespace is not the tenant's own, and that no administrator has brought it back there.
+	leftOut bool
+	// missingSecrets are the Secrets that it mounts, and that the cluster lacks.
+	missingSecrets []string
 	// hasPodSecurity means that its namespace has a Pod Security level.
 	hasPodSecurity bool
 	// exists means that the cluster has a TenantControlPlane of this name.
@@ -115,22 +118,27 @@ func (s *session) planControlPlanes(ctx context.Context, t *tenant) error {
 		if err := s.observeNamespace(ctx, t, cp); err != nil {
 			return err
 		}
-		if !cp.inOwnNamespace {
-			// A tenant's recovery must not write Secrets into another tenant's namespace.
-			cp.keys = nil
-			continue
-		}
-
 		live := kamaji.WholeControlPlane()
 		exists, err := s.getIfExists(ctx, cp.name, live)
 		if err != nil {
 			return err
 		}
+		if !cp.inOwnNamespace {
+			// A tenant's recovery must not write Secrets into another tenant's namespace.
+			cp.keys = nil
+			schema, _, _ := unstructured.NestedString(live.Object, "status", "storage", "setup", "schema")
+			dataStore, _, _ := unstructured.NestedString(live.Object, "status", "storage", "dataStoreName")
+			hasItsData := schema == cp.listed.DataStoreSchema && dataStore == cp.listed.DataStore
+			cp.exists = exists && hasItsData
+			cp.leftOut = !cp.exists
+			continue
+		}
+
 		sameUID := cp.listed.UID != "" && cp.listed.UID == string(live.GetUID())
 		cp.exists = exists
 		cp.survived = exists && sameUID
 
-		if err := errors.Join(s.checkKeys(ctx, t, cp), s.warnOfMissingMounts(ctx, t, cp)); err != nil {
+		if err := errors.Join(s.checkKeys(ctx, t, cp), s.observeMounts(ctx, t, cp)); err != nil {
 			return err
 		}
 		s.observeSuccessor(t, cp, live)
@@ -175,8 +183,8 @@ func (s *session) checkKeys(ctx context.Context, t *tenant, cp *controlPlane) er
 		if !keepsCurrentKeys {
 			return fmt.Errorf("Secret %s/%s has other keys than the stored ones, "+
 				"so control plane %s was created too early: "+
-				"delete it and its Secrets, and run this command again. That deletes the data that it has now",
-				key.Namespace, key.Name, cp.name.Name)
+				"delete %s and its Secrets, and run this command again. That deletes the data that it has now",
+				key.Namespace, key.Name, cp.name.Name, cp.whatToDelete())
 		}
 		t.warnf("Secret %s/%s differs from the stored one, and is left as it is", key.Namespace, key.Name)
 	}
@@ -199,25 +207,21 @@ func (cp *controlPlane) hasOtherKeys() bool {
 	return len(cp.keysWithOutcome(importer.Refused)) > 0
 }
 
-// warnOfMissingMounts warns of each missing Secret that a control plane mounts, such as its encryption keys. No backup
-// has those Secrets.
-func (s *session) warnOfMissingMounts(ctx context.Context, t *tenant, cp *controlPlane) error {
-	if cp.object == nil {
-		return nil
+// ofCozystack reports whether the control plane belonged to a Cozystack application.
+func (cp *controlPlane) ofCozystack() bool {
+	return cp.stored != nil && cp.stored.HelmRelease != nil
+}
+
+// whatToDelete names what the user must delete to remove the control plane. An owner would create it again at once.
+func (cp *controlPlane) whatToDelete() string {
+	if cp.ofCozystack() {
+		name := cp.stored.HelmRelease.Labels[cozystack.LabelApplicationName]
+		return "its Kubernetes application " + name + ", with its disks,"
 	}
-	for _, name := range fieldOfEach(cp.object, deploymentPath("additionalVolumes"), "secret", "secretName") {
-		if !backupsv1alpha1.PossibleName(name) {
-			continue
-		}
-		exists, err := s.getIfExists(ctx, client.ObjectKey{Namespace: cp.name.Namespace, Name: name}, &corev1.Secret{})
-		if err != nil {
-			return err
-		}
-		if !exists {
-			t.warnf("control plane %s mounts Secret %s, which is in no backup: create it", cp.name, name)
-		}
+	if cp.stored != nil && cp.stored.Owner != "" {
+		return "its " + cp.stored.Owner
 	}
-	return nil
+	return "it"
 }
 
 // restoreKeys creates the control planes' Secrets that the plan has found missing.

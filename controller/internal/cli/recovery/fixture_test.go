@@ -164,6 +164,7 @@ func (f *fixture) session(o options, stdin string, out *outcome) *session {
 		Env: env, options: &o, client: f, staging: class("primary"), logKeys: f.signingKeys,
 		source:             &importer.Inventory{Mirror: &importer.Mirror{Mirror: opened, Identities: o.Identities}, Destinations: class("primary")},
 		stagingCredentials: importer.Credentials{Data: map[string][]byte{"AWS_ACCESS_KEY_ID": []byte("id")}},
+		neverWritten:       func(context.Context, client.ObjectKey) bool { return false },
 		countKeys:          func(_ context.Context, etcd client.ObjectKey) (int64, error) { return f.keys[etcd.Namespace], nil },
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/helm"
 )
@@ -127,19 +128,9 @@ func (t *tenant) errCozystackMustInstall() error {
 		cozystackTenantAdvice(t.name.Namespace), sizeAdvice)
 }
 
-// cozystackTenantAdvice says which Tenant to edit to get an etcd into a namespace. Cozystack names a namespace after
-// its Tenant and that Tenant's ancestors below the root. So tenant-a-b belongs to Tenant b in namespace tenant-a, and
-// tenant-a belongs to Tenant a in namespace tenant-root.
+// cozystackTenantAdvice says which Tenant to edit to get an etcd into a namespace.
 func cozystackTenantAdvice(namespace string) string {
-	name := namespace
-	parent := ""
-	if lastDash := strings.LastIndex(namespace, "-"); lastDash >= 0 {
-		name = namespace[lastDash+1:]
-		parent = namespace[:lastDash]
-	}
-	if !strings.HasPrefix(parent, "tenant-") {
-		parent = "tenant-root"
-	}
+	parent, name := tenancy.TenantOf(namespace)
 	return fmt.Sprintf("Set etcd: true in Tenant %s of namespace %s", name, parent)
 }
 
@@ -163,6 +154,6 @@ func (s *session) install(ctx context.Context, t *tenant) error {
 	if err := t.installer.run(ctx); err != nil {
 		return err
 	}
-	s.reportf(t, "installed, and waiting for its members")
+	s.reportf(t, "installed, and waiting for it to start")
 	return nil
 }

@@ -33,6 +33,8 @@ type observed struct {
 	// existingData is set if the etcd has data, or may have. It continues a sentence about the etcd, as in
 	// "has 7 keys".
 	existingData string
+	// unused means that the etcd was never written to, and has no control plane. It is set just before the restore.
+	unused bool
 	// job is the RestoreJob of an earlier run, or nil. Unless restored is set, the job is still running.
 	job *backupsv1alpha1.RestoreJob
 	// restored means that job has ended, and has created the current cluster.

@@ -41,18 +41,18 @@ func (s *session) plan(ctx context.Context) ([]*tenant, error) {
 
 	tenants := s.groupByEtcd(snapshots)
 	if len(tenants) == 0 {
-		return nil, command.Errorf(command.ExitNotFound, "%s has no snapshot to recover. "+
-			"Check the namespace and the destination; '%s import --dry-run' lists what is there",
-			s.describeSource(), command.Name)
+		return nil, s.errNothingToRecover(ctx)
 	}
 
 	s.Progressf("Examining the tenants…")
 	workqueue.ParallelizeUntil(ctx, plannedAtOnce, len(tenants), func(i int) {
 		t := tenants[i]
 		t.err = s.planTenant(ctx, t)
+		t.recordEnd = t.findRecordEnd()
 		// Drop the list, because the lists of all etcds together could fill the memory.
 		t.snapshots = nil
 	})
+	s.compareRecordEnds(tenants, snapshots)
 	return tenants, ctx.Err()
 }
 
@@ -200,14 +200,19 @@ func (s *session) addOlderSnapshots(ctx context.Context, t *tenant) error {
 	return nil
 }
 
-// listAllSnapshots lists the snapshots of an etcd, oldest first.
-func (s *session) listAllSnapshots(ctx context.Context, t *tenant) ([]*importer.Item, error) {
+// listNamespace lists all snapshots of a namespace, oldest first.
+func (s *session) listNamespace(ctx context.Context, namespace string) ([]*importer.Item, error) {
 	// The inventory is copied, because several etcds are planned at once.
 	inventory := *s.source
 	const noLimit = 0
 	inventory.Newest = noLimit
-	inventory.Namespace = t.name.Namespace
-	snapshots, err := inventory.Find(ctx)
+	inventory.Namespace = namespace
+	return inventory.Find(ctx)
+}
+
+// listAllSnapshots lists the snapshots of an etcd, oldest first.
+func (s *session) listAllSnapshots(ctx context.Context, t *tenant) ([]*importer.Item, error) {
+	snapshots, err := s.listNamespace(ctx, t.name.Namespace)
 	if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
@@ -166,8 +167,10 @@ func (s *session) printResult(tenants []*tenant) error {
 		s.Notef("This was a dry run. Nothing was changed.\n")
 	case failed:
 		s.Notef("Fix the causes, and run the same command again. It skips what is done.\n")
-	case !s.rehearse:
-		s.Notef("Plans are not part of a backup. Create them again, or no further backups are taken.\n")
+	}
+	needsPlans := !s.dryRun && !s.rehearse
+	if needsPlans && slices.ContainsFunc(tenants, (*tenant).recoverable) {
+		s.Notef("Plans were not recovered. Create them again, or no further backups are taken.\n")
 	}
 
 	if failed {
@@ -199,6 +202,11 @@ func (s *session) printLeftOut(t *tenant) bool {
 		switch {
 		case cp.whyNotCreated != "":
 			s.reportf(t, "control plane %s was %s: %s", cp.name, terminal.Red("not created"), cp.whyNotCreated)
+			anyLeftOut = true
+		case cp.leftOut:
+			s.reportf(t, "control plane %s is %s, with its keys: "+
+				"create its Tenant, or its namespace with the label %s=%s",
+				cp.name, terminal.Red("left out"), cozystack.LabelNamespaceEtcd, t.name.Namespace)
 			anyLeftOut = true
 		case cp.whySuccessorLacksData != "":
 			s.reportf(t, "control plane %s %s: %s",

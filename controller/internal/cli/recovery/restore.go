@@ -140,6 +140,9 @@ func (s *session) createJob(ctx context.Context, t *tenant) (*backupsv1alpha1.Re
 		// job must allow the deletion explicitly.
 		jobOptions[restoreflags.AllowVolumeDeletion] = true
 	}
+	if t.unused {
+		jobOptions[restoreflags.SafetySnapshot] = false
+	}
 	if t.position.differsFromBase() {
 		// The job gets a revision and not the target. So it restores what the plan has shown, even if the controller
 		// reads the log from another store.

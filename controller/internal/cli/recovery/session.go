@@ -29,6 +29,8 @@ type session struct {
 	stagingCredentials importer.Credentials
 	// countKeys asks a running etcd for its number of keys.
 	countKeys func(context.Context, client.ObjectKey) (int64, error)
+	// neverWritten reports whether a running etcd has shown that it was never written to.
+	neverWritten func(context.Context, client.ObjectKey) bool
 	// mirrorInClassBucket is set if the source is a mirror that shares its bucket with a BackupClass.
 	mirrorInClassBucket bool
 	// logKeys are the public keys that verify the change logs of the source.
@@ -75,7 +77,7 @@ func (s *session) run(ctx context.Context) error {
 
 // confirm asks once for the plan, and once for each etcd that has data.
 func (s *session) confirm(ctx context.Context, tenants []*tenant) error {
-	anyRecoverable := slices.ContainsFunc(tenants, func(t *tenant) bool { return t.err == nil })
+	anyRecoverable := slices.ContainsFunc(tenants, (*tenant).recoverable)
 	if s.yes || !anyRecoverable {
 		return nil
 	}

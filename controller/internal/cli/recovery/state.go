@@ -14,11 +14,7 @@ import (
 // splitSnapshots returns the intact snapshots of the chosen lineage in two lists: those up to the recovered state, and
 // those after it. Both are sorted newest first.
 func (t *tenant) splitSnapshots() (until, after []*importer.Item) {
-	recoveredTime := t.snapshot.TakenAt
-	if t.position != nil && t.position.Time.After(recoveredTime) {
-		recoveredTime = t.position.Time
-	}
-
+	recoveredTime := t.recoveredTime()
 	for _, snapshot := range slices.Backward(t.snapshots) {
 		if snapshot.Outcome == importer.Refused || snapshot.Lineage != t.snapshot.Lineage {
 			continue

@@ -2,6 +2,8 @@ package recovery
 
 import (
 	"fmt"
+	"slices"
+	"time"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -15,6 +17,8 @@ type tenant struct {
 	name client.ObjectKey
 	// snapshots are the etcd's snapshots in the source, oldest first. They are dropped once the plan is made.
 	snapshots []*importer.Item
+	// recordEnd is the end of the etcd's snapshots and change log in the source.
+	recordEnd time.Time
 	observed
 
 	// snapshot is the snapshot to restore.
@@ -36,6 +40,11 @@ type tenant struct {
 	overwriteConfirmed bool
 	// err is why the etcd cannot be recovered, or was not.
 	err error
+}
+
+// recoverable reports whether the etcd has neither been refused nor failed.
+func (t *tenant) recoverable() bool {
+	return t.err == nil
 }
 
 // resumed reports whether an earlier run has started the restore. That restore may have ended.
@@ -61,9 +70,11 @@ func (t *tenant) needsConfirmation() bool {
 	return t.hasData() && !t.overwriteConfirmed
 }
 
-// warnf adds a warning to the plan.
+// warnf adds a warning to the plan, unless it is there already.
 func (t *tenant) warnf(format string, args ...any) {
-	t.warnings = append(t.warnings, fmt.Sprintf(format, args...))
+	if warning := fmt.Sprintf(format, args...); !slices.Contains(t.warnings, warning) {
+		t.warnings = append(t.warnings, warning)
+	}
 }
 
 func errHasData(existingData string) error {

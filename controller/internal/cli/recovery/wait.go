@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,27 +17,38 @@ import (
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/helm"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
 // awaitReplaceable waits until a restore may replace the etcd. That is so if the etcd is running and empty, if the user
 // has confirmed replacing its data, or if only its release exists.
 func (s *session) awaitReplaceable(ctx context.Context, t *tenant) error {
-	var waitingFor string
-	replaceable := func(ctx context.Context) (bool, error) {
-		var err error
-		waitingFor, err = s.restoreObstacle(ctx, t)
-		return waitingFor == "", err
+	obstacle := func(ctx context.Context) (string, error) { return s.restoreObstacle(ctx, t) }
+	remaining, err := s.await(ctx, obstacle)
+	if remaining != "" {
+		return fmt.Errorf("it has not started after %s: %s. See: %s",
+			s.timeout, remaining, s.hints(t).Plugin("status"))
+	}
+	return err
+}
+
+// await calls obstacle until that returns "" or an error. After --timeout, it also returns the last obstacle.
+func (s *session) await(ctx context.Context, obstacle func(context.Context) (string, error)) (string, error) {
+	var last string
+	cleared := func(ctx context.Context) (bool, error) {
+		current, err := obstacle(ctx)
+		last = cmp.Or(current, last)
+		return current == "", err
 	}
 	const immediately = true
-	err := wait.PollUntilContextTimeout(ctx, time.Second, s.timeout, immediately, replaceable)
+	err := wait.PollUntilContextTimeout(ctx, time.Second, s.timeout, immediately, cleared)
 
 	interruptedByUser := ctx.Err() != nil
 	timedOut := wait.Interrupted(err) || errors.Is(err, context.DeadlineExceeded)
 	if timedOut && !interruptedByUser {
-		return fmt.Errorf("it has not started after %s: %s. See: %s",
-			s.timeout, waitingFor, s.hints(t).Plugin("status"))
+		return last, err
 	}
-	return err
+	return "", err
 }
 
 // restoreObstacle returns what the restore still has to wait for, or "". It observes the etcd again, because the plan
@@ -65,6 +77,12 @@ func (s *session) restoreObstacle(ctx context.Context, t *tenant) (string, error
 		return "", nil
 	}
 	if t.cluster != nil {
+		t.unused = s.isUnused(ctx, t)
+		// Helm may be waiting for the members, and must not fail because the restore deletes them.
+		installing := slices.Contains(statuses, helm.StatusPendingInstall)
+		if t.unused && !installing {
+			return "", nil
+		}
 		return s.startupObstacle(ctx, t)
 	}
 	if !slices.Contains(statuses, helm.StatusDeployed) {
@@ -81,6 +99,17 @@ func (s *session) restoreObstacle(ctx context.Context, t *tenant) (string, error
 	}
 	// Only the release exists. The restore creates the cluster.
 	return "", nil
+}
+
+// isUnused reports whether the etcd is known to have had no write, and has no control plane that could write at any
+// moment. Its restore then needs neither the other members nor a safety snapshot.
+func (s *session) isUnused(ctx context.Context, t *tenant) bool {
+	if startsFromSnapshot(t.cluster) || !s.neverWritten(ctx, t.name) {
+		return false
+	}
+	finder := &kamaji.Finder{Reader: s.client}
+	_, users, err := finder.ControlPlanes(ctx, t.name.Namespace, t.name.Name)
+	return err == nil && len(users) == 0
 }
 
 // startupObstacle returns what to wait for in a cluster that seems empty so far, or "". It waits for all members,
@@ -102,6 +131,8 @@ func (s *session) startupObstacle(ctx context.Context, t *tenant) (string, error
 	if keys > 0 {
 		return "it is being written to", nil
 	}
+	// The leader may have started to answer only now.
+	t.unused = s.isUnused(ctx, t)
 	return "", nil
 }
 
