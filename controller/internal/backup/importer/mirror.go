@@ -3,7 +3,9 @@ package importer
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -17,6 +19,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
 )
 
 // Mirror is a BackupMirror with the private keys that decrypt it.
@@ -193,4 +196,23 @@ func (inv *Inventory) documentOfCopy(ctx context.Context, item *Item) (sealing.S
 			"the recovery document of %s: %w", item.Key, err)
 	}
 	return document, nil
+}
+
+// Namespaces reads the namespaces in the recovery document of a copy. A copy of an earlier release has none, and
+// neither has a snapshot outside a mirror.
+func (inv *Inventory) Namespaces(ctx context.Context, item *Item) ([]tenancy.Namespace, error) {
+	if item.mirrored == nil || !item.Sealed {
+		return nil, nil
+	}
+	manifest, err := inv.openManifest(ctx, item)
+	if err != nil {
+		return nil, err
+	}
+
+	var document tenancy.Document
+	if err := json.Unmarshal(manifest.Recovery, &document); err != nil {
+		// The decoder's error could quote a secret.
+		return nil, fmt.Errorf("the recovery document of %s is damaged: choose another with --backup", item.Key)
+	}
+	return document.Namespaces, nil
 }

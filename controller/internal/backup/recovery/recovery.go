@@ -62,8 +62,8 @@ type builder struct {
 	reader client.Reader
 	// dataStores are the names of the DataStores that point at the etcd.
 	dataStores []string
-	// controlPlanesBytes is the size of the keys and specs that have been added so far.
-	controlPlanesBytes int
+	// budget is the space that remains for keys and specs.
+	budget *Budget
 }
 
 // Build reads the document of a Backup from the cluster. A tenant can edit the Backup's list of control planes, so
@@ -129,6 +129,12 @@ func Describe(cp *kamajiv1alpha1.TenantControlPlane) backupstrategy.ManifestCont
 // addControlPlanes adds each listed control plane once, and notes in Missing those that are unavailable. Tenants can
 // edit the list, so it may have duplicates and invalid names.
 func (b *builder) addControlPlanes(ctx context.Context, listed []backupstrategy.ManifestControlPlane) error {
+	var namespaces []string
+	for _, entry := range listed {
+		namespaces = append(namespaces, entry.Namespace)
+	}
+	b.budget = NewBudget(maxControlPlanesBytes, namespaces)
+
 	seen := map[string]bool{}
 	for _, entry := range listed {
 		name := entry.Namespace + "/" + entry.Name
@@ -207,7 +213,7 @@ func (b *builder) addKeys(ctx context.Context, cp *kamajiv1alpha1.TenantControlP
 		})
 	}
 
-	if err := b.reserveSpace("one of its keys", secrets); err != nil {
+	if err := b.reserveSpace(cp.Namespace, "one of its keys", secrets); err != nil {
 		return err
 	}
 	b.Document.Items = append(b.Document.Items, secrets...)
@@ -252,7 +258,7 @@ func (b *builder) addSpec(
 		}
 	}
 
-	if err := b.reserveSpace("its spec", entry); err != nil {
+	if err := b.reserveSpace(cp.Namespace, "its spec", entry); err != nil {
 		return err
 	}
 	b.Document.ControlPlanes = append(b.Document.ControlPlanes, entry)
@@ -261,7 +267,7 @@ func (b *builder) addSpec(
 
 // reserveSpace counts the keys or the spec of a control plane against the size limits. A part that does not fit is
 // unavailable, and subject names it in the error.
-func (b *builder) reserveSpace(subject string, part any) error {
+func (b *builder) reserveSpace(namespace, subject string, part any) error {
 	raw, err := json.Marshal(part)
 	if err != nil {
 		return err
@@ -270,11 +276,10 @@ func (b *builder) reserveSpace(subject string, part any) error {
 		return fmt.Errorf("%s %w: it has %d bytes, and the limit is %d",
 			subject, errUnavailable, len(raw), maxPartBytes)
 	}
-	if b.controlPlanesBytes+len(raw) > maxControlPlanesBytes {
-		return fmt.Errorf("%s %w: the control planes of one etcd are limited to %d bytes",
+	if !b.budget.Take(namespace, len(raw)) {
+		return fmt.Errorf("%s %w: its namespace has used its share of the %d bytes for one etcd's control planes",
 			subject, errUnavailable, maxControlPlanesBytes)
 	}
-	b.controlPlanesBytes += len(raw)
 	return nil
 }
 

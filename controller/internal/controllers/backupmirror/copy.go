@@ -21,6 +21,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/recovery"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 )
 
@@ -215,7 +216,12 @@ func (c *copier) prepare(ctx context.Context, snapshot verifier.Verified) (*offs
 	if err != nil {
 		return nil, mirror.Request{}, err
 	}
-	document, err := json.Marshal(keys.Document)
+	etcd := client.ObjectKey{Namespace: c.backup.Namespace, Name: c.backup.Spec.ApplicationRef.Name}
+	extended, err := tenancy.Extend(ctx, c.Reader, etcd, keys.Document)
+	if err != nil {
+		return nil, mirror.Request{}, err
+	}
+	document, err := json.Marshal(extended)
 	if err != nil {
 		return nil, mirror.Request{}, fmt.Errorf("encode the recovery document of copy %s: %w", a.name, err)
 	}

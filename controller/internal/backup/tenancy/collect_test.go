@@ -1,0 +1,74 @@
+package tenancy
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+	"sigs.k8s.io/yaml"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
+	"github.com/cozy-etcd/cozy-etcd/controller/api"
+)
+
+func release(namespace, name, kind, values string) string {
+	return fmt.Sprintf(`{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, spec: {values: {%s}},
+		metadata: {namespace: %s, name: %s, labels: {apps.cozystack.io/application.kind: %s}}}`,
+		values, namespace, name, kind)
+}
+
+func plan(kind, metadata string) string {
+	return fmt.Sprintf(`{apiVersion: backups.cozystack.io/v1alpha1, kind: Plan, metadata: {namespace: tenant-a, %s},
+		spec: {applicationRef: {kind: %s, name: etcd}, backupClassName: cozy-etcd, schedule: {cron: "@daily"}}}`,
+		metadata, kind)
+}
+
+func TestTheDocumentHasItsStoredForm(t *testing.T) {
+	stored := []string{
+		`{apiVersion: v1, kind: Namespace,
+			metadata: {name: tenant-a, labels: {cozy-etcd.io/tenant-chart: enabled, network: trusted}}}`,
+		`{apiVersion: v1, kind: Namespace,
+			metadata: {name: tenant-a-dev, labels: {namespace.cozystack.io/etcd: tenant-a}}}`,
+		`{apiVersion: v1, kind: Secret, type: kubernetes.io/tls, data: {tls.key: a2V5},
+			metadata: {namespace: tenant-a-dev, name: kubernetes-prod-talos-ca}}`,
+		release("tenant-root", "tenant-a", KindTenant, "etcd: true"),
+		release("tenant-a", "tenant-dev", KindTenant, "host: dev.example"),
+		release("tenant-a-dev", "kubernetes-nodes-prod-gpu", KindPool, "cluster: prod"),
+		plan("Etcd", "name: nightly, annotations: {cozy-etcd.io/retention.maxAge: 7d, note: dropped}"),
+	}
+	beyondItsShare := strings.Repeat("x", maxBytes*3/4)
+	notStored := []string{
+		`{apiVersion: v1, kind: Namespace, metadata: {name: tenant-b}}`,
+		`{apiVersion: v1, kind: Secret, metadata: {namespace: tenant-a-dev, name: encryption}}`,
+		release("tenant-a-dev", "tenant-dev", KindTenant, "host: forged.example"),
+		release("tenant-a-dev", "kubernetes-nodes-other-gpu", KindPool, "cluster: other"),
+		release("tenant-a-dev", "kubernetes-nodes-prod-big", KindPool, "cluster: prod, padding: "+beyondItsShare),
+		plan("Postgres", "name: database"),
+		plan("Etcd", "name: delegate, ownerReferences: [{kind: Plan, name: p, uid: u, controller: true}]"),
+	}
+	cluster := fake.NewClientBuilder().WithScheme(api.NewScheme()).Build()
+	for _, manifest := range append(stored, notStored...) {
+		object := &unstructured.Unstructured{}
+		require.NoError(t, yaml.Unmarshal([]byte(strings.ReplaceAll(manifest, "\t", " ")), object))
+		require.NoError(t, cluster.Create(t.Context(), object))
+	}
+
+	sample, err := os.ReadFile("testdata/document.json")
+	require.NoError(t, err)
+	base, err := sealing.Decode(bytes.NewReader(sample))
+	require.NoError(t, err, "the decoder of earlier releases reads it too")
+
+	document, err := Extend(t.Context(), cluster, client.ObjectKey{Namespace: "tenant-a", Name: "etcd"}, base)
+	require.NoError(t, err)
+	encoded, err := json.Marshal(document)
+	require.NoError(t, err)
+	require.Less(t, len(encoded), len(beyondItsShare))
+	require.JSONEq(t, string(sample), string(encoded))
+}
