@@ -2,7 +2,7 @@
 
 # The tests of tests/e2e that `make test` runs: each feature once. `make test-e2e` runs the others.
 FEATURES := TestBackUpDamageRestore|TestOneNamespaceIsRestoredAlone|TestPointInTimeRestores|TestRecoverCommand
-FEATURES := $(FEATURES)|TestATenantUndeletesBesideRunningControllers|TestJobsOfKubernetesApplications
+FEATURES := $(FEATURES)|TestATenantUndeletesBesideRunningControllers|TestJobsOfKubernetesApplications|TestAFullRecoveryIntoANewCluster
 FEATURES := ^($(FEATURES)|TestUpgradeIsRolledOutAutomatically|TestAnEtcdGrowsWithItsData|TestRestoreAndBackup|TestAlongsideTheBuiltInDriver)$$
 # Each list starts with its slow packages, so that none of them runs alone at the end.
 SLOW := ./controller/internal/controllers/{restorejob,backupjob,changelogs,retention,protection,opsrequest}

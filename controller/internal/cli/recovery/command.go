@@ -2,7 +2,8 @@
 //
 // A run first makes a plan for each etcd and changes nothing (planTenant in plan.go). After the user's
 // confirmation, it carries out the plans (recoverTenant in session.go). Each step is skipped if the cluster shows that
-// it is done, so a run keeps no state, and can be interrupted and repeated.
+// it is done, so a run keeps no state, and can be interrupted and repeated. With --full, a second half follows
+// (finishFull in protect.go).
 //
 // The package uses these terms:
 //
@@ -39,7 +40,10 @@ const longHelp = "Recover the etcds of tenants, and their control planes' keys, 
 	"the keys, installs the etcd with its previous values, and restores the data. " +
 	"Last, it prints the control planes' manifests to stdout.\n" +
 	"You can interrupt it and run it again. " +
-	"The exit code is 3 if an etcd was not recovered; the others are not affected.\n" +
+	"The exit code is 3 if anything was left out; the rest is not affected.\n" +
+	"\n" +
+	"With --full, it also creates the Tenants, applications, worker pools and Plans, and prints no manifests.\n" +
+	"Exit code 0 then means that each control plane serves, and that each etcd that had a Plan is Protected.\n" +
 	"\n" +
 	"An etcd with a change log is recovered to the end of that log, unless --to says otherwise. " +
 	"If the log cannot be used, it is refused.\n" +
@@ -52,6 +56,9 @@ const longHelp = "Recover the etcds of tenants, and their control planes' keys, 
 
 const examples = `  # Show what would be done
   kubectl cozy-etcd recover -A --mirror offsite --identity key.txt --dry-run
+
+  # Bring back all tenants of a lost Cozystack
+  kubectl cozy-etcd recover -A --full --mirror offsite --identity key.txt
 
   # Recover one tenant and start its control planes
   kubectl cozy-etcd recover -n tenant-a --mirror offsite --identity key.txt --apply \

@@ -167,15 +167,15 @@ func coversEtcds(class *backupsv1alpha1.BackupClass) bool {
 
 // checkMirror acts on the result of CheckSeparate, which checks that the mirror shares no bucket with a BackupClass. A
 // mirror that shares one is still read, but is not trusted, because tenants can write to it. checkMirror therefore
-// refuses --apply.
+// refuses --apply and --full.
 func (s *session) checkMirror(separateErr error) error {
 	s.mirrorInClassBucket = fault.ClassOf(separateErr) == fault.Terminal
 	if !s.mirrorInClassBucket {
 		return separateErr
 	}
-	if s.apply {
+	if s.createsControlPlanes() {
 		return command.Errorf(command.ExitFailed,
-			"%w. Until then, leave out --apply, and review the printed manifests", separateErr)
+			"%w. Until then, leave out --apply and --full, and review the printed manifests", separateErr)
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
@@ -21,7 +23,10 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
-const labelPodSecurity = "pod-security.kubernetes.io/enforce"
+const (
+	labelPodSecurity = "pod-security.kubernetes.io/enforce"
+	levelPrivileged  = "privileged"
+)
 
 // controlPlane is a control plane whose data is in the recovered state.
 type controlPlane struct {
@@ -37,6 +42,7 @@ type controlPlane struct {
 	// keys are the two Secrets with its CA and its service-account key, or nil if they are not restored.
 	keys []*importer.ControlPlaneSecret
 
+	namespaceExists bool
 	// inOwnNamespace means that its namespace is one of the tenant's own.
 	inOwnNamespace bool
 	// leftOut means that its namespace is not the tenant's own, and that no administrator has brought it back there.
@@ -45,6 +51,8 @@ type controlPlane struct {
 	missingSecrets []string
 	// hasPodSecurity means that its namespace has a Pod Security level.
 	hasPodSecurity bool
+	// restoredPrivileged means that the level is "privileged", and comes from a recovery document.
+	restoredPrivileged bool
 	// exists means that the cluster has a TenantControlPlane of this name.
 	exists bool
 	// survived means that the existing TenantControlPlane is the very object that the snapshot lists.
@@ -57,6 +65,8 @@ type controlPlane struct {
 	whySuccessorLacksData string
 	// whyNotCreated is why --apply did not create the control plane.
 	whyNotCreated string
+	// whyNotServing is what --full has last waited for in the control plane.
+	whyNotServing string
 }
 
 // newControlPlane joins a control plane that a snapshot lists with its stored keys and spec.
@@ -151,12 +161,16 @@ func (s *session) planControlPlanes(ctx context.Context, t *tenant) error {
 func (s *session) observeNamespace(ctx context.Context, t *tenant, cp *controlPlane) error {
 	// A namespace that is missing or cannot be read counts as having no labels.
 	namespace := &corev1.Namespace{}
-	_, err := s.getIfExists(ctx, client.ObjectKey{Name: cp.name.Namespace}, namespace)
+	exists, err := s.getIfExists(ctx, client.ObjectKey{Name: cp.name.Namespace}, namespace)
+	cp.namespaceExists = exists
+	namespace.Labels = t.expectedLabels(cp.name.Namespace, namespace.Labels)
 
 	besideEtcd := cp.name.Namespace == t.name.Namespace
 	assignedToEtcd := namespace.Labels[cozystack.LabelNamespaceEtcd] == t.name.Namespace
 	cp.inOwnNamespace = besideEtcd || assignedToEtcd
 	cp.hasPodSecurity = namespace.Labels[labelPodSecurity] != ""
+	privileged := namespace.Labels[labelPodSecurity] == levelPrivileged
+	cp.restoredPrivileged = privileged && backupsv1alpha1.IsImported(namespace)
 	return err
 }
 
@@ -164,8 +178,7 @@ func (s *session) observeNamespace(ctx context.Context, t *tenant, cp *controlPl
 // the etcd. The user must delete that control plane before the restore, because deleting it afterwards would delete the
 // restored data.
 func (s *session) checkKeys(ctx context.Context, t *tenant, cp *controlPlane) error {
-	namespaceIsToBeCreated := cp.name.Namespace == t.name.Namespace && !t.namespaceExists
-	if namespaceIsToBeCreated {
+	if !cp.namespaceExists {
 		return nil
 	}
 
@@ -277,7 +290,7 @@ func (s *session) revalidateDataStores(ctx context.Context, t *tenant) error {
 
 // createControlPlanes implements --apply. A control plane that is not created does not hold up the others.
 func (s *session) createControlPlanes(ctx context.Context, t *tenant) error {
-	if !s.apply {
+	if !s.createsControlPlanes() {
 		return nil
 	}
 	dataStores, err := s.dataStoresOf(ctx, t)
@@ -301,7 +314,7 @@ func (s *session) createControlPlanes(ctx context.Context, t *tenant) error {
 
 // tryCreate creates a TenantControlPlane if that is safe. It returns why it did not, or "".
 func (s *session) tryCreate(ctx context.Context, cp *controlPlane, ownDataStores []string) string {
-	if obstacle := cp.creationObstacle(); obstacle != "" {
+	if obstacle := s.creationObstacle(cp); obstacle != "" {
 		return obstacle
 	}
 
@@ -312,28 +325,41 @@ func (s *session) tryCreate(ctx context.Context, cp *controlPlane, ownDataStores
 		}
 	}
 
-	if err := client.IgnoreAlreadyExists(s.client.Create(ctx, cp.object.DeepCopy())); err != nil {
+	object := cp.object.DeepCopy()
+	if s.returnsAsApplication(cp) {
+		object = cp.placeholder()
+	}
+	if err := client.IgnoreAlreadyExists(s.client.Create(ctx, object)); err != nil {
 		return command.Explain(err)
 	}
 	return ""
 }
 
-// creationObstacle returns why --apply must not create the control plane, or "".
-func (cp *controlPlane) creationObstacle() string {
+// creationObstacle returns why the command must not create the control plane, or "".
+func (s *session) creationObstacle(cp *controlPlane) string {
 	switch {
 	case !cp.inOwnNamespace:
 		return "its namespace is missing or is not this tenant's"
 	case cp.object == nil:
 		return "its spec is not stored"
-	case cp.stored.Owner != "":
+	case cp.stored.Owner != "" && !s.returnsAsApplication(cp):
 		return "a " + cp.stored.Owner + " creates it"
 	case cp.listed.HalfRestored:
 		return "it is half restored in this snapshot"
 	case len(cp.keys) == 0, cp.hasOtherKeys():
 		return "it would not have its previous keys"
+	case s.full && len(cp.missingSecrets) > 0:
+		return "it mounts what no backup has: create Secret " + strings.Join(cp.missingSecrets, " and ")
+	case s.returnsAsApplication(cp):
+		// Its stored Pod settings are not used.
+		return ""
 	}
 
 	access := cp.nodeAccess()
+	if access != "" && cp.restoredPrivileged {
+		return "it has " + access + ", and its namespace was restored as privileged: review it with --dry-run " +
+			"and without --full, and then remove the namespace's label " + backupsv1alpha1.LabelImported
+	}
 	if access != "" && !cp.hasPodSecurity {
 		return "it has " + access + ", and nothing limits the Pods of its namespace: give that the label " +
 			labelPodSecurity

@@ -75,6 +75,7 @@ func (s *session) readDocuments(ctx context.Context, t *tenant) error {
 
 	// The etcd's release comes from the nearest snapshot or, if that has no document, from the restored snapshot.
 	for _, snapshot := range []*importer.Item{docs.nearest, t.snapshot} {
+		t.documentSource = snapshot
 		var err error
 		t.document, err = s.documentOf(ctx, t, docs, snapshot)
 		if err != nil {

@@ -32,6 +32,7 @@ import (
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 )
@@ -49,6 +50,8 @@ type fixture struct {
 	notReady bool
 	// signingKeys are those of the mirror.
 	signingKeys changelog.Keys
+	// namespaces go into the documents of the next copies.
+	namespaces []tenancy.Namespace
 }
 
 var noon = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
@@ -92,7 +95,13 @@ func (f *fixture) apply(manifests ...string) {
 // installed creates a namespace with a running etcd and its DataStore.
 func (f *fixture) installed(namespace string) {
 	f.t.Helper()
-	f.apply(`{apiVersion: v1, kind: Namespace, metadata: {name: `+namespace+`}}`,
+	f.apply(`{apiVersion: v1, kind: Namespace, metadata: {name: ` + namespace + `}}`)
+	f.startEtcd(namespace)
+}
+
+func (f *fixture) startEtcd(namespace string) {
+	f.t.Helper()
+	f.apply(
 		`{apiVersion: etcd-operator.cozystack.io/v1alpha2, kind: EtcdCluster, metadata: {namespace: `+namespace+`, name: etcd},
 		spec: {replicas: 1}, status: {clusterID: "1f", readyMembers: 1}}`,
 		`{apiVersion: kamaji.clastix.io/v1alpha1, kind: DataStore, metadata: {name: `+namespace+`},
@@ -128,7 +137,7 @@ func (f *fixture) store(namespace, backup, lineage string, hours int, d sealing.
 		edit(&m)
 	}
 	d.Kind, d.APIVersion = sealing.Kind, sealing.APIVersion
-	recovery, err := json.Marshal(d)
+	recovery, err := json.Marshal(tenancy.Document{Secrets: d, Namespaces: f.namespaces})
 	require.NoError(f.t, err)
 	_, err = f.bucket.Write(f.t.Context(), mirror.Request{
 		Name: name, Snapshot: bytes.NewReader(snapshot), SizeBytes: int64(len(snapshot)), Checksum: checksum, Backup: m, Recovery: recovery,

@@ -43,6 +43,9 @@ func (s *session) planInstall(ctx context.Context, t *tenant) error {
 		return nil
 	}
 
+	if s.full && t.hasTenants() {
+		return s.planEtcdApplication(t)
+	}
 	if t.ofCozystack() && s.chart == "" {
 		return t.errCozystackMustInstall()
 	}
@@ -146,7 +149,7 @@ func (s *session) createNamespace(ctx context.Context, t *tenant) error {
 	return nil
 }
 
-// install runs the planned installer, if there is one. It does not wait for the members.
+// install runs the planned installer, if there is one that has not run. It does not wait for the members.
 func (s *session) install(ctx context.Context, t *tenant) error {
 	if t.installer.run == nil {
 		return nil
@@ -154,6 +157,7 @@ func (s *session) install(ctx context.Context, t *tenant) error {
 	if err := t.installer.run(ctx); err != nil {
 		return err
 	}
+	t.installer.run = nil
 	s.reportf(t, "installed, and waiting for it to start")
 	return nil
 }

@@ -2,7 +2,6 @@ package recovery
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"strings"
 
@@ -153,16 +152,11 @@ func (s *session) printCozystackApplication(cp *controlPlane) error {
 // cozystackApplicationOf returns the Cozystack application behind a HelmRelease. The application's spec is the
 // release's values.
 func cozystackApplicationOf(release *sealing.Object, namespace string) map[string]any {
-	var releaseSpec struct{ Values json.RawMessage }
-	// If the release has no values, or cannot be decoded, the application's spec is empty.
-	releaseSpec.Values = json.RawMessage("{}")
-	_ = json.Unmarshal(release.Spec, &releaseSpec)
-
 	return map[string]any{
 		"apiVersion": backupsv1alpha1.DefaultApplicationGroup + "/" + backupsv1alpha1.DefaultApplicationVersion,
 		"kind":       release.Labels[cozystack.LabelApplicationKind],
 		"metadata":   map[string]any{"namespace": namespace, "name": release.Labels[cozystack.LabelApplicationName]},
-		"spec":       releaseSpec.Values,
+		"spec":       valuesOf(release),
 	}
 }
 

@@ -28,8 +28,12 @@ func (s *session) observeMounts(ctx context.Context, t *tenant, cp *controlPlane
 		if err != nil {
 			return err
 		}
-		if !exists {
-			cp.missingSecrets = append(cp.missingSecrets, name)
+		if exists {
+			continue
+		}
+		cp.missingSecrets = append(cp.missingSecrets, name)
+		// With --full, the plan already says that the control plane is not created.
+		if !s.full || cp.exists {
 			t.warnf("control plane %s mounts Secret %s, which is in no backup: create it", cp.name, name)
 		}
 	}

@@ -33,6 +33,7 @@ type options struct {
 	// These select the etcds and their snapshots.
 	allNamespaces bool
 	exclude       []string
+	include       []string
 	lineages      []string
 	backup        string
 
@@ -48,6 +49,8 @@ type options struct {
 	chart        string
 	chartVersion string
 
+	full        bool
+	details     bool
 	apply       bool
 	showSecrets bool
 	dryRun      bool
@@ -68,6 +71,12 @@ func (o *options) addFlags(f *pflag.FlagSet) {
 	f.BoolVarP(&o.allNamespaces, "all-namespaces", "A", false, "Recover every etcd that the source has")
 	f.StringSliceVar(&o.exclude, "exclude", nil,
 		"With -A: leave out these `namespaces`, such as those of deleted tenants")
+	f.StringSliceVar(&o.include, "include", nil,
+		"With -A and --full: recover the etcds of these `namespaces`, although their copies ended long ago")
+	f.BoolVar(&o.full, "full", false,
+		"Also bring back Tenants or namespaces, applications or control planes, worker pools and Plans. "+
+			"With -A, make the mirror writable")
+	f.BoolVar(&o.details, "details", false, "Show the full plan of each etcd, as --dry-run does")
 	f.StringSliceVar(&o.lineages, "lineage", nil,
 		"For etcds with several lineages: the `IDs` of those to recover, or \"newest\"")
 	f.StringVar(&o.backup, "backup", "", "With -n: recover the Backup with this `name` instead of the newest")
@@ -96,12 +105,18 @@ func (o *options) addFlags(f *pflag.FlagSet) {
 		"With --rehearse: the `URL` to use instead of that class's endpoint")
 	f.IntVar(&o.parallel, "parallel", defaultParallel, "The `number` of etcds to recover at once")
 	f.DurationVar(&o.timeout, "timeout", defaultTimeout,
-		"Give up on an etcd that has not started this `duration` after its installation")
+		"Give up on an etcd that has not started this `duration` after its installation. "+
+			"It also limits each wait of --full")
 }
 
 // fromMirror reports whether the source is a mirror, and not the bucket of a BackupClass.
 func (o *options) fromMirror() bool {
 	return o.Mirror != ""
+}
+
+// createsControlPlanes reports whether the command creates the control planes, and does not only print them.
+func (o *options) createsControlPlanes() bool {
+	return o.apply || o.full
 }
 
 // backupNamed reports whether the user has chosen the snapshot with --backup.
@@ -114,6 +129,7 @@ func (o *options) usageProblem(namespace string) string {
 	bothSelections := o.allNamespaces && namespace != ""
 	noSelection := !o.allNamespaces && namespace == ""
 	hasStagingFlag := o.stagingClass != "" || o.stagingEndpoint != ""
+	recoversPlatform := o.full && o.allNamespaces
 	rehearsesFromMirror := o.rehearse && o.fromMirror()
 
 	switch {
@@ -121,6 +137,12 @@ func (o *options) usageProblem(namespace string) string {
 		return "select either one tenant with -n NAMESPACE, or all with -A"
 	case !o.fromMirror() && o.Class == "":
 		return "name the source: a BackupMirror with --mirror, or the bucket of a BackupClass with --class"
+	case o.full && !o.fromMirror():
+		return "--full needs --mirror, because tenants can write a class's bucket and forge what is in it"
+	case o.full && o.showSecrets:
+		return "--full prints no manifests: to review them, use --dry-run --show-secrets without --full"
+	case len(o.include) > 0 && !recoversPlatform:
+		return "--include needs -A and --full"
 	case o.apply && !o.fromMirror():
 		return "--apply needs --mirror. Tenants can write a class's bucket and forge the specs in it: " +
 			"leave out --apply, review the printed manifests, and apply them yourself"

@@ -53,6 +53,7 @@ func (s *session) plan(ctx context.Context) ([]*tenant, error) {
 		t.snapshots = nil
 	})
 	s.compareRecordEnds(tenants, snapshots)
+	useNewestTenants(tenants)
 	return tenants, ctx.Err()
 }
 
@@ -107,6 +108,7 @@ func (s *session) planTenant(ctx context.Context, t *tenant) error {
 		s.checkRecoveredState,
 		s.redirectToStaging,
 		s.readDocuments,
+		s.planNamespaces,
 		s.planControlPlanes,
 		s.planInstall,
 		s.checkCredentials,
@@ -237,9 +239,16 @@ func (s *session) checkCredentials(ctx context.Context, t *tenant) error {
 	if err != nil {
 		return err
 	}
-	if !exists {
-		return errors.New("a restore needs Secret " + name + " in its namespace, with the S3 credentials of strategy " +
-			s.staging.Strategy.Name + ": create it, or name one to copy with --credentials NAMESPACE/NAME")
+	if exists {
+		return nil
 	}
-	return nil
+
+	problem := "a restore needs Secret " + name + " in its namespace, with the S3 credentials of strategy " +
+		s.staging.Strategy.Name + ": create it, or name one to copy with --credentials NAMESPACE/NAME"
+	if s.full && !t.namespaceExists {
+		// The administrator can create the Secret only once this run has created the namespace.
+		t.warnf("%s", problem)
+		return nil
+	}
+	return errors.New(problem)
 }

@@ -16,6 +16,16 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
+const repeatAdvice = "Fix the causes, and run the same command again. It skips what is done.\n"
+
+// brief reports whether the plan shows only what a user needs to decide.
+func (s *session) brief() bool {
+	if s.details || s.dryRun {
+		return false
+	}
+	return s.full || s.OnScreen
+}
+
 func (s *session) describeSource() string {
 	if s.fromMirror() {
 		return "BackupMirror " + s.Mirror
@@ -41,31 +51,82 @@ func (s *session) printPlan(tenants []*tenant) {
 	}
 
 	for _, t := range tenants {
-		s.printTenantPlan(t)
+		if !s.brief() {
+			s.printTenantPlan(t)
+		} else if !s.full {
+			s.printBriefPlan(t)
+		}
+	}
+	if s.full {
+		s.printFullPlan(tenants)
+	}
+	if s.brief() {
+		s.printWarnings(tenants)
+	}
+}
+
+func (s *session) printField(label string, value any) {
+	s.Notef("  %-15s %s\n", label+":", value)
+}
+
+// printBriefPlan says what returns of an etcd, from when, and what is lost.
+func (s *session) printBriefPlan(t *tenant) {
+	s.Notef("\n%s\n", t.name)
+	if !t.recoverable() {
+		s.printField("Refused", terminal.Red(command.Explain(t.err)))
+		return
+	}
+
+	s.printField("Recovers to", moment.Describe(t.recoveredTime().Truncate(time.Second), s.Now()))
+	s.printField("Etcd", t.describeSteps())
+	for _, cp := range t.controlPlanes {
+		s.printField("Control plane", cp.name.String()+": "+s.describeControlPlane(cp))
+	}
+	if t.restored {
+		return
+	}
+	s.printField("Lost", "all writes after that time")
+	if t.hasData() {
+		s.printField("Downtime", "all control planes on this etcd, while it is replaced")
+	}
+}
+
+// printWarnings prints each warning once, with the etcds that it concerns.
+func (s *session) printWarnings(tenants []*tenant) {
+	concerned := map[string][]string{}
+	for _, t := range tenants {
+		for _, warning := range t.warnings {
+			concerned[warning] = append(concerned[warning], t.name.String())
+		}
+	}
+	for _, warning := range slices.Sorted(maps.Keys(concerned)) {
+		etcds := strings.Join(concerned[warning], ", ")
+		if len(tenants) > 1 && len(concerned[warning]) == len(tenants) {
+			etcds = "each etcd"
+		}
+		s.Notef("%s %s: %s\n", terminal.Yellow("Warning:"), etcds, warning)
 	}
 }
 
 func (s *session) printTenantPlan(t *tenant) {
 	s.Notef("\n%s\n", t.name)
-	printLine := func(label string, value any) { s.Notef("  %-15s %s\n", label+":", value) }
-
 	if t.snapshot != nil {
-		printLine("Snapshot", describeSnapshot(t.snapshot)+", "+terminal.Age(s.Now(), t.snapshot.TakenAt)+" old")
+		s.printField("Snapshot", describeSnapshot(t.snapshot)+", "+terminal.Age(s.Now(), t.snapshot.TakenAt)+" old")
 	}
 	if t.err == nil {
 		if !t.resumed() {
-			printLine("Recovers to", s.describeTarget(t))
+			s.printField("Recovers to", s.describeTarget(t))
 		}
-		printLine("Etcd", t.describeSteps())
+		s.printField("Etcd", t.describeSteps())
 		for _, cp := range t.controlPlanes {
-			printLine("Control plane", cp.name.String()+": "+s.describeControlPlane(cp))
+			s.printField("Control plane", cp.name.String()+": "+s.describeControlPlane(cp))
 		}
 	}
 	for _, warning := range t.warnings {
-		printLine("Warning", terminal.Yellow(warning))
+		s.printField("Warning", terminal.Yellow(warning))
 	}
 	if t.err != nil {
-		printLine("Refused", terminal.Red(command.Explain(t.err)))
+		s.printField("Refused", terminal.Red(command.Explain(t.err)))
 	}
 }
 
@@ -135,11 +196,11 @@ func (s *session) describeAction(cp *controlPlane) string {
 		return cp.whySuccessorLacksData
 	case cp.exists:
 		return "it exists, and is not changed"
-	case !s.apply:
+	case !s.createsControlPlanes():
 		return "print its manifest or settings"
 	}
 
-	if obstacle := cp.creationObstacle(); obstacle != "" {
+	if obstacle := s.creationObstacle(cp); obstacle != "" {
 		return "not created, because " + obstacle
 	}
 	return "create it"
@@ -166,7 +227,7 @@ func (s *session) printResult(tenants []*tenant) error {
 	case s.dryRun:
 		s.Notef("This was a dry run. Nothing was changed.\n")
 	case failed:
-		s.Notef("Fix the causes, and run the same command again. It skips what is done.\n")
+		s.Notef(repeatAdvice)
 	}
 	needsPlans := !s.dryRun && !s.rehearse
 	if needsPlans && slices.ContainsFunc(tenants, (*tenant).recoverable) {

@@ -1,8 +1,11 @@
 package recovery
 
 import (
+	"fmt"
+	"slices"
 	"time"
 
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/cron"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 )
@@ -43,6 +46,15 @@ func (s *session) compareRecordEnds(tenants []*tenant, snapshots []*importer.Ite
 		if t.err != nil || t.resumed() {
 			continue
 		}
+		needsNaming := s.full && s.allNamespaces && !slices.Contains(s.include, t.name.Namespace)
+		if needsNaming && newest.After(t.overdueAt()) {
+			t.err = fmt.Errorf("its record ends at %s, %s before the newest in the mirror. "+
+				"If it was deleted on purpose, add --exclude %[3]s. "+
+				"If only its backups had stopped, add --include %[3]s",
+				formatSecond(t.recordEnd), terminal.Duration(newest.Sub(t.recordEnd)), t.name.Namespace)
+			continue
+		}
+
 		usualGap := usualGapWithoutLog
 		if t.position != nil && s.target.Latest {
 			usualGap = usualGapWithLog
@@ -53,6 +65,28 @@ func (s *session) compareRecordEnds(tenants []*tenant, snapshots []*importer.Ite
 				terminal.Duration(gap), t.name.Namespace)
 		}
 	}
+}
+
+// overdueAt returns the time that is two intervals of the etcd's most frequent Plan after the end of its record.
+// Without a Plan, it is a week after that end.
+func (t *tenant) overdueAt() time.Time {
+	var deadlines []time.Time
+	for _, plan := range t.home().Plans {
+		schedule, err := cron.Parse(plan.Spec.Schedule)
+		if err != nil {
+			continue
+		}
+		first := schedule.After(t.recordEnd)
+		second := schedule.After(first)
+		twoIntervals := schedule.After(second).Sub(first)
+		// A schedule can pause, for example over a weekend. So two runs must also have been due.
+		deadlines = append(deadlines, later(t.recordEnd.Add(twoIntervals), second))
+	}
+	if len(deadlines) == 0 {
+		const week = 7 * 24 * time.Hour
+		return t.recordEnd.Add(week)
+	}
+	return slices.MinFunc(deadlines, time.Time.Compare)
 }
 
 func newestTime(snapshots []*importer.Item) time.Time {

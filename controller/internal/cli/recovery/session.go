@@ -35,6 +35,11 @@ type session struct {
 	mirrorInClassBucket bool
 	// logKeys are the public keys that verify the change logs of the source.
 	logKeys changelog.Keys
+
+	// These fields are for --full. mirrorErr is why the mirror was not made writable.
+	mirrorReadOnly bool
+	mirrorAtStart  mirrorContent
+	mirrorErr      error
 }
 
 // step is one step of planning or recovering an etcd. An error ends the work on that etcd only.
@@ -47,6 +52,9 @@ func (s *session) sourceTrusted() bool {
 
 // run makes and prints the plan, recovers the etcds unless this is a dry run, and prints the result.
 func (s *session) run(ctx context.Context) error {
+	if err := s.observeMirror(ctx); err != nil {
+		return err
+	}
 	tenants, err := s.plan(ctx)
 	if err != nil {
 		return err
@@ -65,12 +73,16 @@ func (s *session) run(ctx context.Context) error {
 			}
 		})
 		cleanupErr = s.removePrivateKey(ctx)
+		s.finishFull(ctx, tenants)
 	}
 
 	if ctx.Err() != nil {
 		s.Notef("\nInterrupted. Restores that have started continue in the cluster. " +
 			"To finish, run the same command again.\n")
 		return errors.Join(cleanupErr, command.Exit(command.ExitInterrupted))
+	}
+	if s.full {
+		return errors.Join(cleanupErr, s.printFullResult(tenants))
 	}
 	return errors.Join(cleanupErr, s.printManifests(tenants), s.printResult(tenants))
 }
@@ -118,9 +130,11 @@ func (s *session) confirmOverwrite(ctx context.Context, t *tenant) error {
 }
 
 // recoverTenant carries out the plan for one etcd. It restores the control planes' keys before it installs the etcd.
-// Otherwise a control plane that a user creates meanwhile would generate new keys.
+// Otherwise a control plane that a user creates meanwhile would generate new keys. Only a Cozystack Tenant gets its
+// etcd earlier, because its children inherit that.
 func (s *session) recoverTenant(ctx context.Context, t *tenant) error {
 	steps := []step{
+		s.restoreNamespaces,
 		s.createNamespace,
 		s.importBackup,
 		s.trustSigningKeys,
@@ -130,6 +144,7 @@ func (s *session) recoverTenant(ctx context.Context, t *tenant) error {
 		s.revalidateDataStores,
 		s.createControlPlanes,
 		s.moveDataToSuccessors,
+		s.createApplications,
 	}
 	for _, run := range steps {
 		if err := ctx.Err(); err != nil {

@@ -31,6 +31,19 @@ type tenant struct {
 	// document is the recovery document, and clusterSpec the EtcdCluster's spec as JSON, at the recovered state.
 	document    sealing.Secrets
 	clusterSpec string
+	// documentSource is the snapshot with that document.
+	documentSource *importer.Item
+
+	// These fields are for --full. namespaces has parents before their children.
+	namespaces []*namespacePlan
+	// namespacesDone means that this run has tried to create all of them.
+	namespacesDone bool
+	// olderDocument means that the document describes no namespaces.
+	olderDocument bool
+	// enablesEtcd means that the run sets "etcd: true" in the Tenant.
+	enablesEtcd bool
+	// protected means that the etcd is Protected, with a new copy in the mirror.
+	protected bool
 
 	installer     installer
 	controlPlanes []*controlPlane
