@@ -116,6 +116,7 @@ func (s *session) followJob(ctx context.Context, t *tenant, job *backupsv1alpha1
 			s.reportf(t, strings.TrimSuffix(format, "\n"), args...)
 		},
 	}
+	follower.OmitShortPhases = s.brief()
 	ended, err := follower.Until(ctx, job, follow.Ended)
 	if err != nil {
 		return fmt.Errorf("follow %s: %w", ref, err)
