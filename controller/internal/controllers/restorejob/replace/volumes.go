@@ -166,9 +166,10 @@ func retainNextVolume(ctx context.Context, rc *steps.Context) error {
 
 	before := pv.DeepCopy()
 	until := cp.RetainedUntil.UTC().Format(time.RFC3339)
+	priorPolicy := volumes.OriginalReclaimPolicy(before)
 	metav1.SetMetaDataLabel(&pv.ObjectMeta, backupsv1alpha1.LabelKeptBy, string(rc.Job.UID))
 	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, backupsv1alpha1.AnnotationKeptUntil, until)
-	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, backupsv1alpha1.AnnotationPriorPolicy, listed.Policy)
+	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, backupsv1alpha1.AnnotationPriorPolicy, priorPolicy)
 	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, backupsv1alpha1.AnnotationKeptClaim, string(listed.ClaimUID))
 	pv.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimRetain
 	return volumes.Patch(ctx, rc.Client, pv, before)
