@@ -140,9 +140,15 @@ func (r Report) writeSnapshot(line linePrinter) {
 		line("Snapshot:  taken %s", taken)
 		return
 	}
-	line("Snapshot:  taken %s, etcd %s, revision %d, %s, %s of data, %s in S3",
+
+	data := text.Size(snapshot.Bytes) + " of data"
+	restoresOnePrefix := r.Scope != nil && r.Scope.Prefix != checkpoint.RootPrefix
+	if r.Recovery != nil && restoresOnePrefix {
+		data += " in this control plane"
+	}
+	line("Snapshot:  taken %s, etcd %s, revision %d, %s, %s, %s in S3",
 		taken, cmp.Or(snapshot.EtcdVersion, "of unknown version"), snapshot.Revision,
-		text.Count(snapshot.Keys, "key"), text.Size(snapshot.Bytes), text.Size(snapshot.ObjectBytes))
+		text.Count(snapshot.Keys, "key"), data, text.Size(snapshot.ObjectBytes))
 }
 
 // writeLive describes the running cluster, and how far it is ahead of the snapshot.
