@@ -16,6 +16,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/handler"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
@@ -79,7 +80,10 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	if err != nil {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
-	return ctrl.Result{RequeueAfter: recheck}, nil
+
+	// No slot is granted until every cluster has been reconciled once, and those first reconciles have a low priority.
+	// With a slow API server, rechecks at a higher priority would hold them up forever.
+	return ctrl.Result{RequeueAfter: recheck, Priority: new(handler.LowPriority)}, nil
 }
 
 // reconcile returns the time until the cluster has to be checked again, or zero if only an event can change anything.

@@ -26,15 +26,31 @@ func (r *Reconciler) slotDelay(
 		return waitForSlot("automatic changes are turned off (controller.maxChangingClusters is 0)"), nil
 	}
 
-	busy, ownRequest, err := r.slotHolders(ctx, cluster)
+	// The cache may miss the latest approval. So if the cache lets the request go ahead, the API server is asked too.
+	for _, reader := range []client.Reader{r.Client, r.Reader} {
+		wait, err := r.slotDelayFrom(ctx, reader, cluster, request)
+		if wait != nil || err != nil {
+			return wait, err
+		}
+	}
+	r.queue.leave(client.ObjectKeyFromObject(cluster))
+	return nil, nil
+}
+
+// slotDelayFrom is slotDelay for the requests that one reader shows.
+func (r *Reconciler) slotDelayFrom(
+	ctx context.Context, reader client.Reader, cluster *unstructured.Unstructured, request *opsv1alpha1.EtcdOpsRequest,
+) (*delay, error) {
+	busy, ownRequest, err := r.slotHolders(ctx, reader, cluster)
 	if err != nil {
 		return nil, err
 	}
+	key := client.ObjectKeyFromObject(cluster)
 	if ownRequest != "" {
+		r.queue.leave(key)
 		return waitForSlot("EtcdOpsRequest %q for the same cluster has not ended", ownRequest), nil
 	}
 
-	key := client.ObjectKeyFromObject(cluster)
 	namespacesAhead, nextInNamespace := r.queue.join(key, editTime(cluster, request), busy)
 	queueComplete, err := r.queue.hasSynced(ctx, r.Client)
 	if err != nil {
@@ -52,7 +68,6 @@ func (r *Reconciler) slotDelay(
 		return &delay{recheck: recheckSoon}, nil
 	}
 
-	r.queue.leave(key)
 	return nil, nil
 }
 
@@ -66,39 +81,32 @@ func waitForSlot(format string, args ...any) *delay {
 
 // slotHolders returns the namespaces that hold a slot. If the given cluster itself has an approved request that has
 // not ended, the search stops there, and ownRequest is the name of that request.
-//
-// The cache may miss the latest approval. So if the cache shows a free slot, the API server is asked too.
 func (r *Reconciler) slotHolders(
-	ctx context.Context, cluster client.Object,
+	ctx context.Context, reader client.Reader, cluster client.Object,
 ) (busy sets.Set[string], ownRequest string, err error) {
 	busy = sets.New[string]()
-	for _, reader := range []client.Reader{r.Client, r.Reader} {
-		// The requests are only read, so they need not be copied.
-		all := &opsv1alpha1.EtcdOpsRequestList{}
-		if err := reader.List(ctx, all, client.UnsafeDisableDeepCopy); err != nil {
-			return nil, "", fmt.Errorf("list EtcdOpsRequests: %w", err)
-		}
 
-		for i := range all.Items {
-			request := &all.Items[i]
-			awaitsApproval := request.AwaitsWord()
-			if awaitsApproval || request.Status.Phase.Terminal() {
-				continue
-			}
-			if request.Namespace == cluster.GetNamespace() && request.Spec.ClusterRef.Name == cluster.GetName() {
-				return busy, request.Name, nil
-			}
-			// Slots limit only automatic changes, so a request that a user has approved holds none.
-			if isAutoApproved(request) && !r.givesUpSlot(request) {
-				busy.Insert(request.Namespace)
-			}
-		}
+	// The requests are only read, so they need not be copied.
+	all := &opsv1alpha1.EtcdOpsRequestList{}
+	if err := reader.List(ctx, all, client.UnsafeDisableDeepCopy); err != nil {
+		return nil, "", fmt.Errorf("list EtcdOpsRequests: %w", err)
+	}
 
-		noSlotForCluster := busy.Len() >= r.MaxChanging || busy.Has(cluster.GetNamespace())
-		if noSlotForCluster {
-			break
+	for i := range all.Items {
+		request := &all.Items[i]
+		awaitsApproval := request.AwaitsWord()
+		if awaitsApproval || request.Status.Phase.Terminal() {
+			continue
+		}
+		if request.Namespace == cluster.GetNamespace() && request.Spec.ClusterRef.Name == cluster.GetName() {
+			return busy, request.Name, nil
+		}
+		// Slots limit only automatic changes, so a request that a user has approved holds none.
+		if isAutoApproved(request) && !r.givesUpSlot(request) {
+			busy.Insert(request.Namespace)
 		}
 	}
+
 	return busy, "", nil
 }
 

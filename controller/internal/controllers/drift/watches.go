@@ -39,11 +39,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		WatchesMetadata(&corev1.Pod{}, clusterByLabel).
 		Watches(&opsv1alpha1.EtcdOpsRequest{}, affectedClusters, builder.WithPredicates(requestChanged)).
 		WatchesRawSource(r.autoscalerSource(mgr))
-
-	// No slot is granted until every cluster has been reconciled once. A priority queue puts those first reconciles
-	// last, so with a slow API server, the clusters that poll for a slot would hold them up forever.
-	options := controller.Options{MaxConcurrentReconciles: 1, UsePriorityQueue: new(false)}
-	return ratelimit.Complete(b, options, r)
+	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: 1}, r)
 }
 
 // valuesChanged returns a predicate that accepts an update only if it changes one of the selected values.
