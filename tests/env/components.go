@@ -21,12 +21,21 @@ import (
 )
 
 func (e *Env) startKube(ctx context.Context) error {
-	c, err := kube.Start(ctx, kube.Options{Dir: e.Dir, Bin: e.Bin, Audit: e.opts.Audit, APIServerHeap: e.opts.APIServerHeap, FewerAPIs: true})
+	c, err := kube.Start(ctx, kube.Options{
+		Dir:           e.Dir,
+		Bin:           e.Bin,
+		Audit:         e.opts.Audit,
+		APIServerHeap: e.opts.APIServerHeap,
+		FewerAPIs:     true,
+	})
 	if err != nil {
 		return err
 	}
 	e.stops.push(c.Stop)
-	e.Kube, e.Config, e.Kubeconfig, e.AuditLog = c, c.Config, c.Kubeconfig, c.AuditLog
+	e.Kube = c
+	e.Config = c.Config
+	e.Kubeconfig = c.Kubeconfig
+	e.AuditLog = c.AuditLog
 	return nil
 }
 
@@ -116,8 +125,10 @@ func (e *Env) startKamaji(ctx context.Context) error {
 		return err
 	}
 	e.Kamaji, err = kamaji.New(kamaji.Options{
-		Config: e.Config, Mode: e.opts.KamajiMode, Resolve: func(string) string { return e.Front.Addr() },
-		Log: func(format string, args ...any) { _, _ = fmt.Fprintf(log, format+"\n", args...) },
+		Config:  e.Config,
+		Mode:    e.opts.KamajiMode,
+		Resolve: func(string) string { return e.Front.Addr() },
+		Log:     func(format string, args ...any) { _, _ = fmt.Fprintf(log, format+"\n", args...) },
 	})
 	if err != nil {
 		return err
@@ -128,7 +139,10 @@ func (e *Env) startKamaji(ctx context.Context) error {
 
 func (e *Env) startOperator(ctx context.Context) error {
 	o := e.opts.Operator
-	o.Config, o.Router, o.Bin, o.Dir = e.Config, e.Front, e.Bin, filepath.Join(e.Dir, "operator")
+	o.Config = e.Config
+	o.Router = e.Front
+	o.Bin = e.Bin
+	o.Dir = filepath.Join(e.Dir, "operator")
 	op, err := etcdoperator.Start(ctx, o)
 	if err != nil {
 		return err
@@ -143,7 +157,11 @@ func (e *Env) startFlux(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	charts := map[string]string{"etcd": filepath.Join(root, "charts", "etcd"), "charts/etcd": filepath.Join(root, "charts", "etcd")}
+	charts := map[string]string{
+		"etcd":        filepath.Join(root, "charts", "etcd"),
+		"charts/etcd": filepath.Join(root, "charts", "etcd"),
+	}
+
 	for name, path := range e.opts.Charts {
 		charts[name] = path
 	}
@@ -152,7 +170,9 @@ func (e *Env) startFlux(ctx context.Context) error {
 		return err
 	}
 	e.Flux, err = helmcontroller.New(helmcontroller.Options{
-		Config: e.Config, Mode: e.opts.FluxMode, Charts: charts,
+		Config: e.Config,
+		Mode:   e.opts.FluxMode,
+		Charts: charts,
 		Log: func(format string, args ...any) {
 			_, _ = fmt.Fprintf(log, time.Now().Format("15:04:05.000 ")+format+"\n", args...)
 		},

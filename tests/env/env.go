@@ -1,5 +1,6 @@
-// Package env runs a complete platform on loopback for tests, the demo and benchmarks: a real Kubernetes API server and garbage collector,
-// cert-manager's own controllers and a real S3 server. All other components are fakes, as their packages state.
+// Package env runs a complete platform on loopback for tests, the demo and benchmarks: a real Kubernetes API server and
+// garbage collector, cert-manager's own controllers and a real S3 server. All other components are fakes, as their
+// packages state.
 package env
 
 import (
@@ -31,8 +32,9 @@ type Options struct {
 	Audit bool   // the API server writes an audit log at metadata level
 	// APIServerHeap is for tests with very many objects. See kube.Options.
 	APIServerHeap string
-	CRDDirs       []string          // default: CRDDirs of the repository
-	Progress      func(part string) // called when a component is up; calls are serialized, but may come from different goroutines
+	CRDDirs       []string // default: CRDDirs of the repository
+	// Progress is called when a component is up; calls are serialized, but may come from different goroutines.
+	Progress func(part string)
 
 	// FluxMode is the Flux generation to simulate. Charts maps the chart names in HelmReleases to directories. By
 	// default it contains "etcd", the tenant chart.
@@ -72,8 +74,9 @@ type Env struct {
 	detach   func() bool
 }
 
-// Start starts an environment, which runs until ctx is cancelled or Stop is called. If a component fails to start, the error names it and
-// includes the end of its log, and nothing is left running. To see controller-runtime's log, set a logger before calling Start.
+// Start starts an environment, which runs until ctx is cancelled or Stop is called. If a component fails to start, the
+// error names it and includes the end of its log, and nothing is left running. To see controller-runtime's log, set a
+// logger before calling Start.
 func Start(ctx context.Context, o Options) (*Env, error) {
 	// Without a logger, controller-runtime prints a warning and a stack trace. A logger that was set earlier is kept.
 	ctrllog.SetLogger(logr.Discard())
@@ -89,7 +92,8 @@ func Start(ctx context.Context, o Options) (*Env, error) {
 	return e, nil
 }
 
-// Stop stops all components and removes the working directory, unless the caller provided it. It is safe to call more than once.
+// Stop stops all components and removes the working directory, unless the caller provided it. It is safe to call more
+// than once.
 func (e *Env) Stop() {
 	if e.detach != nil {
 		e.detach()

@@ -52,7 +52,8 @@ func TestTwoEnvironmentsRunInParallel(t *testing.T) {
 }
 
 func startBoth(t *testing.T, options ...Options) (a, b *Env) {
-	envs, errs := make([]*Env, len(options)), make([]error, len(options))
+	envs := make([]*Env, len(options))
+	errs := make([]error, len(options))
 	var wg sync.WaitGroup
 	for i, o := range options {
 		wg.Go(func() {
@@ -81,28 +82,48 @@ func issuesFromCA(t *testing.T, e *Env) {
 	key := &cmapi.CertificatePrivateKey{Algorithm: cmapi.ECDSAKeyAlgorithm, RotationPolicy: cmapi.RotationPolicyNever}
 	meta := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: ns, Name: name} }
 	for _, obj := range []client.Object{
-		&cmapi.Issuer{ObjectMeta: meta("self"), Spec: cmapi.IssuerSpec{IssuerConfig: cmapi.IssuerConfig{SelfSigned: &cmapi.SelfSignedIssuer{}}}},
 		&cmapi.Issuer{
-			ObjectMeta: meta("ca"), Spec: cmapi.IssuerSpec{IssuerConfig: cmapi.IssuerConfig{CA: &cmapi.CAIssuer{SecretName: "ca-tls"}}},
+			ObjectMeta: meta("self"),
+			Spec:       cmapi.IssuerSpec{IssuerConfig: cmapi.IssuerConfig{SelfSigned: &cmapi.SelfSignedIssuer{}}},
 		},
-		&cmapi.Certificate{ObjectMeta: meta("ca"), Spec: cmapi.CertificateSpec{
-			SecretName: "ca-tls", IsCA: true, CommonName: "ca", PrivateKey: key, IssuerRef: cmmeta.IssuerReference{Name: "self"},
-		}},
-		&cmapi.Certificate{ObjectMeta: meta("leaf"), Spec: cmapi.CertificateSpec{
-			SecretName: "leaf-tls", DNSNames: []string{"leaf.example"}, PrivateKey: key, IssuerRef: cmmeta.IssuerReference{Name: "ca"},
-		}},
+		&cmapi.Issuer{
+			ObjectMeta: meta("ca"),
+			Spec:       cmapi.IssuerSpec{IssuerConfig: cmapi.IssuerConfig{CA: &cmapi.CAIssuer{SecretName: "ca-tls"}}},
+		},
+		&cmapi.Certificate{
+			ObjectMeta: meta("ca"),
+			Spec: cmapi.CertificateSpec{
+				SecretName: "ca-tls",
+				IsCA:       true,
+				CommonName: "ca",
+				PrivateKey: key,
+				IssuerRef:  cmmeta.IssuerReference{Name: "self"},
+			},
+		},
+		&cmapi.Certificate{
+			ObjectMeta: meta("leaf"),
+			Spec: cmapi.CertificateSpec{
+				SecretName: "leaf-tls",
+				DNSNames:   []string{"leaf.example"},
+				PrivateKey: key,
+				IssuerRef:  cmmeta.IssuerReference{Name: "ca"},
+			},
+		},
 	} {
 		require.NoError(t, e.Client.Create(t.Context(), obj))
 	}
+
 	secret := &corev1.Secret{}
 	require.Eventually(t, func() bool {
-		return e.Client.Get(t.Context(), client.ObjectKey{Namespace: ns, Name: "leaf-tls"}, secret) == nil && len(secret.Data["tls.crt"]) > 0
+		objectKey := client.ObjectKey{Namespace: ns, Name: "leaf-tls"}
+		return e.Client.Get(t.Context(), objectKey, secret) == nil && len(secret.Data["tls.crt"]) > 0
 	}, time.Minute, 50*time.Millisecond)
 	require.NotEmpty(t, secret.Data["ca.crt"])
 	t.Logf("a leaf of a new CA is there after %s", time.Since(began).Round(time.Millisecond))
 }
 
-// cascades deletes an EtcdCluster and expects its member, claim and Pod to be garbage collected. Ownership is as the operator sets it.
+// cascades deletes an EtcdCluster and expects its member, claim and Pod to be garbage collected. Ownership is as the
+// operator sets it.
 func cascades(t *testing.T, e *Env) {
 	const ns = "cascade"
 	ctx := t.Context()
@@ -112,7 +133,8 @@ func cascades(t *testing.T, e *Env) {
 	cluster.Spec.Storage.Size = resource.MustParse("1Gi")
 	require.NoError(t, e.Client.Create(ctx, cluster))
 	member := &etcdv1alpha2.EtcdMember{ObjectMeta: owned(ns, "etcd-aaaaa", cluster, "EtcdCluster")}
-	member.Spec.ClusterName, member.Spec.Version = "etcd", "3.6.11"
+	member.Spec.ClusterName = "etcd"
+	member.Spec.Version = "3.6.11"
 	member.Spec.Storage.Size = resource.MustParse("1Gi")
 	require.NoError(t, e.Client.Create(ctx, member))
 	claim := &corev1.PersistentVolumeClaim{ObjectMeta: owned(ns, "data-etcd-aaaaa", member, "EtcdMember")}
@@ -121,9 +143,12 @@ func cascades(t *testing.T, e *Env) {
 	require.NoError(t, e.Client.Create(ctx, claim))
 	pod := &corev1.Pod{ObjectMeta: owned(ns, "etcd-aaaaa", member, "EtcdMember")}
 	pod.Spec.Containers = []corev1.Container{{Name: "etcd", Image: "etcd"}}
-	pod.Spec.Volumes = []corev1.Volume{{Name: "data", VolumeSource: corev1.VolumeSource{
-		PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim.Name},
-	}}}
+	pod.Spec.Volumes = []corev1.Volume{{
+		Name: "data",
+		VolumeSource: corev1.VolumeSource{
+			PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim.Name},
+		},
+	}}
 	require.NoError(t, e.Client.Create(ctx, pod))
 
 	began := time.Now()
@@ -138,10 +163,18 @@ func cascades(t *testing.T, e *Env) {
 
 func owned(ns, name string, owner client.Object, kind string) metav1.ObjectMeta {
 	yes := true
-	return metav1.ObjectMeta{Namespace: ns, Name: name, OwnerReferences: []metav1.OwnerReference{{
-		APIVersion: etcdv1alpha2.GroupVersion.String(), Kind: kind, Name: owner.GetName(),
-		UID: owner.GetUID(), Controller: &yes, BlockOwnerDeletion: &yes,
-	}}}
+	return metav1.ObjectMeta{
+		Namespace: ns,
+		Name:      name,
+		OwnerReferences: []metav1.OwnerReference{{
+			APIVersion:         etcdv1alpha2.GroupVersion.String(),
+			Kind:               kind,
+			Name:               owner.GetName(),
+			UID:                owner.GetUID(),
+			Controller:         &yes,
+			BlockOwnerDeletion: &yes,
+		}},
+	}
 }
 
 func storesObjects(t *testing.T, e *Env) {
@@ -169,7 +202,10 @@ func runsHelm(t *testing.T, e *Env) {
 	_, err = e.Helm.Install(ctx, ns, "wrong", chart, nil)
 	require.ErrorContains(t, err, "etcd", "the chart's validation error is returned")
 
-	values := map[string]any{"replicas": 1, "certificates": map[string]any{"privateKey": map[string]any{"algorithm": "ECDSA", "size": 256}}}
+	values := map[string]any{
+		"replicas":     1,
+		"certificates": map[string]any{"privateKey": map[string]any{"algorithm": "ECDSA", "size": 256}},
+	}
 	_, err = e.Helm.Install(ctx, ns, "etcd", chart, values)
 	require.NoError(t, err)
 	cluster := &etcdv1alpha2.EtcdCluster{}
@@ -192,11 +228,14 @@ func runsHelm(t *testing.T, e *Env) {
 
 func TestFailedStartNamesTheComponent(t *testing.T) {
 	for part, file := range map[string]string{
-		"kubernetes": "kube-apiserver", "kube-controller-manager": "kube-controller-manager", "s3": "versitygw",
+		"kubernetes":              "kube-apiserver",
+		"kube-controller-manager": "kube-controller-manager",
+		"s3":                      "versitygw",
 	} {
 		t.Run(part, func(t *testing.T) {
 			o := withoutFakes("broken")
-			o.NoCertManager, o.CRDDirs = true, []string{}
+			o.NoCertManager = true
+			o.CRDDirs = []string{}
 			o.Bin = binWithout(t, file)
 			_, err := Start(t.Context(), o)
 			require.ErrorContains(t, err, fmt.Sprintf("component %q did not start", part))
@@ -209,11 +248,14 @@ func TestFailedStartNamesTheComponent(t *testing.T) {
 func TestContextCancellationStopsEverything(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	o := withoutFakes("cancelled")
-	o.NoCertManager, o.CRDDirs = true, []string{}
+	o.NoCertManager = true
+	o.CRDDirs = []string{}
 	e, err := Start(ctx, o)
 	require.NoError(t, err)
 	cancel()
-	require.Eventually(t, func() bool { return !listening(e.Kube.Address()) && len(children(t)) == 0 }, time.Minute, 50*time.Millisecond)
+	require.Eventually(t, func() bool {
+		return !listening(e.Kube.Address()) && len(children(t)) == 0
+	}, time.Minute, 50*time.Millisecond)
 }
 
 // binWithout returns a directory of symlinks to bin, in which one program is replaced by a script that fails.
@@ -231,7 +273,8 @@ func binWithout(t *testing.T, name string) string {
 			require.NoError(t, os.Symlink(filepath.Join(bin, f.Name()), filepath.Join(dir, f.Name())))
 		}
 	}
-	require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte("#!/bin/sh\necho \"broken: no such thing\" >&2; exit 3\n"), 0o700))
+	script := []byte("#!/bin/sh\necho \"broken: no such thing\" >&2; exit 3\n")
+	require.NoError(t, os.WriteFile(filepath.Join(dir, name), script, 0o700))
 	return dir
 }
 
@@ -253,7 +296,8 @@ func children(t *testing.T) []string {
 		if err != nil {
 			continue
 		}
-		// The format is "pid (name) state ppid ...". The name may contain anything, so count fields from the last parenthesis.
+		// The format is "pid (name) state ppid ...". The name may contain anything, so count fields from the last
+		// parenthesis.
 		_, rest, _ := strings.Cut(string(b[strings.LastIndexByte(string(b), ')'):]), " ")
 		if f := strings.Fields(rest); len(f) > 1 && f[1] == strconv.Itoa(os.Getpid()) {
 			all = append(all, string(b))

@@ -19,7 +19,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/kamaji"
 )
 
-// The tenant chart is installed by a HelmRelease with each apply method, and a control plane is then created on its DataStore.
+// The tenant chart is installed by a HelmRelease with each apply method, and a control plane is then created on its
+// DataStore.
 func TestHelmReleaseInstallsAUsableDataStore(t *testing.T) {
 	e, err := Start(t.Context(), Options{Name: "tenant", NoS3: true})
 	require.NoError(t, err)
@@ -49,7 +50,9 @@ func tenantRelease(t *testing.T, e *Env, ns string, serverSide bool) *fluxv2.Hel
 			Interval: metav1.Duration{Duration: time.Second},
 			Install:  &fluxv2.Install{ServerSideApply: &serverSide},
 			// The default keys are RSA of 4096 bits, which takes two busy cores long.
-			Values: &apiextensionsv1.JSON{Raw: []byte(`{"replicas":1,"certificates":{"privateKey":{"algorithm":"ECDSA","size":256}}}`)},
+			Values: &apiextensionsv1.JSON{
+				Raw: []byte(`{"replicas":1,"certificates":{"privateKey":{"algorithm":"ECDSA","size":256}}}`),
+			},
 		},
 	}
 	require.NoError(t, e.Client.Create(t.Context(), hr))
@@ -86,8 +89,12 @@ func controlPlane(t *testing.T, e *Env, ns string) {
 	tcp := &kamajiv1alpha1.TenantControlPlane{
 		ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "kube"},
 		Spec: kamajiv1alpha1.TenantControlPlaneSpec{
-			DataStore: ns, Kubernetes: kamajiv1alpha1.KubernetesSpec{Version: "v1.34.0"}, NetworkProfile: &kamajiv1alpha1.NetworkProfile{},
-			ControlPlane: kamajiv1alpha1.ControlPlane{Service: kamajiv1alpha1.ControlPlaneService{ServiceType: "ClusterIP"}},
+			DataStore:      ns,
+			Kubernetes:     kamajiv1alpha1.KubernetesSpec{Version: "v1.34.0"},
+			NetworkProfile: &kamajiv1alpha1.NetworkProfile{},
+			ControlPlane: kamajiv1alpha1.ControlPlane{
+				Service: kamajiv1alpha1.ControlPlaneService{ServiceType: "ClusterIP"},
+			},
 		},
 	}
 	require.NoError(t, e.Client.Create(t.Context(), tcp))

@@ -23,13 +23,14 @@ func (e *Env) Namespace(ctx context.Context, name string) error {
 		return fmt.Errorf("namespace %s: %w", name, err)
 	}
 	account := types.NamespacedName{Namespace: name, Name: "default"}
-	err := wait.PollUntilContextTimeout(ctx, 20*time.Millisecond, time.Minute, true, func(ctx context.Context) (bool, error) {
+	hasServiceAccount := func(ctx context.Context) (bool, error) {
 		err := e.Client.Get(ctx, account, &corev1.ServiceAccount{})
 		if apierrors.IsNotFound(err) {
 			return false, nil
 		}
 		return err == nil, err
-	})
+	}
+	err := wait.PollUntilContextTimeout(ctx, 20*time.Millisecond, time.Minute, true, hasServiceAccount)
 	if err != nil {
 		return fmt.Errorf("namespace %s has no service account: %w", name, err)
 	}

@@ -13,7 +13,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 )
 
-// Root returns the repository root: the nearest parent of the working directory, or else of this source file, that contains tests/env.
+// Root returns the repository root: the nearest parent of the working directory, or else of this source file, that
+// contains tests/env.
 func Root() (string, error) {
 	var starts []string
 	if wd, err := os.Getwd(); err == nil {

@@ -17,8 +17,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/kamaji"
 )
 
-// tenantComesUp exercises all components together: Helm installs the tenant chart, cert-manager issues certificates, the fake operator runs
-// real etcd, the fake Kamaji accepts the DataStore, and a real API server stores its objects there.
+// tenantComesUp exercises all components together: Helm installs the tenant chart, cert-manager issues certificates,
+// the fake operator runs real etcd, the fake Kamaji accepts the DataStore, and a real API server stores its objects
+// there.
 func tenantComesUp(t *testing.T, e *Env) {
 	const ns = "tenant-a"
 	ctx := t.Context()
@@ -28,7 +29,8 @@ func tenantComesUp(t *testing.T, e *Env) {
 	began := time.Now()
 	_, err = e.Helm.Install(ctx, ns, "etcd", filepath.Join(root, "charts", "etcd"), map[string]any{
 		// RSA key generation can be slow
-		"replicas": 3, "certificates": map[string]any{"privateKey": map[string]any{"algorithm": "ECDSA", "size": 256}},
+		"replicas":     3,
+		"certificates": map[string]any{"privateKey": map[string]any{"algorithm": "ECDSA", "size": 256}},
 	})
 	require.NoError(t, err)
 	cluster := &etcdv1alpha2.EtcdCluster{}

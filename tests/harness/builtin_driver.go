@@ -36,10 +36,14 @@ func (p *Platform) StartRival(ctx context.Context) (*Rival, error) {
 	source := &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Namespace: stockdriver.SourceNamespace, Name: stockdriver.SourceSecret},
 		StringData: map[string]string{
-			"accessKey": p.S3.AccessKey, "secretKey": p.S3.SecretKey, "endpoint": p.S3.Endpoint, "bucketName": p.S3.Bucket,
+			"accessKey":  p.S3.AccessKey,
+			"secretKey":  p.S3.SecretKey,
+			"endpoint":   p.S3.Endpoint,
+			"bucketName": p.S3.Bucket,
 		},
 	}
-	for _, o := range []client.Object{&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: source.Namespace}}, source} {
+	sourceNamespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: source.Namespace}}
+	for _, o := range []client.Object{sourceNamespace, source} {
 		if err := p.Client.Create(ctx, o); err != nil && !apierrors.IsAlreadyExists(err) {
 			return nil, err
 		}
@@ -58,7 +62,8 @@ func (r *Rival) Stop() {
 	})
 }
 
-// record keeps the first successful write per job. It ignores finalizers and copied credentials, which the driver adds for all jobs.
+// record keeps the first successful write per job. It ignores finalizers and copied credentials, which the driver adds
+// for all jobs.
 func (r *Rival) record(format string, args ...any) {
 	m := driverWrite.FindStringSubmatch(fmt.Sprintf(format, args...))
 	if m == nil || m[3] == string(stockdriver.Finalizer) || m[3] == string(stockdriver.Credentials) {
@@ -80,7 +85,8 @@ func (r *Rival) WorkedOn(kind, namespace, name string) string {
 
 // HandBack runs the chart's pre-delete hook to completion, as `helm uninstall` does first. The Job is not deleted.
 func (p *Platform) HandBack(ctx context.Context, out io.Writer) error {
-	rel, err := render(filepath.Join(p.Root, "charts", "etcd-controller"), "etcd-controller", SystemNamespace, withoutCRDs)
+	rel, err := render(filepath.Join(p.Root, "charts", "etcd-controller"),
+		"etcd-controller", SystemNamespace, withoutCRDs)
 	if err != nil {
 		return err
 	}
@@ -93,6 +99,7 @@ func (p *Platform) HandBack(ctx context.Context, out io.Writer) error {
 			return err
 		}
 	}
+
 	token, err := p.token(ctx, "etcd-controller-finish")
 	if err != nil {
 		return err
@@ -102,7 +109,8 @@ func (p *Platform) HandBack(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	cmd := exec.CommandContext(ctx, p.Binary, "--hand-back", "--kubeconfig="+config, "--namespace="+SystemNamespace)
-	cmd.Stdout, cmd.Stderr = out, out
+	cmd.Stdout = out
+	cmd.Stderr = out
 	return cmd.Run()
 }
 

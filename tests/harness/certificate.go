@@ -34,8 +34,8 @@ func (t *Tenant) ServerNames(ctx context.Context) ([]string, error) {
 	return names, err
 }
 
-// DropSnapshotHost removes that name from the server certificate, as every upgrade of Cozystack's own chart does, and waits until the
-// certificate is reissued.
+// DropSnapshotHost removes that name from the server certificate, as every upgrade of Cozystack's own chart does, and
+// waits until the certificate is reissued.
 func (t *Tenant) DropSnapshotHost(ctx context.Context) error {
 	live, names, err := t.serverCertificate(ctx)
 	if err != nil {
@@ -45,17 +45,24 @@ func (t *Tenant) DropSnapshotHost(ctx context.Context) error {
 	if err := unstructured.SetNestedStringSlice(live.Object, names, "spec", "dnsNames"); err != nil {
 		return err
 	}
+
 	applied := &unstructured.Unstructured{Object: map[string]any{
-		"apiVersion": live.GetAPIVersion(), "kind": live.GetKind(),
-		"metadata": map[string]any{"namespace": live.GetNamespace(), "name": live.GetName()}, "spec": live.Object["spec"],
+		"apiVersion": live.GetAPIVersion(),
+		"kind":       live.GetKind(),
+		"metadata":   map[string]any{"namespace": live.GetNamespace(), "name": live.GetName()},
+		"spec":       live.Object["spec"],
 	}}
-	if err := t.Client.Apply(ctx, client.ApplyConfigurationFromUnstructured(applied), client.FieldOwner("helm-controller"),
-		client.ForceOwnership); err != nil {
+	configuration := client.ApplyConfigurationFromUnstructured(applied)
+	owner := client.FieldOwner("helm-controller")
+	if err := t.Client.Apply(ctx, configuration, owner, client.ForceOwnership); err != nil {
 		return fmt.Errorf("remove %s from the server certificate: %w", t.SnapshotHost(), err)
 	}
-	return wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, time.Minute, true, func(ctx context.Context) (bool, error) {
+
+	isReissued := func(ctx context.Context) (bool, error) {
 		secret := &corev1.Secret{}
 		err := t.Client.Get(ctx, key(t.Namespace, "etcd-server-tls"), secret)
-		return !slices.Contains(strings.Split(secret.Annotations["cert-manager.io/alt-names"], ","), t.SnapshotHost()), err
-	})
+		altNames := strings.Split(secret.Annotations["cert-manager.io/alt-names"], ",")
+		return !slices.Contains(altNames, t.SnapshotHost()), err
+	}
+	return wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, time.Minute, true, isReissued)
 }

@@ -19,7 +19,8 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// installRBAC applies charts/etcd-controller, except for the Deployment, which needs a node, and the CRDs, which the environment has.
+// installRBAC applies charts/etcd-controller, except for the Deployment, which needs a node, and the CRDs, which the
+// environment has.
 func (p *Platform) installRBAC(ctx context.Context) error {
 	objects, err := p.chart()
 	if err != nil {
@@ -43,14 +44,16 @@ func (p *Platform) installRBAC(ctx context.Context) error {
 }
 
 func (p *Platform) chart() ([]*unstructured.Unstructured, error) {
-	return RenderChart(filepath.Join(p.Root, "charts", "etcd-controller"), "etcd-controller", SystemNamespace, withoutCRDs)
+	return RenderChart(filepath.Join(p.Root, "charts", "etcd-controller"),
+		"etcd-controller", SystemNamespace, withoutCRDs)
 }
 
 var withoutCRDs = map[string]any{"crds": map[string]any{"install": false, "ops": false}}
 
 // Apply applies an object server-side.
 func (p *Platform) Apply(ctx context.Context, o *unstructured.Unstructured) error {
-	err := p.Client.Apply(ctx, client.ApplyConfigurationFromUnstructured(o.DeepCopy()), client.FieldOwner("harness"), client.ForceOwnership)
+	err := p.Client.Apply(ctx, client.ApplyConfigurationFromUnstructured(o.DeepCopy()),
+		client.FieldOwner("harness"), client.ForceOwnership)
 	if err != nil {
 		return fmt.Errorf("apply %s: %w", join(o.GetKind(), o.GetNamespace(), o.GetName()), err)
 	}
@@ -72,8 +75,11 @@ func render(path, name, namespace string, values map[string]any) (*release.Relea
 		return nil, fmt.Errorf("chart %s: %w", path, err)
 	}
 	install := action.NewInstall(&action.Configuration{})
-	install.ReleaseName, install.Namespace = name, namespace
-	install.DryRun, install.ClientOnly, install.Replace = true, true, true
+	install.ReleaseName = name
+	install.Namespace = namespace
+	install.DryRun = true
+	install.ClientOnly = true
+	install.Replace = true
 	install.KubeVersion = &chartutil.KubeVersion{Version: "v1.34.0", Major: "1", Minor: "34"}
 	rel, err := install.Run(ch, values)
 	if err != nil {

@@ -1,5 +1,5 @@
-// Package harness runs the product in the local environment as a platform would: the controller binary with its chart's RBAC permissions,
-// tenants installed through Flux, and jobs from examples/.
+// Package harness runs the product in the local environment as a platform would: the controller binary with its chart's
+// RBAC permissions, tenants installed through Flux, and jobs from examples/.
 package harness
 
 import (
@@ -27,7 +27,8 @@ import (
 // SystemNamespace is where the controller runs.
 const SystemNamespace = "cozy-etcd-system"
 
-// Platform is an environment with the controller's chart installed. The controller is a child process with its ServiceAccount.
+// Platform is an environment with the controller's chart installed. The controller is a child process with its
+// ServiceAccount.
 type Platform struct {
 	*env.Env
 	Root   string
@@ -35,7 +36,8 @@ type Platform struct {
 	Token  string // of the controller's ServiceAccount
 	// Variables are the controller's environment variables.
 	Variables []string
-	// IssueAhead gives tenants with the values of Quick their first certificates without cert-manager, which still renews them.
+	// IssueAhead gives tenants with the values of Quick their first certificates without cert-manager, which still
+	// renews them.
 	IssueAhead bool
 
 	kubeconfig string
@@ -51,7 +53,8 @@ func Prepare(ctx context.Context, e *env.Env) (*Platform, error) {
 	return prepare(ctx, e, (*Platform).installRBAC)
 }
 
-// PrepareInstalled builds the controller for an environment that already has its chart, and uses the flags of that Deployment.
+// PrepareInstalled builds the controller for an environment that already has its chart, and uses the flags of that
+// Deployment.
 func PrepareInstalled(ctx context.Context, e *env.Env) (*Platform, error) {
 	return prepare(ctx, e, (*Platform).readFlags)
 }
@@ -81,7 +84,8 @@ func (p *Platform) readFlags(ctx context.Context) error {
 	return nil
 }
 
-// writeKubeconfig gives the controller the token of the chart's ServiceAccount, so that a missing permission fails in tests.
+// writeKubeconfig gives the controller the token of the chart's ServiceAccount, so that a missing permission fails in
+// tests.
 func (p *Platform) writeKubeconfig(ctx context.Context) error {
 	var err error
 	if p.Token, err = p.token(ctx, "etcd-controller"); err != nil {
@@ -92,7 +96,11 @@ func (p *Platform) writeKubeconfig(ctx context.Context) error {
 }
 
 func (p *Platform) server() *clientcmdapi.Cluster {
-	return &clientcmdapi.Cluster{Server: p.Config.Host, CertificateAuthorityData: p.Config.CAData, CertificateAuthority: p.Config.CAFile}
+	return &clientcmdapi.Cluster{
+		Server:                   p.Config.Host,
+		CertificateAuthorityData: p.Config.CAData,
+		CertificateAuthority:     p.Config.CAFile,
+	}
 }
 
 func (p *Platform) token(ctx context.Context, name string) (string, error) {
@@ -146,6 +154,7 @@ func (p *Platform) launch(ctx context.Context, until string, extra ...string) (*
 	if err != nil {
 		return nil, err
 	}
+
 	health, err := ports.Address()
 	if err != nil {
 		return nil, err
@@ -158,7 +167,10 @@ func (p *Platform) launch(ctx context.Context, until string, extra ...string) (*
 		"--etcdutl-dir="+p.Bin, "--scratch-dir="+filepath.Join(p.Dir, "scratch"),
 	), append(extra, "--etcd-resolve=*="+p.Front.Addr())...) // the first matching --etcd-resolve wins
 	c.Process, err = process.Start(ctx, process.Spec{
-		Name: name, Path: p.Binary, Args: args, Dir: p.Dir,
+		Name:  name,
+		Path:  p.Binary,
+		Args:  args,
+		Dir:   p.Dir,
 		Env:   slices.Concat(p.chartVariables, p.Variables, []string{"FAKE_RETENTION_CLOCK=" + p.clockFile()}),
 		Ready: process.AnswersOK(http.DefaultClient, c.Health+until),
 	})

@@ -33,8 +33,9 @@ func (f *Filler) Put(ctx context.Context, c *clientv3.Client) error {
 	if f.began.IsZero() {
 		f.began = time.Now()
 	}
+	nextWrite := f.began.Add(time.Duration(f.Bytes()) * time.Second / time.Duration(f.BytesPerSecond))
 	select {
-	case <-time.After(time.Until(f.began.Add(time.Duration(f.Bytes()) * time.Second / time.Duration(f.BytesPerSecond)))):
+	case <-time.After(time.Until(nextWrite)):
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -52,7 +53,8 @@ func (f *Filler) Put(ctx context.Context, c *clientv3.Client) error {
 
 // Verify returns an error unless etcd has as many keys as were acknowledged.
 func (f *Filler) Verify(ctx context.Context, c *clientv3.Client) error {
-	got, err := c.Get(ctx, fillPrefix, clientv3.WithRange(fmt.Sprintf("%s%08d", fillPrefix, f.Keys)), clientv3.WithCountOnly())
+	got, err := c.Get(ctx, fillPrefix,
+		clientv3.WithRange(fmt.Sprintf("%s%08d", fillPrefix, f.Keys)), clientv3.WithCountOnly())
 	if err == nil && got.Count != f.Keys {
 		err = fmt.Errorf("etcd has %d of %d acknowledged keys", got.Count, f.Keys)
 	}

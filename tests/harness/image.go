@@ -6,7 +6,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// loadImage gives the node the controller's binary as the Deployment's image, and the controller the variables that name it.
+// loadImage gives the node the controller's binary as the Deployment's image, and the controller the variables that
+// name it.
 func (p *Platform) loadImage(d *appsv1.Deployment) {
 	container := d.Spec.Template.Spec.Containers[0]
 	if p.Operator != nil {

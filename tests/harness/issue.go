@@ -33,7 +33,9 @@ var quickCertificates = sync.OnceValues(func() ([]string, error) {
 		return nil, err
 	}
 	documents := strings.Split(release.Manifest, "\n---\n")
-	return slices.DeleteFunc(documents, func(d string) bool { return !strings.Contains(d, "\nkind: Certificate\n") }), nil
+	return slices.DeleteFunc(documents, func(d string) bool {
+		return !strings.Contains(d, "\nkind: Certificate\n")
+	}), nil
 })
 
 type keyPair struct {
@@ -42,8 +44,8 @@ type keyPair struct {
 	key         crypto.Signer
 }
 
-// issueAhead creates the TLS Secrets of a new tenant with new keys, as an earlier install would have left them. cert-manager then only
-// checks them. Its own issuance takes more API writes than the rest of an install.
+// issueAhead creates the TLS Secrets of a new tenant with new keys, as an earlier install would have left them.
+// cert-manager then only checks them. Its own issuance takes more API writes than the rest of an install.
 func (p *Platform) issueAhead(ctx context.Context, namespace string, values map[string]any) error {
 	if !p.IssueAhead || !reflect.DeepEqual(values["certificates"], Quick(1)["certificates"]) {
 		return nil
@@ -52,6 +54,7 @@ func (p *Platform) issueAhead(ctx context.Context, namespace string, values map[
 	if err != nil {
 		return err
 	}
+
 	issued := map[string]*keyPair{}
 	for _, document := range documents {
 		c := &certmanagerv1.Certificate{}
@@ -59,7 +62,8 @@ func (p *Platform) issueAhead(ctx context.Context, namespace string, values map[
 			return err
 		}
 		var secret *corev1.Secret
-		if issued[c.Name], secret, err = issue(c, issued[strings.TrimSuffix(c.Spec.IssuerRef.Name, "issuer")+"ca"]); err != nil {
+		issuer := issued[strings.TrimSuffix(c.Spec.IssuerRef.Name, "issuer")+"ca"]
+		if issued[c.Name], secret, err = issue(c, issuer); err != nil {
 			return err
 		}
 		if err := p.Client.Create(ctx, secret); err != nil {
@@ -81,15 +85,21 @@ func issue(c *certmanagerv1.Certificate, ca *keyPair) (_ *keyPair, _ *corev1.Sec
 	if ca == nil {
 		ca = pair
 	}
-	if pair.pem, pair.certificate, err = pki.SignCertificate(pair.certificate, ca.certificate, pair.key.Public(), ca.key); err != nil {
+	pair.pem, pair.certificate, err = pki.SignCertificate(pair.certificate, ca.certificate, pair.key.Public(), ca.key)
+	if err != nil {
 		return nil, nil, err
 	}
+
 	key, err := pki.EncodePrivateKey(pair.key, c.Spec.PrivateKey.Encoding)
 	return pair, &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: c.Namespace, Name: c.Spec.SecretName,
-			Labels:      map[string]string{certmanagerv1.PartOfCertManagerControllerLabelKey: "true"},
-			Annotations: map[string]string{certmanagerv1.CertificateNameKey: c.Name, certmanagerv1.IssuerNameAnnotationKey: c.Spec.IssuerRef.Name},
+			Namespace: c.Namespace,
+			Name:      c.Spec.SecretName,
+			Labels:    map[string]string{certmanagerv1.PartOfCertManagerControllerLabelKey: "true"},
+			Annotations: map[string]string{
+				certmanagerv1.CertificateNameKey:      c.Name,
+				certmanagerv1.IssuerNameAnnotationKey: c.Spec.IssuerRef.Name,
+			},
 		},
 		Type: corev1.SecretTypeTLS,
 		Data: map[string][]byte{"ca.crt": ca.pem, corev1.TLSCertKey: pair.pem, corev1.TLSPrivateKeyKey: key},

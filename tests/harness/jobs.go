@@ -34,16 +34,21 @@ func (p *Platform) InstallNamedBackupClass(ctx context.Context, name, endpoint s
 	if err != nil {
 		return err
 	}
-	class.Name, class.Spec.Strategies[0].StrategyRef.Name = name, name
+	class.Name = name
+	class.Spec.Strategies[0].StrategyRef.Name = name
 	parameters := class.Spec.Strategies[0].Parameters
-	parameters["endpoint"], parameters["bucket"], parameters["region"] = endpoint, p.S3.Bucket, p.S3.Region
-	parameters[proving.ParameterLevel] = backupsv1alpha1.ProofStored // higher levels are slow, so only their own tests use them
+	parameters["endpoint"] = endpoint
+	parameters["bucket"] = p.S3.Bucket
+	parameters["region"] = p.S3.Region
+	// Higher levels are slow, so only their own tests use them.
+	parameters[proving.ParameterLevel] = backupsv1alpha1.ProofStored
 	for _, o := range strategy {
 		o.SetName(name)
 		if err := p.Apply(ctx, o); err != nil {
 			return err
 		}
 	}
+
 	raw, err := runtime.DefaultUnstructuredConverter.ToUnstructured(class)
 	if err != nil {
 		return err
@@ -57,17 +62,22 @@ func (t *Tenant) Backup(ctx context.Context, name string) (*backupsv1alpha1.Back
 	if err != nil {
 		return nil, err
 	}
-	job.Namespace, job.Name = t.Namespace, name
+	job.Namespace = t.Namespace
+	job.Name = name
 	return job, t.Client.Create(ctx, job)
 }
 
 // Restore creates the RestoreJob from examples/ with the given name.
-func (t *Tenant) Restore(ctx context.Context, name, backup string, options map[string]any) (*backupsv1alpha1.RestoreJob, error) {
+func (t *Tenant) Restore(
+	ctx context.Context, name, backup string, options map[string]any,
+) (*backupsv1alpha1.RestoreJob, error) {
 	job, err := exampleObject[backupsv1alpha1.RestoreJob](t.Root, "backup", "restorejob.yaml")
 	if err != nil {
 		return nil, err
 	}
-	job.Namespace, job.Name, job.Spec.BackupRef.Name = t.Namespace, name, backup
+	job.Namespace = t.Namespace
+	job.Name = name
+	job.Spec.BackupRef.Name = backup
 	if options != nil {
 		raw, err := json.Marshal(options)
 		if err != nil {
@@ -79,19 +89,23 @@ func (t *Tenant) Restore(ctx context.Context, name, backup string, options map[s
 }
 
 // AwaitBackup waits until a BackupJob ends. If it fails, the error has its message.
-func (t *Tenant) AwaitBackup(ctx context.Context, name string, timeout time.Duration) (*backupsv1alpha1.BackupJob, error) {
+func (t *Tenant) AwaitBackup(
+	ctx context.Context, name string, timeout time.Duration,
+) (*backupsv1alpha1.BackupJob, error) {
 	job := &backupsv1alpha1.BackupJob{}
 	err := t.Await(ctx, name, job, timeout, func() bool { return job.Status.Phase.Terminal() })
-	return job, outcome("BackupJob", name, string(job.Status.Phase), string(backupsv1alpha1.BackupJobSucceeded), job.Status.Message,
-		job.Status.Conditions, err)
+	return job, outcome("BackupJob", name, string(job.Status.Phase), string(backupsv1alpha1.BackupJobSucceeded),
+		job.Status.Message, job.Status.Conditions, err)
 }
 
 // AwaitRestore waits until a RestoreJob ends. If it fails, the error has its message.
-func (t *Tenant) AwaitRestore(ctx context.Context, name string, timeout time.Duration) (*backupsv1alpha1.RestoreJob, error) {
+func (t *Tenant) AwaitRestore(
+	ctx context.Context, name string, timeout time.Duration,
+) (*backupsv1alpha1.RestoreJob, error) {
 	job := &backupsv1alpha1.RestoreJob{}
 	err := t.Await(ctx, name, job, timeout, func() bool { return job.Status.Phase.Terminal() })
-	return job, outcome("RestoreJob", name, string(job.Status.Phase), string(backupsv1alpha1.RestoreJobSucceeded), job.Status.Message,
-		job.Status.Conditions, err)
+	return job, outcome("RestoreJob", name, string(job.Status.Phase), string(backupsv1alpha1.RestoreJobSucceeded),
+		job.Status.Message, job.Status.Conditions, err)
 }
 
 func outcome(kind, name, phase, wanted, message string, conditions []metav1.Condition, err error) error {
@@ -117,10 +131,12 @@ func (t *Tenant) BackupJob(ctx context.Context, name string) (*backupsv1alpha1.B
 // AwaitProof waits until a Backup's label shows the given verification level.
 func (t *Tenant) AwaitProof(ctx context.Context, name, proof string, timeout time.Duration) error {
 	backup := &backupsv1alpha1.Backup{}
-	err := t.Await(ctx, name, backup, timeout, func() bool { return backup.Labels[backupsv1alpha1.LabelProof] == proof })
+	err := t.Await(ctx, name, backup, timeout, func() bool {
+		return backup.Labels[backupsv1alpha1.LabelProof] == proof
+	})
 	if err != nil {
-		return fmt.Errorf("the verification level of Backup %s is %q, not %q: %+v: %w", name, backup.Labels[backupsv1alpha1.LabelProof],
-			proof, backup.Status.Conditions, err)
+		return fmt.Errorf("the verification level of Backup %s is %q, not %q: %+v: %w",
+			name, backup.Labels[backupsv1alpha1.LabelProof], proof, backup.Status.Conditions, err)
 	}
 	return nil
 }

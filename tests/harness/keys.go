@@ -63,8 +63,8 @@ func (k Keys) Diff(other Keys) string {
 	if len(lost)+len(added)+len(changed) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%d keys lost%s, %d added%s, %d changed%s", len(lost), first(lost), len(added), first(added), len(changed),
-		first(changed))
+	return fmt.Sprintf("%d keys lost%s, %d added%s, %d changed%s",
+		len(lost), first(lost), len(added), first(added), len(changed), first(changed))
 }
 
 func first(keys []string) string {
@@ -105,8 +105,12 @@ func (t *Tenant) revision(ctx context.Context, host string, config *tls.Config) 
 	dialer := func(ctx context.Context, _ string) (net.Conn, error) {
 		return (&net.Dialer{}).DialContext(ctx, "tcp", t.Front.Addr())
 	}
+
 	c, err := clientv3.New(clientv3.Config{
-		Endpoints: []string{endpoint}, TLS: config, Logger: zap.NewNop(), DialOptions: []grpc.DialOption{grpc.WithContextDialer(dialer)},
+		Endpoints:   []string{endpoint},
+		TLS:         config,
+		Logger:      zap.NewNop(),
+		DialOptions: []grpc.DialOption{grpc.WithContextDialer(dialer)},
 	})
 	if err != nil {
 		return 0, err

@@ -17,10 +17,18 @@ import (
 // RootSecret is the Secret with the root password, which AskForPassword creates.
 const RootSecret = "etcd-root"
 
-// AskForPassword recreates the tenant's etcd, empty and with spec.auth. The chart does not set that field, and it cannot be added later.
+// AskForPassword recreates the tenant's etcd, empty and with spec.auth. The chart does not set that field, and it
+// cannot be added later.
 func (t *Tenant) AskForPassword(ctx context.Context, replicas int32, password string) error {
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: t.Namespace, Name: RootSecret}, Type: corev1.SecretTypeBasicAuth}
-	secret.Data = map[string][]byte{corev1.BasicAuthUsernameKey: []byte("root"), corev1.BasicAuthPasswordKey: []byte(password)}
+	secret := &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: t.Namespace, Name: RootSecret},
+		Type:       corev1.SecretTypeBasicAuth,
+	}
+	secret.Data = map[string][]byte{
+		corev1.BasicAuthUsernameKey: []byte("root"),
+		corev1.BasicAuthPasswordKey: []byte(password),
+	}
+
 	before, err := t.Cluster(ctx)
 	if err = errors.Join(err, t.Client.Create(ctx, secret)); err != nil {
 		return err
@@ -29,25 +37,37 @@ func (t *Tenant) AskForPassword(ctx context.Context, replicas int32, password st
 		return err
 	}
 	after := &etcdv1alpha2.EtcdCluster{
-		ObjectMeta: metav1.ObjectMeta{Namespace: t.Namespace, Name: before.Name, Labels: before.Labels, Annotations: before.Annotations},
-		Spec:       before.Spec,
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace:   t.Namespace,
+			Name:        before.Name,
+			Labels:      before.Labels,
+			Annotations: before.Annotations,
+		},
+		Spec: before.Spec,
 	}
 	after.Spec.Replicas = &replicas
-	after.Spec.Auth = &etcdv1alpha2.AuthSpec{Enabled: true, RootCredentialsSecretRef: &corev1.LocalObjectReference{Name: RootSecret}}
-	err = wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, time.Minute, true, func(ctx context.Context) (bool, error) {
+	after.Spec.Auth = &etcdv1alpha2.AuthSpec{
+		Enabled:                  true,
+		RootCredentialsSecretRef: &corev1.LocalObjectReference{Name: RootSecret},
+	}
+
+	recreate := func(ctx context.Context) (bool, error) {
 		err := t.Client.Create(ctx, after)
 		if apierrors.IsAlreadyExists(err) { // the previous cluster is still being deleted
 			return false, nil
 		}
 		return err == nil, err
-	})
+	}
+	err = wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, time.Minute, true, recreate)
 	if err != nil {
 		return fmt.Errorf("recreate the cluster: %w", err)
 	}
-	return wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
+
+	isReadyWithAuth := func(ctx context.Context) (bool, error) {
 		c, err := t.Cluster(ctx)
 		return err == nil && c.Status.AuthEnabled && c.Status.ReadyMembers == replicas, err
-	})
+	}
+	return wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, 2*time.Minute, true, isReadyWithAuth)
 }
 
 // GrantPassword lets the controller write the Secret, as the example does.

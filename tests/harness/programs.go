@@ -13,8 +13,8 @@ func (p *Platform) Plugin(ctx context.Context) (string, error) {
 	return p.program(ctx, "COZY_ETCD_PLUGIN", "kubectl-cozy_etcd")
 }
 
-// program returns the binary that an environment variable names. The Makefile sets it, so that all packages share one build. Without
-// it, as under a plain "go test", the program is built.
+// program returns the binary that an environment variable names. The Makefile sets it, so that all packages share one
+// build. Without it, as under a plain "go test", the program is built.
 func (p *Platform) program(ctx context.Context, variable, name string) (string, error) {
 	if path := os.Getenv(variable); path != "" {
 		return path, nil

@@ -12,8 +12,8 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
-// CountRestarts watches the Pods of a namespace's voting members. The returned function ends the watch, and returns how many Pods were
-// created for each member in the meantime.
+// CountRestarts watches the Pods of a namespace's voting members. The returned function ends the watch, and returns how
+// many Pods were created for each member in the meantime.
 func CountRestarts(ctx context.Context, c client.WithWatch, namespace string) (func() map[string]int, error) {
 	options := []client.ListOption{client.InNamespace(namespace), client.HasLabels{etcdv1alpha2.LabelRole}}
 	before := &corev1.PodList{}
@@ -25,7 +25,9 @@ func CountRestarts(ctx context.Context, c client.WithWatch, namespace string) (f
 	if err != nil {
 		return nil, fmt.Errorf("watch the Pods of members: %w", err)
 	}
-	created, done := map[string]int{}, make(chan struct{})
+
+	created := map[string]int{}
+	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		for e := range w.ResultChan() {

@@ -29,7 +29,9 @@ type Tenant struct {
 }
 
 // InstallTenant creates a namespace with S3 credentials and a HelmRelease of charts/etcd. It does not wait.
-func (p *Platform) InstallTenant(ctx context.Context, namespace string, interval time.Duration, values map[string]any) (*Tenant, error) {
+func (p *Platform) InstallTenant(
+	ctx context.Context, namespace string, interval time.Duration, values map[string]any,
+) (*Tenant, error) {
 	if err := p.Env.Namespace(ctx, namespace); err != nil {
 		return nil, err
 	}
@@ -61,11 +63,12 @@ func (t *Tenant) Uninstall(ctx context.Context) error {
 	return client.IgnoreNotFound(t.Client.Delete(ctx, release))
 }
 
-// Quick returns values that make a tenant start fast: ECDSA keys instead of the default RSA 4096, which take seconds each to generate.
-// Changes need approval, so no member restarts unless a test asks for it.
+// Quick returns values that make a tenant start fast: ECDSA keys instead of the default RSA 4096, which take seconds
+// each to generate. Changes need approval, so no member restarts unless a test asks for it.
 func Quick(replicas int) map[string]any {
 	return map[string]any{
-		"replicas": replicas, "changes": "Manual",
+		"replicas":     replicas,
+		"changes":      "Manual",
 		"certificates": map[string]any{"privateKey": map[string]any{"algorithm": "ECDSA", "size": 256}},
 	}
 }
@@ -93,16 +96,23 @@ func rawValues(values map[string]any) (*apiextensionsv1.JSON, error) {
 }
 
 // CreateControlPlane creates a TenantControlPlane with the prefix /schema/, and waits until its storage is set up.
-func (t *Tenant) CreateControlPlane(ctx context.Context, name, schema string) (*kamajiv1alpha1.TenantControlPlane, error) {
+func (t *Tenant) CreateControlPlane(
+	ctx context.Context, name, schema string,
+) (*kamajiv1alpha1.TenantControlPlane, error) {
 	return t.CreateControlPlaneOn(ctx, t.Namespace, name, schema)
 }
 
 // CreateControlPlaneOn is CreateControlPlane with the DataStore of another tenant.
-func (t *Tenant) CreateControlPlaneOn(ctx context.Context, dataStore, name, schema string) (*kamajiv1alpha1.TenantControlPlane, error) {
+func (t *Tenant) CreateControlPlaneOn(
+	ctx context.Context, dataStore, name, schema string,
+) (*kamajiv1alpha1.TenantControlPlane, error) {
 	tcp := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: t.Namespace, Name: name}}
-	tcp.Spec.DataStore, tcp.Spec.DataStoreSchema = dataStore, schema
-	tcp.Spec.Kubernetes.Version, tcp.Spec.NetworkProfile = "v1.34.0", &kamajiv1alpha1.NetworkProfile{}
-	tcp.Spec.ControlPlane.Service.ServiceType, tcp.Spec.ControlPlane.Deployment.Replicas = "ClusterIP", new(int32(1))
+	tcp.Spec.DataStore = dataStore
+	tcp.Spec.DataStoreSchema = schema
+	tcp.Spec.Kubernetes.Version = "v1.34.0"
+	tcp.Spec.NetworkProfile = &kamajiv1alpha1.NetworkProfile{}
+	tcp.Spec.ControlPlane.Service.ServiceType = "ClusterIP"
+	tcp.Spec.ControlPlane.Deployment.Replicas = new(int32(1))
 	if err := t.Client.Create(ctx, tcp); err != nil {
 		return nil, err
 	}
@@ -116,16 +126,21 @@ func (t *Tenant) Cluster(ctx context.Context) (*etcdv1alpha2.EtcdCluster, error)
 }
 
 // AwaitWhole waits until the operator reports every member of the current generation ready.
-func (t *Tenant) AwaitWhole(ctx context.Context, replicas int32, timeout time.Duration) (*etcdv1alpha2.EtcdCluster, error) {
+func (t *Tenant) AwaitWhole(
+	ctx context.Context, replicas int32, timeout time.Duration,
+) (*etcdv1alpha2.EtcdCluster, error) {
 	c := &etcdv1alpha2.EtcdCluster{}
 	err := t.Await(ctx, ReleaseName, c, timeout, func() bool {
 		p := meta.FindStatusCondition(c.Status.Conditions, etcdv1alpha2.ConditionProgressing)
-		return p != nil && p.Status == metav1.ConditionFalse && p.Reason == etcdv1alpha2.ReasonReconciled &&
-			p.ObservedGeneration == c.Generation && c.Status.ReadyMembers == replicas
+		if p == nil || p.ObservedGeneration != c.Generation {
+			return false
+		}
+		reconciled := p.Status == metav1.ConditionFalse && p.Reason == etcdv1alpha2.ReasonReconciled
+		return reconciled && c.Status.ReadyMembers == replicas
 	})
 	if err != nil {
-		return nil, fmt.Errorf("the etcd of %s does not have %d healthy members after %s: %w; last seen: %s", t.Namespace, replicas,
-			timeout, err, describe(c))
+		return nil, fmt.Errorf("the etcd of %s does not have %d healthy members after %s: %w; last seen: %s",
+			t.Namespace, replicas, timeout, err, describe(c))
 	}
 	return c, nil
 }

@@ -7,5 +7,8 @@ const AllInJobs = "--worker-small-snapshot-size=0"
 
 // WorkersOf selects the Jobs or Pods of a tenant's workers.
 func WorkersOf(namespace string) []client.ListOption {
-	return []client.ListOption{client.HasLabels{"cozy-etcd.io/worker"}, client.MatchingLabels{"cozy-etcd.io/namespace": namespace}}
+	return []client.ListOption{
+		client.HasLabels{"cozy-etcd.io/worker"},
+		client.MatchingLabels{"cozy-etcd.io/namespace": namespace},
+	}
 }

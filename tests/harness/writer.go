@@ -11,8 +11,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/process"
 )
 
-// StartWriter starts the writer of change logs with its own ServiceAccount and the chart's memory limit, and waits until it is ready.
-// Extra flags override the defaults.
+// StartWriter starts the writer of change logs with its own ServiceAccount and the chart's memory limit, and waits
+// until it is ready. Extra flags override the defaults.
 func (p *Platform) StartWriter(ctx context.Context, extra ...string) (*Controller, error) {
 	p.mu.Lock()
 	p.starts++
@@ -22,6 +22,7 @@ func (p *Platform) StartWriter(ctx context.Context, extra ...string) (*Controlle
 	if err != nil {
 		return nil, err
 	}
+
 	kubeconfig := filepath.Join(p.Dir, name+".kubeconfig")
 	if err := p.write(kubeconfig, token, p.server()); err != nil {
 		return nil, err
@@ -30,13 +31,17 @@ func (p *Platform) StartWriter(ctx context.Context, extra ...string) (*Controlle
 	if err != nil {
 		return nil, err
 	}
+
 	health, err := ports.Address()
 	if err != nil {
 		return nil, err
 	}
 	w := &Controller{Metrics: "http://" + metrics, Health: "http://" + health}
 	w.Process, err = process.Start(ctx, process.Spec{
-		Name: name, Path: p.Binary, Dir: p.Dir, Env: append([]string{"GOMEMLIMIT=256MiB"}, p.Variables...),
+		Name: name,
+		Path: p.Binary,
+		Dir:  p.Dir,
+		Env:  append([]string{"GOMEMLIMIT=256MiB"}, p.Variables...),
 		Args: slices.Concat([]string{
 			"write-change-log", "--kubeconfig=" + kubeconfig, "--namespace=" + SystemNamespace,
 			"--metrics-bind-address=" + metrics, "--health-probe-bind-address=" + health,

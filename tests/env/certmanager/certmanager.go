@@ -1,5 +1,6 @@
-// Package certmanager runs cert-manager's controllers in this process: Certificates, CertificateRequests, and CA and self-signed issuers.
-// There is no ACME and no webhook: requests are approved by cert-manager's own approver, and only the CRD schemas validate.
+// Package certmanager runs cert-manager's controllers in this process: Certificates, CertificateRequests, and CA and
+// self-signed issuers. There is no ACME and no webhook: requests are approved by cert-manager's own approver, and only
+// the CRD schemas validate.
 package certmanager
 
 import (
@@ -32,8 +33,8 @@ import (
 	"k8s.io/klog/v2/textlogger"
 )
 
-// An API server package that cert-manager imports enables gRPC logging for the whole process. Without this, every connection to an etcd
-// member that is not up yet would print a line in the test output.
+// An API server package that cert-manager imports enables gRPC logging for the whole process. Without this, every
+// connection to an etcd member that is not up yet would print a line in the test output.
 func init() {
 	grpclog.SetLoggerV2(grpclog.NewLoggerV2(io.Discard, io.Discard, os.Stderr))
 }
@@ -99,7 +100,8 @@ func (m *Manager) run(ctx context.Context, o Options) error {
 		CertificateOptions: controller.CertificateOptions{
 			// The default of cert-manager's own command.
 			CopiedAnnotationPrefixes: []string{"*", "-kubectl.kubernetes.io/", "-fluxcd.io/", "-argocd.argoproj.io/"},
-			// A request fails now and then because cert-manager's cache has an outdated key. By default it waits an hour before the next.
+			// A request fails now and then because cert-manager's cache has an outdated key. By default it waits an
+			// hour before the next.
 			CertificateRequestMinimumBackoffDuration: 2 * time.Second,
 			CertificateRequestMaximumBackoffDuration: 32 * time.Hour,
 		},
@@ -107,6 +109,7 @@ func (m *Manager) run(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
+
 	base, err := factory.Build()
 	if err != nil {
 		return err
@@ -115,6 +118,7 @@ func (m *Manager) run(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
+
 	all := []controller.Interface{keys}
 	for _, name := range names {
 		c, err := controller.Known()[name](factory)
@@ -133,7 +137,8 @@ func (m *Manager) run(ctx context.Context, o Options) error {
 
 const workers = 5
 
-// awaitSync waits for all caches to sync, so that an unusable API server fails the start instead of silently blocking a worker.
+// awaitSync waits for all caches to sync, so that an unusable API server fails the start instead of silently blocking a
+// worker.
 func awaitSync(ctx context.Context, base *controller.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()

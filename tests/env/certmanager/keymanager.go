@@ -14,8 +14,8 @@ import (
 	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 )
 
-// newKeyManager returns cert-manager's key manager, with a client that waits until a new key is in the cache. On a busy machine it would
-// otherwise generate a second key, and could replace a CA that has already signed certificates.
+// newKeyManager returns cert-manager's key manager, with a client that waits until a new key is in the cache. On a busy
+// machine it would otherwise generate a second key, and could replace a CA that has already signed certificates.
 func newKeyManager(factory *controller.ContextFactory) (controller.Interface, error) {
 	c, err := factory.Build(keymanager.ControllerName)
 	if err != nil {
@@ -61,7 +61,8 @@ func (c waitingSecrets) Create(ctx context.Context, s *corev1.Secret, o metav1.C
 	if err != nil {
 		return nil, err
 	}
-	return s, wait.PollUntilContextTimeout(ctx, 10*time.Millisecond, time.Minute, true, func(context.Context) (bool, error) {
+	isCached := func(context.Context) (bool, error) {
 		return c.cached(s), nil
-	})
+	}
+	return s, wait.PollUntilContextTimeout(ctx, 10*time.Millisecond, time.Minute, true, isCached)
 }

@@ -1,5 +1,6 @@
-// Package cozystack sets up an environment like a running Cozystack: a tenant with an etcd installed by Cozystack's own chart, the
-// BackupClass with its credentials, and the fake backup driver. The manifests were recorded from v1.6.2 on a real node.
+// Package cozystack sets up an environment like a running Cozystack: a tenant with an etcd installed by Cozystack's own
+// chart, the BackupClass with its credentials, and the fake backup driver. The manifests were recorded from v1.6.2 on a
+// real node.
 package cozystack
 
 import (
@@ -26,8 +27,9 @@ import (
 // Tenant is the recorded tenant's namespace.
 const Tenant = "tenant-r"
 
-// FormerService is the chart's headless Service, which gives the tenant's members their DNS names until a restore replaces them. It
-// simulates an upgraded platform, where etcd-migrate adopted the members from the previous generation of the etcd-operator.
+// FormerService is the chart's headless Service, which gives the tenant's members their DNS names until a restore
+// replaces them. It simulates an upgraded platform, where etcd-migrate adopted the members from the previous generation
+// of the etcd-operator.
 const FormerService = "etcd-headless"
 
 const (
@@ -54,7 +56,8 @@ func CRDDirs(root string) []string {
 // Release returns the tenant's HelmRelease, as its parent chart renders it on each platform upgrade.
 func Release() string { return read("helmrelease.yaml") }
 
-// WriteChart writes a chart that renders the recorded tenant objects, and returns their manifest. It uses small keys for speed.
+// WriteChart writes a chart that renders the recorded tenant objects, and returns their manifest. It uses small keys
+// for speed.
 func WriteChart(dir string) (manifest string, err error) {
 	manifest = read("tenant.yaml")
 	for _, rotation := range []string{"Never", "Always"} {
@@ -64,7 +67,8 @@ func WriteChart(dir string) (manifest string, err error) {
 	if err := os.MkdirAll(filepath.Join(dir, "templates"), 0o700); err != nil {
 		return "", err
 	}
-	if err := os.WriteFile(filepath.Join(dir, "Chart.yaml"), []byte("{apiVersion: v2, name: etcd, version: 0.0.0}"), 0o600); err != nil {
+	metadata := []byte("{apiVersion: v2, name: etcd, version: 0.0.0}")
+	if err := os.WriteFile(filepath.Join(dir, "Chart.yaml"), metadata, 0o600); err != nil {
 		return "", err
 	}
 	return manifest, os.WriteFile(filepath.Join(dir, "templates", "tenant.yaml"), []byte(manifest), 0o600)
@@ -76,7 +80,8 @@ type Platform struct {
 	Driver *stockdriver.Driver
 }
 
-// Start starts an environment, installs the platform objects and has Flux install the tenant's etcd. It does not wait for that etcd.
+// Start starts an environment, installs the platform objects and has Flux install the tenant's etcd. It does not wait
+// for that etcd.
 func Start(ctx context.Context, o env.Options) (*Platform, error) {
 	root, err := env.Root()
 	if err != nil {
@@ -87,14 +92,20 @@ func Start(ctx context.Context, o env.Options) (*Platform, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	p := &Platform{Env: e}
 	// only our controller's chart installs these
 	for _, name := range []string{
-		"etcdopsrequests.ops.cozy-etcd.io", "etcds.gitops.cozy-etcd.io", "etcdautoscalers.autoscaling.cozy-etcd.io",
-		"backupmirrors.mirror.cozy-etcd.io", "etcdprotections.protection.cozy-etcd.io", "etcdrestorereports.protection.cozy-etcd.io",
+		"etcdopsrequests.ops.cozy-etcd.io",
+		"etcds.gitops.cozy-etcd.io",
+		"etcdautoscalers.autoscaling.cozy-etcd.io",
+		"backupmirrors.mirror.cozy-etcd.io",
+		"etcdprotections.protection.cozy-etcd.io",
+		"etcdrestorereports.protection.cozy-etcd.io",
 		"kubernetesprotections.protection.cozy-etcd.io",
 	} {
-		if err := e.Client.Delete(ctx, &apiextensionsv1.CustomResourceDefinition{ObjectMeta: metav1.ObjectMeta{Name: name}}); err != nil {
+		crd := &apiextensionsv1.CustomResourceDefinition{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		if err := e.Client.Delete(ctx, crd); err != nil {
 			e.Stop()
 			return nil, err
 		}
@@ -133,6 +144,7 @@ func (p *Platform) install(ctx context.Context, root string) error {
 			return FormerService
 		}
 	})
+
 	filled := strings.NewReplacer("ENDPOINT", p.S3.Endpoint, "BUCKET", p.S3.Bucket, "ACCESS", p.S3.AccessKey, "SECRET",
 		p.S3.SecretKey).Replace(read("platform.yaml"))
 	if err := p.create(ctx, filled+"\n---\n"+Release()); err != nil {

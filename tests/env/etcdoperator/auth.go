@@ -34,8 +34,8 @@ func (o *Operator) login(ctx context.Context, c *etcdv1alpha2.EtcdCluster) (user
 // rootPassword reads the Secret for each connection, so a corrected password takes effect immediately.
 func (o *Operator) rootPassword(ctx context.Context, c *etcdv1alpha2.EtcdCluster) (string, error) {
 	secret := &corev1.Secret{}
-	if err := o.client.Get(ctx, client.ObjectKey{Namespace: c.Namespace, Name: c.Spec.Auth.RootCredentialsSecretRef.Name},
-		secret); err != nil {
+	key := client.ObjectKey{Namespace: c.Namespace, Name: c.Spec.Auth.RootCredentialsSecretRef.Name}
+	if err := o.client.Get(ctx, key, secret); err != nil {
 		return "", err
 	}
 	password := secret.Data[corev1.BasicAuthPasswordKey]
@@ -50,12 +50,14 @@ func asksForPassword(err error) bool {
 	return errors.Is(err, rpctypes.ErrUserEmpty) || errors.Is(err, rpctypes.ErrPermissionDenied)
 }
 
-// enableAuth enables authentication once all members are ready. If it is already enabled, as after a restore, users and passwords are not
-// changed. Failures are retried without setting a condition, and the status is not refreshed until it succeeds.
+// enableAuth enables authentication once all members are ready. If it is already enabled, as after a restore, users and
+// passwords are not changed. Failures are retried without setting a condition, and the status is not refreshed until it
+// succeeds.
 func (c clusters) enableAuth(ctx context.Context, p *clusterState) error {
 	err := c.withEtcd(ctx, p.cluster, p.running, func(call context.Context, etcd *clientv3.Client) error {
 		status, err := etcd.AuthStatus(call)
-		if asksForPassword(err) || err == nil && status.Enabled {
+		reportsEnabled := err == nil && status.Enabled
+		if asksForPassword(err) || reportsEnabled {
 			return nil
 		}
 		if err != nil {
@@ -65,7 +67,8 @@ func (c clusters) enableAuth(ctx context.Context, p *clusterState) error {
 		if err != nil {
 			return err
 		}
-		if _, err := etcd.UserAdd(call, rootUser, password); err != nil && !errors.Is(err, rpctypes.ErrUserAlreadyExist) {
+		_, err = etcd.UserAdd(call, rootUser, password)
+		if err != nil && !errors.Is(err, rpctypes.ErrUserAlreadyExist) {
 			return err
 		}
 		if _, err := etcd.UserGrantRole(call, rootUser, rootUser); err != nil {

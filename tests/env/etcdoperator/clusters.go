@@ -74,13 +74,18 @@ func (c clusters) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result,
 	}
 	done := p.complete()
 	expireNow := c.Faults.in(req.Namespace).GiveUp
-	if deadline := p.cluster.Status.ProgressDeadline; !done && deadline != nil &&
-		(time.Now().After(deadline.Time) || expireNow != nil && expireNow(req.Namespace, req.Name)) {
-		return c.giveUp(ctx, p)
+	if deadline := p.cluster.Status.ProgressDeadline; !done && deadline != nil {
+		if time.Now().After(deadline.Time) {
+			return c.giveUp(ctx, p)
+		}
+		if expireNow != nil && expireNow(req.Namespace, req.Name) {
+			return c.giveUp(ctx, p)
+		}
 	}
 	if done && !latched(p.cluster) {
 		return c.latch(ctx, p, etcdv1alpha2.ReasonSpecChanged, "adopting new spec after previous target reached")
 	}
+
 	result, err := c.step(ctx, p)
 	if apierrors.IsConflict(err) {
 		return c.requeue(), nil
@@ -96,6 +101,7 @@ func (c clusters) step(ctx context.Context, p *clusterState) (ctrl.Result, error
 		}
 		return c.discover(ctx, p)
 	}
+
 	switch {
 	case p.deleting:
 		return c.requeue(), nil
@@ -106,6 +112,7 @@ func (c clusters) step(ctx context.Context, p *clusterState) (ctrl.Result, error
 	case len(p.running) > p.desired():
 		return c.shrink(ctx, p)
 	}
+
 	switch {
 	case p.desired() > 0 && p.ready() == 0 && resuming(p):
 		return c.requeue(), nil
@@ -118,7 +125,8 @@ func (c clusters) step(ctx context.Context, p *clusterState) (ctrl.Result, error
 	return c.report(ctx, p)
 }
 
-// resuming reports whether a member's status still says Paused after a scale-up. Until that changes, quorum loss is not reported.
+// resuming reports whether a member's status still says Paused after a scale-up. Until that changes, quorum loss is not
+// reported.
 func resuming(p *clusterState) bool {
 	for i := range p.running {
 		ready := meta.FindStatusCondition(p.running[i].Status.Conditions, etcdv1alpha2.ConditionReady)
@@ -137,6 +145,7 @@ func (c clusters) loadState(ctx context.Context, key client.ObjectKey) (*cluster
 	if !cluster.DeletionTimestamp.IsZero() {
 		return nil, nil
 	}
+
 	list := &etcdv1alpha2.EtcdMemberList{}
 	if err := c.client.List(ctx, list, client.InNamespace(key.Namespace),
 		client.MatchingLabels{etcdv1alpha2.LabelCluster: key.Name}); err != nil {
@@ -196,13 +205,15 @@ func (c clusters) latch(ctx context.Context, p *clusterState, reason, message st
 	return ctrl.Result{RequeueAfter: time.Millisecond}, nil
 }
 
-// giveUp handles an exceeded deadline. It is final before the first discovery. After that, a spec change starts another attempt.
+// giveUp handles an exceeded deadline. It is final before the first discovery. After that, a spec change starts another
+// attempt.
 func (c clusters) giveUp(ctx context.Context, p *clusterState) (ctrl.Result, error) {
 	if p.cluster.Status.ClusterID != "" && !latched(p.cluster) {
 		return c.latch(ctx, p, "RetryAfterDeadline", "adopting updated spec after previous deadline")
 	}
 	reason := etcdv1alpha2.ReasonDeadlineExceeded
-	hint, fact := "deadline exceeded; edit spec to retry, or delete the cluster", "could not reach the target within deadline"
+	hint := "deadline exceeded; edit spec to retry, or delete the cluster"
+	fact := "could not reach the target within deadline"
 	if p.cluster.Status.ClusterID == "" {
 		reason = etcdv1alpha2.ReasonBootstrapFailed
 		hint = "bootstrap deadline exceeded; delete the cluster and recreate to recover"
@@ -220,5 +231,6 @@ func (c clusters) save(ctx context.Context, p *clusterState) error {
 	if err != nil || string(data) == "{}" {
 		return err
 	}
-	return c.client.Status().Patch(ctx, p.cluster, client.MergeFromWithOptions(p.before, client.MergeFromWithOptimisticLock{}))
+	return c.client.Status().Patch(ctx, p.cluster,
+		client.MergeFromWithOptions(p.before, client.MergeFromWithOptimisticLock{}))
 }

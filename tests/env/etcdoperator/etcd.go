@@ -23,12 +23,19 @@ const callTimeout = 1500 * time.Millisecond
 
 // withEtcd calls f with a client for the given members, which dials their real names and verifies them.
 func (o *Operator) withEtcd(
-	ctx context.Context, c *etcdv1alpha2.EtcdCluster, ms []etcdv1alpha2.EtcdMember, f func(context.Context, *clientv3.Client) error,
+	ctx context.Context,
+	c *etcdv1alpha2.EtcdCluster,
+	ms []etcdv1alpha2.EtcdMember,
+	f func(context.Context, *clientv3.Client) error,
 ) error {
 	if len(ms) == 0 {
 		return errors.New("no member to dial")
 	}
-	config := clientv3.Config{Logger: zap.NewNop(), DialOptions: []grpc.DialOption{grpc.WithContextDialer(o.dialMember)}}
+
+	config := clientv3.Config{
+		Logger:      zap.NewNop(),
+		DialOptions: []grpc.DialOption{grpc.WithContextDialer(o.dialMember)},
+	}
 	for i := range ms {
 		config.Endpoints = append(config.Endpoints, clientURL(&ms[i]))
 	}
@@ -39,6 +46,7 @@ func (o *Operator) withEtcd(
 	if config.Username, config.Password, err = o.login(ctx, c); err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	config.Context = ctx
@@ -64,15 +72,20 @@ func (o *Operator) operatorTLS(ctx context.Context, c *etcdv1alpha2.EtcdCluster)
 		return nil, nil
 	}
 	secret := &corev1.Secret{}
-	if err := o.client.Get(ctx, client.ObjectKey{Namespace: c.Namespace, Name: c.Spec.TLS.Client.ServerSecretRef.Name}, secret); err != nil {
+	key := client.ObjectKey{Namespace: c.Namespace, Name: c.Spec.TLS.Client.ServerSecretRef.Name}
+	if err := o.client.Get(ctx, key, secret); err != nil {
 		return nil, err
 	}
+
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(secret.Data["ca.crt"]) {
 		return nil, fmt.Errorf("no certificate in ca.crt of Secret %s", secret.Name)
 	}
-	//nolint:gosec // only the mutant
-	config := &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12, InsecureSkipVerify: o.opts.Mutant == TLSNamesUnverified}
+	config := &tls.Config{
+		RootCAs:            roots,
+		MinVersion:         tls.VersionTLS12,
+		InsecureSkipVerify: o.opts.Mutant == TLSNamesUnverified, //nolint:gosec // only the mutant
+	}
 	if ref := c.Spec.TLS.Client.OperatorClientSecretRef; ref != nil {
 		if err := o.client.Get(ctx, client.ObjectKey{Namespace: c.Namespace, Name: ref.Name}, secret); err != nil {
 			return nil, err

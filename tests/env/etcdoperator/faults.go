@@ -23,7 +23,8 @@ type Plan struct {
 	GiveUp func(namespace, cluster string) bool
 	// HoldContainer makes a container crash at each start.
 	HoldContainer func(namespace, pod, container string) bool
-	// HoldStart keeps the containers of a Pod from starting. Unlike a crash, that never makes the operator replace a member.
+	// HoldStart keeps the containers of a Pod from starting. Unlike a crash, that never makes the operator replace a
+	// member.
 	HoldStart func(namespace, pod string) bool
 	// HoldSecrets keeps Secret updates from reaching a running Pod. On a real node an update takes a minute or two.
 	HoldSecrets func(namespace, pod string) bool
@@ -51,7 +52,8 @@ type Faults struct {
 	byNamespace map[string]Plan
 }
 
-// Inject sets the plan of one namespace until remove is called. Tests that run in parallel thus do not disturb each other.
+// Inject sets the plan of one namespace until remove is called. Tests that run in parallel thus do not disturb each
+// other.
 func (f *Faults) Inject(namespace string, p Plan) (remove func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

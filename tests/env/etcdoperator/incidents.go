@@ -16,8 +16,8 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
-// EndPod ends a member's Pod in phase Succeeded or Failed, as a graceful node shutdown does, and waits for the status update. The Pod
-// remains until a client deletes it: the operator only creates Pods that are missing.
+// EndPod ends a member's Pod in phase Succeeded or Failed, as a graceful node shutdown does, and waits for the status
+// update. The Pod remains until a client deletes it: the operator only creates Pods that are missing.
 func (o *Operator) EndPod(namespace, member string, phase corev1.PodPhase) error {
 	return o.node.End(namespace, member, phase)
 }
@@ -32,26 +32,32 @@ func (o *Operator) InstallStorageClasses(ctx context.Context) error {
 	return o.node.InstallClasses(ctx)
 }
 
-// FillVolume leaves the given number of bytes free on a member's volume of node.LimitedClass. A larger number frees space again.
+// FillVolume leaves the given number of bytes free on a member's volume of node.LimitedClass. A larger number frees
+// space again.
 func (o *Operator) FillVolume(ctx context.Context, namespace, member string, free int64) error {
 	return o.node.Fill(ctx, client.ObjectKey{Namespace: namespace, Name: "data-" + member}, free)
 }
 
-// ProtectMembers installs the admission policy of the operator's newer chart for one namespace, and returns when it is enforced. An
-// EtcdMember can then be deleted only with the allow-deletion annotation, or by the operator and Kubernetes' own controllers. The fake
-// operator runs as the environment's administrator, so that user is exempt too. The namespace must already have a member.
+// ProtectMembers installs the admission policy of the operator's newer chart for one namespace, and returns when it is
+// enforced. An EtcdMember can then be deleted only with the allow-deletion annotation, or by the operator and
+// Kubernetes' own controllers. The fake operator runs as the environment's administrator, so that user is exempt too.
+// The namespace must already have a member.
 func (o *Operator) ProtectMembers(ctx context.Context, namespace string) error {
 	const annotation = "etcd-operator.cozystack.io/allow-deletion"
 	name := metav1.ObjectMeta{Name: "protect-members-" + namespace}
+	memberDeletions := admissionregistrationv1.RuleWithOperations{
+		Operations: []admissionregistrationv1.OperationType{admissionregistrationv1.Delete},
+		Rule: admissionregistrationv1.Rule{
+			APIGroups:   []string{etcdv1alpha2.GroupVersion.Group},
+			APIVersions: []string{"*"},
+			Resources:   []string{"etcdmembers"},
+		},
+	}
+
 	policy := &admissionregistrationv1.ValidatingAdmissionPolicy{ObjectMeta: name}
 	policy.Spec.MatchConstraints = &admissionregistrationv1.MatchResources{
 		NamespaceSelector: &metav1.LabelSelector{MatchLabels: map[string]string{corev1.LabelMetadataName: namespace}},
-		ResourceRules: []admissionregistrationv1.NamedRuleWithOperations{{RuleWithOperations: admissionregistrationv1.RuleWithOperations{
-			Operations: []admissionregistrationv1.OperationType{admissionregistrationv1.Delete},
-			Rule: admissionregistrationv1.Rule{
-				APIGroups: []string{etcdv1alpha2.GroupVersion.Group}, APIVersions: []string{"*"}, Resources: []string{"etcdmembers"},
-			},
-		}}},
+		ResourceRules:     []admissionregistrationv1.NamedRuleWithOperations{{RuleWithOperations: memberDeletions}},
 	}
 	policy.Spec.Validations = []admissionregistrationv1.Validation{{
 		Expression: `request.userInfo.username in ["kubernetes-admin", "system:kube-controller-manager"] || ` +
@@ -84,7 +90,8 @@ func (o *Operator) awaitProtection(ctx context.Context, namespace string) error 
 	if err != nil {
 		return err
 	}
-	return wait.PollUntilContextTimeout(ctx, 50*time.Millisecond, time.Minute, true, func(ctx context.Context) (bool, error) {
+	isEnforced := func(ctx context.Context) (bool, error) {
 		return apierrors.IsForbidden(other.Delete(ctx, &members.Items[0], client.DryRunAll)), nil
-	})
+	}
+	return wait.PollUntilContextTimeout(ctx, 50*time.Millisecond, time.Minute, true, isEnforced)
 }

@@ -40,6 +40,7 @@ func (r members) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, 
 		controllerutil.AddFinalizer(m, etcdv1alpha2.MemberCleanupFinalizer)
 		return ctrl.Result{}, r.client.Patch(ctx, m, client.MergeFrom(before))
 	}
+
 	switch {
 	case m.Spec.InitialCluster == "":
 		return ctrl.Result{}, nil // setting it triggers a reconcile
@@ -57,7 +58,9 @@ func (r members) run(ctx context.Context, m *etcdv1alpha2.EtcdMember) (ctrl.Resu
 		return ctrl.Result{}, err
 	}
 	if m.Spec.Storage.Medium == etcdv1alpha2.StorageMediumMemory {
-		if m.Status.PodUID != "" && (pod == nil || string(pod.UID) != m.Status.PodUID) {
+		hadPod := m.Status.PodUID != ""
+		hasSamePod := pod != nil && string(pod.UID) == m.Status.PodUID
+		if hadPod && !hasSamePod {
 			return ctrl.Result{}, r.client.Delete(ctx, m) // its data was lost with the Pod
 		}
 	} else if err := r.createOwned(ctx, m, claim(m)); err != nil {
@@ -111,7 +114,8 @@ func (r members) pod(ctx context.Context, m *etcdv1alpha2.EtcdMember) (*corev1.P
 	return pod, err
 }
 
-// formed reports whether the member's cluster has been discovered. From then on, an empty data directory means data loss.
+// formed reports whether the member's cluster has been discovered. From then on, an empty data directory means data
+// loss.
 func (r members) formed(ctx context.Context, m *etcdv1alpha2.EtcdMember) bool {
 	cluster := &etcdv1alpha2.EtcdCluster{}
 	err := r.client.Get(ctx, client.ObjectKey{Namespace: m.Namespace, Name: m.Spec.ClusterName}, cluster)
@@ -121,12 +125,17 @@ func (r members) formed(ctx context.Context, m *etcdv1alpha2.EtcdMember) bool {
 func claim(m *etcdv1alpha2.EtcdMember) *corev1.PersistentVolumeClaim {
 	return &corev1.PersistentVolumeClaim{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: m.Namespace, Name: "data-" + m.Name, Labels: memberLabels(m.Spec.ClusterName, m.Name, m.Spec.AdditionalMetadata),
+			Namespace:   m.Namespace,
+			Name:        "data-" + m.Name,
+			Labels:      memberLabels(m.Spec.ClusterName, m.Name, m.Spec.AdditionalMetadata),
 			Annotations: annotations(m.Spec.AdditionalMetadata),
 		},
 		Spec: corev1.PersistentVolumeClaimSpec{
-			AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}, StorageClassName: m.Spec.Storage.StorageClassName,
-			Resources: corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: m.Spec.Storage.Size}},
+			AccessModes:      []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
+			StorageClassName: m.Spec.Storage.StorageClassName,
+			Resources: corev1.VolumeResourceRequirements{
+				Requests: corev1.ResourceList{corev1.ResourceStorage: m.Spec.Storage.Size},
+			},
 		},
 	}
 }
@@ -135,7 +144,10 @@ func claim(m *etcdv1alpha2.EtcdMember) *corev1.PersistentVolumeClaim {
 func (r members) secretsExist(ctx context.Context, m *etcdv1alpha2.EtcdMember) bool {
 	tls := tlsOf(m)
 	for _, ref := range []*corev1.LocalObjectReference{tls.ClientServerSecretRef, tls.PeerSecretRef} {
-		if ref != nil && r.client.Get(ctx, client.ObjectKey{Namespace: m.Namespace, Name: ref.Name}, &corev1.Secret{}) != nil {
+		if ref == nil {
+			continue
+		}
+		if r.client.Get(ctx, client.ObjectKey{Namespace: m.Namespace, Name: ref.Name}, &corev1.Secret{}) != nil {
 			return false
 		}
 	}
@@ -151,10 +163,12 @@ func (r members) labelRole(ctx context.Context, m *etcdv1alpha2.EtcdMember, pod 
 	return client.IgnoreNotFound(r.client.Patch(ctx, pod, client.MergeFrom(before)))
 }
 
-// replaceBroken deletes a member whose etcd has crashed too often, if the others keep quorum without it. Its Pod and claim are deleted with
-// it, and the cluster then adds a new member.
+// replaceBroken deletes a member whose etcd has crashed too often, if the others keep quorum without it. Its Pod and
+// claim are deleted with it, and the cluster then adds a new member.
 func (r members) replaceBroken(ctx context.Context, m *etcdv1alpha2.EtcdMember, pod *corev1.Pod) (bool, error) {
-	if node.PodReady(pod) || len(pod.Status.ContainerStatuses) == 0 || pod.Status.ContainerStatuses[0].RestartCount < crashLimit {
+	containers := pod.Status.ContainerStatuses
+	reachedCrashLimit := len(containers) > 0 && containers[0].RestartCount >= crashLimit
+	if node.PodReady(pod) || !reachedCrashLimit {
 		return false, nil
 	}
 	list := &etcdv1alpha2.EtcdMemberList{}
@@ -177,13 +191,17 @@ func (r members) replaceBroken(ctx context.Context, m *etcdv1alpha2.EtcdMember, 
 // report derives the member's status from its Pod. It returns true if the member must be polled again.
 func (r members) report(ctx context.Context, m *etcdv1alpha2.EtcdMember, pod *corev1.Pod) bool {
 	s := &m.Status
-	s.PodName, s.PodUID, s.Replicas = pod.Name, string(pod.UID), 1
+	s.PodName = pod.Name
+	s.PodUID = string(pod.UID)
+	s.Replicas = 1
 	s.Selector = etcdv1alpha2.LabelCluster + "=" + m.Spec.ClusterName + "," + etcdv1alpha2.LabelComponent + "=" + m.Name
 	if !node.PodReady(pod) {
-		meta.SetStatusCondition(&s.Conditions, condition(m.Generation, etcdv1alpha2.ConditionReady, false, etcdv1alpha2.ReasonPodNotReady,
-			"pod phase: "+string(pod.Status.Phase)))
+		notReady := condition(m.Generation, etcdv1alpha2.ConditionReady, false, etcdv1alpha2.ReasonPodNotReady,
+			"pod phase: "+string(pod.Status.Phase))
+		meta.SetStatusCondition(&s.Conditions, notReady)
 		return false
 	}
+
 	known := r.queryMember(ctx, m)
 	if m.Status.MemberID == "" {
 		return true // a member is not Ready until the operator knows its ID
@@ -200,14 +218,15 @@ func (r members) report(ctx context.Context, m *etcdv1alpha2.EtcdMember, pod *co
 	return !known
 }
 
-// tooEarly delays Pod readiness to keep the order that slow probes give the real operator: the cluster is discovered before its seed is
-// ready, and the last learner is promoted before it is ready. Readiness is not delayed while the operator is down. On an error it is
-// delayed until the next probe.
+// tooEarly delays Pod readiness to keep the order that slow probes give the real operator: the cluster is discovered
+// before its seed is ready, and the last learner is promoted before it is ready. Readiness is not delayed while the
+// operator is down. On an error it is delayed until the next probe.
 func (o *Operator) tooEarly(namespace, pod string) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
 	o.mu.Lock()
-	down, cache := o.cancel == nil, o.client
+	down := o.cancel == nil
+	cache := o.client
 	o.mu.Unlock()
 	if down {
 		return false
@@ -217,7 +236,8 @@ func (o *Operator) tooEarly(namespace, pod string) bool {
 }
 
 func early(ctx context.Context, reader client.Reader, namespace, pod string) (bool, error) {
-	m, c := &etcdv1alpha2.EtcdMember{}, &etcdv1alpha2.EtcdCluster{}
+	m := &etcdv1alpha2.EtcdMember{}
+	c := &etcdv1alpha2.EtcdCluster{}
 	if err := reader.Get(ctx, client.ObjectKey{Namespace: namespace, Name: pod}, m); err != nil {
 		return false, err
 	}
@@ -235,15 +255,19 @@ func early(ctx context.Context, reader client.Reader, namespace, pod string) (bo
 		err := reader.Get(ctx, client.ObjectKeyFromObject(m), p)
 		return err == nil && p.Labels[etcdv1alpha2.LabelRole] == "", err
 	}
+
 	list := &etcdv1alpha2.EtcdMemberList{}
-	err := reader.List(ctx, list, client.InNamespace(namespace), client.MatchingLabels{etcdv1alpha2.LabelCluster: c.Name})
+	err := reader.List(ctx, list, client.InNamespace(namespace), client.MatchingLabels{
+		etcdv1alpha2.LabelCluster: c.Name,
+	})
 	return err == nil && len(list.Items) == int(c.Status.Observed.Replicas), err
 }
 
 // givenUp reports whether the operator has stopped trying to discover the cluster.
 func givenUp(c *etcdv1alpha2.EtcdCluster) bool {
 	for _, cond := range c.Status.Conditions {
-		if cond.Reason == etcdv1alpha2.ReasonBootstrapFailed || cond.Reason == etcdv1alpha2.ReasonAuthRequiredNotConfigured {
+		switch cond.Reason {
+		case etcdv1alpha2.ReasonBootstrapFailed, etcdv1alpha2.ReasonAuthRequiredNotConfigured:
 			return true
 		}
 	}
@@ -256,12 +280,14 @@ func (r members) queryMember(ctx context.Context, m *etcdv1alpha2.EtcdMember) bo
 	if r.client.Get(ctx, client.ObjectKey{Namespace: m.Namespace, Name: m.Spec.ClusterName}, cluster) != nil {
 		return false
 	}
-	return r.withEtcd(ctx, cluster, []etcdv1alpha2.EtcdMember{*m}, func(ctx context.Context, etcd *clientv3.Client) error {
+	onlyMember := []etcdv1alpha2.EtcdMember{*m}
+	return r.withEtcd(ctx, cluster, onlyMember, func(ctx context.Context, etcd *clientv3.Client) error {
 		status, err := etcd.Status(ctx, clientURL(m))
 		if err != nil {
 			return err
 		}
-		m.Status.MemberID, m.Status.Version = fmt.Sprintf("%016x", status.Header.MemberId), status.Version
+		m.Status.MemberID = fmt.Sprintf("%016x", status.Header.MemberId)
+		m.Status.Version = status.Version
 		return nil
 	}) == nil
 }
@@ -278,9 +304,11 @@ func (r members) pause(ctx context.Context, m *etcdv1alpha2.EtcdMember) error {
 		}
 	}
 	before := m.DeepCopy()
-	m.Status.PodName, m.Status.PodUID = "", ""
-	meta.SetStatusCondition(&m.Status.Conditions, condition(m.Generation, etcdv1alpha2.ConditionReady, false, etcdv1alpha2.ReasonPaused,
-		"member is paused (spec.dormant=true); pod deleted, PVC preserved"))
+	m.Status.PodName = ""
+	m.Status.PodUID = ""
+	paused := condition(m.Generation, etcdv1alpha2.ConditionReady, false, etcdv1alpha2.ReasonPaused,
+		"member is paused (spec.dormant=true); pod deleted, PVC preserved")
+	meta.SetStatusCondition(&m.Status.Conditions, paused)
 	return r.client.Status().Patch(ctx, m, client.MergeFrom(before))
 }
 
@@ -298,7 +326,8 @@ func (r members) remove(ctx context.Context, m *etcdv1alpha2.EtcdMember) (ctrl.R
 		if err := r.leave(ctx, cluster, m); err != nil {
 			return r.requeue(), nil //nolint:nilerr // retried, as in the real operator; without quorum the member stays
 		}
-		// Do not wait for the garbage collector: etcd exits a second after its removal, which on a busy machine would look like a crash.
+		// Do not wait for the garbage collector: etcd exits a second after its removal, which on a busy machine would
+		// look like a crash.
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: m.Namespace, Name: m.Name}}
 		if err := r.client.Delete(ctx, pod); client.IgnoreNotFound(err) != nil {
 			return ctrl.Result{}, err
@@ -309,10 +338,13 @@ func (r members) remove(ctx context.Context, m *etcdv1alpha2.EtcdMember) (ctrl.R
 	return ctrl.Result{}, client.IgnoreNotFound(r.client.Patch(ctx, m, client.MergeFrom(before)))
 }
 
-// quorumWithout is etcd's strict check of a removal: the voters that are up must still be a quorum of the rest. A member that is unready
-// because of an alarm is up.
-func (r members) quorumWithout(ctx context.Context, all []etcdv1alpha2.EtcdMember, leaving *etcdv1alpha2.EtcdMember) bool {
-	voters, up := 0, 0
+// quorumWithout is etcd's strict check of a removal: the voters that are up must still be a quorum of the rest. A
+// member that is unready because of an alarm is up.
+func (r members) quorumWithout(
+	ctx context.Context, all []etcdv1alpha2.EtcdMember, leaving *etcdv1alpha2.EtcdMember,
+) bool {
+	voters := 0
+	up := 0
 	for i := range all {
 		if all[i].Name == leaving.Name || !all[i].Status.IsVoter {
 			continue
@@ -334,6 +366,7 @@ func (r members) leave(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, m
 	if !r.quorumWithout(ctx, list.Items, m) {
 		return fmt.Errorf("etcd would refuse to remove %s: the remaining members have no quorum", m.Name)
 	}
+
 	var others []etcdv1alpha2.EtcdMember
 	for _, o := range list.Items {
 		if o.Name != m.Name && o.DeletionTimestamp.IsZero() && o.Status.PodName != "" {

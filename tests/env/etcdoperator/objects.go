@@ -46,10 +46,13 @@ func annotations(extra *etcdv1alpha2.AdditionalMetadata) map[string]string {
 	return maps.Clone(extra.Annotations)
 }
 
-// headlessService returns the Service that gives members their DNS names. It is named after the cluster and publishes unready members.
+// headlessService returns the Service that gives members their DNS names. It is named after the cluster and publishes
+// unready members.
 func headlessService(c *etcdv1alpha2.EtcdCluster) *corev1.Service {
-	s := service(c, c.Name, corev1.ServicePort{Name: "client", Port: 2379}, corev1.ServicePort{Name: "peer", Port: 2380})
-	s.Spec.ClusterIP, s.Spec.PublishNotReadyAddresses = corev1.ClusterIPNone, true
+	s := service(c, c.Name, corev1.ServicePort{Name: "client", Port: 2379},
+		corev1.ServicePort{Name: "peer", Port: 2380})
+	s.Spec.ClusterIP = corev1.ClusterIPNone
+	s.Spec.PublishNotReadyAddresses = true
 	return s
 }
 
@@ -60,7 +63,9 @@ func clientService(c *etcdv1alpha2.EtcdCluster) *corev1.Service {
 func service(c *etcdv1alpha2.EtcdCluster, name string, ports ...corev1.ServicePort) *corev1.Service {
 	return &corev1.Service{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: c.Namespace, Name: name, Labels: clusterLabels(c.Name, c.Spec.AdditionalMetadata),
+			Namespace:   c.Namespace,
+			Name:        name,
+			Labels:      clusterLabels(c.Name, c.Spec.AdditionalMetadata),
 			Annotations: annotations(c.Spec.AdditionalMetadata),
 		},
 		Spec: corev1.ServiceSpec{Selector: map[string]string{etcdv1alpha2.LabelCluster: c.Name}, Ports: ports},
@@ -72,13 +77,16 @@ func budget(c *etcdv1alpha2.EtcdCluster, voters int32) *policyv1.PodDisruptionBu
 	size := max(voters, c.Status.Observed.Replicas)
 	return &policyv1.PodDisruptionBudget{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: c.Namespace, Name: c.Name, Labels: clusterLabels(c.Name, c.Status.Observed.AdditionalMetadata),
+			Namespace:   c.Namespace,
+			Name:        c.Name,
+			Labels:      clusterLabels(c.Name, c.Status.Observed.AdditionalMetadata),
 			Annotations: annotations(c.Status.Observed.AdditionalMetadata),
 		},
 		Spec: policyv1.PodDisruptionBudgetSpec{
 			MinAvailable: ptr.To(intstr.FromInt32(size/2 + 1)),
 			Selector: &metav1.LabelSelector{MatchLabels: map[string]string{
-				etcdv1alpha2.LabelCluster: c.Name, etcdv1alpha2.LabelRole: etcdv1alpha2.RoleVoter,
+				etcdv1alpha2.LabelCluster: c.Name,
+				etcdv1alpha2.LabelRole:    etcdv1alpha2.RoleVoter,
 			}},
 		},
 	}
@@ -89,14 +97,24 @@ func newMember(c *etcdv1alpha2.EtcdCluster, seed bool) *etcdv1alpha2.EtcdMember 
 	o := c.Status.Observed
 	m := &etcdv1alpha2.EtcdMember{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: c.Namespace, GenerateName: c.Name + "-", Labels: clusterLabels(c.Name, o.AdditionalMetadata),
-			Annotations: annotations(o.AdditionalMetadata),
+			Namespace:    c.Namespace,
+			GenerateName: c.Name + "-",
+			Labels:       clusterLabels(c.Name, o.AdditionalMetadata),
+			Annotations:  annotations(o.AdditionalMetadata),
 		},
 		Spec: etcdv1alpha2.EtcdMemberSpec{
-			ClusterName: c.Name, ClusterToken: c.Status.ClusterToken, Bootstrap: seed,
-			Version: o.Version, Storage: o.Storage, Resources: o.Resources,
-			Options: o.Options, TLS: memberTLS(c.Spec.TLS), Affinity: o.Affinity, TopologySpreadConstraints: o.TopologySpreadConstraints,
-			AdditionalMetadata: o.AdditionalMetadata, ImagePullSecrets: o.ImagePullSecrets,
+			ClusterName:               c.Name,
+			ClusterToken:              c.Status.ClusterToken,
+			Bootstrap:                 seed,
+			Version:                   o.Version,
+			Storage:                   o.Storage,
+			Resources:                 o.Resources,
+			Options:                   o.Options,
+			TLS:                       memberTLS(c.Spec.TLS),
+			Affinity:                  o.Affinity,
+			TopologySpreadConstraints: o.TopologySpreadConstraints,
+			AdditionalMetadata:        o.AdditionalMetadata,
+			ImagePullSecrets:          o.ImagePullSecrets,
 		},
 	}
 	if seed && c.Spec.Bootstrap != nil {
@@ -121,7 +139,8 @@ func memberTLS(t *etcdv1alpha2.TLSSpec) *etcdv1alpha2.MemberTLS {
 	}
 	out := &etcdv1alpha2.MemberTLS{}
 	if t.Client != nil {
-		out.ClientServerSecretRef, out.ClientMTLS = t.Client.ServerSecretRef, t.Client.OperatorClientSecretRef != nil
+		out.ClientServerSecretRef = t.Client.ServerSecretRef
+		out.ClientMTLS = t.Client.OperatorClientSecretRef != nil
 	}
 	if t.Peer != nil {
 		out.PeerSecretRef = t.Peer.SecretRef
@@ -131,9 +150,15 @@ func memberTLS(t *etcdv1alpha2.TLSSpec) *etcdv1alpha2.MemberTLS {
 
 func observe(s etcdv1alpha2.EtcdClusterSpec) *etcdv1alpha2.ObservedSpec {
 	return &etcdv1alpha2.ObservedSpec{
-		Version: s.Version, Replicas: ptr.Deref(s.Replicas, defaultReplicas), Storage: s.Storage, Resources: s.Resources, Options: s.Options,
-		Affinity: s.Affinity, TopologySpreadConstraints: s.TopologySpreadConstraints,
-		AdditionalMetadata: s.AdditionalMetadata, ImagePullSecrets: s.ImagePullSecrets,
+		Version:                   s.Version,
+		Replicas:                  ptr.Deref(s.Replicas, defaultReplicas),
+		Storage:                   s.Storage,
+		Resources:                 s.Resources,
+		Options:                   s.Options,
+		Affinity:                  s.Affinity,
+		TopologySpreadConstraints: s.TopologySpreadConstraints,
+		AdditionalMetadata:        s.AdditionalMetadata,
+		ImagePullSecrets:          s.ImagePullSecrets,
 	}
 }
 
@@ -150,7 +175,13 @@ func condition(generation int64, kind string, ok bool, reason, message string) m
 	if ok {
 		status = metav1.ConditionTrue
 	}
-	return metav1.Condition{Type: kind, Status: status, Reason: reason, Message: message, ObservedGeneration: generation}
+	return metav1.Condition{
+		Type:               kind,
+		Status:             status,
+		Reason:             reason,
+		Message:            message,
+		ObservedGeneration: generation,
+	}
 }
 
 func ready(m *etcdv1alpha2.EtcdMember) bool {

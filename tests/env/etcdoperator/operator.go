@@ -37,7 +37,8 @@ type Operator struct {
 
 	opts   Options
 	scheme *runtime.Scheme
-	// client reads from a cache, as the real operator does, but sees its own writes. Each start of the controllers replaces it.
+	// client reads from a cache, as the real operator does, but sees its own writes. Each start of the controllers
+	// replaces it.
 	client client.Client
 	direct client.Client // uncached, and also works after Crash
 	node   *node.Node
@@ -61,6 +62,7 @@ func Start(ctx context.Context, o Options) (*Operator, error) {
 	if err := os.MkdirAll(o.Dir, 0o700); err != nil {
 		return nil, err
 	}
+
 	file, err := os.Create(filepath.Join(o.Dir, "etcdoperator.log"))
 	if err != nil {
 		return nil, err
@@ -70,14 +72,27 @@ func Start(ctx context.Context, o Options) (*Operator, error) {
 	if op.direct, err = client.New(o.Config, client.Options{Scheme: op.scheme}); err != nil {
 		return nil, fmt.Errorf("client of the fake operator: %w", err)
 	}
+
 	fakeAgent := agent.Agent{
-		Dial: o.Router.DialContext, Bin: o.Bin, Etcdutl: op.etcdutl,
-		TrustAnyName: o.Mutant == TLSNamesUnverified, CheckHash: o.Mutant == RestoreWithHashCheck,
+		Dial:         o.Router.DialContext,
+		Bin:          o.Bin,
+		Etcdutl:      op.etcdutl,
+		TrustAnyName: o.Mutant == TLSNamesUnverified,
+		CheckHash:    o.Mutant == RestoreWithHashCheck,
 	}
 	op.node, err = node.Start(ctx, node.Options{
-		Config: o.Config, Scheme: op.scheme, Router: o.Router, Agent: fakeAgent, Bin: o.Bin, Dir: filepath.Join(o.Dir, "node"),
-		ClusterDomain: o.ClusterDomain, TrustAnyName: o.Mutant == TLSNamesUnverified, Fsync: o.Fsync,
-		Timing: o.Timing.Node, Hooks: op.hooks(), Log: op.log.WithName("node"),
+		Config:        o.Config,
+		Scheme:        op.scheme,
+		Router:        o.Router,
+		Agent:         fakeAgent,
+		Bin:           o.Bin,
+		Dir:           filepath.Join(o.Dir, "node"),
+		ClusterDomain: o.ClusterDomain,
+		TrustAnyName:  o.Mutant == TLSNamesUnverified,
+		Fsync:         o.Fsync,
+		Timing:        o.Timing.Node,
+		Hooks:         op.hooks(),
+		Log:           op.log.WithName("node"),
 	})
 	if err != nil {
 		return nil, err
@@ -143,7 +158,8 @@ func (o *Operator) Recover(ctx context.Context) error {
 		return fmt.Errorf("controllers of the fake operator: %w", err)
 	}
 	run, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	o.cancel, o.done = cancel, make(chan error, 1)
+	o.cancel = cancel
+	o.done = make(chan error, 1)
 	go func() { o.done <- m.Start(run) }()
 	if !m.GetCache().WaitForCacheSync(run) {
 		return errors.New("the fake operator's caches did not sync: are its CRDs installed?")
@@ -191,21 +207,39 @@ func (o *Operator) PodLog(namespace, pod string) string { return o.node.Log(name
 func (o *Operator) setup(m ctrl.Manager) error {
 	options := controller.Options{
 		// A worker blocks on an unresponsive etcd, which must not delay other clusters.
-		SkipNameValidation: ptr.To(true), MaxConcurrentReconciles: 16,
-		RateLimiter: workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](50*time.Millisecond, time.Second),
+		SkipNameValidation:      ptr.To(true),
+		MaxConcurrentReconciles: 16,
+		RateLimiter: workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](
+			50*time.Millisecond, time.Second),
 	}
-	err := ctrl.NewControllerManagedBy(m).Named("fake-clusters").WithOptions(options).For(&etcdv1alpha2.EtcdCluster{}).
-		Owns(&etcdv1alpha2.EtcdMember{}).Owns(&corev1.Service{}).Owns(&policyv1.PodDisruptionBudget{}).Complete(clusters{o})
+
+	err := ctrl.NewControllerManagedBy(m).
+		Named("fake-clusters").
+		WithOptions(options).
+		For(&etcdv1alpha2.EtcdCluster{}).
+		Owns(&etcdv1alpha2.EtcdMember{}).
+		Owns(&corev1.Service{}).
+		Owns(&policyv1.PodDisruptionBudget{}).
+		Complete(clusters{o})
 	if err != nil {
 		return err
 	}
-	err = ctrl.NewControllerManagedBy(m).Named("fake-members").WithOptions(options).For(&etcdv1alpha2.EtcdMember{}).
-		Owns(&corev1.Pod{}).Owns(&corev1.PersistentVolumeClaim{}).Complete(members{o})
+	err = ctrl.NewControllerManagedBy(m).
+		Named("fake-members").
+		WithOptions(options).
+		For(&etcdv1alpha2.EtcdMember{}).
+		Owns(&corev1.Pod{}).
+		Owns(&corev1.PersistentVolumeClaim{}).
+		Complete(members{o})
 	if err != nil {
 		return err
 	}
-	return ctrl.NewControllerManagedBy(m).Named("fake-snapshots").WithOptions(options).For(&etcdv1alpha2.EtcdSnapshot{}).
-		Owns(&batchv1.Job{}).Complete(snapshots{o})
+	return ctrl.NewControllerManagedBy(m).
+		Named("fake-snapshots").
+		WithOptions(options).
+		For(&etcdv1alpha2.EtcdSnapshot{}).
+		Owns(&batchv1.Job{}).
+		Complete(snapshots{o})
 }
 
 func (o *Operator) requeue() ctrl.Result { return ctrl.Result{RequeueAfter: o.opts.Timing.Poll} }

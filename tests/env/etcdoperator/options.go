@@ -1,5 +1,6 @@
-// Package etcdoperator is a fake of the cozystack etcd-operator (v1alpha2) that runs real etcd processes. It reproduces the operator's
-// objects, conditions, order of events and quirks. tests/contract checks each of these, and also runs against the real operator.
+// Package etcdoperator is a fake of the cozystack etcd-operator (v1alpha2) that runs real etcd processes. It reproduces
+// the operator's objects, conditions, order of events and quirks. tests/contract checks each of these, and also runs
+// against the real operator.
 package etcdoperator
 
 import (
@@ -15,7 +16,8 @@ import (
 type Mode string
 
 const (
-	// V054 restores with its built-in etcdutl. It rejects other minor versions in the init container, after the old cluster is deleted.
+	// V054 restores with its built-in etcdutl. It rejects other minor versions in the init container, after the old
+	// cluster is deleted.
 	V054 Mode = "v0.5.4"
 	// Later restores with the target image's own etcdutl.
 	Later Mode = "later"
@@ -58,7 +60,8 @@ type Options struct {
 // Timing sets the fake's delays. The defaults are much shorter than those of a real operator and kubelet.
 type Timing struct {
 	Poll time.Duration // how often the operator polls etcd while a change is in progress
-	// AuthLatch is how long a snapshot waits for the cluster's authentication; default 15 minutes, as on a real operator.
+	// AuthLatch is how long a snapshot waits for the cluster's authentication; default 15 minutes, as on a real
+	// operator.
 	AuthLatch time.Duration
 	Node      node.Timing
 }

@@ -66,13 +66,23 @@ func memberPod(m *etcdv1alpha2.EtcdMember, mode Mode, formed bool) *corev1.Pod {
 		labels[etcdv1alpha2.LabelRole] = etcdv1alpha2.RoleVoter
 	}
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: m.Namespace, Name: m.Name, Labels: labels, Annotations: annotations(m.Spec.AdditionalMetadata)},
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace:   m.Namespace,
+			Name:        m.Name,
+			Labels:      labels,
+			Annotations: annotations(m.Spec.AdditionalMetadata),
+		},
 		Spec: corev1.PodSpec{
-			Hostname: m.Name, Subdomain: serviceOf(m), Affinity: m.Spec.Affinity, TopologySpreadConstraints: m.Spec.TopologySpreadConstraints,
-			ImagePullSecrets: m.Spec.ImagePullSecrets, AutomountServiceAccountToken: ptr.To(false),
-			Volumes: []corev1.Volume{dataVolume(m)},
+			Hostname:                     m.Name,
+			Subdomain:                    serviceOf(m),
+			Affinity:                     m.Spec.Affinity,
+			TopologySpreadConstraints:    m.Spec.TopologySpreadConstraints,
+			ImagePullSecrets:             m.Spec.ImagePullSecrets,
+			AutomountServiceAccountToken: ptr.To(false),
+			Volumes:                      []corev1.Volume{dataVolume(m)},
 		},
 	}
+
 	mounts := []corev1.VolumeMount{{Name: "data", MountPath: dataPath}}
 	if ref := tlsOf(m).ClientServerSecretRef; ref != nil {
 		pod.Spec.Volumes = append(pod.Spec.Volumes, secretVolume("tls-client", ref.Name))
@@ -86,19 +96,28 @@ func memberPod(m *etcdv1alpha2.EtcdMember, mode Mode, formed bool) *corev1.Pod {
 		pod.Spec.InitContainers = []corev1.Container{restoreContainer(m, mode, mounts[0])}
 	}
 	pod.Spec.Containers = []corev1.Container{{
-		Name: etcdContainer, Image: imageRepository + ":v" + m.Spec.Version, ImagePullPolicy: corev1.PullIfNotPresent,
-		Command: etcdCommand(m, formed), VolumeMounts: mounts,
-		Resources: resources(m),
+		Name:            etcdContainer,
+		Image:           imageRepository + ":v" + m.Spec.Version,
+		ImagePullPolicy: corev1.PullIfNotPresent,
+		Command:         etcdCommand(m, formed),
+		VolumeMounts:    mounts,
+		Resources:       resources(m),
 		Ports: []corev1.ContainerPort{
-			{Name: "client", ContainerPort: 2379}, {Name: "peer", ContainerPort: 2380}, {Name: "metrics", ContainerPort: 2381},
+			{Name: "client", ContainerPort: 2379},
+			{Name: "peer", ContainerPort: 2380},
+			{Name: "metrics", ContainerPort: 2381},
 		},
 		LivenessProbe: &corev1.Probe{
 			ProbeHandler:        corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt32(2380)}},
-			InitialDelaySeconds: 15, PeriodSeconds: 10,
+			InitialDelaySeconds: 15,
+			PeriodSeconds:       10,
 		},
 		ReadinessProbe: &corev1.Probe{
-			ProbeHandler:        corev1.ProbeHandler{HTTPGet: &corev1.HTTPGetAction{Path: "/health", Port: intstr.FromInt32(2381)}},
-			InitialDelaySeconds: 5, PeriodSeconds: 5,
+			ProbeHandler: corev1.ProbeHandler{
+				HTTPGet: &corev1.HTTPGetAction{Path: "/health", Port: intstr.FromInt32(2381)},
+			},
+			InitialDelaySeconds: 5,
+			PeriodSeconds:       5,
 		},
 	}}
 	return pod
@@ -110,7 +129,10 @@ func resources(m *etcdv1alpha2.EtcdMember) corev1.ResourceRequirements {
 		return m.Spec.Resources
 	}
 	return corev1.ResourceRequirements{
-		Requests: corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("100m"), corev1.ResourceMemory: resource.MustParse("128Mi")},
+		Requests: corev1.ResourceList{
+			corev1.ResourceCPU:    resource.MustParse("100m"),
+			corev1.ResourceMemory: resource.MustParse("128Mi"),
+		},
 	}
 }
 
@@ -126,7 +148,10 @@ func dataVolume(m *etcdv1alpha2.EtcdMember) corev1.Volume {
 }
 
 func secretVolume(name, secret string) corev1.Volume {
-	return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: secret}}}
+	return corev1.Volume{
+		Name:         name,
+		VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: secret}},
+	}
 }
 
 func etcdCommand(m *etcdv1alpha2.EtcdMember, formed bool) []string {
@@ -136,11 +161,16 @@ func etcdCommand(m *etcdv1alpha2.EtcdMember, formed bool) []string {
 	}
 	tls := tlsOf(m)
 	command := []string{
-		"etcd", "--name=" + m.Name, "--data-dir=" + dataPath,
+		"etcd",
+		"--name=" + m.Name,
+		"--data-dir=" + dataPath,
 		"--listen-peer-urls=" + scheme(tls.PeerSecretRef) + "://0.0.0.0:2380",
 		"--listen-client-urls=" + scheme(tls.ClientServerSecretRef) + "://0.0.0.0:2379",
-		"--advertise-client-urls=" + clientURL(m), "--initial-advertise-peer-urls=" + peerURL(m),
-		"--initial-cluster=" + m.Spec.InitialCluster, "--initial-cluster-token=" + m.Spec.ClusterToken, "--initial-cluster-state=" + state,
+		"--advertise-client-urls=" + clientURL(m),
+		"--initial-advertise-peer-urls=" + peerURL(m),
+		"--initial-cluster=" + m.Spec.InitialCluster,
+		"--initial-cluster-token=" + m.Spec.ClusterToken,
+		"--initial-cluster-state=" + state,
 		"--listen-metrics-urls=http://0.0.0.0:2381",
 	}
 	command = append(command, optionFlags(m.Spec.Options)...)
@@ -180,31 +210,46 @@ func optionFlags(o *etcdv1alpha2.EtcdOptions) []string {
 // restoreContainer is part of every Pod of a restored seed, so recreating that Pod needs the credentials Secret.
 func restoreContainer(m *etcdv1alpha2.EtcdMember, mode Mode, data corev1.VolumeMount) corev1.Container {
 	env := []corev1.EnvVar{
-		{Name: "ETCD_DATA_DIR", Value: dataPath}, {Name: "ETCD_MEMBER_NAME", Value: m.Name},
-		{Name: "ETCD_INITIAL_CLUSTER", Value: m.Spec.InitialCluster}, {Name: "ETCD_INITIAL_CLUSTER_TOKEN", Value: m.Spec.ClusterToken},
-		{Name: "ETCD_PEER_URLS", Value: peerURL(m)}, {Name: "ETCD_VERSION", Value: m.Spec.Version},
+		{Name: "ETCD_DATA_DIR", Value: dataPath},
+		{Name: "ETCD_MEMBER_NAME", Value: m.Name},
+		{Name: "ETCD_INITIAL_CLUSTER", Value: m.Spec.InitialCluster},
+		{Name: "ETCD_INITIAL_CLUSTER_TOKEN", Value: m.Spec.ClusterToken},
+		{Name: "ETCD_PEER_URLS", Value: peerURL(m)},
+		{Name: "ETCD_VERSION", Value: m.Spec.Version},
 	}
 	return corev1.Container{
-		Name: "restore", Image: operatorImage + ":" + string(mode), ImagePullPolicy: corev1.PullIfNotPresent,
-		Command: []string{"/manager", "restore-agent"}, Env: append(env, s3Env(m.Spec.Restore.Source.S3)...),
-		VolumeMounts: []corev1.VolumeMount{data},
-		Resources:    corev1.ResourceRequirements{Requests: restoreRequests},
+		Name:            "restore",
+		Image:           operatorImage + ":" + string(mode),
+		ImagePullPolicy: corev1.PullIfNotPresent,
+		Command:         []string{"/manager", "restore-agent"},
+		Env:             append(env, s3Env(m.Spec.Restore.Source.S3)...),
+		VolumeMounts:    []corev1.VolumeMount{data},
+		Resources:       corev1.ResourceRequirements{Requests: restoreRequests},
 	}
 }
 
 // restoreRequests are set without limits, whatever the cluster specifies, so a ResourceQuota on limits rejects the Pod.
-var restoreRequests = corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("50m"), corev1.ResourceMemory: resource.MustParse("64Mi")}
+var restoreRequests = corev1.ResourceList{
+	corev1.ResourceCPU:    resource.MustParse("50m"),
+	corev1.ResourceMemory: resource.MustParse("64Mi"),
+}
 
 func s3Env(s *etcdv1alpha2.S3Location) []corev1.EnvVar {
 	env := []corev1.EnvVar{
-		{Name: "SNAPSHOT_DEST_KIND", Value: "s3"}, {Name: "S3_ENDPOINT", Value: s.Endpoint},
-		{Name: "S3_BUCKET", Value: s.Bucket}, {Name: "S3_KEY", Value: s.Key},
-		{Name: "S3_REGION", Value: s.Region}, {Name: "S3_FORCE_PATH_STYLE", Value: strconv.FormatBool(s.ForcePathStyle)},
+		{Name: "SNAPSHOT_DEST_KIND", Value: "s3"},
+		{Name: "S3_ENDPOINT", Value: s.Endpoint},
+		{Name: "S3_BUCKET", Value: s.Bucket},
+		{Name: "S3_KEY", Value: s.Key},
+		{Name: "S3_REGION", Value: s.Region},
+		{Name: "S3_FORCE_PATH_STYLE", Value: strconv.FormatBool(s.ForcePathStyle)},
 	}
 	for _, key := range []string{etcdv1alpha2.AccessKeyIDKey, etcdv1alpha2.SecretAccessKeyKey} {
-		env = append(env, corev1.EnvVar{Name: key, ValueFrom: &corev1.EnvVarSource{
-			SecretKeyRef: &corev1.SecretKeySelector{LocalObjectReference: s.CredentialsSecretRef, Key: key},
-		}})
+		env = append(env, corev1.EnvVar{
+			Name: key,
+			ValueFrom: &corev1.EnvVarSource{
+				SecretKeyRef: &corev1.SecretKeySelector{LocalObjectReference: s.CredentialsSecretRef, Key: key},
+			},
+		})
 	}
 	return env
 }

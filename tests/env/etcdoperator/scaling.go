@@ -28,7 +28,8 @@ func byAge(ms []etcdv1alpha2.EtcdMember) []etcdv1alpha2.EtcdMember {
 	return ms
 }
 
-// bootstrap creates the seed member. The API server generates its name, so fields that depend on the name need a second write.
+// bootstrap creates the seed member. The API server generates its name, so fields that depend on the name need a second
+// write.
 func (c clusters) bootstrap(ctx context.Context, p *clusterState) (ctrl.Result, error) {
 	seed := p.seed()
 	if seed == nil {
@@ -80,8 +81,10 @@ func (c clusters) discover(ctx context.Context, p *clusterState) (ctrl.Result, e
 	if meta.FindStatusCondition(p.cluster.Status.Conditions, etcdv1alpha2.ConditionAvailable) == nil {
 		return c.unreachable(ctx, p, nil) // a new Pod does not respond yet
 	}
+
 	var id uint64
-	err := c.withEtcd(ctx, p.cluster, []etcdv1alpha2.EtcdMember{*seed}, func(ctx context.Context, etcd *clientv3.Client) error {
+	onlySeed := []etcdv1alpha2.EtcdMember{*seed}
+	err := c.withEtcd(ctx, p.cluster, onlySeed, func(ctx context.Context, etcd *clientv3.Client) error {
 		list, err := etcd.MemberList(ctx)
 		if err != nil {
 			return err
@@ -106,20 +109,23 @@ func (c clusters) discover(ctx context.Context, p *clusterState) (ctrl.Result, e
 	return c.requeue(), c.save(ctx, p)
 }
 
-// unreachable reports the timeout that the real operator reports after five seconds, whether the connection is refused or hangs.
-// Authentication errors from etcd are passed through.
+// unreachable reports the timeout that the real operator reports after five seconds, whether the connection is refused
+// or hangs. Authentication errors from etcd are passed through.
 func (c clusters) unreachable(ctx context.Context, p *clusterState, err error) (ctrl.Result, error) {
 	if !asksForPassword(err) {
 		err = context.DeadlineExceeded
 	}
-	setCondition(p.cluster, etcdv1alpha2.ConditionAvailable, false, etcdv1alpha2.ReasonClusterUnreachable, "MemberList failed: "+err.Error())
+	setCondition(p.cluster, etcdv1alpha2.ConditionAvailable, false, etcdv1alpha2.ReasonClusterUnreachable,
+		"MemberList failed: "+err.Error())
 	return c.requeue(), c.save(ctx, p)
 }
 
-// authNotConfigured gives up on an etcd that requires a password if the cluster has none, because spec.auth cannot be added later.
+// authNotConfigured gives up on an etcd that requires a password if the cluster has none, because spec.auth cannot be
+// added later.
 func (c clusters) authNotConfigured(ctx context.Context, p *clusterState) (ctrl.Result, error) {
 	const message = "etcd requires authentication, and spec.auth names no credentials"
-	setCondition(p.cluster, etcdv1alpha2.ConditionAvailable, false, etcdv1alpha2.ReasonAuthRequiredNotConfigured, message)
+	setCondition(p.cluster, etcdv1alpha2.ConditionAvailable, false,
+		etcdv1alpha2.ReasonAuthRequiredNotConfigured, message)
 	setCondition(p.cluster, etcdv1alpha2.ConditionDegraded, true, etcdv1alpha2.ReasonAuthRequiredNotConfigured, message)
 	return ctrl.Result{}, c.save(ctx, p)
 }
@@ -134,7 +140,8 @@ func pending(p *clusterState) *etcdv1alpha2.EtcdMember {
 	return nil
 }
 
-// grow adds one member at a time, as a learner, once all others are ready voters. The cluster status is not refreshed meanwhile.
+// grow adds one member at a time, as a learner, once all others are ready voters. The cluster status is not refreshed
+// meanwhile.
 func (c clusters) grow(ctx context.Context, p *clusterState) (ctrl.Result, error) {
 	if p.dormant != nil {
 		before := p.dormant.DeepCopy()
@@ -142,9 +149,13 @@ func (c clusters) grow(ctx context.Context, p *clusterState) (ctrl.Result, error
 		return c.requeue(), c.client.Patch(ctx, p.dormant, client.MergeFrom(before))
 	}
 	joining := pending(p)
-	if joining == nil && (p.ready() < len(p.running) || c.mayNotGrow(p)) {
-		return c.requeue(), nil
+	if joining == nil {
+		allReady := p.ready() >= len(p.running)
+		if !allReady || c.mayNotGrow(p) {
+			return c.requeue(), nil
+		}
 	}
+
 	known := slices.DeleteFunc(slices.Clone(p.running),
 		func(m etcdv1alpha2.EtcdMember) bool { return joining != nil && m.Name == joining.Name })
 	err := c.withEtcd(ctx, p.cluster, known, func(call context.Context, etcd *clientv3.Client) error {
@@ -183,7 +194,9 @@ func (c clusters) mayNotGrow(p *clusterState) bool {
 }
 
 // join adds a member to etcd if necessary, and sets its initial cluster from etcd's member list.
-func (c clusters) join(ctx, call context.Context, etcd *clientv3.Client, known []*etcdserverpb.Member, m *etcdv1alpha2.EtcdMember) error {
+func (c clusters) join(
+	ctx, call context.Context, etcd *clientv3.Client, known []*etcdserverpb.Member, m *etcdv1alpha2.EtcdMember,
+) error {
 	if memberOf(known, m) == nil {
 		added, err := etcd.MemberAddAsLearner(call, []string{node.ToLoopback(peerURL(m))})
 		if err != nil {
@@ -216,7 +229,8 @@ func (c clusters) shrink(ctx context.Context, p *clusterState) (ctrl.Result, err
 	return c.requeue(), client.IgnoreNotFound(c.client.Delete(ctx, victim))
 }
 
-// promote promotes a learner that has caught up. It reports whether there was a learner, in which case another reconcile is needed.
+// promote promotes a learner that has caught up. It reports whether there was a learner, in which case another
+// reconcile is needed.
 func (c clusters) promote(ctx context.Context, p *clusterState) bool {
 	if len(p.running) == 0 {
 		return false

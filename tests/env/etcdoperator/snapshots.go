@@ -27,7 +27,8 @@ func (r snapshots) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result
 	if err := r.client.Get(ctx, req.NamespacedName, s); err != nil {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
-	if s.Status.Phase == etcdv1alpha2.SnapshotComplete || s.Status.Phase == etcdv1alpha2.SnapshotFailed || !s.DeletionTimestamp.IsZero() {
+	ended := s.Status.Phase == etcdv1alpha2.SnapshotComplete || s.Status.Phase == etcdv1alpha2.SnapshotFailed
+	if ended || !s.DeletionTimestamp.IsZero() {
 		return ctrl.Result{}, nil
 	}
 	if plan.Frozen || triggered(plan.HoldSnapshot, s) {
@@ -43,6 +44,7 @@ func (r snapshots) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result
 			return ctrl.Result{}, r.phase(ctx, s, etcdv1alpha2.SnapshotFailed, reason, message)
 		}
 	}
+
 	cluster := &etcdv1alpha2.EtcdCluster{}
 	err := r.direct.Get(ctx, client.ObjectKey{Namespace: s.Namespace, Name: s.Spec.ClusterRef.Name}, cluster)
 	if apierrors.IsNotFound(err) {
@@ -63,8 +65,9 @@ func (r snapshots) awaitAuth(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot) 
 	if time.Since(s.CreationTimestamp.Time) < r.opts.Timing.AuthLatch {
 		return r.requeue(), nil
 	}
-	return ctrl.Result{}, r.phase(ctx, s, etcdv1alpha2.SnapshotFailed, etcdv1alpha2.ReasonAuthLatchTimeout,
-		fmt.Sprintf("authentication of cluster %q was not on within %s", s.Spec.ClusterRef.Name, r.opts.Timing.AuthLatch))
+	message := fmt.Sprintf("authentication of cluster %q was not on within %s",
+		s.Spec.ClusterRef.Name, r.opts.Timing.AuthLatch)
+	return ctrl.Result{}, r.phase(ctx, s, etcdv1alpha2.SnapshotFailed, etcdv1alpha2.ReasonAuthLatchTimeout, message)
 }
 
 // follow creates the Job once and reports its result.
@@ -74,7 +77,8 @@ func (r snapshots) follow(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot, clu
 	switch {
 	case apierrors.IsNotFound(err) && s.Status.Phase == etcdv1alpha2.SnapshotStarted:
 		return r.phase(ctx, s, etcdv1alpha2.SnapshotFailed, etcdv1alpha2.ReasonSnapshotJobLost,
-			"snapshot Job completed or was removed before its snapshot could be recorded; not re-running to avoid a duplicate snapshot")
+			"snapshot Job completed or was removed before its snapshot could be recorded; "+
+				"not re-running to avoid a duplicate snapshot")
 	case apierrors.IsNotFound(err):
 		if err := r.createOwned(ctx, s, snapshotJob(s, cluster, r.generation())); err != nil {
 			return err
@@ -83,6 +87,7 @@ func (r snapshots) follow(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot, clu
 	case err != nil:
 		return err
 	}
+
 	for _, c := range job.Status.Conditions {
 		if c.Type == batchv1.JobFailed {
 			return r.phase(ctx, s, etcdv1alpha2.SnapshotFailed, etcdv1alpha2.ReasonJobFailed, "snapshot job failed")
@@ -100,7 +105,8 @@ func (r snapshots) follow(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot, clu
 // store reads the artifact from the log of the Job's Pod.
 func (r snapshots) store(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot, job *batchv1.Job) error {
 	list := &corev1.PodList{}
-	if err := r.client.List(ctx, list, client.InNamespace(s.Namespace), client.MatchingLabels{batchv1.JobNameLabel: job.Name}); err != nil {
+	selector := client.MatchingLabels{batchv1.JobNameLabel: job.Name}
+	if err := r.client.List(ctx, list, client.InNamespace(s.Namespace), selector); err != nil {
 		return err
 	}
 	for _, pod := range list.Items {
@@ -108,11 +114,16 @@ func (r snapshots) store(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot, job 
 		if !ok {
 			continue
 		}
-		s.Status.Artifact = &etcdv1alpha2.SnapshotArtifact{URI: up.URI, SizeBytes: up.Size, Checksum: "sha256:" + up.SHA256}
+		s.Status.Artifact = &etcdv1alpha2.SnapshotArtifact{
+			URI:       up.URI,
+			SizeBytes: up.Size,
+			Checksum:  "sha256:" + up.SHA256,
+		}
 		if override := r.Faults.in(s.Namespace).SnapshotResult; override != nil {
 			s.Status.Artifact = override(s)
 		}
-		return r.phase(ctx, s, etcdv1alpha2.SnapshotComplete, etcdv1alpha2.ReasonSnapshotStored, "snapshot captured and stored")
+		return r.phase(ctx, s, etcdv1alpha2.SnapshotComplete, etcdv1alpha2.ReasonSnapshotStored,
+			"snapshot captured and stored")
 	}
 	return fmt.Errorf("no Pod of Job %s logged an upload", job.Name)
 }
@@ -122,7 +133,8 @@ func (r snapshots) phase(
 ) error {
 	s.Status.Phase = phase
 	done := phase == etcdv1alpha2.SnapshotComplete
-	meta.SetStatusCondition(&s.Status.Conditions, condition(s.Generation, etcdv1alpha2.ConditionReady, done, reason, message))
+	meta.SetStatusCondition(&s.Status.Conditions,
+		condition(s.Generation, etcdv1alpha2.ConditionReady, done, reason, message))
 	return client.IgnoreNotFound(r.client.Status().Update(ctx, s))
 }
 
@@ -149,25 +161,41 @@ func snapshotJob(s *etcdv1alpha2.EtcdSnapshot, c *etcdv1alpha2.EtcdCluster, mode
 	}
 	if c.Status.AuthEnabled {
 		env = append(env, corev1.EnvVar{Name: "ETCD_USERNAME", Value: rootUser},
-			corev1.EnvVar{Name: "ETCD_PASSWORD", ValueFrom: &corev1.EnvVarSource{
-				SecretKeyRef: &corev1.SecretKeySelector{LocalObjectReference: *c.Spec.Auth.RootCredentialsSecretRef, Key: corev1.BasicAuthPasswordKey},
-			}})
+			corev1.EnvVar{
+				Name: "ETCD_PASSWORD",
+				ValueFrom: &corev1.EnvVarSource{
+					SecretKeyRef: &corev1.SecretKeySelector{
+						LocalObjectReference: *c.Spec.Auth.RootCredentialsSecretRef,
+						Key:                  corev1.BasicAuthPasswordKey,
+					},
+				},
+			})
 	}
-	env = append(env, corev1.EnvVar{Name: "ETCD_ENDPOINTS", Value: fmt.Sprintf("%s://%s-client.%s.svc:2379", urlScheme, c.Name, c.Namespace)})
+	env = append(env, corev1.EnvVar{
+		Name:  "ETCD_ENDPOINTS",
+		Value: fmt.Sprintf("%s://%s-client.%s.svc:2379", urlScheme, c.Name, c.Namespace),
+	})
 	if s.Spec.Destination.S3 != nil {
 		env = append(env, s3Env(s.Spec.Destination.S3)...)
 	}
 	return &batchv1.Job{
 		ObjectMeta: metav1.ObjectMeta{Namespace: s.Namespace, Name: s.Name + "-snapshot", Labels: labels},
 		Spec: batchv1.JobSpec{
-			BackoffLimit: ptr.To[int32](3), ActiveDeadlineSeconds: ptr.To[int64](1800), TTLSecondsAfterFinished: ptr.To[int32](600),
+			BackoffLimit:            ptr.To[int32](3),
+			ActiveDeadlineSeconds:   ptr.To[int64](1800),
+			TTLSecondsAfterFinished: ptr.To[int32](600),
 			Template: corev1.PodTemplateSpec{
 				ObjectMeta: metav1.ObjectMeta{Labels: labels},
 				Spec: corev1.PodSpec{
-					RestartPolicy: corev1.RestartPolicyNever, AutomountServiceAccountToken: ptr.To(false), Volumes: volumes,
+					RestartPolicy:                corev1.RestartPolicyNever,
+					AutomountServiceAccountToken: ptr.To(false),
+					Volumes:                      volumes,
 					Containers: []corev1.Container{{
-						Name: "snapshot-agent", Image: operatorImage + ":" + string(mode),
-						Command: []string{"/manager", "snapshot-agent"}, Env: env, VolumeMounts: mounts,
+						Name:         "snapshot-agent",
+						Image:        operatorImage + ":" + string(mode),
+						Command:      []string{"/manager", "snapshot-agent"},
+						Env:          env,
+						VolumeMounts: mounts,
 					}},
 				},
 			},

@@ -26,7 +26,8 @@ func (c clusters) report(ctx context.Context, p *clusterState) (ctrl.Result, err
 		c.reportHealth(p)
 		if p.complete() {
 			status.ProgressDeadline = nil
-			setCondition(p.cluster, etcdv1alpha2.ConditionProgressing, false, etcdv1alpha2.ReasonReconciled, "actual state matches status.observed")
+			setCondition(p.cluster, etcdv1alpha2.ConditionProgressing, false, etcdv1alpha2.ReasonReconciled,
+				"actual state matches status.observed")
 		}
 	}
 	if err := c.save(ctx, p); err != nil {
@@ -50,18 +51,21 @@ func (c clusters) reportPaused(p *clusterState) {
 }
 
 func (c clusters) reportHealth(p *clusterState) {
-	n, want := p.ready(), p.desired()
+	n := p.ready()
+	want := p.desired()
 	count := fmt.Sprintf("%d/%d members ready", n, want)
 	switch {
 	case n == want:
-		setCondition(p.cluster, etcdv1alpha2.ConditionAvailable, true, etcdv1alpha2.ReasonQuorumHealthy, "All members are ready")
+		setCondition(p.cluster, etcdv1alpha2.ConditionAvailable, true, etcdv1alpha2.ReasonQuorumHealthy,
+			"All members are ready")
 		setCondition(p.cluster, etcdv1alpha2.ConditionDegraded, false, etcdv1alpha2.ReasonQuorumHealthy, "")
 	case n > want/2:
 		available := c.opts.Mutant != AvailableOnlyWhenWhole
 		setCondition(p.cluster, etcdv1alpha2.ConditionAvailable, available, etcdv1alpha2.ReasonQuorumAvailable, count)
 		setCondition(p.cluster, etcdv1alpha2.ConditionDegraded, true, etcdv1alpha2.ReasonMembersUnhealthy, count)
 	default:
-		setCondition(p.cluster, etcdv1alpha2.ConditionAvailable, false, etcdv1alpha2.ReasonQuorumLost, count+", quorum lost")
+		setCondition(p.cluster, etcdv1alpha2.ConditionAvailable, false,
+			etcdv1alpha2.ReasonQuorumLost, count+", quorum lost")
 		setCondition(p.cluster, etcdv1alpha2.ConditionDegraded, true, etcdv1alpha2.ReasonQuorumLost, "")
 	}
 }
@@ -74,7 +78,9 @@ func (c clusters) reconcileBudget(ctx context.Context, p *clusterState) error {
 			voters++
 		}
 	}
-	want, existing := budget(p.cluster, voters), &policyv1.PodDisruptionBudget{}
+
+	want := budget(p.cluster, voters)
+	existing := &policyv1.PodDisruptionBudget{}
 	err := c.client.Get(ctx, client.ObjectKeyFromObject(want), existing)
 	switch {
 	case client.IgnoreNotFound(err) != nil:

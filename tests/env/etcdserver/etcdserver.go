@@ -25,21 +25,23 @@ type Server struct {
 	child *process.Process
 }
 
-// Start runs the binary and waits until it serves reads. The process dies with its parent. The member uses etcdutl's default name and peer
-// URL, so data may be a directory that etcdutl restored with its defaults. The log is written next to that directory, and fsync is
-// disabled. args are passed to etcd.
+// Start runs the binary and waits until it serves reads. The process dies with its parent. The member uses etcdutl's
+// default name and peer URL, so data may be a directory that etcdutl restored with its defaults. The log is written
+// next to that directory, and fsync is disabled. args are passed to etcd.
 func Start(ctx context.Context, binary, data string, args ...string) (*Server, error) {
 	return start(ctx, binary, data, "", args)
 }
 
-// StartTLS is Start for a member that also serves TLS, and requires a client certificate there. secret has tls.crt, tls.key and ca.crt.
+// StartTLS is Start for a member that also serves TLS, and requires a client certificate there. secret has tls.crt,
+// tls.key and ca.crt.
 func StartTLS(ctx context.Context, binary, data string, secret map[string][]byte) (*Server, error) {
 	address, err := ports.Address()
 	if err != nil {
 		return nil, err
 	}
 	args := []string{"--client-cert-auth"}
-	for flag, key := range map[string]string{"--cert-file=": "tls.crt", "--key-file=": "tls.key", "--trusted-ca-file=": "ca.crt"} {
+	keysByFlag := map[string]string{"--cert-file=": "tls.crt", "--key-file=": "tls.key", "--trusted-ca-file=": "ca.crt"}
+	for flag, key := range keysByFlag {
 		path := filepath.Join(filepath.Dir(data), key)
 		if err := os.WriteFile(path, secret[key], 0o600); err != nil {
 			return nil, err
@@ -58,23 +60,34 @@ func start(ctx context.Context, binary, data, tlsAddress string, args []string) 
 	if err != nil {
 		return nil, err
 	}
+
 	listen := "http://" + client
 	if tlsAddress != "" {
 		listen += ",https://" + tlsAddress
 	}
 	child, err := process.Start(ctx, process.Spec{
-		Name: filepath.Base(binary), Path: binary, Dir: filepath.Dir(data),
+		Name: filepath.Base(binary),
+		Path: binary,
+		Dir:  filepath.Dir(data),
 		Args: append([]string{
-			"--name=default", "--data-dir=" + data, "--listen-client-urls=" + listen, "--advertise-client-urls=http://" + client,
-			"--listen-peer-urls=http://" + peer, "--initial-advertise-peer-urls=http://localhost:2380",
+			"--name=default",
+			"--data-dir=" + data,
+			"--listen-client-urls=" + listen,
+			"--advertise-client-urls=http://" + client,
+			"--listen-peer-urls=http://" + peer,
+			"--initial-advertise-peer-urls=http://localhost:2380",
 			"--initial-cluster=default=http://localhost:2380",
-			"--unsafe-no-fsync", "--log-level=error", "--election-timeout=250", "--heartbeat-interval=50",
+			"--unsafe-no-fsync",
+			"--log-level=error",
+			"--election-timeout=250",
+			"--heartbeat-interval=50",
 		}, args...),
 		Ready: process.AnswersOK(http.DefaultClient, "http://"+client+"/readyz"),
 	})
 	if err != nil {
 		return nil, err
 	}
+
 	c, err := clientv3.New(clientv3.Config{Endpoints: []string{"http://" + client}, Logger: zap.NewNop()})
 	if err != nil {
 		child.Kill()

@@ -13,8 +13,8 @@ type Set[P any] struct {
 	active []*func(context.Context, P) error
 }
 
-// Inject adds a fault that is called at every point, and returns a function that removes it. The fault can delay the fake by blocking, or
-// fail it by returning an error.
+// Inject adds a fault that is called at every point, and returns a function that removes it. The fault can delay the
+// fake by blocking, or fail it by returning an error.
 func (s *Set[P]) Inject(f func(ctx context.Context, at P) error) (remove func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -28,7 +28,8 @@ func (s *Set[P]) Inject(f func(ctx context.Context, at P) error) (remove func())
 
 // Hold blocks the fake at matching points. entered is closed when it reaches one, and release unblocks it.
 func (s *Set[P]) Hold(here func(P) bool) (entered <-chan struct{}, release func()) {
-	in, out := make(chan struct{}), make(chan struct{})
+	in := make(chan struct{})
+	out := make(chan struct{})
 	var enter, leave sync.Once
 	remove := s.Inject(func(ctx context.Context, at P) error {
 		if !here(at) {

@@ -1,5 +1,5 @@
-// Package front simulates the DNS names of etcd Services. It forwards TLS connections on loopback by SNI and never terminates TLS, so
-// certificates are verified end to end as on a real network.
+// Package front simulates the DNS names of etcd Services. It forwards TLS connections on loopback by SNI and never
+// terminates TLS, so certificates are verified end to end as on a real network.
 package front
 
 import (
@@ -70,7 +70,8 @@ func (r *Router) ClusterAddr(namespace, cluster string) string {
 	return l.Addr().String()
 }
 
-// DialContext connects to the endpoint behind host (a Service or member name, without port), for clients inside this process.
+// DialContext connects to the endpoint behind host (a Service or member name, without port), for clients inside this
+// process.
 func (r *Router) DialContext(ctx context.Context, host string) (net.Conn, error) {
 	addr, err := r.table.lookup(host)
 	if err != nil {
@@ -122,7 +123,8 @@ func (r *Router) routeByName(c net.Conn) (net.Conn, string, error) {
 	return replayed, addr, err
 }
 
-// serve forwards a connection. If the name has no endpoint it just closes it, which is the closest it can get to "connection refused".
+// serve forwards a connection. If the name has no endpoint it just closes it, which is the closest it can get to
+// "connection refused".
 func (r *Router) serve(c net.Conn, to route) {
 	client, addr, err := to(c)
 	if err != nil {

@@ -14,7 +14,9 @@ import (
 // backend is a TLS server that answers with its own name.
 func backend(t *testing.T, name string) string {
 	t.Helper()
-	s := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(name)) }))
+	s := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = w.Write([]byte(name))
+	}))
 	t.Cleanup(s.Close)
 	return s.Listener.Addr().String()
 }
@@ -50,7 +52,12 @@ var ofEtcd = map[string]string{cluster: "etcd"}
 
 // member returns a Pod of the cluster "etcd", as the operator creates it.
 func member(addr string, ready bool) Pod {
-	return Pod{Labels: map[string]string{cluster: "etcd", "more": "labels"}, Subdomain: "etcd", Addr: addr, Ready: ready}
+	return Pod{
+		Labels:    map[string]string{cluster: "etcd", "more": "labels"},
+		Subdomain: "etcd",
+		Addr:      addr,
+		Ready:     ready,
+	}
 }
 
 func TestNamesReachMembers(t *testing.T) {
@@ -60,7 +67,13 @@ func TestNamesReachMembers(t *testing.T) {
 	r.SetPod("ns", "etcd-a", member(backend(t, "a"), true))
 	r.SetPod("ns", "etcd-b", member(backend(t, "b"), true))
 	r.SetPod("ns", "etcd-c", member(backend(t, "c"), false))
-	for name, want := range map[string]string{"etcd-a.etcd.ns.svc": "a", "etcd-b.etcd.ns.svc.cozy.local": "b", "etcd-c.etcd.ns.svc": "c"} {
+	backendsByName := map[string]string{
+		"etcd-a.etcd.ns.svc":            "a",
+		"etcd-b.etcd.ns.svc.cozy.local": "b",
+		"etcd-c.etcd.ns.svc":            "c",
+	}
+
+	for name, want := range backendsByName {
 		got, err := ask(r.Addr(), name)
 		require.NoError(t, err, name)
 		require.Equal(t, want, got, name)
@@ -82,7 +95,8 @@ func TestNamesReachMembers(t *testing.T) {
 	require.Error(t, err)
 }
 
-// Kubernetes gives a Pod one DNS name, under the Service named by its subdomain, and only while that Service selects it.
+// Kubernetes gives a Pod one DNS name, under the Service named by its subdomain, and only while that Service selects
+// it.
 func TestAMemberHasOneName(t *testing.T) {
 	r := start(t)
 	r.SetService("ns", "etcd", Service{Selector: ofEtcd, NotReady: true})
@@ -92,7 +106,10 @@ func TestAMemberHasOneName(t *testing.T) {
 	r.SetPod("ns", "etcd-0", adopted)
 	r.SetPod("ns", "etcd-a", member(backend(t, "a"), true))
 	for name, want := range map[string]string{
-		"etcd-0.etcd-headless.ns.svc": "o", "etcd-a.etcd.ns.svc": "a", "etcd-0.etcd.ns.svc": "", "etcd-a.etcd-headless.ns.svc": "",
+		"etcd-0.etcd-headless.ns.svc": "o",
+		"etcd-a.etcd.ns.svc":          "a",
+		"etcd-0.etcd.ns.svc":          "",
+		"etcd-a.etcd-headless.ns.svc": "",
 	} {
 		got, err := ask(r.Addr(), name)
 		require.Equal(t, want, got, name)
@@ -111,7 +128,16 @@ func TestNameWithoutEndpointFails(t *testing.T) {
 	r.SetService("ns", "etcd", Service{Selector: ofEtcd, NotReady: true})
 	r.SetService("ns", "manual", Service{})
 	r.SetPod("ns", "etcd-a", member(backend(t, "a"), true))
-	for _, name := range []string{"", "etcd-client.ns.svc", "etcd.other.svc", "etcd-z.etcd.ns.svc", "ns.svc", "etcd.ns", "manual.ns.svc"} {
+	unknownNames := []string{
+		"",
+		"etcd-client.ns.svc",
+		"etcd.other.svc",
+		"etcd-z.etcd.ns.svc",
+		"ns.svc",
+		"etcd.ns",
+		"manual.ns.svc",
+	}
+	for _, name := range unknownNames {
 		_, err := ask(r.Addr(), name)
 		require.Error(t, err, name)
 	}

@@ -14,7 +14,8 @@ const helloTimeout = 10 * time.Second
 
 var errPeeked = errors.New("server name was read")
 
-// peekServerName reads the ClientHello with the standard library's own parser and returns a connection that replays the bytes read.
+// peekServerName reads the ClientHello with the standard library's own parser and returns a connection that replays the
+// bytes read.
 func peekServerName(c net.Conn) (string, net.Conn, error) {
 	var name string
 	var seen bytes.Buffer

@@ -34,7 +34,8 @@ func (s Service) selects(p Pod) bool {
 			return false
 		}
 	}
-	return len(s.Selector) > 0 && (p.Ready || s.NotReady)
+	published := p.Ready || s.NotReady
+	return len(s.Selector) > 0 && published
 }
 
 type key struct{ namespace, name string }
@@ -85,8 +86,9 @@ func (t *table) change(f func(*table)) {
 	f(t)
 }
 
-// lookup resolves <service>.<namespace>.svc[.domain] and <pod>.<service>.<namespace>.svc[.domain]. As in Kubernetes, a Pod's name resolves
-// only under the Service that its subdomain names, and only if that Service selects it. <pod>.<namespace>.pod stands for the Pod's IP.
+// lookup resolves <service>.<namespace>.svc[.domain] and <pod>.<service>.<namespace>.svc[.domain]. As in Kubernetes, a
+// Pod's name resolves only under the Service that its subdomain names, and only if that Service selects it.
+// <pod>.<namespace>.pod stands for the Pod's IP.
 func (t *table) lookup(host string) (string, error) {
 	labels := strings.Split(strings.TrimSuffix(host, "."), ".")
 	t.mu.Lock()
@@ -101,7 +103,8 @@ func (t *table) lookup(host string) (string, error) {
 			return t.any(host, labels[1], s.selects)
 		}
 	case len(labels) > 3 && labels[3] == "svc":
-		s, p := t.services[key{labels[2], labels[1]}], t.pods[key{labels[2], labels[0]}]
+		s := t.services[key{labels[2], labels[1]}]
+		p := t.pods[key{labels[2], labels[0]}]
 		if p.Subdomain == labels[1] && s.selects(p) {
 			return p.Addr, nil
 		}

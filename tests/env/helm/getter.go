@@ -33,8 +33,8 @@ func (g *getter) ToRawKubeConfigLoader() clientcmd.ClientConfig {
 	return clientcmd.NewDefaultClientConfig(*clientcmdapi.NewConfig(), overrides)
 }
 
-// fieldManager sets the field manager to that of the helm command. The SDK defaults to the program name, and its package variable would
-// affect every Helm client in this process.
+// fieldManager sets the field manager to that of the helm command. The SDK defaults to the program name, and its
+// package variable would affect every Helm client in this process.
 type fieldManager struct{ next http.RoundTripper }
 
 // RoundTrip implements http.RoundTripper.

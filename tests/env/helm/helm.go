@@ -29,7 +29,8 @@ type Client struct {
 // New returns a client. Kinds are discovered on first use, so charts that install CRDs work too.
 func New(config *rest.Config) (*Client, error) {
 	cfg := rest.CopyConfig(config)
-	cfg.QPS, cfg.UserAgent = -1, "Helm"
+	cfg.QPS = -1
+	cfg.UserAgent = "Helm"
 	cfg.Wrap(func(next http.RoundTripper) http.RoundTripper { return fieldManager{next} })
 	hc, err := rest.HTTPClientFor(cfg)
 	if err != nil {
@@ -47,7 +48,9 @@ func New(config *rest.Config) (*Client, error) {
 }
 
 // Install is helm install without --wait. chart is a directory or an archive.
-func (c *Client) Install(ctx context.Context, namespace, name, chart string, values map[string]any) (*release.Release, error) {
+func (c *Client) Install(
+	ctx context.Context, namespace, name, chart string, values map[string]any,
+) (*release.Release, error) {
 	cfg, err := c.configuration(namespace)
 	if err != nil {
 		return nil, err
@@ -57,12 +60,16 @@ func (c *Client) Install(ctx context.Context, namespace, name, chart string, val
 		return nil, err
 	}
 	install := action.NewInstall(cfg)
-	install.ReleaseName, install.Namespace, install.DisableOpenAPIValidation = name, namespace, true
+	install.ReleaseName = name
+	install.Namespace = namespace
+	install.DisableOpenAPIValidation = true
 	return install.RunWithContext(ctx, ch, values)
 }
 
 // Upgrade is helm upgrade with exactly these values. Previous values are not reused.
-func (c *Client) Upgrade(ctx context.Context, namespace, name, chart string, values map[string]any) (*release.Release, error) {
+func (c *Client) Upgrade(
+	ctx context.Context, namespace, name, chart string, values map[string]any,
+) (*release.Release, error) {
 	cfg, err := c.configuration(namespace)
 	if err != nil {
 		return nil, err
@@ -72,7 +79,9 @@ func (c *Client) Upgrade(ctx context.Context, namespace, name, chart string, val
 		return nil, err
 	}
 	upgrade := action.NewUpgrade(cfg)
-	upgrade.Namespace, upgrade.ResetValues, upgrade.DisableOpenAPIValidation = namespace, true, true
+	upgrade.Namespace = namespace
+	upgrade.ResetValues = true
+	upgrade.DisableOpenAPIValidation = true
 	return upgrade.RunWithContext(ctx, name, ch, values)
 }
 

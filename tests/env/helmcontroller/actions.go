@@ -50,9 +50,12 @@ func (r *run) maxHistory() int {
 
 func (r *run) configuration(ctx context.Context, s step, serverSide, migrate bool) (*action.Configuration, error) {
 	return r.c.sdk.configuration(r.storageNamespace(), r.namespace(), clientOptions{
-		ctx: ctx, serverSide: serverSide, migrate: migrate, health: r.hr.Spec.HealthCheckExprs,
-		log:    func(string, ...any) {},
-		strike: func(at Stage) error { return r.strike(ctx, s, at) },
+		ctx:        ctx,
+		serverSide: serverSide,
+		migrate:    migrate,
+		health:     r.hr.Spec.HealthCheckExprs,
+		log:        func(string, ...any) {},
+		strike:     func(at Stage) error { return r.strike(ctx, s, at) },
 	})
 }
 
@@ -79,7 +82,8 @@ func (r *run) runStep(ctx context.Context, s step) error {
 	if observed := r.observe(ctx); observed != nil {
 		return observed
 	}
-	if err != nil && len(r.hr.Status.History) == 0 && before == 0 && s == stepInstall {
+	neverRecorded := len(r.hr.Status.History) == 0 && before == 0
+	if err != nil && neverRecorded && s == stepInstall {
 		r.count(s)
 		released(r.hr, s, err, err.Error())
 		return err // rendering failed before a record was created, so the state would stay Absent; retry with back-off
@@ -101,7 +105,9 @@ func (r *run) recordResult(s step, err error) {
 	if err != nil {
 		r.count(s)
 	} else {
-		r.hr.Status.Failures, r.hr.Status.InstallFailures, r.hr.Status.UpgradeFailures = 0, 0, 0
+		r.hr.Status.Failures = 0
+		r.hr.Status.InstallFailures = 0
+		r.hr.Status.UpgradeFailures = 0
 	}
 	released(r.hr, s, err, message)
 }
@@ -126,10 +132,15 @@ func (r *run) install(ctx context.Context) error {
 		return err
 	}
 	a := action.NewInstall(cfg)
-	a.ReleaseName, a.Namespace, a.Timeout = r.releaseName(), r.namespace(), r.timeout()
+	a.ReleaseName = r.releaseName()
+	a.Namespace = r.namespace()
+	a.Timeout = r.timeout()
 	a.Wait = spec == nil || !spec.DisableWait
-	a.WaitForJobs, a.TakeOwnership, a.Replace = a.Wait, true, true
-	a.Labels, a.PostRenderer = methodLabel(serverSide), originLabels{r.hr.Name, r.hr.Namespace}
+	a.WaitForJobs = a.Wait
+	a.TakeOwnership = true
+	a.Replace = true
+	a.Labels = methodLabel(serverSide)
+	a.PostRenderer = originLabels{r.hr.Name, r.hr.Namespace}
 	_, err = a.RunWithContext(ctx, r.chart, maps.Clone(r.values))
 	return err
 }
@@ -143,13 +154,19 @@ func (r *run) upgrade(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	a := action.NewUpgrade(cfg)
 	spec := r.hr.Spec.Upgrade
-	a.Namespace, a.Timeout, a.ResetValues, a.MaxHistory = r.namespace(), r.timeout(), true, r.maxHistory()
+	a.Namespace = r.namespace()
+	a.Timeout = r.timeout()
+	a.ResetValues = true
+	a.MaxHistory = r.maxHistory()
 	a.Wait = spec == nil || !spec.DisableWait
 	a.Force = spec != nil && spec.Force && !serverSide // server-side apply has no use for it
-	a.WaitForJobs, a.TakeOwnership = a.Wait, true
-	a.Labels, a.PostRenderer = methodLabel(serverSide), originLabels{r.hr.Name, r.hr.Namespace}
+	a.WaitForJobs = a.Wait
+	a.TakeOwnership = true
+	a.Labels = methodLabel(serverSide)
+	a.PostRenderer = originLabels{r.hr.Name, r.hr.Namespace}
 	_, err = a.RunWithContext(ctx, r.releaseName(), r.chart, maps.Clone(r.values))
 	return err
 }
@@ -201,7 +218,11 @@ func (r *run) rollback(ctx context.Context) error {
 		return err
 	}
 	a := action.NewRollback(cfg)
-	a.Version, a.Timeout, a.Wait, a.WaitForJobs, a.MaxHistory = target.Version, r.timeout(), true, true, r.maxHistory()
+	a.Version = target.Version
+	a.Timeout = r.timeout()
+	a.Wait = true
+	a.WaitForJobs = true
+	a.MaxHistory = r.maxHistory()
 	return a.Run(r.releaseName())
 }
 
@@ -211,9 +232,12 @@ func (r *run) uninstall(ctx context.Context) error {
 		return err
 	}
 	a := action.NewUninstall(cfg)
-	a.Timeout, a.Wait = r.timeout(), true
+	a.Timeout = r.timeout()
+	a.Wait = true
 	if spec := r.hr.Spec.Uninstall; spec != nil {
-		a.Wait, a.KeepHistory, a.DeletionPropagation = !spec.DisableWait, spec.KeepHistory, spec.DeletionPropagation
+		a.Wait = !spec.DisableWait
+		a.KeepHistory = spec.KeepHistory
+		a.DeletionPropagation = spec.DeletionPropagation
 	}
 	_, err = a.Run(r.releaseName())
 	if errors.Is(err, driver.ErrReleaseNotFound) {

@@ -19,14 +19,17 @@ const appPrefix = "apps.cozystack.io-"
 
 // AppEdit selects how Cozystack's aggregated API handles an edit.
 type AppEdit struct {
-	// CarryOver preserves spec.suspend, finalizers, owners, and other clients' labels and annotations, as the latest versions do.
+	// CarryOver preserves spec.suspend, finalizers, owners, and other clients' labels and annotations, as the latest
+	// versions do.
 	CarryOver bool
 }
 
-// EditApplication changes the application's values as a tenant does through Cozystack's aggregated API. That API stores an application only
-// as a HelmRelease, which it rebuilds on each edit. Without CarryOver this drops spec.suspend, all finalizers, and annotations that lack
-// the application prefix. helm-controller adds its own finalizer again.
-func EditApplication(ctx context.Context, c client.Client, namespace, name string, how AppEdit, edit func(values map[string]any)) error {
+// EditApplication changes the application's values as a tenant does through Cozystack's aggregated API. That API stores
+// an application only as a HelmRelease, which it rebuilds on each edit. Without CarryOver this drops spec.suspend, all
+// finalizers, and annotations that lack the application prefix. helm-controller adds its own finalizer again.
+func EditApplication(
+	ctx context.Context, c client.Client, namespace, name string, how AppEdit, edit func(values map[string]any),
+) error {
 	return retry.RetryOnConflict(retry.DefaultRetry, func() error {
 		hr := &fluxv2.HelmRelease{}
 		if err := c.Get(ctx, types.NamespacedName{Namespace: namespace, Name: name}, hr); err != nil {
@@ -48,7 +51,8 @@ func EditApplication(ctx context.Context, c client.Client, namespace, name strin
 			return c.Update(ctx, hr)
 		}
 		hr.Spec.Suspend = false
-		hr.Finalizers, hr.OwnerReferences = nil, nil
+		hr.Finalizers = nil
+		hr.OwnerReferences = nil
 		hr.Annotations = prefixed(hr.Annotations)
 		hr.Labels = prefixed(hr.Labels)
 		return c.Update(ctx, hr)

@@ -24,7 +24,9 @@ func apply(info *resource.Info) error {
 		return fmt.Errorf("encode %s: %w", info.ObjectName(), err)
 	}
 	force := true
-	helper := resource.NewHelper(info.Client, info.Mapping).WithFieldManager(FieldManager).WithFieldValidation(metav1.FieldValidationStrict)
+	helper := resource.NewHelper(info.Client, info.Mapping).
+		WithFieldManager(FieldManager).
+		WithFieldValidation(metav1.FieldValidationStrict)
 	obj, err := helper.Patch(info.Namespace, info.Name, types.ApplyPatchType, data, &metav1.PatchOptions{Force: &force})
 	if err != nil {
 		return fmt.Errorf("server-side apply of %s in namespace %q: %w", info.ObjectName(), info.Namespace, err)

@@ -23,14 +23,16 @@ import (
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 )
 
-// loadChart reads the chart from disk. For chartRef and the Revision strategy it adds a content digest to the version, as Flux does, so
-// that editing the chart triggers an upgrade.
+// loadChart reads the chart from disk. For chartRef and the Revision strategy it adds a content digest to the version,
+// as Flux does, so that editing the chart triggers an upgrade.
 func (c *Controller) loadChart(hr *fluxv2.HelmRelease) (*chart.Chart, error) {
-	name, revision := "", true
+	name := ""
+	revision := true
 	if hr.Spec.ChartRef != nil {
 		name = hr.Spec.ChartRef.Name
 	} else if hr.Spec.Chart != nil {
-		name, revision = hr.Spec.Chart.Spec.Chart, hr.Spec.Chart.Spec.ReconcileStrategy == "Revision"
+		name = hr.Spec.Chart.Spec.Chart
+		revision = hr.Spec.Chart.Spec.ReconcileStrategy == "Revision"
 	}
 	c.mu.Lock()
 	path := c.charts[name]
@@ -38,6 +40,7 @@ func (c *Controller) loadChart(hr *fluxv2.HelmRelease) (*chart.Chart, error) {
 	if path == "" {
 		return nil, fmt.Errorf("chart %q is not known to the environment: add its directory to Options.Charts", name)
 	}
+
 	ch, err := loader.Load(path)
 	if err != nil {
 		return nil, fmt.Errorf("load chart %q: %w", name, err)
@@ -95,12 +98,15 @@ func mergeReference(into map[string]any, ref fluxv2.ValuesReference, raw []byte)
 	return chartutil.MergeTables(values, into), nil
 }
 
-func (c *Controller) referenced(ctx context.Context, namespace string, ref fluxv2.ValuesReference) ([]byte, bool, error) {
+func (c *Controller) referenced(
+	ctx context.Context, namespace string, ref fluxv2.ValuesReference,
+) ([]byte, bool, error) {
 	key := types.NamespacedName{Namespace: namespace, Name: ref.Name}
 	name := ref.ValuesKey
 	if name == "" {
 		name = chartutil.ValuesfileName
 	}
+
 	var raw []byte
 	var found bool
 	var err error
@@ -115,6 +121,7 @@ func (c *Controller) referenced(ctx context.Context, namespace string, ref fluxv
 		text, found = m.Data[name]
 		raw = []byte(text)
 	}
+
 	switch {
 	case apierrors.IsNotFound(err) && ref.Optional:
 		return nil, false, nil
@@ -163,7 +170,8 @@ func (o originLabels) Run(in *bytes.Buffer) (*bytes.Buffer, error) {
 		if labels == nil {
 			labels = map[string]string{}
 		}
-		labels[fluxv2.LabelName], labels[fluxv2.LabelNamespace] = o.name, o.namespace
+		labels[fluxv2.LabelName] = o.name
+		labels[fluxv2.LabelNamespace] = o.namespace
 		u.SetLabels(labels)
 		b, err := yaml.Marshal(u.Object)
 		if err != nil {

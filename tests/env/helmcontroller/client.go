@@ -31,7 +31,8 @@ type helmClient struct {
 	opts clientOptions
 }
 
-// Build skips client-side validation. Current API servers validate fields themselves, so in Helm 3 it only costs a download.
+// Build skips client-side validation. Current API servers validate fields themselves, so in Helm 3 it only costs a
+// download.
 func (c *helmClient) Build(r io.Reader, _ bool) (kube.ResourceList, error) {
 	return c.Client.Build(r, false)
 }
@@ -67,7 +68,9 @@ func (c *helmClient) UpdateThreeWayMerge(original, target kube.ResourceList, for
 }
 
 // DeleteWithPropagationPolicy deletes the objects of an uninstall.
-func (c *helmClient) DeleteWithPropagationPolicy(resources kube.ResourceList, policy metav1.DeletionPropagation) (*kube.Result, []error) {
+func (c *helmClient) DeleteWithPropagationPolicy(
+	resources kube.ResourceList, policy metav1.DeletionPropagation,
+) (*kube.Result, []error) {
 	if err := c.opts.strike(BeforeWrites); err != nil {
 		return nil, []error{err}
 	}
@@ -99,7 +102,9 @@ func (c *helmClient) WaitWithJobs(resources kube.ResourceList, timeout time.Dura
 	return c.wait(resources, timeout, c.Client.WaitWithJobs)
 }
 
-func (c *helmClient) wait(resources kube.ResourceList, timeout time.Duration, legacy func(kube.ResourceList, time.Duration) error) error {
+func (c *helmClient) wait(
+	resources kube.ResourceList, timeout time.Duration, legacy func(kube.ResourceList, time.Duration) error,
+) error {
 	if !c.opts.serverSide && len(c.opts.health) == 0 {
 		return legacy(resources, timeout)
 	}
@@ -112,7 +117,8 @@ func (c *helmClient) WaitForDelete(resources kube.ResourceList, timeout time.Dur
 	err := poll(c.opts.ctx, timeout, func() (bool, error) {
 		for _, info := range resources {
 			// info.Get would also fetch the namespace of each deleted object.
-			if _, err := resource.NewHelper(info.Client, info.Mapping).Get(info.Namespace, info.Name); !apierrors.IsNotFound(err) {
+			_, err := resource.NewHelper(info.Client, info.Mapping).Get(info.Namespace, info.Name)
+			if !apierrors.IsNotFound(err) {
 				left = info.ObjectName()
 				return false, err
 			}

@@ -1,5 +1,6 @@
-// Package helmcontroller is a fake of Flux's helm-controller. It runs Helm for every HelmRelease, and tests can make it fail, block or
-// reconcile at any time. It does not implement sources, remote kubeconfigs, impersonation, chart tests or post-renderers.
+// Package helmcontroller is a fake of Flux's helm-controller. It runs Helm for every HelmRelease, and tests can make it
+// fail, block or reconcile at any time. It does not implement sources, remote kubeconfigs, impersonation, chart tests
+// or post-renderers.
 package helmcontroller
 
 import (
@@ -28,7 +29,8 @@ import (
 type Mode int
 
 const (
-	// ServerSide is Flux 2.7 and later, with Helm 4: server-side apply with force unless a release says otherwise, readiness by kstatus.
+	// ServerSide is Flux 2.7 and later, with Helm 4: server-side apply with force unless a release says otherwise,
+	// readiness by kstatus.
 	ServerSide Mode = iota
 	// ClientSide is Flux before 2.7, with Helm 3: patches computed from the old and the new manifest.
 	ClientSide
@@ -68,11 +70,18 @@ func New(o Options) (*Controller, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	cl, err := client.New(sdk.config, client.Options{Scheme: api.NewScheme(), Mapper: sdk.mapper})
 	if err != nil {
 		return nil, fmt.Errorf("client of the fake helm-controller: %w", err)
 	}
-	c := &Controller{opts: o, sdk: sdk, client: cl, charts: map[string]string{}, locks: map[types.NamespacedName]*sync.Mutex{}}
+	c := &Controller{
+		opts:   o,
+		sdk:    sdk,
+		client: cl,
+		charts: map[string]string{},
+		locks:  map[types.NamespacedName]*sync.Mutex{},
+	}
 	for name, path := range o.Charts {
 		c.charts[name] = path
 	}
@@ -82,20 +91,27 @@ func New(o Options) (*Controller, error) {
 // Start runs the fake until Stop is called or ctx is cancelled. It returns once the caches have synced.
 func (c *Controller) Start(ctx context.Context) error {
 	ctx, c.cancel = context.WithCancel(ctx)
-	mgr, err := ctrl.NewManager(c.sdk.config, ctrl.Options{Scheme: c.client.Scheme(), Metrics: metricsserver.Options{BindAddress: "0"}})
+	mgr, err := ctrl.NewManager(c.sdk.config, ctrl.Options{
+		Scheme:  c.client.Scheme(),
+		Metrics: metricsserver.Options{BindAddress: "0"},
+	})
 	if err != nil {
 		c.cancel()
 		c.cancel = nil
 		return fmt.Errorf("manager of the fake helm-controller: %w", err)
 	}
+
 	skip := true
-	err = ctrl.NewControllerManagedBy(mgr).Named("fake-helmrelease").
+	err = ctrl.NewControllerManagedBy(mgr).
+		Named("fake-helmrelease").
 		For(&fluxv2.HelmRelease{}, builder.WithPredicates(reconcileTriggers)).
 		WithOptions(controller.Options{
 			MaxConcurrentReconciles: 4,
 			SkipNameValidation:      &skip,
-			RateLimiter:             workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](200*time.Millisecond, 30*time.Second),
-		}).Complete(reconcile.Func(c.reconcile))
+			RateLimiter: workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](
+				200*time.Millisecond, 30*time.Second),
+		}).
+		Complete(reconcile.Func(c.reconcile))
 	if err != nil {
 		c.cancel()
 		c.cancel = nil

@@ -137,7 +137,9 @@ func upgradeRemediation(hr *fluxv2.HelmRelease) *remediation {
 	}
 	r := &remediation{}
 	if m := spec.Remediation; m != nil {
-		r.retries, r.uninstall, r.last = m.Retries, m.Strategy == "uninstall", m.Retries > 0
+		r.retries = m.Retries
+		r.uninstall = m.Strategy == "uninstall"
+		r.last = m.Retries > 0
 		if m.RemediateLastFailure != nil {
 			r.last = *m.RemediateLastFailure
 		}
@@ -174,10 +176,14 @@ func retryInterval(hr *fluxv2.HelmRelease) time.Duration {
 	return s.RetryInterval.Duration
 }
 
+func wasDeployed(s *fluxv2.Snapshot) bool {
+	return s.Status == "superseded" || s.Status == "deployed"
+}
+
 // previous returns the latest revision before the current one that was deployed.
 func previous(hr *fluxv2.HelmRelease) *fluxv2.Snapshot {
 	for i := range hr.Status.History {
-		if s := &hr.Status.History[i]; i > 0 && (s.Status == "superseded" || s.Status == "deployed") {
+		if s := &hr.Status.History[i]; i > 0 && wasDeployed(s) {
 			return s
 		}
 	}

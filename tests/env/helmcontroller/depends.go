@@ -25,6 +25,7 @@ func (c *Controller) dependencies(ctx context.Context, hr *fluxv2.HelmRelease) e
 	if err != nil {
 		return err
 	}
+
 	for _, item := range list {
 		ref, _ := item.(map[string]any)
 		name, _ := ref["name"].(string)

@@ -17,14 +17,15 @@ func TestReleaseWaitsForItsDependencies(t *testing.T) {
 	t.Parallel()
 	ns := namespace(t)
 	hr := install(t, ns, nil)
-	dependsOn := client.RawPatch(types.MergePatchType, []byte(`{"spec":{"dependsOn":[{"name":"first"}],"values":{"replicas":3}}}`))
+	dependsOn := client.RawPatch(types.MergePatchType,
+		[]byte(`{"spec":{"dependsOn":[{"name":"first"}],"values":{"replicas":3}}}`))
 	require.NoError(t, cl.Patch(t.Context(), hr, dependsOn))
 	waiting := func(message string) func(*fluxv2.HelmRelease) bool {
 		return func(hr *fluxv2.HelmRelease) bool {
 			for _, c := range hr.Status.Conditions {
 				if c.Type == fluxv2.ConditionReady && c.Reason == "DependencyNotReady" {
-					return c.Message == message && condition(hr, fluxv2.ConditionReconciling) == metav1.ConditionTrue &&
-						hr.Status.ObservedGeneration < hr.Generation
+					reconciling := condition(hr, fluxv2.ConditionReconciling) == metav1.ConditionTrue
+					return c.Message == message && reconciling && hr.Status.ObservedGeneration < hr.Generation
 				}
 			}
 			return false
@@ -40,7 +41,9 @@ func TestReleaseWaitsForItsDependencies(t *testing.T) {
 	require.Len(t, hr.Status.History, 1)
 
 	patchSpec(t, first, func(first *fluxv2.HelmRelease) { first.Spec.Suspend = false })
-	await(t, hr, "be upgraded", func(hr *fluxv2.HelmRelease) bool { return ready(hr) && hr.Status.History[0].Version == 2 })
+	await(t, hr, "be upgraded", func(hr *fluxv2.HelmRelease) bool {
+		return ready(hr) && hr.Status.History[0].Version == 2
+	})
 }
 
 func TestActionEndsAfterItsTimeout(t *testing.T) {

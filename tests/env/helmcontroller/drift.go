@@ -32,6 +32,7 @@ func (r *run) drift(ctx context.Context, rel *release.Release) ([]difference, er
 	if err != nil {
 		return nil, fmt.Errorf("parse the release's manifest: %w", err)
 	}
+
 	var found []difference
 	for _, info := range objects {
 		if err := ownedBy(info.Object, rel); err != nil {
@@ -56,16 +57,19 @@ func compare(info *resource.Info) (*difference, error) {
 	if err != nil {
 		return nil, fmt.Errorf("get %s: %w", info.ObjectName(), err)
 	}
+
 	data, err := applyData(info.Object)
 	if err != nil {
 		return nil, err
 	}
 	force := true
 	helper := resource.NewHelper(info.Client, info.Mapping).WithFieldManager(FieldManager).DryRun(true)
-	wanted, err := helper.Patch(info.Namespace, info.Name, types.ApplyPatchType, data, &metav1.PatchOptions{Force: &force})
+	wanted, err := helper.Patch(info.Namespace, info.Name, types.ApplyPatchType, data,
+		&metav1.PatchOptions{Force: &force})
 	if err != nil {
 		return nil, fmt.Errorf("dry run of %s: %w", info.ObjectName(), err)
 	}
+
 	patch, err := mergePatch(live, wanted)
 	if err != nil || string(patch) == "{}" {
 		return nil, err
@@ -101,6 +105,7 @@ func (r *run) correct(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	diffs, err := r.drift(ctx, last)
 	if err != nil {
 		return err
@@ -125,7 +130,8 @@ func ownedBy(obj runtime.Object, rel *release.Release) error {
 	if err != nil {
 		return err
 	}
-	labels, annotations := m.GetLabels(), m.GetAnnotations()
+	labels := m.GetLabels()
+	annotations := m.GetAnnotations()
 	if labels == nil {
 		labels = map[string]string{}
 	}
@@ -133,7 +139,8 @@ func ownedBy(obj runtime.Object, rel *release.Release) error {
 		annotations = map[string]string{}
 	}
 	labels["app.kubernetes.io/managed-by"] = "Helm"
-	annotations["meta.helm.sh/release-name"], annotations["meta.helm.sh/release-namespace"] = rel.Name, rel.Namespace
+	annotations["meta.helm.sh/release-name"] = rel.Name
+	annotations["meta.helm.sh/release-namespace"] = rel.Namespace
 	m.SetLabels(labels)
 	m.SetAnnotations(annotations)
 	return nil

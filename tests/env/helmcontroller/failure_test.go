@@ -54,7 +54,9 @@ func TestFailedUpgradeRollsBackAndRetries(t *testing.T) {
 	eachMethod(t, func(t *testing.T, ns string, method option) {
 		hr := install(t, ns, nil, method, remediation("rollback", 1))
 		failUpgrade(t, hr, 1)
-		await(t, hr, "eventually be upgraded", func(hr *fluxv2.HelmRelease) bool { return ready(hr) && hr.Status.History[0].Version == 4 })
+		await(t, hr, "eventually be upgraded", func(hr *fluxv2.HelmRelease) bool {
+			return ready(hr) && hr.Status.History[0].Version == 4
+		})
 		require.Equal(t, int32(3), *etcdCluster(t, ns).Spec.Replicas) // 1 install, 2 failed, 3 rollback, 4 upgrade
 	})
 }
@@ -87,14 +89,17 @@ func TestRetryOnFailureTriesAgainWithoutRemediation(t *testing.T) {
 	ns := namespace(t)
 	strategy := func(hr *fluxv2.HelmRelease) {
 		hr.Spec.Upgrade.Strategy = &fluxv2.ActionStrategy{
-			Name: fluxv2.StrategyRetryOnFailure, RetryInterval: &metav1.Duration{Duration: 500 * time.Millisecond},
+			Name:          fluxv2.StrategyRetryOnFailure,
+			RetryInterval: &metav1.Duration{Duration: 500 * time.Millisecond},
 		}
 		remediation("uninstall", -1)(hr) // has no effect under this strategy
 	}
 	hr := install(t, ns, nil, strategy)
 	was := etcdCluster(t, ns).UID
 	failUpgrade(t, hr, 2)
-	await(t, hr, "eventually be upgraded", func(hr *fluxv2.HelmRelease) bool { return ready(hr) && hr.Status.History[0].Version == 4 })
+	await(t, hr, "eventually be upgraded", func(hr *fluxv2.HelmRelease) bool {
+		return ready(hr) && hr.Status.History[0].Version == 4
+	})
 	require.Equal(t, was, etcdCluster(t, ns).UID)
 }
 
@@ -102,7 +107,9 @@ func TestFailedInstallIsUninstalledAndRetried(t *testing.T) {
 	t.Parallel()
 	ns := namespace(t)
 	flux.FailNext(ns, "demo", "install", helmcontroller.AfterWrites, 1)
-	hr := install(t, ns, nil, func(hr *fluxv2.HelmRelease) { hr.Spec.Install.Remediation = &fluxv2.Remediation{Retries: 1} })
+	hr := install(t, ns, nil, func(hr *fluxv2.HelmRelease) {
+		hr.Spec.Install.Remediation = &fluxv2.Remediation{Retries: 1}
+	})
 	require.Equal(t, 1, hr.Status.History[0].Version)
 }
 
@@ -145,13 +152,18 @@ func restored(t *testing.T, ns string) {
 	old := etcdCluster(t, ns)
 	require.NoError(t, cl.Delete(t.Context(), old.DeepCopy()))
 	ec := &etcdv1alpha2.EtcdCluster{
-		ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "demo", Labels: old.Labels, Annotations: old.Annotations}, Spec: old.Spec,
+		ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "demo", Labels: old.Labels, Annotations: old.Annotations},
+		Spec:       old.Spec,
 	}
-	ec.Spec.Bootstrap = &etcdv1alpha2.BootstrapSpec{Restore: &etcdv1alpha2.RestoreSpec{Source: etcdv1alpha2.SnapshotLocation{
+	source := etcdv1alpha2.SnapshotLocation{
 		S3: &etcdv1alpha2.S3Location{
-			Endpoint: "https://s3.test", Bucket: "b", Key: "k.db", CredentialsSecretRef: corev1.LocalObjectReference{Name: "c"},
+			Endpoint:             "https://s3.test",
+			Bucket:               "b",
+			Key:                  "k.db",
+			CredentialsSecretRef: corev1.LocalObjectReference{Name: "c"},
 		},
-	}}}
+	}
+	ec.Spec.Bootstrap = &etcdv1alpha2.BootstrapSpec{Restore: &etcdv1alpha2.RestoreSpec{Source: source}}
 	require.NoError(t, cl.Create(t.Context(), ec, client.FieldOwner("cozy-etcd")))
 }
 
@@ -177,7 +189,10 @@ func TestInterruptedActionIsUnlocked(t *testing.T) {
 	last.SetStatus(release.StatusPendingUpgrade, "as a killed controller leaves it")
 	require.NoError(t, records.Update(last))
 	patchSpec(t, hr, func(hr *fluxv2.HelmRelease) {
-		hr.Spec.Suspend, hr.Spec.Values = false, raw(t, map[string]any{"replicas": 3})
+		hr.Spec.Suspend = false
+		hr.Spec.Values = raw(t, map[string]any{"replicas": 3})
 	})
-	await(t, hr, "be upgraded", func(hr *fluxv2.HelmRelease) bool { return ready(hr) && *etcdCluster(t, ns).Spec.Replicas == 3 })
+	await(t, hr, "be upgraded", func(hr *fluxv2.HelmRelease) bool {
+		return ready(hr) && *etcdCluster(t, ns).Spec.Replicas == 3
+	})
 }

@@ -25,7 +25,8 @@ type Point struct {
 	Stage  Stage
 }
 
-// Fault is called at every point of every action. It can delay the action by blocking, or fail it by returning an error.
+// Fault is called at every point of every action. It can delay the action by blocking, or fail it by returning an
+// error.
 type Fault func(ctx context.Context, at Point) error
 
 // ErrInjected is the error of an action failed by FailNext.
@@ -49,7 +50,10 @@ func (c *Controller) FailNext(namespace, name, action string, stage Stage, n int
 	})
 }
 
-// Hold blocks the next action of a HelmRelease before its first write. entered is closed when it gets there, and release unblocks it.
+// Hold blocks the next action of a HelmRelease before its first write. entered is closed when it gets there, and
+// release unblocks it.
 func (c *Controller) Hold(namespace, name string) (entered <-chan struct{}, release func()) {
-	return c.faults.Hold(func(at Point) bool { return at.Namespace == namespace && at.Name == name && at.Stage == BeforeWrites })
+	return c.faults.Hold(func(at Point) bool {
+		return at.Namespace == namespace && at.Name == name && at.Stage == BeforeWrites
+	})
 }

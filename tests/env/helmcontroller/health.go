@@ -24,10 +24,15 @@ func (h health) of(kind schema.GroupVersionKind) *fluxv2.HealthCheck {
 	return nil
 }
 
-// pending returns why an object is not current yet, or "" if it is. An expression that cannot be evaluated, for example because a field is
-// not set yet, counts as pending.
+// pending returns why an object is not current yet, or "" if it is. An expression that cannot be evaluated, for example
+// because a field is not set yet, counts as pending.
 func pending(check *fluxv2.HealthCheck, u *unstructured.Unstructured) (string, error) {
-	for _, c := range []struct{ expression, why string }{{check.InProgress, "in progress"}, {check.Failed, "failed"}, {check.Current, ""}} {
+	verdicts := []struct{ expression, why string }{
+		{check.InProgress, "in progress"},
+		{check.Failed, "failed"},
+		{check.Current, ""},
+	}
+	for _, c := range verdicts {
 		if c.expression == "" {
 			continue
 		}
@@ -44,17 +49,27 @@ func pending(check *fluxv2.HealthCheck, u *unstructured.Unstructured) (string, e
 	return "not current", nil
 }
 
-const yes, no = "true", "false"
+const (
+	yes = "true"
+	no  = "false"
+)
 
 // evaluate returns "true", "false", or the expression's error message.
 func evaluate(expression string, object map[string]any) string {
-	env,
-		err := cel.NewEnv(cel.HomogeneousAggregateLiterals(), cel.EagerlyValidateDeclarations(true), cel.DefaultUTCTimeZone(true),
-		cel.CrossTypeNumericComparisons(true), cel.OptionalTypes(),
-		ext.Strings(), ext.Sets(), ext.Encoders())
+	env, err := cel.NewEnv(
+		cel.HomogeneousAggregateLiterals(),
+		cel.EagerlyValidateDeclarations(true),
+		cel.DefaultUTCTimeZone(true),
+		cel.CrossTypeNumericComparisons(true),
+		cel.OptionalTypes(),
+		ext.Strings(),
+		ext.Sets(),
+		ext.Encoders(),
+	)
 	if err != nil {
 		return err.Error()
 	}
+
 	parsed, issues := env.Parse(expression)
 	if issues != nil {
 		return issues.Err().Error()
@@ -63,6 +78,7 @@ func evaluate(expression string, object map[string]any) string {
 	if err != nil {
 		return err.Error()
 	}
+
 	value, _, err := program.Eval(object)
 	if err != nil {
 		return err.Error()

@@ -51,7 +51,9 @@ func run(m *testing.M) int {
 	clients, err = kubernetes.NewForConfig(cluster.Config)
 	must(err)
 	flux, err = helmcontroller.New(helmcontroller.Options{
-		Config: cluster.Config, Charts: map[string]string{"demo": "testdata/demo"}, Log: logf,
+		Config: cluster.Config,
+		Charts: map[string]string{"demo": "testdata/demo"},
+		Log:    logf,
 	})
 	must(err)
 	must(flux.Start(ctx))
@@ -110,6 +112,7 @@ func create(t *testing.T, ns string, values map[string]any, opts ...option) *flu
 			Values:   raw(t, values),
 		},
 	}
+
 	for _, o := range opts {
 		o(hr)
 	}
@@ -159,7 +162,9 @@ func change(t *testing.T, hr *fluxv2.HelmRelease, edit func(*fluxv2.HelmRelease)
 	t.Helper()
 	patchSpec(t, hr, edit)
 	generation := hr.Generation
-	await(t, hr, "be idle", func(hr *fluxv2.HelmRelease) bool { return hr.Generation >= generation && helmcontroller.Idle(hr) })
+	await(t, hr, "be idle", func(hr *fluxv2.HelmRelease) bool {
+		return hr.Generation >= generation && helmcontroller.Idle(hr)
+	})
 }
 
 func patchSpec(t *testing.T, hr *fluxv2.HelmRelease, edit func(*fluxv2.HelmRelease)) {

@@ -15,7 +15,8 @@ import (
 // errStalled ends a wait immediately, because the object reports that it cannot make progress.
 var errStalled = errors.New("stalled")
 
-// waitCurrent waits until every object is current by the generic rules of kstatus, which Helm 4 applies to custom resources too.
+// waitCurrent waits until every object is current by the generic rules of kstatus, which Helm 4 applies to custom
+// resources too.
 func waitCurrent(ctx context.Context, resources kube.ResourceList, timeout time.Duration, checks health) error {
 	var why string
 	last := 0 // the object that was pending most recently, which is read first
@@ -64,7 +65,8 @@ func pendingReason(info *resource.Info, checks health) (string, error) {
 
 // generic returns why an object is not current yet, or "" if it is. An object without a status is current.
 func generic(u *unstructured.Unstructured) (string, error) {
-	if observed, found, _ := unstructured.NestedInt64(u.Object, "status", "observedGeneration"); found && observed < u.GetGeneration() {
+	observed, found, _ := unstructured.NestedInt64(u.Object, "status", "observedGeneration")
+	if found && observed < u.GetGeneration() {
 		return fmt.Sprintf("generation %d is not observed yet (%d is)", u.GetGeneration(), observed), nil
 	}
 	conditions, _, _ := unstructured.NestedSlice(u.Object, "status", "conditions")
@@ -74,7 +76,8 @@ func generic(u *unstructured.Unstructured) (string, error) {
 		if !ok {
 			continue
 		}
-		kind, status := condition["type"], condition["status"]
+		kind := condition["type"]
+		status := condition["status"]
 		switch {
 		case kind == "Stalled" && status == "True":
 			return "", fmt.Errorf("%w: %v", errStalled, condition["message"])

@@ -20,9 +20,16 @@ import (
 
 // reconcileTriggers selects the events that helm-controller reacts to: a new generation, which includes deletion, or
 // a new reconcile annotation.
-var reconcileTriggers = predicate.Or(predicate.GenerationChangedPredicate{}, predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-	return e.ObjectOld.GetAnnotations()[fluxv2.AnnotationReconcile] != e.ObjectNew.GetAnnotations()[fluxv2.AnnotationReconcile]
-}})
+var reconcileTriggers = predicate.Or(
+	predicate.GenerationChangedPredicate{},
+	predicate.Funcs{UpdateFunc: requestsReconcile},
+)
+
+func requestsReconcile(e event.UpdateEvent) bool {
+	before := e.ObjectOld.GetAnnotations()[fluxv2.AnnotationReconcile]
+	after := e.ObjectNew.GetAnnotations()[fluxv2.AnnotationReconcile]
+	return before != after
+}
 
 // reconcile reconciles one HelmRelease.
 func (c *Controller) reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
@@ -83,6 +90,7 @@ func (c *Controller) reconcileRelease(ctx context.Context, hr *fluxv2.HelmReleas
 		setReady(hr, metav1.ConditionFalse, "ArtifactFailed", err.Error())
 		return ctrl.Result{}, errors.Join(err, save())
 	}
+
 	outcome, err := run.toDesired(ctx, forced, save)
 	if outcome.observed {
 		hr.Status.ObservedGeneration = hr.Generation
@@ -96,8 +104,8 @@ type outcome struct {
 	observed bool // nothing is left to do for this generation
 }
 
-// finish uninstalls a deleted release unless it is suspended, and removes the finalizer. It uninstalls even if the finalizer is already
-// gone, so a release that is resumed while another finalizer holds it is still uninstalled.
+// finish uninstalls a deleted release unless it is suspended, and removes the finalizer. It uninstalls even if the
+// finalizer is already gone, so a release that is resumed while another finalizer holds it is still uninstalled.
 func (c *Controller) finish(ctx context.Context, hr *fluxv2.HelmRelease) error {
 	if !hr.Spec.Suspend && hr.Status.StorageNamespace != "" {
 		if err := c.uninstallDeleted(ctx, hr); err != nil {
@@ -120,14 +128,17 @@ func (c *Controller) uninstallDeleted(ctx context.Context, hr *fluxv2.HelmReleas
 	if err != nil {
 		setReady(hr, metav1.ConditionFalse, "UninstallFailed", err.Error())
 	} else {
-		hr.Status.History, hr.Status.StorageNamespace = nil, ""
+		hr.Status.History = nil
+		hr.Status.StorageNamespace = ""
 	}
 	patched := c.client.Status().Patch(ctx, hr, client.MergeFrom(saved))
 	return errors.Join(err, client.IgnoreNotFound(patched))
 }
 
 // patchFinalizer adds or removes only our finalizer, with optimistic locking.
-func (c *Controller) patchFinalizer(ctx context.Context, hr *fluxv2.HelmRelease, change func(client.Object, string) bool) error {
+func (c *Controller) patchFinalizer(
+	ctx context.Context, hr *fluxv2.HelmRelease, change func(client.Object, string) bool,
+) error {
 	before := hr.DeepCopy()
 	change(hr, fluxv2.Finalizer)
 	err := c.client.Patch(ctx, hr, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}))
@@ -137,8 +148,8 @@ func (c *Controller) patchFinalizer(ctx context.Context, hr *fluxv2.HelmRelease,
 	return err
 }
 
-// ForceReconcile runs an upgrade immediately, even if nothing changed or the release is suspended. It simulates a reconcile that started
-// before the suspension, and returns Helm's error.
+// ForceReconcile runs an upgrade immediately, even if nothing changed or the release is suspended. It simulates a
+// reconcile that started before the suspension, and returns Helm's error.
 func (c *Controller) ForceReconcile(ctx context.Context, namespace, name string) error {
 	key := types.NamespacedName{Namespace: namespace, Name: name}
 	defer c.lock(key)()

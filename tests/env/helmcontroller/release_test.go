@@ -103,7 +103,8 @@ func TestUpgradeAppliesChangedValuesAndRemovesFieldsAndObjects(t *testing.T) {
 		require.Equal(t, map[string]string{"a": "changed"}, configMap(t, ns, "demo").Data)
 		ec := etcdCluster(t, ns)
 		require.Equal(t, int32(3), *ec.Spec.Replicas)
-		require.NotEqual(t, int32(60), *ec.Spec.ProgressDeadlineSeconds, "removing a value resets its field to the CRD's default")
+		require.NotEqual(t, int32(60), *ec.Spec.ProgressDeadlineSeconds,
+			"removing a value resets its field to the CRD's default")
 		gone(t, extra)
 	})
 }
@@ -112,7 +113,8 @@ func TestUpgradeKeepsForeignFieldsAndServerSideReclaimsItsOwn(t *testing.T) {
 	eachMethod(t, func(t *testing.T, ns string, method option) {
 		hr := install(t, ns, map[string]any{"data": map[string]any{"a": "one"}}, method)
 		m := configMap(t, ns, "demo")
-		m.Data["a"], m.Data["theirs"] = "edited", "kept"
+		m.Data["a"] = "edited"
+		m.Data["theirs"] = "kept"
 		require.NoError(t, cl.Update(t.Context(), m))
 		ec := etcdCluster(t, ns)
 		ec.Spec.Replicas = new(int32)
@@ -125,7 +127,8 @@ func TestUpgradeKeepsForeignFieldsAndServerSideReclaimsItsOwn(t *testing.T) {
 		if *hr.Spec.Install.ServerSideApply {
 			require.Equal(t, int32(1), *etcdCluster(t, ns).Spec.Replicas)
 		} else {
-			require.Equal(t, int32(0), *etcdCluster(t, ns).Spec.Replicas, "Helm 3 compares only old and new manifest of a custom resource")
+			require.Equal(t, int32(0), *etcdCluster(t, ns).Spec.Replicas,
+				"Helm 3 compares only old and new manifest of a custom resource")
 		}
 	})
 }
@@ -134,7 +137,9 @@ func TestClientSideReleaseMovesToServerSideWithItsFields(t *testing.T) {
 	t.Parallel()
 	ns := namespace(t)
 	clientSide := false
-	hr := install(t, ns, map[string]any{"deadline": 60}, func(hr *fluxv2.HelmRelease) { hr.Spec.Install.ServerSideApply = &clientSide })
+	hr := install(t, ns, map[string]any{"deadline": 60}, func(hr *fluxv2.HelmRelease) {
+		hr.Spec.Install.ServerSideApply = &clientSide
+	})
 	change(t, hr, func(hr *fluxv2.HelmRelease) {
 		hr.Spec.Upgrade.ServerSideApply = "enabled"
 		hr.Spec.Values = raw(t, map[string]any{"replicas": 1})
@@ -149,7 +154,8 @@ func TestDeletedObjectComesBackOnlyWithAnUpgradeOrDriftDetection(t *testing.T) {
 		hr := install(t, ns, nil, method)
 		require.NoError(t, cl.Delete(t.Context(), etcdCluster(t, ns)))
 		never(t, 2500*time.Millisecond, func() bool {
-			return cl.Get(t.Context(), types.NamespacedName{Namespace: ns, Name: "demo"}, &etcdv1alpha2.EtcdCluster{}) == nil
+			key := types.NamespacedName{Namespace: ns, Name: "demo"}
+			return cl.Get(t.Context(), key, &etcdv1alpha2.EtcdCluster{}) == nil
 		})
 		require.NoError(t, flux.ForceReconcile(t.Context(), ns, "demo"))
 		require.NoError(t, cl.Delete(t.Context(), etcdCluster(t, ns)))
@@ -159,7 +165,9 @@ func TestDeletedObjectComesBackOnlyWithAnUpgradeOrDriftDetection(t *testing.T) {
 		m := configMap(t, ns, "demo")
 		m.Data["a"] = "drifted"
 		require.NoError(t, cl.Update(t.Context(), m))
-		require.Eventually(t, func() bool { return configMap(t, ns, "demo").Data["a"] == "one" }, time.Minute, 100*time.Millisecond)
+		require.Eventually(t, func() bool {
+			return configMap(t, ns, "demo").Data["a"] == "one"
+		}, time.Minute, 100*time.Millisecond)
 		require.NoError(t, cl.Get(t.Context(), client.ObjectKeyFromObject(hr), hr))
 		require.Equal(t, version, hr.Status.History[0].Version, "drift is corrected without a new release")
 	})
@@ -173,7 +181,8 @@ func TestUninstallFollowsDeletionOfTheRelease(t *testing.T) {
 		gone(t, hr)
 		gone(t, m)
 		secrets := &corev1.SecretList{}
-		require.NoError(t, cl.List(context.Background(), secrets, client.InNamespace(ns), client.MatchingLabels{"owner": "helm"}))
+		selector := client.MatchingLabels{"owner": "helm"}
+		require.NoError(t, cl.List(context.Background(), secrets, client.InNamespace(ns), selector))
 		require.Empty(t, secrets.Items)
 	})
 }

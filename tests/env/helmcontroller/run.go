@@ -34,18 +34,26 @@ func (c *Controller) newRun(ctx context.Context, hr *fluxv2.HelmRelease) (*run, 
 	if err != nil {
 		return nil, err
 	}
+
 	r := &run{c: c, hr: hr, chart: ch, values: values, digest: configDigest(values)}
 	st := &hr.Status
 	st.StorageNamespace = r.storageNamespace()
-	if st.LastAttemptedGeneration != hr.Generation || st.LastAttemptedRevision != ch.Metadata.Version ||
-		st.LastAttemptedConfigDigest != r.digest {
-		st.Failures, st.InstallFailures, st.UpgradeFailures = 0, 0, 0
+	specChanged := st.LastAttemptedGeneration != hr.Generation
+	chartChanged := st.LastAttemptedRevision != ch.Metadata.Version
+	valuesChanged := st.LastAttemptedConfigDigest != r.digest
+	if specChanged || chartChanged || valuesChanged {
+		st.Failures = 0
+		st.InstallFailures = 0
+		st.UpgradeFailures = 0
 	}
-	st.LastAttemptedGeneration, st.LastAttemptedRevision, st.LastAttemptedConfigDigest = hr.Generation, ch.Metadata.Version, r.digest
+	st.LastAttemptedGeneration = hr.Generation
+	st.LastAttemptedRevision = ch.Metadata.Version
+	st.LastAttemptedConfigDigest = r.digest
 	return r, nil
 }
 
-// toDesired runs steps until none is left. One reconcile runs each kind of step at most once: a release action and one remediation.
+// toDesired runs steps until none is left. One reconcile runs each kind of step at most once: a release action and one
+// remediation.
 func (r *run) toDesired(ctx context.Context, forced bool, save func() error) (outcome, error) {
 	taken := map[string]bool{}
 	for {
@@ -76,7 +84,8 @@ func (r *run) toDesired(ctx context.Context, forced bool, save func() error) (ou
 		if err := r.runStep(ctx, next); err != nil {
 			return outcome{}, err
 		}
-		forced, taken[next.kind()] = false, true
+		forced = false
+		taken[next.kind()] = true
 		if next.remediates() {
 			return r.again(), nil
 		}
@@ -95,8 +104,8 @@ func (r *run) begin(next step) {
 	r.c.opts.Log("HelmRelease %s/%s: %s", r.hr.Namespace, r.hr.Name, message)
 }
 
-// again decides when to retry a failed action: after a short back-off if remediation has retries left, after the retry interval under
-// RetryOnFailure, and never if the retries are exhausted.
+// again decides when to retry a failed action: after a short back-off if remediation has retries left, after the retry
+// interval under RetryOnFailure, and never if the retries are exhausted.
 func (r *run) again() outcome {
 	active, failures := activeRemediation(r.hr)
 	switch {

@@ -18,7 +18,8 @@ import (
 // FieldManager is the name under which Flux's helm-controller owns fields, in either apply method.
 const FieldManager = "helm-controller"
 
-// sdk connects Helm's SDK to one API server. The mapper discovers kinds on first use and caches them, which keeps actions cheap.
+// sdk connects Helm's SDK to one API server. The mapper discovers kinds on first use and caches them, which keeps
+// actions cheap.
 type sdk struct {
 	config    *rest.Config
 	mapper    meta.RESTMapper
@@ -45,8 +46,8 @@ func newSDK(config *rest.Config) (*sdk, error) {
 	return &sdk{config: cfg, mapper: mapper, discovery: memory.NewMemCacheClient(dc)}, nil
 }
 
-// configuration returns the configuration for one Helm action. Release records are Secrets in storageNamespace, and namespace is the
-// default for rendered objects.
+// configuration returns the configuration for one Helm action. Release records are Secrets in storageNamespace, and
+// namespace is the default for rendered objects.
 func (s *sdk) configuration(storageNamespace, namespace string, o clientOptions) (*action.Configuration, error) {
 	getter := &clientGetter{sdk: s, namespace: namespace}
 	cfg := &action.Configuration{}
@@ -54,7 +55,8 @@ func (s *sdk) configuration(storageNamespace, namespace string, o clientOptions)
 		return nil, fmt.Errorf("start Helm: %w", err)
 	}
 	inner := kube.New(getter)
-	inner.Namespace, inner.Log = namespace, o.log
+	inner.Namespace = namespace
+	inner.Log = o.log
 	cfg.KubeClient = &helmClient{Client: inner, opts: o}
 	return cfg, nil
 }
@@ -82,8 +84,8 @@ func (g *clientGetter) ToRawKubeConfigLoader() clientcmd.ClientConfig {
 	return clientcmd.NewDefaultClientConfig(*clientcmdapi.NewConfig(), overrides)
 }
 
-// managerName sets the field manager to helm-controller's. Helm 3 defaults to the program name, and its package variable would affect every
-// Helm client in this process.
+// managerName sets the field manager to helm-controller's. Helm 3 defaults to the program name, and its package
+// variable would affect every Helm client in this process.
 type managerName struct{ next http.RoundTripper }
 
 // RoundTrip implements http.RoundTripper.

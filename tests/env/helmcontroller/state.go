@@ -50,11 +50,17 @@ func (r *run) state(ctx context.Context) (state, error) {
 
 func (r *run) deployedState(ctx context.Context, last *release.Release) (state, error) {
 	current := r.hr.Status.History[0]
-	if last.Chart.Metadata.Name != r.chart.Metadata.Name || last.Chart.Metadata.Version != r.chart.Metadata.Version ||
-		current.ConfigDigest != r.digest {
+	deployed := last.Chart.Metadata
+	sameChart := deployed.Name == r.chart.Metadata.Name && deployed.Version == r.chart.Metadata.Version
+	if !sameChart || current.ConfigDigest != r.digest {
 		return outOfSync, nil
 	}
-	if d := r.hr.Spec.DriftDetection; d == nil || (d.Mode != "enabled" && d.Mode != "warn") {
+
+	detection := r.hr.Spec.DriftDetection
+	if detection == nil {
+		return inSync, nil
+	}
+	if detection.Mode != "enabled" && detection.Mode != "warn" {
 		return inSync, nil
 	}
 	diffs, err := r.drift(ctx, last)
@@ -97,9 +103,11 @@ func (r *run) observe(ctx context.Context) error {
 	if h := r.hr.Status.History; len(h) > 0 {
 		oldest = h[len(h)-1].Version
 	}
+
 	var history []fluxv2.Snapshot
 	for i, rel := range records {
-		if i == 0 || (oldest > 0 && rel.Version >= oldest) {
+		inHistory := oldest > 0 && rel.Version >= oldest
+		if i == 0 || inHistory {
 			history = append(history, snapshot(rel))
 		}
 	}
@@ -109,10 +117,17 @@ func (r *run) observe(ctx context.Context) error {
 
 func snapshot(rel *release.Release) fluxv2.Snapshot {
 	s := fluxv2.Snapshot{
-		Digest: recordDigest(rel), Name: rel.Name, Namespace: rel.Namespace, Version: rel.Version, Status: rel.Info.Status.String(),
-		ChartName: rel.Chart.Metadata.Name, ChartVersion: rel.Chart.Metadata.Version,
-		AppVersion: rel.Chart.Metadata.AppVersion, ConfigDigest: configDigest(rel.Config),
-		FirstDeployed: metav1.NewTime(rel.Info.FirstDeployed.Time), LastDeployed: metav1.NewTime(rel.Info.LastDeployed.Time),
+		Digest:        recordDigest(rel),
+		Name:          rel.Name,
+		Namespace:     rel.Namespace,
+		Version:       rel.Version,
+		Status:        rel.Info.Status.String(),
+		ChartName:     rel.Chart.Metadata.Name,
+		ChartVersion:  rel.Chart.Metadata.Version,
+		AppVersion:    rel.Chart.Metadata.AppVersion,
+		ConfigDigest:  configDigest(rel.Config),
+		FirstDeployed: metav1.NewTime(rel.Info.FirstDeployed.Time),
+		LastDeployed:  metav1.NewTime(rel.Info.LastDeployed.Time),
 	}
 	if !rel.Info.Deleted.IsZero() {
 		deleted := metav1.NewTime(rel.Info.Deleted.Time)
@@ -125,7 +140,7 @@ func snapshot(rel *release.Release) fluxv2.Snapshot {
 func (r *run) keepHistory() {
 	h := r.hr.Status.History
 	for i := range h {
-		if i > 0 && (h[i].Status == "superseded" || h[i].Status == "deployed") {
+		if i > 0 && wasDeployed(&h[i]) {
 			r.hr.Status.History = h[:i+1]
 			return
 		}

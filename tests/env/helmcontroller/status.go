@@ -11,7 +11,11 @@ import (
 
 func set(hr *fluxv2.HelmRelease, kind string, status metav1.ConditionStatus, reason, message string) {
 	meta.SetStatusCondition(&hr.Status.Conditions, metav1.Condition{
-		Type: kind, Status: status, Reason: reason, Message: bounded(message), ObservedGeneration: hr.Generation,
+		Type:               kind,
+		Status:             status,
+		Reason:             reason,
+		Message:            bounded(message),
+		ObservedGeneration: hr.Generation,
 	})
 }
 

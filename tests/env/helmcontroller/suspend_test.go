@@ -49,7 +49,9 @@ func TestActionThatBeganBeforeTheSuspensionRunsToItsEnd(t *testing.T) {
 	patchSpec(t, hr, suspend)
 	require.False(t, helmcontroller.Idle(hr), "the condition shows that an action is in progress")
 	release()
-	require.Eventually(t, func() bool { return *etcdCluster(t, ns).Spec.Replicas == 3 }, time.Minute, 50*time.Millisecond)
+	require.Eventually(t, func() bool {
+		return *etcdCluster(t, ns).Spec.Replicas == 3
+	}, time.Minute, 50*time.Millisecond)
 }
 
 func TestReleaseDeletedWhileSuspendedSkipsTheUninstall(t *testing.T) {
@@ -94,7 +96,9 @@ func TestEditOfTheApplicationDropsSuspensionAnnotationsAndForeignFinalizers(t *t
 	})
 	require.NoError(t, helmcontroller.EditApplication(t.Context(), cl, ns, "demo", helmcontroller.AppEdit{},
 		func(values map[string]any) { values["replicas"] = 3 }))
-	await(t, hr, "be upgraded", func(hr *fluxv2.HelmRelease) bool { return ready(hr) && hr.Status.History[0].Version == 2 })
+	await(t, hr, "be upgraded", func(hr *fluxv2.HelmRelease) bool {
+		return ready(hr) && hr.Status.History[0].Version == 2
+	})
 	require.False(t, hr.Spec.Suspend)
 	require.Equal(t, []string{fluxv2.Finalizer}, hr.Finalizers)
 	require.Equal(t, map[string]string{"apps.cozystack.io-note": "the application's"}, hr.Annotations)
@@ -111,7 +115,8 @@ func TestNewerApplicationAPIPreservesForeignFields(t *testing.T) {
 		hr.Annotations = map[string]string{"example.test/mark": "ours"}
 	})
 	edit := func(values map[string]any) { values["replicas"] = 3 }
-	require.NoError(t, helmcontroller.EditApplication(t.Context(), cl, ns, "demo", helmcontroller.AppEdit{CarryOver: true}, edit))
+	carryOver := helmcontroller.AppEdit{CarryOver: true}
+	require.NoError(t, helmcontroller.EditApplication(t.Context(), cl, ns, "demo", carryOver, edit))
 	require.NoError(t, cl.Get(t.Context(), client.ObjectKeyFromObject(hr), hr))
 	require.JSONEq(t, `{"replicas":3}`, string(hr.Spec.Values.Raw))
 	require.True(t, hr.Spec.Suspend)
@@ -127,7 +132,8 @@ func TestForcedReconcileRecreatesADeletedObjectWhileSuspended(t *testing.T) {
 	patchSpec(t, hr, suspend)
 	require.NoError(t, cl.Delete(t.Context(), etcdCluster(t, ns)))
 	require.NoError(t, flux.ForceReconcile(t.Context(), ns, "demo"))
-	require.NoError(t, cl.Get(t.Context(), types.NamespacedName{Namespace: ns, Name: "demo"}, &etcdv1alpha2.EtcdCluster{}))
+	key := types.NamespacedName{Namespace: ns, Name: "demo"}
+	require.NoError(t, cl.Get(t.Context(), key, &etcdv1alpha2.EtcdCluster{}))
 }
 
 func TestForceAnnotationUpgradesOnce(t *testing.T) {
@@ -137,7 +143,9 @@ func TestForceAnnotationUpgradesOnce(t *testing.T) {
 	patchSpec(t, hr, func(hr *fluxv2.HelmRelease) {
 		hr.Annotations = map[string]string{fluxv2.AnnotationReconcile: "token", fluxv2.AnnotationForce: "token"}
 	})
-	await(t, hr, "be upgraded", func(hr *fluxv2.HelmRelease) bool { return ready(hr) && hr.Status.History[0].Version == 2 })
+	await(t, hr, "be upgraded", func(hr *fluxv2.HelmRelease) bool {
+		return ready(hr) && hr.Status.History[0].Version == 2
+	})
 	require.Equal(t, "token", hr.Status.LastHandledForceAt)
 	never(t, 1500*time.Millisecond, func() bool {
 		require.NoError(t, cl.Get(t.Context(), client.ObjectKeyFromObject(hr), hr))

@@ -15,7 +15,8 @@ func (r *run) timeout() time.Duration {
 	return 5 * time.Minute
 }
 
-// strike runs the injected faults, limited by the timeout. A blocked action then fails like one that waits too long for the cluster.
+// strike runs the injected faults, limited by the timeout. A blocked action then fails like one that waits too long for
+// the cluster.
 func (r *run) strike(ctx context.Context, s step, at Stage) error {
 	ctx, cancel := context.WithTimeout(ctx, r.timeout())
 	defer cancel()

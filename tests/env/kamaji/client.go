@@ -18,7 +18,8 @@ import (
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 )
 
-// Resolve returns the address to dial for a host. The certificate is still verified against the host. If nil, the host is dialled directly.
+// Resolve returns the address to dial for a host. The certificate is still verified against the host. If nil, the host
+// is dialled directly.
 type Resolve func(host string) string
 
 // RootUser is the common name of etcd's root user. It has no special meaning while authentication is disabled.
@@ -34,7 +35,9 @@ func ClientFromDataStore(ctx context.Context, c client.Reader, name string, reso
 }
 
 // ClientForUser is ClientFromDataStore with another common name.
-func ClientForUser(ctx context.Context, c client.Reader, name, commonName string, resolve Resolve) (*clientv3.Client, error) {
+func ClientForUser(
+	ctx context.Context, c client.Reader, name, commonName string, resolve Resolve,
+) (*clientv3.Client, error) {
 	cfg, endpoints, err := TLSFromDataStore(ctx, c, name, commonName)
 	if err != nil {
 		return nil, err
@@ -42,7 +45,8 @@ func ClientForUser(ctx context.Context, c client.Reader, name, commonName string
 	return dial(endpoints, cfg, resolve)
 }
 
-// TLSFromDataStore returns the TLS configuration that ClientFromDataStore uses, and the DataStore's endpoints as host:port.
+// TLSFromDataStore returns the TLS configuration that ClientFromDataStore uses, and the DataStore's endpoints as
+// host:port.
 func TLSFromDataStore(ctx context.Context, c client.Reader, name, commonName string) (*tls.Config, []string, error) {
 	ds, ca, err := liveCA(ctx, c, name)
 	if err != nil {
@@ -56,7 +60,8 @@ func TLSFromDataStore(ctx context.Context, c client.Reader, name, commonName str
 	return cfg, ds.Spec.Endpoints, err
 }
 
-// PEMFromDataStore returns the files that a tenant API server gets: the CA certificate, and a new certificate and key for commonName.
+// PEMFromDataStore returns the files that a tenant API server gets: the CA certificate, and a new certificate and key
+// for commonName.
 func PEMFromDataStore(ctx context.Context, c client.Reader, name, commonName string) (ca, cert, key []byte, err error) {
 	_, issuer, err := liveCA(ctx, c, name)
 	if err != nil {
@@ -74,6 +79,7 @@ func ownClient(
 	if pair == nil {
 		return nil, errors.New("spec.tlsConfig.clientCertificate is missing")
 	}
+
 	certPEM, err := content(ctx, c, pair.Certificate)
 	if err != nil {
 		return nil, fmt.Errorf("client certificate: %w", err)
@@ -85,6 +91,7 @@ func ownClient(
 	if len(certPEM) == 0 || len(keyPEM) == 0 {
 		return nil, errors.New("the client certificate or its key is empty")
 	}
+
 	cfg, err := clientTLS(ca.pool(), certPEM, keyPEM)
 	if err != nil {
 		return nil, err
@@ -105,6 +112,7 @@ func dial(endpoints []string, cfg *tls.Config, resolve Resolve) (*clientv3.Clien
 	if len(endpoints) == 1 {
 		cfg.ServerName = host
 	}
+
 	dialer := func(ctx context.Context, addr string) (net.Conn, error) {
 		if host, _, err := net.SplitHostPort(addr); err == nil && resolve != nil {
 			addr = resolve(host)
@@ -113,7 +121,10 @@ func dial(endpoints []string, cfg *tls.Config, resolve Resolve) (*clientv3.Clien
 		return d.DialContext(ctx, "tcp", addr)
 	}
 	return clientv3.New(clientv3.Config{
-		Endpoints: urls, TLS: cfg, DialTimeout: dialTimeout, Logger: zap.NewNop(),
+		Endpoints:   urls,
+		TLS:         cfg,
+		DialTimeout: dialTimeout,
+		Logger:      zap.NewNop(),
 		DialOptions: []grpc.DialOption{grpc.WithContextDialer(dialer)},
 	})
 }

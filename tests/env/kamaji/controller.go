@@ -1,5 +1,6 @@
-// Package kamaji is a fake of the parts of Kamaji that affect etcd. It validates DataStores. For each TenantControlPlane it signs a client
-// certificate, creates an etcd user, role and key prefix, and maintains placeholder Pods. No API server runs in those Pods.
+// Package kamaji is a fake of the parts of Kamaji that affect etcd. It validates DataStores. For each
+// TenantControlPlane it signs a client certificate, creates an etcd user, role and key prefix, and maintains
+// placeholder Pods. No API server runs in those Pods.
 package kamaji
 
 import (
@@ -34,10 +35,11 @@ import (
 type Mode int
 
 const (
-	// Current is 26.6.1 and later. A DataStore may reference missing Secrets, and becomes ready once they exist. When its CA changes, tenants
-	// get new certificates and their API servers are restarted.
+	// Current is 26.6.1 and later. A DataStore may reference missing Secrets, and becomes ready once they exist. When
+	// its CA changes, tenants get new certificates and their API servers are restarted.
 	Current Mode = iota
-	// Older is up to 26.3.1. A webhook rejects a DataStore whose Secrets are missing, and running API servers keep their old certificate.
+	// Older is up to 26.3.1. A webhook rejects a DataStore whose Secrets are missing, and running API servers keep
+	// their old certificate.
 	Older
 	// Unwatching is 26.3.2 to 26.5. Nothing is rejected, but Secrets are not watched, so a DataStore created before its
 	// Secrets stays unready until it is modified.
@@ -73,7 +75,8 @@ func New(o Options) (*Controller, error) {
 		o.Log = func(string, ...any) {}
 	}
 	o.Config = rest.CopyConfig(o.Config)
-	o.Config.QPS, o.Config.UserAgent = -1, "kamaji"
+	o.Config.QPS = -1
+	o.Config.UserAgent = "kamaji"
 	cl, err := client.New(o.Config, client.Options{Scheme: api.NewScheme()})
 	if err != nil {
 		return nil, fmt.Errorf("client of the fake Kamaji: %w", err)
@@ -84,7 +87,10 @@ func New(o Options) (*Controller, error) {
 // Start runs the fake until Stop is called or ctx is cancelled. It returns once the caches have synced.
 func (c *Controller) Start(ctx context.Context) error {
 	ctx, c.cancel = context.WithCancel(ctx)
-	mgr, err := ctrl.NewManager(c.opts.Config, ctrl.Options{Scheme: c.client.Scheme(), Metrics: metricsserver.Options{BindAddress: "0"}})
+	mgr, err := ctrl.NewManager(c.opts.Config, ctrl.Options{
+		Scheme:  c.client.Scheme(),
+		Metrics: metricsserver.Options{BindAddress: "0"},
+	})
 	if err == nil {
 		err = c.setUp(mgr)
 	}
@@ -120,15 +126,20 @@ func (c *Controller) setUp(mgr ctrl.Manager) error {
 	options := controller.Options{
 		SkipNameValidation:      &skip,
 		MaxConcurrentReconciles: 8, // a tenant whose etcd is down blocks a worker until the timeout
-		RateLimiter:             workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](100*time.Millisecond, 2*time.Second),
+		RateLimiter: workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](
+			100*time.Millisecond, 2*time.Second),
 	}
-	stores := ctrl.NewControllerManagedBy(mgr).Named("fake-datastore").
+
+	stores := ctrl.NewControllerManagedBy(mgr).
+		Named("fake-datastore").
 		For(&kamajiv1alpha1.DataStore{}, builder.WithPredicates(changed)).
 		Watches(&kamajiv1alpha1.TenantControlPlane{}, handler.EnqueueRequestsFromMapFunc(storeOfTenant)).
 		WithOptions(options)
-	tenants := ctrl.NewControllerManagedBy(mgr).Named("fake-tenantcontrolplane").
+	tenants := ctrl.NewControllerManagedBy(mgr).
+		Named("fake-tenantcontrolplane").
 		For(&kamajiv1alpha1.TenantControlPlane{}).
-		Owns(&corev1.Secret{}).Owns(&appsv1.Deployment{}).
+		Owns(&corev1.Secret{}).
+		Owns(&appsv1.Deployment{}).
 		Watches(&corev1.Pod{}, handler.EnqueueRequestsFromMapFunc(tenantOfPod)).
 		Watches(&kamajiv1alpha1.DataStore{}, handler.EnqueueRequestsFromMapFunc(c.tenantsOfStore)).
 		WithOptions(options)
@@ -162,9 +173,10 @@ func (c *Controller) isFrozen() bool {
 
 // changed ignores status updates of a DataStore, which would only cause a redundant reconcile.
 var changed = predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-	was, is := e.ObjectOld, e.ObjectNew
-	return was.GetGeneration() != is.GetGeneration() || !maps.Equal(was.GetAnnotations(), is.GetAnnotations()) ||
-		!slices.Equal(was.GetFinalizers(), is.GetFinalizers())
+	specChanged := e.ObjectOld.GetGeneration() != e.ObjectNew.GetGeneration()
+	annotationsChanged := !maps.Equal(e.ObjectOld.GetAnnotations(), e.ObjectNew.GetAnnotations())
+	finalizersChanged := !slices.Equal(e.ObjectOld.GetFinalizers(), e.ObjectNew.GetFinalizers())
+	return specChanged || annotationsChanged || finalizersChanged
 }}
 
 // storeOfTenant maps a control plane to the DataStore in its status.
@@ -184,8 +196,11 @@ func (c *Controller) storesOfSecret(ctx context.Context, secret client.Object) [
 	var requests []reconcile.Request
 	for i := range list.Items {
 		for _, ref := range references(&list.Items[i]) {
-			if s := ref.ref.SecretReference; s != nil && s.Name == secret.GetName() && s.Namespace == secret.GetNamespace() {
-				requests = append(requests, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(&list.Items[i])})
+			s := ref.ref.SecretReference
+			if s != nil && s.Name == secret.GetName() && s.Namespace == secret.GetNamespace() {
+				requests = append(requests, reconcile.Request{
+					NamespacedName: client.ObjectKeyFromObject(&list.Items[i]),
+				})
 				break
 			}
 		}

@@ -27,6 +27,7 @@ func (c *Controller) reconcileStore(ctx context.Context, req ctrl.Request) (ctrl
 	if ds.DeletionTimestamp.IsZero() && !controllerutil.ContainsFinalizer(ds, kamajiv1alpha1.DataStoreFinalizer) {
 		return ctrl.Result{}, c.finalizer(ctx, ds, controllerutil.AddFinalizer, kamajiv1alpha1.DataStoreFinalizer)
 	}
+
 	users, err := c.usedBy(ctx, ds.Name)
 	if err != nil {
 		return ctrl.Result{}, err
@@ -44,11 +45,13 @@ func (c *Controller) reconcileStore(ctx context.Context, req ctrl.Request) (ctrl
 	return ctrl.Result{}, c.client.Status().Update(ctx, ds)
 }
 
-// releaseStore removes the finalizer of a deleted DataStore once no control plane's status names it. Kamaji 26.3.6 does so only if the
-// deletion was blocked before: a DataStore that was unused when it was deleted keeps its finalizer forever.
+// releaseStore removes the finalizer of a deleted DataStore once no control plane's status names it. Kamaji 26.3.6 does
+// so only if the deletion was blocked before: a DataStore that was unused when it was deleted keeps its finalizer
+// forever.
 func (c *Controller) releaseStore(ctx context.Context, ds *kamajiv1alpha1.DataStore) error {
 	if len(ds.Status.UsedBy) == 0 {
-		wasBlocked := meta.IsStatusConditionFalse(ds.Status.Conditions, kamajiv1alpha1.ConditionDataStoreAllowedDeletion)
+		wasBlocked := meta.IsStatusConditionFalse(ds.Status.Conditions,
+			kamajiv1alpha1.ConditionDataStoreAllowedDeletion)
 		if c.opts.Mode == Unwatching && !wasBlocked {
 			ds.Status.ObservedGeneration = ds.Generation
 			return c.client.Status().Update(ctx, ds)
@@ -56,9 +59,11 @@ func (c *Controller) releaseStore(ctx context.Context, ds *kamajiv1alpha1.DataSt
 		return c.finalizer(ctx, ds, controllerutil.RemoveFinalizer, kamajiv1alpha1.DataStoreFinalizer)
 	}
 	meta.SetStatusCondition(&ds.Status.Conditions, metav1.Condition{
-		Type: kamajiv1alpha1.ConditionDataStoreAllowedDeletion, Status: metav1.ConditionFalse,
-		Reason: "DataStoreStillUsed", ObservedGeneration: ds.Generation,
-		Message: "The DataStore is still used by a TenantControlPlane.",
+		Type:               kamajiv1alpha1.ConditionDataStoreAllowedDeletion,
+		Status:             metav1.ConditionFalse,
+		Reason:             "DataStoreStillUsed",
+		ObservedGeneration: ds.Generation,
+		Message:            "The DataStore is still used by a TenantControlPlane.",
 	})
 	return c.client.Status().Update(ctx, ds)
 }
@@ -66,11 +71,15 @@ func (c *Controller) releaseStore(ctx context.Context, ds *kamajiv1alpha1.DataSt
 // validate checks that the referenced Secrets exist. It does not check their content.
 func (c *Controller) validate(ctx context.Context, ds *kamajiv1alpha1.DataStore) {
 	condition := metav1.Condition{
-		Type: kamajiv1alpha1.ConditionDataStoreValidation, Status: metav1.ConditionTrue,
-		Reason: "DataStoreIsValid", ObservedGeneration: ds.Generation,
+		Type:               kamajiv1alpha1.ConditionDataStoreValidation,
+		Status:             metav1.ConditionTrue,
+		Reason:             "DataStoreIsValid",
+		ObservedGeneration: ds.Generation,
 	}
 	if err := missing(ctx, c.client, ds); err != nil {
-		condition.Status, condition.Reason, condition.Message = metav1.ConditionFalse, "TLSConfigurationValidationFailed", err.Error()
+		condition.Status = metav1.ConditionFalse
+		condition.Reason = "TLSConfigurationValidationFailed"
+		condition.Message = err.Error()
 	}
 	meta.SetStatusCondition(&ds.Status.Conditions, condition)
 	ds.Status.Ready = condition.Status == metav1.ConditionTrue
@@ -115,7 +124,8 @@ func references(ds *kamajiv1alpha1.DataStore) []reference {
 	return refs
 }
 
-// missing returns an error for the first reference whose Secret does not exist. Missing keys are only detected when a tenant is set up.
+// missing returns an error for the first reference whose Secret does not exist. Missing keys are only detected when a
+// tenant is set up.
 func missing(ctx context.Context, c client.Reader, ds *kamajiv1alpha1.DataStore) error {
 	for _, r := range references(ds) {
 		if len(r.ref.Content) > 0 {
@@ -129,7 +139,9 @@ func missing(ctx context.Context, c client.Reader, ds *kamajiv1alpha1.DataStore)
 }
 
 // finalizer adds or removes one finalizer and leaves the others unchanged.
-func (c *Controller) finalizer(ctx context.Context, obj client.Object, change func(client.Object, string) bool, name string) error {
+func (c *Controller) finalizer(
+	ctx context.Context, obj client.Object, change func(client.Object, string) bool, name string,
+) error {
 	before, ok := obj.DeepCopyObject().(client.Object)
 	if !ok || !change(obj, name) {
 		return nil

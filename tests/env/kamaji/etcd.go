@@ -16,7 +16,9 @@ import (
 const etcdTimeout = 5 * time.Second
 
 // setUpEtcd creates the tenant's user and role if they are missing. This also works while authentication is disabled.
-func (c *Controller) setUpEtcd(ctx context.Context, ds *kamajiv1alpha1.DataStore, ca *certAuthority, p tenantStorage) error {
+func (c *Controller) setUpEtcd(
+	ctx context.Context, ds *kamajiv1alpha1.DataStore, ca *certAuthority, p tenantStorage,
+) error {
 	return c.withEtcd(ctx, ds, ca, func(ctx context.Context, cl *clientv3.Client) error {
 		// Kamaji checks first too. Granting a permission again would raise etcd's auth revision.
 		if user, err := cl.UserGet(ctx, p.user); err == nil && slices.Contains(user.Roles, p.schema) {
@@ -42,7 +44,9 @@ func (c *Controller) setUpEtcd(ctx context.Context, ds *kamajiv1alpha1.DataStore
 }
 
 // clearEtcd deletes the tenant's keys, user and role.
-func (c *Controller) clearEtcd(ctx context.Context, ds *kamajiv1alpha1.DataStore, ca *certAuthority, p tenantStorage) error {
+func (c *Controller) clearEtcd(
+	ctx context.Context, ds *kamajiv1alpha1.DataStore, ca *certAuthority, p tenantStorage,
+) error {
 	return c.withEtcd(ctx, ds, ca, func(ctx context.Context, cl *clientv3.Client) error {
 		if _, err := cl.Delete(ctx, p.prefix(), clientv3.WithPrefix()); err != nil {
 			return fmt.Errorf("delete %s: %w", p.prefix(), err)
@@ -61,7 +65,10 @@ func (c *Controller) clearEtcd(ctx context.Context, ds *kamajiv1alpha1.DataStore
 func (p tenantStorage) prefix() string { return "/" + p.schema + "/" }
 
 func (c *Controller) withEtcd(
-	ctx context.Context, ds *kamajiv1alpha1.DataStore, ca *certAuthority, do func(context.Context, *clientv3.Client) error,
+	ctx context.Context,
+	ds *kamajiv1alpha1.DataStore,
+	ca *certAuthority,
+	do func(context.Context, *clientv3.Client) error,
 ) error {
 	cl, err := ownClient(ctx, c.client, ds, ca, c.opts.Resolve)
 	if err != nil {

@@ -30,7 +30,8 @@ func readiness(t *testing.T, ds *kamajiv1alpha1.DataStore, want bool) func() err
 			return err
 		}
 		if ds.Status.ObservedGeneration != ds.Generation || ds.Status.Ready != want {
-			return fmt.Errorf("ready is %v at generation %d of %d", ds.Status.Ready, ds.Status.ObservedGeneration, ds.Generation)
+			return fmt.Errorf("ready is %v at generation %d of %d",
+				ds.Status.Ready, ds.Status.ObservedGeneration, ds.Generation)
 		}
 		return nil
 	}
@@ -46,7 +47,8 @@ func TestDataStoreIsReadyOnceItsSecretsExistEvenIfTheyAreEmpty(t *testing.T) {
 	require.Contains(t, ds.Finalizers, kamajiv1alpha1.DataStoreFinalizer)
 
 	tlsSecret(t, s.ns, "etcd-ca-tls", nil, nil)
-	require.NoError(t, cl.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: "etcd-client-tls"}}))
+	emptySecret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: "etcd-client-tls"}}
+	require.NoError(t, cl.Create(t.Context(), emptySecret))
 	eventually(t, readiness(t, ds, true))
 	_, err := kamaji.ClientFromDataStore(t.Context(), cl, ds.Name, s.resolve)
 	require.ErrorContains(t, err, "CA certificate", "the DataStore is ready but unusable while the Secrets are empty")
@@ -71,7 +73,8 @@ var touch = client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"annotati
 func TestOlderVersionRefusesDataStoreWithoutItsSecrets(t *testing.T) {
 	s := start(t, kamaji.Older)
 	eventually(t, func() error { // the API server takes a moment to learn of the webhook
-		if err := cl.Create(t.Context(), s.newDataStore(), client.DryRunAll); err == nil || !strings.Contains(err.Error(), "etcd-ca-tls") {
+		err := cl.Create(t.Context(), s.newDataStore(), client.DryRunAll)
+		if err == nil || !strings.Contains(err.Error(), "etcd-ca-tls") {
 			return fmt.Errorf("it is not refused for its Secrets: %v", err) //nolint:errorlint // nil is possible
 		}
 		return nil
@@ -126,7 +129,8 @@ func TestTenantMayTouchItsPrefixOnly(t *testing.T) {
 	s.dataStore(t)
 	tcp := s.tenant(t, "kube-a")
 	require.NotEmpty(t, tcp.Status.Storage.Certificate.Checksum)
-	require.Equal(t, []string{string(tcp.UID), string(tcp.UID)}, []string{tcp.Status.Storage.Setup.Schema, tcp.Status.Storage.Setup.User})
+	require.Equal(t, string(tcp.UID), tcp.Status.Storage.Setup.Schema)
+	require.Equal(t, string(tcp.UID), tcp.Status.Storage.Setup.User)
 
 	root, err := kamaji.ClientFromDataStore(t.Context(), cl, s.ns, s.resolve)
 	require.NoError(t, err)
@@ -285,7 +289,8 @@ func (s *fixture) allOn(t *testing.T, checksum string) func() error {
 			return err
 		}
 		for _, p := range s.pods(t, "kube-a") {
-			if got := p.Annotations[kamaji.AnnotationCertificate]; got != checksum && p.Status.Phase == corev1.PodRunning {
+			got := p.Annotations[kamaji.AnnotationCertificate]
+			if got != checksum && p.Status.Phase == corev1.PodRunning {
 				return fmt.Errorf("pod %s is on %s", p.Name, got)
 			}
 		}

@@ -103,15 +103,27 @@ func (s *fixture) startEtcd(t *testing.T) string {
 		require.NoError(t, os.WriteFile(path, b, 0o600))
 		return path
 	}
-	addr, peer, metrics := freeAddr(t), freeAddr(t), freeAddr(t)
+
+	addr := freeAddr(t)
+	peer := freeAddr(t)
+	metrics := freeAddr(t)
 	p, err := process.Start(t.Context(), process.Spec{
-		Name: "etcd", Path: filepath.Join(bin, "etcd-3.6.11"), Dir: dir,
+		Name: "etcd",
+		Path: filepath.Join(bin, "etcd-3.6.11"),
+		Dir:  dir,
 		Args: []string{
-			"--data-dir", filepath.Join(dir, "data"), "--unsafe-no-fsync",
-			"--listen-client-urls", "https://" + addr, "--advertise-client-urls", "https://" + addr,
-			"--listen-peer-urls", "http://" + peer, "--initial-advertise-peer-urls", "http://" + peer, "--initial-cluster", "default=http://" + peer,
-			"--cert-file", write("server.crt", cert), "--key-file", write("server.key", key),
-			"--trusted-ca-file", write("ca.crt", s.etcd.pem), "--client-cert-auth", "--listen-metrics-urls", "http://" + metrics,
+			"--data-dir", filepath.Join(dir, "data"),
+			"--unsafe-no-fsync",
+			"--listen-client-urls", "https://" + addr,
+			"--advertise-client-urls", "https://" + addr,
+			"--listen-peer-urls", "http://" + peer,
+			"--initial-advertise-peer-urls", "http://" + peer,
+			"--initial-cluster", "default=http://" + peer,
+			"--cert-file", write("server.crt", cert),
+			"--key-file", write("server.key", key),
+			"--trusted-ca-file", write("ca.crt", s.etcd.pem),
+			"--client-cert-auth",
+			"--listen-metrics-urls", "http://" + metrics,
 		},
 		Ready: process.AnswersOK(http.DefaultClient, "http://"+metrics+"/readyz"),
 	})
@@ -138,8 +150,9 @@ func (s *fixture) secrets(t *testing.T) {
 func tlsSecret(t *testing.T, ns, name string, cert, key []byte) {
 	t.Helper()
 	s := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: name}, Type: corev1.SecretTypeTLS,
-		Data: map[string][]byte{"tls.crt": cert, "tls.key": key},
+		ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: name},
+		Type:       corev1.SecretTypeTLS,
+		Data:       map[string][]byte{"tls.crt": cert, "tls.key": key},
 	}
 	err := cl.Create(t.Context(), s)
 	if apierrors.IsAlreadyExists(err) {
@@ -150,17 +163,24 @@ func tlsSecret(t *testing.T, ns, name string, cert, key []byte) {
 
 func (s *fixture) newDataStore() *kamajiv1alpha1.DataStore {
 	ref := func(secret, key string) kamajiv1alpha1.ContentRef {
-		return kamajiv1alpha1.ContentRef{SecretReference: &kamajiv1alpha1.SecretReference{Name: secret, Namespace: s.ns, KeyPath: key}}
+		return kamajiv1alpha1.ContentRef{
+			SecretReference: &kamajiv1alpha1.SecretReference{Name: secret, Namespace: s.ns, KeyPath: key},
+		}
 	}
 	caKey := ref("etcd-ca-tls", "tls.key")
 	return &kamajiv1alpha1.DataStore{
 		ObjectMeta: metav1.ObjectMeta{Name: s.ns},
 		Spec: kamajiv1alpha1.DataStoreSpec{
-			Driver: kamajiv1alpha1.DriverEtcd, Endpoints: []string{s.host() + ":2379"},
+			Driver:    kamajiv1alpha1.DriverEtcd,
+			Endpoints: []string{s.host() + ":2379"},
 			TLSConfig: &kamajiv1alpha1.TLSConfig{
-				CertificateAuthority: kamajiv1alpha1.CertificateAuthority{Certificate: ref("etcd-ca-tls", "tls.crt"), PrivateKey: &caKey},
+				CertificateAuthority: kamajiv1alpha1.CertificateAuthority{
+					Certificate: ref("etcd-ca-tls", "tls.crt"),
+					PrivateKey:  &caKey,
+				},
 				ClientCertificate: &kamajiv1alpha1.ClientCertificate{
-					Certificate: ref("etcd-client-tls", "tls.crt"), PrivateKey: ref("etcd-client-tls", "tls.key"),
+					Certificate: ref("etcd-client-tls", "tls.crt"),
+					PrivateKey:  ref("etcd-client-tls", "tls.key"),
 				},
 			},
 		},
@@ -186,7 +206,8 @@ func (s *fixture) tenant(t *testing.T, name string) *kamajiv1alpha1.TenantContro
 			Kubernetes:     kamajiv1alpha1.KubernetesSpec{Version: "v1.34.0"},
 			NetworkProfile: &kamajiv1alpha1.NetworkProfile{},
 			ControlPlane: kamajiv1alpha1.ControlPlane{
-				Deployment: kamajiv1alpha1.Deployment{Replicas: &replicas}, Service: kamajiv1alpha1.ControlPlaneService{ServiceType: "ClusterIP"},
+				Deployment: kamajiv1alpha1.Deployment{Replicas: &replicas},
+				Service:    kamajiv1alpha1.ControlPlaneService{ServiceType: "ClusterIP"},
 			},
 		},
 	}
@@ -207,7 +228,8 @@ func (s *fixture) tenant(t *testing.T, name string) *kamajiv1alpha1.TenantContro
 // drop force-deletes an object whose etcd is gone, so that the next test's fake does not try to connect to it.
 func drop(obj client.Object) {
 	_ = cl.Delete(context.Background(), obj)
-	_ = cl.Patch(context.Background(), obj, client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"finalizers":null}}`)))
+	_ = cl.Patch(context.Background(), obj,
+		client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"finalizers":null}}`)))
 }
 
 func eventually(t *testing.T, check func() error) {
@@ -224,7 +246,8 @@ func eventually(t *testing.T, check func() error) {
 func (s *fixture) pods(t *testing.T, tenant string) []corev1.Pod {
 	t.Helper()
 	list := &corev1.PodList{}
-	require.NoError(t, cl.List(t.Context(), list, client.InNamespace(s.ns), client.MatchingLabels{kamaji.LabelTenant: tenant}))
+	selector := client.MatchingLabels{kamaji.LabelTenant: tenant}
+	require.NoError(t, cl.List(t.Context(), list, client.InNamespace(s.ns), selector))
 	return list.Items
 }
 

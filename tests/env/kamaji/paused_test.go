@@ -23,10 +23,12 @@ func TestAPausedControlPlaneIsNotScaledAndEndedPodsRemain(t *testing.T) {
 	require.Equal(t, []string{name, name}, []string{tcp.Status.Storage.Setup.Schema, tcp.Status.Storage.Setup.User})
 	eventually(t, s.runningPods(t, "kube-a"))
 	patch := func(format string, args ...any) {
-		require.NoError(t, cl.Patch(t.Context(), tcp, client.RawPatch(types.MergePatchType, fmt.Appendf(nil, format, args...))))
+		mergePatch := client.RawPatch(types.MergePatchType, fmt.Appendf(nil, format, args...))
+		require.NoError(t, cl.Patch(t.Context(), tcp, mergePatch))
 	}
 
-	patch(`{"metadata":{"annotations":{%q:""}},"spec":{"controlPlane":{"deployment":{"replicas":0}}}}`, kamaji.AnnotationPaused)
+	patch(`{"metadata":{"annotations":{%q:""}},"spec":{"controlPlane":{"deployment":{"replicas":0}}}}`,
+		kamaji.AnnotationPaused)
 	ended := s.pods(t, "kube-a")[0]
 	ended.Status.Phase = corev1.PodFailed
 	require.NoError(t, cl.Status().Update(t.Context(), &ended))

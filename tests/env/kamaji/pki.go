@@ -79,6 +79,7 @@ func (a *certAuthority) issue(commonName string) (certPEM, keyPEM []byte, err er
 	if err != nil {
 		return nil, nil, err
 	}
+
 	template := &x509.Certificate{
 		SerialNumber: serial,
 		Subject:      pkix.Name{CommonName: commonName},
@@ -87,6 +88,7 @@ func (a *certAuthority) issue(commonName string) (certPEM, keyPEM []byte, err er
 		KeyUsage:     x509.KeyUsageDigitalSignature | x509.KeyUsageKeyEncipherment,
 		ExtKeyUsage:  []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}
+
 	der, err := x509.CreateCertificate(rand.Reader, template, a.cert, key.Public(), a.key)
 	if err != nil {
 		return nil, nil, fmt.Errorf("sign a certificate for %q: %w", commonName, err)

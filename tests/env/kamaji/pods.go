@@ -19,7 +19,8 @@ import (
 const (
 	// LabelTenant is on the Deployment and the Pods of a tenant's API server, with the control plane's name.
 	LabelTenant = "kamaji.clastix.io/name"
-	// AnnotationCertificate on a Pod is the checksum of the certificate that its API server loaded, as in status.storage.certificate.
+	// AnnotationCertificate on a Pod is the checksum of the certificate that its API server loaded, as in
+	// status.storage.certificate.
 	AnnotationCertificate = "component.kamaji.clastix.io/datastore-certificate"
 )
 
@@ -33,7 +34,8 @@ func (c *Controller) apiServer(ctx context.Context, tcp *kamajiv1alpha1.TenantCo
 	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: tcp.Namespace, Name: tcp.Name}}
 	_, err := controllerutil.CreateOrUpdate(ctx, c.client, d, func() error {
 		labels := map[string]string{LabelTenant: tcp.Name}
-		d.Labels, d.Spec.Replicas = labels, &replicas
+		d.Labels = labels
+		d.Spec.Replicas = &replicas
 		d.Spec.Selector = &metav1.LabelSelector{MatchLabels: labels}
 		d.Spec.Template.Labels = labels
 		// The map is replaced, so the annotation of a rollout restart is reverted.
@@ -59,17 +61,20 @@ func (c *Controller) podsOnly(ctx context.Context, tcp *kamajiv1alpha1.TenantCon
 	return c.pods(ctx, d, int(*d.Spec.Replicas))
 }
 
-// pods takes one step towards the desired number of Pods with the template's certificate. The resulting event triggers the next step.
+// pods takes one step towards the desired number of Pods with the template's certificate. The resulting event triggers
+// the next step.
 func (c *Controller) pods(ctx context.Context, d *appsv1.Deployment, want int) error {
 	list := &corev1.PodList{}
-	if err := c.client.List(ctx, list, client.InNamespace(d.Namespace), client.MatchingLabels(d.Spec.Selector.MatchLabels)); err != nil {
+	selector := client.MatchingLabels(d.Spec.Selector.MatchLabels)
+	if err := c.client.List(ctx, list, client.InNamespace(d.Namespace), selector); err != nil {
 		return err
 	}
 	var live []*corev1.Pod
 	ready := int32(0)
 	for i := range list.Items {
 		p := &list.Items[i]
-		if !p.DeletionTimestamp.IsZero() || p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed {
+		ended := p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
+		if !p.DeletionTimestamp.IsZero() || ended {
 			continue // a ReplicaSet replaces a Pod that has ended, and never deletes it
 		}
 		live = append(live, p)
@@ -79,6 +84,7 @@ func (c *Controller) pods(ctx context.Context, d *appsv1.Deployment, want int) e
 			return err
 		}
 	}
+
 	switch {
 	case len(live) < want:
 		return c.startPod(ctx, d)
@@ -88,9 +94,12 @@ func (c *Controller) pods(ctx context.Context, d *appsv1.Deployment, want int) e
 	if stale := c.staleOf(d, live); stale != nil && int(ready) == want {
 		return client.IgnoreNotFound(c.client.Delete(ctx, stale))
 	}
+
 	before := d.DeepCopy()
-	d.Status.ObservedGeneration, d.Status.Replicas, d.Status.ReadyReplicas, d.Status.AvailableReplicas = d.Generation,
-		int32(len(live)), ready, ready
+	d.Status.ObservedGeneration = d.Generation
+	d.Status.Replicas = int32(len(live))
+	d.Status.ReadyReplicas = ready
+	d.Status.AvailableReplicas = ready
 	d.Status.UpdatedReplicas = int32(len(live))
 	return c.client.Status().Patch(ctx, d, client.MergeFrom(before))
 }
@@ -109,9 +118,15 @@ func (c *Controller) staleOf(d *appsv1.Deployment, live []*corev1.Pod) *corev1.P
 }
 
 func (c *Controller) startPod(ctx context.Context, d *appsv1.Deployment) error {
-	p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{
-		Namespace: d.Namespace, GenerateName: d.Name + "-", Labels: d.Spec.Template.Labels, Annotations: d.Spec.Template.Annotations,
-	}, Spec: d.Spec.Template.Spec}
+	p := &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace:    d.Namespace,
+			GenerateName: d.Name + "-",
+			Labels:       d.Spec.Template.Labels,
+			Annotations:  d.Spec.Template.Annotations,
+		},
+		Spec: d.Spec.Template.Spec,
+	}
 	if err := controllerutil.SetControllerReference(d, p, c.client.Scheme()); err != nil {
 		return err
 	}
@@ -125,7 +140,11 @@ func (c *Controller) startPod(ctx context.Context, d *appsv1.Deployment) error {
 func (c *Controller) markRunning(ctx context.Context, p *corev1.Pod) error {
 	before := p.DeepCopy()
 	p.Status.Phase = corev1.PodRunning
-	p.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue, LastTransitionTime: metav1.Now()}}
+	p.Status.Conditions = []corev1.PodCondition{{
+		Type:               corev1.PodReady,
+		Status:             corev1.ConditionTrue,
+		LastTransitionTime: metav1.Now(),
+	}}
 	err := c.client.Status().Patch(ctx, p, client.MergeFrom(before))
 	if apierrors.IsNotFound(err) {
 		return nil

@@ -51,7 +51,8 @@ func (c *Controller) reconcileTenant(ctx context.Context, req ctrl.Request) (ctr
 	}
 	ds := &kamajiv1alpha1.DataStore{}
 	err := c.client.Get(ctx, types.NamespacedName{Name: tcp.Spec.DataStore}, ds)
-	if apierrors.IsNotFound(err) || (err == nil && !ds.Status.Ready) {
+	notReady := err == nil && !ds.Status.Ready
+	if apierrors.IsNotFound(err) || notReady {
 		return ctrl.Result{}, c.recordError(tcp, nil) // the DataStore watch triggers another reconcile
 	}
 	if err != nil {
@@ -79,11 +80,14 @@ func (c *Controller) recordError(tcp *kamajiv1alpha1.TenantControlPlane, err err
 	return err
 }
 
-func (c *Controller) setUpTenant(ctx context.Context, tcp *kamajiv1alpha1.TenantControlPlane, ds *kamajiv1alpha1.DataStore) error {
+func (c *Controller) setUpTenant(
+	ctx context.Context, tcp *kamajiv1alpha1.TenantControlPlane, ds *kamajiv1alpha1.DataStore,
+) error {
 	ca, err := readCA(ctx, c.client, ds)
 	if err != nil {
 		return fmt.Errorf("DataStore %s: %w", ds.Name, err)
 	}
+
 	p := c.storageOf(tcp)
 	if err := c.setUpEtcd(ctx, ds, ca, p); err != nil {
 		return err
@@ -92,6 +96,7 @@ func (c *Controller) setUpTenant(ctx context.Context, tcp *kamajiv1alpha1.Tenant
 	if err != nil {
 		return err
 	}
+
 	config, err := c.storageConfig(ctx, tcp, ds, p)
 	if err != nil {
 		return err
@@ -99,13 +104,23 @@ func (c *Controller) setUpTenant(ctx context.Context, tcp *kamajiv1alpha1.Tenant
 	before := tcp.DeepCopy()
 	now := metav1.Now()
 	st := &tcp.Status.Storage
-	st.Driver, st.DataStoreName = string(ds.Spec.Driver), ds.Name
+	st.Driver = string(ds.Spec.Driver)
+	st.DataStoreName = ds.Name
 	st.Config = kamajiv1alpha1.StorageConfigStatus{SecretName: config.Name, Checksum: checksum(config)}
 	if sum := checksum(certificate); st.Certificate.Checksum != sum {
-		st.Certificate = kamajiv1alpha1.StorageCertificateStatus{SecretName: certificate.Name, Checksum: sum, LastUpdate: &now}
+		st.Certificate = kamajiv1alpha1.StorageCertificateStatus{
+			SecretName: certificate.Name,
+			Checksum:   sum,
+			LastUpdate: &now,
+		}
 	}
 	if st.Setup.User != p.user || st.Setup.Schema != p.schema {
-		st.Setup = kamajiv1alpha1.StorageSetupStatus{Schema: p.schema, User: p.user, Checksum: st.Config.Checksum, LastUpdate: &now}
+		st.Setup = kamajiv1alpha1.StorageSetupStatus{
+			Schema:     p.schema,
+			User:       p.user,
+			Checksum:   st.Config.Checksum,
+			LastUpdate: &now,
+		}
 	}
 	tcp.Status.ObservedGeneration = tcp.Generation
 	if err := c.client.Status().Patch(ctx, tcp, client.MergeFrom(before)); err != nil {
@@ -115,7 +130,8 @@ func (c *Controller) setUpTenant(ctx context.Context, tcp *kamajiv1alpha1.Tenant
 	return c.apiServer(ctx, before, st.Certificate.Checksum)
 }
 
-// tearDownTenant removes a deleted control plane's data from etcd. As with Kamaji, an unreachable etcd blocks the deletion.
+// tearDownTenant removes a deleted control plane's data from etcd. As with Kamaji, an unreachable etcd blocks the
+// deletion.
 func (c *Controller) tearDownTenant(ctx context.Context, tcp *kamajiv1alpha1.TenantControlPlane) error {
 	if !controllerutil.ContainsFinalizer(tcp, TenantFinalizer) {
 		return nil
@@ -135,15 +151,18 @@ func (c *Controller) tearDownTenant(ctx context.Context, tcp *kamajiv1alpha1.Ten
 // tenantStorage is a tenant's schema and user in etcd.
 type tenantStorage struct{ schema, user string }
 
-// storageOf returns the schema and user from the status, or else from the spec. The default is the UID since Kamaji 26.7.4-edge. Earlier
-// versions use namespace and name, so a control plane that is recreated with the same name gets its predecessor's prefix and user.
+// storageOf returns the schema and user from the status, or else from the spec. The default is the UID since Kamaji
+// 26.7.4-edge. Earlier versions use namespace and name, so a control plane that is recreated with the same name gets
+// its predecessor's prefix and user.
 func (c *Controller) storageOf(tcp *kamajiv1alpha1.TenantControlPlane) tenantStorage {
-	name, setup := string(tcp.UID), tcp.Status.Storage.Setup
+	name := string(tcp.UID)
+	setup := tcp.Status.Storage.Setup
 	if c.opts.Mode != Current {
 		name = strings.ReplaceAll(tcp.Namespace+"_"+tcp.Name, "-", "_")
 	}
 	return tenantStorage{
-		schema: cmp.Or(setup.Schema, tcp.Spec.DataStoreSchema, name), user: cmp.Or(setup.User, tcp.Spec.DataStoreUsername, name),
+		schema: cmp.Or(setup.Schema, tcp.Spec.DataStoreSchema, name),
+		user:   cmp.Or(setup.User, tcp.Spec.DataStoreUsername, name),
 	}
 }
 
@@ -172,7 +191,9 @@ func (c *Controller) storageConfig(
 	s := c.secret(tcp, "datastore-config")
 	_, err := controllerutil.CreateOrUpdate(ctx, c.client, s, func() error {
 		s.Data = map[string][]byte{
-			"DB_CONNECTION_STRING": []byte(strings.Join(ds.Spec.Endpoints, ",")), "DB_SCHEMA": []byte(p.schema), "DB_USER": []byte(p.user),
+			"DB_CONNECTION_STRING": []byte(strings.Join(ds.Spec.Endpoints, ",")),
+			"DB_SCHEMA":            []byte(p.schema),
+			"DB_USER":              []byte(p.user),
 		}
 		return controllerutil.SetControllerReference(tcp, s, c.client.Scheme())
 	})

@@ -26,7 +26,8 @@ import (
 
 const webhookName = "fake-kamaji-datastore"
 
-// webhook is the validating webhook of older versions, served on loopback. An admission policy could not look up Secrets.
+// webhook is the validating webhook of older versions, served on loopback. An admission policy could not look up
+// Secrets.
 type webhook struct{ server *http.Server }
 
 func startWebhook(ctx context.Context, c client.Client) (*webhook, error) {
@@ -34,7 +35,10 @@ func startWebhook(ctx context.Context, c client.Client) (*webhook, error) {
 	if err != nil {
 		return nil, err
 	}
-	listener, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12})
+	listener, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{
+		Certificates: []tls.Certificate{pair},
+		MinVersion:   tls.VersionTLS12,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -48,20 +52,31 @@ func startWebhook(ctx context.Context, c client.Client) (*webhook, error) {
 }
 
 func register(ctx context.Context, c client.Client, addr string, ca []byte) error {
-	url, fail, none := "https://"+addr+"/", admissionregistrationv1.Fail, admissionregistrationv1.SideEffectClassNone
+	url := "https://" + addr + "/"
+	fail := admissionregistrationv1.Fail
+	none := admissionregistrationv1.SideEffectClassNone
 	hook := &admissionregistrationv1.ValidatingWebhookConfiguration{
 		ObjectMeta: metav1.ObjectMeta{Name: webhookName},
 		Webhooks: []admissionregistrationv1.ValidatingWebhook{{
-			Name: "vdatastore.kb.io", FailurePolicy: &fail, SideEffects: &none, AdmissionReviewVersions: []string{"v1"},
-			ClientConfig: admissionregistrationv1.WebhookClientConfig{URL: &url, CABundle: ca},
+			Name:                    "vdatastore.kb.io",
+			FailurePolicy:           &fail,
+			SideEffects:             &none,
+			AdmissionReviewVersions: []string{"v1"},
+			ClientConfig:            admissionregistrationv1.WebhookClientConfig{URL: &url, CABundle: ca},
 			Rules: []admissionregistrationv1.RuleWithOperations{{
-				Operations: []admissionregistrationv1.OperationType{admissionregistrationv1.Create, admissionregistrationv1.Update},
+				Operations: []admissionregistrationv1.OperationType{
+					admissionregistrationv1.Create,
+					admissionregistrationv1.Update,
+				},
 				Rule: admissionregistrationv1.Rule{
-					APIGroups: []string{kamajiv1alpha1.GroupVersion.Group}, APIVersions: []string{"*"}, Resources: []string{"datastores"},
+					APIGroups:   []string{kamajiv1alpha1.GroupVersion.Group},
+					APIVersions: []string{"*"},
+					Resources:   []string{"datastores"},
 				},
 			}},
 		}},
 	}
+
 	err := c.Create(ctx, hook)
 	if !apierrors.IsAlreadyExists(err) {
 		return err
@@ -78,7 +93,9 @@ func register(ctx context.Context, c client.Client, addr string, ca []byte) erro
 func (w *webhook) stop(c client.Client) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	_ = c.Delete(ctx, &admissionregistrationv1.ValidatingWebhookConfiguration{ObjectMeta: metav1.ObjectMeta{Name: webhookName}})
+	_ = c.Delete(ctx, &admissionregistrationv1.ValidatingWebhookConfiguration{
+		ObjectMeta: metav1.ObjectMeta{Name: webhookName},
+	})
 	_ = w.server.Close()
 }
 
@@ -97,9 +114,11 @@ func review(c client.Reader) http.Handler {
 			err = missing(r.Context(), c, ds)
 		}
 		if err != nil {
-			out.Allowed, out.Result = false, &metav1.Status{Message: err.Error()}
+			out.Allowed = false
+			out.Result = &metav1.Status{Message: err.Error()}
 		}
-		in.Request, in.Response = nil, out
+		in.Request = nil
+		in.Response = out
 		w.Header().Set("Content-Type", "application/json")
 		_ = json.NewEncoder(w).Encode(in)
 	})
@@ -111,14 +130,23 @@ func loopbackCertificate() ([]byte, tls.Certificate, error) {
 		return nil, tls.Certificate{}, err
 	}
 	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
-		NotBefore: time.Now().Add(-time.Minute), NotAfter: time.Now().Add(24 * time.Hour),
-		KeyUsage:    x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, IsCA: true, BasicConstraintsValid: true,
+		SerialNumber:          big.NewInt(1),
+		IPAddresses:           []net.IP{net.IPv4(127, 0, 0, 1)},
+		NotBefore:             time.Now().Add(-time.Minute),
+		NotAfter:              time.Now().Add(24 * time.Hour),
+		KeyUsage:              x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
+		ExtKeyUsage:           []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
+		IsCA:                  true,
+		BasicConstraintsValid: true,
 	}
+
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
 		return nil, tls.Certificate{}, fmt.Errorf("certificate of the webhook: %w", err)
 	}
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, nil
+	encoded := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
+	return encoded, tls.Certificate{
+		Certificate: [][]byte{der},
+		PrivateKey:  key,
+	}, nil
 }

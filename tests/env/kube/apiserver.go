@@ -45,14 +45,21 @@ func (c *Cluster) startAPIServer(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	args := slices.Concat(c.apiServerArgs(), c.opts.tuningArgs(path), c.etcd.args(), c.opts.APIServerArgs)
 	if c.opts.Audit {
 		c.AuditLog = filepath.Join(c.opts.Dir, "audit.log")
-		args = append(args, "--audit-log-path="+c.AuditLog, "--audit-policy-file="+filepath.Join(c.pki, "audit.yaml"), "--audit-log-maxsize=0")
+		args = append(args, "--audit-log-path="+c.AuditLog,
+			"--audit-policy-file="+filepath.Join(c.pki, "audit.yaml"), "--audit-log-maxsize=0")
 	}
 	c.apiserver, err = process.Start(ctx, process.Spec{
-		Name: "kube-apiserver", Path: path, Dir: c.opts.Dir, Args: args, Env: c.opts.apiServerEnv(), StartTimeout: 2 * time.Minute,
-		Ready: process.AnswersOK(client, c.Config.Host+"/readyz"),
+		Name:         "kube-apiserver",
+		Path:         path,
+		Dir:          c.opts.Dir,
+		Args:         args,
+		Env:          c.opts.apiServerEnv(),
+		StartTimeout: 2 * time.Minute,
+		Ready:        process.AnswersOK(client, c.Config.Host+"/readyz"),
 	})
 	return err
 }
@@ -60,11 +67,18 @@ func (c *Cluster) startAPIServer(ctx context.Context) error {
 func (c *Cluster) apiServerArgs() []string {
 	pki := func(name string) string { return filepath.Join(c.pki, name) }
 	return []string{
-		"--bind-address=127.0.0.1", "--advertise-address=127.0.0.1", "--secure-port=" + strconv.Itoa(c.port),
-		"--tls-cert-file=" + pki("apiserver.crt"), "--tls-private-key-file=" + pki("apiserver.key"), "--token-auth-file=" + pki("tokens.csv"),
-		"--service-account-key-file=" + pki("sa.pub"), "--service-account-signing-key-file=" + pki("sa.key"),
+		"--bind-address=127.0.0.1",
+		"--advertise-address=127.0.0.1",
+		"--secure-port=" + strconv.Itoa(c.port),
+		"--tls-cert-file=" + pki("apiserver.crt"),
+		"--tls-private-key-file=" + pki("apiserver.key"),
+		"--token-auth-file=" + pki("tokens.csv"),
+		"--service-account-key-file=" + pki("sa.pub"),
+		"--service-account-signing-key-file=" + pki("sa.key"),
 		"--service-account-issuer=https://kubernetes.default.svc",
-		"--authorization-mode=RBAC", "--allow-privileged=true", "--service-cluster-ip-range=10.96.0.0/16",
+		"--authorization-mode=RBAC",
+		"--allow-privileged=true",
+		"--service-cluster-ip-range=10.96.0.0/16",
 		// Nothing here uses the "kubernetes" Service, and its reconciler rejects loopback addresses.
 		"--endpoint-reconciler-type=none",
 	}

@@ -35,6 +35,7 @@ func EtcdBinary(bin string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	var newest *semver.Version
 	var path string
 	for _, f := range found {
@@ -43,7 +44,8 @@ func EtcdBinary(bin string) (string, error) {
 			continue
 		}
 		if newest == nil || v.GreaterThan(newest) {
-			newest, path = v, f
+			newest = v
+			path = f
 		}
 	}
 	if path == "" {

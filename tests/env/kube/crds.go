@@ -24,7 +24,8 @@ import (
 	watchtools "k8s.io/client-go/tools/watch"
 )
 
-// InstallCRDs creates or replaces the CRDs in the YAML files of dirs and waits until they are served. Missing directories are skipped.
+// InstallCRDs creates or replaces the CRDs in the YAML files of dirs and waits until they are served. Missing
+// directories are skipped.
 func (c *Cluster) InstallCRDs(ctx context.Context, dirs ...string) error {
 	client, err := apiextensions.NewForConfig(c.Config)
 	if err != nil {
@@ -34,6 +35,7 @@ func (c *Cluster) InstallCRDs(ctx context.Context, dirs ...string) error {
 	if err != nil {
 		return err
 	}
+
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(parallel)
 	for _, crd := range crds {
@@ -54,9 +56,11 @@ func (c *Cluster) InstallCRDs(ctx context.Context, dirs ...string) error {
 }
 
 // awaitDiscovery waits until clients can find the CRDs, which is a little after they are established.
-func awaitDiscovery(ctx context.Context, client apiextensions.Interface, crds []*apiextensionsv1.CustomResourceDefinition) error {
+func awaitDiscovery(
+	ctx context.Context, client apiextensions.Interface, crds []*apiextensionsv1.CustomResourceDefinition,
+) error {
 	missing := -1
-	err := wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, time.Minute, true, func(context.Context) (bool, error) {
+	allServed := func(context.Context) (bool, error) {
 		_, lists, _ := client.Discovery().ServerGroupsAndResources() // a group that fails is missing from the result
 		served := sets.New[string]()
 		for _, list := range lists {
@@ -64,9 +68,12 @@ func awaitDiscovery(ctx context.Context, client apiextensions.Interface, crds []
 				served.Insert(r.Name + "." + path.Dir(list.GroupVersion))
 			}
 		}
-		missing = slices.IndexFunc(crds, func(crd *apiextensionsv1.CustomResourceDefinition) bool { return !served.Has(crd.Name) })
+		missing = slices.IndexFunc(crds, func(crd *apiextensionsv1.CustomResourceDefinition) bool {
+			return !served.Has(crd.Name)
+		})
 		return missing < 0, nil
-	})
+	}
+	err := wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, time.Minute, true, allServed)
 	if missing >= 0 {
 		return fmt.Errorf("CRD %s is not served: %w", crds[missing].Name, err)
 	}
@@ -121,7 +128,8 @@ func readFile(file string) ([]*apiextensionsv1.CustomResourceDefinition, error) 
 	}
 }
 
-// dropDescriptions removes most of a schema's bytes. They affect no behaviour, and the API server decodes each CRD many times.
+// dropDescriptions removes most of a schema's bytes. They affect no behaviour, and the API server decodes each CRD many
+// times.
 func dropDescriptions(s *apiextensionsv1.JSONSchemaProps) {
 	if s == nil {
 		return
@@ -139,7 +147,9 @@ func dropDescriptions(s *apiextensionsv1.JSONSchemaProps) {
 	}
 }
 
-func applyCRD(ctx context.Context, client apiextensions.Interface, crd *apiextensionsv1.CustomResourceDefinition) error {
+func applyCRD(
+	ctx context.Context, client apiextensions.Interface, crd *apiextensionsv1.CustomResourceDefinition,
+) error {
 	api := client.ApiextensionsV1().CustomResourceDefinitions()
 	_, err := api.Create(ctx, crd, metav1.CreateOptions{})
 	if !apierrors.IsAlreadyExists(err) {
@@ -159,7 +169,9 @@ func applyCRD(ctx context.Context, client apiextensions.Interface, crd *apiexten
 func awaitEstablished(ctx context.Context, client apiextensions.Interface, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
-	w, err := client.ApiextensionsV1().CustomResourceDefinitions().Watch(ctx, metav1.ListOptions{FieldSelector: "metadata.name=" + name})
+	w, err := client.ApiextensionsV1().CustomResourceDefinitions().Watch(ctx, metav1.ListOptions{
+		FieldSelector: "metadata.name=" + name,
+	})
 	if err != nil {
 		return err
 	}

@@ -26,21 +26,34 @@ func (c *Cluster) startEtcd(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	peer, err := c.reserve()
 	if err != nil {
 		return err
 	}
-	clientURL, peerURL := "http://"+ports.Join(client), "http://"+ports.Join(peer)
+	clientURL := "http://" + ports.Join(client)
+	peerURL := "http://" + ports.Join(peer)
 	c.etcd = &Etcd{Endpoints: clientURL}
 	c.store, err = process.Start(ctx, process.Spec{
-		Name: "kube-etcd", Path: path, Dir: c.opts.Dir, Env: serverEnv(),
+		Name: "kube-etcd",
+		Path: path,
+		Dir:  c.opts.Dir,
+		Env:  serverEnv(),
 		Args: []string{
-			"--name=kube", "--data-dir=" + filepath.Join(c.opts.Dir, "kube-etcd"),
-			"--listen-client-urls=" + clientURL, "--advertise-client-urls=" + clientURL,
-			"--listen-peer-urls=" + peerURL, "--initial-advertise-peer-urls=" + peerURL, "--initial-cluster=kube=" + peerURL,
-			"--unsafe-no-fsync", "--log-level=warn", "--enable-grpc-gateway=false", "--backend-batch-interval=1s",
+			"--name=kube",
+			"--data-dir=" + filepath.Join(c.opts.Dir, "kube-etcd"),
+			"--listen-client-urls=" + clientURL,
+			"--advertise-client-urls=" + clientURL,
+			"--listen-peer-urls=" + peerURL,
+			"--initial-advertise-peer-urls=" + peerURL,
+			"--initial-cluster=kube=" + peerURL,
+			"--unsafe-no-fsync",
+			"--log-level=warn",
+			"--enable-grpc-gateway=false",
+			"--backend-batch-interval=1s",
 			// A single member elects itself, so the default timeout of one second only delays the start.
-			"--election-timeout=250", "--heartbeat-interval=50",
+			"--election-timeout=250",
+			"--heartbeat-interval=50",
 		},
 		Ready: process.AnswersOK(http.DefaultClient, clientURL+"/readyz"),
 	})

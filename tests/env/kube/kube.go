@@ -1,5 +1,5 @@
-// Package kube runs a real Kubernetes control plane without nodes on loopback: etcd, kube-apiserver, and the few controllers of
-// kube-controller-manager that manage object lifecycles.
+// Package kube runs a real Kubernetes control plane without nodes on loopback: etcd, kube-apiserver, and the few
+// controllers of kube-controller-manager that manage object lifecycles.
 package kube
 
 import (
@@ -109,17 +109,19 @@ func (c *Cluster) reserve() (int, error) {
 	return port, err
 }
 
-// writeIdentity creates the CA, the server certificate, the service account key and the two administrators. An existing CA and service
-// account key are reused, so that nodes and users see the same control plane as before.
+// writeIdentity creates the CA, the server certificate, the service account key and the two administrators. An existing
+// CA and service account key are reused, so that nodes and users see the same control plane as before.
 func (c *Cluster) writeIdentity() error {
 	ca, err := loadOrCreateCA(c.pki)
 	if err != nil {
 		return err
 	}
-	server, err := ca.issue(pkix.Name{CommonName: "kube-apiserver"}, "localhost", "kubernetes", "kubernetes.default", "kubernetes.default.svc")
+	server, err := ca.issue(pkix.Name{CommonName: "kube-apiserver"}, "localhost", "kubernetes",
+		"kubernetes.default", "kubernetes.default.svc")
 	if err != nil {
 		return err
 	}
+
 	private, public, err := loadOrCreateSigningKey(c.pki)
 	if err != nil {
 		return err
@@ -133,8 +135,14 @@ func (c *Cluster) writeIdentity() error {
 	}
 	c.Kubeconfig = c.kubeconfig("admin")
 	return writeFiles(c.pki, map[string][]byte{
-		"ca.crt": ca.pem, "ca.key": ca.keyPEM, "apiserver.crt": server.cert, "apiserver.key": server.key, "sa.key": private, "sa.pub": public,
-		"tokens.csv": []byte(tokens.String()), "audit.yaml": []byte(auditPolicy),
+		"ca.crt":        ca.pem,
+		"ca.key":        ca.keyPEM,
+		"apiserver.crt": server.cert,
+		"apiserver.key": server.key,
+		"sa.key":        private,
+		"sa.pub":        public,
+		"tokens.csv":    []byte(tokens.String()),
+		"audit.yaml":    []byte(auditPolicy),
 	})
 }
 
@@ -142,8 +150,8 @@ func (c *Cluster) kubeconfig(user string) string {
 	return filepath.Join(c.opts.Dir, user+".kubeconfig")
 }
 
-// user creates a member of system:masters and writes its kubeconfig. It uses a token, because the API server would verify a client
-// certificate's chain on every request.
+// user creates a member of system:masters and writes its kubeconfig. It uses a token, because the API server would
+// verify a client certificate's chain on every request.
 func (c *Cluster) user(tokens io.Writer, ca []byte, file, name string) (*rest.Config, error) {
 	token := rand.Text()
 	if _, err := fmt.Fprintf(tokens, "%s,%s,%s,system:masters\n", token, name, name); err != nil {

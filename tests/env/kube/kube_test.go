@@ -61,10 +61,13 @@ func TestControlPlaneServesAndStops(t *testing.T) {
 func requirePlantsInOrder(t *testing.T, c *Cluster, client kubernetes.Interface) {
 	t.Helper()
 	const count = 20
-	objects, owners := map[string]json.RawMessage{}, ""
+	objects := map[string]json.RawMessage{}
+	owners := ""
 	for i := range count {
 		objects[fmt.Sprint("configmaps/default/", i)] = fmt.Appendf(nil,
-			`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"namespace":"default","name":"%d","uid":"%[1]d","ownerReferences":[%s]}}`, i, owners)
+			`{"apiVersion":"v1","kind":"ConfigMap",`+
+				`"metadata":{"namespace":"default","name":"%d","uid":"%[1]d","ownerReferences":[%s]}}`,
+			i, owners)
 		owners = fmt.Sprintf(`{"apiVersion":"v1","kind":"ConfigMap","name":"%d","uid":"%[1]d"}`, i)
 	}
 	require.NoError(t, c.Plant(t.Context(), objects))

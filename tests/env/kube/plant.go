@@ -15,8 +15,9 @@ import (
 	"k8s.io/apimachinery/pkg/util/uuid"
 )
 
-// Plant writes objects directly to the cluster's etcd, keyed by their path below /registry. This preserves UIDs and timestamps, which the
-// API server would replace. Each object gets its own revision: a watch that ends within a revision resumes after it, and misses the rest.
+// Plant writes objects directly to the cluster's etcd, keyed by their path below /registry. This preserves UIDs and
+// timestamps, which the API server would replace. Each object gets its own revision: a watch that ends within a
+// revision resumes after it, and misses the rest.
 func (c *Cluster) Plant(ctx context.Context, objects map[string]json.RawMessage) error {
 	keys, err := ownersFirst(objects)
 	if err != nil {
@@ -37,14 +38,17 @@ func (c *Cluster) Plant(ctx context.Context, objects map[string]json.RawMessage)
 
 // ownersFirst orders the keys so that the garbage collector never sees an object without its owner.
 func ownersFirst(objects map[string]json.RawMessage) (ordered []string, _ error) {
-	keys, pending := map[types.UID]string{}, map[string][]metav1.OwnerReference{}
+	keys := map[types.UID]string{}
+	pending := map[string][]metav1.OwnerReference{}
 	for key, object := range objects {
 		var o metav1.PartialObjectMetadata
 		if err := json.Unmarshal(object, &o); err != nil {
 			return nil, fmt.Errorf("read %s: %w", key, err)
 		}
-		keys[o.UID], pending[key] = key, o.OwnerReferences
+		keys[o.UID] = key
+		pending[key] = o.OwnerReferences
 	}
+
 	var add func(key string)
 	add = func(key string) {
 		owners, ok := pending[key]
@@ -63,8 +67,8 @@ func ownersFirst(objects map[string]json.RawMessage) (ordered []string, _ error)
 	return ordered, nil
 }
 
-// PlantCRDs is InstallCRDs for a new cluster, in about half the time. It writes the CRDs to etcd as established, so the API server does
-// not validate them; tests/conformance does that. Custom resources are validated as usual.
+// PlantCRDs is InstallCRDs for a new cluster, in about half the time. It writes the CRDs to etcd as established, so the
+// API server does not validate them; tests/conformance does that. Custom resources are validated as usual.
 func (c *Cluster) PlantCRDs(ctx context.Context, dirs ...string) error {
 	client, err := apiextensions.NewForConfig(c.Config)
 	if err != nil {
@@ -92,14 +96,24 @@ func establish(crd *apiextensionsv1.CustomResourceDefinition) {
 	// The API server delays each creation by two seconds while a CRD has just been established.
 	since := metav1.NewTime(time.Now().Add(-time.Minute))
 	apiextensionsv1.SetDefaults_CustomResourceDefinition(crd)
-	crd.UID, crd.Generation, crd.CreationTimestamp = uuid.NewUUID(), 1, since
-	crd.Status.AcceptedNames, crd.Status.ObservedGeneration = crd.Spec.Names, 1
+	crd.UID = uuid.NewUUID()
+	crd.Generation = 1
+	crd.CreationTimestamp = since
+	crd.Status.AcceptedNames = crd.Spec.Names
+	crd.Status.ObservedGeneration = 1
 	crd.Status.Conditions = []apiextensionsv1.CustomResourceDefinitionCondition{
 		{Type: apiextensionsv1.NamesAccepted, Reason: "NoConflicts", Message: "no conflicts found"},
-		{Type: apiextensionsv1.Established, Reason: "InitialNamesAccepted", Message: "the initial names have been accepted"},
+		{
+			Type:    apiextensionsv1.Established,
+			Reason:  "InitialNamesAccepted",
+			Message: "the initial names have been accepted",
+		},
 	}
+
 	for i := range crd.Status.Conditions {
 		c := &crd.Status.Conditions[i]
-		c.Status, c.ObservedGeneration, c.LastTransitionTime = apiextensionsv1.ConditionTrue, 1, since
+		c.Status = apiextensionsv1.ConditionTrue
+		c.ObservedGeneration = 1
+		c.LastTransitionTime = since
 	}
 }

@@ -27,15 +27,24 @@ func Dial(ctx context.Context, config *rest.Config, pod types.NamespacedName, po
 	if err != nil {
 		return nil, err
 	}
-	url := core.RESTClient().Post().Resource("pods").Namespace(pod.Namespace).Name(pod.Name).SubResource("portforward").URL()
+
+	url := core.RESTClient().
+		Post().
+		Resource("pods").
+		Namespace(pod.Namespace).
+		Name(pod.Name).
+		SubResource("portforward").
+		URL()
 	dialer := spdy.NewDialer(upgrader, &http.Client{Transport: transport}, http.MethodPost, url)
-	stopped, up := make(chan struct{}), make(chan struct{})
+	stopped := make(chan struct{})
+	up := make(chan struct{})
 	stop := sync.OnceFunc(func() { close(stopped) })
 	forward, err := portforward.NewOnAddresses(dialer, []string{"127.0.0.1"}, []string{fmt.Sprintf("0:%d", port)},
 		stopped, up, io.Discard, io.Discard)
 	if err != nil {
 		return nil, err
 	}
+
 	ended := make(chan error, 1)
 	go func() { ended <- forward.ForwardPorts() }()
 	select {
@@ -46,6 +55,7 @@ func Dial(ctx context.Context, config *rest.Config, pod types.NamespacedName, po
 		stop()
 		return nil, ctx.Err()
 	}
+
 	ports, err := forward.GetPorts()
 	if err != nil {
 		stop()

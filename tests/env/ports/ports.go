@@ -9,7 +9,8 @@ import (
 	"sync"
 )
 
-// The range lies below the kernel's ephemeral ports, so that no outgoing connection takes a reserved port while its server is restarted.
+// The range lies below the kernel's ephemeral ports, so that no outgoing connection takes a reserved port while its
+// server is restarted.
 const (
 	first = 12000
 	last  = 32000
@@ -20,8 +21,8 @@ var (
 	held = map[int]net.Listener{}
 )
 
-// Free reserves an unused port. The reservation holds against other processes until Release is called or this process exits, so a child can
-// be restarted on the same port.
+// Free reserves an unused port. The reservation holds against other processes until Release is called or this process
+// exits, so a child can be restarted on the same port.
 func Free() (int, error) {
 	mu.Lock()
 	defer mu.Unlock()
@@ -63,8 +64,8 @@ func Release(ports ...int) {
 	}
 }
 
-// reserve locks a port with an abstract socket named after it. Like ports, abstract sockets belong to the network namespace, so the lock
-// works across users and temporary directories, and is released when the process exits.
+// reserve locks a port with an abstract socket named after it. Like ports, abstract sockets belong to the network
+// namespace, so the lock works across users and temporary directories, and is released when the process exits.
 func reserve(port int) net.Listener {
 	lock, err := net.Listen("unix", "@cozy-etcd-port-"+strconv.Itoa(port))
 	if err != nil {

@@ -1,5 +1,5 @@
-// Package process runs the child processes of the local environment. Each has a log file, a readiness check and a stop timeout,
-// and dies with its parent.
+// Package process runs the child processes of the local environment. Each has a log file, a readiness check and a stop
+// timeout, and dies with its parent.
 package process
 
 import (
@@ -30,8 +30,8 @@ type Spec struct {
 	FreeSpace func() int64
 }
 
-// Environ returns the environment for a child: the settings of the Go runtime, and the given variables. Nothing else is inherited, so
-// that a child cannot find the user's credentials or cluster.
+// Environ returns the environment for a child: the settings of the Go runtime, and the given variables. Nothing else is
+// inherited, so that a child cannot find the user's credentials or cluster.
 func Environ(variables ...string) []string {
 	env := []string{} // nil would inherit everything
 	for _, name := range []string{"GODEBUG", "GOGC", "GOMAXPROCS", "GORACE"} {
@@ -54,7 +54,8 @@ type Process struct {
 // ErrExited is wrapped by the error of Start when the child ended before it was ready.
 var ErrExited = errors.New("the process ended")
 
-// Start runs the child and waits until it is ready. On failure the child is killed, and the error includes the end of its log.
+// Start runs the child and waits until it is ready. On failure the child is killed, and the error includes the end of
+// its log.
 func Start(ctx context.Context, spec Spec) (*Process, error) {
 	if spec.StartTimeout == 0 {
 		spec.StartTimeout = time.Minute
@@ -83,7 +84,8 @@ func (p *Process) launch() error {
 	p.cmd = exec.Command(p.spec.Path, p.spec.Args...)
 	p.cmd.Dir = p.spec.Dir
 	p.cmd.Env = Environ(append([]string{"PATH=" + os.Getenv("PATH"), "HOME=" + p.spec.Dir}, p.spec.Env...)...)
-	p.cmd.Stdout, p.cmd.Stderr = log, log
+	p.cmd.Stdout = log
+	p.cmd.Stderr = log
 	p.cmd.SysProcAttr = childAttributes()
 	started := make(chan error, 1)
 	go func() {

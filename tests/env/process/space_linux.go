@@ -9,8 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A full disk without root or mounts: a seccomp filter (Linux 5.5 or later) makes the kernel ask this process before the child runs one of
-// the system calls by which etcd enlarges its database and its log. Plain write calls, which append to small files, are not limited.
+// A full disk without root or mounts: a seccomp filter (Linux 5.5 or later) makes the kernel ask this process before
+// the child runs one of the system calls by which etcd enlarges its database and its log. Plain write calls, which
+// append to small files, are not limited.
 
 // notification is the kernel's struct seccomp_notif.
 type notification struct {
@@ -30,8 +31,8 @@ type response struct {
 	flags uint32
 }
 
-// limitSpace installs the filter on the calling thread, whose children inherit it, and answers for it until done is closed. The thread
-// must be locked and never be used for anything else.
+// limitSpace installs the filter on the calling thread, whose children inherit it, and answers for it until done is
+// closed. The thread must be locked and never be used for anything else.
 func limitSpace(free func() int64, done <-chan struct{}) error {
 	const jumpIfEqual = unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K
 	filter := []unix.SockFilter{
@@ -72,7 +73,9 @@ func answer(listener uintptr, free func() int64, done <-chan struct{}) {
 		}
 		// Both ioctls fail if a signal has interrupted the child's call, which it then repeats.
 		var n notification
-		if _, _, errno := unix.Syscall(unix.SYS_IOCTL, listener, unix.SECCOMP_IOCTL_NOTIF_RECV, uintptr(unsafe.Pointer(&n))); errno != 0 {
+		_, _, errno := unix.Syscall(
+			unix.SYS_IOCTL, listener, unix.SECCOMP_IOCTL_NOTIF_RECV, uintptr(unsafe.Pointer(&n)))
+		if errno != 0 {
 			continue
 		}
 		r := response{id: n.id, flags: unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE}

@@ -30,7 +30,11 @@ func TestChildGetsENOSPCBeyondItsFreeSpace(t *testing.T) {
 	require.NoError(t, err)
 	dir := t.TempDir()
 	child, err := Start(t.Context(), Spec{
-		Name: "writer", Path: self, Dir: dir, Env: []string{"WRITE_TO=data"}, FreeSpace: func() int64 { return 500 },
+		Name:      "writer",
+		Path:      self,
+		Dir:       dir,
+		Env:       []string{"WRITE_TO=data"},
+		FreeSpace: func() int64 { return 500 },
 	})
 	require.NoError(t, err)
 	require.NoError(t, child.Err())

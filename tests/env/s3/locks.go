@@ -40,8 +40,8 @@ func (s *Server) Hold(ctx context.Context, key string, on bool) error {
 		hold.Status = types.ObjectLockLegalHoldStatusOn
 	}
 	for _, v := range out.Versions {
-		if _, err := s.Client().PutObjectLegalHold(ctx,
-			&awss3.PutObjectLegalHoldInput{Bucket: &s.Bucket, Key: v.Key, VersionId: v.VersionId, LegalHold: hold}); err != nil {
+		input := &awss3.PutObjectLegalHoldInput{Bucket: &s.Bucket, Key: v.Key, VersionId: v.VersionId, LegalHold: hold}
+		if _, err := s.Client().PutObjectLegalHold(ctx, input); err != nil {
 			return fmt.Errorf("hold %s/%s: %w", s.Bucket, key, err)
 		}
 	}

@@ -53,7 +53,8 @@ func StartProxy(endpoint string) (*Proxy, error) { return StartProxyOn(Loopback,
 // Loopback is the address on which proxies listen by default.
 const Loopback = "127.0.0.1"
 
-// StartProxyOn is StartProxy on another IP address of this machine, such as one that the Pods of a test cluster can reach.
+// StartProxyOn is StartProxy on another IP address of this machine, such as one that the Pods of a test cluster can
+// reach.
 func StartProxyOn(address, endpoint string) (*Proxy, error) {
 	return startProxy(address, endpoint, nil)
 }
@@ -67,9 +68,11 @@ func startProxy(address, endpoint string, serving *tls.Config) (*Proxy, error) {
 	if err != nil {
 		return nil, fmt.Errorf("S3 proxy: %w", err)
 	}
+
 	p := &Proxy{Endpoint: "http://" + l.Addr().String()}
 	if serving != nil {
-		p.Endpoint, l = "https://"+l.Addr().String(), tls.NewListener(l, serving)
+		p.Endpoint = "https://" + l.Addr().String()
+		l = tls.NewListener(l, serving)
 	}
 	forward := &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
@@ -81,7 +84,11 @@ func startProxy(address, endpoint string, serving *tls.Config) (*Proxy, error) {
 		// Faults abort responses on purpose, so do not log that.
 		ErrorLog: log.New(io.Discard, "", 0),
 	}
-	p.server = &http.Server{Handler: p.handler(forward), ErrorLog: log.New(io.Discard, "", 0), ReadHeaderTimeout: time.Minute}
+	p.server = &http.Server{
+		Handler:           p.handler(forward),
+		ErrorLog:          log.New(io.Discard, "", 0),
+		ReadHeaderTimeout: time.Minute,
+	}
 	go func() { _ = p.server.Serve(l) }()
 	return p, nil
 }
@@ -179,8 +186,10 @@ func (p *Proxy) modify(resp *http.Response) error {
 		if resp.Request.Method == http.MethodHead {
 			body = ""
 		}
-		resp.StatusCode, resp.Status = http.StatusForbidden, "403 Forbidden"
-		resp.Body, resp.ContentLength = io.NopCloser(strings.NewReader(body)), int64(len(body))
+		resp.StatusCode = http.StatusForbidden
+		resp.Status = "403 Forbidden"
+		resp.Body = io.NopCloser(strings.NewReader(body))
+		resp.ContentLength = int64(len(body))
 		resp.Header.Set("Content-Length", fmt.Sprint(len(body)))
 	}
 	return nil
@@ -204,7 +213,8 @@ func errorBody(code string) string {
 		"</Code><Message>refused by the fake S3 service</Message></Error>"
 }
 
-// cutter breaks the connection in the middle of a body, so that the client sees an unexpected end and not a short object.
+// cutter breaks the connection in the middle of a body, so that the client sees an unexpected end and not a short
+// object.
 type cutter struct {
 	http.ResponseWriter
 	left int64

@@ -34,7 +34,8 @@ func TestProxyForwardsAndInjectsFaults(t *testing.T) {
 	s, p, through := start(t)
 	ctx := t.Context()
 	content := make([]byte, 300_000)
-	require.NoError(t, through.Put(ctx, "k/one.db", content, map[string]string{"etcd-snapshot-uid": "7"}), "signatures hold through the proxy")
+	metadata := map[string]string{"etcd-snapshot-uid": "7"}
+	require.NoError(t, through.Put(ctx, "k/one.db", content, metadata), "signatures hold through the proxy")
 	got, err := s.Get(ctx, "k/one.db")
 	require.NoError(t, err)
 	require.Equal(t, content, got)
@@ -47,7 +48,12 @@ func TestProxyForwardsAndInjectsFaults(t *testing.T) {
 		require.Error(t, err)
 	})
 	t.Run("5xx once", func(t *testing.T) {
-		p.Inject(Fault{Match: Object(http.MethodPut, "k/two.db"), Status: http.StatusServiceUnavailable, Code: "SlowDown", Times: 1})
+		p.Inject(Fault{
+			Match:  Object(http.MethodPut, "k/two.db"),
+			Status: http.StatusServiceUnavailable,
+			Code:   "SlowDown",
+			Times:  1,
+		})
 		require.NoError(t, through.Put(ctx, "k/two.db", []byte("x"), nil), "the SDK tries again")
 	})
 	t.Run("delay", func(t *testing.T) {

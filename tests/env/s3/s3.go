@@ -50,8 +50,13 @@ func Start(ctx context.Context, o Options) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{
-		Endpoint: "http://" + ports.Join(port), AccessKey: "env-access", SecretKey: "env-secret-key", Region: "us-east-1",
-		Bucket: o.Bucket, port: port, locks: o.Locks,
+		Endpoint:  "http://" + ports.Join(port),
+		AccessKey: "env-access",
+		SecretKey: "env-secret-key",
+		Region:    "us-east-1",
+		Bucket:    o.Bucket,
+		port:      port,
+		locks:     o.Locks,
 	}
 	if s.Bucket == "" {
 		s.Bucket = "backups"
@@ -64,12 +69,14 @@ func Start(ctx context.Context, o Options) (*Server, error) {
 }
 
 func (s *Server) start(ctx context.Context, o Options) error {
-	data, meta := filepath.Join(o.Dir, "s3-data"), filepath.Join(o.Dir, "s3-meta")
+	data := filepath.Join(o.Dir, "s3-data")
+	meta := filepath.Join(o.Dir, "s3-meta")
 	for _, dir := range []string{data, meta} {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return err
 		}
 	}
+
 	// Metadata is stored in a separate directory, because not every temporary file system supports extended attributes.
 	backEnd := []string{"posix", "--sidecar", meta}
 	if o.Locks {
@@ -79,6 +86,7 @@ func (s *Server) start(ctx context.Context, o Options) error {
 		}
 		backEnd = append(backEnd, "--versioning-dir", versions)
 	}
+
 	args := []string{"--port", ports.Join(s.port), "--region", s.Region, "--health", "/health"}
 	if o.Users {
 		users := filepath.Join(o.Dir, "s3-users")
@@ -87,9 +95,12 @@ func (s *Server) start(ctx context.Context, o Options) error {
 		}
 		args = append(args, "--iam-dir", users)
 	}
+
 	var err error
 	s.child, err = process.Start(ctx, process.Spec{
-		Name: "versitygw", Path: o.Binary, Dir: o.Dir,
+		Name:  "versitygw",
+		Path:  o.Binary,
+		Dir:   o.Dir,
 		Env:   []string{"ROOT_ACCESS_KEY_ID=" + s.AccessKey, "ROOT_SECRET_ACCESS_KEY=" + s.SecretKey},
 		Args:  append(append(args, backEnd...), data),
 		Ready: process.AnswersOK(http.DefaultClient, s.Endpoint+"/health"),
@@ -115,14 +126,17 @@ func (s *Server) Client() *awss3.Client { return s.ClientAt(s.Endpoint) }
 // ClientAt returns a client for another endpoint of the same server, such as a Proxy.
 func (s *Server) ClientAt(endpoint string) *awss3.Client {
 	return awss3.New(awss3.Options{
-		BaseEndpoint: aws.String(endpoint), Region: s.Region, UsePathStyle: true,
-		Credentials: credentials.NewStaticCredentialsProvider(s.AccessKey, s.SecretKey, ""),
+		BaseEndpoint: aws.String(endpoint),
+		Region:       s.Region,
+		UsePathStyle: true,
+		Credentials:  credentials.NewStaticCredentialsProvider(s.AccessKey, s.SecretKey, ""),
 	})
 }
 
 // CreateBucket creates a bucket.
 func (s *Server) CreateBucket(ctx context.Context, name string) error {
-	if _, err := s.Client().CreateBucket(ctx, &awss3.CreateBucketInput{Bucket: &name, ObjectLockEnabledForBucket: &s.locks}); err != nil {
+	input := &awss3.CreateBucketInput{Bucket: &name, ObjectLockEnabledForBucket: &s.locks}
+	if _, err := s.Client().CreateBucket(ctx, input); err != nil {
 		return fmt.Errorf("create bucket %s: %w", name, err)
 	}
 	return nil
@@ -157,7 +171,10 @@ func (s *Server) Get(ctx context.Context, key string) ([]byte, error) {
 // Put writes an object of the first bucket, with user metadata if any.
 func (s *Server) Put(ctx context.Context, key string, content []byte, metadata map[string]string) error {
 	_, err := s.Client().PutObject(ctx, &awss3.PutObjectInput{
-		Bucket: &s.Bucket, Key: &key, Body: bytes.NewReader(content), Metadata: metadata,
+		Bucket:   &s.Bucket,
+		Key:      &key,
+		Body:     bytes.NewReader(content),
+		Metadata: metadata,
 	})
 	if err != nil {
 		return fmt.Errorf("put %s/%s: %w", s.Bucket, key, err)

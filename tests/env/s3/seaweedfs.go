@@ -7,13 +7,14 @@ import (
 	"strings"
 )
 
-// SeaweedFS answers listings of fixed keys as SeaweedFS 4.18 does. It walks its directories by name, so "a/" comes before "a-b/", unlike
-// in S3. A listing of objects continues where the walk stopped. A listing of versions starts again, and skips keys below the marker.
+// SeaweedFS answers listings of fixed keys as SeaweedFS 4.18 does. It walks its directories by name, so "a/" comes
+// before "a-b/", unlike in S3. A listing of objects continues where the walk stopped. A listing of versions starts
+// again, and skips keys below the marker.
 type SeaweedFS struct {
 	Keys   []string
 	Hidden []string // behind delete markers, so only listed as versions
-	// Unlisted are current objects that only a listing of versions shows. Before 4.39, a listing of objects can skip the
-	// rest of a directory that has delete markers, and then continues with the next directory. A listing that asks
+	// Unlisted are current objects that only a listing of versions shows. Before 4.39, a listing of objects can skip
+	// the rest of a directory that has delete markers, and then continues with the next directory. A listing that asks
 	// for pages of a given size shows them too, because the fake assumes that such a page holds the whole directory.
 	Unlisted []string
 	PageSize int
@@ -41,8 +42,10 @@ type listingPage struct {
 // ServeHTTP implements http.Handler.
 func (s SeaweedFS) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
-	prefix, versions := q.Get("prefix"), q.Has("versions")
-	grouped := q.Get("delimiter") == "/" && (!versions || !s.NoDelimiter)
+	prefix := q.Get("prefix")
+	versions := q.Has("versions")
+	ignoresDelimiter := versions && s.NoDelimiter
+	grouped := q.Get("delimiter") == "/" && !ignoresDelimiter
 	var names []string
 	if versions {
 		names = s.walk(slices.Concat(s.Keys, s.Hidden, s.Unlisted), prefix, grouped)
@@ -57,10 +60,12 @@ func (s SeaweedFS) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		names = s.walk(keys, prefix, grouped)
 		names = names[slices.Index(names, q.Get("continuation-token"))+1:]
 	}
+
 	page := listingPage{IsTruncated: len(names) > s.PageSize}
 	if page.IsTruncated {
 		names = names[:s.PageSize]
-		page.NextKeyMarker, page.NextContinuationToken = names[s.PageSize-1], names[s.PageSize-1]
+		page.NextKeyMarker = names[s.PageSize-1]
+		page.NextContinuationToken = names[s.PageSize-1]
 	}
 	for _, name := range names {
 		switch {
@@ -76,7 +81,8 @@ func (s SeaweedFS) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_ = xml.NewEncoder(w).Encode(page)
 }
 
-// walk returns the keys under a prefix in the order of the directories. If they are grouped, a directory stands for its keys.
+// walk returns the keys under a prefix in the order of the directories. If they are grouped, a directory stands for its
+// keys.
 func (s SeaweedFS) walk(keys []string, prefix string, grouped bool) (names []string) {
 	for _, key := range keys {
 		rest, under := strings.CutPrefix(key, prefix)

@@ -8,8 +8,8 @@ import (
 	"sync"
 )
 
-// Versioned is a fake versioned bucket that follows the AWS documentation: DELETE adds a delete marker, DELETE with a version ID removes
-// that version, and the newest remaining version is the current one.
+// Versioned is a fake versioned bucket that follows the AWS documentation: DELETE adds a delete marker, DELETE with a
+// version ID removes that version, and the newest remaining version is the current one.
 type Versioned struct {
 	Keep bool // versions may not be deleted
 

@@ -1,5 +1,5 @@
-// Package shared provides one control plane for all tests of a package. It runs no fakes, so each test simulates the other components
-// itself and controls their timing.
+// Package shared provides one control plane for all tests of a package. It runs no fakes, so each test simulates the
+// other components itself and controls their timing.
 package shared
 
 import (
@@ -33,7 +33,12 @@ func (c *ControlPlane) Env(t *testing.T) *env.Env {
 	}
 	c.once.Do(func() {
 		c.env, c.err = env.Start(context.Background(), env.Options{
-			Name: c.Name, NoOperator: true, NoFlux: true, NoKamaji: true, NoCertManager: true, NoS3: !c.S3,
+			Name:          c.Name,
+			NoOperator:    true,
+			NoFlux:        true,
+			NoKamaji:      true,
+			NoCertManager: true,
+			NoS3:          !c.S3,
 		})
 	})
 	require.NoError(t, c.err)

@@ -72,7 +72,12 @@ var WithAuth = Content{"auth", func(ctx context.Context, s *etcdserver.Server) e
 	if _, err := s.AuthEnable(ctx); err != nil {
 		return err
 	}
-	c, err := clientv3.New(clientv3.Config{Endpoints: s.Endpoints(), Username: "root", Password: Password, Logger: zap.NewNop()})
+	c, err := clientv3.New(clientv3.Config{
+		Endpoints: s.Endpoints(),
+		Username:  "root",
+		Password:  Password,
+		Logger:    zap.NewNop(),
+	})
 	if err != nil {
 		return err
 	}

@@ -149,7 +149,8 @@ func AwaitVersion(ctx context.Context, s *etcdserver.Server, version string) err
 			return err
 		}
 		// 3.5 has no storage version, and 3.6 reports "3.5.0" until it has written its own.
-		if strings.HasPrefix(agreed, minor) && (version == V35 || strings.HasPrefix(status.StorageVersion, minor)) {
+		storageIsCurrent := version == V35 || strings.HasPrefix(status.StorageVersion, minor)
+		if strings.HasPrefix(agreed, minor) && storageIsCurrent {
 			return nil
 		}
 		select {

@@ -51,7 +51,10 @@ func (d *Driver) backUp(ctx context.Context, j *backupsv1alpha1.BackupJob) error
 	backup := &backupsv1alpha1.Backup{
 		ObjectMeta: metav1.ObjectMeta{Namespace: j.Namespace, Name: j.Name},
 		Spec: backupsv1alpha1.BackupSpec{
-			ApplicationRef: j.Spec.ApplicationRef, PlanRef: j.Spec.PlanRef, StrategyRef: entry.StrategyRef, TakenAt: metav1.Now(),
+			ApplicationRef: j.Spec.ApplicationRef,
+			PlanRef:        j.Spec.PlanRef,
+			StrategyRef:    entry.StrategyRef,
+			TakenAt:        metav1.Now(),
 		},
 		Status: backupsv1alpha1.BackupStatus{Phase: backupsv1alpha1.BackupReady},
 	}
@@ -79,7 +82,10 @@ func missing(err error, reason string) error {
 
 // snapshot has the etcd-operator take a snapshot, and fills in the Backup from it.
 func (d *Driver) snapshot(
-	ctx context.Context, j *backupsv1alpha1.BackupJob, entry backupsv1alpha1.BackupClassStrategy, backup *backupsv1alpha1.Backup,
+	ctx context.Context,
+	j *backupsv1alpha1.BackupJob,
+	entry backupsv1alpha1.BackupClassStrategy,
+	backup *backupsv1alpha1.Backup,
 ) error {
 	destination, err := d.destination(ctx, j, entry)
 	if err != nil {
@@ -93,6 +99,7 @@ func (d *Driver) snapshot(
 	if err != nil {
 		return failure{err}
 	}
+
 	switch s.Status.Phase {
 	case etcdv1alpha2.SnapshotFailed:
 		return failure{fmt.Errorf("EtcdSnapshot %s has failed", s.Name)}
@@ -111,15 +118,19 @@ func (d *Driver) destination(
 	if err := d.client.Get(ctx, types.NamespacedName{Name: entry.StrategyRef.Name}, strategy); err != nil {
 		return none, missing(err, "StrategyNotReady")
 	}
-	// The real driver reads the application from Cozystack's aggregated API, which stores it in the HelmRelease of the same name.
+
+	// The real driver reads the application from Cozystack's aggregated API, which stores it in the HelmRelease of the
+	// same name.
 	release := &fluxv2.HelmRelease{}
-	if err := d.client.Get(ctx, types.NamespacedName{Namespace: j.Namespace, Name: j.Spec.ApplicationRef.Name}, release); err != nil {
+	key := types.NamespacedName{Namespace: j.Namespace, Name: j.Spec.ApplicationRef.Name}
+	if err := d.client.Get(ctx, key, release); err != nil {
 		return none, failure{err}
 	}
 	values, err := backupstrategy.Values(release.Spec.Values)
 	if err != nil {
 		return none, failure{err}
 	}
+
 	destination, err := backupstrategy.Render(strategy.Spec.Template,
 		backupstrategy.Application(j.Spec.ApplicationRef, j.Namespace, values), entry.Parameters)
 	if err != nil {
@@ -140,11 +151,15 @@ func (d *Driver) available(ctx context.Context, namespace, reason string) error 
 	return nil
 }
 
-// snapshotOf finds the job's snapshot by its labels, or creates it. A new job with the same name reuses the old job's snapshot.
+// snapshotOf finds the job's snapshot by its labels, or creates it. A new job with the same name reuses the old job's
+// snapshot.
 func (d *Driver) snapshotOf(
 	ctx context.Context, j *backupsv1alpha1.BackupJob, to etcdv1alpha2.S3Location,
 ) (*etcdv1alpha2.EtcdSnapshot, error) {
-	labels := map[string]string{backupsv1alpha1.LabelBackupJobName: j.Name, backupsv1alpha1.LabelBackupJobNamespace: j.Namespace}
+	labels := map[string]string{
+		backupsv1alpha1.LabelBackupJobName:      j.Name,
+		backupsv1alpha1.LabelBackupJobNamespace: j.Namespace,
+	}
 	list := &etcdv1alpha2.EtcdSnapshotList{}
 	if err := d.client.List(ctx, list, client.InNamespace(j.Namespace), client.MatchingLabels(labels)); err != nil {
 		return nil, err
@@ -155,7 +170,8 @@ func (d *Driver) snapshotOf(
 	s := &etcdv1alpha2.EtcdSnapshot{
 		ObjectMeta: metav1.ObjectMeta{Namespace: j.Namespace, GenerateName: j.Name + "-", Labels: labels},
 		Spec: etcdv1alpha2.EtcdSnapshotSpec{
-			ClusterRef: corev1.LocalObjectReference{Name: clusterName}, Destination: etcdv1alpha2.SnapshotLocation{S3: &to},
+			ClusterRef:  corev1.LocalObjectReference{Name: clusterName},
+			Destination: etcdv1alpha2.SnapshotLocation{S3: &to},
 		},
 	}
 	return s, d.write(ctx, j, Snapshot, func() error { return d.client.Create(ctx, s) })
@@ -163,22 +179,38 @@ func (d *Driver) snapshotOf(
 
 // describe stores the snapshot's location in the Backup fields that a restore reads.
 func describe(
-	backup *backupsv1alpha1.Backup, s *etcdv1alpha2.EtcdSnapshot, at etcdv1alpha2.S3Location, parameters map[string]string,
+	backup *backupsv1alpha1.Backup,
+	s *etcdv1alpha2.EtcdSnapshot,
+	at etcdv1alpha2.S3Location,
+	parameters map[string]string,
 ) error {
 	backup.Spec.DriverMetadata = map[string]string{
-		backupsv1alpha1.MetadataBackupName: s.Name, backupsv1alpha1.MetadataBucket: at.Bucket, backupsv1alpha1.MetadataEndpoint: at.Endpoint,
-		backupsv1alpha1.MetadataKey: at.Key, backupsv1alpha1.MetadataRegion: at.Region,
+		backupsv1alpha1.MetadataBackupName:            s.Name,
+		backupsv1alpha1.MetadataBucket:                at.Bucket,
+		backupsv1alpha1.MetadataEndpoint:              at.Endpoint,
+		backupsv1alpha1.MetadataKey:                   at.Key,
+		backupsv1alpha1.MetadataRegion:                at.Region,
 		backupsv1alpha1.MetadataForcePathStyle:        strconv.FormatBool(at.ForcePathStyle),
 		backupsv1alpha1.MetadataCredentialsSecretName: at.CredentialsSecretRef.Name,
 	}
 	if a := s.Status.Artifact; a != nil {
-		backup.Status.Artifact = &backupsv1alpha1.BackupArtifact{URI: a.URI, SizeBytes: a.SizeBytes, Checksum: a.Checksum}
+		backup.Status.Artifact = &backupsv1alpha1.BackupArtifact{
+			URI:       a.URI,
+			SizeBytes: a.SizeBytes,
+			Checksum:  a.Checksum,
+		}
 	}
 	raw, err := json.Marshal(backupsv1alpha1.UnderlyingSnapshot{
-		Kind: backupsv1alpha1.UnderlyingSnapshotKind, APIVersion: backupsv1alpha1.UnderlyingSnapshotAPIVersion, Parameters: parameters,
+		Kind:       backupsv1alpha1.UnderlyingSnapshotKind,
+		APIVersion: backupsv1alpha1.UnderlyingSnapshotAPIVersion,
+		Parameters: parameters,
 		Destination: backupsv1alpha1.UnderlyingDestination{S3: &backupsv1alpha1.UnderlyingS3{
-			Bucket: at.Bucket, Endpoint: at.Endpoint, Key: at.Key, Region: at.Region,
-			ForcePathStyle: at.ForcePathStyle, CredentialsSecretRef: at.CredentialsSecretRef,
+			Bucket:               at.Bucket,
+			Endpoint:             at.Endpoint,
+			Key:                  at.Key,
+			Region:               at.Region,
+			ForcePathStyle:       at.ForcePathStyle,
+			CredentialsSecretRef: at.CredentialsSecretRef,
 		}},
 	})
 	backup.Status.UnderlyingResources = &runtime.RawExtension{Raw: raw}

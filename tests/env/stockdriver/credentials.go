@@ -24,21 +24,29 @@ const (
 	TargetSecret = "cozy-backups-creds" //nolint:gosec // a name
 )
 
-// copyCredentials creates or refreshes the copy in a namespace. An existing Secret without the driver's label fails the job.
+// copyCredentials creates or refreshes the copy in a namespace. An existing Secret without the driver's label fails the
+// job.
 func (d *Driver) copyCredentials(ctx context.Context, namespace string) error {
 	source := &corev1.Secret{}
-	if err := d.client.Get(ctx, types.NamespacedName{Namespace: SourceNamespace, Name: SourceSecret}, source); err != nil {
+	key := types.NamespacedName{Namespace: SourceNamespace, Name: SourceSecret}
+	if err := d.client.Get(ctx, key, source); err != nil {
 		return waiting{"CredentialsProjectionPending", err.Error()}
 	}
 	if len(source.Data["accessKey"]) == 0 || len(source.Data["secretKey"]) == 0 || len(source.Data["endpoint"]) == 0 {
 		return failure{fmt.Errorf("Secret %s/%s lacks accessKey, secretKey or endpoint", SourceNamespace, SourceSecret)}
 	}
+
 	target := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: TargetSecret}}
 	_, err := controllerutil.CreateOrUpdate(ctx, d.client, target, func() error {
-		if target.ResourceVersion != "" && target.Labels[backupsv1alpha1.LabelManagedBy] != backupsv1alpha1.LabelManagedByCozystackBackup {
-			return failure{fmt.Errorf("Secret %s/%s lacks the label %s", namespace, TargetSecret, backupsv1alpha1.LabelManagedBy)}
+		exists := target.ResourceVersion != ""
+		isCopy := target.Labels[backupsv1alpha1.LabelManagedBy] == backupsv1alpha1.LabelManagedByCozystackBackup
+		if exists && !isCopy {
+			return failure{
+				fmt.Errorf("Secret %s/%s lacks the label %s", namespace, TargetSecret, backupsv1alpha1.LabelManagedBy),
+			}
 		}
-		metav1.SetMetaDataLabel(&target.ObjectMeta, backupsv1alpha1.LabelManagedBy, backupsv1alpha1.LabelManagedByCozystackBackup)
+		metav1.SetMetaDataLabel(&target.ObjectMeta, backupsv1alpha1.LabelManagedBy,
+			backupsv1alpha1.LabelManagedByCozystackBackup)
 		target.Type = corev1.SecretTypeOpaque
 		target.Data = forEveryDriver(source.Data)
 		return nil
@@ -51,17 +59,27 @@ func (d *Driver) copyCredentials(ctx context.Context, namespace string) error {
 
 // forEveryDriver returns the credentials in the formats of all operators that read them.
 func forEveryDriver(source map[string][]byte) map[string][]byte {
-	id, secret := string(source["accessKey"]), string(source["secretKey"])
+	id := string(source["accessKey"])
+	secret := string(source["secretKey"])
 	host := strings.TrimPrefix(strings.TrimPrefix(string(source["endpoint"]), "https://"), "http://")
-	blob, _ := json.Marshal(map[string]any{"accounts": map[string]any{host: map[string]string{"api_key": id, "secret": secret}}})
+	blob, _ := json.Marshal(map[string]any{
+		"accounts": map[string]any{host: map[string]string{"api_key": id, "secret": secret}},
+	})
+
 	region := string(source["region"])
 	if region == "" {
 		region = "us-east-1"
 	}
 	data := map[string][]byte{
-		"AWS_ACCESS_KEY_ID": []byte(id), "AWS_SECRET_ACCESS_KEY": []byte(secret), "accessKey": []byte(id), "secretKey": []byte(secret),
-		"endpoint": []byte(host), "region": []byte(region), "forcePathStyle": []byte("true"),
-		"cloud":                 fmt.Appendf(nil, "[default]\naws_access_key_id=%s\naws_secret_access_key=%s\n", id, secret),
+		"AWS_ACCESS_KEY_ID":     []byte(id),
+		"AWS_SECRET_ACCESS_KEY": []byte(secret),
+		"accessKey":             []byte(id),
+		"secretKey":             []byte(secret),
+		"endpoint":              []byte(host),
+		"region":                []byte(region),
+		"forcePathStyle":        []byte("true"),
+		"cloud": fmt.Appendf(nil, "[default]\naws_access_key_id=%s\naws_secret_access_key=%s\n",
+			id, secret),
 		"blob_credentials.json": blob,
 	}
 	if bucket := source["bucketName"]; len(bucket) > 0 {

@@ -1,6 +1,7 @@
-// Package stockdriver is a fake of Cozystack's built-in backup driver, the backupstrategy-controller of v1.6.2. For Etcd it makes the same
-// writes as the real driver, and can be blocked before each. Jobs for other kinds succeed without backing up or restoring anything. It does
-// not implement backup deadlines or the objects that the driver's chart installs.
+// Package stockdriver is a fake of Cozystack's built-in backup driver, the backupstrategy-controller of v1.6.2. For
+// Etcd it makes the same writes as the real driver, and can be blocked before each. Jobs for other kinds succeed
+// without backing up or restoring anything. It does not implement backup deadlines or the objects that the driver's
+// chart installs.
 package stockdriver
 
 import (
@@ -33,9 +34,11 @@ const (
 
 // Options configures the fake.
 type Options struct {
-	// Config must have administrator access. The fake uses it to create the driver's RBAC objects, and then impersonates the driver.
+	// Config must have administrator access. The fake uses it to create the driver's RBAC objects, and then
+	// impersonates the driver.
 	Config *rest.Config
-	// NoLease disables leader election. With leader election, the Lease outlives the driver, and the next driver waits until it expires.
+	// NoLease disables leader election. With leader election, the Lease outlives the driver, and the next driver waits
+	// until it expires.
 	NoLease bool
 	// Poll is the interval at which the driver rechecks a job. The default is 250 ms; the real driver uses 10 s.
 	Poll time.Duration
@@ -52,7 +55,8 @@ type Driver struct {
 	done   <-chan struct{}
 }
 
-// Start runs the fake until Stop is called or ctx is cancelled. It returns once the caches have synced, possibly before it holds the Lease.
+// Start runs the fake until Stop is called or ctx is cancelled. It returns once the caches have synced, possibly before
+// it holds the Lease.
 func Start(ctx context.Context, o Options) (*Driver, error) {
 	if o.Log == nil {
 		o.Log = func(string, ...any) {}
@@ -64,9 +68,11 @@ func Start(ctx context.Context, o Options) (*Driver, error) {
 		return nil, fmt.Errorf("create RBAC objects for the fake Cozystack driver: %w", err)
 	}
 	o.Config = rest.CopyConfig(o.Config)
-	o.Config.QPS, o.Config.UserAgent = -1, ServiceAccount
+	o.Config.QPS = -1
+	o.Config.UserAgent = ServiceAccount
 	o.Config.Impersonate = rest.ImpersonationConfig{
-		UserName: User, Groups: []string{"system:serviceaccounts", "system:serviceaccounts:" + Namespace, "system:authenticated"},
+		UserName: User,
+		Groups:   []string{"system:serviceaccounts", "system:serviceaccounts:" + Namespace, "system:authenticated"},
 	}
 	d := &Driver{opts: o}
 	if err := d.run(ctx); err != nil {
@@ -88,22 +94,28 @@ func (d *Driver) run(ctx context.Context) (err error) {
 			d.cancel()
 		}
 	}()
+
 	scheme := api.NewScheme()
 	if d.client, err = client.New(d.opts.Config, client.Options{Scheme: scheme}); err != nil {
 		return err
 	}
 	mgr, err := ctrl.NewManager(d.opts.Config, ctrl.Options{
-		Scheme: scheme, Metrics: metricsserver.Options{BindAddress: "0"},
-		LeaderElection: !d.opts.NoLease, LeaderElectionID: backupsv1alpha1.CozystackStrategyLease, LeaderElectionNamespace: Namespace,
+		Scheme:                  scheme,
+		Metrics:                 metricsserver.Options{BindAddress: "0"},
+		LeaderElection:          !d.opts.NoLease,
+		LeaderElectionID:        backupsv1alpha1.CozystackStrategyLease,
+		LeaderElectionNamespace: Namespace,
 	})
 	if err != nil {
 		return err
 	}
+
 	for _, c := range []struct {
 		of client.Object
 		do reconcile.Func
 	}{
-		{&backupsv1alpha1.BackupJob{}, d.reconcileBackupJob}, {&backupsv1alpha1.RestoreJob{}, d.reconcileRestoreJob},
+		{&backupsv1alpha1.BackupJob{}, d.reconcileBackupJob},
+		{&backupsv1alpha1.RestoreJob{}, d.reconcileRestoreJob},
 		{&backupsv1alpha1.Backup{}, d.reconcileBackup},
 	} {
 		if err := watch(mgr, c.of, c.do); err != nil {
@@ -116,14 +128,19 @@ func (d *Driver) run(ctx context.Context) (err error) {
 
 func watch(mgr ctrl.Manager, of client.Object, do reconcile.Func) error {
 	skip := true
-	return ctrl.NewControllerManagedBy(mgr).For(of).WithOptions(controller.Options{
-		SkipNameValidation:      &skip,
-		MaxConcurrentReconciles: 4, // the real driver has one worker, but a blocked job must not block other tests
-		RateLimiter:             workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](100*time.Millisecond, 2*time.Second),
-	}).Complete(do)
+	return ctrl.NewControllerManagedBy(mgr).
+		For(of).
+		WithOptions(controller.Options{
+			SkipNameValidation:      &skip,
+			MaxConcurrentReconciles: 4, // the real driver has one worker, but a blocked job must not block other tests
+			RateLimiter: workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](
+				100*time.Millisecond, 2*time.Second),
+		}).
+		Complete(do)
 }
 
-// reconcileBackup adds the driver's finalizer to every Backup, including those of other drivers, and removes it on deletion.
+// reconcileBackup adds the driver's finalizer to every Backup, including those of other drivers, and removes it on
+// deletion.
 func (d *Driver) reconcileBackup(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
 	backup := &backupsv1alpha1.Backup{}
 	if err := d.client.Get(ctx, req.NamespacedName, backup); err != nil {

@@ -25,7 +25,8 @@ import (
 
 const ns = "tenant-a"
 
-// The fake driver alone backs up and restores an etcd, and handles jobs for kinds that the class does and does not list.
+// The fake driver alone backs up and restores an etcd, and handles jobs for kinds that the class does and does not
+// list.
 func TestServesEveryKindOfItsClass(t *testing.T) {
 	ctx := t.Context()
 	e, err := env.Start(ctx, env.Options{Name: "stockdriver", NoKamaji: true, Audit: true})
@@ -37,11 +38,17 @@ func TestServesEveryKindOfItsClass(t *testing.T) {
 	defer d.Stop()
 
 	for kind, phase := range map[string]backupsv1alpha1.BackupJobPhase{
-		"Etcd": backupsv1alpha1.BackupJobSucceeded, "Postgres": backupsv1alpha1.BackupJobSucceeded, "Redis": backupsv1alpha1.BackupJobFailed,
+		"Etcd":     backupsv1alpha1.BackupJobSucceeded,
+		"Postgres": backupsv1alpha1.BackupJobSucceeded,
+		"Redis":    backupsv1alpha1.BackupJobFailed,
 	} {
-		job := &backupsv1alpha1.BackupJob{ObjectMeta: named("of-" + strings.ToLower(kind)), Spec: backupsv1alpha1.BackupJobSpec{
-			BackupClassName: "cozy-default", ApplicationRef: corev1.TypedLocalObjectReference{Kind: kind, Name: "etcd"},
-		}}
+		job := &backupsv1alpha1.BackupJob{
+			ObjectMeta: named("of-" + strings.ToLower(kind)),
+			Spec: backupsv1alpha1.BackupJobSpec{
+				BackupClassName: "cozy-default",
+				ApplicationRef:  corev1.TypedLocalObjectReference{Kind: kind, Name: "etcd"},
+			},
+		}
 		require.NoError(t, e.Client.Create(ctx, job))
 		eventually(t, e, job, func() bool { return job.Status.Phase.Terminal() })
 		require.Equal(t, phase, job.Status.Phase, "%s: %s", kind, job.Status.Message)
@@ -55,12 +62,14 @@ func TestServesEveryKindOfItsClass(t *testing.T) {
 // restores blocks the driver at the critical point: the cluster is deleted, and no condition records that yet.
 func restores(t *testing.T, e *env.Env, d *stockdriver.Driver) {
 	ctx := t.Context()
-	cluster, release := &etcdv1alpha2.EtcdCluster{ObjectMeta: named("etcd")}, &fluxv2.HelmRelease{ObjectMeta: named("etcd")}
+	cluster := &etcdv1alpha2.EtcdCluster{ObjectMeta: named("etcd")}
+	release := &fluxv2.HelmRelease{ObjectMeta: named("etcd")}
 	require.NoError(t, e.Client.Get(ctx, client.ObjectKeyFromObject(cluster), cluster))
 	before := cluster.UID
 	entered, unblock := d.Hold(ns, "back", stockdriver.Purged)
 	job := &backupsv1alpha1.RestoreJob{
-		ObjectMeta: named("back"), Spec: backupsv1alpha1.RestoreJobSpec{BackupRef: corev1.LocalObjectReference{Name: "of-etcd"}},
+		ObjectMeta: named("back"),
+		Spec:       backupsv1alpha1.RestoreJobSpec{BackupRef: corev1.LocalObjectReference{Name: "of-etcd"}},
 	}
 	require.NoError(t, e.Client.Create(ctx, job))
 	select {
@@ -93,30 +102,48 @@ func platform(t *testing.T, e *env.Env) {
 			StrategyRef: corev1.TypedLocalObjectReference{APIGroup: &group, Kind: strategy, Name: name},
 		}
 	}
+
 	for _, o := range []client.Object{
 		&corev1.Secret{
 			ObjectMeta: metav1.ObjectMeta{Namespace: stockdriver.SourceNamespace, Name: stockdriver.SourceSecret},
 			StringData: map[string]string{
-				"accessKey": e.S3.AccessKey, "secretKey": e.S3.SecretKey, "endpoint": e.S3.Endpoint, "bucketName": e.S3.Bucket,
+				"accessKey":  e.S3.AccessKey,
+				"secretKey":  e.S3.SecretKey,
+				"endpoint":   e.S3.Endpoint,
+				"bucketName": e.S3.Bucket,
 			},
 		},
-		&strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: "cozy-default-etcd"},
+		&strategyv1alpha1.Etcd{
+			ObjectMeta: metav1.ObjectMeta{Name: "cozy-default-etcd"},
 			Spec: strategyv1alpha1.EtcdSpec{Template: strategyv1alpha1.EtcdTemplate{
 				Destination: strategyv1alpha1.EtcdDestination{S3: &strategyv1alpha1.EtcdS3{
-					Endpoint: e.S3.Endpoint, Bucket: e.S3.Bucket,
-					Key: "{{ .Application.metadata.namespace }}/{{ .Application.metadata.name }}/", Region: e.S3.Region,
-					ForcePathStyle: true, CredentialsSecretRef: strategyv1alpha1.SecretRef{Name: stockdriver.TargetSecret},
+					Endpoint:             e.S3.Endpoint,
+					Bucket:               e.S3.Bucket,
+					Key:                  "{{ .Application.metadata.namespace }}/{{ .Application.metadata.name }}/",
+					Region:               e.S3.Region,
+					ForcePathStyle:       true,
+					CredentialsSecretRef: strategyv1alpha1.SecretRef{Name: stockdriver.TargetSecret},
 				}},
-			}}},
-		&backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: "cozy-default"}, Spec: backupsv1alpha1.BackupClassSpec{
-			Strategies: []backupsv1alpha1.BackupClassStrategy{
-				entry("Etcd", "Etcd", "cozy-default-etcd"), entry("Postgres", "CNPG", "cozy-default-cnpg"),
+			}},
+		},
+		&backupsv1alpha1.BackupClass{
+			ObjectMeta: metav1.ObjectMeta{Name: "cozy-default"},
+			Spec: backupsv1alpha1.BackupClassSpec{
+				Strategies: []backupsv1alpha1.BackupClassStrategy{
+					entry("Etcd", "Etcd", "cozy-default-etcd"), entry("Postgres", "CNPG", "cozy-default-cnpg"),
+				},
 			},
-		}},
-		&fluxv2.HelmRelease{ObjectMeta: named("etcd"), Spec: fluxv2.HelmReleaseSpec{
-			ChartRef: &fluxv2.ChartRef{Kind: "ExternalArtifact", Name: "etcd"}, Interval: metav1.Duration{Duration: time.Hour},
-			Values: &apiextensionsv1.JSON{Raw: []byte(`{"replicas":1,"certificates":{"privateKey":{"algorithm":"ECDSA","size":256}}}`)},
-		}},
+		},
+		&fluxv2.HelmRelease{
+			ObjectMeta: named("etcd"),
+			Spec: fluxv2.HelmReleaseSpec{
+				ChartRef: &fluxv2.ChartRef{Kind: "ExternalArtifact", Name: "etcd"},
+				Interval: metav1.Duration{Duration: time.Hour},
+				Values: &apiextensionsv1.JSON{
+					Raw: []byte(`{"replicas":1,"certificates":{"privateKey":{"algorithm":"ECDSA","size":256}}}`),
+				},
+			},
+		},
 	} {
 		require.NoError(t, e.Client.Create(ctx, o))
 	}
@@ -131,5 +158,7 @@ func named(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: 
 func eventually(t *testing.T, e *env.Env, o client.Object, so func() bool) {
 	t.Helper()
 	key := types.NamespacedName{Namespace: o.GetNamespace(), Name: o.GetName()}
-	require.Eventually(t, func() bool { return e.Client.Get(t.Context(), key, o) == nil && so() }, time.Minute, 50*time.Millisecond)
+	require.Eventually(t, func() bool {
+		return e.Client.Get(t.Context(), key, o) == nil && so()
+	}, time.Minute, 50*time.Millisecond)
 }

@@ -39,7 +39,8 @@ type point struct {
 	Stage
 }
 
-// Hold blocks the driver before a write for the named object. entered is closed when it gets there, and release unblocks it.
+// Hold blocks the driver before a write for the named object. entered is closed when it gets there, and release
+// unblocks it.
 func (d *Driver) Hold(namespace, name string, stage Stage) (entered <-chan struct{}, release func()) {
 	return d.faults.Hold(func(at point) bool {
 		return at.Stage == stage && at.GetNamespace() == namespace && at.GetName() == name

@@ -25,7 +25,11 @@ type job struct {
 	failed                 string // the reason of Ready
 }
 
-const running, succeeded, failed = "Running", "Succeeded", "Failed"
+const (
+	running   = "Running"
+	succeeded = "Succeeded"
+	failed    = "Failed"
+)
 
 func backupJob(j *backupsv1alpha1.BackupJob) job {
 	s := &j.Status
@@ -78,7 +82,10 @@ func (d *Driver) settle(ctx context.Context, j job, err error) (reconcile.Result
 
 func (j job) ready(status metav1.ConditionStatus, reason, message string) {
 	meta.SetStatusCondition(j.conditions, metav1.Condition{
-		Type: backupsv1alpha1.ConditionReady, Status: status, Reason: reason, Message: message,
+		Type:    backupsv1alpha1.ConditionReady,
+		Status:  status,
+		Reason:  reason,
+		Message: message,
 	})
 }
 
@@ -89,9 +96,11 @@ func (d *Driver) end(ctx context.Context, j job, phase string) error {
 	return d.write(ctx, j, End, func() error { return d.client.Status().Update(ctx, j.Object) })
 }
 
-// begin runs first in every reconcile. It copies the credentials, checks the kind of application, and only then sets the start time.
+// begin runs first in every reconcile. It copies the credentials, checks the kind of application, and only then sets
+// the start time.
 func (d *Driver) begin(ctx context.Context, j job, application, strategy corev1.TypedLocalObjectReference) error {
-	if err := d.write(ctx, j, Credentials, func() error { return d.copyCredentials(ctx, j.GetNamespace()) }); err != nil {
+	copyCredentials := func() error { return d.copyCredentials(ctx, j.GetNamespace()) }
+	if err := d.write(ctx, j, Credentials, copyCredentials); err != nil {
 		return err
 	}
 	if backupstrategy.IsEtcdStrategy(strategy) && application.Kind != backupsv1alpha1.EtcdApplicationKind {
@@ -106,7 +115,8 @@ func (d *Driver) begin(ctx context.Context, j job, application, strategy corev1.
 	if _, restore := j.Object.(*backupsv1alpha1.RestoreJob); restore {
 		j.setPhase(running)
 	}
-	if err := d.write(ctx, j, Begin, func() error { return d.client.Status().Patch(ctx, j.Object, client.MergeFrom(before)) }); err != nil {
+	patchStatus := func() error { return d.client.Status().Patch(ctx, j.Object, client.MergeFrom(before)) }
+	if err := d.write(ctx, j, Begin, patchStatus); err != nil {
 		return err
 	}
 	return errRequeue

@@ -53,8 +53,9 @@ func install(ctx context.Context, admin *rest.Config) error {
 		&corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: Namespace, Name: ServiceAccount}},
 		&rbacv1.ClusterRole{ObjectMeta: named, Rules: policyRules()},
 		&rbacv1.ClusterRoleBinding{
-			ObjectMeta: named, RoleRef: rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: roleName},
-			Subjects: []rbacv1.Subject{{Kind: rbacv1.ServiceAccountKind, Namespace: Namespace, Name: ServiceAccount}},
+			ObjectMeta: named,
+			RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: roleName},
+			Subjects:   []rbacv1.Subject{{Kind: rbacv1.ServiceAccountKind, Namespace: Namespace, Name: ServiceAccount}},
 		},
 	} {
 		if err := c.Create(ctx, o); err != nil && !apierrors.IsAlreadyExists(err) {

@@ -42,7 +42,8 @@ func (d *Driver) reconcileRestoreJob(ctx context.Context, req reconcile.Request)
 
 func (d *Driver) restore(ctx context.Context, j *backupsv1alpha1.RestoreJob) error {
 	backup := &backupsv1alpha1.Backup{}
-	if err := d.client.Get(ctx, types.NamespacedName{Namespace: j.Namespace, Name: j.Spec.BackupRef.Name}, backup); err != nil {
+	key := types.NamespacedName{Namespace: j.Namespace, Name: j.Spec.BackupRef.Name}
+	if err := d.client.Get(ctx, key, backup); err != nil {
 		return failure{err}
 	}
 	if !backupstrategy.InStrategyGroup(backup.Spec.StrategyRef) {
@@ -70,6 +71,7 @@ func (d *Driver) restoreEtcd(ctx context.Context, j *backupsv1alpha1.RestoreJob,
 	if err != nil && !apierrors.IsNotFound(err) {
 		return err
 	}
+
 	exists := err == nil
 	release := types.NamespacedName{Namespace: j.Namespace, Name: backup.Spec.ApplicationRef.Name}
 	switch {
@@ -89,7 +91,11 @@ func (d *Driver) restoreEtcd(ctx context.Context, j *backupsv1alpha1.RestoreJob,
 
 // purge deletes the old cluster, one step per reconcile.
 func (d *Driver) purge(
-	ctx context.Context, j *backupsv1alpha1.RestoreJob, cluster *unstructured.Unstructured, exists bool, release types.NamespacedName,
+	ctx context.Context,
+	j *backupsv1alpha1.RestoreJob,
+	cluster *unstructured.Unstructured,
+	exists bool,
+	release types.NamespacedName,
 ) error {
 	captured := meta.IsStatusConditionTrue(j.Status.Conditions, conditionCaptured)
 	switch {
@@ -107,7 +113,8 @@ func (d *Driver) purge(
 	if err := d.suspend(ctx, j, Suspend, release, true); err != nil {
 		return err
 	}
-	if err := d.write(ctx, j, Delete, func() error { return client.IgnoreNotFound(d.client.Delete(ctx, cluster)) }); err != nil {
+	deleteCluster := func() error { return client.IgnoreNotFound(d.client.Delete(ctx, cluster)) }
+	if err := d.write(ctx, j, Delete, deleteCluster); err != nil {
 		return d.giveUp(ctx, j, release, err)
 	}
 	switch gone, err := d.gone(ctx, j.Namespace); {
@@ -116,7 +123,8 @@ func (d *Driver) purge(
 	case !gone:
 		return errRequeue
 	}
-	return d.recordCondition(ctx, j, Purged, conditionPurged, "ClusterPurged", "the EtcdCluster and its volume claims are gone")
+	return d.recordCondition(ctx, j, Purged, conditionPurged, "ClusterPurged",
+		"the EtcdCluster and its volume claims are gone")
 }
 
 func (d *Driver) gone(ctx context.Context, namespace string) (bool, error) {
@@ -125,7 +133,9 @@ func (d *Driver) gone(ctx context.Context, namespace string) (bool, error) {
 		return false, err
 	}
 	claims := &corev1.PersistentVolumeClaimList{}
-	err := d.client.List(ctx, claims, client.InNamespace(namespace), client.MatchingLabels{etcdv1alpha2.LabelInstance: clusterName})
+	err := d.client.List(ctx, claims, client.InNamespace(namespace), client.MatchingLabels{
+		etcdv1alpha2.LabelInstance: clusterName,
+	})
 	return len(claims.Items) == 0, err
 }
 
@@ -134,7 +144,8 @@ func (d *Driver) recreate(
 	ctx context.Context, j *backupsv1alpha1.RestoreJob, source backupstrategy.S3Object, release types.NamespacedName,
 ) error {
 	spec := map[string]any{}
-	if err := json.Unmarshal([]byte(meta.FindStatusCondition(j.Status.Conditions, conditionCaptured).Message), &spec); err != nil {
+	captured := meta.FindStatusCondition(j.Status.Conditions, conditionCaptured)
+	if err := json.Unmarshal([]byte(captured.Message), &spec); err != nil {
 		return d.giveUp(ctx, j, release, err)
 	}
 	location := source.Location()
@@ -145,19 +156,24 @@ func (d *Driver) recreate(
 	spec["bootstrap"] = map[string]any{"restore": map[string]any{"source": map[string]any{"s3": s3}}}
 	cluster := etcdCluster(j.Namespace)
 	cluster.Object["spec"] = spec
-	if err := d.write(ctx, j, Recreate, func() error { return d.client.Create(ctx, cluster) }); err != nil && !apierrors.IsAlreadyExists(err) {
+	createCluster := func() error { return d.client.Create(ctx, cluster) }
+	if err := d.write(ctx, j, Recreate, createCluster); err != nil && !apierrors.IsAlreadyExists(err) {
 		return err
 	}
 	return errRequeue
 }
 
 // giveUp resumes the HelmRelease and fails the job, regardless of the cluster's state.
-func (d *Driver) giveUp(ctx context.Context, j *backupsv1alpha1.RestoreJob, release types.NamespacedName, why error) error {
+func (d *Driver) giveUp(
+	ctx context.Context, j *backupsv1alpha1.RestoreJob, release types.NamespacedName, why error,
+) error {
 	_ = d.suspend(ctx, j, Resume, release, false)
 	return failure{why}
 }
 
-func (d *Driver) suspend(ctx context.Context, j *backupsv1alpha1.RestoreJob, stage Stage, name types.NamespacedName, on bool) error {
+func (d *Driver) suspend(
+	ctx context.Context, j *backupsv1alpha1.RestoreJob, stage Stage, name types.NamespacedName, on bool,
+) error {
 	release := &unstructured.Unstructured{}
 	release.SetGroupVersionKind(fluxv2.GroupVersion.WithKind("HelmRelease"))
 	if err := d.client.Get(ctx, name, release); err != nil {
@@ -173,8 +189,15 @@ func (d *Driver) suspend(ctx context.Context, j *backupsv1alpha1.RestoreJob, sta
 }
 
 // recordCondition writes a condition that the next reconcile depends on.
-func (d *Driver) recordCondition(ctx context.Context, j *backupsv1alpha1.RestoreJob, stage Stage, kind, reason, message string) error {
-	meta.SetStatusCondition(&j.Status.Conditions, metav1.Condition{Type: kind, Status: metav1.ConditionTrue, Reason: reason, Message: message})
+func (d *Driver) recordCondition(
+	ctx context.Context, j *backupsv1alpha1.RestoreJob, stage Stage, kind, reason, message string,
+) error {
+	meta.SetStatusCondition(&j.Status.Conditions, metav1.Condition{
+		Type:    kind,
+		Status:  metav1.ConditionTrue,
+		Reason:  reason,
+		Message: message,
+	})
 	if err := d.write(ctx, j, stage, func() error { return d.client.Status().Update(ctx, j) }); err != nil {
 		return err
 	}

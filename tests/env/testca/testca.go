@@ -35,7 +35,8 @@ type Certificate struct {
 // NewCA returns a self-signed CA. With the name and the key of an earlier CA, it is a renewal of that CA.
 func NewCA(t testing.TB, r Request) *Certificate {
 	t.Helper()
-	return create(t, r, &x509.Certificate{IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}, nil)
+	return create(t, r,
+		&x509.Certificate{IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}, nil)
 }
 
 // Issue returns a certificate for both servers and clients.
@@ -65,6 +66,7 @@ func create(t testing.TB, r Request, template *x509.Certificate, issuer *Certifi
 	if issuer == nil {
 		c.issuer = c
 	}
+
 	der, err := x509.CreateCertificate(rand.Reader, template, c.issuer.Certificate, c.Key.Public(), c.issuer.Key)
 	require.NoError(t, err)
 	c.Certificate, err = x509.ParseCertificate(der)

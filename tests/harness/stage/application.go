@@ -17,25 +17,35 @@ import (
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 )
 
-// KubernetesClass creates a BackupClass that routes only the kind Kubernetes, to the strategy of another class, until the test ends.
+// KubernetesClass creates a BackupClass that routes only the kind Kubernetes, to the strategy of another class, until
+// the test ends.
 func KubernetesClass(t *testing.T, c client.Client, like, name string) {
 	t.Helper()
 	class := &backupsv1alpha1.BackupClass{}
 	require.NoError(t, c.Get(t.Context(), client.ObjectKey{Name: like}, class))
-	entry, err := backupstrategy.Resolve(class, corev1.TypedLocalObjectReference{Kind: backupsv1alpha1.EtcdApplicationKind})
+	entry, err := backupstrategy.Resolve(class, corev1.TypedLocalObjectReference{
+		Kind: backupsv1alpha1.EtcdApplicationKind,
+	})
 	require.NoError(t, err)
 	entry.Application.Kind = backupsv1alpha1.KubernetesApplicationKind
-	class.ObjectMeta, class.Spec.Strategies = metav1.ObjectMeta{Name: name}, []backupsv1alpha1.BackupClassStrategy{entry}
+	class.ObjectMeta = metav1.ObjectMeta{Name: name}
+	class.Spec.Strategies = []backupsv1alpha1.BackupClassStrategy{entry}
 	require.NoError(t, c.Create(t.Context(), class))
 	t.Cleanup(func() { require.NoError(t, client.IgnoreNotFound(c.Delete(context.Background(), class))) })
 }
 
-// Plan creates a Plan of an application that is due once in four years. Each setting is an annotation without its domain, as NAME=VALUE.
-func Plan(t *testing.T, c client.Client, application client.ObjectKey, kind, class string, settings ...string) *backupsv1alpha1.Plan {
+// Plan creates a Plan of an application that is due once in four years. Each setting is an annotation without its
+// domain, as NAME=VALUE.
+func Plan(
+	t *testing.T, c client.Client, application client.ObjectKey, kind, class string, settings ...string,
+) *backupsv1alpha1.Plan {
 	t.Helper()
-	plan := &backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Namespace: application.Namespace, Name: application.Name}}
+	plan := &backupsv1alpha1.Plan{
+		ObjectMeta: metav1.ObjectMeta{Namespace: application.Namespace, Name: application.Name},
+	}
 	plan.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: kind, Name: application.Name}
-	plan.Spec.BackupClassName, plan.Spec.Schedule.Cron = class, "0 0 29 2 *"
+	plan.Spec.BackupClassName = class
+	plan.Spec.Schedule.Cron = "0 0 29 2 *"
 	for _, setting := range settings {
 		name, value, _ := strings.Cut(setting, "=")
 		metav1.SetMetaDataAnnotation(&plan.ObjectMeta, "cozy-etcd.io/"+name, value)
@@ -48,8 +58,12 @@ func Plan(t *testing.T, c client.Client, application client.ObjectKey, kind, cla
 // WideningFlags would let the restore of a Kubernetes application reach another control plane.
 func WideningFlags(controlPlane, prefix string) []string {
 	return []string{
-		"--control-plane=" + controlPlane, "--include-control-planes=" + controlPlane, "--prefix=" + prefix, "--from-prefix=" + prefix,
-		"--method=Replace", "--method=Live",
+		"--control-plane=" + controlPlane,
+		"--include-control-planes=" + controlPlane,
+		"--prefix=" + prefix,
+		"--from-prefix=" + prefix,
+		"--method=Replace",
+		"--method=Live",
 	}
 }
 
@@ -59,8 +73,13 @@ func Visible(t *testing.T, c client.Client, namespace string) string {
 	reports := &unstructured.UnstructuredList{}
 	reports.SetGroupVersionKind(protectionv1alpha1.GroupVersion.WithKind("EtcdRestoreReportList"))
 	lists := []client.ObjectList{
-		&backupsv1alpha1.PlanList{}, &backupsv1alpha1.BackupJobList{}, &backupsv1alpha1.BackupList{}, &backupsv1alpha1.RestoreJobList{},
-		reports, &protectionv1alpha1.KubernetesProtectionList{}, &corev1.EventList{},
+		&backupsv1alpha1.PlanList{},
+		&backupsv1alpha1.BackupJobList{},
+		&backupsv1alpha1.BackupList{},
+		&backupsv1alpha1.RestoreJobList{},
+		reports,
+		&protectionv1alpha1.KubernetesProtectionList{},
+		&corev1.EventList{},
 	}
 	for _, list := range lists {
 		require.NoError(t, c.List(t.Context(), list, client.InNamespace(namespace)))

@@ -14,8 +14,8 @@ import (
 
 const stopGrace = 10 * time.Second
 
-// Controller runs the controller binary for one test, and prints its log if the test fails. The test must not be parallel, because a
-// controller serves all namespaces.
+// Controller runs the controller binary for one test, and prints its log if the test fails. The test must not be
+// parallel, because a controller serves all namespaces.
 func Controller(t *testing.T, p *harness.Platform, extra ...string) *harness.Controller {
 	t.Helper()
 	c, err := p.StartController(t.Context(), extra...)
@@ -34,8 +34,8 @@ var shared struct {
 	users      int
 }
 
-// Parallel marks a test as parallel, and returns the controller that all such tests share. The test must change nothing that applies
-// to other namespaces, and must not stop the controller.
+// Parallel marks a test as parallel, and returns the controller that all such tests share. The test must change nothing
+// that applies to other namespaces, and must not stop the controller.
 func Parallel(t *testing.T, p *harness.Platform) *harness.Controller {
 	t.Helper()
 	t.Parallel()

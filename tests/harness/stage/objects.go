@@ -14,8 +14,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
-// ControlPlane creates a control plane with the prefix /schema/ in the tenant's etcd, and deletes it when the test ends. Its one Pod runs
-// no API server.
+// ControlPlane creates a control plane with the prefix /schema/ in the tenant's etcd, and deletes it when the test
+// ends. Its one Pod runs no API server.
 func ControlPlane(t testing.TB, tenant *harness.Tenant, name, schema string) *kamajiv1alpha1.TenantControlPlane {
 	t.Helper()
 	tcp, err := tenant.CreateControlPlane(t.Context(), name, schema)
@@ -30,7 +30,8 @@ func Certificate(t *testing.T, tenant *harness.Tenant, name, like, issuer string
 	certificate := &unstructured.Unstructured{}
 	certificate.SetAPIVersion("cert-manager.io/v1")
 	certificate.SetKind("Certificate")
-	require.NoError(t, tenant.Client.Get(t.Context(), client.ObjectKey{Namespace: tenant.Namespace, Name: like}, certificate))
+	key := client.ObjectKey{Namespace: tenant.Namespace, Name: like}
+	require.NoError(t, tenant.Client.Get(t.Context(), key, certificate))
 	other := &unstructured.Unstructured{Object: map[string]any{"spec": certificate.Object["spec"]}}
 	other.SetGroupVersionKind(certificate.GroupVersionKind())
 	other.SetNamespace(tenant.Namespace)
@@ -40,6 +41,7 @@ func Certificate(t *testing.T, tenant *harness.Tenant, name, like, issuer string
 	require.NoError(t, tenant.Client.Create(t.Context(), other))
 	require.Eventually(t, func() bool {
 		secret := &corev1.Secret{}
-		return tenant.Client.Get(t.Context(), client.ObjectKeyFromObject(other), secret) == nil && len(secret.Data[corev1.TLSCertKey]) > 0
+		err := tenant.Client.Get(t.Context(), client.ObjectKeyFromObject(other), secret)
+		return err == nil && len(secret.Data[corev1.TLSCertKey]) > 0
 	}, time.Minute, harness.Poll)
 }

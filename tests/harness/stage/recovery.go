@@ -56,14 +56,25 @@ func StartOffsiteOn(t *testing.T, p *harness.Platform, address, namespace string
 	require.NoError(t, err)
 	o := &Offsite{Store: store, IdentityFile: filepath.Join(t.TempDir(), "key.txt")}
 	require.NoError(t, os.WriteFile(o.IdentityFile, []byte(pair.String()+"\n"), 0o600))
-	o.BackupMirror = &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: namespace}, Spec: mirrorv1alpha1.BackupMirrorSpec{
-		NamespaceSelector: &metav1.LabelSelector{MatchLabels: map[string]string{corev1.LabelMetadataName: namespace}},
-		Destination: mirrorv1alpha1.Destination{S3: mirrorv1alpha1.S3{
-			Endpoint: front.Endpoint, Bucket: store.Bucket, Region: store.Region, ForcePathStyle: true, CABundle: string(front.CA),
-			CredentialsSecretRef: mirrorv1alpha1.SecretRef{Name: namespace},
-		}},
-		Encryption: mirrorv1alpha1.Encryption{Recipients: []mirrorv1alpha1.Recipient{mirrorv1alpha1.Recipient(pair.Recipient().String())}},
-	}}
+	o.BackupMirror = &mirrorv1alpha1.BackupMirror{
+		ObjectMeta: metav1.ObjectMeta{Name: namespace},
+		Spec: mirrorv1alpha1.BackupMirrorSpec{
+			NamespaceSelector: &metav1.LabelSelector{
+				MatchLabels: map[string]string{corev1.LabelMetadataName: namespace},
+			},
+			Destination: mirrorv1alpha1.Destination{S3: mirrorv1alpha1.S3{
+				Endpoint:             front.Endpoint,
+				Bucket:               store.Bucket,
+				Region:               store.Region,
+				ForcePathStyle:       true,
+				CABundle:             string(front.CA),
+				CredentialsSecretRef: mirrorv1alpha1.SecretRef{Name: namespace},
+			}},
+			Encryption: mirrorv1alpha1.Encryption{
+				Recipients: []mirrorv1alpha1.Recipient{mirrorv1alpha1.Recipient(pair.Recipient().String())},
+			},
+		},
+	}
 	require.NoError(t, p.Client.Create(ctx, &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Namespace: harness.SystemNamespace, Name: namespace},
 		StringData: map[string]string{"AWS_ACCESS_KEY_ID": access, "AWS_SECRET_ACCESS_KEY": secret},
@@ -86,19 +97,24 @@ func AwaitCopy(t *testing.T, tenant *harness.Tenant, name string) {
 // Destroy deletes a tenant's control planes, release and namespace, and then all that the primary bucket has of it.
 func Destroy(t *testing.T, tenant *harness.Tenant) {
 	t.Helper()
-	ctx, name := t.Context(), metav1.ObjectMeta{Namespace: tenant.Namespace, Name: harness.ReleaseName}
+	ctx := t.Context()
+	name := metav1.ObjectMeta{Namespace: tenant.Namespace, Name: harness.ReleaseName}
 	planes := &kamajiv1alpha1.TenantControlPlaneList{}
 	require.NoError(t, tenant.Client.List(ctx, planes, client.InNamespace(tenant.Namespace)))
 	var objects []client.Object
 	for i := range planes.Items {
 		objects = append(objects, &planes.Items[i])
 	}
+
 	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name.Namespace}}
 	for _, o := range append(objects, &fluxv2.HelmRelease{ObjectMeta: name}, namespace) {
 		require.NoError(t, client.IgnoreNotFound(tenant.Client.Delete(ctx, o)))
-		require.Eventually(t, func() bool { return apierrors.IsNotFound(tenant.Client.Get(ctx, client.ObjectKeyFromObject(o), o)) },
+		require.Eventually(t, func() bool {
+			return apierrors.IsNotFound(tenant.Client.Get(ctx, client.ObjectKeyFromObject(o), o))
+		},
 			2*time.Minute, harness.Poll, "%T %s was not deleted", o, o.GetName())
 	}
+
 	keys, err := tenant.S3.List(ctx, "example/"+tenant.Namespace+"/")
 	require.NoError(t, err)
 	for _, key := range keys {

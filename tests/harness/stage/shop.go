@@ -21,8 +21,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
-// Shop is the namespace shop of a real control plane. It has one object of each kind that running controllers would harm if it came
-// back in the wrong order.
+// Shop is the namespace shop of a real control plane. It has one object of each kind that running controllers would
+// harm if it came back in the wrong order.
 type Shop struct {
 	T *testing.T
 	kubernetes.Interface
@@ -35,29 +35,38 @@ const (
 
 // shopObjects are collections, each with the object that is created in it. Controllers fill those that have none.
 var shopObjects = [][2]string{
-	{"/apis/apiextensions.k8s.io/v1/customresourcedefinitions", `{metadata: {name: widgets.example.com}, spec: {group: example.com,
-		scope: Namespaced, names: {plural: widgets, kind: Widget, shortNames: [wd]},
+	{"/apis/apiextensions.k8s.io/v1/customresourcedefinitions", `{metadata: {name: widgets.example.com},
+		spec: {group: example.com, scope: Namespaced, names: {plural: widgets, kind: Widget, shortNames: [wd]},
 		versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}}`},
 	{"/api/v1/namespaces", `{metadata: {name: shop}}`},
-	{"/api/v1/persistentvolumes", `{metadata: {name: shop}, spec: {capacity: {storage: 1Gi}, accessModes: [ReadWriteOnce],
-		persistentVolumeReclaimPolicy: Retain, hostPath: {path: /shop}}}`},
+	{"/api/v1/persistentvolumes", `{metadata: {name: shop}, spec: {capacity: {storage: 1Gi},
+		accessModes: [ReadWriteOnce], persistentVolumeReclaimPolicy: Retain, hostPath: {path: /shop}}}`},
 	{shopCore + "persistentvolumeclaims", `{metadata: {name: data}, spec: {volumeName: shop, storageClassName: "",
 		accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}`},
 	{shopCore + "serviceaccounts", `{metadata: {name: robot}}`},
 	{shopCore + "secrets", `{metadata: {name: robot, annotations: {kubernetes.io/service-account.name: robot}},
 		type: kubernetes.io/service-account-token}`},
-	{shopCore + "services", `{metadata: {name: web}, spec: {type: NodePort, selector: {app: web}, ports: [{port: 80}]}}`},
+	{
+		shopCore + "services",
+		`{metadata: {name: web}, spec: {type: NodePort, selector: {app: web}, ports: [{port: 80}]}}`,
+	},
 	{shopCore + "services", `{metadata: {name: db}, spec: {type: NodePort, ports: [{port: 80}]}}`},
 	{shopCore + "configmaps", `{metadata: {name: settings}}`},
 	{shopApps + "deployments", `{metadata: {name: web}, spec: {replicas: 2, selector: {matchLabels: {app: web}},
 		template: {metadata: {labels: {app: web}}, spec: {containers: [{name: web, image: web}]}}}}`},
-	{"/apis/example.com/v1/namespaces/shop/widgets", `{apiVersion: example.com/v1, kind: Widget, metadata: {name: blue}}`},
-	{shopApps + "replicasets"}, {shopCore + "pods"},
+	{
+		"/apis/example.com/v1/namespaces/shop/widgets",
+		`{apiVersion: example.com/v1, kind: Widget, metadata: {name: blue}}`,
+	},
+	{shopApps + "replicasets"},
+	{shopCore + "pods"},
 }
 
 func (s Shop) eventually(check func(context.Context) error) {
 	s.T.Helper()
-	require.EventuallyWithT(s.T, func(t *assert.CollectT) { assert.NoError(t, check(s.T.Context())) }, 3*time.Minute, harness.Poll)
+	require.EventuallyWithT(s.T, func(t *assert.CollectT) {
+		assert.NoError(t, check(s.T.Context()))
+	}, 3*time.Minute, harness.Poll)
 }
 
 // Create creates the objects, and waits for the controllers.
@@ -88,7 +97,8 @@ func (s Shop) AwaitReady() {
 		if err := errors.Join(podsErr, tokenErr, claimErr, volumeErr, caErr); err != nil {
 			return err
 		}
-		if len(pods.Items) != 2 || len(token.Data) == 0 || claim.Status.Phase != corev1.ClaimBound || volume.Status.Phase != corev1.VolumeBound {
+		bound := claim.Status.Phase == corev1.ClaimBound && volume.Status.Phase == corev1.VolumeBound
+		if len(pods.Items) != 2 || len(token.Data) == 0 || !bound {
 			return fmt.Errorf("%d Pods, %d keys in the token Secret, the claim is %s, and its volume is %s",
 				len(pods.Items), len(token.Data), claim.Status.Phase, volume.Status.Phase)
 		}
@@ -139,7 +149,11 @@ func (s Shop) AddressesOf(name string) Addresses {
 func (s Shop) Take(a Addresses) error {
 	_, err := s.CoreV1().Services("default").Create(s.T.Context(), &corev1.Service{
 		ObjectMeta: metav1.ObjectMeta{GenerateName: "newer-"},
-		Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeNodePort, ClusterIP: a.IP, Ports: []corev1.ServicePort{{Port: 80, NodePort: a.Port}}},
+		Spec: corev1.ServiceSpec{
+			Type:      corev1.ServiceTypeNodePort,
+			ClusterIP: a.IP,
+			Ports:     []corev1.ServicePort{{Port: 80, NodePort: a.Port}},
+		},
 	}, metav1.CreateOptions{})
 	return err
 }

@@ -1,5 +1,6 @@
-// Package stage has shared setup for tests of the controller binary: one platform per package, and tenants per test. Most tests run in
-// parallel under one controller (Parallel). Those that kill or reconfigure it run first, one at a time, with their own (Controller).
+// Package stage has shared setup for tests of the controller binary: one platform per package, and tenants per test.
+// Most tests run in parallel under one controller (Parallel). Those that kill or reconfigure it run first, one at a
+// time, with their own (Controller).
 package stage
 
 import (
@@ -59,7 +60,9 @@ func Silence() {
 }
 
 // Tenant installs an etcd, waits for its members, and uninstalls it when the test ends.
-func Tenant(t *testing.T, p *harness.Platform, namespace string, interval time.Duration, values map[string]any) *harness.Tenant {
+func Tenant(
+	t *testing.T, p *harness.Platform, namespace string, interval time.Duration, values map[string]any,
+) *harness.Tenant {
 	t.Helper()
 	tenant, err := p.InstallTenant(t.Context(), namespace, interval, values)
 	require.NoError(t, err)

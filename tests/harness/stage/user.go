@@ -16,7 +16,8 @@ import (
 // TenantRoles are the chart's ClusterRoles for tenants. The one that may create jobs is last.
 var TenantRoles = []string{"cozy-etcd-tenant-view", "cozy-etcd-tenant-admin"}
 
-// TenantAdmin binds ClusterRoles in one namespace to a user who has no others. It returns the plugin's flag to act as that user.
+// TenantAdmin binds ClusterRoles in one namespace to a user who has no others. It returns the plugin's flag to act as
+// that user.
 func TenantAdmin(t *testing.T, c client.Client, namespace string, roles ...string) string {
 	t.Helper()
 	user := namespace + "-admin"
@@ -29,8 +30,12 @@ func TenantAdmin(t *testing.T, c client.Client, namespace string, roles ...strin
 	}
 	require.Eventually(t, func() bool {
 		review := &authorizationv1.SubjectAccessReview{}
-		review.Spec.User, review.Spec.ResourceAttributes = user, &authorizationv1.ResourceAttributes{
-			Namespace: namespace, Verb: "create", Group: "backups.cozystack.io", Resource: "restorejobs",
+		review.Spec.User = user
+		review.Spec.ResourceAttributes = &authorizationv1.ResourceAttributes{
+			Namespace: namespace,
+			Verb:      "create",
+			Group:     "backups.cozystack.io",
+			Resource:  "restorejobs",
 		}
 		return c.Create(t.Context(), review) == nil && review.Status.Allowed
 	}, time.Minute, harness.Poll, "the RoleBindings have no effect")

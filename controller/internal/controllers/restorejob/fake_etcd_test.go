@@ -42,7 +42,8 @@ type fakeMember struct {
 func (m *fakeMember) Status(ctx context.Context) (etcd.Status, error) {
 	cluster := &etcdv1alpha2.EtcdCluster{}
 	// A slow API server must not look like a member that timed out.
-	if err := m.f.admin.Get(context.WithoutCancel(ctx), client.ObjectKey{Namespace: m.f.ns, Name: "etcd"}, cluster); err != nil {
+	key := client.ObjectKey{Namespace: m.f.ns, Name: "etcd"}
+	if err := m.f.admin.Get(context.WithoutCancel(ctx), key, cluster); err != nil {
 		return etcd.Status{}, err
 	}
 	id, err := strconv.ParseUint(cluster.Status.ClusterID, 16, 64)
@@ -153,8 +154,8 @@ func (m *fakeMember) DisarmNoSpace(context.Context) error {
 	return nil
 }
 
-// fakeBackend is the state of the members' database files. If set, compacting reports whether a member is still compacting; defragmented
-// lists the members in the order of their defragmentation.
+// fakeBackend is the state of the members' database files. If set, compacting reports whether a member is still
+// compacting; defragmented lists the members in the order of their defragmentation.
 type fakeBackend struct {
 	compacting   func(member string) bool
 	defragmented []string
@@ -195,7 +196,9 @@ type realEtcd struct {
 }
 
 // Open opens the snapshot for a keysync.Runner.
-func (k *realEtcd) Open(ctx context.Context, _ string, _ location.Source, prefix string) (*verifier.OpenSnapshot, error) {
+func (k *realEtcd) Open(
+	ctx context.Context, _ string, _ location.Source, prefix string,
+) (*verifier.OpenSnapshot, error) {
 	facts, err := artifact.Inspect(ctx, k.snapshot, artifact.Options{})
 	if err != nil {
 		return nil, err

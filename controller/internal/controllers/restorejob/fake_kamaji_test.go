@@ -25,7 +25,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
-// fakeKamaji simulates Kamaji and the Deployment and PodDisruptionBudget controllers for control planes in other namespaces.
+// fakeKamaji simulates Kamaji and the Deployment and PodDisruptionBudget controllers for control planes in other
+// namespaces.
 type fakeKamaji struct {
 	*fixture
 	sets map[string]*appsv1.ReplicaSet // by namespace/name of the control plane
@@ -37,16 +38,26 @@ type fakeKamaji struct {
 func (f *fixture) dataStore() *fakeKamaji {
 	f.secret("s", kamajiPair())
 	ref := func(key string) kamajiv1alpha1.ContentRef {
-		return kamajiv1alpha1.ContentRef{SecretReference: &kamajiv1alpha1.SecretReference{Name: "s", Namespace: f.ns, KeyPath: key}}
+		return kamajiv1alpha1.ContentRef{
+			SecretReference: &kamajiv1alpha1.SecretReference{Name: "s", Namespace: f.ns, KeyPath: key},
+		}
 	}
+
 	key := ref("tls.key")
-	ds := &kamajiv1alpha1.DataStore{ObjectMeta: metav1.ObjectMeta{Name: f.ns}, Spec: kamajiv1alpha1.DataStoreSpec{
-		Driver: kamajiv1alpha1.DriverEtcd, Endpoints: []string{"etcd." + f.ns + ".svc:2379"},
-		TLSConfig: &kamajiv1alpha1.TLSConfig{
-			CertificateAuthority: kamajiv1alpha1.CertificateAuthority{Certificate: ref("tls.crt"), PrivateKey: &key},
-			ClientCertificate:    &kamajiv1alpha1.ClientCertificate{Certificate: ref("tls.crt"), PrivateKey: key},
+	ds := &kamajiv1alpha1.DataStore{
+		ObjectMeta: metav1.ObjectMeta{Name: f.ns},
+		Spec: kamajiv1alpha1.DataStoreSpec{
+			Driver:    kamajiv1alpha1.DriverEtcd,
+			Endpoints: []string{"etcd." + f.ns + ".svc:2379"},
+			TLSConfig: &kamajiv1alpha1.TLSConfig{
+				CertificateAuthority: kamajiv1alpha1.CertificateAuthority{
+					Certificate: ref("tls.crt"),
+					PrivateKey:  &key,
+				},
+				ClientCertificate: &kamajiv1alpha1.ClientCertificate{Certificate: ref("tls.crt"), PrivateKey: key},
+			},
 		},
-	}}
+	}
 	require.NoError(f.t, f.admin.Create(f.t.Context(), ds))
 	f.deleteAtEnd(ds)
 	return &fakeKamaji{fixture: f, sets: map[string]*appsv1.ReplicaSet{}, broken: map[string]bool{}}
@@ -59,7 +70,8 @@ func (f *fixture) deleteAtEnd(o client.Object) {
 	})
 }
 
-// createControlPlane creates a control plane with a Deployment, a ReplicaSet and ready Pods, and its namespace if needed.
+// createControlPlane creates a control plane with a Deployment, a ReplicaSet and ready Pods, and its namespace if
+// needed.
 func (k *fakeKamaji) createControlPlane(ns, name string, pods int, change func(*kamajiv1alpha1.TenantControlPlane)) {
 	k.t.Helper()
 	ctx := k.t.Context()
@@ -68,8 +80,10 @@ func (k *fakeKamaji) createControlPlane(ns, name string, pods int, change func(*
 			return k.admin.Get(ctx, client.ObjectKey{Namespace: ns, Name: "default"}, &corev1.ServiceAccount{}) == nil
 		})
 	}
+
 	tcp := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: name}}
-	tcp.Spec.ControlPlane.Service.ServiceType, tcp.Spec.Kubernetes.Version = "ClusterIP", "v1.34.0"
+	tcp.Spec.ControlPlane.Service.ServiceType = "ClusterIP"
+	tcp.Spec.Kubernetes.Version = "v1.34.0"
 	tcp.Spec.NetworkProfile = &kamajiv1alpha1.NetworkProfile{}
 	change(tcp)
 	status := tcp.Status
@@ -82,9 +96,12 @@ func (k *fakeKamaji) createControlPlane(ns, name string, pods int, change func(*
 		ObjectMeta: metav1.ObjectMeta{Labels: labels},
 		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "kube-apiserver", Image: "x"}}},
 	}
+
 	d := &appsv1.Deployment{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: ns, Name: name, OwnerReferences: []metav1.OwnerReference{
+			Namespace: ns,
+			Name:      name,
+			OwnerReferences: []metav1.OwnerReference{
 				*metav1.NewControllerRef(tcp, kamajiv1alpha1.GroupVersion.WithKind("TenantControlPlane")),
 			},
 		},
@@ -93,8 +110,11 @@ func (k *fakeKamaji) createControlPlane(ns, name string, pods int, change func(*
 	require.NoError(k.t, k.admin.Create(ctx, d))
 	rs := &appsv1.ReplicaSet{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: ns, Name: name + "-1",
-			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(d, appsv1.SchemeGroupVersion.WithKind("Deployment"))},
+			Namespace: ns,
+			Name:      name + "-1",
+			OwnerReferences: []metav1.OwnerReference{
+				*metav1.NewControllerRef(d, appsv1.SchemeGroupVersion.WithKind("Deployment")),
+			},
 		},
 		Spec: appsv1.ReplicaSetSpec{Selector: &metav1.LabelSelector{MatchLabels: labels}, Template: template},
 	}
@@ -103,6 +123,7 @@ func (k *fakeKamaji) createControlPlane(ns, name string, pods int, change func(*
 	for range pods {
 		k.pod(rs, labels, true)
 	}
+
 	// Pods that only have the labels are not API servers, whatever controls them.
 	k.createBarePod(ns, name+"-decoy", labels, nil)
 	stray := &appsv1.ReplicaSet{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: name + "-stray"}, Spec: rs.Spec}
@@ -112,10 +133,17 @@ func (k *fakeKamaji) createControlPlane(ns, name string, pods int, change func(*
 }
 
 func (k *fakeKamaji) pod(rs *appsv1.ReplicaSet, labels map[string]string, ready bool) {
-	p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{
-		Namespace: rs.Namespace, GenerateName: rs.Name + "-", Labels: labels,
-		OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(rs, appsv1.SchemeGroupVersion.WithKind("ReplicaSet"))},
-	}, Spec: rs.Spec.Template.Spec}
+	p := &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace:    rs.Namespace,
+			GenerateName: rs.Name + "-",
+			Labels:       labels,
+			OwnerReferences: []metav1.OwnerReference{
+				*metav1.NewControllerRef(rs, appsv1.SchemeGroupVersion.WithKind("ReplicaSet")),
+			},
+		},
+		Spec: rs.Spec.Template.Spec,
+	}
 	require.NoError(k.t, k.admin.Create(k.t.Context(), p))
 	k.markRunning(p, ready)
 }
@@ -134,8 +162,12 @@ func (k *fakeKamaji) markRunning(p *corev1.Pod, ready bool) {
 	if ready {
 		status = corev1.ConditionTrue
 	}
-	p.Status.Phase, p.Status.Conditions = corev1.PodRunning,
-		[]corev1.PodCondition{{Type: corev1.PodReady, Status: status, LastTransitionTime: metav1.Now()}}
+	p.Status.Phase = corev1.PodRunning
+	p.Status.Conditions = []corev1.PodCondition{{
+		Type:               corev1.PodReady,
+		Status:             status,
+		LastTransitionTime: metav1.Now(),
+	}}
 	require.NoError(k.t, k.admin.Status().Update(k.t.Context(), p))
 }
 
@@ -201,7 +233,8 @@ func refersTo(ds string) func(*kamajiv1alpha1.TenantControlPlane) {
 func (f *fixture) setupLive() *fakeKamaji {
 	f.t.Helper()
 	backup := newBackup()
-	backup.Spec.TakenAt = metav1.NewTime(time.Now().Add(time.Hour)) // the control planes of a test are older than its Backup
+	// The control planes of a test are older than its Backup.
+	backup.Spec.TakenAt = metav1.NewTime(time.Now().Add(time.Hour))
 	f.create(newRelease(), backup)
 	f.apply(chartCluster(f.ns, true))
 	f.ops.up()
@@ -213,12 +246,15 @@ func (k *fakeKamaji) createKube(name string, replicas int32) (string, int32) {
 	k.t.Helper()
 	ns := k.ns + "-" + name
 	k.createControlPlane(ns, "kube", 0, func(p *kamajiv1alpha1.TenantControlPlane) {
-		p.Spec.DataStore, p.Spec.ControlPlane.Deployment.Replicas = k.ns, &replicas
-		p.Status.Storage.DataStoreName, p.Status.Storage.Setup.Schema = k.ns, name+"_kube"
+		p.Spec.DataStore = k.ns
+		p.Spec.ControlPlane.Deployment.Replicas = &replicas
+		p.Status.Storage.DataStoreName = k.ns
+		p.Status.Storage.Setup.Schema = name + "_kube"
 	})
 	// No Kamaji runs here that would scale the Deployment down.
 	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "kube"}}
-	require.NoError(k.t, k.admin.Patch(k.t.Context(), d, client.RawPatch(types.MergePatchType, []byte(`{"spec":{"replicas":0}}`))))
+	mergePatch := client.RawPatch(types.MergePatchType, []byte(`{"spec":{"replicas":0}}`))
+	require.NoError(k.t, k.admin.Patch(k.t.Context(), d, mergePatch))
 	return ns, replicas
 }
 
@@ -237,7 +273,10 @@ var kamajiPair = sync.OnceValue(func() map[string][]byte {
 		panic(err)
 	}
 	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(24 * time.Hour), IsCA: true, BasicConstraintsValid: true,
+		SerialNumber:          big.NewInt(1),
+		NotAfter:              time.Now().Add(24 * time.Hour),
+		IsCA:                  true,
+		BasicConstraintsValid: true,
 	}
 	certificate, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
 	if err != nil {

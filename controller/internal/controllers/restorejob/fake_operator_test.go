@@ -21,10 +21,14 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 )
 
-// fakeOperator creates the objects that the real operator would, one stage per step. It runs no etcd: the fixture answers for the members.
+// allMembers lets as many members come up as the cluster asks for.
+const allMembers = -1
+
+// fakeOperator creates the objects that the real operator would, one stage per step. It runs no etcd: the fixture
+// answers for the members.
 type fakeOperator struct {
 	f *fixture
-	// members is how many members come up; -1 means all.
+	// members is how many members come up, or allMembers.
 	members int
 	// bootstrapFails makes the operator give up on the seed.
 	bootstrapFails bool
@@ -51,11 +55,16 @@ func (o *fakeOperator) snapshots() {
 		}
 		s3 := s.Spec.Destination.S3
 		s.Status.Artifact = &etcdv1alpha2.SnapshotArtifact{
-			URI: "s3://" + s3.Bucket + "/" + s3.Key + s.Name + ".db", SizeBytes: 20512, Checksum: "sha256:" + strings.Repeat("5a", 32),
+			URI:       "s3://" + s3.Bucket + "/" + s3.Key + s.Name + ".db",
+			SizeBytes: 20512,
+			Checksum:  "sha256:" + strings.Repeat("5a", 32),
 		}
 		s.Status.Conditions = []metav1.Condition{
 			{
-				Type: "Ready", Status: metav1.ConditionTrue, Reason: "SnapshotStored", Message: "operator message",
+				Type:               "Ready",
+				Status:             metav1.ConditionTrue,
+				Reason:             "SnapshotStored",
+				Message:            "operator message",
 				LastTransitionTime: metav1.Now(),
 			},
 		}
@@ -81,6 +90,7 @@ func (o *fakeOperator) step() {
 	if o.seedFails != nil {
 		o.bootstrapFails = o.seedFails()
 	}
+
 	id, _, _ := unstructured.NestedString(cluster.Object, "status", "clusterID")
 	switch have := o.memberCount(cluster); {
 	case o.bootstrapFails:
@@ -152,8 +162,12 @@ func (o *fakeOperator) name(cluster *unstructured.Unstructured, i int64) string 
 func (o *fakeOperator) createOwned(obj client.Object, owner client.Object, name string) {
 	obj.SetNamespace(o.f.ns)
 	obj.SetName(name)
-	obj.SetLabels(map[string]string{etcdv1alpha2.LabelCluster: "etcd", etcdv1alpha2.LabelManagedBy: etcdv1alpha2.ManagedByOperator})
-	kind, version := "EtcdMember", etcdv1alpha2.GroupVersion
+	obj.SetLabels(map[string]string{
+		etcdv1alpha2.LabelCluster:   "etcd",
+		etcdv1alpha2.LabelManagedBy: etcdv1alpha2.ManagedByOperator,
+	})
+	kind := "EtcdMember"
+	version := etcdv1alpha2.GroupVersion
 	if u, ok := owner.(*unstructured.Unstructured); ok {
 		kind = u.GetKind()
 	}
@@ -175,7 +189,13 @@ func (o *fakeOperator) services(cluster *unstructured.Unstructured) {
 func (o *fakeOperator) member(cluster *unstructured.Unstructured, i int64) {
 	name := o.name(cluster, i)
 	m := &etcdv1alpha2.EtcdMember{
-		Spec: etcdv1alpha2.EtcdMemberSpec{ClusterName: "etcd", ClusterToken: "t", InitialCluster: "x", Version: "3.6.11", Bootstrap: i == 0},
+		Spec: etcdv1alpha2.EtcdMemberSpec{
+			ClusterName:    "etcd",
+			ClusterToken:   "t",
+			InitialCluster: "x",
+			Version:        "3.6.11",
+			Bootstrap:      i == 0,
+		},
 	}
 	m.Spec.Storage.Size = resource.MustParse("1Gi")
 	if !o.get(name, m) {
@@ -187,16 +207,23 @@ func (o *fakeOperator) member(cluster *unstructured.Unstructured, i int64) {
 	}
 	o.createOwned(&corev1.PersistentVolumeClaim{Spec: corev1.PersistentVolumeClaimSpec{
 		AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
-		Resources:   corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}},
+		Resources: corev1.VolumeResourceRequirements{
+			Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")},
+		},
 	}}, m, "data-"+name)
 	o.createOwned(memberPod(o.f.t, cluster, i), m, name)
 }
 
-// memberPod returns a Pod with the cluster's resources. The first Pod of a restored cluster also has the operator's init container.
+// memberPod returns a Pod with the cluster's resources. The first Pod of a restored cluster also has the operator's
+// init container.
 func memberPod(t *testing.T, cluster *unstructured.Unstructured, i int64) *corev1.Pod {
 	typed, err := etcdv1alpha2.ClusterOf(cluster)
 	require.NoError(t, err)
-	pod := &corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "etcd", Image: "etcd", Resources: typed.Spec.Resources}}}}
+	pod := &corev1.Pod{
+		Spec: corev1.PodSpec{
+			Containers: []corev1.Container{{Name: "etcd", Image: "etcd", Resources: typed.Spec.Resources}},
+		},
+	}
 	if typed.Spec.Bootstrap != nil && i == 0 {
 		requests := amounts("cpu", "50m", "memory", "64Mi")
 		pod.Spec.InitContainers = []corev1.Container{
@@ -221,8 +248,14 @@ func (o *fakeOperator) ready(cluster *unstructured.Unstructured, i int64) {
 	if m.Status.IsVoter && meta.IsStatusConditionTrue(m.Status.Conditions, "Ready") {
 		return // the real operator skips no-op updates
 	}
-	m.Status.IsVoter, m.Status.MemberID = true, "1"
-	m.Status.Conditions = []metav1.Condition{{Type: "Ready", Status: "True", Reason: "PodReady", LastTransitionTime: metav1.Now()}}
+	m.Status.IsVoter = true
+	m.Status.MemberID = "1"
+	m.Status.Conditions = []metav1.Condition{{
+		Type:               "Ready",
+		Status:             "True",
+		Reason:             "PodReady",
+		LastTransitionTime: metav1.Now(),
+	}}
 	o.update(m)
 }
 
@@ -231,14 +264,23 @@ func (o *fakeOperator) status(cluster *unstructured.Unstructured, id string, rea
 	if !o.get(cluster.GetName(), c) {
 		return
 	}
-	if now := c.Status.Conditions; c.Status.ClusterID == id && c.Status.ReadyMembers == int32(ready) && len(now) == 1 &&
-		now[0].Type == kind && string(now[0].Status) == status && now[0].Reason == reason && now[0].ObservedGeneration == c.Generation {
-		return // the real operator skips no-op updates
+	sameMembers := c.Status.ClusterID == id && c.Status.ReadyMembers == int32(ready)
+	if sameMembers && len(c.Status.Conditions) == 1 {
+		current := c.Status.Conditions[0]
+		sameCondition := current.Type == kind && string(current.Status) == status && current.Reason == reason
+		if sameCondition && current.ObservedGeneration == c.Generation {
+			return // the real operator skips no-op updates
+		}
 	}
-	c.Status.ClusterID, c.Status.ReadyMembers = id, int32(ready)
+	c.Status.ClusterID = id
+	c.Status.ReadyMembers = int32(ready)
 	c.Status.Conditions = []metav1.Condition{
 		{
-			Type: kind, Status: metav1.ConditionStatus(status), Reason: reason, Message: "operator message", ObservedGeneration: c.Generation,
+			Type:               kind,
+			Status:             metav1.ConditionStatus(status),
+			Reason:             reason,
+			Message:            "operator message",
+			ObservedGeneration: c.Generation,
 			LastTransitionTime: metav1.Now(),
 		},
 	}

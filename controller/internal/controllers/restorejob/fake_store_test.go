@@ -44,7 +44,11 @@ func (f *fixture) Verify(context.Context, string, location.Source, verifier.Logi
 
 // Stage implements Artifacts.
 func (f *fixture) Stage(
-	_ context.Context, _, owner string, source location.Source, verified verifier.Verified, plan verifier.StagedSnapshot,
+	_ context.Context,
+	_, owner string,
+	source location.Source,
+	verified verifier.Verified,
+	plan verifier.StagedSnapshot,
 ) (verifier.StagedSnapshot, error) {
 	if err := f.storeError("stage"); err != nil {
 		return plan, err
@@ -94,7 +98,9 @@ func (f *fixture) Examine(
 }
 
 // CheckExists implements Artifacts.
-func (f *fixture) CheckExists(ctx context.Context, ns string, source location.Source, staged verifier.StagedSnapshot) error {
+func (f *fixture) CheckExists(
+	ctx context.Context, ns string, source location.Source, staged verifier.StagedSnapshot,
+) error {
 	if err := f.storeError("exists"); err != nil {
 		return err
 	}
@@ -139,7 +145,8 @@ func (f *fixture) login(ctx context.Context, ns string, source location.Source) 
 		return nil
 	}
 	secret := &corev1.Secret{}
-	if err := f.admin.Get(ctx, client.ObjectKey{Namespace: ns, Name: source.CredentialsSecretName}, secret); err != nil {
+	key := client.ObjectKey{Namespace: ns, Name: source.CredentialsSecretName}
+	if err := f.admin.Get(ctx, key, secret); err != nil {
 		return fault.Terminalf(backupsv1alpha1.ReasonCredentialsSecretInvalid, "%w", err)
 	}
 	if string(secret.Data[etcdv1alpha2.SecretAccessKeyKey]) != f.password {
@@ -151,7 +158,10 @@ func (f *fixture) login(ctx context.Context, ns string, source location.Source) 
 func storeSecret(password string) *corev1.Secret {
 	return &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Name: "creds"},
-		Data:       map[string][]byte{etcdv1alpha2.AccessKeyIDKey: []byte("a"), etcdv1alpha2.SecretAccessKeyKey: []byte(password)},
+		Data: map[string][]byte{
+			etcdv1alpha2.AccessKeyIDKey:     []byte("a"),
+			etcdv1alpha2.SecretAccessKeyKey: []byte(password),
+		},
 	}
 }
 

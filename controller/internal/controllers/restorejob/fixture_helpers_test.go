@@ -26,7 +26,9 @@ import (
 // runUntilReason runs a job until its Ready condition has the reason.
 func (f *fixture) runUntilReason(name, reason string) *backupsv1alpha1.RestoreJob {
 	f.t.Helper()
-	return f.run(name, func(j *backupsv1alpha1.RestoreJob) bool { return strings.HasSuffix(condition(j, "Ready"), "/"+reason) })
+	return f.run(name, func(j *backupsv1alpha1.RestoreJob) bool {
+		return strings.HasSuffix(condition(j, "Ready"), "/"+reason)
+	})
 }
 
 func (f *fixture) suspended() any {
@@ -36,12 +38,14 @@ func (f *fixture) suspended() any {
 
 func (f *fixture) patchCluster(patch string) {
 	f.t.Helper()
-	require.NoError(f.t, f.admin.Patch(f.t.Context(), f.cluster(), client.RawPatch("application/merge-patch+json", []byte(patch))))
+	mergePatch := client.RawPatch("application/merge-patch+json", []byte(patch))
+	require.NoError(f.t, f.admin.Patch(f.t.Context(), f.cluster(), mergePatch))
 }
 
 func (f *fixture) patchRelease(patch string) {
 	f.t.Helper()
-	require.NoError(f.t, f.admin.Patch(f.t.Context(), f.helmRelease(), client.RawPatch("application/merge-patch+json", []byte(patch))))
+	mergePatch := client.RawPatch("application/merge-patch+json", []byte(patch))
+	require.NoError(f.t, f.admin.Patch(f.t.Context(), f.helmRelease(), mergePatch))
 }
 
 // requireUntouched asserts that a failed restore changed nothing.
@@ -150,7 +154,8 @@ func (f *fixture) drainEvents() string {
 func (f *fixture) report(job string) (report.Report, *corev1.ConfigMap) {
 	f.t.Helper()
 	cm := &corev1.ConfigMap{}
-	require.NoError(f.t, f.admin.Get(f.t.Context(), client.ObjectKey{Namespace: f.ns, Name: report.ConfigMapName(job)}, cm))
+	key := client.ObjectKey{Namespace: f.ns, Name: report.ConfigMapName(job)}
+	require.NoError(f.t, f.admin.Get(f.t.Context(), key, cm))
 	var r report.Report
 	require.NoError(f.t, json.Unmarshal([]byte(cm.Data[report.KeyJSON]), &r))
 	return r, cm
@@ -158,14 +163,16 @@ func (f *fixture) report(job string) (report.Report, *corev1.ConfigMap) {
 
 func (f *fixture) memberPods() []corev1.Pod {
 	pods := &corev1.PodList{}
-	require.NoError(f.t, f.admin.List(f.t.Context(), pods, client.InNamespace(f.ns), client.HasLabels{etcdv1alpha2.LabelCluster}))
+	selector := client.HasLabels{etcdv1alpha2.LabelCluster}
+	require.NoError(f.t, f.admin.List(f.t.Context(), pods, client.InNamespace(f.ns), selector))
 	return pods.Items
 }
 
 // killNode puts one member's Pod on a node that does not report, and returns the Pod's name.
 func (f *fixture) killNode() string {
 	f.t.Helper()
-	ctx, pod := f.t.Context(), &f.memberPods()[0]
+	ctx := f.t.Context()
+	pod := &f.memberPods()[0]
 	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: f.ns}}
 	require.NoError(f.t, f.admin.Create(ctx, node))
 	node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionUnknown}}
@@ -257,7 +264,8 @@ func count(all []string, one string) int {
 	return n
 }
 
-// setupSingleMember creates a tenant with the store's credentials and one member, which is faster and goes through the same steps.
+// setupSingleMember creates a tenant with the store's credentials and one member, which is faster and goes through the
+// same steps.
 func (f *fixture) setupSingleMember(job string) {
 	f.t.Helper()
 	f.create(newRelease(), storeSecret("p"))
@@ -277,8 +285,10 @@ func (f *fixture) startsFromSafety() bool {
 // failSeed makes the first member fail permanently: always, or only if the cluster starts from the Backup.
 func (f *fixture) failSeed(always bool) {
 	f.ops.seedFails = func() bool {
-		u := f.cluster()
-		return u != nil && has(u, "spec", "bootstrap") && (always || !f.startsFromSafety())
+		if !f.clusterRecreated() {
+			return false
+		}
+		return always || !f.startsFromSafety()
 	}
 }
 

@@ -52,7 +52,8 @@ type fixture struct {
 	sources    steps.Sources
 	changeLogs targets.ChangeLogs
 	ops        fakeOperator
-	// storeHook, if set, can fail an operation of the object store. revisions maps each staged snapshot's key to its revision.
+	// storeHook, if set, can fail an operation of the object store. revisions maps each staged snapshot's key to its
+	// revision.
 	storeHook func(verb string) error
 	revisions sync.Map
 	verified  verifier.Verified
@@ -81,6 +82,9 @@ type fixture struct {
 	refuseRead func(as etcd.Target) error
 }
 
+// backupRevision is the revision of the snapshot in the Backup that newBackup returns.
+const backupRevision = 900
+
 type killed struct{ write string }
 
 func newFixture(t *testing.T) *fixture {
@@ -96,28 +100,48 @@ func newFixtureIn(t *testing.T, namespace string) *fixture {
 	testEnv.once.Do(func() { testEnv.err = startTestEnv(context.Background()) })
 	require.NoError(t, testEnv.err)
 	config := rest.CopyConfig(testEnv.cluster.Config)
-	config.UserAgent = rest.DefaultKubernetesUserAgent() // it names the field manager, which the samples of earlier releases have
+	// The user agent names the field manager, which the samples of earlier releases have.
+	config.UserAgent = rest.DefaultKubernetesUserAgent()
 	transport, err := rest.TransportFor(config)
 	require.NoError(t, err)
 	reads := &repeatedReads{next: transport}
 	admin, err := client.NewWithWatch(config, client.Options{
-		Scheme: testEnv.client.Scheme(), Mapper: testEnv.client.RESTMapper(), HTTPClient: &http.Client{Transport: reads},
+		Scheme:     testEnv.client.Scheme(),
+		Mapper:     testEnv.client.RESTMapper(),
+		HTTPClient: &http.Client{Transport: reads},
 	})
 	require.NoError(t, err)
 	f := &fixture{
-		t: t, admin: admin, reads: reads, ns: namespace, events: events.NewFakeRecorder(1000),
+		t:      t,
+		admin:  admin,
+		reads:  reads,
+		ns:     namespace,
+		events: events.NewFakeRecorder(1000),
 		source: location.Source{S3Object: backupstrategy.S3Object{
-			Endpoint: "http://s3:9000", Bucket: "b", Key: "p/x.db", Region: "r", ForcePathStyle: true, CredentialsSecretName: "creds",
+			Endpoint:              "http://s3:9000",
+			Bucket:                "b",
+			Key:                   "p/x.db",
+			Region:                "r",
+			ForcePathStyle:        true,
+			CredentialsSecretName: "creds",
 		}},
 	}
-	f.ops = fakeOperator{f: f, members: -1}
+	f.ops = fakeOperator{f: f, members: allMembers}
 	f.background = NewBackground()
 	f.verified = verifier.Verified{
-		SizeBytes: 20512, Checksum: "sha256:5a", InUseBytes: 20480, DatabaseBytes: 20480, Minor: "3.6", Revision: 900, Revisions: 800, Keys: 7,
+		SizeBytes:     20512,
+		Checksum:      "sha256:5a",
+		InUseBytes:    20480,
+		DatabaseBytes: 20480,
+		Minor:         "3.6",
+		Revision:      backupRevision,
+		Revisions:     800,
+		Keys:          7,
 	}
 	require.NoError(t, f.admin.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: f.ns}}))
 	f.await(func() bool {
-		return f.admin.Get(t.Context(), client.ObjectKey{Namespace: f.ns, Name: "default"}, &corev1.ServiceAccount{}) == nil
+		key := client.ObjectKey{Namespace: f.ns, Name: "default"}
+		return f.admin.Get(t.Context(), key, &corev1.ServiceAccount{}) == nil
 	})
 	return f
 }
@@ -135,11 +159,20 @@ func (f *fixture) await(done func() bool) {
 }
 
 func (f *fixture) reconciler() *Reconciler {
-	c, r := f.interceptedClient(), countingReader{f}
+	c := f.interceptedClient()
+	r := countingReader{f}
 	return &Reconciler{Tools: Tools{
-		Client: c, Reader: r, Checkpoints: &checkpoint.Store{Client: c, Reader: r, Namespace: controllerNamespace}, Sources: f,
-		Dialer: f, Events: f.events,
-		Artifacts: f, ChangeLogs: f.changeLogs, Background: f.background, KeySync: f.keySync, MissingFence: f.missingFence,
+		Client:        c,
+		Reader:        r,
+		Checkpoints:   &checkpoint.Store{Client: c, Reader: r, Namespace: controllerNamespace},
+		Sources:       f,
+		Dialer:        f,
+		Events:        f.events,
+		Artifacts:     f,
+		ChangeLogs:    f.changeLogs,
+		Background:    f.background,
+		KeySync:       f.keySync,
+		MissingFence:  f.missingFence,
 		Downloads:     f.downloadChecker(c),
 		Locks:         &lock.Store{Client: c, Leases: r, Live: r, Now: time.Now},
 		TLS:           func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return nil, nil },
@@ -167,18 +200,31 @@ func (f *fixture) interceptedClient() client.WithWatch {
 		Update: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.UpdateOption) error {
 			return f.write("update", o, func() error { return c.Update(ctx, o, opts...) })
 		},
-		Patch: func(ctx context.Context, c client.WithWatch, o client.Object, p client.Patch, opts ...client.PatchOption) error {
+		Patch: func(
+			ctx context.Context, c client.WithWatch, o client.Object, p client.Patch, opts ...client.PatchOption,
+		) error {
 			return f.write("patch", o, func() error { return c.Patch(ctx, o, p, opts...) })
 		},
 		Delete: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.DeleteOption) error {
 			return f.write("delete", o, func() error { return c.Delete(ctx, o, opts...) })
 		},
-		SubResourceCreate: func(ctx context.Context, c client.Client, sub string, o, s client.Object,
-			opts ...client.SubResourceCreateOption) error {
+		SubResourceCreate: func(
+			ctx context.Context,
+			c client.Client,
+			sub string,
+			o, s client.Object,
+			opts ...client.SubResourceCreateOption,
+		) error {
 			return f.write(sub, o, func() error { return c.SubResource(sub).Create(ctx, o, s, opts...) })
 		},
-		SubResourcePatch: func(ctx context.Context, c client.Client, sub string, o client.Object, p client.Patch,
-			opts ...client.SubResourcePatchOption) error {
+		SubResourcePatch: func(
+			ctx context.Context,
+			c client.Client,
+			sub string,
+			o client.Object,
+			p client.Patch,
+			opts ...client.SubResourcePatchOption,
+		) error {
 			return f.write("patch "+sub, o, func() error { return c.SubResource(sub).Patch(ctx, o, p, opts...) })
 		},
 	})
@@ -195,6 +241,7 @@ func (f *fixture) write(verb string, o client.Object, do func() error) error {
 			return err
 		}
 	}
+
 	err := do()
 	if verb == "dry-run" || err != nil {
 		return err
@@ -217,10 +264,13 @@ func (f *fixture) reconcileOnce(job string) (res ctrl.Result, err error) {
 				panic(r)
 			}
 			f.background = NewBackground()
-			res, err = ctrl.Result{RequeueAfter: statemachine.Immediately}, nil
+			res = ctrl.Result{RequeueAfter: statemachine.Immediately}
+			err = nil
 		}
 	}()
-	return f.reconciler().Reconcile(f.t.Context(), ctrl.Request{NamespacedName: client.ObjectKey{Namespace: f.ns, Name: job}})
+	return f.reconciler().Reconcile(f.t.Context(), ctrl.Request{
+		NamespacedName: client.ObjectKey{Namespace: f.ns, Name: job},
+	})
 }
 
 // run reconciles a job until the condition holds, and steps the operator whenever the controller waits.
@@ -298,7 +348,8 @@ func (f *fixture) checkpoints() []*checkpoint.Checkpoint {
 	return list
 }
 
-// setupTenant creates a release, its cluster with members, and a Backup. The job comes last, since a running manager starts it immediately.
+// setupTenant creates a release, its cluster with members, and a Backup. The job comes last, since a running manager
+// starts it immediately.
 func (f *fixture) setupTenant(job string) {
 	f.t.Helper()
 	f.create(newRelease())
@@ -310,15 +361,17 @@ func (f *fixture) setupTenant(job string) {
 // apply applies an object as helm-controller does.
 func (f *fixture) apply(u *unstructured.Unstructured) {
 	f.t.Helper()
-	require.NoError(f.t, f.admin.Apply(f.t.Context(), client.ApplyConfigurationFromUnstructured(u), client.FieldOwner("helm-controller"),
-		client.ForceOwnership))
+	configuration := client.ApplyConfigurationFromUnstructured(u)
+	owner := client.FieldOwner("helm-controller")
+	require.NoError(f.t, f.admin.Apply(f.t.Context(), configuration, owner, client.ForceOwnership))
 }
 
 func newRelease() *fluxv2.HelmRelease {
 	return &fluxv2.HelmRelease{
 		ObjectMeta: metav1.ObjectMeta{Name: "etcd", Finalizers: []string{"tests/helm"}},
 		Spec: fluxv2.HelmReleaseSpec{
-			Interval: metav1.Duration{Duration: time.Minute}, ChartRef: &fluxv2.ChartRef{Kind: "OCIRepository", Name: "etcd"},
+			Interval: metav1.Duration{Duration: time.Minute},
+			ChartRef: &fluxv2.ChartRef{Kind: "OCIRepository", Name: "etcd"},
 		},
 	}
 }
@@ -333,11 +386,14 @@ func newBackup() *backupsv1alpha1.Backup {
 	return &backupsv1alpha1.Backup{
 		ObjectMeta: metav1.ObjectMeta{Name: "good"},
 		Spec: backupsv1alpha1.BackupSpec{
-			ApplicationRef: etcdRef(), StrategyRef: corev1.TypedLocalObjectReference{APIGroup: &group, Kind: "Etcd", Name: "s3"},
-			TakenAt: metav1.Now(), DriverMetadata: map[string]string{backupsv1alpha1.MetadataRevision: "900"},
+			ApplicationRef: etcdRef(),
+			StrategyRef:    corev1.TypedLocalObjectReference{APIGroup: &group, Kind: "Etcd", Name: "s3"},
+			TakenAt:        metav1.Now(),
+			DriverMetadata: map[string]string{backupsv1alpha1.MetadataRevision: fmt.Sprint(backupRevision)},
 		},
 		Status: backupsv1alpha1.BackupStatus{
-			Phase: backupsv1alpha1.BackupReady, Artifact: &backupsv1alpha1.BackupArtifact{URI: "s3://b/p/x.db", SizeBytes: 1},
+			Phase:    backupsv1alpha1.BackupReady,
+			Artifact: &backupsv1alpha1.BackupArtifact{URI: "s3://b/p/x.db", SizeBytes: 1},
 		},
 	}
 }
@@ -346,7 +402,8 @@ func newJob(name string) *backupsv1alpha1.RestoreJob {
 	return &backupsv1alpha1.RestoreJob{
 		ObjectMeta: metav1.ObjectMeta{Name: name},
 		Spec: backupsv1alpha1.RestoreJobSpec{
-			BackupRef: corev1.LocalObjectReference{Name: "good"}, Options: &runtime.RawExtension{Raw: []byte(`{"restoreTimeoutSeconds":900}`)},
+			BackupRef: corev1.LocalObjectReference{Name: "good"},
+			Options:   &runtime.RawExtension{Raw: []byte(`{"restoreTimeoutSeconds":900}`)},
 		},
 	}
 }
@@ -354,7 +411,9 @@ func newJob(name string) *backupsv1alpha1.RestoreJob {
 // chartCluster returns what the tenant chart renders, with or without its options.
 func chartCluster(ns string, options bool) *unstructured.Unstructured {
 	spec := map[string]any{
-		"version": "3.6.11", "replicas": int64(3), "storage": map[string]any{"size": "1Gi"},
+		"version":            "3.6.11",
+		"replicas":           int64(3),
+		"storage":            map[string]any{"size": "1Gi"},
 		"additionalMetadata": map[string]any{"labels": map[string]any{"cozystack.io/service": "etcd"}},
 	}
 	if options {
@@ -364,7 +423,11 @@ func chartCluster(ns string, options bool) *unstructured.Unstructured {
 	u.SetGroupVersionKind(clusterspec.Kind)
 	u.SetNamespace(ns)
 	u.SetName("etcd")
-	u.SetLabels(map[string]string{"app.kubernetes.io/managed-by": "Helm", fluxv2.LabelName: "etcd", fluxv2.LabelNamespace: ns})
+	u.SetLabels(map[string]string{
+		"app.kubernetes.io/managed-by": "Helm",
+		fluxv2.LabelName:               "etcd",
+		fluxv2.LabelNamespace:          ns,
+	})
 	u.SetAnnotations(map[string]string{"meta.helm.sh/release-name": "etcd", "meta.helm.sh/release-namespace": ns})
 	return u
 }

@@ -29,7 +29,11 @@ func only(words string) checkpoint.Selection {
 	split := func(s string) []string {
 		return strings.FieldsFunc(s, func(r rune) bool { return r == ',' || s == "-" })
 	}
-	return checkpoint.Selection{OnlyNamespaces: split(parts[0]), OnlyResources: split(parts[1]), AddOnly: parts[2] == "add"}
+	return checkpoint.Selection{
+		OnlyNamespaces: split(parts[0]),
+		OnlyResources:  split(parts[1]),
+		AddOnly:        parts[2] == "add",
+	}
 }
 
 // inBothEncodings inspects a selection. Both sides have namespace shop unless they list another state of it.

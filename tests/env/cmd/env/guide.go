@@ -8,7 +8,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
 )
 
-// guide lists the commands that add the controller and one tenant to this environment. They are run from the repository root.
+// guide lists the commands that add the controller and one tenant to this environment. They are run from the repository
+// root.
 const guide = `
 No controller runs yet. In two more terminals, at the root of the repository, with the export above in both:
 
@@ -32,7 +33,12 @@ No controller runs yet. In two more terminals, at the root of the repository, wi
 
 func showGuide(out io.Writer, e *env.Env) {
 	filled := strings.NewReplacer(
-		"<FRONT>", e.Front.Addr(), "<ENDPOINT>", e.S3.Endpoint, "<BUCKET>", e.S3.Bucket, "<REGION>", e.S3.Region, "<ACCESS>",
-		e.S3.AccessKey, "<SECRET>", e.S3.SecretKey)
+		"<FRONT>", e.Front.Addr(),
+		"<ENDPOINT>", e.S3.Endpoint,
+		"<BUCKET>", e.S3.Bucket,
+		"<REGION>", e.S3.Region,
+		"<ACCESS>", e.S3.AccessKey,
+		"<SECRET>", e.S3.SecretKey,
+	)
 	_, _ = fmt.Fprint(out, filled.Replace(guide))
 }

@@ -19,7 +19,8 @@ import (
 
 func main() {
 	var o env.Options
-	flag.StringVar(&o.Dir, "dir", "", "working directory, kept on exit (default: a temporary directory, removed on exit)")
+	flag.StringVar(&o.Dir, "dir", "",
+		"working directory, kept on exit (default: a temporary directory, removed on exit)")
 	flag.StringVar(&o.Bin, "bin", "", "directory of the binaries (default: $COZY_ETCD_BIN, or bin in the repository)")
 	flag.BoolVar(&o.Audit, "audit", false, "write the API server's audit log")
 	flag.Parse()
@@ -50,9 +51,10 @@ func run(ctx context.Context, o env.Options) error {
 
 func show(e *env.Env) {
 	fmt.Printf("\nexport KUBECONFIG=%s\n\n", e.Kubeconfig)
-	fmt.Printf("S3      %s  bucket %s  access key %s  secret key %s  region %s (path style)\n", e.S3.Endpoint, e.S3.Bucket,
-		e.S3.AccessKey, e.S3.SecretKey, e.S3.Region)
-	fmt.Printf("etcd    %s answers for every Service name by SNI: --etcd-resolve '*=%s'\n", e.Front.Addr(), e.Front.Addr())
+	fmt.Printf("S3      %s  bucket %s  access key %s  secret key %s  region %s (path style)\n",
+		e.S3.Endpoint, e.S3.Bucket, e.S3.AccessKey, e.S3.SecretKey, e.S3.Region)
+	fmt.Printf("etcd    %s answers for every Service name by SNI: --etcd-resolve '*=%s'\n",
+		e.Front.Addr(), e.Front.Addr())
 	fmt.Printf("logs    %s\n", e.Dir)
 	if e.AuditLog != "" {
 		fmt.Printf("audit   %s\n", e.AuditLog)

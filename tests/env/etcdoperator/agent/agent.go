@@ -1,5 +1,5 @@
-// Package agent simulates the two programs that the operator runs in Pods from its own image. One uploads a snapshot to S3, and the other
-// restores a member's data directory from S3.
+// Package agent simulates the two programs that the operator runs in Pods from its own image. One uploads a snapshot to
+// S3, and the other restores a member's data directory from S3.
 package agent
 
 import (
@@ -31,7 +31,9 @@ type Agent struct {
 }
 
 // Run simulates one container and returns its output. path translates container paths to host paths.
-func (a Agent) Run(ctx context.Context, command string, env map[string]string, path func(string) string) (string, error) {
+func (a Agent) Run(
+	ctx context.Context, command string, env map[string]string, path func(string) string,
+) (string, error) {
 	switch command {
 	case "snapshot-agent":
 		return a.snapshot(ctx, env, path)
@@ -42,8 +44,8 @@ func (a Agent) Run(ctx context.Context, command string, env map[string]string, p
 	}
 }
 
-// store returns the agent's S3 client. As with the SDK's default configuration, the file in AWS_CA_BUNDLE replaces the system roots, and
-// must be valid even for plain HTTP.
+// store returns the agent's S3 client. As with the SDK's default configuration, the file in AWS_CA_BUNDLE replaces the
+// system roots, and must be valid even for plain HTTP.
 func store(env map[string]string, path func(string) string) (*s3.Client, error) {
 	transport := awshttp.NewBuildableClient()
 	if file := env["AWS_CA_BUNDLE"]; file != "" {
@@ -57,13 +59,17 @@ func store(env map[string]string, path func(string) string) (*s3.Client, error) 
 		}
 		transport = transport.WithTransportOptions(func(t *http.Transport) { t.TLSClientConfig.RootCAs = roots })
 	}
+
 	region := env["S3_REGION"]
 	if region == "" {
 		region = "us-east-1"
 	}
 	return s3.New(s3.Options{
-		Region: region, BaseEndpoint: aws.String(env["S3_ENDPOINT"]), UsePathStyle: env["S3_FORCE_PATH_STYLE"] == "true",
-		Credentials:                credentials.NewStaticCredentialsProvider(env["AWS_ACCESS_KEY_ID"], env["AWS_SECRET_ACCESS_KEY"], ""),
+		Region:       region,
+		BaseEndpoint: aws.String(env["S3_ENDPOINT"]),
+		UsePathStyle: env["S3_FORCE_PATH_STYLE"] == "true",
+		Credentials: credentials.NewStaticCredentialsProvider(
+			env["AWS_ACCESS_KEY_ID"], env["AWS_SECRET_ACCESS_KEY"], ""),
 		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenRequired,
 		ResponseChecksumValidation: aws.ResponseChecksumValidationWhenRequired,
 		HTTPClient:                 transport,

@@ -21,12 +21,16 @@ func (a Agent) restore(ctx context.Context, env map[string]string, path func(str
 	if _, err := os.Stat(filepath.Join(data, "member")); err == nil {
 		return "data folder is initialized, nothing to restore\n", nil
 	}
-	version, own := env["ETCD_VERSION"], a.Etcdutl()
+	version := env["ETCD_VERSION"]
+	own := a.Etcdutl()
 	if own != "" && minor(version) != minor(own) {
-		return "", fmt.Errorf("cannot restore etcd %s: this operator has etcdutl %s and restores %s only", version, own, minor(own))
+		return "", fmt.Errorf("cannot restore etcd %s: this operator has etcdutl %s and restores %s only",
+			version, own, minor(own))
 	}
+
 	volume := filepath.Dir(data)
-	file, fresh := filepath.Join(volume, "snapshot.db"), filepath.Join(volume, "restored")
+	file := filepath.Join(volume, "snapshot.db")
+	fresh := filepath.Join(volume, "restored")
 	if err := os.RemoveAll(fresh); err != nil {
 		return "", err
 	}
@@ -44,15 +48,23 @@ func (a Agent) restore(ctx context.Context, env map[string]string, path func(str
 	if own != "" {
 		version = own
 	}
+
 	args := []string{
-		"snapshot", "restore", file, "--data-dir=" + fresh, "--name=" + env["ETCD_MEMBER_NAME"],
+		"snapshot",
+		"restore",
+		file,
+		"--data-dir=" + fresh,
+		"--name=" + env["ETCD_MEMBER_NAME"],
 		"--initial-cluster=" + env["ETCD_INITIAL_CLUSTER"],
-		"--initial-cluster-token=" + env["ETCD_INITIAL_CLUSTER_TOKEN"], "--initial-advertise-peer-urls=" + env["ETCD_PEER_URLS"],
+		"--initial-cluster-token=" + env["ETCD_INITIAL_CLUSTER_TOKEN"],
+		"--initial-advertise-peer-urls=" + env["ETCD_PEER_URLS"],
 	}
 	if !a.CheckHash {
 		args = append(args, "--skip-hash-check=true")
 	}
-	if err := run(ctx, process.Spec{Name: "etcdutl", Path: filepath.Join(a.Bin, "etcdutl-"+version), Dir: volume, Args: args}); err != nil {
+
+	etcdutl := process.Spec{Name: "etcdutl", Path: filepath.Join(a.Bin, "etcdutl-"+version), Dir: volume, Args: args}
+	if err := run(ctx, etcdutl); err != nil {
 		return "", err
 	}
 	if err := os.RemoveAll(data); err != nil {
@@ -61,7 +73,8 @@ func (a Agent) restore(ctx context.Context, env map[string]string, path func(str
 	return "restored\n", os.Rename(fresh, data)
 }
 
-// VolumeBytes is the environment variable in which the node passes the size of the simulated volume. The real agent asks the file system.
+// VolumeBytes is the environment variable in which the node passes the size of the simulated volume. The real agent
+// asks the file system.
 const VolumeBytes = "VOLUME_BYTES"
 
 // ext4 reserves about 1/reservedDivisor of a volume, plus reservedBytes.
@@ -80,8 +93,11 @@ func checkFreeSpace(file, volume string) error {
 	if err != nil { // the volume has no claim
 		return nil //nolint:nilerr // only the host's disk limits it
 	}
-	if free, want := capacity-capacity/reservedDivisor-reservedBytes, 2*info.Size(); want > free {
-		return fmt.Errorf("not enough space on the data volume: %d bytes are free, and twice the snapshot are %d", free, want)
+	free := capacity - capacity/reservedDivisor - reservedBytes
+	want := 2 * info.Size()
+	if want > free {
+		return fmt.Errorf("not enough space on the data volume: %d bytes are free, and twice the snapshot are %d",
+			free, want)
 	}
 	return nil
 }

@@ -49,7 +49,8 @@ func ParseUploaded(output string) (Uploaded, bool) {
 		var u Uploaded
 		rest, sum, _ := strings.Cut(fields, " sha256=")
 		uri, size, _ := strings.Cut(rest, " size=")
-		u.URI, u.SHA256 = strings.TrimPrefix(uri, "uri="), sum
+		u.URI = strings.TrimPrefix(uri, "uri=")
+		u.SHA256 = sum
 		n, err := strconv.ParseInt(size, 10, 64)
 		u.Size = n
 		return u, err == nil
@@ -57,7 +58,8 @@ func ParseUploaded(output string) (Uploaded, bool) {
 	return Uploaded{}, false
 }
 
-// ObjectKey joins a prefix and a snapshot name as the operator does: it adds a slash unless the prefix ends in one, and trims nothing.
+// ObjectKey joins a prefix and a snapshot name as the operator does: it adds a slash unless the prefix ends in one, and
+// trims nothing.
 func ObjectKey(prefix, snapshot string) string {
 	if prefix != "" && !strings.HasSuffix(prefix, "/") {
 		prefix += "/"
@@ -75,7 +77,11 @@ func (a Agent) snapshot(ctx context.Context, env map[string]string, path func(st
 	if err != nil {
 		return "", err
 	}
-	defer func() { _, _ = file.Close(), os.Remove(file.Name()) }()
+	defer func() {
+		_ = file.Close()
+		_ = os.Remove(file.Name())
+	}()
+
 	stream, err := client.Snapshot(ctx)
 	if err != nil {
 		return "", fmt.Errorf("open the snapshot stream: %w", err)
@@ -86,6 +92,7 @@ func (a Agent) snapshot(ctx context.Context, env map[string]string, path func(st
 	if err != nil {
 		return "", fmt.Errorf("read the snapshot stream: %w", err)
 	}
+
 	key := ObjectKey(env["S3_KEY"], env["SNAPSHOT_NAME"])
 	bucket, err := store(env, path)
 	if err != nil {
@@ -97,11 +104,15 @@ func (a Agent) snapshot(ctx context.Context, env map[string]string, path func(st
 	return Uploaded{"s3://" + env["S3_BUCKET"] + "/" + key, size, hex.EncodeToString(sum.Sum(nil))}.line(), nil
 }
 
-// etcd returns a client that connects lazily and retries until ctx ends, even if the server certificate lacks the Service name.
+// etcd returns a client that connects lazily and retries until ctx ends, even if the server certificate lacks the
+// Service name.
 func (a Agent) etcd(ctx context.Context, env map[string]string, path func(string) string) (*clientv3.Client, error) {
 	config := clientv3.Config{
-		Logger: zap.NewNop(), Context: ctx, Endpoints: []string{env["ETCD_ENDPOINTS"]},
-		Username: env["ETCD_USERNAME"], Password: env["ETCD_PASSWORD"],
+		Logger:    zap.NewNop(),
+		Context:   ctx,
+		Endpoints: []string{env["ETCD_ENDPOINTS"]},
+		Username:  env["ETCD_USERNAME"],
+		Password:  env["ETCD_PASSWORD"],
 		DialOptions: []grpc.DialOption{
 			grpc.WithDefaultCallOptions(grpc.WaitForReady(true)),
 			grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
@@ -148,17 +159,22 @@ func (a Agent) tls(env map[string]string, path func(string) string) (*tls.Config
 func upload(ctx context.Context, client *s3.Client, bucket, key, uid string, file *os.File) error {
 	head, err := client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &bucket, Key: &key})
 	var response *awshttp.ResponseError
+	notFound := errors.As(err, &response) && response.HTTPStatusCode() == http.StatusNotFound
 	switch {
 	case err == nil && head.Metadata[uidKey] != uid:
-		return fmt.Errorf("object s3://%s/%s exists and belongs to another snapshot; refusing to overwrite it", bucket, key)
-	case err != nil && (!errors.As(err, &response) || response.HTTPStatusCode() != http.StatusNotFound):
+		return fmt.Errorf("object s3://%s/%s exists and belongs to another snapshot; refusing to overwrite it",
+			bucket, key)
+	case err != nil && !notFound:
 		return fmt.Errorf("look for s3://%s/%s: %w", bucket, key, err)
 	}
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
 	_, err = client.PutObject(ctx, &s3.PutObjectInput{
-		Bucket: aws.String(bucket), Key: aws.String(key), Body: file, Metadata: map[string]string{uidKey: uid},
+		Bucket:   aws.String(bucket),
+		Key:      aws.String(key),
+		Body:     file,
+		Metadata: map[string]string{uidKey: uid},
 	})
 	if err != nil {
 		return fmt.Errorf("write s3://%s/%s: %w", bucket, key, err)

@@ -19,8 +19,9 @@ import (
 // evictionTimeout is how long a Pod counts as disrupted after an eviction that was granted but did not delete it.
 const evictionTimeout = 2 * time.Minute
 
-// budgets is a fake disruption controller for the budgets of EtcdClusters. The API server grants evictions based on the status that it
-// writes. The real controller would mistake a quickly recreated Pod for the evicted one of the same name, and block for two minutes.
+// budgets is a fake disruption controller for the budgets of EtcdClusters. The API server grants evictions based on the
+// status that it writes. The real controller would mistake a quickly recreated Pod for the evicted one of the same
+// name, and block for two minutes.
 type budgets struct{ *Node }
 
 func (n *Node) setupBudgets(m ctrl.Manager) error {
@@ -31,15 +32,23 @@ func (n *Node) setupBudgets(m ctrl.Manager) error {
 		}
 		return []reconcile.Request{{NamespacedName: client.ObjectKey{Namespace: pod.GetNamespace(), Name: name}}}
 	})
-	return ctrl.NewControllerManagedBy(m).Named("loopback-budgets-"+filepath.Base(n.opts.Dir)).WithOptions(controllerOptions()).
-		For(&policyv1.PodDisruptionBudget{}).Watches(&corev1.Pod{}, byCluster).Complete(budgets{n})
+	return ctrl.NewControllerManagedBy(m).
+		Named("loopback-budgets-"+filepath.Base(n.opts.Dir)).
+		WithOptions(controllerOptions()).
+		For(&policyv1.PodDisruptionBudget{}).
+		Watches(&corev1.Pod{}, byCluster).
+		Complete(budgets{n})
 }
 
 func (b budgets) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	budget := &policyv1.PodDisruptionBudget{}
-	if err := b.manager.GetClient().Get(ctx, req.NamespacedName, budget); err != nil || budget.Labels[ClusterLabel] == "" {
+	if err := b.manager.GetClient().Get(ctx, req.NamespacedName, budget); err != nil {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
+	if budget.Labels[ClusterLabel] == "" {
+		return ctrl.Result{}, nil
+	}
+
 	pods := &corev1.PodList{}
 	selector := client.MatchingLabels(budget.Spec.Selector.MatchLabels)
 	if err := b.manager.GetClient().List(ctx, pods, client.InNamespace(req.Namespace), selector); err != nil {
@@ -59,8 +68,10 @@ func (b budgets) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, 
 
 func countBudget(budget *policyv1.PodDisruptionBudget, pods []corev1.Pod) policyv1.PodDisruptionBudgetStatus {
 	status := policyv1.PodDisruptionBudgetStatus{
-		ObservedGeneration: budget.Generation, ExpectedPods: int32(len(pods)), DesiredHealthy: int32(budget.Spec.MinAvailable.IntValue()),
-		DisruptedPods: map[string]metav1.Time{},
+		ObservedGeneration: budget.Generation,
+		ExpectedPods:       int32(len(pods)),
+		DesiredHealthy:     int32(budget.Spec.MinAvailable.IntValue()),
+		DisruptedPods:      map[string]metav1.Time{},
 	}
 	for i := range pods {
 		pod := &pods[i]

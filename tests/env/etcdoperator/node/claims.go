@@ -22,7 +22,8 @@ const provisionedBy = "cozy-etcd.test/loopback"
 
 const blockedRecheck = 200 * time.Millisecond
 
-// claims binds each EtcdMember's claim to a new PersistentVolume backed by a directory, and reclaims the volume when the claim is deleted.
+// claims binds each EtcdMember's claim to a new PersistentVolume backed by a directory, and reclaims the volume when
+// the claim is deleted.
 type claims struct {
 	*Node
 	client client.Client // cached
@@ -34,10 +35,16 @@ func (n *Node) setupClaims(m ctrl.Manager) error {
 		if !ok || pv.Spec.ClaimRef == nil {
 			return nil
 		}
-		return []reconcile.Request{{NamespacedName: types.NamespacedName{Namespace: pv.Spec.ClaimRef.Namespace, Name: pv.Spec.ClaimRef.Name}}}
+		return []reconcile.Request{{
+			NamespacedName: types.NamespacedName{Namespace: pv.Spec.ClaimRef.Namespace, Name: pv.Spec.ClaimRef.Name},
+		}}
 	})
-	return ctrl.NewControllerManagedBy(m).Named("loopback-claims-"+filepath.Base(n.opts.Dir)).WithOptions(controllerOptions()).
-		For(&corev1.PersistentVolumeClaim{}).Watches(&corev1.PersistentVolume{}, byVolume).Complete(claims{n, m.GetClient()})
+	return ctrl.NewControllerManagedBy(m).
+		Named("loopback-claims-"+filepath.Base(n.opts.Dir)).
+		WithOptions(controllerOptions()).
+		For(&corev1.PersistentVolumeClaim{}).
+		Watches(&corev1.PersistentVolume{}, byVolume).
+		Complete(claims{n, m.GetClient()})
 }
 
 func (c claims) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
@@ -76,17 +83,28 @@ func (c claims) bind(ctx context.Context, claim *corev1.PersistentVolumeClaim) e
 		return err
 	}
 	pv := &corev1.PersistentVolume{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: map[string]string{"pv.kubernetes.io/provisioned-by": provisionedBy}},
+		ObjectMeta: metav1.ObjectMeta{
+			Name:        name,
+			Annotations: map[string]string{"pv.kubernetes.io/provisioned-by": provisionedBy},
+		},
 		Spec: corev1.PersistentVolumeSpec{
-			Capacity:                      corev1.ResourceList{corev1.ResourceStorage: claim.Spec.Resources.Requests[corev1.ResourceStorage]},
+			Capacity: corev1.ResourceList{
+				corev1.ResourceStorage: claim.Spec.Resources.Requests[corev1.ResourceStorage],
+			},
 			AccessModes:                   claim.Spec.AccessModes,
 			PersistentVolumeReclaimPolicy: corev1.PersistentVolumeReclaimDelete,
 			StorageClassName:              deref(claim.Spec.StorageClassName),
 			NodeAffinity:                  nodeAffinity(claim),
 			ClaimRef: &corev1.ObjectReference{
-				APIVersion: "v1", Kind: "PersistentVolumeClaim", Namespace: claim.Namespace, Name: claim.Name, UID: claim.UID,
+				APIVersion: "v1",
+				Kind:       "PersistentVolumeClaim",
+				Namespace:  claim.Namespace,
+				Name:       claim.Name,
+				UID:        claim.UID,
 			},
-			PersistentVolumeSource: corev1.PersistentVolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: c.volumePath(name)}},
+			PersistentVolumeSource: corev1.PersistentVolumeSource{
+				HostPath: &corev1.HostPathVolumeSource{Path: c.volumePath(name)},
+			},
 		},
 	}
 	if err := c.client.Create(ctx, pv); err != nil && !apierrors.IsAlreadyExists(err) {
@@ -97,12 +115,17 @@ func (c claims) bind(ctx context.Context, claim *corev1.PersistentVolumeClaim) e
 	}
 	before := claim.DeepCopy()
 	claim.Spec.VolumeName = name
-	claim.Annotations = with(claim.Annotations, "pv.kubernetes.io/bind-completed", "yes", "pv.kubernetes.io/bound-by-controller", "yes")
+	claim.Annotations = with(claim.Annotations, "pv.kubernetes.io/bind-completed", "yes",
+		"pv.kubernetes.io/bound-by-controller", "yes")
 	if err := c.client.Patch(ctx, claim, client.MergeFrom(before)); err != nil {
 		return err
 	}
 	before = claim.DeepCopy()
-	claim.Status = corev1.PersistentVolumeClaimStatus{Phase: corev1.ClaimBound, AccessModes: pv.Spec.AccessModes, Capacity: pv.Spec.Capacity}
+	claim.Status = corev1.PersistentVolumeClaimStatus{
+		Phase:       corev1.ClaimBound,
+		AccessModes: pv.Spec.AccessModes,
+		Capacity:    pv.Spec.Capacity,
+	}
 	return c.client.Status().Patch(ctx, claim, client.MergeFrom(before))
 }
 
@@ -127,8 +150,9 @@ func (c claims) reclaim(ctx context.Context, claim types.NamespacedName, current
 	for i := range list.Items {
 		pv := &list.Items[i]
 		ref := pv.Spec.ClaimRef
-		if pv.Annotations["pv.kubernetes.io/provisioned-by"] != provisionedBy || ref == nil || ref.UID == currentUID ||
-			ref.Namespace != claim.Namespace || ref.Name != claim.Name {
+		provisionedHere := pv.Annotations["pv.kubernetes.io/provisioned-by"] == provisionedBy
+		namesClaim := ref != nil && ref.Namespace == claim.Namespace && ref.Name == claim.Name
+		if !provisionedHere || !namesClaim || ref.UID == currentUID {
 			continue
 		}
 		if err := c.releaseVolume(ctx, pv); client.IgnoreNotFound(err) != nil {
@@ -159,7 +183,8 @@ func (c claims) releaseVolume(ctx context.Context, pv *corev1.PersistentVolume) 
 
 func (c claims) volumePhase(ctx context.Context, name string, phase corev1.PersistentVolumePhase) error {
 	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name}}
-	return c.client.Status().Patch(ctx, pv, client.RawPatch(types.MergePatchType, []byte(`{"status":{"phase":"`+string(phase)+`"}}`)))
+	return c.client.Status().Patch(ctx, pv,
+		client.RawPatch(types.MergePatchType, []byte(`{"status":{"phase":"`+string(phase)+`"}}`)))
 }
 
 func (n *Node) volumePath(volume string) string { return filepath.Join(n.opts.Dir, "volumes", volume) }

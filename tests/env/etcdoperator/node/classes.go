@@ -24,10 +24,14 @@ const (
 // InstallClasses creates PinnedClass and LimitedClass if they do not exist.
 func (n *Node) InstallClasses(ctx context.Context) error {
 	for name, mode := range map[string]storagev1.VolumeBindingMode{
-		PinnedClass: storagev1.VolumeBindingWaitForFirstConsumer, LimitedClass: storagev1.VolumeBindingImmediate,
+		PinnedClass:  storagev1.VolumeBindingWaitForFirstConsumer,
+		LimitedClass: storagev1.VolumeBindingImmediate,
 	} {
 		class := &storagev1.StorageClass{
-			ObjectMeta: metav1.ObjectMeta{Name: name}, Provisioner: provisionedBy, VolumeBindingMode: &mode, AllowVolumeExpansion: new(true),
+			ObjectMeta:           metav1.ObjectMeta{Name: name},
+			Provisioner:          provisionedBy,
+			VolumeBindingMode:    &mode,
+			AllowVolumeExpansion: new(true),
 		}
 		if err := client.IgnoreAlreadyExists(n.client.Create(ctx, class)); err != nil {
 			return fmt.Errorf("create StorageClass %s: %w", name, err)
@@ -56,7 +60,8 @@ func (r *runner) dataClaim(ctx context.Context, reader client.Reader) (*corev1.P
 			continue
 		}
 		claim := &corev1.PersistentVolumeClaim{}
-		if err := reader.Get(ctx, client.ObjectKey{Namespace: r.key.Namespace, Name: v.PersistentVolumeClaim.ClaimName}, claim); err != nil {
+		key := client.ObjectKey{Namespace: r.key.Namespace, Name: v.PersistentVolumeClaim.ClaimName}
+		if err := reader.Get(ctx, key, claim); err != nil {
 			return nil, err
 		}
 		return claim, nil
@@ -64,13 +69,15 @@ func (r *runner) dataClaim(ctx context.Context, reader client.Reader) (*corev1.P
 	return nil, nil
 }
 
-// spaceLimit returns a function that reports the free bytes of the Pod's data volume, or nil if the volume is unlimited.
+// spaceLimit returns a function that reports the free bytes of the Pod's data volume, or nil if the volume is
+// unlimited.
 func (r *runner) spaceLimit() (func() int64, error) {
 	claim, err := r.dataClaim(r.ctx, r.client)
 	if claim == nil || deref(claim.Spec.StorageClassName) != LimitedClass {
 		return nil, err
 	}
-	capacity, dir := claim.Status.Capacity.Storage().Value(), r.volumePath(claim.Spec.VolumeName)
+	capacity := claim.Status.Capacity.Storage().Value()
+	dir := r.volumePath(claim.Spec.VolumeName)
 	return func() int64 {
 		if now, _ := r.dataClaim(r.ctx, r.manager.GetClient()); now != nil { // the volume may have been expanded
 			capacity = max(capacity, now.Status.Capacity.Storage().Value())
@@ -79,8 +86,9 @@ func (r *runner) spaceLimit() (func() int64, error) {
 	}, nil
 }
 
-// usedBytes sums the sizes of the files below dir. It does not count blocks, so that the result is the same on every file system.
-// A defragmentation therefore needs 16 MiB more than on a real volume: etcd extends its copy by that much without writing to it.
+// usedBytes sums the sizes of the files below dir. It does not count blocks, so that the result is the same on every
+// file system. A defragmentation therefore needs 16 MiB more than on a real volume: etcd extends its copy by that much
+// without writing to it.
 func usedBytes(dir string) (used int64) {
 	_ = filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, err error) error {
 		if err == nil && entry.Type().IsRegular() {
@@ -93,8 +101,8 @@ func usedBytes(dir string) (used int64) {
 	return used
 }
 
-// Fill fills a claim of LimitedClass with a sparse file, leaving the given number of bytes free. If that much is not available, it frees
-// all the space that it took before.
+// Fill fills a claim of LimitedClass with a sparse file, leaving the given number of bytes free. If that much is not
+// available, it frees all the space that it took before.
 func (n *Node) Fill(ctx context.Context, key client.ObjectKey, free int64) error {
 	claim := &corev1.PersistentVolumeClaim{}
 	if err := n.client.Get(ctx, key, claim); err != nil {

@@ -33,6 +33,7 @@ func (r *runner) attempt(c corev1.Container, status *corev1.ContainerStatus) (ti
 	if hold := r.opts.Hooks.HoldContainer; hold != nil && hold(r.key.Namespace, r.key.Name, c.Name) {
 		return at, 1
 	}
+
 	release, err := r.blockStoreIfWanted(env)
 	if err != nil {
 		return at, 1
@@ -103,7 +104,9 @@ func (r *runner) prepare(c corev1.Container, status *corev1.ContainerStatus) (ma
 		if errors.As(err, &waiting) && shown != waiting.reason {
 			shown = waiting.reason
 			r.change(func() {
-				status.State = corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: waiting.reason, Message: waiting.message}}
+				status.State = corev1.ContainerState{
+					Waiting: &corev1.ContainerStateWaiting{Reason: waiting.reason, Message: waiting.message},
+				}
 			})
 			r.retry(r.publish)
 		}
@@ -150,7 +153,8 @@ func (r *runner) environment(ctx context.Context, c corev1.Container) (map[strin
 		value, ok := secret.Data[ref.Key]
 		if !ok {
 			return nil, errWaiting{
-				"CreateContainerConfigError", fmt.Sprintf("couldn't find key %s in Secret %s/%s", ref.Key, r.key.Namespace, ref.Name),
+				reason:  "CreateContainerConfigError",
+				message: fmt.Sprintf("couldn't find key %s in Secret %s/%s", ref.Key, r.key.Namespace, ref.Name),
 			}
 		}
 		env[e.Name] = string(value)

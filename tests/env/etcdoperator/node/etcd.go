@@ -32,8 +32,11 @@ func (r *runner) runEtcd(c corev1.Container, status *corev1.ContainerStatus) err
 		return err
 	}
 	child, err := process.Start(r.ctx, process.Spec{
-		Name: r.key.Name, Path: r.etcdBinary(c.Image), Dir: r.podDir(),
-		Args: r.etcdArgs(c, addrs), FreeSpace: free,
+		Name:      r.key.Name,
+		Path:      r.etcdBinary(c.Image),
+		Dir:       r.podDir(),
+		Args:      r.etcdArgs(c, addrs),
+		FreeSpace: free,
 	})
 	if err != nil {
 		return err
@@ -62,8 +65,11 @@ func (r *runner) peersOf() []*runner {
 	defer r.Node.mu.Unlock()
 	var out []*runner
 	for _, o := range r.runners {
-		if o != r && o.key.Namespace == r.key.Namespace &&
-			o.pod.Labels[ClusterLabel] == r.pod.Labels[ClusterLabel] && o.pod.Spec.Subdomain != "" {
+		if o == r || o.key.Namespace != r.key.Namespace {
+			continue
+		}
+		sameCluster := o.pod.Labels[ClusterLabel] == r.pod.Labels[ClusterLabel]
+		if sameCluster && o.pod.Spec.Subdomain != "" {
 			out = append(out, o)
 		}
 	}
@@ -91,15 +97,19 @@ func (r *runner) etcdArgs(c corev1.Container, a addresses) []string {
 		args = append(args, flag)
 	}
 	if tls {
-		// Every member connects from loopback, so etcd's own reverse lookup is useless. peerNetwork checks the real names instead.
+		// Every member connects from loopback, so etcd's own reverse lookup is useless. peerNetwork checks the real
+		// names instead.
 		args = append(args, sanFlag(c.Image))
 	}
 	if !r.opts.Fsync {
 		args = append(args, "--unsafe-no-fsync")
 	}
-	// Without the strict check, etcd accepts another member immediately instead of after five seconds. The fake operator checks quorum itself.
+
+	// Without the strict check, etcd accepts another member immediately instead of after five seconds. The fake
+	// operator checks quorum itself.
 	args = append(args, "--strict-reconfig-check=false")
-	// Heartbeats are most of an idle cluster's CPU time. This is the longest interval that the default election timeout allows.
+	// Heartbeats are most of an idle cluster's CPU time. This is the longest interval that the default election timeout
+	// allows.
 	return append(args, "--heartbeat-interval=200", "--logger=zap")
 }
 
@@ -125,13 +135,20 @@ func (r *runner) watch(child *process.Process, a addresses, status *corev1.Conta
 		case <-timer.C:
 		}
 		healthy := r.probe(a)
-		if failures++; healthy {
+		failures++
+		if healthy {
 			failures = 0
 		}
-		if hold := r.opts.Hooks.HoldReady; healthy && !status.Ready && hold != nil && hold(r.key.Namespace, r.key.Name) {
+
+		becomesReady := healthy && !status.Ready
+		hold := r.opts.Hooks.HoldReady
+		if becomesReady && hold != nil && hold(r.key.Namespace, r.key.Name) {
 			healthy = false
 		}
-		if healthy != status.Ready && (healthy || failures >= 3) {
+
+		const failureThreshold = 3
+		conclusive := healthy || failures >= failureThreshold
+		if healthy != status.Ready && conclusive {
 			r.ready(status, healthy)
 			r.route(a, healthy)
 			r.retry(r.publish)
@@ -140,7 +157,8 @@ func (r *runner) watch(child *process.Process, a addresses, status *corev1.Conta
 	}
 }
 
-// period returns the probe interval. It is longer for ready Pods, because each probe is a quorum read and many members share few cores.
+// period returns the probe interval. It is longer for ready Pods, because each probe is a quorum read and many members
+// share few cores.
 func (r *runner) period(ready bool, failures int) time.Duration {
 	switch {
 	case !ready:
@@ -154,7 +172,8 @@ func (r *runner) period(ready bool, failures int) time.Duration {
 func (r *runner) probe(a addresses) bool {
 	ctx, cancel := context.WithTimeout(r.ctx, time.Second)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("http://127.0.0.1:%d/health", a.metrics), nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet,
+		fmt.Sprintf("http://127.0.0.1:%d/health", a.metrics), nil)
 	if err != nil {
 		return false
 	}
@@ -170,7 +189,10 @@ func (r *runner) route(a addresses, ready bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.opts.Router.SetPod(r.key.Namespace, r.key.Name, front.Pod{
-		Labels: r.labels, Subdomain: r.pod.Spec.Subdomain, Addr: ports.Join(a.client), Ready: ready,
+		Labels:    r.labels,
+		Subdomain: r.pod.Spec.Subdomain,
+		Addr:      ports.Join(a.client),
+		Ready:     ready,
 	})
 }
 

@@ -22,8 +22,8 @@ func (n *Node) entrypoint(image string) string {
 	return path
 }
 
-// runEntrypoint runs a container of a loaded image as a child process and waits for it to exit. Paths in its flags and variables,
-// and its port, are translated for the host. Its user, its limits and read-only mounts are not enforced.
+// runEntrypoint runs a container of a loaded image as a child process and waits for it to exit. Paths in its flags and
+// variables, and its port, are translated for the host. Its user, its limits and read-only mounts are not enforced.
 func (r *runner) runEntrypoint(c corev1.Container, env map[string]string, status *corev1.ContainerStatus) error {
 	port, err := ports.Free()
 	if err != nil {
@@ -33,6 +33,7 @@ func (r *runner) runEntrypoint(c corev1.Container, env map[string]string, status
 	if err := os.MkdirAll(r.podDir(), 0o700); err != nil {
 		return err
 	}
+
 	// The image also has etcd and etcdutl, which the controller's binary finds in bin.
 	if err := os.Symlink(r.opts.Bin, filepath.Join(r.podDir(), "bin")); err != nil && !os.IsExist(err) {
 		return err
@@ -41,13 +42,14 @@ func (r *runner) runEntrypoint(c corev1.Container, env map[string]string, status
 	for name, value := range env {
 		variables = append(variables, name+"="+r.hostPath(c, value))
 	}
+
 	for _, arg := range c.Args {
 		switch flag, value, hasValue := strings.Cut(arg, "="); {
 		case flag == "--listen":
 			arg = flag + "=" + ports.Join(port)
 		case flag == "--scratch-limit":
-			// With a limit, a worker refuses a disk that is close to a kubelet's eviction threshold. This node evicts nothing, and
-			// no test may depend on how full the host's disk is.
+			// With a limit, a worker refuses a disk that is close to a kubelet's eviction threshold. This node evicts
+			// nothing, and no test may depend on how full the host's disk is.
 			arg = flag + "=0"
 		case value == c.TerminationMessagePath:
 			arg = flag + "=" + r.terminationLog(c.Name)
@@ -56,7 +58,14 @@ func (r *runner) runEntrypoint(c corev1.Container, env map[string]string, status
 		}
 		args = append(args, arg)
 	}
-	child, err := process.Start(r.ctx, process.Spec{Name: c.Name, Path: r.entrypoint(c.Image), Dir: r.podDir(), Args: args, Env: variables})
+
+	child, err := process.Start(r.ctx, process.Spec{
+		Name: c.Name,
+		Path: r.entrypoint(c.Image),
+		Dir:  r.podDir(),
+		Args: args,
+		Env:  variables,
+	})
 	if err != nil {
 		return err
 	}
@@ -66,7 +75,11 @@ func (r *runner) runEntrypoint(c corev1.Container, env map[string]string, status
 	r.started(status)
 	// Nothing sets the conditions of readiness gates, so such a Pod is never ready and gets no traffic.
 	if !r.isInit(status) && len(r.pod.Spec.ReadinessGates) == 0 {
-		r.opts.Router.SetPod(r.key.Namespace, r.key.Name, front.Pod{Labels: r.pod.Labels, Addr: ports.Join(port), Ready: true})
+		r.opts.Router.SetPod(r.key.Namespace, r.key.Name, front.Pod{
+			Labels: r.pod.Labels,
+			Addr:   ports.Join(port),
+			Ready:  true,
+		})
 		r.ready(status, true)
 		r.retry(r.publish)
 	}

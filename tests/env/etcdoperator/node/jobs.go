@@ -14,8 +14,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 )
 
-// jobs is a fake Job controller for snapshot Jobs and workers. It runs one Pod at a time and retries with back-off, up to the
-// back-off limit or the deadline.
+// jobs is a fake Job controller for snapshot Jobs and workers. It runs one Pod at a time and retries with back-off, up
+// to the back-off limit or the deadline.
 type jobs struct {
 	*Node
 	client client.Client // cached
@@ -30,8 +30,12 @@ func simulated(labels map[string]string) bool {
 }
 
 func (n *Node) setupJobs(m ctrl.Manager) error {
-	return ctrl.NewControllerManagedBy(m).Named("loopback-jobs-" + filepath.Base(n.opts.Dir)).WithOptions(controllerOptions()).
-		For(&batchv1.Job{}).Owns(&corev1.Pod{}).Complete(jobs{n, m.GetClient()})
+	return ctrl.NewControllerManagedBy(m).
+		Named("loopback-jobs-" + filepath.Base(n.opts.Dir)).
+		WithOptions(controllerOptions()).
+		For(&batchv1.Job{}).
+		Owns(&corev1.Pod{}).
+		Complete(jobs{n, m.GetClient()})
 }
 
 func (j jobs) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
@@ -60,7 +64,8 @@ func (j jobs) expire(ctx context.Context, job *batchv1.Job, at time.Time) (ctrl.
 	if left := time.Until(at.Add(ttl)); left > 0 {
 		return ctrl.Result{RequeueAfter: left}, nil
 	}
-	err := j.client.Delete(ctx, job, client.PropagationPolicy(metav1.DeletePropagationBackground), client.Preconditions{UID: &job.UID})
+	err := j.client.Delete(ctx, job, client.PropagationPolicy(metav1.DeletePropagationBackground),
+		client.Preconditions{UID: &job.UID})
 	return ctrl.Result{}, client.IgnoreNotFound(err)
 }
 
@@ -73,9 +78,11 @@ type podCount struct {
 func (j jobs) count(ctx context.Context, job *batchv1.Job) (podCount, error) {
 	var c podCount
 	list := &corev1.PodList{}
-	if err := j.client.List(ctx, list, client.InNamespace(job.Namespace), client.MatchingLabels{batchv1.JobNameLabel: job.Name}); err != nil {
+	selector := client.MatchingLabels{batchv1.JobNameLabel: job.Name}
+	if err := j.client.List(ctx, list, client.InNamespace(job.Namespace), selector); err != nil {
 		return c, err
 	}
+
 	for _, p := range list.Items {
 		if !metav1.IsControlledBy(&p, job) {
 			continue
@@ -98,6 +105,7 @@ func (j jobs) count(ctx context.Context, job *batchv1.Job) (podCount, error) {
 			}
 		}
 	}
+
 	// A worker's Pod that was deleted counts as failed, as in Kubernetes.
 	if job.Labels[WorkerLabel] != "" && c.active+c.succeeded == 0 {
 		c.failed = max(c.failed, job.Status.Failed+job.Status.Active)
@@ -123,11 +131,12 @@ func (j jobs) advance(ctx context.Context, job *batchv1.Job) (ctrl.Result, error
 	if deadline == 0 {
 		deadline = time.Duration(deref(job.Spec.ActiveDeadlineSeconds)) * time.Second
 	}
+
 	left := time.Until(job.Status.StartTime.Add(deadline))
 	switch {
 	case c.succeeded > 0:
-		return ctrl.Result{}, j.finish(ctx, job, c, batchv1.JobSuccessCriteriaMet, batchv1.JobComplete, "CompletionsReached",
-			"Reached expected number of succeeded pods")
+		return ctrl.Result{}, j.finish(ctx, job, c, batchv1.JobSuccessCriteriaMet, batchv1.JobComplete,
+			"CompletionsReached", "Reached expected number of succeeded pods")
 	case c.failed > deref(job.Spec.BackoffLimit):
 		return ctrl.Result{}, j.finish(ctx, job, c, batchv1.JobFailureTarget, batchv1.JobFailed, "BackoffLimitExceeded",
 			"Job has reached the specified backoff limit")
@@ -162,8 +171,12 @@ func (j jobs) pause(c podCount) time.Duration {
 
 func (j jobs) createPod(ctx context.Context, job *batchv1.Job) error {
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: job.Namespace, GenerateName: job.Name + "-", Labels: job.Spec.Template.Labels},
-		Spec:       *job.Spec.Template.Spec.DeepCopy(),
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace:    job.Namespace,
+			GenerateName: job.Name + "-",
+			Labels:       job.Spec.Template.Labels,
+		},
+		Spec: *job.Spec.Template.Spec.DeepCopy(),
 	}
 	if err := controllerutil.SetControllerReference(job, pod, j.opts.Scheme); err != nil {
 		return err
@@ -171,8 +184,10 @@ func (j jobs) createPod(ctx context.Context, job *batchv1.Job) error {
 	err := j.client.Create(ctx, pod)
 	if err != nil && job.Labels[WorkerLabel] != "" {
 		_ = j.client.Create(ctx, &corev1.Event{
-			ObjectMeta: metav1.ObjectMeta{Namespace: job.Namespace, GenerateName: job.Name + "."},
-			Type:       corev1.EventTypeWarning, Reason: "FailedCreate", Message: "Error creating: " + err.Error(),
+			ObjectMeta:     metav1.ObjectMeta{Namespace: job.Namespace, GenerateName: job.Name + "."},
+			Type:           corev1.EventTypeWarning,
+			Reason:         "FailedCreate",
+			Message:        "Error creating: " + err.Error(),
 			InvolvedObject: corev1.ObjectReference{Kind: "Job", Namespace: job.Namespace, Name: job.Name, UID: job.UID},
 		})
 	}
@@ -180,11 +195,15 @@ func (j jobs) createPod(ctx context.Context, job *batchv1.Job) error {
 }
 
 func (j jobs) progress(ctx context.Context, job *batchv1.Job, c podCount) error {
-	if job.Status.Active == c.active && deref(job.Status.Ready) == c.ready && job.Status.Failed == c.failed && job.Status.Ready != nil {
+	sameReady := job.Status.Ready != nil && *job.Status.Ready == c.ready
+	if sameReady && job.Status.Active == c.active && job.Status.Failed == c.failed {
 		return nil
 	}
 	return j.write(ctx, job, func(s *batchv1.JobStatus) {
-		s.Active, s.Ready, s.Failed, s.Terminating = c.active, &c.ready, c.failed, ptr.To[int32](0)
+		s.Active = c.active
+		s.Ready = &c.ready
+		s.Failed = c.failed
+		s.Terminating = ptr.To[int32](0)
 	})
 }
 
@@ -194,16 +213,24 @@ func (j jobs) finish(
 ) error {
 	add := func(kind batchv1.JobConditionType) func(*batchv1.JobStatus) {
 		return func(s *batchv1.JobStatus) {
-			s.Active, s.Ready, s.Terminating = 0, ptr.To[int32](0), ptr.To[int32](0)
+			s.Active = 0
+			s.Ready = ptr.To[int32](0)
+			s.Terminating = ptr.To[int32](0)
 			if kind == done {
-				s.Failed, s.Succeeded = c.failed, c.succeeded // the last Pod is counted with the terminal condition
+				// The last Pod is counted with the terminal condition.
+				s.Failed = c.failed
+				s.Succeeded = c.succeeded
 			}
 			if kind == batchv1.JobComplete {
 				s.CompletionTime = ptr.To(metav1.Now())
 			}
 			s.Conditions = append(s.Conditions, batchv1.JobCondition{
-				Type: kind, Status: corev1.ConditionTrue, Reason: reason, Message: message,
-				LastProbeTime: metav1.Now(), LastTransitionTime: metav1.Now(),
+				Type:               kind,
+				Status:             corev1.ConditionTrue,
+				Reason:             reason,
+				Message:            message,
+				LastProbeTime:      metav1.Now(),
+				LastTransitionTime: metav1.Now(),
 			})
 		}
 	}
@@ -223,7 +250,8 @@ func (j jobs) write(ctx context.Context, job *batchv1.Job, change func(*batchv1.
 
 func finishedAt(job *batchv1.Job) time.Time {
 	for _, c := range job.Status.Conditions {
-		if (c.Type == batchv1.JobComplete || c.Type == batchv1.JobFailed) && c.Status == corev1.ConditionTrue {
+		terminal := c.Type == batchv1.JobComplete || c.Type == batchv1.JobFailed
+		if terminal && c.Status == corev1.ConditionTrue {
 			return c.LastTransitionTime.Time
 		}
 	}

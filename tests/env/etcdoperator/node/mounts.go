@@ -15,7 +15,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// current is the symlink in a Secret's directory. It is swapped atomically, so that a key always matches its certificate.
+// current is the symlink in a Secret's directory. It is swapped atomically, so that a key always matches its
+// certificate.
 const current = "current"
 
 func (r *runner) mountsSecret(name string) bool {
@@ -91,11 +92,13 @@ func (r *runner) source(ctx context.Context, v corev1.Volume) (string, error) {
 	}
 }
 
-// writeConfigMap mounts a ConfigMap as it is when the Pod starts. An optional one that is missing is an empty directory.
+// writeConfigMap mounts a ConfigMap as it is when the Pod starts. An optional one that is missing is an empty
+// directory.
 func (r *runner) writeConfigMap(ctx context.Context, v corev1.Volume) (string, error) {
 	configMap := &corev1.ConfigMap{}
 	err := r.client.Get(ctx, types.NamespacedName{Namespace: r.key.Namespace, Name: v.ConfigMap.Name}, configMap)
-	if err != nil && (!apierrors.IsNotFound(err) || !deref(v.ConfigMap.Optional)) {
+	missingButOptional := apierrors.IsNotFound(err) && deref(v.ConfigMap.Optional)
+	if err != nil && !missingButOptional {
 		return "", err
 	}
 	files := &corev1.Secret{ObjectMeta: configMap.ObjectMeta, Data: map[string][]byte{}}
@@ -125,6 +128,7 @@ func (r *runner) writeSecret(volume string, secret *corev1.Secret) (string, erro
 			return "", err
 		}
 	}
+
 	temporary := link + strconv.FormatInt(time.Now().UnixNano(), 36)
 	if err := os.Symlink(next, temporary); err != nil {
 		return "", err
@@ -149,7 +153,9 @@ func (r *runner) hostPath(c corev1.Container, path string) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, m := range c.VolumeMounts {
-		if rest, ok := strings.CutPrefix(path, m.MountPath); ok && (rest == "" || rest[0] == '/') {
+		rest, hasPrefix := strings.CutPrefix(path, m.MountPath)
+		atBoundary := rest == "" || rest[0] == '/'
+		if hasPrefix && atBoundary {
 			dir := r.secrets[m.Name]
 			if m.Name == dataVolume {
 				dir = filepath.Join(dir, "etcd")
@@ -160,5 +166,6 @@ func (r *runner) hostPath(c corev1.Container, path string) string {
 	return path
 }
 
-// dataVolume is the name of a member's volume. etcd gets a subdirectory of it, because it must own and replace its data directory.
+// dataVolume is the name of a member's volume. etcd gets a subdirectory of it, because it must own and replace its data
+// directory.
 const dataVolume = "data"

@@ -1,6 +1,6 @@
-// Package node simulates the scheduler, kubelet, volume provisioner and Job controller, only for the Pods of etcd members, snapshot
-// Jobs, workers, volume readers and download checks. Containers are child processes or in-process functions, volumes are directories,
-// and the network is loopback.
+// Package node simulates the scheduler, kubelet, volume provisioner and Job controller, only for the Pods of etcd
+// members, snapshot Jobs, workers, volume readers and download checks. Containers are child processes or in-process
+// functions, volumes are directories, and the network is loopback.
 package node
 
 import (
@@ -92,8 +92,10 @@ type Node struct {
 // NewManager returns a manager whose client reads from the cache, once that has the client's own writes.
 func NewManager(config *rest.Config, scheme *runtime.Scheme, log logr.Logger) (ctrl.Manager, error) {
 	return ctrl.NewManager(config, ctrl.Options{
-		Scheme: scheme, Logger: log, Metrics: metricsserver.Options{BindAddress: "0"},
-		Client: client.Options{Cache: &client.CacheOptions{EnableReadYourWritesConsistency: new(true)}},
+		Scheme:  scheme,
+		Logger:  log,
+		Metrics: metricsserver.Options{BindAddress: "0"},
+		Client:  client.Options{Cache: &client.CacheOptions{EnableReadYourWritesConsistency: new(true)}},
 	})
 }
 
@@ -106,10 +108,14 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	if err != nil {
 		return nil, fmt.Errorf("client of the node: %w", err)
 	}
+
 	n := &Node{
-		opts: o, client: direct,
-		runners: map[types.UID]*runner{}, addrs: map[types.NamespacedName]addresses{}, logs: map[types.NamespacedName]string{},
-		done: make(chan error, 1),
+		opts:    o,
+		client:  direct,
+		runners: map[types.UID]*runner{},
+		addrs:   map[types.NamespacedName]addresses{},
+		logs:    map[types.NamespacedName]string{},
+		done:    make(chan error, 1),
 	}
 	if err := n.register(ctx); err != nil {
 		return nil, err
@@ -118,7 +124,8 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	if err != nil {
 		return nil, fmt.Errorf("manager of the node: %w", err)
 	}
-	for _, setup := range []func(ctrl.Manager) error{n.setupPods, n.setupClaims, n.setupServices, n.setupJobs, n.setupBudgets} {
+	setups := []func(ctrl.Manager) error{n.setupPods, n.setupClaims, n.setupServices, n.setupJobs, n.setupBudgets}
+	for _, setup := range setups {
 		if err := setup(n.manager); err != nil {
 			return nil, fmt.Errorf("controllers of the node: %w", err)
 		}
@@ -167,7 +174,8 @@ func (n *Node) Kill(namespace, pod string) error {
 	return fmt.Errorf("kill %s/%s: the Pod has no running process", namespace, pod)
 }
 
-// End stops a Pod's containers permanently and leaves the Pod in phase Succeeded or Failed. It returns when the status is written.
+// End stops a Pod's containers permanently and leaves the Pod in phase Succeeded or Failed. It returns when the status
+// is written.
 func (n *Node) End(namespace, pod string, phase corev1.PodPhase) error {
 	var found *runner
 	n.mu.Lock()

@@ -19,12 +19,12 @@ import (
 
 // peerNetwork replaces DNS and reverse DNS between members.
 //
-// etcd resolves the host names in peer URLs with the machine's DNS, which does not know them. With the scheme unixs, however, the host is a
-// socket path, and TLS still verifies it as a name. Members therefore advertise unixs://<real host>:2380, and each member's working
-// directory has one socket per peer that forwards to the peer's port.
+// etcd resolves the host names in peer URLs with the machine's DNS, which does not know them. With the scheme unixs,
+// however, the host is a socket path, and TLS still verifies it as a name. Members therefore advertise unixs://<real
+// host>:2380, and each member's working directory has one socket per peer that forwards to the peer's port.
 //
-// The socket identifies the caller, so the forwarder can check its reverse DNS name, which etcd cannot do on loopback. It rejects a
-// mismatch with the TLS alert that a peer would send.
+// The socket identifies the caller, so the forwarder can check its reverse DNS name, which etcd cannot do on loopback.
+// It rejects a mismatch with the TLS alert that a peer would send.
 type peerNetwork struct {
 	node *Node
 	dir  string // must be short: socket paths are limited to about 100 bytes
@@ -156,6 +156,7 @@ func (p *peerNetwork) forward(c net.Conn, caller *runner, target types.Namespace
 	if !ok {
 		return
 	}
+
 	in := bufio.NewReader(c)
 	if !p.node.opts.TrustAnyName && !caller.certMatchesAddress() {
 		_, _ = in.Peek(1) // the alert answers the ClientHello
@@ -176,13 +177,14 @@ func (p *peerNetwork) forward(c net.Conn, caller *runner, target types.Namespace
 	go pipe(backend, in)
 	go pipe(c, backend)
 	<-done
-	_, _ = c.Close(), backend.Close()
+	_ = c.Close()
+	_ = backend.Close()
 	<-done
 }
 
-// certMatchesAddress simulates etcd's check of a peer's client certificate. Either the fully qualified reverse DNS name of the peer's
-// address matches a SAN, or a SAN without a wildcard resolves to that address. The names of two headless Services do: the Pod's subdomain,
-// and the cluster's own Service, which selects all members.
+// certMatchesAddress simulates etcd's check of a peer's client certificate. Either the fully qualified reverse DNS name
+// of the peer's address matches a SAN, or a SAN without a wildcard resolves to that address. The names of two headless
+// Services do: the Pod's subdomain, and the cluster's own Service, which selects all members.
 func (r *runner) certMatchesAddress() bool {
 	raw, err := os.ReadFile(filepath.Join(r.podDir(), "volumes", "tls-peer", current, "tls.crt"))
 	if os.IsNotExist(err) {
@@ -192,6 +194,7 @@ func (r *runner) certMatchesAddress() bool {
 	if block == nil {
 		return false
 	}
+
 	cert, err := x509.ParseCertificate(block.Bytes)
 	if err != nil {
 		return false
@@ -200,6 +203,7 @@ func (r *runner) certMatchesAddress() bool {
 	if cert.VerifyHostname(own+"."+r.opts.ClusterDomain) == nil || slices.Contains(cert.DNSNames, own) {
 		return true
 	}
+
 	for _, service := range []string{r.pod.Spec.Subdomain, r.pod.Labels[ClusterLabel]} {
 		base := service + "." + r.key.Namespace
 		for _, name := range []string{service, base, base + ".svc", base + ".svc." + r.opts.ClusterDomain} {

@@ -23,8 +23,12 @@ func (n *Node) setupPods(m ctrl.Manager) error {
 	mounting := handler.EnqueueRequestsFromMapFunc(func(_ context.Context, secret client.Object) []reconcile.Request {
 		return n.podsThatMount(secret.GetNamespace(), secret.GetName())
 	})
-	return ctrl.NewControllerManagedBy(m).Named("loopback-pods-"+filepath.Base(n.opts.Dir)).WithOptions(controllerOptions()).
-		For(&corev1.Pod{}).Watches(&corev1.Secret{}, mounting).Complete(pods{n})
+	return ctrl.NewControllerManagedBy(m).
+		Named("loopback-pods-"+filepath.Base(n.opts.Dir)).
+		WithOptions(controllerOptions()).
+		For(&corev1.Pod{}).
+		Watches(&corev1.Secret{}, mounting).
+		Complete(pods{n})
 }
 
 // secretsRecheck is the retry interval while a fault holds back Secret updates.
@@ -53,6 +57,7 @@ func (p pods) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, err
 	if gone || !ours(pod) {
 		return ctrl.Result{}, nil
 	}
+
 	r := p.runner(pod.UID)
 	switch {
 	case !pod.DeletionTimestamp.IsZero() && r != nil:
@@ -72,7 +77,8 @@ func (p pods) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, err
 	return ctrl.Result{}, nil
 }
 
-// beginIfCurrent runs a Pod, unless the cache is behind: it may not show yet that the Pod has ended. The next event follows in that case.
+// beginIfCurrent runs a Pod, unless the cache is behind: it may not show yet that the Pod has ended. The next event
+// follows in that case.
 func (p pods) beginIfCurrent(ctx context.Context, cached *corev1.Pod) error {
 	pod := &corev1.Pod{}
 	err := p.client.Get(ctx, client.ObjectKeyFromObject(cached), pod)

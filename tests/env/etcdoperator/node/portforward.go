@@ -23,7 +23,8 @@ func (n *Node) startKubelet(ctx context.Context) error {
 	mux.HandleFunc("/portForward/{namespace}/{pod}", n.servePortForward)
 	n.kubelet = httptest.NewTLSServer(mux)
 	patch := fmt.Appendf(nil,
-		`{"status":{"addresses":[{"type":"InternalIP","address":"127.0.0.1"}],"daemonEndpoints":{"kubeletEndpoint":{"Port":%d}}}}`,
+		`{"status":{"addresses":[{"type":"InternalIP","address":"127.0.0.1"}],`+
+			`"daemonEndpoints":{"kubeletEndpoint":{"Port":%d}}}}`,
 		n.kubelet.Listener.Addr().(*net.TCPAddr).Port)
 	for _, name := range names {
 		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}
@@ -44,7 +45,9 @@ func (n *Node) servePortForward(w http.ResponseWriter, r *http.Request) {
 	if _, err := httpstream.Handshake(r, w, []string{portforward.PortForwardProtocolV1Name}); err != nil {
 		return
 	}
-	connection := spdy.NewResponseUpgrader().UpgradeResponse(w, r, func(stream httpstream.Stream, replied <-chan struct{}) error {
+
+	upgrader := spdy.NewResponseUpgrader()
+	connection := upgrader.UpgradeResponse(w, r, func(stream httpstream.Stream, replied <-chan struct{}) error {
 		if port := stream.Headers().Get(corev1.PortHeader); port != "2379" {
 			return fmt.Errorf("port %s is not simulated", port)
 		}

@@ -50,10 +50,17 @@ type runner struct {
 func newRunner(n *Node, pod *corev1.Pod) *runner {
 	ctx, stop := context.WithCancelCause(context.Background())
 	r := &runner{
-		Node: n, pod: pod, labels: pod.Labels, ctx: ctx, stop: stop, exited: make(chan struct{}),
+		Node:    n,
+		pod:     pod,
+		labels:  pod.Labels,
+		ctx:     ctx,
+		stop:    stop,
+		exited:  make(chan struct{}),
 		key:     types.NamespacedName{Namespace: pod.Namespace, Name: pod.Name},
-		secrets: map[string]string{}, since: map[string]condition{},
+		secrets: map[string]string{},
+		since:   map[string]condition{},
 	}
+
 	first := "ContainerCreating"
 	if len(pod.Spec.InitContainers) > 0 {
 		first = "PodInitializing"
@@ -132,7 +139,8 @@ func (r *runner) sleep(d time.Duration) {
 	}
 }
 
-// keepRunning runs a container and restarts it according to the Pod's restart policy. It returns true when an init container has succeeded.
+// keepRunning runs a container and restarts it according to the Pod's restart policy. It returns true when an init
+// container has succeeded.
 func (r *runner) keepRunning(c corev1.Container, status *corev1.ContainerStatus, init bool) bool {
 	never := r.pod.Spec.RestartPolicy == corev1.RestartPolicyNever
 	for crashes := 0; r.ctx.Err() == nil; crashes++ {
@@ -143,9 +151,10 @@ func (r *runner) keepRunning(c corev1.Container, status *corev1.ContainerStatus,
 		if r.ctx.Err() != nil {
 			return false
 		}
-		r.ended(status, started, code, never && (!init || code != 0))
+		initSucceeded := init && code == 0
+		r.ended(status, started, code, never && !initSucceeded)
 		r.retry(r.publish)
-		if code == 0 && init || never {
+		if initSucceeded || never {
 			return code == 0
 		}
 	}
@@ -159,7 +168,8 @@ func (r *runner) backOff(c corev1.Container, status *corev1.ContainerStatus, cra
 		r.change(func() {
 			status.LastTerminationState = status.State
 			status.State = corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{
-				Reason: "CrashLoopBackOff", Message: "back-off " + wait.String() + " restarting failed container=" + c.Name + " pod=" + r.key.Name,
+				Reason:  "CrashLoopBackOff",
+				Message: "back-off " + wait.String() + " restarting failed container=" + c.Name + " pod=" + r.key.Name,
 			}}
 		})
 		r.retry(r.publish)

@@ -24,7 +24,9 @@ func (n *Node) register(ctx context.Context) error {
 	for _, name := range names {
 		node := &corev1.Node{
 			ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: name}},
-			Status:     corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}},
+			Status: corev1.NodeStatus{
+				Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}},
+			},
 		}
 		if err := client.IgnoreAlreadyExists(n.client.Create(ctx, node)); err != nil {
 			return fmt.Errorf("create Node %s: %w", name, err)
@@ -54,8 +56,8 @@ func (n *Node) Cordon(ctx context.Context, name string, cordoned bool) error {
 	return nil
 }
 
-// schedule binds the Pod to the first schedulable Node. Node-local volumes are spread over the Nodes, and then allow only their own.
-// Affinity, resources and other taints are ignored.
+// schedule binds the Pod to the first schedulable Node. Node-local volumes are spread over the Nodes, and then allow
+// only their own. Affinity, resources and other taints are ignored.
 func (r *runner) schedule(ctx context.Context) error {
 	if r.pod.Spec.NodeName != "" {
 		return nil
@@ -63,6 +65,7 @@ func (r *runner) schedule(ctx context.Context) error {
 	if full := r.opts.Hooks.Unschedulable; full != nil && full(r.pod) {
 		return r.unschedulable(ctx, "3 Insufficient ephemeral-storage.")
 	}
+
 	claim, err := r.pinnedClaim(ctx)
 	if err != nil {
 		return err
@@ -71,6 +74,7 @@ func (r *runner) schedule(ctx context.Context) error {
 	if claim != nil {
 		pinnedTo = claim.Annotations[selectedNode]
 	}
+
 	nodes := &corev1.NodeList{}
 	if err := r.client.List(ctx, nodes); err != nil {
 		return err
@@ -78,15 +82,18 @@ func (r *runner) schedule(ctx context.Context) error {
 	var candidates []string
 	for i := range nodes.Items {
 		node := &nodes.Items[i]
-		if slices.Contains(names, node.Name) && !node.Spec.Unschedulable && (pinnedTo == "" || pinnedTo == node.Name) {
+		pinnedElsewhere := pinnedTo != "" && pinnedTo != node.Name
+		if slices.Contains(names, node.Name) && !node.Spec.Unschedulable && !pinnedElsewhere {
 			candidates = append(candidates, node.Name)
 		}
 	}
 	if len(candidates) == 0 && pinnedTo != "" {
-		return r.unschedulable(ctx, "1 node(s) were unschedulable, 2 node(s) didn't match PersistentVolume's node affinity.")
+		return r.unschedulable(ctx,
+			"1 node(s) were unschedulable, 2 node(s) didn't match PersistentVolume's node affinity.")
 	} else if len(candidates) == 0 {
 		return r.unschedulable(ctx, "3 node(s) were unschedulable.")
 	}
+
 	chosen := candidates[0]
 	if claim != nil && pinnedTo == "" {
 		chosen = r.leastUsed(candidates)

@@ -18,8 +18,11 @@ const ClusterLabel = "etcd-operator.cozystack.io/cluster"
 type services struct{ *Node }
 
 func (n *Node) setupServices(m ctrl.Manager) error {
-	return ctrl.NewControllerManagedBy(m).Named("loopback-services-" + filepath.Base(n.opts.Dir)).WithOptions(controllerOptions()).
-		For(&corev1.Service{}).Complete(services{n})
+	return ctrl.NewControllerManagedBy(m).
+		Named("loopback-services-" + filepath.Base(n.opts.Dir)).
+		WithOptions(controllerOptions()).
+		For(&corev1.Service{}).
+		Complete(services{n})
 }
 
 func (s services) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
@@ -31,7 +34,8 @@ func (s services) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result,
 		return ctrl.Result{}, err
 	default:
 		s.opts.Router.SetService(req.Namespace, req.Name, front.Service{
-			Selector: service.Spec.Selector, NotReady: service.Spec.PublishNotReadyAddresses,
+			Selector: service.Spec.Selector,
+			NotReady: service.Spec.PublishNotReadyAddresses,
 		})
 	}
 	return ctrl.Result{}, nil

@@ -20,8 +20,10 @@ type condition struct {
 
 func waitingStatus(c corev1.Container, reason string) corev1.ContainerStatus {
 	return corev1.ContainerStatus{
-		Name: c.Name, Image: c.Image, Started: ptr.To(false),
-		State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: reason}},
+		Name:    c.Name,
+		Image:   c.Image,
+		Started: ptr.To(false),
+		State:   corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: reason}},
 	}
 }
 
@@ -44,26 +46,36 @@ func (r *runner) patchStatus(ctx context.Context, status corev1.PodStatus) error
 func (r *runner) snapshot() corev1.PodStatus {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	initialized, ready, running := true, len(r.mains) > 0, false
+	initialized := true
+	ready := len(r.mains) > 0
+	running := false
 	for _, s := range r.inits {
 		initialized = initialized && s.State.Terminated != nil && s.State.Terminated.ExitCode == 0
 	}
+
 	for _, s := range r.mains {
 		ready = ready && s.Ready
-		running = running || s.State.Running != nil || s.RestartCount > 0 || s.State.Terminated != nil
+		hasStarted := s.State.Running != nil || s.RestartCount > 0 || s.State.Terminated != nil
+		running = running || hasStarted
 	}
 	status := corev1.PodStatus{
-		Phase: corev1.PodPending, HostIP: "127.0.0.1", PodIP: "127.0.0.1",
+		Phase:  corev1.PodPending,
+		HostIP: "127.0.0.1",
+		PodIP:  "127.0.0.1",
 		// cloned, because they keep changing during the write
-		InitContainerStatuses: slices.Clone(r.inits), ContainerStatuses: slices.Clone(r.mains),
+		InitContainerStatuses: slices.Clone(r.inits),
+		ContainerStatuses:     slices.Clone(r.mains),
 	}
+
 	reason := "ContainersNotReady"
 	switch {
 	case r.finished:
-		status.Phase, reason = corev1.PodSucceeded, "PodCompleted"
+		status.Phase = corev1.PodSucceeded
+		reason = "PodCompleted"
 		for _, s := range append(r.mains[:len(r.mains):len(r.mains)], r.inits...) {
 			if t := s.State.Terminated; t != nil && t.ExitCode != 0 {
-				status.Phase, reason = corev1.PodFailed, "PodFailed"
+				status.Phase = corev1.PodFailed
+				reason = "PodFailed"
 			}
 		}
 	case running:
@@ -80,8 +92,11 @@ func (r *runner) snapshot() corev1.PodStatus {
 		r.condition(corev1.PodScheduled, true, ""),
 	}
 	if r.finished && r.shutdownPhase != "" {
-		status.Phase, status.Reason, status.Message = r.shutdownPhase, "Terminated", "Pod was terminated in response to imminent node shutdown."
-		status.Conditions = append(status.Conditions, r.condition(corev1.DisruptionTarget, true, corev1.PodReasonTerminationByKubelet))
+		status.Phase = r.shutdownPhase
+		status.Reason = "Terminated"
+		status.Message = "Pod was terminated in response to imminent node shutdown."
+		status.Conditions = append(status.Conditions,
+			r.condition(corev1.DisruptionTarget, true, corev1.PodReasonTerminationByKubelet))
 	}
 	return status
 }
@@ -122,10 +137,14 @@ func (r *runner) ended(status *corev1.ContainerStatus, startedAt time.Time, code
 		if code != 0 {
 			reason = "Error"
 		}
-		status.Ready, status.Started = code == 0 && r.isInit(status), ptr.To(false)
+		status.Ready = code == 0 && r.isInit(status)
+		status.Started = ptr.To(false)
 		status.State = corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{
-			ExitCode: code, Reason: reason, StartedAt: metav1.NewTime(startedAt), FinishedAt: metav1.Now(),
-			Message: r.terminationMessage(status.Name),
+			ExitCode:   code,
+			Reason:     reason,
+			StartedAt:  metav1.NewTime(startedAt),
+			FinishedAt: metav1.Now(),
+			Message:    r.terminationMessage(status.Name),
 		}}
 		r.finished = final
 	})
@@ -145,12 +164,16 @@ func (r *runner) endStates() {
 	r.change(func() {
 		for i := range r.mains {
 			if s := &r.mains[i]; s.State.Running != nil {
-				s.Ready, s.Started = false, ptr.To(false)
+				s.Ready = false
+				s.Started = ptr.To(false)
 				s.State = corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{
-					Reason: "Completed", StartedAt: s.State.Running.StartedAt, FinishedAt: metav1.Now(),
+					Reason:     "Completed",
+					StartedAt:  s.State.Running.StartedAt,
+					FinishedAt: metav1.Now(),
 				}}
 				if r.shutdownPhase == corev1.PodFailed {
-					s.State.Terminated.Reason, s.State.Terminated.ExitCode = "Error", 137
+					s.State.Terminated.Reason = "Error"
+					s.State.Terminated.ExitCode = 137
 				}
 			}
 		}

@@ -14,7 +14,8 @@ func controllerOptions() controller.Options {
 	return controller.Options{
 		SkipNameValidation:      ptr.To(true),
 		MaxConcurrentReconciles: 4,
-		RateLimiter:             workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](20*time.Millisecond, time.Second),
+		RateLimiter: workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](
+			20*time.Millisecond, time.Second),
 	}
 }
 

@@ -83,7 +83,8 @@ func Volume(
 	name, claim string, policy corev1.PersistentVolumeReclaimPolicy, phase corev1.PersistentVolumePhase,
 ) Stored {
 	v := &corev1.PersistentVolume{}
-	v.Spec.PersistentVolumeReclaimPolicy, v.Status.Phase = policy, phase
+	v.Spec.PersistentVolumeReclaimPolicy = policy
+	v.Status.Phase = phase
 	if claim != "" {
 		v.Spec.ClaimRef = &corev1.ObjectReference{Namespace: "shop", Name: claim, UID: types.UID(claim)}
 	}
@@ -205,7 +206,8 @@ func Encode(t *testing.T, asJSON bool, all Objects) Keys {
 func (k Keys) Range(from, to []byte) iter.Seq2[keyspace.Entry, error] {
 	return func(yield func(keyspace.Entry, error) bool) {
 		for _, key := range slices.Sorted(maps.Keys(k)) {
-			inRange := key >= string(from) && (to == nil || key < string(to))
+			beforeEnd := to == nil || key < string(to)
+			inRange := key >= string(from) && beforeEnd
 			entry := keyspace.Entry{Key: []byte(key), Value: func() ([]byte, error) { return k[key], nil }}
 			if inRange && !yield(entry, nil) {
 				return
