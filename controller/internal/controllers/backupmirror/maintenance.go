@@ -52,8 +52,10 @@ type listing struct {
 	due time.Time
 	// earliest is how soon the mirror may be listed again after a new copy.
 	earliest time.Time
-	// logs has the result of the last pruning of change logs, and when the next is due.
-	logs pause
+	// logsDue is when the change logs are pruned again.
+	logsDue time.Time
+	// logsErr is the error of their last pruning.
+	logsErr error
 	// announcedFor is when the retention takes effect. It is zero unless the listing was made in the notice period.
 	announcedFor time.Time
 }
@@ -145,14 +147,18 @@ func (r *Reconciler) currentListing(
 		}
 		deleted := len(entries) - len(l.entries)
 
-		l.logs = previous.logs
-		logsDue := !now.Before(previous.logs.until)
-		if logsDue || deleted > 0 {
-			l.logs = r.pruneLogs(ctx, open, l.entries, now)
+		l.logsDue = previous.logsDue
+		l.logsErr = previous.logsErr
+		logsRanOutOfTime := false
+		if !now.Before(l.logsDue) || deleted > 0 {
+			logsRanOutOfTime, l.logsErr = r.pruneLogs(ctx, open, l.entries)
+			l.logsDue = now.Add(listInterval)
 		}
-		pruneErr = cmp.Or(pruneErr, l.logs.err)
+		if logsRanOutOfTime {
+			l.logsDue = now
+		}
+		pruneErr = cmp.Or(pruneErr, l.logsErr)
 
-		logsRanOutOfTime := l.logs.until.Equal(now)
 		moreToDelete := deleted == deletionsPerListing || logsRanOutOfTime
 		if moreToDelete {
 			l.due = now
@@ -239,24 +245,23 @@ func prune(
 }
 
 // pruneLogs deletes the segments and base records that only expired copies needed. Like prune, it skips what is locked,
-// and stops at any other refusal. The result says when to prune again, and holds any error. If pruneLogs runs out of
-// time, the next pruning is due now.
-func (r *Reconciler) pruneLogs(ctx context.Context, open *offsite.Mirror, copies []mirror.Entry, now time.Time) pause {
-	result := pause{until: now.Add(listInterval)}
+// and stops at any other refusal.
+func (r *Reconciler) pruneLogs(
+	ctx context.Context, open *offsite.Mirror, copies []mirror.Entry,
+) (ranOutOfTime bool, problem error) {
 	if open.Retention.MaxAge == 0 {
-		return result
+		return false, nil
 	}
 
 	ctx = actionlog.WithCause(ctx, fmt.Sprintf("retention of BackupMirror %q", open.Name))
-	var bases []mirror.BaseEntry
-	bases, result.err = open.Bucket.ListBases(ctx)
-	until := r.Now().Add(logPruningSlice)
+	bases, problem := open.Bucket.ListBases(ctx)
+	deadline := r.Now().Add(logPruningSlice)
 	for _, p := range mirror.ExpiredLogs(bases, copies, open.Retention, r.RetentionNow()) {
-		if r.Now().After(until) {
-			return pause{err: result.err, until: now}
+		if r.Now().After(deadline) {
+			return true, problem
 		}
 		done, err := open.Bucket.Prune(ctx, p)
-		result.err = cmp.Or(err, result.err)
+		problem = cmp.Or(err, problem)
 		if done {
 			actionlog.Log(ctx, actionlog.Delete, actionlog.S3Object(open.Destination.Bucket, p.Records[0]),
 				"removed the change log of an expired copy")
@@ -264,7 +269,7 @@ func (r *Reconciler) pruneLogs(ctx context.Context, open *offsite.Mirror, copies
 			break
 		}
 	}
-	return result
+	return false, problem
 }
 
 // reportListing saves the number and size of the copies and the Pruned condition, and updates status.damagedCopies.
