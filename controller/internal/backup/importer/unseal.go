@@ -227,26 +227,40 @@ func errInvalidDocument(item *Item, cause error) error {
 		"%s%s: %w", item.Key, backupstrategy.SecretsSuffix, cause)
 }
 
-// KeysOf returns the Secret of a control plane's CA and then that of its service-account key, under the names that
-// Kamaji gives them. It returns nil unless the document has both.
-func KeysOf(document sealing.Secrets, controlPlane client.ObjectKey) []*ControlPlaneSecret {
-	var keys []*ControlPlaneSecret
-	for _, name := range []string{controlPlane.Name + "-ca", controlPlane.Name + "-sa-certificate"} {
-		index := slices.IndexFunc(document.Items, func(s sealing.Secret) bool {
-			return s.Namespace == controlPlane.Namespace && s.Name == name
-		})
-		if index < 0 {
-			return nil
-		}
-		keys = append(keys, &ControlPlaneSecret{
-			Namespace:    controlPlane.Namespace,
-			Name:         name,
-			ControlPlane: controlPlane.Name,
-			Outcome:      Found,
-			content:      document.Items[index],
-		})
+// ControlPlaneKeys are the Secrets that give a control plane its identity.
+type ControlPlaneKeys struct {
+	CA             *ControlPlaneSecret
+	ServiceAccount *ControlPlaneSecret
+}
+
+// KeysOf returns the keys of a control plane, under the names that Kamaji gives them. It returns nil unless the
+// document has both.
+func KeysOf(document sealing.Secrets, controlPlane client.ObjectKey) *ControlPlaneKeys {
+	keys := &ControlPlaneKeys{
+		CA:             findKey(document, controlPlane, controlPlane.Name+"-ca"),
+		ServiceAccount: findKey(document, controlPlane, controlPlane.Name+"-sa-certificate"),
+	}
+	if keys.CA == nil || keys.ServiceAccount == nil {
+		return nil
 	}
 	return keys
+}
+
+// findKey returns the control plane's Secret with that name, or nil if the document lacks it.
+func findKey(document sealing.Secrets, controlPlane client.ObjectKey, name string) *ControlPlaneSecret {
+	index := slices.IndexFunc(document.Items, func(s sealing.Secret) bool {
+		return s.Namespace == controlPlane.Namespace && s.Name == name
+	})
+	if index < 0 {
+		return nil
+	}
+	return &ControlPlaneSecret{
+		Namespace:    controlPlane.Namespace,
+		Name:         name,
+		ControlPlane: controlPlane.Name,
+		Outcome:      Found,
+		content:      document.Items[index],
+	}
 }
 
 // containsAll reports whether data has all the wanted keys and values. It may have more, because Kamaji adds keys of

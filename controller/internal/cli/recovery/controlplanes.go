@@ -76,7 +76,9 @@ func newControlPlane(listed backupstrategy.ManifestControlPlane, document sealin
 		name:   name,
 		listed: listed,
 		stored: findStoredSpec(document, name),
-		keys:   importer.KeysOf(document, name),
+	}
+	if keys := importer.KeysOf(document, name); keys != nil {
+		cp.keys = []*importer.ControlPlaneSecret{keys.CA, keys.ServiceAccount}
 	}
 	if cp.stored == nil {
 		return cp, nil

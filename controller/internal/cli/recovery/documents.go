@@ -225,8 +225,7 @@ func (s *session) documentWithKeys(
 		if keys == nil {
 			continue
 		}
-		ca := keys[0]
-		if change.confirmsCA(ca.CACertificate()) {
+		if change.confirmsCA(keys.CA.CACertificate()) {
 			return document, nil
 		}
 		changedSince := change.outdatesKeysOf(snapshot)
