@@ -14,13 +14,14 @@ import (
 
 // waitingFor describes what the request is waiting for between two members. It is empty if there is nothing.
 func (s Observed) waitingFor() string {
+	if !s.mustWait() {
+		return ""
+	}
 	if next := s.next(); next != nil {
-		return optional("member "+next.Name+": ", next.WaitingFor)
+		return "member " + next.Name + optional(": ", next.WaitingFor)
 	}
-	if missing := s.totalMembers() - len(s.Members); missing > 0 {
-		return fmt.Sprintf("%d of %d members that do not exist yet", missing, s.totalMembers())
-	}
-	return ""
+	missing := s.totalMembers() - len(s.Members)
+	return fmt.Sprintf("%d of %d members that do not exist yet", missing, s.totalMembers())
 }
 
 // progress describes how many members are done, such as "2 of 3 members were restarted".

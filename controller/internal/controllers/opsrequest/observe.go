@@ -73,6 +73,7 @@ func (r *Reconciler) observe(
 func (rc *reconcileContext) observeHandler() {
 	s := &rc.state
 	s.InPlace = rc.handler.Apply != nil
+	s.ClusterWide = rc.handler.ClusterStep != nil
 	s.Outcome = rc.handler.Outcome
 	s.Online = rc.handler.Impact == handler.Online
 	s.Replaces = rc.handler.Impact == handler.Removes

@@ -30,7 +30,7 @@ var progressRules = []Rule{
 	on("Carry", func(s Observed) bool { return len(s.Joining) > 0 }, carryJoining),
 	on("ClusterStep", Observed.canTakeClusterStep, takeClusterStep),
 	on("NotInTime", Observed.waitedTooLong, failNotInTime),
-	on("AwaitInPlace", func(s Observed) bool { return s.waitingFor() != "" }, awaitInPlace),
+	on("AwaitInPlace", Observed.mustWait, awaitInPlace),
 	on("BlockedTooLong", Observed.blockedTooLong, failBlocked),
 	on("Blocked", func(s Observed) bool { return s.Blocked != nil }, awaitUnblocked),
 	on("OthersNotHealthy", Observed.unhealthyTooLong, failOthersNotHealthy),
@@ -55,7 +55,7 @@ func (s Observed) mustStop() bool {
 		return false
 	}
 	safeToInterrupt := s.IfInterrupted == ""
-	return safeToInterrupt || s.waitingFor() != ""
+	return safeToInterrupt || s.mustWait()
 }
 
 func failStopped(s Observed) Decision {
@@ -132,8 +132,16 @@ func takeClusterStep(s Observed) Decision {
 	return decide.Do(do, opsv1alpha1.ReasonChangingMember, "%s", s.ClusterStep)
 }
 
+// mustWait reports whether the request cannot act on the next member, or waits for members that do not exist yet.
+func (s Observed) mustWait() bool {
+	if next := s.next(); next != nil {
+		return s.ClusterWide || next.WaitingFor != ""
+	}
+	return len(s.Members) < s.totalMembers()
+}
+
 func (s Observed) waitedTooLong() bool {
-	return s.waitingFor() != "" && s.deadlineExceeded()
+	return s.mustWait() && s.deadlineExceeded()
 }
 
 func failNotInTime(s Observed) Decision {

@@ -316,6 +316,9 @@ var examples = []struct {
 	})},
 	{"the leader is the last", "MoveLeader", statemachine.Do, with(started(), func(s *Observed) { s.Members[2].Current = true })},
 	{"a follower", "BeginRestart", statemachine.Do, started()},
+	{"a cluster-wide request restarts no member", "AwaitInPlace", statemachine.Wait, with(started(), func(s *Observed) {
+		s.ClusterWide = true
+	})},
 	{"a volume grows", "AwaitInPlace", statemachine.Wait, with(started(), func(s *Observed) {
 		s.InPlace, s.Online, s.Members[2].WaitingFor = true, true, "it grows"
 	})},

@@ -60,6 +60,8 @@ type Observed struct {
 	Outcome string
 	// InPlace means that the handler has an Apply function.
 	InPlace bool
+	// ClusterWide means that the handler has a ClusterStep, so the request never restarts a member itself.
+	ClusterWide bool
 	// Online means that the handler's Impact is Online.
 	Online bool
 	// Replaces means that the handler's Impact is Removes.

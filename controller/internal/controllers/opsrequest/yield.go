@@ -21,12 +21,12 @@ func (s Observed) yieldsLock() bool {
 	}
 
 	if isVolumeExpansion := s.Concurrent; isVolumeExpansion {
-		return s.waitingFor() != "" && s.Now.Sub(s.Started) >= usualExpansionTime
+		return s.mustWait() && s.Now.Sub(s.Started) >= usualExpansionTime
 	}
 	if s.Online || s.IfInterrupted != "" {
 		return false
 	}
-	waits := s.waitingFor() != "" || !s.canProceed()
+	waits := s.mustWait() || !s.canProceed()
 	return waits && s.count(func(m Member) bool { return m.Stuck }) > 0
 }
 

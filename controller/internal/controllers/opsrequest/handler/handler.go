@@ -28,8 +28,7 @@ type Handler struct {
 	Admit    func(context.Context, *Context) (*Refusal, error)
 	Impact   Impact
 	WhenFull WhenFull
-	// WaitingFor explains why the member cannot be changed now. A handler with a ClusterStep must always give an
-	// explanation, because the member would be restarted otherwise.
+	// WaitingFor explains why the member cannot be changed now.
 	WaitingFor func(*Context, *Member) string
 	// Overruled explains why a change by another client ends the request.
 	Overruled func(*Context) string

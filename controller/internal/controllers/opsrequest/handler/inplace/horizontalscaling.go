@@ -102,8 +102,7 @@ func takeScalingStep(ctx context.Context, h *handler.Context) error {
 	return nil
 }
 
-// scalingWaitReason explains the wait for a member that is unhealthy or is to be removed. The result is never empty.
-// Without a reason to wait, the reconciler would restart the member.
+// scalingWaitReason explains the wait for a member that is unhealthy or is to be removed.
 func scalingWaitReason(h *handler.Context, m *handler.Member) string {
 	if problem := h.Problem(m); problem != "" {
 		return problem

@@ -66,8 +66,7 @@ func TestNextScalingStep(t *testing.T) {
 	}
 }
 
-// A member that is neither current nor waited for would be restarted.
-func TestScalingRestartsNoMember(t *testing.T) {
+func TestScalingExplainsEveryWait(t *testing.T) {
 	rng := rand.New(rand.NewSource(1))
 	for range 20_000 {
 		healthy := make([]bool, 1+rng.Intn(7))
