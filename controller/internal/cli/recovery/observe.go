@@ -35,6 +35,8 @@ type observed struct {
 	existingData string
 	// unused means that the etcd was never written to, and has no control plane. It is set just before the restore.
 	unused bool
+	// failedStart means that the cluster is what a failed restore of an earlier run has left, and has never started.
+	failedStart bool
 	// job is the RestoreJob of an earlier run, or nil. Unless restored is set, the job is still running.
 	job *backupsv1alpha1.RestoreJob
 	// restored means that job has ended, and has created the current cluster.
@@ -110,9 +112,10 @@ func (s *session) observeJobs(ctx context.Context, t *tenant, jobs []backupsv1al
 		case ofEarlierRun && !state.Ended:
 			t.job = job
 			t.restored = false
+		case ofEarlierRun && !dataRestored(state):
+			t.failedStart = t.failedStart || leftUnstarted(t.cluster, job)
 		case ofEarlierRun:
-			restoredCurrentCluster := dataRestored(state) && createdByJob(t.cluster, job)
-			if restoredCurrentCluster && t.job == nil {
+			if createdByJob(t.cluster, job) && t.job == nil {
 				t.job = job
 				t.restored = true
 			}
@@ -161,6 +164,18 @@ func createdByJob(cluster *unstructured.Unstructured, job *backupsv1alpha1.Resto
 	return duringJob && startsFromSnapshot(cluster)
 }
 
+// leftUnstarted reports whether a job has created a cluster from its Backup, and that cluster has never started. The
+// cluster of a rollback does not count, because it stands for the previous data. The cluster may be nil.
+func leftUnstarted(cluster *unstructured.Unstructured, job *backupsv1alpha1.RestoreJob) bool {
+	if cluster == nil || members.ClusterID(cluster) != "" {
+		return false
+	}
+	creator, isSet := cluster.GetAnnotations()[backupsv1alpha1.AnnotationRestoredBy]
+	ofJob := isSet && creator == string(job.UID)
+	triedRollback := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionRolledBack) != nil
+	return ofJob && !triedRollback
+}
+
 // startsFromSnapshot reports whether a cluster was created by a restore, and not empty.
 func startsFromSnapshot(cluster *unstructured.Unstructured) bool {
 	_, found, _ := unstructured.NestedFieldNoCopy(cluster.Object, "spec", "bootstrap", "restore")
@@ -180,7 +195,7 @@ func (s *session) observeData(ctx context.Context, t *tenant) {
 		t.existingData = "has " + text.Count(keys, "key")
 		return
 	}
-	if err == nil {
+	if err == nil || t.failedStart {
 		return
 	}
 

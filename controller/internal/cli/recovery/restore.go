@@ -135,7 +135,7 @@ func (s *session) followJob(ctx context.Context, t *tenant, job *backupsv1alpha1
 func (s *session) createJob(ctx context.Context, t *tenant) (*backupsv1alpha1.RestoreJob, error) {
 	jobOptions := restoreflags.Options{"method": "Replace"}
 	maps.Copy(jobOptions, s.restoreOptions)
-	if t.hasData() {
+	if t.hasData() || t.failedStart {
 		// The controller refuses a restore that would delete an existing disk, except in a disaster recovery. It
 		// assumes a recovery only if the running etcd has another lineage. This etcd may have the same lineage, so the
 		// job must allow the deletion explicitly.

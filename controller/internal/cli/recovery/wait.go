@@ -21,7 +21,7 @@ import (
 )
 
 // awaitReplaceable waits until a restore may replace the etcd. That is so if the etcd is running and empty, if the user
-// has confirmed replacing its data, or if only its release exists.
+// has confirmed replacing its data, if an earlier restore has failed to start it, or if only its release exists.
 func (s *session) awaitReplaceable(ctx context.Context, t *tenant) error {
 	obstacle := func(ctx context.Context) (string, error) { return s.restoreObstacle(ctx, t) }
 	remaining, err := s.await(ctx, obstacle)
@@ -74,6 +74,10 @@ func (s *session) restoreObstacle(ctx context.Context, t *tenant) (string, error
 		if !t.overwriteConfirmed {
 			return "", errHasData(t.existingData)
 		}
+		return "", nil
+	}
+	if t.failedStart {
+		// The job keeps its safety snapshot, in case the cluster starts after all.
 		return "", nil
 	}
 	if t.cluster != nil {
