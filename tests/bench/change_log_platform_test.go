@@ -66,6 +66,10 @@ func newLoggedPlatform(b *testing.B, etcds int, interval time.Duration, proxied 
 		ObjectMeta: metav1.ObjectMeta{Namespace: harness.SystemNamespace, Name: "cozy-etcd-change-log-key"},
 		Data:       map[string][]byte{"key.pem": changelogtest.PrivatePEM()},
 	}))
+	require.NoError(b, g.Client.Create(ctx, &corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Namespace: harness.SystemNamespace, Name: "cozy-etcd-change-log-keys"},
+		Data:       map[string]string{"keys.pem": string(changelogtest.Signer().PublicPEM())},
+	}))
 	g.each(b, etcds, g.assign)
 	return g
 }
