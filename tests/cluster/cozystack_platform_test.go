@@ -32,6 +32,7 @@ nodeGroups:
   md0:
     minReplicas: %d
     maxReplicas: 3
+    diskSize: 20Gi
     instanceType: ""
     resources: {cpu: 2, memory: 4Gi}
 `
