@@ -215,10 +215,16 @@ func (p controlPlane) fingerprint() string {
 type pluginUser struct {
 	*tenant
 	binary, kubeconfig string
+	// env has additional environment variables, as NAME=VALUE.
+	env []string
 }
 
 func (tn *tenant) newPlugin() pluginUser {
-	p := pluginUser{tn, filepath.Join(pluginDir(tn.t), "kubectl-cozy_etcd"), explicitKubeconfig(tn.t)}
+	p := pluginUser{
+		tenant:     tn,
+		binary:     filepath.Join(pluginDir(tn.t), "kubectl-cozy_etcd"),
+		kubeconfig: explicitKubeconfig(tn.t),
+	}
 	file, err := clientcmd.LoadFromFile(p.kubeconfig)
 	require.NoError(tn.t, err)
 	file.Contexts[file.CurrentContext].Namespace = tn.namespace
@@ -233,6 +239,7 @@ func (p pluginUser) run(args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, p.binary, args...)
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "AWS_") })
 	cmd.Env = append(cmd.Env, "KUBECONFIG="+p.kubeconfig)
+	cmd.Env = append(cmd.Env, p.env...)
 	var stderr strings.Builder
 	cmd.Stdin, cmd.Stderr = strings.NewReader(p.namespace+"/"+release+"\n"), &stderr
 	stdout, err := cmd.Output()

@@ -13,6 +13,7 @@ CLUSTER_TEST_quick-start := TestQuickStart/$(OPERATION)
 CLUSTER_TEST_getting-started := TestGettingStarted
 CLUSTER_TEST_autoscaler := TestAutoscaler
 CLUSTER_TEST_corrections := TestCorrections/$(OPERATION)
+CLUSTER_TEST_cozystack := TestCozystack$$/$(OPERATION)
 CLUSTER_TEST_one-restart := TestOneRestartPerMember
 CLUSTER_TEST_point-in-time := TestPointInTimeNamespace
 CLUSTER_TEST_point-in-time-latest := TestPointInTimeLatest
