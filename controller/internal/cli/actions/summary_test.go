@@ -167,7 +167,6 @@ func TestTheSummaryOfAReplaceNamesItsRisks(t *testing.T) {
 	require.Contains(t, output, "Affects:   control plane ns/prod\n")
 	require.Regexp(t, "Warning: .* lose all their data.*: ns/new", output)
 	require.Regexp(t, "Warning: .* cannot be undone", output)
-	require.Regexp(t, "Warning: .* Node that joined", output)
 }
 
 func TestASummaryWithoutADryRunStillNamesTheLoss(t *testing.T) {

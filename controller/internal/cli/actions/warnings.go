@@ -29,7 +29,7 @@ func warningsOf(findings *report.Report) []string {
 	if planes.Error != "" {
 		warnings = append(warnings, "the affected control planes are unknown: "+planes.Error)
 	}
-	// A live restore skips the control planes that the snapshot lacks, and keeps Nodes. A refused one does nothing.
+	// A live restore skips the control planes that the snapshot lacks. A refused one does nothing.
 	if isLiveRestore(findings) || !findings.Compatibility.Compatible {
 		return warnings
 	}
@@ -41,9 +41,6 @@ func warningsOf(findings *report.Report) []string {
 	}
 	if planes.Unknown.Count > 0 {
 		warnings = append(warnings, "the snapshot may lack the data of "+planes.Unknown.Join(maxSummaryNames))
-	}
-	if planes.Affected.Count > 0 && findings.Live.Error != "" {
-		warnings = append(warnings, "any Node that joined after the backup is removed. --details shows the remedy")
 	}
 	return warnings
 }

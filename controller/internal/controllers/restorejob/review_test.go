@@ -306,6 +306,21 @@ func TestTheDryRunNamesNodesAndUpgrades(t *testing.T) {
 	require.Nil(t, structured.RevisionDistance, "a restore has bumped the revision")
 }
 
+func TestAReplaceWarnsAboutNodesThatItCannotCompare(t *testing.T) {
+	t.Parallel()
+	r := newReviewFixture(t)
+	ns, _ := r.createKube("a", 0)
+	r.put("x", "/a_kube/minions/worker")
+	r.backUp(nil, ns)
+	r.listError = errors.New("connection refused")
+
+	job, _ := r.restore(dryReplace)
+
+	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
+	require.Contains(t, job.Status.Message, "Warning: the Nodes of "+ns+"/kube were not compared")
+	require.NotContains(t, job.Status.Message, "method Live", "that method needs an etcd that answers")
+}
+
 func TestBothMethodsRefuseToDeleteARetainedDiskUnlessThatIsAccepted(t *testing.T) {
 	t.Parallel()
 	r := newReviewFixture(t)

@@ -16,8 +16,7 @@ import (
 const maxMessageNames = 5
 
 const removedNodesRemedy = "A kubelet registers only at startup, so restart the kubelet of each after the restore. " +
-	"Pause Cluster API until then, because it deletes the machines of missing Nodes. " +
-	"A restore with method Live keeps Nodes"
+	"Cluster API deletes the machines of missing Nodes without a drain, unless an administrator has paused it"
 
 // Refusal returns why the restore must not touch its control planes, or nil.
 func (s Survey) Refusal() *checkpoint.Refusal {
@@ -149,10 +148,13 @@ func (s Survey) warnAboutTokens(review *checkpoint.Review) {
 			"A restore with method Live keeps them")
 }
 
-// reviewNodes lists the Nodes that the method Replace removes and recreates, if the live keys could be compared.
+// reviewNodes lists the Nodes that the method Replace removes and recreates.
 func (s Survey) reviewNodes(review *checkpoint.Review, facts artifact.Facts) {
-	wasCompared := facts.Difference != nil && s.findings.LiveError == ""
-	if !wasCompared {
+	if s.findings.LiveError != "" {
+		s.warnAboutUnknownNodes(review)
+		return
+	}
+	if facts.Difference == nil {
 		return
 	}
 
@@ -160,12 +162,22 @@ func (s Survey) reviewNodes(review *checkpoint.Review, facts artifact.Facts) {
 	removed := s.nodeNames(facts.Difference.Vanish.Nodes)
 	review.RemovedNodes = checkpoint.Names(removed)
 	warnAbout(review, removed, "the restore removes "+text.Count(removed.Count, "Node")+
-		" that joined after the backup: %s. "+removedNodesRemedy)
+		" that joined after the backup: %s. "+removedNodesRemedy+". A restore with method Live keeps Nodes")
 
 	returning := s.nodeNames(facts.Difference.Appear.Nodes)
 	review.ReturningNodes = checkpoint.Names(returning)
 	warnAbout(review, returning, "the restore recreates "+text.Count(returning.Count, "deleted Node")+
 		": %s. Delete each whose machine is gone")
+}
+
+// warnAboutUnknownNodes warns that Nodes may be removed, for an etcd whose live keys could not be listed.
+func (s Survey) warnAboutUnknownNodes(review *checkpoint.Review) {
+	if review.Refusal != nil || s.cp.RequireUnmodified {
+		return
+	}
+	warnAbout(review, s.namesWhere(Survey.isRestoredUser),
+		"the Nodes of %s were not compared, and the restore removes any that joined after the backup. "+
+			removedNodesRemedy)
 }
 
 // nodeNames turns a list of root/name into names for the report. It leaves out the Nodes of control planes that were

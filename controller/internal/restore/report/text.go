@@ -229,12 +229,6 @@ func (c *ControlPlanes) allListsEmpty() bool {
 func (r Report) writeNodes(line linePrinter) {
 	writeNames(line, "Nodes that the restore removes", r.Nodes.Removed)
 	writeNames(line, "Deleted Nodes that the restore recreates", r.Nodes.Returning)
-
-	mayRemoveNodes := r.replacesCluster() && r.ControlPlanes.Affected.Count > 0
-	notCompared := r.Live.Error != ""
-	if mayRemoveNodes && notCompared {
-		line("Nodes:     not compared. Any Node that joined after the backup is removed. %s.", removedNodesRemedy)
-	}
 }
 
 func writeNames(line linePrinter, title string, names Names) {
