@@ -19,5 +19,5 @@ options: [
   addOnly, allowOtherMinor, allowUnknownEncryptionKeys, allowVolumeDeletion, controlPlane, controlPlaneUID, dryRun, fromPrefix,
   includeControlPlanes, keepOldVolumes, method, onlyNamespaces, onlyResources, partOfDeletion, pauseControlPlane, prefix,
   recoveryRevision, recoveryTime, restartConsumers, restoreTimeoutSeconds, safetySnapshot, storageClassName, storageSize, tls,
-  skipDownloadCheck, undelete, unwritten
+  requireEmpty, skipDownloadCheck, undelete, unwritten
 ]

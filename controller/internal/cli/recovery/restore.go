@@ -143,6 +143,7 @@ func (s *session) createJob(ctx context.Context, t *tenant) (*backupsv1alpha1.Re
 	}
 	if t.unused {
 		jobOptions[restoreflags.SafetySnapshot] = false
+		jobOptions[restoreflags.RequireEmpty] = true
 	}
 	if t.position.differsFromBase() {
 		// The job gets a revision and not the target. So it restores what the plan has shown, even if the controller

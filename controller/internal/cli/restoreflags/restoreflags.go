@@ -28,6 +28,7 @@ const (
 	IncludeControlPlanes = "includeControlPlanes"
 	Method               = "method"
 	AllowVolumeDeletion  = "allowVolumeDeletion"
+	RequireEmpty         = "requireEmpty"
 	SafetySnapshot       = "safetySnapshot"
 	PauseControlPlane    = "pauseControlPlane"
 	OnlyNamespaces       = "onlyNamespaces"
@@ -155,6 +156,10 @@ var options = []option{
 	{
 		name: "skipDownloadCheck", flag: "skip-download-check", value: offByDefault,
 		usage: "Replace: do not test in a Pod that a new member can download the snapshot",
+	},
+	{
+		name: RequireEmpty, flag: "require-empty", value: offByDefault,
+		usage: "Replace: change nothing if etcd was ever written to",
 	},
 	{
 		name: "unwritten", flag: "unwritten", value: offByDefault,

@@ -38,6 +38,8 @@ type Options struct {
 	PartOfDeletion bool `json:"partOfDeletion,omitempty"`
 	// RequireUnmodified fails the restore before the deletion if etcd was modified after the backup.
 	RequireUnmodified bool `json:"unwritten,omitempty"`
+	// RequireEmpty fails the restore before the deletion if etcd was ever written to.
+	RequireEmpty bool `json:"requireEmpty,omitempty"`
 	// StorageClassName, StorageSize and TLS replace these values in the recreated cluster, unless they are empty.
 	// TLS is in JSON.
 	StorageClassName string `json:"storageClassName,omitempty"`

@@ -229,13 +229,15 @@ func cancelDelete(ctx context.Context, rc *steps.Context) error {
 }
 
 // deleteCluster deletes exactly the version of the EtcdCluster that was captured, since a later edit would be lost. It
-// first checks that the fence still works. With the option unwritten, it also checks that etcd was not modified after
-// the backup.
+// first checks that the fence still works. It also checks the options unwritten and requireEmpty.
 func deleteCluster(ctx context.Context, rc *steps.Context) error {
 	if err := requireFence(ctx, rc); err != nil {
 		return err
 	}
 	if err := requireUnmodified(ctx, rc); err != nil {
+		return err
+	}
+	if err := requireEmpty(ctx, rc); err != nil {
 		return err
 	}
 
@@ -308,6 +310,31 @@ func creatorOf(job *backupsv1alpha1.RestoreJob) string {
 		}
 	}
 	return "an unknown client"
+}
+
+// requireEmpty refuses the deletion if the restore has the option requireEmpty, unless the leader reports that no key
+// was ever written. A leader has every committed write, so the other members may still be joining.
+func requireEmpty(ctx context.Context, rc *steps.Context) error {
+	if !rc.Checkpoint.RequireEmpty || rc.State.RollingBack() {
+		return nil
+	}
+	answers, _, err := liveAnswers(ctx, rc)
+	if err != nil {
+		return err
+	}
+
+	const initialRevision = 1
+	if revision := highestRevision(answers); revision > initialRevision {
+		return fault.Terminalf(backupsv1alpha1.ReasonWrittenSince,
+			"spec.options.requireEmpty is set, but etcd has been written to (revision %d). Nothing was deleted. "+
+				"To replace its data, restore without that option, or recover with --overwrite", revision)
+	}
+	for _, answer := range answers {
+		if answer.IsLeader {
+			return nil
+		}
+	}
+	return errors.New("waiting for a leader to confirm that etcd is empty")
 }
 
 // compareTimeout bounds the check of one member, which may have to list all keys.

@@ -66,6 +66,7 @@ var options = []option{
 	{"restartConsumers", replaceOnly, boolean(func(o *decodedOptions, v bool) { o.SkipAPIServerRestart = !v })},
 	{"skipDownloadCheck", replaceOnly, boolean(func(o *decodedOptions, v bool) { o.SkipDownloadCheck = v })},
 	{"unwritten", replaceOnly, boolean(func(o *decodedOptions, v bool) { o.RequireUnmodified = v })},
+	{"requireEmpty", replaceOnly, boolean(func(o *decodedOptions, v bool) { o.RequireEmpty = v })},
 	{"pauseControlPlane", liveOnly, boolean(func(o *decodedOptions, v bool) { o.KeepRunning = !v })},
 	{"onlyNamespaces", liveOnly, decodeOnlyNamespaces},
 	{"onlyResources", liveOnly, decodeOnlyResources},
