@@ -221,11 +221,21 @@ func (b *builder) addKeys(ctx context.Context, cp *kamajiv1alpha1.TenantControlP
 	return nil
 }
 
+// IsPlaceholder reports whether "recover --full" has created a control plane only to hold its key prefix, and its
+// application has not adopted it yet.
+func IsPlaceholder(cp *kamajiv1alpha1.TenantControlPlane) bool {
+	return backupsv1alpha1.IsImported(cp) && metav1.GetControllerOf(cp) == nil
+}
+
 // addSpec adds the spec from which a control plane can be recreated, and the HelmRelease of its Cozystack application
 // if it has one. whole and cp are the same object, but only whole has the fields that the Go type lacks.
 func (b *builder) addSpec(
 	ctx context.Context, whole *unstructured.Unstructured, cp *kamajiv1alpha1.TenantControlPlane,
 ) error {
+	if IsPlaceholder(cp) {
+		return fmt.Errorf("its application has not adopted it since the recovery, so its spec %w", errUnavailable)
+	}
+
 	// A control plane that is moving to this etcd names the new DataStore in its spec, and the old one in its status.
 	// The stored spec would name the old one, and a recovery would conclude that it belonged to this etcd. So such a
 	// spec is left out. usesEtcd accepts a match in spec or status, so it gets a copy that has the status's DataStore

@@ -145,3 +145,12 @@ func TestValuesAreThoseOfTheDeployedRevision(t *testing.T) {
 	}
 	require.True(t, build(t, nil, helmCluster).Document.Empty(), "Helm keeps its releases elsewhere")
 }
+
+func TestAPlaceholderIsNotStoredAsAControlPlaneWithoutPods(t *testing.T) {
+	placeholder := controlPlane("a", "kube", `labels: {cozy-etcd.io/imported: "true"}`, "")
+
+	got := build(t, []string{"a/kube"}, append(placeholder, dataStore)...)
+	require.Empty(t, got.Document.ControlPlanes)
+	require.Equal(t, 1, got.WithKeys)
+	require.Contains(t, got.Missing[0], "has not adopted it")
+}

@@ -47,8 +47,8 @@ type controlPlane struct {
 	inOwnNamespace bool
 	// leftOut means that its namespace is not the tenant's own, and that no administrator has brought it back there.
 	leftOut bool
-	// missingSecrets are the Secrets that it mounts, and that the cluster lacks.
-	missingSecrets []string
+	// missingMounts are the objects that it mounts and that the cluster lacks, each as in "Secret encryption".
+	missingMounts []string
 	// hasPodSecurity means that its namespace has a Pod Security level.
 	hasPodSecurity bool
 	// restoredPrivileged means that the level is "privileged", and comes from a recovery document.
@@ -67,6 +67,8 @@ type controlPlane struct {
 	whyNotCreated string
 	// whyNotServing is what --full has last waited for in the control plane.
 	whyNotServing string
+	// adopted means that --full has seen a TenantControlPlane that is more than a placeholder.
+	adopted bool
 }
 
 // newControlPlane joins a control plane that a snapshot lists with its stored keys and spec.
@@ -350,8 +352,8 @@ func (s *session) creationObstacle(cp *controlPlane) string {
 		return "it is half restored in this snapshot"
 	case len(cp.keys) == 0, cp.hasOtherKeys():
 		return "it would not have its previous keys"
-	case s.full && len(cp.missingSecrets) > 0:
-		return "it mounts what no backup has: create Secret " + strings.Join(cp.missingSecrets, " and ")
+	case s.full && len(cp.missingMounts) > 0:
+		return "it mounts what no backup has: create " + strings.Join(cp.missingMounts, " and ")
 	case s.returnsAsApplication(cp):
 		// Its stored Pod settings are not used.
 		return ""

@@ -190,7 +190,10 @@ func (cp *controlPlane) placeholder() *unstructured.Unstructured {
 	object := kamaji.WholeControlPlane()
 	object.SetNamespace(cp.name.Namespace)
 	object.SetName(cp.name.Name)
+	object.SetLabels(map[string]string{backupsv1alpha1.LabelImported: "true"})
 	object.Object["spec"] = map[string]any{
+		// The application enables Konnectivity. Kamaji refuses that update unless it has set up the add-on already.
+		"addons": map[string]any{"konnectivity": map[string]any{}},
 		"controlPlane": map[string]any{
 			"deployment": map[string]any{"replicas": int64(0)},
 			"service":    map[string]any{"serviceType": string(corev1.ServiceTypeClusterIP)},

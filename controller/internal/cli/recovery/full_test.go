@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -154,7 +155,8 @@ func TestCozystackGetsOnlyValuesAndParentsFirst(t *testing.T) {
 		`Etcd tenant-a/etcd {"storageClass":"fast"}`,
 		`Tenant tenant-a/dev {"etcd":false}`,
 		`TenantControlPlane tenant-a-dev/kubernetes-prod ` +
-			`{"controlPlane":{"deployment":{"replicas":0},"service":{"serviceType":"ClusterIP"}},` +
+			`{"addons":{"konnectivity":{}},` +
+			`"controlPlane":{"deployment":{"replicas":0},"service":{"serviceType":"ClusterIP"}},` +
 			`"dataStore":"tenant-a","dataStoreSchema":"1f0c","kubernetes":{"kubelet":{},"version":"v1.34.9"},` +
 			`"networkProfile":{}}`,
 		`Kubernetes tenant-a-dev/prod {"version":"v1.34"}`,
@@ -167,7 +169,8 @@ func TestCozystackGetsOnlyValuesAndParentsFirst(t *testing.T) {
 	out := p.recoverAll(command.ExitFailed, options{})
 	t.Log(out)
 	require.Equal(t, want, p.created)
-	require.Contains(t, out, "no API server is ready")
+	require.Contains(t, out, "its application has not adopted it")
+	require.True(t, p.mirrorIsReadOnly())
 	require.NotContains(t, p.names(&corev1.SecretList{}), "tenant-a-dev/planted")
 	talosCA := &corev1.Secret{}
 	require.NoError(t, p.Get(t.Context(), client.ObjectKey{Namespace: child.Name, Name: child.Secrets[0].Name}, talosCA))
@@ -202,6 +205,7 @@ func TestARefusedChildDoesNotStopItsSibling(t *testing.T) {
 	require.Contains(t, out, "tenant-a: etcd is recovered")
 	require.Contains(t, out, "tenant-a-bad: incomplete: create Tenant tenant-a/bad")
 	require.ElementsMatch(t, []string{"/tenant-root", "/tenant-a", "/tenant-a-good"}, p.names(&corev1.NamespaceList{}))
+	require.True(t, p.mirrorIsReadOnly(), "new copies would lack the child")
 }
 
 func TestAnEtcdApplicationCannotClaimAnotherDataStore(t *testing.T) {
@@ -252,6 +256,15 @@ func TestTheMirrorStaysReadOnly(t *testing.T) {
 		require.Contains(t, p.recoverAll(command.ExitFailed, options{}), "b: etcd is recovered")
 		require.True(t, p.mirrorIsReadOnly())
 	})
+	t.Run("while a control plane lacks its encryption key", func(t *testing.T) {
+		p := newPlatform(t)
+		p.storePlain("a", 1)
+		p.store("a", "newer", "l1", 2, withControlPlane(none, "a", "kube", `{"dataStore":"a",
+			"controlPlane":{"deployment":{"additionalVolumes":[{"secret":{"secretName":"encryption"}}]}}}`))
+
+		require.Contains(t, p.recoverAll(command.ExitFailed, options{}), "create Secret encryption")
+		require.True(t, p.mirrorIsReadOnly())
+	})
 	t.Run("if it gains a copy during the run", func(t *testing.T) {
 		p := newPlatform(t)
 		p.storePlain("a", 1)
@@ -284,6 +297,45 @@ func TestAnEtcdWithoutANewBackupIsNotProtected(t *testing.T) {
 	p.storePlain("a", 1, "@daily")
 
 	require.Regexp(t, "etcd is not protected: .*has not ended", p.recoverAll(command.ExitFailed, options{}))
+}
+
+func TestALabelThatTheMirrorSelectsIsAskedFor(t *testing.T) {
+	p := newPlatform(t)
+	p.storePlain("a", 1, "@daily")
+	mirror := &mirrorv1alpha1.BackupMirror{}
+	require.NoError(t, p.Get(t.Context(), client.ObjectKey{Name: "offsite"}, mirror))
+	mirror.Spec.NamespaceSelector = &metav1.LabelSelector{MatchLabels: map[string]string{"tier": "gold"}}
+	require.NoError(t, p.Update(t.Context(), mirror))
+
+	require.Contains(t, p.recoverAll(command.ExitFailed, options{}), "only namespaces with tier=gold")
+}
+
+func TestAChildThatWasLeftOutCanBeExcludedInTheNextDisaster(t *testing.T) {
+	p := newPlatform(t)
+	p.storePlain("a", 0)
+	sibling := withControlPlane(none, "a", "kube", `{"dataStore":"a"}`)
+	p.store("a", "with-child", "l1", 1, withControlPlane(sibling, "a-child", "kube", `{"dataStore":"a"}`))
+	p.store("a", "recovered", "l1", 2, sibling)
+
+	p.recoverAll(command.ExitFailed, options{dryRun: true})
+	p.recoverAll(0, options{dryRun: true, exclude: []string{"a-child"}})
+}
+
+func TestAnAncestorThatIsNotYetInCozystacksCacheIsFound(t *testing.T) {
+	p := newPlatform(t)
+	require.NoError(t, p.Create(t.Context(), tenantApplication("tenant-a")))
+	cached := false
+	get := func(ctx context.Context, _ client.WithWatch, k client.ObjectKey, o client.Object, _ ...client.GetOption) error {
+		if !cached {
+			cached = true
+			k.Name = "absent"
+		}
+		return p.Get(ctx, k, o)
+	}
+	s := p.session(options{}, "", &outcome{})
+	s.client = interceptor.NewClient(p, interceptor.Funcs{Get: get})
+
+	require.NoError(t, s.createIfMissing(t.Context(), &tenant{}, "Tenant", tenantApplication("tenant-a")))
 }
 
 func TestAnOlderDocumentSaysWhatItLacks(t *testing.T) {

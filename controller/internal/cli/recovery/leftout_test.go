@@ -105,11 +105,15 @@ func TestOnlyTheTenantsOwnSecretsAreAskedFor(t *testing.T) {
 	f.store("a", "last", "l1", 1, withApplication(none, "a", `{"controlPlane":{"deployment":{"additionalVolumes":[
 		{"secret":{"secretName":"kubernetes-prod-talos-ca"}},
 		{"secret":{"secretName":"kubernetes-prod-talos-tls-cert"}},
+		{"configMap":{"name":"audit"}},
+		{"configMap":{"name":"extras","optional":true}},
 		{"projected":{"sources":[{"secret":{"name":"encryption"}}]}}]}}}`))
 
 	plan := f.run(0, options{dryRun: true}, "").stderr.String()
 	require.NotContains(t, plan, "talos")
 	require.Contains(t, plan, "mounts Secret encryption")
+	require.Contains(t, plan, "mounts ConfigMap audit")
+	require.NotContains(t, plan, "extras")
 }
 
 func TestAnApplicationThatCameTooEarlyIsNamed(t *testing.T) {
@@ -156,6 +160,7 @@ func TestOnlyAnUnusedEtcdIsReplacedAtOnce(t *testing.T) {
 			require.NoError(t, f.List(t.Context(), jobs))
 			jobOptions := string(jobs.Items[0].Spec.Options.Raw)
 			require.Equal(t, c.skipsSafety, strings.Contains(jobOptions, `"safetySnapshot":false`))
+			require.Equal(t, c.skipsSafety, strings.Contains(jobOptions, `"requireEmpty":true`))
 		})
 	}
 }

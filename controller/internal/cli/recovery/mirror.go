@@ -7,10 +7,13 @@ import (
 	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 )
 
 // mirrorContent summarizes all objects in a mirror, including those of change logs.
@@ -36,11 +39,18 @@ func (s *session) observeMirror(ctx context.Context) error {
 		return err
 	}
 	s.mirrorReadOnly = mirror.Spec.ReadOnly
+
+	// A read-only mirror selects nothing.
+	mirror.Spec.ReadOnly = false
+	selected, err := offsite.SelectionOf(mirror)
+	if err != nil {
+		return err
+	}
+	s.mirrorSelector = selected.Namespaces
 	if !s.takesOverMirror() || s.dryRun {
 		return nil
 	}
 
-	var err error
 	s.mirrorAtStart, err = s.listMirror(ctx)
 	return s.Explain(err)
 }
@@ -71,6 +81,10 @@ func (s *session) takeOverMirror(ctx context.Context, tenants []*tenant) error {
 		if !t.recoverable() {
 			return fmt.Errorf("etcd %s is neither recovered nor left out with --exclude", t.name)
 		}
+		if missing := t.firstMissing(); missing != "" {
+			return fmt.Errorf("%s is not back, so new copies would lack it. "+
+				"To give it up, leave out its namespace with --exclude, or remove spec.readOnly yourself", missing)
+		}
 	}
 	now, err := s.listMirror(ctx)
 	if err != nil {
@@ -89,6 +103,34 @@ func (s *session) takeOverMirror(ctx context.Context, tenants []*tenant) error {
 	}
 	s.mirrorReadOnly = false
 	s.Notef("BackupMirror %s is writable now. If Git has it with spec.readOnly, remove that there too.\n", s.Mirror)
+	return nil
+}
+
+// firstMissing names a namespace or a control plane of the etcd that has not returned, or returns "".
+func (t *tenant) firstMissing() string {
+	for _, n := range t.namespaces {
+		if !n.ready {
+			return "namespace " + n.Name
+		}
+	}
+	for _, cp := range t.controlPlanes {
+		awaitsApplication := cp.isApplication() && !cp.adopted
+		if !cp.inPlace() || awaitsApplication {
+			return "control plane " + cp.name.String()
+		}
+	}
+	return ""
+}
+
+// checkMirrorSelects fails if the mirror will never copy the etcd's Backups. Most labels of a namespace do not return.
+func (s *session) checkMirrorSelects(ctx context.Context, t *tenant) error {
+	namespace := &corev1.Namespace{}
+	if err := s.client.Get(ctx, client.ObjectKey{Name: t.name.Namespace}, namespace); err != nil {
+		return err
+	}
+	if !s.mirrorSelector.Matches(labels.Set(namespace.Labels)) {
+		return fmt.Errorf("BackupMirror %s copies only namespaces with %s: label this one", s.Mirror, s.mirrorSelector)
+	}
 	return nil
 }
 

@@ -11,30 +11,38 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
 // chartSecretSuffixes follow a control plane's name in the mounted Secrets that Cozystack's chart provides.
 var chartSecretSuffixes = []string{"-talos-ca", "-talos-tls-cert", "-oidc-authn-config"}
 
-// observeMounts notes each missing Secret that a control plane mounts, such as its encryption keys. No backup has
-// those Secrets.
+// mount is a Secret or a ConfigMap in a control plane's volumes.
+type mount struct {
+	kind string
+	name string
+}
+
+// observeMounts notes each missing object that a control plane mounts, such as its encryption keys. No backup has
+// those objects.
 func (s *session) observeMounts(ctx context.Context, t *tenant, cp *controlPlane) error {
-	cp.missingSecrets = nil
-	for _, name := range cp.requiredSecrets() {
-		if !backupsv1alpha1.PossibleName(name) || cp.chartProvides(name) {
+	cp.missingMounts = nil
+	for _, m := range cp.requiredMounts() {
+		if !backupsv1alpha1.PossibleName(m.name) || cp.chartProvides(m.name) {
 			continue
 		}
-		exists, err := s.getIfExists(ctx, client.ObjectKey{Namespace: cp.name.Namespace, Name: name}, &corev1.Secret{})
+		object := apis.Metadata(corev1.SchemeGroupVersion.WithKind(m.kind))
+		exists, err := s.getIfExists(ctx, client.ObjectKey{Namespace: cp.name.Namespace, Name: m.name}, object)
 		if err != nil {
 			return err
 		}
 		if exists {
 			continue
 		}
-		cp.missingSecrets = append(cp.missingSecrets, name)
+		cp.missingMounts = append(cp.missingMounts, m.kind+" "+m.name)
 		// With --full, the plan already says that the control plane is not created.
 		if !s.full || cp.exists {
-			t.warnf("control plane %s mounts Secret %s, which is in no backup: create it", cp.name, name)
+			t.warnf("control plane %s mounts %s %s, which is in no backup: create it", cp.name, m.kind, m.name)
 		}
 	}
 	return nil
@@ -45,12 +53,18 @@ func (cp *controlPlane) chartProvides(secret string) bool {
 	return cp.ofCozystack() && slices.ContainsFunc(chartSecretSuffixes, matches)
 }
 
-// requiredSecrets returns the Secrets in the additional volumes, without which the Pods cannot start.
-func (cp *controlPlane) requiredSecrets() []string {
+// requiredMounts returns the objects in the additional volumes, without which the Pods cannot start.
+func (cp *controlPlane) requiredMounts() []mount {
 	if cp.object == nil {
 		return nil
 	}
-	var names []string
+	var mounts []mount
+	add := func(kind, name string, optional *bool) {
+		if !ptr.Deref(optional, false) {
+			mounts = append(mounts, mount{kind: kind, name: name})
+		}
+	}
+
 	volumes, _, _ := unstructured.NestedSlice(cp.object.Object, deploymentPath("additionalVolumes")...)
 	for _, element := range volumes {
 		fields, _ := element.(map[string]any)
@@ -59,14 +73,20 @@ func (cp *controlPlane) requiredSecrets() []string {
 			continue
 		}
 
-		if secret := volume.Secret; secret != nil && !ptr.Deref(secret.Optional, false) {
-			names = append(names, secret.SecretName)
+		if secret := volume.Secret; secret != nil {
+			add("Secret", secret.SecretName, secret.Optional)
+		}
+		if configMap := volume.ConfigMap; configMap != nil {
+			add("ConfigMap", configMap.Name, configMap.Optional)
 		}
 		for _, source := range ptr.Deref(volume.Projected, corev1.ProjectedVolumeSource{}).Sources {
-			if secret := source.Secret; secret != nil && !ptr.Deref(secret.Optional, false) {
-				names = append(names, secret.Name)
+			if secret := source.Secret; secret != nil {
+				add("Secret", secret.Name, secret.Optional)
+			}
+			if configMap := source.ConfigMap; configMap != nil {
+				add("ConfigMap", configMap.Name, configMap.Optional)
 			}
 		}
 	}
-	return names
+	return mounts
 }

@@ -7,10 +7,12 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -253,7 +255,11 @@ func (s *session) createIfMissing(ctx context.Context, t *tenant, kind string, o
 	}
 
 	// The error need not be AlreadyExists. Admission comes first, and Cozystack's API reports an internal error.
-	if exists, _ := s.getIfExists(ctx, name, object); !exists {
+	// That API also reads from a cache, which can lack a Tenant that another etcd's recovery has just created.
+	const cacheLag = 5 * time.Second
+	const immediately = true
+	exists := func(ctx context.Context) (bool, error) { return s.getIfExists(ctx, name, object) }
+	if wait.PollUntilContextTimeout(ctx, time.Second, min(cacheLag, s.timeout), immediately, exists) != nil {
 		return fmt.Errorf("create %s: %w", description, createErr)
 	}
 	return nil

@@ -35,7 +35,9 @@ type observed struct {
 	existingData string
 	// unused means that the etcd was never written to, and has no control plane. It is set just before the restore.
 	unused bool
-	// failedStart means that the cluster is what a failed restore of an earlier run has left, and has never started.
+	// leftBy names the failed RestoreJob of an earlier run that has created the cluster, if any.
+	leftBy string
+	// failedStart means that such a cluster has never started.
 	failedStart bool
 	// job is the RestoreJob of an earlier run, or nil. Unless restored is set, the job is still running.
 	job *backupsv1alpha1.RestoreJob
@@ -94,6 +96,10 @@ func (s *session) observe(ctx context.Context, t *tenant) error {
 		return errors.New("its EtcdCluster is being deleted: wait until it is gone")
 	}
 	s.observeData(ctx, t)
+	if t.hasData() && t.leftBy != "" {
+		t.warnf("its data come from the failed RestoreJob %s. Replacing them discards only what was written since",
+			t.leftBy)
+	}
 	return nil
 }
 
@@ -113,7 +119,10 @@ func (s *session) observeJobs(ctx context.Context, t *tenant, jobs []backupsv1al
 			t.job = job
 			t.restored = false
 		case ofEarlierRun && !dataRestored(state):
-			t.failedStart = t.failedStart || leftUnstarted(t.cluster, job)
+			if wasLeftBy(t.cluster, job) {
+				t.leftBy = job.Name
+				t.failedStart = members.ClusterID(t.cluster) == ""
+			}
 		case ofEarlierRun:
 			if createdByJob(t.cluster, job) && t.job == nil {
 				t.job = job
@@ -164,10 +173,10 @@ func createdByJob(cluster *unstructured.Unstructured, job *backupsv1alpha1.Resto
 	return duringJob && startsFromSnapshot(cluster)
 }
 
-// leftUnstarted reports whether a job has created a cluster from its Backup, and that cluster has never started. The
-// cluster of a rollback does not count, because it stands for the previous data. The cluster may be nil.
-func leftUnstarted(cluster *unstructured.Unstructured, job *backupsv1alpha1.RestoreJob) bool {
-	if cluster == nil || members.ClusterID(cluster) != "" {
+// wasLeftBy reports whether a job has created a cluster from its Backup. The cluster of a rollback does not count,
+// because it stands for the previous data. The cluster may be nil.
+func wasLeftBy(cluster *unstructured.Unstructured, job *backupsv1alpha1.RestoreJob) bool {
+	if cluster == nil {
 		return false
 	}
 	creator, isSet := cluster.GetAnnotations()[backupsv1alpha1.AnnotationRestoredBy]

@@ -60,7 +60,7 @@ func (s *session) printFullPlan(tenants []*tenant) {
 	case s.rehearse:
 		s.Notef("This rehearsal creates no Plan, and does not change the mirror.\n")
 	case s.takesOverMirror():
-		s.Notef("Once every etcd is recovered or excluded, BackupMirror %s is made writable. "+
+		s.Notef("Once every tenant is recovered or excluded, BackupMirror %s is made writable. "+
 			"It then gets new copies, and its retention deletes old ones.\n", s.Mirror)
 	case s.mirrorReadOnly:
 		s.Notef("BackupMirror %s stays read-only, because only a run with -A changes it.\n", s.Mirror)

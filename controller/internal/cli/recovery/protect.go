@@ -18,6 +18,7 @@ import (
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/cron"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/recovery"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
@@ -29,24 +30,27 @@ func (s *session) finishFull(ctx context.Context, tenants []*tenant) {
 	if !s.full || ctx.Err() != nil {
 		return
 	}
+	forEachRecovered := func(run step) {
+		workqueue.ParallelizeUntil(ctx, s.parallel, len(tenants), func(i int) {
+			t := tenants[i]
+			if !t.recoverable() {
+				return
+			}
+			if err := run(ctx, t); err != nil {
+				t.home().problemf("%s is not protected: %s", t.name.Name, command.Explain(err))
+			}
+		})
+	}
+
+	forEachRecovered(func(ctx context.Context, t *tenant) error {
+		// The control planes come first, because a Backup has the keys only of those that Kamaji has set up.
+		s.awaitControlPlanes(ctx, t)
+		return s.resumeBackups(ctx, t)
+	})
 	if s.takesOverMirror() {
 		s.mirrorErr = s.takeOverMirror(ctx, tenants)
 	}
-
-	workqueue.ParallelizeUntil(ctx, s.parallel, len(tenants), func(i int) {
-		t := tenants[i]
-		if !t.recoverable() {
-			return
-		}
-		// The control planes come first, because a Backup has the keys only of those that Kamaji has set up.
-		s.awaitControlPlanes(ctx, t)
-		if s.rehearse {
-			return
-		}
-		if err := s.protect(ctx, t); err != nil {
-			t.home().problemf("%s is not protected: %s", t.name.Name, command.Explain(err))
-		}
-	})
+	forEachRecovered(s.awaitProtection)
 }
 
 // inPlace reports whether the control plane exists, and nothing is known to keep it from its data.
@@ -69,7 +73,7 @@ func (s *session) awaitControlPlanes(ctx context.Context, t *tenant) {
 	_, _ = s.await(ctx, func(context.Context) (string, error) {
 		var waiting []string
 		for _, cp := range t.controlPlanes {
-			if !cp.inPlace() || cp.wasScaledToZero() {
+			if !cp.inPlace() {
 				continue
 			}
 			// The reads do not end with the wait, which would make a serving control plane look unreadable.
@@ -89,6 +93,14 @@ func (s *session) servingObstacle(ctx context.Context, t *tenant, cp *controlPla
 	if err := s.client.Get(ctx, cp.name, live); err != nil {
 		return command.Explain(err)
 	}
+	cp.adopted = !recovery.IsPlaceholder(live)
+	if !cp.adopted {
+		return "its application has not adopted it" + s.helmReleaseMessage(ctx, cp.name)
+	}
+	if cp.wasScaledToZero() {
+		return ""
+	}
+
 	dataStores, err := s.dataStoresOf(ctx, t)
 	if err != nil {
 		return command.Explain(err)
@@ -113,9 +125,12 @@ func (s *session) servingObstacle(ctx context.Context, t *tenant, cp *controlPla
 	return ""
 }
 
-// protect creates the Plans, takes a Backup, and waits until the etcd is Protected. Each run takes its own Backup,
-// which has the control planes that have returned so far.
-func (s *session) protect(ctx context.Context, t *tenant) error {
+// resumeBackups creates the Plans, and starts a backup. Each run takes its own Backup, which has the control planes
+// that have returned so far.
+func (s *session) resumeBackups(ctx context.Context, t *tenant) error {
+	if s.rehearse {
+		return nil
+	}
 	startedEmpty := func(cp *controlPlane) bool { return cp.whySuccessorLacksData != "" }
 	if slices.ContainsFunc(t.controlPlanes, startedEmpty) {
 		return errors.New("a Backup would record a control plane without its data, so no Plan was created")
@@ -142,8 +157,20 @@ func (s *session) protect(ctx context.Context, t *tenant) error {
 		return fmt.Errorf("create a BackupJob: %w", err)
 	}
 	s.reportf(t, "taking Backup %s, and waiting until the etcd is protected", job.Name)
+	t.backupJob = job
+	return nil
+}
+
+// awaitProtection waits until an etcd whose backups have resumed is Protected.
+func (s *session) awaitProtection(ctx context.Context, t *tenant) error {
+	if t.backupJob == nil {
+		return nil
+	}
+	if err := s.checkMirrorSelects(ctx, t); err != nil {
+		return err
+	}
 	remaining, err := s.await(ctx, func(ctx context.Context) (string, error) {
-		return s.protectionObstacle(ctx, t, job)
+		return s.protectionObstacle(ctx, t, t.backupJob)
 	})
 	if remaining != "" {
 		return fmt.Errorf("after %s, %s. See: %s", s.timeout, remaining, s.hints(t).Plugin("status"))

@@ -48,6 +48,9 @@ func TestARestoreThatNeverStartedItsEtcdIsRepeatedWithoutOverwrite(t *testing.T)
 			}
 			err := s.run(t.Context())
 			require.Equal(t, c.exitCode, command.ExitCode(err), out.stderr.String())
+			if c.clusterID != "" {
+				require.Contains(t, out.stderr.String(), "its data come from the failed RestoreJob")
+			}
 		})
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -38,6 +39,7 @@ type session struct {
 
 	// These fields are for --full. mirrorErr is why the mirror was not made writable.
 	mirrorReadOnly bool
+	mirrorSelector labels.Selector
 	mirrorAtStart  mirrorContent
 	mirrorErr      error
 }

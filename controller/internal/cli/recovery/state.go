@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
@@ -61,7 +62,11 @@ func (s *session) checkRecoveredState(ctx context.Context, t *tenant) error {
 	noControlPlaneLeft := len(lastSnapshot.State().ControlPlanes) == 0
 	accepted := s.acceptsDeletions(noControlPlaneLeft)
 
-	losses := t.losses(until)
+	// A control plane that an earlier recovery has left out looks deleted too.
+	losses := slices.DeleteFunc(t.losses(until), func(l loss) bool {
+		namespace, _, _ := strings.Cut(l.controlPlane, "/")
+		return slices.Contains(s.exclude, namespace)
+	})
 	for i, l := range losses {
 		switch {
 		case l.seenInLog():

@@ -8,6 +8,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 )
 
@@ -42,6 +43,8 @@ type tenant struct {
 	olderDocument bool
 	// enablesEtcd means that the run sets "etcd: true" in the Tenant.
 	enablesEtcd bool
+	// backupJob takes the first Backup after the recovery. It is nil if this run has not started one.
+	backupJob *backupsv1alpha1.BackupJob
 	// protected means that the etcd is Protected, with a new copy in the mirror.
 	protected bool
 

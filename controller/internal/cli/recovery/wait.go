@@ -8,9 +8,11 @@ import (
 	"slices"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
@@ -32,11 +34,15 @@ func (s *session) awaitReplaceable(ctx context.Context, t *tenant) error {
 	return err
 }
 
-// await calls obstacle until that returns "" or an error. After --timeout, it also returns the last obstacle.
+// await calls obstacle until that returns "" or a lasting error. After --timeout, it also returns the last obstacle.
 func (s *session) await(ctx context.Context, obstacle func(context.Context) (string, error)) (string, error) {
 	var last string
 	cleared := func(ctx context.Context) (bool, error) {
 		current, err := obstacle(ctx)
+		if serverIsBusy(err) {
+			last = command.Explain(err)
+			return false, nil
+		}
 		last = cmp.Or(current, last)
 		return current == "", err
 	}
@@ -49,6 +55,13 @@ func (s *session) await(ctx context.Context, obstacle func(context.Context) (str
 		return last, err
 	}
 	return "", err
+}
+
+// serverIsBusy reports whether the API server has failed a request that may succeed when it is repeated.
+func serverIsBusy(err error) bool {
+	overloaded := apierrors.IsTooManyRequests(err) || apierrors.IsServiceUnavailable(err)
+	timedOut := apierrors.IsTimeout(err) || apierrors.IsServerTimeout(err)
+	return overloaded || timedOut || apierrors.IsInternalError(err)
 }
 
 // restoreObstacle returns what the restore still has to wait for, or "". It observes the etcd again, because the plan
@@ -90,7 +103,7 @@ func (s *session) restoreObstacle(ctx context.Context, t *tenant) (string, error
 		return s.startupObstacle(ctx, t)
 	}
 	if !slices.Contains(statuses, helm.StatusDeployed) {
-		return noCluster + s.helmReleaseMessage(ctx, t), nil
+		return noCluster + s.helmReleaseMessage(ctx, t.helmReleaseKey()), nil
 	}
 
 	// In GitOps mode, the release has only an Etcd, from which the controller has yet to create the cluster.
@@ -142,9 +155,9 @@ func (s *session) startupObstacle(ctx context.Context, t *tenant) (string, error
 
 // helmReleaseMessage returns what Flux says about a release that has not been installed, as the continuation of a
 // sentence. It returns "" if Flux says nothing.
-func (s *session) helmReleaseMessage(ctx context.Context, t *tenant) string {
+func (s *session) helmReleaseMessage(ctx context.Context, name client.ObjectKey) string {
 	release := &fluxv2.HelmRelease{}
-	if err := s.client.Get(ctx, t.helmReleaseKey(), release); err != nil {
+	if err := s.client.Get(ctx, name, release); err != nil {
 		return ""
 	}
 	ready := meta.FindStatusCondition(release.Status.Conditions, fluxv2.ConditionReady)

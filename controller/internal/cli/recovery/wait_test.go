@@ -1,9 +1,12 @@
 package recovery
 
 import (
+	"context"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
@@ -23,5 +26,20 @@ func TestTheWaitQuotesAHelmReleaseWithAnotherNameThanTheEtcd(t *testing.T) {
 		document: sealing.Secrets{HelmRelease: &sealing.Object{Name: "datastore"}},
 	}
 
-	require.Contains(t, s.helmReleaseMessage(t.Context(), etcd), "the chart is missing")
+	require.Contains(t, s.helmReleaseMessage(t.Context(), etcd.helmReleaseKey()), "the chart is missing")
+}
+
+func TestAWaitOutlastsABusyAPIServer(t *testing.T) {
+	s := &session{options: &options{timeout: time.Minute}}
+	reads := 0
+
+	_, err := s.await(t.Context(), func(context.Context) (string, error) {
+		reads++
+		if reads == 1 {
+			return "", apierrors.NewServiceUnavailable("busy")
+		}
+		return "", nil
+	})
+	require.NoError(t, err)
+	require.Equal(t, 2, reads)
 }
