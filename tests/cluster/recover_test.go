@@ -29,7 +29,6 @@ import (
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/portforward"
-	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
 // TestRecover deletes a tenant's namespace and all that the primary bucket has of it, and recovers it from a mirror with one command.
@@ -75,15 +74,7 @@ func TestNewPrefix(t *testing.T) {
 	if strings.Contains(schema, controlPlaneName) {
 		t.Skip("needs Kamaji 26.7.4-edge or later, which derives the prefix from the UID")
 	}
-	shopOf := func() stage.Shop {
-		shop := stage.Shop{T: t}
-		eventually(t, "an API server", func(context.Context) (err error) {
-			shop.Interface, _, err = plane.connect(t.Context())
-			return err
-		})
-		return shop
-	}
-	shop := shopOf()
+	shop := shopIn(plane)
 	shop.Create()
 	old, uids := plane.kubeconfig(), shop.UIDs()
 	tn.planWithChangeLog()
@@ -102,7 +93,7 @@ func TestNewPrefix(t *testing.T) {
 	require.NoError(t, tn.Delete(t.Context(), &tn.members()[0]))
 	require.Contains(t, recovery.mustRun("--yes", include), "has been serving without its data")
 	require.Equal(t, "after the last Backup", plane.getWith(old, "late"))
-	shop = shopOf()
+	shop = shopIn(plane)
 	shop.AwaitReady()
 	shop.RequireAllocated()
 	require.Equal(t, uids, shop.UIDs())

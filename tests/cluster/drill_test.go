@@ -1,0 +1,258 @@
+package cluster
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+)
+
+// TestDrill runs one half of a disaster drill. Between the halves, the cluster and its primary store are destroyed.
+func TestDrill(t *testing.T) {
+	c := connect(t)
+	c.needKamaji(t)
+	needMirror(t)
+	switch setting("OPERATION", "") {
+	case "write":
+		d := newDrill(t, c)
+		d.createTenants()
+		d.writeUntilDisaster()
+	case "recover":
+		d := newDrill(t, c)
+		require.NotZero(t, d.Round, "DRILL_DIR has no state: run OPERATION=write first")
+		d.recoverAll()
+		d.verify()
+		d.writeUntilDisaster()
+	case "time":
+		compareRecoveryWithReplace(t, c)
+	default:
+		t.Skip("needs OPERATION=write, recover or time")
+	}
+}
+
+// drill has three tenants. The first owns an etcd with three members and a change log, and writes to it directly. Its
+// child has a control plane on that etcd. The third has a control plane on a single member without a change log.
+type drill struct {
+	drillState
+	t         *testing.T
+	dir       string
+	plugin    pluginUser
+	cozystack bool
+
+	shop *tenant
+	dev  controlPlane
+	blog controlPlane
+}
+
+// drillState is what one half leaves for the next.
+type drillState struct {
+	// MirrorKey is the drill's prefix in the mirror's bucket.
+	MirrorKey string
+	// Round counts the halves that have written.
+	Round int
+	// ControlPlanes are keyed by namespace.
+	ControlPlanes map[string]*planeRecord
+}
+
+func newDrill(t *testing.T, c *cluster) *drill {
+	d := &drill{t: t, dir: setting("DRILL_DIR", ""), cozystack: c.serves(t, cozystackGroup, "Tenant")}
+	require.True(t, filepath.IsAbs(d.dir), "DRILL_DIR=%s: give the absolute path of a directory", d.dir)
+	require.NoError(t, os.MkdirAll(d.dir, 0o700))
+
+	root := &tenant{cluster: c, t: t, namespace: rootNamespace}
+	d.shop = root.cozyChild("shop")
+	d.dev = d.shop.cozyChild("dev").cozyKubernetes(drillApplication)
+	d.blog = root.cozyChild("blog").cozyKubernetes(drillApplication)
+	d.plugin = d.shop.newPlugin()
+
+	saved, err := os.ReadFile(d.stateFile())
+	if !os.IsNotExist(err) {
+		require.NoError(t, err)
+		require.NoError(t, json.Unmarshal(saved, &d.drillState))
+	}
+	return d
+}
+
+func (d *drill) stateFile() string      { return filepath.Join(d.dir, "state.json") }
+func (d *drill) keyFile() string        { return filepath.Join(d.dir, "key.txt") }
+func (d *drill) planes() []controlPlane { return []controlPlane{d.dev, d.blog} }
+
+func (d *drill) save() {
+	encoded, err := json.Marshal(d.drillState)
+	require.NoError(d.t, err)
+	require.NoError(d.t, os.WriteFile(d.stateFile(), encoded, 0o600))
+}
+
+func roundName(round int) string { return fmt.Sprintf("round-%d", round) }
+
+// writeUntilDisaster writes values that only the change log has, and waits until the mirror has them too. Both control
+// planes get further writes until the command DESTROY has ended. Those writes may be lost.
+func (d *drill) writeUntilDisaster() {
+	d.Round++
+	round := roundName(d.Round)
+	d.shop.awaitBaseOtherThan("")
+	d.shop.put(round, "logged")
+	d.dev.put(round, "logged")
+	written := time.Now().Add(2 * time.Second).UTC().Format(time.RFC3339)
+
+	stops := map[string]func() ([]string, []error){}
+	for _, plane := range d.planes() {
+		plane.set(round, "start", "of the load")
+		stops[plane.namespace] = plane.load(round)
+	}
+	eventually(d.t, "the mirror's change log to reach "+written, func(context.Context) error {
+		time.Sleep(5 * time.Second)
+		output, err := d.command("-n", d.shop.namespace, "--dry-run", "--to="+written).CombinedOutput()
+		return unless(err == nil, "%v: %s", err, output)
+	})
+
+	if destroy := setting("DESTROY", ""); destroy != "" {
+		// The log has just been copied, which would be the luckiest moment for a disaster.
+		const halfACopyInterval = 5 * shortestFlush / 2
+		time.Sleep(halfACopyInterval)
+		d.t.Logf("the disaster is at %s", time.Now().UTC().Format(time.RFC3339))
+		output, err := exec.CommandContext(d.t.Context(), "sh", "-c", destroy).CombinedOutput()
+		require.NoError(d.t, err, "DESTROY: %s", output)
+	}
+	for namespace, stop := range stops {
+		d.ControlPlanes[namespace].LastWrites, _ = stop()
+	}
+	d.save()
+}
+
+// command returns "recover" with the flags that the guide gives for the platform.
+func (d *drill) command(flags ...string) *exec.Cmd {
+	args := []string{"recover", "--mirror", drillMirror, "--identity", d.keyFile()}
+	if !d.cozystack {
+		args = append(args, "--credentials", setting("CREDENTIALS", ""), "--chart", chart)
+	}
+	cmd := exec.CommandContext(d.t.Context(), d.plugin.binary, append(args, flags...)...)
+	cmd.Env = append(os.Environ(), "KUBECONFIG="+d.plugin.kubeconfig)
+	return cmd
+}
+
+func (d *drill) recoverAll() {
+	t := d.t
+	const readOnly = true
+	d.createMirror(readOnly)
+	d.checkChildNeedsFull()
+
+	start := time.Now()
+	for text := range strings.SplitSeq(setting("INTERRUPT_AT", ""), ",") {
+		if text != "" {
+			output, err := d.runFull(text)
+			require.Error(t, err)
+			require.Contains(t, output, "Interrupted")
+		}
+	}
+	const never = ""
+	output, err := d.runFull(never)
+	require.NoError(t, err)
+	t.Logf("RESULT: the recovery took %s", time.Since(start).Round(time.Second))
+	require.Equal(t, 2, strings.Count(output, "etcd is Protected"))
+	require.NotContains(t, output, "was deleted")
+
+	jobs := &backupsv1alpha1.RestoreJobList{}
+	require.NoError(t, d.shop.List(t.Context(), jobs))
+	for _, restore := range jobs.Items {
+		t.Logf("RESULT: the restore of %s ran from %s to %s", restore.Namespace,
+			restore.CreationTimestamp.Sub(start).Round(time.Second),
+			restore.Status.CompletedAt.Sub(start).Round(time.Second))
+	}
+	require.Len(t, jobs.Items, 2, "each etcd is restored once")
+}
+
+// checkChildNeedsFull checks the plan without --full, unless an earlier attempt has created the child already.
+func (d *drill) checkChildNeedsFull() {
+	if d.dev.Get(d.t.Context(), d.dev.key("default"), &corev1.ServiceAccount{}) == nil {
+		return
+	}
+	output, err := d.command("-A", "--dry-run").CombinedOutput()
+	require.EqualError(d.t, err, "exit status 3", "%s", output)
+	require.Contains(d.t, string(output), d.dev.key(d.dev.name).String()+" is left out")
+	require.NotContains(d.t, string(output), "mounts Secret", "the chart provides all mounted Secrets")
+}
+
+// runFull runs the full recovery. If interruptAt is set, it presses Ctrl-C when the command prints that text.
+func (d *drill) runFull(interruptAt string) (string, error) {
+	cmd := d.command("-A", "--full", "--yes")
+	stderr, err := cmd.StderrPipe()
+	require.NoError(d.t, err)
+	start := time.Now()
+	require.NoError(d.t, cmd.Start())
+
+	var output strings.Builder
+	for lines := bufio.NewScanner(stderr); lines.Scan(); {
+		d.t.Logf("%3.0fs %s", time.Since(start).Seconds(), lines.Text())
+		fmt.Fprintln(&output, lines.Text())
+		if interruptAt != "" && strings.Contains(lines.Text(), interruptAt) {
+			require.NoError(d.t, cmd.Process.Signal(os.Interrupt))
+			interruptAt = ""
+		}
+	}
+	return output.String(), cmd.Wait()
+}
+
+func (d *drill) verify() {
+	for round := 1; round <= d.Round; round++ {
+		require.Equal(d.t, "logged", d.shop.get(roundName(round)))
+		require.Equal(d.t, "logged", d.dev.get(roundName(round)))
+	}
+	require.Len(d.t, d.shop.members(), 3)
+	require.Len(d.t, d.blog.members(), 1)
+	for _, plane := range d.planes() {
+		d.verifyRecord(plane)
+		d.reportLostWrites(plane)
+	}
+}
+
+// reportLostWrites counts the acknowledged writes that have not returned. They must be the last ones.
+func (d *drill) reportLostWrites(plane controlPlane) {
+	list, err := shopIn(plane).CoreV1().ConfigMaps(roundName(d.Round)).List(d.t.Context(), metav1.ListOptions{})
+	require.NoError(d.t, err)
+	returned := map[string]bool{}
+	for _, entry := range list.Items {
+		returned["ConfigMap "+entry.Name] = true
+	}
+
+	written := d.ControlPlanes[plane.namespace].LastWrites
+	lost := slices.DeleteFunc(slices.Clone(written), func(name string) bool { return returned[name] })
+	require.Equal(d.t, written[len(written)-len(lost):], lost)
+	d.t.Logf("RESULT: %s lost the last %d of %d writes, at two a second", plane.namespace, len(lost), len(written))
+}
+
+// compareRecoveryWithReplace times both for one etcd with three members, until all members are ready.
+func compareRecoveryWithReplace(t *testing.T, c *cluster) {
+	tn := c.install(t, nil)
+	fromMirror := tn.newRecovery(tn.createOffsiteMirror())
+	backup := tn.backUpThenChange(tn)
+	tn.awaitCopy(backup)
+
+	start := time.Now()
+	tn.mustSucceed(tn.restore(backup, map[string]any{"method": "Replace", "safetySnapshot": false}))
+	tn.awaitHealthy()
+	replaced := time.Since(start).Seconds()
+
+	tn.deleteNamespace()
+	start = time.Now()
+	fromMirror.mustRun("--yes")
+	tn.awaitHealthy()
+	recovered := time.Since(start).Seconds()
+
+	const restored = true
+	tn.checkData(tn, restored)
+	t.Logf("RESULT: Replace took %.0fs, and recover %.0fs: %.2f times as long", replaced, recovered, recovered/replaced)
+}
