@@ -290,7 +290,7 @@ func (f *cozyFamily) returnDeletedTenant() {
 	})
 }
 
-// returnProdAfter brings prod back after a deletion, by the steps of the guide recover-one-tenant.md.
+// returnProdAfter brings prod back after a deletion, by the steps of the guide kubernetes-applications.md.
 func (f *cozyFamily) returnProdAfter(deletion func(identity string)) {
 	identity := f.storeKeysWithSnapshots()
 	f.writeToBoth("before")
