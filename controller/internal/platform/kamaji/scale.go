@@ -124,14 +124,16 @@ func (s Scaler) Get(ctx context.Context, name string) (*ControlPlane, error) {
 	completesHalfRestored := s.RestoredAll && p.Observed.HalfRestored
 	p.Observed.ScaledDownByJob = s.owns(object) || completesHalfRestored
 
-	// If a control plane that should be at zero wants replicas, another party has set them. Record which one.
-	shouldBeAtZero := p.ScaledDownFor() == s.Job || p.Observed.OwnPause
-	if shouldBeAtZero && p.Observed.WantsServers {
-		p.Observed.ScaledBy = replicasManager(object)
-	}
-
 	if err := s.observeOwner(ctx, namespace, p); err != nil {
 		return nil, err
+	}
+
+	// If a control plane that should be at zero wants replicas, another party has set them. Record which one.
+	// An owner that the job has resumed is expected to set them.
+	stoppedByUs := p.ScaledDownFor() == s.Job || p.Observed.OwnPause
+	shouldBeAtZero := stoppedByUs && !p.Observed.OwnerActive()
+	if shouldBeAtZero && p.Observed.WantsServers {
+		p.Observed.ScaledBy = replicasManager(object)
 	}
 	return p, s.observePods(ctx, p)
 }

@@ -80,6 +80,35 @@ func TestScaleUpRestoresThePreviousReplicas(t *testing.T) {
 	}
 }
 
+func TestReplicasAreAConflictOnlyWhileTheOwnerIsPaused(t *testing.T) {
+	ctx := t.Context()
+	owner := object("controlplane.cluster.x-k8s.io/v1alpha1", "KamajiControlPlane", "kube", nil)
+	tcp := tenantControlPlane(int64(2))
+	tcp.SetOwnerReferences([]metav1.OwnerReference{*metav1.NewControllerRef(owner, owner.GroupVersionKind())})
+	c := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(owner, tcp).Build()
+	s := Scaler{Client: c, Reader: c, Job: "job"}
+	current := func() *ControlPlane {
+		p, err := s.Get(ctx, "a/kube")
+		require.NoError(t, err)
+		return p
+	}
+	setReplicas := func() {
+		changed := current().object
+		require.NoError(t, unstructured.SetNestedField(changed.Object, int64(2), replicasPath...))
+		require.NoError(t, c.Update(ctx, changed))
+	}
+
+	require.NoError(t, s.PauseOwner(ctx, current()))
+	require.NoError(t, s.ScaleToZero(ctx, current()))
+	setReplicas()
+	require.NotEmpty(t, current().Observed.ScaledBy)
+
+	require.NoError(t, s.ScaleToZero(ctx, current()))
+	require.NoError(t, s.ResumeOwner(ctx, current()))
+	setReplicas()
+	require.Empty(t, current().Observed.ScaledBy)
+}
+
 func TestControlPlaneWithoutOwnerOrDeleted(t *testing.T) {
 	ctx := t.Context()
 	tcp := tenantControlPlane(int64(1))
