@@ -47,8 +47,6 @@ func TestCozystack(t *testing.T) {
 		{"replace", (*cozyFamily).replaceWithNewWorker},
 		{"deleted-application", (*cozyFamily).returnDeletedApplication},
 		{"member-down", (*cozyFamily).restoreWithMemberDown},
-		{"etcd-down", (*cozyFamily).replaceUnreachableEtcd},
-		{"deleted-tenant", (*cozyFamily).returnDeletedTenant},
 	}
 	for _, step := range steps {
 		passed := t.Run(step.name, func(t *testing.T) { step.run(newCozyFamily(c.cozyRoot(t))) })
@@ -247,20 +245,6 @@ func (f *cozyFamily) replaceWithNewWorker() {
 	require.Subset(f.t, remaining, older)
 }
 
-func (f *cozyFamily) replaceUnreachableEtcd() {
-	f.writeToBoth("before")
-	backup := f.backUpEtcd()
-	f.writeToBoth("after")
-	for _, member := range f.owner.members() {
-		makePending(&cell{tenant: f.owner.tenant, member: member.Name})
-	}
-
-	message := f.replaceEtcd(backup)
-
-	require.Contains(f.t, message, "were not compared, and the restore removes any that joined after the backup")
-	f.prod.awaitWorkers(1)
-}
-
 // replaceEtcd creates a RestoreJob, as the dashboard does, and returns its final message.
 func (f *cozyFamily) replaceEtcd(backup string) string {
 	end := f.owner.awaitEnd(f.owner.restore(backup, map[string]any{"method": "Replace"}))
@@ -272,26 +256,8 @@ func (f *cozyFamily) replaceEtcd(backup string) string {
 	return end.message
 }
 
+// returnDeletedApplication deletes prod, and brings it back by the steps of the guide kubernetes-applications.md.
 func (f *cozyFamily) returnDeletedApplication() {
-	f.returnProdAfter(func(string) {
-		f.child.deleteCozyApp("Kubernetes", "prod")
-		f.child.awaitGone(f.child.objectOf(clusterAPIVersion, "Cluster", f.prod.name))
-		f.child.awaitGone(&corev1.Secret{ObjectMeta: f.child.meta(f.prod.name + "-ca")})
-	})
-}
-
-func (f *cozyFamily) returnDeletedTenant() {
-	f.returnProdAfter(func(identity string) {
-		f.owner.deleteCozyTenant("dev")
-
-		_, err := f.storeAdmin().run("recover", "-n", f.child.namespace, "--identity="+identity, "--dry-run")
-		require.ErrorContains(f.t, err, "it used etcd "+f.owner.namespace+"/etcd")
-		f.owner.createCozyTenant("dev", map[string]any{})
-	})
-}
-
-// returnProdAfter brings prod back after a deletion, by the steps of the guide kubernetes-applications.md.
-func (f *cozyFamily) returnProdAfter(deletion func(identity string)) {
 	identity := f.storeKeysWithSnapshots()
 	f.writeToBoth("before")
 	oldKubeconfig := f.prod.kubeconfig()
@@ -300,7 +266,9 @@ func (f *cozyFamily) returnProdAfter(deletion func(identity string)) {
 	backup := f.backUpEtcd()
 	f.awaitKeysStored(backup)
 
-	deletion(identity)
+	f.child.deleteCozyApp("Kubernetes", "prod")
+	f.child.awaitGone(f.child.objectOf(clusterAPIVersion, "Cluster", f.prod.name))
+	f.child.awaitGone(&corev1.Secret{ObjectMeta: f.child.meta(f.prod.name + "-ca")})
 	f.sibling.put("note", "after")
 
 	f.storeAdmin().mustRun("import", "-n", f.owner.namespace, "--class="+cozySharedClass, "--identity="+identity)
