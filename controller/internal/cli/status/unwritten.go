@@ -20,7 +20,8 @@ func NeverWritten(ctx context.Context, env *command.Env, kube client.Reader, key
 	c.readMembers(ctx, r)
 
 	for _, m := range r.Members {
-		if m.pod == "" || !m.Ready {
+		// A new member answers several seconds before its Pod is ready.
+		if m.pod == "" {
 			continue
 		}
 		answer, err := c.askStatus(ctx, m)
