@@ -44,7 +44,7 @@ func TestDrill(t *testing.T) {
 }
 
 // drill has three tenants. The first owns an etcd with three members and a change log, and writes to it directly. Its
-// child has a control plane on that etcd. The third has a control plane on a single member without a change log.
+// child has a control plane on that etcd. The third has a control plane on a single member, with a default Plan.
 type drill struct {
 	drillState
 	t         *testing.T
