@@ -325,7 +325,9 @@ func TestAnAncestorThatIsNotYetInCozystacksCacheIsFound(t *testing.T) {
 	p := newPlatform(t)
 	require.NoError(t, p.Create(t.Context(), tenantApplication("tenant-a")))
 	cached := false
-	get := func(ctx context.Context, _ client.WithWatch, k client.ObjectKey, o client.Object, _ ...client.GetOption) error {
+	get := func(
+		ctx context.Context, _ client.WithWatch, k client.ObjectKey, o client.Object, _ ...client.GetOption,
+	) error {
 		if !cached {
 			cached = true
 			k.Name = "absent"
