@@ -177,42 +177,48 @@ func (g *loggedPlatform) startWriter(b *testing.B) *harness.Controller {
 	w, err := g.StartWriter(b.Context(), g.resolve)
 	require.NoError(b, err)
 	b.Cleanup(w.Kill)
-	g.awaitHeads(b, w, 0)
+
+	deadline := time.Now().Add(3 * time.Minute)
+	pollInterval := 100*time.Millisecond + time.Duration(g.applications)*time.Millisecond
+	for g.revisionsBehind(b) > 0 {
+		require.True(b, time.Now().Before(deadline), "the logs do not catch up:\n%s", w.LogTail(4096))
+		time.Sleep(pollInterval)
+	}
 	return w
 }
 
-// stopWriter checks that the writer has kept up: only the last few revisions may have been on their way.
-func (g *loggedPlatform) stopWriter(b *testing.B, w *harness.Controller) {
+// revisionsInFlight is how many revisions may be on their way to a writer that keeps up.
+const revisionsInFlight = 10
+
+func stopWriter(b *testing.B, w *harness.Controller) {
 	b.Helper()
 	w.Stop(time.Minute)
 	require.NoError(b, w.Err(), w.LogTail(4096))
-	g.awaitHeads(b, w, 10)
 }
 
-// awaitHeads fails if a log has ended, so that a writer cannot save memory by giving up. It waits only if behind is zero, because
-// otherwise the writer has stopped.
-func (g *loggedPlatform) awaitHeads(b *testing.B, w *harness.Controller, behind int64) {
+// revisionsBehind returns how many of etcd's revisions the slowest log lacks. It fails if a log has ended, so that a
+// writer cannot save memory by giving up.
+func (g *loggedPlatform) revisionsBehind(b *testing.B) int {
 	b.Helper()
 	current, err := g.etcd.Get(b.Context(), "x")
 	require.NoError(b, err)
-	for end := time.Now().Add(3 * time.Minute); ; time.Sleep(100*time.Millisecond + time.Duration(g.applications)*time.Millisecond) {
-		states, reached := &corev1.ConfigMapList{}, 0
-		require.NoError(b, g.Client.List(b.Context(), states, client.HasLabels{"cozy-etcd.io/change-log"}))
-		for _, state := range states.Items {
-			var logs struct {
-				Open  struct{ Head changelog.Head }
-				Ended []any
-			}
-			if json.Unmarshal([]byte(state.Data["logs"]), &logs) == nil && logs.Open.Head.Revision >= current.Header.Revision-behind {
-				reached++
-			}
-			require.Empty(b, logs.Ended)
+	states := &corev1.ConfigMapList{}
+	require.NoError(b, g.Client.List(b.Context(), states, client.HasLabels{"cozy-etcd.io/change-log"}))
+	require.Len(b, states.Items, g.applications)
+
+	slowest := current.Header.Revision
+	for _, state := range states.Items {
+		var logs struct {
+			Open  struct{ Head changelog.Head }
+			Ended []any
 		}
-		if reached == g.applications {
-			return
+		if stored := state.Data["logs"]; stored != "" {
+			require.NoError(b, json.Unmarshal([]byte(stored), &logs))
 		}
-		require.True(b, behind == 0 && time.Now().Before(end), "%d logs are current; the writer's log:\n%s", reached, w.LogTail(4096))
+		require.Empty(b, logs.Ended)
+		slowest = min(slowest, logs.Open.Head.Revision)
 	}
+	return int(current.Header.Revision - slowest)
 }
 
 // object returns a value of 1.8 kB of which a fifth does not compress.

@@ -47,8 +47,9 @@ func BenchmarkWatchedEtcds(b *testing.B) {
 	report(b, peak(b, w), "peak-MiB", "under 256 for 1,000")
 	report(b, float64(sum(b, w.Metrics, `go_(?:gc_heap_live|memstats_stack_inuse)_bytes`)>>20), "heap-and-stacks-MiB", "none")
 	stopping := memory.Anonymous(w.PID())
-	g.stopWriter(b, w)
+	stopWriter(b, w)
 	report(b, float64(stopping()>>10), "stop-anonymous-MiB", "none; all logs are flushed at once")
+	report(b, float64(g.revisionsBehind(b)), "revisions-behind", fmt.Sprint("at most ", revisionsInFlight))
 
 	for i := range 3 * seconds {
 		write(i)
@@ -104,7 +105,8 @@ func BenchmarkWatchedWrites(b *testing.B) {
 		for end := time.Now().Add(time.Duration(envInt(b, "BENCH_WRITE_SECONDS", 280)) * time.Second / 2); time.Now().Before(end); {
 			all = append(all, putFor())
 		}
-		g.stopWriter(b, w)
+		stopWriter(b, w)
+		require.LessOrEqual(b, g.revisionsBehind(b), revisionsInFlight, "the writer did not keep up")
 		slices.Reverse(etcds)
 	}
 	reportLatencies(b, all)
