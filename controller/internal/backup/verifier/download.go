@@ -9,6 +9,13 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
 
+// Restore is the restore that asks for a snapshot.
+type Restore struct {
+	Namespace string
+	// DuringDowntime means that etcd's clients are stopped, and wait for the restore.
+	DuringDowntime bool
+}
+
 // RestoreNeeds sizes the worker that verifies and stages a snapshot. Staging makes the copy from which the restored
 // cluster starts, so the worker needs space for the snapshot and for that copy.
 func RestoreNeeds(namespace string, size int64) worker.Needs {
@@ -22,12 +29,13 @@ func RestoreNeeds(namespace string, size int64) worker.Needs {
 
 // acquireWorker returns a worker for the restore of a source, and the needs for which that worker was sized.
 func (v *Verifier) acquireWorker(
-	ctx context.Context, namespace string, source location.Source,
+	ctx context.Context, restore Restore, source location.Source,
 ) (*worker.Worker, worker.Needs, error) {
-	needs := RestoreNeeds(namespace, v.sizeOf(ctx, namespace, source))
+	needs := RestoreNeeds(restore.Namespace, v.sizeOf(ctx, restore.Namespace, source))
+	needs.DuringDowntime = restore.DuringDowntime
 	if point := source.Log; point != nil {
 		// The keys that the change log creates may have been deleted again, so the space for them is optional.
-		withCreatedKeys := RestoreNeeds(namespace, needs.SnapshotBytes+point.CreatedBytes)
+		withCreatedKeys := RestoreNeeds(restore.Namespace, needs.SnapshotBytes+point.CreatedBytes)
 		needs.ExtraScratchBytes = withCreatedKeys.ScratchBytes - needs.ScratchBytes
 		needs.SnapshotBytes += point.CreatedBytes + point.UpdatedBytes
 	}
@@ -38,9 +46,9 @@ func (v *Verifier) acquireWorker(
 
 // workerWithSnapshot returns a worker that has downloaded the source.
 func (v *Verifier) workerWithSnapshot(
-	ctx context.Context, namespace string, source location.Source, prefix string,
+	ctx context.Context, restore Restore, source location.Source, prefix string,
 ) (*worker.Worker, error) {
-	w, needs, err := v.acquireWorker(ctx, namespace, source)
+	w, needs, err := v.acquireWorker(ctx, restore, source)
 	if err != nil {
 		return nil, err
 	}

@@ -54,7 +54,7 @@ func TestOnlyTheNextUndeleteOfATenantReusesItsDryRun(t *testing.T) {
 				if j.fromMirror {
 					worker.LeaveNothing(ctx)
 				}
-				opened, err := f.Open(ctx, "tenant", f.source, j.prefix)
+				opened, err := f.Open(ctx, tenantRestore, f.source, j.prefix)
 				require.NoError(t, err)
 				requireKeys(t, opened.Keys.Range([]byte(keyOf(0)), nil), 0, keyCount)
 				require.NoError(t, opened.Close())

@@ -41,12 +41,12 @@ func (k *keptSnapshot) CanBeInherited() bool { return k.inheritable }
 //
 // If a change log is applied, the facts count only the keys in the root of the prefix.
 func (v *Verifier) Open(
-	ctx context.Context, namespace string, source location.Source, prefix string,
+	ctx context.Context, restore Restore, source location.Source, prefix string,
 ) (*OpenSnapshot, error) {
 	kept := v.takeKeptSnapshot(ctx, identityOfKeys(source, prefix))
 	if kept == nil {
 		var err error
-		kept, err = v.downloadAndOpen(ctx, namespace, source, prefix)
+		kept, err = v.downloadAndOpen(ctx, restore, source, prefix)
 		if err != nil {
 			return nil, err
 		}
@@ -85,9 +85,9 @@ func (v *Verifier) takeKeptSnapshot(ctx context.Context, identity string) *keptS
 }
 
 func (v *Verifier) downloadAndOpen(
-	ctx context.Context, namespace string, source location.Source, prefix string,
+	ctx context.Context, restore Restore, source location.Source, prefix string,
 ) (*keptSnapshot, error) {
-	w, err := v.workerWithSnapshot(ctx, namespace, source, prefix)
+	w, err := v.workerWithSnapshot(ctx, restore, source, prefix)
 	if err != nil {
 		return nil, err
 	}

@@ -15,7 +15,7 @@ import (
 // Stage creates the planned staged snapshot and uploads it. If the worker that verified the source is gone, Stage
 // downloads the source again. That download must have the verified sha256. owner is the RestoreJob's UID.
 func (v *Verifier) Stage(
-	ctx context.Context, namespace, owner string, source location.Source, verified Verified, plan StagedSnapshot,
+	ctx context.Context, restore Restore, owner string, source location.Source, verified Verified, plan StagedSnapshot,
 ) (StagedSnapshot, error) {
 	// With a change log, verified describes the state after the log was applied, and not the object in the store. The
 	// base's checksum and the log's hash chain then guarantee that a second download has the same result.
@@ -24,7 +24,7 @@ func (v *Verifier) Stage(
 		source.Checksum = verified.Checksum
 	}
 
-	w, needs, err := v.acquireWorker(ctx, namespace, source)
+	w, needs, err := v.acquireWorker(ctx, restore, source)
 	if err != nil {
 		return plan, err
 	}
@@ -53,7 +53,7 @@ func (v *Verifier) Stage(
 		return plan, err
 	}
 
-	primary, err := v.primaryObject(ctx, namespace, source)
+	primary, err := v.primaryObject(ctx, restore.Namespace, source)
 	if err != nil {
 		return plan, err
 	}

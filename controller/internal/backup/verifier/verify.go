@@ -34,10 +34,10 @@ type Verified struct {
 // and entry of the database. If the snapshot has authentication enabled, Verify also checks the login. It fails early
 // if there is not enough space to stage the snapshot.
 func (v *Verifier) Verify(
-	ctx context.Context, namespace string, source location.Source, login Login,
+	ctx context.Context, restore Restore, source location.Source, login Login,
 ) (Verified, error) {
 	// Verify neither compares the snapshot with a running etcd nor reads its keys.
-	verified, _, err := v.Examine(ctx, namespace, source, login, nil, nil)
+	verified, _, err := v.Examine(ctx, restore, source, login, nil, nil)
 	return verified, err
 }
 
@@ -50,10 +50,10 @@ type Keys func(ctx context.Context, from, to []byte) iter.Seq2[keyspace.Entry, e
 // liveKeys, if not nil, yields the keys of the running etcd. The facts then say how the snapshot differs from them.
 // useKeys, if not nil, is called after the verification, and can read the snapshot's keys until it returns.
 func (v *Verifier) Examine(
-	ctx context.Context, namespace string, source location.Source, login Login,
+	ctx context.Context, restore Restore, source location.Source, login Login,
 	liveKeys iter.Seq2[[]byte, error], useKeys func(Keys, artifact.Facts),
 ) (Verified, artifact.Facts, error) {
-	w, err := v.workerWithSnapshot(ctx, namespace, source, allKeys)
+	w, err := v.workerWithSnapshot(ctx, restore, source, allKeys)
 	if err != nil {
 		return Verified{}, artifact.Facts{}, err
 	}
@@ -74,7 +74,7 @@ func (v *Verifier) Examine(
 		_, err := w.Do(ctx, worker.CheckPassword{User: user, Password: password})
 		return err
 	}
-	if err := v.checkLogin(ctx, namespace, inspected.Facts.Auth, login, checkPassword); err != nil {
+	if err := v.checkLogin(ctx, restore.Namespace, inspected.Facts.Auth, login, checkPassword); err != nil {
 		return Verified{}, artifact.Facts{}, err
 	}
 

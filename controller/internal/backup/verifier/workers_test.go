@@ -34,6 +34,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
 
+var tenantRestore = Restore{Namespace: "tenant"}
+
 func tools(t *testing.T) string {
 	t.Helper()
 	return filepath.Dir(snapshots.Tool(t, "etcd-3.6.11"))
@@ -154,7 +156,8 @@ func newFixture(t *testing.T, content []byte, launcher worker.Launcher) *fixture
 }
 
 func (f *fixture) stage(ctx context.Context, verified Verified) (StagedSnapshot, error) {
-	return f.Stage(ctx, "tenant", "uid", f.source, verified, StagedSnapshot{Key: artifact.PreparedKey(f.source.Key, "uid"), Bump: 1000})
+	plan := StagedSnapshot{Key: artifact.PreparedKey(f.source.Key, "uid"), Bump: 1000}
+	return f.Stage(ctx, tenantRestore, "uid", f.source, verified, plan)
 }
 
 func requireKeys(t *testing.T, entries iter.Seq2[keyspace.Entry, error], from, to int) {
@@ -179,7 +182,7 @@ func TestARestoreDownloadsItsSnapshotOnce(t *testing.T) {
 					continue
 				}
 			}
-			verified, facts, err := f.Examine(ctx, "tenant", f.source, Login{}, live, func(keys Keys, _ artifact.Facts) {
+			verified, facts, err := f.Examine(ctx, tenantRestore, f.source, Login{}, live, func(keys Keys, _ artifact.Facts) {
 				requireKeys(t, keys(ctx, []byte(keyOf(5)), []byte(keyOf(2500))), 5, 2500)
 			})
 			require.NoError(t, err)
@@ -191,14 +194,14 @@ func TestARestoreDownloadsItsSnapshotOnce(t *testing.T) {
 		t.Run("Live "+name, func(t *testing.T) {
 			f, ctx := newFixture(t, content, launcher), worker.ForRestore(t.Context(), "uid")
 			for range 2 {
-				opened, err := f.Open(ctx, "tenant", f.source, "/tenant/")
+				opened, err := f.Open(ctx, tenantRestore, f.source, "/tenant/")
 				require.NoError(t, err)
 				require.Equal(t, keyCount, opened.Keys.Keys)
 				requireKeys(t, opened.Keys.Range([]byte(keyOf(1500)), nil), 1500, keyCount)
 				require.NoError(t, opened.Close())
 			}
 			require.EqualValues(t, 1, f.downloads.Load())
-			opened, err := f.Open(ctx, "tenant", f.source, "/other/")
+			opened, err := f.Open(ctx, tenantRestore, f.source, "/other/")
 			require.NoError(t, err)
 			require.Equal(t, 1, opened.Keys.Keys)
 			require.NoError(t, opened.Close())
@@ -211,11 +214,11 @@ func TestAKilledWorkerCostsOneAttempt(t *testing.T) {
 	f, ctx := newFixture(t, snapshot(t), launcher), worker.ForRestore(t.Context(), "uid")
 	missing := f.source
 	missing.Key = "missing.db"
-	_, err := f.Verify(ctx, "tenant", missing, Login{})
+	_, err := f.Verify(ctx, tenantRestore, missing, Login{})
 	require.ErrorIs(t, err, store.ErrNotFound)
 	require.Equal(t, []any{fault.Terminal, "ObjectNotFound"}, []any{fault.ClassOf(err), fault.ReasonOf(err, "")})
 
-	verified, err := f.Verify(ctx, "tenant", f.source, Login{})
+	verified, err := f.Verify(ctx, tenantRestore, f.source, Login{})
 	require.NoError(t, err)
 	require.Len(t, launcher.launched, 1, "a failed task leaves its worker usable")
 	require.NoError(t, launcher.launched[0].Close())
@@ -225,7 +228,7 @@ func TestAKilledWorkerCostsOneAttempt(t *testing.T) {
 	require.NoError(t, err)
 	require.EqualValues(t, 2, f.downloads.Load())
 
-	_, _, err = f.Examine(ctx, "tenant", f.source, Login{}, nil, func(keys Keys, _ artifact.Facts) {
+	_, _, err = f.Examine(ctx, tenantRestore, f.source, Login{}, nil, func(keys Keys, _ artifact.Facts) {
 		for range keys(ctx, nil, nil) {
 			_ = launcher.launched[1].Close()
 		}
@@ -238,7 +241,7 @@ func TestASmallBaseWithALongLogIsLaunched(t *testing.T) {
 	f.Workers.SmallBytes = worker.DefaultSmallBytes
 	for updated, small := range map[int64]bool{1 << 20: true, 1 << 30: false} {
 		f.source.Log = &location.LogPoint{UpdatedBytes: updated}
-		w, _, err := f.acquireWorker(t.Context(), "tenant", f.source)
+		w, _, err := f.acquireWorker(t.Context(), tenantRestore, f.source)
 		require.NoError(t, err)
 		require.Equal(t, small, w.InController())
 		require.NoError(t, w.Close())
@@ -270,11 +273,11 @@ func TestSlowUploadDoesNotBlockVerification(t *testing.T) {
 	f := newFixture(t, snapshot(t), nil)
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute) // ends a test that fails
 	defer cancel()
-	first, err := f.Verify(ctx, "tenant", f.source, Login{})
+	first, err := f.Verify(ctx, tenantRestore, f.source, Login{})
 	require.NoError(t, err)
 	second := make(chan error, 1)
 	f.onUpload = func() {
-		_, err := f.Verify(ctx, "tenant", f.source, Login{})
+		_, err := f.Verify(ctx, tenantRestore, f.source, Login{})
 		second <- err
 	}
 	_, err = f.stage(ctx, first)

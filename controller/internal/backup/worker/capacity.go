@@ -36,7 +36,7 @@ func (q *Queue) launch(ctx context.Context, needs Needs, forRestore bool) (Proce
 
 	// A restore waits for capacity, unless it has already stopped etcd's clients. During that downtime, it falls back
 	// on a worker in the controller instead of waiting.
-	waitsForCapacity := forRestore && !isDuringDowntime(ctx)
+	waitsForCapacity := forRestore && !needs.DuringDowntime
 	launch := q.Launcher.Launch
 	if waitsForCapacity {
 		launch = q.launchWithPriority

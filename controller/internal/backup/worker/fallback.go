@@ -29,7 +29,7 @@ func (q *Queue) fallBack(
 		return nil, launchErr
 	}
 	need := needs.allScratchBytes()
-	if isDuringDowntime(ctx) {
+	if needs.DuringDowntime {
 		// Clients are stopped, so the task is tried even without the space that it may not need.
 		need = needs.ScratchBytes
 	}

@@ -20,7 +20,8 @@ func TestATaskThatGetsNoJobRunsInTheControllerIfItFits(t *testing.T) {
 	for name, run := range map[string]func(context.Context, *Queue, Needs) error{
 		"a restore": restore,
 		"a restore during downtime": func(ctx context.Context, q *Queue, needs Needs) error {
-			return restore(DuringDowntime(ctx), q, needs)
+			needs.DuringDowntime = true
+			return restore(ctx, q, needs)
 		},
 		"a probe": func(ctx context.Context, q *Queue, needs Needs) error { return q.Probe(ctx, needs) },
 		"a background task": func(ctx context.Context, q *Queue, needs Needs) error {
@@ -62,7 +63,8 @@ func TestARestoreThatMayOutgrowTheControllerWaitsForAJobUnlessClientsAreStopped(
 	_, err := q.Acquire(t.Context(), needs)
 	require.ErrorIs(t, err, errNoNode)
 
-	w, err := q.Acquire(DuringDowntime(t.Context()), needs)
+	needs.DuringDowntime = true
+	w, err := q.Acquire(t.Context(), needs)
 	require.NoError(t, err)
 	require.NoError(t, w.Close())
 }

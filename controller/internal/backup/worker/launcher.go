@@ -23,6 +23,9 @@ type Needs struct {
 	Background bool
 	// NoFallback keeps the task out of the controller if its Job does not start.
 	NoFallback bool
+	// DuringDowntime means that a restore has stopped etcd's clients. If its Job does not start, the task moves to the
+	// controller at once, instead of first waiting for other Jobs to end.
+	DuringDowntime bool
 }
 
 func (n Needs) allScratchBytes() int64 { return n.ScratchBytes + n.ExtraScratchBytes }

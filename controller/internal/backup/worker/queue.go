@@ -125,16 +125,6 @@ func (q *Queue) Check(needs Needs) error {
 	return q.Local.Scratch.Check(needs.ScratchBytes)
 }
 
-type downtimeKey struct{}
-
-// DuringDowntime returns a context for a restore that has stopped etcd's clients. If its Job does not start, such a
-// restore moves to the controller at once, instead of first waiting for other Jobs to end.
-func DuringDowntime(ctx context.Context) context.Context {
-	return context.WithValue(ctx, downtimeKey{}, true)
-}
-
-func isDuringDowntime(ctx context.Context) bool { return ctx.Value(downtimeKey{}) != nil }
-
 // Acquire returns a worker for a restore. It reuses the worker that the restore has kept if that worker meets the
 // needs, and otherwise starts a new worker.
 func (q *Queue) Acquire(ctx context.Context, needs Needs) (*Worker, error) {

@@ -56,7 +56,9 @@ func TestFailedBackgroundStepIsRetriedWithBackoff(t *testing.T) {
 // hangingOpener never finishes, like a step that the controller does not survive.
 type hangingOpener struct{ started chan struct{} }
 
-func (e hangingOpener) Open(ctx context.Context, _ string, _ location.Source, _ string) (*verifier.OpenSnapshot, error) {
+func (e hangingOpener) Open(
+	ctx context.Context, _ verifier.Restore, _ location.Source, _ string,
+) (*verifier.OpenSnapshot, error) {
 	e.started <- struct{}{}
 	<-ctx.Done()
 	return nil, ctx.Err()

@@ -197,7 +197,7 @@ type realEtcd struct {
 
 // Open opens the snapshot for a keysync.Runner.
 func (k *realEtcd) Open(
-	ctx context.Context, _ string, _ location.Source, prefix string,
+	ctx context.Context, _ verifier.Restore, _ location.Source, prefix string,
 ) (*verifier.OpenSnapshot, error) {
 	facts, err := artifact.Inspect(ctx, k.snapshot, artifact.Options{})
 	if err != nil {

@@ -38,14 +38,17 @@ func (f *fixture) storeError(verb string) error {
 }
 
 // Verify implements Artifacts.
-func (f *fixture) Verify(context.Context, string, location.Source, verifier.Login) (verifier.Verified, error) {
+func (f *fixture) Verify(
+	context.Context, verifier.Restore, location.Source, verifier.Login,
+) (verifier.Verified, error) {
 	return f.verified, f.storeError("verify")
 }
 
 // Stage implements Artifacts.
 func (f *fixture) Stage(
 	_ context.Context,
-	_, owner string,
+	_ verifier.Restore,
+	owner string,
 	source location.Source,
 	verified verifier.Verified,
 	plan verifier.StagedSnapshot,
@@ -75,10 +78,10 @@ func (f *fixture) RestoreMethod(ctx context.Context, backup *backupsv1alpha1.Bac
 
 // Examine implements Artifacts.
 func (f *fixture) Examine(
-	ctx context.Context, ns string, source location.Source, login verifier.Login, live iter.Seq2[[]byte, error],
-	_ func(verifier.Keys, artifact.Facts),
+	ctx context.Context, restore verifier.Restore, source location.Source, login verifier.Login,
+	live iter.Seq2[[]byte, error], _ func(verifier.Keys, artifact.Facts),
 ) (verifier.Verified, artifact.Facts, error) {
-	p, err := f.Verify(ctx, ns, source, login)
+	p, err := f.Verify(ctx, restore, source, login)
 	facts := f.facts
 	if live != nil {
 		facts.Difference = &artifact.Difference{}

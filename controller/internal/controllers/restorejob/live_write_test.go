@@ -55,9 +55,11 @@ func newIncident(t *testing.T) *incident {
 	return in
 }
 
-func (in *incident) Open(ctx context.Context, namespace string, source location.Source, prefix string) (*verifier.OpenSnapshot, error) {
+func (in *incident) Open(
+	ctx context.Context, restore verifier.Restore, source location.Source, prefix string,
+) (*verifier.OpenSnapshot, error) {
 	in.opens.Add(1)
-	return in.keys.Open(ctx, namespace, source, prefix)
+	return in.keys.Open(ctx, restore, source, prefix)
 }
 
 // proxy simulates one member until it is stopped.

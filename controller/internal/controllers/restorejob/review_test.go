@@ -48,7 +48,7 @@ func newReviewFixture(t *testing.T) *reviewFixture {
 
 // Examine implements Artifacts on the real snapshot.
 func (r *reviewFixture) Examine(
-	ctx context.Context, _ string, _ location.Source, _ verifier.Login, live iter.Seq2[[]byte, error],
+	ctx context.Context, _ verifier.Restore, _ location.Source, _ verifier.Login, live iter.Seq2[[]byte, error],
 	read func(verifier.Keys, artifact.Facts),
 ) (verifier.Verified, artifact.Facts, error) {
 	facts, err := artifact.Inspect(ctx, r.keys.snapshot, artifact.Options{Compare: live})

@@ -24,7 +24,9 @@ import (
 
 // Opener verifies a snapshot and opens its keys.
 type Opener interface {
-	Open(ctx context.Context, namespace string, source location.Source, prefix string) (*verifier.OpenSnapshot, error)
+	Open(
+		ctx context.Context, restore verifier.Restore, source location.Source, prefix string,
+	) (*verifier.OpenSnapshot, error)
 }
 
 // Runner runs the live restores of this process. It keeps each snapshot open until its keys are written.
@@ -43,6 +45,7 @@ type Runner struct {
 // Request describes what to restore, and where.
 type Request struct {
 	JobUID  types.UID
+	Restore verifier.Restore
 	Members *members.Connector
 	Cluster *unstructured.Unstructured
 	Source  location.Source
@@ -166,7 +169,7 @@ func (c *connection) withSnapshot(ctx context.Context, do func(*verifier.OpenSna
 	c.close()
 	c.host = ""
 
-	opened, err := c.runner.Opener.Open(ctx, req.Cluster.GetNamespace(), req.Source, req.snapshotPrefix())
+	opened, err := c.runner.Opener.Open(ctx, req.Restore, req.Source, req.snapshotPrefix())
 	if err != nil {
 		return err
 	}

@@ -41,17 +41,17 @@ import (
 type Artifacts interface {
 	// Verify reads and verifies the whole source.
 	Verify(
-		ctx context.Context, namespace string, source location.Source, login verifier.Login,
+		ctx context.Context, restore verifier.Restore, source location.Source, login verifier.Login,
 	) (verifier.Verified, error)
 	// Examine verifies the source and compares its keys with the live keys, unless live is nil. It then calls read
 	// with the verified keys.
 	Examine(
-		ctx context.Context, namespace string, source location.Source, login verifier.Login,
+		ctx context.Context, restore verifier.Restore, source location.Source, login verifier.Login,
 		live iter.Seq2[[]byte, error], read func(verifier.Keys, artifact.Facts),
 	) (verifier.Verified, artifact.Facts, error)
 	// Stage creates and uploads the planned staged snapshot. owner is the RestoreJob's UID.
 	Stage(
-		ctx context.Context, namespace, owner string, source location.Source,
+		ctx context.Context, restore verifier.Restore, owner string, source location.Source,
 		verified verifier.Verified, plan verifier.StagedSnapshot,
 	) (verifier.StagedSnapshot, error)
 	// CheckExists checks that a staged snapshot still exists and is readable.

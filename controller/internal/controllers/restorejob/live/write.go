@@ -172,6 +172,7 @@ func syncRequest(rc *steps.Context) keysync.Request {
 	cp := rc.Checkpoint
 	request := keysync.Request{
 		JobUID:              rc.Job.UID,
+		Restore:             rc.Restore(),
 		Members:             rc.Members(),
 		Cluster:             rc.Cluster.DeepCopy(),
 		Source:              cp.Source,

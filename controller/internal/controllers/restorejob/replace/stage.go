@@ -118,7 +118,7 @@ func stageSnapshot(ctx context.Context, rc *steps.Context) error {
 	}
 
 	// The background work outlives this reconcile, so it gets copies of its inputs.
-	namespace := rc.Job.Namespace
+	restore := rc.Restore()
 	owner := string(rc.Job.UID)
 	source := rc.Checkpoint.Source
 	plan := *rc.Checkpoint.Staged
@@ -126,7 +126,7 @@ func stageSnapshot(ctx context.Context, rc *steps.Context) error {
 	verified.Minor = cmp.Or(verified.Minor, database.MinorOf(rc.EtcdVersion()))
 
 	stage := func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
-		staged, err := rc.Artifacts.Stage(ctx, namespace, owner, source, verified, plan)
+		staged, err := rc.Artifacts.Stage(ctx, restore, owner, source, verified, plan)
 		if err != nil {
 			return nil, err
 		}
@@ -147,14 +147,14 @@ func stageSafety(ctx context.Context, rc *steps.Context) error {
 	}
 
 	// The background work outlives this reconcile, so it gets copies of its inputs.
-	namespace := rc.Job.Namespace
+	restore := rc.Restore()
 	owner := string(rc.Job.UID)
 	source := rc.Checkpoint.Safety.Source
 	plan := *rc.Checkpoint.Safety.Staged
 	verified := *rc.Checkpoint.Safety.Verified
 
 	stage := func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
-		staged, err := rc.Artifacts.Stage(ctx, namespace, owner, source, verified, plan)
+		staged, err := rc.Artifacts.Stage(ctx, restore, owner, source, verified, plan)
 		if err != nil {
 			return nil, err
 		}

@@ -29,7 +29,7 @@ import (
 // in the checkpoint.
 func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 	// The background work outlives this reconcile, so its inputs are read first.
-	namespace := rc.Job.Namespace
+	restore := rc.Restore()
 	owner := string(rc.Job.UID)
 	source := rc.Checkpoint.Source
 	etcdVersion := rc.Checkpoint.EtcdVersion
@@ -39,7 +39,7 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 	reviewer := rc.NewReviewer()
 
 	verify := func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
-		if err := checkCanStage(ctx, rc, namespace, owner, source); err != nil {
+		if err := checkCanStage(ctx, rc, restore.Namespace, owner, source); err != nil {
 			return nil, err
 		}
 		listing := openListing(ctx, rc, cluster)
@@ -49,7 +49,7 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 		reviewKeys := func(keys verifier.Keys, facts artifact.Facts) {
 			objectReview = reviewObjects(ctx, reviewer, keys, facts.Kubernetes, listing.Live)
 		}
-		verified, facts, err := rc.Artifacts.Examine(ctx, namespace, source, login, listing.All(ctx), reviewKeys)
+		verified, facts, err := rc.Artifacts.Examine(ctx, restore, source, login, listing.All(ctx), reviewKeys)
 		if err != nil {
 			return nil, err
 		}

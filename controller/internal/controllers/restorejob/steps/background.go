@@ -129,9 +129,6 @@ func (rc *Context) RunInBackground(
 	job := rc.Job.DeepCopy()
 	ctx = rc.workerContext(ctx)
 	ctx = worker.OnProgress(ctx, func(progress string) { rc.Background.SetProgress(job, progress) })
-	if rc.clientsAreWaiting() {
-		ctx = worker.DuringDowntime(ctx)
-	}
 	apply, err := rc.Background.Advance(ctx, job, string(step), limit, recordingFallback(work))
 	if err != nil {
 		return err
@@ -173,6 +170,11 @@ func (rc *Context) startWorkerEarly(ctx context.Context) {
 	}
 	needs := verifier.RestoreNeeds(rc.Job.Namespace, rc.Checkpoint.Source.SizeBytes)
 	rc.StartWorker(rc.workerContext(ctx), needs)
+}
+
+// Restore describes this restore to the verifier.
+func (rc *Context) Restore() verifier.Restore {
+	return verifier.Restore{Namespace: rc.Job.Namespace, DuringDowntime: rc.clientsAreWaiting()}
 }
 
 // clientsAreWaiting reports whether a delay of the restore may prolong the downtime of etcd's clients.

@@ -26,7 +26,7 @@ var VerifySafetyRules = BackgroundRules(
 
 // verifySafety starts to verify the safety snapshot in the background, or saves the result.
 func verifySafety(ctx context.Context, rc *Context) error {
-	namespace := rc.Job.Namespace
+	restore := rc.Restore()
 	clusterVersion := rc.EtcdVersion()
 	canRollBack := usesReplace(rc.State)
 
@@ -43,7 +43,7 @@ func verifySafety(ctx context.Context, rc *Context) error {
 	return rc.RunUntilDeadline(ctx, stepVerifySafety, func(ctx context.Context) (checkpointUpdate, error) {
 		// The operator's login needs no check, because the operator has just taken this snapshot with it.
 		var skipLoginCheck verifier.Login
-		verified, err := rc.Artifacts.Verify(ctx, namespace, source, skipLoginCheck)
+		verified, err := rc.Artifacts.Verify(ctx, restore, source, skipLoginCheck)
 		if err != nil {
 			return nil, err
 		}
