@@ -141,7 +141,7 @@ changeLogWriter:
   # Create them. A writer is idle until a Plan enables its change log.
   # @schema {"type": ["boolean", "string", "null"], "pattern": "^([Tt]rue|TRUE|[Ff]alse|FALSE|[Yy]es|[Nn]o|[Oo]n|[Oo]ff)$"}
   enabled: true
-  # Number of Deployments that divide the etcds among them. Allow one for each 1,000 etcds. Changing it causes no gap.
+  # Number of Deployments that divide the etcds among them. Allow one for each 500 etcds. Changing it causes no gap.
   # @schema {"type": ["integer", "string", "null"], "minimum": 1, "maximum": 32, "pattern": "^([1-9]|[12][0-9]|3[0-2])$"}
   shards: 1
   # Requests and limits of each writer. A quarter of the memory limit is for buffers, and an eighth is the largest revision that a log can hold.
