@@ -25,6 +25,8 @@ import (
 const (
 	parent = "tenant-a"
 	child  = "tenant-a-dev"
+
+	parentMembers = 3
 )
 
 // The cluster and its primary store are lost. The parent's control plane mounts an encryption key. The child has given
@@ -41,6 +43,13 @@ func TestAFullRecoveryIntoANewCluster(t *testing.T) {
 	r := recoverer{p, stage.Plugin(t, p)}
 	args := []string{"-A", "--full", "--yes", "--mirror=" + offsite.Name, "--identity=" + offsite.IdentityFile}
 	_, log := r.run(t, 3, "", args...)
+	require.Contains(t, log, "Its HelmRelease is not created")
+
+	// The administrator applies the HelmRelease, but not the store's credentials.
+	_, err := p.InstallTenant(ctx, parent, time.Hour, harness.Quick(parentMembers))
+	require.NoError(t, err)
+	require.NoError(t, p.Client.Delete(ctx, &corev1.Secret{ObjectMeta: named(parent, credentialsSecret)}))
+	_, log = r.run(t, 3, "", args...)
 	require.Contains(t, log, "a restore needs Secret "+credentialsSecret)
 	require.Contains(t, log, "stays read-only")
 
@@ -97,10 +106,9 @@ func runAndLoseCluster(t *testing.T, next *harness.Platform, offsite *stage.Offs
 	mirror := &mirrorv1alpha1.BackupMirror{ObjectMeta: named("", offsite.Name), Spec: offsite.Spec}
 	require.NoError(t, p.Client.Create(ctx, mirror))
 
-	const members = 3
-	owner, err := p.InstallTenant(ctx, parent, time.Hour, harness.Quick(members))
+	owner, err := p.InstallTenant(ctx, parent, time.Hour, harness.Quick(parentMembers))
 	require.NoError(t, err)
-	_, err = owner.AwaitWhole(ctx, members, stepTimeout)
+	_, err = owner.AwaitWhole(ctx, parentMembers, stepTimeout)
 	require.NoError(t, err)
 
 	namespace := &corev1.Namespace{ObjectMeta: named("", child)}

@@ -49,7 +49,7 @@ const longHelp = "Recover the etcds of tenants, and their control planes' keys, 
 	"If the log cannot be used, it is refused.\n" +
 	"A control plane that was created again with a new key prefix gets its data " +
 	"if --include-control-planes names it.\n" +
-	"An etcd that Flux installed gets its HelmRelease back, from a mirror. " +
+	"Without --full, an etcd that Flux installed gets its HelmRelease back, from a mirror. " +
 	"Otherwise --chart installs it, with the helm program.\n" +
 	"A bucket is read with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or else with --credentials.\n" +
 	"For a restore from a mirror, the private key is stored in the controller's namespace, and deleted afterwards."

@@ -41,6 +41,9 @@ func (s *session) helmReleaseProblem(ctx context.Context, t *tenant) (string, er
 	if !s.sourceTrusted() {
 		return "tenants can write a class's bucket: review it with --dry-run --show-secrets, and apply it yourself", nil
 	}
+	if s.full {
+		return "--full installs no chart that a tenant may have chosen", nil
+	}
 	release, err := t.storedHelmRelease()
 	if err != nil {
 		return "it is not valid", nil //nolint:nilerr // the error could quote a value
