@@ -55,7 +55,7 @@ func TestOneDriverPerJobDuringChartInstallAndUninstall(t *testing.T) {
 			require.NoError(t, platform.Apply(ctx, policies[step]))
 		case step == len(policies):
 			release()
-			for _, name := range jobs { // the chart's hook also waits before the policies are removed
+			for _, name := range jobs {
 				_, err := tenant.AwaitBackup(ctx, name, 2*time.Minute)
 				require.NoError(t, err)
 			}
@@ -66,6 +66,12 @@ func TestOneDriverPerJobDuringChartInstallAndUninstall(t *testing.T) {
 			require.NoError(t, platform.Client.Delete(ctx, policies[2*len(policies)-step].DeepCopy()))
 		}
 		begin(fmt.Sprintf("after-%02d", step))
+		if step == len(policies) {
+			// Helm removes no policy until the hook has ended.
+			var out output
+			removeHookAfterTest(t)
+			require.NoError(t, platform.HandBack(ctx, &out), &out)
+		}
 		c.Kill()
 	}
 	c, err := platform.StartUnreadyController(ctx)
@@ -94,9 +100,7 @@ func TestUninstallHandsJobsBackToTheBuiltInDriver(t *testing.T) {
 	var out output
 	ended := make(chan error, 1)
 	go func() { ended <- platform.HandBack(ctx, &out) }()
-	t.Cleanup(func() {
-		require.NoError(t, platform.Client.DeleteAllOf(context.Background(), &batchv1.Job{}, client.InNamespace(harness.SystemNamespace)))
-	})
+	removeHookAfterTest(t)
 	require.Eventually(t, func() bool {
 		return strings.Contains(out.String(), "waiting for RestoreJob handback/r (it has deleted its EtcdCluster and must recreate it)")
 	}, time.Minute, harness.Poll)
@@ -151,6 +155,14 @@ func TestRestoreFinishesAfterTheTakeoverPoliciesAreRemoved(t *testing.T) {
 	require.NoError(t, err)
 	requireOneDriver(t, tenant, builtIn, late)
 	require.NotEmpty(t, builtIn.WorkedOn("BackupJob", late.Namespace, late.Name))
+}
+
+// removeHookAfterTest deletes the hook's Job, which keeps the controller from starting jobs.
+func removeHookAfterTest(t *testing.T) {
+	t.Cleanup(func() {
+		inSystem := client.InNamespace(harness.SystemNamespace)
+		require.NoError(t, platform.Client.DeleteAllOf(context.Background(), &batchv1.Job{}, inSystem))
+	})
 }
 
 // restoreUntilDeletion starts a restore and returns when the EtcdCluster is gone. One member remains until resume is called.
