@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"helm.sh/helm/v3/pkg/chartutil"
+	authorizationv1 "k8s.io/api/authorization/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -107,6 +108,29 @@ func TestTheControllerWritesOnlyWhatItNeedsTo(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The admission plugin OwnerReferencesPermissionEnforcement requires this permission for an owner reference with
+// blockOwnerDeletion.
+func TestTheControllerMayBlockTheDeletionOfOwners(t *testing.T) {
+	groupOfOwner := map[string]string{
+		"backupjobs":   "backups.cozystack.io",
+		"plans":        "backups.cozystack.io",
+		"restorejobs":  "backups.cozystack.io",
+		"etcdclusters": "etcd-operator.cozystack.io",
+	}
+	controller := serviceAccountClient(t, startWithWritesPolicy(t), "etcd-controller")
+
+	assert.EventuallyWithT(t, func(collect *assert.CollectT) {
+		for owner, group := range groupOfOwner {
+			review := &authorizationv1.SelfSubjectAccessReview{}
+			review.Spec.ResourceAttributes = &authorizationv1.ResourceAttributes{
+				Namespace: "tenant", Verb: "update", Group: group, Resource: owner, Subresource: "finalizers",
+			}
+			require.NoError(collect, controller.Create(t.Context(), review))
+			assert.True(collect, review.Status.Allowed, owner)
+		}
+	}, 20*time.Second, 100*time.Millisecond)
 }
 
 // startWithWritesPolicy starts an API server with the policy, and with all permissions that the chart can grant.
