@@ -167,6 +167,12 @@ spec:
         || n.endsWith('-client.' + request.namespace + '.svc'))
       reason: Forbidden
       message: cozy-etcd may only add the name of an etcd's client Service to a Certificate
+    # Cozystack chooses the driver by the strategy alone, and that driver restores whatever the spec names.
+    - expression: >-
+        variables.resource != 'backups' || variables.deletes || object.?spec.?strategyRef.?kind.orValue('') == 'Etcd'
+        || object.?spec.orValue({}) == variables.before.?spec.orValue({})
+      reason: Forbidden
+      message: cozy-etcd may only write the spec of a Backup with an Etcd strategy
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -327,6 +327,25 @@
     - {patch: {spec: {strategyRef: {kind: Etcd}}}, refused: *foreign}
     - {delete: true, refused: *foreign}
 
+- name: an etcd's Backup with another driver's strategy
+  absent: true
+  object:
+    apiVersion: backups.cozystack.io/v1alpha1
+    kind: Backup
+    metadata: {namespace: tenant, name: weekly}
+    spec:
+      applicationRef: {kind: Etcd, name: etcd}
+      strategyRef: {apiGroup: strategy.backups.cozystack.io, kind: Etcd, name: s3}
+      takenAt: "2026-01-01T00:00:00Z"
+  writes:
+    - {create: {metadata: {name: other}, spec: {strategyRef: {kind: Velero}}}, refused: &strategy an Etcd strategy}
+    - create: {}
+    - {patch: *velero, refused: *strategy}
+    - {by: administrator, patch: *velero}
+    - {patch: {spec: {driverMetadata: {velero.io/backup-name: other}}}, refused: *strategy}
+    - patch: {metadata: {annotations: {cozy-etcd.io/lineage: a}}}
+    - delete: true
+
 - name: Plans
   absent: true
   object:
