@@ -112,7 +112,8 @@ func (i *installation) check(t *testing.T) []result {
 			return nil
 		}
 		review := o.(*authorizationv1.SubjectAccessReview)
-		review.Status.Allowed = review.Spec.ResourceAttributes.Resource != i.denied
+		asked := review.Spec.ResourceAttributes
+		review.Status.Allowed = i.denied != asked.Resource && i.denied != asked.Resource+"/"+asked.Subresource
 		return nil
 	}
 	c := fleettest.Builder(i.Tenant).WithRESTMapper(mapper).WithInterceptorFuncs(interceptor.Funcs{Create: authorize}).Build()
@@ -163,6 +164,7 @@ func TestEachFaultIsFound(t *testing.T) {
 		{"RBAC", failed, "may not create kubernetesprotections", func(i in) { i.denied = "kubernetesprotections" }},
 		{"RBAC", passed, "has all", func(i in) { i.denied, i.missingKind = "kubernetesprotections", "KubernetesProtection" }},
 		{"RBAC", passed, "has all", func(i in) { i.denied, i.missingKind = "etcdprotections", "EtcdProtection" }},
+		{"RBAC", passed, "has all", func(i in) { i.denied = "etcdclusters/finalizers" }}, // an earlier chart
 		{"RBAC", skipped, "needs the controller's Deployment", func(i in) { i.controller.Name = "" }},
 		{"Store", failed, "No BackupClass", func(i in) { i.class.Name = "" }},
 		{"Store", failed, "not an existing Etcd strategy", func(i in) { i.strategy.Name = "" }},

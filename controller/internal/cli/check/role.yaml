@@ -237,6 +237,12 @@ rules:
 - apiGroups:
   - etcd-operator.cozystack.io
   resources:
+  - etcdclusters/finalizers
+  verbs:
+  - update
+- apiGroups:
+  - etcd-operator.cozystack.io
+  resources:
   - etcdclusters/status
   verbs:
   - patch
