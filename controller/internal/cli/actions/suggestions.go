@@ -27,6 +27,7 @@ var inheritedOptions = []string{
 // The headings above the suggested commands, before and after the undelete has run.
 const (
 	titleInPlace    = "This undelete does not bring back the whole deletion. Run this instead, or afterwards:"
+	titleAtPrompt   = "This undelete does not bring back the whole deletion. Press Enter to cancel it, and run this:"
 	titleNotInPlace = "This undelete does not bring back the whole deletion. Let it run, and then:"
 	titleAfterwards = "The undelete does not cover the whole deletion. Next:"
 )
@@ -103,6 +104,8 @@ func (r *restoration) printSuggestionsBeforeUndelete(findings *report.Report) {
 	title := titleInPlace
 	if findings.Scope.Suggestions[0].Afterwards {
 		title = titleNotInPlace
+	} else if r.brief && !r.yes {
+		title = titleAtPrompt
 	}
 	r.printSteps(title, steps)
 }

@@ -21,8 +21,12 @@ const (
 		"With --details, --dry-run or redirected output, the command prints the full report."
 )
 
-// maxSummaryNames limits each list in the summary.
-const maxSummaryNames = 8
+const (
+	// maxSummaryNames limits the lists of names in the summary.
+	maxSummaryNames = 8
+	// maxSummaryCounts limits the lists of counts. A small Helm release with its namespace has about ten types.
+	maxSummaryCounts = 14
+)
 
 // secondsLayout is the form of all times in the summary.
 const secondsLayout = time.DateTime + " UTC"
@@ -94,6 +98,9 @@ func (r *restoration) printObjectChanges(scope *report.Scope) {
 	}
 
 	r.printField("Returns:", describeCounts(scope.Created, "object", created))
+	if scope.Incomplete {
+		r.printField("Missing:", terminal.Yellow("some deleted objects do not return. See the warnings"))
+	}
 	if scope.Updated > 0 {
 		r.printField("Reverts:", describeCounts(scope.Updated, "object", updated))
 	}
@@ -130,7 +137,7 @@ func describeCounts(total int64, noun string, parts map[string]int64) string {
 	var listed []string
 	unlisted := total
 	for _, name := range slices.SortedFunc(maps.Keys(parts), largestFirst) {
-		if parts[name] == 0 || len(listed) == maxSummaryNames {
+		if parts[name] == 0 || len(listed) == maxSummaryCounts {
 			break
 		}
 		listed = append(listed, fmt.Sprintf("%s (%d)", name, parts[name]))

@@ -91,6 +91,23 @@ RestoreJob r succeeded: it is back
 `, plainUndelete().run(t, undeleteShop+" --yes"))
 }
 
+func TestATerminalAdvisesAgainstAnIncompleteUndelete(t *testing.T) {
+	restore := plainUndelete()
+	restore.findings.Scope.Incomplete = true
+	restore.findings.Scope.Suggestions = []checkpoint.Suggestion{{
+		Selection: checkpoint.Selection{Undelete: checkpoint.Object{Type: "namespaces", Name: "shop"}},
+		Moment:    checkpoint.Moment{RecoveryTime: checkpoint.FormatTime(beforeDeletion)},
+	}}
+
+	beforePrompt, _, _ := strings.Cut(restore.run(t, undeleteShop), "to continue:")
+
+	require.Contains(t, beforePrompt, "\nMissing:   some deleted objects do not return")
+	require.Contains(t, beforePrompt, titleAtPrompt)
+
+	withoutPrompt := restore.run(t, undeleteShop+" --yes --wait=false")
+	require.Contains(t, withoutPrompt, titleInPlace)
+}
+
 func TestFlagsAndRedirectionShowTheFullReport(t *testing.T) {
 	restore := plainUndelete()
 	for _, flag := range []string{"--details", "--dry-run", "-o json"} {

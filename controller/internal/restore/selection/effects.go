@@ -15,7 +15,7 @@ const (
 	warnLeft = "left as they are now, because they were replaced or have run since, or their address is taken"
 
 	warnJobs     = "these Jobs are unfinished in the snapshot, and will run again"
-	warnJobPods  = "these Pods had not finished, so their Jobs start new ones"
+	warnJobPods  = "these Pods had not finished, and do not return. Their Jobs, if present, start new ones"
 	warnSkipped  = "these recreated CronJobs skip the runs that were due before the restore"
 	warnRepeated = "these CronJobs may repeat their last run"
 
