@@ -39,19 +39,25 @@ func (tn *tenant) onMemberThrough(
 	if err != nil {
 		return err
 	}
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(secret.Data["ca.crt"])
-	c, err := clientv3.New(clientv3.Config{
-		Endpoints:   []string{fmt.Sprintf("https://%s.%s.%s.svc:2379", member, release, tn.namespace)},
-		TLS:         &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12},
-		Logger:      zap.NewNop(),
-		DialOptions: []grpc.DialOption{grpc.WithContextDialer(dial)},
-	})
+	c, err := tn.memberClient(dial, member, pair, secret.Data["ca.crt"])
 	if err != nil {
 		return err
 	}
 	defer func() { _ = c.Close() }()
 	return call(c)
+}
+
+func (tn *tenant) memberClient(
+	dial func(context.Context, string) (net.Conn, error), member string, pair tls.Certificate, ca []byte,
+) (*clientv3.Client, error) {
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(ca)
+	return clientv3.New(clientv3.Config{
+		Endpoints:   []string{fmt.Sprintf("https://%s.%s.%s.svc:2379", member, release, tn.namespace)},
+		TLS:         &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12},
+		Logger:      zap.NewNop(),
+		DialOptions: []grpc.DialOption{grpc.WithContextDialer(dial)},
+	})
 }
 
 // etcd calls a ready member, as a client of the Service would, until the call succeeds.

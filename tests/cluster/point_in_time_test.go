@@ -159,6 +159,10 @@ func (p controlPlane) contents(namespace string) (objects map[string]string) {
 // load creates two ConfigMaps a second, and repeats none. The returned function stops it, and returns the acknowledged ones as contents
 // names them, and the errors.
 func (p controlPlane) load(namespace string) func() (written []string, failures []error) {
+	return p.loadWithPause(namespace, 500*time.Millisecond)
+}
+
+func (p controlPlane) loadWithPause(namespace string, pause time.Duration) func() ([]string, []error) {
 	var (
 		written  []string
 		failures []error
@@ -171,10 +175,12 @@ func (p controlPlane) load(namespace string) func() (written []string, failures 
 			return err
 		}
 		defer done()
-		for ; stopped.Err() == nil; time.Sleep(500 * time.Millisecond) {
+		for ; stopped.Err() == nil; time.Sleep(pause) {
 			name := fmt.Sprintf("load-%d-%d", len(failures), len(written))
 			ctx, cancel := context.WithTimeout(p.t.Context(), 30*time.Second)
-			err := setValue(ctx, clients.CoreV1(), namespace, name, "load")
+			entry := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}}
+			request := clients.CoreV1().RESTClient().Post().Namespace(namespace).Resource("configmaps").Body(entry)
+			err := request.MaxRetries(0).Throttle(nil).Do(ctx).Error()
 			cancel()
 			if err != nil {
 				return err
@@ -184,7 +190,7 @@ func (p controlPlane) load(namespace string) func() (written []string, failures 
 		return nil
 	}
 	writer.Go(func() {
-		for ; stopped.Err() == nil; time.Sleep(time.Second) {
+		for ; stopped.Err() == nil; time.Sleep(pause) {
 			if err := session(); err != nil {
 				failures = append(failures, fmt.Errorf("%s: %w", time.Now().Format(time.TimeOnly), err))
 			}
