@@ -11,10 +11,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
 
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
@@ -107,7 +109,8 @@ func TestEtcdUpgrade(t *testing.T) {
 	plane := owner.startControlPlane()
 	plane.set("shop", "settings", "before the upgrade")
 	owner.planWithChangeLog()
-	owner.awaitVerified(owner.awaitBaseOtherThan(""))
+	oldBase := owner.awaitBaseOtherThan("")
+	owner.awaitVerified(oldBase)
 
 	plane.upgradeUnderLoad(version)
 
@@ -117,7 +120,7 @@ func TestEtcdUpgrade(t *testing.T) {
 
 	t.Log("A backup and a Replace")
 	backup := owner.backUpThenChange(plane)
-	owner.awaitVerified(backup)
+	owner.testRestore(backup)
 	owner.mustSucceed(owner.restore(backup, map[string]any{"method": "Replace"}))
 	owner.checkData(plane, true)
 	owner.awaitVersion(version)
@@ -126,6 +129,27 @@ func TestEtcdUpgrade(t *testing.T) {
 	owner.awaitAllWell()
 	plane.set("blog", "post", "after the restore")
 	owner.deleteAndUndelete(plane, "blog")
+
+	t.Log("A Replace from a Backup of the previous version")
+	plane.set("shop", "settings", "after the upgrade")
+	owner.mustSucceed(owner.restore(oldBase, map[string]any{"method": "Replace", "allowOtherMinor": true}))
+	require.Contains(t, plane.contents("shop")["ConfigMap settings"], "before the upgrade")
+	owner.awaitVersion(version)
+}
+
+// testRestore requests a test restore of a Backup, and waits until it has passed.
+func (tn *tenant) testRestore(name string) {
+	tn.t.Helper()
+	tn.awaitVerified(name)
+	backup := &backupsv1alpha1.Backup{ObjectMeta: tn.meta(name)}
+	tn.patch(backup, `{"metadata":{"annotations":{"cozy-etcd.io/next-proof":"now"}}}`)
+	eventually(tn.t, "a test restore of Backup "+name, func(ctx context.Context) error {
+		if err := tn.Get(ctx, tn.key(name), backup); err != nil {
+			return err
+		}
+		conditions := backup.Status.Conditions
+		return unless(meta.IsStatusConditionTrue(conditions, backupsv1alpha1.ConditionRestorable), "%v", conditions)
+	})
 }
 
 // upgradeUnderLoad only prints the failed writes, because a rolling update cannot rule them out.
