@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -120,12 +121,35 @@ func (r *restoration) printKeyChanges(findings *report.Report) {
 	r.printField("Deletes:", describeKeys(findings.Deleted))
 }
 
+// describeKeys names a parent that all prefixes share only once. That of a control plane can be as long as a UID.
 func describeKeys(keys *checkpoint.KeyCounts) string {
+	parent := sharedParent(keys)
 	byPrefix := map[string]int64{}
 	for _, count := range keys.Prefixes {
-		byPrefix[count.Prefix] += count.Keys
+		byPrefix[strings.TrimPrefix(count.Prefix, parent)] += count.Keys
 	}
-	return describeCounts(keys.Keys, "key", byPrefix)
+
+	counts := describeCounts(keys.Keys, "key", byPrefix)
+	if parent == "" {
+		return counts
+	}
+	return counts + ", all below " + parent
+}
+
+// sharedParent returns the parent of all prefixes, such as "/prod/", or "" if some keys may be elsewhere.
+func sharedParent(keys *checkpoint.KeyCounts) string {
+	byParent := map[string]int64{}
+	for _, count := range keys.Prefixes {
+		parent, name := path.Split(count.Prefix)
+		if parent == "/" || name == "" {
+			return ""
+		}
+		byParent[parent] += count.Keys
+		if byParent[parent] == keys.Keys {
+			return parent
+		}
+	}
+	return ""
 }
 
 // describeCounts returns a total with its largest parts, such as "9 objects: pods (5), secrets (2), 2 others".

@@ -205,3 +205,17 @@ func TestATerminalShowsARefusalWithItsWarnings(t *testing.T) {
 	require.Regexp(t, "(?s)a disk is gone.*shop exists.*Nothing was changed", output)
 	require.NotContains(t, output, "Snapshot:")
 }
+
+func TestKeysOfOneControlPlaneShowItsPrefixOnce(t *testing.T) {
+	keys := &checkpoint.KeyCounts{
+		Keys:     3,
+		Prefixes: []checkpoint.PrefixCount{{Prefix: "/a/pods", Keys: 2}, {Prefix: "/a/jobs", Keys: 1}},
+	}
+	require.Equal(t, "3 keys: pods (2), jobs (1), all below /a/", describeKeys(keys))
+
+	keys.Keys++
+	require.Equal(t, "4 keys: /a/pods (2), /a/jobs (1), 1 other", describeKeys(keys))
+
+	keys.Prefixes = append(keys.Prefixes, checkpoint.PrefixCount{Prefix: "/b/pods", Keys: 1})
+	require.Equal(t, "4 keys: /a/pods (2), /a/jobs (1), /b/pods (1)", describeKeys(keys))
+}
