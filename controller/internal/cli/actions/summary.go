@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/follow"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/restoreflags"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -28,9 +29,6 @@ const (
 	// maxSummaryCounts limits the lists of counts. A small Helm release with its namespace has about ten types.
 	maxSummaryCounts = 14
 )
-
-// secondsLayout is the form of all times in the summary.
-const secondsLayout = time.DateTime + " UTC"
 
 // wantsFullReport reports whether a flag rules out the summary.
 func (r *restoration) wantsFullReport() bool {
@@ -79,7 +77,7 @@ func (r *restoration) summarizeMoment(findings *report.Report) string {
 
 // describeTime returns a time to the second, with its age.
 func (s *session) describeTime(t time.Time) string {
-	return fmt.Sprintf("%s (%s ago)", t.UTC().Format(secondsLayout), terminal.Age(s.Now(), t))
+	return fmt.Sprintf("%s (%s ago)", t.UTC().Format(follow.SecondsLayout), terminal.Age(s.Now(), t))
 }
 
 // printObjectChanges prints what a live restore creates, updates and deletes.

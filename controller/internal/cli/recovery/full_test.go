@@ -380,3 +380,20 @@ func TestATerminalShowsTheTimeTheLossAndEachWarningOnce(t *testing.T) {
 	require.NotContains(t, brief, "lineage")
 	require.Contains(t, planOnScreen(options{details: true}), "lineage")
 }
+
+func TestAFullRecoveryShowsEachWarningOfARestoreOnItsOwnLine(t *testing.T) {
+	p := newPlatform(t)
+	p.storePlain("a", 1)
+	p.onRestore = func(job *backupsv1alpha1.RestoreJob) {
+		job.Status.Phase = backupsv1alpha1.RestoreJobSucceeded
+		job.Status.Message = "restored. Warning: a disk is gone. Warning: it began at 2026-03-01T13:00:00.123456789Z"
+	}
+
+	output := p.recoverAll(0, options{})
+
+	require.Contains(t, output, `
+a/etcd: restored
+a/etcd: Warning: a disk is gone
+a/etcd: Warning: it began at 2026-03-01 13:00:00 UTC
+`)
+}

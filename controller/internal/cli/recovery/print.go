@@ -10,6 +10,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/follow"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
@@ -276,4 +277,22 @@ func (s *session) printLeftOut(t *tenant) bool {
 		}
 	}
 	return anyLeftOut
+}
+
+// printJobResult prints the final message of a RestoreJob. In a summary, each warning gets its own line.
+func (s *session) printJobResult(t *tenant, message string) {
+	if !s.brief() {
+		s.reportf(t, "%s", message)
+		return
+	}
+
+	var plannedRevision int64
+	if t.position != nil {
+		plannedRevision = t.position.Recorded
+	}
+	result, warnings := follow.SplitResult(message, plannedRevision)
+	s.reportf(t, "%s", result)
+	for _, warning := range warnings {
+		s.reportf(t, "%s %s", terminal.Yellow("Warning:"), follow.ShortenTimes(warning))
+	}
 }

@@ -56,6 +56,15 @@ func (s *session) printSummary(lines summary) {
 // printFullPlan names everything that --full creates or changes.
 func (s *session) printFullPlan(tenants []*tenant) {
 	s.printSummary(s.summarizePlan(tenants))
+	replaysLog := func(t *tenant) bool { return t.position.differsFromBase() }
+	if slices.ContainsFunc(tenants, replaysLog) {
+		s.Notef("A restore with a change log also drops the keys that have an etcd lease, such as Events.\n")
+	}
+	s.Notef("Downtime: nothing that is in use is stopped, unless its line says so.\n")
+	if s.credentials != "" {
+		s.Notef("The credentials in Secret %s are copied into the namespace of each etcd that lacks them.\n",
+			s.credentials)
+	}
 	switch {
 	case s.rehearse:
 		s.Notef("This rehearsal creates no Plan, and does not change the mirror.\n")
@@ -126,8 +135,10 @@ func (l summary) addEtcdPlan(t *tenant) {
 		l.addf(namespace, "%s is already restored to %s", t.name.Name, at)
 	case t.hasData():
 		l.addf(namespace, "%s %s: stop it, and replace its data with those of %s", t.name.Name, t.existingData, at)
+	case t.position == nil:
+		l.addf(namespace, "restore %s to its snapshot of %s", t.name.Name, at)
 	default:
-		l.addf(namespace, "restore %s to %s", t.name.Name, at)
+		l.addf(namespace, "restore %s to %s with its change log", t.name.Name, at)
 	}
 }
 

@@ -115,7 +115,7 @@ func (s *session) servingObstacle(ctx context.Context, t *tenant, cp *controlPla
 		return command.Explain(err)
 	}
 	if !slices.ContainsFunc(pods, func(pod corev1.Pod) bool { return kamaji.PodReady(&pod) }) {
-		return "no API server is ready: check its TenantControlPlane and its Pods"
+		return "no API server is ready. If that lasts, check its TenantControlPlane and its Pods"
 	}
 
 	moved := cp.successorUID == live.UID || t.dataWasMoved(cp, live.CreationTimestamp)
@@ -170,6 +170,7 @@ func (s *session) awaitProtection(ctx context.Context, t *tenant) error {
 		return err
 	}
 	remaining, err := s.await(ctx, func(ctx context.Context) (string, error) {
+		s.Progressf("Waiting until the new Backup of %s is verified and copied to the mirror…", t.name)
 		return s.protectionObstacle(ctx, t, t.backupJob)
 	})
 	if remaining != "" {

@@ -127,7 +127,7 @@ func (s *session) followJob(ctx context.Context, t *tenant, job *backupsv1alpha1
 		return fmt.Errorf("%s failed (%s): %s. Find the cause with: %s",
 			ref, state.Reason, strings.TrimSuffix(state.Message, "."), s.hints(t).Plugin("why", ref.Arg()))
 	}
-	s.reportf(t, "%s", state.Message)
+	s.printJobResult(t, state.Message)
 	return nil
 }
 
