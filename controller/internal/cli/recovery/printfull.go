@@ -15,7 +15,7 @@ import (
 )
 
 const lostWithFull = "Lost: all writes after these times, disks, addresses, other applications, " +
-	"and the Secrets that tenants mounted.\n"
+	"and the Secrets that tenants mounted into their API servers.\n"
 
 // summary has one line for each namespace.
 type summary struct {
