@@ -136,7 +136,8 @@ func startBucket(t *testing.T) *s3.Server {
 // startPlatform starts a Kubernetes cluster with a BackupClass, a strategy and the controller. The bucket is outside the cluster.
 func startPlatform(t *testing.T, name string, bucket *s3.Server) (*harness.Platform, *harness.Controller) {
 	t.Helper()
-	e, err := env.Start(t.Context(), env.Options{Name: name, Dir: t.TempDir(), NoS3: true})
+	// The test's context ends before its cleanups, which still need the API server.
+	e, err := env.Start(context.WithoutCancel(t.Context()), env.Options{Name: name, Dir: t.TempDir(), NoS3: true})
 	require.NoError(t, err)
 	t.Cleanup(e.Stop)
 	e.S3 = bucket
