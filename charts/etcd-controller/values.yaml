@@ -215,6 +215,13 @@ crds:
   # @schema {"type": ["boolean", "string", "null"], "pattern": "^([Tt]rue|TRUE|[Ff]alse|FALSE|[Yy]es|[Nn]o|[Oo]n|[Oo]ff)$"}
   ops: true
 
+# @section Write policy
+# The admission policy that [confines the controller's writes](../../docs/reference/rbac.md#mutating-policies).
+writePolicy:
+  # Prefixes of the labels and annotations that your mutating policies add, such as `example.com` for `example.com/team`. Each subdomain needs its own entry. Keys without a prefix need none.
+  # @schema {"items": {"type": "string", "pattern": "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?/?$"}}
+  metadataPrefixes: []
+
 # @section Tenants
 # The ClusterRoles cozy-etcd-tenant-view and cozy-etcd-tenant-admin, which Cozystack aggregates into the roles of its tenants.
 tenantRoles:

@@ -1,5 +1,6 @@
 # The fields that the policy etcd-controller-writes lets the controller and the writer change, for each of its targets.
 # A final * matches any text. Keep a field for as long as the previous release writes it.
+# Every target may also get new labels and annotations without a prefix, or with one of writePolicy.metadataPrefixes.
 
 # Objects of other programs. The controller may also add and remove finalizers that start with cozy-etcd.io/.
 helmreleases:

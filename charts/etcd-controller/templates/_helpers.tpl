@@ -86,3 +86,12 @@ and to change certificates are included only if those features are enabled.
 {{- end }}
 {{- end }}
 {{- end }}
+
+{{- /* etcd-controller.metadataPrefixes: writePolicy.metadataPrefixes without their slashes, as a JSON list. */}}
+{{- define "etcd-controller.metadataPrefixes" -}}
+{{- $prefixes := list -}}
+{{- range (.Values.writePolicy | default dict).metadataPrefixes -}}
+  {{- $prefixes = append $prefixes (trimSuffix "/" .) -}}
+{{- end -}}
+{{- toJson $prefixes -}}
+{{- end }}

@@ -73,12 +73,21 @@ spec:
     - expression: >-
         !variables.createsCheck || 'etcd-operator.cozystack.io/cluster' in variables.labels
         && !variables.labels.exists(l, l.startsWith('etcd-operator.cozystack.io/') && l != 'etcd-operator.cozystack.io/cluster')
-        && !variables.labels.exists(l, l in ['app.kubernetes.io/name', 'app.kubernetes.io/instance', 'app.kubernetes.io/managed-by'])
+        && variables.labels[?'app.kubernetes.io/name'].orValue('') != 'etcd'
+        && variables.labels[?'app.kubernetes.io/instance'].orValue('') != variables.labels['etcd-operator.cozystack.io/cluster']
+        && variables.labels[?'app.kubernetes.io/managed-by'].orValue('') != 'etcd-operator'
         && !object.metadata.?ownerReferences.orValue([]).exists(o, !(o.kind in ['RestoreJob', 'EtcdOpsRequest']))
         && variables.spec.?readinessGates.orValue([]).exists(g, g.conditionType == 'cozy-etcd.io/download-check')
         && !has(variables.spec.hostname) && !has(variables.spec.subdomain)
       reason: Forbidden
       message: the Pod of a download check must never be ready, and may have the cluster label but no other label, owner or name of a member
+    - expression: >-
+        !variables.createsCheck || 'app.kubernetes.io' in {{ include "etcd-controller.metadataPrefixes" . }}
+        || !variables.labels.exists(l, l in ['app.kubernetes.io/name', 'app.kubernetes.io/instance', 'app.kubernetes.io/managed-by'])
+      reason: Forbidden
+      message: >-
+        the Pod of a download check may not have the labels app.kubernetes.io/name, instance and managed-by.
+        If a mutating webhook or policy adds them, add app.kubernetes.io to writePolicy.metadataPrefixes of the chart etcd-controller
     - expression: >-
         !variables.createsCheck || size(variables.containers) == 1
         && variables.containers.all(c, c.?args.orValue([]) == ['check-download', '--result-file=/dev/termination-log']

@@ -9,6 +9,8 @@ Every denial is Forbidden: a restore retries such a write, whereas Invalid would
 {{- /* These maps are compared key by key. The status is a subresource, and the API server maintains most other metadata. */ -}}
 {{- $maps := list "metadata.labels" "metadata.annotations" "data" "binaryData" -}}
 {{- $maps = concat $maps (list "spec" "spec.resources" "spec.controlPlane" "spec.controlPlane.deployment") -}}
+{{- /* Turns the field metadata.labels.example.com/team into example.com. */ -}}
+{{- $prefixOfKey := "split('.', 3)[2].split('/')[0]" -}}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -130,9 +132,21 @@ spec:
     - name: defaulted
       expression: >-
         variables.addsKamajiDefaults ? ['serviceAccountName', 'registrySettings', 'strategy'].map(k, 'spec.controlPlane.deployment.' + k) : []
+    # The cluster's own mutating policies add labels and annotations to our writes.
+    - name: addedMetadata
+      expression: >-
+        {{- range $i, $map := list "labels" "annotations" }}
+        {{ if $i }}+ {{ end }}object.metadata.?{{ $map }}.orValue({})
+        .filter(k, !(k in variables.before.?metadata.?{{ $map }}.orValue({}))).map(k, 'metadata.{{ $map }}.' + k)
+        {{- end }}
+    - name: admittedMetadata
+      expression: >-
+        variables.addedMetadata.filter(field, !field.contains('/')
+        || field.{{ $prefixOfKey }} in {{ include "etcd-controller.metadataPrefixes" . }})
     - name: refused
       expression: >-
         variables.changed.filter(field, !(field in {{ toJson $maps }}) && !(field in variables.defaulted)
+        && !(field in variables.admittedMetadata)
         && !variables.writable.exists(w, w.endsWith('*') ? field.startsWith(w.replace('*', '')) : field == w))
 
     - name: priorPolicy
@@ -151,6 +165,9 @@ spec:
       messageExpression: >-
         'cozy-etcd may not change ' + variables.refused[0] + '. If a mutating webhook or policy makes that change, exempt '
         + request.userInfo.username + ' from it'
+        + (variables.refused[0] in variables.addedMetadata
+        ? ', or add ' + variables.refused[0].{{ $prefixOfKey }} + ' to writePolicy.metadataPrefixes of the chart etcd-controller'
+        : '')
     # Kubernetes would fill a Secret of the type service-account-token with the token of any account in its namespace.
     - expression: "!(variables.target in ['ownSecret', 'sharedCredentials']) || variables.deletes || object.type == 'Opaque'"
       reason: Forbidden

@@ -153,7 +153,8 @@ func startWithWritesPolicy(t *testing.T) *env.Env {
 		Chart:     "charts/etcd-controller",
 		Release:   "etcd-controller",
 		Namespace: "system",
-		Values:    "controller: {credentialsSource: system/bucket, mendCertificates: true}",
+		Values: "controller: {credentialsSource: system/bucket, mendCertificates: true}\n" +
+			"writePolicy: {metadataPrefixes: [example.com, example.org/]}",
 	})
 	require.NoError(t, err)
 	for _, o := range objects {

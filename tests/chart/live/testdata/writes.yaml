@@ -35,6 +35,25 @@
     - {by: administrator, patch: {metadata: {finalizers: [cozy-etcd.io/uninstall]}}}
     - patch: {metadata: {finalizers: []}}
 
+- name: metadata that a mutating policy adds
+  object:
+    apiVersion: helm.toolkit.fluxcd.io/v2
+    kind: HelmRelease
+    metadata: {namespace: tenant, name: labeled}
+    spec: {interval: 5m, chartRef: {kind: HelmChart, name: etcd}}
+  writes:
+    - patch: &added
+        metadata:
+          labels: {team: a, cost.center: a, example.com/team: a}
+          annotations: {contact: a, example.org/contact: a}
+    - {patch: {metadata: {labels: {team: b}}}, refused: "exempt system:serviceaccount:system:etcd-controller from it"}
+    - {patch: {metadata: {labels: {example.com/team: null}}}, refused: metadata.labels.example.com/team}
+    - {patch: {metadata: {annotations: {contact: null}}}, refused: metadata.annotations.contact}
+    - {patch: {metadata: {annotations: {example.org/contact: b}}}, refused: metadata.annotations.example.org/contact}
+    - {patch: {metadata: {labels: {eu.example.com/a: a}}}, refused: add eu.example.com to writePolicy.metadataPrefixes}
+    - {patch: {metadata: {annotations: {example.com.au/a: a}}}, refused: add example.com.au to writePolicy}
+    - {patch: {metadata: {labels: {tier: a}}, spec: {targetNamespace: a}}, refused: spec.targetNamespace}
+
 - name: TenantControlPlane
   object:
     apiVersion: kamaji.clastix.io/v1alpha1
@@ -55,6 +74,7 @@
     - patch: {metadata: {annotations: {cozy-etcd.io/half-restored: job}}}
     - patch: {metadata: {annotations: null}, spec: {controlPlane: {deployment: {replicas: null}}}}
     - patch: {spec: {controlPlane: {deployment: {replicas: 3}}}}
+    - patch: *added
     - {patch: {spec: {kubernetes: {version: v1.34.0}}}, refused: spec.kubernetes}
     - {patch: {spec: {controlPlane: {service: {serviceType: NodePort}}}}, refused: spec.controlPlane.service}
     - {patch: {spec: {controlPlane: {deployment: {serviceAccountName: a}}}}, refused: deployment.serviceAccountName}
@@ -68,6 +88,7 @@
     - patch: {metadata: {annotations: {cluster.x-k8s.io/paused: "true", cozy-etcd.io/asleep-for: job}}}
     - patch: {metadata: {annotations: null}}
     - {patch: {spec: {replicas: 0}}, refused: spec.replicas}
+    - patch: *added
 
 - name: Certificate
   object:
@@ -77,6 +98,7 @@
     spec: {secretName: etcd-server-tls, issuerRef: {name: etcd}, dnsNames: [etcd]}
   writes:
     - patch: {spec: {dnsNames: [etcd, etcd-client.tenant.svc]}}
+    - patch: *added
     - {patch: {spec: {dnsNames: [etcd, etcd-client.tenant.svc, example.com]}}, refused: may only add the name}
     - {patch: {spec: {dnsNames: [etcd]}}, refused: may only add the name}
     - {patch: {spec: {issuerRef: {name: other}}}, refused: spec.issuerRef}
@@ -116,6 +138,7 @@
     - {patch: {spec: {persistentVolumeReclaimPolicy: Delete}}, refused: may only retain}
     - {patch: *retain, refused: may only retain}
     - patch: {metadata: {annotations: {cozy-etcd.io/prior-reclaim-policy: Retain}}}
+    - patch: *added
 
 - name: the class of the next claim
   object:
@@ -143,6 +166,7 @@
             apps.cozystack.io/application.name: etcd
         spec: {resources: {requests: {storage: 2Gi}}}
     - {patch: {spec: {volumeName: retained}}, refused: spec.volumeName}
+    - patch: *added
     - {by: administrator, patch: {metadata: {labels: null}}}
     - {patch: {spec: {resources: {requests: {storage: 3Gi}}}}, refused: *foreign}
     - {patch: {metadata: {labels: {etcd-operator.cozystack.io/cluster: etcd}}}, refused: *foreign}
@@ -180,6 +204,7 @@
 - name: another program's ConfigMap
   object: {apiVersion: v1, kind: ConfigMap, metadata: {namespace: kube-system, name: restore-settings}}
   writes:
+    - {patch: *added, refused: *foreign}
     - {patch: {data: {a: b}}, refused: *foreign}
 
 - name: another ConfigMap beside the controller
@@ -256,6 +281,9 @@
 - name: the controller's Helm release
   object: {apiVersion: v1, kind: Secret, metadata: {namespace: system, name: sh.helm.release.v1.etcd-controller.v1}}
   writes:
+    - {by: administrator, patch: {metadata: {labels: {owner: helm, status: deployed}}}}
+    - {update: {metadata: {labels: {owner: other}}}, refused: metadata.labels.owner}
+    - {update: {metadata: {labels: {status: superseded}}}, refused: metadata.labels.status}
     - {update: {data: {release: YQ==}}, refused: data.release}
     - {delete: true, refused: *foreign}
 
@@ -268,6 +296,7 @@
     data: {username: YQ==, password: YQ==, empty: ""}
   writes:
     - update: {metadata: {labels: *lineage}, data: {next-password: Yg==}}
+    - update: *added
     - update:
         metadata: {annotations: {cozy-etcd.io/rotated-by: request}}
         data: {next-password: null, password: Yg==, password-until-20260101: YQ==}
