@@ -1,6 +1,6 @@
 apiVersion: v2
 name: cozy-etcd
-description: Quick start. A tenant's etcd and the controller that backs it up and restores it, in one release called etcd.
+description: Trial chart. A tenant's etcd and the controller that backs it up and restores it, in one release called etcd.
 type: application
 kubeVersion: ">=1.31.0-0"
 version: 0.1.0

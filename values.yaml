@@ -1,4 +1,4 @@
-# Values of the quick-start chart: one release called etcd with a tenant's etcd and the controller.
+# Values of the trial chart: one release called etcd with a tenant's etcd and the controller.
 # Platforms install the two charts separately.
 #
 # @accept etcd-controller Values for charts/etcd-controller.

@@ -26,7 +26,7 @@ var chartNames = []string{controllerName, tenantChart, quickStartChart}
 // packageCharts returns the archive of each chart by name, with the release's version and image. Helm's own packager writes the current
 // time into an archive, so two builds would differ.
 func (r *release) packageCharts(digest v1.Hash) (map[string]file, error) {
-	// The quick-start chart is the repository's root, where a developer may keep files such as a kubeconfig.
+	// The trial chart is the repository's root, where a developer may keep files such as a kubeconfig.
 	quickStart, err := readFiles(r.root, "Chart.yaml", "values.yaml", "values.schema.json", "templates")
 	if err != nil {
 		return nil, err

@@ -67,7 +67,7 @@ func TestUmbrellaHoldsOnlyCharts(t *testing.T) {
 	}
 }
 
-// The quick-start chart renders the same tenant objects as the tenant chart.
+// The trial chart renders the same tenant objects as the tenant chart.
 func TestUmbrellaRendersTheTenantChart(t *testing.T) {
 	alone, err := Objects(Request{Values: "replicas: 5\nstorageClass: fast"})
 	require.NoError(t, err)
@@ -99,7 +99,7 @@ func TestUmbrellaRendersTheTenantChart(t *testing.T) {
 	require.ErrorContains(t, err, `must be installed as "etcd"`)
 }
 
-// Null removes a default in the quick-start chart too.
+// Null removes a default in the trial chart too.
 func TestUmbrellaNulls(t *testing.T) {
 	_, err := Render(Request{Chart: ".",
 		Values: "etcd: {storageClass: null, affinity: null, quotaBackendBytes: null, resources: {cpu: null}}"})

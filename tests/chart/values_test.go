@@ -37,7 +37,7 @@ func TestOtherSpellingsGiveTheSameRelease(t *testing.T) {
 	require.NoError(t, err)
 	got, err := Render(Request{Chart: ".", Values: `etcd: {changes: MANUAL, replicas: "1", allowDowntime: "true"}`})
 	require.NoError(t, err)
-	require.Equal(t, want.Manifest, got.Manifest, "the quick-start chart")
+	require.Equal(t, want.Manifest, got.Manifest, "the trial chart")
 }
 
 func TestBothChartsReadDurationsAsTheControllerDoes(t *testing.T) {
@@ -85,7 +85,7 @@ func TestErrorsSuggestWhatToWrite(t *testing.T) {
 		require.ErrorContains(t, err, want, values)
 	}
 	_, err := Render(Request{Chart: ".", Values: "etcd: {resources: {limits: {cpu: 2}}}"})
-	require.ErrorContains(t, err, "write resources: {cpu: 2, memory: 512Mi}", "the quick-start chart")
+	require.ErrorContains(t, err, "write resources: {cpu: 2, memory: 512Mi}", "the trial chart")
 }
 
 func TestAllowDowntimeSetsTheAnnotation(t *testing.T) {
