@@ -19,6 +19,10 @@ version: "3.6.11"
 # @required
 size: 4Gi
 
+# Refuse a `size` that the namespace's ResourceQuotas or LimitRanges would not admit. Helm must be allowed to list those and
+# PersistentVolumeClaims. In GitOps mode, the controller always checks this.
+checkStorageLimits: false
+
 # StorageClass of the volumes. Empty means the default class; "-" means no class, for manually created volumes. Changing it requires a
 # StorageMigration, which is proposed automatically with `gitops.enabled`.
 # @schema {"maxLength": 253}

@@ -36,6 +36,12 @@ spec:
           !has(object.spec.values) ? [JSONPatch{op: "add", path: "/spec/values", value: {"platform": {"verticalPodAutoscaler": true}}}] :
           !has(object.spec.values.platform) ? [JSONPatch{op: "add", path: "/spec/values/platform", value: {"verticalPodAutoscaler": true}}] :
           [JSONPatch{op: "test", path: "/metadata/name", value: "etcd"}]
+    # Refuses a size beyond the tenant's quota, unless the release turns that check off.
+    - patchType: JSONPatch
+      jsonPatch:
+        expression: |
+          !has(object.spec.values.checkStorageLimits) ? [JSONPatch{op: "add", path: "/spec/values/checkStorageLimits", value: true}] :
+          [JSONPatch{op: "test", path: "/metadata/name", value: "etcd"}]
     # Before v1.7.0, Cozystack has Flux uninstall after a failed install, and roll back after a failed upgrade. Neither is safe for
     # charts/etcd. With the strategy RetryOnFailure, Flux ignores that remediation. An existing retryInterval is kept.
     - patchType: JSONPatch

@@ -3,6 +3,8 @@ version: "3.6.16"
 replicas: 3
 # The volume of each member. It can grow later and never shrink; a restore needs about twice the snapshot's size free.
 size: 20Gi
+# Refuse a size beyond the namespace's quota. Helm must be allowed to list ResourceQuotas, LimitRanges and PersistentVolumeClaims.
+checkStorageLimits: true
 # Every write waits for the disk, so choose the fastest class. Changing it later requires a migration.
 storageClass: fast
 # Limits of each member. Memory is requested in full, and CPU in part.

@@ -118,7 +118,7 @@ func TestWrongTypesAreNamed(t *testing.T) {
 	require.NoError(t, json.Unmarshal(text, &schema))
 	paths := schema.paths("")
 	require.Greater(t, len(paths), 20)
-	booleans := []string{"allowDowntime", "dataStore.precreateSecrets", "gitops.handOver"}
+	booleans := []string{"allowDowntime", "checkStorageLimits", "dataStore.precreateSecrets", "gitops.handOver"}
 	for _, path := range paths {
 		wrong := "true"
 		if slices.Contains(booleans, path) || strings.HasPrefix(path, "platform.") || strings.HasSuffix(path, ".enabled") {

@@ -210,7 +210,9 @@ func (tn *tenant) limitStorage() {
 
 func exceedTheQuota(r *managedRelease) {
 	r.limitStorage()
-	r.requireRefusal(chartValues{"size": "20Gi"}, `20Gi does not fit the namespace. ResourceQuota "storage" allows 10Gi`)
+	// In GitOps mode, the controller must refuse the size without the chart's check.
+	tooLarge := chartValues{"size": "20Gi", "checkStorageLimits": r.mode == withHelm}
+	r.requireRefusal(tooLarge, `20Gi does not fit the namespace. ResourceQuota "storage" allows 10Gi`)
 }
 
 // writeASizeAboveTheQuota gets a size past the checks: the quota appears while changes are turned off.

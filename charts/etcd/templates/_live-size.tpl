@@ -1,11 +1,11 @@
 {{/*
-etcd.live.size: {context, cluster}. The cluster is empty before the install. An EtcdCluster never accepts a smaller size, so a size that
-the namespace would not admit is refused before it is written. In GitOps mode, the controller makes both checks.
+etcd.live.size: {context, cluster}. The cluster is empty before the install. An EtcdCluster never accepts a smaller size, so with
+checkStorageLimits, a size that the namespace would not admit is refused before it is written. That check is optional because a lookup
+without its permission fails the release. In GitOps mode, the controller makes both checks.
 */}}
 {{- define "etcd.live.size" -}}
 {{- $wanted := include "etcd.storageBytes" .context -}}
-{{- $autoscaled := or (contains "storage" (include "etcd.autoscaling.sections" .context)) (eq (include "etcd.live.committed" (dict "context" .context "field" "size")) $wanted) -}}
-{{- if and (include "etcd.cluster.rendered" .context) (not $autoscaled) -}}
+{{- if and (include "etcd.cluster.rendered" .context) (not (include "etcd.live.sizeIsAutoscaled" .context)) -}}
   {{- $liveText := dig "spec" "storage" "size" "0" .cluster -}}
   {{- $live := include "etcd.live.bytes" $liveText -}}
   {{- if include "etcd.digits.less" (dict "a" $wanted "b" $live) -}}
@@ -15,10 +15,18 @@ the namespace would not admit is refused before it is written. In GitOps mode, t
     {{- end -}}
     {{- include "etcd.live.refuse" (dict "value" "size" "field" "spec.storage.size" "live" ($liveText | toString | quote)
       "wanted" (printf "%q, which is smaller" (.context.Values.size | toString)) "remedy" $remedy) -}}
-  {{- else if and (ne $wanted $live) (.context.Capabilities.APIVersions.Has "v1/ResourceQuota") -}}
+  {{- else if and .context.Values.checkStorageLimits (ne $wanted $live) -}}
     {{- include "etcd.live.sizeRange" .context -}}
     {{- include "etcd.live.sizeQuota" .context -}}
   {{- end -}}
+{{- end -}}
+{{- end }}
+
+{{/* etcd.live.sizeIsAutoscaled: "true" if an autoscaler owns the size, or has raised it from this value. */}}
+{{- define "etcd.live.sizeIsAutoscaled" -}}
+{{- $committed := include "etcd.live.committed" (dict "context" . "field" "size") -}}
+{{- if or (contains "storage" (include "etcd.autoscaling.sections" .)) (eq $committed (include "etcd.storageBytes" .)) -}}
+true
 {{- end -}}
 {{- end }}
 

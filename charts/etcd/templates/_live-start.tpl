@@ -23,7 +23,10 @@ data.
 {{- end -}}
 {{- end }}
 
-{{/* etcd.live.awaitsFirstStart: "true" if the operator is working on a new, empty EtcdCluster, and has seen no member ready. */}}
+{{/*
+etcd.live.awaitsFirstStart: "true" if the operator is working on a new, empty EtcdCluster, and has seen no member ready. It lists the
+members, which Helm's Role may not allow, so call it only for another version or a smaller size.
+*/}}
 {{- define "etcd.live.awaitsFirstStart" -}}
 {{- $starting := and (dig "status" "observed" "" .) (not (dig "status" "clusterID" "" .)) -}}
 {{- if and $starting (not (hasKey .spec "bootstrap")) (not (include "etcd.live.serves" .)) -}}

@@ -1,11 +1,12 @@
 {{/*
-etcd.live.version: {context, version}. Checks a version change against the lowest version that a member runs: the operator does not
+etcd.live.version: {context, cluster}. Checks a version change against the lowest version that a member runs: the operator does not
 change running members, and etcd's cluster version is the lowest one.
 */}}
 {{- define "etcd.live.version" -}}
 {{- $wanted := .context.Values.version -}}
 {{- $lowest := "" -}}
-{{- if and .version (ne $wanted .version) -}}
+{{- $live := dig "spec" "version" "" .cluster -}}
+{{- if and $live (ne $wanted $live) (not (include "etcd.live.awaitsFirstStart" .cluster)) -}}
   {{- range dig "items" list (lookup "etcd-operator.cozystack.io/v1alpha2" "EtcdMember" .context.Release.Namespace "") -}}
     {{- $runs := dig "status" "version" "" . | default .spec.version -}}
     {{- if and (eq .spec.clusterName (include "etcd.name" $)) (or (not $lowest) (semverCompare (printf "< %s" $lowest) $runs)) -}}

@@ -10,9 +10,7 @@ Checks of an upgrade against existing objects. Without cluster access (helm temp
   {{- include "etcd.live.overridden" (dict "context" . "cluster" $cluster) -}}
   {{- include "etcd.live.storage" (dict "context" . "storage" ($cluster.spec.storage | default dict)) -}}
   {{- include "etcd.live.security" (dict "context" . "spec" $cluster.spec) -}}
-  {{- if not (include "etcd.live.awaitsFirstStart" $cluster) -}}
-    {{- include "etcd.live.version" (dict "context" . "version" (dig "version" "" $cluster.spec)) -}}
-  {{- end -}}
+  {{- include "etcd.live.version" (dict "context" . "cluster" $cluster) -}}
 {{- end -}}
 {{- include "etcd.live.size" (dict "context" . "cluster" $cluster) -}}
 {{- include "etcd.live.caKey" . -}}
@@ -49,11 +47,14 @@ the check is skipped.
 {{- end -}}
 {{- end }}
 
-{{/* etcd.live.quota: the quota of the running EtcdCluster in bytes, or nothing if no cluster has data. */}}
+{{/* etcd.live.quota: the quota of the running EtcdCluster in bytes, or nothing if a cluster without data gets a smaller size. */}}
 {{- define "etcd.live.quota" -}}
 {{- include "etcd.live.served" . -}}
 {{- $cluster := lookup "etcd-operator.cozystack.io/v1alpha2" "EtcdCluster" .Release.Namespace (include "etcd.name" .) -}}
-{{- if not (include "etcd.live.awaitsFirstStart" $cluster) -}}
+{{- $liveSize := include "etcd.live.bytes" (dig "spec" "storage" "size" "0" $cluster) -}}
+{{- $smaller := include "etcd.digits.less" (dict "a" (include "etcd.storageBytes" .) "b" $liveSize) -}}
+{{- $shrinks := and $smaller (not (include "etcd.live.sizeIsAutoscaled" .)) -}}
+{{- if not (and $shrinks (include "etcd.live.awaitsFirstStart" $cluster)) -}}
   {{- include "etcd.quantity.text" (dig "spec" "options" "quotaBackendBytes" "" $cluster) -}}
 {{- end -}}
 {{- end }}

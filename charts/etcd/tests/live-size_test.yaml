@@ -1,7 +1,7 @@
 suite: A size against the limits of the namespace
 templates: [checks.yaml]
 release: {name: etcd, namespace: tenant-a}
-capabilities: {apiVersions: [v1/ResourceQuota]}
+set: {checkStorageLimits: true}
 kubernetesProvider:
   scheme:
     v1/Secret: {gvr: {version: v1, resource: secrets}, namespaced: true}

@@ -94,6 +94,7 @@ func keepsOurChartThroughPlatformUpgrades(t *testing.T, f *fixture) {
 	require.Equal(t, "cozy-etcd-tenant", upgrade(t, "tenant-ours"), "the next upgrade")
 	require.Equal(t, "cozystack-etcd-application-default-etcd", upgrade(t, "tenant-theirs"))
 
+	require.Contains(t, string(f.helmRelease(t, "tenant-ours").Spec.Values.Raw), `"checkStorageLimits":true`)
 	requireRetriesFailures(t, f, "tenant-ours")
 	require.Nil(t, f.helmRelease(t, "tenant-theirs").Spec.Upgrade.Strategy)
 	requireSuspensionSwitchesNoChart(t, f, "tenant-theirs")

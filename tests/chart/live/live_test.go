@@ -10,12 +10,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 	admissionregistrationv1 "k8s.io/api/admissionregistration/v1"
-	authorizationv1 "k8s.io/api/authorization/v1"
 	corev1 "k8s.io/api/core/v1"
-	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -48,7 +45,7 @@ func TestChartOnARealAPIServer(t *testing.T) {
 		"running versions":      checksRunningVersions,
 		"restored cluster":      upgradesARestoredCluster,
 		"foreign DataStore":     refusesAnotherTenantsDataStore,
-		"own namespace only":    needsOnlyNamespacedRBAC,
+		"narrow Role":           needsOnlyARoleForItsOwnKinds,
 		"terminating DataStore": refusesTerminatingObjects,
 		"precreated Secrets":    fillsPrecreatedSecrets,
 		"DataStore is ready":    dataStoreIsReadyWithDefaultValues,
@@ -198,32 +195,6 @@ func refusesAnotherTenantsDataStore(t *testing.T, f *fixture) {
 	err = f.Client.Get(t.Context(), client.ObjectKey{Namespace: other, Name: "etcd"}, &etcdv1alpha2.EtcdCluster{})
 	require.True(t, apierrors.IsNotFound(err))
 	f.install(t, other, ecdsa(nil))
-}
-
-// Without a DataStore, the chart needs RBAC permissions only in the tenant's namespace.
-func needsOnlyNamespacedRBAC(t *testing.T, f *fixture) {
-	const ns = "confined"
-	require.NoError(t, f.Namespace(t.Context(), ns))
-	require.NoError(t, f.Client.Create(t.Context(), &rbacv1.RoleBinding{
-		ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "tenant"},
-		Subjects:   []rbacv1.Subject{{Kind: rbacv1.UserKind, APIGroup: rbacv1.GroupName, Name: "tenant"}},
-		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: "cluster-admin"},
-	}))
-	require.Eventually(t, func() bool { // the RoleBinding takes a moment to become effective
-		review := &authorizationv1.SubjectAccessReview{Spec: authorizationv1.SubjectAccessReviewSpec{
-			User: "tenant", ResourceAttributes: &authorizationv1.ResourceAttributes{Namespace: ns, Verb: "create", Resource: "secrets"},
-		}}
-		return f.Client.Create(t.Context(), review) == nil && review.Status.Allowed
-	}, time.Minute, 20*time.Millisecond)
-	config := rest.CopyConfig(f.Config)
-	config.Impersonate.UserName = "tenant"
-	h, err := helm.New(config)
-	require.NoError(t, err)
-	v := ecdsa(values{"dataStore": values{"enabled": false}})
-	_, err = h.Install(t.Context(), ns, "etcd", dir(), v)
-	require.NoError(t, err)
-	_, err = h.Upgrade(t.Context(), ns, "etcd", dir(), v)
-	require.NoError(t, err)
 }
 
 // An install would patch a terminating object, such as a DataStore that a TenantControlPlane still uses, and lose it a moment later.
