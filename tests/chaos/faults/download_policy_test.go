@@ -26,6 +26,9 @@ var forbiddenDownloadPods = map[string][]func(*corev1.Pod){
 		func(p *corev1.Pod) { p.OwnerReferences[0].Kind = "EtcdMember" },
 		func(p *corev1.Pod) { p.Spec.Subdomain = "etcd" },
 	},
+	"add app.kubernetes.io to writePolicy.metadataPrefixes": {
+		func(p *corev1.Pod) { p.Labels[etcdv1alpha2.LabelManagedBy] = "platform" },
+	},
 	"only the image": {
 		func(p *corev1.Pod) { p.Spec.Containers[0].Image += "-other" },
 	},

@@ -26,6 +26,7 @@ func needsOnlyARoleForItsOwnKinds(t *testing.T, f *fixture) {
 		"cert-manager.io":              {"certificates", "issuers"},
 		"cozystack.io":                 {"workloadmonitors"},
 		"etcd-operator.cozystack.io":   {"etcdclusters"},
+		"gitops.cozy-etcd.io":          {"etcds"},
 		"monitoring.coreos.com":        {"prometheusrules"},
 		"operator.victoriametrics.com": {"vmpodscrapes"},
 	})

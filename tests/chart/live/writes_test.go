@@ -25,7 +25,10 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
 )
 
-const writesPolicy = "etcd-controller-writes.cozy-etcd.io"
+const (
+	writesPolicy = "etcd-controller-writes.cozy-etcd.io"
+	podPolicy    = "etcd-volume-reader.cozy-etcd.io"
+)
 
 // writeSequence is an entry of testdata/writes.yaml.
 type writeSequence struct {
@@ -95,6 +98,10 @@ func TestTheControllerWritesOnlyWhatItNeedsTo(t *testing.T) {
 			if !sequence.Absent {
 				require.NoError(t, e.Client.Create(t.Context(), sequence.Object.DeepCopy()))
 			}
+			policy := writesPolicy
+			if sequence.Object.GetKind() == "Pod" {
+				policy = podPolicy
+			}
 			for i, w := range sequence.Writes {
 				err := w.send(t.Context(), clients[cmp.Or(w.By, "controller")], sequence.Object.DeepCopy())
 				if w.Refused == "" {
@@ -102,7 +109,7 @@ func TestTheControllerWritesOnlyWhatItNeedsTo(t *testing.T) {
 					continue
 				}
 				if assert.ErrorContains(t, err, w.Refused, "write %d", i+1) {
-					assert.ErrorContains(t, err, writesPolicy, "write %d", i+1)
+					assert.ErrorContains(t, err, policy, "write %d", i+1)
 					assert.True(t, apierrors.IsForbidden(err), "write %d: %v", i+1, err)
 				}
 			}
@@ -154,12 +161,13 @@ func startWithWritesPolicy(t *testing.T) *env.Env {
 		Release:   "etcd-controller",
 		Namespace: "system",
 		Values: "controller: {credentialsSource: system/bucket, mendCertificates: true}\n" +
-			"writePolicy: {metadataPrefixes: [example.com, example.org/]}",
+			"image: {repository: controller, tag: test}\n" +
+			"writePolicy: {metadataPrefixes: [example.com, example.org/, app.kubernetes.io]}",
 	})
 	require.NoError(t, err)
 	for _, o := range objects {
 		isRBAC := o.GroupVersionKind().Group == "rbac.authorization.k8s.io"
-		if isRBAC || o.GetName() == writesPolicy {
+		if isRBAC || o.GetName() == writesPolicy || o.GetName() == podPolicy {
 			require.NoError(t, e.Client.Create(t.Context(), o))
 		}
 	}

@@ -375,6 +375,32 @@
     - patch: {metadata: {annotations: {cozy-etcd.io/lineage: a}}}
     - delete: true
 
+- name: a download check that a mutating policy labels
+  absent: true
+  object:
+    apiVersion: v1
+    kind: Pod
+    metadata:
+      namespace: tenant
+      name: check
+      labels: {cozy-etcd.io/download-check: job, etcd-operator.cozystack.io/cluster: etcd}
+    spec:
+      activeDeadlineSeconds: 60
+      automountServiceAccountToken: false
+      readinessGates: [{conditionType: cozy-etcd.io/download-check}]
+      restartPolicy: Never
+      securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}
+      containers:
+        - name: check
+          image: controller:test
+          args: [check-download, --result-file=/dev/termination-log]
+          securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+  writes:
+    - {create: {metadata: {labels: {app.kubernetes.io/name: etcd}}}, refused: of a member}
+    - {create: {metadata: {labels: {app.kubernetes.io/instance: etcd}}}, refused: of a member}
+    - {create: {metadata: {labels: {app.kubernetes.io/managed-by: etcd-operator}}}, refused: of a member}
+    - create: {metadata: {labels: {team: a, app.kubernetes.io/managed-by: platform}}}
+
 - name: Plans
   absent: true
   object:
