@@ -22,6 +22,7 @@ import (
 
 // TestControllerUpgrade starts with an earlier release. That controller must restore under the policies of this
 // chart, as it does until its Pod is replaced. The new controller must restore what the earlier one has stored.
+// A running and a failed restore must keep their fences throughout.
 func TestControllerUpgrade(t *testing.T) {
 	c := connect(t)
 	c.needKamaji(t)
@@ -32,12 +33,18 @@ func TestControllerUpgrade(t *testing.T) {
 		t.Skip("needs IMAGE_TAG and EARLIER_CHART")
 	}
 
-	tn := c.newTenant(t)
-	tn.prepareInstall(nil)
-	_, err := tn.helm.Install(t.Context(), tn.namespace, release, earlierChart, tn.values)
-	require.NoError(t, err)
+	installEarlier := func(replicas int) *tenant {
+		tn := c.newTenant(t)
+		tn.prepareInstall(map[string]any{"replicas": replicas})
+		_, err := tn.helm.Install(t.Context(), tn.namespace, release, earlierChart, tn.values)
+		require.NoError(t, err)
+		return tn
+	}
+	tn := installEarlier(3)
+	running := installEarlier(1).startFencedRestore(metav1.StatusReasonForbidden)
 	tn.awaitHealthy()
 	plane := tn.startControlPlane()
+	failed := installEarlier(1).startFencedRestore(metav1.StatusReasonInvalid)
 	plane.put("note", "in the base")
 	tn.planWithChangeLog()
 	base := tn.awaitBaseOtherThan("")
@@ -45,6 +52,13 @@ func TestControllerUpgrade(t *testing.T) {
 	moment := quietMoment()
 	plane.put("note", "in the Backup")
 	backup := tn.backUpThenChange(plane)
+
+	require.False(t, running.awaitHeld().ended)
+	failed.awaitHeld()
+	require.False(t, failed.awaitEnd(failed.job).succeeded)
+	failed.admitCluster()
+	stopWatchingRunning := running.watchFence()
+	stopWatchingFailed := failed.watchFence()
 
 	t.Log("The earlier controller under the new chart")
 	earlierImage := tn.controllerImage()
@@ -58,16 +72,29 @@ func TestControllerUpgrade(t *testing.T) {
 	undisturbed := tn.identity()
 	tn.upgradeController("--set-string", "image.tag="+newTag)
 	require.NotEqual(t, earlierImage, tn.controllerImage())
-	_, err = tn.helm.Upgrade(t.Context(), tn.namespace, release, chart, tn.values)
+	tn.awaitNoBuiltInParameters()
+	_, err := tn.helm.Upgrade(t.Context(), tn.namespace, release, chart, tn.values)
 	require.NoError(t, err)
 	plane.put("changed", "after the upgrade")
 	tn.mustSucceed(tn.restore(backup, map[string]any{"method": "Live"}))
 	tn.checkData(plane, true)
 	require.Equal(t, undisturbed, tn.identity(), "the upgrade must restart no member")
 
+	stopWatchingRunning()
+	stopWatchingFailed()
+	running.admitCluster()
+	failed.job = failed.restore(failed.backup, map[string]any{"method": "Replace"})
+
 	tn.mustSucceed(tn.restore(base, map[string]any{"method": "Replace", "recoveryTime": moment}))
 	require.Equal(t, "only in the log", plane.get("note"))
 	tn.awaitHealthy()
+
+	t.Log("The restores that the earlier controller left")
+	for _, r := range []*fencedRestore{running, failed} {
+		r.mustSucceed(r.job)
+		r.checkData(r.tenant, true)
+		r.awaitNoFence()
+	}
 }
 
 func (tn *tenant) controllerImage() string {
