@@ -123,13 +123,25 @@ test-stores: ## A backup, a log, a restore and a mirror on an S3 store (ENDPOINT
 	@$(foreach s,$(STORE_SETTINGS),TEST_STORE_$(s)='$(if $(filter command line,$(origin $(s))),$($(s)))') \
 	  $(GO) test $(LINK) -vet=off -count=1 -timeout 20m -v -run '^TestStore$$' ./tests/stores
 
-# The suite disrupts the cluster, so a KUBECONFIG from the environment does not count.
+# These targets disrupt the cluster, so a KUBECONFIG from the environment does not count.
+REQUIRE_CLUSTER = [ "$(origin KUBECONFIG)" = "command line" ] && [ -n "$(KUBECONFIG)" ] || { echo "name the cluster on the command line: make $@ KUBECONFIG=…"; exit 1; }
+
+.PHONY: cluster-install
+cluster-install: ## Install what make test-cluster needs on an empty cluster (KUBECONFIG=…, CONTROLLER_IMAGE=…: see tests/cluster/README.md)
+	@$(REQUIRE_CLUSTER)
+	@tests/cluster/install.sh '$(abspath $(KUBECONFIG))'
+
 .PHONY: test-cluster
 test-cluster: ## The main job and the incident matrix on a real cluster (KUBECONFIG=…, ROW=…: see tests/cluster/README.md)
-	@[ "$(origin KUBECONFIG)" = "command line" ] && [ -n "$(KUBECONFIG)" ] || { echo "name the cluster on the command line: make test-cluster KUBECONFIG=…"; exit 1; }
+	@$(REQUIRE_CLUSTER)
 	@export TEST_CLUSTER_KUBECONFIG='$(abspath $(KUBECONFIG))' $(foreach s,$(CLUSTER_SETTINGS),TEST_CLUSTER_$(s)='$($(s))'); \
 	if [ '$(ROW)' = soak ]; then $(MAKE) soak; else $(GO) test $(LINK) -vet=off -count=1 -timeout 240m -v ./tests/cluster \
-	  -run '$(if $(ROW),$(or $(CLUSTER_TEST_$(ROW)),TestMatrix/^$(ROW)$$/^$(or $(OPERATION),.*)$$),.)' $(if $(ROW),,-skip 'TestPrivateCA|TestWorkersBench|TestSpeed'); fi
+	  -run '$(if $(ROW),$(or $(CLUSTER_TEST_$(ROW)),TestMatrix/^$(ROW)$$/^$(or $(OPERATION),.*)$$),.)' $(if $(ROW),,-skip 'TestPrivateCA|TestWorkersBench|TestSpeed') \
+	  | hack/require-tests.sh 'ROW=$(ROW)$(OPERATION:%= OPERATION=%) ran no test: see tests/cluster/README.md for the names, and for what each row needs'; fi
+
+.PHONY: test-kind
+test-kind: ## One row of make test-cluster on a new kind cluster (ROW=main; needs kind, kubectl and Helm)
+	@tests/cluster/kind.sh
 
 ##@ Build
 # Shell code that sets $version, and the linker flag that puts it into a program.
