@@ -9,9 +9,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A controller wrote these samples on a real cluster. Only the namespaces and the store's address were replaced.
+// Released controllers wrote these samples: format 7 on a real cluster, and format 8 (5bdaa0c1) in the local
+// environment. At most the namespaces and the store's address were replaced.
 func TestStoredCheckpointsKeepAllFields(t *testing.T) {
-	files, err := filepath.Glob("testdata/format-7/*.json")
+	files, err := filepath.Glob("testdata/format-*/*.json")
 	require.NoError(t, err)
 	require.NotEmpty(t, files)
 
