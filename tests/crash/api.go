@@ -1,6 +1,7 @@
 package crash
 
 import (
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -67,6 +68,7 @@ func NewAPI(config *rest.Config, token string, j *Journal) (*API, error) {
 		ErrorLog:       log.New(io.Discard, "", 0),
 	}
 	a.server, a.URL, err = serve(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		markDryRunDeletion(r)
 		switch {
 		case !isWrite(r):
 			a.callHook(&a.reads, r)
@@ -173,6 +175,18 @@ func (a *API) onResponse(r *http.Response) error {
 	}
 	a.callHook(&a.after, r.Request)
 	return a.journal.after(journalName(r.Request))
+}
+
+// markDryRunDeletion copies the option dryRun from the body of a deletion to the query, where other verbs have it.
+func markDryRunDeletion(r *http.Request) {
+	if r.Method != http.MethodDelete {
+		return
+	}
+	body, _ := io.ReadAll(r.Body) // The API server rejects an incomplete body.
+	r.Body = io.NopCloser(bytes.NewReader(body))
+	if bytes.Contains(body, []byte(`"dryRun"`)) {
+		r.URL.RawQuery = "dryRun=All"
+	}
 }
 
 func isWrite(r *http.Request) bool {

@@ -1,7 +1,7 @@
 {{- /*
 The controller may create only two Pods: the one that reads a member's volume for a quorum recovery, and the one that checks a download
-before a restore. It may delete only such Pods and members. It creates none until this policy has rejected a dry run. The permission is in
-this file, so that it is never rendered without the policy.
+before a restore. It may delete only such Pods and members. It creates none until this policy has rejected a dry run. It may create claims
+and Services only in dry runs. The permissions are in this file, so that they are never rendered without the policy.
 */ -}}
 {{- include "etcd-controller.normalize" . -}}
 {{- $name := include "etcd-controller.name" . -}}
@@ -19,14 +19,15 @@ spec:
   matchConstraints:
     resourceRules:
       - {apiGroups: [""], apiVersions: [v1], resources: [pods], operations: [CREATE, DELETE]}
+      - {apiGroups: [""], apiVersions: [v1], resources: [persistentvolumeclaims, services], operations: [CREATE]}
   matchConditions:
     - name: by-the-controller
       expression: request.userInfo.username == 'system:serviceaccount:{{ .Release.Namespace }}:{{ $name }}'
-    # These dry runs show what other admission plugins would do with a member's Pod. They store nothing.
+    # These dry runs show what other admission plugins would do with the operator's objects. They store nothing.
     - name: not-a-check
       expression: >-
         !(request.operation == 'CREATE' && request.?dryRun.orValue(false)
-        && object.metadata.?generateName.orValue('') in ['cozy-etcd-ca-check-', 'cozy-etcd-dry-run-'])
+        && (request.resource.resource != 'pods' || object.metadata.?generateName.orValue('') in ['cozy-etcd-ca-check-', 'cozy-etcd-dry-run-']))
   variables:
     - {name: deletes, expression: request.operation == 'DELETE'}
     - {name: labels, expression: "object.metadata.?labels.orValue({})"}
@@ -34,10 +35,14 @@ spec:
     - {name: createsReader, expression: "!variables.deletes && !variables.createsCheck"}
     - {name: image, expression: {{ include "etcd-controller.image" . | toJson | toJson }}}
     - {name: images, expression: {{ $images | toJson | toJson }}}
-    - {name: spec, expression: object.spec}
+    - {name: spec, expression: dyn(object).spec}
     - {name: containers, expression: "variables.spec.?initContainers.orValue([]) + variables.spec.containers"}
     - {name: proxyName, expression: "'(MEMBER_)?((HTTP|HTTPS|NO)_PROXY|(http|https|no)_proxy|SSL_CERT_DIR)|ALL_PROXY|all_proxy'"}
   validations:
+    # The API server reports the first validation that fails, so the others need to handle only Pods.
+    - expression: request.resource.resource == 'pods'
+      reason: Forbidden
+      message: the controller may create claims and Services only in dry runs
     - expression: >-
         !variables.deletes || ['cozy-etcd.io/volume-reader', 'etcd-operator.cozystack.io/cluster'].exists(l, l in oldObject.metadata.?labels.orValue({}))
       reason: Forbidden
@@ -148,7 +153,7 @@ metadata:
   labels:
     {{- include "etcd-controller.labels" . | nindent 4 }}
 rules:
-  - {apiGroups: [""], resources: [pods], verbs: [create]}
+  - {apiGroups: [""], resources: [pods, persistentvolumeclaims, services], verbs: [create]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

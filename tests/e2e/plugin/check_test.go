@@ -13,8 +13,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
-// The chart's own policies and roles must pass. Nothing runs its Deployment here, and the store is on loopback, so those checks fail.
-func TestCheckOfTheChart(t *testing.T) {
+// applyControllerDeployment creates the Deployment from which "check" reads the settings of the controller.
+func applyControllerDeployment(t *testing.T) *unstructured.Unstructured {
+	t.Helper()
 	chart := filepath.Join(platform.Root, "charts", "etcd-controller")
 	objects, err := harness.RenderChart(chart, "etcd-controller", harness.SystemNamespace, nil)
 	require.NoError(t, err)
@@ -26,6 +27,12 @@ func TestCheckOfTheChart(t *testing.T) {
 	}
 	require.NoError(t, platform.Apply(t.Context(), deployment))
 	t.Cleanup(func() { require.NoError(t, platform.Client.Delete(context.Background(), deployment)) })
+	return deployment
+}
+
+// The chart's own policies and roles must pass. Nothing runs its Deployment here, and the store is on loopback, so those checks fail.
+func TestCheckOfTheChart(t *testing.T) {
+	deployment := applyControllerDeployment(t)
 	require.NoError(t, platform.Env.Namespace(t.Context(), "check"))
 
 	administrator := admin(t, "check")

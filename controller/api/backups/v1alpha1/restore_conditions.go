@@ -141,3 +141,7 @@ const (
 	// ReasonMemberPodStuck means that a member's Pod would not terminate, so the cluster could not be recreated.
 	ReasonMemberPodStuck = "MemberPodStuck"
 )
+
+// ReasonDryRunSkipped is the reason of an event. The event warns that a write was not tried beforehand, because the
+// controller lacks the RBAC permission for its dry run.
+const ReasonDryRunSkipped = "DryRunSkipped"

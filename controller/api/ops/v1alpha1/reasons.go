@@ -30,8 +30,8 @@ const AnnotationApproved = "cozy-etcd.io/approved"
 // AnnotationPodMissing is set on an EtcdMember while it has no Pod. It holds the cause.
 const AnnotationPodMissing = "cozy-etcd.io/pod-missing"
 
-// AnnotationSkipPodDryRun set to "true" on an EtcdCluster turns off the dry runs of its members' Pods. Use it if an
-// admission policy lets only the etcd-operator create these Pods.
+// AnnotationSkipPodDryRun set to "true" on an EtcdCluster turns off the dry runs that precede a disruption, except that
+// of the recreated EtcdCluster. Use it if an admission policy lets only the etcd-operator create a member's objects.
 const AnnotationSkipPodDryRun = "cozy-etcd.io/skip-pod-dry-run"
 
 // AnnotationRotatedBy on the Secret of spec.auth is the UID of the request that set its password.

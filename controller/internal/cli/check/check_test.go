@@ -111,7 +111,10 @@ func (i *installation) check(t *testing.T) []result {
 			pod.Spec.Containers[0].Image = i.rewritten
 			return nil
 		}
-		review := o.(*authorizationv1.SubjectAccessReview)
+		review, isReview := o.(*authorizationv1.SubjectAccessReview)
+		if !isReview {
+			return nil
+		}
 		asked := review.Spec.ResourceAttributes
 		review.Status.Allowed = i.denied != asked.Resource && i.denied != asked.Resource+"/"+asked.Subresource
 		return nil

@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 )
 
 // impersonator returns a client that acts as another user.
@@ -56,7 +57,15 @@ func (c *checker) newDryRunClient(controller *appsv1.Deployment) (*dryRunClient,
 }
 
 func (c *dryRunClient) Create(ctx context.Context, object client.Object, opts ...client.CreateOption) error {
-	return skipIfDenied(c.controller.Create(ctx, object, append(opts, client.DryRunAll)...))
+	err := c.controller.Create(ctx, object, append(opts, client.DryRunAll)...)
+	if _, isPod := object.(*corev1.Pod); isPod {
+		return skipIfDenied(err)
+	}
+	return skipIfUserDenied(err)
+}
+
+func (c *dryRunClient) Patch(ctx context.Context, o client.Object, p client.Patch, opts ...client.PatchOption) error {
+	return skipIfUserDenied(c.controller.Patch(ctx, o, p, append(opts, client.DryRunAll)...))
 }
 
 func (c *dryRunClient) Get(ctx context.Context, key client.ObjectKey, o client.Object, opts ...client.GetOption) error {
@@ -97,4 +106,12 @@ func skipIfDenied(err error) error {
 		return missingPermission(permission)
 	}
 	return err
+}
+
+// skipIfUserDenied passes on a permission that the controller lacks, because the checks turn that into a warning.
+func skipIfUserDenied(err error) error {
+	if preflight.LacksPermission(err) {
+		return err
+	}
+	return skipIfDenied(err)
 }

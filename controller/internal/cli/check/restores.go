@@ -15,24 +15,32 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadcheck"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 const rowRestores = "Restores"
+
+// placeholder stands for the names that only a real restore has.
+const placeholder = "dry-run"
 
 // notRunning are the values of the health with which an etcd has no settled cluster to replace.
 var notRunning = []protectionv1alpha1.Health{
@@ -123,24 +131,36 @@ func (c *checker) operatorImages(ctx context.Context, controller *appsv1.Deploym
 
 // run adds each refusal to r. It returns the error of the first check that could not be made.
 func (c *restoreChecks) run(ctx context.Context, r *result, e *fleet.Etcd) error {
-	cluster := &etcdv1alpha2.EtcdCluster{}
-	if err := c.client.Get(ctx, client.ObjectKey{Namespace: e.Namespace, Name: e.Name}, cluster); err != nil {
+	live := apis.Unstructured(clusterspec.Kind)
+	if err := c.client.Get(ctx, client.ObjectKey{Namespace: e.Namespace, Name: e.Name}, live); err != nil {
 		return client.IgnoreNotFound(err)
 	}
-
-	const (
-		retainsVolumes = false
-		clusterExists  = true
-	)
-	hasQuorum := e.ReadyMembers > e.Replicas/2
-	outcomes := []error{
-		c.checkRelease(ctx, r, cluster),
-		etcd.CheckMemberSecrets(ctx, c.client, cluster, c.now),
-		c.preflight.CheckStorageClass(ctx, cluster, retainsVolumes),
-		c.preflight.CheckRecreation(ctx, cluster, clusterExists, e.MinRestoreBytes()),
-		c.preflight.CheckNodes(ctx, cluster, int64(cluster.Status.ReadyMembers)),
-		c.checkDownloadPod(ctx, r, cluster, hasQuorum),
+	cluster, err := etcdv1alpha2.ClusterOf(live)
+	if err != nil {
+		return err
 	}
+
+	release, releaseErr := c.checkRelease(ctx, r, cluster)
+	recreation := preflight.Recreation{
+		Cluster: cluster,
+		Manifest: clusterspec.Recreated(&checkpoint.Checkpoint{
+			Job:         checkpoint.Job{Namespace: e.Namespace, UID: placeholder},
+			Application: e.Name,
+			Cluster:     clusterspec.Capture(live),
+			Source:      location.Source{S3Object: c.snapshotOf(ctx, e)},
+		}),
+		Release:       release,
+		ClusterExists: true,
+		ReadyMembers:  int64(cluster.Status.ReadyMembers),
+		SnapshotBytes: e.MinRestoreBytes(),
+		Now:           c.now,
+	}
+	checks := *c.preflight
+	checks.Warn = func(message string) { r.warnf("%s/%s: This check %s.", e.Namespace, e.Name, message) }
+
+	hasQuorum := e.ReadyMembers > e.Replicas/2
+	outcomes := slices.AppendSeq([]error{releaseErr}, checks.Obstacles(ctx, recreation))
+	outcomes = append(outcomes, c.checkDownloadPod(ctx, r, cluster, hasQuorum))
 
 	var firstErr error
 	for _, err := range outcomes {
@@ -156,26 +176,59 @@ func (c *restoreChecks) run(ctx context.Context, r *result, e *fleet.Etcd) error
 	return firstErr
 }
 
-// checkRelease checks that Flux could not undo a restore.
-func (c *restoreChecks) checkRelease(ctx context.Context, r *result, cluster *etcdv1alpha2.EtcdCluster) error {
+// snapshotOf returns the object of an etcd's newest Backup, because a policy may restrict where a cluster starts from.
+// If that Backup cannot be read, it returns a placeholder. Nothing is downloaded from either.
+func (c *restoreChecks) snapshotOf(ctx context.Context, e *fleet.Etcd) backupstrategy.S3Object {
+	unknown := backupstrategy.S3Object{
+		Endpoint:              "https://s3.invalid",
+		Bucket:                placeholder,
+		Key:                   placeholder,
+		CredentialsSecretName: placeholder,
+	}
+	if e.NewestBackup == nil {
+		return unknown
+	}
+	backup := &backupsv1alpha1.Backup{}
+	if err := c.client.Get(ctx, client.ObjectKey{Namespace: e.Namespace, Name: e.NewestBackup.Name}, backup); err != nil {
+		return unknown
+	}
+	object, err := backupstrategy.RestoreSource(backup)
+	if err != nil {
+		return unknown
+	}
+	return object
+}
+
+// checkRelease checks that Flux could not undo a restore. It returns the HelmRelease if the restore would suspend it.
+func (c *restoreChecks) checkRelease(
+	ctx context.Context, r *result, cluster *etcdv1alpha2.EtcdCluster,
+) (*unstructured.Unstructured, error) {
 	key := flux.ReleaseOf(cluster)
-	if key.Namespace != cluster.Namespace {
+	foreign := key.Namespace != cluster.Namespace
+	if foreign {
 		r.warnf("%s/%s belongs to HelmRelease %s of another namespace. "+
 			"Suspend that release before a restore with the method Replace.", cluster.Namespace, cluster.Name, key)
 	}
 
-	release := &fluxv2.HelmRelease{}
-	err := c.client.Get(ctx, key, release)
+	object := fluxv2.WholeRelease()
+	err := c.client.Get(ctx, key, object)
 	if apierrors.IsNotFound(err) || meta.IsNoMatchError(err) {
-		return nil
+		return nil, nil
 	}
 	if err != nil {
-		return err
+		return nil, err
+	}
+	release, err := flux.TypedRelease(object)
+	if err != nil {
+		return nil, err
 	}
 	if why := flux.UnsafeReason(release, flux.AppliedServerSide(cluster)); why != "" {
-		return fault.Terminalf(backupsv1alpha1.ReasonReleaseUnsafe, "HelmRelease %q: %s", release.Name, why)
+		return nil, fault.Terminalf(backupsv1alpha1.ReasonReleaseUnsafe, "HelmRelease %q: %s", release.Name, why)
 	}
-	return nil
+	if foreign || release.DeletionTimestamp != nil {
+		return nil, nil
+	}
+	return object, nil
 }
 
 // checkDownloadPod checks that the cluster's namespace admits the Pod of the download check.
@@ -186,7 +239,6 @@ func (c *restoreChecks) checkDownloadPod(
 		return nil
 	}
 
-	const placeholder = "dry-run"
 	target := downloadcheck.Target{
 		Cluster: cluster,
 		Owner: metav1.OwnerReference{

@@ -31,6 +31,8 @@ type restoreSite struct {
 	pullSecret        string
 	mayNotImpersonate bool
 	mayNotListQuotas  bool
+	// denials has the response to the dry runs of other kinds than Pod.
+	denials map[string]string
 }
 
 func forbidden(message string) error {
@@ -39,12 +41,24 @@ func forbidden(message string) error {
 
 func inTenant(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: "a", Name: name} }
 
-func (s *restoreSite) admit(pod *corev1.Pod) error {
+func (s *restoreSite) admit(c client.Client, object client.Object) error {
+	if s.mayNotImpersonate {
+		return forbidden(`User "u" cannot impersonate resource "serviceaccounts" in API group ""`)
+	}
+	if pod, isPod := object.(*corev1.Pod); isPod {
+		return s.admitPod(pod)
+	}
+	kind, err := c.GroupVersionKindFor(object)
+	if denial := s.denials[kind.Kind]; denial != "" {
+		return forbidden(denial)
+	}
+	return err
+}
+
+func (s *restoreSite) admitPod(pod *corev1.Pod) error {
 	container := pod.Spec.Containers[0]
 	registry, _, _ := strings.Cut(container.Image, "/")
 	switch {
-	case s.mayNotImpersonate:
-		return forbidden(`User "u" cannot impersonate resource "serviceaccounts" in API group ""`)
 	case slices.Contains(container.Args, "policy-probe"):
 		return forbidden("ValidatingAdmissionPolicy 'etcd-volume-reader.cozy-etcd.io' with binding 'b' denied request")
 	case registry == s.forbiddenRegistry:
@@ -75,9 +89,13 @@ func (s *restoreSite) check(t *testing.T) result {
 		},
 	})
 	asController := interceptor.NewClient(server, interceptor.Funcs{
-		Create: func(_ context.Context, _ client.WithWatch, pod client.Object, opts ...client.CreateOption) error {
+		Create: func(_ context.Context, c client.WithWatch, o client.Object, opts ...client.CreateOption) error {
 			assert.Contains(t, opts, client.DryRunAll)
-			return s.admit(pod.(*corev1.Pod))
+			return s.admit(c, o)
+		},
+		Patch: func(_ context.Context, c client.WithWatch, o client.Object, _ client.Patch, opts ...client.PatchOption) error {
+			assert.Contains(t, opts, client.DryRunAll)
+			return s.admit(c, o)
 		},
 	})
 
@@ -168,6 +186,34 @@ func TestRefusalsOfARestoreAreFoundBeforehand(t *testing.T) {
 		change:  func(s *restoreSite) { s.forbiddenRegistry = "quay.io" },
 		outcome: failed,
 		finding: "(MembersNotAdmitted)",
+	}, {
+		name: "a policy refuses the EtcdCluster, after another has refused the claims",
+		change: func(s *restoreSite) {
+			s.denials = map[string]string{"PersistentVolumeClaim": "no", "EtcdCluster": "no"}
+		},
+		outcome: failed,
+		finding: "(RecreateRefused)",
+	}, {
+		name: "a policy refuses the suspension",
+		change: func(s *restoreSite) {
+			s.Others = append(s.Others, &fluxv2.HelmRelease{ObjectMeta: inTenant("etcd")})
+			s.denials = map[string]string{"HelmRelease": "no"}
+		},
+		outcome: failed,
+		finding: "a change of HelmRelease a/etcd",
+	}, {
+		name: "the deletion would free a quota",
+		change: func(s *restoreSite) {
+			s.denials = map[string]string{"PersistentVolumeClaim": "exceeded quota: q", "Service": "exceeded quota: q"}
+		},
+		outcome: passed,
+	}, {
+		name: "the controller's chart is older than the plugin",
+		change: func(s *restoreSite) {
+			s.denials = map[string]string{"Service": `User "c" cannot create resource "services" in API group ""`}
+		},
+		outcome: warning,
+		finding: "skipped the dry run of the new Service",
 	}, {
 		name: "a quota was lowered",
 		change: func(s *restoreSite) {

@@ -10,6 +10,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/events"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
@@ -21,7 +22,7 @@ import (
 func (f *fakeCluster) admit(policy func(*corev1.Pod) bool) {
 	f.controller.Preflight.Writer = interceptor.NewClient(f.store, interceptor.Funcs{
 		Create: func(_ context.Context, _ client.WithWatch, o client.Object, _ ...client.CreateOption) error {
-			if policy(o.(*corev1.Pod)) {
+			if pod, isPod := o.(*corev1.Pod); !isPod || policy(pod) {
 				return nil
 			}
 			return apierrors.NewForbidden(corev1.Resource("pods"), o.GetName(), errors.New("the policy says no"))
@@ -97,4 +98,52 @@ func TestMoreMemoryWithinAQuotaNeedsNoLimitRange(t *testing.T) {
 	f := moreMemory(t)
 	f.limitMemory("8Gi")
 	f.requirePhases(opsv1alpha1.Successful)
+}
+
+// refuseClaims answers the controller's dry runs of claims with a denial.
+func (f *fakeCluster) refuseClaims(denial string) {
+	f.controller.Preflight.Writer = interceptor.NewClient(f.store, interceptor.Funcs{
+		Create: func(_ context.Context, _ client.WithWatch, o client.Object, _ ...client.CreateOption) error {
+			if _, isClaim := o.(*corev1.PersistentVolumeClaim); !isClaim {
+				return nil
+			}
+			return apierrors.NewForbidden(corev1.Resource("persistentvolumeclaims"), o.GetName(), errors.New(denial))
+		},
+	})
+}
+
+func TestAMemberIsKeptIfTheClaimOfItsReplacementWouldBeRefused(t *testing.T) {
+	f := newFakeCluster(t, 3)
+	f.refuseClaims("the policy says no")
+	f.request("r", opsv1alpha1.ReplaceMember)
+	require.Contains(t, f.await()[0].Status.Message, "the policy says no")
+	require.Zero(t, f.disrupted)
+}
+
+func TestAMemberIsReplacedWithAWarningIfItsClaimCannotBeTried(t *testing.T) {
+	f := newFakeCluster(t, 3)
+	recorder := events.NewFakeRecorder(1000)
+	f.controller.Events = recorder
+	f.refuseClaims(`User "controller" cannot create resource "persistentvolumeclaims" in API group ""`)
+	f.request("r", opsv1alpha1.ReplaceMember)
+	f.requirePhases(opsv1alpha1.Successful)
+	require.Contains(t, <-recorder.Events, "Warning DryRunSkipped")
+}
+
+func TestARestartThatTimesOutKeepsTheErrorOfItsEviction(t *testing.T) {
+	for _, opType := range []opsv1alpha1.Type{opsv1alpha1.Restart, opsv1alpha1.Reconfigure} {
+		f := newFakeCluster(t, 3)
+		f.controller.Client = interceptor.NewClient(f.store, interceptor.Funcs{
+			SubResourceCreate: func(
+				context.Context, client.Client, string, client.Object, client.Object, ...client.SubResourceCreateOption,
+			) error {
+				return errors.New("the webhook is down")
+			},
+		})
+		if edit := scenarios[opType].edit; edit != nil {
+			f.edit(edit)
+		}
+		f.request("r", opType)
+		require.Contains(t, f.requirePhases(opsv1alpha1.Failed), "the webhook is down", opType)
+	}
 }

@@ -56,8 +56,12 @@ func (r *Reconciler) observe(
 		ctx:      ctx,
 		restarts: map[string]*restartRecord{},
 	}
+	rc.Preflight = r.preflightFor(request)
 	rc.observeHandler()
 	rc.observeRequest()
+	if status.ReadyReason(request.Status.Conditions) == backupsv1alpha1.ReasonRetrying {
+		rc.state.LastError = request.Status.Message
+	}
 	if r.Uninstalling != nil && !rc.state.Ended {
 		rc.state.Uninstalling = r.Uninstalling(ctx)
 	}

@@ -120,13 +120,13 @@ func failRolledBack(s Observed) Decision {
 // failNotEvicted ends a request whose member kept its Pod until the timeout.
 func failNotEvicted(s Observed) Decision {
 	reason := opsv1alpha1.ReasonMemberNotBack
-	cause := "the quorum or a PodDisruptionBudget did not allow its eviction"
+	m := s.restarting()
+	cause := cmp.Or(m.Restart.Cause, s.LastError, "the quorum or a PodDisruptionBudget did not allow its eviction")
 	if s.Blocked != nil {
 		reason = s.Blocked.Reason
 		cause = s.Blocked.Message
 	}
 
-	m := s.restarting()
 	return fail(reason, "member %s was not restarted within %s: %s%s%s. %s",
 		m.Name, s.Timeout, cause, s.problemsExcept(m.Name), m.Restart.Kept, s.progress())
 }

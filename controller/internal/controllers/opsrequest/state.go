@@ -97,6 +97,8 @@ type Observed struct {
 	Refused *Refusal
 	// Blocked explains why no member may be taken down now.
 	Blocked *Refusal
+	// LastError is the message of the status if that reports an error which is being retried.
+	LastError string
 	// Aborted explains why the request must not change another member.
 	Aborted *Refusal
 	// StillFull explains that the database is full. It is set only for a request that should free space.

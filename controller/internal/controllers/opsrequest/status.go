@@ -7,7 +7,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
@@ -150,4 +152,14 @@ func (r *Reconciler) recordEvent(_, after *opsv1alpha1.EtcdOpsRequest, _ *reconc
 		eventType = corev1.EventTypeWarning
 	}
 	r.Events.Eventf(after, nil, eventType, d.Reason, "Change", "%s", statemachine.EventNote(after.Status.Message))
+}
+
+// preflightFor returns checks whose warnings become events of the request.
+func (r *Reconciler) preflightFor(request *opsv1alpha1.EtcdOpsRequest) *preflight.Checks {
+	checks := *r.Preflight
+	checks.Warn = func(message string) {
+		r.Events.Eventf(request, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonDryRunSkipped, "Change",
+			"%s", statemachine.EventNote(message))
+	}
+	return &checks
 }

@@ -226,7 +226,7 @@ func TestLimitsCheckMatchesTheAPIServer(t *testing.T) {
 			if c.item.Type != "" {
 				f.limitRange(c.item)
 			}
-			limits, err := f.reconciler().Preflight().LimitsOf(t.Context(), f.ns)
+			limits, err := (&preflight.Checks{Reader: f.admin}).LimitsOf(t.Context(), f.ns)
 			require.NoError(t, err)
 			members := preflight.ClusterObjects(etcdv1alpha2.EtcdClusterSpec{
 				Resources: chart, Storage: etcdv1alpha2.StorageSpec{Size: resource.MustParse("1Gi")},

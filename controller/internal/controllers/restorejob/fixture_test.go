@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"reflect"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -203,9 +204,15 @@ func (f *fixture) interceptedClient() client.WithWatch {
 		Patch: func(
 			ctx context.Context, c client.WithWatch, o client.Object, p client.Patch, opts ...client.PatchOption,
 		) error {
+			if slices.Contains(opts, client.PatchOption(client.DryRunAll)) {
+				return c.Patch(ctx, o, p, opts...)
+			}
 			return f.write("patch", o, func() error { return c.Patch(ctx, o, p, opts...) })
 		},
 		Delete: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.DeleteOption) error {
+			if slices.Contains(opts, client.DeleteOption(client.DryRunAll)) {
+				return c.Delete(ctx, o, opts...)
+			}
 			return f.write("delete", o, func() error { return c.Delete(ctx, o, opts...) })
 		},
 		SubResourceCreate: func(

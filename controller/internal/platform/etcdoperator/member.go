@@ -3,16 +3,12 @@ package etcdoperator
 import (
 	"cmp"
 	"context"
-	"maps"
 	"strconv"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/intstr"
-	"k8s.io/utils/ptr"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
@@ -79,11 +75,11 @@ func Repository(pod *corev1.Pod) string {
 	return ""
 }
 
-// NewMember returns a member as the operator would add it to a cluster, with a placeholder as its name.
+// NewMember returns a member as the operator would add it to a cluster. Its name has the form of a generated name.
 func NewMember(cluster *etcdv1alpha2.EtcdCluster) *etcdv1alpha2.EtcdMember {
 	spec := cluster.Spec
 	return &etcdv1alpha2.EtcdMember{
-		ObjectMeta: metav1.ObjectMeta{Namespace: cluster.Namespace, Name: cluster.Name + "-new"},
+		ObjectMeta: metav1.ObjectMeta{Namespace: cluster.Namespace, Name: cluster.Name + "-xxxxx"},
 		Spec: etcdv1alpha2.EtcdMemberSpec{
 			ClusterName:               cluster.Name,
 			Version:                   spec.Version,
@@ -135,6 +131,9 @@ func MemberPod(member *etcdv1alpha2.EtcdMember, images Images) *corev1.Pod {
 			},
 		},
 	}
+	if member.Status.IsVoter {
+		pod.Labels[etcdv1alpha2.LabelRole] = etcdv1alpha2.RoleVoter
+	}
 	if spec.TLS != nil {
 		mountTLSSecret(pod, &etcd, "client", spec.TLS.ClientServerSecretRef)
 		mountTLSSecret(pod, &etcd, "peer", spec.TLS.PeerSecretRef)
@@ -176,7 +175,7 @@ func dataVolume(member *etcdv1alpha2.EtcdMember) corev1.Volume {
 	if storage.Medium == etcdv1alpha2.StorageMediumMemory {
 		data.EmptyDir = &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory, SizeLimit: &storage.Size}
 	} else {
-		data.PersistentVolumeClaim = &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data-" + member.Name}
+		data.PersistentVolumeClaim = &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claimName(member)}
 	}
 	return data
 }
@@ -191,38 +190,6 @@ func mountTLSSecret(pod *corev1.Pod, container *corev1.Container, side string, s
 	pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: name, VolumeSource: source})
 	mount := corev1.VolumeMount{Name: name, MountPath: "/etc/etcd/tls/" + side, ReadOnly: true}
 	container.VolumeMounts = append(container.VolumeMounts, mount)
-}
-
-// memberMetadata returns the metadata of a member's Pod. It deletes the operator's reserved keys from the additional
-// metadata of m, so pass a copy.
-func memberMetadata(m *etcdv1alpha2.EtcdMember) metav1.ObjectMeta {
-	extra := ptr.Deref(m.Spec.AdditionalMetadata, etcdv1alpha2.AdditionalMetadata{})
-	for _, set := range []map[string]string{extra.Labels, extra.Annotations} {
-		maps.DeleteFunc(set, func(key, _ string) bool { return strings.HasPrefix(key, reservedPrefix) })
-	}
-
-	own := labels.Set{
-		"app.kubernetes.io/name":      "etcd",
-		"app.kubernetes.io/instance":  m.Spec.ClusterName,
-		"app.kubernetes.io/component": m.Name,
-		etcdv1alpha2.LabelManagedBy:   etcdv1alpha2.ManagedByOperator,
-		etcdv1alpha2.LabelCluster:     m.Spec.ClusterName,
-	}
-	if m.Status.IsVoter {
-		own[etcdv1alpha2.LabelRole] = etcdv1alpha2.RoleVoter
-	}
-	return metav1.ObjectMeta{
-		Namespace:   m.Namespace,
-		Labels:      labels.Merge(extra.Labels, own),
-		Annotations: extra.Annotations,
-		OwnerReferences: []metav1.OwnerReference{{
-			APIVersion: etcdv1alpha2.GroupVersion.String(),
-			Kind:       "EtcdMember",
-			Name:       m.Name,
-			UID:        cmp.Or(m.UID, "new"),
-			Controller: new(true),
-		}},
-	}
 }
 
 // restoreContainer returns the init container that restores a snapshot. It has fixed requests and no limits, whatever

@@ -179,8 +179,11 @@ func (s Scaler) read(ctx context.Context, version, kind, namespace, name string)
 // PauseOwner keeps the owner from setting the replicas. Do not call it for an owner that is already paused: the job
 // would later resume an owner that it did not pause.
 func (s Scaler) PauseOwner(ctx context.Context, p *ControlPlane) error {
-	annotations := map[string]any{capiPaused: "true", backupsv1alpha1.AnnotationAsleepFor: string(s.Job)}
-	return s.patchAndLog(ctx, actionlog.Suspend, "paused %s", p.owner, annotations, nil)
+	return s.patchAndLog(ctx, actionlog.Suspend, "paused %s", p.owner, s.ownerPauseAnnotations(), nil)
+}
+
+func (s Scaler) ownerPauseAnnotations() map[string]any {
+	return map[string]any{capiPaused: "true", backupsv1alpha1.AnnotationAsleepFor: string(s.Job)}
 }
 
 // Stop takes the next step towards Observed.Stopped, if there is one. Call it with the result of a new Get until that
@@ -200,19 +203,28 @@ func (s Scaler) Stop(ctx context.Context, p *ControlPlane) error {
 // ScaleToZero sets the replicas to 0 and saves their previous value. It lifts our pause, under which Kamaji would not
 // scale down.
 func (s Scaler) ScaleToZero(ctx context.Context, p *ControlPlane) error {
+	annotations := s.scaleDownAnnotations(p)
+	return s.patchAndLog(ctx, actionlog.ScaleDown, "scaled %s to zero", p.object, annotations, replicasPatch(int64(0)))
+}
+
+func (s Scaler) scaleDownAnnotations(p *ControlPlane) map[string]any {
 	annotations := s.claim(p)
 	if p.Observed.OwnPause {
 		annotations[kamajiPaused] = nil
 	}
-	return s.patchAndLog(ctx, actionlog.ScaleDown, "scaled %s to zero", p.object, annotations, replicasPatch(int64(0)))
+	return annotations
 }
 
 // Pause keeps Kamaji from scaling the Deployment up when another party sets the replicas back. The pause does not keep
 // the Deployment's Pods from terminating.
 func (s Scaler) Pause(ctx context.Context, p *ControlPlane) error {
+	return s.patchAndLog(ctx, actionlog.Suspend, "paused %s", p.object, s.pauseAnnotations(p), nil)
+}
+
+func (s Scaler) pauseAnnotations(p *ControlPlane) map[string]any {
 	annotations := s.claim(p)
 	annotations[kamajiPaused] = ownPause
-	return s.patchAndLog(ctx, actionlog.Suspend, "paused %s", p.object, annotations, nil)
+	return annotations
 }
 
 // claim returns the annotations that make this job responsible for scaling a control plane back up. A control plane

@@ -9,7 +9,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 )
@@ -27,6 +26,8 @@ type plannedChange struct {
 	// subject names the successors in a refusal, such as "new members".
 	subject      string
 	replacements []replacement
+	// newClaim stands for all claims that the replacements create. It is nil if they create none.
+	newClaim *corev1.PersistentVolumeClaim
 }
 
 // refusalFormat takes the namespace, the subject and the problem.
@@ -44,7 +45,7 @@ func (p plannedChange) temporaryRefusal(problem string) error {
 
 // checkAdmission is the check behind every eviction and deletion: would the namespace admit the successors in each
 // replacement? A dry run of each Pod shows what admission refuses or changes. checkAdmission then computes the use of
-// the quotas itself, because the dry run also counts the old Pods.
+// the quotas itself, because the dry run also counts the old Pods. Last, it tries a new claim.
 //
 // It returns one verdict for each new Pod, in order. A refusal is an error with the reason MembersNotAdmitted.
 func (c *Checks) checkAdmission(ctx context.Context, change plannedChange) ([]podVerdict, error) {
@@ -88,7 +89,7 @@ func (c *Checks) checkAdmission(ctx context.Context, change plannedChange) ([]po
 			return nil, change.refusal(problem)
 		}
 	}
-	return allVerdicts, nil
+	return allVerdicts, c.tryClaim(ctx, change.newClaim)
 }
 
 // dryRunAll returns a verdict for each Pod. A Pod that equals the Pod before it needs no request of its own.
@@ -138,9 +139,7 @@ func (v podVerdict) explainRefusal(limits Limits) string {
 	if hasContainer(v.pod.Spec.InitContainers, etcdoperator.RestoreContainer) {
 		remedy += `, and the init container "restore" gets limits only from a LimitRange with defaults for containers`
 	}
-	return fmt.Sprintf(
-		"%s. %s. If the policy refuses only the controller's dry run, annotate the EtcdCluster with %s=true",
-		v.message, remedy, opsv1alpha1.AnnotationSkipPodDryRun)
+	return fmt.Sprintf("%s. %s. %s", v.message, remedy, skipRemedy)
 }
 
 func hasContainer(containers []corev1.Container, name string) bool {

@@ -1,5 +1,5 @@
-// Package preflight checks that the successors of Pods could start, before the Pods are evicted or deleted. It covers
-// admission, quotas, storage and scheduling.
+// Package preflight checks that an operation could finish, before it stops or deletes anything. It tries the writes that
+// must follow in dry runs, and checks the quotas, storage and nodes of new members.
 package preflight
 
 import (
@@ -25,15 +25,17 @@ import (
 type Checks struct {
 	// Reader must bypass the cache.
 	Reader client.Reader
-	// Writer creates Pods in dry runs. Without it, only ResourceQuotas and LimitRanges are checked.
+	// Writer makes the dry runs. Without it, only ResourceQuotas and LimitRanges are checked.
 	Writer client.Writer
 	// Images, if set, returns the images that the operator uses. Otherwise they are taken from running members.
 	Images func(context.Context) (etcdoperator.Images, error)
+	// Warn, if set, is called for a dry run that is skipped because the controller lacks its RBAC permission.
+	Warn func(message string)
 }
 
 // +kubebuilder:rbac:groups="",resources=resourcequotas;limitranges,verbs=list
 
-// For returns the checks for an EtcdCluster with these annotations. An annotation can turn the dry runs of Pods off.
+// For returns the checks for an EtcdCluster with these annotations. An annotation can turn the dry runs off.
 func (c *Checks) For(annotations map[string]string) *Checks {
 	if SkipsDryRuns(annotations) {
 		return c.withoutDryRuns()
@@ -41,7 +43,7 @@ func (c *Checks) For(annotations map[string]string) *Checks {
 	return c
 }
 
-// SkipsDryRuns reports whether the annotations of an EtcdCluster turn the dry runs of its members' Pods off.
+// SkipsDryRuns reports whether the annotations of an EtcdCluster turn the dry runs off.
 func SkipsDryRuns(annotations map[string]string) bool {
 	return strings.EqualFold(strings.TrimSpace(annotations[opsv1alpha1.AnnotationSkipPodDryRun]), "true")
 }
@@ -72,6 +74,7 @@ func (c *Checks) CheckRecreation(ctx context.Context, cluster *etcdv1alpha2.Etcd
 		namespace:    cluster.Namespace,
 		subject:      "new members",
 		replacements: []replacement{recreation},
+		newClaim:     claimOf(etcdoperator.NewMember(cluster)),
 	})
 	if err != nil {
 		return err
@@ -177,6 +180,7 @@ func (c *Checks) CheckNewMembers(
 		namespace:    cluster.Namespace,
 		subject:      "new members",
 		replacements: []replacement{{old: old, successors: successors}},
+		newClaim:     claimOf(etcdoperator.NewMember(cluster)),
 	})
 	return err
 }
@@ -199,8 +203,10 @@ func (c *Checks) ExplainMissingPod(ctx context.Context, member *etcdv1alpha2.Etc
 	hasClaim := slices.ContainsFunc(existing.Claims, func(claim corev1.PersistentVolumeClaim) bool {
 		return metav1.IsControlledBy(&claim, member)
 	})
+	newClaim := claimOf(member)
 	if hasClaim {
 		missing.Claims = nil
+		newClaim = nil
 	}
 
 	const outlook = "; it starts automatically once the cause is gone"
@@ -208,6 +214,7 @@ func (c *Checks) ExplainMissingPod(ctx context.Context, member *etcdv1alpha2.Etc
 		namespace:    member.Namespace,
 		subject:      "its Pod",
 		replacements: []replacement{{successors: missing}},
+		newClaim:     newClaim,
 	})
 	if IsRefusal(err) {
 		return err.Error() + outlook, nil

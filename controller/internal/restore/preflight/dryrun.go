@@ -53,7 +53,7 @@ type podVerdict struct {
 var (
 	generatedName = regexp.MustCompile(dryRunName + `[a-z0-9]*`)
 	quotaRequest  = regexp.MustCompile(`exceeded quota: \S+, requested: (\S+), used: `)
-	noPermission  = regexp.MustCompile(`cannot create resource "pods"`)
+	noPermission  = regexp.MustCompile(`cannot (create|patch|delete) resource "`)
 	// newNamespace matches the refusals in a namespace whose quota status or ServiceAccount is not there yet.
 	newNamespace = regexp.MustCompile(`status unknown for quota|error looking up service account`)
 )
@@ -61,6 +61,19 @@ var (
 // RefusedByQuota reports whether err is a denial by a ResourceQuota.
 func RefusedByQuota(err error) bool {
 	return apierrors.IsForbidden(err) && strings.Contains(err.Error(), "exceeded quota: ")
+}
+
+// LacksPermission reports whether RBAC has denied a write, so that admission has not seen it.
+func LacksPermission(err error) bool {
+	return apierrors.IsForbidden(err) && noPermission.MatchString(err.Error())
+}
+
+func isTemporaryDenial(err error) bool {
+	return apierrors.IsInternalError(err) || newNamespace.MatchString(err.Error())
+}
+
+func isDenial(err error) bool {
+	return apierrors.IsForbidden(err) || apierrors.IsInvalid(err) || apierrors.IsBadRequest(err)
 }
 
 // dryRun asks the API server what it would do with a Pod. It stores nothing.
@@ -82,16 +95,15 @@ func (c *Checks) dryRun(ctx context.Context, limits Limits, pod *corev1.Pod) (po
 
 	// Without the random part of the Pod's name, the same cause always gives the same message.
 	verdict.message = generatedName.ReplaceAllString(err.Error(), dryRunName+"pod")
-	lacksPermission := apierrors.IsForbidden(err) && noPermission.MatchString(verdict.message)
 	switch {
-	case cozystack.DeniedByPolicy(err, ownPolicy), lacksPermission:
+	case cozystack.DeniedByPolicy(err, ownPolicy), LacksPermission(err):
 		verdict.outcome = untried
 	case RefusedByQuota(err):
 		verdict.outcome = overQuota
 		raiseToRequested(&verdict.pod, verdict.message)
-	case apierrors.IsInternalError(err), newNamespace.MatchString(verdict.message):
+	case isTemporaryDenial(err):
 		verdict.outcome = temporarilyRefused
-	case apierrors.IsForbidden(err), apierrors.IsInvalid(err), apierrors.IsBadRequest(err):
+	case isDenial(err):
 		verdict.outcome = refused
 	default:
 		return verdict, fmt.Errorf("create a Pod in a dry run: %w", err)

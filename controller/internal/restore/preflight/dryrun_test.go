@@ -21,7 +21,7 @@ import (
 func fakeAdmission(refuses func(*corev1.Pod) bool) *Checks {
 	c := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithInterceptorFuncs(interceptor.Funcs{
 		Create: func(_ context.Context, _ client.WithWatch, o client.Object, _ ...client.CreateOption) error {
-			if refuses(o.(*corev1.Pod)) {
+			if pod, isPod := o.(*corev1.Pod); isPod && refuses(pod) {
 				return apierrors.NewForbidden(corev1.Resource("pods"), o.GetName(), errors.New("denied"))
 			}
 			return nil

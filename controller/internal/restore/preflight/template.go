@@ -87,6 +87,14 @@ func (c *Checks) templateOf(
 // usesVolumes reports whether members keep their data on persistent volumes, and not in memory.
 func usesVolumes(storage etcdv1alpha2.StorageSpec) bool { return storage.Medium == "" }
 
+// claimOf returns the claim that the operator would create for a member, or nil if the member needs none.
+func claimOf(member *etcdv1alpha2.EtcdMember) *corev1.PersistentVolumeClaim {
+	if !usesVolumes(member.Spec.Storage) {
+		return nil
+	}
+	return etcdoperator.MemberClaim(member)
+}
+
 func (t memberTemplate) pod(member *etcdv1alpha2.EtcdMember) corev1.Pod {
 	pod := etcdoperator.MemberPod(member, t.images)
 	pod.Spec.PriorityClassName = t.priorityClass

@@ -10,6 +10,9 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
@@ -30,6 +33,34 @@ func OriginalReclaimPolicy(pv *corev1.PersistentVolume) string {
 		return priorPolicy
 	}
 	return string(pv.Spec.PersistentVolumeReclaimPolicy)
+}
+
+// Bound returns a PersistentVolume, or nil if it is gone or no longer bound to the claim.
+func Bound(
+	ctx context.Context, reader client.Reader, name string, claim types.UID,
+) (*corev1.PersistentVolume, error) {
+	pv := &corev1.PersistentVolume{}
+	err := reader.Get(ctx, types.NamespacedName{Name: name}, pv)
+	if apierrors.IsNotFound(err) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read PersistentVolume %q: %w", name, err)
+	}
+	if pv.Spec.ClaimRef == nil || pv.Spec.ClaimRef.UID != claim {
+		return nil, nil
+	}
+	return pv, nil
+}
+
+// SetRetained changes a bound volume in memory, so that a job retains it until the given time.
+func SetRetained(pv *corev1.PersistentVolume, job types.UID, until time.Time) {
+	priorPolicy := OriginalReclaimPolicy(pv)
+	metav1.SetMetaDataLabel(&pv.ObjectMeta, backupsv1alpha1.LabelKeptBy, string(job))
+	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, backupsv1alpha1.AnnotationKeptUntil, until.UTC().Format(time.RFC3339))
+	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, backupsv1alpha1.AnnotationPriorPolicy, priorPolicy)
+	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, backupsv1alpha1.AnnotationKeptClaim, string(pv.Spec.ClaimRef.UID))
+	pv.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimRetain
 }
 
 // Release ends the retention of a volume. It removes the label and the annotations, and sets the reclaim policy back.

@@ -57,7 +57,7 @@ type Dependencies struct {
 	Reader       client.Reader
 	MemberClient *members.Connector
 	Dialer       etcd.Dialer
-	// Preflight finds out in dry runs whether new Pods of members would be admitted.
+	// Preflight finds out in dry runs whether the writes that follow a disruption would be admitted.
 	Preflight *preflight.Checks
 	// Locations resolves a BackupClass to the place in the object store where a backup goes.
 	Locations location.Resolver

@@ -1,6 +1,7 @@
 package live
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -53,7 +54,7 @@ var DowntimeLimitRules = []steps.Rule{
 		Then: func(s state.Observed) steps.Decision {
 			return steps.AbortWith(backupsv1alpha1.ReasonSleepRefused,
 				"the API servers of %s did not stop within %s: %s. No key was written",
-				s.Checkpoint.Subject(), ScaleTimeout, steps.StopBlocker(s))
+				s.Checkpoint.Subject(), ScaleTimeout, cmp.Or(s.Job.LastError, steps.StopBlocker(s)))
 		},
 	},
 	{
@@ -223,6 +224,9 @@ func downtimeUnrecorded(s state.Observed) bool {
 }
 
 func beginScaleDown(ctx context.Context, rc *steps.Context) error {
+	if err := rc.CheckScaleDown(ctx); err != nil {
+		return err
+	}
 	rc.Checkpoint.SetIntent(checkpoint.StepScaleDown, rc.Now())
 	return rc.SaveCheckpoint(ctx)
 }

@@ -18,7 +18,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
@@ -63,14 +62,14 @@ func Check(ctx context.Context, rc *steps.Context) (*observed.Problem, error) {
 		return problem, nil
 	}
 
-	// checkMembersCanStart takes 16 requests and lists all Nodes, so it runs only before the staging and before the
+	// firstObstacle takes over 20 requests and lists all Nodes, so it runs only before the staging and before the
 	// deletion. A dry run never stages, so it stops repeating the call once its download check has begun. The Pod of
 	// that check would count against quotas.
 	downloadCheckBegun := rc.State.Download.PodExists || cp.DownloadCheck.Result != nil
 	beforeStaging := cp.Staged == nil && !downloadCheckBegun
 	aboutToDelete := rc.State.Gates.Fenced
 	if beforeStaging || aboutToDelete {
-		if err := checkMembersCanStart(ctx, rc); err != nil {
+		if err := firstObstacle(ctx, rc); err != nil {
 			return terminalAsRefusal(err)
 		}
 	}
@@ -184,35 +183,31 @@ func largestStagedSize(cp *checkpoint.Checkpoint) int64 {
 	return size
 }
 
-// checkMembersCanStart returns a terminal error if new members could not start. The running members prove nothing: they
-// have already read their Secrets and bound their volumes, so they do not notice what is missing. And a rollback would
-// fail in the same way as the restore.
-func checkMembersCanStart(ctx context.Context, rc *steps.Context) error {
+// firstObstacle runs the checks that the plugin's command "check" shares. A terminal error is a refusal.
+func firstObstacle(ctx context.Context, rc *steps.Context) error {
 	cp := rc.Checkpoint
 	cluster, err := recreatedCluster(rc)
 	if err != nil {
 		return err
 	}
 
-	if err := etcd.CheckMemberSecrets(ctx, rc.Reader, cluster, rc.State.Now); err != nil {
-		return err
+	recreation := preflight.Recreation{
+		Cluster:        cluster,
+		Manifest:       clusterspec.Recreated(cp),
+		SnapshotBytes:  largestStagedSize(cp),
+		RetainsVolumes: cp.KeepVolumesSeconds > 0,
+		Now:            rc.State.Now,
 	}
-	retainsVolumes := cp.KeepVolumesSeconds > 0
-	if err := rc.Preflight().CheckStorageClass(ctx, cluster, retainsVolumes); err != nil {
-		return err
+	if rc.Cluster != nil {
+		recreation.ClusterExists = true
+		recreation.ReadyMembers = rc.State.Cluster.ReadyMembers
 	}
-	clusterExists := rc.Cluster != nil
-	if err := rc.Preflight().CheckRecreation(ctx, cluster, clusterExists, largestStagedSize(cp)); err != nil {
-		return err
-	}
-	if !clusterExists {
-		return nil
+	if rc.Release != nil && !releaseHeld(rc.State) {
+		recreation.Release = rc.Release.Object
 	}
 
-	// The nodes are not checked while a member's Pod would not terminate, because its node may still come back. The
-	// function Check reports such a Pod.
-	if checkPodsCanTerminate(ctx, rc) == nil {
-		return rc.Preflight().CheckNodes(ctx, cluster, rc.State.Cluster.ReadyMembers)
+	for err := range rc.Preflight().Obstacles(ctx, recreation) {
+		return err
 	}
 	return nil
 }

@@ -31,9 +31,15 @@ func needsStop(controlPlane observed.ControlPlane) bool {
 func anyControlPlaneRuns(s state.Observed) bool { return !steps.AllStopped(s) }
 
 func decideStopHalfRestored(state.Observed) steps.Decision {
-	stop := steps.ForEachControlPlane(steps.Where(needsStop), kamaji.Scaler.Stop)
-	return steps.WithStatus(steps.Do("StopHalfRestored", stop, backupsv1alpha1.ReasonSleeping,
+	return steps.WithStatus(steps.Do("StopHalfRestored", stopHalfRestored, backupsv1alpha1.ReasonSleeping,
 		"stopping the control planes that are half restored in the Backup"))
+}
+
+func stopHalfRestored(ctx context.Context, rc *steps.Context) error {
+	if err := rc.CheckScaleDown(ctx); err != nil {
+		return err
+	}
+	return steps.ForEachControlPlane(steps.Where(needsStop), kamaji.Scaler.Stop)(ctx, rc)
 }
 
 // controlPlanesToScale returns the control planes that are half restored in the Backup. Once the cluster is recreated,

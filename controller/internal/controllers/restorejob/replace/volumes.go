@@ -8,7 +8,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -73,7 +72,7 @@ func ObserveVolumes(ctx context.Context, rc *steps.Context) error {
 	}
 
 	for _, listed := range cp.Volumes {
-		pv, err := boundVolume(ctx, rc, listed.Name, listed.ClaimUID)
+		pv, err := volumes.Bound(ctx, rc.Reader, listed.Name, listed.ClaimUID)
 		if err != nil {
 			return err
 		}
@@ -99,24 +98,6 @@ func keptByJob(pv *corev1.PersistentVolume, job types.UID) bool {
 	return pv.Labels[backupsv1alpha1.LabelKeptBy] == string(job)
 }
 
-// boundVolume returns a PersistentVolume, or nil if it is gone or no longer bound to the claim.
-func boundVolume(
-	ctx context.Context, rc *steps.Context, name string, claim types.UID,
-) (*corev1.PersistentVolume, error) {
-	pv := &corev1.PersistentVolume{}
-	err := rc.Reader.Get(ctx, types.NamespacedName{Name: name}, pv)
-	if apierrors.IsNotFound(err) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read PersistentVolume %q: %w", name, err)
-	}
-	if pv.Spec.ClaimRef == nil || pv.Spec.ClaimRef.UID != claim {
-		return nil, nil
-	}
-	return pv, nil
-}
-
 // listVolumes saves the intent to retain the members' volumes. It also saves their current reclaim policies and when
 // the retention ends.
 func listVolumes(ctx context.Context, rc *steps.Context) error {
@@ -132,7 +113,7 @@ func listVolumes(ctx context.Context, rc *steps.Context) error {
 		if !controlledByMember(claim) || claim.Spec.VolumeName == "" {
 			continue
 		}
-		pv, err := boundVolume(ctx, rc, claim.Spec.VolumeName, claim.UID)
+		pv, err := volumes.Bound(ctx, rc.Reader, claim.Spec.VolumeName, claim.UID)
 		if err != nil {
 			return err
 		}
@@ -158,20 +139,12 @@ func retainNextVolume(ctx context.Context, rc *steps.Context) error {
 	cp := rc.Checkpoint
 	name := rc.State.Volumes.Pending[0]
 
-	// ObserveVolumes took the name from the checkpoint and read the volume, so both searches succeed.
-	listedIndex := slices.IndexFunc(cp.Volumes, func(volume checkpoint.Volume) bool { return volume.Name == name })
-	listed := cp.Volumes[listedIndex]
+	// ObserveVolumes has read the volume, so the search succeeds.
 	pvIndex := slices.IndexFunc(rc.Volumes, func(pv corev1.PersistentVolume) bool { return pv.Name == name })
 	pv := &rc.Volumes[pvIndex]
 
 	before := pv.DeepCopy()
-	until := cp.RetainedUntil.UTC().Format(time.RFC3339)
-	priorPolicy := volumes.OriginalReclaimPolicy(before)
-	metav1.SetMetaDataLabel(&pv.ObjectMeta, backupsv1alpha1.LabelKeptBy, string(rc.Job.UID))
-	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, backupsv1alpha1.AnnotationKeptUntil, until)
-	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, backupsv1alpha1.AnnotationPriorPolicy, priorPolicy)
-	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, backupsv1alpha1.AnnotationKeptClaim, string(listed.ClaimUID))
-	pv.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimRetain
+	volumes.SetRetained(pv, rc.Job.UID, cp.RetainedUntil.Time)
 	return volumes.Patch(ctx, rc.Client, pv, before)
 }
 

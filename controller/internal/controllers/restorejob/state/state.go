@@ -79,6 +79,8 @@ type Job struct {
 	Reconciling bool
 	// LastMessage is the message of the Ready condition while Reconciling is true.
 	LastMessage string
+	// LastError is LastMessage if that reports an error which is being retried.
+	LastError string
 	// Succeeded, EndReason and EndMessage are the Ready condition of a job that has ended.
 	Succeeded  bool
 	EndReason  string

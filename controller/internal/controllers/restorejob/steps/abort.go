@@ -108,14 +108,18 @@ var AbortRules = []Rule{
 // EtcdCluster.
 func fenceUnconfirmed(s state.Observed) bool { return s.Lock.Fenced && !s.Gates.Fenced }
 
-func abortExpired(s state.Observed) Decision {
-	lastState := ""
-	if s.Job.LastMessage != "" {
-		lastState = fmt.Sprintf(" (last state: %s)", s.Job.LastMessage)
+// lastStateNote keeps the last message, which may be an error, in the message of a timeout.
+func lastStateNote(s state.Observed) string {
+	if s.Job.LastMessage == "" {
+		return ""
 	}
+	return fmt.Sprintf(" (last state: %s)", s.Job.LastMessage)
+}
+
+func abortExpired(s state.Observed) Decision {
 	return AbortWith(backupsv1alpha1.ReasonDeadlineExceeded,
 		"nothing was deleted, because the preparation did not complete within %s%s%s: %s",
-		s.Timeout(), waitedNote(s), lastState, UnchangedNote(s))
+		s.Timeout(), waitedNote(s), lastStateNote(s), UnchangedNote(s))
 }
 
 // AbortWith records a failure of a restore that has deleted nothing.

@@ -44,6 +44,9 @@ func ObserveJob(job *backupsv1alpha1.RestoreJob) state.Job {
 	if ready := meta.FindStatusCondition(conditions, backupsv1alpha1.ConditionReady); ready != nil {
 		if facts.Reconciling {
 			facts.LastMessage = ready.Message
+			if ready.Reason == backupsv1alpha1.ReasonRetrying {
+				facts.LastError = ready.Message
+			}
 		} else {
 			facts.Succeeded = ready.Status == metav1.ConditionTrue
 			facts.EndReason = ready.Reason

@@ -36,7 +36,7 @@ var StartRules = []Rule{
 		When: state.Observed.Expired,
 		Then: func(s state.Observed) Decision {
 			return Decide.Fail(backupsv1alpha1.ReasonDeadlineExceeded,
-				"the restore could not begin within %s; nothing was changed", s.Timeout())
+				"the restore could not begin within %s%s; nothing was changed", s.Timeout(), lastStateNote(s))
 		},
 	},
 	{Name: "Queue", When: state.Observed.Queued, Then: decideQueue},

@@ -20,7 +20,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadcheck"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/staging"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/targets"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
@@ -81,11 +80,6 @@ type Tools struct {
 // Members returns the client for the members of an etcd.
 func (t *Tools) Members() *members.Connector {
 	return &members.Connector{Reader: t.Reader, Dialer: t.Dialer, TLS: t.TLS}
-}
-
-// Preflight returns the checks that new members could start.
-func (t *Tools) Preflight() *preflight.Checks {
-	return &preflight.Checks{Reader: t.Reader, Writer: t.Client, Images: t.OperatorImages}
 }
 
 // Finder returns the finder of Kamaji's control planes.

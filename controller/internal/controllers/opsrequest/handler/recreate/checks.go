@@ -67,12 +67,15 @@ func checkBeforeScaleDown(ctx context.Context, h *handler.Context) error {
 		return err
 	}
 
-	// Ready starts a worker, so it does not run again while the download check is polled.
+	// These checks are costly, so they do not run again while the download check is polled.
 	polling, err := h.Restores.HasDownloadCheck(ctx, h.Request.Namespace, h.Request.UID)
 	if err != nil {
 		return err
 	}
 	if !polling {
+		if err := dryRunScaleDown(ctx, h); err != nil {
+			return err
+		}
 		if err := h.Restores.Ready(ctx, h.Request.Namespace, probe); err != nil {
 			return err
 		}
@@ -85,6 +88,18 @@ func checkBeforeScaleDown(ctx context.Context, h *handler.Context) error {
 	}
 	owner := metav1.NewControllerRef(h.Request, opsv1alpha1.GroupVersion.WithKind("EtcdOpsRequest"))
 	return h.Restores.CheckDownload(ctx, *owner, h.Cluster, probe)
+}
+
+// dryRunScaleDown tries the writes to all control planes in dry runs, and the deletion for which they are stopped.
+func dryRunScaleDown(ctx context.Context, h *handler.Context) error {
+	if len(h.ControlPlanes) == 0 {
+		return nil
+	}
+	checks := h.Preflight.For(h.Cluster.Annotations)
+	if err := checks.CheckScaleDown(ctx, h.Scaler(), h.ControlPlanes); err != nil {
+		return err
+	}
+	return checks.CheckDeletion(ctx, h.RawCluster)
 }
 
 // probeObject returns the location of the object that stands in for the snapshot in the checks. Its name differs from

@@ -186,13 +186,16 @@ func dryRunCreate(
 	return nil, nil // The RestoreJob checks for all other errors before it deletes anything.
 }
 
-// checkRestore refuses a request whose backup has no destination, or whose RestoreJob would be refused.
+// checkRestore refuses a request whose backup has no destination, or whose RestoreJob or scale-down would be refused.
 func (c specChange) checkRestore(ctx context.Context, h *handler.Context) (*handler.Refusal, error) {
 	request, err := backupRequest(ctx, h)
 	if err != nil {
 		return handler.RefuseIfTerminal(err, opsv1alpha1.ReasonSpecUnclear, "spec.backupClassName: ")
 	}
 	err = precheck(ctx, h, request.Destination, c.jobOptions(h))
+	if err == nil {
+		err = dryRunScaleDown(ctx, h)
+	}
 	return handler.RefuseIfTerminal(err, opsv1alpha1.ReasonSpecUnclear, "the cluster could not be recreated: ")
 }
 

@@ -1,0 +1,162 @@
+package restorejob
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	admissionv1 "k8s.io/api/admissionregistration/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/live"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/policy"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
+)
+
+// requireRefusedBefore runs a job to its end. It fails as soon as the job retries, or makes the forbidden write.
+func (f *fixture) requireRefusedBefore(name, reason, forbiddenWrite string) *backupsv1alpha1.RestoreJob {
+	f.t.Helper()
+	job := f.run(name, func(job *backupsv1alpha1.RestoreJob) bool {
+		require.NotContains(f.t, f.writes, forbiddenWrite)
+		require.NotEqual(f.t, "False/"+backupsv1alpha1.ReasonRetrying, condition(job, "Ready"), job.Status.Message)
+		return Finished(job)
+	})
+	require.Equal(f.t, "True/"+reason, condition(job, "Stalled"), job.Status.Message)
+	return job
+}
+
+func TestAReplaceIsRefusedIfAPolicyWouldRejectALaterWrite(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		operation admissionv1.OperationType
+		resource  string
+		reason    string
+	}{
+		{admissionv1.Create, "persistentvolumeclaims", backupsv1alpha1.ReasonMembersNotAdmitted},
+		{admissionv1.Create, "services", backupsv1alpha1.ReasonMembersNotAdmitted},
+		{admissionv1.Create, "etcdclusters", backupsv1alpha1.ReasonRecreateRefused},
+		{admissionv1.Update, "helmreleases", backupsv1alpha1.ReasonReleaseUnsafe},
+		{admissionv1.Update, "persistentvolumes", backupsv1alpha1.ReasonVolumesNotKept},
+	} {
+		t.Run(c.resource, func(t *testing.T) {
+			t.Parallel()
+			f := newFixture(t)
+			f.setupSingleMember("r")
+			f.setOptions("r", map[string]any{"keepOldVolumes": "1h"})
+			f.bind()
+			before := f.cluster()
+			rule := policy.Rule{Operation: c.operation, Resource: c.resource, Requires: policy.HasTeamLabel}
+			rule.Enforce(t, f.admin, f.ns)
+
+			job := f.requireRefusedBefore("r", c.reason, "delete EtcdCluster")
+			require.Contains(t, job.Status.Message, policy.Denial)
+			f.requireUntouched(before)
+		})
+	}
+}
+
+func TestTheAnnotationSkipsTheDryRunsOfClaimsAndServices(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.setupSingleMember("r")
+	for _, resource := range []string{"persistentvolumeclaims", "services"} {
+		rule := policy.Rule{Operation: admissionv1.Create, Resource: resource, Requires: "!request.dryRun"}
+		rule.Enforce(t, f.admin, f.ns)
+	}
+	f.patchCluster(`{"metadata":{"annotations":{"cozy-etcd.io/skip-pod-dry-run":"true"}}}`)
+
+	job := f.finish("r")
+	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
+}
+
+func TestAReplaceWaitsForAWebhookOnClaimsAndKeepsItsError(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.setupSingleMember("r")
+	before := f.cluster()
+
+	webhook := admissionv1.ValidatingWebhook{
+		Name:                    "claims.example.com",
+		AdmissionReviewVersions: []string{"v1"},
+		SideEffects:             new(admissionv1.SideEffectClassNone),
+		NamespaceSelector:       &metav1.LabelSelector{MatchLabels: map[string]string{corev1.LabelMetadataName: f.ns}},
+		Rules: []admissionv1.RuleWithOperations{{
+			Operations: []admissionv1.OperationType{admissionv1.Create},
+			Rule: admissionv1.Rule{
+				APIGroups:   []string{""},
+				APIVersions: []string{"v1"},
+				Resources:   []string{"persistentvolumeclaims"},
+			},
+		}},
+	}
+	webhook.ClientConfig.Service = &admissionv1.ServiceReference{Namespace: f.ns, Name: "absent"}
+	configuration := &admissionv1.ValidatingWebhookConfiguration{
+		ObjectMeta: metav1.ObjectMeta{Name: f.ns},
+		Webhooks:   []admissionv1.ValidatingWebhook{webhook},
+	}
+	require.NoError(t, f.admin.Create(t.Context(), configuration))
+	f.deleteAtEnd(configuration)
+	f.await(func() bool {
+		claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: f.ns, Name: "probe"}}
+		claim.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}
+		claim.Spec.Resources.Requests = amounts("storage", "1Gi")
+		return apierrors.IsInternalError(f.admin.Create(t.Context(), claim, client.DryRunAll))
+	})
+
+	f.runUntilReason("r", backupsv1alpha1.ReasonRetrying)
+	f.clockOffset = time.Hour
+	job := f.finish("r")
+	require.Equal(t, "True/"+backupsv1alpha1.ReasonDeadlineExceeded, condition(job, "Stalled"), job.Status.Message)
+	require.Contains(t, job.Status.Message, webhook.Name)
+	f.requireUntouched(before)
+}
+
+func TestNoControlPlaneIsStoppedIfAPolicyProtectsAnother(t *testing.T) {
+	t.Parallel()
+	in := newIncident(t)
+	_, err := in.keys.Put(t.Context(), "/b_kube/pods/ns/1", "good")
+	require.NoError(t, err)
+	in.keys.snapshot = snapshots.Of(t, in.keys.Server)
+	protected, _ := in.createKube("b", 1)
+
+	// The policy appears after the first job's report, and before the second job.
+	in.create(newJob("late"))
+	in.setOptions("late", map[string]any{"method": "Live", "safetySnapshot": false})
+	in.run("late", func(job *backupsv1alpha1.RestoreJob) bool {
+		key := client.ObjectKey{Namespace: in.ns, Name: job.Name + "-report"}
+		return in.admin.Get(t.Context(), key, &corev1.ConfigMap{}) == nil
+	})
+	rule := policy.Rule{
+		Operation: admissionv1.Update,
+		Resource:  "tenantcontrolplanes",
+		Requires:  "object.spec.controlPlane.deployment.replicas > 0",
+	}
+	rule.Enforce(t, in.admin, protected)
+	job := in.requireRefusedBefore("late", backupsv1alpha1.ReasonSleepRefused, "patch TenantControlPlane")
+	require.Regexp(t, protected+"/kube.*"+policy.Denial+".*exempt", job.Status.Message)
+
+	in.create(newJob("dry-run"))
+	in.setOptions("dry-run", map[string]any{"method": "Live", "dryRun": true})
+	in.requireRefusedBefore("dry-run", backupsv1alpha1.ReasonSleepRefused, "patch TenantControlPlane")
+}
+
+func TestAScaleDownThatTimesOutKeepsItsLastError(t *testing.T) {
+	t.Parallel()
+	in := newIncident(t)
+	in.failWrite = func(write string, _ client.Object) error {
+		if write == "patch TenantControlPlane" {
+			return errors.New("the webhook is down")
+		}
+		return nil
+	}
+	in.start(noSafety)
+	in.runUntilReason("r", backupsv1alpha1.ReasonRetrying)
+
+	in.clockOffset = live.ScaleTimeout
+	require.Regexp(t, "did not stop within.*the webhook is down", in.end().Status.Message)
+}

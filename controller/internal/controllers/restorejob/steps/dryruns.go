@@ -1,0 +1,69 @@
+package steps
+
+import (
+	"context"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
+)
+
+// Preflight returns the checks that precede a scale-down or a deletion. Their warnings become events of the job.
+func (rc *Context) Preflight() *preflight.Checks {
+	checks := &preflight.Checks{Reader: rc.Reader, Writer: rc.Client, Images: rc.OperatorImages}
+	// The job of a precheck is only a placeholder. The real job gets the same warnings later.
+	if jobExists := !rc.Job.CreationTimestamp.IsZero(); jobExists {
+		checks.Warn = func(message string) {
+			rc.Warn(backupsv1alpha1.ReasonDryRunSkipped, "%s", statemachine.EventNote(message))
+		}
+	}
+	return checks
+}
+
+// CheckScaleDown tries the writes to all control planes in dry runs, and the write to the EtcdCluster that follows. A
+// terminal error is a refusal.
+func (rc *Context) CheckScaleDown(ctx context.Context) error {
+	if rc.Cluster == nil {
+		return nil
+	}
+	checks := rc.Preflight().For(rc.Cluster.GetAnnotations())
+	if err := checks.CheckScaleDown(ctx, rc.scaler(), rc.ControlPlanes); err != nil {
+		return err
+	}
+
+	switch {
+	case rc.Checkpoint.Live():
+		return checks.CheckHistory(ctx, rc.Cluster)
+	case len(rc.ControlPlanes) > 0:
+		return checks.CheckDeletion(ctx, rc.Cluster)
+	default:
+		return nil
+	}
+}
+
+// ObserveScaleDownRefusal runs CheckScaleDown before the report is written, so that a dry run shows the refusal, and a
+// refused restore takes no safety snapshot. The actions that stop control planes repeat the check.
+func ObserveScaleDownRefusal(ctx context.Context, rc *Context) error {
+	s := rc.State
+	passedOtherChecks := state.Reversible(s) && s.Gates.Verified && s.Refusal == nil
+	if !passedOtherChecks {
+		return nil
+	}
+	// A dry run ends after its report, and needs the refusal again for its outcome.
+	if s.Reported && !s.Checkpoint.DryRun {
+		return nil
+	}
+
+	err := rc.CheckScaleDown(ctx)
+	if fault.ClassOf(err) != fault.Terminal {
+		return err
+	}
+	rc.State.Refusal = &observed.Problem{
+		Reason:  fault.ReasonOf(err, backupsv1alpha1.ReasonSleepRefused),
+		Message: err.Error(),
+	}
+	return nil
+}

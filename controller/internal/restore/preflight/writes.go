@@ -1,0 +1,151 @@
+package preflight
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+)
+
+const (
+	skipRemedy = "If the policy refuses only the controller's dry run, annotate the EtcdCluster with " +
+		opsv1alpha1.AnnotationSkipPodDryRun + "=true"
+	operatorWriteRemedy = "Add any required metadata to spec.additionalMetadata of the EtcdCluster " +
+		"(chart values podLabels and podAnnotations), " +
+		"or exempt objects labeled app.kubernetes.io/managed-by=etcd-operator from that policy. " + skipRemedy
+	ownWriteRemedy = "Change the object, or exempt the controller's ServiceAccount from the policy that causes this"
+
+	// writePolicy confines the controller's writes. Its denials name their own remedy.
+	writePolicy = "etcd-controller-writes.cozy-etcd.io"
+
+	fieldOwner = client.FieldOwner(backupsv1alpha1.RestoreFieldManager)
+)
+
+// plannedWrite describes a write that is tried in a dry run.
+type plannedWrite struct {
+	// subject completes the sentence "the API server would refuse".
+	subject string
+	// reason and remedy are those of a refusal.
+	reason string
+	remedy string
+}
+
+// judge interprets the API server's response to a dry run. It returns a terminal error for a refusal, and a transient
+// error if the cause may end without any change, as with a webhook that does not respond.
+func (c *Checks) judge(write plannedWrite, response error) error {
+	switch {
+	// The API server checks names and quotas after everything else. The old objects still hold both, and
+	// checkAdmission counts the quotas without them.
+	case response == nil, apierrors.IsAlreadyExists(response), RefusedByQuota(response):
+		return nil
+	case LacksPermission(response):
+		if c.Warn != nil {
+			c.Warn(fmt.Sprintf("skipped the dry run of %s: %v. Upgrade the chart etcd-controller, or grant that permission",
+				write.subject, response))
+		}
+		return nil
+	case isTemporaryDenial(response):
+		return fault.Transientf(write.reason, "the API server would refuse %s now: %w", write.subject, response)
+	case cozystack.DeniedByPolicy(response, writePolicy):
+		return fault.Terminalf(write.reason, "the API server would refuse %s: %w", write.subject, response)
+	case isDenial(response):
+		return fault.Terminalf(write.reason,
+			"the API server would refuse %s: %w. %s", write.subject, response, write.remedy)
+	default:
+		return fmt.Errorf("try %s in a dry run: %w", write.subject, response)
+	}
+}
+
+// tryOperatorCreate creates an object of the operator in a dry run. It does so as the controller.
+func (c *Checks) tryOperatorCreate(ctx context.Context, subject string, object client.Object) error {
+	if c.Writer == nil {
+		return nil
+	}
+	write := plannedWrite{subject: subject, reason: backupsv1alpha1.ReasonMembersNotAdmitted, remedy: operatorWriteRemedy}
+	return c.judge(write, c.Writer.Create(ctx, object, client.DryRunAll))
+}
+
+// tryClaim creates the claim of a new member in a dry run, unless the claim is nil.
+func (c *Checks) tryClaim(ctx context.Context, claim *corev1.PersistentVolumeClaim) error {
+	if claim == nil {
+		return nil
+	}
+	return c.tryOperatorCreate(ctx, "the PersistentVolumeClaim of a new member", claim.DeepCopy())
+}
+
+// tryPatch patches an object in a dry run. The response overwrites the object. An object that is gone needs no patch.
+func (c *Checks) tryPatch(ctx context.Context, reason, kind string, object client.Object, patch client.Patch) error {
+	if c.Writer == nil {
+		return nil
+	}
+	write := plannedWrite{subject: "a change of " + actionlog.Object(kind, object), reason: reason, remedy: ownWriteRemedy}
+	return c.judge(write, client.IgnoreNotFound(c.Writer.Patch(ctx, object, patch, client.DryRunAll, fieldOwner)))
+}
+
+// tryMergePatch is tryPatch for a merge patch. It returns the patched object, which has only its name if the API server
+// has returned none.
+func (c *Checks) tryMergePatch(
+	ctx context.Context, reason string, object *unstructured.Unstructured, change map[string]any,
+) (*unstructured.Unstructured, error) {
+	raw, err := json.Marshal(change)
+	if err != nil {
+		return nil, err
+	}
+	patched := apis.Unstructured(object.GroupVersionKind())
+	patched.SetNamespace(object.GetNamespace())
+	patched.SetName(object.GetName())
+	return patched, c.tryPatch(ctx, reason, object.GetKind(), patched, client.RawPatch(types.MergePatchType, raw))
+}
+
+// CheckScaleDown checks that all of the control planes could be stopped and scaled back up.
+func (c *Checks) CheckScaleDown(ctx context.Context, scaler kamaji.Scaler, controlPlanes []*kamaji.ControlPlane) error {
+	for _, controlPlane := range controlPlanes {
+		for _, patch := range scaler.PlannedPatches(controlPlane) {
+			patched, err := c.tryMergePatch(ctx, backupsv1alpha1.ReasonSleepRefused, patch.Object, patch.Change)
+			if err != nil {
+				return err
+			}
+			if patch.UndoneIn(patched) {
+				return fault.Terminalf(backupsv1alpha1.ReasonSleepRefused,
+					"a mutating webhook or policy would keep TenantControlPlane %s from scaling to zero. "+
+						"Exempt the controller's ServiceAccount from it", controlPlane.Observed.Name)
+			}
+		}
+	}
+	return nil
+}
+
+// CheckHistory checks that a live restore could add itself to the history in the EtcdCluster's annotation.
+func (c *Checks) CheckHistory(ctx context.Context, cluster *unstructured.Unstructured) error {
+	annotations := map[string]any{backupsv1alpha1.AnnotationRestored: "[]"}
+	change := map[string]any{"metadata": map[string]any{"annotations": annotations}}
+	_, err := c.tryMergePatch(ctx, backupsv1alpha1.ReasonRecreateRefused, cluster, change)
+	return err
+}
+
+// CheckDeletion checks that the EtcdCluster could be deleted. Only an operation that stops control planes before the
+// deletion needs this check.
+func (c *Checks) CheckDeletion(ctx context.Context, cluster *unstructured.Unstructured) error {
+	if c.Writer == nil {
+		return nil
+	}
+	write := plannedWrite{
+		subject: "the deletion of the EtcdCluster",
+		reason:  backupsv1alpha1.ReasonRecreateRefused,
+		remedy:  ownWriteRemedy,
+	}
+	return c.judge(write, client.IgnoreNotFound(c.Writer.Delete(ctx, cluster.DeepCopy(), client.DryRunAll)))
+}

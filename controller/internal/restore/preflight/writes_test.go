@@ -1,0 +1,57 @@
+package preflight
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/api"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+)
+
+func TestOnlyServicesThatWouldBeLostCanRefuseARestore(t *testing.T) {
+	server := fake.NewClientBuilder().WithScheme(api.NewScheme()).Build()
+	checks := &Checks{Reader: server, Writer: interceptor.NewClient(server, interceptor.Funcs{
+		Create: func(context.Context, client.WithWatch, client.Object, ...client.CreateOption) error {
+			return apierrors.NewForbidden(corev1.Resource("services"), "", errors.New("denied"))
+		},
+	})}
+	recreation := Recreation{Cluster: ofClass("fast")}
+	recreation.Cluster.Name = "etcd"
+	require.NoError(t, recreation.checkServices(t.Context(), checks), "there is no cluster")
+
+	recreation.ClusterExists = true
+	for _, service := range etcdoperator.Services(recreation.Cluster) {
+		require.True(t, IsRefusal(recreation.checkServices(t.Context(), checks)))
+		service.OwnerReferences = nil
+		require.NoError(t, server.Create(t.Context(), service))
+	}
+	require.NoError(t, recreation.checkServices(t.Context(), checks), "both Services outlive the cluster")
+}
+
+func TestAMutationThatKeepsTheReplicasRefusesAScaleDown(t *testing.T) {
+	object := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "kube"}}
+	object.Spec.ControlPlane.Deployment.Replicas = new(int32(2))
+	server := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(object).Build()
+	checks := &Checks{Writer: interceptor.NewClient(server, interceptor.Funcs{
+		Patch: func(ctx context.Context, c client.WithWatch, o client.Object, _ client.Patch, _ ...client.PatchOption) error {
+			return c.Get(ctx, client.ObjectKeyFromObject(o), o)
+		},
+	})}
+	scaler := kamaji.Scaler{Reader: server, Job: "job"}
+	controlPlane, err := scaler.Get(t.Context(), "a/kube")
+	require.NoError(t, err)
+
+	err = checks.CheckScaleDown(t.Context(), scaler, []*kamaji.ControlPlane{controlPlane})
+	require.ErrorContains(t, err, "would keep TenantControlPlane a/kube from scaling to zero")
+}

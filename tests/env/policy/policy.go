@@ -1,0 +1,72 @@
+// Package policy installs admission policies like those of a cluster's administrator.
+package policy
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	admissionv1 "k8s.io/api/admissionregistration/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+)
+
+const (
+	// Denial is the message of every policy.
+	Denial = "the administrator's policy says no"
+	// HasTeamLabel requires the label "team".
+	HasTeamLabel = "'team' in object.metadata.?labels.orValue({})"
+)
+
+// Rule admits an operation on a resource only if a CEL expression is true.
+type Rule struct {
+	Operation admissionv1.OperationType
+	Resource  string
+	Requires  string
+}
+
+// Enforce applies the rule to a namespace, and to cluster-scoped objects whose names start with "NAMESPACE-". It returns
+// once the API server enforces the rule, which lasts until the test ends.
+func (r Rule) Enforce(t *testing.T, c client.Client, namespace string) {
+	t.Helper()
+	name := namespace + "-" + r.Resource
+	inScope := fmt.Sprintf("has(request.namespace) ? request.namespace == '%[1]s' : request.name.startsWith('%[1]s-')",
+		namespace)
+
+	// The policy also refuses one ConfigMap, which shows when it is loaded.
+	probe := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
+	policy := &admissionv1.ValidatingAdmissionPolicy{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	policy.Spec.MatchConstraints = &admissionv1.MatchResources{ResourceRules: []admissionv1.NamedRuleWithOperations{
+		matching(r.Operation, r.Resource),
+		matching(admissionv1.Create, "configmaps", probe.Name),
+	}}
+	policy.Spec.MatchConditions = []admissionv1.MatchCondition{{Name: "in-scope", Expression: inScope}}
+	policy.Spec.Validations = []admissionv1.Validation{{
+		Expression: "request.resource.resource != 'configmaps' && (" + r.Requires + ")",
+		Reason:     new(metav1.StatusReasonForbidden),
+		Message:    Denial,
+	}}
+	binding := &admissionv1.ValidatingAdmissionPolicyBinding{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	binding.Spec.PolicyName = name
+	binding.Spec.ValidationActions = []admissionv1.ValidationAction{admissionv1.Deny}
+
+	for _, object := range []client.Object{policy, binding} {
+		require.NoError(t, c.Create(t.Context(), object))
+		t.Cleanup(func() { require.NoError(t, c.Delete(context.Background(), object)) })
+	}
+	require.Eventually(t, func() bool {
+		err := c.Create(t.Context(), probe.DeepCopy(), client.DryRunAll)
+		return err != nil && strings.Contains(err.Error(), Denial)
+	}, time.Minute, 150*time.Millisecond, "the API server loads the policy")
+}
+
+func matching(operation admissionv1.OperationType, resource string, names ...string) admissionv1.NamedRuleWithOperations {
+	rule := admissionv1.NamedRuleWithOperations{ResourceNames: names}
+	rule.Operations = []admissionv1.OperationType{operation}
+	rule.Rule = admissionv1.Rule{APIGroups: []string{"*"}, APIVersions: []string{"*"}, Resources: []string{resource}}
+	return rule
+}
