@@ -39,6 +39,7 @@ var collections = map[string]string{
 	"secrets":                "/api/v1/namespaces/NAME/secrets",
 	"serviceaccounts":        "/api/v1/namespaces/NAME/serviceaccounts",
 	"services":               "/api/v1/namespaces/NAME/services",
+	"endpoints":              "/api/v1/namespaces/NAME/endpoints",
 	"pods":                   "/api/v1/namespaces/NAME/pods",
 	"persistentvolumeclaims": "/api/v1/namespaces/NAME/persistentvolumeclaims",
 	"deployments":            "/apis/apps/v1/namespaces/NAME/deployments",
@@ -61,6 +62,7 @@ var (
 	password       = manifest{resource: "secrets", name: "password", fields: `stringData: {value: old}`}
 	newPassword    = manifest{resource: "secrets", name: "password", fields: `stringData: {value: new}`}
 	service        = manifest{resource: "services", name: "web", fields: `spec: {ports: [{port: 80}]}`}
+	addresses      = manifest{resource: "endpoints", name: "web", fields: `subsets: [{addresses: [{ip: 192.0.2.1}]}]`}
 	barePod        = manifest{resource: "pods", name: "bare", fields: `spec: {containers: [{name: web, image: web}]}`}
 	deployment     = manifest{resource: "deployments", name: "web", fields: `spec: {selector: {matchLabels: {app: web}},
 		template: {metadata: {labels: {app: web}}, spec: {containers: [{name: web, image: web}]}}}`}

@@ -50,7 +50,7 @@ type accident struct {
 var accidents = []accident{
 	{
 		name:     "namespace",
-		objects:  []manifest{settings, password, service, deployment, retainedVolume, dataClaim},
+		objects:  []manifest{settings, password, service, addresses, deployment, retainedVolume, dataClaim},
 		happen:   site.deleteNamespace,
 		undelete: "ns/NAME",
 		check:    site.requireLaterDeletionIsChosen,
@@ -165,6 +165,15 @@ var accidents = []accident{
 			s.awaitGone(deployment)
 		},
 		undelete: "deploy/web -N NAME",
+	},
+	{
+		name:    "service-without-selector",
+		objects: []manifest{service, addresses},
+		happen: func(s site) {
+			s.deleteAndWait(service)
+			s.awaitGone(addresses)
+		},
+		undelete: "svc/web -N NAME",
 	},
 	{
 		name:     "prune",

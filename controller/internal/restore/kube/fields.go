@@ -101,6 +101,7 @@ const (
 // Fields of a Service.
 const (
 	serviceSpecPorts               = 1
+	serviceSpecSelector            = 2
 	serviceSpecClusterIP           = 3
 	serviceSpecType                = 4
 	serviceSpecHealthCheckNodePort = 12

@@ -112,6 +112,7 @@ func TestFieldNumbersAreThoseOfKubernetes(t *testing.T) {
 
 	check(corev1.ServiceSpec{}, numbers{
 		"Ports":               serviceSpecPorts,
+		"Selector":            serviceSpecSelector,
 		"ClusterIP":           serviceSpecClusterIP,
 		"Type":                serviceSpecType,
 		"HealthCheckNodePort": serviceSpecHealthCheckNodePort,

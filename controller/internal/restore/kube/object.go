@@ -27,7 +27,10 @@ const (
 	listItemBytes = 32
 )
 
-const serviceTypeLoadBalancer = "LoadBalancer"
+const (
+	serviceTypeLoadBalancer = "LoadBalancer"
+	serviceTypeExternalName = "ExternalName"
+)
 
 // NoClaim is the value of Object.Claim for a volume that refers to no claim.
 const NoClaim = "/"
@@ -60,6 +63,8 @@ type Object struct {
 	ClusterIPs     []string
 	NodePorts      []string
 	IsLoadBalancer bool
+	// SelectsPods is true if Kubernetes writes the Endpoints of the Service. It is set only for protobuf.
+	SelectsPods bool
 
 	// Parent and ParentName identify the object to which an IPAddress is allocated. Parent is empty if that object is
 	// not in the core API group.

@@ -107,6 +107,7 @@ func (o *Object) readProtobufStatefulSet(spec message) {
 
 func (o *Object) readProtobufService(spec message) {
 	o.IsLoadBalancer = spec.text(serviceSpecType) == serviceTypeLoadBalancer
+	o.SelectsPods = spec.child(serviceSpecSelector) != nil && spec.text(serviceSpecType) != serviceTypeExternalName
 
 	for _, ip := range spec.children(serviceSpecClusterIPs) {
 		o.addClusterIP(string(ip))

@@ -10,19 +10,21 @@ import (
 
 // These are the resources that the checks treat specially, spelled as keyspace.PlaceOf returns them.
 const (
-	Namespaces   = "namespaces"
-	Volumes      = "persistentvolumes"
-	Claims       = "persistentvolumeclaims"
-	Services     = "services"
-	ServiceCIDRs = "servicecidrs"
-	IPAddresses  = "ipaddresses"
-	Pods         = "pods"
-	Jobs         = "jobs"
-	nodes        = "nodes"
-	Autoscalers  = "horizontalpodautoscalers"
-	StatefulSets = "statefulsets"
-	APIServices  = "apiservices.apiregistration.k8s.io"
-	Definitions  = "customresourcedefinitions.apiextensions.k8s.io"
+	Namespaces     = "namespaces"
+	Volumes        = "persistentvolumes"
+	Claims         = "persistentvolumeclaims"
+	Services       = "services"
+	Endpoints      = "endpoints"
+	EndpointSlices = "endpointslices"
+	ServiceCIDRs   = "servicecidrs"
+	IPAddresses    = "ipaddresses"
+	Pods           = "pods"
+	Jobs           = "jobs"
+	nodes          = "nodes"
+	Autoscalers    = "horizontalpodautoscalers"
+	StatefulSets   = "statefulsets"
+	APIServices    = "apiservices.apiregistration.k8s.io"
+	Definitions    = "customresourcedefinitions.apiextensions.k8s.io"
 )
 
 // MaxKey limits the part of a key that is parsed. It covers the longest group, resource, namespace and name together.
@@ -78,7 +80,7 @@ func (r Ref) Treatment() resources.Treatment {
 // IsGenerated reports whether controllers create and delete the objects of a resource as they need them.
 func IsGenerated(resource string) bool {
 	switch resource {
-	case Pods, Jobs, "replicasets", "controllerrevisions", "endpoints", "endpointslices":
+	case Pods, Jobs, "replicasets", "controllerrevisions", Endpoints, EndpointSlices:
 		return true
 	}
 	return resources.TreatmentOf(resource) == resources.LeftAlone
@@ -90,6 +92,19 @@ func IsRegenerated(r Ref) bool {
 	isRootCA := r.Resource == "configmaps" && r.Name == "kube-root-ca.crt"
 	isDefaultAccount := r.Resource == "serviceaccounts" && r.Name == "default"
 	return isRootCA || isDefaultAccount || IsGenerated(r.Resource)
+}
+
+// ServiceOf returns the Service whose addresses an Endpoints object or an EndpointSlice lists. For any other object, it
+// returns the zero Ref.
+func ServiceOf(r Ref, value []byte) Ref {
+	services := keyspace.Place{Resource: Services, Namespace: r.Namespace}
+	switch r.Resource {
+	case Endpoints:
+		return Ref{Place: services, Name: r.Name}
+	case EndpointSlices:
+		return Ref{Place: services, Name: labelOf(value, "kubernetes.io/service-name")}
+	}
+	return Ref{}
 }
 
 // HasGroup reports whether the name of a resource includes an API group. That is true for custom resources, and for the

@@ -50,7 +50,7 @@ func resolveUndelete(o checkpoint.Object, snapshot kube.Snapshot, prefix string)
 		return f, nil, nil
 	}
 
-	err = f.findDependents(snapshot, inSnapshot.UID)
+	err = f.findDependents(snapshot, inSnapshot)
 	// Check the limit before the error. The dependents found so far are valid even after an error, and a retry would
 	// only exceed the limit again.
 	if len(f.dependents) > maxNames {
@@ -64,11 +64,15 @@ func resolveUndelete(o checkpoint.Object, snapshot kube.Snapshot, prefix string)
 
 // findDependents selects the direct and indirect dependents of the undeleted object. The key of a dependent may precede
 // the key of its owner, so the search reads the snapshot again until it finds no new owner.
-func (f *Filter) findDependents(snapshot kube.Snapshot, undeletedUID string) error {
-	ownerUIDs := map[string]bool{undeletedUID: true}
+func (f *Filter) findDependents(snapshot kube.Snapshot, undeleted *kube.Object) error {
+	ownerUIDs := map[string]bool{undeleted.UID: true}
+	selectsPods := map[kube.Ref]bool{}
+	if f.undeleted.Resource == kube.Services {
+		selectsPods[*f.undeleted] = undeleted.SelectsPods
+	}
 	for range maxDepth {
 		knownOwners := len(ownerUIDs)
-		if err := f.addDependentsOf(snapshot, ownerUIDs); err != nil {
+		if err := f.addDependentsOf(snapshot, ownerUIDs, selectsPods); err != nil {
 			return err
 		}
 		if len(ownerUIDs) == knownOwners {
@@ -80,9 +84,12 @@ func (f *Filter) findDependents(snapshot kube.Snapshot, undeletedUID string) err
 
 // addDependentsOf reads the snapshot once. It selects the dependents of the given owners, and adds them to the owners.
 //
-// It skips generated objects, such as Pods. The other dependents, such as Secrets and claims, have to return, because
-// no controller can be relied on to recreate them.
-func (f *Filter) addDependentsOf(snapshot kube.Snapshot, ownerUIDs map[string]bool) error {
+// It skips generated objects that have a controller, such as the Pods of a ReplicaSet. The other dependents have to
+// return, because nothing can be relied on to recreate them. So do the addresses that users wrote for the Services that
+// return. selectsPods has an entry for each of these Services.
+func (f *Filter) addDependentsOf(
+	snapshot kube.Snapshot, ownerUIDs map[string]bool, selectsPods map[kube.Ref]bool,
+) error {
 	for entry, err := range f.keysBelow(snapshot, "") {
 		if err != nil {
 			return err
@@ -94,7 +101,7 @@ func (f *Filter) addDependentsOf(snapshot kube.Snapshot, ownerUIDs map[string]bo
 		// The objects of a CRD are in any namespace. Other dependents return only in the namespace of their owner.
 		r := kube.RefOf(f.relativeKey(entry.Key))
 		inReach := f.undeletesDefinition() || r.HomeNamespace() == f.undeleted.Namespace
-		if !inReach || kube.IsGenerated(r.Resource) {
+		if !inReach || !CanUndelete(r.Resource) {
 			continue
 		}
 
@@ -104,16 +111,24 @@ func (f *Filter) addDependentsOf(snapshot kube.Snapshot, ownerUIDs map[string]bo
 		}
 		o := kube.DecodeMetadata(value)
 		exceedsLimits := len(o.UID) > kube.MaxText || len(ownerUIDs) > maxOwnerUIDs
-		if exceedsLimits {
+		regenerated := kube.IsGenerated(r.Resource) && o.ControllerUID != ""
+		if exceedsLimits || regenerated {
 			continue
 		}
+
+		// Endpoints have no owner, even if Kubernetes writes them. Only their Service shows whether it does.
+		hasSelector, serviceReturns := selectsPods[kube.ServiceOf(r, value)]
+		hasUsersAddresses := serviceReturns && (r.Resource == kube.EndpointSlices || !hasSelector)
 
 		if f.definedByUndeleted(r) {
 			// The Filter selects this object by its resource.
 			ownerUIDs[o.UID] = true
-		} else if o.HasOwnerAmong(ownerUIDs) {
+		} else if o.HasOwnerAmong(ownerUIDs) || hasUsersAddresses {
 			f.dependents[r] = true
 			ownerUIDs[o.UID] = true
+			if r.Resource == kube.Services {
+				selectsPods[r] = kube.Decode(r.Resource, value).SelectsPods
+			}
 		}
 	}
 	return nil

@@ -85,7 +85,7 @@ func (insp *inspection) checkCreatedObject(c *comparedKey) {
 		insp.hazard = fmt.Sprintf(
 			"%s is owned by its Namespace, which is written last, so a running garbage collector could delete it",
 			kube.Printable(c.String()))
-	case insp.dependents[c.Ref]:
+	case insp.dependents[c.Ref] && result.HasOwners():
 		insp.hazard = fmt.Sprintf(
 			"%s was deleted with its owner, whose running controller could create a new one before it is back",
 			kube.Printable(c.String()))

@@ -4,7 +4,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -55,5 +57,53 @@ func TestChecksOfAnUndelete(t *testing.T) {
 	} {
 		found := run(t, checkpoint.Selection{Undelete: c.of, AddOnly: true}, Encode(t, false, c.then), Encode(t, false, c.now), maxMemory)
 		assert.Regexp(t, want, refusalOf(found)+" "+found.Hazard)
+	}
+}
+
+func TestAnUndeleteSkipsOnlyWhatIsRegenerated(t *testing.T) {
+	shop := Namespace("shop")
+	owner := ConfigMap("shop/settings", "")
+	theService := checkpoint.Object{Type: "svc", Namespace: "shop", Name: "db"}
+	service := Service("shop/db", "10.0.0.1", 0, 0)
+	withSelector := service.With(func(o metav1.Object) {
+		o.(*corev1.Service).Spec.Selector = map[string]string{"app": "db"}
+	})
+	endpoints := At("services/endpoints", "shop/db", Stored{Object: &corev1.Endpoints{}}) //nolint:staticcheck // in use
+	endpoints.Object.SetUID("endpoints")
+	slice := At("endpointslices", "shop/db-1", Stored{Object: &discoveryv1.EndpointSlice{}})
+	slice.Object.SetLabels(map[string]string{discoveryv1.LabelServiceName: "db"})
+	pod := At(kube.Pods, "shop/pod", Stored{Object: &corev1.Pod{}})
+
+	for name, c := range map[string]struct {
+		of              checkpoint.Object
+		with            Objects
+		object          Stored
+		returns, pauses bool
+	}{
+		"a user's Endpoints":     {of: theService, with: Objects{service}, object: endpoints, returns: true},
+		"with their namespace":   {of: theShop, with: Objects{service}, object: endpoints, returns: true},
+		"generated Endpoints":    {of: theService, with: Objects{withSelector}, object: endpoints},
+		"of another Service":     {of: settings, with: Objects{owner, service}, object: endpoints},
+		"a user's EndpointSlice": {of: theService, with: Objects{service}, object: slice, returns: true},
+		"a mirrored slice":       {of: theService, with: Objects{service, endpoints}, object: slice.ControlledBy(endpoints)},
+		"a controller's Pod":     {of: settings, with: Objects{owner}, object: pod.ControlledBy(owner)},
+		"a Pod without a controller": {
+			of: settings, with: Objects{owner}, object: pod.OwnedBy(owner), returns: true, pauses: true,
+		},
+		"the Endpoints of a dependent": {
+			of: settings, with: Objects{owner, service.OwnedBy(owner)}, object: endpoints, returns: true, pauses: true,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			undelete := checkpoint.Selection{Undelete: c.of, AddOnly: true}
+			then := Encode(t, false, append(Objects{shop, c.object}, c.with...))
+			f, _, err := Resolve(undelete, then, Prefix)
+			require.NoError(t, err)
+			assert.Equal(t, c.returns, f.selects(kube.RefOf([]byte(c.object.Key))))
+
+			found := run(t, undelete, then, Keys{}, maxMemory)
+			assert.Nil(t, found.Refusal)
+			assert.Equal(t, c.pauses, found.Hazard != "", found.Hazard)
+		})
 	}
 }

@@ -290,7 +290,8 @@ func (d *Deletion) ownedMembers(snapshot kube.Snapshot) (map[kube.Ref]bool, erro
 		if err != nil {
 			return nil, err
 		}
-		owned[r] = kube.DecodeMetadata(value).HasOwners()
+		returnsWithService := d.target.Matches(kube.ServiceOf(r, value))
+		owned[r] = kube.DecodeMetadata(value).HasOwners() || returnsWithService
 	}
 	return owned, nil
 }

@@ -112,6 +112,8 @@ func TestADeletionBeginsWithItsFirstStep(t *testing.T) {
 		crd, blue  = Definition("a.io", "v1"), Widget("a.io", "shop/blue")
 		theCRD     = checkpoint.Object{Type: kube.Definitions, Name: "widgets.a.io"}
 	)
+	service := Service("shop/db", "10.0.0.1", 0, 0)
+	endpoints := At("services/endpoints", "shop/db", Stored{Object: &corev1.Endpoints{}}) //nolint:staticcheck // in use
 	const wholeShop = "{after:00:00,undelete:namespaces/shop}"
 	for name, c := range map[string]struct {
 		of       checkpoint.Object
@@ -121,6 +123,16 @@ func TestADeletionBeginsWithItsFirstStep(t *testing.T) {
 		revision           int64
 		suggested, warning string
 	}{
+		"a Service, which takes its Endpoints along": {
+			of: settings, base: Objects{cm, service, endpoints},
+			accident:  func(r *recording) { r.remove(cm, service, endpoints) },
+			suggested: wholeShop, warning: "also took services shop/db",
+		},
+		"Endpoints, and then their Service": {
+			of: settings, base: Objects{cm, service, endpoints},
+			accident:  func(r *recording) { r.remove(cm, endpoints, service) },
+			suggested: wholeShop, warning: "also took endpoints shop/db",
+		},
 		"a namespace alone": {
 			of: theShop, base: Objects{cm, rootCA},
 			accident: func(r *recording) { r.deleteNamespace(cm, rootCA) },

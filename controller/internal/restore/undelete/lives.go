@@ -89,7 +89,8 @@ func (l *lifetime) classify(latest *kube.Object) {
 		// The owners are unknown. Users often declare Jobs, but other generated objects nearly always have an owner.
 		l.automatic = kube.IsRegenerated(l.Ref) && l.Resource != kube.Jobs
 	default:
-		usersMayDeclare := l.Resource == kube.Pods || l.Resource == kube.Jobs
+		// Kubernetes gives an owner to each object that it generates, except for Endpoints.
+		usersMayDeclare := kube.IsGenerated(l.Resource) && l.Resource != kube.Endpoints
 		createdByKubernetes := kube.IsRegenerated(l.Ref) && !usersMayDeclare
 		l.automatic = latest.HasOwners() || createdByKubernetes
 	}
@@ -160,6 +161,10 @@ func (t *lifetimeTracker) observe(r kube.Ref, event changelog.Event, at instant)
 		l.automatic = !uninstalled
 	}
 	t.beginDeletion(l, at)
+	if r.Resource == kube.Endpoints && l.deletedWithNamespace == nil {
+		// Kubernetes deletes Endpoints only after their Service.
+		l.automatic = t.deletionHasBegun(kube.ServiceOf(r, nil))
+	}
 	return l, true
 }
 
