@@ -48,13 +48,16 @@ func executeWith(
 	env := command.NewEnv(terminal.New(stdin, &out, &out))
 	configure(env)
 	env.Client, *env.Flags.Namespace = func() (client.WithWatch, error) { return c, nil }, "ns"
-	root := &cobra.Command{SilenceUsage: true}
+	root := &cobra.Command{SilenceUsage: true, SilenceErrors: true}
 	root.AddCommand(Commands(env)...)
 	root.SetArgs(strings.Fields(args))
 	root.SetOut(&out)
 	root.SetErr(&out)
-	code = command.ExitCode(root.ExecuteContext(t.Context()))
-	return out.String(), code
+	err := root.ExecuteContext(t.Context())
+	if err != nil && err.Error() != "" {
+		root.PrintErrln("Error:", err)
+	}
+	return out.String(), command.ExitCode(err)
 }
 
 func named(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: "ns", Name: name} }

@@ -115,7 +115,16 @@ func (r *restoration) explainFailedDryRun(
 	}
 	job.Spec.Options = userOptions
 
+	if r.brief && findings != nil {
+		r.printWarnings(warningsOf(findings))
+	}
 	reason := kinds.StateOf(job).Reason
+	nothingToFix := reason == backupsv1alpha1.ReasonNotDeleted && len(r.suggestions(findings, afterUndelete)) == 0
+	if nothingToFix {
+		r.Notef("\nNothing to undelete (%s): %s\n", reason, kinds.StateOf(job).Message)
+		return findings, command.Exit(command.ExitFailed)
+	}
+
 	explanation := r.explain(ctx, job)
 	reportWasShown := findings != nil && !r.brief
 	reportShowedMessage := reportWasShown && findings.Compatibility.Reason == reason
@@ -126,9 +135,6 @@ func (r *restoration) explainFailedDryRun(
 		explanation.Remedy = withSuggestions(explanation.Remedy, r.suggestions(findings, afterUndelete), reason)
 	}
 
-	if r.brief && findings != nil {
-		r.printWarnings(warningsOf(findings))
-	}
 	r.Notef("\n")
 	explanation.Print(r.Notef)
 	return findings, command.Errorf(command.ExitFailed, "the dry run failed. Nothing was changed")

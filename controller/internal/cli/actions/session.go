@@ -203,7 +203,8 @@ func (s *session) confirm(ctx context.Context, description, expected string) err
 		return err
 	}
 	if s.Interactive {
-		return fmt.Errorf("%w: the answer was not %s. Nothing was changed", err, expected)
+		s.Notef("Cancelled, because the answer was not %s. Nothing was changed.\n", expected)
+		return command.Exit(command.ExitError)
 	}
 	return fmt.Errorf("%w: stdin is not a terminal, and did not contain %s. Nothing was changed. In scripts, use --yes",
 		err, expected)

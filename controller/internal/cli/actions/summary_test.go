@@ -1,6 +1,7 @@
 package actions
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"testing"
@@ -28,6 +29,8 @@ type scriptedRestore struct {
 	findings   report.Report
 	message    string
 	redirected bool
+	// answer is typed at the prompt of a terminal. If it is empty, the restore is confirmed.
+	answer string
 }
 
 func plainUndelete() scriptedRestore {
@@ -48,8 +51,14 @@ func plainUndelete() scriptedRestore {
 	}
 }
 
-// run confirms the prompt, and returns all output.
+// run answers the prompt, and returns all output.
 func (s scriptedRestore) run(t *testing.T, args string) string {
+	t.Helper()
+	output, _ := s.runForExit(t, args)
+	return output
+}
+
+func (s scriptedRestore) runForExit(t *testing.T, args string) (output string, code int) {
 	t.Helper()
 	data, err := s.findings.Data()
 	require.NoError(t, err)
@@ -71,11 +80,12 @@ func (s scriptedRestore) run(t *testing.T, args string) string {
 	tenant.Log(backupsv1alpha1.ReasonChangeLogCurrent, 0)
 	cluster := fleettest.Builder(tenant).WithInterceptorFuncs(interceptor.Funcs{Create: endAtOnce}).Build()
 
-	output, _ := executeWith(t, cluster, strings.NewReader("ns/etcd\n"), args, func(env *command.Env) {
+	stdin := strings.NewReader(cmp.Or(s.answer, "ns/etcd\n"))
+	return executeWith(t, cluster, stdin, args, func(env *command.Env) {
+		env.Interactive = s.answer != ""
 		env.OnScreen = !s.redirected
 		env.Now = func() time.Time { return beforeDeletion.Add(time.Minute) }
 	})
-	return output
 }
 
 func TestATerminalShowsASummaryOfAnUndelete(t *testing.T) {
@@ -196,7 +206,7 @@ func TestATerminalShowsARefusalWithItsWarnings(t *testing.T) {
 	restore := plainUndelete()
 	restore.findings.Warnings = []string{"a disk is gone"}
 	restore.findings.Compatibility = report.Compatibility{
-		Reason:  backupsv1alpha1.ReasonNotDeleted,
+		Reason:  backupsv1alpha1.ReasonSelectionNotFound,
 		Message: "shop exists",
 	}
 
@@ -218,4 +228,24 @@ func TestKeysOfOneControlPlaneShowItsPrefixOnce(t *testing.T) {
 
 	keys.Prefixes = append(keys.Prefixes, checkpoint.PrefixCount{Prefix: "/b/pods", Keys: 1})
 	require.Equal(t, "4 keys: /a/pods (2), /a/jobs (1), /b/pods (1)", describeKeys(keys))
+}
+
+func TestARepeatedUndeleteIsNoError(t *testing.T) {
+	restore := plainUndelete()
+	restore.findings.Compatibility = report.Compatibility{Reason: backupsv1alpha1.ReasonNotDeleted, Message: "shop exists"}
+
+	output, code := restore.runForExit(t, undeleteShop)
+
+	require.Equal(t, "Checking what would change…\n\nNothing to undelete (NotDeleted): shop exists\n", output)
+	require.Equal(t, command.ExitFailed, code)
+}
+
+func TestACancelledPromptIsNoError(t *testing.T) {
+	restore := plainUndelete()
+	restore.answer = "no\n"
+
+	output, code := restore.runForExit(t, undeleteShop)
+
+	require.Regexp(t, "Cancelled, .* Nothing was changed.\n$", output)
+	require.Equal(t, command.ExitError, code)
 }
