@@ -31,3 +31,11 @@ func TestNotesSayWhetherAnUninstallDeletesTheData(t *testing.T) {
 		assert.Contains(t, notesFor(t, values), want, values)
 	}
 }
+
+// The EtcdCluster gets a commit only later, and does not exist right after the install.
+func TestNotesWaitForTheEtcdInGitOpsMode(t *testing.T) {
+	notes := notesFor(t, "gitops: {enabled: true}")
+	assert.Contains(t, notes, "wait etcds.gitops.cozy-etcd.io/etcd --for=condition=Ready")
+	assert.NotContains(t, notes, "wait etcdcluster/etcd")
+	assert.NotContains(t, notes, "immediately")
+}

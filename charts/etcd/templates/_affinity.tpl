@@ -5,6 +5,9 @@ with node-local volumes.
 {{- define "etcd.affinity" -}}
 {{- $given := get (include "etcd.withoutNulls" .Values.affinity | fromJson) "value" -}}
 {{- if $given -}}
+{{- range dig "podAntiAffinity" "requiredDuringSchedulingIgnoredDuringExecution" list $given -}}
+  {{- include "etcd.affinity.selectOnlyMembers" (.labelSelector | default dict) -}}
+{{- end -}}
 {{- toYaml $given -}}
 {{- else -}}
 podAntiAffinity:
@@ -17,6 +20,23 @@ podAntiAffinity:
           matchLabels:
             {{- include "etcd.memberLabels" $ | nindent 12 }}
     {{- end }}
+{{- end -}}
+{{- end }}
+
+{{/*
+etcd.affinity.selectOnlyMembers: narrows a label selector in place, if it selects only by the operator's cluster label. The Pods of
+snapshots have that label too, and would find no node once each has a member.
+*/}}
+{{- define "etcd.affinity.selectOnlyMembers" -}}
+{{- $labels := .matchLabels | default dict -}}
+{{- $required := keys $labels -}}
+{{- range .matchExpressions -}}
+  {{- if has .operator (list "In" "Exists") -}}
+    {{- $required = append $required .key -}}
+  {{- end -}}
+{{- end -}}
+{{- if eq (uniq $required | join ",") "etcd-operator.cozystack.io/cluster" -}}
+  {{- $_ := set . "matchLabels" (set $labels "app.kubernetes.io/name" "etcd") -}}
 {{- end -}}
 {{- end }}
 
