@@ -14,6 +14,7 @@ import (
 	"slices"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -53,6 +54,9 @@ type Etcd struct {
 	operatorSeesAllReady bool
 	// operatorOutageCause is the operator's explanation of why the cluster is not available.
 	operatorOutageCause string
+	// affinity is that of the EtcdCluster. Running members may have an earlier one.
+	affinity *corev1.Affinity
+	members  memberSummary
 
 	evidence Evidence
 	// checkedOutageCause is the cause that a health check has found, if etcd fails some or all requests.

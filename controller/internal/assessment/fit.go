@@ -1,6 +1,7 @@
 package assessment
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -29,13 +30,23 @@ func restoreTargetOf(cluster *etcdv1alpha2.EtcdCluster) *artifact.Target {
 	}
 }
 
-// MinRestoreBytes returns a lower bound for the size of the database that the newest Backup would restore, or 0. A
-// restore drops the snapshot's free pages, so the exact size is known only to a restore or its dry run.
+// MinRestoreBytes returns the size of the database that the newest Backup would restore, or 0. If an earlier release
+// verified that Backup, only the size of its keys and values is known, which is a lower bound.
 func (e *Etcd) MinRestoreBytes() int64 {
 	if e.NewestBackup == nil {
 		return 0
 	}
-	return min(e.backups.restorability.dataBytes, e.NewestBackup.SizeBytes)
+	sizes := e.backups.restorability.sizes
+	return min(cmp.Or(sizes.Restored, sizes.Total), e.NewestBackup.SizeBytes)
+}
+
+// EncryptionKeys returns the newest verified Backup, and the keys for encryption at rest that each of its roots needs.
+func (e *Etcd) EncryptionKeys() (backup string, byRoot map[string][]database.EncryptionKey) {
+	known := e.backups.restorability
+	if known.newestMeasured == nil {
+		return "", nil
+	}
+	return known.newestMeasured.Name, known.sizes.Encryption
 }
 
 // fitProblems reports that a restore with the method Replace would be refused, because the newest Backup does not fit
@@ -59,13 +70,14 @@ func (e *Etcd) specProblems() []problem {
 
 	// The advice is for the whole snapshot, so that following it is certain to be enough.
 	refusal := artifact.Fit(facts, e.NewestBackup.SizeBytes, target)
-	message := fmt.Sprintf("A restore of Backup %s with the method Replace would be refused: %v.",
-		e.NewestBackup.Name, refusal)
+	message := "A restore of Backup " + e.NewestBackup.Name + " with the method Replace would be refused: "
 	if fault.ReasonOf(refusal, "") == backupsv1alpha1.ReasonVersionUnsupported {
-		message += " To be protected again, take a Backup once all members run " + target.Version + "."
+		// The refusal's own advice is left out, because a running etcd cannot return to the Backup's version.
+		message += fmt.Sprintf("the snapshot is from etcd %s and spec.version is %s. "+
+			"To be protected again, take a Backup once all members run that version.", facts.Minor(), target.Version)
 		return []problem{newProblem(protectionv1alpha1.NotRestorable, message, e.Select("backup", "--wait")...)}
 	}
-	return []problem{newProblem(protectionv1alpha1.NotRestorable, message)}
+	return []problem{newProblem(protectionv1alpha1.NotRestorable, message+refusal.Error()+".")}
 }
 
 // passwordProblems reports that the root password was rotated after the newest Backup.

@@ -9,7 +9,6 @@ import (
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
@@ -148,7 +147,7 @@ func (e *Etcd) healthProblems() []problem {
 	p := problem{Reason: string(e.Health)}
 	switch e.Health {
 	case protectionv1alpha1.NoQuorum:
-		p.Message = "There is no quorum, so etcd serves no requests. " + remedies.RegainQuorum + "."
+		p.Message = "There is no quorum, so etcd serves no requests."
 	case protectionv1alpha1.Unavailable, protectionv1alpha1.Alarm:
 		p.Message = "etcd is unavailable: " + e.outageCause() + "."
 	case protectionv1alpha1.Degraded:
@@ -181,6 +180,7 @@ func (e *Etcd) healthProblems() []problem {
 	default:
 		return nil
 	}
+	e.adviseOnMembers(&p)
 
 	// A failed restore that left no working cluster is the real cause, so it replaces the problem.
 	if failed := e.failedRestore(); failed != nil && !e.bootstrapped {

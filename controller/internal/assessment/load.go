@@ -67,8 +67,8 @@ type loader struct {
 	requestsByEtcd         map[client.ObjectKey][]*opsv1alpha1.EtcdOpsRequest
 	autoscalersByNamespace map[string][]autoscalingv1alpha1.EtcdAutoscaler
 	controlPlanes          controlPlaneIndex
-	// anyMemberReady has an entry for the UID of each cluster that has members.
-	anyMemberReady map[types.UID]bool
+	// members has an entry for the UID of each cluster that has members.
+	members map[types.UID]memberSummary
 }
 
 func newLoader(source Source) *loader {
@@ -79,7 +79,7 @@ func newLoader(source Source) *loader {
 		restoresByBackup:       map[client.ObjectKey][]restoreSummary{},
 		requestsByEtcd:         map[client.ObjectKey][]*opsv1alpha1.EtcdOpsRequest{},
 		autoscalersByNamespace: map[string][]autoscalingv1alpha1.EtcdAutoscaler{},
-		anyMemberReady:         map[types.UID]bool{},
+		members:                map[types.UID]memberSummary{},
 	}
 }
 
@@ -218,9 +218,8 @@ func (l *loader) applyMembersAndEvidence(key client.ObjectKey, e *Etcd) {
 	if cluster == nil {
 		return
 	}
-	anyReady, hasMembers := l.anyMemberReady[cluster.GetUID()]
-	if hasMembers && !anyReady {
-		e.setNoMemberReady()
+	if members, hasMembers := l.members[cluster.GetUID()]; hasMembers {
+		e.applyMembers(members)
 	}
 	if l.Evidence != nil {
 		e.evidence = l.Evidence(key).forCluster(cluster.GetUID())
@@ -249,6 +248,7 @@ func (l *loader) addCluster(cluster *etcdv1alpha2.EtcdCluster) {
 	e.Replicas = specdiff.Replicas(cluster.Spec)
 	e.ReadyMembers = int(cluster.Status.ReadyMembers)
 	e.Version = cluster.Spec.Version
+	e.affinity = cluster.Spec.Affinity
 	e.restoreTarget = restoreTargetOf(cluster)
 	e.clusterCreatedAt = cluster.CreationTimestamp.Time
 	e.bootstrapped = cluster.Status.ClusterID != ""
@@ -263,16 +263,6 @@ func (l *loader) addCluster(cluster *etcdv1alpha2.EtcdCluster) {
 	if degraded.Status == metav1.ConditionFalse {
 		e.ReadySince = degraded.LastTransitionTime
 	}
-}
-
-// addMember records whether a cluster has a ready member. A member counts as ready unless its condition says False.
-func (l *loader) addMember(member *etcdv1alpha2.EtcdMember) {
-	cluster := metav1.GetControllerOf(member)
-	if cluster == nil {
-		return
-	}
-	ready := !meta.IsStatusConditionFalse(member.Status.Conditions, etcdv1alpha2.ConditionReady)
-	l.anyMemberReady[cluster.UID] = l.anyMemberReady[cluster.UID] || ready
 }
 
 // lineageFields returns the part of a cluster from which package lineage finds the cluster's lineage. A lineage is one

@@ -121,6 +121,7 @@ func (e *Etcd) backupProblems() []problem {
 		e.versionProblems(),
 		e.protectionProblems(),
 		e.planProblems(),
+		e.snapshotProblems(),
 		e.storeProblems(),
 		e.fitProblems(),
 	)

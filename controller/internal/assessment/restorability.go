@@ -39,8 +39,8 @@ type restorability struct {
 	// newestChecked is the newest Backup that has passed its first check. It stands in for the newest Backup while that
 	// check is pending.
 	newestChecked backupEvidence
-	// dataBytes is the size of the keys and values in newestMeasured, the newest Backup that records it.
-	dataBytes      int64
+	// sizes are those of newestMeasured, the newest Backup that records them.
+	sizes          verifier.DataSizes
 	newestMeasured *protectionv1alpha1.Backup
 }
 
@@ -63,7 +63,7 @@ func (r *restorability) add(backup *backupsv1alpha1.Backup, usable *protectionv1
 	sizes, measured := verifier.ParseDataSizes(backup.Annotations[backupsv1alpha1.AnnotationDataBytes])
 	if measured && isNewerBackup(usable, r.newestMeasured) {
 		r.newestMeasured = usable
-		r.dataBytes = sizes.Total
+		r.sizes = sizes
 	}
 }
 

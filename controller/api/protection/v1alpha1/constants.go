@@ -94,6 +94,8 @@ const (
 	ProblemCAKeyChanged = "CAKeyChanged"
 	// ProblemMirrorReadOnly means that new Backups get no off-site copy, because the etcd's mirrors are read-only.
 	ProblemMirrorReadOnly = "MirrorReadOnly"
+	// ProblemSnapshotBlocked means that a backup is late, and the members' anti-affinity selects the snapshot's Pod.
+	ProblemSnapshotBlocked = "SnapshotBlocked"
 	// ProblemVersionUnsupported means that the running etcd-operator cannot restore the etcd version of the newest
 	// Backup.
 	ProblemVersionUnsupported = "VersionUnsupported"

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 )
 
@@ -16,6 +17,8 @@ const (
 	maxRoots = 32
 	// maxRootBytes is how long the name of a listed root may be, encoded as JSON.
 	maxRootBytes = 128
+	// maxEncryptionBytes is how long the list of a root's encryption keys may be, encoded as JSON.
+	maxEncryptionBytes = 512
 )
 
 // DataSizes say how much of a Backup's data belongs to each control plane, in bytes of live keys and values, without
@@ -26,6 +29,11 @@ type DataSizes struct {
 	// Roots has the sizes of the largest roots. A root is the first segment of a key. The root of a control plane's
 	// keys is its dataStoreSchema.
 	Roots map[string]int64 `json:"roots,omitempty"`
+	// Restored is the size of the database that a restore with the method Replace starts from. Earlier releases did not
+	// record it.
+	Restored int64 `json:"restored,omitempty"`
+	// Encryption names the keys that an API server needs to read the data of those roots.
+	Encryption map[string][]database.EncryptionKey `json:"encryption,omitempty"`
 }
 
 // DataSizesAnnotation returns the value of AnnotationDataBytes for a snapshot.
@@ -33,13 +41,24 @@ func DataSizesAnnotation(facts database.Facts) string {
 	largestFirst := func(a, b string) int {
 		return cmp.Or(cmp.Compare(facts.RootBytes[b], facts.RootBytes[a]), cmp.Compare(a, b))
 	}
-	sizes := DataSizes{Total: facts.Keys.Bytes, Roots: map[string]int64{}}
+	sizes := DataSizes{
+		Total:      facts.Keys.Bytes,
+		Roots:      map[string]int64{},
+		Restored:   artifact.PreparedBytes(facts.DatabaseBytes, facts.InUseBytes),
+		Encryption: map[string][]database.EncryptionKey{},
+	}
 	for _, root := range slices.SortedFunc(maps.Keys(facts.RootBytes), largestFirst) {
 		if len(sizes.Roots) == maxRoots {
 			break
 		}
 		if encodedRoot, _ := json.Marshal(root); len(encodedRoot) <= maxRootBytes {
 			sizes.Roots[root] = facts.RootBytes[root]
+		}
+	}
+	for root := range sizes.Roots {
+		keys := facts.Encryption[root]
+		if encodedKeys, _ := json.Marshal(keys); len(keys) > 0 && len(encodedKeys) <= maxEncryptionBytes {
+			sizes.Encryption[root] = keys
 		}
 	}
 
@@ -54,7 +73,7 @@ func ParseDataSizes(annotation string) (DataSizes, bool) {
 	if err := json.Unmarshal([]byte(annotation), &sizes); err != nil {
 		return DataSizes{}, false
 	}
-	if sizes.Total < 0 {
+	if sizes.Total < 0 || sizes.Restored < 0 {
 		return DataSizes{}, false
 	}
 	for _, bytes := range sizes.Roots {

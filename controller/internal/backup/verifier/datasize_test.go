@@ -34,3 +34,18 @@ func TestInDataSizesOnlyTheLargestShortRootsAreKept(t *testing.T) {
 	require.Len(t, sizes.Roots, maxRoots)
 	require.Subset(t, sizes.Roots, map[string]int64{"999": 999, "968": 968})
 }
+
+func TestStoredFormatOfTheInputsOfARestore(t *testing.T) {
+	annotation := DataSizesAnnotation(database.Facts{
+		Keys:          database.Count{Bytes: 10},
+		RootBytes:     map[string]int64{"a": 5, "b": 5},
+		DatabaseBytes: 4096,
+		InUseBytes:    4096,
+		Encryption: map[string][]database.EncryptionKey{
+			"a": {{Name: "aescbc:v1:old", Secrets: true}},
+			"b": {{Name: strings.Repeat("too long", 100)}},
+		},
+	})
+	require.JSONEq(t, `{"total":10, "roots":{"a":5,"b":5}, "restored":4096,
+		"encryption":{"a":[{"name":"aescbc:v1:old","secrets":true}]}}`, annotation)
+}

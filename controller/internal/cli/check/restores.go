@@ -63,6 +63,7 @@ func (c *checker) checkRestores(ctx context.Context, r *result) error {
 			running = append(running, e)
 		}
 	}
+	keysErr := c.checkEncryptionKeys(ctx, r, running)
 	checks, err := c.newRestoreChecks(ctx)
 	if err != nil {
 		return err
@@ -81,7 +82,7 @@ func (c *checker) checkRestores(ctx context.Context, r *result) error {
 		r.Warnings = append(r.Warnings, found.Warnings...)
 	}
 	r.Summary = "found no obstacle to recreating " + text.Count(len(running), "running etcd")
-	return err
+	return cmp.Or(err, keysErr)
 }
 
 // restoreChecks has the checks of a restore, configured as in the controller.

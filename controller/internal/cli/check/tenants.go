@@ -74,6 +74,7 @@ func (c *checker) checkPlans(_ context.Context, r *result) error {
 		}
 		count++
 		r.addProblems(e, protectionv1alpha1.AreaBackups,
+			protectionv1alpha1.ProblemSnapshotBlocked,
 			string(protectionv1alpha1.NoBackup),
 			string(protectionv1alpha1.NoPlan),
 			string(protectionv1alpha1.PlanNotReady),

@@ -9,9 +9,11 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet/fleettest"
 )
 
@@ -81,4 +83,26 @@ func TestAPasswordRotationNeedsANewBackup(t *testing.T) {
 
 	addBackup(a, "newer", "running", time.Minute)
 	require.Equal(t, "Protected", protectionOf(t, a))
+}
+
+func TestAVolumeIsComparedWithThePagesThatARestoreWrites(t *testing.T) {
+	a := tenantWithData(52*mebibyte, 102*mebibyte)
+	a.Cluster.Spec.Storage.Size = resource.MustParse("384Mi")
+	require.Equal(t, "Protected", protectionOf(t, a), "the keys and values alone fit")
+
+	a.Backup.Annotations[backupsv1alpha1.AnnotationDataBytes] = verifier.DataSizesAnnotation(database.Facts{
+		Keys:          database.Count{Bytes: 52 * mebibyte},
+		DatabaseBytes: 102 * mebibyte,
+		InUseBytes:    102 * mebibyte,
+	})
+	require.Equal(t, doesNotFit, protectionOf(t, a))
+}
+
+func TestNoRestoreOntoAnEarlierVersionIsAdvised(t *testing.T) {
+	a := fleettest.NewTenant("a")
+	a.Backup.Spec.DriverMetadata[backupsv1alpha1.MetadataEtcdVersion] = "3.5.21"
+	for _, version := range []string{"3.6.11", "3.7.1"} {
+		a.Cluster.Spec.Version = version
+		require.NotContains(t, load(t, a)[0].Attention[0].Message, "onto 3.5")
+	}
 }

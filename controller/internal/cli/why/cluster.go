@@ -23,6 +23,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/requests"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
 const checkOperator = "Check that the etcd-operator is running:"
@@ -124,7 +126,7 @@ func (w *walker) describeCluster(ctx context.Context, f *Finding, cluster *etcdv
 		f.advise(checkOperator, w.Hints.Plugin("check"))
 	case impaired && !w.disruptionExpected:
 		f.Problem = true
-		w.adviseOnImpairedCluster(ctx, f, cluster.Name, available, unreadyMembers, alarms)
+		w.adviseOnImpairedCluster(ctx, f, cluster, available, unreadyMembers, alarms)
 	}
 
 	if autoscaler := w.autoscalerOf(ctx, cluster.Name); assessment.AutoscalerOf(autoscaler).Blocked() {
@@ -186,9 +188,14 @@ func (w *walker) describeAlarms(ctx context.Context, f *Finding, cluster *etcdv1
 // adviseOnImpairedCluster chooses the remedy for the cluster as a whole. It looks at alarms first, because the operator
 // reports QuorumLost under an alarm too.
 func (w *walker) adviseOnImpairedCluster(
-	ctx context.Context, f *Finding, etcd string,
+	ctx context.Context, f *Finding, cluster *etcdv1alpha2.EtcdCluster,
 	available metav1.Condition, unreadyMembers []*Finding, alarms map[string]string,
 ) {
+	etcd := cluster.Name
+	replicas := specdiff.Replicas(cluster.Spec)
+	// The operator does not update the condition Available while no member answers.
+	tooManyUnready := available.Status == metav1.ConditionTrue && replicas-len(unreadyMembers) < quorum.Of(replicas)
+	quorumLost := available.Reason == etcdv1alpha2.ReasonQuorumLost || tooManyUnready
 	f.setFallback("Look at the members and their alarms:", w.Hints.Plugin("status", "--etcd="+etcd))
 
 	corruptMember := alarms[alarmCorrupt]
@@ -201,7 +208,10 @@ func (w *walker) adviseOnImpairedCluster(
 		w.applyAdvice(f, remedies.ReplaceCorruptMember, etcd, nil)
 	case isAlarmRaised(alarmNoSpace, alarms, unreadyMembers):
 		w.adviseOnFullDatabase(ctx, f, etcd)
-	case available.Reason == etcdv1alpha2.ReasonQuorumLost:
+	case quorumLost && replicas == 1:
+		// The etcd's problem has the command, because only the assessment knows what there is to restore.
+		f.addLastStep(remedies.RestoreOnlyMember+".", "")
+	case quorumLost:
 		w.adviseOnLostQuorum(f)
 	case available.Status == metav1.ConditionTrue:
 		w.adviseReplacingMembers(f, etcd, unreadyMembers)
@@ -231,8 +241,7 @@ func (w *walker) adviseOnLostQuorum(f *Finding) {
 // adviseReplacingMembers suggests to replace the broken members of a cluster that has a quorum.
 func (w *walker) adviseReplacingMembers(f *Finding, etcd string, unreadyMembers []*Finding) {
 	for _, member := range unreadyMembers {
-		// If a member gets no Pod, its replacement would get none either.
-		if !member.needsAttention() || member.lacksPod {
+		if !member.needsAttention() || member.replacementWouldFail {
 			continue
 		}
 		f.addLastStep("If member "+member.Name+" cannot be repaired, replace it and its volume. "+

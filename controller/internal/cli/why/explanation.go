@@ -47,8 +47,8 @@ type Finding struct {
 	// retry says how to repeat or follow an operation. It comes at the very end, and only for the object that the user
 	// has asked about.
 	retry []hint.Step
-	// lacksPod marks a member whose Pod has not been created.
-	lacksPod bool
+	// replacementWouldFail marks a member that gets no Pod, or has never found a node. A new member would fare no better.
+	replacementWouldFail bool
 }
 
 // Values of Finding.State that several kinds have.

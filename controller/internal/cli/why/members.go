@@ -11,6 +11,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 )
 
 // maxMembers is the size of the largest supported cluster.
@@ -81,6 +82,7 @@ func (w *walker) explainUnreadyMember(ctx context.Context, member *etcdv1alpha2.
 	switch {
 	case err == nil:
 		f.addCauses(w.explainPod(ctx, pod))
+		f.replacementWouldFail = member.Status.MemberID == "" && pods.LacksNode(pod)
 	case apierrors.IsNotFound(err) && f.Problem:
 		w.describeMissingPod(f, member)
 	}
@@ -88,7 +90,7 @@ func (w *walker) explainUnreadyMember(ctx context.Context, member *etcdv1alpha2.
 }
 
 func (w *walker) describeMissingPod(f *Finding, member *etcdv1alpha2.EtcdMember) {
-	f.lacksPod = true
+	f.replacementWouldFail = true
 	f.addDetail("It has no Pod.")
 	f.addDetail(member.Annotations[opsv1alpha1.AnnotationPodMissing])
 	f.advise("A quota, limit or admission policy may reject the Pod. "+

@@ -248,6 +248,15 @@ func TestCausesAndRemedies(t *testing.T) {
 			has:   []string{"It has no Pod", "quota q is used up", "describe resourcequota,limitrange"},
 			lacks: []string{"replace-member"},
 		},
+		"the only member is down": {
+			scene: scene{objects: []string{
+				`EtcdCluster etcd {spec: {replicas: 1}, status: {conditions: [{type: Available, status: "True"}]}}`,
+				unreadyMember, `Pod m {` + crashed + `}`,
+			}},
+			arg: "etcdcluster/etcd", chain: "EtcdCluster/etcd EtcdMember/m Pod/m",
+			has:   []string{"If its volume is lost, restore the etcd"},
+			lacks: []string{"replace-member", "RecoverFromQuorumLoss"},
+		},
 		"no replacement without quorum": {
 			scene: scene{objects: []string{cluster(1, "False", "QuorumLost"), unreadyMember, `Pod m {` + crashed + `}`}},
 			arg:   "etcdcluster/etcd", chain: "EtcdCluster/etcd EtcdMember/m Pod/m",

@@ -131,10 +131,16 @@ func (c Candidate) reachesVolume(node *corev1.Node) bool {
 
 // conflict explains why the Pod's peers keep it off a node.
 func (c Candidate) conflict(node *corev1.Node, nodes []corev1.Node) string {
-	if a := c.Pod.Spec.Affinity; a != nil && a.PodAntiAffinity != nil {
-		for _, term := range a.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution {
-			if c.violatesAntiAffinity(term, node, nodes) {
-				return "is excluded by the Pod anti-affinity on " + term.TopologyKey
+	for _, term := range RequiredAntiAffinity(c.Pod.Spec.Affinity) {
+		if c.violatesAntiAffinity(term, node, nodes) {
+			return "is excluded by the Pod anti-affinity on " + term.TopologyKey
+		}
+	}
+	// The scheduler also enforces the rules of the Pods that already have a node.
+	for _, peer := range c.Peers {
+		for _, term := range RepellingTerms(peer.Spec.Affinity, c.Pod) {
+			if inSameDomain(peer, node, term.TopologyKey, nodes) {
+				return fmt.Sprintf("is excluded by the anti-affinity of Pod %s on %s", peer.Name, term.TopologyKey)
 			}
 		}
 	}
@@ -149,8 +155,7 @@ func (c Candidate) conflict(node *corev1.Node, nodes []corev1.Node) string {
 // violatesAntiAffinity reports whether a peer that the term selects runs in the node's topology domain. Terms about
 // other namespaces are ignored, because their Pods are not known.
 func (c Candidate) violatesAntiAffinity(term corev1.PodAffinityTerm, node *corev1.Node, nodes []corev1.Node) bool {
-	coversOwnNamespace := len(term.Namespaces) == 0 || slices.Contains(term.Namespaces, c.Pod.Namespace)
-	if term.NamespaceSelector != nil || !coversOwnNamespace {
+	if !coversOwnNamespace(term, c.Pod.Namespace) {
 		return false
 	}
 	domain, labelled := node.Labels[term.TopologyKey]

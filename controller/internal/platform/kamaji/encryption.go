@@ -23,8 +23,8 @@ import (
 
 const encryptionFlag = "--encryption-provider-config"
 
-// errNoConfiguration means that the API server mounts no EncryptionConfiguration from a Secret or ConfigMap.
-var errNoConfiguration = errors.New("no EncryptionConfiguration found")
+// ErrNoConfiguration means that the API server mounts no EncryptionConfiguration from a Secret or ConfigMap.
+var ErrNoConfiguration = errors.New("no EncryptionConfiguration found")
 
 // EncryptionConfiguration holds the key names of an API server's EncryptionConfiguration. The keys themselves are never
 // decoded.
@@ -58,6 +58,18 @@ func (c EncryptionConfiguration) CanDecrypt(key database.EncryptionKey) bool {
 	}
 	// No rule covers Secrets, so the API server can read them only if they are not encrypted.
 	return key.Name == database.Identity
+}
+
+// Missing returns the sorted names of those keys that an API server with this configuration lacks.
+func (c EncryptionConfiguration) Missing(keys []database.EncryptionKey) []string {
+	var missing []string
+	for _, key := range keys {
+		if !c.CanDecrypt(key) {
+			missing = append(missing, key.Name)
+		}
+	}
+	slices.Sort(missing)
+	return slices.Compact(missing)
 }
 
 // anyResource makes keyNames list the keys of all rules.
@@ -106,7 +118,7 @@ func (f *Finder) EncryptionOf(
 		return config, fmt.Errorf("read the Deployment: %w", err)
 	}
 	if !metav1.IsControlledBy(deployment, tcp) {
-		return config, errNoConfiguration
+		return config, ErrNoConfiguration
 	}
 
 	volume, file := mountedConfiguration(deployment.Spec.Template.Spec)
@@ -122,7 +134,7 @@ func (f *Finder) EncryptionOf(
 			return config, nil
 		}
 	}
-	return config, errNoConfiguration
+	return config, ErrNoConfiguration
 }
 
 // mountedConfiguration returns the volume that holds the API server's EncryptionConfiguration, and the file's path in

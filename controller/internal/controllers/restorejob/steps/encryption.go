@@ -67,13 +67,7 @@ func (r Reviewer) keysNotConfigured(
 			"controlPlane", controlPlane.Name, "cause", err)
 		return nil, false
 	}
-
-	for _, key := range keys {
-		if !config.CanDecrypt(key) {
-			missing = append(missing, key.Name)
-		}
-	}
-	return missing, true
+	return config.Missing(keys), true
 }
 
 // liveValues reads values from one member of the running etcd. It connects at the first use.

@@ -1,0 +1,154 @@
+package assessment
+
+import (
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+)
+
+// memberSummary is what the EtcdMembers of one cluster show.
+type memberSummary struct {
+	ready int
+	// anyMayBeReady is false if the condition Ready of every member is False.
+	anyMayBeReady bool
+	// joining names a member that has never been ready.
+	joining string
+	// affinities are those of the members that have been ready, and have a required anti-affinity.
+	affinities []*corev1.Affinity
+}
+
+func (l *loader) addMember(member *etcdv1alpha2.EtcdMember) {
+	cluster := metav1.GetControllerOf(member)
+	if cluster == nil {
+		return
+	}
+	summary := l.members[cluster.UID]
+	ready := status.Find(member.Status.Conditions, etcdv1alpha2.ConditionReady).Status
+	if ready == metav1.ConditionTrue {
+		summary.ready++
+	}
+	if ready != metav1.ConditionFalse {
+		summary.anyMayBeReady = true
+	}
+	if member.Status.MemberID == "" {
+		summary.joining = member.Name
+	} else if len(pods.RequiredAntiAffinity(member.Spec.Affinity)) > 0 {
+		summary.affinities = append(summary.affinities, member.Spec.Affinity)
+	}
+	l.members[cluster.UID] = summary
+}
+
+// applyMembers corrects the cluster's status, which the operator does not update while it waits for a member.
+func (e *Etcd) applyMembers(members memberSummary) {
+	e.members = members
+	if !members.anyMayBeReady {
+		e.setNoMemberReady()
+	}
+	if members.joining != "" {
+		e.ReadyMembers = max(e.ReadyMembers, members.ready)
+	}
+}
+
+// adviseOnMembers adds a remedy to the problem of the health, if the members show which one applies.
+func (e *Etcd) adviseOnMembers(p *problem) {
+	switch {
+	case e.onlyMemberIsDown():
+		p.Command = e.restoreCommand()
+		if p.Command != nil || e.protectionHidden {
+			p.Message += " " + remedies.RestoreOnlyMember + "."
+		} else {
+			p.Message += " Bring the only member back: there is no Backup to restore."
+		}
+	case e.Health == protectionv1alpha1.NoQuorum:
+		p.Message += " " + remedies.RegainQuorum + "."
+	case e.members.joining != "" && e.keepsEarlierAntiAffinity() && !e.disrupted:
+		p.Message += " The running members still have an earlier anti-affinity. " +
+			"If that leaves no node for member " + e.members.joining + ", restart them."
+		p.Command = e.restartCommand()
+	}
+}
+
+func (e *Etcd) onlyMemberIsDown() bool {
+	if e.Replicas != 1 || !e.bootstrapped || e.ReadyMembers > 0 {
+		return false
+	}
+	if check, _ := e.evidence.decidingCheck(); check != nil {
+		return check.Result == protectionv1alpha1.CheckNoQuorum
+	}
+	return e.Health == protectionv1alpha1.Unavailable
+}
+
+// restoreCommand returns the command that restores the newest stored state, or nil if there is none.
+func (e *Etcd) restoreCommand() []string {
+	if e.NewestBackup == nil {
+		return nil
+	}
+	if e.ChangeLog != nil && len(e.ChangeLog.Windows) > 0 {
+		end := e.ChangeLog.Windows[len(e.ChangeLog.Windows)-1].End
+		if end.IsZero() || end.After(e.NewestBackup.TakenAt.Time) {
+			return e.Select("restore", "--to", "latest")
+		}
+	}
+	return []string{"restore", e.NewestBackup.Name}
+}
+
+// restartCommand returns the command that gives the running members the cluster's affinity.
+func (e *Etcd) restartCommand() []string {
+	if keepsQuorum := e.members.ready > quorum.Of(e.members.ready); keepsQuorum {
+		return e.Select("ops", "restart")
+	}
+	return e.Select("ops", "restart", "--allow-downtime")
+}
+
+func (e *Etcd) keepsEarlierAntiAffinity() bool {
+	return slices.ContainsFunc(e.members.affinities, func(affinity *corev1.Affinity) bool {
+		return !equality.Semantic.DeepEqual(pods.RequiredAntiAffinity(affinity), pods.RequiredAntiAffinity(e.affinity))
+	})
+}
+
+// snapshotProblems reports an anti-affinity that keeps the Pod of a snapshot away from the members. Such a rule does no
+// harm while a node is left, so it is reported only while a backup is late.
+func (e *Etcd) snapshotProblems() []problem {
+	snapshotPod := &corev1.Pod{}
+	snapshotPod.Namespace = e.Namespace
+	snapshotPod.Labels = map[string]string{etcdv1alpha2.LabelCluster: e.Name}
+
+	var terms []corev1.PodAffinityTerm
+	for _, affinity := range e.members.affinities {
+		terms = append(terms, pods.RepellingTerms(affinity, snapshotPod)...)
+	}
+	if len(terms) == 0 || !e.backupIsLate() {
+		return nil
+	}
+
+	remedy := "The EtcdCluster no longer has that rule, so restart the members."
+	if len(pods.RepellingTerms(e.affinity, snapshotPod)) > 0 {
+		remedy = "Add app.kubernetes.io/name: etcd to the rule's matchLabels, and then restart the members."
+	}
+	message := fmt.Sprintf("The members' required anti-affinity on %s also selects the Pods of snapshots, "+
+		"so a backup needs a %s without a member. %s",
+		metav1.FormatLabelSelector(terms[0].LabelSelector), terms[0].TopologyKey, remedy)
+	message += " First delete any BackupJob that is waiting, because it holds the lock."
+	p := newProblem(protectionv1alpha1.ProblemSnapshotBlocked, message, e.restartCommand()...)
+	p.Warning = true
+	return []problem{p}
+}
+
+func (e *Etcd) backupIsLate() bool {
+	if e.Protection == protectionv1alpha1.NoBackup || e.Protection == protectionv1alpha1.Overdue {
+		return true
+	}
+	return slices.ContainsFunc(e.Operations, func(operation protectionv1alpha1.Operation) bool {
+		return operation.Type == typeBackup && e.passed(operation.Since.Add(maxWait))
+	})
+}
