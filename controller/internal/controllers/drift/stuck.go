@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
@@ -27,8 +28,8 @@ import (
 // Pod is to be replaced.
 const restartedAtAnnotation = "kubectl.kubernetes.io/restartedAt"
 
-// followCorrection applies the spec to members that cannot start. No request could do that, because requests and the
-// operator both wait for these members. It stops no running etcd, and so needs neither a slot nor the lock.
+// followCorrection applies the spec to members that cannot start. A member that has served gets only the placement,
+// because the other edits have a request. This stops no running etcd, and so needs neither a slot nor the lock.
 func (r *Reconciler) followCorrection(
 	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, want desiredState,
 ) error {
@@ -40,6 +41,9 @@ func (r *Reconciler) followCorrection(
 	if err := r.expireUnreachableTarget(ctx, cluster, want.members); err != nil {
 		return err
 	}
+	if err := r.resumeTarget(ctx, cluster, want.members); err != nil {
+		return err
+	}
 
 	for i, m := range slices.SortedFunc(slices.Values(want.members), specdiff.ByAge) {
 		leaves := i >= specdiff.Replicas(cluster.Spec) && cluster.Status.ClusterID != ""
@@ -48,7 +52,7 @@ func (r *Reconciler) followCorrection(
 		if !m.Stuck() || leaves || restarting {
 			continue
 		}
-		if err := r.correctMember(ctx, cluster, m, want.correctedSpec(cluster, m)); err != nil {
+		if err := r.correctMember(ctx, cluster, m, want); err != nil {
 			return fmt.Errorf("apply the spec to member %s, which cannot start: %w", m.Name, err)
 		}
 	}
@@ -82,10 +86,6 @@ func (want desiredState) correctedSpec(
 	if correctedBefore || !specdiff.SamePlacement(adopted, cluster.Spec) {
 		copyPlacement(&spec, cluster.Spec)
 	}
-	resourcesEdited := !specdiff.SameResources(adopted.Resources, cluster.Spec.Resources) && want.autoscaler == ""
-	if resourcesEdited && !specdiff.RaisesRequest(spec.Resources, cluster.Spec.Resources) {
-		spec.Resources = cluster.Spec.Resources
-	}
 	return spec
 }
 
@@ -106,11 +106,12 @@ func (want desiredState) canJoinWithVersion(joining specdiff.Member) bool {
 	return specdiff.VersionConflict(withData, want.version) == ""
 }
 
-// correctMember gives a member a spec, and deletes its Pod so that the operator creates one from that spec. It does
-// nothing if the new Pod would be refused.
+// correctMember corrects a member's spec, and deletes its Pod so that the operator creates one from that spec. It does
+// nothing if the new Pod would be refused, or could not use the node that the member waits for.
 func (r *Reconciler) correctMember(
-	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, m specdiff.Member, spec etcdv1alpha2.EtcdMemberSpec,
+	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, m specdiff.Member, want desiredState,
 ) error {
+	spec := want.correctedSpec(cluster, m)
 	if equality.Semantic.DeepEqual(m.Spec, spec) {
 		if podPredatesCorrection(m) {
 			return r.deleteStuckPod(ctx, m)
@@ -122,19 +123,18 @@ func (r *Reconciler) correctMember(
 	corrected.EtcdMember = m.DeepCopy()
 	corrected.Spec = spec
 	metav1.SetMetaDataAnnotation(&corrected.ObjectMeta, restartedAtAnnotation, r.Now().UTC().Format(time.RFC3339))
-	if m.Pod != nil {
-		checks := &preflight.Checks{Reader: r.Reader, Writer: r.Client}
-		err := checks.CheckRestart(ctx, cluster, corrected)
-		if preflight.IsRefusal(err) && fault.ClassOf(err) == fault.Terminal {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
+	checks := &preflight.Checks{Reader: r.Reader, Writer: r.Client}
+	err := checks.CheckCorrection(ctx, cluster, want.members, m, corrected)
+	if preflight.CannotStart(err) && fault.ClassOf(err) == fault.Terminal {
+		log.FromContext(ctx).Info("a member that cannot start keeps its values", "member", m.Name, "cause", err.Error())
+		return nil
+	}
+	if err != nil {
+		return err
 	}
 
 	unlessChanged := client.MergeFromWithOptions(m.EtcdMember, client.MergeFromWithOptimisticLock{})
-	err := r.Client.Patch(ctx, corrected.EtcdMember, unlessChanged, client.FieldOwner(fieldManager))
+	err = r.Client.Patch(ctx, corrected.EtcdMember, unlessChanged, client.FieldOwner(fieldManager))
 	if err != nil {
 		return err
 	}

@@ -177,3 +177,23 @@ func TestAnInterruptedCorrectionDeletesOnlyTheOldPod(t *testing.T) {
 		})
 	}
 }
+
+func TestTheOperatorContinuesOnceAMemberHasStartedLate(t *testing.T) {
+	for readyAfterDeadline, wantExtended := range map[time.Duration]bool{time.Minute: true, -time.Minute: false} {
+		p := newPlatform(t)
+		deadline := p.now.Add(-time.Hour)
+		cluster := p.cluster("a", "Automatic", func(*etcdv1alpha2.EtcdClusterSpec) {})
+		p.editStuckCluster(func(c *etcdv1alpha2.EtcdCluster) {
+			c.Status.ProgressDeadline = &metav1.Time{Time: deadline}
+			c.Status.Conditions = []metav1.Condition{{Type: "Progressing", Reason: "DeadlineExceeded"}}
+		})
+		update(p, "a", "a-a", &etcdv1alpha2.EtcdMember{}, func(m *etcdv1alpha2.EtcdMember) {
+			m.Status.Conditions[0].LastTransitionTime.Time = deadline.Add(readyAfterDeadline)
+		})
+
+		p.reconcileCluster("a")
+
+		require.NoError(t, p.Get(t.Context(), keyOf("a"), cluster))
+		require.Equal(t, wantExtended, cluster.Status.ProgressDeadline.After(p.now))
+	}
+}

@@ -10,10 +10,14 @@ import (
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // clockSkew is how far the operator's clock may be behind the controller's.
 const clockSkew = time.Minute
+
+// deadlineExtension equals the operator's default deadline.
+const deadlineExtension = 10 * time.Minute
 
 // expireUnreachableTarget makes the operator adopt a corrected spec. The operator works towards status.observed, and
 // ignores the spec until all members are ready or status.progressDeadline has passed. Its manual has users end that
@@ -35,7 +39,38 @@ func (r *Reconciler) expireUnreachableTarget(
 	}
 
 	log.FromContext(ctx).Info("ending the operator's progress deadline, because a member cannot start")
+	return r.setProgressDeadline(ctx, cluster, r.Now().Add(-clockSkew))
+}
+
+// resumeTarget makes the operator add the remaining members, if the one that it waited for has started only after the
+// deadline. The operator would otherwise wait for an edit of a spec that is already correct.
+func (r *Reconciler) resumeTarget(
+	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, members []specdiff.Member,
+) error {
+	deadline := cluster.Status.ProgressDeadline
+	progressing := status.Find(cluster.Status.Conditions, etcdv1alpha2.ConditionProgressing)
+	gaveUp := deadline != nil && progressing.Reason == etcdv1alpha2.ReasonDeadlineExceeded
+	if !gaveUp || len(members) >= specdiff.Replicas(cluster.Spec) || specdiff.StaleTarget(cluster) != "" {
+		return nil
+	}
+
+	startedLate := false
+	for _, m := range members {
+		ready := status.Find(m.Status.Conditions, etcdv1alpha2.ConditionReady)
+		if ready.Status != metav1.ConditionTrue {
+			return nil
+		}
+		startedLate = startedLate || ready.LastTransitionTime.After(deadline.Time)
+	}
+	if !startedLate {
+		return nil
+	}
+	log.FromContext(ctx).Info("extending the operator's progress deadline, because a member has started late")
+	return r.setProgressDeadline(ctx, cluster, r.Now().Add(deadlineExtension))
+}
+
+func (r *Reconciler) setProgressDeadline(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, at time.Time) error {
 	unlessChanged := client.MergeFromWithOptions(cluster.DeepCopy(), client.MergeFromWithOptimisticLock{})
-	cluster.Status.ProgressDeadline = &metav1.Time{Time: r.Now().Add(-clockSkew)}
+	cluster.Status.ProgressDeadline = &metav1.Time{Time: at}
 	return r.Client.Status().Patch(ctx, cluster, unlessChanged, client.FieldOwner(fieldManager))
 }

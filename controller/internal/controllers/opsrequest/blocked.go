@@ -11,7 +11,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
@@ -80,34 +80,38 @@ func (rc *reconcileContext) restartBlocker() (*Refusal, error) {
 	if rollingUpdate := rc.handler.CopyValues != nil; !rollingUpdate {
 		return nil, nil
 	}
+	// A repair takes nothing down, so it need not wait until the other members could follow.
+	if next := rc.state.next(); next.Repairable {
+		return rc.checkMembersReturn(next)
+	}
 	return rc.checkMembersReturn(rc.state.remainingMembers()...)
 }
 
 // checkMembersReturn explains why one of these members would not come back if they were restarted in this order. Each
 // member needs a node, and its new Pod must be admitted.
 func (rc *reconcileContext) checkMembersReturn(members ...*Member) (*Refusal, error) {
-	var successors []specdiff.Member
 	for _, state := range members {
-		successor := rc.afterRestart(state)
-
-		// A crashing member is down already, so it loses nothing if its node is gone.
-		if !state.Crashing {
-			refusal, err := rc.CheckReschedulable(rc.ctx, rc.Member(state.Name), successor.Values())
-			if err != nil {
-				return nil, err
-			}
-			if refusal != nil {
-				return refusal, nil
-			}
-		}
-
-		// A Pod that has ended never runs again. Deleting it loses nothing, so its replacement Pod need not pass the
-		// admission check.
-		if !state.Ended {
-			successors = append(successors, successor.Member)
+		if why := rc.Member(state.Name).StuckReason; why != "" && !state.Crashing {
+			return handler.Refuse(opsv1alpha1.ReasonNodeUnavailable,
+				"the Pod of member %s would not terminate: %s. %s", state.Name, why, preflight.NodeRemedy), nil
 		}
 	}
-	return handler.RefuseUnlessAdmitted(rc.Preflight.CheckRestart(rc.ctx, rc.Cluster, successors...))
+	if err := rc.checkStart(rc.successors(members)...); err != nil {
+		return handler.RefuseUnlessAdmitted(err)
+	}
+	return rc.raceBlocker(members[0])
+}
+
+func (rc *reconcileContext) checkStart(successors ...preflight.Successor) error {
+	return rc.Preflight.CheckStart(rc.ctx, rc.Cluster, rc.SpecMembers(), successors...)
+}
+
+func (rc *reconcileContext) successors(members []*Member) []preflight.Successor {
+	var all []preflight.Successor
+	for _, state := range members {
+		all = append(all, preflight.Successor{Member: rc.afterRestart(state).Member, Crashing: state.Crashing})
+	}
+	return all
 }
 
 // afterRestart returns a copy of a member, with the spec from which its next Pod would be created.
@@ -129,12 +133,8 @@ func (rc *reconcileContext) afterRestart(state *Member) *handler.Member {
 
 // checkReplacement explains why no new member could take the place of this member.
 func (rc *reconcileContext) checkReplacement(m *handler.Member) (*Refusal, error) {
-	refusal, err := rc.CheckReplaceable(rc.ctx, m)
-	if err != nil {
-		return nil, err
-	}
-	if refusal != nil {
-		return refusal, nil
+	if err := rc.Preflight.CheckReplacementNode(rc.ctx, rc.Cluster, rc.SpecMembers(), m.Name); err != nil {
+		return handler.RefuseUnlessAdmitted(err)
 	}
 
 	// A corrupt member must be removed even if no replacement would be admitted.
@@ -142,7 +142,7 @@ func (rc *reconcileContext) checkReplacement(m *handler.Member) (*Refusal, error
 		return nil, nil
 	}
 	const newMembers = 1
-	err = rc.Preflight.CheckNewMembers(rc.ctx, rc.Cluster, rc.SpecMembers(), newMembers, m.Member)
+	err := rc.Preflight.CheckNewMembers(rc.ctx, rc.Cluster, rc.SpecMembers(), newMembers, m.Member)
 	return handler.RefuseUnlessAdmitted(err)
 }
 

@@ -63,9 +63,11 @@ type fakeCluster struct {
 	leader       string
 	downUntil    map[string]time.Time // the member does not respond, although its Pod exists
 	neverStarts  func(*corev1.Pod) bool
-	mutatePod    func(*corev1.Pod)             // simulates a webhook; may be nil
-	etcdError    error                         // returned by every call except Status
-	previousSpec *etcdv1alpha2.EtcdClusterSpec // before the edit
+	mutatePod    func(*corev1.Pod)                   // simulates a webhook; may be nil
+	refusesPod   func(*etcdv1alpha2.EtcdMember) bool // simulates admission; may be nil
+	mayGoDown    bool                                // the user has allowed downtime
+	etcdError    error                               // returned by every call except Status
+	previousSpec *etcdv1alpha2.EtcdClusterSpec       // before the edit
 
 	incidents
 
@@ -210,10 +212,16 @@ func (f *fakeCluster) requireSafeToDisrupt(o client.Object) {
 		}
 	}
 	f.disrupted++
-	if f.responds(o.GetName()) && len(all) > 1 {
-		require.GreaterOrEqual(f, healthy, quorum.Of(len(all)), "%T %s is needed for the quorum", o, o.GetName())
+	if f.responds(o.GetName()) && len(all) > 1 && !f.mayGoDown {
+		require.GreaterOrEqual(f, healthy, quorumOf(all), "%T %s is needed for the quorum", o, o.GetName())
 		require.NotEqual(f, f.leader, o.GetName(), "the leader is taken down")
 	}
+}
+
+// quorumOf counts only voters, as etcd does.
+func quorumOf(all []etcdv1alpha2.EtcdMember) int {
+	voters := slices.DeleteFunc(slices.Clone(all), func(m etcdv1alpha2.EtcdMember) bool { return !m.Status.IsVoter })
+	return quorum.Of(len(voters))
 }
 
 func (f *fakeCluster) members() []etcdv1alpha2.EtcdMember {
@@ -278,7 +286,7 @@ func (f *fakeCluster) step() {
 		f.must(f.store.Delete(f.Context(), &all[newest]))
 	}
 	switch up := slices.DeleteFunc(slices.Clone(all), func(m etcdv1alpha2.EtcdMember) bool { return !f.responds(m.Name) }); {
-	case len(up) < quorum.Of(len(all)):
+	case len(up) < quorumOf(all):
 		f.leader = ""
 	case !f.responds(f.leader):
 		f.leader = up[len(up)-1].Name
@@ -297,6 +305,7 @@ func (f *fakeCluster) addMember(c *etcdv1alpha2.EtcdCluster) {
 		},
 		Spec: etcdv1alpha2.EtcdMemberSpec{
 			ClusterName: c.Name, Version: c.Spec.Version, Resources: c.Spec.Resources, Options: c.Spec.Options, Storage: c.Spec.Storage,
+			Affinity: c.Spec.Affinity,
 		},
 	}
 	f.must(f.store.Create(f.Context(), m))
@@ -321,6 +330,9 @@ func (f *fakeCluster) syncMember(m *etcdv1alpha2.EtcdMember) {
 		f.must(f.store.Status().Update(f.Context(), claim))
 	}
 	if f.pod(m.Name) == nil {
+		if f.refusesPod != nil && f.refusesPod(m) {
+			return // The operator then leaves the member's status as it is.
+		}
 		f.created++
 		command := []string{"etcd"}
 		if o := m.Spec.Options; o != nil && o.QuotaBackendBytes != nil {

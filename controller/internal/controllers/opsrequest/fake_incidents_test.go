@@ -19,7 +19,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 )
 
 // incidents is the part of the fake cluster that can break: alarms, databases, nodes and volumes.
@@ -89,7 +88,7 @@ func (f *fakeCluster) ready(member string) bool { return f.responds(member) && l
 func (f *fakeCluster) budget(member string) error {
 	all := f.members()
 	others := slices.DeleteFunc(slices.Clone(all), func(m etcdv1alpha2.EtcdMember) bool { return m.Name == member || !f.ready(m.Name) })
-	if pod := f.pod(member); pod != nil && pod.Status.Phase == "" && len(others) < quorum.Of(len(all)) {
+	if pod := f.pod(member); pod != nil && pod.Status.Phase == "" && len(others) < quorumOf(all) {
 		return apierrors.NewTooManyRequests("Cannot evict pod as it would violate the pod's disruption budget.", 0)
 	}
 	return nil

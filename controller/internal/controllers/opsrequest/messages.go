@@ -75,6 +75,10 @@ func (s Observed) remedy() string {
 	switch {
 	case worst.Ended:
 		return ". Delete the ended Pods, or create a Restart request: the operator recreates them on their volumes"
+	case worst.Stuck && worst.Learner:
+		return fmt.Sprintf(". Correct the values that keep member %s from starting, or lower replicas", worst.Name)
+	case running < needed && len(s.Members) == 1:
+		return ". " + remedies.RestoreOnlyMember
 	case running < needed:
 		return ". " + remedies.RegainQuorum
 	case s.healthyMembers() < needed:

@@ -40,7 +40,7 @@ func (rc *reconcileContext) observeMembers() error {
 	for _, m := range rc.Members {
 		rc.state.Members = append(rc.state.Members, rc.memberState(m))
 	}
-	return nil
+	return rc.observeObstruction()
 }
 
 // loadMembers reads the members, together with what this request has recorded about each.
@@ -166,6 +166,7 @@ func (rc *reconcileContext) memberState(m *handler.Member) Member {
 	if record := rc.restarts[m.Name]; record != nil {
 		state.Restart = rc.restartState(record)
 	}
+	state.Repairable = rc.isRepairable(m, &state)
 	return state
 }
 

@@ -9,11 +9,11 @@ import (
 // This file decides in which order the members are changed, and whether the quorum allows the next change. A member is
 // current once the request has been applied to it.
 
-// remainingMembers returns the members that are not current, in the order in which they are changed. Crashing members
-// come first, then other unhealthy members, then followers, and then the leader. In a concurrent request, the members
+// remainingMembers returns the members that are not current, in the order in which they are changed. Members that await
+// repair come first, then other unhealthy members, followers, and the leader. In a concurrent request, the members
 // that already wait for their change come last.
 func (s Observed) remainingMembers() []*Member {
-	var crashing, unhealthy, followers, leader, waiting []*Member
+	var toRepair, unhealthy, followers, leader, waiting []*Member
 	for i := range s.Members {
 		m := &s.Members[i]
 		if m.Current {
@@ -24,8 +24,8 @@ func (s Observed) remainingMembers() []*Member {
 		case s.Concurrent && m.WaitingFor != "":
 			// These members come last, so that a concurrent change starts on every member before it waits for any.
 			waiting = append(waiting, m)
-		case m.Crashing:
-			crashing = append(crashing, m)
+		case m.awaitsRepair():
+			toRepair = append(toRepair, m)
 		case !m.Healthy && !s.Online:
 			// Taking an unhealthy member down costs no vote. An online request takes no member down, so it has no
 			// reason to prefer such a member.
@@ -36,7 +36,7 @@ func (s Observed) remainingMembers() []*Member {
 			followers = append(followers, m)
 		}
 	}
-	return slices.Concat(crashing, unhealthy, followers, leader, waiting)
+	return slices.Concat(toRepair, unhealthy, followers, leader, waiting)
 }
 
 // next returns the member to change next, or nil if all existing members are current.
@@ -85,9 +85,9 @@ func (s Observed) canDisrupt(m *Member) bool {
 		return true
 	}
 
-	// A crashing member is already down, so it may always be restarted. A change in place, such as a replacement, must
+	// A member that awaits repair is down, so it may be restarted. A change in place, such as a replacement, must
 	// pass the checks below, because the member's volume may still be needed.
-	if m.Crashing && !s.InPlace {
+	if m.awaitsRepair() && !s.InPlace {
 		return true
 	}
 
@@ -115,4 +115,10 @@ func (s Observed) replacesUnhealthyMember() bool {
 	}
 	next := s.next()
 	return next != nil && !next.Healthy
+}
+
+// repairsStuckMember reports whether the request is going to restart a member that cannot start without it.
+func (s Observed) repairsStuckMember() bool {
+	next := s.next()
+	return next != nil && next.Repairable
 }

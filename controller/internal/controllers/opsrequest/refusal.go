@@ -171,7 +171,8 @@ func (rc *reconcileContext) restartRefusal() (*Refusal, error) {
 
 // downtimeRefusal denies a request that would make a small cluster unavailable, unless a user has allowed that.
 func (rc *reconcileContext) downtimeRefusal() *Refusal {
-	if !rc.state.needsDowntime() || rc.state.DowntimeAllowed {
+	onlyMemberIsDown := len(rc.Members) == 1 && rc.state.repairsStuckMember()
+	if !rc.state.needsDowntime() || rc.state.DowntimeAllowed || onlyMemberIsDown {
 		return nil
 	}
 
@@ -185,6 +186,9 @@ func (rc *reconcileContext) downtimeRefusal() *Refusal {
 	kindToAnnotate := "EtcdCluster"
 	if _, followsGit := rc.Cluster.Annotations[gitopsv1alpha1.AnnotationWrapper]; followsGit {
 		kindToAnnotate = "Etcd"
+	}
+	if rc.state.Obstructed != "" {
+		return rc.obstructionRefusal(kindToAnnotate)
 	}
 	return handler.Refuse(opsv1alpha1.ReasonDowntimeNotAllowed,
 		"an etcd of %s is unavailable while a member restarts or defragments. "+

@@ -112,7 +112,7 @@ func denyNeverReady(s Observed) Decision {
 
 // membersMissing reports whether members are missing for a reason that the request does not address.
 func (s Observed) membersMissing() bool {
-	addressed := s.ClusterStep != "" || s.replacesUnhealthyMember()
+	addressed := s.ClusterStep != "" || s.replacesUnhealthyMember() || s.repairsStuckMember()
 	return len(s.Members) < s.Replicas && !addressed
 }
 
@@ -130,7 +130,7 @@ func (s Observed) tooUnhealthyToStart() bool {
 	}
 
 	// With spec.apply: IfReady, the request waits for unhealthy members, unless it is going to replace one.
-	waitsForHealth := s.IfReady && !s.replacesUnhealthyMember()
+	waitsForHealth := s.IfReady && !s.replacesUnhealthyMember() && !s.repairsStuckMember()
 	if waitsForHealth && s.unhealthyBeyondCrashes() {
 		return true
 	}

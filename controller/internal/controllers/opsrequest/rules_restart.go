@@ -161,19 +161,19 @@ func completeRestart(s Observed) Decision {
 		"member %s is back; %s", s.restarting().Name, s.progress())
 }
 
-// quorumNeedsNextMember reports whether the restarted member lacks a quorum because the next member is crashing.
+// quorumNeedsNextMember reports whether the restarted member lacks a quorum because the next member awaits repair.
 // Waiting would not help: the next member has to get the new values too.
 func (s Observed) quorumNeedsNextMember() bool {
 	if !s.restarted() || s.healthyMembers() > 0 {
 		return false
 	}
 	next := s.next()
-	return next != nil && next.Crashing
+	return next != nil && next.awaitsRepair()
 }
 
 func repairNextMember(s Observed) Decision {
 	return decide.Do(clearRestart, opsv1alpha1.ReasonChangingMember,
-		"member %s was restarted, but has no quorum while %s crashes: restarting that member next",
+		"member %s was restarted, but has no quorum while %s is down: restarting that member next",
 		s.restarting().Name, s.next().Name)
 }
 

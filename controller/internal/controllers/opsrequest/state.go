@@ -80,6 +80,9 @@ type Observed struct {
 	TargetReplicas int
 	// Members are sorted by name.
 	Members []Member
+	// Obstructed names a member that has never started, and cannot start before the request has restarted the others.
+	// If it is set, Members and Replicas count only those others.
+	Obstructed string
 	// CanRollBack means that the restarting member was given new values.
 	CanRollBack bool
 	// ScaledDown means that control planes are scaled to zero for this request.
@@ -139,6 +142,8 @@ type Member struct {
 	Down bool
 	// Stuck means that the member cannot start with its spec.
 	Stuck bool
+	// Repairable means that the member has served and is stuck, and that the request's values may let it start.
+	Repairable bool
 	// Broken means that the member is down or corrupt, and was already unready when the request started.
 	Broken bool
 	// NeedsRestart means that an in-place change takes effect only after a restart.
@@ -148,6 +153,9 @@ type Member struct {
 	// Restart is nil unless this request is restarting the member.
 	Restart *RestartState
 }
+
+// awaitsRepair reports whether the member is down, and waiting for it would not help, but a restart may.
+func (m *Member) awaitsRepair() bool { return m.Crashing || m.Repairable }
 
 // RestartState describes a restart in progress.
 type RestartState struct {

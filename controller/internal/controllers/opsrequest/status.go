@@ -103,9 +103,8 @@ func updateRestarting(request *opsv1alpha1.EtcdOpsRequest, s Observed, d Decisio
 func updateMembers(request *opsv1alpha1.EtcdOpsRequest, s Observed, rc *reconcileContext, d Decision) {
 	var members []opsv1alpha1.MemberStatus
 	for i := range s.Members {
-		// s.Members and rc.Members have the same order.
 		state := &s.Members[i]
-		member := rc.Members[i]
+		member := rc.Member(state.Name)
 		if d.Detail.changesInPlace {
 			state.Current = rc.handler.Current(&rc.Context, member)
 		}

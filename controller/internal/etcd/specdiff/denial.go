@@ -24,6 +24,10 @@ func MayRestart(cluster *etcdv1alpha2.EtcdCluster) bool {
 // deniedAt. deniedAt may be nil.
 func DenialLifted(cluster *etcdv1alpha2.EtcdCluster, members []Member, reason string, deniedAt *metav1.Time) bool {
 	if reason == opsv1alpha1.ReasonDowntimeNotAllowed {
+		// The spec counts members that cannot start, but those keep no quorum.
+		if slices.ContainsFunc(members, Member.NeverStarted) {
+			return opsv1alpha1.DowntimeAllowed(cluster.Annotations)
+		}
 		return MayRestart(cluster)
 	}
 	if deniedAt == nil {

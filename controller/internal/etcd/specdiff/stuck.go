@@ -60,3 +60,8 @@ func OnlyStuckMembersBlock(members []Member, replicas int) bool {
 	}
 	return anyStuck && quorum.CanShrink(voterHealth, replicas)
 }
+
+// NeverStarted reports whether a member is stuck as a learner. It has no vote, so the quorum does not depend on it.
+func (m Member) NeverStarted() bool {
+	return m.Stuck() && m.Joining() && !m.Status.IsVoter
+}

@@ -45,11 +45,11 @@ func RefuseIfTerminal(err error, defaultReason, prefix string) (*Refusal, error)
 	return nil, err
 }
 
-// RefuseUnlessAdmitted returns a refusal if a preflight check has found that new Pods would be rejected. If the check
+// RefuseUnlessAdmitted returns a refusal if a preflight check has found that new Pods would not start. If the check
 // itself has failed, its error is returned unchanged.
 func RefuseUnlessAdmitted(err error) (*Refusal, error) {
-	if preflight.IsRefusal(err) {
-		return Refuse(opsv1alpha1.ReasonMembersNotAdmitted, "%v", err), nil
+	if preflight.CannotStart(err) {
+		return Refuse(fault.ReasonOf(err, opsv1alpha1.ReasonMembersNotAdmitted), "%v", err), nil
 	}
 	return nil, err
 }

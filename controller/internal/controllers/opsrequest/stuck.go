@@ -1,0 +1,98 @@
+package opsrequest
+
+import (
+	"fmt"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/api/equality"
+
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
+)
+
+// This file keeps a rolling update from waiting for a member that cannot start without it.
+
+// isRepairable reports whether a member has served and is stuck, and the request gives it values that may let it start.
+// A member that has never served gets such values without a request.
+func (rc *reconcileContext) isRepairable(m *handler.Member, state *Member) bool {
+	if rc.handler.CopyValues == nil || !m.Stuck() || !m.Down() || m.Joining() {
+		return false
+	}
+	if state.Restart != nil {
+		return true
+	}
+
+	next := rc.afterRestart(state)
+	if podIsRefused := m.Pod == nil; podIsRefused {
+		return !equality.Semantic.DeepEqual(m.Spec, next.Spec)
+	}
+	moves := !equality.Semantic.DeepEqual(m.Values().Placement, next.Values().Placement)
+	shrinks := specdiff.RaisesRequest(next.Spec.Resources, m.Spec.Resources)
+	return moves || shrinks
+}
+
+// observeObstruction looks for a member that has never started, and that can start only after the request has restarted
+// the others. The rules then see a cluster of only those others, as etcd's quorum does.
+func (rc *reconcileContext) observeObstruction() error {
+	s := &rc.state
+	// The operator adds one member at a time.
+	waiting := rc.FindMember(func(m *handler.Member) bool { return m.NeverStarted() })
+	if waiting == nil || rc.handler.CopyValues == nil || s.Ended || rc.restarts[waiting.Name] != nil {
+		return nil
+	}
+	others := slices.DeleteFunc(s.remainingMembers(), func(m *Member) bool { return m.Name == waiting.Name })
+	if len(others) == 0 {
+		return nil
+	}
+
+	last := preflight.Successor{Member: waiting.Member}
+	now := rc.checkStart(last)
+	if !preflight.CannotStart(now) {
+		return now
+	}
+	afterwards := rc.checkStart(append(rc.successors(others), last)...)
+	if preflight.CannotStart(afterwards) {
+		return nil
+	}
+	if afterwards != nil {
+		return afterwards
+	}
+
+	s.Obstructed = waiting.Name
+	s.Members = slices.DeleteFunc(s.Members, func(m Member) bool { return m.Name == waiting.Name })
+	s.Replicas = len(s.Members)
+	return nil
+}
+
+// raceBlocker explains that the obstructed member could keep a restarted member from returning, or returns nil.
+func (rc *reconcileContext) raceBlocker(restarted *Member) (*Refusal, error) {
+	if rc.state.Obstructed == "" {
+		return nil, nil
+	}
+	waiting := rc.Member(rc.state.Obstructed)
+	refusal, err := handler.RefuseUnlessAdmitted(
+		rc.Preflight.CheckRace(rc.ctx, rc.Cluster, rc.SpecMembers(), rc.afterRestart(restarted).Member, waiting.Member))
+	if refusal != nil {
+		refusal.Message = fmt.Sprintf("member %s could take the place of member %s during its restart. "+
+			"Lower replicas to %d until this change is rolled out. Otherwise %s",
+			waiting.Name, restarted.Name, largestOdd(rc.state.Replicas), refusal.Message)
+	}
+	return refusal, err
+}
+
+func largestOdd(limit int) int { return limit - 1 + limit%2 }
+
+// obstructionRefusal is the denial for downtime, if members that run are in the way of one that has never started.
+func (rc *reconcileContext) obstructionRefusal(kindToAnnotate string) *Refusal {
+	remedy := fmt.Sprintf("set the chart value allowDowntime: true, or the annotation %s: \"true\" on the %s",
+		opsv1alpha1.AnnotationAllowDowntime, kindToAnnotate)
+	if rc.Request.Spec.Type == opsv1alpha1.Restart {
+		remedy = fmt.Sprintf("run: kubectl cozy-etcd ops restart --allow-downtime --etcd=%s -n %s",
+			rc.Cluster.Name, rc.Cluster.Namespace)
+	}
+	return handler.Refuse(opsv1alpha1.ReasonDowntimeNotAllowed,
+		"member %s cannot start until the running members are restarted, and etcd is unavailable meanwhile. "+
+			"To accept that, %s", rc.state.Obstructed, remedy)
+}

@@ -1,0 +1,220 @@
+package opsrequest
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+)
+
+func onePer(topologyKey string) *corev1.Affinity {
+	return &corev1.Affinity{PodAntiAffinity: &corev1.PodAntiAffinity{
+		RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{{
+			TopologyKey:   topologyKey,
+			LabelSelector: &metav1.LabelSelector{MatchLabels: map[string]string{etcdv1alpha2.LabelCluster: "etcd"}},
+		}},
+	}}
+}
+
+func onNodesWith(label, value string) *corev1.Affinity {
+	has := corev1.NodeSelectorRequirement{Key: label, Operator: corev1.NodeSelectorOpIn, Values: []string{value}}
+	return &corev1.Affinity{NodeAffinity: &corev1.NodeAffinity{
+		RequiredDuringSchedulingIgnoredDuringExecution: &corev1.NodeSelector{
+			NodeSelectorTerms: []corev1.NodeSelectorTerm{{MatchExpressions: []corev1.NodeSelectorRequirement{has}}},
+		},
+	}}
+}
+
+func (s *fakeSite) scaleTo(replicas int32) {
+	s.edit(func(spec *etcdv1alpha2.EtcdClusterSpec) { spec.Replicas = &replicas })
+	s.settle()
+}
+
+func (s *fakeSite) setAffinity(affinity *corev1.Affinity) {
+	s.edit(func(spec *etcdv1alpha2.EtcdClusterSpec) { spec.Affinity = affinity })
+}
+
+func (s *fakeSite) lowerMemory() {
+	s.edit(func(spec *etcdv1alpha2.EtcdClusterSpec) { spec.Resources = limits("256Mi") })
+}
+
+func (s *fakeSite) lose(lost ...*corev1.Pod) {
+	for _, pod := range lost {
+		s.must(s.store.Delete(s.Context(), pod))
+	}
+	s.settle()
+}
+
+func (s *fakeSite) allowDowntime() {
+	s.mayGoDown = true
+	s.annotate(s.cluster(), opsv1alpha1.AnnotationAllowDowntime, "true")
+}
+
+// obstacle keeps members with 512Mi of memory from starting. The correction removes its affinity. If it has none, the
+// correction lowers the memory.
+type obstacle struct {
+	affinity *corev1.Affinity
+	raise    func(s *fakeSite, replicas int32)
+}
+
+const thirdMembersNode = "node2"
+
+var obstacles = map[string]obstacle{
+	"resources": {raise: func(s *fakeSite, _ int32) {
+		s.editNodes(func(node *corev1.Node) { node.Status.Allocatable = limits("300Mi").Limits })
+	}},
+	"quota":      {raise: func(s *fakeSite, replicas int32) { s.setQuota(replicas * 350) }},
+	"LimitRange": {raise: func(s *fakeSite, _ int32) { s.setLimitRange("300Mi") }},
+	"node affinity": {
+		affinity: onNodesWith(corev1.LabelTopologyZone, "a"),
+		raise: func(s *fakeSite, _ int32) {
+			s.editNodes(func(node *corev1.Node) { node.Labels[corev1.LabelTopologyZone] = "b" })
+		},
+	},
+	"anti-affinity": {
+		affinity: onePer(hostname),
+		raise:    func(s *fakeSite, _ int32) { s.cordon(thirdMembersNode, true) },
+	},
+}
+
+func TestEachCorrectionEndsWithAHealthyEtcd(t *testing.T) {
+	for name, obstacle := range obstacles {
+		for when, c := range map[string]struct {
+			before, after int32
+			lostPods      int
+		}{
+			"install of 1":  {after: 1},
+			"install of 3":  {after: 3},
+			"scale-up of 1": {before: 1, after: 3},
+			"scale-up of 3": {before: 3, after: 5},
+			"1 of 1 lost":   {before: 1, after: 1, lostPods: 1},
+			"1 of 3 lost":   {before: 3, after: 3, lostPods: 1},
+			"3 of 3 lost":   {before: 3, after: 3, lostPods: 3},
+		} {
+			if name == "anti-affinity" && c.after == 1 {
+				continue // A single member repels no other.
+			}
+			for _, policy := range []string{opsv1alpha1.ChangesAutomatic, opsv1alpha1.ChangesManual} {
+				t.Run(name+"/"+when+"/"+policy, func(t *testing.T) {
+					t.Parallel()
+					s := newFakeSite(t, policy)
+					s.setAffinity(obstacle.affinity)
+					s.scaleTo(c.before)
+					obstacle.raise(s, c.after)
+					s.scaleTo(c.after)
+					all := s.pods()
+					s.lose(all[len(all)-c.lostPods:]...)
+					require.False(t, s.healthy(), "the obstacle has no effect")
+
+					s.correct(obstacle)
+					s.followAdvice(c.lostPods > 0)
+
+					require.True(t, s.healthy(), s.messages())
+					require.NotRegexp(t, "(Failed|Progressing|Pending):", s.messages())
+					require.Empty(t, s.removed, "a member has lost its volume")
+				})
+			}
+		}
+	}
+}
+
+// correct edits the spec, and approves or creates the request that rolls it out.
+func (s *fakeSite) correct(o obstacle) {
+	if o.affinity == nil {
+		s.lowerMemory()
+	} else {
+		s.setAffinity(nil)
+	}
+	s.settle()
+	if o.affinity != nil && !s.healthy() {
+		s.request("restart", opsv1alpha1.Restart)
+	}
+	s.approveAll()
+}
+
+func (s *fakeSite) approveAll() {
+	for _, r := range s.requests() {
+		if r.AwaitsWord() {
+			s.annotate(&r, opsv1alpha1.AnnotationApproved, "true")
+		}
+	}
+	s.settle()
+}
+
+// followAdvice does what the requests' messages say. Only a voter that is down may need more than the etcd's own values,
+// because no request takes a second voter down for it.
+func (s *fakeSite) followAdvice(voterIsDown bool) {
+	advice := s.messages()
+	switch {
+	case s.healthy():
+		return
+	case strings.Contains(advice, "ops restart --allow-downtime"):
+		s.mayGoDown = true
+		s.request("second", opsv1alpha1.Restart, func(spec *opsv1alpha1.EtcdOpsRequestSpec) { spec.AllowDowntime = true })
+	case strings.Contains(advice, "allowDowntime: true"):
+		s.allowDowntime()
+	case voterIsDown && strings.Contains(advice, `ResourceQuota "pool"`):
+		s.setQuota(2048)
+	case voterIsDown && regexp.MustCompile(`uncordon|Bring member \S+ back`).MatchString(advice):
+		s.cordon(thirdMembersNode, false)
+	}
+	s.Log(advice)
+	s.settle()
+	s.approveAll()
+}
+
+// withOneOfThreeRunning returns an install whose first member has a local volume, and repels the second.
+func withOneOfThreeRunning(t *testing.T) *fakeSite {
+	s := newFakeSite(t, opsv1alpha1.ChangesAutomatic)
+	s.setAffinity(onePer(corev1.LabelTopologyZone))
+	s.scaleTo(3)
+	s.pin(affected)
+	s.allowDowntime()
+	return s
+}
+
+func TestTheOnlyRunningMemberIsRestartedOnlyIfThatHelps(t *testing.T) {
+	s := withOneOfThreeRunning(t)
+	s.request("restart", opsv1alpha1.Restart)
+	s.settle()
+	require.Zero(t, s.disrupted, "the rule is still in the spec")
+
+	s.setAffinity(nil)
+	s.settle()
+	require.Contains(t, s.messages(), "Restart Successful")
+}
+
+func TestAWaitingMemberCannotTakeTheNodeOfTheOnlyCopy(t *testing.T) {
+	s := withOneOfThreeRunning(t)
+	s.setAffinity(onePer(hostname))
+	s.request("restart", opsv1alpha1.Restart)
+	s.settle()
+	require.Zero(t, s.disrupted)
+	require.Contains(t, s.messages(), "Lower replicas to 1")
+
+	s.scaleTo(1)
+	s.scaleTo(3)
+	require.True(t, s.healthy(), s.messages())
+}
+
+func TestADrainedMemberKeepsAnAffinityThatReachesItsVolume(t *testing.T) {
+	s := newFakeSite(t, opsv1alpha1.ChangesAutomatic)
+	s.scaleTo(3)
+	s.pin(affected)
+	s.cordon("node1", true)
+	s.lose(s.pod(affected))
+
+	s.setAffinity(onNodesWith(hostname, "node2"))
+	s.request("restart", opsv1alpha1.Restart)
+	s.settle()
+	s.cordon("node1", false)
+	s.settle()
+
+	require.True(t, s.healthy(), s.messages())
+}

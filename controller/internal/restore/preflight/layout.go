@@ -1,0 +1,143 @@
+package preflight
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+)
+
+// +kubebuilder:rbac:groups="",resources=nodes,verbs=get;list
+// +kubebuilder:rbac:groups="",resources=persistentvolumes,verbs=get
+
+// memberLayout predicts where the scheduler could put the members' next Pods. What it cannot read is no obstacle.
+type memberLayout struct {
+	reader client.Reader
+	nodes  func() ([]corev1.Node, error)
+	// placed has the Pods that stay on a node, by the name of their member.
+	placed map[string]*corev1.Pod
+	// model is the Pod of any member, or nil. It has the tolerations and the node selector that admission adds.
+	model *corev1.Pod
+}
+
+func (c *Checks) layoutOf(ctx context.Context, members []specdiff.Member) *memberLayout {
+	layout := &memberLayout{reader: c.Reader, placed: map[string]*corev1.Pod{}}
+	layout.nodes = sync.OnceValues(func() ([]corev1.Node, error) {
+		list := &corev1.NodeList{}
+		fromWatchCache := &client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: "0"}}
+		err := c.Reader.List(ctx, list, fromWatchCache)
+		return list.Items, ignoreMissingOrForbidden(err, "list Nodes")
+	})
+	for _, m := range members {
+		layout.model = cmp.Or(layout.model, m.Pod)
+		hasNode := m.Pod != nil && m.Pod.Spec.NodeName != ""
+		if hasNode && m.Pod.DeletionTimestamp.IsZero() && !pods.Ended(m.Pod) {
+			layout.placed[m.Name] = m.Pod
+			layout.model = m.Pod
+		}
+	}
+	return layout
+}
+
+// assumeNodesReturn makes the layout ignore cordons, taints and the readiness of nodes.
+func (l *memberLayout) assumeNodesReturn() {
+	nodes, err := l.nodes()
+	returned := slices.Clone(nodes)
+	for i := range returned {
+		returned[i].Spec = corev1.NodeSpec{}
+		returned[i].Status.Conditions = nil
+	}
+	l.nodes = func() ([]corev1.Node, error) { return returned, err }
+}
+
+// restart assumes that a running member has returned to its node, with the rules of its spec.
+func (l *memberLayout) restart(m specdiff.Member) {
+	if old := l.placed[m.Name]; old != nil {
+		l.place(m, old.Spec.NodeName)
+	}
+}
+
+func (l *memberLayout) place(m specdiff.Member, node string) {
+	pod := l.nextPod(m)
+	pod.Spec.NodeName = node
+	l.placed[m.Name] = pod
+}
+
+func (l *memberLayout) nextPod(m specdiff.Member) *corev1.Pod {
+	pod := cmp.Or(m.Pod, l.model).DeepCopy()
+	pod.Name = m.Name
+	pod.Spec.Affinity = m.Spec.Affinity
+	pod.Spec.TopologySpreadConstraints = m.Spec.TopologySpreadConstraints
+	pod.Spec.Containers = []corev1.Container{{Resources: m.Spec.Resources}}
+	return pod
+}
+
+// whyUnschedulable is whyNoNodeFits, but lists no nodes in the usual case, in which a Pod can return to its node.
+func (l *memberLayout) whyUnschedulable(ctx context.Context, m specdiff.Member) (string, error) {
+	if m.Pod == nil || m.Pod.Spec.NodeName == "" {
+		return l.whyNoNodeFits(ctx, m)
+	}
+	node := &corev1.Node{}
+	if err := l.reader.Get(ctx, client.ObjectKey{Name: m.Pod.Spec.NodeName}, node); err != nil {
+		return "", ignoreMissingOrForbidden(err, "read Node "+m.Pod.Spec.NodeName)
+	}
+	candidate, err := l.candidate(ctx, m)
+	if err != nil {
+		return "", err
+	}
+	sameAffinity := equality.Semantic.DeepEqual(m.Pod.Spec.Affinity, m.Spec.Affinity)
+	sameSpread := equality.Semantic.DeepEqual(m.Pod.Spec.TopologySpreadConstraints, m.Spec.TopologySpreadConstraints)
+	if sameAffinity && sameSpread && candidate.Rejection(node) == "" {
+		return "", nil
+	}
+	nodes, err := l.nodes()
+	return candidate.Unschedulable(nodes), err
+}
+
+// whyNoNodeFits explains why no node could run a member's next Pod, or returns "".
+func (l *memberLayout) whyNoNodeFits(ctx context.Context, m specdiff.Member) (string, error) {
+	if l.model == nil {
+		return "", nil
+	}
+	candidate, err := l.candidate(ctx, m)
+	if err != nil {
+		return "", err
+	}
+	nodes, err := l.nodes()
+	return candidate.Unschedulable(nodes), err
+}
+
+func (l *memberLayout) candidate(ctx context.Context, m specdiff.Member) (pods.Candidate, error) {
+	candidate := pods.Candidate{Pod: l.nextPod(m)}
+	for _, name := range slices.Sorted(maps.Keys(l.placed)) {
+		if name != m.Name {
+			candidate.Peers = append(candidate.Peers, l.placed[name])
+		}
+	}
+	if m.Claim == nil || m.Claim.Spec.VolumeName == "" {
+		return candidate, nil
+	}
+	candidate.Volume = &corev1.PersistentVolume{}
+	err := l.reader.Get(ctx, client.ObjectKey{Name: m.Claim.Spec.VolumeName}, candidate.Volume)
+	return candidate, ignoreMissingOrForbidden(err, "read PersistentVolume "+m.Claim.Spec.VolumeName)
+}
+
+// ignoreMissingOrForbidden drops the errors that only mean that a check cannot be made: the object is gone, or the
+// controller's role is from a release without this permission. Any other error is prefixed with the action.
+func ignoreMissingOrForbidden(err error, action string) error {
+	if err == nil || apierrors.IsNotFound(err) || apierrors.IsForbidden(err) {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", action, err)
+}

@@ -1,0 +1,118 @@
+package preflight
+
+import (
+	"cmp"
+	"context"
+
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
+)
+
+// Successor is a member whose spec describes its next Pod.
+type Successor struct {
+	specdiff.Member
+	// Crashing means that the member is down already, so it loses nothing if its node is gone.
+	Crashing bool
+}
+
+// CannotStart reports whether an error says that a member's Pod would not start, rather than that the check failed.
+func CannotStart(err error) bool {
+	return IsRefusal(err) || fault.ReasonOf(err, "") == opsv1alpha1.ReasonNodeUnavailable
+}
+
+// NodeRemedy is the advice for a member that cannot return to its node.
+const NodeRemedy = "Make the node available (if it is cordoned, uncordon it), " +
+	"or move the member with a ReplaceMember request"
+
+// CheckStart checks that members could start with new Pods, in the given order. Each Pod must be admitted, fit the
+// quotas, and have a node that reaches its volume, and that neither its own rules nor those of the other Pods exclude.
+func (c *Checks) CheckStart(
+	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, all []specdiff.Member, successors ...Successor,
+) error {
+	layout := c.layoutOf(ctx, all)
+	var toAdmit []specdiff.Member
+	for _, successor := range successors {
+		if !successor.Crashing {
+			why, err := layout.whyUnschedulable(ctx, successor.Member)
+			if err != nil {
+				return err
+			}
+			if why != "" {
+				return noNode("member %s could not be scheduled again after a restart: %s. %s",
+					successor.Name, why, NodeRemedy)
+			}
+		}
+		layout.restart(successor.Member)
+
+		// A Pod that has ended never runs again, so deleting it loses nothing.
+		if !pods.Ended(successor.Pod) {
+			toAdmit = append(toAdmit, successor.Member)
+		}
+	}
+	return c.CheckRestart(ctx, cluster, toAdmit...)
+}
+
+// CheckRace checks that a restarted member would start even if a waiting member takes its node or its share of a quota
+// first. Neither Kubernetes nor the operator reserves them.
+func (c *Checks) CheckRace(
+	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, all []specdiff.Member, restarted, waiting specdiff.Member,
+) error {
+	layout := c.layoutOf(ctx, all)
+	if old := layout.placed[restarted.Name]; old != nil {
+		layout.place(waiting, old.Spec.NodeName)
+	}
+	why, err := layout.whyNoNodeFits(ctx, restarted)
+	if err != nil {
+		return err
+	}
+	if why != "" {
+		return noNode("%s", why)
+	}
+	return c.CheckRestart(ctx, cluster, restarted, waiting)
+}
+
+// CheckCorrection checks that another spec would not take away the chance of a stuck member to start. Unlike CheckStart,
+// it does not require that the member could start now: a node may return, or a cluster autoscaler may add one.
+func (c *Checks) CheckCorrection(
+	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, all []specdiff.Member, stuck, corrected specdiff.Member,
+) error {
+	if stuck.Pod == nil {
+		return nil
+	}
+	hasVolume := stuck.Claim != nil && stuck.Claim.Spec.VolumeName != ""
+	if hasVolume || !stuck.Joining() {
+		layout := c.layoutOf(ctx, all)
+		layout.assumeNodesReturn()
+		before, errBefore := layout.whyNoNodeFits(ctx, stuck)
+		after, errAfter := layout.whyNoNodeFits(ctx, corrected)
+		if err := cmp.Or(errBefore, errAfter); err != nil {
+			return err
+		}
+		if before == "" && after != "" {
+			return noNode("member %s could no longer be scheduled: %s", stuck.Name, after)
+		}
+	}
+	return c.CheckRestart(ctx, cluster, corrected)
+}
+
+// CheckReplacementNode checks that a node could run a new member in the place of one that leaves.
+func (c *Checks) CheckReplacementNode(
+	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, all []specdiff.Member, leaving string,
+) error {
+	layout := c.layoutOf(ctx, all)
+	delete(layout.placed, leaving)
+	why, err := layout.whyNoNodeFits(ctx, specdiff.Member{EtcdMember: etcdoperator.NewMember(cluster)})
+	if err != nil || why == "" {
+		return err
+	}
+	return noNode("a replacement for member %s could not be scheduled: %s. Make one of the nodes available, or add one",
+		leaving, why)
+}
+
+func noNode(format string, args ...any) error {
+	return fault.Terminalf(opsv1alpha1.ReasonNodeUnavailable, format, args...)
+}
