@@ -18,6 +18,7 @@ CLUSTER_TEST_etcd-upgrade := TestEtcdUpgrade
 CLUSTER_TEST_shared-access := TestSharedEtcdDoesNotIsolateControlPlanes
 CLUSTER_TEST_autoscaler := TestAutoscaler
 CLUSTER_TEST_corrections := TestCorrections/$(OPERATION)
+CLUSTER_TEST_obstacles := TestObstacles/$(OPERATION)
 CLUSTER_TEST_cozystack := TestCozystack$$/$(OPERATION)
 CLUSTER_TEST_one-restart := TestOneRestartPerMember
 CLUSTER_TEST_point-in-time := TestPointInTimeNamespace
