@@ -245,6 +245,13 @@ backupClass:
   # @schema {"additionalProperties": {"type": ["string", "number", "boolean", "null"]}}
   parameters: {}
 
+# @section Etcds in use
+# The admission policy `etcd-in-use`, which blocks deleting an etcd that control planes use.
+inUsePolicy:
+  # Create it. Turn it off only in a cluster without Kamaji, where it makes kube-apiserver log an error every second.
+  # @schema {"type": ["boolean", "string", "null"], "pattern": "^([Tt]rue|TRUE|[Ff]alse|FALSE|[Yy]es|[Nn]o|[Oo]n|[Oo]ff)$"}
+  enabled: true
+
 # @section Cozystack's built-in driver
 # Admission policies that assign etcd jobs to this controller, and all other jobs to Cozystack's backupstrategy-controller. Each
 # finishes the jobs that it started.

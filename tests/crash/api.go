@@ -223,6 +223,9 @@ func shortPath(path string) string {
 		skip = 2
 	}
 	parts = parts[min(skip, len(parts)):]
+	if len(parts) == 2 && parts[0] == "namespaces" {
+		return "namespace"
+	}
 	if len(parts) > 2 && parts[0] == "namespaces" {
 		parts = parts[2:]
 	}

@@ -46,8 +46,9 @@ var stateKinds = []schema.GroupVersionKind{
 // workerKinds are those of workers, of which none may remain.
 var workerKinds = []schema.GroupVersionKind{{Group: "batch", Version: "v1", Kind: "Job"}, {Version: "v1", Kind: "Pod"}}
 
-// clusterKinds are cluster-scoped but belong to a tenant: a volume by its claim, a DataStore by its name.
+// clusterKinds are cluster-scoped but belong to a tenant: a volume by its claim, the others by their name.
 var clusterKinds = []schema.GroupVersionKind{
+	{Version: "v1", Kind: "Namespace"},
 	{Version: "v1", Kind: "PersistentVolume"},
 	{Group: "kamaji.clastix.io", Version: "v1alpha1", Kind: "DataStore"},
 }

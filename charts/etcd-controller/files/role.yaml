@@ -32,10 +32,11 @@ rules:
   - ""
   resources:
   - namespaces
-  - services
+  - persistentvolumeclaims
   verbs:
   - get
   - list
+  - patch
   - watch
 - apiGroups:
   - ""
@@ -44,15 +45,6 @@ rules:
   verbs:
   - get
   - list
-- apiGroups:
-  - ""
-  resources:
-  - persistentvolumeclaims
-  verbs:
-  - get
-  - list
-  - patch
-  - watch
 - apiGroups:
   - ""
   resources:
@@ -92,12 +84,34 @@ rules:
   - create
   - patch
 - apiGroups:
+  - ""
+  resources:
+  - services
+  verbs:
+  - get
+  - list
+  - watch
+- apiGroups:
   - admissionregistration.k8s.io
   resourceNames:
   - etcd-store-ca.cozy-etcd.io
   resources:
   - mutatingadmissionpolicies
   verbs:
+  - get
+- apiGroups:
+  - admissionregistration.k8s.io
+  resourceNames:
+  - etcd-restore-fence-previous.cozy-etcd.io
+  - etcd-restore-leases.cozy-etcd.io
+  - etcd-restore-pods-previous.cozy-etcd.io
+  - etcd-restore-pods.cozy-etcd.io
+  - etcd-volume-reader-claims.cozy-etcd.io
+  resources:
+  - validatingadmissionpolicies
+  - validatingadmissionpolicybindings
+  verbs:
+  - delete
   - get
 - apiGroups:
   - apiregistration.k8s.io

@@ -13,6 +13,8 @@ tenantcontrolplanes:
 kamajicontrolplanes:
   - metadata.annotations.cluster.x-k8s.io/paused
   - metadata.annotations.cozy-etcd.io/*
+namespaces:
+  - metadata.annotations.fence.cozy-etcd.io/*
 certificates:
   - spec.dnsNames
 persistentvolumes:

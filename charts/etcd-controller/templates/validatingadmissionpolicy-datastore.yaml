@@ -4,6 +4,8 @@ the data first, and Kamaji can then neither serve nor clean up the tenants. Exem
 built-in driver, and clusters that never started. The policy allows the deletion if it cannot be evaluated, or if the namespace is
 being deleted.
 */ -}}
+{{- include "etcd-controller.normalize" . -}}
+{{- if dig "enabled" true (.Values.inUsePolicy | default dict) }}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -48,3 +50,4 @@ spec:
         'DataStore "' + params.metadata.name + '" keeps the data of ' + string(variables.users.size()) + ' control planes in this etcd, the first is ' + variables.users[0]
         + '. Delete those TenantControlPlanes first, and wait until they are gone. To delete the etcd with their data anyway: kubectl -n '
         + oldObject.metadata.namespace + ' annotate etcdcluster ' + oldObject.metadata.name + ' cozy-etcd.io/allow-deletion=true'
+{{- end }}

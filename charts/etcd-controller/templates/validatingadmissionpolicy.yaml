@@ -1,7 +1,7 @@
 {{- /*
 The restore fence. Between the deletion of a cluster and its recreation, and after a failed restore that left no cluster, an
-EtcdCluster that is not created from the snapshot would be empty. The parameter is the application's Lease, which the controller labels
-meanwhile. The controller deletes no cluster unless this policy and its binding work.
+EtcdCluster that is not created from the snapshot would be empty. The controller records the fence on the application's Lease, and
+copies it to an annotation of the Namespace. It deletes no cluster unless this policy and its binding work.
 */ -}}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -11,9 +11,6 @@ metadata:
     {{- include "etcd-controller.labels" . | nindent 4 }}
 spec:
   failurePolicy: Fail
-  paramKind:
-    apiVersion: coordination.k8s.io/v1
-    kind: Lease
   matchConstraints:
     resourceRules:
       - apiGroups: [etcd-operator.cozystack.io]
@@ -21,8 +18,12 @@ spec:
         resources: [etcdclusters]
         operations: [CREATE]
   variables:
-    - name: application
-      expression: params.metadata.annotations['cozy-etcd.io/application']
+    - name: annotation
+      expression: "'fence.cozy-etcd.io/' + object.metadata.name"
+    - name: fenced
+      expression: has(namespaceObject.metadata.annotations) && variables.annotation in namespaceObject.metadata.annotations
+    - name: jobAndSource
+      expression: namespaceObject.metadata.annotations[variables.annotation].split(' ', 2)
     - name: source
       expression: >-
         has(object.spec.bootstrap) && has(object.spec.bootstrap.restore) && has(object.spec.bootstrap.restore.source)
@@ -30,12 +31,11 @@ spec:
         ? [object.spec.bootstrap.restore.source.s3.endpoint, object.spec.bootstrap.restore.source.s3.bucket, object.spec.bootstrap.restore.source.s3.key].join('/')
         : ''
   validations:
-    - expression: >-
-        object.metadata.name != variables.application ||
-        variables.source == params.metadata.annotations['cozy-etcd.io/fence-source']
+    - expression: "!variables.fenced || size(variables.jobAndSource) == 2 && variables.source == variables.jobAndSource[1]"
       reason: Forbidden
       messageExpression: >-
-        'RestoreJob "' + params.metadata.annotations[?'cozy-etcd.io/fence-restorejob'].orValue('?') + '" of namespace ' + params.metadata.namespace
-        + ' restores EtcdCluster "' + variables.application + '", and only that restore creates it: any other would be empty. Wait until it has ended. '
-        + 'If it failed, create a new RestoreJob; or, if an empty cluster is wanted: kubectl -n ' + params.metadata.namespace
-        + ' delete lease ' + params.metadata.name
+        'RestoreJob "' + variables.jobAndSource[0] + '" of namespace ' + request.namespace
+        + ' restores EtcdCluster "' + object.metadata.name + '", and only that restore creates it: any other would be empty. Wait until it has ended. '
+        + 'If it failed, create a new RestoreJob; or, if an empty cluster is wanted: kubectl -n ' + request.namespace
+        + ' delete lease ' + object.metadata.name + '-lock.cozy-etcd.io. If the controller is not running, also: kubectl annotate namespace '
+        + request.namespace + ' ' + variables.annotation + '-'

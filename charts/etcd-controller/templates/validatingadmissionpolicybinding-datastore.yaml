@@ -1,4 +1,6 @@
 {{- /* DataStores are cluster-scoped, so all of them are evaluated. */ -}}
+{{- include "etcd-controller.normalize" . -}}
+{{- if dig "enabled" true (.Values.inUsePolicy | default dict) }}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
@@ -15,3 +17,4 @@ spec:
     parameterNotFoundAction: Allow
     selector: {}
   validationActions: [Deny]
+{{- end }}

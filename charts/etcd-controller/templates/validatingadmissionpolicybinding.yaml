@@ -1,4 +1,7 @@
-{{- /* Without a namespace, the Leases in the object's namespace are used. If none has the fence label, the creation is allowed. */ -}}
+{{- /*
+The policy has no paramKind, so the API server ignores paramRef. An upgrade or a rollback briefly pairs this binding with the policy
+of an earlier version. Without paramRef, that policy would refuse every EtcdCluster as Invalid, which ends a running restore.
+*/ -}}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/fences"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/seeds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/uninstaller"
@@ -90,6 +91,12 @@ func (w *wiring) setupRestores() {
 		Leases: w.leases,
 		Events: w.events,
 		Wrap:   w.guard.Wrap,
+	})
+	w.add("the copies of fences", &fences.Reconciler{
+		Client:    w.client,
+		Reader:    w.live,
+		Leases:    w.leases,
+		Namespace: w.namespace,
 	})
 	w.add("the uninstall of suspended HelmReleases", releases)
 	w.add("the detachment of restored members from their snapshots", &seeds.Reconciler{

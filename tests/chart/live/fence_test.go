@@ -7,18 +7,17 @@ import (
 
 	"github.com/stretchr/testify/require"
 	admissionregistrationv1 "k8s.io/api/admissionregistration/v1"
-	coordinationv1 "k8s.io/api/coordination/v1"
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/tests/chart"
 )
 
-// The controller is installed, uninstalled and reinstalled under the same and another name. Each time, the API server must see Leases that
-// are newer than the policy that reads them.
+// The controller is installed, uninstalled and reinstalled under the same and another name. Each installation enforces the fence,
+// and leaves no policy behind.
 func fencesAfterEachInstall(t *testing.T, f *fixture) {
 	ctx := t.Context()
 	// The policy that a quick-start release leaves would block the installation.
@@ -31,13 +30,8 @@ func fencesAfterEachInstall(t *testing.T, f *fixture) {
 	dir := chart.Root() + "/charts/etcd-controller"
 	v := values{"crds": values{"install": false, "ops": false}}
 	for i, at := range []struct{ namespace, release string }{
-		{"system-a", "etcd-controller"}, {"system-a", "etcd-controller"}, {"system-b", "backups"}, {"system-a", "etcd-controller"},
+		{"system-a", "etcd-controller"}, {"system-a", "etcd-controller"}, {"system-b", "backups"},
 	} {
-		if i == 3 { // as Argo CD would have left it
-			left := &admissionregistrationv1.ValidatingAdmissionPolicy{ObjectMeta: metav1.ObjectMeta{Name: "etcd-restore-leases.cozy-etcd.io"}}
-			require.NoError(t,
-				f.Client.Patch(ctx, left, client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"annotations":null,"labels":null}}`))))
-		}
 		require.NoError(t, f.Namespace(ctx, at.namespace))
 		_, err := f.helm.Install(ctx, at.namespace, at.release, dir, v)
 		require.NoError(t, err)
@@ -48,18 +42,18 @@ func fencesAfterEachInstall(t *testing.T, f *fixture) {
 		require.Eventually(t, refused, time.Minute, 50*time.Millisecond, "install %d, as %s in %s", i+1, at.release, at.namespace)
 		require.NoError(t, f.helm.Uninstall(at.namespace, at.release))
 		require.Eventually(t, func() bool { return !refused() }, time.Minute, 50*time.Millisecond, "the API server unloads the policy")
+
+		left := &admissionregistrationv1.ValidatingAdmissionPolicyList{}
+		require.NoError(t, f.Client.List(ctx, left, client.MatchingLabels{"app.kubernetes.io/instance": at.release}))
+		require.Empty(t, left.Items)
 	}
 }
 
 // fencedOff creates a namespace with an active restore fence, and returns an EtcdCluster that the fence blocks.
 func (f *fixture) fencedOff(t *testing.T, namespace string) *unstructured.Unstructured {
 	t.Helper()
-	lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{
-		Namespace: namespace, Name: "etcd-lock.cozy-etcd.io", Labels: map[string]string{"cozy-etcd.io/fence": "on"},
-		Annotations: map[string]string{"cozy-etcd.io/application": "etcd", "cozy-etcd.io/fence-source": "http://s3/b/k"},
-	}}
-	require.NoError(t, f.Namespace(t.Context(), namespace))
-	require.NoError(t, f.Client.Create(t.Context(), lease))
+	fenced := metav1.ObjectMeta{Name: namespace, Annotations: map[string]string{"fence.cozy-etcd.io/etcd": "job http://s3/b/k"}}
+	require.NoError(t, f.Client.Create(t.Context(), &corev1.Namespace{ObjectMeta: fenced}))
 	objects, err := chart.Objects(chart.Request{Namespace: namespace})
 	require.NoError(t, err)
 	for _, o := range objects {

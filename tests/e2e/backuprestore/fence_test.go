@@ -203,6 +203,16 @@ func requireFence(t *testing.T, tenant *harness.Tenant, want bool) {
 	lease := &coordinationv1.Lease{}
 	require.NoError(t, platform.Client.Get(t.Context(), key(tenant.Namespace, lockLease), lease))
 	require.Equal(t, want, lease.Labels["cozy-etcd.io/fence"] == "on", "%+v", lease)
+	awaitFenceAnnotation(t, tenant.Namespace, want)
+}
+
+func awaitFenceAnnotation(t *testing.T, name string, want bool) {
+	t.Helper()
+	require.Eventually(t, func() bool {
+		namespace := &corev1.Namespace{}
+		err := platform.Client.Get(t.Context(), key("", name), namespace)
+		return err == nil && metav1.HasAnnotation(namespace.ObjectMeta, "fence.cozy-etcd.io/etcd") == want
+	}, time.Minute, harness.Poll)
 }
 
 func key(namespace, name string) types.NamespacedName {
@@ -245,6 +255,7 @@ func awaitNoFence(t *testing.T, like *etcdv1alpha2.EtcdCluster) {
 	t.Helper()
 	require.NoError(t, platform.Env.Namespace(t.Context(), "no-fence"))
 	require.NoError(t, platform.Client.Create(t.Context(), fenceLease("no-fence", "")))
+	awaitFenceAnnotation(t, "no-fence", true)
 	empty := &etcdv1alpha2.EtcdCluster{Spec: *like.Spec.DeepCopy()}
 	empty.Namespace, empty.Name = "no-fence", like.Name
 	require.Eventually(t, func() bool {
@@ -273,6 +284,7 @@ func TestFreshInstallIgnoresTheFenceOfAnUninstalledRelease(t *testing.T) {
 	hr := &fluxv2.HelmRelease{}
 	require.NoError(t, platform.Client.Get(ctx, key(tenant.Namespace, harness.ReleaseName), hr))
 	require.NoError(t, platform.Client.Create(ctx, fenceLease(tenant.Namespace, hr.Name+"/"+string(hr.UID))))
+	requireFence(t, tenant, true)
 	require.NoError(t, platform.Client.Delete(ctx, old))
 	require.Eventually(t, func() bool { _, err := tenant.Cluster(ctx); return apierrors.IsNotFound(err) }, time.Minute, harness.Poll)
 	err = platform.Flux.ForceReconcile(ctx, tenant.Namespace, harness.ReleaseName)

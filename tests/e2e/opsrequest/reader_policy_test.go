@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -47,7 +46,6 @@ var forbiddenReaders = map[string][]func(*corev1.Pod){
 	"may mount only": {
 		func(p *corev1.Pod) { p.Spec.Containers[0].VolumeMounts[1].ReadOnly = false },
 		func(p *corev1.Pod) { p.Spec.Containers[0].VolumeMounts[1].MountPath = "/usr/local/bin" },
-		func(p *corev1.Pod) { p.Spec.Volumes[1].PersistentVolumeClaim.ClaimName = "uploads" },
 		func(p *corev1.Pod) { p.Spec.Volumes[0].VolumeSource = secretVolume },
 		func(p *corev1.Pod) { p.Spec.Volumes[1].VolumeSource = secretVolume },
 		func(p *corev1.Pod) {
@@ -90,22 +88,22 @@ func testReaderPolicy(t *testing.T, created *corev1.Pod) {
 	restricted := metav1.ObjectMeta{Name: "ops-restricted", Labels: map[string]string{"pod-security.kubernetes.io/enforce": "restricted"}}
 	require.NoError(t, platform.Client.Create(ctx, &corev1.Namespace{ObjectMeta: restricted}))
 	require.EventuallyWithT(t, func(t *assert.CollectT) { // once the namespace has its ServiceAccount
-		require.NoError(t, controller.Create(ctx, reader(restricted.Name), client.DryRunAll))
+		err := controller.Create(ctx, reader(restricted.Name), client.DryRunAll)
+		require.ErrorContains(t, err, "etcd-volume-reader-members.cozy-etcd.io", "the namespace has no member")
 	}, time.Minute, harness.Poll)
 
-	other := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: created.Namespace, Name: "data-mysql-0"}}
-	other.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}
-	other.Spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}
-	require.NoError(t, platform.Client.Create(ctx, other))
-	require.Eventually(t, func() bool { // once the API server's cache has the claim
-		p := reader(created.Namespace)
-		p.Spec.Volumes[1].PersistentVolumeClaim.ClaimName = other.Name
-		return controller.Create(ctx, p, client.DryRunAll) != nil
+	memberName := strings.TrimPrefix(created.Spec.Volumes[1].PersistentVolumeClaim.ClaimName, "data-")
+	labeled := &etcdv1alpha2.EtcdMember{}
+	require.NoError(t, platform.Client.Get(ctx, client.ObjectKey{Namespace: created.Namespace, Name: memberName}, labeled))
+	labeled.ObjectMeta = metav1.ObjectMeta{Namespace: restricted.Name, Name: memberName, Labels: created.Labels}
+	labeled.Spec.Dormant = true
+	require.NoError(t, platform.Client.Create(ctx, labeled))
+	require.EventuallyWithT(t, func(t *assert.CollectT) { // once the API server's cache has the member
+		require.NoError(t, controller.Create(ctx, reader(restricted.Name), client.DryRunAll))
 	}, time.Minute, harness.Poll)
-	require.NoError(t, controller.Create(ctx, reader(created.Namespace), client.DryRunAll))
 	for message, changes := range forbiddenReaders {
 		for i, change := range changes {
-			p := reader(created.Namespace)
+			p := reader(restricted.Name)
 			change(p)
 			assert.ErrorContains(t, controller.Create(ctx, p, client.DryRunAll), message, "change %d", i)
 		}
@@ -115,8 +113,7 @@ func testReaderPolicy(t *testing.T, created *corev1.Pod) {
 	unrelated.Spec.Containers = []corev1.Container{{Name: "app", Image: "app"}}
 	require.NoError(t, platform.Client.Create(ctx, unrelated), "the policy applies only to the controller")
 	require.ErrorContains(t, controller.Delete(ctx, unrelated, client.DryRunAll), "may delete only")
-	member := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: created.Namespace}}
-	member.Name = strings.TrimPrefix(created.Spec.Volumes[1].PersistentVolumeClaim.ClaimName, "data-")
+	member := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: created.Namespace, Name: memberName}}
 	require.NoError(t, controller.Delete(ctx, member, client.DryRunAll))
 
 	check := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: created.Namespace, GenerateName: "cozy-etcd-ca-check-"}}

@@ -151,6 +151,13 @@ func TestEachFaultIsFound(t *testing.T) {
 		{"Operator", warning, "not a version", func(i in) { i.operator = deployment(operatorName, "etcd-operator:latest") }},
 		{"Operator", failed, "a/etcd runs etcd 3.5.1, but only 3.6", func(i in) { i.Cluster.Spec.Version = "3.5.1" }},
 		{"Policies", failed, "etcd-in-use.cozy-etcd.io is missing", func(i in) { i.policies["etcd-in-use"].Name = "" }},
+		{"Policies", passed, "are installed", func(i in) {
+			i.policies["etcd-in-use"].Name = ""
+			i.missingKind = "DataStore"
+		}},
+		{"Policies", warning, "aggregated API servers unready: etcd-restore-fence", func(i in) {
+			i.policies["etcd-restore-fence"].Spec.ParamKind = &admissionv1.ParamKind{APIVersion: "coordination.k8s.io/v1", Kind: "Lease"}
+		}},
 		{"Policies", warning, "any HelmRelease", func(i in) { i.policies["etcd-controller-writes"].Name = "" }},
 		{"Policies", failed, "no binding with the action Deny", func(i in) { i.bindings["etcd-in-use"].Spec.ValidationActions[0] = "Warn" }},
 		{"Policies", failed, "takeover.enabled=true", func(i in) {

@@ -44,6 +44,9 @@ func flagOf(controller *appsv1.Deployment, flag string) string {
 	var lastValue string
 	for _, container := range controller.Spec.Template.Spec.Containers {
 		for _, arg := range container.Args {
+			if arg == "--"+flag {
+				lastValue = "true"
+			}
 			if value, found := strings.CutPrefix(arg, "--"+flag+"="); found {
 				lastValue = value
 			}

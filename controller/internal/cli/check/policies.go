@@ -9,9 +9,14 @@ import (
 	"strings"
 
 	admissionv1 "k8s.io/api/admissionregistration/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/kubernetes/scheme"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/fence"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/volumereader"
 )
 
@@ -21,24 +26,22 @@ const policySuffix = ".cozy-etcd.io"
 // policies maps the short names of the chart's admission policies to the action of their bindings. The policies whose
 // names start with etcd-takeover can be disabled in the chart.
 var policies = map[string]admissionv1.ValidationAction{
-	"etcd-authority":            admissionv1.Deny,
-	"etcd-controller-writes":    admissionv1.Deny,
-	"etcd-in-use":               admissionv1.Deny,
-	"etcd-versions":             admissionv1.Deny,
-	"etcd-restore-fence":        admissionv1.Deny,
-	"etcd-restore-credentials":  admissionv1.Deny,
-	"etcd-restore-pods":         admissionv1.Deny,
-	"etcd-restore-leases":       admissionv1.Audit,
-	"etcd-restorable-versions":  admissionv1.Warn,
-	"etcd-spelling":             admissionv1.Warn,
-	"etcd-volume-reader":        admissionv1.Deny,
-	"etcd-volume-reader-claims": admissionv1.Deny,
-	"etcd-worker":               admissionv1.Deny,
-	"etcd-takeover":             admissionv1.Deny,
-	"etcd-takeover-restores":    admissionv1.Deny,
-	"etcd-takeover-snapshots":   admissionv1.Deny,
-	"etcd-takeover-classes":     admissionv1.Deny,
-	"etcd-restore-options":      admissionv1.Deny,
+	"etcd-authority":             admissionv1.Deny,
+	"etcd-controller-writes":     admissionv1.Deny,
+	"etcd-in-use":                admissionv1.Deny,
+	"etcd-versions":              admissionv1.Deny,
+	"etcd-restore-fence":         admissionv1.Deny,
+	"etcd-restore-credentials":   admissionv1.Deny,
+	"etcd-restorable-versions":   admissionv1.Warn,
+	"etcd-spelling":              admissionv1.Warn,
+	"etcd-volume-reader":         admissionv1.Deny,
+	"etcd-volume-reader-members": admissionv1.Deny,
+	"etcd-worker":                admissionv1.Deny,
+	"etcd-takeover":              admissionv1.Deny,
+	"etcd-takeover-restores":     admissionv1.Deny,
+	"etcd-takeover-snapshots":    admissionv1.Deny,
+	"etcd-takeover-classes":      admissionv1.Deny,
+	"etcd-restore-options":       admissionv1.Deny,
 }
 
 // isTakeoverPolicy reports whether a policy is one of those that keep other backup drivers away from the jobs of etcds.
@@ -64,13 +67,33 @@ func policyMayBeMissing(shortName string, takeoverNeeded, currentChart bool) boo
 	}
 }
 
+// isOutdated reports whether a policy is one of ours with a built-in paramKind, as only earlier versions have them.
+func isOutdated(policy *admissionv1.ValidatingAdmissionPolicy) bool {
+	kind := policy.Spec.ParamKind
+	if kind == nil || !strings.HasSuffix(policy.Name, policySuffix) {
+		return false
+	}
+	return scheme.Scheme.Recognizes(schema.FromAPIVersionAndKind(kind.APIVersion, kind.Kind))
+}
+
+// fenceReadsNamespaces reports whether the fence is known to be that of a current chart.
+func (c *checker) fenceReadsNamespaces(ctx context.Context) bool {
+	policy := &admissionv1.ValidatingAdmissionPolicy{}
+	err := c.Get(ctx, client.ObjectKey{Name: fence.Policy}, policy) // The check Policies reports the error.
+	return err == nil && !isOutdated(policy)
+}
+
 // checkPolicies checks that the chart's admission policies exist, and are bound with the right action. It also checks
 // that the policy for volume readers allows their image.
 func (c *checker) checkPolicies(ctx context.Context, r *result) error {
 	exists := map[string]bool{}
 	currentChart := false
+	var outdated []string
 	addPolicy := func(policy *admissionv1.ValidatingAdmissionPolicy) {
 		exists[policy.Name] = true
+		if isOutdated(policy) {
+			outdated = append(outdated, policy.Name)
+		}
 		switch policy.Name {
 		case takeoverPolicy:
 			// The only sign of a recent chart is that this policy has a condition.
@@ -91,10 +114,20 @@ func (c *checker) checkPolicies(ctx context.Context, r *result) error {
 		return err
 	}
 
+	if len(outdated) > 0 {
+		r.warnf("These policies of an earlier version can make aggregated API servers unready: %s. See %s",
+			strings.Join(outdated, ", "), manual.PreviousPolicies)
+	}
+	unneeded := map[string]bool{
+		"etcd-in-use":                c.isKindMissing(&kamajiv1alpha1.DataStore{}),
+		"etcd-volume-reader-members": exists["etcd-volume-reader-claims"+policySuffix],
+	}
+
 	checked := 0
 	for _, shortName := range slices.Sorted(maps.Keys(policies)) {
 		name := shortName + policySuffix
-		if !exists[name] && policyMayBeMissing(shortName, takeoverNeeded, currentChart) {
+		optional := unneeded[shortName] || policyMayBeMissing(shortName, takeoverNeeded, currentChart)
+		if !exists[name] && optional {
 			continue
 		}
 		if !exists[name] && shortName == "etcd-controller-writes" {
@@ -108,6 +141,9 @@ func (c *checker) checkPolicies(ctx context.Context, r *result) error {
 		remedy := upgradeChart
 		if isTakeoverPolicy(shortName) {
 			remedy += " with takeover.enabled=true, or stop Cozystack's built-in driver"
+		}
+		if shortName == "etcd-in-use" {
+			remedy += " with inUsePolicy.enabled=true"
 		}
 		action := policies[shortName]
 		if !exists[name] {

@@ -41,7 +41,7 @@ func (c *checker) checkRBAC(ctx context.Context, r *result) error {
 	if err != nil {
 		return err
 	}
-	required = c.withoutUnneededPermissions(required)
+	required = c.withoutUnneededPermissions(ctx, required)
 
 	allowed, err := c.reviewPermissions(ctx, namespace, account, required)
 	if err != nil {
@@ -101,11 +101,16 @@ func permissionsOf(rule rbacv1.PolicyRule, namespace string) []permission {
 
 // withoutUnneededPermissions drops the permissions of features whose kind is not installed. For example, an earlier
 // release has no EtcdProtections, so its controller does not need to watch DataStores.
-func (c *checker) withoutUnneededPermissions(permissions []permission) []permission {
+func (c *checker) withoutUnneededPermissions(ctx context.Context, permissions []permission) []permission {
 	// Earlier charts lack this permission, and only an optional admission plugin requires it.
 	permissions = slices.DeleteFunc(permissions, func(p permission) bool {
 		return p.Resource == "etcdclusters" && p.Subresource == "finalizers"
 	})
+	if !c.fenceReadsNamespaces(ctx) {
+		permissions = slices.DeleteFunc(permissions, func(p permission) bool {
+			return p.Resource == "namespaces" && p.Verb == "patch"
+		})
+	}
 	if c.isKindMissing(&protectionv1alpha1.EtcdProtection{}) {
 		permissions = slices.DeleteFunc(permissions, func(p permission) bool {
 			watchesDataStores := p.Resource == "datastores" && p.Verb == "watch"

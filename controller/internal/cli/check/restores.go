@@ -87,10 +87,11 @@ func (c *checker) checkRestores(ctx context.Context, r *result) error {
 
 // restoreChecks has the checks of a restore, configured as in the controller.
 type restoreChecks struct {
-	now       time.Time
-	client    client.Client
-	preflight *preflight.Checks
-	downloads *downloadcheck.Checker
+	now           time.Time
+	client        client.Client
+	preflight     *preflight.Checks
+	downloads     *downloadcheck.Checker
+	fenceOptional bool
 }
 
 func (c *checker) newRestoreChecks(ctx context.Context) (*restoreChecks, error) {
@@ -109,9 +110,10 @@ func (c *checker) newRestoreChecks(ctx context.Context) (*restoreChecks, error) 
 	knownImages := func(context.Context) (etcdoperator.Images, error) { return images, nil }
 
 	return &restoreChecks{
-		now:       c.now,
-		client:    dryRuns,
-		preflight: &preflight.Checks{Reader: dryRuns, Writer: dryRuns, Images: knownImages},
+		fenceOptional: flagOf(controller, "allow-missing-fence") == "true",
+		now:           c.now,
+		client:        dryRuns,
+		preflight:     &preflight.Checks{Reader: dryRuns, Writer: dryRuns, Images: knownImages},
 		downloads: &downloadcheck.Checker{
 			Client:         dryRuns,
 			Reader:         dryRuns,
@@ -152,6 +154,7 @@ func (c *restoreChecks) run(ctx context.Context, r *result, e *fleet.Etcd) error
 		}),
 		Release:       release,
 		ClusterExists: true,
+		FenceOptional: c.fenceOptional,
 		ReadyMembers:  int64(cluster.Status.ReadyMembers),
 		SnapshotBytes: e.MinRestoreBytes(),
 		Now:           c.now,

@@ -16,10 +16,9 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/fence"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 )
 
@@ -307,4 +306,4 @@ func sourceKey(u *unstructured.Unstructured) string {
 	return stringField(u, "spec", "bootstrap", "restore", "source", "s3", "key")
 }
 
-func deniedByFence(err error) bool { return cozystack.DeniedByPolicy(err, steps.FencePolicy) }
+func deniedByFence(err error) bool { return fence.Refused(err) }

@@ -21,11 +21,14 @@ import (
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 	"sigs.k8s.io/yaml"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/fences"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine/tabletest"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/kube"
 )
@@ -99,7 +102,25 @@ func startTestEnv(ctx context.Context) error {
 	if err := testEnv.cluster.StartControllers(ctx); err != nil {
 		return err
 	}
+	if err := startFences(ctx); err != nil {
+		return err
+	}
 	return testEnv.client.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: controllerNamespace}})
+}
+
+// startFences runs the controller that copies each fence to its Namespace.
+func startFences(ctx context.Context) error {
+	options := ctrl.Options{Scheme: api.NewScheme(), Metrics: metricsserver.Options{BindAddress: "0"}}
+	mgr, err := ctrl.NewManager(testEnv.cluster.Config, options)
+	if err != nil {
+		return err
+	}
+	copier := &fences.Reconciler{Client: testEnv.client, Reader: testEnv.client, Leases: mgr.GetCache()}
+	if err := copier.SetupWithManager(mgr); err != nil {
+		return err
+	}
+	go func() { utilruntime.Must(mgr.Start(ctx)) }()
+	return nil
 }
 
 // addFutureField adds a field to the EtcdCluster CRD that our types do not know, as a later operator might.
@@ -115,7 +136,7 @@ func addFutureField(ctx context.Context, c client.Client) error {
 	return c.Update(ctx, crd)
 }
 
-// installPolicies applies the chart's admission policies for the fence, restored Pods and TLS changes. The policy that protects an etcd in
+// installPolicies applies the chart's admission policies for the fence, S3 credentials and TLS changes. The policy that protects an etcd in
 // use is left out, since it would treat the tests' admin client as a user.
 func installPolicies(ctx context.Context, c client.Client, chart string) error {
 	loaded, err := loader.Load(chart)
@@ -133,7 +154,7 @@ func installPolicies(ctx context.Context, c client.Client, chart string) error {
 	}
 	for name, content := range files {
 		kind, of, _ := strings.Cut(strings.TrimSuffix(path.Base(name), ".yaml"), "-")
-		if !strings.HasPrefix(kind, "validatingadmissionpolicy") || (of != "" && of != "restored-pods" && of != "authority") {
+		if !strings.HasPrefix(kind, "validatingadmissionpolicy") || (of != "" && of != "credentials" && of != "authority") {
 			continue
 		}
 		for document := range strings.SplitSeq(content, "\n---\n") {

@@ -2,12 +2,15 @@ package restorejob
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	admissionv1 "k8s.io/api/admissionregistration/v1"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -15,6 +18,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/replace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/fence"
 )
 
 func TestFenceIsSetFromBeforeTheDeletionUntilTheEnd(t *testing.T) {
@@ -149,8 +153,7 @@ func TestMissingFenceRequiresTheFlag(t *testing.T) {
 	job := f.runUntilReason("again", backupsv1alpha1.ReasonFenceMissing)
 	require.Equal(t, "False/FenceMissing", condition(job, "Fenced"))
 	require.Contains(t, job.Status.Message, "--allow-missing-fence")
-	require.Contains(t, job.Status.Message, "restart kube-apiserver",
-		"after a reinstall of the chart, the policy may exist but have no effect")
+	require.Contains(t, job.Status.Message, "annotate the Namespace")
 	require.NotContains(t, f.writes, "delete EtcdCluster")
 	require.Equal(t, before.GetUID(), f.cluster().GetUID())
 
@@ -160,4 +163,55 @@ func TestMissingFenceRequiresTheFlag(t *testing.T) {
 	require.Contains(t, messageOf(job, "Fenced"), "do not edit the application")
 	require.Equal(t, phaseSucceeded, f.finish("again").Status.Phase)
 	require.Equal(t, "False/FenceLifted", condition(f.job("again"), "Fenced"))
+}
+
+// freezeNamespace installs a policy that refuses all updates of the Namespace.
+func (f *fixture) freezeNamespace() (unfreeze func()) {
+	ctx := f.t.Context()
+	name := metav1.ObjectMeta{Name: "frozen-" + f.ns}
+	updates := admissionv1.NamedRuleWithOperations{ResourceNames: []string{f.ns}}
+	updates.Operations = []admissionv1.OperationType{admissionv1.Update}
+	updates.Rule = admissionv1.Rule{APIGroups: []string{""}, APIVersions: []string{"v1"}, Resources: []string{"namespaces"}}
+	policy := &admissionv1.ValidatingAdmissionPolicy{ObjectMeta: name}
+	policy.Spec.MatchConstraints = &admissionv1.MatchResources{ResourceRules: []admissionv1.NamedRuleWithOperations{updates}}
+	policy.Spec.Validations = []admissionv1.Validation{{Expression: "false", Message: "the Namespace is frozen"}}
+	binding := &admissionv1.ValidatingAdmissionPolicyBinding{ObjectMeta: name}
+	binding.Spec.PolicyName = policy.Name
+	binding.Spec.ValidationActions = []admissionv1.ValidationAction{admissionv1.Deny}
+	require.NoError(f.t, f.admin.Create(ctx, policy))
+	require.NoError(f.t, f.admin.Create(ctx, binding))
+	f.await(func() bool {
+		return fence.SetForCheck(ctx, f.admin, client.ObjectKey{Namespace: f.ns, Name: "etcd"}, client.DryRunAll) != nil
+	})
+	return func() { require.NoError(f.t, f.admin.Delete(ctx, binding)) }
+}
+
+func TestRollbackDeletesNothingUntilTheFenceAdmitsIt(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.setupTenant("again")
+	f.failSeed(false)
+	f.run("again", func(*backupsv1alpha1.RestoreJob) bool { return f.clusterRecreated() })
+	unfreeze := f.freezeNamespace()
+
+	f.run("again", func(job *backupsv1alpha1.RestoreJob) bool {
+		require.Equal(t, 1, count(f.writes, "delete EtcdCluster"))
+		return strings.Contains(job.Status.Message, "does not admit the rollback yet")
+	})
+
+	unfreeze()
+	require.Equal(t, "True/RolledBack", condition(f.finish("again"), "RolledBack"))
+}
+
+func TestRestoreIsRefusedIfItCannotAnnotateTheNamespace(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.setupTenant("again")
+	f.freezeNamespace()
+
+	job := f.finish("again")
+	require.Equal(t, "True/FenceMissing", condition(job, "Stalled"))
+	require.Contains(t, job.Status.Message, "the Namespace is frozen")
+	require.NotContains(t, f.writes, "patch HelmRelease")
+	require.NotContains(t, f.writes, "delete EtcdCluster")
 }

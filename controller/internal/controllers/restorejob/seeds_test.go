@@ -88,15 +88,28 @@ func TestSecretOfARestoredPodCannotBeDeleted(t *testing.T) {
 		ObjectMeta: metav1.ObjectMeta{Name: "etcd-seed", Labels: map[string]string{etcdv1alpha2.LabelCluster: "etcd"}},
 		Spec:       corev1.PodSpec{InitContainers: []corev1.Container{init}, Containers: []corev1.Container{{Name: "etcd", Image: "etcd"}}},
 	}
-	other := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: "etcd-other", Labels: pod.Labels}, Spec: corev1.PodSpec{Containers: pod.Spec.Containers},
+	cluster := chartCluster(f.ns, true)
+	cluster.SetAnnotations(map[string]string{backupsv1alpha1.AnnotationRestoredBy: "an earlier job"})
+	f.create(cluster)
+	f.ops.up()
+	// This member has no spec.restore and no annotation, as earlier versions leave it.
+	seed := &etcdv1alpha2.EtcdMember{}
+	require.NoError(t, f.admin.Get(t.Context(), client.ObjectKey{Namespace: f.ns, Name: f.ops.name(f.cluster(), 0)}, seed))
+	seed.ObjectMeta = metav1.ObjectMeta{Name: pod.Name}
+	f.create(secret("creds"), secret("free"), seed, pod)
+	reconcile := func() {
+		cleaner := &seeds.Reconciler{Client: f.admin, Reader: f.admin}
+		_, err := cleaner.Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(seed)})
+		require.NoError(t, err)
 	}
-	f.create(secret("creds"), secret("free"), pod, other)
+
+	reconcile()
 	var err error
 	f.await(func() bool { err = f.admin.Delete(t.Context(), secret("creds"), client.DryRunAll); return err != nil })
 	require.True(t, apierrors.IsForbidden(err), "%v", err)
 	require.ErrorContains(t, err, `Pod "etcd-seed" read its snapshot with this Secret`)
 	require.NoError(t, f.admin.Delete(t.Context(), secret("free")))
 	require.NoError(t, f.admin.Delete(t.Context(), pod, client.GracePeriodSeconds(0)))
+	reconcile()
 	f.await(func() bool { return f.admin.Delete(t.Context(), secret("creds")) == nil })
 }

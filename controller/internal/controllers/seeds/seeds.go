@@ -1,6 +1,8 @@
 // Package seeds removes spec.restore from a seed once the seed has its own data. The seed is the first member of a
 // restored cluster. The operator leaves the field set, so every later Pod of that member would need the S3 credentials
 // and the restore image. Without them, the Pod could not start, for example after a node drain.
+//
+// The Pod that read the snapshot still needs the credentials. While it exists, an annotation of the member protects them.
 package seeds
 
 import (
@@ -8,7 +10,7 @@ import (
 	"fmt"
 	"time"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -23,10 +25,15 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
 // +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdmembers,verbs=patch
+
+// annotationSecret on an EtcdMember names the Secret with which its current Pod read a snapshot. The policy
+// etcd-restore-credentials blocks the deletion of that Secret.
+const annotationSecret = "cozy-etcd.io/restore-secret" //nolint:gosec // the name of an annotation
 
 // recheck is how often a member is checked while its cluster has no ID. No watch reports that the ID was set.
 const recheck = 30 * time.Second
@@ -50,11 +57,11 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		return nil
 	}
 
+	memberMatters := enqueue.Update(func(_, m *etcdv1alpha2.EtcdMember) bool { return bootstrappedSeed(m) })
+	podTerminates := enqueue.Update(func(_, pod client.Object) bool { return !pod.GetDeletionTimestamp().IsZero() })
 	b := ctrl.NewControllerManagedBy(mgr).Named("seed").
-		For(&etcdv1alpha2.EtcdMember{}, builder.WithPredicates(predicate.NewPredicateFuncs(func(o client.Object) bool {
-			m, ok := o.(*etcdv1alpha2.EtcdMember)
-			return ok && bootstrappedSeed(m)
-		})))
+		For(&etcdv1alpha2.EtcdMember{}, builder.WithPredicates(predicate.Funcs{UpdateFunc: memberMatters})).
+		Owns(&corev1.Pod{}, builder.OnlyMetadata, builder.WithPredicates(predicate.Funcs{UpdateFunc: podTerminates}))
 	return ratelimit.Complete(b, controller.Options{}, r, r.Wrap)
 }
 
@@ -67,24 +74,31 @@ func bootstrappedSeed(m *etcdv1alpha2.EtcdMember) bool {
 	return m.Status.IsVoter && meta.IsStatusConditionTrue(m.Status.Conditions, etcdv1alpha2.ConditionReady)
 }
 
-// Reconcile removes spec.restore from a member that no longer needs it.
+// Reconcile removes spec.restore from a member that no longer needs it, and keeps the member's annotation current.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
+	// Most clusters were never restored, and their members cost no API call.
+	restored, err := r.wasRestored(ctx, req.NamespacedName)
+	if err != nil || !restored {
+		return ctrl.Result{}, client.IgnoreNotFound(err)
+	}
+
 	m := &etcdv1alpha2.EtcdMember{}
 	if err := r.Reader.Get(ctx, req.NamespacedName, m); err != nil {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
+	}
+	if m.Spec.Restore == nil {
+		return ctrl.Result{}, r.detach(ctx, m)
 	}
 	if !bootstrappedSeed(m) {
 		return ctrl.Result{}, nil
 	}
 
 	cluster := &etcdv1alpha2.EtcdCluster{}
-	key := types.NamespacedName{Namespace: m.Namespace, Name: m.Spec.ClusterName}
-	if err := r.Reader.Get(ctx, key, cluster); err != nil {
+	if err := r.Reader.Get(ctx, clusterOf(m), cluster); err != nil {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
 	inCurrentCluster := metav1.IsControlledBy(m, cluster) && cluster.DeletionTimestamp.IsZero()
-	restoredByJob := cluster.Annotations[backupsv1alpha1.AnnotationRestoredBy] != ""
-	if !inCurrentCluster || !restoredByJob {
+	if !inCurrentCluster {
 		return ctrl.Result{}, nil
 	}
 	if cluster.Status.ClusterID == "" {
@@ -92,17 +106,68 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 		// cluster.
 		return ctrl.Result{RequeueAfter: recheck}, nil
 	}
+	return ctrl.Result{}, r.detach(ctx, m)
+}
+
+func clusterOf(m *etcdv1alpha2.EtcdMember) types.NamespacedName {
+	return types.NamespacedName{Namespace: m.Namespace, Name: m.Spec.ClusterName}
+}
+
+// wasRestored reports from the cache whether a RestoreJob has created a member's cluster.
+func (r *Reconciler) wasRestored(ctx context.Context, member types.NamespacedName) (bool, error) {
+	m := &etcdv1alpha2.EtcdMember{}
+	if err := r.Client.Get(ctx, member, m); err != nil {
+		return false, err
+	}
+	cluster := etcdv1alpha2.WholeCluster()
+	if err := r.Client.Get(ctx, clusterOf(m), cluster); err != nil {
+		return false, err
+	}
+	return cluster.GetAnnotations()[backupsv1alpha1.AnnotationRestoredBy] != "", nil
+}
+
+// detach leaves a member without spec.restore, and with the annotation if its Pod needs a Secret. One patch does both,
+// so that the Secret is protected throughout.
+func (r *Reconciler) detach(ctx context.Context, m *etcdv1alpha2.EtcdMember) error {
+	pod := &corev1.Pod{}
+	if err := r.Reader.Get(ctx, client.ObjectKeyFromObject(m), pod); client.IgnoreNotFound(err) != nil {
+		return fmt.Errorf("read the Pod of EtcdMember %s: %w", m.Name, err)
+	}
+	secret := restoreSecretOf(pod)
+	if m.Spec.Restore == nil && m.Annotations[annotationSecret] == secret {
+		return nil
+	}
 
 	before := m.DeepCopy()
 	m.Spec.Restore = nil
+	if secret == "" {
+		delete(m.Annotations, annotationSecret)
+	} else {
+		metav1.SetMetaDataAnnotation(&m.ObjectMeta, annotationSecret, secret)
+	}
 	err := r.Client.Patch(ctx, m, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}),
 		client.FieldOwner(backupsv1alpha1.RestoreFieldManager))
-	if apierrors.IsNotFound(err) || apierrors.IsConflict(err) {
-		return ctrl.Result{}, nil // the member is gone, or its newer version triggers another reconcile
-	}
 	if err != nil {
-		return ctrl.Result{}, fmt.Errorf("remove spec.restore from EtcdMember %s: %w", m.Name, err)
+		return fmt.Errorf("detach EtcdMember %s from its snapshot: %w", m.Name, err)
 	}
-	log.FromContext(ctx).Info("removed the snapshot reference from the member", "member", m.Name)
-	return ctrl.Result{}, nil
+	if before.Spec.Restore != nil {
+		log.FromContext(ctx).Info("removed the snapshot reference from the member", "member", m.Name)
+	}
+	return nil
+}
+
+// restoreSecretOf returns the name of the S3 credentials that a Pod needs to start again, or "".
+func restoreSecretOf(pod *corev1.Pod) string {
+	if !pod.DeletionTimestamp.IsZero() {
+		return ""
+	}
+	for _, container := range pod.Spec.InitContainers {
+		for _, variable := range container.Env {
+			fromSecret := variable.ValueFrom != nil && variable.ValueFrom.SecretKeyRef != nil
+			if variable.Name == "AWS_ACCESS_KEY_ID" && fromSecret {
+				return variable.ValueFrom.SecretKeyRef.Name
+			}
+		}
+	}
+	return ""
 }

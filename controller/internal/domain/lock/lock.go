@@ -5,8 +5,8 @@
 //
 // The Lease has no owner and outlives its holders, because it also stores longer-lived facts:
 //
-//   - The fence, which prevents an empty cluster from being created. The admission policy in charts/etcd-controller
-//     enforces it.
+//   - The fence, which prevents an empty cluster from being created. An admission policy enforces its copy on the
+//     Namespace: see package fence.
 //   - The highest revision that clients may have seen.
 //   - The periods in which live restores wrote keys.
 package lock
@@ -22,7 +22,7 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// Labels and annotations of the Lease. The admission policy in charts/etcd-controller reads those of the fence.
+// Labels and annotations of the Lease.
 const (
 	// Label is on every lock.
 	Label      = "cozy-etcd.io/lock"

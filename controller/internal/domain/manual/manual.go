@@ -17,6 +17,7 @@ const (
 	DecryptCopy          = Base + "docs/guides/mirror.md#without-cozy-etcd"
 	FenceMissing         = Base + "docs/guides/troubleshooting.md#fencemissing"
 	FreshCozystack       = Base + "docs/guides/cozystack.md#what-a-fresh-cozystack-lacks"
+	PreviousPolicies     = Base + "docs/reference/version-notes.md#policies-of-earlier-versions"
 	QuorumLost           = Base + "docs/guides/incidents.md#quorum-lost"
 	Reasons              = Base + "docs/reference/reasons.md"
 	ReleaseUnsafe        = Base + "docs/guides/troubleshooting.md#releaseunsafe"

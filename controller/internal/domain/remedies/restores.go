@@ -53,7 +53,7 @@ var Restore = Table{
 		Text: "Change the HelmRelease. See \"ReleaseUnsafe\" at " + manual.ReleaseUnsafe,
 	},
 	backupsv1alpha1.ReasonFenceMissing: {
-		Text: "Upgrade the controller's chart. If the policy exists, restart kube-apiserver",
+		Text: "Upgrade the controller's chart. If the policy exists, let the controller annotate the Namespace",
 	},
 	backupsv1alpha1.ReasonEncryptionKeyUnknown: {
 		Text:    "Add the encryption key to the API server. To restore without it",

@@ -34,7 +34,13 @@ const probeTTL = time.Second
 
 // DeniedByPolicy reports whether err is a denial by the named ValidatingAdmissionPolicy.
 func DeniedByPolicy(err error, policy string) bool {
-	return apierrors.IsForbidden(err) && strings.Contains(err.Error(), "ValidatingAdmissionPolicy '"+policy+"'")
+	return apierrors.IsForbidden(err) && NamesPolicy(err, policy)
+}
+
+// NamesPolicy reports whether err comes from the named ValidatingAdmissionPolicy. Unlike DeniedByPolicy, it includes a
+// binding that found no parameter, which the API server reports as Invalid.
+func NamesPolicy(err error, policy string) bool {
+	return err != nil && strings.Contains(err.Error(), "ValidatingAdmissionPolicy '"+policy+"'")
 }
 
 // probePolicy returns why the built-in driver could start new etcd jobs, or "" if the API server prevents that. The

@@ -14,17 +14,14 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/fence"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/volumes"
 )
 
-const (
-	fencePolicy = "etcd-restore-fence.cozy-etcd.io"
-	// placeholderJob stands for the UID of the RestoreJob in a dry run.
-	placeholderJob = "dry-run"
-)
+// placeholderJob stands for the UID of the RestoreJob in a dry run.
+const placeholderJob = "dry-run"
 
 // Recreation describes a restore with the method Replace.
 type Recreation struct {
@@ -40,7 +37,9 @@ type Recreation struct {
 	// SnapshotBytes is the size of the largest snapshot that the new cluster may have to start from.
 	SnapshotBytes  int64
 	RetainsVolumes bool
-	Now            time.Time
+	// FenceOptional means that the controller runs with --allow-missing-fence.
+	FenceOptional bool
+	Now           time.Time
 }
 
 // recreationChecks must pass before a cluster is deleted. The running members prove nothing: they have been admitted,
@@ -53,6 +52,7 @@ var recreationChecks = []func(Recreation, context.Context, *Checks) error{
 	Recreation.checkServices,
 	Recreation.checkCluster,
 	Recreation.checkRelease,
+	Recreation.checkFence,
 	Recreation.checkVolumes,
 }
 
@@ -124,7 +124,7 @@ func (r Recreation) checkServices(ctx context.Context, c *Checks) error {
 
 func (r Recreation) checkCluster(ctx context.Context, c *Checks) error {
 	err := c.Writer.Create(ctx, r.Manifest.DeepCopy(), client.DryRunAll, fieldOwner)
-	if cozystack.DeniedByPolicy(err, fencePolicy) {
+	if fence.Refused(err) {
 		// The restore sets its own fence, and repeats this dry run under it.
 		return nil
 	}
@@ -150,6 +150,19 @@ func (r Recreation) checkRelease(ctx context.Context, c *Checks) error {
 		}
 	}
 	return nil
+}
+
+func (r Recreation) checkFence(ctx context.Context, c *Checks) error {
+	if r.skipsDryRuns() || r.FenceOptional {
+		return nil
+	}
+	write := plannedWrite{
+		subject: "the fence's annotation on Namespace " + r.Cluster.Namespace,
+		reason:  backupsv1alpha1.ReasonFenceMissing,
+		remedy:  ownWriteRemedy,
+	}
+	err := fence.SetForCheck(ctx, c.Writer, client.ObjectKeyFromObject(r.Cluster), client.DryRunAll)
+	return c.judge(write, client.IgnoreNotFound(err))
 }
 
 func (r Recreation) checkVolumes(ctx context.Context, c *Checks) error {

@@ -139,7 +139,7 @@ func (r *Readers) ensureRunningPod(
 	pod := &corev1.Pod{}
 	err := r.Reader.Get(ctx, client.ObjectKey{Namespace: request.Namespace, Name: name}, pod)
 	if apierrors.IsNotFound(err) {
-		if err := r.createPod(ctx, r.newPod(request, member)); err != nil {
+		if err := r.createPodFor(ctx, member.Name, r.newPod(request, member)); err != nil {
 			return nil, err
 		}
 		return nil, errStarting
@@ -218,7 +218,8 @@ func (r *Readers) createPod(ctx context.Context, pod *corev1.Pod) error {
 // was created or already exists. Any other error may be retried.
 func classifyCreateError(pod *corev1.Pod, err error) error {
 	rejected := apierrors.IsForbidden(err) || apierrors.IsInvalid(err) || apierrors.IsBadRequest(err)
-	if rejected {
+	labelNotSeenYet := cozystack.NamesPolicy(err, memberPolicyName)
+	if rejected && !labelNotSeenYet {
 		return unreadable("the API server rejects its reader: %v", err)
 	}
 	if client.IgnoreAlreadyExists(err) != nil {

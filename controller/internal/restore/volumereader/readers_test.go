@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
+	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
@@ -85,6 +86,10 @@ func TestAReaderThatDoesNotRun(t *testing.T) {
 		"the pull is slow":   {existing: pulling, age: time.Minute, class: fault.Waiting, message: "ImagePullBackOff", pods: 1},
 		"no node fits yet":   {existing: noNode, class: fault.Waiting, message: "0/3 nodes", pods: 1},
 		"its node is lost":   {existing: noNode, age: time.Minute, class: fault.Terminal, message: "0/3 nodes", pods: 1},
+		"the API server has not seen the member's label": {
+			probe: denied, create: forbidden("ValidatingAdmissionPolicy '" + memberPolicyName + "' denied request"),
+			class: fault.Transient, message: memberPolicyName,
+		},
 		"it was evicted": {
 			existing: func(p *corev1.Pod) { p.Status.Phase, p.Status.Reason = corev1.PodFailed, "Evicted" },
 			class:    fault.Terminal, message: "Evicted", pods: 1,
@@ -96,7 +101,7 @@ func TestAReaderThatDoesNotRun(t *testing.T) {
 	} {
 		now := time.Now()
 		r := &Readers{Options: Options{Now: func() time.Time { return now.Add(c.age) }}, identity: key(t)}
-		api := fake.NewClientBuilder().WithInterceptorFuncs(interceptor.Funcs{
+		builder := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithInterceptorFuncs(interceptor.Funcs{
 			Create: func(ctx context.Context, api client.WithWatch, o client.Object, options ...client.CreateOption) error {
 				if len(options) > 0 {
 					return c.probe
@@ -110,9 +115,9 @@ func TestAReaderThatDoesNotRun(t *testing.T) {
 			pod := r.newPod(request, member())
 			pod.CreationTimestamp = metav1.NewTime(now)
 			c.existing(pod)
-			api.WithObjects(pod)
+			builder.WithObjects(pod)
 		}
-		r.Client = api.Build()
+		r.Client = builder.Build()
 		r.Reader = r.Client
 		_, err := r.Report(t.Context(), request, member())
 		require.ErrorContains(t, err, c.message, name)
@@ -142,7 +147,7 @@ func fakeAdmission(ctx context.Context, c client.WithWatch, o client.Object, opt
 func startReader(t *testing.T, options Options, m specdiff.Member, existing ...client.Object) corev1.Pod {
 	t.Helper()
 	admission := interceptor.Funcs{Create: fakeAdmission}
-	options.Client = fake.NewClientBuilder().WithObjects(existing...).WithInterceptorFuncs(admission).Build()
+	options.Client = fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(existing...).WithInterceptorFuncs(admission).Build()
 	options.Reader = options.Client
 	options.Image = "controller"
 	r := &Readers{Options: options, identity: key(t)}

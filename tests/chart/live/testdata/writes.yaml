@@ -54,6 +54,17 @@
     - {patch: {metadata: {annotations: {example.com.au/a: a}}}, refused: add example.com.au to writePolicy}
     - {patch: {metadata: {labels: {tier: a}}, spec: {targetNamespace: a}}, refused: spec.targetNamespace}
 
+- name: Namespace
+  object:
+    apiVersion: v1
+    kind: Namespace
+    metadata: {name: fenced, labels: {pod-security.kubernetes.io/enforce: restricted}}
+  writes:
+    - patch: {metadata: {annotations: {fence.cozy-etcd.io/etcd: job source}}}
+    - {patch: {metadata: {labels: {pod-security.kubernetes.io/enforce: privileged}}}, refused: pod-security.kubernetes.io/enforce}
+    - {patch: {metadata: {annotations: {cozy-etcd.io/release-lineages: all}}}, refused: cozy-etcd.io/release-lineages}
+    - patch: {metadata: {annotations: null}}
+
 - name: TenantControlPlane
   object:
     apiVersion: kamaji.clastix.io/v1alpha1

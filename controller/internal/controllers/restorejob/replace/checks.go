@@ -21,6 +21,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/fence"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 )
 
@@ -195,6 +196,7 @@ func firstObstacle(ctx context.Context, rc *steps.Context) error {
 		Cluster:        cluster,
 		Manifest:       clusterspec.Recreated(cp),
 		SnapshotBytes:  largestStagedSize(cp),
+		FenceOptional:  rc.MissingFence,
 		RetainsVolumes: cp.KeepVolumesSeconds > 0,
 		Now:            rc.State.Now,
 	}
@@ -232,7 +234,7 @@ func dryRunRecreate(ctx context.Context, rc *steps.Context) error {
 	case apierrors.IsAlreadyExists(err):
 		// The API server runs admission and validation before it looks for an existing object, so both have passed.
 		return nil
-	case refusedByFence(err) && !rc.State.Lock.Fenced:
+	case fence.Refused(err) && !rc.State.Lock.Fenced:
 		// The fence is from an earlier restore, and this restore will replace it.
 		return nil
 	case rc.Cluster != nil && preflight.RefusedByQuota(err):

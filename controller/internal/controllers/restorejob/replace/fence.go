@@ -16,14 +16,14 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/fence"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 )
 
 const (
-	// FenceGrace is how long the API server may take to notice the fence on the lock's Lease. After that, the admission
-	// policy is reported as missing.
+	// FenceGrace is how long a fence may take to get from the lock's Lease to the Namespace, and into effect. After
+	// that, the admission policy is reported as missing.
 	FenceGrace = 10 * time.Second
 	// recheckFence and recheckMissingFence are the intervals of the probes, within FenceGrace and after it.
 	recheckFence        = 100 * time.Millisecond
@@ -83,8 +83,7 @@ func setFence(ctx context.Context, rc *steps.Context) error {
 	if rc.State.Lock.Ahead == "" {
 		rc.Lock.Acquire(lock.RestoreClaim(rc.Job))
 	}
-	fence := DesiredFence(rc, nil /* no old fence */)
-	rc.Lock.Fence = &fence
+	rc.Lock.Fence = new(DesiredFence(rc, nil /* no old fence */))
 	return rc.Locks.Save(ctx, rc.Lock)
 }
 
@@ -98,28 +97,27 @@ func removeFence(ctx context.Context, rc *steps.Context) error {
 // that the caller can compare the two fences.
 func DesiredFence(rc *steps.Context, old *lock.Fence) lock.Fence {
 	source := rc.Checkpoint.BootstrapSource()
-	fence := lock.Fence{Job: rc.Job.Name, Source: fencedSource(source, source.Key)}
+	desired := lock.Fence{Job: rc.Job.Name, Source: fencedSource(source, source.Key)}
 	switch {
 	case rc.Checkpoint.Release != nil:
-		fence.Release = lock.ReleaseRef(rc.Checkpoint.Release.Name, rc.Checkpoint.Release.UID)
+		desired.Release = lock.ReleaseRef(rc.Checkpoint.Release.Name, rc.Checkpoint.Release.UID)
 	case rc.Release != nil:
-		fence.Release = lock.ReleaseRef(rc.Release.Typed.Name, rc.Release.Typed.UID)
+		desired.Release = lock.ReleaseRef(rc.Release.Typed.Name, rc.Release.Typed.UID)
 	}
 	if old != nil {
-		fence.Since = old.Since
+		desired.Since = old.Since
 	}
-	return fence
+	return desired
 }
 
 // OwnsFence reports whether the fence on the lock names this restore's staged snapshot.
 func OwnsFence(rc *steps.Context) bool {
-	fence := rc.Lock.Fence
-	if rc.Checkpoint == nil || fence == nil {
+	if rc.Checkpoint == nil || rc.Lock.Fence == nil {
 		return false
 	}
 	source := rc.Checkpoint.Source
 	stagedKey := artifact.PreparedKey(source.Key, string(rc.Job.UID))
-	return fence.Source == fencedSource(source, stagedKey)
+	return rc.Lock.Fence.Source == fencedSource(source, stagedKey)
 }
 
 // fencedSource formats the location of an object as the admission policy does. It includes the endpoint, since another
@@ -168,14 +166,10 @@ func probeFence(ctx context.Context, rc *steps.Context) (bool, error) {
 	case err == nil, apierrors.IsAlreadyExists(err), preflight.RefusedByQuota(err):
 		// No policy has refused the cluster. The API server checks quotas only after all policies.
 		return false, nil
-	case refusedByFence(err):
+	case fence.Refused(err):
 		return true, nil
 	}
 	return false, err
-}
-
-func refusedByFence(err error) bool {
-	return cozystack.DeniedByPolicy(err, steps.FencePolicy)
 }
 
 // requireFence probes the fence just before the deletion, since the policy may have been removed while no controller
@@ -185,8 +179,23 @@ func requireFence(ctx context.Context, rc *steps.Context) error {
 	if err != nil {
 		return err
 	}
-	if enforced || rc.MissingFence {
-		return nil
+	if !enforced && !rc.MissingFence {
+		return fault.Transientf(backupsv1alpha1.ReasonFenceMissing, "%s", steps.FenceMissingMessage(rc.State))
 	}
-	return fault.Transientf(backupsv1alpha1.ReasonFenceMissing, "%s", steps.FenceMissingMessage(rc.State))
+	if rc.State.RollingBack() {
+		return requireFenceAdmitsRollback(ctx, rc)
+	}
+	return nil
+}
+
+// requireFenceAdmitsRollback keeps the failed cluster until the fence names the safety snapshot on the Namespace too.
+func requireFenceAdmitsRollback(ctx context.Context, rc *steps.Context) error {
+	err := rc.Client.Create(ctx, clusterspec.Recreated(rc.Checkpoint),
+		client.DryRunAll, client.FieldOwner(backupsv1alpha1.RestoreFieldManager))
+	if fence.Refused(err) {
+		return fault.Transientf(backupsv1alpha1.ReasonFencing,
+			"the fence does not admit the rollback yet, because the annotation of the Namespace is outdated. See %s",
+			manual.FenceMissing)
+	}
+	return nil
 }

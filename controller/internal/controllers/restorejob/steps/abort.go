@@ -7,6 +7,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/fence"
 )
 
 // MaxUnwrittenWait limits how long, in total, a restore with the option unwritten waits for a worker. That option
@@ -155,9 +156,6 @@ func waitedNote(s state.Observed) string {
 		s.Checkpoint.Waited.Round(time.Second))
 }
 
-// FencePolicy is the name of the admission policy and its binding in charts/etcd-controller.
-const FencePolicy = "etcd-restore-fence.cozy-etcd.io"
-
 // FenceMissingMessage says that the fence does not work, and how to repair it.
 func FenceMissingMessage(s state.Observed) string {
 	detail := ""
@@ -166,7 +164,7 @@ func FenceMissingMessage(s state.Observed) string {
 	}
 	return fmt.Sprintf("the API server does not refuse an empty EtcdCluster%s: install ValidatingAdmissionPolicy and "+
 		"ValidatingAdmissionPolicyBinding %s of charts/etcd-controller; "+
-		"if both exist, restart kube-apiserver, which may have stopped watching Leases; "+
+		"if both exist, see the controller's log for why it cannot annotate the Namespace; "+
 		"or start the controller with --allow-missing-fence",
-		detail, FencePolicy)
+		detail, fence.Policy)
 }

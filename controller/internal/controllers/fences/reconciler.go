@@ -1,0 +1,71 @@
+// Package fences keeps the copy of each fence on its Namespace current. After an upgrade, it deletes the admission
+// policies of earlier versions.
+package fences
+
+import (
+	"context"
+	"strings"
+	"sync"
+
+	coordinationv1 "k8s.io/api/coordination/v1"
+	corev1 "k8s.io/api/core/v1"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/handler"
+	"sigs.k8s.io/controller-runtime/pkg/manager"
+	"sigs.k8s.io/controller-runtime/pkg/source"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/fence"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
+)
+
+// Reconciler reconciles the Namespaces that have a fence, or have had one.
+type Reconciler struct {
+	Client client.Client
+	Reader client.Reader // uncached
+	Leases cache.Cache
+	// Namespace is the controller's own.
+	Namespace string
+
+	// annotating keeps a reconcile from removing the fence that confirmFence is testing.
+	annotating sync.Mutex
+}
+
+// SetupWithManager starts the watches, and the deletion of the previous policies. The handlers get both versions of an
+// updated object, so they also notice a fence that was removed.
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+	if err := mgr.Add(manager.RunnableFunc(r.finishUpgrade)); err != nil {
+		return err
+	}
+	leases := source.Kind(r.Leases, &coordinationv1.Lease{}, handler.TypedEnqueueRequestsFromMapFunc(namespaceOfFence))
+	b := ctrl.NewControllerManagedBy(mgr).Named("fences").
+		WatchesRawSource(leases).
+		WatchesMetadata(&corev1.Namespace{}, handler.EnqueueRequestsFromMapFunc(namespaceIfAnnotated))
+	return ratelimit.Complete(b, controller.Options{}, r)
+}
+
+func namespaceOfFence(_ context.Context, lease *coordinationv1.Lease) []ctrl.Request {
+	if lease.Labels[lock.LabelFence] != lock.LabelFenceValue {
+		return nil
+	}
+	return []ctrl.Request{{NamespacedName: client.ObjectKey{Name: lease.Namespace}}}
+}
+
+func namespaceIfAnnotated(_ context.Context, namespace client.Object) []ctrl.Request {
+	for key := range namespace.GetAnnotations() {
+		if strings.HasPrefix(key, fence.AnnotationPrefix) {
+			return []ctrl.Request{{NamespacedName: client.ObjectKeyFromObject(namespace)}}
+		}
+	}
+	return nil
+}
+
+// Reconcile sets, repairs and removes the fences of one Namespace.
+func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
+	r.annotating.Lock()
+	defer r.annotating.Unlock()
+	return ctrl.Result{}, fence.Sync(ctx, r.Reader, r.Client, req.Name)
+}
