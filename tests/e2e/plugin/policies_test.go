@@ -55,12 +55,22 @@ func TestPoliciesThatAreNewerThanAnEtcdAreFoundWhileItServes(t *testing.T) {
 
 	stage.ControlPlane(t, tenant, "kube", "registry")
 	const byOthers = "!request.userInfo.username.endsWith(':etcd-controller')"
-	rule = policy.Rule{Operation: admissionv1.Delete, Resource: "etcdclusters", Requires: byOthers}
-	rule.Enforce(t, platform.Client, namespace)
-	requireMigrationDenied(t, tenant, "the deletion of the EtcdCluster")
-	rule = policy.Rule{Operation: admissionv1.Update, Resource: "tenantcontrolplanes", Requires: byOthers}
-	rule.Enforce(t, platform.Client, namespace)
-	requireMigrationDenied(t, tenant, "TenantControlPlane")
+	// The policies accumulate, so each refuses a write that is tried before the previous one.
+	for _, c := range []struct {
+		operation admissionv1.OperationType
+		resource  string
+		subject   string
+	}{
+		{admissionv1.Create, "restorejobs", "the RestoreJob"},
+		{admissionv1.Create, "backups", "the Backup"},
+		{admissionv1.Update, "tenantcontrolplanes", "TenantControlPlane"},
+		{admissionv1.Delete, "etcdclusters", "the deletion of the EtcdCluster"},
+	} {
+		rule = policy.Rule{Operation: c.operation, Resource: c.resource, Requires: byOthers}
+		rule.Enforce(t, platform.Client, namespace)
+		requireMigrationDenied(t, tenant, c.subject)
+	}
+	administrator.shows(3, "check -n "+namespace, `Restores +Failed`, `RecreateRefused`)
 }
 
 // requireMigrationDenied checks that a policy's refusal of the subject denies a migration before its confirmation.

@@ -68,6 +68,10 @@ func (c *dryRunClient) Patch(ctx context.Context, o client.Object, p client.Patc
 	return skipIfUserDenied(c.controller.Patch(ctx, o, p, append(opts, client.DryRunAll)...))
 }
 
+func (c *dryRunClient) Delete(ctx context.Context, o client.Object, opts ...client.DeleteOption) error {
+	return skipIfUserDenied(c.controller.Delete(ctx, o, append(opts, client.DryRunAll)...))
+}
+
 func (c *dryRunClient) Get(ctx context.Context, key client.ObjectKey, o client.Object, opts ...client.GetOption) error {
 	return skipIfDenied(c.Client.Get(ctx, key, o, opts...))
 }

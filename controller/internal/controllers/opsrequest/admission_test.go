@@ -147,3 +147,18 @@ func TestARestartThatTimesOutKeepsTheErrorOfItsEviction(t *testing.T) {
 		require.Contains(t, f.requirePhases(opsv1alpha1.Failed), "the webhook is down", opType)
 	}
 }
+
+func TestAMemberIsKeptIfItsReplacementWouldNotGetARequiredLabel(t *testing.T) {
+	f := newFakeCluster(t, 3)
+	f.admit(func(pod *corev1.Pod) bool { return pod.Labels["team"] != "" })
+	cluster := f.cluster()
+	metav1.SetMetaDataAnnotation(&cluster.ObjectMeta, opsv1alpha1.AnnotationChanges, opsv1alpha1.ChangesOff)
+	cluster.Spec.AdditionalMetadata = &etcdv1alpha2.AdditionalMetadata{Labels: map[string]string{"team": "a"}}
+	f.must(f.store.Update(t.Context(), cluster))
+	cluster.Status.Observed = &etcdv1alpha2.ObservedSpec{Version: cluster.Spec.Version, Replicas: 3}
+	f.must(f.store.Status().Update(t.Context(), cluster))
+
+	f.request("r", opsv1alpha1.ReplaceMember)
+	require.Contains(t, f.await()[0].Status.Message, "set changes to Manual")
+	require.Zero(t, f.disrupted)
+}

@@ -143,7 +143,30 @@ func (rc *reconcileContext) checkReplacement(m *handler.Member) (*Refusal, error
 	}
 	const newMembers = 1
 	err := rc.Preflight.CheckNewMembers(rc.ctx, rc.Cluster, rc.SpecMembers(), newMembers, m.Member)
+	if err == nil {
+		err = rc.checkObservedReplacement(m)
+	}
 	return handler.RefuseUnlessAdmitted(err)
+}
+
+// checkObservedReplacement tries the new member as the operator builds it: from status.observed, which follows the spec
+// only while all members are ready. That matters only if changes are off, because the member is corrected otherwise.
+func (rc *reconcileContext) checkObservedReplacement(m *handler.Member) error {
+	changes := opsv1alpha1.ChangesPolicy(rc.Cluster.Annotations[opsv1alpha1.AnnotationChanges])
+	adopted := rc.Cluster.Status.Observed
+	if changes != opsv1alpha1.ChangesOff || adopted == nil {
+		return nil
+	}
+
+	cluster := rc.Cluster.DeepCopy()
+	cluster.Spec.AdditionalMetadata = adopted.AdditionalMetadata
+	cluster.Spec.Resources = adopted.Resources
+	const newMembers = 1
+	if err := rc.Preflight.CheckNewMembers(rc.ctx, cluster, rc.SpecMembers(), newMembers, m.Member); err != nil {
+		return fmt.Errorf("set changes to Manual, so that the new member gets the current spec. "+
+			"With the operator's status.observed, %w", err)
+	}
+	return nil
 }
 
 // operatorDefragBlocker explains that the operator is running an EtcdDefrag of the cluster, or returns nil.

@@ -160,3 +160,12 @@ func TestAScaleDownThatTimesOutKeepsItsLastError(t *testing.T) {
 	in.clockOffset = live.ScaleTimeout
 	require.Regexp(t, "did not stop within.*the webhook is down", in.end().Status.Message)
 }
+
+func TestAReplaceIsRefusedIfItCouldNotUpdateTheCluster(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.setupSingleMember("r")
+	rule := policy.Rule{Operation: admissionv1.Update, Resource: "etcdclusters", Requires: policy.HasTeamLabel}
+	rule.Enforce(t, f.admin, f.ns)
+	f.requireRefusedBefore("r", backupsv1alpha1.ReasonRecreateRefused, "delete EtcdCluster")
+}

@@ -37,6 +37,8 @@ type Recreation struct {
 	// SnapshotBytes is the size of the largest snapshot that the new cluster may have to start from.
 	SnapshotBytes  int64
 	RetainsVolumes bool
+	// ChangesSpec means that the new cluster gets other storage or TLS settings than the old one has.
+	ChangesSpec bool
 	// FenceOptional means that the controller runs with --allow-missing-fence.
 	FenceOptional bool
 	Now           time.Time
@@ -51,6 +53,8 @@ var recreationChecks = []func(Recreation, context.Context, *Checks) error{
 	Recreation.checkNodes,
 	Recreation.checkServices,
 	Recreation.checkCluster,
+	Recreation.checkClusterUpdates,
+	Recreation.checkDeletion,
 	Recreation.checkRelease,
 	Recreation.checkFence,
 	Recreation.checkVolumes,
@@ -134,6 +138,27 @@ func (r Recreation) checkCluster(ctx context.Context, c *Checks) error {
 		remedy:  "Fix the field or the policy",
 	}
 	return c.judge(write, err)
+}
+
+// checkClusterUpdates tries an update on the old cluster, in place of the new one. That shows nothing if they differ,
+// because the purpose of the change may be to satisfy a policy.
+func (r Recreation) checkClusterUpdates(ctx context.Context, c *Checks) error {
+	if r.skipsDryRuns() || r.ChangesSpec {
+		return nil
+	}
+	return c.CheckHistory(ctx, r.Manifest)
+}
+
+func (r Recreation) checkDeletion(ctx context.Context, c *Checks) error {
+	if r.skipsDryRuns() {
+		return nil
+	}
+	write := plannedWrite{
+		subject: "the deletion of the EtcdCluster",
+		reason:  backupsv1alpha1.ReasonRecreateRefused,
+		remedy:  ownWriteRemedy,
+	}
+	return c.judge(write, client.IgnoreNotFound(c.Writer.Delete(ctx, r.Manifest.DeepCopy(), client.DryRunAll)))
 }
 
 func (r Recreation) checkRelease(ctx context.Context, c *Checks) error {

@@ -128,7 +128,7 @@ func (c *Checks) CheckScaleDown(ctx context.Context, scaler kamaji.Scaler, contr
 	return nil
 }
 
-// CheckHistory checks that a live restore could add itself to the history in the EtcdCluster's annotation.
+// CheckHistory checks that a restore could add itself to the history in the EtcdCluster's annotation.
 func (c *Checks) CheckHistory(ctx context.Context, cluster *unstructured.Unstructured) error {
 	annotations := map[string]any{backupsv1alpha1.AnnotationRestored: "[]"}
 	change := map[string]any{"metadata": map[string]any{"annotations": annotations}}
@@ -136,16 +136,15 @@ func (c *Checks) CheckHistory(ctx context.Context, cluster *unstructured.Unstruc
 	return err
 }
 
-// CheckDeletion checks that the EtcdCluster could be deleted. Only an operation that stops control planes before the
-// deletion needs this check.
-func (c *Checks) CheckDeletion(ctx context.Context, cluster *unstructured.Unstructured) error {
+// CheckCreation checks that the controller could create one of the objects with which it recreates a cluster.
+func (c *Checks) CheckCreation(ctx context.Context, subject string, object client.Object) error {
 	if c.Writer == nil {
 		return nil
 	}
 	write := plannedWrite{
-		subject: "the deletion of the EtcdCluster",
+		subject: subject,
 		reason:  backupsv1alpha1.ReasonRecreateRefused,
-		remedy:  ownWriteRemedy,
+		remedy:  "Exempt the controller's ServiceAccount from that policy",
 	}
-	return c.judge(write, client.IgnoreNotFound(c.Writer.Delete(ctx, cluster.DeepCopy(), client.DryRunAll)))
+	return c.judge(write, c.Writer.Create(ctx, object, client.DryRunAll))
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
@@ -201,6 +203,13 @@ func firstObstacle(ctx context.Context, rc *steps.Context) error {
 		Now:            rc.State.Now,
 	}
 	if rc.Cluster != nil {
+		old, err := etcdv1alpha2.ClusterOf(rc.Cluster)
+		if err != nil {
+			return err
+		}
+		sameStorage := equality.Semantic.DeepEqual(old.Spec.Storage, cluster.Spec.Storage)
+		sameTLS := equality.Semantic.DeepEqual(old.Spec.TLS, cluster.Spec.TLS)
+		recreation.ChangesSpec = !sameStorage || !sameTLS
 		recreation.ClusterExists = true
 		recreation.ReadyMembers = rc.State.Cluster.ReadyMembers
 	}

@@ -34,14 +34,10 @@ func (rc *Context) CheckScaleDown(ctx context.Context) error {
 		return err
 	}
 
-	switch {
-	case rc.Checkpoint.Live():
-		return checks.CheckHistory(ctx, rc.Cluster)
-	case len(rc.ControlPlanes) > 0:
-		return checks.CheckDeletion(ctx, rc.Cluster)
-	default:
-		return nil
+	if !rc.Checkpoint.Live() {
+		return nil // The checks of a recreation cover the EtcdCluster.
 	}
+	return checks.CheckHistory(ctx, rc.Cluster)
 }
 
 // ObserveScaleDownRefusal runs CheckScaleDown before the report is written, so that a dry run shows the refusal, and a

@@ -9,6 +9,7 @@ import (
 	"io"
 	"maps"
 	"strconv"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -69,9 +70,18 @@ func createRestoreJob(ctx context.Context, h *handler.Context, options map[strin
 	if err := checkUnblocked(ctx, h); err != nil {
 		return terminalAfterTimeout(h, err)
 	}
-	encodedOptions, err := encodeOptions(options)
+	job, err := newRestoreJob(h, options)
 	if err != nil {
 		return err
+	}
+	err = client.IgnoreAlreadyExists(h.Client.Create(ctx, job))
+	return statemachine.ClassifyAPIError(err, opsv1alpha1.ReasonRestoreFailed, "create RestoreJob "+job.Name)
+}
+
+func newRestoreJob(h *handler.Context, options map[string]any) (*backupsv1alpha1.RestoreJob, error) {
+	encodedOptions, err := encodeOptions(options)
+	if err != nil {
+		return nil, err
 	}
 
 	name := backupstrategy.SnapshotName(h.Request)
@@ -89,12 +99,7 @@ func createRestoreJob(ctx context.Context, h *handler.Context, options map[strin
 			Options:   encodedOptions,
 		},
 	}
-
-	err = h.Client.Create(ctx, job)
-	if apierrors.IsAlreadyExists(err) {
-		return nil
-	}
-	return statemachine.ClassifyAPIError(err, opsv1alpha1.ReasonRestoreFailed, "create RestoreJob "+name)
+	return job, nil
 }
 
 // encodeOptions returns spec.options of the RestoreJob: the given options, and those that every recreation needs.
@@ -183,17 +188,20 @@ func takeBackup(ctx context.Context, h *handler.Context, member *handler.Member,
 	if err != nil {
 		return err
 	}
+	request.Artifact.SizeBytes = verified.SizeBytes
+	request.Artifact.Checksum = verified.Checksum
+	return manager.CreateBackup(ctx, named(request, name, h.Now))
+}
+
+// named adds the fields of a Backup that do not depend on the content of its snapshot.
+func named(request backupstrategy.BackupRequest, name string, now time.Time) backupstrategy.BackupRequest {
 	request.Name = name
 	request.Snapshot = name
-	request.TakenAt = metav1.NewTime(h.Now)
+	request.TakenAt = metav1.NewTime(now)
 	// The label tells this controller's Backups from those of Cozystack's built-in driver.
 	request.Labels = map[string]string{backupsv1alpha1.LabelDriver: backupsv1alpha1.LabelDriverUs}
-	request.Artifact = backupsv1alpha1.BackupArtifact{
-		URI:       destination.URI(name),
-		SizeBytes: verified.SizeBytes,
-		Checksum:  verified.Checksum,
-	}
-	return manager.CreateBackup(ctx, request)
+	request.Artifact.URI = request.Destination.URI(name)
+	return request
 }
 
 // backupFacts collects what a Backup records about its snapshot and about the cluster.

@@ -90,16 +90,35 @@ func checkBeforeScaleDown(ctx context.Context, h *handler.Context) error {
 	return h.Restores.CheckDownload(ctx, *owner, h.Cluster, probe)
 }
 
-// dryRunScaleDown tries the writes to all control planes in dry runs, and the deletion for which they are stopped.
+// dryRunScaleDown tries the writes to all control planes in dry runs.
 func dryRunScaleDown(ctx context.Context, h *handler.Context) error {
 	if len(h.ControlPlanes) == 0 {
 		return nil
 	}
-	checks := h.Preflight.For(h.Cluster.Annotations)
-	if err := checks.CheckScaleDown(ctx, h.Scaler(), h.ControlPlanes); err != nil {
+	return h.Preflight.For(h.Cluster.Annotations).CheckScaleDown(ctx, h.Scaler(), h.ControlPlanes)
+}
+
+// dryRunHandOver tries the Backup and the RestoreJob, which are created after the control planes have stopped.
+func dryRunHandOver(
+	ctx context.Context, h *handler.Context, request backupstrategy.BackupRequest, options map[string]any,
+) error {
+	if len(h.ControlPlanes) == 0 {
+		return nil
+	}
+	job, err := newRestoreJob(h, options)
+	if err != nil {
 		return err
 	}
-	return checks.CheckDeletion(ctx, h.RawCluster)
+	backup, err := backupstrategy.NewBackup(named(request, job.Name, h.Now))
+	if err != nil {
+		return err
+	}
+
+	checks := h.Preflight.For(h.Cluster.Annotations)
+	if err := checks.CheckCreation(ctx, "the Backup", backup); err != nil {
+		return err
+	}
+	return checks.CheckCreation(ctx, "the RestoreJob", job)
 }
 
 // probeObject returns the location of the object that stands in for the snapshot in the checks. Its name differs from

@@ -177,6 +177,8 @@ func dryRunCreate(
 	cluster.SetGroupVersionKind(h.RawCluster.GroupVersionKind())
 	cluster.SetNamespace(changed.Namespace)
 	cluster.SetName(changed.Name)
+	cluster.SetLabels(changed.Labels)
+	cluster.SetAnnotations(changed.Annotations)
 
 	err = h.Client.Create(ctx, cluster, client.DryRunAll)
 	if apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) {
@@ -195,6 +197,9 @@ func (c specChange) checkRestore(ctx context.Context, h *handler.Context) (*hand
 	err = precheck(ctx, h, request.Destination, c.jobOptions(h))
 	if err == nil {
 		err = dryRunScaleDown(ctx, h)
+	}
+	if err == nil {
+		err = dryRunHandOver(ctx, h, request, c.jobOptions(h))
 	}
 	return handler.RefuseIfTerminal(err, opsv1alpha1.ReasonSpecUnclear, "the cluster could not be recreated: ")
 }
