@@ -85,7 +85,7 @@ func (l labeledTenant) restoreFromSnapshots() {
 	l.restore("undelete", "good", ofShop("undelete", "configmap/kube-system/note"))
 	l.restore("application", l.backUpTheApplication(), map[string]any{"safetySnapshot": false}, controlPlanes)
 	l.restore("replace", "good", map[string]any{"keepOldVolumes": "1h"},
-		helmReleases, etcdClusters, volumeClaims, "persistentvolumes")
+		helmReleases, etcdClusters, volumeClaims, "persistentvolumes", "namespaces")
 }
 
 func (l labeledTenant) backUpTheApplication() (backup string) {
