@@ -170,8 +170,8 @@ var accidents = []accident{
 		name:    "service-without-selector",
 		objects: []manifest{service, addresses},
 		happen: func(s site) {
-			s.deleteAndWait(service)
-			s.awaitGone(addresses)
+			// The endpoints controller would delete the addresses, but this control plane does not run it.
+			s.deleteAndWait(service, addresses)
 		},
 		undelete: "svc/web -N NAME",
 	},
