@@ -8,7 +8,7 @@ annotations: [
   for-version, former-destinations, half-restored, hand-back, high-water-revision, image-digest, imported, kept-by, kept-claim-uid,
   kept-until, lineage, live-writes, lock, lost-control-planes, mirror, namespace, next-proof, ops-request, overridden, parameters,
   pod-missing, prior-reclaim-policy, proof, record, release-lineages, remove, remove-by, replicas-before, requester, requester-uid,
-  restore, restore-result, restore-secret,
+  recovery, restore, restore-result, restore-secret,
   restored, restored-by, restored-lineage, restorejob, retention.daily, retention.dryRun, retention.maxAge, retention.maxCount,
   retention.monthly, retention.othersMaxAge, retention.weekly, revalidate, revision, rotated-by, run-as-uid, safety-for,
   schedule.catchUp, schedule.maxRunning, schedule.window, scheduled, secrets-recipients, skip-pod-dry-run, source-namespace,

@@ -26,3 +26,25 @@ func (d NetDialer) CountPrefixes(ctx context.Context, target Target, prefixes []
 	}
 	return counts, nil
 }
+
+// OldestKey returns the lowest create revision of the keys below a prefix, or 0 if there are none. etcd reads all those
+// keys to sort them. If the key likelyOldest exists, its create revision is therefore returned instead.
+func (d NetDialer) OldestKey(ctx context.Context, target Target, prefix, likelyOldest string) (int64, error) {
+	c, err := d.dial(target)
+	if err != nil {
+		return 0, err
+	}
+	defer func() { _ = c.Close() }()
+
+	response, err := c.client.Get(ctx, likelyOldest, clientv3.WithKeysOnly())
+	if err == nil && len(response.Kvs) == 0 {
+		response, err = c.client.Get(ctx, prefix, append(clientv3.WithFirstCreate(), clientv3.WithKeysOnly())...)
+	}
+	if err != nil {
+		return 0, c.wrapError("oldest key", err)
+	}
+	if len(response.Kvs) == 0 {
+		return 0, nil
+	}
+	return response.Kvs[0].CreateRevision, nil
+}

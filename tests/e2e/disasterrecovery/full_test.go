@@ -99,12 +99,7 @@ func runAndLoseCluster(t *testing.T, next *harness.Platform, offsite *stage.Offs
 	defer p.Stop()
 	defer controller.Kill()
 
-	credentials := &corev1.Secret{ObjectMeta: named(harness.SystemNamespace, offsite.Name)}
-	require.NoError(t, next.Client.Get(ctx, client.ObjectKeyFromObject(credentials), credentials))
-	credentials.ObjectMeta = named(credentials.Namespace, credentials.Name)
-	require.NoError(t, p.Client.Create(ctx, credentials))
-	mirror := &mirrorv1alpha1.BackupMirror{ObjectMeta: named("", offsite.Name), Spec: offsite.Spec}
-	require.NoError(t, p.Client.Create(ctx, mirror))
+	shareMirror(t, p, next, offsite)
 
 	owner, err := p.InstallTenant(ctx, parent, time.Hour, harness.Quick(parentMembers))
 	require.NoError(t, err)
@@ -151,8 +146,25 @@ func addControlPlane(t *testing.T, p *harness.Platform, namespace, volume string
 		secret := &corev1.Secret{ObjectMeta: named(namespace, name), StringData: map[string]string{"key": name}}
 		require.NoError(t, p.Client.Create(ctx, secret))
 	}
+	reportKeys(t, p, namespace)
+}
+
+// reportKeys names a control plane's keys in its status, as the fake Kamaji does not.
+func reportKeys(t *testing.T, p *harness.Platform, namespace string) {
+	tcp := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: named(namespace, "kube")}
 	const keys = `{"ca":{"secretName":"kube-ca"},"sa":{"secretName":"kube-sa-certificate"}}`
-	require.NoError(t, p.Client.Status().Patch(ctx, tcp, merge(`{"status":{"certificates":`+keys+`}}`)))
+	require.NoError(t, p.Client.Status().Patch(t.Context(), tcp, merge(`{"status":{"certificates":`+keys+`}}`)))
+}
+
+// shareMirror lets a cluster write to the mirror that the next cluster reads.
+func shareMirror(t *testing.T, p, next *harness.Platform, offsite *stage.Offsite) {
+	ctx := t.Context()
+	credentials := &corev1.Secret{ObjectMeta: named(harness.SystemNamespace, offsite.Name)}
+	require.NoError(t, next.Client.Get(ctx, client.ObjectKeyFromObject(credentials), credentials))
+	credentials.ObjectMeta = named(credentials.Namespace, credentials.Name)
+	require.NoError(t, p.Client.Create(ctx, credentials))
+	mirror := &mirrorv1alpha1.BackupMirror{ObjectMeta: named("", offsite.Name), Spec: offsite.Spec}
+	require.NoError(t, p.Client.Create(ctx, mirror))
 }
 
 // interruptAt runs the command, and presses Ctrl-C when it prints a text.

@@ -6,6 +6,8 @@ import (
 	"flag"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
 // Options are the flags that "etcd-controller import" and the plugin's import command share.
@@ -87,6 +89,7 @@ func (o *Options) findAndImport(ctx context.Context, inventory *Inventory, imp I
 		return nil, o.Explain(err)
 	}
 	report := &Report{DryRun: o.dryRun, Items: items, Skipped: inventory.Skipped}
+	report.existingSchemas = existingSchemas(ctx, imp.Client)
 
 	report.MissingSecrets, err = imp.CreateBackups(ctx, items)
 	if err != nil {
@@ -101,4 +104,16 @@ func (o *Options) findAndImport(ctx context.Context, inventory *Inventory, imp I
 		return report, err
 	}
 	return report, imp.CreateSecrets(ctx, report.ControlPlaneSecrets)
+}
+
+// existingSchemas returns the schema of each TenantControlPlane, by namespace/name.
+func existingSchemas(ctx context.Context, reader client.Reader) map[string]string {
+	finder := &kamaji.Finder{Reader: reader}
+	// A user who may not list them gets the settings of all control planes.
+	all, _ := finder.AllControlPlanes(ctx)
+	schemas := map[string]string{}
+	for i := range all {
+		schemas[kamaji.QualifiedName(&all[i])] = kamaji.SchemaOf(&all[i])
+	}
+	return schemas
 }

@@ -81,7 +81,7 @@ func (imp Importer) createBackup(ctx context.Context, item *Item) error {
 		}
 	}
 
-	hasNamespace, err := imp.namespaceExists(ctx, item.Namespace)
+	hasNamespace, err := namespaceExists(ctx, imp.Client, item.Namespace)
 	if err != nil {
 		return err
 	}
@@ -140,8 +140,8 @@ func (i *Item) ConflictWith(b *backupsv1alpha1.Backup) string {
 
 const noNamespace = "the namespace does not exist: create the tenant, and import again"
 
-func (imp Importer) namespaceExists(ctx context.Context, namespace string) (bool, error) {
-	err := imp.Client.Get(ctx, client.ObjectKey{Name: namespace}, &corev1.Namespace{})
+func namespaceExists(ctx context.Context, reader client.Reader, namespace string) (bool, error) {
+	err := reader.Get(ctx, client.ObjectKey{Name: namespace}, &corev1.Namespace{})
 	if apierrors.IsNotFound(err) {
 		return false, nil
 	}
@@ -181,22 +181,33 @@ func (imp Importer) ensureCredentials(ctx context.Context, name client.ObjectKey
 
 // CreateSecrets creates the Secrets whose outcome is Found, and updates that outcome. It never overwrites a Secret.
 func (imp Importer) CreateSecrets(ctx context.Context, secrets []*ControlPlaneSecret) error {
+	if err := CompareSecrets(ctx, imp.Client, secrets); err != nil || imp.DryRun {
+		return err
+	}
+	return forEachFound(secrets, func(s *ControlPlaneSecret) error { return imp.writeSecret(ctx, s) })
+}
+
+// CompareSecrets updates the outcome of the Secrets that the cluster has already, or that cannot be created there.
+func CompareSecrets(ctx context.Context, reader client.Reader, secrets []*ControlPlaneSecret) error {
+	return forEachFound(secrets, func(s *ControlPlaneSecret) error { return compareSecret(ctx, reader, s) })
+}
+
+func forEachFound(secrets []*ControlPlaneSecret, do func(*ControlPlaneSecret) error) error {
 	for _, s := range secrets {
 		if s.Outcome != Found {
 			continue
 		}
-		if err := imp.createSecret(ctx, s); err != nil {
+		if err := do(s); err != nil {
 			return fmt.Errorf("secret %s/%s: %w", s.Namespace, s.Name, err)
 		}
 	}
 	return nil
 }
 
-// createSecret creates one Secret. If a problem affects only this Secret, createSecret marks the Secret as Refused and
-// returns nil.
-func (imp Importer) createSecret(ctx context.Context, s *ControlPlaneSecret) error {
+// compareSecret marks a Secret as Refused, and returns nil, if a problem affects only this Secret.
+func compareSecret(ctx context.Context, reader client.Reader, s *ControlPlaneSecret) error {
 	existing := &corev1.Secret{}
-	err := imp.Client.Get(ctx, client.ObjectKey{Namespace: s.Namespace, Name: s.Name}, existing)
+	err := reader.Get(ctx, client.ObjectKey{Namespace: s.Namespace, Name: s.Name}, existing)
 	if client.IgnoreNotFound(err) != nil {
 		return err
 	}
@@ -210,19 +221,14 @@ func (imp Importer) createSecret(ctx context.Context, s *ControlPlaneSecret) err
 		return nil
 	}
 
-	hasNamespace, err := imp.namespaceExists(ctx, s.Namespace)
+	hasNamespace, err := namespaceExists(ctx, reader, s.Namespace)
 	if err != nil {
 		return err
 	}
 	if !hasNamespace {
 		s.refuse(noNamespace)
-		return nil
 	}
-
-	if imp.DryRun {
-		return nil
-	}
-	return imp.writeSecret(ctx, s)
+	return nil
 }
 
 // writeSecret stores a control plane's Secret in the cluster. Of its previous labels, it keeps only Kamaji's.

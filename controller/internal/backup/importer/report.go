@@ -31,6 +31,9 @@ type Report struct {
 	MissingSecrets []string `json:"missingSecrets,omitempty"`
 	// ControlPlaneSecrets are the decrypted Secrets and their outcomes.
 	ControlPlaneSecrets []*ControlPlaneSecret `json:"controlPlaneSecrets,omitempty"`
+
+	// existingSchemas has the schema of each TenantControlPlane in the cluster, by namespace/name.
+	existingSchemas map[string]string
 }
 
 // JSON writes the report as JSON.
@@ -209,7 +212,9 @@ func (r Report) controlPlaneRows() []string {
 			seenInLineage[id] = true
 
 			settings := strings.Join([]string{name, cp.DataStore, cp.DataStoreSchema, cp.DataStoreUsername, etcd}, "\t")
-			if listedSettings[settings] {
+			schema, exists := r.existingSchemas[name]
+			isBack := exists && schema == cp.DataStoreSchema
+			if isBack || listedSettings[settings] {
 				continue
 			}
 			listedSettings[settings] = true

@@ -49,7 +49,12 @@ func (s Scope) In(namespace string) Scope {
 // Kubectl returns a kubectl command for a POSIX shell. The scope's flags come last, because kubectl accepts no flag
 // before a plugin's name.
 func (s Scope) Kubectl(args ...string) string {
-	words := slices.Concat([]string{"kubectl"}, args, []string{"-n", s.Namespace}, s.connectionFlags)
+	return s.ClusterWide(slices.Concat(args, []string{"-n", s.Namespace})...)
+}
+
+// ClusterWide is like Kubectl, but names no namespace.
+func (s Scope) ClusterWide(args ...string) string {
+	words := slices.Concat([]string{"kubectl"}, args, s.connectionFlags)
 	for i, word := range words {
 		words[i] = terminal.ShellQuote(word)
 	}

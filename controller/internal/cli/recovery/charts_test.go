@@ -98,7 +98,7 @@ func ofKind(manifests []string, kind string) []string {
 	return found
 }
 
-func decodeValues(t *testing.T, text string) map[string]any {
+func decodeValues(t testing.TB, text string) map[string]any {
 	values, err := chartutil.ReadValues([]byte(text))
 	require.NoError(t, err)
 	return values

@@ -1,9 +1,9 @@
 // Package recovery implements the recover command, which brings etcds back from a mirror or a bucket after a disaster.
 //
-// A run first makes a plan for each etcd and changes nothing (planTenant in plan.go). After the user's
-// confirmation, it carries out the plans (recoverTenant in session.go). Each step is skipped if the cluster shows that
-// it is done, so a run keeps no state, and can be interrupted and repeated. With --full, a second half follows
-// (finishFull in protect.go).
+// A planner, which cannot write, first makes a plan for each etcd (plan.go). Package state chooses its data. After the
+// user's confirmation, a session carries out the plans (recoverTenant in session.go). Each step is skipped if a
+// comparison of the cluster with the source shows that it is done, so a run can be interrupted and repeated. With
+// --full, a second half follows (protect.go).
 //
 // The package uses these terms:
 //
@@ -83,6 +83,11 @@ var offeredRestoreFlags = []string{
 
 // Command returns the recover command.
 func Command(env *command.Env) *cobra.Command {
+	return newCommand(env, func(ctx context.Context, o *options) error { return o.run(ctx, env) })
+}
+
+// newCommand returns a command that parses the flags, and passes them to run.
+func newCommand(env *command.Env, run func(context.Context, *options) error) *cobra.Command {
 	var o options
 	restoreFlags := pflag.NewFlagSet("restore", pflag.ContinueOnError)
 	cmd := &cobra.Command{
@@ -102,7 +107,8 @@ func Command(env *command.Env) *cobra.Command {
 			if cmd.Flags().Changed("to") && o.to == "" {
 				return command.Errorf(command.ExitUsage, "--to is empty: set a value, or remove the flag")
 			}
-			return o.run(cmd.Context(), env)
+			o.given = givenFlags(cmd)
+			return run(cmd.Context(), &o)
 		},
 	}
 

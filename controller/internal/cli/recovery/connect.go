@@ -26,7 +26,10 @@ func connect(ctx context.Context, env *command.Env, o *options) (*session, error
 	if err != nil {
 		return nil, err
 	}
-	s := &session{Env: env, options: o, client: c}
+	s := newSession(env, o, c)
+	s.dataCreated = func(ctx context.Context, etcd client.ObjectKey, schema string) (int64, error) {
+		return status.DataCreated(ctx, env, c, etcd, schema)
+	}
 	s.countKeys = func(ctx context.Context, etcd client.ObjectKey) (int64, error) {
 		return status.CountKeys(ctx, env, c, etcd)
 	}
@@ -183,10 +186,6 @@ func (s *session) checkMirror(separateErr error) error {
 // loadChangeLogKeys collects the public keys that may have signed a change log. They come from --signing-keys, and from
 // the mirror or the controller's namespace. It never reads keys from the bucket of --class, which tenants can write.
 func (s *session) loadChangeLogKeys(ctx context.Context) error {
-	if snapshotOnly := s.target.IsZero(); snapshotOnly {
-		return nil
-	}
-
 	var stored changelog.Keys
 	var err error
 	if s.fromMirror() {
@@ -194,7 +193,9 @@ func (s *session) loadChangeLogKeys(ctx context.Context) error {
 	} else {
 		stored, err = logstate.TrustedKeys(ctx, s.client, s.ControllerNamespace)
 	}
-	if err != nil {
+	// If only snapshots are recovered, the keys just serve to say that a log has newer data.
+	needed := !s.choice.Target.IsZero() || len(s.choices) > 0
+	if err != nil && needed {
 		return s.Explain(err)
 	}
 

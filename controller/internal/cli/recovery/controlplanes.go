@@ -9,8 +9,10 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
+	utiljson "k8s.io/apimachinery/pkg/util/json"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -19,6 +21,7 @@ import (
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
@@ -39,9 +42,10 @@ type controlPlane struct {
 	object *unstructured.Unstructured
 	// dataStores are the names in its spec: first spec.dataStore, and then those of spec.dataStoreOverrides.
 	dataStores []string
-	// keys are the two Secrets with its CA and its service-account key, or nil if they are not restored.
+	// keys are the two Secrets with its CA and its service-account key, or nil if they are not stored.
 	keys []*importer.ControlPlaneSecret
 
+	etcdNamespace   string
 	namespaceExists bool
 	// inOwnNamespace means that its namespace is one of the tenant's own.
 	inOwnNamespace bool
@@ -55,14 +59,19 @@ type controlPlane struct {
 	restoredPrivileged bool
 	// exists means that the cluster has a TenantControlPlane of this name.
 	exists bool
+	// uid is that of the TenantControlPlane that the plan has seen, or that this run has created.
+	uid types.UID
 	// survived means that the existing TenantControlPlane is the very object that the snapshot lists.
 	survived bool
+	// movedAway means that it has survived on another etcd.
+	movedAway bool
 
-	// successorUID is set if the existing TenantControlPlane is a successor that will get the data. A successor is a
-	// control plane that was created again under the same name, with another key prefix in etcd.
-	successorUID types.UID
-	// whySuccessorLacksData is why a successor does not get the data, or has not got it.
-	whySuccessorLacksData string
+	// needsRestore means that this run gives it its data with a live restore. It has another key prefix now, or its
+	// data were deleted. restoredAlone means that such a restore has succeeded.
+	needsRestore  bool
+	restoredAlone bool
+	// whyLacksData is why it does not get its data or keys, or has not got them.
+	whyLacksData string
 	// whyNotCreated is why --apply did not create the control plane.
 	whyNotCreated string
 	// whyNotServing is what --full has last waited for in the control plane.
@@ -73,11 +82,11 @@ type controlPlane struct {
 
 // newControlPlane joins a control plane that a snapshot lists with its stored keys and spec.
 func newControlPlane(listed backupstrategy.ManifestControlPlane, document sealing.Secrets) (*controlPlane, error) {
-	name := nameOf(listed)
+	name := state.NameOf(listed)
 	cp := &controlPlane{
 		name:   name,
 		listed: listed,
-		stored: findStoredSpec(document, name),
+		stored: state.FindStoredSpec(document, name),
 	}
 	if keys := importer.KeysOf(document, name); keys != nil {
 		cp.keys = []*importer.ControlPlaneSecret{keys.CA, keys.ServiceAccount}
@@ -94,17 +103,6 @@ func newControlPlane(listed backupstrategy.ManifestControlPlane, document sealin
 	overrides := fieldOfEach(cp.object, []string{"spec", "dataStoreOverrides"}, "dataStore")
 	cp.dataStores = append([]string{dataStore}, overrides...)
 	return cp, nil
-}
-
-// findStoredSpec returns a control plane's entry in a document, or nil.
-func findStoredSpec(document sealing.Secrets, name client.ObjectKey) *sealing.ControlPlane {
-	for i := range document.ControlPlanes {
-		entry := &document.ControlPlanes[i]
-		if entry.Namespace == name.Namespace && entry.Name == name.Name {
-			return entry
-		}
-	}
-	return nil
 }
 
 // fieldOfEach returns the string at fieldPath in each element of the list at listPath. It skips elements without one.
@@ -126,47 +124,55 @@ func deploymentPath(field string) []string {
 }
 
 // planControlPlanes compares each control plane with what the cluster has of it: its namespace, its TenantControlPlane,
-// its keys and the Secrets that it mounts.
-func (s *session) planControlPlanes(ctx context.Context, t *tenant) error {
+// its data, its keys and the Secrets that it mounts.
+func (p *planner) planControlPlanes(ctx context.Context, t *tenant) error {
 	for _, cp := range t.controlPlanes {
-		if err := s.observeNamespace(ctx, t, cp); err != nil {
+		if err := p.observeNamespace(ctx, t, cp); err != nil {
 			return err
 		}
 		live := kamaji.WholeControlPlane()
-		exists, err := s.getIfExists(ctx, cp.name, live)
+		exists, err := p.getIfExists(ctx, cp.name, live)
 		if err != nil {
 			return err
 		}
+		cp.exists = exists
+		cp.uid = live.GetUID()
 		if !cp.inOwnNamespace {
-			// A tenant's recovery must not write Secrets into another tenant's namespace.
-			cp.keys = nil
-			schema, _, _ := unstructured.NestedString(live.Object, "status", "storage", "setup", "schema")
 			dataStore, _, _ := unstructured.NestedString(live.Object, "status", "storage", "dataStoreName")
-			hasItsData := schema == cp.listed.DataStoreSchema && dataStore == cp.listed.DataStore
-			cp.exists = exists && hasItsData
-			cp.leftOut = !cp.exists
+			hasItsPrefix := reportedSchemaOf(live) == cp.listed.DataStoreSchema && dataStore == cp.listed.DataStore
+			cp.exists = exists && hasItsPrefix
+		}
+		cp.leftOut = !cp.inOwnNamespace && !cp.exists
+		if cp.leftOut {
 			continue
 		}
 
 		sameUID := cp.listed.UID != "" && cp.listed.UID == string(live.GetUID())
-		cp.exists = exists
 		cp.survived = exists && sameUID
-
-		if err := errors.Join(s.checkKeys(ctx, t, cp), s.observeMounts(ctx, t, cp)); err != nil {
+		if !live.GetDeletionTimestamp().IsZero() {
+			cp.whyLacksData = "it is being deleted with its data: wait until it is gone"
+			continue
+		}
+		if err := p.checkData(ctx, t, cp, live); err != nil {
 			return err
 		}
-		s.observeSuccessor(t, cp, live)
+		if err := errors.Join(p.checkKeys(ctx, t, cp, live), p.observeMounts(ctx, t, cp)); err != nil {
+			return err
+		}
+		p.warnOfNodeGroups(t, cp)
 	}
+	t.controlPlanes = slices.DeleteFunc(t.controlPlanes, func(cp *controlPlane) bool { return cp.movedAway })
 	return nil
 }
 
 // observeNamespace sets cp.inOwnNamespace and cp.hasPodSecurity. A namespace is the tenant's own if the etcd is in it,
 // or if Cozystack has labelled it as using the etcd. The label can be trusted, because tenants cannot label namespaces.
-func (s *session) observeNamespace(ctx context.Context, t *tenant, cp *controlPlane) error {
+func (p *planner) observeNamespace(ctx context.Context, t *tenant, cp *controlPlane) error {
 	// A namespace that is missing or cannot be read counts as having no labels.
 	namespace := &corev1.Namespace{}
-	exists, err := s.getIfExists(ctx, client.ObjectKey{Name: cp.name.Namespace}, namespace)
+	exists, err := p.getIfExists(ctx, client.ObjectKey{Name: cp.name.Namespace}, namespace)
 	cp.namespaceExists = exists
+	cp.etcdNamespace = t.name.Namespace
 	namespace.Labels = t.expectedLabels(cp.name.Namespace, namespace.Labels)
 
 	besideEtcd := cp.name.Namespace == t.name.Namespace
@@ -179,31 +185,39 @@ func (s *session) observeNamespace(ctx context.Context, t *tenant, cp *controlPl
 }
 
 // checkKeys compares the stored keys with the Secrets in the cluster. If a new control plane has other keys, it refuses
-// the etcd. The user must delete that control plane before the restore, because deleting it afterwards would delete the
-// restored data.
-func (s *session) checkKeys(ctx context.Context, t *tenant, cp *controlPlane) error {
+// the etcd, because deleting that control plane after the restore would delete the restored data. Once it is too late
+// for that, only the control plane is left out.
+func (p *planner) checkKeys(ctx context.Context, t *tenant, cp *controlPlane, live metav1.Object) error {
 	if !cp.namespaceExists {
 		return nil
 	}
 
-	// The dry run sets the outcome of each key: Found if the cluster lacks it, Present if the cluster has the same one,
+	// This sets the outcome of each key: Found if the cluster lacks it, Present if the cluster has the same one,
 	// and Refused if the cluster has a different one.
-	dryRun := importer.Importer{Client: s.client, DryRun: true}
-	if err := dryRun.CreateSecrets(ctx, cp.keys); err != nil {
+	if err := importer.CompareSecrets(ctx, p.reader, cp.keys); err != nil {
 		return err
 	}
 
-	// In two cases, other keys cause only a warning. After an earlier run has started the restore, it is too late to
-	// delete the control plane. And a control plane that has survived must keep the keys that its users and nodes have.
-	keepsCurrentKeys := t.resumed() || cp.survived
 	for _, key := range cp.keysWithOutcome(importer.Refused) {
-		if !keepsCurrentKeys {
-			return fmt.Errorf("Secret %s/%s has other keys than the stored ones, "+
-				"so control plane %s was created too early: "+
-				"delete %s and its Secrets, and run this command again. That deletes the data that it has now",
-				key.Namespace, key.Name, cp.name.Name, cp.whatToDelete())
+		// A control plane that has survived must keep the keys that its users and nodes have.
+		// And without --full, the command does not promise that a control plane of the user's has the stored keys.
+		usersOwn := !p.full && (t.resumed() || !cp.inOwnNamespace)
+		if cp.survived || usersOwn {
+			t.Warnf("Secret %s/%s differs from the stored one, and is left as it is", key.Namespace, key.Name)
+			continue
 		}
-		t.warnf("Secret %s/%s differs from the stored one, and is left as it is", key.Namespace, key.Name)
+
+		t.adviseDeletion(cp.name, live)
+		problem := fmt.Sprintf("Secret %s/%s has other keys than the stored ones, "+
+			"so control plane %s was created too early: "+
+			"delete %s and its Secrets, and run this command again. That deletes the data that it has now",
+			key.Namespace, key.Name, cp.name.Name, cp.whatToDelete())
+		if t.startsRestore() && cp.inOwnNamespace {
+			return errors.New(problem)
+		}
+		cp.needsRestore = false
+		cp.whyLacksData = problem
+		t.withdrawAdvice(cp.name, restoreControlPlane)
 	}
 	return nil
 }
@@ -246,7 +260,8 @@ func (s *session) restoreKeys(ctx context.Context, t *tenant) error {
 	imp := importer.Importer{Client: s.client}
 	for _, cp := range t.controlPlanes {
 		missing := cp.keysWithOutcome(importer.Found)
-		if len(missing) == 0 {
+		// A tenant's recovery must not write Secrets into another tenant's namespace.
+		if len(missing) == 0 || !cp.inOwnNamespace {
 			continue
 		}
 
@@ -304,7 +319,7 @@ func (s *session) createControlPlanes(ctx context.Context, t *tenant) error {
 	ownDataStores := kamaji.DataStoreNames(dataStores)
 
 	for _, cp := range t.controlPlanes {
-		if cp.exists {
+		if cp.exists || cp.whyLacksData != "" {
 			continue
 		}
 		cp.whyNotCreated = s.tryCreate(ctx, cp, ownDataStores)
@@ -336,6 +351,7 @@ func (s *session) tryCreate(ctx context.Context, cp *controlPlane, ownDataStores
 	if err := client.IgnoreAlreadyExists(s.client.Create(ctx, object)); err != nil {
 		return command.Explain(err)
 	}
+	cp.uid = object.GetUID()
 	return ""
 }
 
@@ -343,7 +359,8 @@ func (s *session) tryCreate(ctx context.Context, cp *controlPlane, ownDataStores
 func (s *session) creationObstacle(cp *controlPlane) string {
 	switch {
 	case !cp.inOwnNamespace:
-		return "its namespace is missing or is not this tenant's"
+		return "its namespace is missing or is not this tenant's: create its Tenant, or its namespace with the label " +
+			cozystack.LabelNamespaceEtcd + "=" + cp.etcdNamespace
 	case cp.object == nil:
 		return "its spec is not stored"
 	case cp.stored.Owner != "" && !s.returnsAsApplication(cp):
@@ -385,4 +402,23 @@ func (cp *controlPlane) nodeAccess() string {
 		return "a hostPath volume"
 	}
 	return ""
+}
+
+// fillFromStored fills an empty object with one from a recovery document.
+func fillFromStored(u *unstructured.Unstructured, stored sealing.Object) error {
+	errInvalid := fmt.Errorf("the stored %s %q is not valid", u.GetKind(), stored.Name)
+	var spec map[string]any
+	if err := utiljson.Unmarshal(stored.Spec, &spec); err != nil {
+		return errInvalid
+	}
+	if spec == nil || !backupsv1alpha1.PossibleName(stored.Name) {
+		return errInvalid
+	}
+
+	u.Object["spec"] = spec
+	u.SetNamespace(stored.Namespace)
+	u.SetName(stored.Name)
+	u.SetLabels(stored.Labels)
+	u.SetAnnotations(stored.Annotations)
+	return nil
 }

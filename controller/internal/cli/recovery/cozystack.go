@@ -73,16 +73,16 @@ func (t *tenant) isEtcdModule() bool {
 	if !t.ofCozystack() || t.name.Name != etcdModule {
 		return false
 	}
-	return t.document.HelmRelease.Labels[cozystack.LabelApplicationKind] == tenancy.KindEtcd
+	return t.Document.HelmRelease.Labels[cozystack.LabelApplicationKind] == tenancy.KindEtcd
 }
 
 // planEtcdModule notes whether "etcd: true" must be set in the Tenant.
-func (s *session) planEtcdModule(ctx context.Context, t *tenant) error {
-	if !t.isEtcdModule() || t.resumed() {
+func (p *planner) planEtcdModule(ctx context.Context, t *tenant) error {
+	if !t.isEtcdModule() || !t.startsRestore() {
 		return nil
 	}
 	live := tenantApplication(t.name.Namespace)
-	if _, err := s.getIfExists(ctx, client.ObjectKeyFromObject(live), live); err != nil {
+	if _, err := p.getIfExists(ctx, client.ObjectKeyFromObject(live), live); err != nil {
 		return err
 	}
 	enabled, _, _ := unstructured.NestedBool(live.Object, "spec", etcdModule)
@@ -91,19 +91,19 @@ func (s *session) planEtcdModule(ctx context.Context, t *tenant) error {
 }
 
 // planEtcdApplication plans to install the etcd through Cozystack's API.
-func (s *session) planEtcdApplication(t *tenant) error {
+func (p *planner) planEtcdApplication(t *tenant) error {
 	if !t.isEtcdModule() {
 		return errors.New("it was not the Etcd application of its Tenant: " +
 			"install it yourself, and run this command again")
 	}
-	stored := valuesOf(t.document.HelmRelease)
-	checked, err := s.valuesFor(t, stored)
+	stored := valuesOf(t.Document.HelmRelease)
+	checked, err := p.valuesFor(t, stored)
 	if err != nil {
 		return err
 	}
 	t.installer = installer{
 		description: "create its Etcd application",
-		run: func(ctx context.Context) error {
+		run: func(ctx context.Context, s *session) error {
 			application := newApplication(tenancy.KindEtcd, t.name.Namespace, t.name.Name)
 			return s.createApplication(ctx, t, application, stored, checked)
 		},
@@ -117,8 +117,11 @@ func (s *session) planEtcdApplication(t *tenant) error {
 // could not be changed. The Etcd application comes next, and the Tenant's release then adopts it.
 func (s *session) restoreCozystackTenant(ctx context.Context, t *tenant, n *namespacePlan) error {
 	if n.missing {
-		withoutEtcd := map[string]any{etcdModule: false}
-		if err := s.createApplication(ctx, t, tenantApplication(n.Name), n.Tenant, withoutEtcd); err != nil {
+		postponed := map[string]any{etcdModule: false}
+		if n.hadComputePlane() {
+			postponed[computePlaneModule] = false
+		}
+		if err := s.createApplication(ctx, t, tenantApplication(n.Name), n.Tenant, postponed); err != nil {
 			return err
 		}
 		const anyEtcd = ""
@@ -175,8 +178,11 @@ func (s *session) awaitNamespace(ctx context.Context, name, etcdNamespace string
 	return err
 }
 
-// isApplication reports whether the control plane belonged to a Kubernetes application.
+// isApplication reports whether the control plane belonged to a Kubernetes application, or to a Tenant's module.
 func (cp *controlPlane) isApplication() bool {
+	if cp.isComputePlane() {
+		return true
+	}
 	if !cp.ofCozystack() || !strings.HasPrefix(cp.name.Name, tenancy.KubernetesPrefix) {
 		return false
 	}
@@ -259,6 +265,11 @@ func (s *session) createKubernetes(ctx context.Context, t *tenant, cp *controlPl
 		}
 	}
 
+	if cp.isComputePlane() {
+		// enableComputePlanes has the Tenant create the rest.
+		return nil
+	}
+
 	name := strings.TrimPrefix(cp.name.Name, tenancy.KubernetesPrefix)
 	application := newApplication(tenancy.KindKubernetes, namespace, name)
 	if err := s.createApplication(ctx, t, application, valuesOf(cp.stored.HelmRelease), nil); err != nil {
@@ -275,4 +286,16 @@ func (s *session) createKubernetes(ctx context.Context, t *tenant, cp *controlPl
 		}
 	}
 	return nil
+}
+
+// warnOfNodeGroups warns of workers that a later Cozystack would not create.
+func (p *planner) warnOfNodeGroups(t *tenant, cp *controlPlane) {
+	if !p.full || !cp.ofCozystack() || cp.exists {
+		return
+	}
+	var values struct{ NodeGroups map[string]any }
+	if json.Unmarshal(valuesOf(cp.stored.HelmRelease), &values) == nil && len(values.NodeGroups) > 0 {
+		t.Warnf("its applications have workers in nodeGroups, which Cozystack ignores from v1.7 on. " +
+			"Recover on the lost cluster's version of Cozystack, or create KubernetesNodes for them afterwards")
+	}
 }

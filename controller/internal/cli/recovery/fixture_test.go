@@ -17,6 +17,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta/testrestmapper"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/serializer"
+	clienttesting "k8s.io/client-go/testing"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
@@ -29,6 +31,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
@@ -40,7 +43,7 @@ import (
 // fixture has a mirror in memory, and a fake API server in which a RestoreJob ends when it is created. Nothing else runs there.
 type fixture struct {
 	client.WithWatch
-	t        *testing.T
+	t        testing.TB
 	identity *age.X25519Identity
 	bucket   mirror.Bucket
 	// keys is the number of keys of each namespace's etcd, and failing the namespace in which restores fail.
@@ -56,13 +59,20 @@ type fixture struct {
 
 var noon = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
-func newFixture(t *testing.T) *fixture {
+// The fake client adds kinds to the scheme, so fixtures must not be used in parallel.
+var (
+	scheme = api.NewScheme()
+	mapper = testrestmapper.TestOnlyStaticRESTMapper(scheme)
+)
+
+func newFixture(t testing.TB) *fixture {
 	t.Helper()
 	identity, err := age.GenerateX25519Identity()
 	require.NoError(t, err)
 	f := &fixture{t: t, identity: identity, bucket: mirror.Bucket{Store: storetest.NewMemory()}, keys: map[string]int64{}}
-	scheme := api.NewScheme()
-	f.WithWatch = fake.NewClientBuilder().WithScheme(scheme).WithRESTMapper(testrestmapper.TestOnlyStaticRESTMapper(scheme)).
+	// The default tracker manages fields, which would take most of the tests' time.
+	tracker := clienttesting.NewObjectTracker(scheme, serializer.NewCodecFactory(scheme).UniversalDecoder())
+	f.WithWatch = fake.NewClientBuilder().WithScheme(scheme).WithRESTMapper(mapper).WithObjectTracker(tracker).
 		WithInterceptorFuncs(interceptor.Funcs{Create: f.endJobs}).Build()
 	return f
 }
@@ -169,13 +179,17 @@ func (f *fixture) session(o options, stdin string, out *outcome) *session {
 	require.NoError(f.t, o.loadChangeLogFlags(env.Now()))
 	opened := &offsite.Mirror{Name: o.Mirror, Bucket: f.bucket, Settings: offsite.Settings{IdentitySecret: "offsite-identity"}}
 	opened.Destination.Bucket = "offsite"
-	return &session{
-		Env: env, options: &o, client: f, staging: class("primary"), logKeys: f.signingKeys,
-		source:             &importer.Inventory{Mirror: &importer.Mirror{Mirror: opened, Identities: o.Identities}, Destinations: class("primary")},
-		stagingCredentials: importer.Credentials{Data: map[string][]byte{"AWS_ACCESS_KEY_ID": []byte("id")}},
-		neverWritten:       func(context.Context, client.ObjectKey) bool { return false },
-		countKeys:          func(_ context.Context, etcd client.ObjectKey) (int64, error) { return f.keys[etcd.Namespace], nil },
+	s := newSession(env, &o, f)
+	s.staging = class("primary")
+	s.logKeys = f.signingKeys
+	s.source = &importer.Inventory{
+		Mirror:       &importer.Mirror{Mirror: opened, Identities: o.Identities},
+		Destinations: class("primary"),
 	}
+	s.stagingCredentials = importer.Credentials{Data: map[string][]byte{"AWS_ACCESS_KEY_ID": []byte("id")}}
+	s.neverWritten = func(context.Context, client.ObjectKey) bool { return false }
+	s.countKeys = func(_ context.Context, etcd client.ObjectKey) (int64, error) { return f.keys[etcd.Namespace], nil }
+	return s
 }
 
 // run recovers all tenants, and requires the exit code.
@@ -198,4 +212,10 @@ func (f *fixture) names(list client.ObjectList) (names []string) {
 		names = append(names, client.ObjectKeyFromObject(o.(client.Object)).String())
 	}
 	return names
+}
+
+func (f *fixture) mirrorIsReadOnly() bool {
+	mirror := &mirrorv1alpha1.BackupMirror{}
+	require.NoError(f.t, f.Get(f.t.Context(), client.ObjectKey{Name: "offsite"}, mirror))
+	return mirror.Spec.ReadOnly
 }

@@ -24,7 +24,7 @@ const fluxSourceAPIVersion = "source.toolkit.fluxcd.io/v1"
 // in the etcd's namespace, whatever the document says.
 func (t *tenant) storedHelmRelease() (*flux.Release, error) {
 	object := fluxv2.WholeRelease()
-	if err := fillFromStored(object, *t.document.HelmRelease); err != nil {
+	if err := fillFromStored(object, *t.Document.HelmRelease); err != nil {
 		return nil, err
 	}
 	object.SetNamespace(t.name.Namespace)
@@ -37,11 +37,11 @@ func (t *tenant) storedHelmRelease() (*flux.Release, error) {
 }
 
 // helmReleaseProblem returns why the stored HelmRelease must not be created or could not work, or "".
-func (s *session) helmReleaseProblem(ctx context.Context, t *tenant) (string, error) {
-	if !s.sourceTrusted() {
+func (p *planner) helmReleaseProblem(ctx context.Context, t *tenant) (string, error) {
+	if !p.sourceTrusted() {
 		return "tenants can write a class's bucket: review it with --dry-run --show-secrets, and apply it yourself", nil
 	}
-	if s.full {
+	if p.full {
 		return "--full installs no chart that a tenant may have chosen", nil
 	}
 	release, err := t.storedHelmRelease()
@@ -51,7 +51,7 @@ func (s *session) helmReleaseProblem(ctx context.Context, t *tenant) (string, er
 	if problem := whyUnsafe(release, t.name.Name); problem != "" {
 		return problem, nil
 	}
-	return s.missingPrerequisite(ctx, release)
+	return p.missingPrerequisite(ctx, release)
 }
 
 // whyUnsafe returns why a stored HelmRelease is not safe to create without a review, or "".
@@ -73,15 +73,15 @@ func whyUnsafe(release *flux.Release, etcd string) string {
 }
 
 // missingPrerequisite says what the cluster lacks to install a HelmRelease, or returns "".
-func (s *session) missingPrerequisite(ctx context.Context, release *flux.Release) (string, error) {
-	_, err := s.client.RESTMapper().RESTMapping(release.Object.GroupVersionKind().GroupKind())
+func (p *planner) missingPrerequisite(ctx context.Context, release *flux.Release) (string, error) {
+	_, err := p.mapper.RESTMapping(release.Object.GroupVersionKind().GroupKind())
 	if meta.IsNoMatchError(err) {
 		return "Flux is not installed", nil
 	}
 
 	for _, needed := range requiredObjects(release) {
 		name := client.ObjectKeyFromObject(needed)
-		err := s.client.Get(ctx, name, needed.DeepCopy())
+		err := p.reader.Get(ctx, name, needed.DeepCopy())
 		if apierrors.IsNotFound(err) {
 			return fmt.Sprintf("it needs %s %s: create that first", needed.Kind, name), nil
 		}
@@ -156,7 +156,7 @@ func requiredObjects(release *flux.Release) []*metav1.PartialObjectMetadata {
 }
 
 // planFlux plans to install the etcd by creating its stored HelmRelease.
-func (s *session) planFlux(t *tenant) error {
+func (p *planner) planFlux(t *tenant) error {
 	release, err := t.storedHelmRelease()
 	if err != nil {
 		return err
@@ -164,13 +164,13 @@ func (s *session) planFlux(t *tenant) error {
 	spec := release.Typed.Spec
 
 	// The values from spec.valuesFrom must be checked too. Only the values that Helm deployed include them.
-	if deployed := t.document.Release; deployed != nil && len(spec.ValuesFrom) > 0 {
-		if _, err := s.valuesFor(t, deployed.Values); err != nil {
+	if deployed := t.Document.Release; deployed != nil && len(spec.ValuesFrom) > 0 {
+		if _, err := p.valuesFor(t, deployed.Values); err != nil {
 			return err
 		}
 	}
 	if spec.Values != nil {
-		values, err := s.valuesFor(t, spec.Values.Raw)
+		values, err := p.valuesFor(t, spec.Values.Raw)
 		if err != nil {
 			return err
 		}
@@ -186,7 +186,7 @@ func (s *session) planFlux(t *tenant) error {
 	}
 	t.installer = installer{
 		description: description,
-		run: func(ctx context.Context) error {
+		run: func(ctx context.Context, s *session) error {
 			if err := client.IgnoreAlreadyExists(s.client.Create(ctx, release.Object)); err != nil {
 				return fmt.Errorf("create HelmRelease %s: %w", release.Typed.Name, err)
 			}

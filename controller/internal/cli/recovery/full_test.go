@@ -22,6 +22,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 )
 
@@ -36,7 +37,7 @@ type platform struct {
 	onRestore func(*backupsv1alpha1.RestoreJob)
 }
 
-func newPlatform(t *testing.T) *platform {
+func newPlatform(t testing.TB) *platform {
 	p := &platform{fixture: newFixture(t), onRestore: func(*backupsv1alpha1.RestoreJob) {}}
 	p.apply(`{apiVersion: v1, kind: Namespace, metadata: {name: tenant-root}}`,
 		`{apiVersion: mirror.cozy-etcd.io/v1alpha1, kind: BackupMirror,
@@ -60,6 +61,9 @@ func (p *platform) Create(ctx context.Context, o client.Object, opts ...client.C
 	}
 	spec, err := json.Marshal(u.Object["spec"])
 	require.NoError(p.t, err)
+	if schema := schemaOf(u); schema != "" {
+		require.NoError(p.t, unstructured.SetNestedField(u.Object, schema, "status", "storage", "setup", "schema"))
+	}
 	if u.GetName() == p.refused || p.fixture.Create(ctx, u) != nil {
 		return errors.New("internal error")
 	}
@@ -105,12 +109,6 @@ func (p *platform) recoverAll(code int, o options) string {
 	err := s.run(p.t.Context())
 	require.Equal(p.t, code, command.ExitCode(err), "%v\n%s", err, &out.stderr)
 	return out.stderr.String()
-}
-
-func (p *platform) mirrorIsReadOnly() bool {
-	mirror := &mirrorv1alpha1.BackupMirror{}
-	require.NoError(p.t, p.Get(p.t.Context(), client.ObjectKey{Name: "offsite"}, mirror))
-	return mirror.Spec.ReadOnly
 }
 
 // storePlain stores the copy of an etcd without Cozystack, and installs that etcd. It has a Plan for each schedule.
@@ -336,6 +334,7 @@ func TestAnAncestorThatIsNotYetInCozystacksCacheIsFound(t *testing.T) {
 	}
 	s := p.session(options{}, "", &outcome{})
 	s.client = interceptor.NewClient(p, interceptor.Funcs{Get: get})
+	s.reader = s.client
 
 	require.NoError(t, s.createIfMissing(t.Context(), &tenant{}, "Tenant", tenantApplication("tenant-a")))
 }
@@ -354,7 +353,7 @@ func TestAFullRecoveryNeedsATrustedMirror(t *testing.T) {
 	fromBucket := options{Source: importer.Source{Class: "primary"}, full: true}
 	require.Contains(t, fromBucket.usageProblem("a"), "--full needs --mirror")
 
-	s := &session{options: &options{full: true}}
+	s := &session{planner: planner{options: &options{full: true}}}
 	require.Error(t, s.checkMirror(fault.Terminalf("MirrorInvalid", "it shares a bucket with a class")))
 }
 
@@ -362,8 +361,8 @@ func TestATerminalShowsTheTimeTheLossAndEachWarningOnce(t *testing.T) {
 	f := newFixture(t)
 	snapshot := &importer.Item{TakenAt: noon.Add(time.Millisecond)}
 	tenants := []*tenant{
-		{snapshot: snapshot, warnings: []string{"the end is unverified"}},
-		{snapshot: snapshot, warnings: []string{"the end is unverified"}},
+		{State: state.State{Snapshot: snapshot, Warnings: []string{"the end is unverified"}}},
+		{State: state.State{Snapshot: snapshot, Warnings: []string{"the end is unverified"}}},
 	}
 	planOnScreen := func(o options) string {
 		out := &outcome{}
@@ -386,7 +385,10 @@ func TestAFullRecoveryShowsEachWarningOfARestoreOnItsOwnLine(t *testing.T) {
 	p.storePlain("a", 1)
 	p.onRestore = func(job *backupsv1alpha1.RestoreJob) {
 		job.Status.Phase = backupsv1alpha1.RestoreJobSucceeded
-		job.Status.Message = "restored. Warning: a disk is gone. Warning: it began at 2026-03-01T13:00:00.123456789Z"
+		job.Status.Message = `restored. Keep Secret "keys" until the Pod of member etcd-0 is replaced: it needs it` +
+			`. Warning: the snapshot comes from BackupMirror "offsite", because the primary object is missing (Gone)` +
+			". Warning: keys with an etcd lease, such as Events, are dropped" +
+			". Warning: a disk is gone. Warning: it began at 2026-03-01T13:00:00.123456789Z"
 	}
 
 	output := p.recoverAll(0, options{})
@@ -396,4 +398,71 @@ a/etcd: restored
 a/etcd: Warning: a disk is gone
 a/etcd: Warning: it began at 2026-03-01 13:00:00 UTC
 `)
+}
+
+func TestAComputePlaneIsEnabledAfterItsKeysAndData(t *testing.T) {
+	p := newPlatform(t)
+	p.namespaces = []tenancy.Namespace{storedTenant("tenant-a", "tenant-a", `{"computeplane":true}`)}
+	document := withControlPlane(etcdApplication("{}"), "tenant-a", "computeplane-cluster", `{"dataStore":"tenant-a"}`)
+	document.ControlPlanes[0].Owner = "KamajiControlPlane"
+	p.store("tenant-a", "last", "l1", 1, document)
+	enabled := func() bool {
+		live := tenantApplication("tenant-a")
+		require.NoError(t, p.Get(t.Context(), client.ObjectKeyFromObject(live), live))
+		value, _, _ := unstructured.NestedBool(live.Object, "spec", "computeplane")
+		return value
+	}
+	enabledAtRestore := true
+	p.onRestore = func(*backupsv1alpha1.RestoreJob) { enabledAtRestore = enabled() }
+
+	require.Contains(t, p.recoverAll(command.ExitFailed, options{}), "has not adopted it")
+	require.False(t, enabledAtRestore)
+	require.True(t, enabled())
+}
+
+func TestWorkersInNodeGroupsArePointedOut(t *testing.T) {
+	p := newPlatform(t)
+	p.storePlain("a", 0)
+	document := withApplication(none, "a", `{"dataStore":"a"}`)
+	document.ControlPlanes[0].HelmRelease = releaseOf("Kubernetes", "prod", `{"nodeGroups":{"md0":{}}}`)
+	p.store("a", "newer", "l1", 1, document)
+
+	require.Contains(t, p.recoverAll(0, options{dryRun: true}), "which Cozystack ignores from v1.7 on")
+}
+
+func TestTheFirstBackupHasAClassThatTheMirrorCopies(t *testing.T) {
+	p := newPlatform(t)
+	p.installed("a")
+	p.namespaces = []tenancy.Namespace{{Name: "a", Plans: []tenancy.Plan{dailyPlan("primary"), dailyPlan("second")}}}
+	p.store("a", "last", "l1", 1, none)
+	p.patchMirror(`{"spec":{"backupClassNames":["second"]}}`)
+	require.Contains(t, p.recoverAll(0, options{dryRun: true}), `needs BackupClass "second"`)
+	require.Contains(t, p.recoverAll(command.ExitFailed, options{}), `does not copy BackupClass "primary"`)
+
+	p.addClass("second")
+	require.Contains(t, p.recoverAll(command.ExitFailed, options{}), "has not ended")
+}
+
+func TestAClassThatCannotBeReadIsNotCalledMissing(t *testing.T) {
+	p := newPlatform(t)
+	broken := errors.New("the connection broke")
+	get := func(context.Context, client.WithWatch, client.ObjectKey, client.Object, ...client.GetOption) error {
+		return broken
+	}
+	s := p.session(options{}, "", &outcome{})
+	s.reader = interceptor.NewClient(p, interceptor.Funcs{Get: get})
+
+	home := &namespacePlan{Namespace: tenancy.Namespace{Name: "a"}}
+	require.ErrorIs(t, s.createPlan(t.Context(), &tenant{}, home, dailyPlan("primary")), broken)
+}
+
+func TestSizesThatAnotherAutoscalerHasRaisedAreKept(t *testing.T) {
+	grown := &tenant{}
+	grown.ClusterSpec = `{"storage":{"size":"12Gi"},"resources":{"limits":{"memory":"1Gi"}}}`
+	const stored = `{"gitops":{"enabled":true},"size":"1Gi","resources":{"memory":"2Gi"}}`
+
+	values, err := (&planner{}).valuesFor(grown, []byte(stored))
+	require.NoError(t, err)
+	require.Equal(t, "12Gi", values["size"])
+	require.Equal(t, map[string]any{"memory": "2Gi"}, values["resources"])
 }

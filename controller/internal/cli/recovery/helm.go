@@ -22,9 +22,9 @@ import (
 
 // planHelm plans to install the chart of --chart with the stored values. It uses the helm program, because the library
 // would double the size of the plugin, and would not know the user's registries and their credentials.
-func (s *session) planHelm(t *tenant) error {
-	stored := t.document.Release
-	values, err := s.valuesFor(t, stored.Values)
+func (p *planner) planHelm(t *tenant) error {
+	stored := t.Document.Release
+	values, err := p.valuesFor(t, stored.Values)
 	if err != nil {
 		return err
 	}
@@ -37,15 +37,15 @@ func (s *session) planHelm(t *tenant) error {
 	if err != nil {
 		return errors.New("--chart needs the helm program, which is not in PATH")
 	}
-	args, err := s.helmArgs(t)
+	args, err := p.helmArgs(t)
 	if err != nil {
 		return err
 	}
 
 	t.installer = installer{
 		description: fmt.Sprintf("install %s with helm, and its values for chart %s %s",
-			s.chart, stored.Chart, stored.ChartVersion),
-		run: func(ctx context.Context) error {
+			p.chart, stored.Chart, stored.ChartVersion),
+		run: func(ctx context.Context, s *session) error {
 			return s.runHelm(ctx, program, args, encodedValues)
 		},
 	}
@@ -53,8 +53,8 @@ func (s *session) planHelm(t *tenant) error {
 }
 
 // helmArgs returns the arguments with which helm installs the etcd, and reads its values from stdin.
-func (s *session) helmArgs(t *tenant) ([]string, error) {
-	connection, err := helmConnectionFlags(s.Flags)
+func (p *planner) helmArgs(t *tenant) ([]string, error) {
+	connection, err := helmConnectionFlags(p.flags)
 	if err != nil {
 		return nil, err
 	}
@@ -62,10 +62,10 @@ func (s *session) helmArgs(t *tenant) ([]string, error) {
 	args := []string{"upgrade", "--install"}
 	args = append(args, connection...)
 	args = append(args, "--namespace="+t.name.Namespace, "--values=-")
-	if s.chartVersion != "" {
-		args = append(args, "--version="+s.chartVersion)
+	if p.chartVersion != "" {
+		args = append(args, "--version="+p.chartVersion)
 	}
-	return append(args, "--", t.name.Name, s.chart), nil
+	return append(args, "--", t.name.Name, p.chart), nil
 }
 
 func (s *session) runHelm(ctx context.Context, program string, args []string, values []byte) error {
@@ -114,10 +114,10 @@ func helmConnectionFlags(f *genericclioptions.ConfigFlags) ([]string, error) {
 }
 
 // helmStatuses returns the status of each revision of the etcd's Helm release.
-func (s *session) helmStatuses(ctx context.Context, t *tenant) ([]string, error) {
+func (p *planner) helmStatuses(ctx context.Context, t *tenant) ([]string, error) {
 	secrets := apis.MetadataList(corev1.SchemeGroupVersion.WithKind("Secret"))
 	ofRelease := client.MatchingLabels{"owner": "helm", "name": t.name.Name}
-	if err := s.client.List(ctx, secrets, client.InNamespace(t.name.Namespace), ofRelease); err != nil {
+	if err := p.reader.List(ctx, secrets, client.InNamespace(t.name.Namespace), ofRelease); err != nil {
 		return nil, fmt.Errorf("list Helm's releases: %w", err)
 	}
 

@@ -22,17 +22,17 @@ import (
 type installer struct {
 	// description is the installer's text in the plan.
 	description string
-	run         func(context.Context) error
+	run         func(context.Context, *session) error
 }
 
 // planInstall decides whether Flux or helm installs the etcd, and refuses the etcd if neither can. The etcd must be
 // installed before its restore, because only the release creates the certificates and the DataStore.
-func (s *session) planInstall(ctx context.Context, t *tenant) error {
-	if t.resumed() {
+func (p *planner) planInstall(ctx context.Context, t *tenant) error {
+	if !t.startsRestore() {
 		return nil
 	}
 
-	installed, err := s.isInstalled(ctx, t)
+	installed, err := p.isInstalled(ctx, t)
 	if err != nil {
 		// The plan shows the warnings of a refused etcd too.
 		t.warnIfSmaller()
@@ -43,38 +43,38 @@ func (s *session) planInstall(ctx context.Context, t *tenant) error {
 		return nil
 	}
 
-	if s.full && t.hasTenants() {
-		return s.planEtcdApplication(t)
+	if p.full && t.hasTenants() {
+		return p.planEtcdApplication(t)
 	}
-	if t.ofCozystack() && s.chart == "" {
+	if t.ofCozystack() && p.chart == "" {
 		return t.errCozystackMustInstall()
 	}
 
 	refusal := "it is not installed. Install it yourself, or name its chart with --chart"
-	if t.document.HelmRelease != nil {
-		problem, err := s.helmReleaseProblem(ctx, t)
+	if t.Document.HelmRelease != nil {
+		problem, err := p.helmReleaseProblem(ctx, t)
 		if err != nil {
 			return err
 		}
 		if problem == "" {
-			return s.planFlux(t)
+			return p.planFlux(t)
 		}
 		refusal += ". Its HelmRelease is not created, because " + problem
 	}
 
-	if t.document.Release == nil {
+	if t.Document.Release == nil {
 		return errors.New("it is not installed, and its release's values are not available: " +
 			"install it yourself, and run this command again")
 	}
-	if s.chart == "" {
+	if p.chart == "" {
 		return errors.New(refusal)
 	}
-	return s.planHelm(t)
+	return p.planHelm(t)
 }
 
 // isInstalled reports whether the etcd exists, or Flux, Helm or the GitOps controller is responsible for creating it.
-func (s *session) isInstalled(ctx context.Context, t *tenant) (bool, error) {
-	hasHelmRelease, err := s.getIfExists(ctx, t.helmReleaseKey(), fluxv2.WholeRelease())
+func (p *planner) isInstalled(ctx context.Context, t *tenant) (bool, error) {
+	hasHelmRelease, err := p.getIfExists(ctx, t.helmReleaseKey(), fluxv2.WholeRelease())
 	if err != nil {
 		return false, err
 	}
@@ -82,7 +82,7 @@ func (s *session) isInstalled(ctx context.Context, t *tenant) (bool, error) {
 		return true, nil
 	}
 
-	statuses, err := s.helmStatuses(ctx, t)
+	statuses, err := p.helmStatuses(ctx, t)
 	if err != nil {
 		return false, err
 	}
@@ -94,7 +94,7 @@ func (s *session) isInstalled(ctx context.Context, t *tenant) (bool, error) {
 			"If it was killed, remove it with: helm uninstall %s -n %s", t.name.Name, t.name.Namespace)
 	}
 	// A failed install is repeated, even if it has left an empty cluster.
-	canInstallAgain := s.chart != "" && !t.hasData()
+	canInstallAgain := p.chart != "" && !t.hasData()
 	if canInstallAgain && slices.Contains(statuses, helm.StatusFailed) {
 		return false, nil
 	}
@@ -102,28 +102,28 @@ func (s *session) isInstalled(ctx context.Context, t *tenant) (bool, error) {
 	if t.cluster != nil {
 		return true, nil
 	}
-	return s.getIfExists(ctx, t.name, &gitopsv1alpha1.Etcd{})
+	return p.getIfExists(ctx, t.name, &gitopsv1alpha1.Etcd{})
 }
 
 // helmReleaseKey identifies the etcd's HelmRelease. With spec.releaseName, its name can differ from the etcd's.
 func (t *tenant) helmReleaseKey() client.ObjectKey {
 	key := t.name
-	if t.document.HelmRelease != nil {
-		key.Name = t.document.HelmRelease.Name
+	if t.Document.HelmRelease != nil {
+		key.Name = t.Document.HelmRelease.Name
 	}
 	return key
 }
 
 // ofCozystack reports whether the lost etcd was a Cozystack application.
 func (t *tenant) ofCozystack() bool {
-	release := t.document.HelmRelease
+	release := t.Document.HelmRelease
 	return release != nil && release.Labels[cozystack.LabelApplicationKind] != ""
 }
 
 // errCozystackMustInstall tells the user how to make Cozystack install the etcd, and with which sizes.
 func (t *tenant) errCozystackMustInstall() error {
 	sizeAdvice := ""
-	if sizes := lostSizes(t.clusterSpec); len(sizes) > 0 {
+	if sizes := lostSizes(t.ClusterSpec); len(sizes) > 0 {
 		sizeAdvice = ". Cozystack installs it with default values, and the lost one had " + strings.Join(sizes, ", ") +
 			": set size and resources.memory in its Etcd application"
 	}
@@ -154,7 +154,7 @@ func (s *session) install(ctx context.Context, t *tenant) error {
 	if t.installer.run == nil {
 		return nil
 	}
-	if err := t.installer.run(ctx); err != nil {
+	if err := t.installer.run(ctx, s); err != nil {
 		return err
 	}
 	t.installer.run = nil

@@ -45,7 +45,7 @@ func TestThePackagesClassesNeedNoChoice(t *testing.T) {
 	for _, name := range []string{"cozy-default", "cozy-etcd", "cozy-etcd-shared"} {
 		f.addClass(name)
 	}
-	s := &session{options: &options{}, client: f}
+	s := &session{planner: planner{options: &options{}}, client: f}
 
 	chosen, err := s.classForMirror(t.Context())
 	require.NoError(t, err)

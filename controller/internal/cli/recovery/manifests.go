@@ -65,13 +65,16 @@ func (s *session) printControlPlane(t *tenant, cp *controlPlane) error {
 
 	// A successor is a control plane that was created again under the same name. Either it is to get the old data, or
 	// there is a reason why it does not.
-	hasSuccessor := cp.successorUID != "" || cp.whySuccessorLacksData != ""
+	hasSuccessor := cp.exists && (cp.needsRestore || cp.whyLacksData != "")
+	if !cp.exists && cp.whyLacksData != "" {
+		s.commentf("It starts empty, because %s", cp.whyLacksData)
+	}
 	switch {
 	case cp.listed.HalfRestored:
 		return s.printHalfRestored(cp)
 
 	case hasSuccessor:
-		s.commentf("It has been created again, with a new key prefix.")
+		s.commentf("It has been created again.")
 		return nil
 
 	case cp.object == nil:
@@ -162,7 +165,7 @@ func cozystackApplicationOf(release *sealing.Object, namespace string) map[strin
 
 // printRelease prints the etcd's values and its HelmRelease, for an administrator who installs the etcd manually.
 func (s *session) printRelease(t *tenant) error {
-	if release := t.document.Release; release != nil {
+	if release := t.Document.Release; release != nil {
 		s.Printf("---\n")
 		s.commentf("The values of etcd %s, for chart %s %s:", t.name, release.Chart, release.ChartVersion)
 		if err := s.printCommented(release.Values); err != nil {
@@ -170,7 +173,7 @@ func (s *session) printRelease(t *tenant) error {
 		}
 	}
 
-	if t.document.HelmRelease == nil {
+	if t.Document.HelmRelease == nil {
 		return nil
 	}
 	release, err := t.storedHelmRelease()

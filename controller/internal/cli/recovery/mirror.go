@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,7 +15,14 @@ import (
 
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 )
+
+// writablePatch makes a BackupMirror writable.
+const writablePatch = `{"spec":{"readOnly":null}}`
+
+var errWrittenSinceRestore = errors.New("another cluster has written to it since a restore began, " +
+	"and may still be running. Once that cluster is off, remove spec.readOnly")
 
 // mirrorContent summarizes all objects in a mirror, including those of change logs.
 type mirrorContent struct {
@@ -46,7 +54,7 @@ func (s *session) observeMirror(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.mirrorSelector = selected.Namespaces
+	s.mirrorSelection = selected
 	if !s.takesOverMirror() || s.dryRun {
 		return nil
 	}
@@ -69,7 +77,7 @@ func (s *session) listMirror(ctx context.Context) (mirrorContent, error) {
 			return content, err
 		}
 		content.objects++
-		content.lastWrite = later(content.lastWrite, object.Modified)
+		content.lastWrite = state.Later(content.lastWrite, object.Modified)
 	}
 	return content, nil
 }
@@ -81,6 +89,8 @@ func (s *session) takeOverMirror(ctx context.Context, tenants []*tenant) error {
 		if !t.recoverable() {
 			return fmt.Errorf("etcd %s is neither recovered nor left out with --exclude", t.name)
 		}
+	}
+	for _, t := range tenants {
 		if missing := t.firstMissing(); missing != "" {
 			return fmt.Errorf("%s is not back, so new copies would lack it. "+
 				"To give it up, leave out its namespace with --exclude, or remove spec.readOnly yourself", missing)
@@ -90,14 +100,17 @@ func (s *session) takeOverMirror(ctx context.Context, tenants []*tenant) error {
 	if err != nil {
 		return err
 	}
-	if s.mirrorHasGrown(now, tenants) {
+	if now.objects > s.mirrorAtStart.objects || now.lastWrite.After(s.mirrorAtStart.lastWrite) {
 		return errors.New("it has gained objects since the recovery began, so the old cluster is still running. " +
-			"Decide which cluster keeps the tenants. If it is this one, stop the other, and remove spec.readOnly")
+			"Decide which cluster keeps the tenants. If it is this one, stop the other, and run this command again")
+	}
+	if restoreBeganBefore(tenants, now.lastWrite) {
+		return errWrittenSinceRestore
 	}
 
 	mirror := &mirrorv1alpha1.BackupMirror{}
 	mirror.Name = s.Mirror
-	patch := client.RawPatch(types.MergePatchType, []byte(`{"spec":{"readOnly":null}}`))
+	patch := client.RawPatch(types.MergePatchType, []byte(writablePatch))
 	if err := s.client.Patch(ctx, mirror, patch); err != nil {
 		return err
 	}
@@ -128,20 +141,28 @@ func (s *session) checkMirrorSelects(ctx context.Context, t *tenant) error {
 	if err := s.client.Get(ctx, client.ObjectKey{Name: t.name.Namespace}, namespace); err != nil {
 		return err
 	}
-	if !s.mirrorSelector.Matches(labels.Set(namespace.Labels)) {
-		return fmt.Errorf("BackupMirror %s copies only namespaces with %s: label this one", s.Mirror, s.mirrorSelector)
+	if class := t.backupJob.Spec.BackupClassName; !s.mirrorCopiesClass(class) {
+		return fmt.Errorf("BackupMirror %s does not copy BackupClass %q: add it to spec.backupClassNames",
+			s.Mirror, class)
+	}
+	selector := s.mirrorSelection.Namespaces
+	if !selector.Matches(labels.Set(namespace.Labels)) {
+		return fmt.Errorf("BackupMirror %s copies only namespaces with %s: label this one", s.Mirror, selector)
 	}
 	return nil
 }
 
-// mirrorHasGrown reports whether another cluster has written to the mirror. A repeated run can be too short to see
-// that, so any write since the start of a restore counts too.
-func (s *session) mirrorHasGrown(now mirrorContent, tenants []*tenant) bool {
-	for _, t := range tenants {
+// restoreBeganBefore finds another writer that a repeated run is too short to see. A rehearsal does not count, because
+// production is meant to write during one.
+func restoreBeganBefore(tenants []*tenant, lastWrite time.Time) bool {
+	return slices.ContainsFunc(tenants, func(t *tenant) bool {
 		started := t.job.CreationTimestamp.Time
-		if !started.IsZero() && now.lastWrite.After(started) {
-			return true
-		}
-	}
-	return now.objects > s.mirrorAtStart.objects || now.lastWrite.After(s.mirrorAtStart.lastWrite)
+		return !started.IsZero() && lastWrite.After(started) && !state.NoteOf(t.job).Rehearsal
+	})
+}
+
+// mirrorCopiesClass reports whether the mirror selects the Backups of a BackupClass.
+func (s *session) mirrorCopiesClass(name string) bool {
+	classes := s.mirrorSelection.Classes
+	return len(classes) == 0 || slices.Contains(classes, name)
 }

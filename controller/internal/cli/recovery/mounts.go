@@ -25,14 +25,14 @@ type mount struct {
 
 // observeMounts notes each missing object that a control plane mounts, such as its encryption keys. No backup has
 // those objects.
-func (s *session) observeMounts(ctx context.Context, t *tenant, cp *controlPlane) error {
+func (p *planner) observeMounts(ctx context.Context, t *tenant, cp *controlPlane) error {
 	cp.missingMounts = nil
 	for _, m := range cp.requiredMounts() {
 		if !backupsv1alpha1.PossibleName(m.name) || cp.chartProvides(m.name) {
 			continue
 		}
 		object := apis.Metadata(corev1.SchemeGroupVersion.WithKind(m.kind))
-		exists, err := s.getIfExists(ctx, client.ObjectKey{Namespace: cp.name.Namespace, Name: m.name}, object)
+		exists, err := p.getIfExists(ctx, client.ObjectKey{Namespace: cp.name.Namespace, Name: m.name}, object)
 		if err != nil {
 			return err
 		}
@@ -41,8 +41,8 @@ func (s *session) observeMounts(ctx context.Context, t *tenant, cp *controlPlane
 		}
 		cp.missingMounts = append(cp.missingMounts, m.kind+" "+m.name)
 		// With --full, the plan already says that the control plane is not created.
-		if !s.full || cp.exists {
-			t.warnf("control plane %s mounts %s %s, which is in no backup: create it", cp.name, m.kind, m.name)
+		if !p.full || cp.exists {
+			t.Warnf("control plane %s mounts %s %s, which is in no backup: create it", cp.name, m.kind, m.name)
 		}
 	}
 	return nil
@@ -50,7 +50,8 @@ func (s *session) observeMounts(ctx context.Context, t *tenant, cp *controlPlane
 
 func (cp *controlPlane) chartProvides(secret string) bool {
 	matches := func(suffix string) bool { return secret == cp.name.Name+suffix }
-	return cp.ofCozystack() && slices.ContainsFunc(chartSecretSuffixes, matches)
+	ofChart := cp.ofCozystack() || cp.isComputePlane()
+	return ofChart && slices.ContainsFunc(chartSecretSuffixes, matches)
 }
 
 // requiredMounts returns the objects in the additional volumes, without which the Pods cannot start.

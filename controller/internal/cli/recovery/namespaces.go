@@ -63,29 +63,30 @@ func (t *tenant) hasTenants() bool {
 }
 
 // planNamespaces decides which namespaces return with --full.
-func (s *session) planNamespaces(ctx context.Context, t *tenant) error {
-	if !s.full {
+func (p *planner) planNamespaces(ctx context.Context, t *tenant) error {
+	if !p.full {
 		return nil
 	}
-	stored, err := s.source.Namespaces(ctx, t.documentSource)
+	stored, err := p.source.Namespaces(ctx, t.DocumentSource)
 	if err != nil {
 		return err
 	}
 	t.olderDocument = len(stored) == 0
 	if t.olderDocument {
-		t.warnf("its copy is of an earlier release, and lacks Tenants, labels, Talos Secrets, worker pools and Plans")
+		t.Warnf("its copy is of an earlier release, and lacks Tenants, labels, Talos Secrets, worker pools and Plans")
 	}
 
-	t.selectNamespaces(stored, s.exclude)
+	t.selectNamespaces(stored, slices.Concat(p.exclude, t.ceded))
+	t.narrowToChild()
 	t.controlPlanes = slices.DeleteFunc(t.controlPlanes, func(cp *controlPlane) bool {
-		return slices.Contains(s.exclude, cp.name.Namespace)
+		return slices.Contains(p.exclude, cp.name.Namespace)
 	})
 	for _, n := range t.namespaces {
-		if err := s.compareNamespace(ctx, t, n); err != nil {
+		if err := p.compareNamespace(ctx, t, n); err != nil {
 			return err
 		}
 	}
-	return s.planEtcdModule(ctx, t)
+	return p.planEtcdModule(ctx, t)
 }
 
 // selectNamespaces takes the etcd's namespace and those that used the etcd. On Cozystack, the latter must be its
@@ -124,9 +125,9 @@ func (t *tenant) selectNamespaces(stored []tenancy.Namespace, exclude []string) 
 }
 
 // compareNamespace notes what the cluster lacks of a namespace. No existing label is changed.
-func (s *session) compareNamespace(ctx context.Context, t *tenant, n *namespacePlan) error {
+func (p *planner) compareNamespace(ctx context.Context, t *tenant, n *namespacePlan) error {
 	live := &corev1.Namespace{}
-	exists, err := s.getIfExists(ctx, client.ObjectKey{Name: n.Name}, live)
+	exists, err := p.getIfExists(ctx, client.ObjectKey{Name: n.Name}, live)
 	if err != nil {
 		return err
 	}
@@ -178,7 +179,7 @@ func (t *tenant) expectedLabels(name string, current map[string]string) map[stri
 func useNewestTenants(tenants []*tenant) {
 	withPlans := slices.DeleteFunc(slices.Clone(tenants), func(t *tenant) bool { return len(t.namespaces) == 0 })
 	slices.SortStableFunc(withPlans, func(a, b *tenant) int {
-		return a.documentSource.TakenAt.Compare(b.documentSource.TakenAt)
+		return a.DocumentSource.TakenAt.Compare(b.DocumentSource.TakenAt)
 	})
 
 	newest := map[string][]byte{}

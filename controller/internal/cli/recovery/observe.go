@@ -17,6 +17,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -48,8 +49,8 @@ type observed struct {
 }
 
 // getIfExists reads an object, and reports whether it exists. An object whose kind is not served does not exist.
-func (s *session) getIfExists(ctx context.Context, key client.ObjectKey, into client.Object) (bool, error) {
-	err := s.client.Get(ctx, key, into)
+func (p *planner) getIfExists(ctx context.Context, key client.ObjectKey, into client.Object) (bool, error) {
+	err := p.reader.Get(ctx, key, into)
 	if apierrors.IsNotFound(err) || meta.IsNoMatchError(err) {
 		return false, nil
 	}
@@ -61,30 +62,30 @@ func (s *session) getIfExists(ctx context.Context, key client.ObjectKey, into cl
 
 // observe reads the etcd's current state into t.observed. It refuses an etcd that is being deleted, or that another
 // client is restoring.
-func (s *session) observe(ctx context.Context, t *tenant) error {
+func (p *planner) observe(ctx context.Context, t *tenant) error {
 	t.observed = observed{}
 
 	namespace := &corev1.Namespace{}
-	namespaceExists, err := s.getIfExists(ctx, client.ObjectKey{Name: t.name.Namespace}, namespace)
+	namespaceExists, err := p.getIfExists(ctx, client.ObjectKey{Name: t.name.Namespace}, namespace)
 	if err != nil {
 		return err
 	}
 	t.namespaceExists = namespaceExists
 	if !namespace.DeletionTimestamp.IsZero() {
-		return s.errTerminating(ctx, t)
+		return p.errTerminating(ctx, t)
 	}
 
 	// The jobs are read before the cluster. A restore that ends between the two reads then counts as running, and is
 	// followed. In the other order, it could look like a restore that has ended, and whose cluster is gone.
 	jobs := &backupsv1alpha1.RestoreJobList{}
-	if err := s.client.List(ctx, jobs, client.InNamespace(t.name.Namespace)); err != nil {
+	if err := p.reader.List(ctx, jobs, client.InNamespace(t.name.Namespace)); err != nil {
 		return fmt.Errorf("list RestoreJobs: %w", err)
 	}
-	t.cluster, err = lineage.RunningCluster(ctx, s.client, t.name.Namespace, t.name.Name)
+	t.cluster, err = lineage.RunningCluster(ctx, p.reader, t.name.Namespace, t.name.Name)
 	if err != nil {
 		return err
 	}
-	if err := s.observeJobs(ctx, t, jobs.Items); err != nil {
+	if err := p.observeJobs(ctx, t, jobs.Items); err != nil {
 		return err
 	}
 
@@ -95,9 +96,9 @@ func (s *session) observe(ctx context.Context, t *tenant) error {
 	if !t.cluster.GetDeletionTimestamp().IsZero() {
 		return errors.New("its EtcdCluster is being deleted: wait until it is gone")
 	}
-	s.observeData(ctx, t)
+	p.observeData(ctx, t)
 	if t.hasData() && t.leftBy != "" {
-		t.warnf("its data come from the failed RestoreJob %s. Replacing them discards only what was written since",
+		t.Warnf("its data come from the failed RestoreJob %s. Replacing them discards only what was written since",
 			t.leftBy)
 	}
 	return nil
@@ -106,19 +107,19 @@ func (s *session) observe(ctx context.Context, t *tenant) error {
 // observeJobs looks for the RestoreJob of an earlier run. A running job takes precedence over one that has ended.
 // observeJobs refuses the etcd if another client's job is restoring it. It ignores this command's jobs that move data
 // to a recreated control plane, because moveData follows them later.
-func (s *session) observeJobs(ctx context.Context, t *tenant, jobs []backupsv1alpha1.RestoreJob) error {
+func (p *planner) observeJobs(ctx context.Context, t *tenant, jobs []backupsv1alpha1.RestoreJob) error {
 	for i := range jobs {
 		job := &jobs[i]
 		t.jobNames = append(t.jobNames, job.Name)
 
-		state := kinds.StateOf(job)
-		ofEarlierRun := strings.HasPrefix(job.Name, etcdJobPrefix(t.name.Name))
-		movesData := strings.HasPrefix(job.Name, moveJobPrefix)
+		progress := kinds.StateOf(job)
+		ofEarlierRun := strings.HasPrefix(job.Name, state.EtcdJobPrefix(t.name.Name))
+		movesData := strings.HasPrefix(job.Name, state.MoveJobPrefix)
 		switch {
-		case ofEarlierRun && !state.Ended:
+		case ofEarlierRun && !progress.Ended:
 			t.job = job
 			t.restored = false
-		case ofEarlierRun && !dataRestored(state):
+		case ofEarlierRun && !dataRestored(progress):
 			if wasLeftBy(t.cluster, job) {
 				t.leftBy = job.Name
 				t.failedStart = members.ClusterID(t.cluster) == ""
@@ -128,8 +129,8 @@ func (s *session) observeJobs(ctx context.Context, t *tenant, jobs []backupsv1al
 				t.job = job
 				t.restored = true
 			}
-		case !state.Ended && !movesData:
-			if err := s.checkOtherRestore(ctx, t, job); err != nil {
+		case !progress.Ended && !movesData:
+			if err := p.checkOtherRestore(ctx, t, job); err != nil {
 				return err
 			}
 		}
@@ -139,28 +140,28 @@ func (s *session) observeJobs(ctx context.Context, t *tenant, jobs []backupsv1al
 
 // checkOtherRestore takes a running RestoreJob that is not part of this etcd's recovery. It refuses the etcd if that
 // job restores one of the etcd's Backups.
-func (s *session) checkOtherRestore(ctx context.Context, t *tenant, job *backupsv1alpha1.RestoreJob) error {
+func (p *planner) checkOtherRestore(ctx context.Context, t *tenant, job *backupsv1alpha1.RestoreJob) error {
 	backupName := client.ObjectKey{Namespace: job.Namespace, Name: job.Spec.BackupRef.Name}
 	backup := &backupsv1alpha1.Backup{}
-	if _, err := s.getIfExists(ctx, backupName, backup); err != nil {
+	if _, err := p.getIfExists(ctx, backupName, backup); err != nil {
 		return err
 	}
 	if backup.Spec.ApplicationRef.Name == t.name.Name {
-		return s.errRestoreRunning(t, job.Name)
+		return p.errRestoreRunning(t, job.Name)
 	}
 	return nil
 }
 
-func (s *session) errRestoreRunning(t *tenant, jobName string) error {
+func (p *planner) errRestoreRunning(t *tenant, jobName string) error {
 	return fmt.Errorf("RestoreJob %s is restoring another snapshot or time. Wait for it with: %s",
-		jobName, s.hints(t).Plugin("follow", "restorejob/"+jobName))
+		jobName, p.hints(t).Plugin("follow", "restorejob/"+jobName))
 }
 
 // dataRestored reports whether a RestoreJob has restored the data. A job can restore the data and still fail, if a
 // surviving control plane does not become ready again. Such a failure must not hold up the other control planes, or
 // cause a second restore.
-func dataRestored(state kinds.State) bool {
-	return state.Succeeded || state.Reason == backupsv1alpha1.ReasonControlPlaneNotReady
+func dataRestored(progress kinds.State) bool {
+	return progress.Succeeded || progress.Reason == backupsv1alpha1.ReasonControlPlaneNotReady
 }
 
 // createdByJob reports whether a cluster was started from a snapshot while the job was running. The cluster may be nil.
@@ -192,14 +193,14 @@ func startsFromSnapshot(cluster *unstructured.Unstructured) bool {
 }
 
 // observeData notes whether the existing cluster has data that a restore would replace.
-func (s *session) observeData(ctx context.Context, t *tenant) {
+func (p *planner) observeData(ctx context.Context, t *tenant) {
 	fromSnapshot := startsFromSnapshot(t.cluster)
 	neverStarted := members.ClusterID(t.cluster) == ""
 	if neverStarted && !fromSnapshot {
 		return
 	}
 
-	keys, err := s.countKeys(ctx, t.name)
+	keys, err := p.countKeys(ctx, t.name)
 	if keys > 0 {
 		t.existingData = "has " + text.Count(keys, "key")
 		return
@@ -208,8 +209,25 @@ func (s *session) observeData(ctx context.Context, t *tenant) {
 		return
 	}
 
-	pastStartup := s.Now().Sub(t.cluster.GetCreationTimestamp().Time) > startupTime
+	pastStartup := p.now().Sub(t.cluster.GetCreationTimestamp().Time) > startupTime
 	if fromSnapshot || pastStartup {
 		t.existingData = "may have data, but could not be read (" + command.Explain(err) + ")"
 	}
+}
+
+// ownClusters returns the UIDs of the EtcdClusters that a recovered etcd has had in this Kubernetes cluster.
+func (p *planner) ownClusters(ctx context.Context, t *tenant) ([]string, error) {
+	if !t.resumed() {
+		return nil, nil
+	}
+	var uids []string
+	if t.cluster != nil {
+		uids = append(uids, string(t.cluster.GetUID()))
+	}
+	err := command.Each(ctx, p.reader, &backupsv1alpha1.BackupList{}, func(backup *backupsv1alpha1.Backup) {
+		if !backupsv1alpha1.IsImported(backup) {
+			uids = append(uids, backup.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterUID])
+		}
+	}, client.InNamespace(t.name.Namespace))
+	return uids, err
 }

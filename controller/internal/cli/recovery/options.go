@@ -1,24 +1,20 @@
 package recovery
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"os"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/restoreflags"
-)
-
-// Values of --to, besides a time.
-const (
-	toLatest   = moment.Latest
-	toSnapshot = "snapshot"
 )
 
 const (
@@ -29,6 +25,8 @@ const (
 // options are the command's flags. addFlags describes them.
 type options struct {
 	importer.Source
+	// given are the flags as the user has set them, without those that all commands have.
+	given flagValues
 
 	// These select the etcds and their snapshots.
 	allNamespaces bool
@@ -37,9 +35,11 @@ type options struct {
 	lineages      []string
 	backup        string
 
-	to string
-	// target is the parsed value of --to. It is zero if no change log is to be used.
-	target changelog.Target
+	to     string
+	states []string
+	// choice is the parsed value of --to and --backup. choices has the exceptions of --state, by namespace/name.
+	choice  state.Choice
+	choices map[string]state.Choice
 
 	signingKeysFile string
 	// signingKeys are the public keys in that file.
@@ -49,13 +49,14 @@ type options struct {
 	chart        string
 	chartVersion string
 
-	full        bool
-	details     bool
-	apply       bool
-	showSecrets bool
-	dryRun      bool
-	yes         bool
-	overwrite   bool
+	full           bool
+	details        bool
+	apply          bool
+	showSecrets    bool
+	dryRun         bool
+	yes            bool
+	overwrite      bool
+	overwriteEtcds []string
 
 	rehearse        bool
 	stagingClass    string
@@ -70,9 +71,10 @@ type options struct {
 func (o *options) addFlags(f *pflag.FlagSet) {
 	f.BoolVarP(&o.allNamespaces, "all-namespaces", "A", false, "Recover every etcd that the source has")
 	f.StringSliceVar(&o.exclude, "exclude", nil,
-		"With -A: leave out these `namespaces`, such as those of deleted tenants")
+		"With -A: leave out these `namespaces`, such as those of deleted tenants. namespace/name means only one etcd")
 	f.StringSliceVar(&o.include, "include", nil,
-		"With -A and --full: recover the etcds of these `namespaces`, although their copies ended long ago")
+		"With -A and --full: recover the etcds of these `namespaces`, although their copies ended long ago. "+
+			"namespace/name means only one etcd")
 	f.BoolVar(&o.full, "full", false,
 		"Also bring back Tenants or namespaces, applications or control planes, worker pools and Plans. "+
 			"With -A, make the mirror writable")
@@ -83,6 +85,9 @@ func (o *options) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&o.to, "to", "",
 		"The `time` to recover, \"latest\", or \"snapshot\" for no change log "+
 			"(default: latest; snapshot with --backup or without a log)")
+	f.StringArrayVar(&o.states, "state", nil,
+		"The state of one etcd, as `namespace/name=state`, instead of --to and --backup: a value of --to, "+
+			"\"backup/NAME\", or \"current\" to keep what an earlier run has restored. Can be repeated")
 	f.StringVar(&o.signingKeysFile, "signing-keys", "",
 		"A PEM `file` with the public keys that signed the change logs. "+
 			"The controller trusts them from then on. A mirror has its own")
@@ -98,6 +103,8 @@ func (o *options) addFlags(f *pflag.FlagSet) {
 	f.BoolVarP(&o.yes, "yes", "y", false,
 		"Do not ask for confirmation. Etcds that have data are then refused, unless --overwrite is set")
 	f.BoolVar(&o.overwrite, "overwrite", false, "Replace the data of existing etcds without asking for each name")
+	f.StringSliceVar(&o.overwriteEtcds, "overwrite-etcd", nil,
+		"Like --overwrite, but only for these `etcds`, each as namespace/name")
 	f.BoolVar(&o.rehearse, "rehearse", false, "Never write to the source store. Needs --staging-class")
 	f.StringVar(&o.stagingClass, "staging-class", "",
 		"With --rehearse: the `name` of a BackupClass with another bucket")
@@ -147,7 +154,7 @@ func (o *options) usageProblem(namespace string) string {
 		return "--apply needs --mirror. Tenants can write a class's bucket and forge the specs in it: " +
 			"leave out --apply, review the printed manifests, and apply them yourself"
 	case o.backupNamed() && o.allNamespaces:
-		return "--backup names a Backup of one tenant: use it with -n"
+		return "--backup names a Backup of one tenant: use it with -n, or write --state NAMESPACE/NAME=backup/BACKUP"
 	case len(o.exclude) > 0 && !o.allNamespaces:
 		return "--exclude needs -A"
 	case o.rehearse && o.stagingClass == "":
@@ -167,23 +174,44 @@ func (o *options) usageProblem(namespace string) string {
 	return ""
 }
 
-// usesChangeLog reports whether the flags ask for more than a snapshot. Without --to they do, unless --backup names
-// the snapshot.
-func (o *options) usesChangeLog() bool {
-	if o.to == "" {
-		return !o.backupNamed()
-	}
-	return o.to != toSnapshot
+// namesEtcd reports whether the value of --include or --exclude has an etcd or its namespace.
+func namesEtcd(list []string, etcd client.ObjectKey) bool {
+	return slices.Contains(list, etcd.Namespace) || slices.Contains(list, etcd.String())
 }
 
-// loadChangeLogFlags parses --to, and reads the file of --signing-keys.
-func (o *options) loadChangeLogFlags(now time.Time) error {
-	if o.usesChangeLog() {
-		target, err := moment.Parse(cmp.Or(o.to, toLatest), now)
+// choiceFor returns the state that the flags ask for in one etcd.
+func (o *options) choiceFor(etcd client.ObjectKey) state.Choice {
+	if choice, named := o.choices[etcd.String()]; named {
+		return choice
+	}
+	return o.choice
+}
+
+func (o *options) parseStates(now time.Time) error {
+	o.choices = map[string]state.Choice{}
+	for _, input := range o.states {
+		etcd, value, _ := strings.Cut(input, "=")
+		choice, err := state.ParseChoice(value, now)
 		if err != nil {
-			return fmt.Errorf("--to: %w. To recover without the change log, write --to %s", err, toSnapshot)
+			return fmt.Errorf("--state %q: %w. Write NAMESPACE/NAME=STATE, as in tenant-a/etcd=snapshot", input, err)
 		}
-		o.target = target
+		if _, repeated := o.choices[etcd]; repeated {
+			return fmt.Errorf("--state names etcd %q twice: remove one", etcd)
+		}
+		o.choices[etcd] = choice
+	}
+	return nil
+}
+
+// loadChangeLogFlags parses --to and --state, and reads the file of --signing-keys.
+func (o *options) loadChangeLogFlags(now time.Time) error {
+	choice, err := state.NewChoice(o.to, o.backup, now)
+	if err != nil {
+		return fmt.Errorf("--to: %w. To recover without the change log, write --to %s", err, state.ToSnapshot)
+	}
+	o.choice = choice
+	if err := o.parseStates(now); err != nil {
+		return err
 	}
 
 	if o.signingKeysFile != "" {

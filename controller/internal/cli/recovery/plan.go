@@ -1,241 +1,256 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/cli-runtime/pkg/genericclioptions"
 	"k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 )
 
 // plannedAtOnce is the number of etcds that are examined in parallel.
 const plannedAtOnce = 8
 
-// plan finds the etcds in the source, and decides what each needs. It changes nothing.
-func (s *session) plan(ctx context.Context) ([]*tenant, error) {
-	s.Progressf("Listing the snapshots…")
-	if !s.backupNamed() {
-		// The newest snapshots are enough to find the etcds. chooseSnapshot lists the older ones, one etcd at a time.
-		// Newest limits the number of snapshots per lineage. KeepFlawed adds the safety snapshots and half-restored
-		// snapshots.
-		s.source.Newest = 1
-		s.source.KeepFlawed = true
-	}
-	snapshots, err := s.source.Find(ctx)
+// planner compares the cluster with the source. It has no client that could write to the cluster.
+type planner struct {
+	*options
+	reader client.Reader
+	mapper meta.RESTMapper
+	out    *terminal.Terminal
+	// flags are kubectl's connection flags.
+	flags *genericclioptions.ConfigFlags
+	now   func() time.Time
+
+	source *importer.Inventory
+	// staging is the class that the imported Backups get, and in whose store restores are staged. It differs from the
+	// source's class only in a rehearsal.
+	staging importer.Destinations
+	// stagingCredentials are the S3 credentials of --credentials, if that is set.
+	stagingCredentials importer.Credentials
+	// countKeys asks a running etcd for its number of keys.
+	countKeys func(context.Context, client.ObjectKey) (int64, error)
+	// neverWritten reports whether a running etcd has shown that it was never written to.
+	neverWritten func(context.Context, client.ObjectKey) bool
+	// dataCreated asks a running etcd at which revision it got the data below a schema. It returns 0 for no data.
+	dataCreated func(ctx context.Context, etcd client.ObjectKey, schema string) (int64, error)
+	// mirrorInClassBucket is set if the source is a mirror that shares its bucket with a BackupClass.
+	mirrorInClassBucket bool
+	// logKeys are the public keys that verify the change logs of the source.
+	logKeys changelog.Keys
+
+	// recorded has the control planes in the source's newest records, each with the snapshot that lists it.
+	recorded map[client.ObjectKey]*importer.Item
+}
+
+// plan finds the etcds in the source, and decides what each needs.
+func (p *planner) plan(ctx context.Context) ([]*tenant, error) {
+	p.out.Progressf("Listing the snapshots…")
+	// The newest snapshot of each lineage, and the flawed ones, are enough to find the etcds. Package state lists the
+	// older ones, one etcd at a time.
+	p.source.Newest = 1
+	p.source.KeepFlawed = true
+	snapshots, err := p.source.Find(ctx)
 	if err != nil {
-		return nil, s.Explain(err)
+		return nil, p.Explain(err)
 	}
-	if err := s.checkLineages(snapshots); err != nil {
+	p.recorded = recordedControlPlanes(snapshots)
+
+	tenants := p.groupByEtcd(snapshots)
+	if len(tenants) == 0 {
+		if tenants, err = p.findDeletedChild(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if err := cmp.Or(p.checkLineages(snapshots), p.checkEtcdNames(tenants)); err != nil {
 		return nil, err
 	}
 
-	tenants := s.groupByEtcd(snapshots)
-	if len(tenants) == 0 {
-		return nil, s.errNothingToRecover(ctx)
+	p.out.Progressf("Examining the tenants…")
+	planEach(ctx, tenants, p.observe, p.chooseState, p.redirectToStaging)
+	assignMoved(tenants)
+	planEach(ctx, tenants,
+		p.planNamespaces,
+		p.checkLeftovers,
+		p.planControlPlanes,
+		p.planInstall,
+		p.checkCredentials,
+		p.checkPlanClasses,
+		p.checkConfirmed,
+	)
+	if err := ctx.Err(); err != nil {
+		return nil, err
 	}
+	p.compareRecordEnds(tenants, snapshots)
+	useNewestTenants(tenants)
+	return tenants, nil
+}
 
-	s.Progressf("Examining the tenants…")
+// planEach runs some steps for each etcd. An error refuses that etcd.
+func planEach(ctx context.Context, tenants []*tenant, steps ...step) {
 	workqueue.ParallelizeUntil(ctx, plannedAtOnce, len(tenants), func(i int) {
 		t := tenants[i]
-		t.err = s.planTenant(ctx, t)
-		t.recordEnd = t.findRecordEnd()
-		// Drop the list, because the lists of all etcds together could fill the memory.
-		t.snapshots = nil
+		for _, run := range steps {
+			if t.recoverable() {
+				t.err = run(ctx, t)
+			}
+		}
 	})
-	s.compareRecordEnds(tenants, snapshots)
-	useNewestTenants(tenants)
-	return tenants, ctx.Err()
+}
+
+// checkEtcdNames refuses a mistyped etcd in a flag, which would otherwise be ignored.
+func (p *planner) checkEtcdNames(tenants []*tenant) error {
+	for _, name := range slices.Concat(slices.Sorted(maps.Keys(p.choices)), p.overwriteEtcds) {
+		namespace, etcd, _ := strings.Cut(name, "/")
+		known := slices.ContainsFunc(tenants, func(t *tenant) bool { return t.name.String() == name })
+		if !known && !namesEtcd(p.exclude, client.ObjectKey{Namespace: namespace, Name: etcd}) {
+			return command.Errorf(command.ExitUsage, "--state or --overwrite-etcd names %q, "+
+				"which is not among the etcds to recover: write NAMESPACE/NAME, as in %s", name, tenants[0].name)
+		}
+	}
+	return nil
 }
 
 // checkLineages refuses a mistyped ID in --lineage, which would otherwise select nothing and be ignored.
-func (s *session) checkLineages(snapshots []*importer.Item) error {
-	for _, input := range s.lineages {
-		if input == newestLineage {
+func (p *planner) checkLineages(snapshots []*importer.Item) error {
+	for _, input := range p.lineages {
+		if input == state.NewestLineage {
 			continue
 		}
 		matches := func(snapshot *importer.Item) bool { return lineage.Matches(input, snapshot.Lineage) }
 		if !slices.ContainsFunc(snapshots, matches) {
 			return command.Errorf(command.ExitUsage, "--lineage %q matches no snapshot: "+
 				"give at least the first eight characters of an ID that '%s import --dry-run' lists, or %s",
-				input, command.Name, newestLineage)
+				input, command.Name, state.NewestLineage)
 		}
 	}
 	return nil
 }
 
 // groupByEtcd returns a tenant for each etcd that has snapshots and is not excluded, sorted by name.
-func (s *session) groupByEtcd(snapshots []*importer.Item) []*tenant {
+func (p *planner) groupByEtcd(snapshots []*importer.Item) []*tenant {
 	byName := map[client.ObjectKey]*tenant{}
 	for _, snapshot := range snapshots {
 		if snapshot.Namespace == "" {
-			s.Notef("warning: skipped %s: %s\n", snapshot.Key, snapshot.Problem)
+			p.out.Notef("warning: skipped %s: %s\n", snapshot.Key, snapshot.Problem)
 			continue
 		}
-		if slices.Contains(s.exclude, snapshot.Namespace) {
+		if namesEtcd(p.exclude, etcdOf(snapshot)) {
 			continue
 		}
 
-		name := client.ObjectKey{Namespace: snapshot.Namespace, Name: snapshot.Application}
+		name := etcdOf(snapshot)
 		t := byName[name]
 		if t == nil {
-			t = &tenant{name: name, overwriteConfirmed: s.overwrite}
+			t = &tenant{name: name}
+			t.overwriteConfirmed = p.overwrite || slices.Contains(p.overwriteEtcds, name.String())
 			byName[name] = t
 		}
-		t.snapshots = append(t.snapshots, snapshot)
+		t.newest = append(t.newest, snapshot)
+	}
+	for _, t := range byName {
+		t.scoped = p.allNamespaces || len(byName) > 1 || len(p.choices) > 0
 	}
 	return slices.SortedFunc(maps.Values(byName), func(a, b *tenant) int {
 		return strings.Compare(a.name.String(), b.name.String())
 	})
 }
 
-// planTenant decides how to recover one etcd. An error refuses that etcd.
-func (s *session) planTenant(ctx context.Context, t *tenant) error {
-	steps := []step{
-		s.observe,
-		s.chooseSnapshot,
-		s.choosePosition,
-		s.checkNotEmpty,
-		s.checkRecoveredState,
-		s.redirectToStaging,
-		s.readDocuments,
-		s.planNamespaces,
-		s.planControlPlanes,
-		s.planInstall,
-		s.checkCredentials,
+func (p *planner) stateReader() state.Reader {
+	return state.Reader{
+		Client:              p.reader,
+		Source:              p.source,
+		Identities:          p.Identities,
+		LogKeys:             p.logKeys,
+		ControllerNamespace: p.ControllerNamespace,
+		Lineages:            p.lineages,
+		Exclude:             p.exclude,
+		Rehearsal:           p.rehearse,
 	}
-	for _, run := range steps {
-		if err := run(ctx, t); err != nil {
-			return err
-		}
-	}
-
-	// With --yes, there is no prompt at which the user could confirm.
-	if s.yes && t.needsConfirmation() {
-		return errHasData(t.existingData)
-	}
-	return nil
 }
 
-// chooseSnapshot sets the snapshot to restore. It keeps the choice of an earlier run, unless the flags now ask for
-// something else.
-func (s *session) chooseSnapshot(ctx context.Context, t *tenant) error {
-	if s.needsOlderSnapshots(t) {
-		if err := s.addOlderSnapshots(ctx, t); err != nil {
-			return err
-		}
-	}
-
-	sel := selection{backup: s.backup, lineages: s.lineages}
-	if t.resumed() {
-		sel.earlierJob = t.job.Name
-	}
-	var err error
-	t.snapshot, err = sel.choose(t.snapshots)
+// chooseState sets the recovered state and its control planes. It forgets an earlier run's job that restores another.
+func (p *planner) chooseState(ctx context.Context, t *tenant) error {
+	chosen, err := p.readState(ctx, t)
+	chosen.Warnings = append(t.Warnings, chosen.Warnings...)
+	t.State = chosen
 	if err != nil {
 		return err
 	}
 
-	flagsChanged := t.resumed() && !jobMatchesFlags(t.job.Name, t.snapshot, s.to, s.backupNamed())
-	if flagsChanged {
-		if t.restoreRunning() {
-			return s.errRestoreRunning(t, t.job.Name)
+	switch {
+	case !t.resumed():
+	case t.OfEarlierRun():
+		if state.NoteOf(t.job).Rehearsal && !p.rehearse {
+			t.Warnf("a rehearsal has restored it, and what was written during the rehearsal stays")
 		}
-		// The earlier restore has ended, so this run starts over as if there had been none.
+	case t.restoreRunning():
+		return p.errRestoreRunning(t, t.job.Name)
+	default:
+		t.afterRehearsal = state.NoteOf(t.job).Rehearsal
 		t.job = nil
 		t.restored = false
-		sel.earlierJob = ""
-		t.snapshot, err = sel.choose(t.snapshots)
+	}
+
+	for _, stored := range t.Stored {
+		cp, err := newControlPlane(stored.Listed, stored.Document)
 		if err != nil {
 			return err
 		}
-	}
-
-	if refused := describeRefusedAfter(t.snapshots, t.snapshot.TakenAt); refused != "" {
-		t.warnf("this is not the newest snapshot: %s", refused)
+		t.controlPlanes = append(t.controlPlanes, cp)
 	}
 	return nil
 }
 
-// needsOlderSnapshots reports whether it is worth listing more than the newest snapshots of an etcd.
-func (s *session) needsOlderSnapshots(t *tenant) bool {
-	if s.backupNamed() {
-		// plan has already listed all of them.
-		return false
+func (p *planner) readState(ctx context.Context, t *tenant) (state.State, error) {
+	request := state.Request{Etcd: t.name, Choice: p.choiceFor(t.name), Scoped: t.scoped, HasData: t.hasData()}
+	if t.deleted != nil {
+		return p.readDeletedState(ctx, t, request)
 	}
-	if t.resumed() {
-		// The earlier run may have chosen a snapshot that is not the newest.
-		return true
+	var err error
+	request.Job = t.job
+	if request.OwnClusters, err = p.ownClusters(ctx, t); err != nil {
+		return state.State{}, err
 	}
-	// Snapshots without a manifest are slow to inspect, and have neither control planes nor a change log.
-	return slices.ContainsFunc(t.snapshots, func(snapshot *importer.Item) bool { return snapshot.Manifest })
+	return p.stateReader().Choose(ctx, request, t.newest)
 }
 
-// addOlderSnapshots lists all snapshots of an etcd, because the older ones reveal deleted control planes. With "--to
-// latest" or "--to snapshot", the user accepts deletions, so a failure to list is only a warning. A resumed recovery
-// always needs the list, because the earlier run may have chosen an older snapshot.
-func (s *session) addOlderSnapshots(ctx context.Context, t *tenant) error {
-	all, err := s.listAllSnapshots(ctx, t)
-	if err == nil {
-		t.snapshots = all
-		return nil
+// checkConfirmed refuses to replace data if there is no prompt at which the user could confirm that.
+func (p *planner) checkConfirmed(_ context.Context, t *tenant) error {
+	if p.yes && t.needsConfirmation() {
+		return p.errHasData(t)
 	}
-
-	interrupted := ctx.Err() != nil
-	if t.resumed() || interrupted {
-		return err
-	}
-	acceptsDeletions := s.to == toSnapshot || s.to == toLatest
-	if !acceptsDeletions {
-		return fmt.Errorf("%w. To skip the older snapshots, use --to latest or --to snapshot", err)
-	}
-	t.warnf("older snapshots were not checked for deleted control planes: %v", err)
 	return nil
-}
-
-// listNamespace lists all snapshots of a namespace, oldest first.
-func (s *session) listNamespace(ctx context.Context, namespace string) ([]*importer.Item, error) {
-	// The inventory is copied, because several etcds are planned at once.
-	inventory := *s.source
-	const noLimit = 0
-	inventory.Newest = noLimit
-	inventory.Namespace = namespace
-	return inventory.Find(ctx)
-}
-
-// listAllSnapshots lists the snapshots of an etcd, oldest first.
-func (s *session) listAllSnapshots(ctx context.Context, t *tenant) ([]*importer.Item, error) {
-	snapshots, err := s.listNamespace(ctx, t.name.Namespace)
-	if err != nil {
-		return nil, err
-	}
-
-	ofOtherEtcd := func(snapshot *importer.Item) bool { return snapshot.Application != t.name.Name }
-	return slices.DeleteFunc(snapshots, ofOtherEtcd), nil
 }
 
 // checkCredentials checks that the restore will have the S3 credentials to stage its snapshot.
-func (s *session) checkCredentials(ctx context.Context, t *tenant) error {
+func (p *planner) checkCredentials(ctx context.Context, t *tenant) error {
 	if t.resumed() {
 		return nil
 	}
-	name := t.snapshot.Object().CredentialsSecretName
-	copiedByThisRun := s.credentials != ""
+	name := t.Snapshot.Object().CredentialsSecretName
+	copiedByThisRun := p.credentials != ""
 	copiedByPlatform := name == credentials.SecretName // by Cozystack or by the controller
 	if copiedByThisRun || copiedByPlatform {
 		return nil
 	}
 
-	exists, err := s.getIfExists(ctx, client.ObjectKey{Namespace: t.name.Namespace, Name: name}, &corev1.Secret{})
+	exists, err := p.getIfExists(ctx, client.ObjectKey{Namespace: t.name.Namespace, Name: name}, &corev1.Secret{})
 	if err != nil {
 		return err
 	}
@@ -244,10 +259,10 @@ func (s *session) checkCredentials(ctx context.Context, t *tenant) error {
 	}
 
 	problem := "a restore needs Secret " + name + " in its namespace, with the S3 credentials of strategy " +
-		s.staging.Strategy.Name + ": create it, or name one to copy with --credentials NAMESPACE/NAME"
-	if s.full && !t.namespaceExists {
+		p.staging.Strategy.Name + ": create it, or name one to copy with --credentials NAMESPACE/NAME"
+	if p.full && !t.namespaceExists {
 		// The administrator can create the Secret only once this run has created the namespace.
-		t.warnf("%s", problem)
+		t.Warnf("%s", problem)
 		return nil
 	}
 	return errors.New(problem)

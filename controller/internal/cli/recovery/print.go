@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/follow"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
@@ -27,11 +29,11 @@ func (s *session) brief() bool {
 	return s.full || s.OnScreen
 }
 
-func (s *session) describeSource() string {
-	if s.fromMirror() {
-		return "BackupMirror " + s.Mirror
+func (p *planner) describeSource() string {
+	if p.fromMirror() {
+		return "BackupMirror " + p.Mirror
 	}
-	return "the bucket of BackupClass " + s.Class
+	return "the bucket of BackupClass " + p.Class
 }
 
 // printPlan prints what the user is asked to confirm.
@@ -78,7 +80,10 @@ func (s *session) printBriefPlan(t *tenant) {
 		return
 	}
 
-	s.printField("Recovers to", moment.Describe(t.recoveredTime().Truncate(time.Second), s.Now()))
+	s.printField("Recovers to", moment.Describe(t.RecoveredTime().Truncate(time.Second), s.Now()))
+	if t.SourceIsNewer() {
+		s.printField("Passes over", t.describeNewer())
+	}
 	s.printField("Etcd", t.describeSteps())
 	for _, cp := range t.controlPlanes {
 		s.printField("Control plane", cp.name.String()+": "+s.describeControlPlane(cp))
@@ -96,7 +101,7 @@ func (s *session) printBriefPlan(t *tenant) {
 func (s *session) printWarnings(tenants []*tenant) {
 	concerned := map[string][]string{}
 	for _, t := range tenants {
-		for _, warning := range t.warnings {
+		for _, warning := range t.Warnings {
 			concerned[warning] = append(concerned[warning], t.name.String())
 		}
 	}
@@ -111,19 +116,23 @@ func (s *session) printWarnings(tenants []*tenant) {
 
 func (s *session) printTenantPlan(t *tenant) {
 	s.Notef("\n%s\n", t.name)
-	if t.snapshot != nil {
-		s.printField("Snapshot", describeSnapshot(t.snapshot)+", "+terminal.Age(s.Now(), t.snapshot.TakenAt)+" old")
+	if t.Snapshot != nil {
+		age := terminal.Age(s.Now(), t.Snapshot.TakenAt)
+		s.printField("Snapshot", state.DescribeSnapshot(t.Snapshot)+", "+age+" old")
 	}
 	if t.err == nil {
 		if !t.resumed() {
 			s.printField("Recovers to", s.describeTarget(t))
+		}
+		if t.SourceIsNewer() {
+			s.printField("Passes over", t.describeNewer())
 		}
 		s.printField("Etcd", t.describeSteps())
 		for _, cp := range t.controlPlanes {
 			s.printField("Control plane", cp.name.String()+": "+s.describeControlPlane(cp))
 		}
 	}
-	for _, warning := range t.warnings {
+	for _, warning := range t.Warnings {
 		s.printField("Warning", terminal.Yellow(warning))
 	}
 	if t.err != nil {
@@ -133,31 +142,37 @@ func (s *session) printTenantPlan(t *tenant) {
 
 // describeTarget says which state the etcd is recovered to.
 func (s *session) describeTarget(t *tenant) string {
-	if t.position == nil {
-		if t.whyNoLog != "" {
-			return "the snapshot; " + t.whyNoLog
+	if t.Position == nil {
+		if t.WhyNoLog != "" {
+			return "the snapshot; " + t.WhyNoLog
 		}
 		return "the snapshot, without any change log"
 	}
 
-	at := moment.Describe(t.position.Time.Truncate(time.Second), s.Now())
-	if !t.position.differsFromBase() {
+	at := moment.Describe(t.Position.Time.Truncate(time.Second), s.Now())
+	if !t.Position.DiffersFromBase() {
 		return at + ": the snapshot, because its change log has no change until then"
 	}
-	revision := t.position.Recorded
+	revision := t.Position.Recorded
 	return fmt.Sprintf("%s: revision %d, from the snapshot and its change log", at, revision)
+}
+
+func (t *tenant) describeNewer() string {
+	return "newer data in the source, up to " + state.FormatSecond(t.End.Time)
 }
 
 // describeSteps says what happens to the etcd. The result is a string, or a colored text for the terminal.
 func (t *tenant) describeSteps() any {
 	switch {
+	case t.deleted != nil:
+		return "it keeps running, and its other control planes keep their data"
 	case t.restored:
 		return "already restored, by RestoreJob " + t.job.Name +
-			". To restore it again, delete that job and use --overwrite"
+			". To restore it again, delete that job and use --overwrite-etcd " + t.name.String()
 	case t.resumed():
 		return "follow RestoreJob " + t.job.Name + " of an earlier run"
 	case t.hasData():
-		return terminal.Yellow("it " + t.existingData + ". The restore replaces its data")
+		return terminal.Yellow("it " + t.describeData() + ". The restore replaces its data")
 	}
 
 	var steps []string
@@ -191,10 +206,10 @@ func (cp *controlPlane) describeKeys() string {
 
 func (s *session) describeAction(cp *controlPlane) string {
 	switch {
-	case cp.successorUID != "":
-		return "it has a new key prefix: stop it and replace its data"
-	case cp.whySuccessorLacksData != "":
-		return cp.whySuccessorLacksData
+	case cp.needsRestore:
+		return "stop or create it, and replace its data"
+	case cp.whyLacksData != "":
+		return cp.whyLacksData
 	case cp.exists:
 		return "it exists, and is not changed"
 	case !s.createsControlPlanes():
@@ -223,6 +238,10 @@ func (s *session) printResult(tenants []*tenant) error {
 			failed = true
 		}
 	}
+	for _, omitted := range s.omissions(tenants) {
+		s.Notef("Control plane %s is left out, because %s.\n", omitted.name, omitted.why)
+	}
+	s.printAdvice(tenants)
 
 	switch {
 	case s.dryRun:
@@ -248,13 +267,13 @@ func (s *session) printTenantResult(t *tenant) {
 	}
 
 	withLog := ""
-	if t.position != nil {
-		withLog = " and its change log, as of " + formatSecond(t.position.Time)
-		if t.position.EndUnverified {
+	if t.Position != nil {
+		withLog = " and its change log, as of " + state.FormatSecond(t.Position.Time)
+		if t.Position.EndUnverified {
 			withLog += ". The end of the log is unverified"
 		}
 	}
-	s.reportf(t, "%s from Backup %s%s", terminal.Green("recovered"), t.snapshot.Backup, withLog)
+	s.reportf(t, "%s from Backup %s%s", terminal.Green("recovered"), t.Snapshot.Backup, withLog)
 }
 
 // printLeftOut prints the control planes that were not created or have no data, and reports whether there are any.
@@ -270,14 +289,22 @@ func (s *session) printLeftOut(t *tenant) bool {
 				"create its Tenant, or its namespace with the label %s=%s",
 				cp.name, terminal.Red("left out"), cozystack.LabelNamespaceEtcd, t.name.Namespace)
 			anyLeftOut = true
-		case cp.whySuccessorLacksData != "":
+		case cp.whyLacksData != "":
 			s.reportf(t, "control plane %s %s: %s",
-				cp.name, terminal.Red("lacks its data"), cp.whySuccessorLacksData)
+				cp.name, terminal.Red("lacks its data"), cp.whyLacksData)
 			anyLeftOut = true
 		}
 	}
 	return anyLeftOut
 }
+
+// A summary leaves out the parts of a restore's message that a disaster implies, that the plan has shown, or that a
+// policy ensures. Text that these do not match is printed as it is, and no decision depends on them.
+var (
+	keepSecretNote = regexp.MustCompile(`\. Keep Secret "[^"]*" until [^.]*`)
+	impliedWarning = regexp.MustCompile(`^keys with an etcd lease[^.]*$|` +
+		`^the (snapshot|change log) comes from BackupMirror "[^"]*", because the primary \w+ is missing \(\w+\)$`)
+)
 
 // printJobResult prints the final message of a RestoreJob. In a summary, each warning gets its own line.
 func (s *session) printJobResult(t *tenant, message string) {
@@ -287,12 +314,15 @@ func (s *session) printJobResult(t *tenant, message string) {
 	}
 
 	var plannedRevision int64
-	if t.position != nil {
-		plannedRevision = t.position.Recorded
+	if t.Position != nil {
+		plannedRevision = t.Position.Recorded
 	}
-	result, warnings := follow.SplitResult(message, plannedRevision)
+	result, warnings := follow.SplitResult(keepSecretNote.ReplaceAllString(message, ""), plannedRevision)
 	s.reportf(t, "%s", result)
 	for _, warning := range warnings {
+		if s.full && impliedWarning.MatchString(warning) {
+			continue
+		}
 		s.reportf(t, "%s %s", terminal.Yellow("Warning:"), follow.ShortenTimes(warning))
 	}
 }

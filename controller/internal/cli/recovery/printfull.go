@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -56,7 +57,7 @@ func (s *session) printSummary(lines summary) {
 // printFullPlan names everything that --full creates or changes.
 func (s *session) printFullPlan(tenants []*tenant) {
 	s.printSummary(s.summarizePlan(tenants))
-	replaysLog := func(t *tenant) bool { return t.position.differsFromBase() }
+	replaysLog := func(t *tenant) bool { return t.Position.DiffersFromBase() }
 	if slices.ContainsFunc(tenants, replaysLog) {
 		s.Notef("A restore with a change log also drops the keys that have an etcd lease, such as Events.\n")
 	}
@@ -73,6 +74,9 @@ func (s *session) printFullPlan(tenants []*tenant) {
 			"It then gets new copies, and its retention deletes old ones.\n", s.Mirror)
 	case s.mirrorReadOnly:
 		s.Notef("BackupMirror %s stays read-only, because only a run with -A changes it.\n", s.Mirror)
+	case s.allNamespaces && slices.ContainsFunc(tenants, (*tenant).startsRestore):
+		s.Notef("%s BackupMirror %s is writable, so its retention deletes copies, and no other writer is noticed. "+
+			"In a new cluster, set its spec.readOnly first.\n", terminal.Yellow("Warning:"), s.Mirror)
 	}
 }
 
@@ -99,7 +103,14 @@ func (s *session) summarizePlan(tenants []*tenant) summary {
 			}
 		}
 	}
+	lines.addOmissions(s.omissions(tenants))
 	return lines
+}
+
+func (l summary) addOmissions(omissions []omission) {
+	for _, omitted := range omissions {
+		l.addf(omitted.name.Namespace, "control plane %s is left out, because %s", omitted.name.Name, omitted.why)
+	}
 }
 
 func (l summary) addNamespacePlan(t *tenant, n *namespacePlan) {
@@ -129,16 +140,22 @@ func (l summary) addEtcdPlan(t *tenant) {
 		l.addf(namespace, "set etcd: true in the Tenant")
 	}
 
-	at := formatSecond(t.recoveredTime())
+	at := state.FormatSecond(t.RecoveredTime())
 	switch {
+	case t.deleted != nil:
+		l.addf(namespace, "%s keeps running", t.name.Name)
+		l.addChildsState(t)
 	case t.restored:
 		l.addf(namespace, "%s is already restored to %s", t.name.Name, at)
 	case t.hasData():
-		l.addf(namespace, "%s %s: stop it, and replace its data with those of %s", t.name.Name, t.existingData, at)
-	case t.position == nil:
+		l.addf(namespace, "%s %s: stop it, and replace its data with those of %s", t.name.Name, t.describeData(), at)
+	case t.Position == nil:
 		l.addf(namespace, "restore %s to its snapshot of %s", t.name.Name, at)
 	default:
 		l.addf(namespace, "restore %s to %s with its change log", t.name.Name, at)
+	}
+	if t.SourceIsNewer() {
+		l.addf(namespace, "that passes over %s", t.describeNewer())
 	}
 }
 
@@ -149,9 +166,9 @@ func (s *session) addControlPlanePlan(lines summary, t *tenant, cp *controlPlane
 	}
 	obstacle := s.creationObstacle(cp)
 	switch {
-	case cp.whySuccessorLacksData != "":
-		lines.failf(namespace, "control plane %s: %s", cp.name.Name, cp.whySuccessorLacksData)
-	case cp.successorUID != "":
+	case cp.whyLacksData != "":
+		lines.failf(namespace, "control plane %s: %s", cp.name.Name, cp.whyLacksData)
+	case cp.needsRestore && cp.exists:
 		lines.addf(namespace, "stop control plane %s, and replace its data", cp.name.Name)
 	case cp.exists && cp.isApplication():
 		lines.addf(namespace, "keep control plane %s, and create its application if that is missing", cp.name.Name)
@@ -169,6 +186,7 @@ func (s *session) addControlPlanePlan(lines summary, t *tenant, cp *controlPlane
 // printFullResult prints how a run with --full has ended, and returns the command's error.
 func (s *session) printFullResult(tenants []*tenant) error {
 	if s.dryRun {
+		s.printAdvice(tenants)
 		s.Notef("\nThis was a dry run. Nothing was changed.\n")
 		if len(s.summarizePlan(tenants).incomplete) > 0 {
 			return command.Exit(command.ExitFailed)
@@ -180,11 +198,13 @@ func (s *session) printFullResult(tenants []*tenant) error {
 	for _, t := range tenants {
 		s.addResult(lines, t)
 	}
+	lines.addOmissions(s.omissions(tenants))
 	s.printSummary(lines)
 	if s.mirrorErr != nil {
 		s.Notef("BackupMirror %s %s: %s\n", s.Mirror, terminal.Red("stays read-only"), command.Explain(s.mirrorErr))
 	}
 	if len(lines.incomplete) > 0 || s.mirrorErr != nil {
+		s.printAdvice(tenants)
 		s.Notef(repeatAdvice)
 		return command.Exit(command.ExitFailed)
 	}
@@ -203,18 +223,13 @@ func (s *session) addResult(lines summary, t *tenant) {
 		return
 	}
 
-	lines.addf(home, "%s is recovered to %s", t.name.Name, formatSecond(t.recoveredTime()))
-	hadNoPlan := !t.olderDocument && len(t.home().Plans) == 0
-	if t.protected {
-		lines.addf(home, "%s is Protected", t.name.Name)
-	} else if hadNoPlan && !s.rehearse {
-		lines.addf(home, "%s had no Plan, and is not backed up", t.name.Name)
-	}
-
+	s.addEtcdResult(lines, t)
 	for _, cp := range t.controlPlanes {
-		switch why := cmp.Or(cp.whyNotCreated, cp.whySuccessorLacksData, cp.whyNotServing); {
+		switch why := cmp.Or(cp.whyNotCreated, cp.whyLacksData, cp.whyNotServing); {
 		case why != "":
 			lines.failf(cp.name.Namespace, "control plane %s is not back, because %s", cp.name.Name, why)
+		case len(cp.keys) == 0 && !cp.survived:
+			lines.addf(cp.name.Namespace, "control plane %s has its data, but no copy has its keys", cp.name.Name)
 		case cp.wasScaledToZero():
 			lines.addf(cp.name.Namespace, "control plane %s is scaled to zero, as before", cp.name.Name)
 		default:
@@ -229,4 +244,27 @@ func (s *session) addResult(lines summary, t *tenant) {
 			lines.addf(n.Name, "created")
 		}
 	}
+}
+
+func (s *session) addEtcdResult(lines summary, t *tenant) {
+	if t.deleted != nil {
+		lines.addChildsState(t)
+		return
+	}
+	home := t.name.Namespace
+	lines.addf(home, "%s is recovered to %s", t.name.Name, state.FormatSecond(t.RecoveredTime()))
+	hadNoPlan := !t.olderDocument && len(t.home().Plans) == 0
+	if t.protected {
+		lines.addf(home, "%s is Protected", t.name.Name)
+	} else if hadNoPlan && !s.rehearse {
+		lines.addf(home, "%s had no Plan, and is not backed up", t.name.Name)
+	}
+	for _, schema := range t.Unnamed {
+		lines.addf(home, "the control plane with the schema %.80q is left out, because no copy has its keys and spec",
+			schema)
+	}
+}
+
+func (l summary) addChildsState(t *tenant) {
+	l.addf(t.deleted.Namespace, "the recovery point of %s is %s", t.deleted.Name, state.FormatSecond(t.RecoveredTime()))
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 )
 
 // labelManagedBy marks a Secret that this command has created for the private key. The command never changes or deletes
@@ -122,7 +123,7 @@ func (s *session) removePrivateKey(ctx context.Context) error {
 func (s *session) anyRecoveryRunning(ctx context.Context) (bool, error) {
 	running := false
 	err := command.Each(ctx, s.client, &backupsv1alpha1.RestoreJobList{}, func(job *backupsv1alpha1.RestoreJob) {
-		if strings.HasPrefix(job.Name, jobPrefix) && !kinds.StateOf(job).Ended {
+		if strings.HasPrefix(job.Name, state.JobPrefix) && !kinds.StateOf(job).Ended {
 			running = true
 		}
 	})

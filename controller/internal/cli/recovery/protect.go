@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,37 +26,37 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
-// finishFull is the second half of --full, after all restores. It waits for the control planes, and resumes backups.
+// startBackups begins the second half of --full for one etcd. The control planes come first, because a Backup has the
+// keys only of those that Kamaji has set up.
+func (s *session) startBackups(ctx context.Context, t *tenant) {
+	s.awaitControlPlanes(ctx, t)
+	if ctx.Err() == nil {
+		t.noteUnprotected(s.resumeBackups(ctx, t))
+	}
+}
+
+// finishFull ends --full, once all etcds have started their backups.
 func (s *session) finishFull(ctx context.Context, tenants []*tenant) {
 	if !s.full || ctx.Err() != nil {
 		return
 	}
-	forEachRecovered := func(run step) {
-		workqueue.ParallelizeUntil(ctx, s.parallel, len(tenants), func(i int) {
-			t := tenants[i]
-			if !t.recoverable() {
-				return
-			}
-			if err := run(ctx, t); err != nil {
-				t.home().problemf("%s is not protected: %s", t.name.Name, command.Explain(err))
-			}
-		})
-	}
-
-	forEachRecovered(func(ctx context.Context, t *tenant) error {
-		// The control planes come first, because a Backup has the keys only of those that Kamaji has set up.
-		s.awaitControlPlanes(ctx, t)
-		return s.resumeBackups(ctx, t)
-	})
 	if s.takesOverMirror() {
 		s.mirrorErr = s.takeOverMirror(ctx, tenants)
 	}
-	forEachRecovered(s.awaitProtection)
+	workqueue.ParallelizeUntil(ctx, s.parallel, len(tenants), func(i int) {
+		tenants[i].noteUnprotected(s.awaitProtection(ctx, tenants[i]))
+	})
+}
+
+func (t *tenant) noteUnprotected(err error) {
+	if err != nil {
+		t.home().problemf("%s is not protected: %s", t.name.Name, command.Explain(err))
+	}
 }
 
 // inPlace reports whether the control plane exists, and nothing is known to keep it from its data.
 func (cp *controlPlane) inPlace() bool {
-	return cp.exists && cp.whyNotCreated == "" && cp.whySuccessorLacksData == ""
+	return cp.exists && cp.whyNotCreated == "" && cp.whyLacksData == ""
 }
 
 // wasScaledToZero reports whether the control plane had no API server before the disaster either.
@@ -106,7 +107,8 @@ func (s *session) servingObstacle(ctx context.Context, t *tenant, cp *controlPla
 		return command.Explain(err)
 	}
 	if len(kamaji.UsersOf([]kamajiv1alpha1.TenantControlPlane{*live}, kamaji.DataStoreNames(dataStores))) == 0 {
-		return "it uses the DataStore of another etcd"
+		cp.whyLacksData = "it uses the DataStore of another etcd"
+		return ""
 	}
 
 	finder := &kamaji.Finder{Reader: s.client}
@@ -118,9 +120,8 @@ func (s *session) servingObstacle(ctx context.Context, t *tenant, cp *controlPla
 		return "no API server is ready. If that lasts, check its TenantControlPlane and its Pods"
 	}
 
-	moved := cp.successorUID == live.UID || t.dataWasMoved(cp, live.CreationTimestamp)
-	if kamaji.SchemaOf(live) != cp.listed.DataStoreSchema && !moved {
-		cp.whySuccessorLacksData = "it has a new key prefix: add " + cp.includeFlag()
+	if kamaji.SchemaOf(live) != cp.listed.DataStoreSchema && !cp.restoredAlone {
+		cp.whyLacksData = "it has a new key prefix: add " + s.adviseInclude(t, cp)
 	}
 	return ""
 }
@@ -131,9 +132,19 @@ func (s *session) resumeBackups(ctx context.Context, t *tenant) error {
 	if s.rehearse {
 		return nil
 	}
-	startedEmpty := func(cp *controlPlane) bool { return cp.whySuccessorLacksData != "" }
+	if t.deleted != nil {
+		// The ancestor's backups have never stopped.
+		s.createPlans(ctx, t)
+		return nil
+	}
+	startedEmpty := func(cp *controlPlane) bool { return cp.exists && cp.whyLacksData != "" }
 	if slices.ContainsFunc(t.controlPlanes, startedEmpty) {
-		return errors.New("a Backup would record a control plane without its data, so no Plan was created")
+		return errors.New("a Backup would record a control plane without its data or keys, so no Plan was created")
+	}
+	if missing := t.firstMissing(); missing != "" && !s.mirrorReadOnly {
+		t.home().problemf("no Plan or Backup is created, because the mirror is writable, and the copy would lack %s. "+
+			"To give that up, create them yourself", missing)
+		return nil
 	}
 
 	created := s.createPlans(ctx, t)
@@ -221,15 +232,67 @@ func (s *session) createPlan(ctx context.Context, t *tenant, n *namespacePlan, s
 	if err := s.createIfMissing(ctx, t, "Plan", plan); err != nil {
 		return err
 	}
-	if !s.hasClassOf(ctx, plan) {
-		return fmt.Errorf("Plan %s needs BackupClass %q: apply it, or edit the Plan",
-			plan.Name, plan.Spec.BackupClassName)
+	exists, err := s.hasClass(ctx, plan.Spec.BackupClassName)
+	if err != nil || exists {
+		return err
+	}
+	return fmt.Errorf("Plan %s needs BackupClass %q: apply it, or edit the Plan", plan.Name, plan.Spec.BackupClassName)
+}
+
+// hasClass reports whether a BackupClass exists. It outlasts a busy API server.
+func (p *planner) hasClass(ctx context.Context, name string) (bool, error) {
+	exists := false
+	if name == "" {
+		return exists, nil
+	}
+	_, err := p.await(ctx, func(ctx context.Context) (_ string, err error) {
+		exists, err = p.getIfExists(ctx, client.ObjectKey{Name: name}, &backupsv1alpha1.BackupClass{})
+		return "", err
+	})
+	if err != nil {
+		return false, fmt.Errorf("read BackupClass %q: %w", name, err)
+	}
+	return exists, nil
+}
+
+// checkPlanClasses warns of missing BackupClasses, so that the user can apply them before the restores end.
+func (p *planner) checkPlanClasses(ctx context.Context, t *tenant) error {
+	if p.rehearse {
+		return nil
+	}
+	for _, n := range t.namespaces {
+		for _, plan := range n.Plans {
+			// A failed read is no reason to refuse the etcd. createPlan reads the class again.
+			if exists, err := p.hasClass(ctx, plan.Spec.BackupClassName); err == nil && !exists {
+				t.Warnf("a Plan needs BackupClass %q, which is missing: apply it", plan.Spec.BackupClassName)
+			}
+		}
 	}
 	return nil
 }
 
-func (s *session) hasClassOf(ctx context.Context, plan *backupsv1alpha1.Plan) bool {
-	return s.client.Get(ctx, client.ObjectKey{Name: plan.Spec.BackupClassName}, &backupsv1alpha1.BackupClass{}) == nil
+// usablePlan returns a Plan of the etcd whose class exists, or nil. It prefers one whose Backups the mirror copies.
+func (s *session) usablePlan(ctx context.Context, t *tenant) (*backupsv1alpha1.Plan, error) {
+	plans := &backupsv1alpha1.PlanList{}
+	if err := s.client.List(ctx, plans, client.InNamespace(t.name.Namespace)); err != nil {
+		return nil, err
+	}
+	var found *backupsv1alpha1.Plan
+	for i := range plans.Items {
+		plan := &plans.Items[i]
+		exists, err := s.hasClass(ctx, plan.Spec.BackupClassName)
+		if err != nil {
+			return nil, err
+		}
+		if !exists || !t.isTargetOf(plan.Spec) {
+			continue
+		}
+		if s.mirrorCopiesClass(plan.Spec.BackupClassName) {
+			return plan, nil
+		}
+		found = cmp.Or(found, plan)
+	}
+	return found, nil
 }
 
 // findPlan returns a Plan of the etcd, or nil. If one is expected, findPlan waits for it, because the controller may
@@ -237,11 +300,8 @@ func (s *session) hasClassOf(ctx context.Context, plan *backupsv1alpha1.Plan) bo
 func (s *session) findPlan(ctx context.Context, t *tenant, expected bool) (*backupsv1alpha1.Plan, error) {
 	var found *backupsv1alpha1.Plan
 	remaining, err := s.await(ctx, func(ctx context.Context) (string, error) {
-		err := command.Each(ctx, s.client, &backupsv1alpha1.PlanList{}, func(plan *backupsv1alpha1.Plan) {
-			if found == nil && t.isTargetOf(plan.Spec) && s.hasClassOf(ctx, plan) {
-				found = plan
-			}
-		}, client.InNamespace(t.name.Namespace))
+		var err error
+		found, err = s.usablePlan(ctx, t)
 		if found == nil && expected {
 			return "no Plan backs it up", err
 		}
@@ -261,12 +321,12 @@ func (s *session) protectionObstacle(ctx context.Context, t *tenant, job *backup
 		return "", err
 	}
 	ref := kinds.RefOf(job)
-	switch state := kinds.StateOf(job); {
-	case !state.Ended:
-		return fmt.Sprintf("%s has not ended: %s", ref, state.Message), nil
-	case !state.Succeeded:
+	switch progress := kinds.StateOf(job); {
+	case !progress.Ended:
+		return fmt.Sprintf("%s has not ended: %s", ref, progress.Message), nil
+	case !progress.Succeeded:
 		return "", fmt.Errorf("%s failed (%s). Find the cause with: %s",
-			ref, state.Reason, s.hints(t).Plugin("why", ref.Arg()))
+			ref, progress.Reason, s.hints(t).Plugin("why", ref.Arg()))
 	case s.mirrorReadOnly:
 		return "", errors.New("it is backed up, but gets no copies until a run with -A makes the mirror writable")
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/cron"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 )
 
@@ -17,52 +18,37 @@ const (
 	usualGapWithoutLog = 48 * time.Hour
 )
 
-// recoveredTime returns the time of the recovered state.
-func (t *tenant) recoveredTime() time.Time {
-	if t.position == nil {
-		return t.snapshot.TakenAt
-	}
-	return later(t.snapshot.TakenAt, t.position.Time)
-}
-
-// findRecordEnd returns the last moment that the source is known to have of the etcd.
-func (t *tenant) findRecordEnd() time.Time {
-	end := newestTime(t.snapshots)
-	if t.position != nil {
-		end = later(end, t.position.Time)
-	}
-	return end
-}
-
 // compareRecordEnds points out the etcds whose record ends well before the others'. A mirror also keeps the last copy
 // of a tenant that was deleted on purpose.
-func (s *session) compareRecordEnds(tenants []*tenant, snapshots []*importer.Item) {
-	newest := newestTime(snapshots)
+func (p *planner) compareRecordEnds(tenants []*tenant, snapshots []*importer.Item) {
+	newest := state.NewestTime(snapshots)
 	for _, t := range tenants {
-		newest = later(newest, t.recordEnd)
+		newest = state.Later(newest, t.RecordEnd)
 	}
 
 	for _, t := range tenants {
-		if t.err != nil || t.resumed() {
+		if t.err != nil || !t.startsRestore() {
 			continue
 		}
-		needsNaming := s.full && s.allNamespaces && !slices.Contains(s.include, t.name.Namespace)
+		needsNaming := p.full && p.allNamespaces && !namesEtcd(p.include, t.name)
 		if needsNaming && newest.After(t.overdueAt()) {
+			p.adviseFlag(t, includeEtcd, "include", t.name.String())
+			p.adviseFlag(t, excludeEtcd, "exclude", t.name.String())
 			t.err = fmt.Errorf("its record ends at %s, %s before the newest in the mirror. "+
 				"If it was deleted on purpose, add --exclude %[3]s. "+
 				"If only its backups had stopped, add --include %[3]s",
-				formatSecond(t.recordEnd), terminal.Duration(newest.Sub(t.recordEnd)), t.name.Namespace)
+				state.FormatSecond(t.RecordEnd), terminal.Duration(newest.Sub(t.RecordEnd)), t.name)
 			continue
 		}
 
 		usualGap := usualGapWithoutLog
-		if t.position != nil && s.target.Latest {
+		if t.Position != nil && p.choiceFor(t.name).Target.Latest {
 			usualGap = usualGapWithLog
 		}
-		if gap := newest.Sub(t.recordEnd); gap > usualGap {
-			t.warnf("its record ends %s before the newest in the source. Either it was idle or no longer backed up, "+
+		if gap := newest.Sub(t.RecordEnd); gap > usualGap {
+			t.Warnf("its record ends %s before the newest in the source. Either it was idle or no longer backed up, "+
 				"or it was deleted on purpose: then leave it out with --exclude %s",
-				terminal.Duration(gap), t.name.Namespace)
+				terminal.Duration(gap), t.name)
 		}
 	}
 }
@@ -76,30 +62,15 @@ func (t *tenant) overdueAt() time.Time {
 		if err != nil {
 			continue
 		}
-		first := schedule.After(t.recordEnd)
+		first := schedule.After(t.RecordEnd)
 		second := schedule.After(first)
 		twoIntervals := schedule.After(second).Sub(first)
 		// A schedule can pause, for example over a weekend. So two runs must also have been due.
-		deadlines = append(deadlines, later(t.recordEnd.Add(twoIntervals), second))
+		deadlines = append(deadlines, state.Later(t.RecordEnd.Add(twoIntervals), second))
 	}
 	if len(deadlines) == 0 {
 		const week = 7 * 24 * time.Hour
-		return t.recordEnd.Add(week)
+		return t.RecordEnd.Add(week)
 	}
 	return slices.MinFunc(deadlines, time.Time.Compare)
-}
-
-func newestTime(snapshots []*importer.Item) time.Time {
-	var newest time.Time
-	for _, snapshot := range snapshots {
-		newest = later(newest, snapshot.TakenAt)
-	}
-	return newest
-}
-
-func later(a, b time.Time) time.Time {
-	if b.After(a) {
-		return b
-	}
-	return a
 }

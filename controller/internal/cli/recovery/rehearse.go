@@ -59,22 +59,22 @@ func (s *session) checkMirrorReadOnly(ctx context.Context) error {
 
 // redirectToStaging assigns the snapshot of a rehearsal to the staging class. It refuses the etcd if that class has the
 // source's bucket. Only the buckets' names are compared, because one store can have several endpoints.
-func (s *session) redirectToStaging(_ context.Context, t *tenant) error {
-	if !s.rehearse {
+func (p *planner) redirectToStaging(_ context.Context, t *tenant) error {
+	if !p.rehearse {
 		return nil
 	}
-	sourceBucket := t.snapshot.Object().Bucket
-	if s.fromMirror() {
-		sourceBucket = s.source.Mirror.Destination.Bucket
+	sourceBucket := t.Snapshot.Object().Bucket
+	if p.fromMirror() {
+		sourceBucket = p.source.Mirror.Destination.Bucket
 	}
 
-	if err := t.snapshot.StoreIn(s.staging); err != nil {
+	if err := t.Snapshot.StoreIn(p.staging); err != nil {
 		return err
 	}
-	stagingBucket := t.snapshot.Object().Bucket
+	stagingBucket := t.Snapshot.Object().Bucket
 	if stagingBucket == sourceBucket {
 		return fmt.Errorf("BackupClass %q has the source's bucket %q, so the restore could write to the source: "+
-			"give --staging-class a bucket with another name", s.stagingClass, sourceBucket)
+			"give --staging-class a bucket with another name", p.stagingClass, sourceBucket)
 	}
 	return nil
 }
@@ -99,12 +99,12 @@ func (s *session) copyToStaging(ctx context.Context, t *tenant) error {
 	if err := s.copySnapshot(ctx, t, staging); err != nil {
 		return err
 	}
-	if !t.position.differsFromBase() {
+	if !t.Position.DiffersFromBase() {
 		return nil
 	}
 
-	s.reportf(t, "copying the change log up to revision %d", t.position.Recorded)
-	return s.copyLog(ctx, t, changelog.Beside(staging, t.snapshot.Object().Key))
+	s.reportf(t, "copying the change log up to revision %d", t.Position.Recorded)
+	return s.copyLog(ctx, t, changelog.Beside(staging, t.Snapshot.Object().Key))
 }
 
 // openStagingStore opens the staging class's bucket, with --credentials or else with the Secret in the etcd's
@@ -117,7 +117,7 @@ func (s *session) openStagingStore(ctx context.Context, t *tenant) (*s3.Store, e
 
 	creds := s.stagingCredentials
 	if creds.Data == nil {
-		secret := client.ObjectKey{Namespace: t.name.Namespace, Name: t.snapshot.Object().CredentialsSecretName}
+		secret := client.ObjectKey{Namespace: t.name.Namespace, Name: t.Snapshot.Object().CredentialsSecretName}
 		creds, err = importer.SecretCredentials(ctx, s.client, secret)
 		if err != nil {
 			return nil, err
@@ -128,7 +128,7 @@ func (s *session) openStagingStore(ctx context.Context, t *tenant) (*s3.Store, e
 
 // copySnapshot copies the snapshot through a temporary file, unless the staging store already has it.
 func (s *session) copySnapshot(ctx context.Context, t *tenant, staging store.Store) error {
-	to := t.snapshot.Object()
+	to := t.Snapshot.Object()
 	copied, err := s.isCopied(ctx, staging, to)
 	if err != nil {
 		return err
@@ -146,7 +146,7 @@ func (s *session) copySnapshot(ctx context.Context, t *tenant, staging store.Sto
 
 	s.reportf(t, "copying the snapshot to %s", to.URI())
 	expected := artifact.Record{SizeBytes: to.SizeBytes, Checksum: to.Checksum}
-	if err := artifact.Download(ctx, s.source.Bucket, t.snapshot.Key, expected, file); err != nil {
+	if err := artifact.Download(ctx, s.source.Bucket, t.Snapshot.Key, expected, file); err != nil {
 		return err
 	}
 	return staging.Put(ctx, to.Key, store.Content{Body: file, Size: to.SizeBytes})
@@ -172,10 +172,10 @@ func (s *session) isCopied(ctx context.Context, staging store.Store, object back
 // copyLog copies the verified segments that the restore needs. It then copies the base record, which is the signed
 // statement that the log follows the snapshot.
 func (s *session) copyLog(ctx context.Context, t *tenant, to changelog.Directory) error {
-	log := t.position.log
+	log := t.Position.Log
 	base := log.Base
-	lastRevision := t.position.Recorded
-	for segment, err := range changelog.Segments(ctx, log.Archive, log.Keys, t.position.LogID) {
+	lastRevision := t.Position.Recorded
+	for segment, err := range changelog.Segments(ctx, log.Archive, log.Keys, t.Position.LogID) {
 		if err != nil {
 			return err
 		}

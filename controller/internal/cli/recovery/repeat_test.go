@@ -9,6 +9,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 )
 
 func TestARestoreThatNeverStartedItsEtcdIsRepeatedWithoutOverwrite(t *testing.T) {
@@ -32,7 +33,7 @@ func TestARestoreThatNeverStartedItsEtcdIsRepeatedWithoutOverwrite(t *testing.T)
 			f.store("a", "last", "l1", 1, none)
 			f.apply(`{apiVersion: v1, kind: Namespace, metadata: {name: a}}`,
 				`{apiVersion: backups.cozystack.io/v1alpha1, kind: RestoreJob,
-				metadata: {namespace: a, name: `+etcdJobPrefix("etcd")+`1, uid: failed},
+				metadata: {namespace: a, name: `+state.EtcdJobPrefix("etcd")+`1, uid: failed},
 				status: {phase: Failed, conditions: [`+c.conditions+`]}}`,
 				`{apiVersion: etcd-operator.cozystack.io/v1alpha2, kind: EtcdCluster,
 				metadata: {namespace: a, name: etcd, annotations: {cozy-etcd.io/restored-by: `+c.creator+`}},

@@ -17,8 +17,10 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/follow"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/restoreflags"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 )
@@ -31,13 +33,13 @@ func (s *session) importBackup(ctx context.Context, t *tenant) error {
 	}
 
 	existing := &backupsv1alpha1.Backup{}
-	for _, name := range []string{t.snapshot.Backup, alternativeBackupName(t.snapshot)} {
+	for _, name := range []string{t.Snapshot.Backup, state.AlternativeBackupName(t.Snapshot)} {
 		taken, err := s.getIfExists(ctx, client.ObjectKey{Namespace: t.name.Namespace, Name: name}, existing)
 		if err != nil {
 			return err
 		}
-		if !taken || s.canReuseBackup(existing, t.snapshot) {
-			t.snapshot.Backup = name
+		if !taken || s.canReuseBackup(existing, t) {
+			t.Snapshot.Backup = name
 			return s.createBackup(ctx, t)
 		}
 	}
@@ -46,12 +48,13 @@ func (s *session) importBackup(ctx context.Context, t *tenant) error {
 }
 
 // canReuseBackup reports whether an existing Backup restores the snapshot. In a rehearsal, it must also do that without
-// writing to the source.
-func (s *session) canReuseBackup(existing *backupsv1alpha1.Backup, snapshot *importer.Item) bool {
-	if snapshot.ConflictWith(existing) != "" {
+// writing to the source. After a rehearsal, it must not depend on the rehearsal's bucket.
+func (s *session) canReuseBackup(existing *backupsv1alpha1.Backup, t *tenant) bool {
+	if t.Snapshot.ConflictWith(existing) != "" {
 		return false
 	}
-	return !s.rehearse || stagesInSameBucket(existing, snapshot)
+	bucketMatters := s.rehearse || t.afterRehearsal
+	return !bucketMatters || stagesInSameBucket(existing, t.Snapshot)
 }
 
 // createBackup creates the Backup unless it exists, and copies the credentials of --credentials into its namespace.
@@ -59,26 +62,26 @@ func (s *session) createBackup(ctx context.Context, t *tenant) error {
 	rehearsesFromBucket := s.rehearse && !s.fromMirror()
 	if rehearsesFromBucket {
 		if err := s.copyToStaging(ctx, t); err != nil {
-			return fmt.Errorf("copy %s to BackupClass %s: %w", path.Base(t.snapshot.Key), s.stagingClass, err)
+			return fmt.Errorf("copy %s to BackupClass %s: %w", path.Base(t.Snapshot.Key), s.stagingClass, err)
 		}
 	}
 
 	imp := importer.Importer{Client: s.client, Credentials: s.stagingCredentials.Data}
-	if _, err := imp.CreateBackups(ctx, []*importer.Item{t.snapshot}); err != nil {
+	if _, err := imp.CreateBackups(ctx, []*importer.Item{t.Snapshot}); err != nil {
 		return err
 	}
-	if t.snapshot.Outcome == importer.Refused {
-		return errors.New(t.snapshot.Problem)
+	if t.Snapshot.Outcome == importer.Refused {
+		return errors.New(t.Snapshot.Problem)
 	}
-	if t.snapshot.Outcome == importer.Imported {
-		s.reportf(t, "imported Backup %s", t.snapshot.Backup)
+	if t.Snapshot.Outcome == importer.Imported {
+		s.reportf(t, "imported Backup %s", t.Snapshot.Backup)
 	}
 	return nil
 }
 
 // restoreData creates the RestoreJob, unless an earlier run did, and follows it.
 func (s *session) restoreData(ctx context.Context, t *tenant) error {
-	if t.restored {
+	if t.restored || t.deleted != nil {
 		return nil
 	}
 	if t.restoreRunning() {
@@ -99,6 +102,7 @@ func (s *session) restoreData(ctx context.Context, t *tenant) error {
 		return err
 	}
 	t.job = job
+	t.restored = false
 	return s.followJob(ctx, t, job)
 }
 
@@ -122,12 +126,12 @@ func (s *session) followJob(ctx context.Context, t *tenant, job *backupsv1alpha1
 		return fmt.Errorf("follow %s: %w", ref, err)
 	}
 
-	state := kinds.StateOf(ended)
-	if !dataRestored(state) {
+	progress := kinds.StateOf(ended)
+	if !dataRestored(progress) {
 		return fmt.Errorf("%s failed (%s): %s. Find the cause with: %s",
-			ref, state.Reason, strings.TrimSuffix(state.Message, "."), s.hints(t).Plugin("why", ref.Arg()))
+			ref, progress.Reason, strings.TrimSuffix(progress.Message, "."), s.hints(t).Plugin("why", ref.Arg()))
 	}
-	s.printJobResult(t, state.Message)
+	s.printJobResult(t, progress.Message)
 	return nil
 }
 
@@ -141,14 +145,19 @@ func (s *session) createJob(ctx context.Context, t *tenant) (*backupsv1alpha1.Re
 		// job must allow the deletion explicitly.
 		jobOptions[restoreflags.AllowVolumeDeletion] = true
 	}
+	if returned := t.returnedEarlier(); len(returned) > 0 {
+		// The controller takes them for other control planes, because they have new UIDs.
+		const include = restoreflags.IncludeControlPlanes
+		jobOptions[include] = slices.Concat(s.restoreOptions.Names(include), returned)
+	}
 	if t.unused {
 		jobOptions[restoreflags.SafetySnapshot] = false
 		jobOptions[restoreflags.RequireEmpty] = true
 	}
-	if t.position.differsFromBase() {
+	if t.Position.DiffersFromBase() {
 		// The job gets a revision and not the target. So it restores what the plan has shown, even if the controller
 		// reads the log from another store.
-		jobOptions[restoreflags.RecoveryRevision] = t.position.Recorded
+		jobOptions[restoreflags.RecoveryRevision] = t.Position.Recorded
 	}
 	raw, err := jobOptions.Raw()
 	if err != nil {
@@ -158,9 +167,12 @@ func (s *session) createJob(ctx context.Context, t *tenant) (*backupsv1alpha1.Re
 	job := &backupsv1alpha1.RestoreJob{
 		ObjectMeta: metav1.ObjectMeta{Namespace: t.name.Namespace, Name: s.nextJobName(t)},
 		Spec: backupsv1alpha1.RestoreJobSpec{
-			BackupRef: corev1.LocalObjectReference{Name: t.snapshot.Backup},
+			BackupRef: corev1.LocalObjectReference{Name: t.Snapshot.Backup},
 			Options:   raw,
 		},
+	}
+	if err := t.Annotate(job, s.rehearse); err != nil {
+		return nil, err
 	}
 	if err := s.client.Create(ctx, job); err != nil {
 		return nil, fmt.Errorf("create %s: %w", kinds.RefOf(job), err)
@@ -168,14 +180,38 @@ func (s *session) createJob(ctx context.Context, t *tenant) (*backupsv1alpha1.Re
 	return job, nil
 }
 
+// returnedEarlier names the control planes that were created again with their stored keys, as in a rehearsal.
+func (t *tenant) returnedEarlier() []string {
+	var names []string
+	for _, cp := range t.controlPlanes {
+		hasItsKeys := len(cp.keys) > 0 && len(cp.keysWithOutcome(importer.Present)) == len(cp.keys)
+		if cp.inPlace() && !cp.survived && hasItsKeys {
+			names = append(names, cp.name.String())
+		}
+	}
+	return names
+}
+
+// keepCurrent notes that the user has chosen an earlier run's restore over newer data, so that no later run asks again.
+func (s *session) keepCurrent(ctx context.Context, t *tenant) error {
+	if t.Outdated.IsZero() || !t.OfEarlierRun() {
+		return nil
+	}
+	before := t.job.DeepCopy()
+	if err := t.Annotate(t.job, state.NoteOf(before).Rehearsal); err != nil {
+		return err
+	}
+	return s.client.Patch(ctx, t.job, client.MergeFrom(before))
+}
+
 // nextJobName returns the name for the next attempt at the recovery. The attempts are numbered, because a RestoreJob
 // runs only once. Two runs at the same time pick the same name, so one of them fails to create its job.
 func (s *session) nextJobName(t *tenant) string {
-	defaultTo := toSnapshot
-	if t.position != nil {
-		defaultTo = toLatest
+	defaultTo := state.ToSnapshot
+	if t.Position != nil {
+		defaultTo = state.ToLatest
 	}
-	prefix := targetJobPrefix(t.snapshot, cmp.Or(s.to, defaultTo))
+	prefix := state.TargetJobPrefix(t.Snapshot, cmp.Or(s.choiceFor(t.name).To, defaultTo))
 
 	used := slices.Clone(t.jobNames)
 	if t.cluster != nil {
@@ -191,4 +227,15 @@ func (s *session) nextJobName(t *tenant) string {
 			return name
 		}
 	}
+}
+
+// trustSigningKeys makes the controller trust the keys of --signing-keys, so that it can verify the log too.
+func (s *session) trustSigningKeys(ctx context.Context, t *tenant) error {
+	if len(s.signingKeys) == 0 || !t.Position.DiffersFromBase() {
+		return nil
+	}
+	if err := logstate.Trust(ctx, s.client, s.client, s.ControllerNamespace, s.signingKeys.PEM()); err != nil {
+		return fmt.Errorf("trust the keys of --signing-keys: %w", err)
+	}
+	return nil
 }

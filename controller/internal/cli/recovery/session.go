@@ -5,54 +5,54 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 )
 
-// session is one run of the command.
+// session is one run of the command. It adds the means to write to its planner.
 type session struct {
+	planner
 	*command.Env
-	*options
 	client client.WithWatch
-	source *importer.Inventory
-	// staging is the class that the imported Backups get, and in whose store restores are staged. It differs from the
-	// source's class only in a rehearsal.
-	staging importer.Destinations
-	// stagingCredentials are the S3 credentials of --credentials, if that is set.
-	stagingCredentials importer.Credentials
-	// countKeys asks a running etcd for its number of keys.
-	countKeys func(context.Context, client.ObjectKey) (int64, error)
-	// neverWritten reports whether a running etcd has shown that it was never written to.
-	neverWritten func(context.Context, client.ObjectKey) bool
-	// mirrorInClassBucket is set if the source is a mirror that shares its bucket with a BackupClass.
-	mirrorInClassBucket bool
-	// logKeys are the public keys that verify the change logs of the source.
-	logKeys changelog.Keys
 
 	// These fields are for --full. mirrorErr is why the mirror was not made writable.
-	mirrorReadOnly bool
-	mirrorSelector labels.Selector
-	mirrorAtStart  mirrorContent
-	mirrorErr      error
+	mirrorReadOnly  bool
+	mirrorSelection offsite.Selection
+	mirrorAtStart   mirrorContent
+	mirrorErr       error
+}
+
+func newSession(env *command.Env, o *options, c client.WithWatch) *session {
+	return &session{
+		planner: planner{
+			options: o,
+			reader:  c,
+			mapper:  c.RESTMapper(),
+			out:     env.Terminal,
+			flags:   env.Flags,
+			now:     env.Now,
+		},
+		Env:    env,
+		client: c,
+	}
 }
 
 // step is one step of planning or recovering an etcd. An error ends the work on that etcd only.
 type step func(context.Context, *tenant) error
 
 // sourceTrusted reports whether tenants are unable to write the source.
-func (s *session) sourceTrusted() bool {
-	return s.fromMirror() && !s.mirrorInClassBucket
+func (p *planner) sourceTrusted() bool {
+	return p.fromMirror() && !p.mirrorInClassBucket
 }
 
-// run makes and prints the plan, recovers the etcds unless this is a dry run, and prints the result.
+// run makes the plan, and carries it out.
 func (s *session) run(ctx context.Context) error {
 	if err := s.observeMirror(ctx); err != nil {
 		return err
@@ -61,6 +61,11 @@ func (s *session) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	return s.carryOut(ctx, tenants)
+}
+
+// carryOut prints the plan, recovers the etcds unless this is a dry run, and prints the result.
+func (s *session) carryOut(ctx context.Context, tenants []*tenant) error {
 	s.printPlan(tenants)
 
 	var cleanupErr error
@@ -68,14 +73,7 @@ func (s *session) run(ctx context.Context) error {
 		if err := s.confirm(ctx, tenants); err != nil {
 			return err
 		}
-		workqueue.ParallelizeUntil(ctx, s.parallel, len(tenants), func(i int) {
-			t := tenants[i]
-			if t.err == nil {
-				t.err = s.recoverTenant(ctx, t)
-			}
-		})
-		cleanupErr = s.removePrivateKey(ctx)
-		s.finishFull(ctx, tenants)
+		cleanupErr = s.recoverAll(ctx, tenants)
 	}
 
 	if ctx.Err() != nil {
@@ -87,6 +85,30 @@ func (s *session) run(ctx context.Context) error {
 		return errors.Join(cleanupErr, s.printFullResult(tenants))
 	}
 	return errors.Join(cleanupErr, s.printManifests(tenants), s.printResult(tenants))
+}
+
+// recoverAll recovers the etcds. Each keeps its own error, so the result is only that of removing the private key.
+func (s *session) recoverAll(ctx context.Context, tenants []*tenant) error {
+	parallel := s.parallel
+	if shareOneEtcd := tenants[0].deleted != nil; shareOneEtcd {
+		parallel = 1
+	}
+
+	var starting sync.WaitGroup
+	workqueue.ParallelizeUntil(ctx, parallel, len(tenants), func(i int) {
+		t := tenants[i]
+		if t.recoverable() {
+			t.err = s.recoverTenant(ctx, t)
+		}
+		if s.full && t.recoverable() {
+			// A control plane that does not start must not hold up the next restore.
+			starting.Go(func() { s.startBackups(ctx, t) })
+		}
+	})
+	err := s.removePrivateKey(ctx)
+	starting.Wait()
+	s.finishFull(ctx, tenants)
+	return err
 }
 
 // confirm asks once for the plan, and once for each etcd that has data.
@@ -118,10 +140,10 @@ func (s *session) confirm(ctx context.Context, tenants []*tenant) error {
 
 // confirmOverwrite asks the user to type the name of an etcd that has data. Any other answer leaves out that etcd.
 func (s *session) confirmOverwrite(ctx context.Context, t *tenant) error {
-	prompt := fmt.Sprintf("%s %s. To replace its data, type its name (%[1]s): ", t.name, t.existingData)
+	prompt := fmt.Sprintf("%s %s. To replace its data, type its name (%[1]s): ", t.name, t.describeData())
 	err := s.Confirm(ctx, prompt, t.name.String())
 	if errors.Is(err, terminal.ErrNotConfirmed) {
-		t.err = errHasData(t.existingData)
+		t.err = s.errHasData(t)
 		return nil
 	}
 	if err != nil {
@@ -143,10 +165,12 @@ func (s *session) recoverTenant(ctx context.Context, t *tenant) error {
 		s.restoreKeys,
 		s.install,
 		s.restoreData,
+		s.keepCurrent,
 		s.revalidateDataStores,
 		s.createControlPlanes,
-		s.moveDataToSuccessors,
+		s.restoreControlPlanes,
 		s.createApplications,
+		s.enableComputePlanes,
 	}
 	for _, run := range steps {
 		if err := ctx.Err(); err != nil {
@@ -165,6 +189,6 @@ func (s *session) reportf(t *tenant, format string, args ...any) {
 }
 
 // hints returns the scope for commands that are suggested in an etcd's namespace.
-func (s *session) hints(t *tenant) hint.Scope {
-	return hint.NewScope(s.Flags, t.name.Namespace)
+func (p *planner) hints(t *tenant) hint.Scope {
+	return hint.NewScope(p.flags, t.name.Namespace)
 }

@@ -433,3 +433,14 @@ func TestARepeatedRunFindsTheRestoreFromAnEmptyBase(t *testing.T) {
 	l.snapshot("written", false)
 	require.Regexp(t, "(?s)Backup empty of.*of an earlier run", l.plan(0, options{}))
 }
+
+func TestAControlPlaneThatHasSurvivedOnAnotherEtcdIsLeftAlone(t *testing.T) {
+	l := newLogged(t)
+	l.hosts("ca", plane("kube", "1"))
+	l.snapshot("base", true)
+	l.installed("b")
+	l.apply(`{apiVersion: kamaji.clastix.io/v1alpha1, kind: TenantControlPlane,
+		metadata: {namespace: a, name: kube, uid: "1"}, spec: {dataStore: b}}`)
+
+	require.Contains(t, l.plan(0, options{allNamespaces: true}), "a/kube has moved to another etcd")
+}

@@ -2,38 +2,31 @@ package recovery
 
 import (
 	"fmt"
-	"slices"
-	"time"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 )
 
-// tenant is the recovery of one etcd. The steps of planTenant fill it in, and those of recoverTenant act on it.
+// tenant is the recovery of one etcd. The planner fills it in, and the steps of recoverTenant act on it.
 type tenant struct {
 	// name is the etcd's namespace and name.
 	name client.ObjectKey
-	// snapshots are the etcd's snapshots in the source, oldest first. They are dropped once the plan is made.
-	snapshots []*importer.Item
-	// recordEnd is the end of the etcd's snapshots and change log in the source.
-	recordEnd time.Time
+	// newest has at least its newest snapshot of each lineage, oldest first.
+	newest []*importer.Item
+	// scoped means that a suggested flag must name the etcd, because the command covers others too.
+	scoped bool
+	// deleted is set if only this control plane returns, into an ancestor's running etcd.
+	deleted *backupstrategy.ManifestControlPlane
 	observed
-
-	// snapshot is the snapshot to restore.
-	snapshot *importer.Item
-	// position is where in the change log the recovered state is. It is nil if no change log is used.
-	position *position
-	// whyNoLog is set if a change log was looked for, but is not used.
-	whyNoLog string
-
-	// document is the recovery document, and clusterSpec the EtcdCluster's spec as JSON, at the recovered state.
-	document    sealing.Secrets
-	clusterSpec string
-	// documentSource is the snapshot with that document.
-	documentSource *importer.Item
+	state.State
+	// afterRehearsal means that the etcd has the data of a rehearsal, and this run replaces them.
+	afterRehearsal bool
+	// ceded are the namespaces whose control planes have all moved to other etcds.
+	ceded []string
 
 	// These fields are for --full. namespaces has parents before their children.
 	namespaces []*namespacePlan
@@ -50,7 +43,8 @@ type tenant struct {
 
 	installer     installer
 	controlPlanes []*controlPlane
-	warnings      []string
+	// advice has the commands that lift what keeps the etcd or its control planes from returning.
+	advice []advice
 
 	// overwriteConfirmed allows replacing data that the etcd has.
 	overwriteConfirmed bool
@@ -80,20 +74,32 @@ func (t *tenant) hasData() bool {
 
 // needsConfirmation reports whether this run would replace data, and the user has not yet allowed that.
 func (t *tenant) needsConfirmation() bool {
-	if t.resumed() {
+	if !t.startsRestore() {
 		return false
 	}
 	return t.hasData() && !t.overwriteConfirmed
 }
 
-// warnf adds a warning to the plan, unless it is there already.
-func (t *tenant) warnf(format string, args ...any) {
-	if warning := fmt.Sprintf(format, args...); !slices.Contains(t.warnings, warning) {
-		t.warnings = append(t.warnings, warning)
-	}
+// startsRestore reports whether this run replaces the etcd's data.
+func (t *tenant) startsRestore() bool {
+	return !t.resumed() && t.deleted == nil
 }
 
-func errHasData(existingData string) error {
-	return fmt.Errorf("it %s, and was not changed. "+
-		"To replace its data, type its name at the prompt, or use --overwrite", existingData)
+// describeData continues a sentence about an etcd that has data.
+func (t *tenant) describeData() string {
+	if t.Outdated.IsZero() {
+		return t.existingData
+	}
+	return fmt.Sprintf("was recovered to %s, but the source now has data of %s. It %s",
+		state.FormatSecond(t.Outdated), state.FormatSecond(t.End.Time), t.existingData)
+}
+
+// controlPlane returns a control plane of the recovered state, or nil.
+func (t *tenant) controlPlane(name client.ObjectKey) *controlPlane {
+	for _, cp := range t.controlPlanes {
+		if cp.name == name {
+			return cp
+		}
+	}
+	return nil
 }

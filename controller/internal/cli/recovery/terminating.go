@@ -19,7 +19,7 @@ import (
 // errTerminating returns the refusal for a namespace that is being deleted. Kamaji removes its finalizers only after it
 // has cleaned up in etcd, so a namespace stays Terminating forever if its etcd was deleted first. The error then has
 // the commands that remove those finalizers.
-func (s *session) errTerminating(ctx context.Context, t *tenant) error {
+func (p *planner) errTerminating(ctx context.Context, t *tenant) error {
 	const deleting = "its namespace is being deleted"
 	kindsWithFinalizers := []schema.GroupVersionKind{
 		kamajiv1alpha1.GroupVersion.WithKind("TenantControlPlane"),
@@ -29,7 +29,7 @@ func (s *session) errTerminating(ctx context.Context, t *tenant) error {
 	var finalizers, commands []string
 	for _, kind := range kindsWithFinalizers {
 		list := apis.MetadataList(kind)
-		err := s.client.List(ctx, list, client.InNamespace(t.name.Namespace))
+		err := p.reader.List(ctx, list, client.InNamespace(t.name.Namespace))
 		if err != nil && !meta.IsNoMatchError(err) {
 			return fmt.Errorf("%s, and what it waits for cannot be read: %w", deleting, err)
 		}
@@ -40,7 +40,7 @@ func (s *session) errTerminating(ctx context.Context, t *tenant) error {
 				continue
 			}
 			finalizers = append(finalizers, object.Finalizers...)
-			commands = append(commands, s.hints(t).Kubectl("patch", strings.ToLower(kind.Kind), object.Name,
+			commands = append(commands, p.hints(t).Kubectl("patch", strings.ToLower(kind.Kind), object.Name,
 				"--type=merge", "-p", `{"metadata":{"finalizers":null}}`))
 		}
 	}

@@ -13,17 +13,18 @@ import (
 
 // valuesFor returns the chart values to install an etcd with: the stored values, plus the sizes that an autoscaler has
 // raised.
-func (s *session) valuesFor(t *tenant, stored []byte) (map[string]any, error) {
+func (p *planner) valuesFor(t *tenant, stored []byte) (map[string]any, error) {
 	var values map[string]any
 	if len(stored) > 0 {
 		if err := utiljson.Unmarshal(stored, &values); err != nil {
 			return nil, errors.New("its stored values are not a map: install it yourself")
 		}
 	}
-	if err := s.checkDataStoreName(t, values); err != nil {
+	if err := p.checkDataStoreName(t, values); err != nil {
 		return nil, err
 	}
-	keepAutoscaledSizes(values, t.clusterSpec)
+	keepAutoscaledSizes(values, t.ClusterSpec)
+	keepGrownSizes(values, t.ClusterSpec)
 	return values, nil
 }
 
@@ -31,7 +32,7 @@ func (s *session) valuesFor(t *tenant, stored []byte) (map[string]any, error) {
 // cluster-scoped, and a DataStore with another tenant's name would receive that tenant's control planes. So the value
 // must be unset or the namespace's name. Another name is accepted only if tenants cannot write the source, and a stored
 // control plane of this etcd used that DataStore alone.
-func (s *session) checkDataStoreName(t *tenant, values map[string]any) error {
+func (p *planner) checkDataStoreName(t *tenant, values map[string]any) error {
 	value, _, _ := unstructured.NestedFieldNoCopy(values, "dataStore", "name")
 	if value == nil {
 		return nil
@@ -43,7 +44,7 @@ func (s *session) checkDataStoreName(t *tenant, values map[string]any) error {
 	}
 
 	usesOnlyIt := func(cp *controlPlane) bool { return slices.Equal(cp.dataStores, []string{name}) }
-	if s.sourceTrusted() && slices.ContainsFunc(t.controlPlanes, usesOnlyIt) {
+	if p.sourceTrusted() && slices.ContainsFunc(t.controlPlanes, usesOnlyIt) {
 		return nil
 	}
 	return fmt.Errorf("its stored values name the DataStore %q, which may be another tenant's: "+
@@ -107,6 +108,25 @@ func keepAutoscaledSizes(values map[string]any, clusterSpec string) {
 	}
 }
 
+// keepGrownSizes does the same for an EtcdAutoscaler that was not part of the release. No document records one, but in
+// GitOps mode nothing else makes a cluster larger than its values.
+func keepGrownSizes(values map[string]any, clusterSpec string) {
+	gitOpsMode, _, _ := unstructured.NestedBool(values, "gitops", "enabled")
+	chartsAutoscaler, _, _ := unstructured.NestedBool(values, "autoscaling", "enabled")
+	if !gitOpsMode || chartsAutoscaler {
+		return
+	}
+	spec := decodeClusterSpec(clusterSpec)
+	for _, setting := range sizeSettings {
+		before, _ := quantityAt(spec, setting.specPath)
+		committed, _ := quantityAt(values, setting.valuePath)
+		if before.Cmp(committed) > 0 {
+			size, _, _ := unstructured.NestedFieldNoCopy(spec, setting.specPath...)
+			_ = unstructured.SetNestedField(values, fmt.Sprint(size), setting.valuePath...)
+		}
+	}
+}
+
 // decodeClusterSpec decodes the spec that a snapshot records. A snapshot without a spec gives a map without fields.
 func decodeClusterSpec(clusterSpec string) map[string]any {
 	var spec map[string]any
@@ -159,7 +179,7 @@ func (t *tenant) warnIfSmaller() {
 	if t.cluster == nil {
 		return
 	}
-	reduced := reducedSizes(t.clusterSpec, t.cluster)
+	reduced := reducedSizes(t.ClusterSpec, t.cluster)
 	if len(reduced) == 0 {
 		return
 	}
@@ -168,7 +188,7 @@ func (t *tenant) warnIfSmaller() {
 	if t.ofCozystack() {
 		whatToRaise = "size and resources.memory in its Etcd application"
 	}
-	t.warnf("it is installed smaller than the lost etcd, which had %s. "+
+	t.Warnf("it is installed smaller than the lost etcd, which had %s. "+
 		"The restore does not change that, so the data may not fit, or the members may run out of memory. "+
 		"Raise %s first", strings.Join(reduced, ", "), whatToRaise)
 }

@@ -19,7 +19,6 @@ import (
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/helm"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
 // awaitReplaceable waits until a restore may replace the etcd. That is so if the etcd is running and empty, if the user
@@ -35,7 +34,7 @@ func (s *session) awaitReplaceable(ctx context.Context, t *tenant) error {
 }
 
 // await calls obstacle until that returns "" or a lasting error. After --timeout, it also returns the last obstacle.
-func (s *session) await(ctx context.Context, obstacle func(context.Context) (string, error)) (string, error) {
+func (p *planner) await(ctx context.Context, obstacle func(context.Context) (string, error)) (string, error) {
 	var last string
 	cleared := func(ctx context.Context) (bool, error) {
 		current, err := obstacle(ctx)
@@ -47,7 +46,7 @@ func (s *session) await(ctx context.Context, obstacle func(context.Context) (str
 		return current == "", err
 	}
 	const immediately = true
-	err := wait.PollUntilContextTimeout(ctx, time.Second, s.timeout, immediately, cleared)
+	err := wait.PollUntilContextTimeout(ctx, time.Second, p.timeout, immediately, cleared)
 
 	interruptedByUser := ctx.Err() != nil
 	timedOut := wait.Interrupted(err) || errors.Is(err, context.DeadlineExceeded)
@@ -85,7 +84,7 @@ func (s *session) restoreObstacle(ctx context.Context, t *tenant) (string, error
 	}
 	if t.hasData() {
 		if !t.overwriteConfirmed {
-			return "", errHasData(t.existingData)
+			return "", s.errHasData(t)
 		}
 		return "", nil
 	}
@@ -124,8 +123,7 @@ func (s *session) isUnused(ctx context.Context, t *tenant) bool {
 	if startsFromSnapshot(t.cluster) || !s.neverWritten(ctx, t.name) {
 		return false
 	}
-	finder := &kamaji.Finder{Reader: s.client}
-	_, users, err := finder.ControlPlanes(ctx, t.name.Namespace, t.name.Name)
+	users, err := s.usersOf(ctx, t)
 	return err == nil && len(users) == 0
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 )
 
 func TestTheWaitQuotesAHelmReleaseWithAnotherNameThanTheEtcd(t *testing.T) {
@@ -22,15 +23,15 @@ func TestTheWaitQuotesAHelmReleaseWithAnotherNameThanTheEtcd(t *testing.T) {
 	release.Status.Conditions = []metav1.Condition{{Type: fluxv2.ConditionReady, Message: "the chart is missing"}}
 	s := &session{client: fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(release).Build()}
 	etcd := &tenant{
-		name:     client.ObjectKey{Namespace: "a", Name: "etcd"},
-		document: sealing.Secrets{HelmRelease: &sealing.Object{Name: "datastore"}},
+		name:  client.ObjectKey{Namespace: "a", Name: "etcd"},
+		State: state.State{Document: sealing.Secrets{HelmRelease: &sealing.Object{Name: "datastore"}}},
 	}
 
 	require.Contains(t, s.helmReleaseMessage(t.Context(), etcd.helmReleaseKey()), "the chart is missing")
 }
 
 func TestAWaitOutlastsABusyAPIServer(t *testing.T) {
-	s := &session{options: &options{timeout: time.Minute}}
+	s := &planner{options: &options{timeout: time.Minute}}
 	reads := 0
 
 	_, err := s.await(t.Context(), func(context.Context) (string, error) {

@@ -1,20 +1,16 @@
-package recovery
+package state
 
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
 
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	utiljson "k8s.io/apimachinery/pkg/util/json"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
-	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
@@ -56,67 +52,63 @@ func newNearbyDocuments(until, after []*importer.Item) *nearbyDocuments {
 }
 
 // readDocuments finds the release and the control planes as they were at the recovered state.
-func (s *session) readDocuments(ctx context.Context, t *tenant) error {
-	until, after := t.splitSnapshots()
-	if t.position == nil {
+func (r Reader) readDocuments(ctx context.Context, s *State) error {
+	until, after := s.splitSnapshots()
+	if s.Position == nil {
 		// The restored snapshot must be the nearest, although another snapshot may be of the same second.
-		others := filterSnapshots(until, func(snapshot *importer.Item) bool { return snapshot != t.snapshot })
-		until = append([]*importer.Item{t.snapshot}, others...)
+		others := filterSnapshots(until, func(snapshot *importer.Item) bool { return snapshot != s.Snapshot })
+		until = append([]*importer.Item{s.Snapshot}, others...)
 	}
 	docs := newNearbyDocuments(until, after)
-	t.clusterSpec = docs.nearest.ClusterSpec()
+	s.ClusterSpec = docs.nearest.ClusterSpec()
 
 	// Sealed means that a snapshot has a recovery document. Identities are the private keys that decrypt such a
 	// document.
-	encrypted := t.snapshot.Sealed || docs.nearest.Sealed
-	if encrypted && len(s.Identities) == 0 {
-		t.warnf("its keys, specs and values are encrypted, and are not restored without --identity")
+	encrypted := s.Snapshot.Sealed || docs.nearest.Sealed
+	if encrypted && len(r.Identities) == 0 {
+		s.Warnf("its keys, specs and values are encrypted, and are not restored without --identity")
 	}
 
 	// The etcd's release comes from the nearest snapshot or, if that has no document, from the restored snapshot.
-	for _, snapshot := range []*importer.Item{docs.nearest, t.snapshot} {
-		t.documentSource = snapshot
+	for _, snapshot := range []*importer.Item{docs.nearest, s.Snapshot} {
+		s.DocumentSource = snapshot
 		var err error
-		t.document, err = s.documentOf(ctx, t, docs, snapshot)
+		s.Document, err = r.documentOf(ctx, s, docs, snapshot)
 		if err != nil {
 			return err
 		}
-		if !t.document.Empty() {
+		if !s.Document.Empty() {
 			break
 		}
 	}
 
-	for _, listed := range t.listControlPlanes(until, docs.next) {
-		document, err := s.documentWithKeys(ctx, t, docs, listed)
+	for _, listed := range s.listControlPlanes(until, docs.next) {
+		document, err := r.documentWithKeys(ctx, s, docs, listed)
 		if err != nil {
 			return err
 		}
-		cp, err := newControlPlane(listed, document)
-		if err != nil {
-			return err
-		}
-		t.controlPlanes = append(t.controlPlanes, cp)
+		s.Stored = append(s.Stored, ControlPlane{Listed: listed, Document: document})
 	}
 	return nil
 }
 
 // documentOf returns the recovery document of a snapshot. The document is empty if the snapshot has none, or there is
 // no private key. An invalid document is an error only for the restored snapshot, and a warning for the others.
-func (s *session) documentOf(
-	ctx context.Context, t *tenant, docs *nearbyDocuments, snapshot *importer.Item,
+func (r Reader) documentOf(
+	ctx context.Context, s *State, docs *nearbyDocuments, snapshot *importer.Item,
 ) (sealing.Secrets, error) {
 	if cached, found := docs.cache[snapshot]; found {
 		return cached, nil
 	}
-	if !snapshot.Sealed || len(s.Identities) == 0 {
+	if !snapshot.Sealed || len(r.Identities) == 0 {
 		return sealing.Secrets{}, nil
 	}
 
-	document, err := s.source.Document(ctx, snapshot, s.Identities)
+	document, err := r.Source.Document(ctx, snapshot, r.Identities)
 	docs.cache[snapshot] = document
 	invalid := fault.ClassOf(err) == fault.Terminal
-	if invalid && snapshot != t.snapshot {
-		t.warnf("the keys and specs of Backup %s are not used: %v", snapshot.Backup, err)
+	if invalid && snapshot != s.Snapshot {
+		s.Warnf("the keys and specs of Backup %s are not used: %v", snapshot.Backup, err)
 		return document, nil
 	}
 	return document, err
@@ -125,52 +117,53 @@ func (s *session) documentOf(
 // listControlPlanes returns the control planes of the recovered state. It starts from the list in the last snapshot,
 // and applies the deletions and creations that the log shows since then. until has the snapshots up to the state,
 // newest first, and next is the first snapshot after it, or nil.
-func (t *tenant) listControlPlanes(until []*importer.Item, next *importer.Item) []backupstrategy.ManifestControlPlane {
-	last := t.lastSnapshotWithList(until)
+func (s *State) listControlPlanes(until []*importer.Item, next *importer.Item) []backupstrategy.ManifestControlPlane {
+	last := s.lastSnapshotWithList(until)
+	s.ListedAt = last.TakenAt
 
 	var listed []backupstrategy.ManifestControlPlane
 	for _, cp := range last.ControlPlanes {
 		if cp.Deleting {
-			t.warnf("control plane %s is left out, because it was being deleted when Backup %s was taken",
-				nameOf(cp), last.Backup)
+			s.Warnf("control plane %s is left out, because it was being deleted when Backup %s was taken",
+				NameOf(cp), last.Backup)
 			continue
 		}
-		if cp.HalfRestored && last != t.snapshot {
-			t.warnf("control plane %s was half restored when Backup %s was taken. "+
-				"Start it only if a restore has completed since", nameOf(cp), last.Backup)
+		if cp.HalfRestored && last != s.Snapshot {
+			s.Warnf("control plane %s was half restored when Backup %s was taken. "+
+				"Start it only if a restore has completed since", NameOf(cp), last.Backup)
 		}
-		if !t.changeOf(cp.DataStoreSchema).gone() {
+		if !s.changeOf(cp.DataStoreSchema).gone() {
 			listed = append(listed, cp)
 		}
 	}
 
-	if t.position == nil {
+	if s.Position == nil {
 		return listed
 	}
-	return t.addCreatedInLog(listed, last, next)
+	return s.addCreatedInLog(listed, last, next)
 }
 
 // lastSnapshotWithList returns the last snapshot up to the recovered state that has recorded its control planes.
 // It returns the restored snapshot if no change log is used, or if no snapshot has such a record.
-func (t *tenant) lastSnapshotWithList(until []*importer.Item) *importer.Item {
-	if t.position == nil {
-		return t.snapshot
+func (s *State) lastSnapshotWithList(until []*importer.Item) *importer.Item {
+	if s.Position == nil {
+		return s.Snapshot
 	}
 	for _, snapshot := range until {
 		if snapshot.ControlPlanes != nil {
 			return snapshot
 		}
 	}
-	return t.snapshot
+	return s.Snapshot
 }
 
 // addCreatedInLog adds the control planes that the log creates after the last snapshot. The log shows only their
 // schemas, so only the next snapshot can name them. There is a warning for each schema that no snapshot names.
-func (t *tenant) addCreatedInLog(
+func (s *State) addCreatedInLog(
 	listed []backupstrategy.ManifestControlPlane, last, next *importer.Item,
 ) []backupstrategy.ManifestControlPlane {
 	createdAt := map[string]time.Time{} // by schema
-	for schema, change := range t.position.changes {
+	for schema, change := range s.Position.changes {
 		if change.created.After(last.TakenAt) {
 			createdAt[schema] = change.created
 		}
@@ -181,7 +174,7 @@ func (t *tenant) addCreatedInLog(
 			if _, created := createdAt[cp.DataStoreSchema]; !created {
 				continue
 			}
-			isPredecessor := func(other backupstrategy.ManifestControlPlane) bool { return nameOf(other) == nameOf(cp) }
+			isPredecessor := func(other backupstrategy.ManifestControlPlane) bool { return NameOf(other) == NameOf(cp) }
 			listed = slices.DeleteFunc(listed, isPredecessor)
 			listed = append(listed, cp)
 		}
@@ -192,8 +185,9 @@ func (t *tenant) addCreatedInLog(
 		delete(createdAt, cp.DataStoreSchema)
 	}
 	for _, schema := range slices.Sorted(maps.Keys(createdAt)) {
-		t.warnf("a control plane with spec.dataStoreSchema %.80q was created at %s, after the last snapshot. "+
-			"Its data are recovered, but its keys and spec are missing", schema, formatSecond(createdAt[schema]))
+		s.Unnamed = append(s.Unnamed, schema)
+		s.Warnf("a control plane with spec.dataStoreSchema %.80q was created at %s, after the last snapshot. "+
+			"Its data are recovered, but its keys and spec are missing", schema, FormatSecond(createdAt[schema]))
 	}
 	return listed
 }
@@ -201,11 +195,11 @@ func (t *tenant) addCreatedInLog(
 // documentWithKeys returns the document with the keys that a control plane had at the recovered state. If no document
 // has them, it returns a document that has only the nearest spec. Wrong keys would be worse than none, because the
 // control plane would start as if all were well.
-func (s *session) documentWithKeys(
-	ctx context.Context, t *tenant, docs *nearbyDocuments, cp backupstrategy.ManifestControlPlane,
+func (r Reader) documentWithKeys(
+	ctx context.Context, s *State, docs *nearbyDocuments, cp backupstrategy.ManifestControlPlane,
 ) (sealing.Secrets, error) {
-	name := nameOf(cp)
-	change := t.changeOf(cp.DataStoreSchema)
+	name := NameOf(cp)
+	change := s.changeOf(cp.DataStoreSchema)
 
 	var withoutKeys sealing.Secrets
 	sawOutdatedKeys := false
@@ -213,11 +207,11 @@ func (s *session) documentWithKeys(
 		if !listsControlPlane(snapshot, cp) {
 			continue
 		}
-		document, err := s.documentOf(ctx, t, docs, snapshot)
+		document, err := r.documentOf(ctx, s, docs, snapshot)
 		if err != nil {
 			return document, err
 		}
-		if hasSpec := findStoredSpec(withoutKeys, name) != nil; !hasSpec {
+		if hasSpec := FindStoredSpec(withoutKeys, name) != nil; !hasSpec {
 			withoutKeys.ControlPlanes = document.ControlPlanes
 		}
 
@@ -239,16 +233,16 @@ func (s *session) documentWithKeys(
 		}
 
 		// The log neither confirms nor contradicts these keys.
-		t.warnf("the keys and spec of control plane %s are those stored with Backup %s of %s, "+
+		s.Warnf("the keys and spec of control plane %s are those stored with Backup %s of %s, "+
 			"and may differ from those of this state", name, snapshot.Backup, moment.Format(snapshot.TakenAt))
 		return document, nil
 	}
 
 	if sawOutdatedKeys {
-		t.warnf("the keys of control plane %s are missing: "+
+		s.Warnf("the keys of control plane %s are missing: "+
 			"the change log shows that it was recreated or got a new CA, and no snapshot has those keys. "+
-			"Create its Secrets from your own copy, or use --to with a time before %s",
-			name, formatSecond(cmp.Or(change.deleted, change.published)))
+			"Create its Secrets from your own copy, or use %s with a time before %s",
+			name, s.spell(Choice{To: "TIME"}), FormatSecond(cmp.Or(change.deleted, change.published)))
 	}
 	return withoutKeys, nil
 }
@@ -256,32 +250,25 @@ func (s *session) documentWithKeys(
 // listsControlPlane reports whether a snapshot lists this very control plane, and not just one of the same name.
 func listsControlPlane(snapshot *importer.Item, cp backupstrategy.ManifestControlPlane) bool {
 	for _, other := range snapshot.ControlPlanes {
-		if nameOf(other) == nameOf(cp) && other.UID == cp.UID {
+		if NameOf(other) == NameOf(cp) && other.UID == cp.UID {
 			return true
 		}
 	}
 	return false
 }
 
-func nameOf(cp backupstrategy.ManifestControlPlane) client.ObjectKey {
+// NameOf returns the namespace and name of a listed control plane.
+func NameOf(cp backupstrategy.ManifestControlPlane) client.ObjectKey {
 	return client.ObjectKey{Namespace: cp.Namespace, Name: cp.Name}
 }
 
-// fillFromStored fills an empty object with one from a recovery document.
-func fillFromStored(u *unstructured.Unstructured, stored sealing.Object) error {
-	errInvalid := fmt.Errorf("the stored %s %q is not valid", u.GetKind(), stored.Name)
-	var spec map[string]any
-	if err := utiljson.Unmarshal(stored.Spec, &spec); err != nil {
-		return errInvalid
+// FindStoredSpec returns a control plane's entry in a document, or nil.
+func FindStoredSpec(document sealing.Secrets, name client.ObjectKey) *sealing.ControlPlane {
+	for i := range document.ControlPlanes {
+		entry := &document.ControlPlanes[i]
+		if entry.Namespace == name.Namespace && entry.Name == name.Name {
+			return entry
+		}
 	}
-	if spec == nil || !backupsv1alpha1.PossibleName(stored.Name) {
-		return errInvalid
-	}
-
-	u.Object["spec"] = spec
-	u.SetNamespace(stored.Namespace)
-	u.SetName(stored.Name)
-	u.SetLabels(stored.Labels)
-	u.SetAnnotations(stored.Annotations)
 	return nil
 }

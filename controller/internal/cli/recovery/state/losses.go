@@ -1,4 +1,4 @@
-package recovery
+package state
 
 import (
 	"context"
@@ -36,18 +36,18 @@ func (l loss) seenInLog() bool {
 
 // losses returns the control planes that were deleted before the recovered state. The snapshots are those up to that
 // state, newest first.
-func (t *tenant) losses(snapshots []*importer.Item) []loss {
+func (s *State) losses(snapshots []*importer.Item) []loss {
 	var losses []loss
 	// Lost has the control planes that the snapshots show as deleted, and whose deletion may be an accident.
 	lostInSnapshots := chooseGoodState(snapshots).Lost
 
 	// First come the control planes of the restored snapshot that the change log deletes.
-	for _, cp := range t.snapshot.ControlPlanes {
-		deletedAt := t.changeOf(cp.DataStoreSchema).deleted
+	for _, cp := range s.Snapshot.ControlPlanes {
+		deletedAt := s.changeOf(cp.DataStoreSchema).deleted
 		if deletedAt.IsZero() || cp.Deleting {
 			continue
 		}
-		l := loss{controlPlane: nameOf(cp).String(), lastSnapshot: t.snapshot, deletedAt: deletedAt}
+		l := loss{controlPlane: NameOf(cp).String(), lastSnapshot: s.Snapshot, deletedAt: deletedAt}
 
 		// A later snapshot may show the same deletion, which must not be reported twice.
 		if i := indexOfLost(lostInSnapshots, cp); i >= 0 {
@@ -68,13 +68,13 @@ func (t *tenant) losses(snapshots []*importer.Item) []loss {
 			lastSnapshot: snapshotOfState(snapshots, lost.Last),
 		})
 	}
-	return append(losses, t.unlistedLosses(losses)...)
+	return append(losses, s.unlistedLosses(losses)...)
 }
 
 // indexOfLost returns the index of a control plane among the lost ones, or -1. It compares the UID too, because a
 // predecessor of the same name may also have been lost.
 func indexOfLost(lost []goodstate.Loss, cp backupstrategy.ManifestControlPlane) int {
-	name := nameOf(cp).String()
+	name := NameOf(cp).String()
 	return slices.IndexFunc(lost, func(l goodstate.Loss) bool {
 		return l.ControlPlane == name && l.Last.ControlPlanes[name] == cp.UID
 	})
@@ -82,47 +82,50 @@ func indexOfLost(lost []goodstate.Loss, cp backupstrategy.ManifestControlPlane) 
 
 // unlistedLosses returns the control planes that the change log both creates and deletes. The restored snapshot is
 // older, so it does not list them. Those that are already in known are left out.
-func (t *tenant) unlistedLosses(known []loss) []loss {
-	if t.position == nil {
+func (s *State) unlistedLosses(known []loss) []loss {
+	if s.Position == nil {
 		return nil
 	}
 
 	knownSchemas := map[string]bool{}
-	for _, cp := range t.snapshot.ControlPlanes {
+	for _, cp := range s.Snapshot.ControlPlanes {
 		knownSchemas[cp.DataStoreSchema] = true
 	}
 	for _, l := range known {
-		if l.lastSnapshot.TakenAt.After(t.snapshot.TakenAt) {
+		if l.lastSnapshot.TakenAt.After(s.Snapshot.TakenAt) {
 			knownSchemas[l.schema()] = true
 		}
 	}
 
 	var losses []loss
-	for _, schema := range slices.Sorted(maps.Keys(t.position.changes)) {
-		deletedAt := t.position.changes[schema].deleted
+	for _, schema := range slices.Sorted(maps.Keys(s.Position.changes)) {
+		deletedAt := s.Position.changes[schema].deleted
 		if deletedAt.IsZero() || knownSchemas[schema] {
 			continue
 		}
 		losses = append(losses, loss{
 			controlPlane: fmt.Sprintf("with the schema %.80q", schema),
-			lastSnapshot: t.snapshot,
+			lastSnapshot: s.Snapshot,
 			deletedAt:    deletedAt,
 		})
 	}
 	return losses
 }
 
+// lastState returns the newest state that has the control plane.
+func (l loss) lastState() Choice {
+	if l.lastIntact.IsZero() {
+		return Choice{Backup: l.lastSnapshot.Backup}
+	}
+	return Choice{To: moment.Format(l.lastIntact), Target: changelog.Target{Time: l.lastIntact}}
+}
+
 // describe says when the control plane was deleted, and which flag gets it back.
-func (l loss) describe() string {
+func (l loss) describe(remedy string) string {
 	when := fmt.Sprintf("or moved after Backup %s of %s", l.lastSnapshot.Backup, moment.Format(l.lastSnapshot.TakenAt))
 	if l.seenInLog() {
-		when = "at " + formatSecond(l.deletedAt)
+		when = "at " + FormatSecond(l.deletedAt)
 	}
-	remedy := "--backup " + l.lastSnapshot.Backup
-	if !l.lastIntact.IsZero() {
-		remedy = "--to " + moment.Format(l.lastIntact)
-	}
-
 	if l.recreated {
 		return fmt.Sprintf("control plane %s was deleted %s, and this state has a new one of that name. "+
 			"To get the previous one back, use %s", l.controlPlane, when, remedy)
@@ -134,7 +137,7 @@ func (l loss) describe() string {
 // schema returns the control plane's schema according to its last snapshot, or "".
 func (l loss) schema() string {
 	for _, cp := range l.lastSnapshot.ControlPlanes {
-		if nameOf(cp).String() == l.controlPlane {
+		if NameOf(cp).String() == l.controlPlane {
 			return cp.DataStoreSchema
 		}
 	}
@@ -174,9 +177,9 @@ func secondBefore(at time.Time) time.Time {
 
 // momentBefore returns a time for --to that is just before an event in the log. It is zero if the event came so soon
 // after the base that the log does not reach such a time.
-func (p *position) momentBefore(event time.Time) time.Time {
+func (p *Position) momentBefore(event time.Time) time.Time {
 	before := secondBefore(event)
-	if logStart := p.log.Base.TakenBy; before.Before(logStart) {
+	if logStart := p.Log.Base.TakenBy; before.Before(logStart) {
 		return time.Time{}
 	}
 	return before
@@ -187,40 +190,62 @@ var errStopReading = errors.New("found")
 
 // searchLastIntact reads the log after a control plane's last snapshot, to find the last moment before its deletion.
 // The result is zero if the log cannot be read, or does not reach beyond that snapshot.
-func (s *session) searchLastIntact(ctx context.Context, t *tenant, l loss, snapshots []*importer.Item) time.Time {
+func (r Reader) searchLastIntact(ctx context.Context, s *State, l loss, snapshots []*importer.Item) time.Time {
 	latest := changelog.Target{Latest: true}
-	base, err := s.findBase(ctx, t, l.lastSnapshot, latest)
+	base, err := r.findBase(ctx, s, l.lastSnapshot, latest)
 	if err != nil {
 		return time.Time{}
 	}
 
-	// The control plane is known to be gone at the time goneBy. The log may show an earlier time.
-	goneBy := l.missingSince(snapshots)
-	schema := l.schema()
-	changes := changesBySchema{}
-	logEnd, err := base.log.Read(ctx, latest, func(revision changelog.Revision) error {
-		changes.addRevision(revision)
-		if !revision.Received.Before(goneBy) {
-			return errStopReading
-		}
-		if changes[schema].deleted.After(l.lastSnapshot.TakenAt) {
-			goneBy = revision.Received
-			return errStopReading
-		}
-		return nil
-	})
-	stopped := errors.Is(err, errStopReading)
-	if err != nil && !stopped {
+	missingSince := l.missingSince(snapshots)
+	found, err := l.findInLog(ctx, base.log, missingSince)
+	if err != nil {
 		return time.Time{}
 	}
 
-	lastIntact := secondBefore(goneBy)
-	logEndsEarlier := !stopped && logEnd.Time.Before(lastIntact)
-	if logEndsEarlier {
-		lastIntact = logEnd.Time.Truncate(time.Second)
+	lastIntact := secondBefore(missingSince)
+	if found.reached {
+		lastIntact = secondBefore(found.at)
+	} else if found.at.Before(lastIntact) {
+		lastIntact = found.at.Truncate(time.Second)
 	}
 	if lastIntact.Before(base.log.Base.TakenBy) || lastIntact.Before(l.lastSnapshot.TakenAt) {
 		return time.Time{}
 	}
 	return lastIntact
+}
+
+// deletion is where a change log shows that a control plane is gone.
+type deletion struct {
+	// reached is false if the log ends earlier. at is then the end of the log.
+	reached bool
+	at      time.Time
+	// lastRevision is the last recorded revision that has the control plane.
+	lastRevision int64
+}
+
+// findInLog reads a log up to the deletion. If missingSince is set, the control plane is known to be gone by then.
+func (l loss) findInLog(ctx context.Context, log changelog.Log, missingSince time.Time) (deletion, error) {
+	found := deletion{lastRevision: log.Base.Revision}
+	schema := l.schema()
+	changes := changesBySchema{}
+	end, err := log.Read(ctx, changelog.Target{Latest: true}, func(revision changelog.Revision) error {
+		changes.addRevision(revision)
+		switch {
+		case !missingSince.IsZero() && !revision.Received.Before(missingSince):
+			found.at = missingSince
+		case changes[schema].deleted.After(l.lastSnapshot.TakenAt):
+			found.at = revision.Received
+		default:
+			found.lastRevision = revision.Number
+			return nil
+		}
+		return errStopReading
+	})
+	found.reached = errors.Is(err, errStopReading)
+	if found.reached {
+		return found, nil
+	}
+	found.at = end.Time
+	return found, err
 }

@@ -1,4 +1,4 @@
-package recovery
+package state
 
 import (
 	"bytes"
@@ -104,9 +104,9 @@ func schemaOf(key []byte, suffix string) (string, bool) {
 }
 
 // changeOf returns what the change log shows of a schema, between the log's base and the recovered state.
-func (t *tenant) changeOf(schema string) controlPlaneChange {
-	if t.position == nil {
+func (s *State) changeOf(schema string) controlPlaneChange {
+	if s.Position == nil {
 		return controlPlaneChange{}
 	}
-	return t.position.changes[schema]
+	return s.Position.changes[schema]
 }

@@ -1,4 +1,4 @@
-package recovery
+package state
 
 import (
 	"context"
@@ -11,7 +11,6 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
 )
 
 var (
@@ -25,10 +24,10 @@ type logBase struct {
 	log      changelog.Log
 }
 
-// position is the state in a change log that an etcd is recovered to.
-type position struct {
-	// log is the change log that leads to this position.
-	log changelog.Log
+// Position is the state in a change log that an etcd is recovered to.
+type Position struct {
+	// Log is the change log that leads to this position.
+	Log changelog.Log
 	// Point has the position's time. Its field Recorded is the last revision up to that time that the log records.
 	changelog.Point
 	// changes is what the log shows of the control planes, between the base and this position.
@@ -40,93 +39,94 @@ type position struct {
 	auditErr error
 }
 
-// differsFromBase reports whether the log adds changes to the snapshot. It is false for a nil position.
-func (p *position) differsFromBase() bool {
-	return p != nil && p.Recorded > p.log.Base.Revision
+// DiffersFromBase reports whether the log adds changes to the snapshot. It is false for a nil position.
+func (p *Position) DiffersFromBase() bool {
+	return p != nil && p.Recorded > p.Log.Base.Revision
 }
 
 // choosePosition verifies the change log up to the target, and sets the position. It may replace the chosen snapshot
 // with an older one of the same lineage, which is the log's base. If a log exists but cannot be used, the error is the
 // reason to refuse the etcd.
-func (s *session) choosePosition(ctx context.Context, t *tenant) error {
-	if t.resumed() {
-		if err := s.resumePosition(ctx, t); err != nil {
-			t.warnf("its keys and specs are those of the snapshot, and may be outdated, "+
+func (r Reader) choosePosition(ctx context.Context, s *State) error {
+	if s.OfEarlierRun() {
+		if err := r.resumePosition(ctx, s); err != nil {
+			s.Warnf("its keys and specs are those of the snapshot, and may be outdated, "+
 				"because the change log cannot be read again: %v", err)
 		}
 		return nil
 	}
-	if snapshotOnly := s.target.IsZero(); snapshotOnly {
+	if snapshotOnly := s.request.Target.IsZero(); snapshotOnly {
 		return nil
 	}
 
-	base, err := s.findBase(ctx, t, t.snapshot, s.target)
+	base, err := r.findBase(ctx, s, s.Snapshot, s.request.Target)
 	if err != nil {
-		return s.handleUnusableLog(t, err)
+		return s.handleUnusableLog(err)
 	}
-	p, err := s.readLog(ctx, t, base, s.target)
+	p, err := r.readLog(ctx, s, base, s.request.Target)
 	if err != nil {
-		return s.handleUnusableLog(t, err)
+		return s.handleUnusableLog(err)
 	}
 	if p.auditErr != nil {
-		return s.handleUnusableLog(t, p.auditErr)
+		return s.handleUnusableLog(p.auditErr)
 	}
 
-	snapshotIsNewer := base.snapshot != t.snapshot && p.Time.Before(t.snapshot.TakenAt)
-	if s.target.Latest && snapshotIsNewer {
-		t.whyNoLog = errLogIsOlder.Error()
+	snapshotIsNewer := base.snapshot != s.Snapshot && p.Time.Before(s.Snapshot.TakenAt)
+	if s.request.Target.Latest && snapshotIsNewer {
+		s.WhyNoLog = errLogIsOlder.Error()
 		return nil
 	}
 
-	t.snapshot = base.snapshot
-	t.position = p
-	s.warnOfPosition(t, p)
+	s.Snapshot = base.snapshot
+	s.Position = p
+	s.warnOfPosition(p)
 	return nil
 }
 
 // handleUnusableLog decides what follows from an error in finding or reading the change log. It returns nil if the
 // snapshot alone is recovered instead, and otherwise the reason to refuse the etcd. A missing log is acceptable only if
 // the user has not asked for one with --to.
-func (s *session) handleUnusableLog(t *tenant, err error) error {
-	logOptional := s.to == ""
+func (s *State) handleUnusableLog(err error) error {
+	logOptional := s.request.To == ""
 	switch {
 	case logOptional && errors.Is(err, errNoBase):
-		t.whyNoLog = "it is not the base of a change log"
-		t.warnf("%v, so later changes are not recovered. "+
+		s.WhyNoLog = "it is not the base of a change log"
+		s.Warnf("%v, so later changes are not recovered. "+
 			"The log may be of another lineage, or its base record may be missing", errNoBase)
 		return nil
 	case logOptional && errors.Is(err, changelog.ErrNoLog):
-		t.whyNoLog = "it has no change log"
+		s.WhyNoLog = "it has no change log"
 		return nil
 	case errors.Is(err, errLogIsOlder):
-		t.whyNoLog = errLogIsOlder.Error()
+		s.WhyNoLog = errLogIsOlder.Error()
 		return nil
 	case errors.Is(err, changelog.ErrUntrusted):
 		err = fmt.Errorf("%w. Pass the public keys of the cluster that wrote it with --signing-keys FILE", err)
 	}
-	return fmt.Errorf("its change log cannot be used: %w. To recover the snapshot alone, use --to %s", err, toSnapshot)
+	return fmt.Errorf("its change log cannot be used: %w. To recover the snapshot alone, use %s",
+		err, s.offer(WithoutLog, Choice{To: ToSnapshot}))
 }
 
 // resumePosition reads the log up to the revision of an earlier run's restore. That position decides which keys and
 // specs the control planes get. The position is kept even if the log has failed an audit since, because the keys must
 // match the restored data. After an error, there is no position.
-func (s *session) resumePosition(ctx context.Context, t *tenant) error {
-	revision := recoveryRevisionOf(t.job)
+func (r Reader) resumePosition(ctx context.Context, s *State) error {
+	revision := recoveryRevisionOf(s.request.Job)
 	if revision == 0 {
 		return nil
 	}
-	base, err := s.baseOf(ctx, t.snapshot)
+	base, err := r.baseOf(ctx, s.Snapshot)
 	if err != nil {
 		return err
 	}
-	p, err := s.readLog(ctx, t, base, changelog.Target{Revision: revision})
+	p, err := r.readLog(ctx, s, base, changelog.Target{Revision: revision})
 	if err != nil {
 		return err
 	}
 
-	t.position = p
+	s.Position = p
 	if p.auditErr != nil {
-		t.warnf("the data at revision %d may be wrong, because %v", revision, p.auditErr)
+		s.Warnf("the data at revision %d may be wrong, because %v", revision, p.auditErr)
 	}
 	return nil
 }
@@ -150,31 +150,31 @@ func recoveryRevisionOf(job *backupsv1alpha1.RestoreJob) int64 {
 //
 // If all bases start after the target, findBase returns the oldest. Reading the log from there fails with a message
 // that names the earliest reachable time.
-func (s *session) findBase(
-	ctx context.Context, t *tenant, newest *importer.Item, target changelog.Target,
+func (r Reader) findBase(
+	ctx context.Context, s *State, newest *importer.Item, target changelog.Target,
 ) (logBase, error) {
-	base, err := s.baseOf(ctx, newest)
-	if s.backupNamed() {
+	base, err := r.baseOf(ctx, newest)
+	if s.request.backupNamed() {
 		return base, err
 	}
 	if errors.Is(err, changelog.ErrNoLog) {
-		return s.findBaseBefore(ctx, t, newest, target, err)
+		return r.findBaseBefore(ctx, s, newest, target, err)
 	}
 	if err != nil {
 		return logBase{}, err
 	}
 
-	search := newBaseSearch(t.snapshots, newest)
+	search := newBaseSearch(s.snapshots, newest)
 	search.confirm(base)
-	return search.run(ctx, target, s.baseOf)
+	return search.run(ctx, target, r.baseOf)
 }
 
 // findBaseBefore continues findBase when newest is not a base. noLogErr is the error that showed this. It first looks
 // at the names of the segments, so that older snapshots are examined only if there is a log that could help.
-func (s *session) findBaseBefore(
-	ctx context.Context, t *tenant, newest *importer.Item, target changelog.Target, noLogErr error,
+func (r Reader) findBaseBefore(
+	ctx context.Context, s *State, newest *importer.Item, target changelog.Target, noLogErr error,
 ) (logBase, error) {
-	lastRevision, err := lastSegmentRevision(ctx, s.source.ChangeLog(newest))
+	lastRevision, err := lastSegmentRevision(ctx, r.Source.ChangeLog(newest))
 	if err != nil {
 		return logBase{}, err
 	}
@@ -185,7 +185,7 @@ func (s *session) findBaseBefore(
 		return logBase{}, errLogIsOlder
 	}
 
-	base, err := newBaseSearch(t.snapshots, newest).run(ctx, target, s.baseOf)
+	base, err := newBaseSearch(s.snapshots, newest).run(ctx, target, r.baseOf)
 	if errors.Is(err, errNoBase) {
 		return logBase{}, fmt.Errorf("%w: %w", errNoBase, noLogErr)
 	}
@@ -193,12 +193,12 @@ func (s *session) findBaseBefore(
 }
 
 // baseOf verifies the base record of a snapshot. The error is changelog.ErrNoLog if the snapshot is no base.
-func (s *session) baseOf(ctx context.Context, snapshot *importer.Item) (logBase, error) {
+func (r Reader) baseOf(ctx context.Context, snapshot *importer.Item) (logBase, error) {
 	checksum := snapshot.Object().Checksum
 	if checksum == "" {
 		return logBase{}, fmt.Errorf("%w: the snapshot has no manifest with its checksum", changelog.ErrNoLog)
 	}
-	log, err := changelog.Open(ctx, s.source.ChangeLog(snapshot), s.logKeys, snapshot.Namespace, checksum)
+	log, err := changelog.Open(ctx, r.Source.ChangeLog(snapshot), r.LogKeys, snapshot.Namespace, checksum)
 	if err != nil {
 		return logBase{}, err
 	}
@@ -223,8 +223,8 @@ func lastSegmentRevision(ctx context.Context, archive changelog.Archive) (int64,
 
 // readLog verifies the log from a base up to a target. If this cluster has the log's head, readLog uses it to detect
 // missing segments at the end. The caller must check the position's auditErr.
-func (s *session) readLog(ctx context.Context, t *tenant, base logBase, target changelog.Target) (*position, error) {
-	state, _, err := logstate.Get(ctx, s.client, s.ControllerNamespace, t.name.Namespace, t.name.Name)
+func (r Reader) readLog(ctx context.Context, s *State, base logBase, target changelog.Target) (*Position, error) {
+	state, _, err := logstate.Get(ctx, r.Client, r.ControllerNamespace, s.request.Etcd.Namespace, s.request.Etcd.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -235,7 +235,7 @@ func (s *session) readLog(ctx context.Context, t *tenant, base logBase, target c
 	p, err := readPosition(ctx, log, target)
 
 	// A mirror is often a few minutes behind the head, which looks like damage. It is then read to its own end.
-	mirrorMayBeBehind := s.fromMirror() && head != nil
+	mirrorMayBeBehind := r.Source.Mirror != nil && head != nil
 	if mirrorMayBeBehind && errors.Is(err, changelog.ErrDamaged) {
 		log.Head = nil
 		p, err = readPosition(ctx, log, target)
@@ -250,42 +250,26 @@ func (s *session) readLog(ctx context.Context, t *tenant, base logBase, target c
 
 // readPosition reads the log once, and collects what it shows of the control planes. After an error, the position is
 // incomplete and must be discarded.
-func readPosition(ctx context.Context, log changelog.Log, target changelog.Target) (position, error) {
+func readPosition(ctx context.Context, log changelog.Log, target changelog.Target) (Position, error) {
 	changes := changesBySchema{}
 	point, err := log.Read(ctx, target, func(revision changelog.Revision) error {
 		changes.addRevision(revision)
 		return nil
 	})
-	return position{log: log, Point: point, changes: changes}, err
+	return Position{Log: log, Point: point, changes: changes}, err
 }
 
 // warnOfPosition warns if the recovered state may lack changes that the user expects.
-func (s *session) warnOfPosition(t *tenant, p *position) {
+func (s *State) warnOfPosition(p *Position) {
 	mirrorIsBehind := !p.missedThrough.IsZero()
 	switch {
-	case s.target.Latest && mirrorIsBehind:
-		t.warnf("the end of the log is unverified: it went on until %s, but the mirror lacks the last changes. "+
-			"If the primary bucket still has them, recover from there", formatSecond(p.missedThrough))
+	case s.request.Target.Latest && mirrorIsBehind:
+		s.Warnf("the end of the log is unverified: it went on until %s, but the mirror lacks the last changes. "+
+			"If the primary bucket still has them, recover from there", FormatSecond(p.missedThrough))
 	case p.EndUnverified:
-		t.warnf("the end of the log is unverified: this cluster has no record of it, so later changes may be missing")
+		s.Warnf("the end of the log is unverified: this cluster has no record of it, so later changes may be missing")
 	}
 	if p.Uncertain {
-		t.warnf("the time of the next change is uncertain, so the earlier revision is used")
+		s.Warnf("the time of the next change is uncertain, so the earlier revision is used")
 	}
-}
-
-// formatSecond formats a time from the change log without its fraction of a second.
-func formatSecond(at time.Time) string {
-	return moment.Format(at.Truncate(time.Second))
-}
-
-// trustSigningKeys makes the controller trust the keys of --signing-keys, so that it can verify the log too.
-func (s *session) trustSigningKeys(ctx context.Context, t *tenant) error {
-	if len(s.signingKeys) == 0 || !t.position.differsFromBase() {
-		return nil
-	}
-	if err := logstate.Trust(ctx, s.client, s.client, s.ControllerNamespace, s.signingKeys.PEM()); err != nil {
-		return fmt.Errorf("trust the keys of --signing-keys: %w", err)
-	}
-	return nil
 }

@@ -1,4 +1,4 @@
-package recovery
+package state
 
 import (
 	"cmp"
@@ -14,10 +14,10 @@ import (
 
 // splitSnapshots returns the intact snapshots of the chosen lineage in two lists: those up to the recovered state, and
 // those after it. Both are sorted newest first.
-func (t *tenant) splitSnapshots() (until, after []*importer.Item) {
-	recoveredTime := t.recoveredTime()
-	for _, snapshot := range slices.Backward(t.snapshots) {
-		if snapshot.Outcome == importer.Refused || snapshot.Lineage != t.snapshot.Lineage {
+func (s *State) splitSnapshots() (until, after []*importer.Item) {
+	recoveredTime := s.RecoveredTime()
+	for _, snapshot := range slices.Backward(s.snapshots) {
+		if snapshot.Outcome == importer.Refused || snapshot.Lineage != s.Snapshot.Lineage {
 			continue
 		}
 		if snapshot.TakenAt.After(recoveredTime) {
@@ -49,13 +49,13 @@ func snapshotOfState(snapshots []*importer.Item, state goodstate.State) *importe
 // control plane was deleted before that state, because that deletion may be the disaster itself. The user can accept
 // the deletion with --to or --backup. The refusal names the last moment before the deletion, if the change log reaches
 // it.
-func (s *session) checkRecoveredState(ctx context.Context, t *tenant) error {
-	if t.resumed() {
+func (r Reader) checkRecoveredState(ctx context.Context, s *State) error {
+	if s.OfEarlierRun() {
 		return nil
 	}
-	until, after := t.splitSnapshots()
-	s.warnOfNewer(t, after)
-	t.warnOfHalfRestored(until)
+	until, after := s.splitSnapshots()
+	s.warnOfNewer(after)
+	s.warnOfHalfRestored(until)
 
 	// until is never empty, because it has the restored snapshot.
 	lastSnapshot := until[0]
@@ -63,18 +63,18 @@ func (s *session) checkRecoveredState(ctx context.Context, t *tenant) error {
 	accepted := s.acceptsDeletions(noControlPlaneLeft)
 
 	// A control plane that an earlier recovery has left out looks deleted too.
-	losses := slices.DeleteFunc(t.losses(until), func(l loss) bool {
+	losses := slices.DeleteFunc(s.losses(until), func(l loss) bool {
 		namespace, _, _ := strings.Cut(l.controlPlane, "/")
-		return slices.Contains(s.exclude, namespace)
+		return slices.Contains(r.Exclude, namespace)
 	})
 	for i, l := range losses {
 		switch {
 		case l.seenInLog():
-			losses[i].lastIntact = t.position.momentBefore(l.deletedAt)
+			losses[i].lastIntact = s.Position.momentBefore(l.deletedAt)
 		case !accepted && !l.wasHalfRestored(until):
 			// The last snapshot with the control plane may be much older than the deletion. The log can offer a later
 			// state.
-			losses[i].lastIntact = s.searchLastIntact(ctx, t, l, until)
+			losses[i].lastIntact = r.searchLastIntact(ctx, s, l, until)
 		}
 	}
 
@@ -92,56 +92,60 @@ func (s *session) checkRecoveredState(ctx context.Context, t *tenant) error {
 		// A control plane that exists again only gets a warning.
 		needsDecision := !accepted && !l.recreated
 		if needsDecision && refusal == nil {
-			refusal = fmt.Errorf("%s. To accept the deletion, use %s", l.describe(), t.acceptFlag(noControlPlaneLeft))
+			refusal = fmt.Errorf("%s. To accept the deletion, use %s",
+				l.describe(s.offer(UndoDeletion, l.lastState())),
+				s.offer(AcceptDeletion, s.acceptingChoice(noControlPlaneLeft)))
 		} else {
-			t.warnf("%s", l.describe())
+			s.Warnf("%s", l.describe(s.spell(l.lastState())))
 		}
 	}
 	return refusal
 }
 
 // acceptsDeletions reports whether the flags accept a state that lacks deleted control planes.
-func (s *session) acceptsDeletions(noControlPlaneLeft bool) bool {
-	if s.backupNamed() {
+func (s *State) acceptsDeletions(noControlPlaneLeft bool) bool {
+	if s.request.backupNamed() {
 		return true
 	}
-	if s.to == toSnapshot {
+	if s.request.To == ToSnapshot {
 		// Users also pass this value to get around a damaged log. So it does not accept the loss of everything.
 		return !noControlPlaneLeft
 	}
-	return s.to != ""
+	return s.request.To != ""
 }
 
-// acceptFlag returns the flag that recovers the planned state, and accepts its deletions.
-func (t *tenant) acceptFlag(noControlPlaneLeft bool) string {
+// acceptingChoice returns the choice that recovers the planned state, and accepts its deletions.
+func (s *State) acceptingChoice(noControlPlaneLeft bool) Choice {
 	switch {
-	case t.position != nil:
-		return "--to " + toLatest
+	case s.Position != nil:
+		return Choice{To: ToLatest}
 	case noControlPlaneLeft:
-		return "--backup " + t.snapshot.Backup
+		return Choice{Backup: s.Snapshot.Backup}
 	}
-	return "--to " + toSnapshot
+	return Choice{To: ToSnapshot}
 }
 
 // warnOfNewer warns if the user wants the newest state, but a newer snapshot was passed over because of a flaw. after
 // has the snapshots after the recovered state, newest first.
-func (s *session) warnOfNewer(t *tenant, after []*importer.Item) {
-	wantsNewest := !s.backupNamed() && s.target.Time.IsZero()
+func (s *State) warnOfNewer(after []*importer.Item) {
+	wantsNewest := !s.request.backupNamed() && s.request.Target.Time.IsZero()
 	passedOver := len(chooseGoodState(after).PassedOver) > 0
 	if wantsNewest && passedOver {
 		newest := after[0]
-		t.warnf("Backup %[1]s of %[2]s is newer, but it is %[3]s. To recover that one, use --backup %[1]s",
-			newest.Backup, moment.Format(newest.TakenAt), newest.State().Flaw.Describe())
+		s.Warnf("Backup %s of %s is newer, but it is %s. To recover that one, use %s",
+			newest.Backup, moment.Format(newest.TakenAt), newest.State().Flaw.Describe(),
+			s.spell(Choice{Backup: newest.Backup}))
 	}
 }
 
 // warnOfHalfRestored names the last complete state of each control plane that is half restored in the recovered state.
-func (t *tenant) warnOfHalfRestored(snapshots []*importer.Item) {
+func (s *State) warnOfHalfRestored(snapshots []*importer.Item) {
 	for _, fallback := range chooseGoodState(snapshots).HalfRestored {
 		complete := snapshotOfState(snapshots, fallback.Last)
-		t.warnf("control plane %[1]s is half restored in this state. "+
+		s.Warnf("control plane %[1]s is half restored in this state. "+
 			"Its last complete state is Backup %[2]s of %[3]s: "+
-			"import that afterwards and restore only this control plane, or recover all of them with --backup %[2]s",
-			fallback.ControlPlane, complete.Backup, moment.Format(complete.TakenAt))
+			"import that afterwards and restore only this control plane, or recover all of them with %[4]s",
+			fallback.ControlPlane, complete.Backup, moment.Format(complete.TakenAt),
+			s.spell(Choice{Backup: complete.Backup}))
 	}
 }

@@ -1,4 +1,4 @@
-package recovery
+package state
 
 import (
 	"cmp"
@@ -15,16 +15,16 @@ import (
 //
 //	recover-<etcd><snapshot>-<attempt>           restores a snapshot alone
 //	recover-<etcd><snapshot>-<target>-<attempt>  also uses the change log
-//	recover-move-<successor>-<attempt>           gives a successor its data
+//	recover-move-<successor>-<attempt>           gives one control plane its data
 //
 // Each part but the attempt's number is a short digest. A successor is a control plane that was created again under the
 // same name, but with another key prefix.
 const (
-	// jobPrefix begins the name of every RestoreJob that the command creates.
-	jobPrefix = "recover-"
-	// moveJobPrefix begins the names of the RestoreJobs that write a control plane's data below the prefix of its
+	// JobPrefix begins the name of every RestoreJob that the command creates.
+	JobPrefix = "recover-"
+	// MoveJobPrefix begins the names of the RestoreJobs that write a control plane's data below the prefix of its
 	// successor.
-	moveJobPrefix = jobPrefix + "move-"
+	MoveJobPrefix = JobPrefix + "move-"
 )
 
 // These are the lengths of the digests in names. Do not change them, or a run will not find the objects of an earlier
@@ -37,33 +37,33 @@ const (
 	bucketDigestLength    = 8
 )
 
-// etcdJobPrefix begins the names of all jobs that recover an etcd.
-func etcdJobPrefix(application string) string {
-	return jobPrefix + shortDigest(application, etcdDigestLength)
+// EtcdJobPrefix begins the names of all jobs that recover an etcd.
+func EtcdJobPrefix(application string) string {
+	return JobPrefix + shortDigest(application, etcdDigestLength)
 }
 
 // snapshotJobPrefix begins the names of all jobs that start from a snapshot, whatever their target.
 func snapshotJobPrefix(snapshot *importer.Item) string {
-	return etcdJobPrefix(snapshot.Application) + shortDigest(snapshot.Key, snapshotDigestLength) + "-"
+	return EtcdJobPrefix(snapshot.Application) + shortDigest(snapshot.Key, snapshotDigestLength) + "-"
 }
 
-// targetJobPrefix begins the names of the jobs for a snapshot and a value of --to. The name depends on the text of that
+// TargetJobPrefix begins the names of the jobs for a snapshot and a value of --to. The name depends on the text of that
 // value, and not on the time that it means. So a repeated run with "10m ago" keeps the restore of the first run.
-func targetJobPrefix(snapshot *importer.Item, to string) string {
-	if to == toSnapshot {
+func TargetJobPrefix(snapshot *importer.Item, to string) string {
+	if to == ToSnapshot {
 		return snapshotJobPrefix(snapshot)
 	}
 	return snapshotJobPrefix(snapshot) + shortDigest(to, targetDigestLength) + "-"
 }
 
-// successorJobPrefix begins the names of the jobs that give a successor its data. recoveryJob is the RestoreJob that
-// recovered the etcd.
-func successorJobPrefix(recoveryJob, successor types.UID) string {
-	return moveJobPrefix + shortDigest(string(recoveryJob+successor), successorDigestLength) + "-"
+// SuccessorJobPrefix begins the names of the jobs that give a successor its data. origin identifies those data. It is
+// the UID of the RestoreJob that recovered the etcd, if there is one.
+func SuccessorJobPrefix(origin string, successor types.UID) string {
+	return MoveJobPrefix + shortDigest(origin+string(successor), successorDigestLength) + "-"
 }
 
-// alternativeBackupName is the name that an imported Backup gets if its original name is taken.
-func alternativeBackupName(snapshot *importer.Item) string {
+// AlternativeBackupName is the name that an imported Backup gets if its original name is taken.
+func AlternativeBackupName(snapshot *importer.Item) string {
 	return snapshotJobPrefix(snapshot) + shortDigest(snapshot.Object().Bucket, bucketDigestLength)
 }
 
@@ -74,7 +74,7 @@ func jobMatchesFlags(jobName string, snapshot *importer.Item, to string, backupN
 		return strings.HasPrefix(jobName, snapshotJobPrefix(snapshot))
 	}
 	withoutAttempt := strings.TrimRight(jobName, "0123456789")
-	return withoutAttempt == targetJobPrefix(snapshot, cmp.Or(to, toSnapshot))
+	return withoutAttempt == TargetJobPrefix(snapshot, cmp.Or(to, ToSnapshot))
 }
 
 // shortDigest returns the first hexadecimal digits of a string's SHA-256.

@@ -1,0 +1,148 @@
+package recovery
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
+)
+
+const parentTenant = "tenant-a"
+
+var (
+	childsFirst  = nameIn("tenant-a-dev", "first")
+	childsSecond = nameIn("tenant-a-dev", "second")
+	childArgs    = []string{"--full", "--yes", "--mirror=offsite"}
+)
+
+func (c *fakeStandby) recoverChild(code int, args []string) result {
+	c.t.Helper()
+	r := c.runCommand(childsFirst.Namespace, args)
+	require.Equal(c.t, code, r.code, r.output)
+	require.Empty(c.t, c.restored, "the parent's etcd is not replaced")
+	return r
+}
+
+// writeAndDelete returns the last state of a child's control plane.
+func (c *fakeStandby) writeAndDelete(name client.ObjectKey) fakePlane {
+	c.write(parentTenant, name)
+	last := c.newest(parentTenant).planes[name]
+	c.remove(parentTenant, name)
+	return last
+}
+
+func TestADeletedChildReturnsWithItsLastState(t *testing.T) {
+	for name, logged := range map[string]bool{"with a log": withLog, "without a log": withoutLog} {
+		t.Run(name, func(t *testing.T) {
+			withStandby(t, func(t *testing.T, c *fakeStandby) {
+				former := nameIn(childsFirst.Namespace, "former")
+				c.install(parentTenant, logged)
+				c.create(parentTenant, former)
+				c.remove(parentTenant, former)
+				c.create(parentTenant, childsFirst)
+				c.create(parentTenant, childsSecond)
+				first := c.writeAndDelete(childsFirst)
+				second := c.writeAndDelete(childsSecond)
+
+				r := c.recoverChild(0, childArgs)
+				require.Equal(t, first, c.holds(childsFirst))
+				require.Equal(t, second, c.holds(childsSecond))
+				require.Contains(t, r.output, "control plane former is left out")
+				require.Empty(t, c.names(&backupsv1alpha1.PlanList{}), "the parent's Plans are not the child's")
+
+				c.backUp(parentTenant)
+				c.recoverChild(0, childArgs)
+				require.Len(t, c.names(&backupsv1alpha1.RestoreJobList{}), 2)
+			})
+		})
+	}
+}
+
+func TestAChildsRunningControlPlaneIsOverwrittenOnlyOnRequest(t *testing.T) {
+	withStandby(t, func(t *testing.T, c *fakeStandby) {
+		c.install(parentTenant, withLog)
+		c.create(parentTenant, childsFirst)
+		last := c.writeAndDelete(childsFirst)
+		c.beforeCreate = func(o client.Object) {
+			if _, isRestore := o.(*backupsv1alpha1.RestoreJob); isRestore {
+				c.interrupt()
+			}
+		}
+		c.recoverChild(command.ExitInterrupted, childArgs)
+
+		r := c.recoverChild(command.ExitFailed, childArgs)
+		require.Zero(t, c.holds(childsFirst).data)
+		c.recoverChild(0, c.advised(r, restoreControlPlane))
+		require.Equal(t, last, c.holds(childsFirst))
+	})
+}
+
+func TestAChildsEmptyReplacementIsNotTakenForIt(t *testing.T) {
+	withStandby(t, func(t *testing.T, c *fakeStandby) {
+		c.install(parentTenant, withLog)
+		c.create(parentTenant, childsFirst)
+		last := c.writeAndDelete(childsFirst)
+		c.create(parentTenant, childsFirst)
+		c.remove(parentTenant, childsFirst)
+
+		r := c.recoverChild(command.ExitFailed, childArgs)
+		c.recoverChild(0, c.advised(r, state.UsePredecessor))
+		require.Equal(t, last, c.holds(childsFirst))
+	})
+}
+
+func TestAChildsApplicationReturnsAfterItsData(t *testing.T) {
+	p := newPlatform(t)
+	child := storedTenant("tenant-a-dev", "tenant-a", `{"host":"dev"}`)
+	p.namespaces = []tenancy.Namespace{
+		storedTenant("tenant-a", "tenant-a", `{"etcd":true}`), child, storedTenant("tenant-a-other", "tenant-a", "{}"),
+	}
+	document := withApplication(etcdApplication("{}"), child.Name, `{"dataStore":"tenant-a","dataStoreSchema":"1f0c"}`)
+	p.store("tenant-a", "last", "l1", 1, document)
+	p.apply(`{apiVersion: v1, kind: Namespace,
+		metadata: {name: tenant-a, labels: {namespace.cozystack.io/etcd: tenant-a}}}`)
+	p.startEtcd("tenant-a")
+	p.onRestore = func(*backupsv1alpha1.RestoreJob) { p.created = append(p.created, "RestoreJob") }
+
+	out := &outcome{}
+	s := p.session(options{full: true, yes: true}, "", out)
+	s.client = p
+	s.source.Namespace = child.Name
+	s.timeout = time.Millisecond // Nothing adopts the control plane.
+	require.Error(t, s.run(t.Context()))
+
+	require.Regexp(t, `^Tenant tenant-a/dev .*"host":"dev".*\nTenantControlPlane .*"replicas":0.*\nRestoreJob\n`+
+		`Kubernetes tenant-a-dev/prod {"version":"v1.34"}$`, strings.Join(p.created, "\n"), &out.stderr)
+}
+
+func TestAChildWaitsUntilTheMirrorHasItsDeletion(t *testing.T) {
+	withStandby(t, func(t *testing.T, c *fakeStandby) {
+		ctx := t.Context()
+		c.install(parentTenant, withLog)
+		c.create(parentTenant, childsFirst)
+		// The last writes reach only the primary store.
+		mirrored := c.bucket.Store
+		c.bucket.Store = storetest.NewMemory()
+		c.writeAndDelete(childsFirst)
+		c.bucket.Store = mirrored
+
+		saved, _, err := logstate.Get(ctx, c, "system", parentTenant, "etcd")
+		require.NoError(t, err)
+		saved, err = logstate.Save(ctx, c, saved)
+		require.NoError(t, err)
+		open := &logstate.Log{Head: c.etcds[parentTenant].log.Head}
+		_, err = logstate.SetLogs(ctx, c, c, saved, logstate.Logs{Open: open})
+		require.NoError(t, err)
+
+		require.Contains(t, c.recoverChild(command.ExitFailed, childArgs).output, "has not reached the deletion yet")
+	})
+}

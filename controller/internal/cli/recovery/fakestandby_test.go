@@ -1,0 +1,355 @@
+package recovery
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog/changelogtest"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+)
+
+// afterRestore is the revision of all writes to a restored etcd.
+const afterRestore = 1_000_000
+
+// prefixData is what an etcd has below a control plane's prefix.
+type prefixData struct {
+	// data is 0 if an API server has started on an empty prefix.
+	data    int
+	created int64
+}
+
+// fakeStandby stands for the controller, Kamaji and the etcds in the cluster that recovers. All act at once.
+type fakeStandby struct {
+	*fakeProduction
+	mu   sync.Mutex
+	uids int
+	// prefixes is by the etcd's namespace, and then by schema.
+	prefixes map[string]map[string]prefixData
+	// restored has the state that last replaced each etcd, and overwritten the etcds that lost data in the last run.
+	restored    map[string]record
+	overwritten []string
+	// uncopied has a function for each Backup that waits for a writable mirror.
+	uncopied []func()
+	// beforeCreate, if set, sees each object that the command creates. It may call interrupt.
+	beforeCreate func(client.Object)
+	interrupt    context.CancelFunc
+}
+
+var warmUp sync.Once
+
+// withStandby runs a test on a fake clock.
+func withStandby(t *testing.T, test func(*testing.T, *fakeStandby)) {
+	// The shared encoders and decoders of change logs must belong to no bubble.
+	warmUp.Do(func() {
+		changelogtest.InBubble(t, func(*testing.T) {})
+		l := newLogged(t)
+		l.snapshot("base", true)
+		l.write()
+		l.plan(0, options{})
+	})
+	synctest.Test(t, func(t *testing.T) {
+		test(t, &fakeStandby{
+			fakeProduction: newFakeProduction(t),
+			prefixes:       map[string]map[string]prefixData{},
+			restored:       map[string]record{},
+		})
+	})
+}
+
+func (c *fakeStandby) newUID() types.UID {
+	c.uids++
+	return types.UID(fmt.Sprint("standby-", c.uids))
+}
+
+func (c *fakeStandby) add(o client.Object) {
+	require.NoError(c.t, client.IgnoreAlreadyExists(c.WithWatch.Create(c.t.Context(), o)))
+}
+
+func (c *fakeStandby) drop(o client.Object) {
+	require.NoError(c.t, client.IgnoreNotFound(c.Delete(c.t.Context(), o)))
+}
+
+func metaOf(namespace, name string) metav1.ObjectMeta {
+	return metav1.ObjectMeta{Namespace: namespace, Name: name}
+}
+
+// installEtcds installs the missing etcds empty, as Flux would from Git.
+func (c *fakeStandby) installEtcds() {
+	for etcd := range c.records {
+		if c.prefixes[etcd] == nil {
+			c.add(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: etcd, Labels: labelsOf(etcd)}})
+			c.startEtcd(etcd)
+			c.prefixes[etcd] = map[string]prefixData{}
+		}
+	}
+}
+
+func (c *fakeStandby) Create(ctx context.Context, o client.Object, opts ...client.CreateOption) error {
+	if c.beforeCreate != nil {
+		c.beforeCreate(o)
+	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	o.SetUID(c.newUID())
+	o.SetCreationTimestamp(metav1.Now())
+	switch o := o.(type) {
+	case *backupsv1alpha1.RestoreJob:
+		c.runRestore(o)
+	case *backupsv1alpha1.BackupJob:
+		c.runBackup(o)
+	case *unstructured.Unstructured:
+		c.startControlPlane(o)
+	}
+	return c.WithWatch.Create(ctx, o, opts...)
+}
+
+func (c *fakeStandby) cluster(etcd string) *unstructured.Unstructured {
+	cluster, err := lineage.RunningCluster(c.t.Context(), c, etcd, "etcd")
+	require.NoError(c.t, err)
+	return cluster
+}
+
+func (c *fakeStandby) users(etcd string) []client.ObjectKey {
+	finder := &kamaji.Finder{Reader: c}
+	_, users, err := finder.ControlPlanes(c.t.Context(), etcd, "etcd")
+	require.NoError(c.t, err)
+	var names []client.ObjectKey
+	for i := range users {
+		names = append(names, client.ObjectKeyFromObject(&users[i]))
+	}
+	return names
+}
+
+func (c *fakeStandby) runRestore(job *backupsv1alpha1.RestoreJob) {
+	var asked struct {
+		RecoveryRevision     int64
+		ControlPlane         string
+		IncludeControlPlanes any
+	}
+	require.NoError(c.t, json.Unmarshal(job.Spec.Options.Raw, &asked))
+	etcd := job.Namespace
+	base := c.lastRecord(etcd, func(r record) bool { return r.backup == job.Spec.BackupRef.Name })
+	source := base
+	if asked.RecoveryRevision > 0 {
+		source = c.lastRecord(etcd, func(r record) bool {
+			return r.backup == "" && r.lineage == base.lineage && r.revision == asked.RecoveryRevision
+		})
+	}
+	job.Status.CompletedAt = &job.CreationTimestamp
+
+	cluster := c.cluster(etcd)
+	if namespace, name, isLive := strings.Cut(asked.ControlPlane, "/"); isLive {
+		plane := nameIn(namespace, name)
+		c.prefixes[etcd][schemaFor(plane)] = prefixData{data: source.planes[plane].data, created: afterRestore}
+	} else if c.refusesRecreated(etcd, source, asked.IncludeControlPlanes) {
+		job.Status.Phase = backupsv1alpha1.RestoreJobFailed
+		job.Status.Message = "a recreated control plane is not included"
+		return
+	} else {
+		c.replace(cluster, source)
+	}
+
+	history, err := json.Marshal(append(clusterspec.History(cluster), clusterspec.HistoryEntry{Job: job.Name}))
+	require.NoError(c.t, err)
+	cluster.SetAnnotations(map[string]string{backupsv1alpha1.AnnotationRestored: string(history)})
+	cluster.SetResourceVersion("")
+	c.drop(cluster)
+	c.add(cluster)
+}
+
+// refusesRecreated is the controller's check of a Replace within one lineage.
+func (c *fakeStandby) refusesRecreated(etcd string, source record, option any) bool {
+	included, _ := option.([]any)
+	for _, name := range c.users(etcd) {
+		if _, hasData := source.planes[name]; hasData && !slices.Contains(included, any(name.String())) {
+			return c.restored[etcd].lineage == source.lineage
+		}
+	}
+	return false
+}
+
+func (c *fakeStandby) replace(cluster *unstructured.Unstructured, source record) {
+	etcd := cluster.GetNamespace()
+	if len(c.prefixes[etcd]) > 0 {
+		c.overwritten = append(c.overwritten, etcd)
+	}
+	clear(c.prefixes[etcd])
+	for _, name := range c.users(etcd) {
+		c.prefixes[etcd][schemaFor(name)] = prefixData{created: afterRestore}
+	}
+	for name, plane := range source.planes {
+		c.prefixes[etcd][schemaFor(name)] = prefixData{data: plane.data, created: source.revision}
+	}
+	c.restored[etcd] = source
+
+	cluster.SetUID(c.newUID())
+	cluster.SetCreationTimestamp(metav1.Now())
+	require.NoError(c.t, unstructured.SetNestedMap(cluster.Object, map[string]any{}, "spec", "bootstrap", "restore"))
+}
+
+func (c *fakeStandby) runBackup(job *backupsv1alpha1.BackupJob) {
+	etcd := job.Namespace
+	job.Name = job.GenerateName + string(job.UID)
+	job.Status.Phase = backupsv1alpha1.BackupJobSucceeded
+	clusterUID := string(c.cluster(etcd).GetUID())
+	backup := &backupsv1alpha1.Backup{ObjectMeta: metaOf(etcd, job.Name)}
+	backup.Spec.DriverMetadata = map[string]string{backupsv1alpha1.MetadataClusterUID: clusterUID}
+	c.add(backup)
+
+	protection := &protectionv1alpha1.EtcdProtection{ObjectMeta: metaOf(etcd, "etcd")}
+	protection.Status.Protection = protectionv1alpha1.Protected
+	protection.Status.Mirror = &protectionv1alpha1.Mirror{NewestCopy: &protectionv1alpha1.Backup{TakenAt: metav1.Now()}}
+	c.add(protection)
+
+	r := c.restored[etcd]
+	r.at = c.now()
+	r.backup = job.Name
+	r.revision = afterRestore
+	r.planes = map[client.ObjectKey]fakePlane{}
+	for _, name := range c.users(etcd) {
+		r.planes[name] = c.holds(name)
+	}
+	c.uncopied = append(c.uncopied, func() { c.copyToMirror(etcd, r, clusterUID) })
+}
+
+// startControlPlane gives a TenantControlPlane a ready Pod, with new keys and an empty prefix unless it finds some.
+func (c *fakeStandby) startControlPlane(tcp *unstructured.Unstructured) {
+	name := client.ObjectKeyFromObject(tcp)
+	etcd, _, _ := unstructured.NestedString(tcp.Object, "spec", "dataStore")
+	storage := map[string]any{"dataStoreName": etcd, "setup": map[string]any{"schema": schemaFor(name)}}
+	tcp.Object["status"] = map[string]any{"storage": storage}
+	if _, found := c.prefixes[etcd][schemaFor(name)]; !found {
+		c.prefixes[etcd][schemaFor(name)] = prefixData{created: afterRestore}
+	}
+	c.add(&corev1.Secret{ObjectMeta: metaOf(name.Namespace, name.Name+"-ca")})
+
+	deployment := &appsv1.Deployment{ObjectMeta: metaOf(name.Namespace, name.Name)}
+	deployment.UID = c.newUID()
+	deployment.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(tcp, tcp.GroupVersionKind())}
+	deployment.Spec.Selector = &metav1.LabelSelector{}
+	c.add(deployment)
+	pod := &corev1.Pod{ObjectMeta: metaOf(name.Namespace, name.Name)}
+	pod.OwnerReferences = []metav1.OwnerReference{{UID: deployment.UID, Controller: new(true)}}
+	pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
+	c.add(pod)
+}
+
+// createFromGit creates a control plane without the command.
+func (c *fakeStandby) createFromGit(etcd string, name client.ObjectKey) {
+	c.t.Log("create from Git", name)
+	tcp := kamaji.WholeControlPlane()
+	tcp.SetNamespace(name.Namespace)
+	tcp.SetName(name.Name)
+	tcp.Object["spec"] = map[string]any{"dataStore": etcd}
+	require.NoError(c.t, c.Create(c.t.Context(), tcp))
+}
+
+// etcdOf returns the namespace of a control plane's etcd, or "" if the control plane does not exist.
+func (c *fakeStandby) etcdOf(name client.ObjectKey) string {
+	tcp := &kamajiv1alpha1.TenantControlPlane{}
+	require.NoError(c.t, client.IgnoreNotFound(c.Get(c.t.Context(), name, tcp)))
+	return tcp.Spec.DataStore
+}
+
+// deleteControlPlane deletes its data too. The API server writes a few keys again before it stops.
+func (c *fakeStandby) deleteControlPlane(name client.ObjectKey) {
+	c.t.Log("delete from the standby", name)
+	if etcd := c.etcdOf(name); etcd != "" {
+		c.prefixes[etcd][schemaFor(name)] = prefixData{created: afterRestore}
+	}
+	c.drop(&kamajiv1alpha1.TenantControlPlane{ObjectMeta: metaOf(name.Namespace, name.Name)})
+	c.drop(&appsv1.Deployment{ObjectMeta: metaOf(name.Namespace, name.Name)})
+	c.drop(&corev1.Pod{ObjectMeta: metaOf(name.Namespace, name.Name)})
+	c.drop(&corev1.Secret{ObjectMeta: metaOf(name.Namespace, name.Name+"-ca")})
+	c.drop(&corev1.Secret{ObjectMeta: metaOf(name.Namespace, name.Name+"-sa-certificate")})
+}
+
+// holds returns the keys and the data with which a control plane serves.
+func (c *fakeStandby) holds(name client.ObjectKey) fakePlane {
+	ca := &corev1.Secret{}
+	require.NoError(c.t, client.IgnoreNotFound(c.Get(c.t.Context(), nameIn(name.Namespace, name.Name+"-ca"), ca)))
+	return fakePlane{uid: string(ca.Data["key"]), data: c.prefixes[c.etcdOf(name)][schemaFor(name)].data}
+}
+
+// result is how a run has ended.
+type result struct {
+	code   int
+	output string
+	advice []advice
+}
+
+// runCommand parses a command line, and runs the real planner and steps. namespace is the value of -n.
+func (c *fakeStandby) runCommand(namespace string, args []string) result {
+	c.tick("recover", namespace, args)
+	c.installEtcds()
+	c.overwritten = nil
+	ctx, cancel := context.WithCancel(c.t.Context())
+	defer cancel()
+	c.interrupt = cancel
+
+	var r result
+	out := &outcome{}
+	cmd := newCommand(&command.Env{}, func(ctx context.Context, o *options) error {
+		require.Empty(c.t, o.usageProblem(namespace))
+		s := c.session(*o, "", out)
+		s.client = c
+		s.source.Namespace = namespace
+		s.timeout = 3 * time.Second
+		s.countKeys = func(_ context.Context, etcd client.ObjectKey) (int64, error) {
+			return int64(len(c.prefixes[etcd.Namespace])), nil
+		}
+		s.dataCreated = func(_ context.Context, etcd client.ObjectKey, schema string) (int64, error) {
+			return c.prefixes[etcd.Namespace][schema].created, nil
+		}
+
+		require.NoError(c.t, s.observeMirror(ctx))
+		tenants, err := s.plan(ctx)
+		if err == nil {
+			err = s.carryOut(ctx, tenants)
+		}
+		r = result{code: command.ExitCode(err), output: fmt.Sprint(&out.stderr, err), advice: s.allAdvice(tenants)}
+		return nil
+	})
+	cmd.SetArgs(args)
+	require.NoError(c.t, cmd.ExecuteContext(ctx))
+
+	c.beforeCreate = nil
+	if !c.mirrorIsReadOnly() {
+		for _, upload := range c.uncopied {
+			upload()
+		}
+		c.uncopied = nil
+	}
+	return r
+}
+
+func (f *fixture) patchMirror(patch string) {
+	object := &mirrorv1alpha1.BackupMirror{ObjectMeta: metaOf("", "offsite")}
+	require.NoError(f.t, f.Patch(f.t.Context(), object, client.RawPatch(types.MergePatchType, []byte(patch))))
+}

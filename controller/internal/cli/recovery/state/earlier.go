@@ -1,0 +1,138 @@
+package state
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
+)
+
+// AnnotationRecovery on a RestoreJob holds a Note, as JSON.
+const AnnotationRecovery = "cozy-etcd.io/recovery"
+
+// Note is what a later run must know about a restore. The jobs of earlier releases have none.
+type Note struct {
+	// SourceEnd is where the source ended when the user confirmed the state. It is zero if that is not known.
+	SourceEnd time.Time `json:"sourceEnd,omitzero"`
+	// Newest means that the job restores that end.
+	Newest    bool `json:"newest,omitempty"`
+	Rehearsal bool `json:"rehearsal,omitempty"`
+}
+
+// NoteOf returns the note of a job. An invalid one counts as empty.
+func NoteOf(job *backupsv1alpha1.RestoreJob) Note {
+	var note Note
+	if json.Unmarshal([]byte(job.Annotations[AnnotationRecovery]), &note) != nil {
+		return Note{}
+	}
+	return note
+}
+
+// Annotate notes in a job that the user has confirmed the state.
+func (s *State) Annotate(job *backupsv1alpha1.RestoreJob, rehearsal bool) error {
+	note := Note{Newest: !s.SourceIsNewer(), Rehearsal: rehearsal}
+	// Without an end, the job's creation stands for the confirmation. That is wrong for a job that exists already.
+	if s.End.logErr == nil || s.OfEarlierRun() {
+		note.SourceEnd = s.End.Time
+	}
+	encoded, err := json.Marshal(note)
+	if err != nil {
+		return err
+	}
+	metav1.SetMetaDataAnnotation(&job.ObjectMeta, AnnotationRecovery, string(encoded))
+	return nil
+}
+
+// snapshotOfJob returns the snapshot that a job restores, or nil.
+func snapshotOfJob(snapshots []*importer.Item, jobName string) *importer.Item {
+	for _, snapshot := range snapshots {
+		if snapshot.Outcome != importer.Refused && strings.HasPrefix(jobName, snapshotJobPrefix(snapshot)) {
+			return snapshot
+		}
+	}
+	return nil
+}
+
+// compareEarlierRun compares what an earlier run has restored with the source. If another cluster has added data since,
+// that restore no longer counts, unless the flags ask for its very state.
+func (r Reader) compareEarlierRun(ctx context.Context, s *State) error {
+	job := s.request.Job
+	var restored *importer.Item
+	if job != nil {
+		restored = snapshotOfJob(s.snapshots, job.Name)
+	}
+	if s.request.Current && restored == nil {
+		return fmt.Errorf("no earlier run has restored it from a snapshot that the source still has: leave out %s",
+			s.spell(s.request.Choice))
+	}
+	if job == nil {
+		return nil
+	}
+
+	foreign := s.foreignSnapshots(restored)
+	s.End = r.findEnd(ctx, foreign)
+	if err := s.End.logErr; err != nil {
+		if fault.ClassOf(err) != fault.Terminal {
+			return fmt.Errorf("compare it with the source's change log: %w", err)
+		}
+		s.Warnf("only the source's snapshots were checked for newer data, and not its change log: %v", err)
+	}
+	if !s.sourceHasGained(restored) {
+		return nil
+	}
+
+	s.Outdated = r.restoredTime(ctx, s.request, restored)
+	// A time such as "10m ago" meant something else in the rehearsal.
+	endsRehearsal := NoteOf(job).Rehearsal && !r.Rehearsal
+	if s.request.Current || (s.request.fixed() && !endsRehearsal) {
+		return nil
+	}
+	if restored != nil && s.request.HasData {
+		s.offer(KeepCurrent, Choice{Current: true})
+	}
+	s.request.Job = nil
+	s.snapshots = foreign
+	return nil
+}
+
+// foreignSnapshots returns the snapshots that this cluster did not take of recovered data. restored may be nil.
+func (s *State) foreignSnapshots(restored *importer.Item) []*importer.Item {
+	return filterSnapshots(s.snapshots, func(snapshot *importer.Item) bool {
+		uid := snapshot.State().ClusterUID
+		ofLostCluster := restored != nil && uid == restored.State().ClusterUID
+		return uid == "" || ofLostCluster || !slices.Contains(s.request.OwnClusters, uid)
+	})
+}
+
+// sourceHasGained reports whether the source has data that it lacked when the user confirmed the earlier restore.
+func (s *State) sourceHasGained(restored *importer.Item) bool {
+	job := s.request.Job
+	confirmedEnd := cmp.Or(NoteOf(job).SourceEnd, job.CreationTimestamp.Time)
+	if !s.End.Time.After(confirmedEnd) {
+		return false
+	}
+	if restored == nil {
+		return true
+	}
+	// An idle etcd gets new snapshots of the same data. An empty one is restored again for its new Tenants and Plans.
+	sameData := s.End.holds(restored.Lineage, cmp.Or(recoveryRevisionOf(job), restored.Revision()))
+	return !sameData || s.End.revision == initialRevision
+}
+
+// restoredTime returns the time of the state that the request's job restores, as far as the source still shows it.
+func (r Reader) restoredTime(ctx context.Context, request Request, restored *importer.Item) time.Time {
+	earlier := &State{request: request, Snapshot: restored}
+	if restored == nil || r.resumePosition(ctx, earlier) != nil {
+		return cmp.Or(NoteOf(request.Job).SourceEnd, request.Job.CreationTimestamp.Time)
+	}
+	return earlier.RecoveredTime()
+}

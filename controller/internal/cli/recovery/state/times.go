@@ -1,0 +1,38 @@
+package state
+
+import (
+	"time"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
+)
+
+// RecoveredTime returns the time of the recovered state.
+func (s *State) RecoveredTime() time.Time {
+	if s.Position == nil {
+		return s.Snapshot.TakenAt
+	}
+	return Later(s.Snapshot.TakenAt, s.Position.Time)
+}
+
+// NewestTime returns the time of the newest snapshot.
+func NewestTime(snapshots []*importer.Item) time.Time {
+	var newest time.Time
+	for _, snapshot := range snapshots {
+		newest = Later(newest, snapshot.TakenAt)
+	}
+	return newest
+}
+
+// Later returns the later of two times.
+func Later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}
+
+// FormatSecond formats a time from the change log without its fraction of a second.
+func FormatSecond(at time.Time) string {
+	return moment.Format(at.Truncate(time.Second))
+}
