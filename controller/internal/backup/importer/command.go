@@ -109,7 +109,7 @@ func (o *Options) findAndImport(ctx context.Context, inventory *Inventory, imp I
 // existingSchemas returns the schema of each TenantControlPlane, by namespace/name.
 func existingSchemas(ctx context.Context, reader client.Reader) map[string]string {
 	finder := &kamaji.Finder{Reader: reader}
-	// A user who may not list them gets the settings of all control planes.
+	// A user who may not list them is told how to create them.
 	all, _ := finder.AllControlPlanes(ctx)
 	schemas := map[string]string{}
 	for i := range all {

@@ -187,12 +187,27 @@ func (r Report) printControlPlanes(out io.Writer) error {
 		return nil
 	}
 
-	_, _ = fmt.Fprintln(out, "\nSet these when you create the TenantControlPlanes again, or they start empty:")
+	heading := "Set these when you create the TenantControlPlanes again, or they start empty:"
+	if r.allControlPlanesExist() {
+		heading = "These TenantControlPlanes exist, and have their previous schemas:"
+	}
+	_, _ = fmt.Fprintln(out, "\n"+heading)
 	table := newTable(out)
 	_, _ = fmt.Fprintln(table,
 		"TENANTCONTROLPLANE\tspec.dataStore\tspec.dataStoreSchema\tspec.dataStoreUsername\tETCD\tLINEAGE")
 	_, _ = fmt.Fprintln(table, strings.Join(rows, "\n"))
 	return table.Flush()
+}
+
+func (r Report) allControlPlanesExist() bool {
+	for _, item := range r.Items {
+		for _, cp := range item.ControlPlanes {
+			if schema, exists := r.existingSchemas[cp.Namespace+"/"+cp.Name]; !exists || schema != cp.DataStoreSchema {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // controlPlaneRows returns a row with the latest settings of each control plane in each lineage of each etcd. If
@@ -212,9 +227,7 @@ func (r Report) controlPlaneRows() []string {
 			seenInLineage[id] = true
 
 			settings := strings.Join([]string{name, cp.DataStore, cp.DataStoreSchema, cp.DataStoreUsername, etcd}, "\t")
-			schema, exists := r.existingSchemas[name]
-			isBack := exists && schema == cp.DataStoreSchema
-			if isBack || listedSettings[settings] {
+			if listedSettings[settings] {
 				continue
 			}
 			listedSettings[settings] = true

@@ -8,12 +8,12 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 )
 
-func TestNoSettingsAreListedForAControlPlaneThatIsBack(t *testing.T) {
+func TestAControlPlaneIsBackOnlyWithItsSchema(t *testing.T) {
 	listed := []backupstrategy.ManifestControlPlane{{Namespace: "a", Name: "kube", DataStoreSchema: "old"}}
 	report := Report{Items: []*Item{{ControlPlanes: listed}}}
 
 	report.existingSchemas = map[string]string{"a/kube": "old"}
-	require.Empty(t, report.controlPlaneRows())
+	require.True(t, report.allControlPlanesExist())
 	report.existingSchemas = map[string]string{"a/kube": "new"}
-	require.Len(t, report.controlPlaneRows(), 1)
+	require.False(t, report.allControlPlanesExist())
 }
