@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
@@ -21,6 +22,8 @@ type memberSummary struct {
 	ready int
 	// anyMayBeReady is false if the condition Ready of every member is False.
 	anyMayBeReady bool
+	// podMissing means that the operator cannot create the Pod of a member.
+	podMissing bool
 	// joining names a member that has never been ready.
 	joining string
 	// affinities are those of the members that have been ready, and have a required anti-affinity.
@@ -39,6 +42,9 @@ func (l *loader) addMember(member *etcdv1alpha2.EtcdMember) {
 	}
 	if ready != metav1.ConditionFalse {
 		summary.anyMayBeReady = true
+	}
+	if member.Annotations[opsv1alpha1.AnnotationPodMissing] != "" {
+		summary.podMissing = true
 	}
 	if member.Status.MemberID == "" {
 		summary.joining = member.Name
@@ -62,6 +68,10 @@ func (e *Etcd) applyMembers(members memberSummary) {
 // adviseOnMembers adds a remedy to the problem of the health, if the members show which one applies.
 func (e *Etcd) adviseOnMembers(p *problem) {
 	switch {
+	case e.onlyMemberIsDown() && e.disrupted:
+		// The operation explains the outage.
+	case e.onlyMemberIsDown() && e.members.podMissing:
+		p.Message += " The Pod of the only member cannot be created."
 	case e.onlyMemberIsDown():
 		p.Command = e.restoreCommand()
 		if p.Command != nil || e.protectionHidden {

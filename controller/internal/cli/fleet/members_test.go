@@ -12,6 +12,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet/fleettest"
@@ -96,4 +97,16 @@ func TestALateBackupNamesTheRuleThatSelectsItsPod(t *testing.T) {
 
 	a.Cluster.Spec.Affinity = nil
 	require.Contains(t, problemsAfter(t, a, check), "no longer has that rule")
+}
+
+func TestNoRestoreIsOfferedForARefusedPod(t *testing.T) {
+	a := fleettest.NewTenant("a")
+	a.Cluster.Spec.Replicas = new(int32(1))
+	member := addReadyMember(a, "only")
+	member.Status.Conditions[0].Status = metav1.ConditionFalse
+	check := protectionv1alpha1.HealthCheck{Result: protectionv1alpha1.CheckNoQuorum}
+	require.Contains(t, problemsAfter(t, a, check), "restore last-night")
+
+	member.Annotations = map[string]string{opsv1alpha1.AnnotationPodMissing: "it is refused"}
+	require.NotContains(t, problemsAfter(t, a, check), "restore last-night")
 }

@@ -81,7 +81,7 @@ func (rc *reconcileContext) restartBlocker() (*Refusal, error) {
 		return nil, nil
 	}
 	// A repair takes nothing down, so it need not wait until the other members could follow.
-	if next := rc.state.next(); next.Repairable {
+	if next := rc.state.next(); next.awaitsRepair() {
 		return rc.checkMembersReturn(next)
 	}
 	return rc.checkMembersReturn(rc.state.remainingMembers()...)

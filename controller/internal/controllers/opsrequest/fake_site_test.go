@@ -142,6 +142,9 @@ func (s *fakeSite) fits(pod *corev1.Pod, node *corev1.Node) bool {
 	for _, peer := range s.pods() {
 		terms := slices.Concat(pods.RequiredAntiAffinity(pod.Spec.Affinity), pods.RequiredAntiAffinity(peer.Spec.Affinity))
 		for _, term := range terms {
+			if len(term.MismatchLabelKeys) > 0 {
+				continue // All members have the same labels.
+			}
 			if s.node(peer.Spec.NodeName).Labels[term.TopologyKey] == node.Labels[term.TopologyKey] {
 				return false
 			}

@@ -40,6 +40,15 @@ func (rc *reconcileContext) observeMembers() error {
 	for _, m := range rc.Members {
 		rc.state.Members = append(rc.state.Members, rc.memberState(m))
 	}
+	if rollingUpdate := rc.handler.CopyValues != nil; !rollingUpdate || rc.state.Ended {
+		return nil
+	}
+	if err := rc.observeRepairs(); err != nil {
+		return err
+	}
+	if err := rc.observeRollback(); err != nil {
+		return err
+	}
 	return rc.observeObstruction()
 }
 

@@ -13,7 +13,7 @@ import (
 // repair come first, then other unhealthy members, followers, and the leader. In a concurrent request, the members
 // that already wait for their change come last.
 func (s Observed) remainingMembers() []*Member {
-	var toRepair, unhealthy, followers, leader, waiting []*Member
+	var toRepair, blocked, unhealthy, followers, leader, waiting []*Member
 	for i := range s.Members {
 		m := &s.Members[i]
 		if m.Current {
@@ -24,6 +24,9 @@ func (s Observed) remainingMembers() []*Member {
 		case s.Concurrent && m.WaitingFor != "":
 			// These members come last, so that a concurrent change starts on every member before it waits for any.
 			waiting = append(waiting, m)
+		case m.RepairBlocked:
+			// Repairing the others may restore the quorum.
+			blocked = append(blocked, m)
 		case m.awaitsRepair():
 			toRepair = append(toRepair, m)
 		case !m.Healthy && !s.Online:
@@ -36,7 +39,7 @@ func (s Observed) remainingMembers() []*Member {
 			followers = append(followers, m)
 		}
 	}
-	return slices.Concat(toRepair, unhealthy, followers, leader, waiting)
+	return slices.Concat(toRepair, blocked, unhealthy, followers, leader, waiting)
 }
 
 // next returns the member to change next, or nil if all existing members are current.

@@ -144,6 +144,8 @@ type Member struct {
 	Stuck bool
 	// Repairable means that the member has served and is stuck, and that the request's values may let it start.
 	Repairable bool
+	// RepairBlocked means that several members await repair, and that this one could not start with the new values.
+	RepairBlocked bool
 	// Broken means that the member is down or corrupt, and was already unready when the request started.
 	Broken bool
 	// NeedsRestart means that an in-place change takes effect only after a restart.

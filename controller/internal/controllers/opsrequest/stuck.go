@@ -33,13 +33,62 @@ func (rc *reconcileContext) isRepairable(m *handler.Member, state *Member) bool 
 	return moves || shrinks
 }
 
+// observeRepairs finds the members whose repair would hold up that of another.
+func (rc *reconcileContext) observeRepairs() error {
+	toRepair := slices.DeleteFunc(rc.state.remainingMembers(), func(m *Member) bool { return !m.awaitsRepair() })
+	if len(toRepair) <= 1 {
+		return nil
+	}
+	for i, successor := range rc.successors(toRepair) {
+		err := rc.checkStart(successor)
+		if preflight.CannotStart(err) {
+			toRepair[i].RepairBlocked = true
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// observeRollback rules out a rollback if only the new values let the member start. Another member may have taken its
+// topology domain or its share of a quota meanwhile.
+func (rc *reconcileContext) observeRollback() error {
+	state := rc.state.restarting()
+	if state == nil || !rc.state.CanRollBack || !rc.state.needsRollback() {
+		return nil
+	}
+	// If a member went on crashing, the operator would replace its volume.
+	if state.hasOldPod() || state.Crashing {
+		return nil
+	}
+
+	m, record := rc.restartingMember()
+	reverted := rc.afterRestart(state)
+	values := reverted.Values()
+	rc.handler.CopyValues(&values, record.Previous)
+	reverted.SetValues(values)
+	withPrevious := rc.checkStart(preflight.Successor{Member: reverted.Member})
+	if !preflight.CannotStart(withPrevious) {
+		return withPrevious
+	}
+
+	withNew := rc.checkStart(preflight.Successor{Member: m.Member})
+	if preflight.CannotStart(withNew) {
+		return nil
+	}
+	if withNew == nil {
+		state.Restart.Irreversible = "its Pod could not start with the previous values"
+	}
+	return withNew
+}
+
 // observeObstruction looks for a member that has never started, and that can start only after the request has restarted
 // the others. The rules then see a cluster of only those others, as etcd's quorum does.
 func (rc *reconcileContext) observeObstruction() error {
 	s := &rc.state
 	// The operator adds one member at a time.
 	waiting := rc.FindMember(func(m *handler.Member) bool { return m.NeverStarted() })
-	if waiting == nil || rc.handler.CopyValues == nil || s.Ended || rc.restarts[waiting.Name] != nil {
+	if waiting == nil || rc.restarts[waiting.Name] != nil {
 		return nil
 	}
 	others := slices.DeleteFunc(s.remainingMembers(), func(m *Member) bool { return m.Name == waiting.Name })

@@ -204,11 +204,7 @@ func TestAWaitingMemberCannotTakeTheNodeOfTheOnlyCopy(t *testing.T) {
 }
 
 func TestADrainedMemberKeepsAnAffinityThatReachesItsVolume(t *testing.T) {
-	s := newFakeSite(t, opsv1alpha1.ChangesAutomatic)
-	s.scaleTo(3)
-	s.pin(affected)
-	s.cordon("node1", true)
-	s.lose(s.pod(affected))
+	s := withDrainedMember(t)
 
 	s.setAffinity(onNodesWith(hostname, "node2"))
 	s.request("restart", opsv1alpha1.Restart)
@@ -217,4 +213,95 @@ func TestADrainedMemberKeepsAnAffinityThatReachesItsVolume(t *testing.T) {
 	s.settle()
 
 	require.True(t, s.healthy(), s.messages())
+}
+
+// withDrainedMember returns three members, of which the first waits for the cordoned node of its volume.
+func withDrainedMember(t *testing.T) *fakeSite {
+	s := newFakeSite(t, opsv1alpha1.ChangesAutomatic)
+	s.scaleTo(3)
+	s.pin(affected)
+	s.cordon("node1", true)
+	s.lose(s.pod(affected))
+	return s
+}
+
+func TestADrainedMemberDoesNotBlockTheRepairOfEndedPods(t *testing.T) {
+	s := withDrainedMember(t)
+	s.mayGoDown = true
+	for _, pod := range s.pods()[1:] {
+		pod.Status = corev1.PodStatus{Phase: corev1.PodFailed}
+		s.must(s.tracker.Update(corev1.SchemeGroupVersion.WithResource("pods"), pod, tenant))
+	}
+	s.request("restart", opsv1alpha1.Restart, func(spec *opsv1alpha1.EtcdOpsRequestSpec) { spec.Apply = opsv1alpha1.ApplyAlways })
+	s.settle()
+
+	for _, pod := range s.pods()[1:] {
+		require.NotEqual(t, corev1.PodFailed, pod.Status.Phase, s.messages())
+	}
+}
+
+func TestADrainedMemberDoesNotBlockTheRepairOfAStuckOne(t *testing.T) {
+	s := withDrainedMember(t)
+	second := s.pods()[1]
+	obstacles["resources"].raise(s, 3)
+	s.lose(second)
+
+	s.lowerMemory()
+	s.settle()
+
+	require.True(t, s.ready(second.Name), s.messages())
+}
+
+func TestARuleAgainstOtherTenantsBlocksNoRestart(t *testing.T) {
+	s := newFakeSite(t, opsv1alpha1.ChangesAutomatic)
+	s.scaleTo(3)
+	affinity := onePer(corev1.LabelTopologyZone)
+	term := &affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution[0]
+	term.NamespaceSelector = &metav1.LabelSelector{}
+	term.MismatchLabelKeys = []string{etcdv1alpha2.LabelCluster}
+	s.setAffinity(affinity)
+
+	s.request("restart", opsv1alpha1.Restart)
+	s.settle()
+
+	require.Contains(t, s.messages(), "Restart Successful")
+}
+
+func TestAWaitingMemberCannotTakeTheMemoryOfTheOnlyCopy(t *testing.T) {
+	s := withOneOfThreeRunning(t)
+	s.editNodes(func(node *corev1.Node) { node.Status.Allocatable = limits("800Mi").Limits })
+	s.setAffinity(nil)
+	s.request("restart", opsv1alpha1.Restart)
+	s.settle()
+
+	require.Zero(t, s.disrupted)
+	require.Contains(t, s.messages(), "Lower replicas to 1")
+}
+
+func TestASlowMemberIsNotRolledBackToValuesThatCannotStart(t *testing.T) {
+	s := withOneOfThreeRunning(t)
+	s.refusesPod = func(m *etcdv1alpha2.EtcdMember) bool { return m.Name == affected }
+	s.setAffinity(nil)
+	s.request("restart", opsv1alpha1.Restart)
+	s.settle()
+	s.now = s.now.Add(defaultTimeout)
+	s.settle()
+
+	s.refusesPod = s.refuses
+	s.settle()
+
+	require.True(t, s.healthy(), s.messages())
+	require.Contains(t, s.messages(), "was not rolled back")
+}
+
+func TestAStuckMemberMayAskForAPoolWithoutNodes(t *testing.T) {
+	s := withDrainedMember(t)
+	networkVolume := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "node1"}}
+	s.must(s.store.Delete(s.Context(), networkVolume))
+	s.must(s.store.Create(s.Context(), networkVolume))
+
+	s.setAffinity(onNodesWith("pool", "autoscaled"))
+	s.settle()
+
+	require.Equal(t, s.cluster().Spec.Affinity, s.pod(affected).Spec.Affinity)
 }

@@ -18,11 +18,22 @@ func RequiredAntiAffinity(affinity *corev1.Affinity) []corev1.PodAffinityTerm {
 func RepellingTerms(affinity *corev1.Affinity, other *corev1.Pod) []corev1.PodAffinityTerm {
 	var terms []corev1.PodAffinityTerm
 	for _, term := range RequiredAntiAffinity(affinity) {
-		if coversOwnNamespace(term, other.Namespace) && matches(term.LabelSelector, other) {
+		if appliesToPeers(term, other) && matches(term.LabelSelector, other) {
 			terms = append(terms, term)
 		}
 	}
 	return terms
+}
+
+// appliesToPeers reports whether a term can apply between a Pod and the others of its etcd. Their labels have the same
+// values, so mismatchLabelKeys exempts them.
+func appliesToPeers(term corev1.PodAffinityTerm, pod *corev1.Pod) bool {
+	for _, key := range term.MismatchLabelKeys {
+		if _, labelled := pod.Labels[key]; labelled {
+			return false
+		}
+	}
+	return coversOwnNamespace(term, pod.Namespace)
 }
 
 // coversOwnNamespace reports whether a term is known to apply to the namespace of its Pod. The labels of that namespace

@@ -155,7 +155,7 @@ func (c Candidate) conflict(node *corev1.Node, nodes []corev1.Node) string {
 // violatesAntiAffinity reports whether a peer that the term selects runs in the node's topology domain. Terms about
 // other namespaces are ignored, because their Pods are not known.
 func (c Candidate) violatesAntiAffinity(term corev1.PodAffinityTerm, node *corev1.Node, nodes []corev1.Node) bool {
-	if !coversOwnNamespace(term, c.Pod.Namespace) {
+	if !appliesToPeers(term, c.Pod) {
 		return false
 	}
 	domain, labelled := node.Labels[term.TopologyKey]

@@ -19,7 +19,8 @@ const (
 	RegainQuorum = "Bring back enough members for a quorum, and do not restart the remaining ones. " +
 		"If the others are lost permanently, create an EtcdOpsRequest of type RecoverFromQuorumLoss"
 	// RestoreOnlyMember replaces RegainQuorum for an etcd of one member, which has no other to recover from.
-	RestoreOnlyMember = "Bring the only member back. If its volume is lost, restore the etcd"
+	RestoreOnlyMember = "Bring the only member back. If its volume is lost, restore the etcd, " +
+		"which replaces the volume and loses the writes that are not backed up"
 
 	// MakeVersionRestorable is the remedy for an etcd version that the operator cannot restore. The caller first names
 	// the versions that it can restore.

@@ -61,6 +61,29 @@ func (l *memberLayout) assumeNodesReturn() {
 	l.nodes = func() ([]corev1.Node, error) { return returned, err }
 }
 
+// reserve subtracts requests from what a node can allocate.
+func (l *memberLayout) reserve(requests corev1.ResourceList, node string) {
+	nodes, err := l.nodes()
+	for i := range nodes {
+		if nodes[i].Name != node {
+			continue
+		}
+		for name, left := range nodes[i].Status.Allocatable {
+			left.Sub(requests[name])
+			nodes[i].Status.Allocatable[name] = left
+		}
+	}
+	l.nodes = func() ([]corev1.Node, error) { return nodes, err }
+}
+
+// requestsOf returns the requests of a member's next Pod. Kubernetes defaults a request to its limit.
+func requestsOf(m specdiff.Member) corev1.ResourceList {
+	requests := corev1.ResourceList{}
+	maps.Copy(requests, m.Spec.Resources.Limits)
+	maps.Copy(requests, m.Spec.Resources.Requests)
+	return requests
+}
+
 // restart assumes that a running member has returned to its node, with the rules of its spec.
 func (l *memberLayout) restart(m specdiff.Member) {
 	if old := l.placed[m.Name]; old != nil {
@@ -79,7 +102,7 @@ func (l *memberLayout) nextPod(m specdiff.Member) *corev1.Pod {
 	pod.Name = m.Name
 	pod.Spec.Affinity = m.Spec.Affinity
 	pod.Spec.TopologySpreadConstraints = m.Spec.TopologySpreadConstraints
-	pod.Spec.Containers = []corev1.Container{{Resources: m.Spec.Resources}}
+	pod.Spec.Containers = []corev1.Container{{Resources: corev1.ResourceRequirements{Requests: requestsOf(m)}}}
 	return pod
 }
 

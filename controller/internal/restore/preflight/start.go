@@ -64,6 +64,7 @@ func (c *Checks) CheckRace(
 	layout := c.layoutOf(ctx, all)
 	if old := layout.placed[restarted.Name]; old != nil {
 		layout.place(waiting, old.Spec.NodeName)
+		layout.reserve(requestsOf(waiting), old.Spec.NodeName)
 	}
 	why, err := layout.whyNoNodeFits(ctx, restarted)
 	if err != nil {
@@ -83,9 +84,12 @@ func (c *Checks) CheckCorrection(
 	if stuck.Pod == nil {
 		return nil
 	}
-	hasVolume := stuck.Claim != nil && stuck.Claim.Spec.VolumeName != ""
-	if hasVolume || !stuck.Joining() {
-		layout := c.layoutOf(ctx, all)
+	layout := c.layoutOf(ctx, all)
+	candidate, err := layout.candidate(ctx, stuck)
+	if err != nil {
+		return err
+	}
+	if tiedToNodes := candidate.Volume != nil && candidate.Volume.Spec.NodeAffinity != nil; tiedToNodes {
 		layout.assumeNodesReturn()
 		before, errBefore := layout.whyNoNodeFits(ctx, stuck)
 		after, errAfter := layout.whyNoNodeFits(ctx, corrected)
