@@ -82,6 +82,17 @@ func (v flagValues) with(name, value string) flagValues {
 	return changed
 }
 
+// dropUsedConfirmations removes --overwrite-etcd for the etcds that have their restore. It could replace them again.
+func (v flagValues) dropUsedConfirmations(tenants []*tenant) {
+	const flag = "overwrite-etcd"
+	if len(v[flag]) == 0 {
+		return
+	}
+	v[flag] = slices.DeleteFunc(slices.Clone(v[flag]), func(name string) bool {
+		return slices.ContainsFunc(tenants, func(t *tenant) bool { return t.resumed() && t.name.String() == name })
+	})
+}
+
 func (v flagValues) args() []string {
 	var args []string
 	for _, name := range slices.Sorted(maps.Keys(v)) {
@@ -159,6 +170,9 @@ func (s *session) allAdvice(tenants []*tenant) []advice {
 			flags := s.given.with(option.Flag, option.Value)
 			all = append(all, advice{about: t.name, purpose: option.Purpose, flags: flags})
 		}
+	}
+	for _, a := range all {
+		a.flags.dropUsedConfirmations(tenants)
 	}
 	if errors.Is(s.mirrorErr, errWrittenSinceRestore) {
 		all = append(all, advice{

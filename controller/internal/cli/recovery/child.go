@@ -43,16 +43,30 @@ func (p *planner) findDeletedChild(ctx context.Context) ([]*tenant, error) {
 
 	var tenants []*tenant
 	var lastSeen time.Time
+	// runningSince has the first snapshot that lists each running control plane.
+	runningSince := map[client.ObjectKey]*importer.Item{}
 	for _, snapshot := range slices.Backward(snapshots) {
+		for _, cp := range snapshot.ControlPlanes {
+			if !cp.HalfRestored && isRunning(cp, running) {
+				runningSince[state.NameOf(cp)] = snapshot
+			}
+		}
 		for _, cp := range deletedIn(snapshot, child, running) {
 			name := state.NameOf(cp)
 			if p.recorded[name] != nil {
 				continue
 			}
-			p.recorded[name] = snapshot
 
 			// A control plane that was gone in the tenant's last intact snapshot was deleted before the tenant.
 			withTenant := !snapshot.TakenAt.Before(lastSeen)
+			if later := runningSince[name]; later != nil {
+				// A recovery changes the UID too.
+				returnedWithEtcd := later.State().ClusterUID != snapshot.State().ClusterUID
+				if returnedWithEtcd || !withTenant {
+					continue
+				}
+			}
+			p.recorded[name] = snapshot
 			if withTenant || p.includesControlPlane(&controlPlane{name: name}) {
 				tenants = append(tenants, &tenant{name: etcdOf(snapshot), newest: snapshots, deleted: &cp})
 			}
@@ -76,14 +90,17 @@ func deletedIn(
 		if cp.Namespace != namespace || cp.Deleting || !snapshot.Usable() {
 			continue
 		}
-		isSame := func(live kamajiv1alpha1.TenantControlPlane) bool {
-			return string(live.UID) == cp.UID && live.DeletionTimestamp.IsZero()
-		}
-		if !slices.ContainsFunc(running, isSame) {
+		if !isRunning(cp, running) {
 			deleted = append(deleted, cp)
 		}
 	}
 	return deleted
+}
+
+func isRunning(cp backupstrategy.ManifestControlPlane, running []kamajiv1alpha1.TenantControlPlane) bool {
+	return slices.ContainsFunc(running, func(live kamajiv1alpha1.TenantControlPlane) bool {
+		return string(live.UID) == cp.UID && live.DeletionTimestamp.IsZero()
+	})
 }
 
 // readDeletedState returns the last state of a child's control plane.

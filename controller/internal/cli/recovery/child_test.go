@@ -78,6 +78,7 @@ func TestAChildsRunningControlPlaneIsOverwrittenOnlyOnRequest(t *testing.T) {
 			}
 		}
 		c.recoverChild(command.ExitInterrupted, childArgs)
+		c.patchControlPlane(childsFirst, `{"spec":{"controlPlane":{"deployment":{"replicas":1}}}}`)
 
 		r := c.recoverChild(command.ExitFailed, childArgs)
 		require.Zero(t, c.holds(childsFirst).data)

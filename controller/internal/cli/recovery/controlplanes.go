@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -29,6 +30,9 @@ import (
 const (
 	labelPodSecurity = "pod-security.kubernetes.io/enforce"
 	levelPrivileged  = "privileged"
+
+	// stoppedByRecover takes the place of a job's UID in AnnotationAsleepFor.
+	stoppedByRecover = "recover"
 )
 
 // controlPlane is a control plane whose data is in the recovered state.
@@ -65,6 +69,8 @@ type controlPlane struct {
 	survived bool
 	// movedAway means that it has survived on another etcd.
 	movedAway bool
+	// changedSince means that the user may have moved or restored it, so that it has newer data than the source.
+	changedSince bool
 
 	// needsRestore means that this run gives it its data with a live restore. It has another key prefix now, or its
 	// data were deleted. restoredAlone means that such a restore has succeeded.
@@ -202,7 +208,9 @@ func (p *planner) checkKeys(ctx context.Context, t *tenant, cp *controlPlane, li
 		// A control plane that has survived must keep the keys that its users and nodes have.
 		// And without --full, the command does not promise that a control plane of the user's has the stored keys.
 		usersOwn := !p.full && (t.resumed() || !cp.inOwnNamespace)
-		if cp.survived || usersOwn {
+		// The keys in the tenant's own namespaces return before the etcd does.
+		rotatedSince := t.restored && cp.inOwnNamespace && cp.inPlace() && !cp.needsRestore
+		if cp.survived || usersOwn || rotatedSince || cp.changedSince {
 			t.Warnf("Secret %s/%s differs from the stored one, and is left as it is", key.Namespace, key.Name)
 			continue
 		}
@@ -347,12 +355,39 @@ func (s *session) tryCreate(ctx context.Context, cp *controlPlane, ownDataStores
 	object := cp.object.DeepCopy()
 	if s.returnsAsApplication(cp) {
 		object = cp.placeholder()
+	} else if cp.needsRestore {
+		if err := stopUntilRestored(object); err != nil {
+			return err.Error()
+		}
 	}
 	if err := client.IgnoreAlreadyExists(s.client.Create(ctx, object)); err != nil {
 		return command.Explain(err)
 	}
 	cp.uid = object.GetUID()
 	return ""
+}
+
+// stopUntilRestored leaves it to the live restore to start a new control plane. If that served without its data,
+// surviving kubelets would remove their Pods.
+func stopUntilRestored(object *unstructured.Unstructured) error {
+	before := "absent"
+	if replicas, isSet, _ := unstructured.NestedInt64(object.Object, deploymentPath("replicas")...); isSet {
+		before = strconv.FormatInt(replicas, 10)
+	}
+	annotations := object.GetAnnotations()
+	if annotations == nil {
+		annotations = map[string]string{}
+	}
+	annotations[backupsv1alpha1.AnnotationAsleepFor] = stoppedByRecover
+	annotations[backupsv1alpha1.AnnotationReplicasBefore] = before
+	object.SetAnnotations(annotations)
+	return unstructured.SetNestedField(object.Object, int64(0), deploymentPath("replicas")...)
+}
+
+// awaitsRestore reports whether a control plane is still as stopUntilRestored has left it.
+func awaitsRestore(live *unstructured.Unstructured) bool {
+	replicas, isSet, _ := unstructured.NestedInt64(live.Object, deploymentPath("replicas")...)
+	return isSet && replicas == 0 && live.GetAnnotations()[backupsv1alpha1.AnnotationAsleepFor] == stoppedByRecover
 }
 
 // creationObstacle returns why the command must not create the control plane, or "".

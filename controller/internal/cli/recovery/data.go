@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -15,7 +16,9 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/restoreflags"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 )
 
@@ -91,11 +94,25 @@ func (p *planner) noteOtherEtcd(t *tenant, cp *controlPlane, live *unstructured.
 		t.Warnf("control plane %s has moved to another etcd, and is not changed", cp.name)
 		return
 	}
+	if t.mayHaveServed(cp, live.GetCreationTimestamp()) {
+		cp.changedSince = true
+		cp.whyLacksData = "it uses the DataStore of another etcd now, and is not changed"
+		return
+	}
 	cp.whyLacksData = "it uses the DataStore of another etcd. If that has only old data of it, delete it"
 	// Only a run for all etcds has seen which of them had the control plane last.
 	if p.allNamespaces {
 		t.adviseDeletion(cp.name, live)
 	}
+}
+
+// mayHaveServed reports whether a control plane is newer than the etcd's finished restore, or was included in it.
+func (t *tenant) mayHaveServed(cp *controlPlane, created metav1.Time) bool {
+	if !t.restored {
+		return false
+	}
+	included := restoreflags.Of(t.job).Names(restoreflags.IncludeControlPlanes)
+	return slices.Contains(included, cp.name.String()) || !created.Before(&t.job.CreationTimestamp)
 }
 
 // dataAreGone reports whether a control plane's data were deleted after the etcd's restore, as Kamaji does with a
@@ -162,11 +179,16 @@ func (p *planner) planOwnRestore(
 	}
 
 	isPlaceholder := backupsv1alpha1.IsImported(live) && metav1.GetControllerOf(live) == nil
-	nothingToLose := !cp.exists || isPlaceholder
+	nothingToLose := !cp.exists || isPlaceholder || awaitsRestore(live)
+	otherJob := t.otherRestoreOf(live)
 	at := state.FormatSecond(t.RecoveredTime())
 	switch {
 	case !cp.exists && !p.createsControlPlanes():
 		cp.whyLacksData = "its data were deleted after the recovery. Create it, and then add " + cp.includeFlag()
+	case !nothingToLose && otherJob != "":
+		cp.changedSince = true
+		cp.whyLacksData = "RestoreJob " + otherJob + " may have given it newer data, so it is not changed. " +
+			"If it lacks data, restore it from a Backup"
 	case p.includesControlPlane(cp), t.deleted != nil && nothingToLose:
 		cp.needsRestore = true
 	case t.deleted != nil:
@@ -178,4 +200,19 @@ func (p *planner) planOwnRestore(
 			"To get those of %s back, add %s", at, p.adviseInclude(t, cp))
 	}
 	return nil
+}
+
+// otherRestoreOf names a job of the user's that may have restored a control plane since its creation, or returns "".
+// Most entries in the history do not say which control plane they were for.
+func (t *tenant) otherRestoreOf(live metav1.Object) string {
+	created := live.GetCreationTimestamp()
+	for _, entry := range clusterspec.History(t.cluster) {
+		ofRecovery := strings.HasPrefix(entry.Job, state.MoveJobPrefix) ||
+			strings.HasPrefix(entry.Job, state.EtcdJobPrefix(t.name.Name))
+		ofNeighbor := entry.ControlPlaneUID != "" && entry.ControlPlaneUID != string(live.GetUID())
+		if !ofRecovery && !ofNeighbor && !entry.At.Before(&created) {
+			return entry.Job
+		}
+	}
+	return ""
 }

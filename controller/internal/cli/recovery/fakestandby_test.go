@@ -167,6 +167,12 @@ func (c *fakeStandby) runRestore(job *backupsv1alpha1.RestoreJob) {
 	if namespace, name, isLive := strings.Cut(asked.ControlPlane, "/"); isLive {
 		plane := nameIn(namespace, name)
 		c.prefixes[etcd][schemaFor(plane)] = prefixData{data: source.planes[plane].data, created: afterRestore}
+		scaler := kamaji.Scaler{Client: c, Reader: c, Job: job.UID, RestoredAll: true}
+		stopped, err := scaler.Get(c.t.Context(), asked.ControlPlane)
+		require.NoError(c.t, err)
+		if stopped.Observed.ScaledDownByJob {
+			require.NoError(c.t, scaler.ScaleUp(c.t.Context(), stopped))
+		}
 	} else if c.refusesRecreated(etcd, source, asked.IncludeControlPlanes) {
 		job.Status.Phase = backupsv1alpha1.RestoreJobFailed
 		job.Status.Message = "a recreated control plane is not included"

@@ -202,7 +202,11 @@ func (p *planner) chooseState(ctx context.Context, t *tenant) error {
 	case t.restoreRunning():
 		return p.errRestoreRunning(t, t.job.Name)
 	default:
-		t.afterRehearsal = state.NoteOf(t.job).Rehearsal
+		t.replaced = state.NoteOf(t.job)
+		if !t.Outdated.IsZero() && !t.replaced.OnlyRehearsed() {
+			// The --overwrite of a repeated command was meant for the data before the recovery.
+			t.overwriteConfirmed = slices.Contains(p.overwriteEtcds, t.name.String())
+		}
 		t.job = nil
 		t.restored = false
 	}

@@ -141,7 +141,7 @@ func (s *session) resumeBackups(ctx context.Context, t *tenant) error {
 	if slices.ContainsFunc(t.controlPlanes, startedEmpty) {
 		return errors.New("a Backup would record a control plane without its data or keys, so no Plan was created")
 	}
-	if missing := t.firstMissing(); missing != "" && !s.mirrorReadOnly {
+	if missing := t.firstMissing(); missing != "" && s.allNamespaces && !s.mirrorReadOnly {
 		t.home().problemf("no Plan or Backup is created, because the mirror is writable, and the copy would lack %s. "+
 			"To give that up, create them yourself", missing)
 		return nil

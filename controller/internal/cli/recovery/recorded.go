@@ -128,7 +128,7 @@ func (s *session) omissions(tenants []*tenant) []omission {
 // checkLeftovers refuses to end a rehearsal while the etcd has a control plane that production has since deleted or
 // moved. That control plane would serve without data, and the next copies would record it.
 func (p *planner) checkLeftovers(ctx context.Context, t *tenant) error {
-	if !t.afterRehearsal {
+	if !t.replaced.OnlyRehearsed() {
 		return nil
 	}
 	t.Warnf("the rehearsal's Tenants, applications and control planes keep their values: apply later changes")

@@ -53,7 +53,7 @@ func (s *session) canReuseBackup(existing *backupsv1alpha1.Backup, t *tenant) bo
 	if t.Snapshot.ConflictWith(existing) != "" {
 		return false
 	}
-	bucketMatters := s.rehearse || t.afterRehearsal
+	bucketMatters := s.rehearse || t.replaced.Rehearsal
 	return !bucketMatters || stagesInSameBucket(existing, t.Snapshot)
 }
 
@@ -193,12 +193,17 @@ func (t *tenant) returnedEarlier() []string {
 }
 
 // keepCurrent notes that the user has chosen an earlier run's restore over newer data, so that no later run asks again.
+// It also notes that a real recovery has accepted a rehearsal's restore.
 func (s *session) keepCurrent(ctx context.Context, t *tenant) error {
-	if t.Outdated.IsZero() || !t.OfEarlierRun() {
+	if !t.OfEarlierRun() {
+		return nil
+	}
+	acceptsRehearsal := state.NoteOf(t.job).OnlyRehearsed() && !s.rehearse
+	if t.Outdated.IsZero() && !acceptsRehearsal {
 		return nil
 	}
 	before := t.job.DeepCopy()
-	if err := t.Annotate(t.job, state.NoteOf(before).Rehearsal); err != nil {
+	if err := t.Annotate(t.job, s.rehearse); err != nil {
 		return err
 	}
 	return s.client.Patch(ctx, t.job, client.MergeFrom(before))

@@ -87,7 +87,7 @@ func (t *tenant) dataWasMoved(cp *controlPlane, successorCreated metav1.Time) bo
 // moveJobPrefix begins the names of the jobs that give one TenantControlPlane the recovered state.
 func (t *tenant) moveJobPrefix(controlPlane types.UID) string {
 	if t.deleted != nil {
-		return state.SuccessorJobPrefix(fmt.Sprint(t.Snapshot.Key, t.Revision()), controlPlane)
+		return state.SuccessorJobPrefix(t.Origin(), controlPlane)
 	}
 	return state.SuccessorJobPrefix(string(t.job.UID), controlPlane)
 }

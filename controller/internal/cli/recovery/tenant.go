@@ -23,8 +23,8 @@ type tenant struct {
 	deleted *backupstrategy.ManifestControlPlane
 	observed
 	state.State
-	// afterRehearsal means that the etcd has the data of a rehearsal, and this run replaces them.
-	afterRehearsal bool
+	// replaced is the note of an earlier run's restore, if this run replaces its data.
+	replaced state.Note
 	// ceded are the namespaces whose control planes have all moved to other etcds.
 	ceded []string
 

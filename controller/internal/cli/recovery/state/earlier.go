@@ -26,6 +26,13 @@ type Note struct {
 	// Newest means that the job restores that end.
 	Newest    bool `json:"newest,omitempty"`
 	Rehearsal bool `json:"rehearsal,omitempty"`
+	// Accepted means that a real recovery has kept the rehearsal's data.
+	Accepted bool `json:"accepted,omitempty"`
+}
+
+// OnlyRehearsed reports whether the job is a rehearsal's, and no real recovery has accepted it.
+func (n Note) OnlyRehearsed() bool {
+	return n.Rehearsal && !n.Accepted
 }
 
 // NoteOf returns the note of a job. An invalid one counts as empty.
@@ -40,6 +47,11 @@ func NoteOf(job *backupsv1alpha1.RestoreJob) Note {
 // Annotate notes in a job that the user has confirmed the state.
 func (s *State) Annotate(job *backupsv1alpha1.RestoreJob, rehearsal bool) error {
 	note := Note{Newest: !s.SourceIsNewer(), Rehearsal: rehearsal}
+	if s.OfEarlierRun() {
+		earlier := NoteOf(job)
+		note.Rehearsal = earlier.Rehearsal
+		note.Accepted = earlier.Accepted || (earlier.Rehearsal && !rehearsal)
+	}
 	// Without an end, the job's creation stands for the confirmation. That is wrong for a job that exists already.
 	if s.End.logErr == nil || s.OfEarlierRun() {
 		note.SourceEnd = s.End.Time
@@ -92,7 +104,7 @@ func (r Reader) compareEarlierRun(ctx context.Context, s *State) error {
 
 	s.Outdated = r.restoredTime(ctx, s.request, restored)
 	// A time such as "10m ago" meant something else in the rehearsal.
-	endsRehearsal := NoteOf(job).Rehearsal && !r.Rehearsal
+	endsRehearsal := NoteOf(job).OnlyRehearsed() && !r.Rehearsal
 	if s.request.Current || (s.request.fixed() && !endsRehearsal) {
 		return nil
 	}
@@ -135,4 +147,12 @@ func (r Reader) restoredTime(ctx context.Context, request Request, restored *imp
 		return cmp.Or(NoteOf(request.Job).SourceEnd, request.Job.CreationTimestamp.Time)
 	}
 	return earlier.RecoveredTime()
+}
+
+// Origin identifies the state across runs. A time counts as it was typed, because one such as "10m ago" moves.
+func (s *State) Origin() string {
+	if !s.request.Target.Time.IsZero() {
+		return s.request.Backup + "@" + s.request.To
+	}
+	return fmt.Sprint(s.Snapshot.Key, s.Revision())
 }
