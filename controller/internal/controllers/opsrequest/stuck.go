@@ -92,6 +92,10 @@ func (rc *reconcileContext) observeObstruction() error {
 		return nil
 	}
 	others := slices.DeleteFunc(s.remainingMembers(), func(m *Member) bool { return m.Name == waiting.Name })
+	// While a quota is used up, a Pod with more resources than its member asks for counts as current.
+	if m := s.restarting(); m != nil && m.Current && m.hasOldPod() {
+		others = slices.Insert(others, 0, m)
+	}
 	if len(others) == 0 {
 		return nil
 	}
