@@ -102,7 +102,7 @@ func TestRollbackDropsResourcesThatALimitRangeForbids(t *testing.T) {
 			{Type: corev1.LimitTypeContainer, Max: memory(most), Default: memory(most)},
 		}
 		tools := &Tools{Reader: fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(member.DeepCopy(), limits).Build()}
-		ran, err := (&Context{Tools: tools}).runningSettings(t.Context(), cluster)
+		ran, err := (&Context{Job: &backupsv1alpha1.RestoreJob{}, Tools: tools}).runningSettings(t.Context(), cluster)
 		require.NoError(t, err)
 		require.Equal(t, "3.6.11", ran.Version)
 		require.Len(t, ran.Resources.Limits, want, "a range up to %s", most)
