@@ -101,6 +101,14 @@ func testReaderPolicy(t *testing.T, created *corev1.Pod) {
 	require.EventuallyWithT(t, func(t *assert.CollectT) { // once the API server's cache has the member
 		require.NoError(t, controller.Create(ctx, reader(restricted.Name), client.DryRunAll))
 	}, time.Minute, harness.Poll)
+
+	// Pod Security would refuse some of the variants before our policy sees them.
+	require.NoError(t, platform.Client.Update(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: restricted.Name}}))
+	require.EventuallyWithT(t, func(t *assert.CollectT) {
+		p := reader(restricted.Name)
+		p.Spec.HostPID = true
+		require.ErrorContains(t, controller.Create(ctx, p, client.DryRunAll), "must be unprivileged")
+	}, time.Minute, harness.Poll)
 	for message, changes := range forbiddenReaders {
 		for i, change := range changes {
 			p := reader(restricted.Name)
