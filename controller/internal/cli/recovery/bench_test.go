@@ -10,6 +10,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
 )
 
 // fakeIndexedStore lists a prefix without looking at all other keys, as a real store does. It must not be written to.
@@ -64,7 +65,7 @@ func BenchmarkPlan(b *testing.B) {
 			p.bucket.Store = fakeIndexedStore{Memory: memory, sortedKeys: slices.Sorted(slices.Values(memory.Keys()))}
 
 			for b.Loop() {
-				p.run(0, options{full: true, allNamespaces: true, dryRun: true}, "")
+				p.run(0, planning.Options{Full: true, AllNamespaces: true, DryRun: true}, "")
 			}
 		})
 	}

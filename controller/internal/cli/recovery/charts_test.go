@@ -23,6 +23,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 )
 
@@ -63,7 +64,7 @@ func TestWorkerPoolsReturnWithCozystacksCharts(t *testing.T) {
 	p := newPlatform(t)
 	p.namespaces = document.Namespaces
 	p.store(chartNamespace, "last", "l1", 1, base)
-	p.recoverAll(command.ExitFailed, options{}) // No control plane starts here.
+	p.recoverAll(command.ExitFailed, planning.Options{}) // No control plane starts here.
 
 	require.Equal(t, wantCluster, kubernetes.renderExisting(p.fixture, "prod"))
 	require.Equal(t, wantPool, nodes.renderExisting(p.fixture, "prod-gpu"))
@@ -122,7 +123,7 @@ func loadApplicationChart(t *testing.T, name string) applicationChart {
 	return c
 }
 
-// helmRelease returns the object in which Cozystack's API stores an application.
+// HelmRelease returns the object in which Cozystack's API stores an application.
 func (c applicationChart) helmRelease(namespace, name, values string) string {
 	return `{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, spec: {values: ` + values + `},
 		metadata: {namespace: ` + namespace + `, name: ` + c.Spec.Release.Prefix + name + `,
@@ -130,7 +131,7 @@ func (c applicationChart) helmRelease(namespace, name, values string) string {
 }
 
 func (c applicationChart) renderExisting(f *fixture, name string) []string {
-	application := newApplication(c.Spec.Application.Kind, chartNamespace, name)
+	application := planning.NewApplication(c.Spec.Application.Kind, chartNamespace, name)
 	require.NoError(f.t, f.Get(f.t.Context(), client.ObjectKeyFromObject(application), application))
 	values, err := yaml.Marshal(application.Object["spec"])
 	require.NoError(f.t, err)

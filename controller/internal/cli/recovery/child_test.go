@@ -13,6 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 )
 
@@ -82,7 +83,7 @@ func TestAChildsRunningControlPlaneIsOverwrittenOnlyOnRequest(t *testing.T) {
 
 		r := c.recoverChild(command.ExitFailed, childArgs)
 		require.Zero(t, c.holds(childsFirst).data)
-		c.recoverChild(0, c.advised(r, restoreControlPlane))
+		c.recoverChild(0, c.advised(r, planning.RestoreControlPlane))
 		require.Equal(t, last, c.holds(childsFirst))
 	})
 }
@@ -115,10 +116,10 @@ func TestAChildsApplicationReturnsAfterItsData(t *testing.T) {
 	p.onRestore = func(*backupsv1alpha1.RestoreJob) { p.created = append(p.created, "RestoreJob") }
 
 	out := &outcome{}
-	s := p.session(options{full: true, yes: true}, "", out)
+	s := p.session(planning.Options{Full: true, Yes: true}, "", out)
 	s.client = p
-	s.source.Namespace = child.Name
-	s.timeout = time.Millisecond // Nothing adopts the control plane.
+	s.Inventory.Namespace = child.Name
+	s.Timeout = time.Millisecond // Nothing adopts the control plane.
 	require.Error(t, s.run(t.Context()))
 
 	require.Regexp(t, `^Tenant tenant-a/dev .*"host":"dev".*\nTenantControlPlane .*"replicas":0.*\nRestoreJob\n`+

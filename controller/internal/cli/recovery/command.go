@@ -1,9 +1,9 @@
 // Package recovery implements the recover command, which brings etcds back from a mirror or a bucket after a disaster.
 //
-// A planner, which cannot write, first makes a plan for each etcd (plan.go). Package state chooses its data. After the
-// user's confirmation, a session carries out the plans (recoverTenant in session.go). Each step is skipped if a
-// comparison of the cluster with the source shows that it is done, so a run can be interrupted and repeated. With
-// --full, a second half follows (protect.go).
+// Package planning first makes a plan for each etcd, with the help of packages state and install. All three only read.
+// After the user's confirmation, a session carries out the plans (recoverTenant in session.go). Each step is skipped if
+// a comparison of the cluster with the source shows that it is done, so a run can be interrupted and repeated. Package
+// full adds the steps of --full, and package report prints the plan and the result.
 //
 // The package uses these terms:
 //
@@ -29,6 +29,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/restoreflags"
 )
 
@@ -83,12 +84,12 @@ var offeredRestoreFlags = []string{
 
 // Command returns the recover command.
 func Command(env *command.Env) *cobra.Command {
-	return newCommand(env, func(ctx context.Context, o *options) error { return o.run(ctx, env) })
+	return newCommand(env, func(ctx context.Context, o *planning.Options) error { return run(ctx, env, o) })
 }
 
 // newCommand returns a command that parses the flags, and passes them to run.
-func newCommand(env *command.Env, run func(context.Context, *options) error) *cobra.Command {
-	var o options
+func newCommand(env *command.Env, run func(context.Context, *planning.Options) error) *cobra.Command {
+	var o planning.Options
 	restoreFlags := pflag.NewFlagSet("restore", pflag.ContinueOnError)
 	cmd := &cobra.Command{
 		Use:               "recover (-n NAMESPACE | -A) (--mirror NAME | --class NAME)",
@@ -102,12 +103,12 @@ func newCommand(env *command.Env, run func(context.Context, *options) error) *co
 			if err != nil {
 				return command.Errorf(command.ExitUsage, "%w", err)
 			}
-			o.restoreOptions = restoreOptions
+			o.RestoreOptions = restoreOptions
 
-			if cmd.Flags().Changed("to") && o.to == "" {
+			if cmd.Flags().Changed("to") && o.To == "" {
 				return command.Errorf(command.ExitUsage, "--to is empty: set a value, or remove the flag")
 			}
-			o.given = givenFlags(cmd)
+			o.Given = planning.GivenFlags(cmd)
 			return run(cmd.Context(), &o)
 		},
 	}
@@ -121,7 +122,7 @@ func newCommand(env *command.Env, run func(context.Context, *options) error) *co
 		cmd.Flags().AddFlag(restoreFlags.Lookup(name))
 	}
 
-	o.addFlags(cmd.Flags())
+	o.AddFlags(cmd.Flags())
 	for _, name := range []string{"class", "staging-class"} {
 		cobra.CheckErr(cmd.RegisterFlagCompletionFunc(name, env.CompleteNames(&backupsv1alpha1.BackupClassList{})))
 	}
@@ -129,15 +130,15 @@ func newCommand(env *command.Env, run func(context.Context, *options) error) *co
 }
 
 // run checks the flags, reads the files that they name, and runs a session.
-func (o *options) run(ctx context.Context, env *command.Env) error {
-	if problem := o.usageProblem(*env.Flags.Namespace); problem != "" {
+func run(ctx context.Context, env *command.Env, o *planning.Options) error {
+	if problem := o.UsageProblem(*env.Flags.Namespace); problem != "" {
 		return command.Errorf(command.ExitUsage, "%s", problem)
 	}
 	// Load reads the files of --identity and --ca-bundle.
 	if err := o.Load(); err != nil {
 		return command.Errorf(command.ExitUsage, "%w", err)
 	}
-	if err := o.loadChangeLogFlags(env.Now()); err != nil {
+	if err := o.LoadChangeLogFlags(env.Now()); err != nil {
 		return command.Errorf(command.ExitUsage, "%w", err)
 	}
 

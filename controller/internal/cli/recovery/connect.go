@@ -17,23 +17,24 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/check"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/status"
 )
 
 // connect opens the cluster and the source, and checks what all etcds need. It changes nothing.
-func connect(ctx context.Context, env *command.Env, o *options) (*session, error) {
+func connect(ctx context.Context, env *command.Env, o *planning.Options) (*session, error) {
 	c, err := env.Client()
 	if err != nil {
 		return nil, err
 	}
 	s := newSession(env, o, c)
-	s.dataCreated = func(ctx context.Context, etcd client.ObjectKey, schema string) (int64, error) {
+	s.DataCreated = func(ctx context.Context, etcd client.ObjectKey, schema string) (int64, error) {
 		return status.DataCreated(ctx, env, c, etcd, schema)
 	}
-	s.countKeys = func(ctx context.Context, etcd client.ObjectKey) (int64, error) {
+	s.CountKeys = func(ctx context.Context, etcd client.ObjectKey) (int64, error) {
 		return status.CountKeys(ctx, env, c, etcd)
 	}
-	s.neverWritten = func(ctx context.Context, etcd client.ObjectKey) bool {
+	s.NeverWritten = func(ctx context.Context, etcd client.ObjectKey) bool {
 		return status.NeverWritten(ctx, env, c, etcd)
 	}
 
@@ -44,10 +45,10 @@ func connect(ctx context.Context, env *command.Env, o *options) (*session, error
 		return nil, err
 	}
 	// These credentials are copied into tenants' namespaces, so they must not be the mirror's.
-	if err := s.source.CheckShareable(s.stagingCredentials); err != nil {
+	if err := s.Inventory.CheckShareable(s.StagingCredentials); err != nil {
 		return nil, command.Errorf(command.ExitUsage, "--credentials: %w", err)
 	}
-	if o.rehearse {
+	if o.Rehearse {
 		if err := s.prepareRehearsal(ctx); err != nil {
 			return nil, err
 		}
@@ -64,10 +65,10 @@ func connect(ctx context.Context, env *command.Env, o *options) (*session, error
 // loadStagingCredentials reads the Secret that --credentials names, if that flag is set. The Secret is for the staging
 // store, where a restore puts the snapshot that the new members start from.
 func (s *session) loadStagingCredentials(ctx context.Context) error {
-	if s.credentials == "" {
+	if s.Credentials == "" {
 		return nil
 	}
-	namespace, name, _ := strings.Cut(s.credentials, "/")
+	namespace, name, _ := strings.Cut(s.Credentials, "/")
 	if !backupsv1alpha1.PossibleName(namespace) || !backupsv1alpha1.PossibleName(name) {
 		return command.Errorf(command.ExitUsage, "--credentials does not name a Secret: write NAMESPACE/NAME")
 	}
@@ -76,7 +77,7 @@ func (s *session) loadStagingCredentials(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.stagingCredentials = creds
+	s.StagingCredentials = creds
 	return nil
 }
 
@@ -85,7 +86,7 @@ func (s *session) loadStagingCredentials(ctx context.Context) error {
 func (s *session) openSource(ctx context.Context) error {
 	var creds importer.Credentials
 	var err error
-	if s.fromMirror() {
+	if s.FromMirror() {
 		s.Class, err = s.classForMirror(ctx)
 	} else {
 		creds, err = s.bucketCredentials()
@@ -94,14 +95,14 @@ func (s *session) openSource(ctx context.Context) error {
 		return err
 	}
 
-	s.source, err = s.Open(ctx, s.client, *s.Flags.Namespace, creds)
+	s.Inventory, err = s.Open(ctx, s.client, *s.Flags.Namespace, creds)
 	if err != nil {
 		return err
 	}
-	s.staging = s.source.Destinations
+	s.Staging = s.Inventory.Destinations
 
-	if s.fromMirror() {
-		return s.checkMirror(s.source.Mirror.CheckSeparate(ctx))
+	if s.FromMirror() {
+		return s.checkMirror(s.Inventory.Mirror.CheckSeparate(ctx))
 	}
 	return nil
 }
@@ -113,8 +114,8 @@ func (s *session) bucketCredentials() (importer.Credentials, error) {
 	if err == nil {
 		return creds, nil
 	}
-	if s.credentials != "" && !s.rehearse {
-		return s.stagingCredentials, nil
+	if s.Credentials != "" && !s.Rehearse {
+		return s.StagingCredentials, nil
 	}
 	return creds, command.Errorf(command.ExitUsage, "%w. The bucket of BackupClass %q is read with it", err, s.Class)
 }
@@ -122,8 +123,8 @@ func (s *session) bucketCredentials() (importer.Credentials, error) {
 // classForMirror returns the BackupClass whose store stages the restores from a mirror. If no flag names a class,
 // exactly one BackupClass must cover etcds, or only those of Cozystack and of the package.
 func (s *session) classForMirror(ctx context.Context) (string, error) {
-	if s.rehearse {
-		return s.stagingClass, nil
+	if s.Rehearse {
+		return s.StagingClass, nil
 	}
 	if s.Class != "" {
 		return s.Class, nil
@@ -172,11 +173,11 @@ func coversEtcds(class *backupsv1alpha1.BackupClass) bool {
 // mirror that shares one is still read, but is not trusted, because tenants can write to it. checkMirror therefore
 // refuses --apply and --full.
 func (s *session) checkMirror(separateErr error) error {
-	s.mirrorInClassBucket = fault.ClassOf(separateErr) == fault.Terminal
-	if !s.mirrorInClassBucket {
+	s.MirrorInClassBucket = fault.ClassOf(separateErr) == fault.Terminal
+	if !s.MirrorInClassBucket {
 		return separateErr
 	}
-	if s.createsControlPlanes() {
+	if s.CreatesControlPlanes() {
 		return command.Errorf(command.ExitFailed,
 			"%w. Until then, leave out --apply and --full, and review the printed manifests", separateErr)
 	}
@@ -188,19 +189,19 @@ func (s *session) checkMirror(separateErr error) error {
 func (s *session) loadChangeLogKeys(ctx context.Context) error {
 	var stored changelog.Keys
 	var err error
-	if s.fromMirror() {
-		stored, err = s.source.Mirror.SigningKeys(ctx)
+	if s.FromMirror() {
+		stored, err = s.Inventory.Mirror.SigningKeys(ctx)
 	} else {
 		stored, err = logstate.TrustedKeys(ctx, s.client, s.ControllerNamespace)
 	}
 	// If only snapshots are recovered, the keys just serve to say that a log has newer data.
-	needed := !s.choice.Target.IsZero() || len(s.choices) > 0
+	needed := !s.Choice.Target.IsZero() || len(s.Choices) > 0
 	if err != nil && needed {
 		return s.Explain(err)
 	}
 
-	s.logKeys = changelog.Keys{}
-	maps.Copy(s.logKeys, stored)
-	maps.Copy(s.logKeys, s.signingKeys)
+	s.LogKeys = changelog.Keys{}
+	maps.Copy(s.LogKeys, stored)
+	maps.Copy(s.LogKeys, s.SigningKeys)
 	return nil
 }

@@ -26,6 +26,7 @@ import (
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 )
@@ -67,7 +68,7 @@ func withStandby(t *testing.T, test func(*testing.T, *fakeStandby)) {
 		l := newLogged(t)
 		l.snapshot("base", true)
 		l.write()
-		l.plan(0, options{})
+		l.plan(0, planning.Options{})
 	})
 	synctest.Test(t, func(t *testing.T) {
 		test(t, &fakeStandby{
@@ -283,7 +284,7 @@ func (c *fakeStandby) etcdOf(name client.ObjectKey) string {
 	return tcp.Spec.DataStore
 }
 
-// deleteControlPlane deletes its data too. The API server writes a few keys again before it stops.
+// DeleteControlPlane deletes its data too. The API server writes a few keys again before it stops.
 func (c *fakeStandby) deleteControlPlane(name client.ObjectKey) {
 	c.t.Log("delete from the standby", name)
 	if etcd := c.etcdOf(name); etcd != "" {
@@ -307,7 +308,7 @@ func (c *fakeStandby) holds(name client.ObjectKey) fakePlane {
 type result struct {
 	code   int
 	output string
-	advice []advice
+	advice []planning.Advice
 }
 
 // runCommand parses a command line, and runs the real planner and steps. namespace is the value of -n.
@@ -321,25 +322,27 @@ func (c *fakeStandby) runCommand(namespace string, args []string) result {
 
 	var r result
 	out := &outcome{}
-	cmd := newCommand(&command.Env{}, func(ctx context.Context, o *options) error {
-		require.Empty(c.t, o.usageProblem(namespace))
+	cmd := newCommand(&command.Env{}, func(ctx context.Context, o *planning.Options) error {
+		require.Empty(c.t, o.UsageProblem(namespace))
 		s := c.session(*o, "", out)
 		s.client = c
-		s.source.Namespace = namespace
-		s.timeout = 3 * time.Second
-		s.countKeys = func(_ context.Context, etcd client.ObjectKey) (int64, error) {
+		s.Inventory.Namespace = namespace
+		s.Timeout = 3 * time.Second
+		s.CountKeys = func(_ context.Context, etcd client.ObjectKey) (int64, error) {
 			return int64(len(c.prefixes[etcd.Namespace])), nil
 		}
-		s.dataCreated = func(_ context.Context, etcd client.ObjectKey, schema string) (int64, error) {
+		s.DataCreated = func(_ context.Context, etcd client.ObjectKey, schema string) (int64, error) {
 			return c.prefixes[etcd.Namespace][schema].created, nil
 		}
 
-		require.NoError(c.t, s.observeMirror(ctx))
-		tenants, err := s.plan(ctx)
+		require.NoError(c.t, s.prepareFull(ctx))
+		tenants, err := s.Plan(ctx)
+		var advised []planning.Advice
 		if err == nil {
 			err = s.carryOut(ctx, tenants)
+			advised = s.report(tenants).Advice
 		}
-		r = result{code: command.ExitCode(err), output: fmt.Sprint(&out.stderr, err), advice: s.allAdvice(tenants)}
+		r = result{code: command.ExitCode(err), output: fmt.Sprint(&out.stderr, err), advice: advised}
 		return nil
 	})
 	cmd.SetArgs(args)

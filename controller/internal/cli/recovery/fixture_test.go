@@ -37,6 +37,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 )
 
@@ -51,7 +52,7 @@ type fixture struct {
 	failing string
 	// notReady makes restores fail after they have restored the data.
 	notReady bool
-	// signingKeys are those of the mirror.
+	// SigningKeys are those of the mirror.
 	signingKeys changelog.Keys
 	// namespaces go into the documents of the next copies.
 	namespaces []tenancy.Namespace
@@ -171,29 +172,29 @@ type outcome struct {
 	code           int
 }
 
-func (f *fixture) session(o options, stdin string, out *outcome) *session {
+func (f *fixture) session(o planning.Options, stdin string, out *outcome) *session {
 	env := command.NewEnv(terminal.New(strings.NewReader(stdin), &out.stdout, &out.stderr))
-	o.Mirror, o.Class, o.ControllerNamespace, o.credentials = "offsite", "primary", "system", "default/keys"
+	o.Mirror, o.Class, o.ControllerNamespace, o.Credentials = "offsite", "primary", "system", "default/keys"
 	o.Identities, o.PrivateKeys = []age.Identity{f.identity}, []byte(f.identity.String())
-	o.parallel, o.timeout = 1, time.Minute
-	require.NoError(f.t, o.loadChangeLogFlags(env.Now()))
+	o.Parallel, o.Timeout = 1, time.Minute
+	require.NoError(f.t, o.LoadChangeLogFlags(env.Now()))
 	opened := &offsite.Mirror{Name: o.Mirror, Bucket: f.bucket, Settings: offsite.Settings{IdentitySecret: "offsite-identity"}}
 	opened.Destination.Bucket = "offsite"
 	s := newSession(env, &o, f)
-	s.staging = class("primary")
-	s.logKeys = f.signingKeys
-	s.source = &importer.Inventory{
+	s.Staging = class("primary")
+	s.LogKeys = f.signingKeys
+	s.Inventory = &importer.Inventory{
 		Mirror:       &importer.Mirror{Mirror: opened, Identities: o.Identities},
 		Destinations: class("primary"),
 	}
-	s.stagingCredentials = importer.Credentials{Data: map[string][]byte{"AWS_ACCESS_KEY_ID": []byte("id")}}
-	s.neverWritten = func(context.Context, client.ObjectKey) bool { return false }
-	s.countKeys = func(_ context.Context, etcd client.ObjectKey) (int64, error) { return f.keys[etcd.Namespace], nil }
+	s.StagingCredentials = importer.Credentials{Data: map[string][]byte{"AWS_ACCESS_KEY_ID": []byte("id")}}
+	s.NeverWritten = func(context.Context, client.ObjectKey) bool { return false }
+	s.CountKeys = func(_ context.Context, etcd client.ObjectKey) (int64, error) { return f.keys[etcd.Namespace], nil }
 	return s
 }
 
 // run recovers all tenants, and requires the exit code.
-func (f *fixture) run(code int, o options, stdin string) *outcome {
+func (f *fixture) run(code int, o planning.Options, stdin string) *outcome {
 	f.t.Helper()
 	out := &outcome{}
 	err := f.session(o, stdin, out).run(f.t.Context())

@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 )
 
@@ -54,7 +55,7 @@ type history struct {
 	// chosen is by the etcd's namespace.
 	chosen map[string]decision
 	// flags are those of the last advice that was followed.
-	flags flagValues
+	flags planning.FlagValues
 	// copied means that the standby's own copies are the newest in the mirror.
 	copied bool
 }
@@ -81,8 +82,8 @@ func (h *history) play() {
 	h.copied = true
 
 	// The chosen states stay accepted without their flags.
-	h.flags = flagValues{"exclude": h.flags["exclude"]}
-	plain := slices.Concat(recoverAllArgs, h.flags.args())
+	h.flags = planning.FlagValues{"exclude": h.flags["exclude"]}
+	plain := slices.Concat(recoverAllArgs, h.flags.Args())
 	if h.oneIn(2) {
 		h.loseControlPlane()
 		h.followAdvice(plain)
@@ -177,8 +178,8 @@ func (h *history) followAdvice(args []string) {
 		require.NotEmpty(h.t, acceptable, "no advice\n%s", r.output)
 		a := pick(h, acceptable)
 		h.follow(a)
-		if a.flags != nil {
-			args = a.flags.args()
+		if a.Flags != nil {
+			args = a.Flags.Args()
 		}
 	}
 }
@@ -193,39 +194,39 @@ func (h *history) interruptAtCreate(nth int64) {
 }
 
 // declines reports whether advice would give up newer data that the administrator wants.
-func (h *history) declines(a advice) bool {
-	if a.purpose == state.UseLineage {
-		return !slices.Contains(a.flags["lineage"], h.newest(a.about.Namespace).lineage)
+func (h *history) declines(a planning.Advice) bool {
+	if a.Purpose == state.UseLineage {
+		return !slices.Contains(a.Flags["lineage"], h.newest(a.About.Namespace).lineage)
 	}
-	return a.purpose == state.KeepCurrent || a.purpose == state.UseFlawed || a.purpose == state.WithoutLog
+	return a.Purpose == state.KeepCurrent || a.Purpose == state.UseFlawed || a.Purpose == state.WithoutLog
 }
 
 // follow notes a decision in the model, for only the etcd that the advice is about.
-func (h *history) follow(a advice) {
-	if a.flags == nil {
-		require.Equal(h.t, deleteControlPlane, a.purpose)
-		h.deleteControlPlane(a.about)
+func (h *history) follow(a planning.Advice) {
+	if a.Flags == nil {
+		require.Equal(h.t, planning.DeleteControlPlane, a.Purpose)
+		h.deleteControlPlane(a.About)
 		return
 	}
-	h.flags = a.flags
-	if a.purpose == excludeEtcd {
-		h.excluded = append(h.excluded, a.about.Namespace)
+	h.flags = a.Flags
+	if a.Purpose == planning.ExcludeEtcd {
+		h.excluded = append(h.excluded, a.About.Namespace)
 	}
-	if a.purpose != state.UndoDeletion {
+	if a.Purpose != state.UndoDeletion {
 		return
 	}
 
-	states := a.flags["state"]
+	states := a.Flags["state"]
 	require.NotEmpty(h.t, states, "the advice names no etcd")
-	choice, err := state.ParseChoice(strings.TrimPrefix(states[len(states)-1], a.about.String()+"="), h.now())
+	choice, err := state.ParseChoice(strings.TrimPrefix(states[len(states)-1], a.About.String()+"="), h.now())
 	require.NoError(h.t, err)
-	chosen := h.lastRecord(a.about.Namespace, func(r record) bool {
+	chosen := h.lastRecord(a.About.Namespace, func(r record) bool {
 		if choice.Backup != "" {
 			return r.backup == choice.Backup
 		}
 		return !r.at.After(choice.Target.Time)
 	})
-	h.chosen[a.about.Namespace] = decision{state: chosen, at: h.now()}
+	h.chosen[a.About.Namespace] = decision{state: chosen, at: h.now()}
 }
 
 // expected is the model. Each control plane has its newest data in the newest or chosen states of all etcds.

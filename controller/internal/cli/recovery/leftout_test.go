@@ -14,6 +14,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 )
 
@@ -45,7 +46,7 @@ func TestThePackagesClassesNeedNoChoice(t *testing.T) {
 	for _, name := range []string{"cozy-default", "cozy-etcd", "cozy-etcd-shared"} {
 		f.addClass(name)
 	}
-	s := &session{planner: planner{options: &options{}}, client: f}
+	s := &session{Planner: planning.Planner{Options: &planning.Options{}}, client: f}
 
 	chosen, err := s.classForMirror(t.Context())
 	require.NoError(t, err)
@@ -61,7 +62,7 @@ func TestAChildWithoutItsNamespaceFailsTheRun(t *testing.T) {
 	f.installed("a")
 	f.store("a", "last", "l1", 1, withControlPlane(none, "a-child", "kube", `{"dataStore":"a"}`))
 
-	out := f.run(command.ExitFailed, options{yes: true}, "")
+	out := f.run(command.ExitFailed, planning.Options{Yes: true}, "")
 	require.Contains(t, out.stderr.String(), "control plane a-child/kube is left out")
 }
 
@@ -71,7 +72,7 @@ func TestAPartialRecoveryRemindsOfThePlans(t *testing.T) {
 	f.store("a", "last", "l1", 1, none)
 	f.store("not-installed", "last", "l1", 1, none)
 
-	out := f.run(command.ExitFailed, options{yes: true}, "")
+	out := f.run(command.ExitFailed, planning.Options{Yes: true}, "")
 	require.Contains(t, out.stderr.String(), "no further backups are taken")
 }
 
@@ -79,8 +80,8 @@ func TestAChildIsPointedToItsAncestorsEtcd(t *testing.T) {
 	f := newFixture(t)
 	f.store("tenant-a", "with-child", "l1", 1, withControlPlane(none, "tenant-a-b-c", "kube", "{}"))
 	f.store("tenant-a", "after-deletion", "l1", 2, none)
-	s := f.session(options{}, "", &outcome{})
-	s.source.Namespace = "tenant-a-b-c"
+	s := f.session(planning.Options{}, "", &outcome{})
+	s.Inventory.Namespace = "tenant-a-b-c"
 
 	err := s.run(t.Context())
 	require.ErrorContains(t, err, "it used etcd tenant-a/etcd")
@@ -94,7 +95,7 @@ func TestARecordThatEndsEarlyIsPointedOut(t *testing.T) {
 		f.store(namespace, "last", "l1", hour, none)
 	}
 
-	plan := f.run(0, options{dryRun: true}, "").stderr.String()
+	plan := f.run(0, planning.Options{DryRun: true}, "").stderr.String()
 	require.Regexp(t, "idle.*deleted on purpose.*--exclude former", plan)
 	require.Equal(t, 1, strings.Count(plan, "--exclude"))
 }
@@ -109,7 +110,7 @@ func TestOnlyTheTenantsOwnSecretsAreAskedFor(t *testing.T) {
 		{"configMap":{"name":"extras","optional":true}},
 		{"projected":{"sources":[{"secret":{"name":"encryption"}}]}}]}}}`))
 
-	plan := f.run(0, options{dryRun: true}, "").stderr.String()
+	plan := f.run(0, planning.Options{DryRun: true}, "").stderr.String()
 	require.NotContains(t, plan, "talos")
 	require.Contains(t, plan, "mounts Secret encryption")
 	require.Contains(t, plan, "mounts ConfigMap audit")
@@ -122,7 +123,7 @@ func TestAnApplicationThatCameTooEarlyIsNamed(t *testing.T) {
 	f.apply(`{apiVersion: v1, kind: Secret, metadata: {namespace: a, name: kubernetes-prod-ca}, data: {key: bmV3}}`)
 	f.store("a", "last", "l1", 1, withApplication(none, "a", "{}"))
 
-	plan := f.run(command.ExitFailed, options{dryRun: true}, "").stderr.String()
+	plan := f.run(command.ExitFailed, planning.Options{DryRun: true}, "").stderr.String()
 	require.Contains(t, plan, "delete its Kubernetes application prod")
 }
 
@@ -151,9 +152,9 @@ func TestOnlyAnUnusedEtcdIsReplacedAtOnce(t *testing.T) {
 			scale := client.RawPatch(types.MergePatchType, []byte(`{"spec":{"replicas":`+c.replicas+`}}`))
 			require.NoError(t, f.Patch(t.Context(), cluster, scale))
 
-			s := f.session(options{yes: true}, "", &outcome{})
-			s.timeout = time.Millisecond // The first check must succeed.
-			s.neverWritten = func(context.Context, client.ObjectKey) bool { return c.neverWritten }
+			s := f.session(planning.Options{Yes: true}, "", &outcome{})
+			s.Timeout = time.Millisecond // The first check must succeed.
+			s.NeverWritten = func(context.Context, client.ObjectKey) bool { return c.neverWritten }
 			require.NoError(t, s.run(t.Context()))
 
 			jobs := &backupsv1alpha1.RestoreJobList{}

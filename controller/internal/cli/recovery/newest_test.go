@@ -14,6 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 )
@@ -34,9 +35,9 @@ func (c *fakeStandby) mustRun(code int, args []string, more ...string) result {
 // advised returns the arguments of the command that a run has advised for a purpose.
 func (c *fakeStandby) advised(r result, purpose state.Purpose) []string {
 	c.t.Helper()
-	index := slices.IndexFunc(r.advice, func(a advice) bool { return a.purpose == purpose })
+	index := slices.IndexFunc(r.advice, func(a planning.Advice) bool { return a.Purpose == purpose })
 	require.NotEqual(c.t, -1, index, "no advice to %s\n%s", purpose, r.output)
-	return r.advice[index].flags.args()
+	return r.advice[index].Flags.Args()
 }
 
 func (c *fakeStandby) requireNewest(etcd string, name client.ObjectKey) {
@@ -83,7 +84,7 @@ func TestARehearsalsDataAreNotTakenForTheRecovery(t *testing.T) {
 		require.True(t, c.mirrorIsReadOnly())
 		require.Empty(t, c.uncopied)
 
-		c.mustRun(0, c.advised(r, replaceData))
+		c.mustRun(0, c.advised(r, planning.ReplaceData))
 		c.requireNewest("a", prod)
 	})
 }
@@ -135,7 +136,7 @@ func TestAControlPlaneThatWasDeletedAfterItsRecoveryDoesNotReturnEmpty(t *testin
 		r := c.mustRun(command.ExitFailed, recoverAllArgs)
 		require.Empty(t, c.etcdOf(prod), "it is not created")
 
-		c.mustRun(0, c.advised(r, restoreControlPlane))
+		c.mustRun(0, c.advised(r, planning.RestoreControlPlane))
 		c.requireNewest("a", prod)
 		require.Empty(t, c.overwritten, "its sibling keeps its data")
 		c.mustRun(0, recoverAllArgs)
@@ -197,7 +198,7 @@ func TestAWritableMirrorGetsNoPartialRecovery(t *testing.T) {
 		c.install("a", withoutLog)
 		c.create("a", nameIn("other", "kube"))
 		c.add(&corev1.Namespace{ObjectMeta: metaOf("", "other")})
-		c.patchMirror(writablePatch)
+		c.patchMirror(`{"spec":{"readOnly":null}}`)
 
 		require.Contains(t, c.mustRun(command.ExitFailed, recoverAllArgs).output, "set its spec.readOnly first")
 		require.Empty(t, c.names(&backupsv1alpha1.PlanList{}))
@@ -263,7 +264,7 @@ func TestLeavingOutAFormerEtcdKeepsTheOtherControlPlanesOfItsNamespace(t *testin
 		c.create("a", onParent)
 
 		r := c.mustRun(command.ExitFailed, recoverAllArgs, "--dry-run")
-		c.mustRun(0, c.advised(r, excludeEtcd), "--dry-run=false")
+		c.mustRun(0, c.advised(r, planning.ExcludeEtcd), "--dry-run=false")
 		c.requireNewest("a", onParent)
 	})
 }

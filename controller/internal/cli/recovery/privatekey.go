@@ -27,9 +27,9 @@ const labelManagedBy = "app.kubernetes.io/managed-by"
 // cleanupTimeout bounds the removal of the private key, which Ctrl-C does not interrupt.
 const cleanupTimeout = 30 * time.Second
 
-// privateKeySecret names the Secret in which the controller looks for the mirror's private keys.
+// PrivateKeySecret names the Secret in which the controller looks for the mirror's private keys.
 func (s *session) privateKeySecret() client.ObjectKey {
-	return client.ObjectKey{Namespace: s.ControllerNamespace, Name: s.source.Mirror.IdentitySecret}
+	return client.ObjectKey{Namespace: s.ControllerNamespace, Name: s.Inventory.Mirror.IdentitySecret}
 }
 
 func createdByThisCommand(secret *corev1.Secret) bool {
@@ -38,7 +38,7 @@ func createdByThisCommand(secret *corev1.Secret) bool {
 
 // storePrivateKey gives the controller the key that decrypts the mirror, unless an administrator has supplied one.
 func (s *session) storePrivateKey(ctx context.Context) error {
-	if !s.fromMirror() {
+	if !s.FromMirror() {
 		return nil
 	}
 	name := s.privateKeySecret()
@@ -51,7 +51,7 @@ func (s *session) storePrivateKey(ctx context.Context) error {
 // writePrivateKey creates the Secret, or adds the key to the Secret of an earlier run.
 func (s *session) writePrivateKey(ctx context.Context, name client.ObjectKey) error {
 	existing := &corev1.Secret{}
-	exists, err := s.getIfExists(ctx, name, existing)
+	exists, err := s.GetIfExists(ctx, name, existing)
 	if err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func (s *session) writePrivateKey(ctx context.Context, name client.ObjectKey) er
 
 // removePrivateKey deletes the key that this or an earlier run has stored, unless a recovery still needs it.
 func (s *session) removePrivateKey(ctx context.Context) error {
-	if !s.fromMirror() {
+	if !s.FromMirror() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
@@ -94,7 +94,7 @@ func (s *session) removePrivateKey(ctx context.Context) error {
 	}
 
 	secret := &corev1.Secret{}
-	exists, err := s.getIfExists(ctx, name, secret)
+	exists, err := s.GetIfExists(ctx, name, secret)
 	if err != nil {
 		return errKeyRemains(err)
 	}

@@ -17,20 +17,21 @@ import (
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
 )
 
 // prepareRehearsal makes sure that a rehearsal can run without writing to the source. A mirror must be read-only for
 // the controller. A bucket needs the staging class, to which its snapshots are copied.
 func (s *session) prepareRehearsal(ctx context.Context) error {
-	if s.fromMirror() {
+	if s.FromMirror() {
 		return s.checkMirrorReadOnly(ctx)
 	}
 
-	staging, err := importer.LoadDestinations(ctx, s.client, s.stagingClass)
+	staging, err := importer.LoadDestinations(ctx, s.client, s.StagingClass)
 	if err != nil {
 		return err
 	}
-	s.staging = staging
+	s.Staging = staging
 	return nil
 }
 
@@ -39,7 +40,7 @@ func (s *session) prepareRehearsal(ctx context.Context) error {
 func (s *session) checkMirrorReadOnly(ctx context.Context) error {
 	writableMirror := ""
 	err := command.Each(ctx, s.client, &mirrorv1alpha1.BackupMirrorList{}, func(m *mirrorv1alpha1.BackupMirror) {
-		inSourceBucket := m.Spec.Destination.S3.Bucket == s.source.Mirror.Destination.Bucket
+		inSourceBucket := m.Spec.Destination.S3.Bucket == s.Inventory.Mirror.Destination.Bucket
 		if inSourceBucket && !m.Spec.ReadOnly {
 			writableMirror = m.Name
 		}
@@ -57,28 +58,6 @@ func (s *session) checkMirrorReadOnly(ctx context.Context) error {
 	return nil
 }
 
-// redirectToStaging assigns the snapshot of a rehearsal to the staging class. It refuses the etcd if that class has the
-// source's bucket. Only the buckets' names are compared, because one store can have several endpoints.
-func (p *planner) redirectToStaging(_ context.Context, t *tenant) error {
-	if !p.rehearse {
-		return nil
-	}
-	sourceBucket := t.Snapshot.Object().Bucket
-	if p.fromMirror() {
-		sourceBucket = p.source.Mirror.Destination.Bucket
-	}
-
-	if err := t.Snapshot.StoreIn(p.staging); err != nil {
-		return err
-	}
-	stagingBucket := t.Snapshot.Object().Bucket
-	if stagingBucket == sourceBucket {
-		return fmt.Errorf("BackupClass %q has the source's bucket %q, so the restore could write to the source: "+
-			"give --staging-class a bucket with another name", p.stagingClass, sourceBucket)
-	}
-	return nil
-}
-
 // stagesInSameBucket reports whether an existing Backup has the same bucket as the snapshot. A restore writes to the
 // bucket of its Backup.
 func stagesInSameBucket(existing *backupsv1alpha1.Backup, snapshot *importer.Item) bool {
@@ -91,7 +70,7 @@ func stagesInSameBucket(existing *backupsv1alpha1.Backup, snapshot *importer.Ite
 
 // copyToStaging copies the snapshot and its change log out of the source bucket, because a restore writes beside the
 // object that it reads.
-func (s *session) copyToStaging(ctx context.Context, t *tenant) error {
+func (s *session) copyToStaging(ctx context.Context, t *planning.Tenant) error {
 	staging, err := s.openStagingStore(ctx, t)
 	if err != nil {
 		return err
@@ -103,31 +82,31 @@ func (s *session) copyToStaging(ctx context.Context, t *tenant) error {
 		return nil
 	}
 
-	s.reportf(t, "copying the change log up to revision %d", t.Position.Recorded)
+	s.printer.Reportf(t, "copying the change log up to revision %d", t.Position.Recorded)
 	return s.copyLog(ctx, t, changelog.Beside(staging, t.Snapshot.Object().Key))
 }
 
 // openStagingStore opens the staging class's bucket, with --credentials or else with the Secret in the etcd's
 // namespace.
-func (s *session) openStagingStore(ctx context.Context, t *tenant) (*s3.Store, error) {
-	destination, err := s.staging.For(t.name.Namespace, t.name.Name)
+func (s *session) openStagingStore(ctx context.Context, t *planning.Tenant) (*s3.Store, error) {
+	destination, err := s.Staging.For(t.Name.Namespace, t.Name.Name)
 	if err != nil {
 		return nil, err
 	}
 
-	creds := s.stagingCredentials
+	creds := s.StagingCredentials
 	if creds.Data == nil {
-		secret := client.ObjectKey{Namespace: t.name.Namespace, Name: t.Snapshot.Object().CredentialsSecretName}
+		secret := client.ObjectKey{Namespace: t.Name.Namespace, Name: t.Snapshot.Object().CredentialsSecretName}
 		creds, err = importer.SecretCredentials(ctx, s.client, secret)
 		if err != nil {
 			return nil, err
 		}
 	}
-	return s.Store(destination, s.stagingEndpoint, creds), nil
+	return s.Store(destination, s.StagingEndpoint, creds), nil
 }
 
 // copySnapshot copies the snapshot through a temporary file, unless the staging store already has it.
-func (s *session) copySnapshot(ctx context.Context, t *tenant, staging store.Store) error {
+func (s *session) copySnapshot(ctx context.Context, t *planning.Tenant, staging store.Store) error {
 	to := t.Snapshot.Object()
 	copied, err := s.isCopied(ctx, staging, to)
 	if err != nil {
@@ -144,9 +123,9 @@ func (s *session) copySnapshot(ctx context.Context, t *tenant, staging store.Sto
 	}
 	defer func() { _ = file.Close() }()
 
-	s.reportf(t, "copying the snapshot to %s", to.URI())
+	s.printer.Reportf(t, "copying the snapshot to %s", to.URI())
 	expected := artifact.Record{SizeBytes: to.SizeBytes, Checksum: to.Checksum}
-	if err := artifact.Download(ctx, s.source.Bucket, t.Snapshot.Key, expected, file); err != nil {
+	if err := artifact.Download(ctx, s.Inventory.Bucket, t.Snapshot.Key, expected, file); err != nil {
 		return err
 	}
 	return staging.Put(ctx, to.Key, store.Content{Body: file, Size: to.SizeBytes})
@@ -156,7 +135,7 @@ func (s *session) copySnapshot(ctx context.Context, t *tenant, staging store.Sto
 // checksum.
 func (s *session) isCopied(ctx context.Context, staging store.Store, object backupstrategy.S3Object) (bool, error) {
 	info, err := staging.Head(ctx, object.Key)
-	if errors.Is(err, store.ErrUnavailable) && s.stagingEndpoint == "" {
+	if errors.Is(err, store.ErrUnavailable) && s.StagingEndpoint == "" {
 		return false, fmt.Errorf("%w. If it is reachable only inside the cluster, "+
 			"forward a port to it and pass --staging-endpoint", err)
 	}
@@ -171,7 +150,7 @@ func (s *session) isCopied(ctx context.Context, staging store.Store, object back
 
 // copyLog copies the verified segments that the restore needs. It then copies the base record, which is the signed
 // statement that the log follows the snapshot.
-func (s *session) copyLog(ctx context.Context, t *tenant, to changelog.Directory) error {
+func (s *session) copyLog(ctx context.Context, t *planning.Tenant, to changelog.Directory) error {
 	log := t.Position.Log
 	base := log.Base
 	lastRevision := t.Position.Recorded

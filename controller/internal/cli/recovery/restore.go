@@ -20,6 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/follow"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/restoreflags"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
@@ -27,14 +28,14 @@ import (
 
 // importBackup creates the snapshot's Backup under its original name. If that name is taken by a Backup that would
 // restore something else, it uses another name.
-func (s *session) importBackup(ctx context.Context, t *tenant) error {
-	if t.resumed() {
+func (s *session) importBackup(ctx context.Context, t *planning.Tenant) error {
+	if t.Resumed() {
 		return nil
 	}
 
 	existing := &backupsv1alpha1.Backup{}
 	for _, name := range []string{t.Snapshot.Backup, state.AlternativeBackupName(t.Snapshot)} {
-		taken, err := s.getIfExists(ctx, client.ObjectKey{Namespace: t.name.Namespace, Name: name}, existing)
+		taken, err := s.GetIfExists(ctx, client.ObjectKey{Namespace: t.Name.Namespace, Name: name}, existing)
 		if err != nil {
 			return err
 		}
@@ -49,24 +50,24 @@ func (s *session) importBackup(ctx context.Context, t *tenant) error {
 
 // canReuseBackup reports whether an existing Backup restores the snapshot. In a rehearsal, it must also do that without
 // writing to the source. After a rehearsal, it must not depend on the rehearsal's bucket.
-func (s *session) canReuseBackup(existing *backupsv1alpha1.Backup, t *tenant) bool {
+func (s *session) canReuseBackup(existing *backupsv1alpha1.Backup, t *planning.Tenant) bool {
 	if t.Snapshot.ConflictWith(existing) != "" {
 		return false
 	}
-	bucketMatters := s.rehearse || t.replaced.Rehearsal
+	bucketMatters := s.Rehearse || t.Replaced.Rehearsal
 	return !bucketMatters || stagesInSameBucket(existing, t.Snapshot)
 }
 
 // createBackup creates the Backup unless it exists, and copies the credentials of --credentials into its namespace.
-func (s *session) createBackup(ctx context.Context, t *tenant) error {
-	rehearsesFromBucket := s.rehearse && !s.fromMirror()
+func (s *session) createBackup(ctx context.Context, t *planning.Tenant) error {
+	rehearsesFromBucket := s.Rehearse && !s.FromMirror()
 	if rehearsesFromBucket {
 		if err := s.copyToStaging(ctx, t); err != nil {
-			return fmt.Errorf("copy %s to BackupClass %s: %w", path.Base(t.Snapshot.Key), s.stagingClass, err)
+			return fmt.Errorf("copy %s to BackupClass %s: %w", path.Base(t.Snapshot.Key), s.StagingClass, err)
 		}
 	}
 
-	imp := importer.Importer{Client: s.client, Credentials: s.stagingCredentials.Data}
+	imp := importer.Importer{Client: s.client, Credentials: s.StagingCredentials.Data}
 	if _, err := imp.CreateBackups(ctx, []*importer.Item{t.Snapshot}); err != nil {
 		return err
 	}
@@ -74,21 +75,21 @@ func (s *session) createBackup(ctx context.Context, t *tenant) error {
 		return errors.New(t.Snapshot.Problem)
 	}
 	if t.Snapshot.Outcome == importer.Imported {
-		s.reportf(t, "imported Backup %s", t.Snapshot.Backup)
+		s.printer.Reportf(t, "imported Backup %s", t.Snapshot.Backup)
 	}
 	return nil
 }
 
 // restoreData creates the RestoreJob, unless an earlier run did, and follows it.
-func (s *session) restoreData(ctx context.Context, t *tenant) error {
-	if t.restored || t.deleted != nil {
+func (s *session) restoreData(ctx context.Context, t *planning.Tenant) error {
+	if t.Restored || t.Deleted != nil {
 		return nil
 	}
-	if t.restoreRunning() {
+	if t.RestoreRunning() {
 		if err := s.storePrivateKey(ctx); err != nil {
 			return err
 		}
-		return s.followJob(ctx, t, t.job)
+		return s.followJob(ctx, t, t.Job)
 	}
 
 	if err := s.awaitReplaceable(ctx, t); err != nil {
@@ -101,56 +102,56 @@ func (s *session) restoreData(ctx context.Context, t *tenant) error {
 	if err != nil {
 		return err
 	}
-	t.job = job
-	t.restored = false
+	t.Job = job
+	t.Restored = false
 	return s.followJob(ctx, t, job)
 }
 
 // followJob prints the phases of a RestoreJob until it ends. It returns an error unless the job has restored the data.
-func (s *session) followJob(ctx context.Context, t *tenant, job *backupsv1alpha1.RestoreJob) error {
+func (s *session) followJob(ctx context.Context, t *planning.Tenant, job *backupsv1alpha1.RestoreJob) error {
 	ref := kinds.RefOf(job)
-	s.reportf(t, "following %s", ref)
+	s.printer.Reportf(t, "following %s", ref)
 
 	follower := follow.Follower{
 		Env:    s.Env,
 		Client: s.client,
-		Hints:  s.hints(t),
+		Hints:  s.Hints(t),
 		Printf: func(format string, args ...any) {
 			// reportf adds its own line break.
-			s.reportf(t, strings.TrimSuffix(format, "\n"), args...)
+			s.printer.Reportf(t, strings.TrimSuffix(format, "\n"), args...)
 		},
 	}
-	follower.OmitShortPhases = s.brief()
+	follower.OmitShortPhases = s.printer.Brief()
 	ended, err := follower.Until(ctx, job, follow.Ended)
 	if err != nil {
 		return fmt.Errorf("follow %s: %w", ref, err)
 	}
 
 	progress := kinds.StateOf(ended)
-	if !dataRestored(progress) {
+	if !planning.DataRestored(progress) {
 		return fmt.Errorf("%s failed (%s): %s. Find the cause with: %s",
-			ref, progress.Reason, strings.TrimSuffix(progress.Message, "."), s.hints(t).Plugin("why", ref.Arg()))
+			ref, progress.Reason, strings.TrimSuffix(progress.Message, "."), s.Hints(t).Plugin("why", ref.Arg()))
 	}
-	s.printJobResult(t, progress.Message)
+	s.printer.PrintJobResult(t, progress.Message)
 	return nil
 }
 
 // createJob creates the RestoreJob that replaces the etcd with the recovered state.
-func (s *session) createJob(ctx context.Context, t *tenant) (*backupsv1alpha1.RestoreJob, error) {
+func (s *session) createJob(ctx context.Context, t *planning.Tenant) (*backupsv1alpha1.RestoreJob, error) {
 	jobOptions := restoreflags.Options{"method": "Replace"}
-	maps.Copy(jobOptions, s.restoreOptions)
-	if t.hasData() || t.failedStart {
+	maps.Copy(jobOptions, s.RestoreOptions)
+	if t.HasData() || t.FailedStart {
 		// The controller refuses a restore that would delete an existing disk, except in a disaster recovery. It
 		// assumes a recovery only if the running etcd has another lineage. This etcd may have the same lineage, so the
 		// job must allow the deletion explicitly.
 		jobOptions[restoreflags.AllowVolumeDeletion] = true
 	}
-	if returned := t.returnedEarlier(); len(returned) > 0 {
+	if returned := returnedEarlier(t); len(returned) > 0 {
 		// The controller takes them for other control planes, because they have new UIDs.
 		const include = restoreflags.IncludeControlPlanes
-		jobOptions[include] = slices.Concat(s.restoreOptions.Names(include), returned)
+		jobOptions[include] = slices.Concat(s.RestoreOptions.Names(include), returned)
 	}
-	if t.unused {
+	if t.Unused {
 		jobOptions[restoreflags.SafetySnapshot] = false
 		jobOptions[restoreflags.RequireEmpty] = true
 	}
@@ -165,13 +166,13 @@ func (s *session) createJob(ctx context.Context, t *tenant) (*backupsv1alpha1.Re
 	}
 
 	job := &backupsv1alpha1.RestoreJob{
-		ObjectMeta: metav1.ObjectMeta{Namespace: t.name.Namespace, Name: s.nextJobName(t)},
+		ObjectMeta: metav1.ObjectMeta{Namespace: t.Name.Namespace, Name: s.nextJobName(t)},
 		Spec: backupsv1alpha1.RestoreJobSpec{
 			BackupRef: corev1.LocalObjectReference{Name: t.Snapshot.Backup},
 			Options:   raw,
 		},
 	}
-	if err := t.Annotate(job, s.rehearse); err != nil {
+	if err := t.Annotate(job, s.Rehearse); err != nil {
 		return nil, err
 	}
 	if err := s.client.Create(ctx, job); err != nil {
@@ -181,12 +182,12 @@ func (s *session) createJob(ctx context.Context, t *tenant) (*backupsv1alpha1.Re
 }
 
 // returnedEarlier names the control planes that were created again with their stored keys, as in a rehearsal.
-func (t *tenant) returnedEarlier() []string {
+func returnedEarlier(t *planning.Tenant) []string {
 	var names []string
-	for _, cp := range t.controlPlanes {
-		hasItsKeys := len(cp.keys) > 0 && len(cp.keysWithOutcome(importer.Present)) == len(cp.keys)
-		if cp.inPlace() && !cp.survived && hasItsKeys {
-			names = append(names, cp.name.String())
+	for _, cp := range t.ControlPlanes {
+		hasItsKeys := len(cp.Keys) > 0 && len(cp.KeysWithOutcome(importer.Present)) == len(cp.Keys)
+		if cp.InPlace() && !cp.Survived && hasItsKeys {
+			names = append(names, cp.Name.String())
 		}
 	}
 	return names
@@ -194,34 +195,34 @@ func (t *tenant) returnedEarlier() []string {
 
 // keepCurrent notes that the user has chosen an earlier run's restore over newer data, so that no later run asks again.
 // It also notes that a real recovery has accepted a rehearsal's restore.
-func (s *session) keepCurrent(ctx context.Context, t *tenant) error {
+func (s *session) keepCurrent(ctx context.Context, t *planning.Tenant) error {
 	if !t.OfEarlierRun() {
 		return nil
 	}
-	acceptsRehearsal := state.NoteOf(t.job).OnlyRehearsed() && !s.rehearse
+	acceptsRehearsal := state.NoteOf(t.Job).OnlyRehearsed() && !s.Rehearse
 	if t.Outdated.IsZero() && !acceptsRehearsal {
 		return nil
 	}
-	before := t.job.DeepCopy()
-	if err := t.Annotate(t.job, s.rehearse); err != nil {
+	before := t.Job.DeepCopy()
+	if err := t.Annotate(t.Job, s.Rehearse); err != nil {
 		return err
 	}
-	return s.client.Patch(ctx, t.job, client.MergeFrom(before))
+	return s.client.Patch(ctx, t.Job, client.MergeFrom(before))
 }
 
 // nextJobName returns the name for the next attempt at the recovery. The attempts are numbered, because a RestoreJob
 // runs only once. Two runs at the same time pick the same name, so one of them fails to create its job.
-func (s *session) nextJobName(t *tenant) string {
+func (s *session) nextJobName(t *planning.Tenant) string {
 	defaultTo := state.ToSnapshot
 	if t.Position != nil {
 		defaultTo = state.ToLatest
 	}
-	prefix := state.TargetJobPrefix(t.Snapshot, cmp.Or(s.choiceFor(t.name).To, defaultTo))
+	prefix := state.TargetJobPrefix(t.Snapshot, cmp.Or(s.ChoiceFor(t.Name).To, defaultTo))
 
-	used := slices.Clone(t.jobNames)
-	if t.cluster != nil {
+	used := slices.Clone(t.JobNames)
+	if t.Cluster != nil {
 		// The cluster's history also has jobs that were deleted.
-		for _, entry := range clusterspec.History(t.cluster) {
+		for _, entry := range clusterspec.History(t.Cluster) {
 			used = append(used, entry.Job)
 		}
 	}
@@ -235,11 +236,11 @@ func (s *session) nextJobName(t *tenant) string {
 }
 
 // trustSigningKeys makes the controller trust the keys of --signing-keys, so that it can verify the log too.
-func (s *session) trustSigningKeys(ctx context.Context, t *tenant) error {
-	if len(s.signingKeys) == 0 || !t.Position.DiffersFromBase() {
+func (s *session) trustSigningKeys(ctx context.Context, t *planning.Tenant) error {
+	if len(s.SigningKeys) == 0 || !t.Position.DiffersFromBase() {
 		return nil
 	}
-	if err := logstate.Trust(ctx, s.client, s.client, s.ControllerNamespace, s.signingKeys.PEM()); err != nil {
+	if err := logstate.Trust(ctx, s.client, s.client, s.ControllerNamespace, s.SigningKeys.PEM()); err != nil {
 		return fmt.Errorf("trust the keys of --signing-keys: %w", err)
 	}
 	return nil

@@ -14,6 +14,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 )
 
@@ -54,7 +55,7 @@ func TestAdviceDoesNotRepeatAUsedConfirmation(t *testing.T) {
 		c.deleteControlPlane(prod)
 
 		r := c.mustRun(command.ExitFailed, recoverAllArgs, "--overwrite-etcd=a/etcd")
-		require.NotContains(t, c.advised(r, restoreControlPlane), "--overwrite-etcd=a/etcd")
+		require.NotContains(t, c.advised(r, planning.RestoreControlPlane), "--overwrite-etcd=a/etcd")
 	})
 }
 
@@ -143,7 +144,7 @@ func TestOneTenantGetsItsPlansAlthoughAControlPlaneIsMissing(t *testing.T) {
 		c.install("a", withoutLog)
 		c.create("a", nameIn("other", "kube"))
 		c.add(&corev1.Namespace{ObjectMeta: metaOf("", "other")})
-		c.patchMirror(writablePatch)
+		c.patchMirror(`{"spec":{"readOnly":null}}`)
 
 		c.runCommand("a", childArgs)
 		require.NotEmpty(t, c.names(&backupsv1alpha1.PlanList{}))

@@ -10,54 +10,38 @@ import (
 	"k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/full"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 )
 
 // session is one run of the command. It adds the means to write to its planner.
 type session struct {
-	planner
+	planning.Planner
 	*command.Env
-	client client.WithWatch
-
-	// These fields are for --full. mirrorErr is why the mirror was not made writable.
-	mirrorReadOnly  bool
-	mirrorSelection offsite.Selection
-	mirrorAtStart   mirrorContent
-	mirrorErr       error
+	client  client.WithWatch
+	printer report.Printer
+	// fullSteps is nil without --full.
+	fullSteps *full.Steps
 }
 
-func newSession(env *command.Env, o *options, c client.WithWatch) *session {
+func newSession(env *command.Env, o *planning.Options, c client.WithWatch) *session {
 	return &session{
-		planner: planner{
-			options: o,
-			reader:  c,
-			mapper:  c.RESTMapper(),
-			out:     env.Terminal,
-			flags:   env.Flags,
-			now:     env.Now,
-		},
-		Env:    env,
-		client: c,
+		Planner: planning.NewPlanner(env, o, c, c.RESTMapper()),
+		Env:     env,
+		client:  c,
+		printer: report.Printer{Terminal: env.Terminal, Options: o},
 	}
-}
-
-// step is one step of planning or recovering an etcd. An error ends the work on that etcd only.
-type step func(context.Context, *tenant) error
-
-// sourceTrusted reports whether tenants are unable to write the source.
-func (p *planner) sourceTrusted() bool {
-	return p.fromMirror() && !p.mirrorInClassBucket
 }
 
 // run makes the plan, and carries it out.
 func (s *session) run(ctx context.Context) error {
-	if err := s.observeMirror(ctx); err != nil {
+	if err := s.prepareFull(ctx); err != nil {
 		return err
 	}
-	tenants, err := s.plan(ctx)
+	tenants, err := s.Plan(ctx)
 	if err != nil {
 		return err
 	}
@@ -65,11 +49,11 @@ func (s *session) run(ctx context.Context) error {
 }
 
 // carryOut prints the plan, recovers the etcds unless this is a dry run, and prints the result.
-func (s *session) carryOut(ctx context.Context, tenants []*tenant) error {
-	s.printPlan(tenants)
+func (s *session) carryOut(ctx context.Context, tenants []*planning.Tenant) error {
+	s.report(tenants).PrintPlan()
 
 	var cleanupErr error
-	if !s.dryRun {
+	if !s.DryRun {
 		if err := s.confirm(ctx, tenants); err != nil {
 			return err
 		}
@@ -81,40 +65,39 @@ func (s *session) carryOut(ctx context.Context, tenants []*tenant) error {
 			"To finish, run the same command again.\n")
 		return errors.Join(cleanupErr, command.Exit(command.ExitInterrupted))
 	}
-	if s.full {
-		return errors.Join(cleanupErr, s.printFullResult(tenants))
-	}
-	return errors.Join(cleanupErr, s.printManifests(tenants), s.printResult(tenants))
+	return errors.Join(cleanupErr, s.report(tenants).PrintResult())
 }
 
 // recoverAll recovers the etcds. Each keeps its own error, so the result is only that of removing the private key.
-func (s *session) recoverAll(ctx context.Context, tenants []*tenant) error {
-	parallel := s.parallel
-	if shareOneEtcd := tenants[0].deleted != nil; shareOneEtcd {
+func (s *session) recoverAll(ctx context.Context, tenants []*planning.Tenant) error {
+	parallel := s.Parallel
+	if shareOneEtcd := tenants[0].Deleted != nil; shareOneEtcd {
 		parallel = 1
 	}
 
 	var starting sync.WaitGroup
 	workqueue.ParallelizeUntil(ctx, parallel, len(tenants), func(i int) {
 		t := tenants[i]
-		if t.recoverable() {
-			t.err = s.recoverTenant(ctx, t)
+		if t.Recoverable() {
+			t.Err = s.recoverTenant(ctx, t)
 		}
-		if s.full && t.recoverable() {
+		if s.Full && t.Recoverable() {
 			// A control plane that does not start must not hold up the next restore.
-			starting.Go(func() { s.startBackups(ctx, t) })
+			starting.Go(func() { s.fullSteps.StartBackups(ctx, t) })
 		}
 	})
 	err := s.removePrivateKey(ctx)
 	starting.Wait()
-	s.finishFull(ctx, tenants)
+	if s.Full {
+		s.fullSteps.Finish(ctx, tenants)
+	}
 	return err
 }
 
 // confirm asks once for the plan, and once for each etcd that has data.
-func (s *session) confirm(ctx context.Context, tenants []*tenant) error {
-	anyRecoverable := slices.ContainsFunc(tenants, (*tenant).recoverable)
-	if s.yes || !anyRecoverable {
+func (s *session) confirm(ctx context.Context, tenants []*planning.Tenant) error {
+	anyRecoverable := slices.ContainsFunc(tenants, (*planning.Tenant).Recoverable)
+	if s.Yes || !anyRecoverable {
 		return nil
 	}
 
@@ -129,7 +112,7 @@ func (s *session) confirm(ctx context.Context, tenants []*tenant) error {
 	}
 
 	for _, t := range tenants {
-		if t.err == nil && t.needsConfirmation() {
+		if t.Err == nil && t.NeedsConfirmation() {
 			if err := s.confirmOverwrite(ctx, t); err != nil {
 				return err
 			}
@@ -139,26 +122,25 @@ func (s *session) confirm(ctx context.Context, tenants []*tenant) error {
 }
 
 // confirmOverwrite asks the user to type the name of an etcd that has data. Any other answer leaves out that etcd.
-func (s *session) confirmOverwrite(ctx context.Context, t *tenant) error {
-	prompt := fmt.Sprintf("%s %s. To replace its data, type its name (%[1]s): ", t.name, t.describeData())
-	err := s.Confirm(ctx, prompt, t.name.String())
+func (s *session) confirmOverwrite(ctx context.Context, t *planning.Tenant) error {
+	prompt := fmt.Sprintf("%s %s. To replace its data, type its name (%[1]s): ", t.Name, t.DescribeData())
+	err := s.Confirm(ctx, prompt, t.Name.String())
 	if errors.Is(err, terminal.ErrNotConfirmed) {
-		t.err = s.errHasData(t)
+		t.Err = s.ErrHasData(t)
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	t.overwriteConfirmed = true
+	t.OverwriteConfirmed = true
 	return nil
 }
 
 // recoverTenant carries out the plan for one etcd. It restores the control planes' keys before it installs the etcd.
 // Otherwise a control plane that a user creates meanwhile would generate new keys. Only a Cozystack Tenant gets its
 // etcd earlier, because its children inherit that.
-func (s *session) recoverTenant(ctx context.Context, t *tenant) error {
-	steps := []step{
-		s.restoreNamespaces,
+func (s *session) recoverTenant(ctx context.Context, t *planning.Tenant) error {
+	steps := []planning.Step{
 		s.createNamespace,
 		s.importBackup,
 		s.trustSigningKeys,
@@ -169,8 +151,9 @@ func (s *session) recoverTenant(ctx context.Context, t *tenant) error {
 		s.revalidateDataStores,
 		s.createControlPlanes,
 		s.restoreControlPlanes,
-		s.createApplications,
-		s.enableComputePlanes,
+	}
+	if s.Full {
+		steps = s.fullSteps.Around(steps)
 	}
 	for _, run := range steps {
 		if err := ctx.Err(); err != nil {
@@ -183,12 +166,32 @@ func (s *session) recoverTenant(ctx context.Context, t *tenant) error {
 	return nil
 }
 
-// reportf prints one line about an etcd. It uses stderr, because stdout is for the manifests.
-func (s *session) reportf(t *tenant, format string, args ...any) {
-	s.Notef("%s: "+format+"\n", append([]any{t.name}, args...)...)
+// prepareFull adds the steps of --full. It precedes the plan, so that a copy that the plan misses is noticed.
+func (s *session) prepareFull(ctx context.Context) error {
+	if !s.Full {
+		return nil
+	}
+	s.fullSteps = full.New(&s.Planner, s.client, s.printer)
+	return s.fullSteps.ObserveMirror(ctx)
 }
 
-// hints returns the scope for commands that are suggested in an etcd's namespace.
-func (p *planner) hints(t *tenant) hint.Scope {
-	return hint.NewScope(p.flags, t.name.Namespace)
+// report describes the run as it is now.
+func (s *session) report(tenants []*planning.Tenant) *report.Report {
+	r := &report.Report{
+		Printer:       s.printer,
+		Flags:         s.Flags,
+		Now:           s.Now(),
+		Namespace:     s.Inventory.Namespace,
+		SourceTrusted: s.SourceTrusted(),
+		Tenants:       tenants,
+		Omissions:     s.Omissions(tenants),
+		Advice:        s.AdviceFor(tenants),
+	}
+	if s.FromMirror() {
+		r.PrivateKeySecret = s.privateKeySecret()
+	}
+	if s.Full {
+		s.fullSteps.DescribeMirror(r)
+	}
+	return r
 }

@@ -1,112 +1,76 @@
 package recovery
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"time"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/utils/ptr"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/install"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/helm"
 )
 
 // awaitReplaceable waits until a restore may replace the etcd. That is so if the etcd is running and empty, if the user
 // has confirmed replacing its data, if an earlier restore has failed to start it, or if only its release exists.
-func (s *session) awaitReplaceable(ctx context.Context, t *tenant) error {
+func (s *session) awaitReplaceable(ctx context.Context, t *planning.Tenant) error {
 	obstacle := func(ctx context.Context) (string, error) { return s.restoreObstacle(ctx, t) }
-	remaining, err := s.await(ctx, obstacle)
+	remaining, err := s.Await(ctx, obstacle)
 	if remaining != "" {
 		return fmt.Errorf("it has not started after %s: %s. See: %s",
-			s.timeout, remaining, s.hints(t).Plugin("status"))
+			s.Timeout, remaining, s.Hints(t).Plugin("status"))
 	}
 	return err
-}
-
-// await calls obstacle until that returns "" or a lasting error. After --timeout, it also returns the last obstacle.
-func (p *planner) await(ctx context.Context, obstacle func(context.Context) (string, error)) (string, error) {
-	var last string
-	cleared := func(ctx context.Context) (bool, error) {
-		current, err := obstacle(ctx)
-		if serverIsBusy(err) {
-			last = command.Explain(err)
-			return false, nil
-		}
-		last = cmp.Or(current, last)
-		return current == "", err
-	}
-	const immediately = true
-	err := wait.PollUntilContextTimeout(ctx, time.Second, p.timeout, immediately, cleared)
-
-	interruptedByUser := ctx.Err() != nil
-	timedOut := wait.Interrupted(err) || errors.Is(err, context.DeadlineExceeded)
-	if timedOut && !interruptedByUser {
-		return last, err
-	}
-	return "", err
-}
-
-// serverIsBusy reports whether the API server has failed a request that may succeed when it is repeated.
-func serverIsBusy(err error) bool {
-	overloaded := apierrors.IsTooManyRequests(err) || apierrors.IsServiceUnavailable(err)
-	timedOut := apierrors.IsTimeout(err) || apierrors.IsServerTimeout(err)
-	return overloaded || timedOut || apierrors.IsInternalError(err)
 }
 
 // restoreObstacle returns what the restore still has to wait for, or "". It observes the etcd again, because the plan
 // may be old. A failed read returns a text too. awaitReplaceable prints that text if the read has failed because the
 // wait timed out.
-func (s *session) restoreObstacle(ctx context.Context, t *tenant) (string, error) {
+func (s *session) restoreObstacle(ctx context.Context, t *planning.Tenant) (string, error) {
 	const noCluster = "its EtcdCluster does not exist"
 
 	// The release is read before the cluster. A release that is deployed has created its cluster already, so a cluster
 	// that is missing after that will not appear later.
-	statuses, err := s.helmStatuses(ctx, t)
+	statuses, err := install.HelmStatuses(ctx, s.client, t.Name)
 	if err != nil {
 		return noCluster, err
 	}
-	if err := s.observe(ctx, t); err != nil {
+	if err := s.Observe(ctx, t); err != nil {
 		return "it could not be read", err
 	}
 
-	if t.restoreRunning() {
-		return "", s.errRestoreRunning(t, t.job.Name)
+	if t.RestoreRunning() {
+		return "", s.ErrRestoreRunning(t, t.Job.Name)
 	}
-	if t.hasData() {
-		if !t.overwriteConfirmed {
-			return "", s.errHasData(t)
+	if t.HasData() {
+		if !t.OverwriteConfirmed {
+			return "", s.ErrHasData(t)
 		}
 		return "", nil
 	}
-	if t.failedStart {
+	if t.FailedStart {
 		// The job keeps its safety snapshot, in case the cluster starts after all.
 		return "", nil
 	}
-	if t.cluster != nil {
-		t.unused = s.isUnused(ctx, t)
+	if t.Cluster != nil {
+		t.Unused = s.isUnused(ctx, t)
 		// Helm may be waiting for the members, and must not fail because the restore deletes them.
 		installing := slices.Contains(statuses, helm.StatusPendingInstall)
-		if t.unused && !installing {
+		if t.Unused && !installing {
 			return "", nil
 		}
 		return s.startupObstacle(ctx, t)
 	}
 	if !slices.Contains(statuses, helm.StatusDeployed) {
-		return noCluster + s.helmReleaseMessage(ctx, t.helmReleaseKey()), nil
+		return noCluster + s.HelmReleaseMessage(ctx, t.Lost().HelmReleaseKey()), nil
 	}
 
 	// In GitOps mode, the release has only an Etcd, from which the controller has yet to create the cluster.
-	gitOpsMode, err := s.getIfExists(ctx, t.name, &gitopsv1alpha1.Etcd{})
+	gitOpsMode, err := s.GetIfExists(ctx, t.Name, &gitopsv1alpha1.Etcd{})
 	if err != nil {
 		return noCluster, err
 	}
@@ -119,18 +83,18 @@ func (s *session) restoreObstacle(ctx context.Context, t *tenant) (string, error
 
 // isUnused reports whether the etcd is known to have had no write, and has no control plane that could write at any
 // moment. Its restore then needs neither the other members nor a safety snapshot.
-func (s *session) isUnused(ctx context.Context, t *tenant) bool {
-	if startsFromSnapshot(t.cluster) || !s.neverWritten(ctx, t.name) {
+func (s *session) isUnused(ctx context.Context, t *planning.Tenant) bool {
+	if planning.StartsFromSnapshot(t.Cluster) || !s.NeverWritten(ctx, t.Name) {
 		return false
 	}
-	users, err := s.usersOf(ctx, t)
+	users, err := s.UsersOf(ctx, t)
 	return err == nil && len(users) == 0
 }
 
 // startupObstacle returns what to wait for in a cluster that seems empty so far, or "". It waits for all members,
 // because only all of them together can show that the etcd is empty.
-func (s *session) startupObstacle(ctx context.Context, t *tenant) (string, error) {
-	cluster, err := etcdv1alpha2.ClusterOf(t.cluster)
+func (s *session) startupObstacle(ctx context.Context, t *planning.Tenant) (string, error) {
+	cluster, err := etcdv1alpha2.ClusterOf(t.Cluster)
 	if err != nil {
 		return "", err
 	}
@@ -139,7 +103,7 @@ func (s *session) startupObstacle(ctx context.Context, t *tenant) (string, error
 		return fmt.Sprintf("%d of %d members are ready", cluster.Status.ReadyMembers, replicas), nil
 	}
 
-	keys, err := s.countKeys(ctx, t.name)
+	keys, err := s.CountKeys(ctx, t.Name)
 	if err != nil {
 		return "its keys could not be counted: " + command.Explain(err), nil //nolint:nilerr // the wait reports it
 	}
@@ -147,20 +111,6 @@ func (s *session) startupObstacle(ctx context.Context, t *tenant) (string, error
 		return "it is being written to", nil
 	}
 	// The leader may have started to answer only now.
-	t.unused = s.isUnused(ctx, t)
+	t.Unused = s.isUnused(ctx, t)
 	return "", nil
-}
-
-// helmReleaseMessage returns what Flux says about a release that has not been installed, as the continuation of a
-// sentence. It returns "" if Flux says nothing.
-func (s *session) helmReleaseMessage(ctx context.Context, name client.ObjectKey) string {
-	release := &fluxv2.HelmRelease{}
-	if err := s.client.Get(ctx, name, release); err != nil {
-		return ""
-	}
-	ready := meta.FindStatusCondition(release.Status.Conditions, fluxv2.ConditionReady)
-	if ready == nil {
-		return ""
-	}
-	return ", and its HelmRelease reports: " + ready.Message
 }

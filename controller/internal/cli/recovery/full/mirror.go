@@ -1,0 +1,183 @@
+package full
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/report"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
+)
+
+// writablePatch makes a BackupMirror writable.
+const writablePatch = `{"spec":{"readOnly":null}}`
+
+var errWrittenSinceRestore = errors.New("another cluster has written to it since a restore began, " +
+	"and may still be running. Once that cluster is off, remove spec.readOnly")
+
+// mirrorContent summarizes all objects in a mirror, including those of change logs.
+type mirrorContent struct {
+	objects int
+	// lastWrite is by the store's clock.
+	lastWrite time.Time
+}
+
+// TakesOverMirror reports whether this run is to make the mirror writable.
+func (s *Steps) takesOverMirror() bool {
+	recoversPlatform := s.AllNamespaces && !s.Rehearse
+	return recoversPlatform && s.mirrorReadOnly
+}
+
+// ObserveMirror notes the state of the mirror at the start of a run.
+func (s *Steps) ObserveMirror(ctx context.Context) error {
+	mirror := &mirrorv1alpha1.BackupMirror{}
+	if err := s.client.Get(ctx, client.ObjectKey{Name: s.Mirror}, mirror); err != nil {
+		return err
+	}
+	s.mirrorReadOnly = mirror.Spec.ReadOnly
+
+	// A read-only mirror selects nothing.
+	mirror.Spec.ReadOnly = false
+	selected, err := offsite.SelectionOf(mirror)
+	if err != nil {
+		return err
+	}
+	s.mirrorSelection = selected
+	if !s.takesOverMirror() || s.DryRun {
+		return nil
+	}
+
+	s.mirrorAtStart, err = s.listMirror(ctx)
+	return s.Explain(err)
+}
+
+func (s *Steps) listMirror(ctx context.Context) (mirrorContent, error) {
+	s.printer.Progressf("Listing the mirror…")
+	bucket := s.Inventory.Mirror.Bucket
+	prefix := strings.Trim(bucket.Prefix, "/")
+	if prefix != "" {
+		prefix += "/"
+	}
+
+	var content mirrorContent
+	for object, err := range bucket.Store.List(ctx, prefix) {
+		if err != nil {
+			return content, err
+		}
+		content.objects++
+		content.lastWrite = state.Later(content.lastWrite, object.Modified)
+	}
+	return content, nil
+}
+
+// takeOverMirror makes the mirror writable, or returns why it stays read-only. A writable mirror deletes old copies,
+// and two clusters must never write to the same one.
+func (s *Steps) takeOverMirror(ctx context.Context, tenants []*planning.Tenant) error {
+	for _, t := range tenants {
+		if !t.Recoverable() {
+			return fmt.Errorf("etcd %s is neither recovered nor left out with --exclude", t.Name)
+		}
+	}
+	for _, t := range tenants {
+		if missing := firstMissing(t); missing != "" {
+			return fmt.Errorf("%s is not back, so new copies would lack it. "+
+				"To give it up, leave out its namespace with --exclude, or remove spec.readOnly yourself", missing)
+		}
+	}
+	now, err := s.listMirror(ctx)
+	if err != nil {
+		return err
+	}
+	if now.objects > s.mirrorAtStart.objects || now.lastWrite.After(s.mirrorAtStart.lastWrite) {
+		return errors.New("it has gained objects since the recovery began, so the old cluster is still running. " +
+			"Decide which cluster keeps the tenants. If it is this one, stop the other, and run this command again " +
+			"without --overwrite-etcd")
+	}
+	if restoreBeganBefore(tenants, now.lastWrite) {
+		return errWrittenSinceRestore
+	}
+
+	mirror := &mirrorv1alpha1.BackupMirror{}
+	mirror.Name = s.Mirror
+	patch := client.RawPatch(types.MergePatchType, []byte(writablePatch))
+	if err := s.client.Patch(ctx, mirror, patch); err != nil {
+		return err
+	}
+	s.mirrorReadOnly = false
+	s.printer.Notef("BackupMirror %s is writable now. If Git has it with spec.readOnly, remove that there too.\n",
+		s.Mirror)
+	return nil
+}
+
+// firstMissing names a namespace or a control plane of the etcd that has not returned, or returns "".
+func firstMissing(t *planning.Tenant) string {
+	for _, n := range t.Namespaces {
+		if !n.Ready {
+			return "namespace " + n.Name
+		}
+	}
+	for _, cp := range t.ControlPlanes {
+		awaitsApplication := cp.IsApplication() && !cp.Adopted
+		if !cp.InPlace() || awaitsApplication {
+			return "control plane " + cp.Name.String()
+		}
+	}
+	return ""
+}
+
+// checkMirrorSelects fails if the mirror will never copy the etcd's Backups. Most labels of a namespace do not return.
+func (s *Steps) checkMirrorSelects(ctx context.Context, t *planning.Tenant) error {
+	namespace := &corev1.Namespace{}
+	if err := s.client.Get(ctx, client.ObjectKey{Name: t.Name.Namespace}, namespace); err != nil {
+		return err
+	}
+	if class := t.BackupJob.Spec.BackupClassName; !s.mirrorCopiesClass(class) {
+		return fmt.Errorf("BackupMirror %s does not copy BackupClass %q: add it to spec.backupClassNames",
+			s.Mirror, class)
+	}
+	selector := s.mirrorSelection.Namespaces
+	if !selector.Matches(labels.Set(namespace.Labels)) {
+		return fmt.Errorf("BackupMirror %s copies only namespaces with %s: label this one", s.Mirror, selector)
+	}
+	return nil
+}
+
+// restoreBeganBefore finds another writer that a repeated run is too short to see. A rehearsal does not count, because
+// production is meant to write during one.
+func restoreBeganBefore(tenants []*planning.Tenant, lastWrite time.Time) bool {
+	return slices.ContainsFunc(tenants, func(t *planning.Tenant) bool {
+		started := t.Job.CreationTimestamp.Time
+		return !started.IsZero() && lastWrite.After(started) && !state.NoteOf(t.Job).Rehearsal
+	})
+}
+
+// mirrorCopiesClass reports whether the mirror selects the Backups of a BackupClass.
+func (s *Steps) mirrorCopiesClass(name string) bool {
+	classes := s.mirrorSelection.Classes
+	return len(classes) == 0 || slices.Contains(classes, name)
+}
+
+// DescribeMirror adds the mirror's state to a report.
+func (s *Steps) DescribeMirror(r *report.Report) {
+	r.MirrorReadOnly = s.mirrorReadOnly
+	r.TakesOverMirror = s.takesOverMirror()
+	r.MirrorErr = s.mirrorErr
+	if errors.Is(s.mirrorErr, errWrittenSinceRestore) {
+		r.Advice = append(r.Advice, planning.Advice{
+			About:   client.ObjectKey{Name: s.Mirror},
+			Purpose: planning.MakeWritable,
+			Kubectl: []string{"patch", "backupmirror", s.Mirror, "--type=merge", "-p", writablePatch},
+		})
+	}
+}

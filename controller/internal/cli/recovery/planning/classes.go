@@ -1,0 +1,42 @@
+package planning
+
+import (
+	"context"
+	"fmt"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+)
+
+// HasClass reports whether a BackupClass exists. It outlasts a busy API server.
+func (p *Planner) HasClass(ctx context.Context, name string) (bool, error) {
+	exists := false
+	if name == "" {
+		return exists, nil
+	}
+	_, err := p.Await(ctx, func(ctx context.Context) (_ string, err error) {
+		exists, err = p.GetIfExists(ctx, client.ObjectKey{Name: name}, &backupsv1alpha1.BackupClass{})
+		return "", err
+	})
+	if err != nil {
+		return false, fmt.Errorf("read BackupClass %q: %w", name, err)
+	}
+	return exists, nil
+}
+
+// checkPlanClasses warns of missing BackupClasses, so that the user can apply them before the restores end.
+func (p *Planner) checkPlanClasses(ctx context.Context, t *Tenant) error {
+	if p.Rehearse {
+		return nil
+	}
+	for _, n := range t.Namespaces {
+		for _, plan := range n.Plans {
+			// A failed read is no reason to refuse the etcd. createPlan reads the class again.
+			if exists, err := p.HasClass(ctx, plan.Spec.BackupClassName); err == nil && !exists {
+				t.Warnf("a Plan needs BackupClass %q, which is missing: apply it", plan.Spec.BackupClassName)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,272 @@
+package planning
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+)
+
+const (
+	labelPodSecurity = "pod-security.kubernetes.io/enforce"
+	levelPrivileged  = "privileged"
+
+	// StoppedByRecover takes the place of a job's UID in AnnotationAsleepFor.
+	StoppedByRecover = "recover"
+)
+
+// ControlPlane is a control plane whose data is in the recovered state.
+type ControlPlane struct {
+	Name client.ObjectKey
+	// Listed is its entry in the manifest of a snapshot.
+	Listed backupstrategy.ManifestControlPlane
+	// Stored is its entry in the recovery document, and object is the TenantControlPlane built from that entry. Both
+	// are nil if the document lacks its spec.
+	Stored *sealing.ControlPlane
+	Object *unstructured.Unstructured
+	// DataStores are the names in its spec: first spec.dataStore, and then those of spec.dataStoreOverrides.
+	DataStores []string
+	// Keys are the two Secrets with its CA and its service-account key, or nil if they are not stored.
+	Keys []*importer.ControlPlaneSecret
+
+	etcdNamespace   string
+	namespaceExists bool
+	// InOwnNamespace means that its namespace is one of the tenant's own.
+	InOwnNamespace bool
+	// LeftOut means that its namespace is not the tenant's own, and that no administrator has brought it back there.
+	LeftOut bool
+	// missingMounts are the objects that it mounts and that the cluster lacks, each as in "Secret encryption".
+	missingMounts []string
+	// hasPodSecurity means that its namespace has a Pod Security level.
+	hasPodSecurity bool
+	// restoredPrivileged means that the level is "privileged", and comes from a recovery document.
+	restoredPrivileged bool
+	// Exists means that the cluster has a TenantControlPlane of this name.
+	Exists bool
+	// UID is that of the TenantControlPlane that the plan has seen, or that this run has created.
+	UID types.UID
+	// Survived means that the existing TenantControlPlane is the very object that the snapshot lists.
+	Survived bool
+	// movedAway means that it has survived on another etcd.
+	movedAway bool
+	// changedSince means that the user may have moved or restored it, so that it has newer data than the source.
+	changedSince bool
+
+	// NeedsRestore means that this run gives it its data with a live restore. It has another key prefix now, or its
+	// data were deleted. RestoredAlone means that such a restore has succeeded.
+	NeedsRestore  bool
+	RestoredAlone bool
+	// WhyLacksData is why it does not get its data or keys, or has not got them.
+	WhyLacksData string
+	// WhyNotCreated is why --apply did not create the control plane.
+	WhyNotCreated string
+	// WhyNotServing is what --full has last waited for in the control plane.
+	WhyNotServing string
+	// Adopted means that --full has seen a TenantControlPlane that is more than a placeholder.
+	Adopted bool
+}
+
+// newControlPlane joins a control plane that a snapshot lists with its stored keys and spec.
+func newControlPlane(listed backupstrategy.ManifestControlPlane, document sealing.Secrets) (*ControlPlane, error) {
+	name := state.NameOf(listed)
+	cp := &ControlPlane{
+		Name:   name,
+		Listed: listed,
+		Stored: state.FindStoredSpec(document, name),
+	}
+	if keys := importer.KeysOf(document, name); keys != nil {
+		cp.Keys = []*importer.ControlPlaneSecret{keys.CA, keys.ServiceAccount}
+	}
+	if cp.Stored == nil {
+		return cp, nil
+	}
+
+	cp.Object = kamaji.WholeControlPlane()
+	if err := state.FillFromStored(cp.Object, cp.Stored.Object); err != nil {
+		return nil, err
+	}
+	dataStore, _, _ := unstructured.NestedString(cp.Object.Object, "spec", "dataStore")
+	overrides := fieldOfEach(cp.Object, []string{"spec", "dataStoreOverrides"}, "dataStore")
+	cp.DataStores = append([]string{dataStore}, overrides...)
+	return cp, nil
+}
+
+// fieldOfEach returns the string at fieldPath in each element of the list at listPath. It skips elements without one.
+func fieldOfEach(u *unstructured.Unstructured, listPath []string, fieldPath ...string) []string {
+	var values []string
+	elements, _, _ := unstructured.NestedSlice(u.Object, listPath...)
+	for _, element := range elements {
+		fields, _ := element.(map[string]any)
+		if value, _, _ := unstructured.NestedString(fields, fieldPath...); value != "" {
+			values = append(values, value)
+		}
+	}
+	return values
+}
+
+// DeploymentPath returns the path of a field in a TenantControlPlane's settings for its Deployment.
+func DeploymentPath(field string) []string {
+	return []string{"spec", "controlPlane", "deployment", field}
+}
+
+// planControlPlanes compares each control plane with what the cluster has of it: its namespace, its TenantControlPlane,
+// its data, its keys and the Secrets that it mounts.
+func (p *Planner) planControlPlanes(ctx context.Context, t *Tenant) error {
+	for _, cp := range t.ControlPlanes {
+		if err := p.observeNamespace(ctx, t, cp); err != nil {
+			return err
+		}
+		live := kamaji.WholeControlPlane()
+		exists, err := p.GetIfExists(ctx, cp.Name, live)
+		if err != nil {
+			return err
+		}
+		cp.Exists = exists
+		cp.UID = live.GetUID()
+		if !cp.InOwnNamespace {
+			dataStore, _, _ := unstructured.NestedString(live.Object, "status", "storage", "dataStoreName")
+			hasItsPrefix := ReportedSchemaOf(live) == cp.Listed.DataStoreSchema && dataStore == cp.Listed.DataStore
+			cp.Exists = exists && hasItsPrefix
+		}
+		cp.LeftOut = !cp.InOwnNamespace && !cp.Exists
+		if cp.LeftOut {
+			continue
+		}
+
+		sameUID := cp.Listed.UID != "" && cp.Listed.UID == string(live.GetUID())
+		cp.Survived = exists && sameUID
+		if !live.GetDeletionTimestamp().IsZero() {
+			cp.WhyLacksData = "it is being deleted with its data: wait until it is gone"
+			continue
+		}
+		if err := p.checkData(ctx, t, cp, live); err != nil {
+			return err
+		}
+		if err := errors.Join(p.checkKeys(ctx, t, cp, live), p.observeMounts(ctx, t, cp)); err != nil {
+			return err
+		}
+		p.warnOfNodeGroups(t, cp)
+	}
+	t.ControlPlanes = slices.DeleteFunc(t.ControlPlanes, func(cp *ControlPlane) bool { return cp.movedAway })
+	return nil
+}
+
+// observeNamespace sets cp.inOwnNamespace and cp.hasPodSecurity. A namespace is the tenant's own if the etcd is in it,
+// or if Cozystack has labelled it as using the etcd. The label can be trusted, because tenants cannot label namespaces.
+func (p *Planner) observeNamespace(ctx context.Context, t *Tenant, cp *ControlPlane) error {
+	// A namespace that is missing or cannot be read counts as having no labels.
+	namespace := &corev1.Namespace{}
+	exists, err := p.GetIfExists(ctx, client.ObjectKey{Name: cp.Name.Namespace}, namespace)
+	cp.namespaceExists = exists
+	cp.etcdNamespace = t.Name.Namespace
+	namespace.Labels = t.expectedLabels(cp.Name.Namespace, namespace.Labels)
+
+	besideEtcd := cp.Name.Namespace == t.Name.Namespace
+	assignedToEtcd := namespace.Labels[cozystack.LabelNamespaceEtcd] == t.Name.Namespace
+	cp.InOwnNamespace = besideEtcd || assignedToEtcd
+	cp.hasPodSecurity = namespace.Labels[labelPodSecurity] != ""
+	privileged := namespace.Labels[labelPodSecurity] == levelPrivileged
+	cp.restoredPrivileged = privileged && backupsv1alpha1.IsImported(namespace)
+	return err
+}
+
+// checkKeys compares the stored keys with the Secrets in the cluster. If a new control plane has other keys, it refuses
+// the etcd, because deleting that control plane after the restore would delete the restored data. Once it is too late
+// for that, only the control plane is left out.
+func (p *Planner) checkKeys(ctx context.Context, t *Tenant, cp *ControlPlane, live metav1.Object) error {
+	if !cp.namespaceExists {
+		return nil
+	}
+
+	// This sets the outcome of each key: Found if the cluster lacks it, Present if the cluster has the same one,
+	// and Refused if the cluster has a different one.
+	if err := importer.CompareSecrets(ctx, p.Reader, cp.Keys); err != nil {
+		return err
+	}
+
+	for _, key := range cp.KeysWithOutcome(importer.Refused) {
+		// A control plane that has survived must keep the keys that its users and nodes have.
+		// And without --full, the command does not promise that a control plane of the user's has the stored keys.
+		usersOwn := !p.Full && (t.Resumed() || !cp.InOwnNamespace)
+		// The keys in the tenant's own namespaces return before the etcd does.
+		rotatedSince := t.Restored && cp.InOwnNamespace && cp.InPlace() && !cp.NeedsRestore
+		if cp.Survived || usersOwn || rotatedSince || cp.changedSince {
+			t.Warnf("Secret %s/%s differs from the stored one, and is left as it is", key.Namespace, key.Name)
+			continue
+		}
+
+		t.adviseDeletion(cp.Name, live)
+		problem := fmt.Sprintf("Secret %s/%s has other keys than the stored ones, "+
+			"so control plane %s was created too early: "+
+			"delete %s and its Secrets, and run this command again. That deletes the data that it has now",
+			key.Namespace, key.Name, cp.Name.Name, cp.whatToDelete())
+		if t.StartsRestore() && cp.InOwnNamespace {
+			return errors.New(problem)
+		}
+		cp.NeedsRestore = false
+		cp.WhyLacksData = problem
+		t.withdrawAdvice(cp.Name, RestoreControlPlane)
+	}
+	return nil
+}
+
+// KeysWithOutcome returns those of the control plane's Secrets whose import has this outcome.
+func (cp *ControlPlane) KeysWithOutcome(outcome importer.Outcome) []*importer.ControlPlaneSecret {
+	var keys []*importer.ControlPlaneSecret
+	for _, key := range cp.Keys {
+		if key.Outcome == outcome {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+// HasOtherKeys reports whether a stored Secret was refused, because the cluster has a different one of that name.
+func (cp *ControlPlane) HasOtherKeys() bool {
+	return len(cp.KeysWithOutcome(importer.Refused)) > 0
+}
+
+// OfCozystack reports whether the control plane belonged to a Cozystack application.
+func (cp *ControlPlane) ofCozystack() bool {
+	return cp.Stored != nil && cp.Stored.HelmRelease != nil
+}
+
+// whatToDelete names what the user must delete to remove the control plane. An owner would create it again at once.
+func (cp *ControlPlane) whatToDelete() string {
+	if cp.ofCozystack() {
+		name := cp.Stored.HelmRelease.Labels[cozystack.LabelApplicationName]
+		return "its Kubernetes application " + name + ", with its disks,"
+	}
+	if cp.Stored != nil && cp.Stored.Owner != "" {
+		return "its " + cp.Stored.Owner
+	}
+	return "it"
+}
+
+// InPlace reports whether the control plane exists, and nothing is known to keep it from its data.
+func (cp *ControlPlane) InPlace() bool {
+	return cp.Exists && cp.WhyNotCreated == "" && cp.WhyLacksData == ""
+}
+
+// WasScaledToZero reports whether the control plane had no API server before the disaster either.
+func (cp *ControlPlane) WasScaledToZero() bool {
+	if cp.Object == nil {
+		return false
+	}
+	replicas, isSet, _ := unstructured.NestedInt64(cp.Object.Object, DeploymentPath("replicas")...)
+	return isSet && replicas == 0
+}

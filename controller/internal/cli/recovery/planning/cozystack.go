@@ -1,0 +1,69 @@
+package planning
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/install"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
+)
+
+// NewApplication returns a Cozystack application without values.
+func NewApplication(kind, namespace, name string) *unstructured.Unstructured {
+	application := &unstructured.Unstructured{}
+	application.SetAPIVersion(backupsv1alpha1.DefaultApplicationGroup + "/" + backupsv1alpha1.DefaultApplicationVersion)
+	application.SetKind(kind)
+	application.SetNamespace(namespace)
+	application.SetName(name)
+	return application
+}
+
+// TenantApplication returns the Tenant that owns a namespace, without values.
+func TenantApplication(namespace string) *unstructured.Unstructured {
+	parent, name := tenancy.TenantOf(namespace)
+	return NewApplication(tenancy.KindTenant, parent, name)
+}
+
+// planEtcdModule notes whether "etcd: true" must be set in the Tenant.
+func (p *Planner) planEtcdModule(ctx context.Context, t *Tenant) error {
+	if !t.Lost().IsEtcdModule() || !t.StartsRestore() {
+		return nil
+	}
+	live := TenantApplication(t.Name.Namespace)
+	if _, err := p.GetIfExists(ctx, client.ObjectKeyFromObject(live), live); err != nil {
+		return err
+	}
+	enabled, _, _ := unstructured.NestedBool(live.Object, "spec", install.EtcdModule)
+	t.EnablesEtcd = !enabled
+	return nil
+}
+
+// IsApplication reports whether the control plane belonged to a Kubernetes application, or to a Tenant's module.
+func (cp *ControlPlane) IsApplication() bool {
+	if cp.IsComputePlane() {
+		return true
+	}
+	if !cp.ofCozystack() || !strings.HasPrefix(cp.Name.Name, tenancy.KubernetesPrefix) {
+		return false
+	}
+	return cp.Stored.HelmRelease.Labels[cozystack.LabelApplicationKind] == tenancy.KindKubernetes
+}
+
+// warnOfNodeGroups warns of workers that a later Cozystack would not create.
+func (p *Planner) warnOfNodeGroups(t *Tenant, cp *ControlPlane) {
+	if !p.Full || !cp.ofCozystack() || cp.Exists {
+		return
+	}
+	var values struct{ NodeGroups map[string]any }
+	if json.Unmarshal(state.ValuesOf(cp.Stored.HelmRelease), &values) == nil && len(values.NodeGroups) > 0 {
+		t.Warnf("its applications have workers in nodeGroups, which Cozystack ignores from v1.7 on. " +
+			"Recover on the lost cluster's version of Cozystack, or create KubernetesNodes for them afterwards")
+	}
+}

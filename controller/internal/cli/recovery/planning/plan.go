@@ -1,0 +1,317 @@
+// Package planning compares the cluster with the source, and decides what each etcd and control plane needs. It only
+// reads. Package recovery defines the terms.
+package planning
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/cli-runtime/pkg/genericclioptions"
+	"k8s.io/client-go/util/workqueue"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
+)
+
+// plannedAtOnce is the number of etcds that are examined in parallel.
+const plannedAtOnce = 8
+
+// Planner compares the cluster with the source. It has no client that could write to the cluster.
+type Planner struct {
+	*Options
+	Reader client.Reader
+	mapper meta.RESTMapper
+	out    *terminal.Terminal
+	// flags are kubectl's connection flags.
+	flags *genericclioptions.ConfigFlags
+	now   func() time.Time
+
+	Inventory *importer.Inventory
+	// Staging is the class that the imported Backups get, and in whose store restores are staged. It differs from the
+	// source's class only in a rehearsal.
+	Staging importer.Destinations
+	// StagingCredentials are the S3 credentials of --credentials, if that is set.
+	StagingCredentials importer.Credentials
+	// CountKeys asks a running etcd for its number of keys.
+	CountKeys func(context.Context, client.ObjectKey) (int64, error)
+	// NeverWritten reports whether a running etcd has shown that it was never written to.
+	NeverWritten func(context.Context, client.ObjectKey) bool
+	// DataCreated asks a running etcd at which revision it got the data below a schema. It returns 0 for no data.
+	DataCreated func(ctx context.Context, etcd client.ObjectKey, schema string) (int64, error)
+	// MirrorInClassBucket is set if the source is a mirror that shares its bucket with a BackupClass.
+	MirrorInClassBucket bool
+	// LogKeys are the public keys that verify the change logs of the source.
+	LogKeys changelog.Keys
+
+	// recorded has the control planes in the source's newest records, each with the snapshot that lists it.
+	recorded map[client.ObjectKey]*importer.Item
+}
+
+// NewPlanner returns a planner that still needs its source, and the functions that ask an etcd.
+func NewPlanner(env *command.Env, o *Options, reader client.Reader, mapper meta.RESTMapper) Planner {
+	return Planner{Options: o, Reader: reader, mapper: mapper, out: env.Terminal, flags: env.Flags, now: env.Now}
+}
+
+// Step is one step of planning or recovering an etcd. An error ends the work on that etcd only.
+type Step func(context.Context, *Tenant) error
+
+// Plan finds the etcds in the source, and decides what each needs.
+func (p *Planner) Plan(ctx context.Context) ([]*Tenant, error) {
+	p.out.Progressf("Listing the snapshots…")
+	// The newest snapshot of each lineage, and the flawed ones, are enough to find the etcds. Package state lists the
+	// older ones, one etcd at a time.
+	p.Inventory.Newest = 1
+	p.Inventory.KeepFlawed = true
+	snapshots, err := p.Inventory.Find(ctx)
+	if err != nil {
+		return nil, p.Explain(err)
+	}
+	p.recorded = recordedControlPlanes(snapshots)
+
+	tenants := p.groupByEtcd(snapshots)
+	if len(tenants) == 0 {
+		if tenants, err = p.findDeletedChild(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if err := cmp.Or(p.checkLineages(snapshots), p.checkEtcdNames(tenants)); err != nil {
+		return nil, err
+	}
+
+	p.out.Progressf("Examining the tenants…")
+	planEach(ctx, tenants, p.Observe, p.chooseState, p.redirectToStaging)
+	assignMoved(tenants)
+	planEach(ctx, tenants,
+		p.planNamespaces,
+		p.checkLeftovers,
+		p.planControlPlanes,
+		p.planInstall,
+		p.checkCredentials,
+		p.checkPlanClasses,
+		p.checkConfirmed,
+	)
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	p.compareRecordEnds(tenants, snapshots)
+	useNewestTenants(tenants)
+	return tenants, nil
+}
+
+// planEach runs some steps for each etcd. An error refuses that etcd.
+func planEach(ctx context.Context, tenants []*Tenant, steps ...Step) {
+	workqueue.ParallelizeUntil(ctx, plannedAtOnce, len(tenants), func(i int) {
+		t := tenants[i]
+		for _, run := range steps {
+			if t.Recoverable() {
+				t.Err = run(ctx, t)
+			}
+		}
+	})
+}
+
+// checkEtcdNames refuses a mistyped etcd in a flag, which would otherwise be ignored.
+func (p *Planner) checkEtcdNames(tenants []*Tenant) error {
+	for _, name := range slices.Concat(slices.Sorted(maps.Keys(p.Choices)), p.overwriteEtcds) {
+		namespace, etcd, _ := strings.Cut(name, "/")
+		known := slices.ContainsFunc(tenants, func(t *Tenant) bool { return t.Name.String() == name })
+		if !known && !namesEtcd(p.Exclude, client.ObjectKey{Namespace: namespace, Name: etcd}) {
+			return command.Errorf(command.ExitUsage, "--state or --overwrite-etcd names %q, "+
+				"which is not among the etcds to recover: write NAMESPACE/NAME, as in %s", name, tenants[0].Name)
+		}
+	}
+	return nil
+}
+
+// checkLineages refuses a mistyped ID in --lineage, which would otherwise select nothing and be ignored.
+func (p *Planner) checkLineages(snapshots []*importer.Item) error {
+	for _, input := range p.Lineages {
+		if input == state.NewestLineage {
+			continue
+		}
+		matches := func(snapshot *importer.Item) bool { return lineage.Matches(input, snapshot.Lineage) }
+		if !slices.ContainsFunc(snapshots, matches) {
+			return command.Errorf(command.ExitUsage, "--lineage %q matches no snapshot: "+
+				"give at least the first eight characters of an ID that '%s import --dry-run' lists, or %s",
+				input, command.Name, state.NewestLineage)
+		}
+	}
+	return nil
+}
+
+// groupByEtcd returns a tenant for each etcd that has snapshots and is not excluded, sorted by name.
+func (p *Planner) groupByEtcd(snapshots []*importer.Item) []*Tenant {
+	byName := map[client.ObjectKey]*Tenant{}
+	for _, snapshot := range snapshots {
+		if snapshot.Namespace == "" {
+			p.out.Notef("warning: skipped %s: %s\n", snapshot.Key, snapshot.Problem)
+			continue
+		}
+		if namesEtcd(p.Exclude, etcdOf(snapshot)) {
+			continue
+		}
+
+		name := etcdOf(snapshot)
+		t := byName[name]
+		if t == nil {
+			t = &Tenant{Name: name}
+			t.OverwriteConfirmed = p.Overwrite || slices.Contains(p.overwriteEtcds, name.String())
+			byName[name] = t
+		}
+		t.newest = append(t.newest, snapshot)
+	}
+	for _, t := range byName {
+		t.scoped = p.AllNamespaces || len(byName) > 1 || len(p.Choices) > 0
+	}
+	return slices.SortedFunc(maps.Values(byName), func(a, b *Tenant) int {
+		return strings.Compare(a.Name.String(), b.Name.String())
+	})
+}
+
+func (p *Planner) stateReader() state.Reader {
+	return state.Reader{
+		Client:              p.Reader,
+		Source:              p.Inventory,
+		Identities:          p.Identities,
+		LogKeys:             p.LogKeys,
+		ControllerNamespace: p.ControllerNamespace,
+		Lineages:            p.Lineages,
+		Exclude:             p.Exclude,
+		Rehearsal:           p.Rehearse,
+	}
+}
+
+// chooseState sets the recovered state and its control planes. It forgets an earlier run's job that restores another.
+func (p *Planner) chooseState(ctx context.Context, t *Tenant) error {
+	chosen, err := p.readState(ctx, t)
+	chosen.Warnings = append(t.Warnings, chosen.Warnings...)
+	t.State = chosen
+	if err != nil {
+		return err
+	}
+
+	switch {
+	case !t.Resumed():
+	case t.OfEarlierRun():
+		if state.NoteOf(t.Job).Rehearsal && !p.Rehearse {
+			t.Warnf("a rehearsal has restored it, and what was written during the rehearsal stays")
+		}
+	case t.RestoreRunning():
+		return p.ErrRestoreRunning(t, t.Job.Name)
+	default:
+		t.Replaced = state.NoteOf(t.Job)
+		if !t.Outdated.IsZero() && !t.Replaced.OnlyRehearsed() {
+			// The --overwrite of a repeated command was meant for the data before the recovery.
+			t.OverwriteConfirmed = slices.Contains(p.overwriteEtcds, t.Name.String())
+		}
+		t.Job = nil
+		t.Restored = false
+	}
+
+	for _, stored := range t.Stored {
+		cp, err := newControlPlane(stored.Listed, stored.Document)
+		if err != nil {
+			return err
+		}
+		t.ControlPlanes = append(t.ControlPlanes, cp)
+	}
+	return nil
+}
+
+func (p *Planner) readState(ctx context.Context, t *Tenant) (state.State, error) {
+	request := state.Request{Etcd: t.Name, Choice: p.ChoiceFor(t.Name), Scoped: t.scoped, HasData: t.HasData()}
+	if t.Deleted != nil {
+		return p.readDeletedState(ctx, t, request)
+	}
+	var err error
+	request.Job = t.Job
+	if request.OwnClusters, err = p.ownClusters(ctx, t); err != nil {
+		return state.State{}, err
+	}
+	return p.stateReader().Choose(ctx, request, t.newest)
+}
+
+// checkConfirmed refuses to replace data if there is no prompt at which the user could confirm that.
+func (p *Planner) checkConfirmed(_ context.Context, t *Tenant) error {
+	if p.Yes && t.NeedsConfirmation() {
+		return p.ErrHasData(t)
+	}
+	return nil
+}
+
+// checkCredentials checks that the restore will have the S3 credentials to stage its snapshot.
+func (p *Planner) checkCredentials(ctx context.Context, t *Tenant) error {
+	if t.Resumed() {
+		return nil
+	}
+	name := t.Snapshot.Object().CredentialsSecretName
+	copiedByThisRun := p.Credentials != ""
+	copiedByPlatform := name == credentials.SecretName // by Cozystack or by the controller
+	if copiedByThisRun || copiedByPlatform {
+		return nil
+	}
+
+	exists, err := p.GetIfExists(ctx, client.ObjectKey{Namespace: t.Name.Namespace, Name: name}, &corev1.Secret{})
+	if err != nil {
+		return err
+	}
+	if exists {
+		return nil
+	}
+
+	problem := "a restore needs Secret " + name + " in its namespace, with the S3 credentials of strategy " +
+		p.Staging.Strategy.Name + ": create it, or name one to copy with --credentials NAMESPACE/NAME"
+	if p.Full && !t.NamespaceExists {
+		// The administrator can create the Secret only once this run has created the namespace.
+		t.Warnf("%s", problem)
+		return nil
+	}
+	return errors.New(problem)
+}
+
+// SourceTrusted reports whether tenants are unable to write the source.
+func (p *Planner) SourceTrusted() bool {
+	return p.FromMirror() && !p.MirrorInClassBucket
+}
+
+// Hints returns the scope for commands that are suggested in an etcd's namespace.
+func (p *Planner) Hints(t *Tenant) hint.Scope {
+	return hint.NewScope(p.flags, t.Name.Namespace)
+}
+
+// redirectToStaging assigns the snapshot of a rehearsal to the staging class. It refuses the etcd if that class has the
+// source's bucket. Only the buckets' names are compared, because one store can have several endpoints.
+func (p *Planner) redirectToStaging(_ context.Context, t *Tenant) error {
+	if !p.Rehearse {
+		return nil
+	}
+	sourceBucket := t.Snapshot.Object().Bucket
+	if p.FromMirror() {
+		sourceBucket = p.Inventory.Mirror.Destination.Bucket
+	}
+
+	if err := t.Snapshot.StoreIn(p.Staging); err != nil {
+		return err
+	}
+	stagingBucket := t.Snapshot.Object().Bucket
+	if stagingBucket == sourceBucket {
+		return fmt.Errorf("BackupClass %q has the source's bucket %q, so the restore could write to the source: "+
+			"give --staging-class a bucket with another name", p.StagingClass, sourceBucket)
+	}
+	return nil
+}

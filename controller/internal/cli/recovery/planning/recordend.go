@@ -1,0 +1,76 @@
+package planning
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/cron"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
+)
+
+// An etcd's record is its snapshots and its change log. It may end this long before the source's newest record without
+// a warning.
+const (
+	usualGapWithLog    = 15 * time.Minute
+	usualGapWithoutLog = 48 * time.Hour
+)
+
+// compareRecordEnds points out the etcds whose record ends well before the others'. A mirror also keeps the last copy
+// of a tenant that was deleted on purpose.
+func (p *Planner) compareRecordEnds(tenants []*Tenant, snapshots []*importer.Item) {
+	newest := state.NewestTime(snapshots)
+	for _, t := range tenants {
+		newest = state.Later(newest, t.RecordEnd)
+	}
+
+	for _, t := range tenants {
+		if t.Err != nil || !t.StartsRestore() {
+			continue
+		}
+		needsNaming := p.Full && p.AllNamespaces && !namesEtcd(p.Include, t.Name)
+		if needsNaming && newest.After(t.overdueAt()) {
+			p.adviseFlag(t, includeEtcd, "include", t.Name.String())
+			p.adviseFlag(t, ExcludeEtcd, "exclude", t.Name.String())
+			t.Err = fmt.Errorf("its record ends at %s, %s before the newest in the mirror. "+
+				"If it was deleted on purpose, add --exclude %[3]s. "+
+				"If only its backups had stopped, add --include %[3]s",
+				state.FormatSecond(t.RecordEnd), terminal.Duration(newest.Sub(t.RecordEnd)), t.Name)
+			continue
+		}
+
+		usualGap := usualGapWithoutLog
+		if t.Position != nil && p.ChoiceFor(t.Name).Target.Latest {
+			usualGap = usualGapWithLog
+		}
+		if gap := newest.Sub(t.RecordEnd); gap > usualGap {
+			t.Warnf("its record ends %s before the newest in the source. Either it was idle or no longer backed up, "+
+				"or it was deleted on purpose: then leave it out with --exclude %s",
+				terminal.Duration(gap), t.Name)
+		}
+	}
+}
+
+// overdueAt returns the time that is two intervals of the etcd's most frequent Plan after the end of its record.
+// Without a Plan, it is a week after that end.
+func (t *Tenant) overdueAt() time.Time {
+	var deadlines []time.Time
+	for _, plan := range t.Home().Plans {
+		schedule, err := cron.Parse(plan.Spec.Schedule)
+		if err != nil {
+			continue
+		}
+		first := schedule.After(t.RecordEnd)
+		second := schedule.After(first)
+		twoIntervals := schedule.After(second).Sub(first)
+		// A schedule can pause, for example over a weekend. So two runs must also have been due.
+		deadlines = append(deadlines, state.Later(t.RecordEnd.Add(twoIntervals), second))
+	}
+	if len(deadlines) == 0 {
+		const week = 7 * 24 * time.Hour
+		return t.RecordEnd.Add(week)
+	}
+	return slices.MinFunc(deadlines, time.Time.Compare)
+}

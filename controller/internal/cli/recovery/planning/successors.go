@@ -1,0 +1,94 @@
+package planning
+
+import (
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/restoreflags"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+)
+
+// observeSuccessor plans for a successor: a control plane that was created again, and to which Kamaji has given
+// another schema. Names are reused, so a successor gets its predecessor's data only if the user names it.
+func (p *Planner) observeSuccessor(t *Tenant, cp *ControlPlane, live *unstructured.Unstructured) {
+	if t.dataWasMoved(cp, live.GetCreationTimestamp()) {
+		cp.RestoredAlone = true
+		return
+	}
+
+	reportedSchema := ReportedSchemaOf(live)
+	included := p.includesControlPlane(cp)
+	switch {
+	case reportedSchema == "" && included:
+		cp.WhyLacksData = "Kamaji has not reported its key prefix yet"
+	case reportedSchema == "":
+		t.Warnf("Kamaji has not reported the key prefix of control plane %s yet. Run this command again once it has",
+			cp.Name)
+	case cp.Listed.HalfRestored:
+		cp.WhyLacksData = "it has a new key prefix, and is half restored in this snapshot"
+	case !included:
+		cp.WhyLacksData = "it has a new key prefix. " +
+			"To replace its data with its predecessor's, Secrets included, add " + p.AdviseInclude(t, cp)
+	default:
+		cp.NeedsRestore = true
+	}
+}
+
+// includesControlPlane reports whether --include-control-planes names a control plane. With -A, the name must have the
+// namespace.
+func (p *Planner) includesControlPlane(cp *ControlPlane) bool {
+	names := p.RestoreOptions.Names(restoreflags.IncludeControlPlanes)
+	if slices.Contains(names, cp.Name.String()) {
+		return true
+	}
+	return !p.AllNamespaces && slices.Contains(names, cp.Name.Name)
+}
+
+// IncludeFlag returns the flag that lets the control plane's successor get the data.
+func (cp *ControlPlane) IncludeFlag() string {
+	return "--include-control-planes=" + cp.Name.String()
+}
+
+// dataWasMoved reports whether any RestoreJob has given a successor its data since the etcd was recovered. It reads the
+// cluster's history of restores, because that job may have been deleted.
+func (t *Tenant) dataWasMoved(cp *ControlPlane, successorCreated metav1.Time) bool {
+	if !t.Restored {
+		return false
+	}
+	previousPrefix := "/" + cp.Listed.DataStoreSchema + "/"
+	for _, entry := range clusterspec.History(t.Cluster) {
+		if entry.FromPrefix != previousPrefix {
+			continue
+		}
+		sinceSuccessorExists := !entry.At.Before(&successorCreated)
+		sinceRecovery := !entry.At.Before(&t.Job.CreationTimestamp)
+		if sinceSuccessorExists && sinceRecovery {
+			return true
+		}
+	}
+	return false
+}
+
+// MoveJobPrefix begins the names of the jobs that give one TenantControlPlane the recovered state.
+func (t *Tenant) MoveJobPrefix(controlPlane types.UID) string {
+	if t.Deleted != nil {
+		return state.SuccessorJobPrefix(t.Origin(), controlPlane)
+	}
+	return state.SuccessorJobPrefix(string(t.Job.UID), controlPlane)
+}
+
+// wasRestoredAlone reports whether an earlier run has given this very TenantControlPlane the recovered state. Kamaji
+// deletes those data only together with the object.
+func (t *Tenant) wasRestoredAlone(controlPlane types.UID) bool {
+	if t.StartsRestore() || t.Cluster == nil {
+		return false
+	}
+	return slices.ContainsFunc(clusterspec.History(t.Cluster), func(entry clusterspec.HistoryEntry) bool {
+		return strings.HasPrefix(entry.Job, t.MoveJobPrefix(controlPlane))
+	})
+}
