@@ -41,7 +41,8 @@ func (s *Steps) resumeBackups(ctx context.Context, t *planning.Tenant) error {
 	if slices.ContainsFunc(t.ControlPlanes, startedEmpty) {
 		return errors.New("a Backup would record a control plane without its data or keys, so no Plan was created")
 	}
-	if missing := firstMissing(t); missing != "" && s.AllNamespaces && !s.mirrorReadOnly {
+	platformGetsCopies := s.AllNamespaces && !s.mirrorReadOnly
+	if missing := firstMissing(t); missing != "" && platformGetsCopies {
 		t.Home().Problemf("no Plan or Backup is created, because the mirror is writable, and the copy would lack %s. "+
 			"To give that up, create them yourself", missing)
 		return nil

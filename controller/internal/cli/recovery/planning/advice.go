@@ -32,7 +32,7 @@ type Advice struct {
 	Purpose state.Purpose
 	// Flags are set if the command is "recover" again, for the same namespaces.
 	Flags FlagValues
-	// Kubectl has the arguments of any other command. It runs in the namespace of about.
+	// Kubectl has the arguments of any other command. It runs in the namespace of About.
 	Kubectl []string
 }
 

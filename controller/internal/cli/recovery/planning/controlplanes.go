@@ -34,7 +34,7 @@ type ControlPlane struct {
 	Name client.ObjectKey
 	// Listed is its entry in the manifest of a snapshot.
 	Listed backupstrategy.ManifestControlPlane
-	// Stored is its entry in the recovery document, and object is the TenantControlPlane built from that entry. Both
+	// Stored is its entry in the recovery document, and Object is the TenantControlPlane built from that entry. Both
 	// are nil if the document lacks its spec.
 	Stored *sealing.ControlPlane
 	Object *unstructured.Unstructured
@@ -199,12 +199,15 @@ func (p *Planner) checkKeys(ctx context.Context, t *Tenant, cp *ControlPlane, li
 	}
 
 	for _, key := range cp.KeysWithOutcome(importer.Refused) {
-		// A control plane that has survived must keep the keys that its users and nodes have.
-		// And without --full, the command does not promise that a control plane of the user's has the stored keys.
-		usersOwn := !p.Full && (t.Resumed() || !cp.InOwnNamespace)
+		// Without --full, the command does not promise that a control plane of the user's has the stored keys.
+		mayBeUsers := t.Resumed() || !cp.InOwnNamespace
+		usersOwn := !p.Full && mayBeUsers
 		// The keys in the tenant's own namespaces return before the etcd does.
-		rotatedSince := t.Restored && cp.InOwnNamespace && cp.InPlace() && !cp.NeedsRestore
-		if cp.Survived || usersOwn || rotatedSince || cp.changedSince {
+		keysHadReturned := t.Restored && cp.InOwnNamespace
+		rotatedSince := keysHadReturned && cp.InPlace() && !cp.NeedsRestore
+		// A control plane in use must keep the keys that its users and nodes have.
+		inUse := cp.Survived || cp.changedSince
+		if inUse || usersOwn || rotatedSince {
 			t.Warnf("Secret %s/%s differs from the stored one, and is left as it is", key.Namespace, key.Name)
 			continue
 		}

@@ -39,9 +39,9 @@ type observed struct {
 	leftBy string
 	// FailedStart means that such a cluster has never started.
 	FailedStart bool
-	// Job is the RestoreJob of an earlier run, or nil. Unless restored is set, the job is still running.
+	// Job is the RestoreJob of an earlier run, or nil. Unless Restored is set, the job is still running.
 	Job *backupsv1alpha1.RestoreJob
-	// Restored means that job has ended, and has created the current cluster.
+	// Restored means that Job has ended, and has created the current cluster.
 	Restored bool
 	// JobNames are the names of all RestoreJobs in the namespace.
 	JobNames []string

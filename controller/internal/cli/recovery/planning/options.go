@@ -37,7 +37,7 @@ type Options struct {
 
 	To     string
 	states []string
-	// Choice is the parsed value of --to and --backup. choices has the exceptions of --state, by namespace/name.
+	// Choice is the parsed value of --to and --backup. Choices has the exceptions of --state, by namespace/name.
 	Choice  state.Choice
 	Choices map[string]state.Choice
 

@@ -29,7 +29,7 @@ type Tenant struct {
 	// ceded are the namespaces whose control planes have all moved to other etcds.
 	ceded []string
 
-	// These fields are for --full. namespaces has parents before their children.
+	// These fields are for --full. Namespaces has parents before their children.
 	Namespaces []*NamespacePlan
 	// namespacesDone means that this run has tried to create all of them.
 	namespacesDone bool

@@ -67,7 +67,8 @@ func (r *Report) printControlPlane(t *planning.Tenant, cp *planning.ControlPlane
 
 	// A successor is a control plane that was created again under the same name. Either it is to get the old data, or
 	// there is a reason why it does not.
-	hasSuccessor := cp.Exists && (cp.NeedsRestore || cp.WhyLacksData != "")
+	lacksData := cp.NeedsRestore || cp.WhyLacksData != ""
+	hasSuccessor := cp.Exists && lacksData
 	if !cp.Exists && cp.WhyLacksData != "" {
 		r.commentf("It starts empty, because %s", cp.WhyLacksData)
 	}

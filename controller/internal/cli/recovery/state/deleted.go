@@ -113,7 +113,8 @@ func (r Reader) chooseLastPosition(ctx context.Context, s *State, cp backupstrat
 		return s.handleUnusableLog(err)
 	}
 	arrivedMeanwhile := p.Recorded > found.lastRevision
-	if !found.reached && (arrivedMeanwhile || !p.missedThrough.IsZero()) {
+	mirrorIsBehind := arrivedMeanwhile || !p.missedThrough.IsZero()
+	if !found.reached && mirrorIsBehind {
 		return fmt.Errorf("the mirror's change log has not reached the deletion yet: "+
 			"run this command again in a few minutes. To give up the later writes, use %s",
 			s.spell(Choice{To: moment.Format(found.at)}))

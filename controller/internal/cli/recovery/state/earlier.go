@@ -50,7 +50,8 @@ func (s *State) Annotate(job *backupsv1alpha1.RestoreJob, rehearsal bool) error 
 	if s.OfEarlierRun() {
 		earlier := NoteOf(job)
 		note.Rehearsal = earlier.Rehearsal
-		note.Accepted = earlier.Accepted || (earlier.Rehearsal && !rehearsal)
+		acceptsRehearsal := earlier.Rehearsal && !rehearsal
+		note.Accepted = earlier.Accepted || acceptsRehearsal
 	}
 	// Without an end, the job's creation stands for the confirmation. That is wrong for a job that exists already.
 	if s.End.logErr == nil || s.OfEarlierRun() {
@@ -105,7 +106,8 @@ func (r Reader) compareEarlierRun(ctx context.Context, s *State) error {
 	s.Outdated = r.restoredTime(ctx, s.request, restored)
 	// A time such as "10m ago" meant something else in the rehearsal.
 	endsRehearsal := NoteOf(job).OnlyRehearsed() && !r.Rehearsal
-	if s.request.Current || (s.request.fixed() && !endsRehearsal) {
+	sameChoice := s.request.fixed() && !endsRehearsal
+	if s.request.Current || sameChoice {
 		return nil
 	}
 	if restored != nil && s.request.HasData {
