@@ -48,6 +48,22 @@ func TestARepeatedOverwriteKeepsARecoveredEtcd(t *testing.T) {
 	})
 }
 
+func TestAConfirmationReplacesAnEtcdOnlyOnce(t *testing.T) {
+	withStandby(t, func(t *testing.T, c *fakeStandby) {
+		c.startProd()
+		args := slices.Concat(recoverAllArgs, []string{"--overwrite-etcd=a/etcd"})
+		for range 3 {
+			c.mustRun(0, args)
+			c.requireNewest("a", prod)
+			c.write("a", prod)
+
+			repeated := c.mustRun(command.ExitFailed, args)
+			require.Empty(t, c.overwritten)
+			args = c.advised(repeated, planning.ReplaceData)
+		}
+	})
+}
+
 func TestAdviceDoesNotRepeatAUsedConfirmation(t *testing.T) {
 	withStandby(t, func(t *testing.T, c *fakeStandby) {
 		c.startProd()

@@ -101,8 +101,7 @@ func (s *Steps) takeOverMirror(ctx context.Context, tenants []*planning.Tenant) 
 	}
 	if now.objects > s.mirrorAtStart.objects || now.lastWrite.After(s.mirrorAtStart.lastWrite) {
 		return errors.New("it has gained objects since the recovery began, so the old cluster is still running. " +
-			"Decide which cluster keeps the tenants. If it is this one, stop the other, and run this command again " +
-			"without --overwrite-etcd")
+			"Decide which cluster keeps the tenants. If it is this one, stop the other, and run this command again")
 	}
 	if restoreBeganBefore(tenants, now.lastWrite) {
 		return errWrittenSinceRestore

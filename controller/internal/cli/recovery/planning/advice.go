@@ -71,10 +71,10 @@ func (v FlagValues) with(name, value string) FlagValues {
 		delete(changed, "backup")
 	}
 
-	// A value of --state begins with the etcd that it is for.
+	// A value of --state or --overwrite-etcd begins with the etcd that it is for.
 	subject, _, _ := strings.Cut(value, "=")
 	others := slices.DeleteFunc(slices.Clone(changed[name]), func(old string) bool {
-		return old == value || strings.HasPrefix(old, subject+"=")
+		return old == subject || strings.HasPrefix(old, subject+"=")
 	})
 	changed[name] = append(others, value)
 	return changed
@@ -152,9 +152,10 @@ func (t *Tenant) adviseDeletion(name client.ObjectKey, live metav1.Object) {
 
 // ErrHasData refuses to replace an etcd's data without a confirmation.
 func (p *Planner) ErrHasData(t *Tenant) error {
-	p.adviseFlag(t, ReplaceData, "overwrite-etcd", t.Name.String())
+	p.adviseFlag(t, ReplaceData, "overwrite-etcd", t.overwriteValue())
 	return fmt.Errorf("it %s, and was not changed. "+
-		"To replace its data, type its name at the prompt, or use --overwrite-etcd %s", t.DescribeData(), t.Name)
+		"To replace its data, type its name at the prompt, or use --overwrite-etcd %s",
+		t.DescribeData(), t.overwriteValue())
 }
 
 // AdviceFor returns the advice for the etcds and control planes of a run.

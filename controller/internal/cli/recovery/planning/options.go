@@ -105,7 +105,7 @@ func (o *Options) AddFlags(f *pflag.FlagSet) {
 		"Do not ask for confirmation. Etcds that have data are then refused, unless --overwrite is set")
 	f.BoolVar(&o.Overwrite, "overwrite", false, "Replace the data of existing etcds without asking for each name")
 	f.StringSliceVar(&o.overwriteEtcds, "overwrite-etcd", nil,
-		"Like --overwrite, but only for these `etcds`, each as namespace/name")
+		"Like --overwrite, but only for these `etcds`, each as namespace/name[=job]")
 	f.BoolVar(&o.Rehearse, "rehearse", false, "Never write to the source store. Needs --staging-class")
 	f.StringVar(&o.StagingClass, "staging-class", "",
 		"With --rehearse: the `name` of a BackupClass with another bucket")

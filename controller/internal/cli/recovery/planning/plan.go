@@ -127,7 +127,8 @@ func planEach(ctx context.Context, tenants []*Tenant, steps ...Step) {
 
 // checkEtcdNames refuses a mistyped etcd in a flag, which would otherwise be ignored.
 func (p *Planner) checkEtcdNames(tenants []*Tenant) error {
-	for _, name := range slices.Concat(slices.Sorted(maps.Keys(p.Choices)), p.overwriteEtcds) {
+	for _, value := range slices.Concat(slices.Sorted(maps.Keys(p.Choices)), p.overwriteEtcds) {
+		name, _, _ := strings.Cut(value, "=")
 		namespace, etcd, _ := strings.Cut(name, "/")
 		known := slices.ContainsFunc(tenants, func(t *Tenant) bool { return t.Name.String() == name })
 		if !known && !namesEtcd(p.Exclude, client.ObjectKey{Namespace: namespace, Name: etcd}) {
@@ -216,8 +217,8 @@ func (p *Planner) chooseState(ctx context.Context, t *Tenant) error {
 	default:
 		t.Replaced = state.NoteOf(t.Job)
 		if !t.Outdated.IsZero() && !t.Replaced.OnlyRehearsed() {
-			// The --overwrite of a repeated command was meant for the data before the recovery.
-			t.OverwriteConfirmed = slices.Contains(p.overwriteEtcds, t.Name.String())
+			t.servedSince = t.Job.Name
+			t.OverwriteConfirmed = slices.Contains(p.overwriteEtcds, t.overwriteValue())
 		}
 		t.Job = nil
 		t.Restored = false

@@ -26,6 +26,8 @@ type Tenant struct {
 	state.State
 	// Replaced is the note of an earlier run's restore, if this run replaces its data.
 	Replaced state.Note
+	// servedSince names the RestoreJob of a real recovery, if the source has gained data since.
+	servedSince string
 	// ceded are the namespaces whose control planes have all moved to other etcds.
 	ceded []string
 
@@ -79,6 +81,15 @@ func (t *Tenant) NeedsConfirmation() bool {
 		return false
 	}
 	return t.HasData() && !t.OverwriteConfirmed
+}
+
+// overwriteValue returns the value of --overwrite-etcd that confirms replacing the etcd's data. After a recovery, it
+// names that recovery's job, because the confirmation in a repeated command was meant for the data before it.
+func (t *Tenant) overwriteValue() string {
+	if t.servedSince == "" {
+		return t.Name.String()
+	}
+	return t.Name.String() + "=" + t.servedSince
 }
 
 // StartsRestore reports whether this run replaces the etcd's data.
