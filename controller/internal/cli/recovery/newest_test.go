@@ -1,8 +1,10 @@
 package recovery
 
 import (
+	"context"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
@@ -280,5 +282,35 @@ func TestARehearsedControlPlaneThatIsExcludedMustBeDeleted(t *testing.T) {
 		require.Contains(t, r.output,
 			"kubectl delete --ignore-not-found tenantcontrolplane/kube "+
 				"secret/kube-ca secret/kube-sa-certificate -n a-dev")
+	})
+}
+
+// listCounter counts the lists that are not limited to a namespace or by labels.
+type listCounter struct {
+	client.Reader
+	lists atomic.Int64
+}
+
+func (c *listCounter) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
+	if len(opts) == 0 {
+		c.lists.Add(1)
+	}
+	return c.Reader.List(ctx, list, opts...)
+}
+
+func TestAPlanAfterARehearsalListsTheClusterOnce(t *testing.T) {
+	withStandby(t, func(t *testing.T, c *fakeStandby) {
+		c.install("a", withoutLog)
+		c.install("b", withoutLog)
+		c.mustRun(0, rehearseArgs)
+		c.create("a", prod)
+		c.create("b", nameIn("b", "prod"))
+
+		counter := &listCounter{Reader: c}
+		s := c.session(planning.Options{Full: true, AllNamespaces: true}, "", &outcome{})
+		s.Reader = counter
+		_, err := s.Plan(t.Context())
+		require.NoError(t, err)
+		require.EqualValues(t, 2, counter.lists.Load(), "DataStores and TenantControlPlanes")
 	})
 }

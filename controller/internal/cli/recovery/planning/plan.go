@@ -10,6 +10,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -96,9 +97,10 @@ func (p *Planner) Plan(ctx context.Context) ([]*Tenant, error) {
 	p.out.Progressf("Examining the tenants…")
 	planEach(ctx, tenants, p.Observe, p.chooseState, p.redirectToStaging)
 	assignMoved(tenants)
+	listed := sync.OnceValues(func() (kamajiObjects, error) { return p.listKamajiObjects(ctx) })
 	planEach(ctx, tenants,
 		p.planNamespaces,
-		p.checkLeftovers,
+		func(_ context.Context, t *Tenant) error { return t.checkLeftovers(listed) },
 		p.planControlPlanes,
 		p.planInstall,
 		p.checkCredentials,

@@ -1,8 +1,6 @@
 package planning
 
 import (
-	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -91,33 +89,6 @@ func assignMoved(tenants []*Tenant) {
 type Omission struct {
 	Name client.ObjectKey
 	Why  string
-}
-
-// checkLeftovers refuses to end a rehearsal while the etcd has a control plane that production has since deleted or
-// moved. That control plane would serve without data, and the next copies would record it.
-func (p *Planner) checkLeftovers(ctx context.Context, t *Tenant) error {
-	if !t.Replaced.OnlyRehearsed() {
-		return nil
-	}
-	t.Warnf("the rehearsal's Tenants, applications and control planes keep their values: apply later changes")
-	users, err := p.UsersOf(ctx, t)
-	if err != nil {
-		return err
-	}
-	var leftovers []string
-	for i := range users {
-		name := client.ObjectKeyFromObject(&users[i])
-		if t.ControlPlane(name) == nil {
-			leftovers = append(leftovers, name.String())
-			t.adviseDeletion(name, &users[i])
-		}
-	}
-	if len(leftovers) == 0 {
-		return nil
-	}
-	return fmt.Errorf("a rehearsal has left control planes that are excluded, or that the state of %s lacks: "+
-		"delete %s",
-		state.FormatSecond(t.RecoveredTime()), strings.Join(leftovers, " and "))
 }
 
 // Omissions returns them sorted by name.

@@ -1,0 +1,61 @@
+package planning
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+)
+
+// kamajiObjects are those of the whole cluster. A plan lists them once for all etcds.
+type kamajiObjects struct {
+	dataStores    []kamajiv1alpha1.DataStore
+	controlPlanes []kamajiv1alpha1.TenantControlPlane
+}
+
+func (p *Planner) listKamajiObjects(ctx context.Context) (kamajiObjects, error) {
+	dataStores := &kamajiv1alpha1.DataStoreList{}
+	err := client.IgnoreNotFound(p.Reader.List(ctx, dataStores))
+	if err != nil && !meta.IsNoMatchError(err) {
+		return kamajiObjects{}, fmt.Errorf("list DataStores: %w", err)
+	}
+	finder := &kamaji.Finder{Reader: p.Reader}
+	controlPlanes, err := finder.AllControlPlanes(ctx)
+	return kamajiObjects{dataStores: dataStores.Items, controlPlanes: controlPlanes}, err
+}
+
+// checkLeftovers refuses to end a rehearsal while the etcd has a control plane that production has since deleted or
+// moved. That control plane would serve without data, and the next copies would record it.
+func (t *Tenant) checkLeftovers(listed func() (kamajiObjects, error)) error {
+	if !t.Replaced.OnlyRehearsed() {
+		return nil
+	}
+	t.Warnf("the rehearsal's Tenants, applications and control planes keep their values: apply later changes")
+	all, err := listed()
+	if err != nil {
+		return err
+	}
+	own := kamaji.DataStoresOf(all.dataStores, t.Name.Namespace, t.Name.Name)
+	users := kamaji.UsersOf(all.controlPlanes, kamaji.DataStoreNames(own))
+
+	var leftovers []string
+	for i := range users {
+		name := client.ObjectKeyFromObject(&users[i])
+		if t.ControlPlane(name) == nil {
+			leftovers = append(leftovers, name.String())
+			t.adviseDeletion(name, &users[i])
+		}
+	}
+	if len(leftovers) == 0 {
+		return nil
+	}
+	return fmt.Errorf("a rehearsal has left control planes that are excluded, or that the state of %s lacks: "+
+		"delete %s",
+		state.FormatSecond(t.RecoveredTime()), strings.Join(leftovers, " and "))
+}
