@@ -102,6 +102,8 @@ func (s *session) openSource(ctx context.Context) error {
 	s.Staging = s.Inventory.Destinations
 
 	if s.FromMirror() {
+		bucket := &s.Inventory.Mirror.Bucket
+		bucket.Store = readOnly(bucket.Store)
 		return s.checkMirror(s.Inventory.Mirror.CheckSeparate(ctx))
 	}
 	return nil

@@ -179,6 +179,7 @@ func (f *fixture) session(o planning.Options, stdin string, out *outcome) *sessi
 	o.Parallel, o.Timeout = 1, time.Minute
 	require.NoError(f.t, o.LoadChangeLogFlags(env.Now()))
 	opened := &offsite.Mirror{Name: o.Mirror, Bucket: f.bucket, Settings: offsite.Settings{IdentitySecret: "offsite-identity"}}
+	opened.Bucket.Store = readOnly(f.bucket.Store)
 	opened.Destination.Bucket = "offsite"
 	s := newSession(env, &o, f)
 	s.Staging = class("primary")
