@@ -64,8 +64,13 @@ func BenchmarkPlan(b *testing.B) {
 			memory := p.bucket.Store.(*storetest.Memory)
 			p.bucket.Store = fakeIndexedStore{Memory: memory, sortedKeys: slices.Sorted(slices.Values(memory.Keys()))}
 
+			dryRun := planning.Options{Full: true, AllNamespaces: true, DryRun: true}
+			// The first run sets up shared decoders.
+			p.run(0, dryRun, "")
+
+			b.ReportAllocs()
 			for b.Loop() {
-				p.run(0, planning.Options{Full: true, AllNamespaces: true, DryRun: true}, "")
+				p.run(0, dryRun, "")
 			}
 		})
 	}

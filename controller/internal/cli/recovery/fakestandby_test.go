@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"filippo.io/age"
 	"github.com/stretchr/testify/require"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -44,8 +45,9 @@ type prefixData struct {
 // fakeStandby stands for the controller, Kamaji and the etcds in the cluster that recovers. All act at once.
 type fakeStandby struct {
 	*fakeProduction
-	mu   sync.Mutex
-	uids int
+	mu       sync.Mutex
+	uids     int
+	fileKeys sync.Map
 	// prefixes is by the etcd's namespace, and then by schema.
 	prefixes map[string]map[string]prefixData
 	// restored has the state that last replaced each etcd, and overwritten the etcds that lost data in the last run.
@@ -56,6 +58,24 @@ type fakeStandby struct {
 	// beforeCreate, if set, sees each object that the command creates. It may call interrupt.
 	beforeCreate func(client.Object)
 	interrupt    context.CancelFunc
+}
+
+// cachingIdentity decrypts each file's key once, because repeated runs read the same files.
+type cachingIdentity struct {
+	age.Identity
+	fileKeys *sync.Map
+}
+
+func (i cachingIdentity) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
+	encrypted := string(stanzas[0].Body)
+	if key, found := i.fileKeys.Load(encrypted); found {
+		return key.([]byte), nil
+	}
+	key, err := i.Identity.Unwrap(stanzas)
+	if err == nil {
+		i.fileKeys.Store(encrypted, key)
+	}
+	return key, err
 }
 
 var warmUp sync.Once
@@ -326,6 +346,7 @@ func (c *fakeStandby) runCommand(namespace string, args []string) result {
 		require.Empty(c.t, o.UsageProblem(namespace))
 		s := c.session(*o, "", out)
 		s.client = c
+		s.Inventory.Mirror.Identities = []age.Identity{cachingIdentity{Identity: c.identity, fileKeys: &c.fileKeys}}
 		s.Inventory.Namespace = namespace
 		s.Timeout = 3 * time.Second
 		s.CountKeys = func(_ context.Context, etcd client.ObjectKey) (int64, error) {
