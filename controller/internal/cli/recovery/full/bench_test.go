@@ -20,7 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 )
 
-// fakeListingServer answers S3's listings of a whole bucket, with and without versions.
+// fakeListingServer answers S3's listings, with and without versions.
 type fakeListingServer struct {
 	sortedKeys []string
 	requests   atomic.Int64
@@ -35,15 +35,17 @@ func (s *fakeListingServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		result, entry, next = "ListVersionsResult", "Version", "NextKeyMarker"
 	}
 	after := cmp.Or(query.Get("continuation-token"), query.Get("key-marker"), query.Get("start-after"))
-	first, _ := slices.BinarySearch(s.sortedKeys, after+"\x00")
-	end := min(first+pageSize, len(s.sortedKeys))
+	prefix := query.Get("prefix")
+	first, _ := slices.BinarySearch(s.sortedKeys, max(prefix, after+"\x00"))
+	matching, _ := slices.BinarySearch(s.sortedKeys[first:], prefix+"\xff")
+	end := first + min(pageSize, matching)
 
 	var page bytes.Buffer
 	for _, key := range s.sortedKeys[first:end] {
 		fmt.Fprintf(&page, "<%s><Key>%s</Key><Size>1</Size><IsLatest>true</IsLatest>"+
 			"<LastModified>2026-03-01T12:00:00Z</LastModified></%[1]s>", entry, key)
 	}
-	if end < len(s.sortedKeys) {
+	if matching > pageSize {
 		fmt.Fprintf(&page, "<IsTruncated>true</IsTruncated><%s>%s</%[1]s>", next, s.sortedKeys[end-1])
 	}
 	fmt.Fprintf(w, "<%s>%s</%[1]s>", result, &page)

@@ -39,7 +39,8 @@ func (s *Steps) takesOverMirror() bool {
 	return recoversPlatform && s.mirrorReadOnly
 }
 
-// ObserveMirror notes the state of the mirror at the start of a run.
+// ObserveMirror notes the state of the mirror at the start of a run. takeOverMirror compares a second listing with this
+// one. A single listing would depend on the store's clock agreeing with ours.
 func (s *Steps) ObserveMirror(ctx context.Context) error {
 	mirror := &mirrorv1alpha1.BackupMirror{}
 	if err := s.client.Get(ctx, client.ObjectKey{Name: s.Mirror}, mirror); err != nil {
