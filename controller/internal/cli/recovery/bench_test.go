@@ -10,7 +10,6 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
 )
 
 // fakeIndexedStore lists a prefix without looking at all other keys, as a real store does. It must not be written to.
@@ -64,7 +63,7 @@ func BenchmarkPlan(b *testing.B) {
 			memory := p.bucket.Store.(*storetest.Memory)
 			p.bucket.Store = fakeIndexedStore{Memory: memory, sortedKeys: slices.Sorted(slices.Values(memory.Keys()))}
 
-			dryRun := planning.Options{Full: true, AllNamespaces: true, DryRun: true}
+			dryRun := options{Full: true, AllNamespaces: true, DryRun: true}
 			// The first run sets up shared decoders.
 			p.run(0, dryRun, "")
 

@@ -22,7 +22,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
 )
 
 // logged is tenant a of a fixture, with a change log that is in its bucket and in the mirror. Revision 10+N is written N hours after noon.
@@ -93,7 +92,7 @@ func (l *logged) write(events ...changelog.Event) string {
 	return entry.Key
 }
 
-func (l *logged) plan(code int, o planning.Options) string {
+func (l *logged) plan(code int, o options) string {
 	l.t.Helper()
 	o.DryRun = true
 	return l.run(code, o, "").stderr.String()
@@ -111,8 +110,8 @@ func (l *logged) jobOptions() (all []string) {
 func TestChoiceOfTheTarget(t *testing.T) {
 	l := newLogged(t)
 	l.snapshot("unlogged", false)
-	require.Contains(t, l.plan(0, planning.Options{}), "the snapshot; it has no change log")
-	require.Regexp(t, "no change log.*--to snapshot", l.plan(command.ExitFailed, planning.Options{To: "latest"}))
+	require.Contains(t, l.plan(0, options{}), "the snapshot; it has no change log")
+	require.Regexp(t, "no change log.*--to snapshot", l.plan(command.ExitFailed, options{To: "latest"}))
 
 	l.log.Flush(11, noon)
 	l.snapshot("first", true)
@@ -120,22 +119,22 @@ func TestChoiceOfTheTarget(t *testing.T) {
 	l.write()
 	l.snapshot("second", true)
 	l.write()
-	require.Regexp(t, `(?s)Backup second of.*revision 14, from.*the end of the log is unverified`, l.plan(0, planning.Options{}))
-	require.Regexp(t, `(?s)Backup first of.*revision 12, from`, l.plan(0, planning.Options{To: "2026-03-01T14:30:00Z"}))
-	require.Regexp(t, `(?s)Backup second of.*without any change log`, l.plan(0, planning.Options{To: "snapshot"}))
-	require.Regexp(t, `(?s)Backup first of.*without any change log`, l.plan(0, planning.Options{Backup: "first"}))
-	require.Regexp(t, `(?s)Backup first of.*revision 14, from`, l.plan(0, planning.Options{Backup: "first", To: "latest"}))
-	require.Contains(t, l.plan(command.ExitFailed, planning.Options{To: "2026-03-01T12:30:00Z"}), "earliest reachable time")
-	require.Contains(t, l.plan(command.ExitFailed, planning.Options{To: "2026-03-01T20:00:00Z"}), "last reachable time")
+	require.Regexp(t, `(?s)Backup second of.*revision 14, from.*the end of the log is unverified`, l.plan(0, options{}))
+	require.Regexp(t, `(?s)Backup first of.*revision 12, from`, l.plan(0, options{To: "2026-03-01T14:30:00Z"}))
+	require.Regexp(t, `(?s)Backup second of.*without any change log`, l.plan(0, options{To: "snapshot"}))
+	require.Regexp(t, `(?s)Backup first of.*without any change log`, l.plan(0, options{Backup: "first"}))
+	require.Regexp(t, `(?s)Backup first of.*revision 14, from`, l.plan(0, options{Backup: "first", To: "latest"}))
+	require.Contains(t, l.plan(command.ExitFailed, options{To: "2026-03-01T12:30:00Z"}), "earliest reachable time")
+	require.Contains(t, l.plan(command.ExitFailed, options{To: "2026-03-01T20:00:00Z"}), "last reachable time")
 
 	l.snapshot("manual", false)
-	require.Regexp(t, `(?s)Backup manual of.*its change log ends before it`, l.plan(0, planning.Options{}))
+	require.Regexp(t, `(?s)Backup manual of.*its change log ends before it`, l.plan(0, options{}))
 	middle := l.write()
 	l.write()
-	require.Regexp(t, `(?s)Backup second of.*revision 16, from`, l.plan(0, planning.Options{}), "the newest snapshot is no base")
+	require.Regexp(t, `(?s)Backup second of.*revision 16, from`, l.plan(0, options{}), "the newest snapshot is no base")
 
 	require.NoError(t, l.bucket.Store.Delete(t.Context(), middle))
-	require.Regexp(t, "Refused:.*revisions 15 to 15 .* are missing.*--to snapshot", l.plan(command.ExitFailed, planning.Options{}))
+	require.Regexp(t, "Refused:.*revisions 15 to 15 .* are missing.*--to snapshot", l.plan(command.ExitFailed, options{}))
 }
 
 func TestTheBaseIsKeptIfItShowsThatAControlPlaneIsHalfRestored(t *testing.T) {
@@ -147,7 +146,7 @@ func TestTheBaseIsKeptIfItShowsThatAControlPlaneIsHalfRestored(t *testing.T) {
 		m.ControlPlanes[0].HalfRestored = true
 	})
 	l.write()
-	require.Regexp(t, `(?s)lineage l1, Backup half of.*revision 12, from`, l.plan(0, planning.Options{}))
+	require.Regexp(t, `(?s)lineage l1, Backup half of.*revision 12, from`, l.plan(0, options{}))
 }
 
 func TestSegmentsWithoutABaseAreNotPassedOverInSilence(t *testing.T) {
@@ -157,8 +156,8 @@ func TestSegmentsWithoutABaseAreNotPassedOverInSilence(t *testing.T) {
 	records, err := l.bucket.ListBases(t.Context())
 	require.NoError(t, err)
 	require.NoError(t, l.bucket.Store.Delete(t.Context(), records[0].Key))
-	require.Regexp(t, "Warning:.*has segments of a change log, but no snapshot", l.plan(0, planning.Options{}))
-	require.Regexp(t, "Refused:.*has segments of a change log", l.plan(command.ExitFailed, planning.Options{To: "latest"}))
+	require.Regexp(t, "Warning:.*has segments of a change log, but no snapshot", l.plan(0, options{}))
+	require.Regexp(t, "Refused:.*has segments of a change log", l.plan(command.ExitFailed, options{To: "latest"}))
 }
 
 func TestAMirrorThatIsBehindTheHeadIsReadToItsEnd(t *testing.T) {
@@ -172,9 +171,9 @@ func TestAMirrorThatIsBehindTheHeadIsReadToItsEnd(t *testing.T) {
 	require.NoError(t, err)
 	_, err = logstate.SetLogs(ctx, l, l, state, logstate.Logs{Open: &logstate.Log{Head: l.log.Head}})
 	require.NoError(t, err)
-	require.NotContains(t, l.plan(0, planning.Options{}), "unverified")
+	require.NotContains(t, l.plan(0, options{}), "unverified")
 	require.NoError(t, l.bucket.Store.Delete(ctx, last))
-	require.Regexp(t, `(?s)revision 11, from.*unverified: it went on until 2026-03-01T14:00:00Z`, l.plan(0, planning.Options{}))
+	require.Regexp(t, `(?s)revision 11, from.*unverified: it went on until 2026-03-01T14:00:00Z`, l.plan(0, options{}))
 }
 
 func TestTheDeletionOfAControlPlaneIsNotRecoveredByDefault(t *testing.T) {
@@ -182,16 +181,16 @@ func TestTheDeletionOfAControlPlaneIsNotRecoveredByDefault(t *testing.T) {
 	l.snapshot("base", true)
 	l.write()
 	l.write(changelogtest.Delete("/kube/namespaces/kube-system"))
-	require.Regexp(t, "Refused:.*control plane a/kube.*--to 2026-03-01T13:59:59Z", l.plan(command.ExitFailed, planning.Options{}))
-	require.Regexp(t, "Warning:.*control plane a/kube", l.plan(0, planning.Options{To: "latest"}))
-	require.NotContains(t, l.plan(0, planning.Options{To: "2026-03-01T13:59:59Z"}), "Warning")
+	require.Regexp(t, "Refused:.*control plane a/kube.*--to 2026-03-01T13:59:59Z", l.plan(command.ExitFailed, options{}))
+	require.Regexp(t, "Warning:.*control plane a/kube", l.plan(0, options{To: "latest"}))
+	require.NotContains(t, l.plan(0, options{To: "2026-03-01T13:59:59Z"}), "Warning")
 }
 
 func TestABucketNeedsTheAdministratorsKey(t *testing.T) {
 	l, ctx := newLogged(t), t.Context()
 	l.snapshot("base", true)
 	l.write()
-	run := func(o planning.Options) (string, error) {
+	run := func(o options) (string, error) {
 		out := &outcome{}
 		o.Yes = true
 		s := l.session(o, "", out)
@@ -201,7 +200,7 @@ func TestABucketNeedsTheAdministratorsKey(t *testing.T) {
 		require.Empty(t, s.Inventory.Skipped, "the log's objects are ignored")
 		return out.stderr.String(), err
 	}
-	log, err := run(planning.Options{})
+	log, err := run(options{})
 	require.Error(t, err)
 	require.Regexp(t, "Refused:.*unknown key.*--signing-keys FILE.*--to snapshot", log)
 	require.Empty(t, l.jobOptions())
@@ -209,7 +208,7 @@ func TestABucketNeedsTheAdministratorsKey(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "keys.pem")
 	require.NoError(t, os.WriteFile(file, l.log.Keys.PEM(), 0o600))
 	l.apply(`{apiVersion: v1, kind: Secret, metadata: {namespace: system, name: offsite-identity}}`) // or the fake's restore fails
-	log, err = run(planning.Options{SigningKeysFile: file})
+	log, err = run(options{SigningKeysFile: file})
 	require.NoError(t, err, log)
 	require.Contains(t, log, "and its change log, as of 2026-03-01T13:00:00Z. The end of the log is unverified")
 	require.Equal(t, []string{`{"method":"Replace","recoveryRevision":11}`}, l.jobOptions())

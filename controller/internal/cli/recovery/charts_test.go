@@ -64,7 +64,7 @@ func TestWorkerPoolsReturnWithCozystacksCharts(t *testing.T) {
 	p := newPlatform(t)
 	p.namespaces = document.Namespaces
 	p.store(chartNamespace, "last", "l1", 1, base)
-	p.recoverAll(command.ExitFailed, planning.Options{}) // No control plane starts here.
+	p.recoverAll(command.ExitFailed, options{}) // No control plane starts here.
 
 	require.Equal(t, wantCluster, kubernetes.renderExisting(p.fixture, "prod"))
 	require.Equal(t, wantPool, nodes.renderExisting(p.fixture, "prod-gpu"))

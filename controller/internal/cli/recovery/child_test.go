@@ -116,7 +116,7 @@ func TestAChildsApplicationReturnsAfterItsData(t *testing.T) {
 	p.onRestore = func(*backupsv1alpha1.RestoreJob) { p.created = append(p.created, "RestoreJob") }
 
 	out := &outcome{}
-	s := p.session(planning.Options{Full: true, Yes: true}, "", out)
+	s := p.session(options{Full: true, Yes: true}, "", out)
 	s.client = p
 	s.Inventory.Namespace = child.Name
 	s.Timeout = time.Millisecond // Nothing adopts the control plane.

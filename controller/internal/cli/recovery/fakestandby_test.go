@@ -88,7 +88,7 @@ func withStandby(t *testing.T, test func(*testing.T, *fakeStandby)) {
 		l := newLogged(t)
 		l.snapshot("base", true)
 		l.write()
-		l.plan(0, planning.Options{})
+		l.plan(0, options{})
 	})
 	synctest.Test(t, func(t *testing.T) {
 		test(t, &fakeStandby{
@@ -342,7 +342,7 @@ func (c *fakeStandby) runCommand(namespace string, args []string) result {
 
 	var r result
 	out := &outcome{}
-	cmd := newCommand(&command.Env{}, func(ctx context.Context, o *planning.Options) error {
+	cmd := newCommand(&command.Env{}, func(ctx context.Context, o *options) error {
 		require.Empty(c.t, o.UsageProblem(namespace))
 		s := c.session(*o, "", out)
 		s.client = c

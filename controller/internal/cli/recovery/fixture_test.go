@@ -58,6 +58,8 @@ type fixture struct {
 	namespaces []tenancy.Namespace
 }
 
+type options = planning.Options
+
 var noon = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
 // The fake client adds kinds to the scheme, so fixtures must not be used in parallel.
@@ -172,7 +174,7 @@ type outcome struct {
 	code           int
 }
 
-func (f *fixture) session(o planning.Options, stdin string, out *outcome) *session {
+func (f *fixture) session(o options, stdin string, out *outcome) *session {
 	env := command.NewEnv(terminal.New(strings.NewReader(stdin), &out.stdout, &out.stderr))
 	o.Mirror, o.Class, o.ControllerNamespace, o.Credentials = "offsite", "primary", "system", "default/keys"
 	o.Identities, o.PrivateKeys = []age.Identity{f.identity}, []byte(f.identity.String())
@@ -195,7 +197,7 @@ func (f *fixture) session(o planning.Options, stdin string, out *outcome) *sessi
 }
 
 // run recovers all tenants, and requires the exit code.
-func (f *fixture) run(code int, o planning.Options, stdin string) *outcome {
+func (f *fixture) run(code int, o options, stdin string) *outcome {
 	f.t.Helper()
 	out := &outcome{}
 	err := f.session(o, stdin, out).run(f.t.Context())

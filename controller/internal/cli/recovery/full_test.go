@@ -96,7 +96,7 @@ func namespaceOf(tenant client.Object) string {
 }
 
 // recoverAll runs "recover -A --full --yes", requires the exit code, and returns the output.
-func (p *platform) recoverAll(code int, o planning.Options) string {
+func (p *platform) recoverAll(code int, o options) string {
 	p.t.Helper()
 	o.Full = true
 	o.AllNamespaces = true
@@ -161,10 +161,10 @@ func TestCozystackGetsOnlyValuesAndParentsFirst(t *testing.T) {
 		`KubernetesNodes tenant-a-dev/prod-gpu {"cluster":"prod"}`,
 	}
 
-	p.recoverAll(0, planning.Options{DryRun: true})
+	p.recoverAll(0, options{DryRun: true})
 	require.Empty(t, p.created)
 
-	out := p.recoverAll(command.ExitFailed, planning.Options{})
+	out := p.recoverAll(command.ExitFailed, options{})
 	t.Log(out)
 	require.Equal(t, want, p.created)
 	require.Contains(t, out, "its application has not adopted it")
@@ -186,7 +186,7 @@ func TestAnAncestorGetsItsNewestValues(t *testing.T) {
 		p.store(namespace, "last", "l1", hour, etcdApplication("{}"))
 	}
 
-	p.recoverAll(0, planning.Options{})
+	p.recoverAll(0, options{})
 	require.Equal(t, `Tenant tenant-root/a {"etcd":false,"host":"second"}`, p.created[0])
 	require.False(t, p.mirrorIsReadOnly())
 }
@@ -199,7 +199,7 @@ func TestARefusedChildDoesNotStopItsSibling(t *testing.T) {
 	p.store("tenant-a", "last", "l1", 1, etcdApplication("{}"))
 	p.refused = "bad"
 
-	out := p.recoverAll(command.ExitFailed, planning.Options{Exclude: []string{"tenant-a-former"}})
+	out := p.recoverAll(command.ExitFailed, options{Exclude: []string{"tenant-a-former"}})
 	require.Contains(t, out, "tenant-a: etcd is recovered")
 	require.Contains(t, out, "tenant-a-bad: incomplete: create Tenant tenant-a/bad")
 	require.ElementsMatch(t, []string{"/tenant-root", "/tenant-a", "/tenant-a-good"}, p.names(&corev1.NamespaceList{}))
@@ -211,7 +211,7 @@ func TestAnEtcdApplicationCannotClaimAnotherDataStore(t *testing.T) {
 	p.namespaces = []tenancy.Namespace{storedTenant("tenant-a", "tenant-a", "{}")}
 	p.store("tenant-a", "last", "l1", 1, etcdApplication(`{"dataStore":{"name":"tenant-b"}}`))
 
-	require.Contains(t, p.recoverAll(command.ExitFailed, planning.Options{}), `name the DataStore "tenant-b"`)
+	require.Contains(t, p.recoverAll(command.ExitFailed, options{}), `name the DataStore "tenant-b"`)
 	require.Empty(t, p.created)
 }
 
@@ -221,7 +221,7 @@ func TestAFormerCustomerMustBeNamedOrExcluded(t *testing.T) {
 		name        string
 		schedules   []string
 		hoursBehind int
-		flags       planning.Options
+		flags       options
 		code        int
 	}{
 		{name: "two intervals", schedules: []string{"@hourly"}, hoursBehind: 2},
@@ -229,8 +229,8 @@ func TestAFormerCustomerMustBeNamedOrExcluded(t *testing.T) {
 		{name: "a Sunday without runs", schedules: []string{"0 * * * MON-FRI"}, hoursBehind: 10},
 		{name: "a week without a Plan", hoursBehind: week},
 		{name: "over a week without a Plan", hoursBehind: week + 1, code: command.ExitFailed},
-		{name: "named", hoursBehind: week + 1, flags: planning.Options{Include: []string{"former"}}},
-		{name: "excluded", hoursBehind: week + 1, flags: planning.Options{Exclude: []string{"former"}}},
+		{name: "named", hoursBehind: week + 1, flags: options{Include: []string{"former"}}},
+		{name: "excluded", hoursBehind: week + 1, flags: options{Exclude: []string{"former"}}},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
@@ -251,7 +251,7 @@ func TestTheMirrorStaysReadOnly(t *testing.T) {
 		p.storePlain("b", 1)
 		p.failing = "a"
 
-		require.Contains(t, p.recoverAll(command.ExitFailed, planning.Options{}), "b: etcd is recovered")
+		require.Contains(t, p.recoverAll(command.ExitFailed, options{}), "b: etcd is recovered")
 		require.True(t, p.mirrorIsReadOnly())
 	})
 	t.Run("while a control plane lacks its encryption key", func(t *testing.T) {
@@ -260,7 +260,7 @@ func TestTheMirrorStaysReadOnly(t *testing.T) {
 		p.store("a", "newer", "l1", 2, withControlPlane(none, "a", "kube", `{"dataStore":"a",
 			"controlPlane":{"deployment":{"additionalVolumes":[{"secret":{"secretName":"encryption"}}]}}}`))
 
-		require.Contains(t, p.recoverAll(command.ExitFailed, planning.Options{}), "create Secret encryption")
+		require.Contains(t, p.recoverAll(command.ExitFailed, options{}), "create Secret encryption")
 		require.True(t, p.mirrorIsReadOnly())
 	})
 	t.Run("if it gains a copy during the run", func(t *testing.T) {
@@ -268,7 +268,7 @@ func TestTheMirrorStaysReadOnly(t *testing.T) {
 		p.storePlain("a", 1)
 		p.onRestore = func(*backupsv1alpha1.RestoreJob) { p.store("a", "newer", "l1", 2, none) }
 
-		require.Contains(t, p.recoverAll(command.ExitFailed, planning.Options{}), "the old cluster is still running")
+		require.Contains(t, p.recoverAll(command.ExitFailed, options{}), "the old cluster is still running")
 		require.True(t, p.mirrorIsReadOnly())
 	})
 	t.Run("if it has a copy from after the start of a restore", func(t *testing.T) {
@@ -277,14 +277,14 @@ func TestTheMirrorStaysReadOnly(t *testing.T) {
 		anHourAgo := metav1.NewTime(time.Now().Add(-time.Hour))
 		p.onRestore = func(job *backupsv1alpha1.RestoreJob) { job.CreationTimestamp = anHourAgo }
 
-		p.recoverAll(command.ExitFailed, planning.Options{})
+		p.recoverAll(command.ExitFailed, options{})
 		require.True(t, p.mirrorIsReadOnly())
 	})
 	t.Run("in a rehearsal, which creates no Plan", func(t *testing.T) {
 		p := newPlatform(t)
 		p.storePlain("a", 1, "@daily")
 
-		p.recoverAll(0, planning.Options{Rehearse: true, StagingClass: "primary"})
+		p.recoverAll(0, options{Rehearse: true, StagingClass: "primary"})
 		require.True(t, p.mirrorIsReadOnly())
 		require.Empty(t, p.names(&backupsv1alpha1.PlanList{}))
 	})
@@ -294,7 +294,7 @@ func TestAnEtcdWithoutANewBackupIsNotProtected(t *testing.T) {
 	p := newPlatform(t)
 	p.storePlain("a", 1, "@daily")
 
-	require.Regexp(t, "etcd is not protected: .*has not ended", p.recoverAll(command.ExitFailed, planning.Options{}))
+	require.Regexp(t, "etcd is not protected: .*has not ended", p.recoverAll(command.ExitFailed, options{}))
 }
 
 func TestALabelThatTheMirrorSelectsIsAskedFor(t *testing.T) {
@@ -305,7 +305,7 @@ func TestALabelThatTheMirrorSelectsIsAskedFor(t *testing.T) {
 	mirror.Spec.NamespaceSelector = &metav1.LabelSelector{MatchLabels: map[string]string{"tier": "gold"}}
 	require.NoError(t, p.Update(t.Context(), mirror))
 
-	require.Contains(t, p.recoverAll(command.ExitFailed, planning.Options{}), "only namespaces with tier=gold")
+	require.Contains(t, p.recoverAll(command.ExitFailed, options{}), "only namespaces with tier=gold")
 }
 
 func TestAChildThatWasLeftOutCanBeExcludedInTheNextDisaster(t *testing.T) {
@@ -315,8 +315,8 @@ func TestAChildThatWasLeftOutCanBeExcludedInTheNextDisaster(t *testing.T) {
 	p.store("a", "with-child", "l1", 1, withControlPlane(sibling, "a-child", "kube", `{"dataStore":"a"}`))
 	p.store("a", "recovered", "l1", 2, sibling)
 
-	p.recoverAll(command.ExitFailed, planning.Options{DryRun: true})
-	p.recoverAll(0, planning.Options{DryRun: true, Exclude: []string{"a-child"}})
+	p.recoverAll(command.ExitFailed, options{DryRun: true})
+	p.recoverAll(0, options{DryRun: true, Exclude: []string{"a-child"}})
 }
 
 func TestAnOlderDocumentSaysWhatItLacks(t *testing.T) {
@@ -324,16 +324,16 @@ func TestAnOlderDocumentSaysWhatItLacks(t *testing.T) {
 	p.installed("a")
 	p.store("a", "last", "l1", 1, none)
 
-	out := p.recoverAll(command.ExitFailed, planning.Options{})
+	out := p.recoverAll(command.ExitFailed, options{})
 	require.Contains(t, out, "lacks Tenants, labels, Talos Secrets, worker pools and Plans")
 	require.Regexp(t, "etcd is recovered.*does not record Plans", out)
 }
 
 func TestAFullRecoveryNeedsATrustedMirror(t *testing.T) {
-	fromBucket := planning.Options{Source: importer.Source{Class: "primary"}, Full: true}
+	fromBucket := options{Source: importer.Source{Class: "primary"}, Full: true}
 	require.Contains(t, fromBucket.UsageProblem("a"), "--full needs --mirror")
 
-	s := &session{Planner: planning.Planner{Options: &planning.Options{Full: true}}}
+	s := &session{Planner: planning.Planner{Options: &options{Full: true}}}
 	require.Error(t, s.checkMirror(fault.Terminalf("MirrorInvalid", "it shares a bucket with a class")))
 }
 
@@ -344,7 +344,7 @@ func TestATerminalShowsTheTimeTheLossAndEachWarningOnce(t *testing.T) {
 		{State: state.State{Snapshot: snapshot, Warnings: []string{"the end is unverified"}}},
 		{State: state.State{Snapshot: snapshot, Warnings: []string{"the end is unverified"}}},
 	}
-	planOnScreen := func(o planning.Options) string {
+	planOnScreen := func(o options) string {
 		out := &outcome{}
 		s := f.session(o, "", out)
 		s.OnScreen = true
@@ -352,12 +352,12 @@ func TestATerminalShowsTheTimeTheLossAndEachWarningOnce(t *testing.T) {
 		return out.stderr.String()
 	}
 
-	brief := planOnScreen(planning.Options{})
+	brief := planOnScreen(options{})
 	require.Contains(t, brief, "all writes after that time")
 	require.Contains(t, brief, "2026-03-01T12:00:00Z")
 	require.Equal(t, 1, strings.Count(brief, "unverified"))
 	require.NotContains(t, brief, "lineage")
-	require.Contains(t, planOnScreen(planning.Options{Details: true}), "lineage")
+	require.Contains(t, planOnScreen(options{Details: true}), "lineage")
 }
 
 func TestAFullRecoveryShowsEachWarningOfARestoreOnItsOwnLine(t *testing.T) {
@@ -371,7 +371,7 @@ func TestAFullRecoveryShowsEachWarningOfARestoreOnItsOwnLine(t *testing.T) {
 			". Warning: a disk is gone. Warning: it began at 2026-03-01T13:00:00.123456789Z"
 	}
 
-	output := p.recoverAll(0, planning.Options{})
+	output := p.recoverAll(0, options{})
 
 	require.Contains(t, output, `
 a/etcd: restored
@@ -395,7 +395,7 @@ func TestAComputePlaneIsEnabledAfterItsKeysAndData(t *testing.T) {
 	enabledAtRestore := true
 	p.onRestore = func(*backupsv1alpha1.RestoreJob) { enabledAtRestore = enabled() }
 
-	require.Contains(t, p.recoverAll(command.ExitFailed, planning.Options{}), "has not adopted it")
+	require.Contains(t, p.recoverAll(command.ExitFailed, options{}), "has not adopted it")
 	require.False(t, enabledAtRestore)
 	require.True(t, enabled())
 }
@@ -407,7 +407,7 @@ func TestWorkersInNodeGroupsArePointedOut(t *testing.T) {
 	document.ControlPlanes[0].HelmRelease = releaseOf("Kubernetes", "prod", `{"nodeGroups":{"md0":{}}}`)
 	p.store("a", "newer", "l1", 1, document)
 
-	require.Contains(t, p.recoverAll(0, planning.Options{DryRun: true}), "which Cozystack ignores from v1.7 on")
+	require.Contains(t, p.recoverAll(0, options{DryRun: true}), "which Cozystack ignores from v1.7 on")
 }
 
 func TestTheFirstBackupHasAClassThatTheMirrorCopies(t *testing.T) {
@@ -416,9 +416,9 @@ func TestTheFirstBackupHasAClassThatTheMirrorCopies(t *testing.T) {
 	p.namespaces = []tenancy.Namespace{{Name: "a", Plans: []tenancy.Plan{dailyPlan("primary"), dailyPlan("second")}}}
 	p.store("a", "last", "l1", 1, none)
 	p.patchMirror(`{"spec":{"backupClassNames":["second"]}}`)
-	require.Contains(t, p.recoverAll(0, planning.Options{DryRun: true}), `needs BackupClass "second"`)
-	require.Contains(t, p.recoverAll(command.ExitFailed, planning.Options{}), `does not copy BackupClass "primary"`)
+	require.Contains(t, p.recoverAll(0, options{DryRun: true}), `needs BackupClass "second"`)
+	require.Contains(t, p.recoverAll(command.ExitFailed, options{}), `does not copy BackupClass "primary"`)
 
 	p.addClass("second")
-	require.Contains(t, p.recoverAll(command.ExitFailed, planning.Options{}), "has not ended")
+	require.Contains(t, p.recoverAll(command.ExitFailed, options{}), "has not ended")
 }

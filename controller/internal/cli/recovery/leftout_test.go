@@ -46,7 +46,7 @@ func TestThePackagesClassesNeedNoChoice(t *testing.T) {
 	for _, name := range []string{"cozy-default", "cozy-etcd", "cozy-etcd-shared"} {
 		f.addClass(name)
 	}
-	s := &session{Planner: planning.Planner{Options: &planning.Options{}}, client: f}
+	s := &session{Planner: planning.Planner{Options: &options{}}, client: f}
 
 	chosen, err := s.classForMirror(t.Context())
 	require.NoError(t, err)
@@ -62,7 +62,7 @@ func TestAChildWithoutItsNamespaceFailsTheRun(t *testing.T) {
 	f.installed("a")
 	f.store("a", "last", "l1", 1, withControlPlane(none, "a-child", "kube", `{"dataStore":"a"}`))
 
-	out := f.run(command.ExitFailed, planning.Options{Yes: true}, "")
+	out := f.run(command.ExitFailed, options{Yes: true}, "")
 	require.Contains(t, out.stderr.String(), "control plane a-child/kube is left out")
 }
 
@@ -72,7 +72,7 @@ func TestAPartialRecoveryRemindsOfThePlans(t *testing.T) {
 	f.store("a", "last", "l1", 1, none)
 	f.store("not-installed", "last", "l1", 1, none)
 
-	out := f.run(command.ExitFailed, planning.Options{Yes: true}, "")
+	out := f.run(command.ExitFailed, options{Yes: true}, "")
 	require.Contains(t, out.stderr.String(), "no further backups are taken")
 }
 
@@ -80,7 +80,7 @@ func TestAChildIsPointedToItsAncestorsEtcd(t *testing.T) {
 	f := newFixture(t)
 	f.store("tenant-a", "with-child", "l1", 1, withControlPlane(none, "tenant-a-b-c", "kube", "{}"))
 	f.store("tenant-a", "after-deletion", "l1", 2, none)
-	s := f.session(planning.Options{}, "", &outcome{})
+	s := f.session(options{}, "", &outcome{})
 	s.Inventory.Namespace = "tenant-a-b-c"
 
 	err := s.run(t.Context())
@@ -95,7 +95,7 @@ func TestARecordThatEndsEarlyIsPointedOut(t *testing.T) {
 		f.store(namespace, "last", "l1", hour, none)
 	}
 
-	plan := f.run(0, planning.Options{DryRun: true}, "").stderr.String()
+	plan := f.run(0, options{DryRun: true}, "").stderr.String()
 	require.Regexp(t, "idle.*deleted on purpose.*--exclude former", plan)
 	require.Equal(t, 1, strings.Count(plan, "--exclude"))
 }
@@ -110,7 +110,7 @@ func TestOnlyTheTenantsOwnSecretsAreAskedFor(t *testing.T) {
 		{"configMap":{"name":"extras","optional":true}},
 		{"projected":{"sources":[{"secret":{"name":"encryption"}}]}}]}}}`))
 
-	plan := f.run(0, planning.Options{DryRun: true}, "").stderr.String()
+	plan := f.run(0, options{DryRun: true}, "").stderr.String()
 	require.NotContains(t, plan, "talos")
 	require.Contains(t, plan, "mounts Secret encryption")
 	require.Contains(t, plan, "mounts ConfigMap audit")
@@ -123,7 +123,7 @@ func TestAnApplicationThatCameTooEarlyIsNamed(t *testing.T) {
 	f.apply(`{apiVersion: v1, kind: Secret, metadata: {namespace: a, name: kubernetes-prod-ca}, data: {key: bmV3}}`)
 	f.store("a", "last", "l1", 1, withApplication(none, "a", "{}"))
 
-	plan := f.run(command.ExitFailed, planning.Options{DryRun: true}, "").stderr.String()
+	plan := f.run(command.ExitFailed, options{DryRun: true}, "").stderr.String()
 	require.Contains(t, plan, "delete its Kubernetes application prod")
 }
 
@@ -152,7 +152,7 @@ func TestOnlyAnUnusedEtcdIsReplacedAtOnce(t *testing.T) {
 			scale := client.RawPatch(types.MergePatchType, []byte(`{"spec":{"replicas":`+c.replicas+`}}`))
 			require.NoError(t, f.Patch(t.Context(), cluster, scale))
 
-			s := f.session(planning.Options{Yes: true}, "", &outcome{})
+			s := f.session(options{Yes: true}, "", &outcome{})
 			s.Timeout = time.Millisecond // The first check must succeed.
 			s.NeverWritten = func(context.Context, client.ObjectKey) bool { return c.neverWritten }
 			require.NoError(t, s.run(t.Context()))

@@ -307,7 +307,7 @@ func TestAPlanAfterARehearsalListsTheClusterOnce(t *testing.T) {
 		c.create("b", nameIn("b", "prod"))
 
 		counter := &listCounter{Reader: c}
-		s := c.session(planning.Options{Full: true, AllNamespaces: true}, "", &outcome{})
+		s := c.session(options{Full: true, AllNamespaces: true}, "", &outcome{})
 		s.Reader = counter
 		_, err := s.Plan(t.Context())
 		require.NoError(t, err)

@@ -18,14 +18,13 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
 )
 
 var none sealing.Secrets
 
 func TestContradictoryFlagsAreRefused(t *testing.T) {
 	bucket, mirror := importer.Source{Class: "c"}, importer.Source{Mirror: "m"}
-	for want, o := range map[string]planning.Options{
+	for want, o := range map[string]options{
 		"either one tenant":      {Source: mirror, AllNamespaces: true},
 		"name the source":        {},
 		"--apply needs --mirror": {Source: bucket, Apply: true},
@@ -35,13 +34,13 @@ func TestContradictoryFlagsAreRefused(t *testing.T) {
 	} {
 		require.Contains(t, o.UsageProblem("a"), want)
 	}
-	require.Empty(t, (&planning.Options{Source: mirror, Apply: true, Parallel: 1, Timeout: 1}).UsageProblem("a"))
+	require.Empty(t, (&options{Source: mirror, Apply: true, Parallel: 1, Timeout: 1}).UsageProblem("a"))
 }
 
 func TestChoiceOfTheSnapshot(t *testing.T) {
 	f := newFixture(t)
 	f.installed("a")
-	chosen := func(code int, o planning.Options) string {
+	chosen := func(code int, o options) string {
 		o.DryRun = true
 		return f.run(code, o, "").stderr.String()
 	}
@@ -49,16 +48,16 @@ func TestChoiceOfTheSnapshot(t *testing.T) {
 	f.store("a", "good", "aaaaaaaa-1", 2, none)
 	f.store("a", "safety", "aaaaaaaa-1", 3, none, func(m *backupstrategy.Manifest) { m.SafetyFor = "job" })
 	f.store("a", "empty", "bbbbbbbb-1", 4, none, func(m *backupstrategy.Manifest) { m.Etcd.Revision = "1" })
-	require.Contains(t, chosen(0, planning.Options{}), "Backup good of")
-	require.Contains(t, chosen(command.ExitFailed, planning.Options{Lineages: []string{"bbbbbbbb"}}), "never written to")
-	require.Contains(t, chosen(0, planning.Options{Backup: "safety"}), "Backup safety of")
-	require.Contains(t, chosen(command.ExitFailed, planning.Options{Backup: "typo"}), `Backup named "typo"`)
+	require.Contains(t, chosen(0, options{}), "Backup good of")
+	require.Contains(t, chosen(command.ExitFailed, options{Lineages: []string{"bbbbbbbb"}}), "never written to")
+	require.Contains(t, chosen(0, options{Backup: "safety"}), "Backup safety of")
+	require.Contains(t, chosen(command.ExitFailed, options{Backup: "typo"}), `Backup named "typo"`)
 
 	f.store("a", "recreated", "cccccccc-1", 5, none)
-	require.Regexp(t, "several lineages.*lineage cccccccc.*; lineage aaaaaaaa", chosen(command.ExitFailed, planning.Options{}))
-	require.Contains(t, chosen(0, planning.Options{Lineages: []string{"aaaaaaaa"}}), "Backup good of")
-	require.Contains(t, chosen(0, planning.Options{Lineages: []string{"newest"}}), "Backup recreated of")
-	chosen(command.ExitUsage, planning.Options{Lineages: []string{"dddddddd"}})
+	require.Regexp(t, "several lineages.*lineage cccccccc.*; lineage aaaaaaaa", chosen(command.ExitFailed, options{}))
+	require.Contains(t, chosen(0, options{Lineages: []string{"aaaaaaaa"}}), "Backup good of")
+	require.Contains(t, chosen(0, options{Lineages: []string{"newest"}}), "Backup recreated of")
+	chosen(command.ExitUsage, options{Lineages: []string{"dddddddd"}})
 
 	mine := f.identity
 	other, err := age.GenerateX25519Identity()
@@ -66,7 +65,7 @@ func TestChoiceOfTheSnapshot(t *testing.T) {
 	f.identity = other
 	f.store("a", "rotated", "cccccccc-1", 6, none)
 	f.identity = mine
-	require.Regexp(t, "not the newest snapshot.*encrypted for another key", chosen(0, planning.Options{Lineages: []string{"newest"}}))
+	require.Regexp(t, "not the newest snapshot.*encrypted for another key", chosen(0, options{Lineages: []string{"newest"}}))
 	require.Empty(t, f.names(&backupsv1alpha1.BackupList{}), "a dry run changes nothing")
 }
 
@@ -78,7 +77,7 @@ func TestOneFailingTenantDoesNotStopTheOthers(t *testing.T) {
 	}
 	f.store("c", "last", "l1", 1, none)
 	f.failing = "a"
-	out := f.run(command.ExitFailed, planning.Options{Apply: true}, "recover\n")
+	out := f.run(command.ExitFailed, options{Apply: true}, "recover\n")
 	require.Regexp(t, `a/etcd: not recovered: .*it broke.*\nb/etcd: recovered from Backup last\nc/etcd: not recovered: it is not installed`,
 		out.stderr.String())
 	require.Equal(t, []string{"b/kube"}, f.names(&kamajiv1alpha1.TenantControlPlaneList{}))
@@ -87,7 +86,7 @@ func TestOneFailingTenantDoesNotStopTheOthers(t *testing.T) {
 	require.NotContains(t, f.names(&corev1.SecretList{}), "system/offsite-identity")
 
 	f.failing = ""
-	f.run(0, planning.Options{Yes: true, Exclude: []string{"b", "c"}}, "")
+	f.run(0, options{Yes: true, Exclude: []string{"b", "c"}}, "")
 	jobs := f.names(&backupsv1alpha1.RestoreJobList{})
 	require.Regexp(t, `^a/recover-\w+-1 a/recover-\w+-2 b/recover-\w+-1$`, strings.Join(jobs, " "))
 }
@@ -97,14 +96,14 @@ func TestDataIsReplacedOnlyAfterConfirmation(t *testing.T) {
 	f.installed("a")
 	f.store("a", "last", "l1", 1, none)
 	f.keys["a"] = 7
-	f.run(command.ExitError, planning.Options{}, "")
-	require.Contains(t, f.run(command.ExitFailed, planning.Options{Yes: true}, "").stderr.String(), "it has 7 keys")
-	f.run(command.ExitFailed, planning.Options{}, "recover\nb/etcd\n")
+	f.run(command.ExitError, options{}, "")
+	require.Contains(t, f.run(command.ExitFailed, options{Yes: true}, "").stderr.String(), "it has 7 keys")
+	f.run(command.ExitFailed, options{}, "recover\nb/etcd\n")
 	require.Empty(t, f.names(&backupsv1alpha1.BackupList{}))
 
 	// It was empty at the time of the plan.
 	f.keys["a"] = 0
-	s := f.session(planning.Options{Yes: true}, "", &outcome{})
+	s := f.session(options{Yes: true}, "", &outcome{})
 	tenants, err := s.Plan(t.Context())
 	require.NoError(t, err)
 	require.NoError(t, tenants[0].Err)
@@ -112,8 +111,8 @@ func TestDataIsReplacedOnlyAfterConfirmation(t *testing.T) {
 	require.ErrorContains(t, s.recoverTenant(t.Context(), tenants[0]), "it has 1 key,")
 	require.Empty(t, f.names(&backupsv1alpha1.RestoreJobList{}))
 
-	f.run(0, planning.Options{}, "recover\na/etcd\n")
-	f.run(0, planning.Options{Yes: true, Overwrite: true}, "")
+	f.run(0, options{}, "recover\na/etcd\n")
+	f.run(0, options{Yes: true, Overwrite: true}, "")
 	require.Len(t, f.names(&backupsv1alpha1.RestoreJobList{}), 2)
 }
 
@@ -131,7 +130,7 @@ func TestApplyStaysWithinTheTenant(t *testing.T) {
 	d = withControlPlane(d, "a", "keyless", `{"dataStore":"a"}`)
 	d.Items[len(d.Items)-1].Name = "etcd-ca-tls"
 	f.store("a", "last", "l1", 1, d)
-	out := f.run(command.ExitFailed, planning.Options{Yes: true, Apply: true}, "")
+	out := f.run(command.ExitFailed, options{Yes: true, Apply: true}, "")
 	require.ElementsMatch(t, []string{"a/own", "a-child/child"}, f.names(&kamajiv1alpha1.TenantControlPlaneList{}))
 	require.Equal(t, 4, strings.Count(out.stderr.String(), "was not created"))
 	require.Contains(t, out.stdout.String(), "\n#   namespace: b\n", "piping the output to kubectl must not create it either")
@@ -145,7 +144,7 @@ func TestAnUnreadyDataStoreIsValidatedAgain(t *testing.T) {
 	f.installed("a")
 	f.installed("b")
 	f.store("a", "last", "l1", 1, none)
-	f.run(0, planning.Options{Yes: true}, "")
+	f.run(0, options{Yes: true}, "")
 	for name, annotated := range map[string]bool{"a": true, "b": false} {
 		store := &kamajiv1alpha1.DataStore{}
 		require.NoError(t, f.Get(t.Context(), client.ObjectKey{Name: name}, store))
@@ -167,14 +166,14 @@ func TestNodeAccessNeedsAPodSecurityLevel(t *testing.T) {
 		d = withControlPlane(d, "a", name, `{"dataStore":"a","controlPlane":{"deployment":{`+deployment+`}}}`)
 	}
 	f.store("a", "last", "l1", 1, d)
-	require.Contains(t, f.run(command.ExitFailed, planning.Options{Yes: true, Apply: true}, "").stderr.String(), "the label "+labelPodSecurity)
+	require.Contains(t, f.run(command.ExitFailed, options{Yes: true, Apply: true}, "").stderr.String(), "the label "+labelPodSecurity)
 	require.Equal(t, []string{"a/plain"}, f.names(&kamajiv1alpha1.TenantControlPlaneList{}))
 
 	namespace := &corev1.Namespace{}
 	require.NoError(t, f.Get(t.Context(), client.ObjectKey{Name: "a"}, namespace))
 	namespace.Labels = map[string]string{labelPodSecurity: "baseline"}
 	require.NoError(t, f.Update(t.Context(), namespace))
-	f.run(0, planning.Options{Yes: true, Apply: true}, "")
+	f.run(0, options{Yes: true, Apply: true}, "")
 	require.Len(t, f.names(&kamajiv1alpha1.TenantControlPlaneList{}), 4)
 }
 
@@ -183,7 +182,7 @@ func TestOtherKeysAreFoundBeforeTheRestore(t *testing.T) {
 	f.installed("a")
 	f.apply(`{apiVersion: v1, kind: Secret, metadata: {namespace: a, name: kube-ca}, data: {key: bmV3}}`)
 	f.store("a", "last", "l1", 1, withControlPlane(none, "a", "kube", `{"dataStore":"a"}`))
-	require.Contains(t, f.run(command.ExitFailed, planning.Options{Yes: true}, "").stderr.String(), "created too early")
+	require.Contains(t, f.run(command.ExitFailed, options{Yes: true}, "").stderr.String(), "created too early")
 	require.Empty(t, f.names(&backupsv1alpha1.RestoreJobList{}))
 }
 
@@ -192,7 +191,7 @@ func TestTakenBackupNameIsAvoided(t *testing.T) {
 	f.installed("a")
 	f.apply(`{apiVersion: backups.cozystack.io/v1alpha1, kind: Backup, metadata: {namespace: a, name: last}}`)
 	f.store("a", "last", "l1", 1, none)
-	require.Contains(t, f.run(0, planning.Options{Yes: true}, "").stderr.String(), "recovered from Backup recover-")
+	require.Contains(t, f.run(0, options{Yes: true}, "").stderr.String(), "recovered from Backup recover-")
 }
 
 func TestWhichReleasesAreInstalled(t *testing.T) {
@@ -218,7 +217,7 @@ func TestWhichReleasesAreInstalled(t *testing.T) {
 			HelmRelease: &sealing.Object{Namespace: "b", Name: "etcd", Spec: []byte("{" + spec + "}")},
 		})
 		out := &outcome{}
-		s := f.session(planning.Options{DryRun: true}, "", out)
+		s := f.session(options{DryRun: true}, "", out)
 		err := s.run(t.Context())
 		require.Contains(t, out.stderr.String(), want)
 		require.Equal(t, strings.HasPrefix(want, "create"), err == nil)
@@ -235,8 +234,8 @@ func TestMirrorInAClassBucketIsNotTrusted(t *testing.T) {
 	f := newFixture(t)
 	f.store("a", "last", "l1", 1, sealing.Secrets{Release: &sealing.Release{}, HelmRelease: &sealing.Object{Name: "etcd", Spec: []byte("{}")}})
 	shared, out := fault.Terminalf("MirrorInvalid", "shared"), &outcome{}
-	require.ErrorContains(t, f.session(planning.Options{Apply: true}, "", out).checkMirror(shared), "leave out --apply")
-	s := f.session(planning.Options{DryRun: true}, "", out)
+	require.ErrorContains(t, f.session(options{Apply: true}, "", out).checkMirror(shared), "leave out --apply")
+	s := f.session(options{DryRun: true}, "", out)
 	require.NoError(t, s.checkMirror(nil))
 	require.NoError(t, s.run(t.Context()))
 	require.NoError(t, s.checkMirror(shared))
@@ -254,15 +253,15 @@ func TestCozystackIsToldWhatToSet(t *testing.T) {
 	d.ControlPlanes[0].Owner = "KamajiControlPlane"
 	d.ControlPlanes[0].HelmRelease = application("Kubernetes", "prod", `{"values":{"token":"hush"}}`)
 	f.store("tenant-a-b", "last", "l1", 1, d)
-	require.Contains(t, f.run(command.ExitFailed, planning.Options{Yes: true}, "").stderr.String(),
+	require.Contains(t, f.run(command.ExitFailed, options{Yes: true}, "").stderr.String(),
 		"Set etcd: true in Tenant b of namespace tenant-a,")
 	require.Empty(t, f.names(&corev1.NamespaceList{}))
 
 	f.installed("tenant-a-b")
-	printed := f.run(0, planning.Options{Yes: true}, "").stdout.String()
+	printed := f.run(0, options{Yes: true}, "").stdout.String()
 	require.Contains(t, printed, "create the Kubernetes application prod in namespace tenant-a-b")
 	require.NotContains(t, printed, "hush")
-	require.Contains(t, f.run(0, planning.Options{DryRun: true, ShowSecrets: true}, "").stdout.String(),
+	require.Contains(t, f.run(0, options{DryRun: true, ShowSecrets: true}, "").stdout.String(),
 		"kind: Kubernetes\nmetadata:\n  name: prod\n  namespace: tenant-a-b\nspec:\n  token: hush\n")
 }
 
@@ -274,10 +273,10 @@ func TestHelmGetsTheValuesOnStdinAndTheSameCluster(t *testing.T) {
 	t.Setenv("HELM_KUBECONTEXT", "production")
 	f := newFixture(t)
 	f.store("a", "last", "l1", 1, sealing.Secrets{Release: &sealing.Release{Values: []byte(`{"size":"8Gi"}`)}})
-	require.Contains(t, f.run(command.ExitFailed, planning.Options{Yes: true}, "").stderr.String(), "name its chart with --chart")
+	require.Contains(t, f.run(command.ExitFailed, options{Yes: true}, "").stderr.String(), "name its chart with --chart")
 
 	out := &outcome{}
-	s := f.session(planning.Options{Yes: true, Chart: "./etcd"}, "", out)
+	s := f.session(options{Yes: true, Chart: "./etcd"}, "", out)
 	*s.Flags.Context = "new"
 	require.Error(t, s.run(t.Context()))
 	require.Contains(t, out.stderr.String(), `upgrade --install --kube-context=new --namespace=a --values=- -- etcd ./etcd {"size":"8Gi"}`)
@@ -291,7 +290,7 @@ func TestRehearsalCannotWriteToTheMirror(t *testing.T) {
 	f := newFixture(t)
 	f.installed("a")
 	f.store("a", "last", "l1", 1, none)
-	s := f.session(planning.Options{Rehearse: true, StagingClass: "scratch"}, "", &outcome{})
+	s := f.session(options{Rehearse: true, StagingClass: "scratch"}, "", &outcome{})
 	s.Staging = class("offsite")
 	tenants, err := s.Plan(t.Context())
 	require.NoError(t, err)
@@ -312,9 +311,9 @@ func TestAnotherRestoreIsNotOvertaken(t *testing.T) {
 		spec: {applicationRef: {kind: Etcd, name: etcd}}}`,
 		`{apiVersion: backups.cozystack.io/v1alpha1, kind: RestoreJob, metadata: {namespace: a, name: manual},
 		spec: {backupRef: {name: b}}, status: {phase: Running}}`)
-	require.Contains(t, f.run(command.ExitFailed, planning.Options{Yes: true}, "").stderr.String(), "RestoreJob manual is restoring")
+	require.Contains(t, f.run(command.ExitFailed, options{Yes: true}, "").stderr.String(), "RestoreJob manual is restoring")
 	require.NoError(t, f.DeleteAllOf(t.Context(), &backupsv1alpha1.RestoreJob{}, client.InNamespace("a")))
-	f.run(0, planning.Options{Yes: true}, "")
+	f.run(0, options{Yes: true}, "")
 }
 
 // The import command reads a mirror through the same inventory.
@@ -325,7 +324,7 @@ func TestImportTakesEveryCopyAndTheNewestKeys(t *testing.T) {
 	f.store("a", "first", "l1", 1, d)
 	d.Items[0].Data["key"] = []byte("rotated")
 	f.store("a", "second", "l1", 2, d)
-	s, k := f.session(planning.Options{}, "", &outcome{}), importer.Importer{Client: f}
+	s, k := f.session(options{}, "", &outcome{}), importer.Importer{Client: f}
 	items, err := s.Inventory.Find(t.Context())
 	require.NoError(t, err)
 	missing, err := k.CreateBackups(t.Context(), items)

@@ -9,7 +9,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 )
 
@@ -41,7 +40,7 @@ func TestARestoreThatNeverStartedItsEtcdIsRepeatedWithoutOverwrite(t *testing.T)
 				spec: {bootstrap: {restore: {}}}, status: {clusterID: "`+c.clusterID+`"}}`)
 
 			out := &outcome{}
-			s := f.session(planning.Options{Yes: true}, "", out)
+			s := f.session(options{Yes: true}, "", out)
 			s.CountKeys = func(context.Context, client.ObjectKey) (int64, error) {
 				if c.keys == 0 {
 					return 0, errors.New("no member is running")

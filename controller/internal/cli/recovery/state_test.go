@@ -17,7 +17,6 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
 )
 
 type listing = []backupstrategy.ManifestControlPlane
@@ -52,7 +51,7 @@ func publishes(schema, ca string) changelog.Event {
 }
 
 // recoversWith recovers the etcd, and requires the CA and the spec of a control plane. It removes the keys again.
-func (l *logged) recoversWith(name, ca string, o planning.Options) {
+func (l *logged) recoversWith(name, ca string, o options) {
 	l.t.Helper()
 	o.Yes = true
 	out, secret := l.run(0, o, ""), &corev1.Secret{}
@@ -69,22 +68,22 @@ func TestAnEmptiedEtcdIsRefusedWithATimeBeforeTheDeletion(t *testing.T) {
 	l.write(deletes("kube"))
 	l.write(creates("kube")) // its API server is still running
 	const refused = "Refused:.*control plane a/kube was deleted.*use --to 2026-03-01T13:59:59Z. To accept the deletion, use --to latest"
-	require.Regexp(t, refused, l.plan(command.ExitFailed, planning.Options{}))
+	require.Regexp(t, refused, l.plan(command.ExitFailed, options{}))
 
 	l.controlPlanes[0].Deleting = true
 	l.snapshot("during", true)
-	require.Regexp(t, refused, l.plan(command.ExitFailed, planning.Options{}))
+	require.Regexp(t, refused, l.plan(command.ExitFailed, options{}))
 
 	l.hosts("")
 	for _, name := range []string{"emptied", "still-empty"} {
 		l.write()
 		l.snapshot(name, true)
-		require.Regexp(t, refused, l.plan(command.ExitFailed, planning.Options{}))
+		require.Regexp(t, refused, l.plan(command.ExitFailed, options{}))
 	}
 	require.Regexp(t, "Refused:.*To accept the deletion, use --backup still-empty",
-		l.plan(command.ExitFailed, planning.Options{To: "snapshot"}))
-	require.Regexp(t, "Warning:.*control plane a/kube was deleted", l.plan(0, planning.Options{To: "latest"}))
-	before := l.plan(0, planning.Options{To: "2026-03-01T13:59:59Z"})
+		l.plan(command.ExitFailed, options{To: "snapshot"}))
+	require.Regexp(t, "Warning:.*control plane a/kube was deleted", l.plan(0, options{To: "latest"}))
+	before := l.plan(0, options{To: "2026-03-01T13:59:59Z"})
 	require.Regexp(t, "(?s)Backup good of.*revision 11,.*Control plane: +a/kube", before)
 	require.NotContains(t, before, "Warning")
 }
@@ -99,7 +98,7 @@ func TestTheAdvisedTimeIsBeforeTheFirstOfSeveralDeletions(t *testing.T) {
 	l.hosts("")
 	l.write()
 	l.snapshot("emptied", true)
-	require.Regexp(t, "Refused:.*a/prod was deleted.*use --to 2026-03-01T13:59:59Z", l.plan(command.ExitFailed, planning.Options{}))
+	require.Regexp(t, "Refused:.*a/prod was deleted.*use --to 2026-03-01T13:59:59Z", l.plan(command.ExitFailed, options{}))
 }
 
 func TestADeletionIsRefusedAlthoughAPredecessorWasRecreated(t *testing.T) {
@@ -111,16 +110,16 @@ func TestADeletionIsRefusedAlthoughAPredecessorWasRecreated(t *testing.T) {
 	l.snapshot("successor", true)
 	l.write()
 	l.write(deletes("kube"))
-	require.Regexp(t, "Refused:.*a/kube was deleted at .*lacks its data", l.plan(command.ExitFailed, planning.Options{}))
+	require.Regexp(t, "Refused:.*a/kube was deleted at .*lacks its data", l.plan(command.ExitFailed, options{}))
 }
 
 func TestANewEtcdIsRecoveredFromItsChangeLogAlone(t *testing.T) {
 	l := newLogged(t)
 	l.snapshot("first", true, func(m *backupstrategy.Manifest) { m.Etcd.Revision = "1" })
-	require.Contains(t, l.plan(command.ExitFailed, planning.Options{}), "never written to")
+	require.Contains(t, l.plan(command.ExitFailed, options{}), "never written to")
 	l.write(creates("kube"))
-	require.Contains(t, l.plan(0, planning.Options{}), "revision 11, from the snapshot and its change log")
-	require.Contains(t, l.plan(command.ExitFailed, planning.Options{To: "snapshot"}), "never written to")
+	require.Contains(t, l.plan(0, options{}), "revision 11, from the snapshot and its change log")
+	require.Contains(t, l.plan(command.ExitFailed, options{To: "snapshot"}), "never written to")
 }
 
 func TestTheDeletionOfAControlPlaneThatNoSnapshotListsIsRefused(t *testing.T) {
@@ -129,8 +128,8 @@ func TestTheDeletionOfAControlPlaneThatNoSnapshotListsIsRefused(t *testing.T) {
 	l.snapshot("first", true, func(m *backupstrategy.Manifest) { m.Etcd.Revision = "1" })
 	l.write(creates("kube"))
 	l.write(deletes("kube"))
-	require.Regexp(t, `Refused:.*schema "kube" was deleted.*use --to 2026-03-01T13:59:59Z`, l.plan(command.ExitFailed, planning.Options{}))
-	require.NotContains(t, l.plan(0, planning.Options{To: "2026-03-01T13:59:59Z"}), "was deleted")
+	require.Regexp(t, `Refused:.*schema "kube" was deleted.*use --to 2026-03-01T13:59:59Z`, l.plan(command.ExitFailed, options{}))
+	require.NotContains(t, l.plan(0, options{To: "2026-03-01T13:59:59Z"}), "was deleted")
 }
 
 func TestADeletionIsNoticedWithoutAChangeLog(t *testing.T) {
@@ -139,24 +138,24 @@ func TestADeletionIsNoticedWithoutAChangeLog(t *testing.T) {
 	left := withControlPlane(none, "a", "left", "{}")
 	f.store("a", "both", "l1", 1, withControlPlane(left, "a", "kube", "{}"))
 	f.store("a", "one", "l1", 2, left)
-	plan := func(code int, o planning.Options) string {
+	plan := func(code int, o options) string {
 		o.DryRun = true
 		return f.run(code, o, "").stderr.String()
 	}
-	require.Regexp(t, "Refused:.*a/kube was deleted.*use --backup both.*use --to snapshot", plan(command.ExitFailed, planning.Options{}))
-	require.Regexp(t, "Warning:.*a/kube was deleted", plan(0, planning.Options{To: "snapshot"}))
+	require.Regexp(t, "Refused:.*a/kube was deleted.*use --backup both.*use --to snapshot", plan(command.ExitFailed, options{}))
+	require.Regexp(t, "Warning:.*a/kube was deleted", plan(0, options{To: "snapshot"}))
 	f.store("a", "a-week-later", "l1", 170, left)
-	require.NotContains(t, plan(0, planning.Options{}), "a/kube")
+	require.NotContains(t, plan(0, options{}), "a/kube")
 }
 
 func TestFlawedSnapshotsAreNotPassedOverInSilence(t *testing.T) {
 	f := newFixture(t)
 	f.installed("a")
 	f.store("a", "safety", "l1", 2, none, func(m *backupstrategy.Manifest) { m.SafetyFor = "job" })
-	require.Contains(t, f.run(command.ExitFailed, planning.Options{DryRun: true}, "").stderr.String(), "apart from safety snapshots")
+	require.Contains(t, f.run(command.ExitFailed, options{DryRun: true}, "").stderr.String(), "apart from safety snapshots")
 	f.store("a", "good", "l1", 1, none)
 	require.Regexp(t, "Warning: +Backup safety of .* is newer, but it is the safety snapshot",
-		f.run(0, planning.Options{DryRun: true}, "").stderr.String())
+		f.run(0, options{DryRun: true}, "").stderr.String())
 }
 
 func TestAHalfRestoredControlPlaneDoesNotSetItsNeighborsBack(t *testing.T) {
@@ -166,7 +165,7 @@ func TestAHalfRestoredControlPlaneDoesNotSetItsNeighborsBack(t *testing.T) {
 	f.store("a", "complete", "l1", 1, both)
 	f.store("a", "newest", "l1", 2, both, func(m *backupstrategy.Manifest) { m.ControlPlanes[0].HalfRestored = true })
 
-	plan := f.run(0, planning.Options{DryRun: true}, "").stderr.String()
+	plan := f.run(0, options{DryRun: true}, "").stderr.String()
 	require.NotContains(t, plan, "is newer")
 	require.Regexp(t, "Warning: +control plane a/kube is half restored in this state. .* is Backup complete of", plan)
 }
@@ -178,19 +177,19 @@ func TestKeysAndSpecsAreThoseOfTheTarget(t *testing.T) {
 	l.write()
 	l.write(publishes("kube", "rotated"))
 	l.write()
-	plan := l.plan(0, planning.Options{})
+	plan := l.plan(0, options{})
 	require.Regexp(t, "Warning: +the keys of control plane a/kube are missing.*before 2026-03-01T14:00:00Z", plan)
 	require.NotContains(t, plan, "restore its keys")
 
 	l.hosts("rotated", plane("kube", "1"))
 	l.snapshot("manual", false)
 	l.write()
-	l.recoversWith("kube", "first", planning.Options{To: "2026-03-01T13:30:00Z"})
-	l.recoversWith("kube", "rotated", planning.Options{})
+	l.recoversWith("kube", "first", options{To: "2026-03-01T13:30:00Z"})
+	l.recoversWith("kube", "rotated", options{})
 
 	// A repeated run follows the restore of the first, whose Backup is the base.
 	require.NoError(t, l.DeleteAllOf(t.Context(), &backupsv1alpha1.RestoreJob{}, client.InNamespace("a")))
-	s := l.session(planning.Options{}, "", &outcome{})
+	s := l.session(options{}, "", &outcome{})
 	tenants, err := s.Plan(t.Context())
 	require.NoError(t, err)
 	job, err := s.createJob(t.Context(), tenants[0])
@@ -198,7 +197,7 @@ func TestKeysAndSpecsAreThoseOfTheTarget(t *testing.T) {
 	job.Status.Phase = backupsv1alpha1.RestoreJobRunning
 	require.NoError(t, l.Update(t.Context(), job))
 	require.Regexp(t, "(?s)of an earlier run.*since: rotated", func() string {
-		out := l.run(0, planning.Options{DryRun: true}, "")
+		out := l.run(0, options{DryRun: true}, "")
 		return out.stderr.String() + out.stdout.String()
 	}())
 }
@@ -212,7 +211,7 @@ func TestARepeatedRunKeepsTheRestoredMomentAfterAFailedAudit(t *testing.T) {
 	l.snapshot("manual", false)
 	l.write()
 
-	s := l.session(planning.Options{}, "", &outcome{})
+	s := l.session(options{}, "", &outcome{})
 	tenants, err := s.Plan(t.Context())
 	require.NoError(t, err)
 	job, err := s.createJob(t.Context(), tenants[0])
@@ -227,7 +226,7 @@ func TestARepeatedRunKeepsTheRestoredMomentAfterAFailedAudit(t *testing.T) {
 	require.NoError(t, err)
 
 	// The etcd gets the data of revision 12, so it needs the keys of that time, whatever the audit has found.
-	out := l.run(0, planning.Options{DryRun: true}, "")
+	out := l.run(0, options{DryRun: true}, "")
 	plan := out.stderr.String()
 	require.Contains(t, plan, "of an earlier run")
 	require.Contains(t, out.stdout.String(), "since: rotated")
@@ -235,7 +234,7 @@ func TestARepeatedRunKeepsTheRestoredMomentAfterAFailedAudit(t *testing.T) {
 	require.Regexp(t, "Warning: +the data at revision 12 may be wrong.*failed its audit.*1 key differs", plan)
 
 	require.NoError(t, l.DeleteAllOf(t.Context(), &backupsv1alpha1.RestoreJob{}, client.InNamespace("a")))
-	require.Regexp(t, "Refused:.*failed its audit", l.plan(command.ExitFailed, planning.Options{}), "a first run is refused")
+	require.Regexp(t, "Refused:.*failed its audit", l.plan(command.ExitFailed, options{}), "a first run is refused")
 }
 
 func TestKeysThatWereStoredAfterTheTargetAreUsedIfTheLogConfirmsThem(t *testing.T) {
@@ -245,12 +244,12 @@ func TestKeysThatWereStoredAfterTheTargetAreUsedIfTheLogConfirmsThem(t *testing.
 	l.write(publishes("kube", "rotated"))
 	l.write(creates("new"), publishes("new", "rotated"))
 	l.write()
-	require.Regexp(t, `Warning: +a control plane with spec.dataStoreSchema "new" .* keys and spec are missing`, l.plan(0, planning.Options{}))
+	require.Regexp(t, `Warning: +a control plane with spec.dataStoreSchema "new" .* keys and spec are missing`, l.plan(0, options{}))
 
 	l.hosts("rotated", plane("kube", "1"), plane("new", "2"))
 	l.snapshot("next", true)
 	for _, name := range []string{"kube", "new"} {
-		l.recoversWith(name, "rotated", planning.Options{To: "2026-03-01T14:30:00Z"})
+		l.recoversWith(name, "rotated", options{To: "2026-03-01T14:30:00Z"})
 	}
 }
 
@@ -261,15 +260,15 @@ func TestARecreatedControlPlaneDoesNotGetItsPredecessorsKeys(t *testing.T) {
 	l.write(deletes("kube"))
 	l.write(creates("kube"))
 	l.write()
-	plan := l.plan(0, planning.Options{To: "latest"})
+	plan := l.plan(0, options{To: "latest"})
 	require.Regexp(t, "Warning: +the keys of control plane a/kube are missing", plan)
 	require.NotContains(t, plan, "restore its keys")
 
 	l.hosts("second", plane("kube", "2"))
 	l.snapshot("manual", false)
 	l.write()
-	require.Regexp(t, "Warning:.*a new one of that name.*--to 2026-03-01T12:59:59Z", l.plan(0, planning.Options{}))
-	l.recoversWith("kube", "second", planning.Options{})
+	require.Regexp(t, "Warning:.*a new one of that name.*--to 2026-03-01T12:59:59Z", l.plan(0, options{}))
+	l.recoversWith("kube", "second", options{})
 }
 
 func TestThePredecessorIsOfferedAsItWasBeforeItsDeletion(t *testing.T) {
@@ -282,7 +281,7 @@ func TestThePredecessorIsOfferedAsItWasBeforeItsDeletion(t *testing.T) {
 	l.hosts("second", plane("kube", "2"))
 	l.snapshot("next", true)
 	l.write()
-	require.Regexp(t, "Warning:.*a new one of that name.*--to 2026-03-01T13:59:59Z", l.plan(0, planning.Options{}))
+	require.Regexp(t, "Warning:.*a new one of that name.*--to 2026-03-01T13:59:59Z", l.plan(0, options{}))
 }
 
 func TestASurvivingControlPlaneKeepsItsNewerKeys(t *testing.T) {
@@ -291,7 +290,7 @@ func TestASurvivingControlPlaneKeepsItsNewerKeys(t *testing.T) {
 	l.snapshot("base", true)
 	l.apply(`{apiVersion: v1, kind: Secret, metadata: {namespace: a, name: kube-ca}, data: {ca.crt: bmV3}}`,
 		`{apiVersion: kamaji.clastix.io/v1alpha1, kind: TenantControlPlane, metadata: {namespace: a, name: kube, uid: "1"}}`)
-	require.Regexp(t, "(?s)it keeps its current keys.*Warning: +Secret a/kube-ca differs", l.plan(0, planning.Options{}))
+	require.Regexp(t, "(?s)it keeps its current keys.*Warning: +Secret a/kube-ca differs", l.plan(0, options{}))
 }
 
 func TestAnEtcdThatReturnsWithDefaultValuesIsReported(t *testing.T) {
@@ -300,18 +299,18 @@ func TestAnEtcdThatReturnsWithDefaultValuesIsReported(t *testing.T) {
 	f.store("a", "last", "l1", 1, sealing.Secrets{HelmRelease: release}, func(m *backupstrategy.Manifest) {
 		m.ClusterSpec = []byte(`{"storage":{"size":"4Gi"},"resources":{"limits":{"memory":"2Gi"}}}`)
 	})
-	require.Contains(t, f.run(command.ExitFailed, planning.Options{DryRun: true}, "").stderr.String(), "had size: 4Gi, resources.memory: 2Gi")
+	require.Contains(t, f.run(command.ExitFailed, options{DryRun: true}, "").stderr.String(), "had size: 4Gi, resources.memory: 2Gi")
 	f.apply(`{apiVersion: etcd-operator.cozystack.io/v1alpha2, kind: EtcdCluster, metadata: {namespace: a, name: etcd},
 		spec: {storage: {size: 4096Mi}, resources: {limits: {memory: 512Mi}}}}`)
 	require.Regexp(t, `Warning: .*which had resources.memory: 2Gi \(now 512Mi\)\..*its Etcd application`,
-		f.run(0, planning.Options{DryRun: true}, "").stderr.String())
+		f.run(0, options{DryRun: true}, "").stderr.String())
 }
 
 func TestCredentialsAreCopiedUnderThePlatformsName(t *testing.T) {
 	f := newFixture(t)
 	f.installed("a")
 	f.store("a", "last", "l1", 1, none)
-	s, secret := f.session(planning.Options{Yes: true}, "", &outcome{}), &corev1.Secret{}
+	s, secret := f.session(options{Yes: true}, "", &outcome{}), &corev1.Secret{}
 	s.Inventory.Destinations.Strategy.Spec.Template.Destination.S3.CredentialsSecretRef.Name = "cozy-backups-creds"
 	require.NoError(t, s.run(t.Context()))
 	require.NoError(t, f.Get(t.Context(), client.ObjectKey{Namespace: "a", Name: "cozy-backups-creds"}, secret))
@@ -323,13 +322,13 @@ func TestANamespaceThatWaitsForKamajiNamesTheFinalizers(t *testing.T) {
 	f.store("a", "last", "l1", 1, none)
 	f.apply(`{apiVersion: v1, kind: Namespace, metadata: {name: a, finalizers: [tests/content]}}`)
 	require.NoError(t, f.DeleteAllOf(t.Context(), &corev1.Namespace{}))
-	require.Contains(t, f.run(command.ExitFailed, planning.Options{DryRun: true}, "").stderr.String(), "wait until it is gone")
+	require.Contains(t, f.run(command.ExitFailed, options{DryRun: true}, "").stderr.String(), "wait until it is gone")
 	f.apply(`{apiVersion: kamaji.clastix.io/v1alpha1, kind: TenantControlPlane,
 		metadata: {namespace: a, name: kube, finalizers: [finalizer.kamaji.clastix.io]}}`,
 		`{apiVersion: v1, kind: Secret,
 		metadata: {namespace: a, name: kube-datastore-config, finalizers: [finalizer.kamaji.clastix.io/datastore-secret]}}`)
 	require.Regexp(t, "clastix.io, .*/datastore-secret.*patch tenantcontrolplane kube .* && .*patch secret kube-datastore-config",
-		f.run(command.ExitFailed, planning.Options{DryRun: true}, "").stderr.String())
+		f.run(command.ExitFailed, options{DryRun: true}, "").stderr.String())
 }
 
 func TestAnAPIServerThatDoesNotReturnHoldsUpNoOtherControlPlane(t *testing.T) {
@@ -337,7 +336,7 @@ func TestAnAPIServerThatDoesNotReturnHoldsUpNoOtherControlPlane(t *testing.T) {
 	l.notReady = true
 	l.hosts("first", plane("kube", "1"))
 	l.snapshot("base", true)
-	l.recoversWith("kube", "first", planning.Options{})
+	l.recoversWith("kube", "first", options{})
 }
 
 func TestAnUnreadableOldManifestDoesNotBlockTheNewestSnapshot(t *testing.T) {
@@ -355,7 +354,7 @@ func TestAnUnreadableOldManifestDoesNotBlockTheNewestSnapshot(t *testing.T) {
 	}
 	plan := func(to string) (string, error) {
 		out := &outcome{}
-		err := f.session(planning.Options{DryRun: true, To: to}, "", out).run(t.Context())
+		err := f.session(options{DryRun: true, To: to}, "", out).run(t.Context())
 		return out.stderr.String(), err
 	}
 	out, err := plan("")
@@ -370,7 +369,7 @@ func TestADiskAtRiskDoesNotBlockTheRecoveryOfAnEtcdThatHasData(t *testing.T) {
 	l := newLogged(t)
 	l.snapshot("base", true)
 	l.keys["a"] = 1
-	l.run(0, planning.Options{Yes: true, Overwrite: true}, "")
+	l.run(0, options{Yes: true, Overwrite: true}, "")
 	require.Equal(t, []string{`{"allowVolumeDeletion":true,"method":"Replace"}`}, l.jobOptions())
 }
 
@@ -386,7 +385,7 @@ func TestNoTimeIsAdvisedAtWhichADeletedControlPlaneWasHalfRestored(t *testing.T)
 	l.write(deletes("kube"))
 	l.hosts("ca", plane("neighbor", "2"))
 	l.snapshot("deleted", true)
-	require.Regexp(t, "Refused:.*a/kube was deleted.*To get that back, use --backup complete", l.plan(command.ExitFailed, planning.Options{}))
+	require.Regexp(t, "Refused:.*a/kube was deleted.*To get that back, use --backup complete", l.plan(command.ExitFailed, options{}))
 }
 
 // ofCluster sets the UID of the EtcdCluster that a snapshot was taken of.
@@ -405,7 +404,7 @@ func TestAControlPlaneThatWasRecoveredDoesNotCountAsDeleted(t *testing.T) {
 		successor.DataStoreSchema = schema
 		l.hosts("ca", successor)
 		l.snapshot("after", true, ofCluster(cluster))
-		return l.plan(0, planning.Options{})
+		return l.plan(0, options{})
 	}
 
 	recovered := planAfter("new", "kube")
@@ -423,7 +422,7 @@ func TestARepeatedRunFindsTheRestoreFromAnEmptyBase(t *testing.T) {
 	l.snapshot("empty", true, func(m *backupstrategy.Manifest) { m.Etcd.Revision = "1" })
 	l.write(creates("kube"))
 
-	s := l.session(planning.Options{}, "", &outcome{})
+	s := l.session(options{}, "", &outcome{})
 	tenants, err := s.Plan(t.Context())
 	require.NoError(t, err)
 	job, err := s.createJob(t.Context(), tenants[0])
@@ -432,7 +431,7 @@ func TestARepeatedRunFindsTheRestoreFromAnEmptyBase(t *testing.T) {
 	require.NoError(t, l.Update(t.Context(), job))
 
 	l.snapshot("written", false)
-	require.Regexp(t, "(?s)Backup empty of.*of an earlier run", l.plan(0, planning.Options{}))
+	require.Regexp(t, "(?s)Backup empty of.*of an earlier run", l.plan(0, options{}))
 }
 
 func TestAControlPlaneThatHasSurvivedOnAnotherEtcdIsLeftAlone(t *testing.T) {
@@ -443,5 +442,5 @@ func TestAControlPlaneThatHasSurvivedOnAnotherEtcdIsLeftAlone(t *testing.T) {
 	l.apply(`{apiVersion: kamaji.clastix.io/v1alpha1, kind: TenantControlPlane,
 		metadata: {namespace: a, name: kube, uid: "1"}, spec: {dataStore: b}}`)
 
-	require.Contains(t, l.plan(0, planning.Options{AllNamespaces: true}), "a/kube has moved to another etcd")
+	require.Contains(t, l.plan(0, options{AllNamespaces: true}), "a/kube has moved to another etcd")
 }

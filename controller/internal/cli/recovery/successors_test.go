@@ -8,7 +8,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/restoreflags"
 )
 
@@ -28,13 +27,13 @@ func TestASuccessorWithANewPrefixGetsItsDataOnceAndOnlyIfNamed(t *testing.T) {
 		}
 		return from
 	}
-	f.run(0, planning.Options{}, "recover\n")
+	f.run(0, options{}, "recover\n")
 	f.apply(`{apiVersion: kamaji.clastix.io/v1alpha1, kind: TenantControlPlane, metadata: {namespace: a, name: kube, uid: new},
 		spec: {dataStore: a}, status: {storage: {dataStoreName: a, setup: {schema: new}}}}`)
-	require.Contains(t, f.run(command.ExitFailed, planning.Options{}, "recover\n").stderr.String(), "--include-control-planes=a/kube")
+	require.Contains(t, f.run(command.ExitFailed, options{}, "recover\n").stderr.String(), "--include-control-planes=a/kube")
 	require.Empty(t, moves())
 	for range 2 {
-		f.run(0, planning.Options{RestoreOptions: restoreflags.Options{restoreflags.IncludeControlPlanes: []string{"a/kube"}}}, "recover\n")
+		f.run(0, options{RestoreOptions: restoreflags.Options{restoreflags.IncludeControlPlanes: []string{"a/kube"}}}, "recover\n")
 		require.Equal(t, []any{"old"}, moves())
 	}
 }

@@ -48,7 +48,8 @@ func TestAnAncestorThatIsNotYetInCozystacksCacheIsFound(t *testing.T) {
 	})
 	require.NoError(t, s.client.Create(t.Context(), planning.TenantApplication("tenant-a")))
 
-	require.NoError(t, s.createIfMissing(t.Context(), &planning.Tenant{}, "Tenant", planning.TenantApplication("tenant-a")))
+	err := s.createIfMissing(t.Context(), &planning.Tenant{}, "Tenant", planning.TenantApplication("tenant-a"))
+	require.NoError(t, err)
 	require.Equal(t, 2, reads)
 }
 
