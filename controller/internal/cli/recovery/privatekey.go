@@ -27,7 +27,7 @@ const labelManagedBy = "app.kubernetes.io/managed-by"
 // cleanupTimeout bounds the removal of the private key, which Ctrl-C does not interrupt.
 const cleanupTimeout = 30 * time.Second
 
-// PrivateKeySecret names the Secret in which the controller looks for the mirror's private keys.
+// privateKeySecret names the Secret in which the controller looks for the mirror's private keys.
 func (s *session) privateKeySecret() client.ObjectKey {
 	return client.ObjectKey{Namespace: s.ControllerNamespace, Name: s.Inventory.Mirror.IdentitySecret}
 }

@@ -23,7 +23,7 @@ type Steps struct {
 	mirrorReadOnly  bool
 	mirrorSelection offsite.Selection
 	mirrorAtStart   mirrorContent
-	// MirrorErr is why the mirror was not made writable.
+	// mirrorErr is why the mirror was not made writable.
 	mirrorErr error
 }
 

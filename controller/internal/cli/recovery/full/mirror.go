@@ -33,7 +33,7 @@ type mirrorContent struct {
 	lastWrite time.Time
 }
 
-// TakesOverMirror reports whether this run is to make the mirror writable.
+// takesOverMirror reports whether this run is to make the mirror writable.
 func (s *Steps) takesOverMirror() bool {
 	recoversPlatform := s.AllNamespaces && !s.Rehearse
 	return recoversPlatform && s.mirrorReadOnly

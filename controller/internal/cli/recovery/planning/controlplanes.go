@@ -243,7 +243,7 @@ func (cp *ControlPlane) HasOtherKeys() bool {
 	return len(cp.KeysWithOutcome(importer.Refused)) > 0
 }
 
-// OfCozystack reports whether the control plane belonged to a Cozystack application.
+// ofCozystack reports whether the control plane belonged to a Cozystack application.
 func (cp *ControlPlane) ofCozystack() bool {
 	return cp.Stored != nil && cp.Stored.HelmRelease != nil
 }
