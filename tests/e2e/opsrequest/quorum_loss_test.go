@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	admissionv1 "k8s.io/api/admissionregistration/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -14,6 +15,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdoperator"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/policy"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
@@ -58,11 +60,18 @@ func TestRecoverFromQuorumLoss(t *testing.T) {
 	wrong := ask(withMember(members[0].Name))
 	await(t, tenant, wrong, opsv1alpha1.Denied)
 	require.Contains(t, wrong.Status.Message, survivor)
+	t.Run("a policy refuses the new claims", func(t *testing.T) {
+		rule := policy.Rule{Operation: admissionv1.Create, Resource: "persistentvolumeclaims", Requires: policy.HasTeamLabel}
+		rule.Enforce(t, platform.Client, tenant.Namespace)
+		refused := ask(withMember(survivor))
+		await(t, tenant, refused, opsv1alpha1.Failed)
+		require.Contains(t, refused.Status.Message, policy.Denial)
+	})
 	r := proposed()
 	t.Log(r.Status.Message)
 	now, err := tenant.Cluster(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, before.UID, now.UID, "nothing is destroyed before the member is confirmed")
+	require.Equal(t, before.UID, now.UID, "an unconfirmed or refused request destroys nothing")
 
 	named := r.DeepCopy()
 	named.Spec.Member = survivor

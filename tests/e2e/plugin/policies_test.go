@@ -53,6 +53,15 @@ func TestPoliciesThatAreNewerThanAnEtcdAreFoundWhileItServes(t *testing.T) {
 	_, err = tenant.AwaitRestore(ctx, "admitted", 4*time.Minute)
 	require.NoError(t, err)
 
+	// The cluster has labels, so this policy denies none of the following migrations.
+	rule = policy.Rule{
+		Operation: admissionv1.Create,
+		Resource:  "etcdclusters",
+		Requires:  "has(object.metadata.labels)",
+		Reason:    metav1.StatusReasonInvalid,
+	}
+	rule.Enforce(t, platform.Client, namespace)
+
 	stage.ControlPlane(t, tenant, "kube", "registry")
 	const byOthers = "!request.userInfo.username.endsWith(':etcd-controller')"
 	// The policies accumulate, so each refuses a write that is tried before the previous one.

@@ -2,6 +2,7 @@
 package policy
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -27,13 +28,15 @@ type Rule struct {
 	Operation admissionv1.OperationType
 	Resource  string
 	Requires  string
+	// Reason is the reason of a denial. The default is Forbidden.
+	Reason metav1.StatusReason
 }
 
 // Enforce applies the rule to a namespace, and to cluster-scoped objects whose names start with "NAMESPACE-". It returns
 // once the API server enforces the rule, which lasts until the test ends.
 func (r Rule) Enforce(t *testing.T, c client.Client, namespace string) {
 	t.Helper()
-	name := namespace + "-" + r.Resource
+	name := namespace + "-" + strings.ToLower(string(r.Operation)) + "-" + r.Resource
 	inScope := fmt.Sprintf("has(request.namespace) ? request.namespace == '%[1]s' : request.name.startsWith('%[1]s-')",
 		namespace)
 
@@ -47,21 +50,26 @@ func (r Rule) Enforce(t *testing.T, c client.Client, namespace string) {
 	policy.Spec.MatchConditions = []admissionv1.MatchCondition{{Name: "in-scope", Expression: inScope}}
 	policy.Spec.Validations = []admissionv1.Validation{{
 		Expression: "request.resource.resource != 'configmaps' && (" + r.Requires + ")",
-		Reason:     new(metav1.StatusReasonForbidden),
+		Reason:     new(cmp.Or(r.Reason, metav1.StatusReasonForbidden)),
 		Message:    Denial,
 	}}
 	binding := &admissionv1.ValidatingAdmissionPolicyBinding{ObjectMeta: metav1.ObjectMeta{Name: name}}
 	binding.Spec.PolicyName = name
 	binding.Spec.ValidationActions = []admissionv1.ValidationAction{admissionv1.Deny}
 
+	awaitEnforced := func(want bool) {
+		require.Eventually(t, func() bool {
+			err := c.Create(context.Background(), probe.DeepCopy(), client.DryRunAll)
+			enforced := err != nil && strings.Contains(err.Error(), Denial)
+			return enforced == want
+		}, time.Minute, 150*time.Millisecond, "the API server reloads its policies")
+	}
+	t.Cleanup(func() { awaitEnforced(false) })
 	for _, object := range []client.Object{policy, binding} {
 		require.NoError(t, c.Create(t.Context(), object))
 		t.Cleanup(func() { require.NoError(t, c.Delete(context.Background(), object)) })
 	}
-	require.Eventually(t, func() bool {
-		err := c.Create(t.Context(), probe.DeepCopy(), client.DryRunAll)
-		return err != nil && strings.Contains(err.Error(), Denial)
-	}, time.Minute, 150*time.Millisecond, "the API server loads the policy")
+	awaitEnforced(true)
 }
 
 func matching(operation admissionv1.OperationType, resource string, names ...string) admissionv1.NamedRuleWithOperations {
