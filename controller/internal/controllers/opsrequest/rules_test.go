@@ -32,7 +32,9 @@ func started() Observed {
 
 func pending() Observed {
 	s := started()
-	s.Started, s.HasFinalizer, s.Lock.Held = time.Time{}, false, false
+	s.Started = time.Time{}
+	s.HasFinalizer = false
+	s.Lock.Held = false
 	return s
 }
 
@@ -68,7 +70,11 @@ func timedOut(s *Observed) { s.WaitingSince = s.Now.Add(-s.Timeout) }
 func carriedBy(c Carrier) func(*Observed)   { return func(s *Observed) { s.Carrier = &c } }
 func withRestore(r Restore) func(*Observed) { return func(s *Observed) { s.Restore = &r } }
 
-func podRecreated(_ *Observed, c *Member)   { c.Pod, c.Current = "4", true }
+func podRecreated(_ *Observed, c *Member) {
+	c.Pod = "4"
+	c.Current = true
+}
+
 func markRolledBack(_ *Observed, c *Member) { c.Restart.RolledBack = true }
 
 var examples = []struct {
@@ -89,27 +95,38 @@ var examples = []struct {
 	{"a stuck scaling is corrected", "ScalingCorrected", statemachine.Fail, with(stuckScaleUp(), superseded)},
 	{"a volume does not grow", "YieldLock", statemachine.Do, slowExpansion()},
 	{"ended with control planes scaled to zero", "ScaleUp", statemachine.Do, with(started(), func(s *Observed) {
-		s.Ended, s.ScaledDown, s.HasData = true, true, true
+		s.Ended = true
+		s.ScaledDown = true
+		s.HasData = true
 	})},
 	{"ended, and no cluster has the control planes' data", "Unlock", statemachine.Do, with(started(), func(s *Observed) {
-		s.Ended, s.ScaledDown = true, true
+		s.Ended = true
+		s.ScaledDown = true
 	})},
 	{"the lock is still held at the end", "Unlock", statemachine.Do, with(started(), func(s *Observed) { s.Ended = true })},
 	{"the finalizer is removed last", "RemoveFinalizer", statemachine.Do, with(started(), func(s *Observed) {
-		s.Ended, s.Lock.Held = true, false
+		s.Ended = true
+		s.Lock.Held = false
 	})},
 	{"a carried request has not reported the failure", "AwaitCarried", statemachine.Wait, with(started(), func(s *Observed) {
-		s.Ended, s.Lock.Held, s.FailureUnreported = true, false, true
+		s.Ended = true
+		s.Lock.Held = false
+		s.FailureUnreported = true
 	})},
 	{"cleaned up", "Finished", statemachine.Idle, with(started(), func(s *Observed) {
-		s.Ended, s.Lock.Held, s.HasFinalizer = true, false, false
+		s.Ended = true
+		s.Lock.Held = false
+		s.HasFinalizer = false
 	})},
 
 	{"deleted before the start, with the lock", "CancelUnlock", statemachine.Do, with(pending(), func(s *Observed) {
-		s.Deleting, s.Lock.Held, s.HasFinalizer = true, true, true
+		s.Deleting = true
+		s.Lock.Held = true
+		s.HasFinalizer = true
 	})},
 	{"deleted before the start, with the finalizer", "CancelRemoveFinalizer", statemachine.Do, with(pending(), func(s *Observed) {
-		s.Deleting, s.HasFinalizer = true, true
+		s.Deleting = true
+		s.HasFinalizer = true
 	})},
 	{"deleted before the start", "Cancelled", statemachine.Idle, with(pending(), func(s *Observed) { s.Deleting = true })},
 
@@ -119,46 +136,66 @@ var examples = []struct {
 	{"carried", "AwaitCarrier", statemachine.Wait, with(started(), carriedBy(Carrier{}))},
 
 	{"the volumes grow first", "AwaitPredecessor", statemachine.Wait, with(pending(), func(s *Observed) {
-		s.Predecessor, s.Refused = "VolumeExpansion", &Refusal{Reason: "QuotaTooLarge"}
+		s.Predecessor = "VolumeExpansion"
+		s.Refused = &Refusal{Reason: "QuotaTooLarge"}
 	})},
 	{"an earlier request is approved too late", "Start", statemachine.Persist, with(pending(), func(s *Observed) {
-		s.Predecessor, s.HasFinalizer, s.Lock.Held = "VolumeExpansion", true, true
+		s.Predecessor = "VolumeExpansion"
+		s.HasFinalizer = true
+		s.Lock.Held = true
 	})},
 	{"an earlier request may be approved next", "AwaitApprovals", statemachine.Wait, with(pending(), func(s *Observed) {
 		s.EarlierProposal = true
 	})},
 	{"an earlier request stays unapproved", "AddFinalizer", statemachine.Do, with(pending(), func(s *Observed) {
-		s.EarlierProposal, s.WaitingSince = true, s.Now.Add(-approvalGrace)
+		s.EarlierProposal = true
+		s.WaitingSince = s.Now.Add(-approvalGrace)
 	})},
 	{"superseded by a later request", "Superseded", statemachine.Succeed, with(pending(), func(s *Observed) { s.SupersededBy = "n" })},
 	{"not approved", "Proposed", statemachine.Wait, with(pending(), func(s *Observed) { s.Proposal = &handler.Proposal{Approval: "a"} })},
 	{"not approved, and no longer needed", "NothingToDo", statemachine.Succeed, with(pending(), func(s *Observed) {
-		s.Proposal, s.Members[1].Current, s.Members[2].Current = &handler.Proposal{}, true, true
+		s.Proposal = &handler.Proposal{}
+		s.Members[1].Current = true
+		s.Members[2].Current = true
 	})},
 	{"refused", "Refused", statemachine.Fail, with(pending(), func(s *Observed) { s.Refused = &Refusal{Reason: "R", Message: "no"} })},
 	{"a member is missing", "AwaitMembers", statemachine.Wait, with(pending(), func(s *Observed) { s.Replicas = 4 })},
 	{"a member stays missing", "NeverReady", statemachine.Fail, with(pending(), func(s *Observed) {
-		s.Replicas, s.WaitingSince = 4, s.Now.Add(-10*time.Minute)
+		s.Replicas = 4
+		s.WaitingSince = s.Now.Add(-10 * time.Minute)
 	})},
 	{"another request waits for the missing member", "Queue", statemachine.Wait, with(pending(), func(s *Observed) {
-		s.Replicas, s.WaitingSince, s.Lock.BlockedBy = 4, s.Now.Add(-10*time.Minute), "EtcdOpsRequest"
+		s.Replicas = 4
+		s.WaitingSince = s.Now.Add(-10 * time.Minute)
+		s.Lock.BlockedBy = "EtcdOpsRequest"
 	})},
 	{"scaling in drops missing members", "AddFinalizer", statemachine.Do, with(pending(), scaled(3), func(s *Observed) {
-		s.Replicas, s.ClusterStep = 5, "scaling from 5 to 3 members"
+		s.Replicas = 5
+		s.ClusterStep = "scaling from 5 to 3 members"
 	})},
 	{"scaling out", "AddFinalizer", statemachine.Do, with(pending(), scaled(5), func(s *Observed) {
 		s.ClusterStep = "scaling from 3 to 5 members"
 	})},
-	{"nothing to do", "NothingToDo", statemachine.Succeed, with(pending(), func(s *Observed) { s.Members = s.Members[:1]; s.Replicas = 1 })},
+	{"nothing to do", "NothingToDo", statemachine.Succeed, with(pending(), func(s *Observed) {
+		s.Members = s.Members[:1]
+		s.Replicas = 1
+	})},
 	{"a member is unhealthy before the start", "AwaitReady", statemachine.Wait, with(pending(), func(s *Observed) {
-		s.IfReady, s.Members[0].Healthy = true, false
+		s.IfReady = true
+		s.Members[0].Healthy = false
 	})},
 	{"a member crashes before the start, which the change may fix", "AddFinalizer", statemachine.Do, with(pending(), func(s *Observed) {
-		s.IfReady, s.Members[2].Healthy, s.Members[2].Crashing = true, false, true
+		s.IfReady = true
+		s.Members[2].Healthy = false
+		s.Members[2].Crashing = true
 	})},
 	{"a backup runs", "Queue", statemachine.Wait, with(pending(), func(s *Observed) { s.Lock.BlockedBy = "BackupJob" })},
 	{"a restore has deleted the cluster for now", "Queue", statemachine.Wait, with(pending(), func(s *Observed) {
-		s.Lock.BlockedBy, s.ClusterGone, s.Refused, s.Members, s.Replicas = "RestoreJob", "gone", &Refusal{}, nil, 0
+		s.Lock.BlockedBy = "RestoreJob"
+		s.ClusterGone = "gone"
+		s.Refused = &Refusal{}
+		s.Members = nil
+		s.Replicas = 0
 	})},
 	{"an alarm has outlived its cause", "ClearAlarmFirst", statemachine.Do, with(pending(), func(s *Observed) {
 		s.ResolvedAlarm = "NOSPACE"
@@ -168,19 +205,28 @@ var examples = []struct {
 	{"uninstalling before the start", "DeferStart", statemachine.Wait, with(pending(), func(s *Observed) { s.Uninstalling = "uninstalled" })},
 	{"add the finalizer first", "AddFinalizer", statemachine.Do, pending()},
 	{"then lock", "Lock", statemachine.Do, with(pending(), func(s *Observed) { s.HasFinalizer = true })},
-	{"then start", "Start", statemachine.Persist, with(pending(), func(s *Observed) { s.HasFinalizer, s.Lock.Held = true, true })},
+	{"then start", "Start", statemachine.Persist, with(pending(), func(s *Observed) {
+		s.HasFinalizer = true
+		s.Lock.Held = true
+	})},
 
 	{"a RestoreJob has recreated the cluster", "Restored", statemachine.Succeed,
 		with(started(), withRestore(Restore{Ended: true, Succeeded: true}))},
 	{"a RestoreJob has failed", "NotRestored", statemachine.Fail, with(started(), withRestore(Restore{Ended: true}))},
 	{"a RestoreJob needs the lock", "HandOver", statemachine.Do, with(started(), withRestore(Restore{}))},
 	{"deleted while a RestoreJob runs", "Detach", statemachine.Fail, with(started(), withRestore(Restore{}), func(s *Observed) {
-		s.Lock.Held, s.Deleting = false, true
+		s.Lock.Held = false
+		s.Deleting = true
 	})},
 	{"deleted while control planes are scaled to zero for a RestoreJob", "AwaitRestore", statemachine.Wait,
-		with(started(), withRestore(Restore{}), func(s *Observed) { s.Lock.Held, s.Deleting, s.ScaledDown = false, true, true })},
+		with(started(), withRestore(Restore{}), func(s *Observed) {
+			s.Lock.Held = false
+			s.Deleting = true
+			s.ScaledDown = true
+		})},
 	{"a RestoreJob has deleted the cluster", "AwaitRestore", statemachine.Wait, with(started(), withRestore(Restore{}), func(s *Observed) {
-		s.Lock.Held, s.ClusterGone = false, "gone"
+		s.Lock.Held = false
+		s.ClusterGone = "gone"
 	})},
 
 	{"the cluster is gone", "ClusterGone", statemachine.Fail, with(started(), func(s *Observed) { s.ClusterGone = "gone" })},
@@ -195,7 +241,8 @@ var examples = []struct {
 	}), func(s *Observed) { s.Retries = 1 })},
 	{"the rollback times out", "RolledBack", statemachine.Fail, duringRestart(func(s *Observed, c *Member) {
 		markRolledBack(s, c)
-		c.Pod, c.Restart.At = "", s.Now.Add(-21*time.Minute)
+		c.Pod = ""
+		c.Restart.At = s.Now.Add(-21 * time.Minute)
 	})},
 	{"the version was reverted too late", "OverruledMidway", statemachine.Fail, with(duringRestart(podRecreated), func(s *Observed) {
 		s.Overruled = "too late"
@@ -203,16 +250,22 @@ var examples = []struct {
 	{"its node was cordoned before the eviction", "AwaitMember", statemachine.Wait,
 		with(duringRestart(func(*Observed, *Member) {}), cordoned)},
 	{"the edit was reverted during the restart", "Reapply", statemachine.Do, duringRestart(func(s *Observed, c *Member) {
-		c.Pod, c.Restart.Outdated, c.Restart.At = "4", true, s.Now.Add(-10*time.Minute)
+		c.Pod = "4"
+		c.Restart.Outdated = true
+		c.Restart.At = s.Now.Add(-10 * time.Minute)
 	})},
 	{"the new Pod times out", "RollBack", statemachine.Do, duringRestart(func(s *Observed, c *Member) {
-		c.Pod, c.Restart.At = "4", s.Now.Add(-10*time.Minute)
+		c.Pod = "4"
+		c.Restart.At = s.Now.Add(-10 * time.Minute)
 	})},
 	{"the new Pod crashes", "RollBack", statemachine.Do, duringRestart(func(_ *Observed, c *Member) {
-		c.Pod, c.Crashing, c.Healthy = "4", true, false
+		c.Pod = "4"
+		c.Crashing = true
+		c.Healthy = false
 	})},
 	{"a restart that takes too long", "RollBack", statemachine.Fail, with(duringRestart(func(s *Observed, c *Member) {
-		c.Pod, c.Restart.At = "4", s.Now.Add(-10*time.Minute)
+		c.Pod = "4"
+		c.Restart.At = s.Now.Add(-10 * time.Minute)
 	}), func(s *Observed) { s.CanRollBack = false })},
 	{"the member is back", "Restarted", statemachine.Do, duringRestart(podRecreated)},
 	{"the old Pod is evicted", "Evict", statemachine.Do, duringRestart(func(*Observed, *Member) {})},
@@ -221,23 +274,33 @@ var examples = []struct {
 	})},
 	{"an unhealthy Pod is evicted for a rollback regardless of quorum", "Evict", statemachine.Do, duringRestart(func(s *Observed, c *Member) {
 		markRolledBack(s, c)
-		c.Healthy, s.Members[0].Healthy = false, false
+		c.Healthy = false
+		s.Members[0].Healthy = false
 	})},
 	{"a healthy Pod is not evicted for a rollback while the quorum needs it", "AwaitMember", statemachine.Wait,
-		duringRestart(func(s *Observed, c *Member) { markRolledBack(s, c); s.Members[0].Healthy = false })},
+		duringRestart(func(s *Observed, c *Member) {
+			markRolledBack(s, c)
+			s.Members[0].Healthy = false
+		})},
 	{"the member was elected before its eviction", "StepDown", statemachine.Do, duringRestart(func(s *Observed, c *Member) {
-		c.Leader, s.Members[1].Leader = true, false
+		c.Leader = true
+		s.Members[1].Leader = false
 	})},
 	{"it has no quorum while the next one crashes", "RepairNext", statemachine.Do, duringRestart(func(s *Observed, c *Member) {
 		podRecreated(s, c)
-		c.Healthy, s.Members[0].Healthy, s.Members[1].Healthy, s.Members[1].Crashing = false, false, false, true
+		c.Healthy = false
+		s.Members[0].Healthy = false
+		s.Members[1].Healthy = false
+		s.Members[1].Crashing = true
 	})},
 	{"the new Pod has the previous values", "EvictAgain", statemachine.Do, duringRestart(func(_ *Observed, c *Member) { c.Pod = "4" })},
 	{"the new Pod is starting", "AwaitMember", statemachine.Wait, duringRestart(func(_ *Observed, c *Member) {
-		c.Pod, c.Healthy = "4", false
+		c.Pod = "4"
+		c.Healthy = false
 	})},
 	{"deleted during a restart", "AwaitMember", statemachine.Wait, with(duringRestart(func(_ *Observed, c *Member) {
-		c.Pod, c.Healthy = "4", false
+		c.Pod = "4"
+		c.Healthy = false
 	}), func(s *Observed) { s.Deleting = true })},
 
 	{"within a second of the start", "PauseAfterStart", statemachine.Wait, with(started(), func(s *Observed) {
@@ -245,22 +308,33 @@ var examples = []struct {
 	})},
 	{"deleted between two members", "Stopped", statemachine.Fail, with(started(), func(s *Observed) { s.Deleting = true })},
 	{"deleted, and a password is half changed", "InPlace", statemachine.Do, with(started(), func(s *Observed) {
-		s.Deleting, s.IfInterrupted, s.InPlace, s.Online = true, "two passwords", true, true
+		s.Deleting = true
+		s.IfInterrupted = "two passwords"
+		s.InPlace = true
+		s.Online = true
 	})},
 	{"deleted, and the password change cannot be finished", "Stopped", statemachine.Fail, with(started(), func(s *Observed) {
-		s.Deleting, s.IfInterrupted, s.Members[2].WaitingFor = true, "two passwords", "no quorum"
+		s.Deleting = true
+		s.IfInterrupted = "two passwords"
+		s.Members[2].WaitingFor = "no quorum"
 	})},
 	{"all members are current", "Successful", statemachine.Succeed, with(started(), func(s *Observed) {
-		s.Members[1].Current, s.Members[2].Current = true, true
+		s.Members[1].Current = true
+		s.Members[2].Current = true
 	})},
 	{"all are current and one is unhealthy", "AwaitQuorum", statemachine.Wait, with(started(), func(s *Observed) {
-		s.Members[1].Current, s.Members[2].Current, s.Members[0].Healthy = true, true, false
+		s.Members[1].Current = true
+		s.Members[2].Current = true
+		s.Members[0].Healthy = false
 	})},
 	{"uninstalling between two members", "DeferRest", statemachine.Wait, with(started(), func(s *Observed) {
 		s.Uninstalling = "uninstalled"
 	})},
 	{"uninstalling while a password is half changed", "InPlace", statemachine.Do, with(started(), func(s *Observed) {
-		s.Uninstalling, s.IfInterrupted, s.InPlace, s.Online = "uninstalled", "two passwords", true, true
+		s.Uninstalling = "uninstalled"
+		s.IfInterrupted = "two passwords"
+		s.InPlace = true
+		s.Online = true
 	})},
 	{"uninstalling during a restart", "Restarted", statemachine.Do, duringRestart(func(s *Observed, c *Member) {
 		podRecreated(s, c)
@@ -278,10 +352,12 @@ var examples = []struct {
 		s.Lock = lock.Verdict{BlockedBy: "RestoreJob"}
 	})},
 	{"another member stays unhealthy", "OthersNotHealthy", statemachine.Fail, with(started(), func(s *Observed) {
-		s.Members[0].Healthy, s.WaitingSince = false, s.Now.Add(-10*time.Minute)
+		s.Members[0].Healthy = false
+		s.WaitingSince = s.Now.Add(-10 * time.Minute)
 	})},
 	{"another member is unhealthy", "AwaitQuorum", statemachine.Wait, with(started(), func(s *Observed) {
-		s.Members[0].Healthy, s.WaitingSince = false, s.Now.Add(-time.Minute)
+		s.Members[0].Healthy = false
+		s.WaitingSince = s.Now.Add(-time.Minute)
 	})},
 	{"a node is cordoned midway", "Blocked", statemachine.Wait, with(started(), cordoned)},
 	{"a node stays cordoned midway", "BlockedTooLong", statemachine.Fail, with(started(), cordoned, timedOut)},
@@ -289,30 +365,41 @@ var examples = []struct {
 		s.StillFull = &Refusal{Reason: "DatabaseFull"}
 	})},
 	{"the replacement waits for another member", "Removed", statemachine.Succeed, with(started(), scaled(0), func(s *Observed) {
-		s.Replaces, s.Replicas, s.Members[2].Healthy, s.Members[2].Broken = true, 4, false, true
+		s.Replaces = true
+		s.Replicas = 4
+		s.Members[2].Healthy = false
+		s.Members[2].Broken = true
 	})},
 	{"uninstalling while control planes are scaled down", "ClusterStep", statemachine.Do, with(started(), func(s *Observed) {
-		s.Uninstalling, s.ScaledDown, s.ClusterStep = "uninstalled", true, "copying"
+		s.Uninstalling = "uninstalled"
+		s.ScaledDown = true
+		s.ClusterStep = "copying"
 	})},
 	{"a defragmentation", "InPlace", statemachine.Do, with(started(), func(s *Observed) { s.InPlace = true })},
 	{"space was freed, and the alarm is still active", "ClearAlarm", statemachine.Do, with(started(), func(s *Observed) {
-		s.InPlace, s.ResolvedAlarm, s.Members[1].Current, s.Members[2].Current = true, "NOSPACE", true, true
+		s.InPlace = true
+		s.ResolvedAlarm = "NOSPACE"
+		s.Members[1].Current = true
+		s.Members[2].Current = true
 	})},
 	{"the next scaling step is due", "ClusterStep", statemachine.Do, with(started(), scaled(5), func(s *Observed) {
 		s.ClusterStep = "scaling from 3 to 5 members"
 	})},
 	{"the number of members is not changed without the lock", "AwaitLock", statemachine.Wait, with(started(), scaled(5), func(s *Observed) {
-		s.ClusterStep, s.Lock = "scaling", lock.Verdict{BlockedBy: "RestoreJob"}
+		s.ClusterStep = "scaling"
+		s.Lock = lock.Verdict{BlockedBy: "RestoreJob"}
 	})},
 	{"new members do not exist yet", "AwaitInPlace", statemachine.Wait, with(started(), scaled(5))},
 	{"new members never appear", "NotInTime", statemachine.Fail, with(started(), scaled(5), func(s *Observed) {
 		s.WaitingSince = s.Now.Add(-10 * time.Minute)
 	})},
 	{"another client has set spec.replicas", "Overruled", statemachine.Fail, with(started(), scaled(5), func(s *Observed) {
-		s.ClusterStep, s.Overruled = "scaling", "it is 3 again"
+		s.ClusterStep = "scaling"
+		s.Overruled = "it is 3 again"
 	})},
 	{"a surplus member still exists", "AwaitInPlace", statemachine.Wait, with(started(), scaled(1), func(s *Observed) {
-		s.Members[1].Current, s.Members[1].WaitingFor = false, "it is being removed"
+		s.Members[1].Current = false
+		s.Members[1].WaitingFor = "it is being removed"
 	})},
 	{"the leader is the last", "MoveLeader", statemachine.Do, with(started(), func(s *Observed) { s.Members[2].Current = true })},
 	{"a follower", "BeginRestart", statemachine.Do, started()},
@@ -320,19 +407,30 @@ var examples = []struct {
 		s.ClusterWide = true
 	})},
 	{"a volume grows", "AwaitInPlace", statemachine.Wait, with(started(), func(s *Observed) {
-		s.InPlace, s.Online, s.Members[2].WaitingFor = true, true, "it grows"
+		s.InPlace = true
+		s.Online = true
+		s.Members[2].WaitingFor = "it grows"
 	})},
 	{"a volume does not grow", "NotInTime", statemachine.Fail, with(started(), func(s *Observed) {
-		s.InPlace, s.Online, s.Members[2].WaitingFor, s.WaitingSince = true, true, "it grows", s.Now.Add(-10*time.Minute)
+		s.InPlace = true
+		s.Online = true
+		s.Members[2].WaitingFor = "it grows"
+		s.WaitingSince = s.Now.Add(-10 * time.Minute)
 	})},
 	{"a larger volume needs no healthy members", "InPlace", statemachine.Do, with(started(), func(s *Observed) {
-		s.InPlace, s.Online, s.Members[0].Healthy, s.Members[1].Healthy = true, true, false, false
+		s.InPlace = true
+		s.Online = true
+		s.Members[0].Healthy = false
+		s.Members[1].Healthy = false
 	})},
 	{"two members without downtime", "AwaitQuorum", statemachine.Wait, with(started(), func(s *Observed) {
-		s.Members, s.Replicas = s.Members[:2], 2
+		s.Members = s.Members[:2]
+		s.Replicas = 2
 	})},
 	{"one member with downtime", "BeginRestart", statemachine.Do, with(started(), func(s *Observed) {
-		s.Members, s.Replicas, s.DowntimeAllowed = s.Members[1:2], 1, true
+		s.Members = s.Members[1:2]
+		s.Replicas = 1
+		s.DowntimeAllowed = true
 	})},
 }
 
@@ -408,8 +506,10 @@ func TestDecideKeepsTheQuorum(t *testing.T) {
 				healthy++
 			}
 		}
-		require.True(t, healthy >= quorum.Of(n) || !target.Healthy && d.Rule != "InPlace" &&
-			(target.Crashing || target.Restart != nil && target.Restart.RolledBack), "state %d: %s of %+v", i, d.Rule, s)
+		rolledBack := target.Restart != nil && target.Restart.RolledBack
+		needsRepair := target.Crashing || rolledBack
+		repairs := !target.Healthy && d.Rule != "InPlace" && needsRepair
+		require.True(t, healthy >= quorum.Of(n) || repairs, "state %d: %s of %+v", i, d.Rule, s)
 	}
 }
 
@@ -426,7 +526,9 @@ func TestStatesPageListsAllRules(t *testing.T) {
 func TestDecideRestartsCrashingMembersFirst(t *testing.T) {
 	s := started()
 	for i := range s.Members {
-		s.Members[i].Current, s.Members[i].Healthy, s.Members[i].Crashing = false, false, i > 0
+		s.Members[i].Current = false
+		s.Members[i].Healthy = false
+		s.Members[i].Crashing = i > 0
 	}
 	require.Equal(t, "b", s.next().Name)
 	require.Equal(t, "BeginRestart", Table.Decide(s).Rule)
