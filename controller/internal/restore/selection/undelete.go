@@ -66,13 +66,13 @@ func resolveUndelete(o checkpoint.Object, snapshot kube.Snapshot, prefix string)
 // the key of its owner, so the search reads the snapshot again until it finds no new owner.
 func (f *Filter) findDependents(snapshot kube.Snapshot, undeleted *kube.Object) error {
 	ownerUIDs := map[string]bool{undeleted.UID: true}
-	selectsPods := map[kube.Ref]bool{}
+	services := map[kube.Ref]returningService{}
 	if f.undeleted.Resource == kube.Services {
-		selectsPods[*f.undeleted] = undeleted.SelectsPods
+		services[*f.undeleted] = returningServiceOf(undeleted)
 	}
 	for range maxDepth {
 		knownOwners := len(ownerUIDs)
-		if err := f.addDependentsOf(snapshot, ownerUIDs, selectsPods); err != nil {
+		if err := f.addDependentsOf(snapshot, ownerUIDs, services); err != nil {
 			return err
 		}
 		if len(ownerUIDs) == knownOwners {
@@ -86,9 +86,9 @@ func (f *Filter) findDependents(snapshot kube.Snapshot, undeleted *kube.Object) 
 //
 // It skips generated objects that have a controller, such as the Pods of a ReplicaSet. The other dependents have to
 // return, because nothing can be relied on to recreate them. So do the addresses that users wrote for the Services that
-// return. selectsPods has an entry for each of these Services.
+// return. services has an entry for each of these Services.
 func (f *Filter) addDependentsOf(
-	snapshot kube.Snapshot, ownerUIDs map[string]bool, selectsPods map[kube.Ref]bool,
+	snapshot kube.Snapshot, ownerUIDs map[string]bool, services map[kube.Ref]returningService,
 ) error {
 	for entry, err := range f.keysBelow(snapshot, "") {
 		if err != nil {
@@ -111,14 +111,16 @@ func (f *Filter) addDependentsOf(
 		}
 		o := kube.DecodeMetadata(value)
 		exceedsLimits := len(o.UID) > kube.MaxText || len(ownerUIDs) > maxOwnerUIDs
-		regenerated := kube.IsGenerated(r.Resource) && o.ControllerUID != ""
-		if exceedsLimits || regenerated {
+		if exceedsLimits {
 			continue
 		}
 
-		// Endpoints have no owner, even if Kubernetes writes them. Only their Service shows whether it does.
-		hasSelector, serviceReturns := selectsPods[kube.ServiceOf(r, value)]
-		hasUsersAddresses := serviceReturns && (r.Resource == kube.EndpointSlices || !hasSelector)
+		service, serviceReturns := services[kube.ServiceOf(r, value)]
+		hasUsersAddresses := serviceReturns && service.hasFromUser(r.Resource, o.ControllerUID)
+		regenerated := kube.IsGenerated(r.Resource) && o.ControllerUID != ""
+		if regenerated && !hasUsersAddresses {
+			continue
+		}
 
 		if f.definedByUndeleted(r) {
 			// The Filter selects this object by its resource.
@@ -127,11 +129,30 @@ func (f *Filter) addDependentsOf(
 			f.dependents[r] = true
 			ownerUIDs[o.UID] = true
 			if r.Resource == kube.Services {
-				selectsPods[r] = kube.Decode(r.Resource, value).SelectsPods
+				services[r] = returningServiceOf(kube.Decode(r.Resource, value))
 			}
 		}
 	}
 	return nil
+}
+
+// returningService is a Service that an undelete brings back.
+type returningService struct {
+	uid         string
+	selectsPods bool
+}
+
+func returningServiceOf(o *kube.Object) returningService {
+	return returningService{uid: o.UID, selectsPods: o.SelectsPods}
+}
+
+// hasFromUser reports whether a user wrote the Service's Endpoints or EndpointSlice with this controlling owner.
+func (s returningService) hasFromUser(resource, controllerUID string) bool {
+	if s.selectsPods {
+		// Endpoints have no owner, even if Kubernetes writes them.
+		return resource == kube.EndpointSlices && controllerUID == ""
+	}
+	return controllerUID == "" || controllerUID == s.uid
 }
 
 // Undeletes reports whether the Filter belongs to an undelete. The Filter may be nil.

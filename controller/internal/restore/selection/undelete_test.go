@@ -87,6 +87,13 @@ func TestAnUndeleteSkipsOnlyWhatIsRegenerated(t *testing.T) {
 		"a user's EndpointSlice": {of: theService, with: Objects{service}, object: slice, returns: true},
 		"a mirrored slice":       {of: theService, with: Objects{service, endpoints}, object: slice.ControlledBy(endpoints)},
 		"a controller's Pod":     {of: settings, with: Objects{owner}, object: pod.ControlledBy(owner)},
+		"a generated slice":      {of: theService, with: Objects{withSelector}, object: slice.ControlledBy(withSelector)},
+		"Endpoints that a Service without a selector controls": {
+			of: theService, with: Objects{service}, object: endpoints.ControlledBy(service), returns: true, pauses: true,
+		},
+		"a slice that a Service without a selector controls": {
+			of: theService, with: Objects{service}, object: slice.ControlledBy(service), returns: true, pauses: true,
+		},
 		"a Pod without a controller": {
 			of: settings, with: Objects{owner}, object: pod.OwnedBy(owner), returns: true, pauses: true,
 		},
