@@ -121,7 +121,7 @@ func (r *restoration) explainFailedDryRun(
 	reason := kinds.StateOf(job).Reason
 	nothingToFix := reason == backupsv1alpha1.ReasonNotDeleted && len(r.suggestions(findings, afterUndelete)) == 0
 	if nothingToFix {
-		r.Notef("\nNothing to undelete (%s): %s\n", reason, kinds.StateOf(job).Message)
+		r.Notef("\nNothing was undeleted (%s): %s\n", reason, kinds.StateOf(job).Message)
 		return findings, command.Exit(command.ExitFailed)
 	}
 

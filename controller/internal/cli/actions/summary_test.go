@@ -236,7 +236,7 @@ func TestARepeatedUndeleteIsNoError(t *testing.T) {
 
 	output, code := restore.runForExit(t, undeleteShop)
 
-	require.Equal(t, "Checking what would change…\n\nNothing to undelete (NotDeleted): shop exists\n", output)
+	require.Equal(t, "Checking what would change…\n\nNothing was undeleted (NotDeleted): shop exists\n", output)
 	require.Equal(t, command.ExitFailed, code)
 }
 

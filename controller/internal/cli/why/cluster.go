@@ -193,8 +193,9 @@ func (w *walker) adviseOnImpairedCluster(
 ) {
 	etcd := cluster.Name
 	replicas := specdiff.Replicas(cluster.Spec)
+	lostVoters := slices.DeleteFunc(slices.Clone(unreadyMembers), func(m *Finding) bool { return !m.hasServed })
 	// The operator does not update the condition Available while no member answers.
-	tooManyUnready := available.Status == metav1.ConditionTrue && replicas-len(unreadyMembers) < quorum.Of(replicas)
+	tooManyUnready := available.Status == metav1.ConditionTrue && replicas-len(lostVoters) < quorum.Of(replicas)
 	quorumLost := available.Reason == etcdv1alpha2.ReasonQuorumLost || tooManyUnready
 	f.setFallback("Look at the members and their alarms:", w.Hints.Plugin("status", "--etcd="+etcd))
 

@@ -49,6 +49,8 @@ type Finding struct {
 	retry []hint.Step
 	// replacementWouldFail marks a member that gets no Pod, or has never found a node. A new member would fare no better.
 	replacementWouldFail bool
+	// hasServed marks a member that has been ready before.
+	hasServed bool
 }
 
 // Values of Finding.State that several kinds have.

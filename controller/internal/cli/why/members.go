@@ -55,11 +55,12 @@ func podNameOf(member *etcdv1alpha2.EtcdMember) string {
 func (w *walker) explainUnreadyMember(ctx context.Context, member *etcdv1alpha2.EtcdMember) *Finding {
 	ready := kinds.Ready(member.Status.Conditions)
 	f := &Finding{
-		Kind:    "EtcdMember",
-		Name:    member.Name,
-		State:   stateNotReady,
-		Reason:  ready.Reason,
-		Message: ready.Message,
+		Kind:      "EtcdMember",
+		Name:      member.Name,
+		State:     stateNotReady,
+		Reason:    ready.Reason,
+		Message:   ready.Message,
+		hasServed: member.Status.MemberID != "",
 	}
 
 	switch {
@@ -82,7 +83,7 @@ func (w *walker) explainUnreadyMember(ctx context.Context, member *etcdv1alpha2.
 	switch {
 	case err == nil:
 		f.addCauses(w.explainPod(ctx, pod))
-		f.replacementWouldFail = member.Status.MemberID == "" && pods.LacksNode(pod)
+		f.replacementWouldFail = !f.hasServed && pods.LacksNode(pod)
 	case apierrors.IsNotFound(err) && f.Problem:
 		w.describeMissingPod(f, member)
 	}

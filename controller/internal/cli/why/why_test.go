@@ -251,11 +251,19 @@ func TestCausesAndRemedies(t *testing.T) {
 		"the only member is down": {
 			scene: scene{objects: []string{
 				`EtcdCluster etcd {spec: {replicas: 1}, status: {conditions: [{type: Available, status: "True"}]}}`,
-				unreadyMember, `Pod m {` + crashed + `}`,
+				`EtcdMember m {spec: {clusterName: etcd}, status: {memberID: "1"}}`, `Pod m {` + crashed + `}`,
 			}},
 			arg: "etcdcluster/etcd", chain: "EtcdCluster/etcd EtcdMember/m Pod/m",
 			has:   []string{"If its volume is lost, restore the etcd"},
 			lacks: []string{"replace-member", "RecoverFromQuorumLoss"},
+		},
+		"a member that has never served costs no vote": {
+			scene: scene{objects: []string{
+				`EtcdCluster etcd {spec: {replicas: 1}, status: {conditions: [{type: Available, status: "True"}]}}`,
+				unreadyMember, `Pod m {` + crashed + `}`,
+			}},
+			arg: "etcdcluster/etcd", chain: "EtcdCluster/etcd EtcdMember/m Pod/m",
+			lacks: []string{"restore the etcd"},
 		},
 		"no replacement without quorum": {
 			scene: scene{objects: []string{cluster(1, "False", "QuorumLost"), unreadyMember, `Pod m {` + crashed + `}`}},
