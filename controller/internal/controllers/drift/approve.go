@@ -103,7 +103,7 @@ func (r *Reconciler) reportBlocked(ctx context.Context, want desiredState) ([]*o
 	}
 
 	message := fmt.Sprintf("Not approved, because EtcdOpsRequest %q has failed. Correct or revert that edit, "+
-		"or delete that request to retry it", want.requests[failedAt].Name)
+		"delete that request to retry it, or approve this one manually", want.requests[failedAt].Name)
 	var blocked []*opsv1alpha1.EtcdOpsRequest
 	for _, request := range want.requests[failedAt+1:] {
 		// A failure does not block a request that a commit has authorized: nextToApprove looks at those first.

@@ -41,7 +41,7 @@ func (r *Reconciler) slotDelay(
 func (r *Reconciler) slotDelayFrom(
 	ctx context.Context, reader client.Reader, cluster *unstructured.Unstructured, request *opsv1alpha1.EtcdOpsRequest,
 ) (*delay, error) {
-	busy, ownRequest, err := r.slotHolders(ctx, reader, cluster)
+	busy, ownRequest, err := r.slotHolders(ctx, reader, cluster, request.Spec.Type)
 	if err != nil {
 		return nil, err
 	}
@@ -79,10 +79,10 @@ func waitForSlot(format string, args ...any) *delay {
 	}
 }
 
-// slotHolders returns the namespaces that hold a slot. If the given cluster itself has an approved request that has
-// not ended, the search stops there, and ownRequest is the name of that request.
+// slotHolders returns the namespaces that hold a slot. If the given cluster itself has an approved request that
+// must end before one of the next type, the search stops there, and ownRequest is the name of that request.
 func (r *Reconciler) slotHolders(
-	ctx context.Context, reader client.Reader, cluster client.Object,
+	ctx context.Context, reader client.Reader, cluster client.Object, next opsv1alpha1.Type,
 ) (busy sets.Set[string], ownRequest string, err error) {
 	busy = sets.New[string]()
 
@@ -98,7 +98,8 @@ func (r *Reconciler) slotHolders(
 		if awaitsApproval || request.Status.Phase.Terminal() {
 			continue
 		}
-		if request.Namespace == cluster.GetNamespace() && request.Spec.ClusterRef.Name == cluster.GetName() {
+		sameCluster := request.Namespace == cluster.GetNamespace() && request.Spec.ClusterRef.Name == cluster.GetName()
+		if sameCluster && !mayOvertake(next, request) {
 			return busy, request.Name, nil
 		}
 		// Slots limit only automatic changes, so a request that a user has approved holds none.
@@ -108,6 +109,13 @@ func (r *Reconciler) slotHolders(
 	}
 
 	return busy, "", nil
+}
+
+// mayOvertake reports whether a request of a type may be approved although an earlier one has not ended. Other resources
+// may repair the very member that keeps the earlier request from starting.
+func mayOvertake(next opsv1alpha1.Type, earlier *opsv1alpha1.EtcdOpsRequest) bool {
+	waitsBeforeStart := earlier.Status.StartedAt == nil && earlier.Status.WaitingSince != nil
+	return waitsBeforeStart && next == opsv1alpha1.VerticalScaling && earlier.Spec.Type != next
 }
 
 // isAutoApproved reports whether the controller has given a request a slot, either its own or a shared one.

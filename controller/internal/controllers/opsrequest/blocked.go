@@ -64,9 +64,10 @@ func (rc *reconcileContext) blocker() (*Refusal, error) {
 // restartBlocker checks every member that is still to be restarted, so that a rolling update does not stop halfway for
 // a known cause.
 func (rc *reconcileContext) restartBlocker() (*Refusal, error) {
+	next := rc.state.next()
 	// An in-place change was admitted without the checks for a restart. Those checks run here, once a member turns out
 	// to need a restart.
-	if next := rc.state.next(); next.NeedsRestart {
+	if next.NeedsRestart {
 		refusal, err := rc.restartRefusal()
 		if err != nil {
 			return nil, err
@@ -77,11 +78,11 @@ func (rc *reconcileContext) restartBlocker() (*Refusal, error) {
 		return rc.checkMembersReturn(next)
 	}
 
-	if rollingUpdate := rc.handler.CopyValues != nil; !rollingUpdate {
+	if !rc.isRollingUpdate() {
 		return nil, nil
 	}
 	// A repair takes nothing down, so it need not wait until the other members could follow.
-	if next := rc.state.next(); next.awaitsRepair() {
+	if next.awaitsRepair() {
 		return rc.checkMembersReturn(next)
 	}
 	return rc.checkMembersReturn(rc.state.remainingMembers()...)
@@ -96,14 +97,15 @@ func (rc *reconcileContext) checkMembersReturn(members ...*Member) (*Refusal, er
 				"the Pod of member %s would not terminate: %s. %s", state.Name, why, preflight.NodeRemedy), nil
 		}
 	}
-	if err := rc.checkStart(rc.successors(members)...); err != nil {
-		return handler.RefuseUnlessAdmitted(err)
+	if refusal, err := rc.startBlocker(rc.successors(members)...); refusal != nil || err != nil {
+		return refusal, err
 	}
 	return rc.raceBlocker(members[0])
 }
 
-func (rc *reconcileContext) checkStart(successors ...preflight.Successor) error {
-	return rc.Preflight.CheckStart(rc.ctx, rc.Cluster, rc.SpecMembers(), successors...)
+// startBlocker explains why members could not start with new Pods in this order, or returns nil.
+func (rc *reconcileContext) startBlocker(successors ...preflight.Successor) (*Refusal, error) {
+	return handler.RefuseUnlessAdmitted(rc.Preflight.CheckStart(rc.ctx, rc.Cluster, rc.SpecMembers(), successors...))
 }
 
 func (rc *reconcileContext) successors(members []*Member) []preflight.Successor {
@@ -120,9 +122,8 @@ func (rc *reconcileContext) afterRestart(state *Member) *handler.Member {
 	successor := &handler.Member{Member: m.Member}
 	successor.EtcdMember = m.DeepCopy()
 
-	rollingUpdate := rc.handler.CopyValues != nil
 	hasNewValues := state.Restart != nil // A member gets its new values when its restart begins.
-	if rollingUpdate && !hasNewValues {
+	if rc.isRollingUpdate() && !hasNewValues {
 		values := m.Values()
 		rc.handler.CopyValues(&values, new(rc.valuesToRollOut()))
 		successor.SetValues(values)

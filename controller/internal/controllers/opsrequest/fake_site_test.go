@@ -3,6 +3,7 @@ package opsrequest
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -110,16 +112,33 @@ func (s *fakeSite) pods() []*corev1.Pod {
 // refuses is admission. It also does the work of package missingpods.
 func (s *fakeSite) refuses(m *etcdv1alpha2.EtcdMember) bool {
 	memory := m.Spec.Resources.Limits.Memory().Value()
-	total := memory
-	for _, pod := range s.pods() {
-		total += pod.Spec.Containers[0].Resources.Limits.Memory().Value()
-	}
+	exceedsRange := s.maxMemory > 0 && memory > s.maxMemory
 	cause := ""
-	if (s.maxMemory > 0 && memory > s.maxMemory) || (s.memoryQuota > 0 && total > s.memoryQuota) {
+	if exceedsRange || s.exceedsQuota(memory) {
 		cause = "it is refused"
 	}
 	s.annotate(m, opsv1alpha1.AnnotationPodMissing, cause)
 	return cause != ""
+}
+
+func (s *fakeSite) exceedsQuota(memory int64) bool {
+	for _, pod := range s.pods() {
+		memory += pod.Spec.Containers[0].Resources.Limits.Memory().Value()
+	}
+	return s.memoryQuota > 0 && memory > s.memoryQuota
+}
+
+// answerDryRuns turns on the requests' dry runs. Like the API server, it counts a tried Pod on top of the existing ones.
+func (s *fakeSite) answerDryRuns() {
+	s.controller.Preflight.Writer = interceptor.NewClient(s.store, interceptor.Funcs{
+		Create: func(_ context.Context, _ client.WithWatch, o client.Object, _ ...client.CreateOption) error {
+			pod, isPod := o.(*corev1.Pod)
+			if isPod && s.exceedsQuota(pod.Spec.Containers[0].Resources.Limits.Memory().Value()) {
+				return apierrors.NewForbidden(corev1.Resource("pods"), pod.Name, errors.New("exceeded quota: pool"))
+			}
+			return nil
+		},
+	})
 }
 
 // bind is the scheduler.

@@ -2,6 +2,7 @@ package opsrequest
 
 import (
 	"slices"
+	"time"
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
@@ -43,11 +44,24 @@ func (rc *reconcileContext) lockContenders() ([]lock.Claim, error) {
 	for i := range others {
 		other := &others[i]
 		waitsForRequest := predecessor(other, all) != nil || specdiff.Carries(rc.Request, other)
-		if inQueue(other) && !waitsForRequest {
-			claims = append(claims, lock.RequestClaim(other))
+		if !inQueue(other) || waitsForRequest || rc.overtakes(other) {
+			continue
 		}
+		claim := lock.RequestClaim(other)
+		if claim.Started && rc.isHorizontalScaling() {
+			claim.CreatedAt = time.Time{} // A request that has overtaken this scaling stays ahead of it.
+		}
+		claims = append(claims, claim)
 	}
 	return claims, nil
+}
+
+// overtakes reports whether this request goes before a scaling, whose new member cannot start without it.
+func (rc *reconcileContext) overtakes(other *opsv1alpha1.EtcdOpsRequest) bool {
+	if other.Spec.HorizontalScaling == nil || !rc.isRollingUpdate() {
+		return false
+	}
+	return rc.state.Obstructed != "" || rc.state.hasStarted()
 }
 
 func awaitLock(s Observed) Decision {

@@ -40,7 +40,7 @@ func (rc *reconcileContext) observeMembers() error {
 	for _, m := range rc.Members {
 		rc.state.Members = append(rc.state.Members, rc.memberState(m))
 	}
-	if rollingUpdate := rc.handler.CopyValues != nil; !rollingUpdate || rc.state.Ended {
+	if !rc.isRollingUpdate() || rc.state.Ended {
 		return nil
 	}
 	if err := rc.observeRepairs(); err != nil {

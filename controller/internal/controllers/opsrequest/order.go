@@ -111,17 +111,13 @@ func (s Observed) needsDowntime() bool {
 	return s.totalMembers()-1 < quorum.Of(s.totalMembers())
 }
 
-// replacesUnhealthyMember reports whether the request is going to replace a member that is already unhealthy.
-func (s Observed) replacesUnhealthyMember() bool {
-	if !s.Replaces {
+// repairsNext reports whether the request is going to replace a member that is already unhealthy, or to restart one
+// that cannot start without it.
+func (s Observed) repairsNext() bool {
+	next := s.next()
+	if next == nil {
 		return false
 	}
-	next := s.next()
-	return next != nil && !next.Healthy
-}
-
-// repairsStuckMember reports whether the request is going to restart a member that cannot start without it.
-func (s Observed) repairsStuckMember() bool {
-	next := s.next()
-	return next != nil && next.Repairable
+	replacesUnhealthy := s.Replaces && !next.Healthy
+	return replacesUnhealthy || next.Repairable
 }

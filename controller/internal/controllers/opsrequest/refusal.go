@@ -72,6 +72,10 @@ func (rc *reconcileContext) isHorizontalScaling() bool {
 	return rc.Request.Spec.HorizontalScaling != nil
 }
 
+func (rc *reconcileContext) isRollingUpdate() bool {
+	return rc.handler.CopyValues != nil
+}
+
 // layoutRefusal denies a request for a cluster that is scaled to zero, and a restart of members without volumes.
 func (rc *reconcileContext) layoutRefusal() (*Refusal, error) {
 	if rc.state.Replicas == 0 {
@@ -171,8 +175,9 @@ func (rc *reconcileContext) restartRefusal() (*Refusal, error) {
 
 // downtimeRefusal denies a request that would make a small cluster unavailable, unless a user has allowed that.
 func (rc *reconcileContext) downtimeRefusal() *Refusal {
-	onlyMemberIsDown := len(rc.Members) == 1 && rc.state.repairsStuckMember()
-	if !rc.state.needsDowntime() || rc.state.DowntimeAllowed || onlyMemberIsDown {
+	// The rules take the member down only to repair it. If it starts by other means, a waiting request is denied then.
+	alreadyDown := rc.isRollingUpdate() && specdiff.OnlyMemberIsStuck(rc.SpecMembers())
+	if !rc.state.needsDowntime() || rc.state.DowntimeAllowed || alreadyDown {
 		return nil
 	}
 

@@ -112,7 +112,7 @@ func denyNeverReady(s Observed) Decision {
 
 // membersMissing reports whether members are missing for a reason that the request does not address.
 func (s Observed) membersMissing() bool {
-	addressed := s.ClusterStep != "" || s.replacesUnhealthyMember() || s.repairsStuckMember()
+	addressed := s.ClusterStep != "" || s.repairsNext()
 	return len(s.Members) < s.Replicas && !addressed
 }
 
@@ -129,8 +129,8 @@ func (s Observed) tooUnhealthyToStart() bool {
 		return false
 	}
 
-	// With spec.apply: IfReady, the request waits for unhealthy members, unless it is going to replace one.
-	waitsForHealth := s.IfReady && !s.replacesUnhealthyMember() && !s.repairsStuckMember()
+	// With spec.apply: IfReady, the request waits for unhealthy members, unless it is going to repair one.
+	waitsForHealth := s.IfReady && !s.repairsNext()
 	if waitsForHealth && s.unhealthyBeyondCrashes() {
 		return true
 	}

@@ -17,7 +17,8 @@ import (
 // isRepairable reports whether a member has served and is stuck, and the request gives it values that may let it start.
 // A member that has never served gets such values without a request.
 func (rc *reconcileContext) isRepairable(m *handler.Member, state *Member) bool {
-	if rc.handler.CopyValues == nil || !m.Stuck() || !m.Down() || m.Joining() {
+	stuckAfterServing := m.Stuck() && m.Down() && !m.Joining()
+	if !rc.isRollingUpdate() || !stuckAfterServing {
 		return false
 	}
 	if state.Restart != nil {
@@ -40,12 +41,11 @@ func (rc *reconcileContext) observeRepairs() error {
 		return nil
 	}
 	for i, successor := range rc.successors(toRepair) {
-		err := rc.checkStart(successor)
-		if preflight.CannotStart(err) {
-			toRepair[i].RepairBlocked = true
-		} else if err != nil {
+		blocker, err := rc.startBlocker(successor)
+		if err != nil {
 			return err
 		}
+		toRepair[i].RepairBlocked = blocker != nil
 	}
 	return nil
 }
@@ -67,19 +67,21 @@ func (rc *reconcileContext) observeRollback() error {
 	values := reverted.Values()
 	rc.handler.CopyValues(&values, record.Previous)
 	reverted.SetValues(values)
-	withPrevious := rc.checkStart(preflight.Successor{Member: reverted.Member})
-	if !preflight.CannotStart(withPrevious) {
-		return withPrevious
-	}
-
-	withNew := rc.checkStart(preflight.Successor{Member: m.Member})
-	if preflight.CannotStart(withNew) {
-		return nil
-	}
-	if withNew == nil {
+	needsNewValues, err := rc.startsOnlyWith(reverted, preflight.Successor{Member: m.Member})
+	if needsNewValues {
 		state.Restart.Irreversible = "its Pod could not start with the previous values"
 	}
-	return withNew
+	return err
+}
+
+// startsOnlyWith reports whether a member could not start as it is, but all successors of the alternative could.
+func (rc *reconcileContext) startsOnlyWith(m *handler.Member, alternative ...preflight.Successor) (bool, error) {
+	blocker, err := rc.startBlocker(preflight.Successor{Member: m.Member})
+	if blocker == nil {
+		return false, err
+	}
+	blocker, err = rc.startBlocker(alternative...)
+	return blocker == nil && err == nil, err
 }
 
 // observeObstruction looks for a member that has never started, and that can start only after the request has restarted
@@ -100,17 +102,9 @@ func (rc *reconcileContext) observeObstruction() error {
 		return nil
 	}
 
-	last := preflight.Successor{Member: waiting.Member}
-	now := rc.checkStart(last)
-	if !preflight.CannotStart(now) {
-		return now
-	}
-	afterwards := rc.checkStart(append(rc.successors(others), last)...)
-	if preflight.CannotStart(afterwards) {
-		return nil
-	}
-	if afterwards != nil {
-		return afterwards
+	othersFirst := append(rc.successors(others), preflight.Successor{Member: waiting.Member})
+	if obstructed, err := rc.startsOnlyWith(waiting, othersFirst...); !obstructed {
+		return err
 	}
 
 	s.Obstructed = waiting.Name

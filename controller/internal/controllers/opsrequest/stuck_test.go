@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
@@ -304,4 +305,139 @@ func TestAStuckMemberMayAskForAPoolWithoutNodes(t *testing.T) {
 	s.settle()
 
 	require.Equal(t, s.cluster().Spec.Affinity, s.pod(affected).Spec.Affinity)
+}
+
+func TestAMemberKeepsItsAffinityWhileItsNodeIsReinstalled(t *testing.T) {
+	s := withDrainedMember(t)
+	node := s.node("node1")
+	s.must(s.store.Delete(s.Context(), node))
+
+	s.setAffinity(onNodesWith(hostname, "node2"))
+	s.settle()
+	node.ResourceVersion = ""
+	node.Spec.Unschedulable = false
+	s.must(s.store.Create(s.Context(), node))
+	s.settle()
+
+	require.True(t, s.healthy(), s.messages())
+}
+
+func withOneMember(t *testing.T) *fakeSite {
+	s := newFakeSite(t, opsv1alpha1.ChangesAutomatic)
+	s.scaleTo(1)
+	s.pin(affected)
+	return s
+}
+
+func (s *fakeSite) loseThePodUnderALimitRange() {
+	s.setLimitRange("300Mi")
+	s.lose(s.pod(affected))
+}
+
+func TestAMemberWithoutAPodKeepsAnAffinityThatReachesItsVolume(t *testing.T) {
+	s := withOneMember(t)
+	s.maxMemory = 1 // There is no such LimitRange, so the checks expect the next Pod to be admitted.
+	s.lose(s.pod(affected))
+
+	s.setAffinity(onNodesWith(hostname, "node2"))
+	s.request("restart", opsv1alpha1.Restart)
+	s.settle()
+
+	require.Nil(t, s.members()[0].Spec.Affinity)
+	require.Contains(t, s.messages(), "does not match the node affinity")
+}
+
+func TestACorrectionOvertakesARequestThatWaitsForTheMember(t *testing.T) {
+	s := withOneMember(t)
+	s.allowDowntime()
+	s.loseThePodUnderALimitRange()
+	s.request("restart", opsv1alpha1.Restart)
+	s.settle()
+
+	s.lowerMemory()
+	s.settle()
+
+	require.Contains(t, s.messages(), "VerticalScaling Successful")
+	require.True(t, s.healthy(), s.messages())
+}
+
+func TestADenialForDowntimeEndsOnceTheOnlyMemberIsStuck(t *testing.T) {
+	s := withOneMember(t)
+	s.lowerMemory()
+	s.settle()
+	require.Contains(t, s.messages(), "VerticalScaling Denied")
+
+	s.now = s.now.Add(time.Minute)
+	s.loseThePodUnderALimitRange()
+
+	require.True(t, s.healthy(), s.messages())
+}
+
+func TestAnEditThatWaitedForTheOnlyMemberStillNeedsAllowDowntime(t *testing.T) {
+	s := withOneMember(t)
+	s.cordon("node1", true)
+	s.lose(s.pod(affected))
+	s.edit(func(spec *etcdv1alpha2.EtcdClusterSpec) { spec.Resources = limits("1Gi") })
+	s.settle()
+	require.Contains(t, s.messages(), "VerticalScaling Pending", "a denial would be retried again and again")
+
+	s.cordon("node1", false)
+	s.settle()
+
+	require.Contains(t, s.messages(), "VerticalScaling Denied")
+	require.Zero(t, s.disrupted)
+}
+
+// withRestartBehindAScaleUp returns a site whose only voter repels the member that a HorizontalScaling waits for.
+func withRestartBehindAScaleUp(t *testing.T) *fakeSite {
+	s := newFakeSite(t, opsv1alpha1.ChangesAutomatic)
+	s.setAffinity(onePer(corev1.LabelTopologyZone))
+	s.scaleTo(1)
+	s.allowDowntime()
+	s.request("grow", opsv1alpha1.HorizontalScaling, toReplicas(3))
+	s.settle()
+	s.request("restart", opsv1alpha1.Restart)
+	s.settle()
+	require.Contains(t, s.messages(), "is first in the queue", "the rule is still in the spec")
+	return s
+}
+
+func TestARestartOvertakesTheScaleUpThatNeedsIt(t *testing.T) {
+	s := withRestartBehindAScaleUp(t)
+
+	s.setAffinity(nil)
+	s.settle()
+
+	require.Contains(t, s.messages(), "Restart Successful")
+	require.Contains(t, s.messages(), "HorizontalScaling Successful")
+}
+
+func TestAnOvertakenScaleUpLeavesTheLockToTheRestart(t *testing.T) {
+	s := withRestartBehindAScaleUp(t)
+	s.maxMemory = 1 // The restarted member gets no Pod, so both requests release the lock.
+	s.setAffinity(nil)
+	s.settle()
+
+	s.maxMemory = 0
+	s.neverStarts = func(*corev1.Pod) bool { return true }
+	s.settle()
+
+	etcdLock, err := s.controller.Locks.Get(t.Context(), tenant, "etcd")
+	require.NoError(t, err)
+	require.NotNil(t, etcdLock.Holder, s.messages())
+	require.Equal(t, "restart", etcdLock.Holder.Name, "it may have to roll the member back")
+}
+
+func TestAMemberThatUsesUpTheQuotaOfAWaitingOneIsEvicted(t *testing.T) {
+	s := newFakeSite(t, opsv1alpha1.ChangesAutomatic)
+	s.answerDryRuns()
+	s.allowDowntime()
+	s.setQuota(1100)
+	s.edit(func(spec *etcdv1alpha2.EtcdClusterSpec) { spec.Resources = limits("1Gi") })
+	s.scaleTo(3)
+
+	s.lowerMemory()
+	s.settle()
+
+	require.True(t, s.healthy(), s.messages())
 }

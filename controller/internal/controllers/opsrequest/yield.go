@@ -11,7 +11,7 @@ const usualExpansionTime = time.Minute
 
 // yieldsLock reports whether a started request has nothing to do until the cluster provides a node, an image or a
 // volume. That may never happen, so the request releases the lock meanwhile. Only backups get the lock then, because
-// restores and other requests queue behind a request that has started.
+// restores and other requests queue behind a request that has started. For the exception, see overtakes.
 func (s Observed) yieldsLock() bool {
 	if s.restarting() != nil {
 		return s.restartIsStuck()

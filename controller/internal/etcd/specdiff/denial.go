@@ -20,15 +20,15 @@ func MayRestart(cluster *etcdv1alpha2.EtcdCluster) bool {
 }
 
 // DenialLifted reports whether a denied request is worth retrying immediately. A denial for downtime is lifted once
-// MayRestart is true. Any other denial is lifted once all members serve, if one of them has become ready since
-// deniedAt. deniedAt may be nil.
+// MayRestart is true, or the only member is stuck. Any other denial is lifted once all members serve, if one of them
+// has become ready since deniedAt. deniedAt may be nil.
 func DenialLifted(cluster *etcdv1alpha2.EtcdCluster, members []Member, reason string, deniedAt *metav1.Time) bool {
 	if reason == opsv1alpha1.ReasonDowntimeNotAllowed {
 		// The spec counts members that cannot start, but those keep no quorum.
 		if slices.ContainsFunc(members, Member.NeverStarted) {
 			return opsv1alpha1.DowntimeAllowed(cluster.Annotations)
 		}
-		return MayRestart(cluster)
+		return MayRestart(cluster) || OnlyMemberIsStuck(members)
 	}
 	if deniedAt == nil {
 		return false

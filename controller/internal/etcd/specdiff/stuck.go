@@ -65,3 +65,8 @@ func OnlyStuckMembersBlock(members []Member, replicas int) bool {
 func (m Member) NeverStarted() bool {
 	return m.Stuck() && m.Joining() && !m.Status.IsVoter
 }
+
+// OnlyMemberIsStuck reports whether an etcd has one member, which cannot start. A restart then adds no downtime.
+func OnlyMemberIsStuck(members []Member) bool {
+	return len(members) == 1 && members[0].Stuck()
+}

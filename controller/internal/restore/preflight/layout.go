@@ -25,6 +25,8 @@ import (
 type memberLayout struct {
 	reader client.Reader
 	nodes  func() ([]corev1.Node, error)
+	// members have their present specs.
+	members map[string]specdiff.Member
 	// placed has the Pods that stay on a node, by the name of their member.
 	placed map[string]*corev1.Pod
 	// model is the Pod of any member, or nil. It has the tolerations and the node selector that admission adds.
@@ -32,7 +34,7 @@ type memberLayout struct {
 }
 
 func (c *Checks) layoutOf(ctx context.Context, members []specdiff.Member) *memberLayout {
-	layout := &memberLayout{reader: c.Reader, placed: map[string]*corev1.Pod{}}
+	layout := &memberLayout{reader: c.Reader, members: map[string]specdiff.Member{}, placed: map[string]*corev1.Pod{}}
 	layout.nodes = sync.OnceValues(func() ([]corev1.Node, error) {
 		list := &corev1.NodeList{}
 		fromWatchCache := &client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: "0"}}
@@ -40,6 +42,7 @@ func (c *Checks) layoutOf(ctx context.Context, members []specdiff.Member) *membe
 		return list.Items, ignoreMissingOrForbidden(err, "list Nodes")
 	})
 	for _, m := range members {
+		layout.members[m.Name] = m
 		layout.model = cmp.Or(layout.model, m.Pod)
 		hasNode := m.Pod != nil && m.Pod.Spec.NodeName != ""
 		if hasNode && m.Pod.DeletionTimestamp.IsZero() && !pods.Ended(m.Pod) {
@@ -50,20 +53,9 @@ func (c *Checks) layoutOf(ctx context.Context, members []specdiff.Member) *membe
 	return layout
 }
 
-// assumeNodesReturn makes the layout ignore cordons, taints and the readiness of nodes.
-func (l *memberLayout) assumeNodesReturn() {
-	nodes, err := l.nodes()
-	returned := slices.Clone(nodes)
-	for i := range returned {
-		returned[i].Spec = corev1.NodeSpec{}
-		returned[i].Status.Conditions = nil
-	}
-	l.nodes = func() ([]corev1.Node, error) { return returned, err }
-}
-
 // reserve subtracts requests from what a node can allocate.
 func (l *memberLayout) reserve(requests corev1.ResourceList, node string) {
-	nodes, err := l.nodes()
+	nodes, _ := l.nodes() // The check that follows returns the error.
 	for i := range nodes {
 		if nodes[i].Name != node {
 			continue
@@ -73,7 +65,6 @@ func (l *memberLayout) reserve(requests corev1.ResourceList, node string) {
 			nodes[i].Status.Allocatable[name] = left
 		}
 	}
-	l.nodes = func() ([]corev1.Node, error) { return nodes, err }
 }
 
 // requestsOf returns the requests of a member's next Pod. Kubernetes defaults a request to its limit.
@@ -98,7 +89,7 @@ func (l *memberLayout) place(m specdiff.Member, node string) {
 }
 
 func (l *memberLayout) nextPod(m specdiff.Member) *corev1.Pod {
-	pod := cmp.Or(m.Pod, l.model).DeepCopy()
+	pod := cmp.Or(m.Pod, l.model, &corev1.Pod{}).DeepCopy()
 	pod.Name = m.Name
 	pod.Spec.Affinity = m.Spec.Affinity
 	pod.Spec.TopologySpreadConstraints = m.Spec.TopologySpreadConstraints
@@ -139,6 +130,52 @@ func (l *memberLayout) whyNoNodeFits(ctx context.Context, m specdiff.Member) (st
 	}
 	nodes, err := l.nodes()
 	return candidate.Unschedulable(nodes), err
+}
+
+// checkKeepsVolume checks that another spec leaves a member a node that reaches its volume, once all nodes are back.
+func (l *memberLayout) checkKeepsVolume(ctx context.Context, current, next specdiff.Member) error {
+	before, err := l.candidate(ctx, current)
+	if err != nil {
+		return err
+	}
+	if tiedToNodes := before.Volume != nil && before.Volume.Spec.NodeAffinity != nil; !tiedToNodes {
+		return nil
+	}
+	nodes, err := l.nodes()
+	if err != nil {
+		return err
+	}
+	nodes = slices.Clone(nodes)
+	for i := range nodes {
+		nodes[i].Spec = corev1.NodeSpec{} // no cordon and no taints
+		nodes[i].Status.Conditions = nil
+	}
+
+	after := before
+	after.Pod = l.nextPod(next)
+	why := after.Unschedulable(nodes)
+	if why == "" {
+		return nil
+	}
+	if before.Unschedulable(nodes) == "" {
+		return noNode("member %s could no longer be scheduled: %s. Correct the values", current.Name, why)
+	}
+
+	anyPod := pods.Candidate{Pod: &corev1.Pod{}, Volume: before.Volume}
+	required := requiredNodes(next)
+	requiresOtherNodes := required != nil && !equality.Semantic.DeepEqual(required, requiredNodes(current))
+	if requiresOtherNodes && anyPod.FirstFit(nodes) == "" {
+		return noNode("no Node reaches the volume of member %s, so its new node affinity cannot be checked. "+
+			"Bring that node back, or remove the node affinity", current.Name)
+	}
+	return nil
+}
+
+func requiredNodes(m specdiff.Member) *corev1.NodeSelector {
+	if m.Spec.Affinity == nil || m.Spec.Affinity.NodeAffinity == nil {
+		return nil
+	}
+	return m.Spec.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution
 }
 
 func (l *memberLayout) candidate(ctx context.Context, m specdiff.Member) (pods.Candidate, error) {

@@ -1,7 +1,6 @@
 package preflight
 
 import (
-	"cmp"
 	"context"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -36,15 +35,8 @@ func (c *Checks) CheckStart(
 	layout := c.layoutOf(ctx, all)
 	var toAdmit []specdiff.Member
 	for _, successor := range successors {
-		if !successor.Crashing {
-			why, err := layout.whyUnschedulable(ctx, successor.Member)
-			if err != nil {
-				return err
-			}
-			if why != "" {
-				return noNode("member %s could not be scheduled again after a restart: %s. %s",
-					successor.Name, why, NodeRemedy)
-			}
+		if err := layout.checkNode(ctx, successor); err != nil {
+			return err
 		}
 		layout.restart(successor.Member)
 
@@ -54,6 +46,21 @@ func (c *Checks) CheckStart(
 		}
 	}
 	return c.CheckRestart(ctx, cluster, toAdmit...)
+}
+
+func (l *memberLayout) checkNode(ctx context.Context, next Successor) error {
+	if next.Crashing {
+		return nil
+	}
+	// Without any Pod, the tolerations are unknown, and a cluster autoscaler may have removed the nodes.
+	if l.model == nil {
+		return l.checkKeepsVolume(ctx, l.members[next.Name], next.Member)
+	}
+	why, err := l.whyUnschedulable(ctx, next.Member)
+	if err != nil || why == "" {
+		return err
+	}
+	return noNode("member %s could not be scheduled again after a restart: %s. %s", next.Name, why, NodeRemedy)
 }
 
 // CheckRace checks that a restarted member would start even if a waiting member takes its node or its share of a quota
@@ -84,21 +91,8 @@ func (c *Checks) CheckCorrection(
 	if stuck.Pod == nil {
 		return nil
 	}
-	layout := c.layoutOf(ctx, all)
-	candidate, err := layout.candidate(ctx, stuck)
-	if err != nil {
+	if err := c.layoutOf(ctx, all).checkKeepsVolume(ctx, stuck, corrected); err != nil {
 		return err
-	}
-	if tiedToNodes := candidate.Volume != nil && candidate.Volume.Spec.NodeAffinity != nil; tiedToNodes {
-		layout.assumeNodesReturn()
-		before, errBefore := layout.whyNoNodeFits(ctx, stuck)
-		after, errAfter := layout.whyNoNodeFits(ctx, corrected)
-		if err := cmp.Or(errBefore, errAfter); err != nil {
-			return err
-		}
-		if before == "" && after != "" {
-			return noNode("member %s could no longer be scheduled: %s", stuck.Name, after)
-		}
 	}
 	return c.CheckRestart(ctx, cluster, corrected)
 }
