@@ -85,3 +85,11 @@ func rootSecret(t *testing.T, tenant *harness.Tenant) *corev1.Secret {
 	require.NoError(t, tenant.Client.Get(t.Context(), client.ObjectKey{Namespace: tenant.Namespace, Name: harness.RootSecret}, secret))
 	return secret
 }
+
+func TestAnEtcdWithAPasswordScalesUp(t *testing.T) {
+	stage.Parallel(t, platform)
+	tenant := newTenant(t, "ops-password-scale", 1, harness.Quick(1))
+	require.NoError(t, tenant.AskForPassword(t.Context(), 1, "the-first-secret"))
+
+	await(t, tenant, request(t, tenant, opsv1alpha1.HorizontalScaling, withReplicas(3)), opsv1alpha1.Successful)
+}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -30,6 +31,12 @@ func (o *Operator) withEtcd(
 ) error {
 	if len(ms) == 0 {
 		return errors.New("no member to dial")
+	}
+
+	// A learner rejects a login. The real operator also dials only voters, if there are any.
+	voters := slices.DeleteFunc(slices.Clone(ms), func(m etcdv1alpha2.EtcdMember) bool { return !m.Status.IsVoter })
+	if c.Status.AuthEnabled && len(voters) > 0 {
+		ms = voters
 	}
 
 	config := clientv3.Config{

@@ -280,8 +280,16 @@ func (r members) queryMember(ctx context.Context, m *etcdv1alpha2.EtcdMember) bo
 	if r.client.Get(ctx, client.ObjectKey{Namespace: m.Namespace, Name: m.Spec.ClusterName}, cluster) != nil {
 		return false
 	}
-	onlyMember := []etcdv1alpha2.EtcdMember{*m}
-	return r.withEtcd(ctx, cluster, onlyMember, func(ctx context.Context, etcd *clientv3.Client) error {
+	toDial := []etcdv1alpha2.EtcdMember{*m}
+	if logsInAtAVoter := cluster.Status.AuthEnabled && !m.Status.IsVoter; logsInAtAVoter {
+		all := &etcdv1alpha2.EtcdMemberList{}
+		ofCluster := client.MatchingLabels{etcdv1alpha2.LabelCluster: cluster.Name}
+		if r.client.List(ctx, all, client.InNamespace(m.Namespace), ofCluster) != nil {
+			return false
+		}
+		toDial = all.Items
+	}
+	return r.withEtcd(ctx, cluster, toDial, func(ctx context.Context, etcd *clientv3.Client) error {
 		status, err := etcd.Status(ctx, clientURL(m))
 		if err != nil {
 			return err
