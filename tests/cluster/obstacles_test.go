@@ -30,6 +30,8 @@ func TestObstacles(t *testing.T) {
 		"node-affinity":    installForAMissingNode,
 		"anti-affinity":    installWithARuleThatOnlyOneMeets,
 		"lost-pod":         loseThePodUnderANewLimitRange,
+		"waiting-restart":  loseThePodAndTryARestartFirst,
+		"gitops-scale-up":  scaleUpWithARuleThatOnlyOneMeets,
 		"local-volume":     excludeTheNodeOfALocalVolume,
 		"snapshot-new":     installWithARuleOnTheClusterLabel,
 		"snapshot-running": runWithARuleOnTheClusterLabel,
@@ -158,6 +160,17 @@ func installForAMissingNode(r *managedRelease) {
 func installWithARuleThatOnlyOneMeets(r *managedRelease) {
 	r.createLight(3, chartValues{"affinity": oneMemberPer(corev1.LabelOSStable)})
 	r.writeEarly()
+	removeTheRuleAndRestart(r)
+}
+
+func scaleUpWithARuleThatOnlyOneMeets(r *managedRelease) {
+	r.mode = withGitOps
+	r.startOne(chartValues{"affinity": oneMemberPer(corev1.LabelOSStable)})
+	r.mustCommit(chartValues{"replicas": 3})
+	removeTheRuleAndRestart(r)
+}
+
+func removeTheRuleAndRestart(r *managedRelease) {
 	r.awaitStuckMember()
 	r.mustCommit(chartValues{"affinity": chartValues{}})
 
@@ -166,12 +179,25 @@ func installWithARuleThatOnlyOneMeets(r *managedRelease) {
 	r.mustSucceed(r.request(opsv1alpha1.EtcdOpsRequestSpec{Type: opsv1alpha1.Restart, AllowDowntime: true}))
 }
 
-func loseThePodUnderANewLimitRange(r *managedRelease) {
+func (r *managedRelease) loseTheOnlyPod() {
 	pod := r.startOne(memoryValues("1Gi"))
 	r.limitContainers("512Mi")
 	require.NoError(r.t, r.Delete(r.t.Context(), pod))
 	r.awaitRefusedPod()
+}
+
+func loseThePodUnderANewLimitRange(r *managedRelease) {
+	r.loseTheOnlyPod()
 	r.mustCommit(memoryValues("256Mi"))
+}
+
+// The Restart succeeds only if the correction does not wait for its end.
+func loseThePodAndTryARestartFirst(r *managedRelease) {
+	r.loseTheOnlyPod()
+	restart := r.request(opsv1alpha1.EtcdOpsRequestSpec{Type: opsv1alpha1.Restart, AllowDowntime: true})
+	r.awaitRequestMessage("waiting for healthy members")
+	r.mustCommit(memoryValues("256Mi"))
+	r.mustSucceed(restart)
 }
 
 // A Pod that repels the member stands in for a drain, which would disturb the other tests.
