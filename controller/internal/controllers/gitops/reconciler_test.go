@@ -201,3 +201,22 @@ func TestAValueThatTheClusterAlreadyHasBlocksNoOtherChange(t *testing.T) {
 	p.commit(func(e *gitopsv1alpha1.Etcd) { e.Spec.Resources.Limits = memory("1Gi") })
 	require.Equal(t, "1Gi", p.cluster().Spec.Resources.Limits.Memory().String())
 }
+
+// An upgrade of the chart adds a label to the selector of such a rule.
+func TestANarrowedAntiAffinityNeedsNoRollout(t *testing.T) {
+	selector := &metav1.LabelSelector{MatchLabels: map[string]string{etcdv1alpha2.LabelCluster: "etcd"}}
+	rule := corev1.PodAffinityTerm{TopologyKey: corev1.LabelHostname, LabelSelector: selector}
+	affinity := &corev1.Affinity{PodAntiAffinity: &corev1.PodAntiAffinity{
+		RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{rule},
+	}}
+	installed := newEtcd(3, nil)
+	installed.Spec.Affinity = affinity.DeepCopy()
+	p := running(t, installed)
+
+	selector.MatchLabels["app.kubernetes.io/name"] = "etcd"
+	ready := p.commit(func(e *gitopsv1alpha1.Etcd) { e.Spec.Affinity = affinity })
+
+	require.Equal(t, affinity, p.cluster().Spec.Affinity)
+	require.Equal(t, gitopsv1alpha1.ReasonCurrent, ready.Reason)
+	require.Empty(t, p.requests())
+}

@@ -91,6 +91,12 @@ func (rc *reconcileContext) restartBlocker() (*Refusal, error) {
 // checkMembersReturn explains why one of these members would not come back if they were restarted in this order. Each
 // member needs a node, and its new Pod must be admitted.
 func (rc *reconcileContext) checkMembersReturn(members ...*Member) (*Refusal, error) {
+	// A repair is admitted without allowDowntime, but the member may have started since.
+	if onlyMemberServes := len(rc.Members) == 1 && members[0].Healthy; onlyMemberServes {
+		if refusal := rc.downtimeRefusal(); refusal != nil {
+			return refusal, nil
+		}
+	}
 	for _, state := range members {
 		if why := rc.Member(state.Name).StuckReason; why != "" && !state.Crashing {
 			return handler.Refuse(opsv1alpha1.ReasonNodeUnavailable,

@@ -208,6 +208,10 @@ func (s *fakeSite) stepSite() {
 	s.must(err)
 	for _, r := range s.requests() {
 		_, err := s.controller.Reconcile(s.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(&r)})
+		if s.dead {
+			s.restart()
+			continue
+		}
 		s.must(err)
 	}
 }

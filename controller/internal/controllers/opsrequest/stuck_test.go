@@ -441,3 +441,91 @@ func TestAMemberThatUsesUpTheQuotaOfAWaitingOneIsEvicted(t *testing.T) {
 
 	require.True(t, s.healthy(), s.messages())
 }
+
+func TestACorrectionOvertakesAnEditThatWaitsForTheMember(t *testing.T) {
+	for name, edit := range map[string]func(*etcdv1alpha2.EtcdClusterSpec){
+		"resources":     func(spec *etcdv1alpha2.EtcdClusterSpec) { spec.Resources = limits("1Gi") },
+		"minor version": func(spec *etcdv1alpha2.EtcdClusterSpec) { spec.Version = "3.7.0" },
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := withOneMember(t)
+			s.loseThePodUnderALimitRange()
+			s.edit(edit)
+			s.settle()
+
+			s.lowerMemory()
+			s.settle()
+
+			require.True(t, s.healthy(), s.messages())
+		})
+	}
+}
+
+// An upgrade of the chart adds a label to the selector of such a rule.
+func TestANarrowedAntiAffinityRestartsNoMember(t *testing.T) {
+	s := newFakeSite(t, opsv1alpha1.ChangesAutomatic)
+	affinity := onePer(hostname)
+	s.setAffinity(affinity)
+	s.scaleTo(3)
+	require.True(t, s.healthy())
+	membersBefore := s.members()
+	podsBefore := s.pods()
+
+	rule := affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution[0]
+	rule.LabelSelector.MatchLabels["app.kubernetes.io/name"] = "etcd"
+	s.setAffinity(affinity)
+	s.settle()
+
+	require.Empty(t, s.requests())
+	require.Equal(t, membersBefore, s.members())
+	require.Equal(t, podsBefore, s.pods())
+}
+
+func TestARestartOvertakesAScaleUpOfThreeWithoutDowntime(t *testing.T) {
+	s := newFakeSite(t, opsv1alpha1.ChangesAutomatic)
+	s.setAffinity(onePer(hostname))
+	s.scaleTo(3)
+	s.request("grow", opsv1alpha1.HorizontalScaling, toReplicas(7))
+	s.settle()
+
+	s.setAffinity(nil)
+	s.request("restart", opsv1alpha1.Restart)
+	s.settle()
+
+	require.Contains(t, s.messages(), "Restart Successful")
+	require.Contains(t, s.messages(), "HorizontalScaling Successful")
+}
+
+func TestAnOvertakingRestartSurvivesAKillAfterEachWrite(t *testing.T) {
+	s := withRestartBehindAScaleUp(t)
+	s.afterWrite = func(write int) { s.killAt = write }
+
+	s.setAffinity(nil)
+	s.settle()
+
+	require.Contains(t, s.messages(), "Restart Successful")
+	require.Contains(t, s.messages(), "HorizontalScaling Successful")
+}
+
+func TestARepairSparesAnOnlyMemberThatHasStartedMeanwhile(t *testing.T) {
+	s := withOneMember(t)
+	obstacles["resources"].raise(s, 1)
+	s.lose(s.pod(affected))
+	waitingPod := s.pod(affected)
+	s.afterWrite = func(int) {
+		if restartBegan := s.members()[0].Annotations[opsv1alpha1.AnnotationUnderWay] != ""; restartBegan {
+			s.editNodes(func(node *corev1.Node) { node.Status.Allocatable = limits("4Gi").Limits })
+		}
+	}
+
+	s.lowerMemory()
+	s.settle()
+
+	require.True(t, s.healthy(), s.messages())
+	require.Equal(t, waitingPod.UID, s.pod(affected).UID)
+	require.Contains(t, s.messages(), "allowDowntime: true")
+
+	s.allowDowntime()
+	s.settle()
+	require.Contains(t, s.messages(), "VerticalScaling Successful")
+}
