@@ -24,14 +24,6 @@ var logFailures = map[string]string{
 	backupsv1alpha1.ReasonRecoveryTargetUnreachable: "does not reach the target",
 }
 
-type logFallbackKey struct{}
-
-// OnLogFallback returns a context that calls notify when a change log was read from a mirror. The note is the value for
-// LogPoint.FromMirror.
-func OnLogFallback(ctx context.Context, notify func(note string)) context.Context {
-	return context.WithValue(ctx, logFallbackKey{}, notify)
-}
-
 // Heads returns the head of a change log, or nil. The head is the end of the log as its writer has recorded it.
 type Heads func(logID string) *changelog.Head
 
@@ -39,12 +31,12 @@ type Heads func(logID string) *changelog.Head
 // in the log. onRevision, if not nil, gets each revision on the way. If the read starts over, onRevision gets the
 // revisions again. The revisions may lack the events of keys outside the prefix.
 func (v *Verifier) Resolve(
-	ctx context.Context, namespace string, source location.Source, prefix string, target changelog.Target, heads Heads,
+	ctx context.Context, restore Restore, source location.Source, prefix string, target changelog.Target, heads Heads,
 	onRevision func(changelog.Revision) error,
 ) (location.LogPoint, error) {
 	var point location.LogPoint
 	resolve := func(ctx context.Context) error {
-		return v.withLog(ctx, namespace, source, prefix, func(log storedLog) error {
+		return v.withLog(ctx, restore, source, prefix, func(log storedLog) error {
 			log.Head = heads(log.Base.LogID)
 			var err error
 			point, err = readToTarget(ctx, log.Log, target, onRevision)
@@ -60,7 +52,7 @@ func (v *Verifier) Resolve(
 		})
 	}
 
-	err := v.Workers.ReadLog(ctx, namespace, resolve)
+	err := v.Workers.ReadLog(ctx, restore.Namespace, resolve)
 	return point, err
 }
 
@@ -164,37 +156,39 @@ func rootPrefixOf(prefix string) string {
 
 // withLog calls use with the change log of a source, limited to the root of a prefix.
 func (v *Verifier) withLog(
-	ctx context.Context, namespace string, source location.Source, prefix string, use func(storedLog) error,
+	ctx context.Context, restore Restore, source location.Source, prefix string, use func(storedLog) error,
 ) error {
-	return v.Workers.WithExcerpt(ctx, rootPrefixOf(prefix), func(excerpt *changelog.Excerpt) error {
-		return v.withPrimaryOrMirroredLog(ctx, namespace, source, func(log storedLog) error {
-			log.Excerpt = excerpt
-			return use(log)
-		})
+	kept := v.Workers.TakeExcerpt(restore.ForQueue(), rootPrefixOf(prefix))
+	// ForQueue is called after the read, which may fall back on a mirror.
+	defer func() { v.Workers.KeepExcerpt(ctx, restore.ForQueue(), kept) }()
+
+	return v.withPrimaryOrMirroredLog(ctx, restore, source, func(log storedLog) error {
+		log.Excerpt = &kept.Excerpt
+		return use(log)
 	})
 }
 
 // withPrimaryOrMirroredLog calls use with the primary change log of a source. If that fails because of the log or its
 // store, it calls use with the log in each mirror, until one call succeeds.
 func (v *Verifier) withPrimaryOrMirroredLog(
-	ctx context.Context, namespace string, source location.Source, use func(storedLog) error,
+	ctx context.Context, restore Restore, source location.Source, use func(storedLog) error,
 ) error {
 	if source.Checksum == "" {
 		return fault.Terminalf(backupsv1alpha1.ReasonChangeLogNotFound,
 			"the Backup has no checksum, so no change log belongs to it")
 	}
 
-	primaryErr := v.withPrimaryLog(ctx, namespace, source, use)
+	primaryErr := v.withPrimaryLog(ctx, restore.Namespace, source, use)
 	if primaryErr == nil {
 		return nil
 	}
-	return v.fallBackOnMirroredLogs(ctx, namespace, source, primaryErr, use)
+	return v.fallBackOnMirroredLogs(ctx, restore, source, primaryErr, use)
 }
 
 // fallBackOnMirroredLogs calls use with the change log in each mirror, until one call succeeds. It returns primaryErr
 // if the source has no copies, or if a mirror cannot help with that error.
 func (v *Verifier) fallBackOnMirroredLogs(
-	ctx context.Context, namespace string, source location.Source, primaryErr error, use func(storedLog) error,
+	ctx context.Context, restore Restore, source location.Source, primaryErr error, use func(storedLog) error,
 ) error {
 	reason := fault.ReasonOf(primaryErr, "")
 	cause := cmp.Or(logFailures[reason], primaryFailures[reason])
@@ -211,14 +205,15 @@ func (v *Verifier) fallBackOnMirroredLogs(
 
 	var failures []error
 	for _, c := range source.Copies {
-		if err := v.withMirroredLog(ctx, namespace, source.Checksum, c, useMirrored); err != nil {
+		if err := v.withMirroredLog(ctx, restore.Namespace, source.Checksum, c, useMirrored); err != nil {
 			failure := fmt.Errorf("the change log in BackupMirror %q cannot be used: %w", c.Mirror, err)
 			failures = append(failures, failure)
 			continue
 		}
-		if notify, ok := ctx.Value(logFallbackKey{}).(func(string)); ok {
-			notify(fmt.Sprintf("the change log comes from BackupMirror %q, because the primary one %s (%s)",
-				c.Mirror, cause, reason))
+		if restore.Fallbacks != nil {
+			restore.Fallbacks.LogNote = fmt.Sprintf(
+				"the change log comes from BackupMirror %q, because the primary one %s (%s)",
+				c.Mirror, cause, reason)
 		}
 		return nil
 	}

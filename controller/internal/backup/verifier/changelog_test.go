@@ -99,17 +99,18 @@ func TestAMirrorStandsInForALostChangeLog(t *testing.T) {
 	require.NoError(t, err)
 	v, source := verifierWithMirror(t, key)
 	l, segments := writeLog(t, v, source, key)
-	var note string
-	ctx := OnLogFallback(t.Context(), func(n string) { note = n })
+	ctx := t.Context()
+	var fallbacks Fallbacks
+	restore := Restore{Namespace: "tenant", Fallbacks: &fallbacks}
 	resolve := func(source location.Source, target changelog.Target) (location.LogPoint, error) {
-		note = ""
-		return v.Resolve(ctx, "tenant", source, allKeys, target, func(string) *changelog.Head { return &l.Head }, nil)
+		fallbacks = Fallbacks{}
+		return v.Resolve(ctx, restore, source, allKeys, target, func(string) *changelog.Head { return &l.Head }, nil)
 	}
 	latest := changelog.Target{Latest: true}
 
 	pinned, err := resolve(source, changelog.Target{Revision: 12})
 	require.NoError(t, err)
-	require.Empty(t, note)
+	require.Empty(t, fallbacks)
 	_, err = resolve(source, changelog.Target{Revision: 14})
 	require.ErrorIs(t, err, changelog.ErrUnreachable)
 
@@ -126,7 +127,8 @@ func TestAMirrorStandsInForALostChangeLog(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, int64(12), point.Revision)
 	require.True(t, point.EndUnverified)
-	require.Equal(t, `the change log comes from BackupMirror "offsite", because the primary one is damaged (ChangeLogDamaged)`, note)
+	require.Equal(t, `the change log comes from BackupMirror "offsite", because the primary one is damaged (ChangeLogDamaged)`,
+		fallbacks.LogNote)
 	_, err = resolve(source, changelog.Target{Revision: 13})
 	require.Equal(t, backupsv1alpha1.ReasonChangeLogDamaged, fault.ReasonOf(err, ""), err)
 

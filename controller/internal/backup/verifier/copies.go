@@ -37,30 +37,22 @@ var primaryFailures = map[string]string{
 	backupsv1alpha1.ReasonStoreRefused:             "cannot be read",
 }
 
-type fallbackKey struct{}
-
-// OnFallback returns a context that calls notify when a download first falls back on a mirror. The note is the value
-// for Source.FromMirror.
-func OnFallback(ctx context.Context, notify func(note string)) context.Context {
-	return context.WithValue(ctx, fallbackKey{}, notify)
-}
-
 // fetchPrimaryOrCopy calls download with the primary object, and with the copies if the primary object cannot be used.
 // Once a restore has used a copy, the copies are tried first.
 func (v *Verifier) fetchPrimaryOrCopy(
-	ctx context.Context, namespace string, source location.Source, download func(worker.Object) error,
+	ctx context.Context, restore Restore, source location.Source, download func(worker.Object) error,
 ) error {
 	copiesFirst := source.FromMirror != ""
 	var copyFailures []error
 	if copiesFirst {
-		used, failures := v.fetchFirstUsableCopy(ctx, namespace, source, download)
+		used, failures := v.fetchFirstUsableCopy(ctx, restore.Namespace, source, download)
 		if used != nil {
 			return nil
 		}
 		copyFailures = failures
 	}
 
-	primaryErr := v.fetchPrimary(ctx, namespace, source, download)
+	primaryErr := v.fetchPrimary(ctx, restore.Namespace, source, download)
 	if primaryErr == nil {
 		return nil
 	}
@@ -74,13 +66,14 @@ func (v *Verifier) fetchPrimaryOrCopy(
 		return noUsableCopy(primaryErr, copyFailures)
 	}
 
-	used, copyFailures := v.fetchFirstUsableCopy(ctx, namespace, source, download)
+	used, copyFailures := v.fetchFirstUsableCopy(ctx, restore.Namespace, source, download)
 	if used == nil {
 		return noUsableCopy(primaryErr, copyFailures)
 	}
-	if notify, ok := ctx.Value(fallbackKey{}).(func(string)); ok {
-		notify(fmt.Sprintf("the snapshot comes from BackupMirror %q, because the primary object %s (%s)",
-			used.Mirror, cause, reason))
+	if restore.Fallbacks != nil {
+		restore.Fallbacks.SnapshotNote = fmt.Sprintf(
+			"the snapshot comes from BackupMirror %q, because the primary object %s (%s)",
+			used.Mirror, cause, reason)
 	}
 	return nil
 }

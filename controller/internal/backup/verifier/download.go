@@ -9,13 +9,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
 
-// Restore is the restore that asks for a snapshot.
-type Restore struct {
-	Namespace string
-	// DuringDowntime means that etcd's clients are stopped, and wait for the restore.
-	DuringDowntime bool
-}
-
 // RestoreNeeds sizes the worker that verifies and stages a snapshot. Staging makes the copy from which the restored
 // cluster starts, so the worker needs space for the snapshot and for that copy.
 func RestoreNeeds(namespace string, size int64) worker.Needs {
@@ -40,7 +33,7 @@ func (v *Verifier) acquireWorker(
 		needs.SnapshotBytes += point.CreatedBytes + point.UpdatedBytes
 	}
 
-	w, err := v.Workers.Acquire(ctx, needs)
+	w, err := v.Workers.Acquire(ctx, restore.ForQueue(), needs)
 	return w, needs, err
 }
 
@@ -52,9 +45,9 @@ func (v *Verifier) workerWithSnapshot(
 	if err != nil {
 		return nil, err
 	}
-	if err := v.download(ctx, w, needs, source, prefix); err != nil {
+	if err := v.download(ctx, restore, w, needs, source, prefix); err != nil {
 		// The restore's next attempt can reuse the worker.
-		v.Workers.Keep(ctx, w)
+		v.Workers.Keep(ctx, restore.ForQueue(), w)
 		return nil, err
 	}
 	return w, nil
@@ -63,10 +56,10 @@ func (v *Verifier) workerWithSnapshot(
 // download has a worker download the source's snapshot. If the source names a point in its change log, the worker also
 // applies the log, and then has the state at that point. That state may lack the keys outside the prefix.
 func (v *Verifier) download(
-	ctx context.Context, w *worker.Worker, needs worker.Needs, source location.Source, prefix string,
+	ctx context.Context, restore Restore, w *worker.Worker, needs worker.Needs, source location.Source, prefix string,
 ) error {
 	w.Holds = "" // the download replaces any snapshot that the worker has verified
-	err := v.fetchPrimaryOrCopy(ctx, needs.Namespace, source, func(object worker.Object) error {
+	err := v.fetchPrimaryOrCopy(ctx, restore, source, func(object worker.Object) error {
 		_, err := w.Do(ctx, worker.Download{Object: object, Reserve: needs.ScratchBytes})
 		return err
 	})
@@ -77,7 +70,7 @@ func (v *Verifier) download(
 		return nil
 	}
 
-	return v.withLog(ctx, needs.Namespace, source, prefix, func(log storedLog) error {
+	return v.withLog(ctx, restore, source, prefix, func(log storedLog) error {
 		// The target is pinned to the exact point in the log that Resolve has returned earlier.
 		target := changelog.Target{Pinned: &source.Log.Point}
 		_, err := w.Do(ctx, worker.ApplyLog{Log: log.forWorker(target), Prefix: log.Excerpt.Prefix})

@@ -12,13 +12,15 @@ import (
 )
 
 func TestOnlyTheNextUndeleteOfATenantReusesItsDryRun(t *testing.T) {
-	// The namespace is empty for a restore that is no undelete.
 	type job struct {
-		namespace, prefix  string
-		dryRun, fromMirror bool
+		prefix                  string
+		sharing                 worker.Sharing
+		otherTenant, fromMirror bool
 	}
-	dryRun := job{namespace: "tenant", prefix: "/tenant/", dryRun: true}
-	undelete := job{namespace: "tenant", prefix: "/tenant/"}
+	dryRun := job{prefix: "/tenant/", sharing: worker.LeavesReads}
+	undelete := job{prefix: "/tenant/", sharing: worker.InheritsReads}
+	ofOtherTenant := undelete
+	ofOtherTenant.otherTenant = true
 	fromMirror := dryRun
 	fromMirror.fromMirror = true
 	cases := map[string]struct {
@@ -29,8 +31,8 @@ func TestOnlyTheNextUndeleteOfATenantReusesItsDryRun(t *testing.T) {
 		"its undelete":      {jobs: []job{dryRun, undelete}, downloads: 1},
 		"a second undelete": {jobs: []job{dryRun, undelete, undelete}, downloads: 2},
 		"a second dry run":  {jobs: []job{dryRun, dryRun, undelete}, downloads: 2},
-		"another tenant":    {jobs: []job{dryRun, {namespace: "other", prefix: "/tenant/"}}, downloads: 2},
-		"another prefix":    {jobs: []job{dryRun, {namespace: "tenant", prefix: "/"}}, downloads: 2},
+		"another tenant":    {jobs: []job{dryRun, ofOtherTenant}, downloads: 2},
+		"another prefix":    {jobs: []job{dryRun, {prefix: "/", sharing: worker.InheritsReads}}, downloads: 2},
 		"another restore":   {jobs: []job{dryRun, {prefix: "/tenant/"}}, downloads: 2},
 		"after a fallback":  {jobs: []job{fromMirror, undelete}, downloads: 2},
 		"no checksum":       {jobs: []job{dryRun, undelete}, withoutChecksum: true, downloads: 2},
@@ -47,14 +49,14 @@ func TestOnlyTheNextUndeleteOfATenantReusesItsDryRun(t *testing.T) {
 
 			for _, j := range c.jobs {
 				uid := uuid.NewUUID()
-				ctx := worker.ForRestore(t.Context(), uid)
-				if j.namespace != "" {
-					ctx = worker.ForUndelete(ctx, j.namespace, j.dryRun)
+				restore := Restore{JobUID: uid, Namespace: "tenant", Sharing: j.sharing}
+				if j.otherTenant {
+					restore.Namespace = "other"
 				}
 				if j.fromMirror {
-					worker.LeaveNothing(ctx)
+					restore.Fallbacks = &Fallbacks{SnapshotNote: "from a mirror"}
 				}
-				opened, err := f.Open(ctx, tenantRestore, f.source, j.prefix)
+				opened, err := f.Open(t.Context(), restore, f.source, j.prefix)
 				require.NoError(t, err)
 				requireKeys(t, opened.Keys.Range([]byte(keyOf(0)), nil), 0, keyCount)
 				require.NoError(t, opened.Close())

@@ -43,7 +43,7 @@ func (k *keptSnapshot) CanBeInherited() bool { return k.inheritable }
 func (v *Verifier) Open(
 	ctx context.Context, restore Restore, source location.Source, prefix string,
 ) (*OpenSnapshot, error) {
-	kept := v.takeKeptSnapshot(ctx, identityOfKeys(source, prefix))
+	kept := v.takeKeptSnapshot(restore, identityOfKeys(source, prefix))
 	if kept == nil {
 		var err error
 		kept, err = v.downloadAndOpen(ctx, restore, source, prefix)
@@ -55,7 +55,7 @@ func (v *Verifier) Open(
 	// The caller gets a copy whose Close leaves the keys open for the restore's next step.
 	borrowed := kept.OpenSnapshot
 	borrowed.Release = func() error {
-		v.Workers.KeepKeys(ctx, kept)
+		v.Workers.KeepKeys(ctx, restore.ForQueue(), kept)
 		return nil
 	}
 	return &borrowed, nil
@@ -72,8 +72,8 @@ func identityOfKeys(source location.Source, prefix string) string {
 
 // takeKeptSnapshot returns the snapshot that the restore has kept if it has the given identity, and otherwise nil. A
 // kept snapshot with another identity is closed.
-func (v *Verifier) takeKeptSnapshot(ctx context.Context, identity string) *keptSnapshot {
-	kept, _ := v.Workers.TakeKeys(ctx).(*keptSnapshot)
+func (v *Verifier) takeKeptSnapshot(restore Restore, identity string) *keptSnapshot {
+	kept, _ := v.Workers.TakeKeys(restore.ForQueue()).(*keptSnapshot)
 	if kept == nil {
 		return nil
 	}
@@ -96,7 +96,8 @@ func (v *Verifier) downloadAndOpen(
 		return nil, errors.Join(err, w.Close())
 	}
 
-	keys, release, err := v.Workers.OpenKeys(ctx, w, prefix, estimateBytesBelow(prefix, inspected.Facts))
+	size := estimateBytesBelow(prefix, inspected.Facts)
+	keys, release, err := v.Workers.OpenKeys(ctx, restore.ForQueue(), w, prefix, size)
 	if err != nil {
 		return nil, err
 	}

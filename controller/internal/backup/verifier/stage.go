@@ -28,12 +28,12 @@ func (v *Verifier) Stage(
 	if err != nil {
 		return plan, err
 	}
-	defer v.Workers.Keep(ctx, w)
+	defer v.Workers.Keep(ctx, restore.ForQueue(), w)
 
 	// Holds is the checksum of the snapshot that the worker has verified, or empty.
 	hasVerifiedSnapshot := w.Holds != "" && w.Holds == verified.Checksum
 	if !hasVerifiedSnapshot {
-		if err := v.download(ctx, w, needs, source, allKeys); err != nil {
+		if err := v.download(ctx, restore, w, needs, source, allKeys); err != nil {
 			return plan, err
 		}
 	}

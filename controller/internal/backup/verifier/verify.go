@@ -57,7 +57,7 @@ func (v *Verifier) Examine(
 	if err != nil {
 		return Verified{}, artifact.Facts{}, err
 	}
-	defer v.Workers.Keep(ctx, w)
+	defer v.Workers.Keep(ctx, restore.ForQueue(), w)
 
 	if liveKeys != nil {
 		if err := w.AddLiveKeys(ctx, liveKeys); err != nil {

@@ -34,7 +34,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
 
-var tenantRestore = Restore{Namespace: "tenant"}
+var tenantRestore = Restore{JobUID: "uid", Namespace: "tenant"}
 
 func tools(t *testing.T) string {
 	t.Helper()
@@ -144,8 +144,10 @@ func newFixture(t *testing.T, content []byte, launcher worker.Launcher) *fixture
 			etcdv1alpha2.AccessKeyIDKey: []byte("tenant-key"), etcdv1alpha2.SecretAccessKeyKey: []byte("tenant-secret"),
 		},
 	}
+	otherKeys := keys.DeepCopy()
+	otherKeys.Namespace = "other"
 	f.Verifier = &Verifier{
-		Reader:  fake.NewClientBuilder().WithObjects(keys).Build(),
+		Reader:  fake.NewClientBuilder().WithObjects(keys, otherKeys).Build(),
 		Workers: worker.NewQueue(worker.Options{Local: environment(t), Launcher: launcher, SmallBytes: -1}),
 	}
 	t.Cleanup(func() { f.Workers.Forget("uid") })
@@ -176,7 +178,8 @@ func TestARestoreDownloadsItsSnapshotOnce(t *testing.T) {
 	content := snapshot(t)
 	for name, launcher := range map[string]worker.Launcher{"in the controller": nil, "launched": &fakeLauncher{t: t}} {
 		t.Run("Replace "+name, func(t *testing.T) {
-			f, ctx := newFixture(t, content, launcher), worker.ForRestore(t.Context(), "uid")
+			f := newFixture(t, content, launcher)
+			ctx := t.Context()
 			live := func(yield func([]byte, error) bool) {
 				for i := 10; i < 10*keyCount && yield([]byte(keyOf(i)), nil); i++ {
 					continue
@@ -192,7 +195,8 @@ func TestARestoreDownloadsItsSnapshotOnce(t *testing.T) {
 			require.Equal(t, []int64{verified.Revision + 1000, f.stored.Load(), 1}, []int64{staged.Revision, staged.SizeBytes, f.downloads.Load()})
 		})
 		t.Run("Live "+name, func(t *testing.T) {
-			f, ctx := newFixture(t, content, launcher), worker.ForRestore(t.Context(), "uid")
+			f := newFixture(t, content, launcher)
+			ctx := t.Context()
 			for range 2 {
 				opened, err := f.Open(ctx, tenantRestore, f.source, "/tenant/")
 				require.NoError(t, err)
@@ -211,7 +215,8 @@ func TestARestoreDownloadsItsSnapshotOnce(t *testing.T) {
 
 func TestAKilledWorkerCostsOneAttempt(t *testing.T) {
 	launcher := &fakeLauncher{t: t}
-	f, ctx := newFixture(t, snapshot(t), launcher), worker.ForRestore(t.Context(), "uid")
+	f := newFixture(t, snapshot(t), launcher)
+	ctx := t.Context()
 	missing := f.source
 	missing.Key = "missing.db"
 	_, err := f.Verify(ctx, tenantRestore, missing, Login{})
@@ -277,7 +282,7 @@ func TestSlowUploadDoesNotBlockVerification(t *testing.T) {
 	require.NoError(t, err)
 	second := make(chan error, 1)
 	f.onUpload = func() {
-		_, err := f.Verify(ctx, tenantRestore, f.source, Login{})
+		_, err := f.Verify(ctx, Restore{Namespace: "tenant"}, f.source, Login{})
 		second <- err
 	}
 	_, err = f.stage(ctx, first)

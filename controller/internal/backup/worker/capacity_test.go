@@ -34,7 +34,7 @@ func TestAnIdleJobMakesWayInAFullCluster(t *testing.T) {
 		q := newTestQueue(t, 0, Options{Launcher: &fakeLauncher{delay: time.Second, capacity: 1}})
 		first, second := <-acquire(t, q, large("a")), acquire(t, q, large("b"))
 		time.Sleep(time.Minute)
-		q.Keep(ForRestore(t.Context(), "uid"), first)
+		q.Keep(t.Context(), restoreJob, first)
 		idleSince := time.Now()
 		<-second
 		require.Equal(t, time.Second, time.Since(idleSince))
@@ -47,7 +47,7 @@ func TestARestoreThatFitsNoNodeInterruptsTasksOnce(t *testing.T) {
 		ended, huge := inBackground(t, q, large("a"), 5*time.Minute), large("b")
 		huge.ScratchBytes++
 		for range 10 {
-			_, err := q.Acquire(t.Context(), huge)
+			_, err := q.Acquire(t.Context(), Restore{}, huge)
 			require.ErrorIs(t, err, errNoNode)
 			time.Sleep(time.Minute)
 		}
@@ -82,7 +82,7 @@ func TestTasksRunWhileARestoreWaitsForTheSpaceOfAnother(t *testing.T) {
 		require.Len(t, ended, 1)
 		require.NoError(t, <-ended)
 		require.Empty(t, second)
-		q.KeepKeys(ForRestore(t.Context(), "uid"), first)
+		q.KeepKeys(t.Context(), restoreJob, first)
 		idleSince := time.Now()
 		<-second
 		require.LessOrEqual(t, time.Since(idleSince), time.Second)
@@ -93,7 +93,7 @@ func TestExtraSpaceIsOptional(t *testing.T) {
 	for extra, launches := range map[int64]int32{50: 1, 51: 2} {
 		launcher, n := &fakeLauncher{maxScratch: 150}, large("a")
 		n.ExtraScratchBytes = extra
-		w, err := newTestQueue(t, 0, Options{Launcher: launcher}).Acquire(t.Context(), n)
+		w, err := newTestQueue(t, 0, Options{Launcher: launcher}).Acquire(t.Context(), Restore{}, n)
 		require.NoError(t, err)
 		require.NoError(t, w.Close())
 		require.Equal(t, launches, launcher.launched.Load())

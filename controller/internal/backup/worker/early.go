@@ -1,10 +1,6 @@
 package worker
 
-import (
-	"context"
-
-	"k8s.io/apimachinery/pkg/types"
-)
+import "context"
 
 // earlyStart is the start of a Job that its restore does not need yet. Once the Job runs, it is the restore's idle
 // worker.
@@ -24,14 +20,13 @@ func (e *earlyStart) Close() error {
 
 // StartEarly starts the Job for a restore's next Acquire, and returns at once. It uses only a free slot, because the
 // restore may never need the Job. It does nothing if the snapshot needs no Job, or if the restore already has one.
-func (q *Queue) StartEarly(ctx context.Context, needs Needs) {
-	job, forRestore := ctx.Value(restoreKey{}).(types.UID)
+func (q *Queue) StartEarly(ctx context.Context, restore Restore, needs Needs) {
 	runsInJob := q.Launches(needs) && q.Check(needs) == nil
-	if !forRestore || !runsInJob {
+	if restore.JobUID == "" || !runsInJob {
 		return
 	}
-	hasWorker := q.hasIdle(job, idleStart) || q.hasIdle(job, idleWorker)
-	if hasWorker || q.inheritsKeys(ctx) {
+	hasWorker := q.hasIdle(jobKey(restore.JobUID, idleStart)) || q.hasIdle(jobKey(restore.JobUID, idleWorker))
+	if hasWorker || q.inheritsKeys(restore) {
 		return
 	}
 	s := q.jobs.acquireIfFree(needs.Namespace)
@@ -43,38 +38,37 @@ func (q *Queue) StartEarly(ctx context.Context, needs Needs) {
 	start := &earlyStart{needs: needs, cancel: cancel, done: make(chan struct{})}
 	go func() {
 		defer close(start.done)
-		start.err = q.launchAndKeep(startCtx, s, needs)
+		start.err = q.launchAndKeep(startCtx, restore, s, needs)
 	}()
-	q.keepIdle(ctx, idleStart, start)
+	q.keepIdle(ctx, restore, idleStart, start)
 }
 
 // inheritsKeys reports whether a dry run has left keys to the restore, which then usually needs no worker.
-func (q *Queue) inheritsKeys(ctx context.Context) bool {
-	restore, isUndelete := ctx.Value(undeleteKey{}).(undelete)
-	return isUndelete && !restore.dryRun && q.hasIdle(restore.heir, idleKeys)
+func (q *Queue) inheritsKeys(restore Restore) bool {
+	return restore.Sharing == InheritsReads && q.hasIdle(restore.inheritedKey(idleKeys))
 }
 
-func (q *Queue) hasIdle(restore types.UID, kind idleKind) bool {
+func (q *Queue) hasIdle(key idleKey) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.idle[idleKey{restore: restore, kind: kind}] != nil
+	return q.idle[key] != nil
 }
 
-func (q *Queue) launchAndKeep(ctx context.Context, s *slot, needs Needs) error {
+func (q *Queue) launchAndKeep(ctx context.Context, restore Restore, s *slot, needs Needs) error {
 	process, err := q.Launcher.Launch(ctx, needs)
 	if err != nil {
 		s.release()
 		return err
 	}
 	q.jobs.update(func() { s.workerStarted = true })
-	q.Keep(ctx, newWorker(process, s, needs))
+	q.Keep(ctx, restore, newWorker(process, s, needs))
 	return nil
 }
 
 // awaitEarlyStart waits for the Job that the restore has started early, if any, and returns why it did not start. It
 // cancels a start that does not meet the needs.
-func (q *Queue) awaitEarlyStart(ctx context.Context, needs Needs) error {
-	start, ok := q.takeIdle(ctx, idleStart).(*earlyStart)
+func (q *Queue) awaitEarlyStart(ctx context.Context, restore Restore, needs Needs) error {
+	start, ok := q.takeIdle(jobKey(restore.JobUID, idleStart)).(*earlyStart)
 	if !ok {
 		return nil
 	}

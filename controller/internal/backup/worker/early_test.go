@@ -11,27 +11,27 @@ import (
 
 const launchTime = 3 * time.Second
 
-// startEarly returns a Queue in which a restore's Job has been starting for a second, and that restore's context.
-func startEarly(t *testing.T, launcher *fakeLauncher) (*Queue, context.Context) {
+// startEarly returns a Queue in which the Job of restoreJob has been starting for a second.
+func startEarly(t *testing.T, launcher *fakeLauncher) *Queue {
 	t.Helper()
 	launcher.delay = launchTime
 	q := newTestQueue(t, 0, Options{Launcher: launcher, MaxJobs: 1})
 
 	reconcile, endReconcile := context.WithCancel(t.Context())
-	q.StartEarly(ForRestore(reconcile, "uid"), large("a"))
+	q.StartEarly(reconcile, restoreJob, large("a"))
 	endReconcile()
 	time.Sleep(time.Second)
 	require.EqualValues(t, 1, launcher.launched.Load())
-	return q, ForRestore(t.Context(), "uid")
+	return q
 }
 
 func TestARestoreGetsTheJobThatItStartedEarly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		launcher := &fakeLauncher{}
-		q, ctx := startEarly(t, launcher)
-		q.StartEarly(ctx, large("a"))
+		q := startEarly(t, launcher)
+		q.StartEarly(t.Context(), restoreJob, large("a"))
 
-		w, err := q.Acquire(ctx, large("a"))
+		w, err := q.Acquire(t.Context(), restoreJob, large("a"))
 		require.NoError(t, err)
 		require.False(t, w.closed)
 		require.EqualValues(t, 1, launcher.launched.Load())
@@ -42,11 +42,11 @@ func TestARestoreGetsTheJobThatItStartedEarly(t *testing.T) {
 func TestAnEarlyJobThatIsTooSmallIsReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		launcher := &fakeLauncher{}
-		q, ctx := startEarly(t, launcher)
+		q := startEarly(t, launcher)
 		larger := large("a")
 		larger.ScratchBytes *= 2
 
-		w, err := q.Acquire(ctx, larger)
+		w, err := q.Acquire(t.Context(), restoreJob, larger)
 		require.NoError(t, err)
 		require.Equal(t, larger, w.needs)
 		require.EqualValues(t, 1, launcher.running.Load())
@@ -58,9 +58,9 @@ func TestAFailedEarlyStartIsRepeatedOnlyIfCapacityWasShort(t *testing.T) {
 	for launches, failure := range map[int]error{1: errNoNode, 2: &CapacityError{Err: errNoNode}} {
 		synctest.Test(t, func(t *testing.T) {
 			launcher := &fakeLauncher{err: failure}
-			q, ctx := startEarly(t, launcher)
+			q := startEarly(t, launcher)
 
-			w, err := q.Acquire(ctx, large("a"))
+			w, err := q.Acquire(t.Context(), restoreJob, large("a"))
 			require.NoError(t, err)
 			require.True(t, w.InController())
 			require.EqualValues(t, launches, launcher.launched.Load())
@@ -73,7 +73,7 @@ func TestAnUnusedEarlyJobEndsWithItsRestore(t *testing.T) {
 	for _, waited := range []time.Duration{0, launchTime} {
 		synctest.Test(t, func(t *testing.T) {
 			launcher := &fakeLauncher{}
-			q, _ := startEarly(t, launcher)
+			q := startEarly(t, launcher)
 			time.Sleep(waited)
 
 			q.Forget("uid")
@@ -87,9 +87,9 @@ func TestAnUnusedEarlyJobEndsWithItsRestore(t *testing.T) {
 func TestAnEarlyStartUsesOnlyAFreeSlot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		launcher := &fakeLauncher{}
-		q, _ := startEarly(t, launcher)
+		q := startEarly(t, launcher)
 
-		q.StartEarly(ForRestore(t.Context(), "other"), large("b"))
+		q.StartEarly(t.Context(), Restore{JobUID: "other"}, large("b"))
 		time.Sleep(2 * launchTime)
 		require.EqualValues(t, 1, launcher.launched.Load())
 		require.EqualValues(t, 1, launcher.running.Load())
@@ -100,12 +100,11 @@ func TestAnUndeleteThatInheritsItsKeysStartsNoJobEarly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		launcher := &fakeLauncher{}
 		q := newTestQueue(t, 0, Options{Launcher: launcher})
-		const dryRun = true
-		inheritable := &keptExcerpt{memory: q.excerptMemory}
-		q.KeepKeys(ForUndelete(ForRestore(t.Context(), "dry-run"), "a", dryRun), inheritable)
+		inheritable := &KeptExcerpt{memory: q.excerptMemory}
+		q.KeepKeys(t.Context(), Restore{JobUID: "dry-run", Namespace: "a", Sharing: LeavesReads}, inheritable)
 		q.Forget("dry-run")
 
-		q.StartEarly(ForUndelete(ForRestore(t.Context(), "job"), "a", !dryRun), large("a"))
+		q.StartEarly(t.Context(), Restore{JobUID: "job", Namespace: "a", Sharing: InheritsReads}, large("a"))
 		synctest.Wait()
 		require.Zero(t, launcher.launched.Load())
 	})

@@ -15,30 +15,33 @@ const (
 	maxAllExcerptsBytes = 32 << 20
 )
 
-// keptExcerpt is what a restore has read of its change log.
-type keptExcerpt struct {
+// KeptExcerpt is what a restore has read of its change log.
+type KeptExcerpt struct {
 	changelog.Excerpt
 	memory   *semaphore.Weighted
 	reserved int64
 }
 
-// WithExcerpt calls read with the restore's excerpt for a prefix, and then keeps the excerpt for the next read.
-func (q *Queue) WithExcerpt(ctx context.Context, prefix string, read func(*changelog.Excerpt) error) error {
-	kept, found := q.takeIdleOrInherited(ctx, idleExcerpt).(*keptExcerpt)
+// TakeExcerpt returns the restore's excerpt for a prefix, which may be empty. The caller must pass it to KeepExcerpt.
+func (q *Queue) TakeExcerpt(restore Restore, prefix string) *KeptExcerpt {
+	kept, found := q.takeIdleOrInherited(restore, idleExcerpt).(*KeptExcerpt)
 	if found && kept.Prefix != prefix {
 		_ = kept.Close()
 		found = false
 	}
 	if !found {
-		kept = &keptExcerpt{memory: q.excerptMemory}
+		kept = &KeptExcerpt{memory: q.excerptMemory}
 		kept.Excerpt = changelog.Excerpt{Prefix: prefix, Reserve: kept.reserve}
 	}
-
-	defer q.keepIdle(ctx, idleExcerpt, kept)
-	return read(&kept.Excerpt)
+	return kept
 }
 
-func (e *keptExcerpt) reserve(bytes int64) bool {
+// KeepExcerpt holds an excerpt for the restore's next TakeExcerpt.
+func (q *Queue) KeepExcerpt(ctx context.Context, restore Restore, kept *KeptExcerpt) {
+	q.keepIdle(ctx, restore, idleExcerpt, kept)
+}
+
+func (e *KeptExcerpt) reserve(bytes int64) bool {
 	if e.reserved+bytes > maxExcerptBytes || !e.memory.TryAcquire(bytes) {
 		return false
 	}
@@ -47,10 +50,10 @@ func (e *keptExcerpt) reserve(bytes int64) bool {
 }
 
 // CanBeInherited implements Inheritable.
-func (*keptExcerpt) CanBeInherited() bool { return true }
+func (*KeptExcerpt) CanBeInherited() bool { return true }
 
 // Close gives up the excerpt's share of the memory.
-func (e *keptExcerpt) Close() error {
+func (e *KeptExcerpt) Close() error {
 	e.memory.Release(e.reserved)
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 
 func TestATaskThatGetsNoJobRunsInTheControllerIfItFits(t *testing.T) {
 	restore := func(ctx context.Context, q *Queue, needs Needs) error {
-		w, err := q.Acquire(ctx, needs)
+		w, err := q.Acquire(ctx, restoreJob, needs)
 		if err != nil {
 			return err
 		}
@@ -41,8 +41,8 @@ func TestATaskThatGetsNoJobRunsInTheControllerIfItFits(t *testing.T) {
 func TestATaskThatOutgrowsTheControllerReportsTheMissingJob(t *testing.T) {
 	launcher := &fakeLauncher{err: errNoNode}
 	q := newTestQueue(t, 150, Options{Launcher: launcher})
-	ctx := ForRestore(t.Context(), "uid")
-	w, err := q.Acquire(ctx, large("a"))
+	ctx := t.Context()
+	w, err := q.Acquire(ctx, restoreJob, large("a"))
 	require.NoError(t, err)
 	_, err = w.Do(ctx, Download{Reserve: 151})
 	require.ErrorIs(t, err, errNoNode)
@@ -50,7 +50,7 @@ func TestATaskThatOutgrowsTheControllerReportsTheMissingJob(t *testing.T) {
 	require.True(t, w.closed, "the restore must not keep this worker")
 
 	launcher.err = nil
-	w, err = q.Acquire(ctx, large("a"))
+	w, err = q.Acquire(ctx, restoreJob, large("a"))
 	require.NoError(t, err)
 	require.False(t, w.InController())
 	require.NoError(t, w.Close())
@@ -60,11 +60,11 @@ func TestARestoreThatMayOutgrowTheControllerWaitsForAJobUnlessClientsAreStopped(
 	q := newTestQueue(t, 150, Options{Launcher: &fakeLauncher{err: errNoNode}})
 	needs := large("a")
 	needs.ExtraScratchBytes = 51
-	_, err := q.Acquire(t.Context(), needs)
+	_, err := q.Acquire(t.Context(), Restore{}, needs)
 	require.ErrorIs(t, err, errNoNode)
 
 	needs.DuringDowntime = true
-	w, err := q.Acquire(t.Context(), needs)
+	w, err := q.Acquire(t.Context(), Restore{}, needs)
 	require.NoError(t, err)
 	require.NoError(t, w.Close())
 }
@@ -85,7 +85,7 @@ func TestOnlyRestoresAreLaunchedInTheForeground(t *testing.T) {
 	q := newTestQueue(t, 0, Options{Launcher: fakeRecordingLauncher{}})
 	launched := q.Launcher.(fakeRecordingLauncher)
 
-	w, err := q.Acquire(t.Context(), large("restore"))
+	w, err := q.Acquire(t.Context(), Restore{}, large("restore"))
 	require.NoError(t, err)
 	require.NoError(t, w.Close())
 	doNothing := func(context.Context, *Worker) error { return nil }

@@ -1,9 +1,7 @@
 package worker
 
 import (
-	"context"
 	"io"
-	"sync/atomic"
 
 	"k8s.io/apimachinery/pkg/types"
 )
@@ -20,70 +18,64 @@ type Inheritable interface {
 	CanBeInherited() bool
 }
 
-type undeleteKey struct{}
+// Sharing says whether a restore shares its reads with another restore.
+type Sharing int
 
-type undelete struct {
-	heir   types.UID
-	dryRun bool
-	// withheld is set by LeaveNothing.
-	withheld *atomic.Bool
-}
+const (
+	// SharesNothing is for a restore that uses only its own reads, and leaves none.
+	SharesNothing Sharing = iota
+	// LeavesReads is for the dry run of an undelete.
+	LeavesReads
+	// InheritsReads is for an undelete.
+	InheritsReads
+)
 
-// ForUndelete marks the restore of a context as an undelete in a namespace, or as the dry run of one.
-func ForUndelete(ctx context.Context, namespace string, dryRun bool) context.Context {
-	heir := types.UID("undelete/" + namespace) // No real UID has a slash.
-	return context.WithValue(ctx, undeleteKey{}, undelete{heir: heir, dryRun: dryRun, withheld: &atomic.Bool{}})
-}
-
-// LeaveNothing keeps an undelete from inheriting what is kept with this context from now on.
-func LeaveNothing(ctx context.Context) {
-	if restore, isUndelete := ctx.Value(undeleteKey{}).(undelete); isUndelete {
-		restore.withheld.Store(true)
-	}
-}
-
-// heirOf returns idleEntry.heir for a value that the restore of the context keeps.
-func heirOf(ctx context.Context, value io.Closer) types.UID {
-	restore, _ := ctx.Value(undeleteKey{}).(undelete)
-	if !restore.dryRun || restore.withheld.Load() {
-		return ""
+// nextOwnerOf returns the owner of a kept value after the restore has ended, or nil if the value must be closed then.
+func (r Restore) nextOwnerOf(value io.Closer) *idleOwner {
+	if r.Sharing != LeavesReads {
+		return nil
 	}
 	if inheritable, ok := value.(Inheritable); ok && inheritable.CanBeInherited() {
-		return restore.heir
+		return &idleOwner{nextUndeleteIn: r.Namespace}
 	}
-	return ""
+	return nil
 }
 
-// handOver gives the entries of a dry run to their heir. The dry run gets the heir's previous entries in exchange, so
-// that Forget closes them.
+// inheritedKey returns the key of what the last dry run in the restore's namespace has left.
+func (r Restore) inheritedKey(kind idleKind) idleKey {
+	return idleKey{owner: idleOwner{nextUndeleteIn: r.Namespace}, kind: kind}
+}
+
+// handOver gives the entries of a dry run to their next owner. The dry run gets that owner's previous entries in
+// exchange, so that Forget closes them.
 func (q *Queue) handOver(job types.UID) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, kind := range []idleKind{idleKeys, idleExcerpt} {
-		own := idleKey{restore: job, kind: kind}
+		own := jobKey(job, kind)
 		entry := q.idle[own]
-		if entry == nil || entry.heir == "" {
+		if entry == nil || entry.nextOwner == nil {
 			continue
 		}
 
-		inherited := idleKey{restore: entry.heir, kind: kind}
+		inherited := idleKey{owner: *entry.nextOwner, kind: kind}
 		delete(q.idle, own)
 		if previous := q.idle[inherited]; previous != nil {
 			q.idle[own] = previous
 		}
-		entry.heir = ""
+		entry.nextOwner = nil
 		q.idle[inherited] = entry
 	}
 }
 
-// takeIdleOrInherited is takeIdle, but an undelete that has kept nothing gets what the last dry run has left.
-func (q *Queue) takeIdleOrInherited(ctx context.Context, kind idleKind) io.Closer {
-	if own := q.takeIdle(ctx, kind); own != nil {
+// takeIdleOrInherited takes what a restore has kept. An undelete that has kept nothing gets what the last dry run has
+// left.
+func (q *Queue) takeIdleOrInherited(restore Restore, kind idleKind) io.Closer {
+	if own := q.takeIdle(jobKey(restore.JobUID, kind)); own != nil {
 		return own
 	}
-	restore, isUndelete := ctx.Value(undeleteKey{}).(undelete)
-	if !isUndelete || restore.dryRun {
+	if restore.Sharing != InheritsReads {
 		return nil
 	}
-	return q.takeIdle(ForRestore(ctx, restore.heir), kind)
+	return q.takeIdle(restore.inheritedKey(kind))
 }

@@ -26,69 +26,80 @@ const (
 	idleStart
 )
 
+// idleOwner is the restore that may take a kept value. Only one field is set.
+type idleOwner struct {
+	job types.UID
+	// nextUndeleteIn is a namespace.
+	nextUndeleteIn string
+}
+
 type idleKey struct {
-	restore types.UID
-	kind    idleKind
+	owner idleOwner
+	kind  idleKind
+}
+
+func jobKey(job types.UID, kind idleKind) idleKey {
+	return idleKey{owner: idleOwner{job: job}, kind: kind}
 }
 
 // idleEntry is what a restore keeps between two steps, so that it need not download its snapshot again.
 type idleEntry struct {
 	value  io.Closer // a *Worker, an *earlyStart, the open keys of a snapshot, or the excerpt of a change log
 	timers []*time.Timer
-	// heir, if set, takes the place of the restore in the entry's key once the restore has ended.
-	heir types.UID
+	// nextOwner, if set, gets the entry once the restore has ended.
+	nextOwner *idleOwner
 }
 
 // idleFilter selects entries of Queue.idle.
 type idleFilter func(idleKey, *idleEntry) bool
 
-type restoreKey struct{}
-
-// ForRestore returns a context whose tasks belong to a RestoreJob. With any other context, the Queue keeps nothing
-// between steps.
-func ForRestore(ctx context.Context, job types.UID) context.Context {
-	return context.WithValue(ctx, restoreKey{}, job)
+// Restore is the restore for which the Queue keeps things between steps.
+type Restore struct {
+	// JobUID identifies the RestoreJob. If it is empty, the Queue keeps nothing.
+	JobUID    types.UID
+	Namespace string
+	Sharing   Sharing
 }
 
 // Keep holds a worker for the restore's next Acquire. It closes a broken worker instead. It also closes a worker in the
 // controller that has no snapshot, because such a worker is cheap to replace.
-func (q *Queue) Keep(ctx context.Context, w *Worker) {
+func (q *Queue) Keep(ctx context.Context, restore Restore, w *Worker) {
 	cheapToReplace := w.InController() && !w.hasSnapshot()
 	if w.closed || cheapToReplace {
 		_ = w.Close()
 		return
 	}
-	q.keepIdle(ctx, idleWorker, w)
+	q.keepIdle(ctx, restore, idleWorker, w)
 }
 
 // KeepKeys holds the open keys of a snapshot for the restore's next TakeKeys.
-func (q *Queue) KeepKeys(ctx context.Context, keys io.Closer) { q.keepIdle(ctx, idleKeys, keys) }
+func (q *Queue) KeepKeys(ctx context.Context, restore Restore, keys io.Closer) {
+	q.keepIdle(ctx, restore, idleKeys, keys)
+}
 
 // TakeKeys returns the keys that the restore passed to KeepKeys, or nil if the Queue does not have them.
-func (q *Queue) TakeKeys(ctx context.Context) io.Closer { return q.takeIdleOrInherited(ctx, idleKeys) }
+func (q *Queue) TakeKeys(restore Restore) io.Closer { return q.takeIdleOrInherited(restore, idleKeys) }
 
 // Forget closes everything that a restore has kept, except what a dry run leaves to its undelete.
 func (q *Queue) Forget(job types.UID) {
 	q.handOver(job)
 	// An early start ends first, because it may still add an idle worker.
-	q.closeIdle(func(key idleKey, _ *idleEntry) bool { return key == idleKey{restore: job, kind: idleStart} })
-	q.closeIdle(func(key idleKey, _ *idleEntry) bool { return key.restore == job })
+	q.closeIdle(func(key idleKey, _ *idleEntry) bool { return key == jobKey(job, idleStart) })
+	q.closeIdle(func(key idleKey, _ *idleEntry) bool { return key.owner == idleOwner{job: job} })
 }
 
-// keepIdle stores a value for the restore of the context, in place of the previous value of that kind. It closes the
-// value instead if the context has ended or belongs to no restore.
-func (q *Queue) keepIdle(ctx context.Context, kind idleKind, value io.Closer) {
-	job, forRestore := ctx.Value(restoreKey{}).(types.UID)
-	if !forRestore || ctx.Err() != nil {
+// keepIdle stores a value for a restore, in place of the previous value of that kind. It closes the value instead if
+// the context has ended, or if the restore has no job.
+func (q *Queue) keepIdle(ctx context.Context, restore Restore, kind idleKind, value io.Closer) {
+	if restore.JobUID == "" || ctx.Err() != nil {
 		_ = value.Close()
 		return
 	}
-	if previous := q.takeIdle(ctx, kind); previous != nil {
+	key := jobKey(restore.JobUID, kind)
+	if previous := q.takeIdle(key); previous != nil {
 		_ = previous.Close()
 	}
-
-	key := idleKey{restore: job, kind: kind}
-	entry := &idleEntry{value: value, heir: heirOf(ctx, value)}
+	entry := &idleEntry{value: value, nextOwner: restore.nextOwnerOf(value)}
 
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -120,11 +131,8 @@ func (q *Queue) allowPreemption(key idleKey, entry *idleEntry, w *Worker) {
 	w.slot.setPreempt(func() { go q.closeIdleEntry(entry) })
 }
 
-// takeIdle removes and returns the value of a kind that the restore of the context has kept, or nil.
-func (q *Queue) takeIdle(ctx context.Context, kind idleKind) io.Closer {
-	job, _ := ctx.Value(restoreKey{}).(types.UID)
-	wanted := idleKey{restore: job, kind: kind}
-
+// takeIdle removes and returns a kept value, or nil.
+func (q *Queue) takeIdle(wanted idleKey) io.Closer {
 	removed := q.removeIdle(func(key idleKey, _ *idleEntry) bool { return key == wanted })
 	if len(removed) == 0 {
 		return nil

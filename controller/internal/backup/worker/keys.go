@@ -119,12 +119,12 @@ func (s *session) openKeys(ctx context.Context, prefix string) error {
 // estimate of their size. OpenKeys takes the worker over, so the caller must not use or close it. When the caller is
 // done, it closes the keys and then calls release.
 func (q *Queue) OpenKeys(
-	ctx context.Context, w *Worker, prefix string, size int64,
+	ctx context.Context, restore Restore, w *Worker, prefix string, size int64,
 ) (keys *keyspace.Snapshot, release func() error, err error) {
 	if w.InController() {
 		return openKeysInPlace(ctx, w, prefix)
 	}
-	return q.copyKeysToController(ctx, w, prefix, size)
+	return q.copyKeysToController(ctx, restore, w, prefix, size)
 }
 
 // openKeysInPlace reads the snapshot file of a worker in the controller. The worker gives up its slot, but stays open
@@ -145,10 +145,10 @@ func openKeysInPlace(
 // copyKeysToController copies the keys from a Job into the controller's scratch space. It then keeps the Job for the
 // restore's next step.
 func (q *Queue) copyKeysToController(
-	ctx context.Context, w *Worker, prefix string, size int64,
+	ctx context.Context, restore Restore, w *Worker, prefix string, size int64,
 ) (keys *keyspace.Snapshot, release func() error, err error) {
 	w.Holds = "" // the Job is kept as a worker without a verified snapshot
-	defer q.Keep(ctx, w)
+	defer q.Keep(ctx, restore, w)
 
 	space, err := q.Workspace(ctx, size)
 	if err != nil {

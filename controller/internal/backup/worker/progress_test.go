@@ -30,7 +30,7 @@ func TestOnlyALongDownloadReportsItsProgress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		folder, err := scratch.New(t.TempDir(), 0, 1)
 		require.NoError(t, err)
-		w, err := NewQueue(Options{Local: Environment{Scratch: folder}}).Acquire(t.Context(), Needs{})
+		w, err := NewQueue(Options{Local: Environment{Scratch: folder}}).Acquire(t.Context(), Restore{}, Needs{})
 		require.NoError(t, err)
 		defer func() { require.NoError(t, w.Close()) }()
 		var reports []string

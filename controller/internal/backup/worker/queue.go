@@ -127,13 +127,13 @@ func (q *Queue) Check(needs Needs) error {
 
 // Acquire returns a worker for a restore. It reuses the worker that the restore has kept if that worker meets the
 // needs, and otherwise starts a new worker.
-func (q *Queue) Acquire(ctx context.Context, needs Needs) (*Worker, error) {
+func (q *Queue) Acquire(ctx context.Context, restore Restore, needs Needs) (*Worker, error) {
 	// An early start preempts nothing, so a start that lacked capacity is repeated below.
-	if err := q.awaitEarlyStart(ctx, needs); err != nil && !lacksCapacity(err) {
+	if err := q.awaitEarlyStart(ctx, restore, needs); err != nil && !lacksCapacity(err) {
 		return q.fallBack(ctx, needs.Namespace, needs, notPreemptible, err)
 	}
 
-	if kept, ok := q.takeIdle(ctx, idleWorker).(*Worker); ok {
+	if kept, ok := q.takeIdle(jobKey(restore.JobUID, idleWorker)).(*Worker); ok {
 		if q.canReuse(kept, needs) {
 			kept.slot.setPreempt(notPreemptible)
 			return kept, nil

@@ -18,6 +18,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
+var restoreJob = Restore{JobUID: "uid"}
+
 // fakeLauncher starts workers that never answer. These tests use a fake clock.
 type fakeLauncher struct {
 	delay             time.Duration
@@ -75,7 +77,7 @@ func acquire(t *testing.T, q *Queue, n Needs) chan *Worker {
 	t.Helper()
 	got := make(chan *Worker, 1)
 	go func() {
-		if w, err := q.Acquire(t.Context(), n); err == nil {
+		if w, err := q.Acquire(t.Context(), Restore{}, n); err == nil {
 			context.AfterFunc(t.Context(), func() { _ = w.process.Close() })
 			got <- w
 		}
@@ -152,12 +154,12 @@ func TestARestoreKeepsItsJobUntilOthersHaveWaited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		launcher := &fakeLauncher{}
 		q := newTestQueue(t, 0, Options{Launcher: launcher, MaxJobs: 1})
-		ctx := ForRestore(t.Context(), "uid")
+		ctx := t.Context()
 		keep := func(n Needs) *Worker {
-			w, err := q.Acquire(ctx, n)
+			w, err := q.Acquire(ctx, restoreJob, n)
 			require.NoError(t, err)
 			w.Holds = "snapshot"
-			q.Keep(ctx, w)
+			q.Keep(ctx, restoreJob, w)
 			return w
 		}
 		w := keep(large("a"))
@@ -194,18 +196,19 @@ func TestRestoresGoFirstInAClusterThatHoldsOneJob(t *testing.T) {
 			})
 		}()
 		time.Sleep(time.Minute)
-		first, err := q.Acquire(t.Context(), large("b"))
+		first, err := q.Acquire(t.Context(), Restore{}, large("b"))
 		require.NoError(t, err)
 
 		var waited atomic.Bool
 		time.AfterFunc(time.Hour, func() { _ = first.Close() })
-		second, err := q.Acquire(scratch.OnWaiting(t.Context(), func(bool) { waited.Store(true) }), large("c"))
+		onWaiting := scratch.OnWaiting(t.Context(), func(bool) { waited.Store(true) })
+		second, err := q.Acquire(onWaiting, Restore{}, large("c"))
 		require.NoError(t, err)
 		require.True(t, waited.Load(), "the wait does not count against its deadline")
 		require.NoError(t, second.Close())
 
 		launcher.err = &CapacityError{Err: errNoNode}
-		_, err = q.Acquire(t.Context(), large("d"))
+		_, err = q.Acquire(t.Context(), Restore{}, large("d"))
 		require.ErrorIs(t, err, errNoNode, "no worker's end can help")
 	})
 }

@@ -22,7 +22,7 @@ type fakeLogOfDeletion struct{}
 
 // Resolve implements ChangeLogs.
 func (fakeLogOfDeletion) Resolve(
-	_ context.Context, _ string, _ location.Source, _ string, _ changelog.Target, _ verifier.Heads,
+	_ context.Context, _ verifier.Restore, _ location.Source, _ string, _ changelog.Target, _ verifier.Heads,
 	each func(changelog.Revision) error,
 ) (location.LogPoint, error) {
 	point := location.LogPoint{Point: changelog.Point{LogID: "a", Revision: 20, Time: now.Add(time.Minute)}}

@@ -44,7 +44,6 @@ type Runner struct {
 
 // Request describes what to restore, and where.
 type Request struct {
-	JobUID  types.UID
 	Restore verifier.Restore
 	Members *members.Connector
 	Cluster *unstructured.Unstructured
@@ -118,8 +117,8 @@ func (r *Runner) Preview(ctx context.Context, req Request) (*Preview, error) {
 // Run verifies the source, compares it with the live keys, waits for StartWriting, and then writes. The snapshot stays
 // open while failures of etcd are retried. Run calls changed whenever it has changed the job's Progress.
 func (r *Runner) Run(ctx context.Context, req Request, changed func()) (*checkpoint.WriteResult, error) {
-	t := r.addTask(req.JobUID, changed)
-	defer r.removeTask(req.JobUID)
+	t := r.addTask(req.Restore.JobUID, changed)
+	defer r.removeTask(req.Restore.JobUID)
 
 	c := r.newConnection(req)
 	c.onFailure = t.reportFailure

@@ -49,7 +49,8 @@ type fakeChangeLogs func() (location.LogPoint, error)
 
 // Resolve implements ChangeLogs.
 func (f fakeChangeLogs) Resolve(
-	context.Context, string, location.Source, string, changelog.Target, verifier.Heads, func(changelog.Revision) error,
+	context.Context, verifier.Restore, location.Source, string, changelog.Target, verifier.Heads,
+	func(changelog.Revision) error,
 ) (location.LogPoint, error) {
 	return f()
 }

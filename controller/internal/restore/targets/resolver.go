@@ -99,7 +99,7 @@ func (r Resolver) readLog(
 	ctx context.Context, source location.Source, target changelog.Target, each func(changelog.Revision) error,
 ) (location.LogPoint, error) {
 	prefix := cmp.Or(r.Checkpoint.FromPrefix, r.Checkpoint.Prefix) // The method Replace has neither.
-	return r.ChangeLogs.Resolve(ctx, r.Checkpoint.Job.Namespace, source, prefix, target, r.headOf, each)
+	return r.ChangeLogs.Resolve(ctx, r.Restore, source, prefix, target, r.headOf, each)
 }
 
 // headOf returns the head of a change log, which records how far the log has been written. It returns nil if this

@@ -28,6 +28,8 @@ type Clients struct {
 	// Reader lists Backups and control planes.
 	Reader     client.Reader
 	ChangeLogs ChangeLogs
+	// Restore is the restore for which change logs and snapshots are read.
+	Restore verifier.Restore
 	// SourceOf returns the S3 object of a Backup. A terminal error says why the object must not be read.
 	SourceOf func(context.Context, *backupsv1alpha1.Backup) (location.Source, error)
 	// KeySync and Members let FindDeletion read snapshots and the running etcd.
@@ -39,8 +41,10 @@ type Clients struct {
 type ChangeLogs interface {
 	// Resolve verifies the log up to a target, and returns the point that the target stands for. If each is not nil,
 	// Resolve calls it for the revisions that it reads. They may lack the events of keys outside the prefix.
-	Resolve(ctx context.Context, namespace string, source location.Source, prefix string, target changelog.Target,
-		heads verifier.Heads, each func(changelog.Revision) error) (location.LogPoint, error)
+	Resolve(
+		ctx context.Context, restore verifier.Restore, source location.Source, prefix string, target changelog.Target,
+		heads verifier.Heads, each func(changelog.Revision) error,
+	) (location.LogPoint, error)
 }
 
 // BeganBy returns when the restore began. The result is never too early, so that it covers every write before the

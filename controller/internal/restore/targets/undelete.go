@@ -12,7 +12,6 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/selection"
@@ -322,8 +321,7 @@ func (s *deletionSearch) examine(
 	ctx context.Context, source location.Source, c candidate,
 ) (presence selection.Presence, assessment undelete.Assessment, err error) {
 	s.searched++
-	restore := verifier.Restore{Namespace: s.Checkpoint.Job.Namespace}
-	snapshot, err := s.KeySync.Opener.Open(ctx, restore, source, s.Checkpoint.Prefix)
+	snapshot, err := s.KeySync.Opener.Open(ctx, s.Restore, source, s.Checkpoint.Prefix)
 	if err != nil {
 		return presence, assessment, err
 	}

@@ -51,7 +51,7 @@ func (f *fakeSplitLog) Source(_ context.Context, backup *backupsv1alpha1.Backup)
 }
 
 func (f *fakeSplitLog) Resolve(
-	_ context.Context, _ string, source location.Source, _ string, target changelog.Target, _ verifier.Heads,
+	_ context.Context, _ verifier.Restore, source location.Source, _ string, target changelog.Target, _ verifier.Heads,
 	each func(changelog.Revision) error,
 ) (location.LogPoint, error) {
 	deletion := func(revision int64, received time.Time, name string) changelog.Revision {

@@ -171,7 +171,6 @@ func syncKeys(ctx context.Context, rc *steps.Context) error {
 func syncRequest(rc *steps.Context) keysync.Request {
 	cp := rc.Checkpoint
 	request := keysync.Request{
-		JobUID:              rc.Job.UID,
 		Restore:             rc.Restore(),
 		Members:             rc.Members(),
 		Cluster:             rc.Cluster.DeepCopy(),

@@ -127,9 +127,8 @@ func (rc *Context) RunInBackground(
 	}
 
 	job := rc.Job.DeepCopy()
-	ctx = rc.workerContext(ctx)
 	ctx = worker.OnProgress(ctx, func(progress string) { rc.Background.SetProgress(job, progress) })
-	apply, err := rc.Background.Advance(ctx, job, string(step), limit, recordingFallback(work))
+	apply, err := rc.Background.Advance(ctx, job, string(step), limit, recordingFallback(work, rc.stepFallbacks()))
 	if err != nil {
 		return err
 	}
@@ -142,12 +141,16 @@ func (rc *Context) RunInBackground(
 	return rc.SaveCheckpoint(ctx)
 }
 
-// workerContext tells the workers' queue which restore is asking.
-func (rc *Context) workerContext(ctx context.Context) context.Context {
-	if sharesReads(rc.Checkpoint) {
-		ctx = worker.ForUndelete(ctx, rc.Job.Namespace, rc.Checkpoint.DryRun)
+// sharingOf returns whether a restore leaves its reads to an undelete, or inherits those of a dry run.
+func sharingOf(cp *checkpoint.Checkpoint) worker.Sharing {
+	switch {
+	case !sharesReads(cp):
+		return worker.SharesNothing
+	case cp.DryRun:
+		return worker.LeavesReads
+	default:
+		return worker.InheritsReads
 	}
-	return worker.ForRestore(ctx, rc.Job.UID)
 }
 
 // sharesReads reports whether a restore may reuse the reads of a dry run, or as a dry run may leave its own.
@@ -169,12 +172,27 @@ func (rc *Context) startWorkerEarly(ctx context.Context) {
 		return
 	}
 	needs := verifier.RestoreNeeds(rc.Job.Namespace, rc.Checkpoint.Source.SizeBytes)
-	rc.StartWorker(rc.workerContext(ctx), needs)
+	rc.StartWorker(ctx, rc.Restore().ForQueue(), needs)
 }
 
 // Restore describes this restore to the verifier.
 func (rc *Context) Restore() verifier.Restore {
-	return verifier.Restore{Namespace: rc.Job.Namespace, DuringDowntime: rc.clientsAreWaiting()}
+	return verifier.Restore{
+		JobUID:         rc.Job.UID,
+		Namespace:      rc.Job.Namespace,
+		Sharing:        sharingOf(rc.Checkpoint),
+		DuringDowntime: rc.clientsAreWaiting(),
+		Fallbacks:      rc.stepFallbacks(),
+	}
+}
+
+// stepFallbacks returns the fallbacks of the background step that this reconcile starts. Once that step runs, only it
+// may read or write them.
+func (rc *Context) stepFallbacks() *verifier.Fallbacks {
+	if rc.fallbacks == nil {
+		rc.fallbacks = &verifier.Fallbacks{}
+	}
+	return rc.fallbacks
 }
 
 // clientsAreWaiting reports whether a delay of the restore may prolong the downtime of etcd's clients.
@@ -244,29 +262,19 @@ func (t *Tools) RecordShutdown(ctx context.Context) error {
 // recordingFallback wraps a step. If the step reads the snapshot or its change log from a mirror, its result also
 // records that in the checkpoint. All steps are wrapped, because any download can be the first to fall back on a
 // mirror.
-func recordingFallback(work backgroundWork) backgroundWork {
+func recordingFallback(work backgroundWork, fallbacks *verifier.Fallbacks) backgroundWork {
 	return func(ctx context.Context) (checkpointUpdate, error) {
-		var snapshotNote, logNote string
-		recordIn := func(recorded *string) func(string) {
-			return func(note string) {
-				*recorded = note
-				worker.LeaveNothing(ctx)
-			}
-		}
-		ctx = verifier.OnFallback(ctx, recordIn(&snapshotNote))
-		ctx = verifier.OnLogFallback(ctx, recordIn(&logNote))
-
 		apply, err := work(ctx)
 		if err != nil {
 			return apply, err
 		}
-		if snapshotNote == "" && logNote == "" {
+		if !fallbacks.Any() {
 			return apply, nil
 		}
 
 		return func(cp *checkpoint.Checkpoint) {
 			apply(cp)
-			recordMirrorNotes(cp, snapshotNote, logNote)
+			recordMirrorNotes(cp, fallbacks.SnapshotNote, fallbacks.LogNote)
 		}, nil
 	}
 }

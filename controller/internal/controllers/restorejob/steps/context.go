@@ -15,6 +15,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
@@ -57,6 +58,9 @@ type Context struct {
 	DownloadResult *downloadcheck.Result
 	// ControlPlanes are the control planes that the restore scales down or up.
 	ControlPlanes []*kamaji.ControlPlane
+
+	// fallbacks is nil until stepFallbacks is called.
+	fallbacks *verifier.Fallbacks
 }
 
 // Request is the resolved spec of a RestoreJob.

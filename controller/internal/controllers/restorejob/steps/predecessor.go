@@ -28,6 +28,6 @@ func (r Reviewer) predecessorAdvice(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	resolver := targets.Resolver{Clients: r.targetClients(), Checkpoint: cp, Logs: logs, Cluster: r.cluster}
+	resolver := targets.Resolver{Clients: r.targetClients(r.restore), Checkpoint: cp, Logs: logs, Cluster: r.cluster}
 	return resolver.PredecessorAdvice(ctx)
 }

@@ -98,7 +98,7 @@ func resolveTarget(ctx context.Context, rc *Context) error {
 	}
 
 	r := targets.Resolver{
-		Clients:    rc.targetClients(),
+		Clients:    rc.targetClients(rc.Restore()),
 		Checkpoint: *rc.Checkpoint,
 		BackupName: rc.Job.Spec.BackupRef.Name,
 		Target:     target,

@@ -11,6 +11,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/storeca"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
@@ -59,7 +60,7 @@ type Tools struct {
 	Artifacts  staging.Artifacts
 	ChangeLogs targets.ChangeLogs
 	// StartWorker, if set, starts the worker that a later step will need, and returns at once.
-	StartWorker func(context.Context, worker.Needs)
+	StartWorker func(context.Context, worker.Restore, worker.Needs)
 	// Background runs the long steps outside the reconciles.
 	Background *statemachine.Background[*checkpoint.Checkpoint]
 	Dialer     etcd.Dialer
@@ -99,10 +100,11 @@ func (t *Tools) Staging() *staging.Cleaner {
 }
 
 // targetClients returns what the search for a recovery target reads from.
-func (t *Tools) targetClients() targets.Clients {
+func (t *Tools) targetClients(restore verifier.Restore) targets.Clients {
 	return targets.Clients{
 		Reader:     t.Reader,
 		ChangeLogs: t.ChangeLogs,
+		Restore:    restore,
 		SourceOf:   t.SourceOf,
 		KeySync:    t.KeySync,
 		Members:    t.Members(),

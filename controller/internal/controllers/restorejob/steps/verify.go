@@ -10,6 +10,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
@@ -72,11 +73,12 @@ type Reviewer struct {
 	Checkpoint checkpoint.Checkpoint
 	// cluster is the running EtcdCluster, or nil.
 	cluster *unstructured.Unstructured
+	restore verifier.Restore
 }
 
 // NewReviewer returns a Reviewer for this restore.
 func (rc *Context) NewReviewer() Reviewer {
-	return Reviewer{Tools: rc.Tools, Checkpoint: *rc.Checkpoint, cluster: rc.Cluster.DeepCopy()}
+	return Reviewer{Tools: rc.Tools, Checkpoint: *rc.Checkpoint, cluster: rc.Cluster.DeepCopy(), restore: rc.Restore()}
 }
 
 // Exceptions returns the control planes that a live restore skips, and those that were recreated since the backup. Only
