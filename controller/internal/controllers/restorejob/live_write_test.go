@@ -172,6 +172,41 @@ func TestEndedAPIServerPodsDoNotHoldUpALiveRestore(t *testing.T) {
 	in.succeed()
 }
 
+func TestTheWriteRereadsEqualKeysOnlyIfAnAPIServerHasRunSinceTheRecheck(t *testing.T) {
+	t.Parallel()
+	for apiServerRuns, wantUnread := range map[bool]int{true: 0, false: 1} {
+		t.Run(fmt.Sprint(apiServerRuns), func(t *testing.T) {
+			t.Parallel()
+			in := newIncident(t)
+			in.keys.fill(t, "good")
+			in.put("configmaps/ns/000", "bad")
+
+			in.start(noSafety)
+			in.run("r", func(j *backupsv1alpha1.RestoreJob) bool { return in.keySync.Progress(j.UID).Rechecked })
+			in.put("configmaps/ns/150", "late")
+			if apiServerRuns {
+				in.runAPIServerForOneReconcile()
+			}
+
+			job := in.end()
+			require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
+			require.Zero(t, in.keys.count(t, "bad"))
+			require.Equal(t, wantUnread, in.keys.count(t, "late"))
+		})
+	}
+}
+
+func (in *incident) runAPIServerForOneReconcile() {
+	in.startAPIServer()
+	_, err := in.reconcileOnce("r")
+	require.NoError(in.t, err)
+	for _, pod := range in.pods(in.controlPlaneNS + "/kube") {
+		pod.Status.Phase = corev1.PodSucceeded
+		pod.Status.Conditions = nil
+		require.NoError(in.t, in.admin.Status().Update(in.t.Context(), &pod))
+	}
+}
+
 func TestAFailedLiveRestoreReportsItsDowntime(t *testing.T) {
 	t.Parallel()
 	in := newIncident(t)

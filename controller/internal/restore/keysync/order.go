@@ -1,7 +1,6 @@
 package keysync
 
 import (
-	"bytes"
 	"slices"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
@@ -44,16 +43,10 @@ func spansInWriteOrder(prefix []byte) []span {
 	last := spansOfPaths(prefix, writeLast)
 
 	listed := slices.Concat(first, last)
-	slices.SortFunc(listed, func(a, b span) int { return bytes.Compare(a.from, b.from) })
+	sortSpans(listed)
 
 	// The gaps between the listed spans contain all other keys.
-	var gaps []span
-	gapStart := prefix
-	for _, next := range listed {
-		gaps = append(gaps, span{from: gapStart, to: next.from})
-		gapStart = next.to
-	}
-	gaps = append(gaps, span{from: gapStart, to: rangeEnd(prefix)})
+	gaps := prefixSpan(prefix).without(listed)
 
 	return slices.Concat(first, gaps, last)
 }

@@ -128,6 +128,9 @@ func (c *connection) inspect(ctx context.Context, s *Syncer) (selection.Findings
 func (s *Syncer) inspectControlPlane(ctx context.Context, prefix string) (selection.Findings, error) {
 	keys := prefixSpan([]byte(prefix))
 	filter := cmp.Or(s.filter, selection.Whole(prefix))
+	if s.skipList.covers(prefix) {
+		return s.inspectAndList(ctx, filter, keys)
+	}
 	writes := func(change keyspace.Change) bool { return !s.leavesUnchanged(change) }
 	return filter.Inspect(s.snapshotEntries(keys), s.liveEntries(ctx, keys), writes)
 }

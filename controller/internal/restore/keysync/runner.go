@@ -144,6 +144,9 @@ func (c *connection) restore(
 	if err != nil {
 		return nil, err
 	}
+	if t.sawAPIServer.Load() {
+		s.skipList = nil
+	}
 
 	written, err := c.write(ctx, s)
 	if err != nil {
@@ -305,12 +308,13 @@ func (c *connection) awaitStart(ctx context.Context, t *task, s *Syncer) (warnin
 }
 
 // recheck inspects the restore again, and returns the warnings of that inspection. If the API servers keep running, it
-// also lists the objects to write.
+// also lists the objects to write. Otherwise it lists what the write can skip.
 func (c *connection) recheck(ctx context.Context, t *task, s *Syncer) ([]string, error) {
 	var warnings []string
 	var planned *checkpoint.PlannedWrites
 	err := c.retry(ctx, c.isFirstAttempt, func(space etcd.KeySpace) error {
 		s.space = space
+		s.skipList = newSkipList(c.request)
 		findings, err := c.inspect(ctx, s)
 		// inspect returns its findings so far even with an error. A refusal among them ends the restore, so it is
 		// checked first.

@@ -54,6 +54,8 @@ type Syncer struct {
 	// equalKeys has the numbers of the snapshot's keys that had the same live value at the revision comparedAt.
 	equalKeys  bitset
 	comparedAt int64
+	// skipList is set by the recheck, for the first attempt to write. It may be nil.
+	skipList *skipList
 	// lastPrefix and lastPrefixIsNew cache the result of isNewPrefix. Keys arrive in order, so one entry is enough.
 	lastPrefix      []byte
 	lastPrefixIsNew bool

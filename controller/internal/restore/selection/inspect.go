@@ -39,6 +39,8 @@ type Findings struct {
 	UnlistedNeeds int
 	// Warnings are sentences without a period.
 	Warnings []string
+	// Incomplete is true if the inspection has given up at its memory limit.
+	Incomplete bool
 
 	// Left has the withheld keys. They are selected and differ, but must not be written.
 	Left map[string]bool
@@ -170,9 +172,9 @@ func (f *Filter) inspect(
 func (f *Filter) uncheckedFindings() Findings {
 	if f.whole {
 		const warning = "there are too many objects to check what Kubernetes does after the restore"
-		return Findings{Warnings: []string{warning}}
+		return Findings{Warnings: []string{warning}, Incomplete: true}
 	}
-	return Findings{Refusal: refuseTooManyObjects()}
+	return Findings{Refusal: refuseTooManyObjects(), Incomplete: true}
 }
 
 // recordKey keeps what the checks need to know about a key. The planner calls it once the key's result is final.
