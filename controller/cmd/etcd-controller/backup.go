@@ -23,7 +23,7 @@ import (
 // setupBackups adds the BackupJob controller and its supporting controllers.
 func (w *wiring) setupBackups() {
 	cancelled := backupjob.CancelledRecords{Client: w.client, Reader: w.live, Namespace: w.namespace}
-	w.add("BackupJobs", &backupjob.Reconciler{
+	jobs := &backupjob.Reconciler{
 		Client:             w.client,
 		APIReader:          w.live,
 		Backups:            w.mgr.GetCache(),
@@ -42,7 +42,11 @@ func (w *wiring) setupBackups() {
 		Leases:             w.leases,
 		Locks:              w.cachedLocks(),
 		Cancelled:          cancelled,
-	})
+	}
+	if w.serves(kamajiKind) {
+		jobs.Kamaji = w.kamaji
+	}
+	w.add("BackupJobs", jobs)
 	w.add("the cleanup of cancelled snapshots", &backupjob.OrphanCleaner{
 		Client:  w.client,
 		Records: cancelled,

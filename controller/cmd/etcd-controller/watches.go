@@ -69,6 +69,18 @@ func (f watchFailure) resolved(r *toolscache.Reflector, now time.Time) bool {
 	return r.LastSyncResourceVersion() != f.version || now.Sub(f.last) > watchFailureTTL
 }
 
+// anyFailing reports whether a watch has failed and is not known to have recovered. It allows no grace period.
+func (w *watchHealth) anyFailing() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for r, f := range w.failing {
+		if !f.resolved(r, time.Now()) {
+			return true
+		}
+	}
+	return false
+}
+
 // check is the readiness check.
 func (w *watchHealth) check(*http.Request) error {
 	w.mu.Lock()

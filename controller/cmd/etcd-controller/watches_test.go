@@ -22,7 +22,9 @@ import (
 func TestSingleWatchFailureIsTolerated(t *testing.T) {
 	w := &watchHealth{gracePeriod: 10 * time.Millisecond}
 	quiet := toolscache.NewReflector(&toolscache.ListWatch{}, &backupsv1alpha1.Plan{}, toolscache.NewStore(toolscache.MetaNamespaceKeyFunc), 0)
+	require.False(t, w.anyFailing())
 	w.failed(t.Context(), quiet, errors.New("connection reset by peer"))
+	require.True(t, w.anyFailing(), "backups stop using the cache at once")
 	time.Sleep(2 * w.gracePeriod)
 	require.NoError(t, w.check(nil))
 	w.failed(t.Context(), quiet, errors.New("connection reset by peer"))

@@ -27,6 +27,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
@@ -48,9 +49,10 @@ type wiring struct {
 	// guard coordinates with Cozystack's built-in driver.
 	guard *cozystack.Guard
 
-	// newWiring leaves these two fields empty, and setup fills them in. leases caches the Leases that serve as locks.
+	// newWiring leaves these fields empty, and setup fills them in. leases caches the Leases that serve as locks.
 	leases   cache.Cache
 	verifier *verifier.Verifier
+	kamaji   *kamaji.Index
 }
 
 func newWiring(mgr ctrl.Manager, o options) *wiring {
@@ -95,6 +97,7 @@ func (w *wiring) setup(watches *watchHealth) (err error) {
 	if w.verifier, err = w.newVerifier(); err != nil {
 		return err
 	}
+	w.kamaji = &kamaji.Index{Cache: w.mgr.GetCache(), WatchFailing: watches.anyFailing}
 
 	// List the missing kinds before any controller is set up. If a kind is installed during the setup, a controller may
 	// have missed it. The kind is then on this list, so the watcher restarts the process.
@@ -180,6 +183,7 @@ func (w *wiring) setupReports(applications *delegation.Controllers) {
 		Writer:     w.client,
 		Cache:      w.mgr.GetCache(),
 		Reader:     w.live,
+		Kamaji:     w.kamaji,
 		Probe:      w.dialer.Probe,
 		EachBackup: backups.Each,
 		Namespace:  w.namespace,

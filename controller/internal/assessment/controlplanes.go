@@ -207,7 +207,7 @@ func (index *controlPlaneIndex) add(tcp *kamajiv1alpha1.TenantControlPlane) {
 	index.byStore[store] = append(index.byStore[store], controlPlaneOf(tcp))
 }
 
-// DataStores indexes DataStores by the namespaces that NamespacesOf returns. An etcd is then compared only with the
+// DataStores indexes DataStores by the namespaces of their endpoints. An etcd is then compared only with the
 // DataStores that point into its namespace.
 type DataStores map[string][]kamajiv1alpha1.DataStore
 
@@ -216,7 +216,7 @@ func (all DataStores) Add(store *kamajiv1alpha1.DataStore) {
 	kept := kamajiv1alpha1.DataStore{ObjectMeta: metav1.ObjectMeta{Name: store.Name}, Status: store.Status}
 	kept.Spec.Driver = store.Spec.Driver
 	kept.Spec.Endpoints = store.Spec.Endpoints
-	for _, namespace := range NamespacesOf(store) {
+	for _, namespace := range kamaji.NamespacesOf(store) {
 		all[namespace] = append(all[namespace], kept)
 	}
 }
@@ -224,23 +224,6 @@ func (all DataStores) Add(store *kamajiv1alpha1.DataStore) {
 // Of returns the DataStores that point at an etcd.
 func (all DataStores) Of(namespace, name string) []kamajiv1alpha1.DataStore {
 	return kamaji.DataStoresOf(all[namespace], namespace, name)
-}
-
-// NamespacesOf returns the namespaces of the Services that a DataStore's endpoints name, as in etcd.NAMESPACE.svc:2379.
-func NamespacesOf(store *kamajiv1alpha1.DataStore) []string {
-	var namespaces []string
-	for _, endpoint := range store.Spec.Endpoints {
-		parts := strings.FieldsFunc(endpoint, func(r rune) bool { return r == '.' || r == ':' })
-		svcIndex := slices.Index(parts, "svc")
-		if svcIndex < 1 {
-			continue
-		}
-		namespace := parts[svcIndex-1]
-		if !slices.Contains(namespaces, namespace) {
-			namespaces = append(namespaces, namespace)
-		}
-	}
-	return namespaces
 }
 
 // DataStoreOf returns the name of the DataStore that holds a control plane's data.

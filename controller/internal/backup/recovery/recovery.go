@@ -59,9 +59,8 @@ type Result struct {
 // builder collects the Result of one call of Build.
 type builder struct {
 	Result
-	reader client.Reader
-	// dataStores are the names of the DataStores that point at the etcd.
-	dataStores []string
+	reader     client.Reader
+	dataStores dataStores
 	// budget is the space that remains for keys and specs.
 	budget *Budget
 }
@@ -71,13 +70,7 @@ type builder struct {
 // server failed.
 func Build(ctx context.Context, reader client.Reader, backup *backupsv1alpha1.Backup) (Result, error) {
 	etcd := client.ObjectKey{Namespace: backup.Namespace, Name: backup.Spec.ApplicationRef.Name}
-	finder := &kamaji.Finder{Reader: reader}
-	stores, err := finder.DataStores(ctx, etcd.Namespace, etcd.Name)
-	if err != nil {
-		return Result{}, err
-	}
-
-	b := &builder{reader: reader, dataStores: kamaji.DataStoreNames(stores)}
+	b := &builder{reader: reader, dataStores: dataStores{finder: kamaji.Finder{Reader: reader}, etcd: etcd}}
 	b.Document.Kind = sealing.Kind
 	b.Document.APIVersion = sealing.APIVersion
 
@@ -172,6 +165,9 @@ func (b *builder) addControlPlane(ctx context.Context, listed backupstrategy.Man
 	if recreated {
 		return fmt.Errorf("it was recreated, and its predecessor %w", errUnavailable)
 	}
+	if err := b.dataStores.readFor(ctx, cp); err != nil {
+		return err
+	}
 	if !b.usesEtcd(cp) {
 		return fmt.Errorf("it does not use this etcd, so it %w", errUnavailable)
 	}
@@ -189,7 +185,7 @@ func (b *builder) addControlPlane(ctx context.Context, listed backupstrategy.Man
 
 // usesEtcd reports whether a control plane refers to one of the etcd's DataStores.
 func (b *builder) usesEtcd(cp *kamajiv1alpha1.TenantControlPlane) bool {
-	return len(kamaji.UsersOf([]kamajiv1alpha1.TenantControlPlane{*cp}, b.dataStores)) > 0
+	return len(kamaji.UsersOf([]kamajiv1alpha1.TenantControlPlane{*cp}, b.dataStores.onEtcd)) > 0
 }
 
 // addKeys adds both Secrets of a control plane or neither, because an import takes all keys of a control plane from

@@ -49,7 +49,9 @@ func build(t *testing.T, listed []string, manifests ...string) Result {
 	b := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: "a"}}
 	b.Spec.ApplicationRef.Name = "etcd"
 	b.Spec.DriverMetadata = map[string]string{backupsv1alpha1.MetadataControlPlanes: backupstrategy.EncodeControlPlanes(planes)}
-	result, err := Build(t.Context(), fake.NewClientBuilder().WithScheme(scheme).WithObjects(objects...).Build(), b)
+	c := fake.NewClientBuilder().WithScheme(scheme).WithObjects(objects...).
+		WithIndex(&kamajiv1alpha1.DataStore{}, "metadata.name", func(o client.Object) []string { return []string{o.GetName()} }).Build()
+	result, err := Build(t.Context(), c, b)
 	require.NoError(t, err)
 	return result
 }
@@ -91,6 +93,19 @@ func TestControlPlaneOfAnotherEtcdIsLeftOut(t *testing.T) {
 	require.True(t, got.Document.Empty())
 	require.Empty(t, got.ControlPlanes)
 	require.Equal(t, []string{"b/kube (it does not use this etcd, so it is not available)"}, got.Missing)
+}
+
+func TestControlPlaneIsFoundAfterManyOfOtherEtcds(t *testing.T) {
+	manifests := append(controlPlane("a", "kube", "", ""), dataStore)
+	var listed []string
+	for i := range maxDataStoreReads + 1 {
+		namespace := fmt.Sprintf("other-%d", i)
+		listed = append(listed, namespace+"/kube")
+		manifests = append(manifests, controlPlane(namespace, "kube", "", "")...)
+	}
+	got := build(t, append(listed, "a/kube"), manifests...)
+	require.Len(t, got.ControlPlanes, 1)
+	require.Equal(t, "a", got.ControlPlanes[0].Namespace)
 }
 
 func TestSpecOnAnotherTenantsDataStoreIsNotStored(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
@@ -40,7 +41,7 @@ func (m Manager) ControlPlanes(ctx context.Context, namespace, cluster string) s
 func (m Manager) describeControlPlanes(
 	ctx context.Context, namespace, cluster string,
 ) ([]backupstrategy.ManifestControlPlane, error) {
-	finder := kamaji.Finder{Reader: m.Reader, AllowStale: true}
+	finder := kamaji.Finder{Reader: m.Reader, AllowStale: true, Index: m.Kamaji}
 	_, controlPlanes, err := finder.ControlPlanes(ctx, namespace, cluster)
 	if err != nil {
 		return nil, err
@@ -82,14 +83,18 @@ func (m Manager) markDeleting(ctx context.Context, recorded string) string {
 	ctx, cancel := context.WithTimeout(ctx, controlPlanesTimeout)
 	defer cancel()
 	finder := kamaji.Finder{Reader: m.Reader, AllowStale: true}
-	all, err := finder.AllControlPlanes(ctx)
+	keys := sets.New[client.ObjectKey]()
+	for _, entry := range entries {
+		keys.Insert(client.ObjectKey{Namespace: entry.Namespace, Name: entry.Name})
+	}
+	current, err := finder.ControlPlanesNamed(ctx, keys)
 	if err != nil {
 		log.FromContext(ctx).Error(err, "cannot check whether the Backup's control planes are being deleted")
 		return recorded
 	}
 
 	for i := range entries {
-		entries[i].Deleting = isGoneOrDeleting(entries[i].UID, all)
+		entries[i].Deleting = isGoneOrDeleting(entries[i].UID, current)
 	}
 	return backupstrategy.EncodeControlPlanes(entries)
 }

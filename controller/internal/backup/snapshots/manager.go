@@ -17,6 +17,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/storeca"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
 // Manager creates snapshots and Backups.
@@ -26,6 +27,8 @@ type Manager struct {
 	Reader client.Reader
 	Etcd   etcd.Dialer
 	Store  Store
+	// Kamaji, if set, finds the control planes without listing all of them. Safety snapshots leave it unset.
+	Kamaji *kamaji.Index
 	// StoreCA, if set, gives the store's private CA to the Pods of snapshots.
 	StoreCA *storeca.Trust
 	// RepairCertificates adds the host name of the operator's snapshot Jobs to a server certificate that lacks it.

@@ -10,6 +10,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
 // dataStore creates a DataStore for the fixture's etcd, named after the namespace.
@@ -90,4 +91,20 @@ func TestBackupAndManifestRecordHalfRestoredControlPlanes(t *testing.T) {
 	require.False(t, manifest.ControlPlanes[1].Deleting)
 	require.Equal(t, []string{s.namespace + "/annotated", s.namespace + "/left", s.namespace + "/left-by-deleted-job"},
 		backupstrategy.HalfRestored(manifest.ControlPlanes))
+}
+
+func TestBackupRecordsItsControlPlanesWhileAWatchFails(t *testing.T) {
+	s := newFixture(t)
+	triedIndex := false
+	s.r.Kamaji = &kamaji.Index{WatchFailing: func() bool { triedIndex = true; return true }}
+	s.dataStore()
+	s.tenantControlPlane("kube", 2, nil)
+	j := s.job("nightly")
+	s.converge(j)
+	s.complete(s.snapshot(j))
+	s.converge(j)
+
+	require.True(t, triedIndex)
+	controlPlanes, _ := backupstrategy.ControlPlanesOf(s.backup("nightly"))
+	require.Len(t, controlPlanes, 1)
 }

@@ -27,6 +27,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -49,6 +50,8 @@ type Reconciler struct {
 	Backups client.Reader
 	Events  events.EventRecorder
 	Etcd    etcd.Dialer
+	// Kamaji finds the control planes of an etcd without listing all of them. It may be nil.
+	Kamaji *kamaji.Index
 	// Credentials copies the platform's S3 credentials to the namespaces of jobs. It may be nil.
 	Credentials *credentials.Copier
 	// StoreCA gives the store's private CA to the Pods of snapshots. It may be nil.

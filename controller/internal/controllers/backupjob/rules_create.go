@@ -275,6 +275,7 @@ func (r *Reconciler) snapshotManager(o *observation) snapshots.Manager {
 		Reader:             o.secrets,
 		Etcd:               r.Etcd,
 		Store:              r.Store,
+		Kamaji:             r.Kamaji,
 		StoreCA:            r.StoreCA,
 		RepairCertificates: r.RepairCertificates,
 	}

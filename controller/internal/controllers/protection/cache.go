@@ -20,23 +20,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
-// These are indexes of the cache. With them, a reconcile reads only the DataStores and control planes of the etcds in
-// its own namespace.
-const (
-	byEtcdNamespace = "protection.etcdNamespace"
-	byDataStore     = "protection.dataStore"
-)
-
-// etcdNamespaces returns the values of a DataStore in the index byEtcdNamespace.
-func etcdNamespaces(object client.Object) []string {
-	return assessment.NamespacesOf(object.(*kamajiv1alpha1.DataStore))
-}
-
-// dataStores returns the values of a TenantControlPlane in the index byDataStore.
-func dataStores(object client.Object) []string {
-	return []string{assessment.DataStoreOf(object.(*kamajiv1alpha1.TenantControlPlane))}
-}
-
 // eachFunc is the type of assessment.Source.Each. It visits the objects of the empty list's kind.
 type eachFunc = func(
 	ctx context.Context, empty client.ObjectList, visit func(runtime.Object), opts ...client.ListOption,
@@ -78,7 +61,7 @@ func (r *Reconciler) listForNamespace(
 	case *etcdv1alpha2.EtcdClusterList:
 		return r.listClusters(ctx, namespace)
 	case *kamajiv1alpha1.DataStoreList:
-		return r.listCached(ctx, empty, client.MatchingFields{byEtcdNamespace: namespace})
+		return r.listCached(ctx, empty, kamaji.ByEtcdNamespace.Is(namespace))
 	case *kamajiv1alpha1.TenantControlPlaneList:
 		return r.listControlPlanes(ctx, namespace)
 	default:
@@ -133,19 +116,24 @@ func readableCluster(object runtime.Object) (*etcdv1alpha2.EtcdCluster, error) {
 
 // listControlPlanes returns the control planes whose DataStore points to an etcd in the namespace.
 func (r *Reconciler) listControlPlanes(ctx context.Context, namespace string) ([]runtime.Object, error) {
-	stores, err := r.listCached(ctx, &kamajiv1alpha1.DataStoreList{}, client.MatchingFields{byEtcdNamespace: namespace})
+	stores, err := r.listCached(ctx, &kamajiv1alpha1.DataStoreList{}, kamaji.ByEtcdNamespace.Is(namespace))
 	if err != nil {
 		return nil, err
 	}
 
 	var all []runtime.Object
 	for _, store := range stores {
-		usesStore := client.MatchingFields{byDataStore: store.(client.Object).GetName()}
-		controlPlanes, err := r.listCached(ctx, &kamajiv1alpha1.TenantControlPlaneList{}, usesStore)
+		name := store.(client.Object).GetName()
+		controlPlanes, err := r.listCached(ctx, &kamajiv1alpha1.TenantControlPlaneList{}, kamaji.ByDataStore.Is(name))
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, controlPlanes...)
+		// The index has a control plane under each DataStore that it refers to. Only the one with its data counts here.
+		for _, controlPlane := range controlPlanes {
+			if assessment.DataStoreOf(controlPlane.(*kamajiv1alpha1.TenantControlPlane)) == name {
+				all = append(all, controlPlane)
+			}
+		}
 	}
 	return all, nil
 }

@@ -14,6 +14,7 @@ import (
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
 // coalesceDelay is how long a namespace waits after a change. The changes that follow within that time share its
@@ -36,12 +37,12 @@ func (r *Reconciler) enqueueChanged(ctx context.Context, q queue, objects ...cli
 func (r *Reconciler) namespacesOf(ctx context.Context, object client.Object) []string {
 	switch object := object.(type) {
 	case *kamajiv1alpha1.DataStore:
-		return assessment.NamespacesOf(object)
+		return kamaji.NamespacesOf(object)
 	case *kamajiv1alpha1.TenantControlPlane:
 		// A missing DataStore can be ignored. If it appears later, it has its own event.
 		store := &kamajiv1alpha1.DataStore{}
 		_ = r.Cache.Get(ctx, client.ObjectKey{Name: assessment.DataStoreOf(object)}, store)
-		return assessment.NamespacesOf(store)
+		return kamaji.NamespacesOf(store)
 	case *mirrorv1alpha1.BackupMirror:
 		return r.namespacesWithReadOnlyMirror(ctx)
 	default:

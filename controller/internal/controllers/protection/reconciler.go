@@ -22,6 +22,7 @@ import (
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
 // +kubebuilder:rbac:groups=protection.cozy-etcd.io,resources=etcdprotections,verbs=get;list;watch;create;patch;delete
@@ -31,6 +32,8 @@ import (
 type Reconciler struct {
 	Writer client.Writer
 	Cache  client.Reader
+	// Kamaji adds the indexes of DataStores and control planes to Cache.
+	Kamaji *kamaji.Index
 	// Reader bypasses the cache. The health checks read Pods and Secrets through it.
 	Reader client.Reader
 	// Probe makes one new connection to a member.

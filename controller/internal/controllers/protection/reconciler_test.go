@@ -32,6 +32,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet/fleettest"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
 // fixture reconciles namespace "a" in a fake cluster.
@@ -46,8 +47,9 @@ type fixture struct {
 
 func newFixture(t *testing.T, a *fleettest.Tenant) *fixture {
 	f := &fixture{t: t, now: fleettest.Now}
-	c := fleettest.Builder(a).WithIndex(&kamajiv1alpha1.DataStore{}, byEtcdNamespace, etcdNamespaces).
-		WithIndex(&kamajiv1alpha1.TenantControlPlane{}, byDataStore, dataStores).Build()
+	c := fleettest.Builder(a).
+		WithIndex(&kamajiv1alpha1.DataStore{}, kamaji.ByEtcdNamespace.Name, kamaji.ByEtcdNamespace.Values).
+		WithIndex(&kamajiv1alpha1.TenantControlPlane{}, kamaji.ByDataStore.Name, kamaji.ByDataStore.Values).Build()
 	f.Client = c
 	f.r = &Reconciler{
 		Cache: c, Namespace: "system", Now: func() time.Time { return f.now },
@@ -292,4 +294,21 @@ func TestAChangeDuringAReconcileHoldsTheLeaseBack(t *testing.T) {
 	r.beginAssessment("a")
 	r.endAssessment("a", 1, nil)
 	require.True(t, r.storedThrough(now))
+}
+
+func TestAMovingControlPlaneIsListedOnce(t *testing.T) {
+	moving := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: "b", Name: "kube"}}
+	moving.Spec.DataStore = "new"
+	moving.Status.Storage.DataStoreName = "old"
+	f := newFixture(t, fleettest.NewTenant("a"))
+	require.NoError(t, f.Create(t.Context(), moving))
+	for _, name := range []string{"old", "new"} {
+		store := &kamajiv1alpha1.DataStore{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		store.Spec.Endpoints = []string{name + ".b.svc:2379"}
+		require.NoError(t, f.Create(t.Context(), store))
+	}
+
+	listed, err := f.r.listControlPlanes(t.Context(), "b")
+	require.NoError(t, err)
+	require.Len(t, listed, 1)
 }

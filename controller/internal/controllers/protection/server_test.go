@@ -27,6 +27,7 @@ import (
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet/fleettest"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/shared"
 )
@@ -70,6 +71,7 @@ func (rec *recorder) start(t *testing.T, config *rest.Config) (stop func()) {
 	backups, err := assessment.NewBackupStream(config)
 	require.NoError(t, err)
 	r := &Reconciler{Writer: mgr.GetClient(), Cache: mgr.GetCache(), EachBackup: backups.Each, Namespace: "default", Now: time.Now}
+	r.Kamaji = &kamaji.Index{Cache: mgr.GetCache()}
 	require.NoError(t, r.SetupWithManager(mgr))
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)

@@ -34,6 +34,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
@@ -95,9 +96,8 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 // optionalKind is a kind whose CRD may not be installed.
 type optionalKind struct {
 	object client.Object
-	// index is the name of an index for the kind's cache, or empty. indexValues computes an object's values in it.
-	index       string
-	indexValues client.IndexerFunc
+	// index, if set, is added to the kind's cache.
+	index *kamaji.Field
 }
 
 // watchOptionalKinds watches the optional kinds that the API server serves, and records the others in unservedKinds.
@@ -107,8 +107,8 @@ func (r *Reconciler) watchOptionalKinds(mgr ctrl.Manager, b *builder.Builder, en
 		{object: &gitopsv1alpha1.Etcd{}},
 		{object: &autoscalingv1alpha1.EtcdAutoscaler{}},
 		{object: &mirrorv1alpha1.BackupMirror{}},
-		{object: &kamajiv1alpha1.DataStore{}, index: byEtcdNamespace, indexValues: etcdNamespaces},
-		{object: &kamajiv1alpha1.TenantControlPlane{}, index: byDataStore, indexValues: dataStores},
+		{object: &kamajiv1alpha1.DataStore{}, index: &kamaji.ByEtcdNamespace},
+		{object: &kamajiv1alpha1.TenantControlPlane{}, index: &kamaji.ByDataStore},
 	}
 	for _, kind := range kinds {
 		// This call only serves to find out whether the kind is known.
@@ -119,13 +119,13 @@ func (r *Reconciler) watchOptionalKinds(mgr ctrl.Manager, b *builder.Builder, en
 		}
 
 		b.Watches(kind.object, enqueue)
-		if kind.index == "" {
+		if kind.index == nil {
 			continue
 		}
 		// A source adds the index, because sources start only on the leader. An index that was added before the
 		// manager starts would make standby replicas fill this cache too.
 		b.WatchesRawSource(source.Func(func(ctx context.Context, _ queue) error {
-			return mgr.GetFieldIndexer().IndexField(ctx, kind.object, kind.index, kind.indexValues)
+			return r.Kamaji.Add(ctx, *kind.index)
 		}))
 	}
 }

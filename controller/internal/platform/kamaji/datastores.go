@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 )
@@ -67,6 +68,23 @@ func ClusterOf(store *kamajiv1alpha1.DataStore) types.NamespacedName {
 	return cluster
 }
 
+// NamespacesOf returns the namespaces of the Services that a DataStore's endpoints name, as in etcd.NAMESPACE.svc:2379.
+func NamespacesOf(store *kamajiv1alpha1.DataStore) []string {
+	var namespaces []string
+	for _, endpoint := range store.Spec.Endpoints {
+		parts := strings.FieldsFunc(endpoint, func(r rune) bool { return r == '.' || r == ':' })
+		svcIndex := slices.Index(parts, "svc")
+		if svcIndex < 1 {
+			continue
+		}
+		namespace := parts[svcIndex-1]
+		if !slices.Contains(namespaces, namespace) {
+			namespaces = append(namespaces, namespace)
+		}
+	}
+	return namespaces
+}
+
 // UsersOf returns the control planes that refer to one of the DataStores in their spec, status or overrides.
 func UsersOf(controlPlanes []kamajiv1alpha1.TenantControlPlane, stores []string) []kamajiv1alpha1.TenantControlPlane {
 	var users []kamajiv1alpha1.TenantControlPlane
@@ -80,15 +98,16 @@ func UsersOf(controlPlanes []kamajiv1alpha1.TenantControlPlane, stores []string)
 }
 
 func usesAnyDataStore(p *kamajiv1alpha1.TenantControlPlane, stores []string) bool {
-	if slices.Contains(stores, p.Spec.DataStore) || slices.Contains(stores, p.Status.Storage.DataStoreName) {
-		return true
-	}
+	return slices.ContainsFunc(DataStoresUsedBy(p), func(name string) bool { return slices.Contains(stores, name) })
+}
+
+// DataStoresUsedBy returns the names of the DataStores in a control plane's spec, status and overrides, each once.
+func DataStoresUsedBy(p *kamajiv1alpha1.TenantControlPlane) []string {
+	names := sets.New(p.Spec.DataStore, p.Status.Storage.DataStoreName)
 	for _, override := range p.Spec.DataStoreOverrides {
-		if slices.Contains(stores, override.DataStore) {
-			return true
-		}
+		names.Insert(override.DataStore)
 	}
-	return false
+	return sets.List(names.Delete(""))
 }
 
 // QualifiedName returns namespace/name.

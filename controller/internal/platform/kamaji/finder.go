@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
@@ -24,13 +25,16 @@ type Finder struct {
 	// AllowStale lists DataStores and control planes from the API server's watch cache without waiting for it to catch
 	// up, which takes up to 0.1s after any write.
 	AllowStale bool
+	// Index, if set, lets ControlPlanes read by name instead of listing. The result can then lack a control plane that
+	// has only just begun to use the etcd, so restores and deletions must not set it.
+	Index *Index
 }
 
-func (f *Finder) list(ctx context.Context, list client.ObjectList) error {
+func (f *Finder) list(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
 	if f.AllowStale {
-		return f.Reader.List(ctx, list, &client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: "0"}})
+		opts = append(opts, &client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: "0"}})
 	}
-	return f.Reader.List(ctx, list)
+	return f.Reader.List(ctx, list, opts...)
 }
 
 // APIServers returns the Pods that a control plane's Deployment controls, directly or through a ReplicaSet. Any user
@@ -104,6 +108,14 @@ func (f *Finder) ControlPlanes(
 	ctx context.Context,
 	namespace, application string,
 ) ([]string, []kamajiv1alpha1.TenantControlPlane, error) {
+	if f.Index != nil {
+		names, controlPlanes, err := f.indexedControlPlanes(ctx, namespace, application)
+		if err == nil {
+			return names, controlPlanes, nil
+		}
+		log.FromContext(ctx).V(1).Info("listing Kamaji's objects", "cause", err.Error())
+	}
+
 	stores, err := f.DataStores(ctx, namespace, application)
 	if err != nil {
 		return nil, nil, err
@@ -140,9 +152,11 @@ func DataStoreNames(stores []kamajiv1alpha1.DataStore) (names []string) {
 }
 
 // DataStores returns the DataStores that point at a cluster. Without Kamaji there are none.
-func (f *Finder) DataStores(ctx context.Context, namespace, application string) ([]kamajiv1alpha1.DataStore, error) {
+func (f *Finder) DataStores(
+	ctx context.Context, namespace, application string, opts ...client.ListOption,
+) ([]kamajiv1alpha1.DataStore, error) {
 	list := &kamajiv1alpha1.DataStoreList{}
-	err := f.list(ctx, list)
+	err := f.list(ctx, list, opts...)
 	if isAbsent(err) {
 		return nil, nil
 	}
