@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	autoscalingv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/autoscaling/v1alpha1"
@@ -24,7 +25,7 @@ import (
 )
 
 // BenchmarkAutoscalers runs the controller on many GitOps etcds, first without and then with an autoscaler each. It compares the peak
-// memory, and counts the API writes until each etcd has been checked twice.
+// memory, and counts the API writes and the dry runs until each etcd has been checked twice.
 func BenchmarkAutoscalers(b *testing.B) {
 	n := envInt(b, "BENCH_APPLICATIONS", 2_000)
 	g := newLargePlatform(b, n, nil)
@@ -35,13 +36,12 @@ func BenchmarkAutoscalers(b *testing.B) {
 	awaitReconciles(b, c, "drift", n)
 	c.Stop(time.Minute)
 
+	atStart := g.countWrites(b)
 	c = g.start(b)
 	awaitReconciles(b, c, "gitops", n)
 	awaitReconciles(b, c, "drift", n)
-	writes := func(c *harness.Controller) int { // PUT is used only for Leases
-		return sum(b, c.Metrics, `rest_client_requests_total\{.*method="(?:POST|PATCH|DELETE)"\}`)
-	}
-	without, startup := peak(b, c), writes(c)
+	without := peak(b, c)
+	baseline := g.countWrites(b).minus(atStart)
 	g.each(b, n, g.autoscale)
 	awaitAll(b, g, &autoscalingv1alpha1.EtcdAutoscalerList{}, n, autoscalingv1alpha1.ReasonWatching)
 	c.Stop(time.Minute)
@@ -50,6 +50,7 @@ func BenchmarkAutoscalers(b *testing.B) {
 	address := "http://" + strings.TrimPrefix(g.resolve, "--etcd-resolve=*=")
 	checks := func() int { return sum(b, address, `promhttp_metric_handler_requests_total\{code="200"\}`) }
 	before := checks()
+	atStart = g.countWrites(b)
 	c = g.start(b)
 	awaitReconciles(b, c, "gitops", n)
 	awaitReconciles(b, c, "drift", n)
@@ -60,8 +61,33 @@ func BenchmarkAutoscalers(b *testing.B) {
 	with := peak(b, c)
 	report(b, without, "without-MiB", "none")
 	report(b, with-without, "added-MiB", "at most 30 for 2,000")
-	report(b, float64(writes(c)-startup), "added-writes", "0")
+	added := g.countWrites(b).minus(atStart).minus(baseline)
+	report(b, float64(added.writes), "added-writes", "0")
+	report(b, float64(added.protections), "added-protection-writes", "none; part of added-writes")
+	report(b, float64(added.dryRuns), "added-dry-runs", "none")
 	c.Stop(time.Minute)
+}
+
+// writeCounts are numbers of requests. The writes include those of EtcdProtections, but no dry runs.
+type writeCounts struct{ writes, protections, dryRuns int }
+
+func (c writeCounts) minus(other writeCounts) writeCounts {
+	return writeCounts{c.writes - other.writes, c.protections - other.protections, c.dryRuns - other.dryRuns}
+}
+
+// countWrites returns the requests of all clients so far, without the writes of Leases. It asks the API server, because a client's
+// metrics do not show which requests are dry runs.
+func (g *largePlatform) countWrites(b *testing.B) writeCounts {
+	b.Helper()
+	c, err := rest.HTTPClientFor(g.Config)
+	require.NoError(b, err)
+	const ofProtections = `apiserver_request_total\{.*dry_run="".*resource="etcdprotections".*verb="(?:POST|PATCH|DELETE)".*\}`
+	_, writes := g.apiWrites(b)
+	return writeCounts{
+		writes:      writes,
+		protections: sumWith(b, c, g.Config.Host, ofProtections),
+		dryRuns:     sumWith(b, c, g.Config.Host, `apiserver_request_total\{.*dry_run="All".*\}`),
+	}
 }
 
 // commit makes an application's fake cluster a running one, with an Etcd.

@@ -137,19 +137,6 @@ func (f *loggedFleet) measureChecks(b *testing.B, c *harness.Controller) {
 	report(b, float64(after.heads-before.heads), "store-reads/min", "none")
 }
 
-// apiWrites returns how many requests of all clients have written Leases so far, and how many anything else.
-func (f *loggedFleet) apiWrites(b *testing.B) (leases, others int) {
-	b.Helper()
-	c, err := rest.HTTPClientFor(f.Config)
-	require.NoError(b, err)
-	inGroup := func(group string) int {
-		const verbs = "POST|PUT|PATCH|APPLY|DELETE|DELETECOLLECTION"
-		return sumWith(b, c, f.Config.Host, `apiserver_request_total\{.*dry_run="",group="(?:`+group+`)".*verb="(?:`+verbs+`)".*\}`)
-	}
-	// A difference of two sums would count a renewal between them. No other group starts with "coo".
-	return inGroup("coordination.k8s.io"), inGroup(`|(?:[^c"]|c[^o"]|co[^o"])[^"]*`)
-}
-
 // loggedFleet simulates the writer, with real segments in a real store.
 type loggedFleet struct {
 	*largePlatform

@@ -18,11 +18,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/uuid"
+	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/certmanager"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdserver"
@@ -157,6 +159,39 @@ func (g *largePlatform) install(ctx context.Context, i int) error {
 	return g.Client.Status().Update(ctx, member)
 }
 
+// addControlPlane creates an application's DataStore and one control plane on it. No Kamaji runs, so it also writes their status.
+func (g *largePlatform) addControlPlane(ctx context.Context, i int) error {
+	plane := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: tenantOf(i), Name: "on-" + nameOf(i)}}
+	store := &kamajiv1alpha1.DataStore{ObjectMeta: metav1.ObjectMeta{Name: tenantOf(i) + "-" + nameOf(i)}}
+
+	pem := kamajiv1alpha1.ContentRef{Content: []byte("fake")}
+	store.Spec.Driver = kamajiv1alpha1.DriverEtcd
+	store.Spec.Endpoints = []string{nameOf(i) + "." + tenantOf(i) + ".svc:2379"}
+	store.Spec.TLSConfig = &kamajiv1alpha1.TLSConfig{
+		CertificateAuthority: kamajiv1alpha1.CertificateAuthority{Certificate: pem, PrivateKey: &pem},
+		ClientCertificate:    &kamajiv1alpha1.ClientCertificate{Certificate: pem, PrivateKey: pem},
+	}
+	if err := g.Client.Create(ctx, store); err != nil {
+		return err
+	}
+	store.Status.Ready = true
+	store.Status.UsedBy = []string{client.ObjectKeyFromObject(plane).String()}
+	if err := g.Client.Status().Update(ctx, store); err != nil {
+		return err
+	}
+
+	plane.Spec.DataStore = store.Name
+	plane.Spec.Kubernetes.Version = "v1.34.0"
+	plane.Spec.NetworkProfile = &kamajiv1alpha1.NetworkProfile{}
+	plane.Spec.ControlPlane.Service.ServiceType = "ClusterIP"
+	if err := g.Client.Create(ctx, plane); err != nil {
+		return err
+	}
+	before := plane.DeepCopy()
+	plane.Status.Storage.DataStoreName = store.Name
+	return g.Client.Status().Patch(ctx, plane, client.MergeFrom(before))
+}
+
 // runFakeOperator completes snapshots until the benchmark ends. It reopens its watch, which the API server closes if it falls behind.
 func (g *largePlatform) runFakeOperator(b *testing.B) {
 	b.Helper()
@@ -247,4 +282,17 @@ func (g *largePlatform) createHistory(b *testing.B, like *backupsv1alpha1.Backup
 		}
 		require.NoError(b, g.Kube.Plant(b.Context(), objects))
 	}
+}
+
+// apiWrites returns how many requests of all clients have written Leases so far, and how many anything else.
+func (g *largePlatform) apiWrites(b *testing.B) (leases, others int) {
+	b.Helper()
+	c, err := rest.HTTPClientFor(g.Config)
+	require.NoError(b, err)
+	inGroup := func(group string) int {
+		const verbs = "POST|PUT|PATCH|APPLY|DELETE|DELETECOLLECTION"
+		return sumWith(b, c, g.Config.Host, `apiserver_request_total\{.*dry_run="",group="(?:`+group+`)".*verb="(?:`+verbs+`)".*\}`)
+	}
+	// A difference of two sums would count a renewal between them. No other group starts with "coo".
+	return inGroup("coordination.k8s.io"), inGroup(`|(?:[^c"]|c[^o"]|co[^o"])[^"]*`)
 }

@@ -53,10 +53,14 @@ func BenchmarkOldJobs(b *testing.B) {
 	c.Stop(time.Minute)
 }
 
-// BenchmarkScale measures the controller's memory, the time to the first job after a start, and jobs per second.
+// BenchmarkScale measures the controller's memory, the time to the first job after a start, and jobs per second. Each etcd has
+// a DataStore and a control plane, unless BENCH_KAMAJI is 0.
 func BenchmarkScale(b *testing.B) {
 	const jobsLabelled = true
 	g := newOldPlatform(b, jobsLabelled)
+	if envInt(b, "BENCH_KAMAJI", 1) != 0 {
+		g.each(b, g.applications, g.addControlPlane)
+	}
 
 	c, took := g.restart(b, "start")
 	report(b, took.Seconds(), "start-first-job-s", "at most 8")
