@@ -29,7 +29,15 @@ import (
 )
 
 // patience limits each wait. It detects hangs and is not a performance goal.
-const patience = 8 * time.Minute
+var patience = readPatience()
+
+func readPatience() time.Duration {
+	limit, err := time.ParseDuration(setting("PATIENCE", "8m"))
+	if err != nil {
+		panic("PATIENCE must be a duration such as 3m: " + err.Error())
+	}
+	return limit
+}
 
 // setting reads a variable of `make test-cluster`.
 func setting(name, fallback string) string {

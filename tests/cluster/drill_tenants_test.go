@@ -20,6 +20,7 @@ import (
 
 const (
 	drillMirror      = "offsite"
+	drillPlan        = "nightly"
 	drillApplication = "prod"
 	drillPool        = drillApplication + "-extra"
 )
@@ -42,15 +43,7 @@ func (d *drill) createTenants() {
 	if d.Round > 0 {
 		return
 	}
-	if d.MirrorKey == "" {
-		pair, err := age.GenerateX25519Identity()
-		require.NoError(d.t, err)
-		require.NoError(d.t, os.WriteFile(d.keyFile(), []byte(pair.String()+"\n"), 0o600))
-		d.MirrorKey = "drill-" + rand.String(5)
-		d.save()
-	}
-	const readOnly = false
-	d.createMirror(readOnly)
+	d.startMirroring()
 	if d.cozystack {
 		d.createApplications()
 	} else {
@@ -61,10 +54,7 @@ func (d *drill) createTenants() {
 	for _, plane := range d.planes() {
 		d.ControlPlanes[plane.namespace] = d.fill(plane)
 	}
-	d.createPlan(d.shop, map[string]string{
-		"cozy-etcd.io/changeLog.enabled":       "true",
-		"cozy-etcd.io/changeLog.flushInterval": shortestFlush.String(),
-	})
+	d.createLoggedPlan()
 	d.createPlan(d.blog.tenant, nil)
 	backup := d.blog.backUp()
 	d.blog.mustSucceed(backup)
@@ -74,6 +64,18 @@ func (d *drill) createTenants() {
 func (d *drill) create(object client.Object) {
 	d.t.Helper()
 	require.NoError(d.t, client.IgnoreAlreadyExists(d.shop.Create(d.t.Context(), object)))
+}
+
+func (d *drill) startMirroring() {
+	if d.MirrorKey == "" {
+		pair, err := age.GenerateX25519Identity()
+		require.NoError(d.t, err)
+		require.NoError(d.t, os.WriteFile(d.keyFile(), []byte(pair.String()+"\n"), 0o600))
+		d.MirrorKey = "drill-" + rand.String(5)
+		d.save()
+	}
+	const readOnly = false
+	d.createMirror(readOnly)
 }
 
 func (d *drill) createMirror(readOnly bool) {
@@ -161,13 +163,22 @@ func (d *drill) installEtcd(tn *tenant, replicas int) {
 	require.NoError(d.t, err)
 }
 
+func (d *drill) class() string { return setting("BACKUP_CLASS", "etcd-s3") }
+
+func (d *drill) createLoggedPlan() {
+	d.createPlan(d.shop, map[string]string{
+		"cozy-etcd.io/changeLog.enabled":       "true",
+		"cozy-etcd.io/changeLog.flushInterval": shortestFlush.String(),
+	})
+}
+
 func (d *drill) createPlan(tn *tenant, annotations map[string]string) {
-	plan := &backupsv1alpha1.Plan{ObjectMeta: tn.meta("nightly")}
+	plan := &backupsv1alpha1.Plan{ObjectMeta: tn.meta(drillPlan)}
 	plan.Annotations = annotations
 	plan.Spec.ApplicationRef.APIGroup = new(cozystackGroup)
 	plan.Spec.ApplicationRef.Kind = backupsv1alpha1.EtcdApplicationKind
 	plan.Spec.ApplicationRef.Name = release
-	plan.Spec.BackupClassName = setting("BACKUP_CLASS", "etcd-s3")
+	plan.Spec.BackupClassName = d.class()
 	plan.Spec.Schedule = backupsv1alpha1.PlanSchedule{Type: "cron", Cron: "0 2 * * *"}
 	d.create(plan)
 }
@@ -208,9 +219,6 @@ func (d *drill) verifyRecord(plane controlPlane) {
 		plane.awaitCozyRelease(plane.name)
 		require.Contains(t, record.Tokens, plane.cozyBootstrapToken())
 		require.Equal(t, record.TalosCA, plane.secret(plane.name + "-talos-ca").Data[corev1.TLSCertKey])
-	}
-	if plane == d.dev && d.hasPools() {
-		plane.awaitCozyRelease("kubernetes-nodes-" + drillPool)
 	}
 	require.Equal(t, record.Schema, plane.schema())
 	require.Equal(t, "before the disaster", plane.getWith(record.Kubeconfig, "note"))

@@ -65,6 +65,8 @@ type drillState struct {
 	Round int
 	// ControlPlanes are keyed by namespace.
 	ControlPlanes map[string]*planeRecord
+	// Recovery is used only by TestCozystackRecovery.
+	Recovery cozyRecoveryState
 }
 
 func newDrill(t *testing.T, c *cluster) *drill {
@@ -158,8 +160,7 @@ func (d *drill) recoverAll() {
 			require.Contains(t, output, "Interrupted")
 		}
 	}
-	const never = ""
-	output, err := d.runFull(never)
+	output, err := d.runFull(neverInterrupt)
 	require.NoError(t, err)
 	t.Logf("RESULT: the recovery took %s", time.Since(start).Round(time.Second))
 	require.Equal(t, 2, strings.Count(output, "etcd is Protected"))
@@ -186,9 +187,15 @@ func (d *drill) checkChildNeedsFull() {
 	require.NotContains(d.t, string(output), "mounts Secret", "the chart provides all mounted Secrets")
 }
 
-// runFull runs the full recovery. If interruptAt is set, it presses Ctrl-C when the command prints that text.
 func (d *drill) runFull(interruptAt string) (string, error) {
-	cmd := d.command("-A", "--full", "--yes")
+	return d.stream(d.command("-A", "--full", "--yes"), interruptAt)
+}
+
+const neverInterrupt = ""
+
+// stream logs a command's stderr while it runs, and presses Ctrl-C when it prints the text interruptAt.
+func (d *drill) stream(cmd *exec.Cmd, interruptAt string) (string, error) {
+	d.t.Log(cmd)
 	stderr, err := cmd.StderrPipe()
 	require.NoError(d.t, err)
 	start := time.Now()
@@ -213,6 +220,9 @@ func (d *drill) verify() {
 	}
 	require.Len(d.t, d.shop.members(), 3)
 	require.Len(d.t, d.blog.members(), 1)
+	if d.hasPools() {
+		d.dev.awaitCozyRelease("kubernetes-nodes-" + drillPool)
+	}
 	for _, plane := range d.planes() {
 		d.verifyRecord(plane)
 		d.reportLostWrites(plane)
