@@ -3,7 +3,6 @@ package snapshots
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"path"
 	"strings"
@@ -271,13 +270,14 @@ func TestFindingControlPlanesInAFleet(t *testing.T) {
 		require.Equal(f, readsPerBackup, f.readsOfBackup(index, "h"))
 	})
 
-	run("a failed read is neither an absence nor a deletion", func(f *fleet) {
+	run("a read that hangs is neither an absence nor a deletion", func(f *fleet) {
 		f.put(dataStore("i"), controlPlane("i", "kube", "i", "i"))
 		m := f.manager(f.frozenIndex())
 		record := m.ControlPlanes(f.Context(), "i", "etcd")
 		m.Reader = interceptor.NewClient(e.Client, interceptor.Funcs{
-			Get: func(context.Context, client.WithWatch, client.ObjectKey, client.Object, ...client.GetOption) error {
-				return errors.New("unavailable")
+			Get: func(ctx context.Context, _ client.WithWatch, _ client.ObjectKey, _ client.Object, _ ...client.GetOption) error {
+				<-ctx.Done()
+				return ctx.Err()
 			},
 		})
 		require.Equal(f, record, m.ControlPlanes(f.Context(), "i", "etcd"))

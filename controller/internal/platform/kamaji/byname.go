@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -19,6 +20,9 @@ import (
 // maxReadsByName is how many control planes are read one by one. More are taken from one list, so that the requests for
 // a widely shared etcd do not use up the caller's deadline.
 const maxReadsByName = 50
+
+// readsByNameTimeout leaves the caller time for a list, which the API server can answer from its cache.
+const readsByNameTimeout = 3 * time.Second
 
 // indexedControlPlanes is like ControlPlanes, but reads only the objects that concern the cluster. The cache may lag,
 // so it supplies only names, and every object comes from the API server. After an error, the caller must list.
@@ -81,11 +85,21 @@ func Named(name string) client.ListOption { return client.MatchingFields{"metada
 func (f *Finder) ControlPlanesNamed(
 	ctx context.Context, keys sets.Set[client.ObjectKey],
 ) ([]kamajiv1alpha1.TenantControlPlane, error) {
-	if len(keys) > maxReadsByName {
-		all, err := f.AllControlPlanes(ctx)
-		isOther := func(p kamajiv1alpha1.TenantControlPlane) bool { return !keys.Has(client.ObjectKeyFromObject(&p)) }
-		return slices.DeleteFunc(all, isOther), err
+	if len(keys) <= maxReadsByName {
+		if found, err := f.getControlPlanes(ctx, keys); err == nil {
+			return found, nil
+		}
 	}
+	all, err := f.AllControlPlanes(ctx)
+	isOther := func(p kamajiv1alpha1.TenantControlPlane) bool { return !keys.Has(client.ObjectKeyFromObject(&p)) }
+	return slices.DeleteFunc(all, isOther), err
+}
+
+func (f *Finder) getControlPlanes(
+	ctx context.Context, keys sets.Set[client.ObjectKey],
+) ([]kamajiv1alpha1.TenantControlPlane, error) {
+	ctx, cancel := context.WithTimeout(ctx, readsByNameTimeout)
+	defer cancel()
 
 	var found []kamajiv1alpha1.TenantControlPlane
 	for key := range keys {
