@@ -86,7 +86,8 @@ func (v FlagValues) dropUsedConfirmations(tenants []*Tenant) {
 	if len(v[flag]) == 0 {
 		return
 	}
-	v[flag] = slices.DeleteFunc(slices.Clone(v[flag]), func(name string) bool {
+	v[flag] = slices.DeleteFunc(slices.Clone(v[flag]), func(value string) bool {
+		name, _, _ := strings.Cut(value, "=")
 		return slices.ContainsFunc(tenants, func(t *Tenant) bool { return t.Resumed() && t.Name.String() == name })
 	})
 }
