@@ -17,6 +17,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
@@ -266,7 +267,8 @@ func newMember(objects specdiff.Member, podsKnown bool, now time.Time) *member {
 	}
 
 	if pod == nil {
-		m.setDown("it has no Pod")
+		cause := objects.Annotations[opsv1alpha1.AnnotationPodMissing]
+		m.setDown(strings.TrimSuffix("it has no Pod: "+cause, ": "))
 		return m
 	}
 	if _, running := pods.RunningSince(pod, "etcd"); !running {

@@ -11,12 +11,15 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet/fleettest"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
 func printed(s *report) string {
@@ -117,6 +120,14 @@ func TestTheMembersAnswersDecide(t *testing.T) {
 		require.Contains(t, printed(s), c.problem)
 		require.Equal(t, c.problem == "", len(s.Problems) == 0, printed(s))
 	}
+}
+
+func TestAMemberWithoutAPodShowsTheRecordedCause(t *testing.T) {
+	objects := specdiff.Member{EtcdMember: &etcdv1alpha2.EtcdMember{}}
+	require.Equal(t, "it has no Pod", newMember(objects, true, fleettest.Now).Problem)
+
+	objects.Annotations = map[string]string{opsv1alpha1.AnnotationPodMissing: "quota q is used up"}
+	require.Equal(t, "it has no Pod: quota q is used up", newMember(objects, true, fleettest.Now).Problem)
 }
 
 func TestSharesAreBytesOfTheNewestVerifiedBackup(t *testing.T) {

@@ -78,13 +78,14 @@ func (w *walker) explainUnreadyMember(ctx context.Context, member *etcdv1alpha2.
 		f.Problem = w.ageOf(member.CreationTimestamp.Time) > maxStepTime
 	}
 
+	podRefused := member.Annotations[opsv1alpha1.AnnotationPodMissing] != ""
 	pod := &corev1.Pod{}
 	err := w.get(ctx, podNameOf(member), pod)
 	switch {
 	case err == nil:
 		f.addCauses(w.explainPod(ctx, pod))
 		f.replacementWouldFail = !f.hasServed && pods.LacksNode(pod)
-	case apierrors.IsNotFound(err) && f.Problem:
+	case apierrors.IsNotFound(err) && (f.Problem || podRefused):
 		w.describeMissingPod(f, member)
 	}
 	return f

@@ -64,6 +64,8 @@ func (w *walker) etcdAndProblemFilter(
 			return "", nil
 		}
 		return command.TargetOf(backup.Spec.ApplicationRef).Etcd, concernsOperation
+	case *backupsv1alpha1.BackupJob:
+		return command.TargetOf(object.Spec.ApplicationRef).Etcd, concernsSnapshot
 	case *backupsv1alpha1.Plan:
 		return command.TargetOf(object.Spec.ApplicationRef).Etcd, concernsPlan
 	default:
@@ -74,6 +76,10 @@ func (w *walker) etcdAndProblemFilter(
 // concernsOperation leaves out warnings, so that an operation is not blamed for what is expected while it runs.
 func concernsOperation(problem protectionv1alpha1.Problem) bool {
 	return problem.Area == protectionv1alpha1.AreaService && !problem.Warning
+}
+
+func concernsSnapshot(problem protectionv1alpha1.Problem) bool {
+	return problem.Reason == protectionv1alpha1.ProblemSnapshotBlocked
 }
 
 func concernsPlan(problem protectionv1alpha1.Problem) bool {

@@ -16,6 +16,7 @@ import (
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet/fleettest"
@@ -84,6 +85,31 @@ func TestEachProblemIsShownWithItsCause(t *testing.T) {
 		e.Print(func(format string, args ...any) { fmt.Fprintf(&out, format, args...) })
 		require.Regexp(t, "(?s)"+want, out.String())
 		require.Equal(t, !strings.HasSuffix(want, "No problem found"), e.NeedsAttention, want)
+	}
+}
+
+func TestABlockedBackupShowsTheRuleThatRepelsItsPod(t *testing.T) {
+	etcds, err := fleettest.Source(fleettest.Builder(fleettest.NewTenant("ns")).Build()).Load(t.Context(), "ns", &command.Omissions{})
+	require.NoError(t, err)
+	etcds[0].Attention = []protectionv1alpha1.Problem{
+		{Reason: string(protectionv1alpha1.NoBackup), Message: "Take a backup."},
+		{Reason: protectionv1alpha1.ProblemSnapshotBlocked, Message: "Restart the members."},
+	}
+	explainer := scene{objects: []string{
+		backupJob("running", status("Running", "SnapshotRunning", "")),
+		`EtcdSnapshot r {metadata: {ownerReferences: [{uid: running, controller: true}]}, status: {phase: Complete}}`,
+		backupJob("blocked", status("Running", "SnapshotRunning", "")),
+		`EtcdSnapshot s {metadata: {ownerReferences: [{uid: blocked, controller: true}]}, status: {phase: Started}}`,
+		`Job s-snapshot {}`,
+		`Pod p {metadata: {labels: {batch.kubernetes.io/job-name: s-snapshot}}, ` +
+			`status: {phase: Pending, conditions: [{type: PodScheduled, status: "False", message: 0/3 nodes are available}]}}`,
+	}}.explainer(t)
+	explainer.Etcds = func(context.Context, *command.Omissions) ([]*fleet.Etcd, error) { return etcds, nil }
+
+	for job, want := range map[string][]string{"blocked": {"Restart the members."}, "running": nil} {
+		e, err := explainer.Explain(t.Context(), kinds.Ref{Kind: kinds.BackupJob, Name: job})
+		require.NoError(t, err)
+		require.Equal(t, want, e.Problems, job)
 	}
 }
 

@@ -66,7 +66,11 @@ func (e Explainer) Explain(ctx context.Context, ref kinds.Ref) (Explanation, err
 		return Explanation{}, fmt.Errorf("read %s in namespace %s: %w", ref, e.Hints.Namespace, err)
 	}
 
-	problems := w.etcdProblems(ctx, ref, object)
+	var problems []string
+	// The etcd's problems say nothing about a backup that makes progress.
+	if ref.Kind != kinds.BackupJob || root.needsAttention() {
+		problems = w.etcdProblems(ctx, ref, object)
+	}
 	explanation := explanationOf(root, w.unreadable)
 	explanation.Problems = problems
 	if len(problems) > 0 {

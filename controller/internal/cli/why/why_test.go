@@ -248,6 +248,15 @@ func TestCausesAndRemedies(t *testing.T) {
 			has:   []string{"It has no Pod", "quota q is used up", "describe resourcequota,limitrange"},
 			lacks: []string{"replace-member"},
 		},
+		"a Pod that was refused a moment ago": {
+			scene: scene{objects: []string{
+				cluster(2, "True", "QuorumAvailable"),
+				`EtcdMember m {metadata: {annotations: {cozy-etcd.io/pod-missing: quota q is used up}}, spec: {clusterName: etcd},` +
+					`status: {conditions: [{type: Ready, status: "False", lastTransitionTime: "2030-01-01T11:59:40Z"}]}}`,
+			}},
+			arg: "etcd/etcd", chain: "EtcdCluster/etcd EtcdMember/m",
+			has: []string{"quota q is used up"},
+		},
 		"the only member is down": {
 			scene: scene{objects: []string{
 				`EtcdCluster etcd {spec: {replicas: 1}, status: {conditions: [{type: Available, status: "True"}]}}`,
