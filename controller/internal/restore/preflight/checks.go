@@ -209,7 +209,10 @@ func (c *Checks) ExplainMissingPod(ctx context.Context, member *etcdv1alpha2.Etc
 		newClaim = nil
 	}
 
-	const outlook = "; it starts automatically once the cause is gone"
+	outlook := "; it starts automatically once the cause is gone"
+	if lostData := newClaim != nil && member.Status.MemberID != ""; lostData {
+		outlook = "; the claim with its data is gone, so also replace the member, or restore the etcd if it has no other"
+	}
 	verdicts, err := c.checkAdmission(ctx, plannedChange{
 		namespace:    member.Namespace,
 		subject:      "its Pod",

@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
@@ -54,4 +55,22 @@ func TestAMutationThatKeepsTheReplicasRefusesAScaleDown(t *testing.T) {
 
 	err = checks.CheckScaleDown(t.Context(), scaler, []*kamaji.ControlPlane{controlPlane})
 	require.ErrorContains(t, err, "would keep TenantControlPlane a/kube from scaling to zero")
+}
+
+func TestAMemberThatHasLostItsClaimIsNotPromisedAStart(t *testing.T) {
+	server := fake.NewClientBuilder().WithScheme(api.NewScheme()).Build()
+	checks := &Checks{Reader: server, Writer: interceptor.NewClient(server, interceptor.Funcs{
+		Create: func(context.Context, client.WithWatch, client.Object, ...client.CreateOption) error {
+			return apierrors.NewForbidden(corev1.Resource("persistentvolumeclaims"), "", errors.New("denied"))
+		},
+	})}
+	member := &etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Namespace: "t", Name: "only"}}
+	member.Spec.Storage = ofClass("fast").Spec.Storage
+
+	for memberID, want := range map[string]string{"": "it starts automatically", "1": "restore the etcd"} {
+		member.Status.MemberID = memberID
+		why, err := checks.ExplainMissingPod(t.Context(), member)
+		require.NoError(t, err)
+		require.Contains(t, why, want)
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -12,6 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
@@ -159,15 +161,36 @@ func (rc *Context) CountVoters(ctx context.Context) (quorum.Verdict, error) {
 	counted := make([]quorum.Member, len(clusterMembers))
 	for i := range clusterMembers {
 		member := &clusterMembers[i]
+		lost, err := rc.lostPodAndClaim(ctx, member)
+		if err != nil {
+			return quorum.Verdict{}, err
+		}
 		ready := status.Find(member.Status.Conditions, etcdv1alpha2.ConditionReady)
 		counted[i] = quorum.Member{
-			Ready:   ready.Status == metav1.ConditionTrue,
+			Ready:   ready.Status == metav1.ConditionTrue && !lost,
 			Since:   ready.LastTransitionTime.Time,
 			Voter:   member.Status.IsVoter,
 			Current: member.DeletionTimestamp.IsZero(),
 		}
 	}
 	return quorum.Count(counted), nil
+}
+
+// lostPodAndClaim reports whether a member has neither a Pod nor its data. While the operator cannot create them, it
+// leaves the member's status at Ready. A missing Pod alone is not enough, because the restore would then delete an
+// intact volume without a safety snapshot.
+func (rc *Context) lostPodAndClaim(ctx context.Context, member *etcdv1alpha2.EtcdMember) (bool, error) {
+	if member.Annotations[opsv1alpha1.AnnotationPodMissing] == "" || member.Status.PVCName == "" {
+		return false, nil
+	}
+	err := rc.Reader.Get(ctx, rc.Key(member.Status.PVCName), &corev1.PersistentVolumeClaim{})
+	if apierrors.IsNotFound(err) {
+		return true, nil
+	}
+	if err != nil {
+		return false, fmt.Errorf("read PersistentVolumeClaim %q: %w", member.Status.PVCName, err)
+	}
+	return false, nil
 }
 
 // observeSafetySnapshot reads the EtcdSnapshot. If the snapshot needs a diagnosis, it also looks for the cause.

@@ -1,0 +1,43 @@
+package steps
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/api"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+)
+
+func TestAMemberWithoutPodAndClaimIsNotCountedAsReady(t *testing.T) {
+	cluster := &unstructured.Unstructured{}
+	cluster.SetName("etcd")
+	cluster.SetUID("cluster")
+	claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "data-only"}}
+	member := &etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{
+		Name:            "only",
+		Labels:          map[string]string{etcdv1alpha2.LabelCluster: "etcd"},
+		Annotations:     map[string]string{opsv1alpha1.AnnotationPodMissing: "it is refused"},
+		OwnerReferences: []metav1.OwnerReference{{UID: cluster.GetUID(), Controller: new(true)}},
+	}}
+	member.Status.IsVoter = true
+	member.Status.PVCName = claim.Name
+	member.Status.Conditions = []metav1.Condition{{Type: etcdv1alpha2.ConditionReady, Status: metav1.ConditionTrue}}
+	server := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(member, claim).Build()
+	rc := &Context{Tools: &Tools{Reader: server}, Job: &backupsv1alpha1.RestoreJob{}, Cluster: cluster}
+
+	votes, err := rc.CountVoters(t.Context())
+	require.NoError(t, err)
+	require.True(t, votes.CanServe(), "an intact volume still needs a safety snapshot")
+
+	require.NoError(t, server.Delete(t.Context(), claim))
+	votes, err = rc.CountVoters(t.Context())
+	require.NoError(t, err)
+	require.False(t, votes.CanServe())
+}
