@@ -18,6 +18,7 @@ import (
 // These steps follow the guide recover-one-tenant.md.
 
 func (r *cozyRecovery) deleteTenant(parent *tenant, name string) {
+	r.Recovery.Deletions++
 	r.markPrepared()
 	r.t.Logf("deleting Tenant %s at %s", name, time.Now().UTC().Format(time.RFC3339))
 	parent.deleteCozyTenant(name)
@@ -72,7 +73,11 @@ func (r *cozyRecovery) recoverChildBesideSibling() {
 	defer changes.Stop()
 	require.Equal(r.t, "after the deletion", r.nextValue(changes))
 
-	r.mustStream(r.fullRecovery("-n", r.dev.namespace))
+	// After a second deletion, the command asks which of the two control planes is meant.
+	if output, err := r.stream(r.fullRecovery("-n", r.dev.namespace), neverInterrupt); err != nil {
+		require.Greater(r.t, r.Recovery.Deletions, 1, "the first deletion needs only one command")
+		r.runAdvice(output, "get the last control plane of that name back")
+	}
 
 	r.requireBack(r.Recovery.Newest, r.dev)
 	require.Equal(r.t, "after the deletion", r.sibling.get(recoveryMarker))

@@ -77,6 +77,8 @@ type cozyRecovery struct {
 type cozyRecoveryState struct {
 	// Prepared names the step that has done what it cannot repeat, such as a deletion, and has not passed yet.
 	Prepared string
+	// Deletions counts the deletions of Tenants.
+	Deletions int
 	// Newest is the last value of the marker in both control planes.
 	Newest string
 	// Rehearsed is the last value in the mirror that the rehearsal reads.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
@@ -31,6 +32,15 @@ func (c *fakeStandby) recoverChild(code int, args []string) result {
 	require.Equal(c.t, code, r.code, r.output)
 	require.Empty(c.t, c.restored, "the parent's etcd is not replaced")
 	return r
+}
+
+func (c *fakeStandby) recoverChildUntilRestore() {
+	c.beforeCreate = func(o client.Object) {
+		if _, isRestore := o.(*backupsv1alpha1.RestoreJob); isRestore {
+			c.interrupt()
+		}
+	}
+	c.recoverChild(command.ExitInterrupted, childArgs)
 }
 
 // writeAndDelete returns the last state of a child's control plane.
@@ -57,6 +67,7 @@ func TestADeletedChildReturnsWithItsLastState(t *testing.T) {
 				r := c.recoverChild(0, childArgs)
 				require.Equal(t, first, c.holds(childsFirst))
 				require.Equal(t, second, c.holds(childsSecond))
+				require.Contains(t, r.output, "Plan: recover 2 control planes")
 				require.Contains(t, r.output, "control plane former is left out")
 				require.Empty(t, c.names(&backupsv1alpha1.PlanList{}), "the parent's Plans are not the child's")
 
@@ -73,12 +84,7 @@ func TestAChildsRunningControlPlaneIsOverwrittenOnlyOnRequest(t *testing.T) {
 		c.install(parentTenant, withLog)
 		c.create(parentTenant, childsFirst)
 		last := c.writeAndDelete(childsFirst)
-		c.beforeCreate = func(o client.Object) {
-			if _, isRestore := o.(*backupsv1alpha1.RestoreJob); isRestore {
-				c.interrupt()
-			}
-		}
-		c.recoverChild(command.ExitInterrupted, childArgs)
+		c.recoverChildUntilRestore()
 		c.patchControlPlane(childsFirst, `{"spec":{"controlPlane":{"deployment":{"replicas":1}}}}`)
 
 		r := c.recoverChild(command.ExitFailed, childArgs)
@@ -124,6 +130,57 @@ func TestAChildsApplicationReturnsAfterItsData(t *testing.T) {
 
 	require.Regexp(t, `^Tenant tenant-a/dev .*"host":"dev".*\nTenantControlPlane .*"replicas":0.*\nRestoreJob\n`+
 		`Kubernetes tenant-a-dev/prod {"version":"v1.34"}$`, strings.Join(p.created, "\n"), &out.stderr)
+
+	// This fake's restore leaves the annotation, by which a Backup knows that the data are missing.
+	placeholder := &kamajiv1alpha1.TenantControlPlane{}
+	require.NoError(t, p.Get(t.Context(), nameIn(child.Name, "kubernetes-prod"), placeholder))
+	require.Equal(t, planning.StoppedByRecover, placeholder.Annotations[backupsv1alpha1.AnnotationAsleepFor])
+}
+
+func TestAReturnedChildIsBackedUp(t *testing.T) {
+	withStandby(t, func(t *testing.T, c *fakeStandby) {
+		c.patchMirror(`{"spec":{"readOnly":false}}`)
+		c.install(parentTenant, withLog)
+		c.create(parentTenant, childsFirst)
+		last := c.writeAndDelete(childsFirst)
+		c.add(&backupsv1alpha1.Plan{ObjectMeta: metaOf(parentTenant, "daily"), Spec: dailyPlan("primary").Spec})
+		var backedUp []fakePlane
+		c.beforeCreate = func(o client.Object) {
+			if _, isBackup := o.(*backupsv1alpha1.BackupJob); isBackup {
+				backedUp = append(backedUp, c.holds(childsFirst))
+			}
+		}
+
+		c.recoverChild(0, childArgs)
+
+		require.Equal(t, []fakePlane{last}, backedUp)
+	})
+}
+
+// The controller takes a Backup as soon as a control plane has keys, which is before a child has its data.
+func TestABackupDuringAChildsRecoveryDoesNotChangeItsState(t *testing.T) {
+	for name, startsOver := range map[string]bool{"continued": false, "deleted again": true} {
+		t.Run(name, func(t *testing.T) {
+			withStandby(t, func(t *testing.T, c *fakeStandby) {
+				c.install(parentTenant, withLog)
+				c.create(parentTenant, nameIn(parentTenant, "sibling"))
+				c.create(parentTenant, childsFirst)
+				last := c.writeAndDelete(childsFirst)
+				c.recoverChildUntilRestore()
+				stopped := &kamajiv1alpha1.TenantControlPlane{}
+				require.NoError(t, c.Get(t.Context(), childsFirst, stopped))
+				c.etcds[parentTenant].planes[childsFirst] = fakePlane{uid: string(stopped.UID), halfRestored: true}
+				c.backUp(parentTenant)
+				if startsOver {
+					c.deleteControlPlane(childsFirst)
+				}
+
+				c.recoverChild(0, childArgs)
+
+				require.Equal(t, last, c.holds(childsFirst))
+			})
+		})
+	}
 }
 
 func TestAChildWaitsUntilTheMirrorHasItsDeletion(t *testing.T) {

@@ -106,7 +106,8 @@ func (s *session) tryCreate(ctx context.Context, cp *planning.ControlPlane, ownD
 	object := cp.Object.DeepCopy()
 	if s.ReturnsAsApplication(cp) {
 		object = placeholderFor(cp)
-	} else if cp.NeedsRestore {
+	}
+	if cp.NeedsRestore {
 		if err := stopUntilRestored(object); err != nil {
 			return err.Error()
 		}
@@ -119,7 +120,7 @@ func (s *session) tryCreate(ctx context.Context, cp *planning.ControlPlane, ownD
 }
 
 // stopUntilRestored leaves it to the live restore to start a new control plane. If that served without its data,
-// surviving kubelets would remove their Pods.
+// surviving kubelets would remove their Pods. Until then, Backups record it as half restored.
 func stopUntilRestored(object *unstructured.Unstructured) error {
 	before := "absent"
 	if replicas, isSet, _ := unstructured.NestedInt64(object.Object, planning.DeploymentPath("replicas")...); isSet {

@@ -31,6 +31,8 @@ type fakePlane struct {
 	data int
 	// moved means that it uses another etcd now, and that no snapshot shows that yet.
 	moved bool
+	// halfRestored means that it is stopped until a restore gives it its data.
+	halfRestored bool
 }
 
 // record is a state of an etcd that the mirror has: a snapshot if backup is set, and otherwise a revision in a log.
@@ -229,6 +231,7 @@ func (p *fakeProduction) copyToMirror(etcd string, r record, clusterUID string) 
 			UID:             r.planes[name].uid,
 			DataStore:       etcd,
 			DataStoreSchema: schemaFor(name),
+			HalfRestored:    r.planes[name].halfRestored,
 		})
 		if name.Namespace != etcd {
 			p.namespaces = append(p.namespaces[:1], tenancy.Namespace{Name: name.Namespace, Labels: labelsOf(etcd)})

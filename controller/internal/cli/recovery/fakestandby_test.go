@@ -254,7 +254,10 @@ func (c *fakeStandby) runBackup(job *backupsv1alpha1.BackupJob) {
 	protection.Status.Mirror = &protectionv1alpha1.Mirror{NewestCopy: &protectionv1alpha1.Backup{TakenAt: metav1.Now()}}
 	c.add(protection)
 
-	r := c.restored[etcd]
+	r, wasReplaced := c.restored[etcd]
+	if !wasReplaced {
+		r = c.newest(etcd)
+	}
 	r.at = c.now()
 	r.backup = job.Name
 	r.revision = afterRestore

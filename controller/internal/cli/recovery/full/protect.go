@@ -33,9 +33,7 @@ func (s *Steps) resumeBackups(ctx context.Context, t *planning.Tenant) error {
 		return nil
 	}
 	if t.Deleted != nil {
-		// The ancestor's backups have never stopped.
-		s.createPlans(ctx, t)
-		return nil
+		return s.backUpChild(ctx, t)
 	}
 	startedEmpty := func(cp *planning.ControlPlane) bool { return cp.Exists && cp.WhyLacksData != "" }
 	if slices.ContainsFunc(t.ControlPlanes, startedEmpty) {
@@ -62,7 +60,24 @@ func (s *Steps) resumeBackups(ctx context.Context, t *planning.Tenant) error {
 		}
 		return nil
 	}
+	return s.startBackup(ctx, t, plan)
+}
 
+// backUpChild does not leave a returned child to the ancestor's next Backup. Those that were taken during the recovery
+// lack the child's data or its application.
+func (s *Steps) backUpChild(ctx context.Context, t *planning.Tenant) error {
+	s.createPlans(ctx, t)
+	if !slices.ContainsFunc(t.ControlPlanes, (*planning.ControlPlane).InPlace) {
+		return nil
+	}
+	plan, err := s.usablePlan(ctx, t)
+	if plan == nil {
+		return err
+	}
+	return s.startBackup(ctx, t, plan)
+}
+
+func (s *Steps) startBackup(ctx context.Context, t *planning.Tenant, plan *backupsv1alpha1.Plan) error {
 	job := cron.NewJob(plan, "")
 	job.GenerateName = "recovered-"
 	if err := s.client.Create(ctx, job); err != nil {
@@ -217,7 +232,8 @@ func (s *Steps) protectionObstacle(
 	if !hasCopy || mirror.NewestCopy.TakenAt.Before(&backup.Spec.TakenAt) {
 		return "its new Backup has no copy: check that the BackupMirror selects it", nil
 	}
-	if protection.Status.Protection != protectionv1alpha1.Protected {
+	// A child's recovery does not depend on the ancestor's other problems.
+	if t.Deleted == nil && protection.Status.Protection != protectionv1alpha1.Protected {
 		return "its protection is " + string(protection.Status.Protection), nil
 	}
 	return "", nil

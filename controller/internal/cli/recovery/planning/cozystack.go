@@ -58,7 +58,8 @@ func (cp *ControlPlane) IsApplication() bool {
 
 // warnOfNodeGroups warns of workers that a later Cozystack would not create.
 func (p *Planner) warnOfNodeGroups(t *Tenant, cp *ControlPlane) {
-	if !p.Full || !cp.ofCozystack() || cp.Exists {
+	samePlatform := cp.Exists || t.Deleted != nil
+	if !p.Full || !cp.ofCozystack() || samePlatform {
 		return
 	}
 	var values struct{ NodeGroups map[string]any }

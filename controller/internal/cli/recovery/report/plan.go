@@ -19,8 +19,12 @@ import (
 
 // PrintPlan prints what the user is asked to confirm.
 func (r *Report) PrintPlan() {
+	subject := "etcd"
+	if slices.ContainsFunc(r.Tenants, func(t *planning.Tenant) bool { return t.Deleted != nil }) {
+		subject = "control plane"
+	}
 	r.Notef("Plan: recover %s from %s. Restores are staged in the store of BackupClass %s.\n",
-		text.Count(len(r.Tenants), "etcd"), r.DescribeSource(), cmp.Or(r.StagingClass, r.Class))
+		text.Count(len(r.Tenants), subject), r.DescribeSource(), cmp.Or(r.StagingClass, r.Class))
 	if r.FromMirror() {
 		r.Notef("During the restores, the controller has the private key in Secret %s.\n", r.PrivateKeySecret)
 	}

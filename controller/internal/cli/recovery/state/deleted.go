@@ -16,12 +16,16 @@ import (
 func (r Reader) ChooseDeleted(
 	ctx context.Context, request Request, snapshots []*importer.Item, cp backupstrategy.ManifestControlPlane,
 ) (State, error) {
-	intact := filterSnapshots(snapshots, func(snapshot *importer.Item) bool { return hasIntact(snapshot, cp) })
-	if len(intact) == 0 {
+	snapshot, intact := findLastIntact(snapshots, cp)
+	if snapshot == nil {
 		return State{}, fmt.Errorf("no snapshot has all the data of control plane %s", NameOf(cp))
 	}
-	s := State{request: request, snapshots: snapshots, Snapshot: intact[len(intact)-1]}
-	err := r.chooseForDeleted(ctx, &s, cp)
+	s := State{request: request, snapshots: snapshots, Snapshot: snapshot}
+	if intact.UID != cp.UID {
+		s.Warnf("the last control plane %s is half restored in all its snapshots, so its predecessor returns",
+			NameOf(cp))
+	}
+	err := r.chooseForDeleted(ctx, &s, intact)
 
 	s.Stored = slices.DeleteFunc(s.Stored, func(other ControlPlane) bool { return NameOf(other.Listed) != NameOf(cp) })
 	s.Unnamed = nil
@@ -71,12 +75,24 @@ func (r Reader) checkNoPredecessor(ctx context.Context, s *State, cp backupstrat
 	return nil
 }
 
-func hasIntact(snapshot *importer.Item, cp backupstrategy.ManifestControlPlane) bool {
-	isIntact := func(other backupstrategy.ManifestControlPlane) bool {
-		same := NameOf(other) == NameOf(cp) && other.UID == cp.UID
-		return same && !other.Deleting && !other.HalfRestored
+// findLastIntact returns the last snapshot with all data of a control plane, and its entry there. If an unfinished
+// recovery has created the control plane, these are of its predecessor.
+func findLastIntact(
+	snapshots []*importer.Item, cp backupstrategy.ManifestControlPlane,
+) (*importer.Item, backupstrategy.ManifestControlPlane) {
+	reached := false
+	for _, snapshot := range slices.Backward(snapshots) {
+		reached = reached || listsControlPlane(snapshot, cp)
+		if !reached || !snapshot.Usable() {
+			continue
+		}
+		for _, listed := range snapshot.ControlPlanes {
+			if NameOf(listed) == NameOf(cp) && !listed.Deleting && !listed.HalfRestored {
+				return snapshot, listed
+			}
+		}
 	}
-	return snapshot.Usable() && slices.ContainsFunc(snapshot.ControlPlanes, isIntact)
+	return nil, cp
 }
 
 // chooseLastPosition advances from a control plane's last good snapshot to the last revision before its deletion.

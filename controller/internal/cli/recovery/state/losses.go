@@ -160,10 +160,13 @@ func (l loss) missingSince(snapshots []*importer.Item) time.Time {
 }
 
 // wasHalfRestored reports whether the control plane is half restored in a snapshot after its last good one. The moment
-// before its deletion is then no state to go back to.
+// before its deletion is then no state to go back to. A successor that waits for its data does not count.
 func (l loss) wasHalfRestored(snapshots []*importer.Item) bool {
+	uid := l.lastSnapshot.State().ControlPlanes[l.controlPlane]
 	for _, snapshot := range l.laterSnapshots(snapshots) {
-		if slices.Contains(snapshot.State().HalfRestored, l.controlPlane) {
+		later := snapshot.State()
+		isSuccessor := uid != "" && later.ControlPlanes[l.controlPlane] != uid
+		if !isSuccessor && slices.Contains(later.HalfRestored, l.controlPlane) {
 			return true
 		}
 	}
