@@ -103,6 +103,8 @@ func TestAChildsEmptyReplacementIsNotTakenForIt(t *testing.T) {
 		c.remove(parentTenant, childsFirst)
 
 		r := c.recoverChild(command.ExitFailed, childArgs)
+		require.Contains(t, r.output, "tenant-a-dev: incomplete: first is not recovered")
+		require.NotRegexp(t, "etcd is (refused|not recovered)|left out", r.output)
 		c.recoverChild(0, c.advised(r, state.UsePredecessor))
 		require.Equal(t, last, c.holds(childsFirst))
 	})

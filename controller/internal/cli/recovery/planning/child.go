@@ -106,7 +106,7 @@ func isRunning(cp backupstrategy.ManifestControlPlane, running []kamajiv1alpha1.
 // readDeletedState returns the last state of a child's control plane.
 func (p *Planner) readDeletedState(ctx context.Context, t *Tenant, request state.Request) (state.State, error) {
 	if t.Cluster == nil || t.RestoreRunning() {
-		return state.State{}, fmt.Errorf("it is not running: recover it first, with -n %s", t.Name.Namespace)
+		return state.State{}, fmt.Errorf("its etcd is not running: recover it first, with -n %s", t.Name.Namespace)
 	}
 	// An earlier recovery of the whole etcd has nothing to do with this one.
 	t.Job = nil
@@ -129,6 +129,14 @@ func (p *Planner) readDeletedState(ctx context.Context, t *Tenant, request state
 	}
 	request.Scoped = len(p.Choices) > 0
 	return p.stateReader().ChooseDeleted(ctx, request, snapshots, *t.Deleted)
+}
+
+// Subject names what is recovered: the etcd, or only the control plane of a deleted child.
+func (t *Tenant) Subject() client.ObjectKey {
+	if t.Deleted != nil {
+		return state.NameOf(*t.Deleted)
+	}
+	return t.Name
 }
 
 // narrowToChild keeps only a deleted child's namespace. Its ancestors return if they are missing, and are not changed.

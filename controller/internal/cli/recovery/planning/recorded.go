@@ -96,6 +96,10 @@ func (p *Planner) Omissions(tenants []*Tenant) []Omission {
 	remaining := maps.Clone(p.recorded)
 	refused := map[client.ObjectKey]bool{}
 	for _, t := range tenants {
+		if t.Deleted != nil && !t.Recoverable() {
+			// The refusal names it.
+			delete(remaining, t.Subject())
+		}
 		if !t.Recoverable() {
 			refused[t.Name] = true
 			continue
@@ -112,7 +116,7 @@ func (p *Planner) Omissions(tenants []*Tenant) []Omission {
 		switch {
 		case slices.Contains(p.Exclude, name.Namespace), namesEtcd(p.Exclude, etcd):
 			why = "it is excluded"
-		case tenants[0].Deleted != nil && !refused[etcd]:
+		case tenants[0].Deleted != nil:
 			why = "it was deleted earlier. To get it back too, add --include-control-planes=" + name.String()
 		case refused[etcd]:
 			why = etcd.String() + " is not recovered"

@@ -85,7 +85,8 @@ func (r *Report) summarizePlan() summary {
 	lines := newSummary()
 	for _, t := range r.Tenants {
 		if !t.Recoverable() {
-			lines.failf(t.Name.Namespace, "%s is refused: %s", t.Name.Name, command.Explain(t.Err))
+			subject := t.Subject()
+			lines.failf(subject.Namespace, "%s is refused: %s", subject.Name, command.Explain(t.Err))
 			continue
 		}
 		for _, n := range t.Namespaces {
@@ -213,11 +214,11 @@ func (r *Report) printFullResult() error {
 }
 
 func (r *Report) addResult(lines summary, t *planning.Tenant) {
-	home := t.Name.Namespace
 	if !t.Recoverable() {
-		lines.failf(home, "%s is not recovered: %s", t.Name.Name, command.Explain(t.Err))
+		subject := t.Subject()
+		lines.failf(subject.Namespace, "%s is not recovered: %s", subject.Name, command.Explain(t.Err))
 		for _, n := range t.Namespaces {
-			if n.UsesEtcd && n != t.Home() {
+			if n.UsesEtcd && n.Name != subject.Namespace {
 				lines.failf(n.Name, "it waits for %s", t.Name)
 			}
 		}
