@@ -293,7 +293,8 @@ func TestControllerFlags(t *testing.T) {
 		}
 	}
 	require.Greater(t, len(known), 10)
-	for _, arg := range deployment(t, "controller: {operatorDeployment: a/b, credentialsSource: c/d}").Spec.Template.Spec.Containers[0].Args {
+	const optionalFlags = "controller: {operatorDeployment: a/b, credentialsSource: c/d, dedicatedCredentialsSource: e/f}"
+	for _, arg := range deployment(t, optionalFlags).Spec.Template.Spec.Containers[0].Args {
 		name, _, _ := strings.Cut(arg, "=")
 		require.True(t, known[name], arg)
 		_, err := controller(Request{Values: "controller: {extraArgs: [" + arg + "]}"})
@@ -309,6 +310,7 @@ func TestOptionalRBACPermissions(t *testing.T) {
 	}{
 		{"", "secrets", []any{"get"}},
 		{"controller: {credentialsSource: a/b}", "secrets", []any{"get", "create", "patch"}},
+		{"controller: {dedicatedCredentialsSource: a/b}", "secrets", []any{"get", "create", "patch"}},
 		{"", "certificates", []any{"get", "get", "patch"}},
 		{"controller: {mendCertificates: false}", "certificates", []any{"get"}},
 	} {

@@ -47,11 +47,16 @@ func (tn *tenant) backUp() job { return tn.backUpFor(nil) }
 
 func (tn *tenant) backUpFor(plan *corev1.LocalObjectReference) job {
 	tn.t.Helper()
+	return tn.backUpWithClass(setting("BACKUP_CLASS", "etcd-s3"), plan)
+}
+
+func (tn *tenant) backUpWithClass(class string, plan *corev1.LocalObjectReference) job {
+	tn.t.Helper()
 	j := &backupsv1alpha1.BackupJob{ObjectMeta: tn.generated("backup"), Spec: backupsv1alpha1.BackupJobSpec{
 		ApplicationRef: corev1.TypedLocalObjectReference{
 			APIGroup: ptr.To(backupsv1alpha1.DefaultApplicationGroup), Kind: backupsv1alpha1.EtcdApplicationKind, Name: release,
 		},
-		BackupClassName: setting("BACKUP_CLASS", "etcd-s3"), PlanRef: plan,
+		BackupClassName: class, PlanRef: plan,
 	}}
 	require.NoError(tn.t, tn.Create(tn.t.Context(), j))
 	return tn.backupJob(j.Name)

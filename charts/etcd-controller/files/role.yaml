@@ -85,6 +85,15 @@ rules:
   - patch
 - apiGroups:
   - ""
+  resourceNames:
+  - cozy-etcd-bucket-creds
+  resources:
+  - secrets
+  verbs:
+  - create
+  - patch
+- apiGroups:
+  - ""
   resources:
   - services
   verbs:

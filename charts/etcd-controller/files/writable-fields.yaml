@@ -60,6 +60,10 @@ sharedCredentials:
   - data.region
   - data.cloud
   - data.blob_credentials.json
+dedicatedCredentials:
+  - metadata.*
+  - data.AWS_ACCESS_KEY_ID
+  - data.AWS_SECRET_ACCESS_KEY
 
 # The writer's only target.
 changeLogHead:

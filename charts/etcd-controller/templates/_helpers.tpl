@@ -75,6 +75,7 @@ and to change certificates are included only if those features are enabled.
 {{- $kind := index . 1 }}
 {{- $does := (index . 0).Values.controller }}
 {{- $needless := dict `["cozy-backups-creds"]` (not $does.credentialsSource) `["etcd-server"]` (not $does.mendCertificates) }}
+{{- $_ := set $needless `["cozy-etcd-bucket-creds"]` (not $does.dedicatedCredentialsSource) }}
 {{- range $doc := splitList "---" ((index . 0).Files.Get "files/role.yaml") }}
 {{- $role := fromYaml $doc }}
 {{- if eq (toString $role.kind) $kind }}

@@ -43,6 +43,9 @@ spec:
             {{- with .Values.controller.credentialsSource }}
             - --credentials-source={{ . }}
             {{- end }}
+            {{- with .Values.controller.dedicatedCredentialsSource }}
+            - --dedicated-credentials-source={{ . }}
+            {{- end }}
             - --mend-certificates={{ .Values.controller.mendCertificates }}
             {{- if not (kindIs "invalid" .Values.controller.maxChangingClusters) }}
             - --max-changing-clusters={{ .Values.controller.maxChangingClusters }}

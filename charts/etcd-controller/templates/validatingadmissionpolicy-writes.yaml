@@ -53,10 +53,11 @@ spec:
         : variables.name == 'cozy-etcd-store-ca' ? 'storeCA'
         : variables.name.endsWith('-report') && 'RestoreJob' in variables.ownerKinds ? 'report'
         : 'foreign'
-    # In other namespaces, the chart grants only cozy-backups-creds. What an administrator grants there is not confined.
+    # In other namespaces, the chart grants only these two names. What an administrator grants there is not confined.
     - name: secretTarget
       expression: >-
         variables.name == 'cozy-backups-creds' ? 'sharedCredentials'
+        : variables.name == 'cozy-etcd-bucket-creds' ? 'dedicatedCredentials'
         : !variables.inOwnNamespace ? 'anyField'
         : variables.name.startsWith('restore-') || variables.name == 'cozy-etcd-change-log-key' ? 'ownSecret'
         : request.operation == 'UPDATE' ? 'rootPassword'
@@ -169,7 +170,8 @@ spec:
         ? ', or add ' + variables.refused[0].{{ $prefixOfKey }} + ' to writePolicy.metadataPrefixes of the chart etcd-controller'
         : '')
     # Kubernetes would fill a Secret of the type service-account-token with the token of any account in its namespace.
-    - expression: "!(variables.target in ['ownSecret', 'sharedCredentials']) || variables.deletes || object.type == 'Opaque'"
+    - expression: >-
+        !(variables.target in ['ownSecret', 'sharedCredentials', 'dedicatedCredentials']) || variables.deletes || object.type == 'Opaque'
       reason: Forbidden
       message: the Secret must have the type Opaque
     - expression: >-

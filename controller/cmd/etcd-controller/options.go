@@ -38,6 +38,7 @@ type options struct {
 	restoreMinors      string
 	operatorDeployment types.NamespacedName
 	credentials        types.NamespacedName
+	dedicatedSource    types.NamespacedName
 	storeCA            *storeca.Bundle
 	builtInDriver      string
 	handBack           bool
@@ -78,6 +79,10 @@ func (o *options) register(fs *flag.FlagSet) {
 		"`NAMESPACE/NAME` of the Secret with the platform's S3 credentials; it is copied to "+credentials.SecretName+
 			" in the namespace of each job, as Cozystack's built-in driver does (default: no copies)",
 		parseNamespacedName(&o.credentials))
+	fs.Func("dedicated-credentials-source",
+		"`NAMESPACE/NAME` of the Secret with the S3 credentials of a bucket for etcds only; it is copied to "+
+			credentials.DedicatedSecretName+" in namespaces that have an etcd or restore one (default: no copies)",
+		parseNamespacedName(&o.dedicatedSource))
 	fs.Func("store-ca-bundle", "PEM `file` with private CAs of the stores that strategies name; "+
 		"an admission policy of charts/etcd-controller gives them to the etcd-operator's Pods (default: none)",
 		o.loadStoreCA)

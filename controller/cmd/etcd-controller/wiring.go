@@ -42,7 +42,7 @@ type wiring struct {
 	events  events.EventRecorder
 	dialer  etcd.NetDialer
 	sources location.Resolver
-	// copier copies the platform's S3 credentials. It does nothing without --credentials-source.
+	// copier copies the Secrets of --credentials-source and --dedicated-credentials-source, if those are set.
 	copier   *credentials.Copier
 	trust    *storeca.Trust // nil without --store-ca-bundle
 	operator etcdoperator.Capabilities
@@ -68,7 +68,7 @@ func newWiring(mgr ctrl.Manager, o options) *wiring {
 		events:  recorder,
 		dialer:  etcd.NetDialer{Resolve: o.resolve},
 		sources: location.Resolver{Client: c, Reader: live},
-		copier:  &credentials.Copier{Client: c, Reader: live, Source: o.credentials},
+		copier:  &credentials.Copier{Client: c, Reader: live, Source: o.credentials, DedicatedSource: o.dedicatedSource},
 		operator: etcdoperator.Capabilities{
 			Reader:        live,
 			Deployment:    o.operatorDeployment,

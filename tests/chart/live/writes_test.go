@@ -160,7 +160,7 @@ func startWithWritesPolicy(t *testing.T) *env.Env {
 		Chart:     "charts/etcd-controller",
 		Release:   "etcd-controller",
 		Namespace: "system",
-		Values: "controller: {credentialsSource: system/bucket, mendCertificates: true}\n" +
+		Values: "controller: {credentialsSource: system/bucket, dedicatedCredentialsSource: system/etcds, mendCertificates: true}\n" +
 			"image: {repository: controller, tag: test}\n" +
 			"writePolicy: {metadataPrefixes: [example.com, example.org/, app.kubernetes.io]}",
 	})

@@ -1,6 +1,8 @@
-// Package credentials copies the platform's S3 credentials into the namespaces whose jobs need them. The copy has the
-// same name, label and keys as the copy that Cozystack's built-in driver creates, because the drivers of other
-// applications read it too.
+// Package credentials copies an administrator's S3 credentials into the namespaces that need them. There are two
+// sources, and a strategy chooses one by the name of its copy.
+//
+// The copy for the platform's bucket has the same name, label and keys as the copy that Cozystack's built-in driver
+// creates, because the drivers of other applications read it too. The copy for a dedicated bucket is only for etcds.
 package credentials
 
 import (
@@ -15,6 +17,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	corev1ac "k8s.io/client-go/applyconfigurations/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -25,8 +28,11 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
-// SecretName is the name of the copy, as Cozystack's strategies expect it.
+// SecretName is the name of the copy for the platform's bucket, as Cozystack's strategies expect it.
 const SecretName = "cozy-backups-creds" //nolint:gosec // a name, not a credential
+
+// DedicatedSecretName is the name of the copy for a bucket that holds only etcd backups.
+const DedicatedSecretName = "cozy-etcd-bucket-creds" //nolint:gosec // a name, not a credential
 
 const fieldManager = "cozy-etcd-credentials"
 
@@ -43,35 +49,85 @@ const (
 	keyRegion   = "region"
 )
 
-// Copier creates and refreshes the copies. It does nothing if it is nil or has no Source.
+// Copier creates and refreshes the copies. It does nothing if it is nil or has no source.
 type Copier struct {
 	Client client.Client
 	// Reader reads from the API server, without a cache.
 	Reader client.Reader
-	// Source is the administrator's Secret.
+	// Source is the administrator's Secret that is copied as SecretName.
 	Source types.NamespacedName
+	// DedicatedSource is the administrator's Secret that is copied as DedicatedSecretName.
+	DedicatedSource types.NamespacedName
+}
+
+// LabelsOfCopy returns the labels that mark a Secret of this name as a copy, which may be overwritten. It returns nil
+// if no copy has that name.
+func LabelsOfCopy(name string) map[string]string {
+	switch name {
+	case SecretName:
+		return map[string]string{backupsv1alpha1.LabelManagedBy: backupsv1alpha1.LabelManagedByCozystackBackup}
+	case DedicatedSecretName:
+		return map[string]string{etcdv1alpha2.LabelManagedBy: "etcd-controller"}
+	default:
+		return nil
+	}
 }
 
 // RBAC can restrict an apply to a name even if it creates the object. It cannot restrict a plain create.
 // +kubebuilder:rbac:groups="",resources=secrets,verbs=get
 // +kubebuilder:rbac:groups="",resources=secrets,resourceNames=cozy-backups-creds,verbs=create;patch
+// +kubebuilder:rbac:groups="",resources=secrets,resourceNames=cozy-etcd-bucket-creds,verbs=create;patch
+// +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdclusters,verbs=list
 
-// Refresh creates or updates the copy in a namespace, if the destination uses that copy.
+// Refresh creates or updates the copy in a namespace, if the destination uses that copy. It creates the copy for the
+// dedicated bucket only if the namespace has an EtcdCluster.
 func (c *Copier) Refresh(ctx context.Context, namespace string, to backupstrategy.Destination) error {
 	if !c.providesSecretFor(to) {
 		return nil
 	}
+	existing, err := c.readCopy(ctx, namespace, to.CredentialsSecretName)
+	if err != nil {
+		return err
+	}
 
-	existing := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: SecretName}}
-	err := c.Reader.Get(ctx, client.ObjectKeyFromObject(existing), existing)
-	if client.IgnoreNotFound(err) != nil {
-		return fmt.Errorf("read Secret %q: %w", SecretName, err)
+	createsDedicatedCopy := existing.Name == DedicatedSecretName && existing.ResourceVersion == ""
+	if createsDedicatedCopy {
+		clusters := &etcdv1alpha2.EtcdClusterList{}
+		if err := c.Reader.List(ctx, clusters, client.InNamespace(namespace)); err != nil {
+			return fmt.Errorf("list the EtcdClusters of namespace %q: %w", namespace, err)
+		}
+		if len(clusters.Items) == 0 {
+			return nil
+		}
 	}
 	return c.RefreshSecret(ctx, c.Reader, existing, to)
 }
 
-// RefreshSecret is Refresh for a caller that has already read the copy. If the copy does not exist, existing must have
-// no resource version.
+// RefreshForRestore is Refresh for a restore that has validated its Backup. It requires no EtcdCluster, because the
+// restore may have to create one.
+func (c *Copier) RefreshForRestore(ctx context.Context, namespace string, to backupstrategy.Destination) error {
+	if !c.providesSecretFor(to) {
+		return nil
+	}
+	existing, err := c.readCopy(ctx, namespace, to.CredentialsSecretName)
+	if err != nil {
+		return err
+	}
+	return c.RefreshSecret(ctx, c.Reader, existing, to)
+}
+
+// readCopy reads a copy. If the copy does not exist, the result has only a namespace and a name.
+func (c *Copier) readCopy(ctx context.Context, namespace, name string) (*corev1.Secret, error) {
+	existing := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
+	err := c.Reader.Get(ctx, client.ObjectKeyFromObject(existing), existing)
+	if client.IgnoreNotFound(err) != nil {
+		return nil, fmt.Errorf("read Secret %q: %w", name, err)
+	}
+	return existing, nil
+}
+
+// RefreshSecret is Refresh for a caller that has already found an EtcdCluster in the namespace, and read the copy. If
+// the copy does not exist, existing must have no resource version.
 //
 // A Secret without the managed-by label belongs to a user, and is not changed. A failure to refresh an existing copy is
 // only logged, because a restore does not need the source. Copies are never deleted, because other drivers and the Pods
@@ -83,13 +139,14 @@ func (c *Copier) RefreshSecret(
 	if !c.providesSecretFor(to) {
 		return nil
 	}
-	managed := existing.Labels[backupsv1alpha1.LabelManagedBy] == backupsv1alpha1.LabelManagedByCozystackBackup
+	name := to.CredentialsSecretName
+	managed := labels.SelectorFromSet(LabelsOfCopy(name)).Matches(labels.Set(existing.Labels))
 	if exists && !managed {
 		return nil
 	}
 
 	if err := c.writeCopy(ctx, reader, existing, to); err != nil {
-		err = fmt.Errorf("copy Secret %s to %s/%s: %w", c.Source, existing.Namespace, SecretName, err)
+		err = fmt.Errorf("copy Secret %s to %s/%s: %w", c.sourceOf(name), existing.Namespace, name, err)
 		if !exists {
 			return err
 		}
@@ -100,8 +157,19 @@ func (c *Copier) RefreshSecret(
 
 // providesSecretFor reports whether copying is configured, and the destination takes its credentials from the copy.
 func (c *Copier) providesSecretFor(to backupstrategy.Destination) bool {
-	configured := c != nil && c.Source.Name != ""
-	return configured && to.CredentialsSecretName == SecretName
+	return c != nil && c.sourceOf(to.CredentialsSecretName).Name != ""
+}
+
+// sourceOf returns the Secret that is copied under a name. The result is empty if there is none.
+func (c *Copier) sourceOf(name string) types.NamespacedName {
+	switch name {
+	case SecretName:
+		return c.Source
+	case DedicatedSecretName:
+		return c.DedicatedSource
+	default:
+		return types.NamespacedName{}
+	}
 }
 
 // writeCopy reads the source, and writes the copy if the data differs. After a write, existing has the new data and
@@ -109,8 +177,9 @@ func (c *Copier) providesSecretFor(to backupstrategy.Destination) bool {
 func (c *Copier) writeCopy(
 	ctx context.Context, reader client.Reader, existing *corev1.Secret, to backupstrategy.Destination,
 ) error {
+	name := to.CredentialsSecretName
 	source := &corev1.Secret{}
-	if err := reader.Get(ctx, c.Source, source); err != nil {
+	if err := reader.Get(ctx, c.sourceOf(name), source); err != nil {
 		return err
 	}
 	data, err := secretData(source.Data, to)
@@ -121,9 +190,9 @@ func (c *Copier) writeCopy(
 		return nil
 	}
 
-	wanted := corev1ac.Secret(SecretName, existing.Namespace).
+	wanted := corev1ac.Secret(name, existing.Namespace).
 		WithResourceVersion(cmp.Or(existing.ResourceVersion, noVersion)).
-		WithLabels(map[string]string{backupsv1alpha1.LabelManagedBy: backupsv1alpha1.LabelManagedByCozystackBackup}).
+		WithLabels(LabelsOfCopy(name)).
 		WithType(corev1.SecretTypeOpaque).
 		WithData(data)
 	if err := c.Client.Apply(ctx, wanted, client.FieldOwner(fieldManager), client.ForceOwnership); err != nil {
@@ -146,12 +215,23 @@ func ValidateSource(source map[string][]byte) error {
 	return nil
 }
 
-// secretData returns the credentials in the formats that the operators of all applications expect. If the source lacks
-// the endpoint or the region, they are taken from the destination.
+// secretData returns the data of the copy that the destination names.
 func secretData(source map[string][]byte, to backupstrategy.Destination) (map[string][]byte, error) {
 	if err := ValidateSource(source); err != nil {
 		return nil, err
 	}
+	if to.CredentialsSecretName == SecretName {
+		return platformData(source, to)
+	}
+	return map[string][]byte{
+		etcdv1alpha2.AccessKeyIDKey:     source[keyID],
+		etcdv1alpha2.SecretAccessKeyKey: source[keySecret],
+	}, nil
+}
+
+// platformData returns the credentials in the formats that the operators of all applications expect. If the source
+// lacks the endpoint or the region, they are taken from the destination.
+func platformData(source map[string][]byte, to backupstrategy.Destination) (map[string][]byte, error) {
 	id := string(source[keyID])
 	secret := string(source[keySecret])
 	host := hostOf(cmp.Or(string(source[keyEndpoint]), to.Endpoint))

@@ -57,7 +57,8 @@ func clientWithChartRBAC(t *testing.T, e *env.Env) client.Client {
 	root, err := env.Root()
 	require.NoError(t, err)
 	objects, err := harness.RenderChart(filepath.Join(root, "charts", "etcd-controller"), "etcd-controller", "default", map[string]any{
-		"crds": map[string]any{"install": false}, "controller": map[string]any{"credentialsSource": "a/b"},
+		"crds":       map[string]any{"install": false},
+		"controller": map[string]any{"credentialsSource": "a/b", "dedicatedCredentialsSource": "a/c"},
 	})
 	require.NoError(t, err)
 	for _, o := range objects {

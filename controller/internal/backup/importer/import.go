@@ -54,7 +54,8 @@ func (imp Importer) CreateBackups(ctx context.Context, items []*Item) (missing [
 		if err != nil {
 			return missing, err
 		}
-		if !exists {
+		copiedByRestore := secret.Name == credentials.DedicatedSecretName
+		if !exists && !copiedByRestore {
 			missing = append(missing, secret.String())
 		}
 	}
@@ -169,10 +170,8 @@ func (imp Importer) ensureCredentials(ctx context.Context, name client.ObjectKey
 		ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: name.Name},
 		Data:       imp.Credentials,
 	}
-	if name.Name == credentials.SecretName {
-		// The platform copies its shared credentials under this name, but overwrites only a Secret that has this label.
-		secret.Labels = map[string]string{backupsv1alpha1.LabelManagedBy: backupsv1alpha1.LabelManagedByCozystackBackup}
-	}
+	// Cozystack and the controller refresh shared credentials only in a Secret that has these labels.
+	secret.Labels = credentials.LabelsOfCopy(name.Name)
 	if err := client.IgnoreAlreadyExists(imp.Client.Create(ctx, secret)); err != nil {
 		return false, fmt.Errorf("create Secret %s: %w", name, err)
 	}

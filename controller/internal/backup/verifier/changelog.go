@@ -241,7 +241,7 @@ func noUsableLog(primaryErr error, mirrorFailures []error) error {
 func (v *Verifier) withPrimaryLog(
 	ctx context.Context, namespace string, source location.Source, use func(storedLog) error,
 ) error {
-	object, err := v.primaryObjectWithFreshCredentials(ctx, namespace, source)
+	object, err := v.primaryObjectForRestore(ctx, namespace, source)
 	if err != nil {
 		return err
 	}

@@ -81,7 +81,7 @@ func (v *Verifier) fetchPrimaryOrCopy(
 func (v *Verifier) fetchPrimary(
 	ctx context.Context, namespace string, source location.Source, download func(worker.Object) error,
 ) error {
-	primary, err := v.primaryObjectWithFreshCredentials(ctx, namespace, source)
+	primary, err := v.primaryObjectForRestore(ctx, namespace, source)
 	if err != nil {
 		return err
 	}

@@ -114,8 +114,13 @@ func objectExists(ctx context.Context, bucket *s3.Store, key string) (bool, erro
 }
 
 // CheckWritable checks that the object store would accept an object at the source's key. That key must be unused.
+// Only a restore may call it for a namespace without an etcd, because that namespace then gets the credentials.
 func (v *Verifier) CheckWritable(ctx context.Context, namespace string, source location.Source) error {
-	bucket, err := v.openStoreWithFreshCredentials(ctx, namespace, source)
+	object, err := v.primaryObjectForRestore(ctx, namespace, source)
+	if err != nil {
+		return err
+	}
+	bucket, err := object.Bucket.Open()
 	if err != nil {
 		return err
 	}

@@ -43,7 +43,7 @@ import (
 type Verifier struct {
 	Reader  client.Reader // uncached, for Secrets
 	Workers *worker.Queue
-	// Credentials, if set, copies the platform's S3 credentials into the tenant's namespace. The first member of a
+	// Credentials, if set, copies the shared S3 credentials into the tenant's namespace. The first member of a
 	// restored cluster needs them there too.
 	Credentials *credentials.Copier
 	// CABundle has the primary store's private CAs in PEM.
@@ -73,11 +73,12 @@ func (v *Verifier) openStore(ctx context.Context, namespace string, source locat
 	return object.Bucket.Open()
 }
 
-// primaryObjectWithFreshCredentials is primaryObject, but first updates the namespace's copy of the credentials.
-func (v *Verifier) primaryObjectWithFreshCredentials(
+// primaryObjectForRestore is primaryObject, but first updates the namespace's copy of the credentials. Only a restore
+// may call it, because it gives the credentials even to a namespace without an etcd.
+func (v *Verifier) primaryObjectForRestore(
 	ctx context.Context, namespace string, source location.Source,
 ) (worker.Object, error) {
-	if err := v.Credentials.Refresh(ctx, namespace, source.Folder()); err != nil {
+	if err := v.Credentials.RefreshForRestore(ctx, namespace, source.Folder()); err != nil {
 		return worker.Object{}, err
 	}
 	return v.primaryObject(ctx, namespace, source)
@@ -85,8 +86,12 @@ func (v *Verifier) primaryObjectWithFreshCredentials(
 
 // primaryObject describes the primary object for a worker, with the credentials from the namespace's Secret.
 func (v *Verifier) primaryObject(ctx context.Context, namespace string, source location.Source) (worker.Object, error) {
-	secret, err := v.readSecret(ctx, namespace, source.CredentialsSecretName,
-		"create it again: it is needed to read and delete backups, and by the first member of a restored cluster")
+	advice := "create it again: it is needed to read and delete backups, and by the first member of a restored cluster"
+	if source.CredentialsSecretName == credentials.DedicatedSecretName {
+		advice = "the controller creates it if the chart value controller.dedicatedCredentialsSource is set, " +
+			"and the namespace has an etcd or restores one"
+	}
+	secret, err := v.readSecret(ctx, namespace, source.CredentialsSecretName, advice)
 	if err != nil {
 		return worker.Object{}, err
 	}

@@ -37,6 +37,22 @@ const (
 		"Otherwise Cozystack has no bucket for backups yet. " + provideDefaultBucket
 )
 
+// copiedSource is a setting that names a Secret which the controller copies into the tenants' namespaces.
+type copiedSource struct {
+	flag       string
+	chartValue string
+	copyName   string
+}
+
+var copiedSources = []copiedSource{
+	{flag: "credentials-source", chartValue: "controller.credentialsSource", copyName: credentials.SecretName},
+	{
+		flag:       "dedicated-credentials-source",
+		chartValue: "controller.dedicatedCredentialsSource",
+		copyName:   credentials.DedicatedSecretName,
+	},
+}
+
 // classEntry is what a BackupClass configures for etcds.
 type classEntry struct {
 	parameters map[string]string
@@ -79,7 +95,12 @@ func (c *checker) checkStore(ctx context.Context, r *result) error {
 	if err := c.checkCredentials(ctx, r, secrets.UnsortedList()); err != nil {
 		return err
 	}
-	return c.checkCredentialsSource(ctx, r)
+	for _, setting := range copiedSources {
+		if err := c.checkCredentialsSource(ctx, r, setting); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // wasFoundInStore reports whether the controller's last check of a Backup has found its object. backup may be nil.
@@ -184,7 +205,10 @@ func checkDestinations(r *result, e *fleet.Etcd, entries map[string]classEntry) 
 // transfer every Secret of the cluster.
 func (c *checker) checkCredentials(ctx context.Context, r *result, secrets []client.ObjectKey) error {
 	controller, _ := c.controller() // The check Controller reports the error.
-	controllerCopies := flagOf(controller, "credentials-source") != ""
+	controllerCopies := map[string]bool{}
+	for _, setting := range copiedSources {
+		controllerCopies[setting.copyName] = flagOf(controller, setting.flag) != ""
+	}
 
 	problems := make([]string, len(secrets))
 	group, ctx := errgroup.WithContext(ctx)
@@ -192,7 +216,7 @@ func (c *checker) checkCredentials(ctx context.Context, r *result, secrets []cli
 	for i, key := range secrets {
 		group.Go(func() error {
 			var err error
-			problems[i], err = c.secretProblem(ctx, key, controllerCopies)
+			problems[i], err = c.secretProblem(ctx, key, controllerCopies[key.Name])
 			return err
 		})
 	}
@@ -209,15 +233,18 @@ func (c *checker) checkCredentials(ctx context.Context, r *result, secrets []cli
 }
 
 // secretProblem says what is wrong with a Secret with the store's credentials, or returns "". controllerCopies means
-// that the controller copies shared credentials into each namespace.
+// that the controller creates this Secret when it is first needed.
 func (c *checker) secretProblem(ctx context.Context, key client.ObjectKey, controllerCopies bool) (string, error) {
 	secret := &corev1.Secret{}
 	err := c.Get(ctx, key, secret)
 	if apierrors.IsNotFound(err) {
 		// checkCredentialsSource checks the original.
-		copiedByFirstJob := controllerCopies && key.Name == credentials.SecretName
-		if copiedByFirstJob {
+		if controllerCopies {
 			return "", nil
+		}
+		if key.Name == credentials.DedicatedSecretName {
+			return fmt.Sprintf("Secret %s with the store's credentials is missing. "+
+				"Set the chart value controller.dedicatedCredentialsSource.", key), nil
 		}
 		return fmt.Sprintf("Secret %s with the store's credentials is missing. "+
 			"Create it, as in %s.", key, manual.ExampleCredentials), nil
@@ -233,9 +260,9 @@ func (c *checker) secretProblem(ctx context.Context, key client.ObjectKey, contr
 }
 
 // checkCredentialsSource checks the Secret that the controller copies into the tenants' namespaces, if there is one.
-func (c *checker) checkCredentialsSource(ctx context.Context, r *result) error {
+func (c *checker) checkCredentialsSource(ctx context.Context, r *result, setting copiedSource) error {
 	controller, _ := c.controller() // The check Controller reports the error.
-	namespace, name, configured := strings.Cut(flagOf(controller, "credentials-source"), "/")
+	namespace, name, configured := strings.Cut(flagOf(controller, setting.flag), "/")
 	if !configured {
 		return nil
 	}
@@ -248,7 +275,7 @@ func (c *checker) checkCredentialsSource(ctx context.Context, r *result) error {
 		if key.String() == defaultCredentials {
 			remedy = provideDefaultSource
 		}
-		r.failf("Secret %s, which controller.credentialsSource names, is missing. %s", key, remedy)
+		r.failf("Secret %s, which %s names, is missing. %s", key, setting.chartValue, remedy)
 		return nil
 	}
 	if err != nil {
@@ -256,7 +283,7 @@ func (c *checker) checkCredentialsSource(ctx context.Context, r *result) error {
 	}
 
 	if err := credentials.ValidateSource(source.Data); err != nil {
-		r.failf("Secret %s, which controller.credentialsSource names: %s.", key, err)
+		r.failf("Secret %s, which %s names: %s.", key, setting.chartValue, err)
 	}
 	return nil
 }

@@ -84,3 +84,29 @@ func TestTheSourceOfSharedCredentialsIsRead(t *testing.T) {
 		})
 	}
 }
+
+func TestTheSourceOfDedicatedCredentialsIsRead(t *testing.T) {
+	for argument, finding := range map[string]string{
+		"--dedicated-credentials-source=platform/s3":   "",
+		"--dedicated-credentials-source=platform/typo": "which controller.dedicatedCredentialsSource names, is missing",
+		"--credentials-source=platform/s3":             "Set the chart value controller.dedicatedCredentialsSource",
+	} {
+		t.Run(argument, func(t *testing.T) {
+			i := newInstallation(t)
+			i.controller = deployment(controllerName, "etcd-controller:v1", argument)
+			i.strategy.Spec.Template.Destination.S3.CredentialsSecretRef.Name = credentials.DedicatedSecretName
+			i.Others = append(i.Others, &corev1.Secret{
+				ObjectMeta: metav1.ObjectMeta{Namespace: "platform", Name: "s3"},
+				Data:       map[string][]byte{"accessKey": []byte("id"), "secretKey": []byte("hunter2")},
+			})
+
+			r := i.storeResult(t)
+			if finding == "" {
+				require.Equal(t, passed, r.Outcome, r.Failures)
+				return
+			}
+			require.Len(t, r.Failures, 1)
+			require.Contains(t, r.Failures[0], finding)
+		})
+	}
+}

@@ -13,7 +13,7 @@ import (
 )
 
 // observeCredentials checks the Secret with the S3 credentials. If the platform provides that Secret, it first copies
-// it to the job's namespace, or refreshes the copy.
+// it to the job's namespace, or refreshes the copy. The caller must have found the job's EtcdCluster.
 func (r *Reconciler) observeCredentials(ctx context.Context, job *backupsv1alpha1.BackupJob, o *observation) error {
 	facts := &o.state.Credentials
 	facts.Name = o.destination.CredentialsSecretName

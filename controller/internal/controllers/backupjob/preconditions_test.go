@@ -78,6 +78,24 @@ func TestPlatformCredentialsAreCopied(t *testing.T) {
 	require.NotEmpty(t, s.snapshot(j).Name)
 }
 
+func TestOnlyAJobForAnExistingEtcdGetsDedicatedCredentials(t *testing.T) {
+	s := newFixture(t)
+	key := client.ObjectKey{Namespace: s.namespace, Name: credentials.DedicatedSecretName}
+	patch := `{"spec":{"template":{"destination":{"s3":{"credentialsSecretRef":{"name":"` + key.Name + `"}}}}}}`
+	require.NoError(t, s.Patch(t.Context(), s.strategyObject(), client.RawPatch(types.MergePatchType, []byte(patch))))
+	source := types.NamespacedName{Namespace: s.namespace, Name: "bucket"}
+	s.create(platformSecret(source))
+	s.r.Credentials = &credentials.Copier{Client: s, Reader: s, DedicatedSource: source}
+
+	s.converge(s.jobOf("missing", "stray"))
+	require.ErrorContains(t, s.Get(t.Context(), key, &corev1.Secret{}), "not found")
+
+	j := s.job("nightly")
+	s.converge(j)
+	require.NotEmpty(t, s.snapshot(j).Name)
+	require.NoError(t, s.Get(t.Context(), key, &corev1.Secret{}))
+}
+
 func TestMissingClassIsAwaited(t *testing.T) {
 	s := newFixture(t)
 	class := s.classObject(backupstrategy.StrategyRef(s.class))

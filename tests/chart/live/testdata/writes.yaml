@@ -278,6 +278,18 @@
           blob_credentials.json: YQ==
     - patch: {metadata: {labels: *lineage}, data: {accessKey: Yg==, region: null}}
 
+- name: the credentials of a dedicated bucket
+  absent: true
+  object: {apiVersion: v1, kind: Secret, metadata: {namespace: tenant, name: cozy-etcd-bucket-creds}}
+  writes:
+    - {apply: *token, refused: must have the type Opaque}
+    - {apply: {data: {release: YQ==}}, refused: data.release}
+    - apply:
+        metadata: {labels: {app.kubernetes.io/managed-by: etcd-controller}}
+        data: {AWS_ACCESS_KEY_ID: YQ==, AWS_SECRET_ACCESS_KEY: YQ==}
+    - patch: {metadata: {labels: *lineage}, data: {AWS_SECRET_ACCESS_KEY: Yg==}}
+    - {patch: {data: {accessKey: YQ==}}, refused: data.accessKey}
+
 - name: the controller's own Secrets
   absent: true
   object: {apiVersion: v1, kind: Secret, metadata: {namespace: system, name: restore-uid}}

@@ -265,7 +265,8 @@ func (p *Planner) checkCredentials(ctx context.Context, t *Tenant) error {
 	name := t.Snapshot.Object().CredentialsSecretName
 	copiedByThisRun := p.Credentials != ""
 	copiedByPlatform := name == credentials.SecretName // by Cozystack or by the controller
-	if copiedByThisRun || copiedByPlatform {
+	copiedByRestore := name == credentials.DedicatedSecretName
+	if copiedByThisRun || copiedByPlatform || copiedByRestore {
 		return nil
 	}
 

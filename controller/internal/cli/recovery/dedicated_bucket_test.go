@@ -1,0 +1,54 @@
+package recovery
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
+)
+
+func sessionWithDedicatedBucket(t *testing.T) (*fixture, *session) {
+	t.Helper()
+	f := newFixture(t)
+	f.installed("a")
+	f.store("a", "last", "l1", 1, none)
+	s := f.session(options{Yes: true}, "", &outcome{})
+	bucket := s.Inventory.Destinations.Strategy.Spec.Template.Destination.S3
+	bucket.CredentialsSecretRef.Name = credentials.DedicatedSecretName
+	return f, s
+}
+
+func TestADedicatedBucketNeedsNoManualSecret(t *testing.T) {
+	f, s := sessionWithDedicatedBucket(t)
+	s.Credentials = ""
+	s.StagingCredentials = importer.Credentials{}
+
+	require.NoError(t, s.run(t.Context()))
+	require.Len(t, f.names(&backupsv1alpha1.RestoreJobList{}), 1)
+}
+
+func TestImportDoesNotAskForDedicatedCredentials(t *testing.T) {
+	f, s := sessionWithDedicatedBucket(t)
+	items, err := s.Inventory.Find(t.Context())
+	require.NoError(t, err)
+
+	missing, err := importer.Importer{Client: f}.CreateBackups(t.Context(), items)
+	require.NoError(t, err)
+	require.Equal(t, []string{"a/last"}, f.names(&backupsv1alpha1.BackupList{}))
+	require.Empty(t, missing)
+}
+
+func TestTheControllerMayRotateGivenDedicatedCredentials(t *testing.T) {
+	f, s := sessionWithDedicatedBucket(t)
+	require.NoError(t, s.run(t.Context()))
+
+	secret := &corev1.Secret{}
+	key := client.ObjectKey{Namespace: "a", Name: credentials.DedicatedSecretName}
+	require.NoError(t, f.Get(t.Context(), key, secret))
+	require.Equal(t, "etcd-controller", secret.Labels["app.kubernetes.io/managed-by"])
+}

@@ -1,0 +1,81 @@
+package cluster
+
+import (
+	"os/exec"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+)
+
+const dedicatedCopy = "cozy-etcd-bucket-creds"
+
+// TestDedicatedBucket leaves it to the controller to give S3 credentials to the tenants.
+func TestDedicatedBucket(t *testing.T) {
+	c := connect(t)
+	needSetting(t, "ROTATE_KEY")
+	require.Empty(t, setting("CREDENTIALS", ""), "unset CREDENTIALS: this row creates no Secret for a tenant")
+
+	t.Run("no-etcd", c.checkJobsAloneGetNoKey)
+	t.Run("new-tenant", c.rotateKeyAndRecover)
+	t.Run("previous-bucket", c.restoreFromBothBuckets)
+}
+
+func (c *cluster) checkJobsAloneGetNoKey(t *testing.T) {
+	tn := c.newTenant(t)
+	tn.prepareInstall(nil)
+	tn.planWithChangeLog()
+
+	require.Equal(t, backupsv1alpha1.ReasonApplicationNotFound, tn.awaitEnd(tn.backUp()).reason)
+	require.Equal(t, backupsv1alpha1.ReasonBackupNotFound, tn.awaitEnd(tn.restore("missing", map[string]any{})).reason)
+
+	err := tn.Get(t.Context(), tn.key(dedicatedCopy), &corev1.Secret{})
+	require.True(t, apierrors.IsNotFound(err), "the namespace must have no copy: %v", err)
+}
+
+func (c *cluster) rotateKeyAndRecover(t *testing.T) {
+	c.needKamaji(t)
+	needSetting(t, "MIRROR_ENDPOINT")
+	tn := c.install(t, map[string]any{"replicas": 1})
+	fromMirror := tn.newRecovery(tn.createOffsiteMirror())
+	plane := tn.startControlPlane()
+	kubeconfig := plane.kubeconfig()
+	tn.planWithChangeLog()
+	tn.awaitCopy(tn.awaitBaseOtherThan(""))
+	previous := tn.secret(dedicatedCopy).Data
+
+	output, err := exec.CommandContext(t.Context(), "sh", "-c", setting("ROTATE_KEY", "")).CombinedOutput()
+	require.NoError(t, err, "%s", output)
+	tn.mustSucceed(tn.backUp())
+	rotated := tn.secret(dedicatedCopy).Data
+	require.NotEqual(t, previous, rotated)
+
+	// Only the change log has this write, so its writer must have picked up the new key.
+	plane.put("late", "after the rotation")
+	fromMirror.awaitLog()
+	tn.deleteNamespace(controlPlaneName)
+
+	fromMirror.mustRun("--full", "--yes")
+
+	require.Equal(t, "after the rotation", plane.getWith(kubeconfig, "late"))
+	require.Equal(t, rotated, tn.secret(dedicatedCopy).Data)
+}
+
+func (c *cluster) restoreFromBothBuckets(t *testing.T) {
+	previousClass := needSetting(t, "PREVIOUS_CLASS")
+	tn := c.install(t, map[string]any{"replicas": 1})
+	tn.put("bucket", "previous")
+	older := tn.backUpWithClass(previousClass, nil)
+	tn.mustSucceed(older)
+	tn.put("bucket", "dedicated")
+	newer := tn.backUp()
+	tn.mustSucceed(newer)
+
+	tn.mustSucceed(tn.restore(older.name, map[string]any{"method": "Replace"}))
+	require.Equal(t, "previous", tn.get("bucket"))
+	tn.mustSucceed(tn.restore(newer.name, map[string]any{"method": "Replace"}))
+	require.Equal(t, "dedicated", tn.get("bucket"))
+}
