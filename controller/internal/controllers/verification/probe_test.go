@@ -1,6 +1,7 @@
 package verification
 
 import (
+	"context"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 )
@@ -70,4 +72,30 @@ func TestAProbeNoticesAStoreThatHasOnlyTheMetadata(t *testing.T) {
 			assert.Equal(t, test.want, findingOf(err), "%v", err)
 		})
 	}
+}
+
+// A Backup can be imported into a namespace in which no job has run yet.
+func TestTheFirstCheckCopiesMissingCredentials(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		http.ServeContent(w, r, "", time.Time{}, strings.NewReader("0123456789"))
+	}))
+	defer server.Close()
+	secrets := fake.NewClientBuilder().Build()
+	fakeRefresh := func(ctx context.Context, namespace string, to backupstrategy.Destination) error {
+		return secrets.Create(ctx, &corev1.Secret{
+			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: to.CredentialsSecretName},
+			Data:       map[string][]byte{"AWS_ACCESS_KEY_ID": []byte("id"), "AWS_SECRET_ACCESS_KEY": []byte("secret")},
+		})
+	}
+	objects := &verifier.Verifier{Reader: secrets}
+	rc := &reconcileContext{
+		Reconciler: &Reconciler{Objects: objects, UncachedObjects: objects, RefreshCredentials: fakeRefresh},
+		backup:     &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: "a"}},
+		source: location.Source{S3Object: backupstrategy.S3Object{
+			Endpoint: server.URL, Bucket: "b", Key: "x.db", ForcePathStyle: true, CredentialsSecretName: "s3",
+		}},
+	}
+	rc.source.SizeBytes = 20
+
+	assert.ErrorContains(t, rc.checkStored(t.Context()), "it has 10 bytes", "the check must reach the store")
 }
