@@ -134,7 +134,8 @@ func (rc *reconcileContext) isBaseCandidate(ctx context.Context) bool {
 // the Stored and KeysSealed conditions.
 func (rc *reconcileContext) checkObjectAndManifest(ctx context.Context) error {
 	wanted := verifier.StagedSnapshot{Key: rc.source.Key, SizeBytes: rc.source.SizeBytes}
-	if err := rc.Objects.CheckExists(ctx, rc.backup.Namespace, rc.source, wanted); err != nil {
+	exists := func(o Objects) error { return o.CheckExists(ctx, rc.backup.Namespace, rc.source, wanted) }
+	if err := rc.retryWithFreshCredentials(ctx, rc.backup.Namespace, rc.source, exists); err != nil {
 		return err
 	}
 

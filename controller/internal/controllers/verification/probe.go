@@ -105,7 +105,9 @@ func (r *Reconciler) lookForObject(ctx context.Context, namespace string, source
 	probeCtx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 
-	err := r.checkReadable(probeCtx, namespace, source)
+	wanted := verifier.StagedSnapshot{Key: source.Key, SizeBytes: source.SizeBytes}
+	readable := func(o Objects) error { return o.CheckReadable(probeCtx, namespace, source, wanted) }
+	err := r.retryWithFreshCredentials(probeCtx, namespace, source, readable)
 	probeTimedOut := errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil
 	if probeTimedOut {
 		err = store.Failed("read "+source.Key, store.ErrUnavailable, "no answer within "+probeTimeout.String())
@@ -114,11 +116,12 @@ func (r *Reconciler) lookForObject(ctx context.Context, namespace string, source
 	return err
 }
 
-// checkReadable reads a byte of the object. If the request is refused, it tries again with fresh credentials: after a
-// rotation, the namespace's copy of the credentials is stale until its next backup or restore.
-func (r *Reconciler) checkReadable(ctx context.Context, namespace string, source location.Source) error {
-	wanted := verifier.StagedSnapshot{Key: source.Key, SizeBytes: source.SizeBytes}
-	err := r.Objects.CheckReadable(ctx, namespace, source, wanted)
+// retryWithFreshCredentials runs a check. If the request is refused, it tries again with fresh credentials. Until the
+// next backup or restore, the namespace's copy is stale after a rotation, and may be missing after an import.
+func (r *Reconciler) retryWithFreshCredentials(
+	ctx context.Context, namespace string, source location.Source, check func(Objects) error,
+) error {
+	err := check(r.Objects)
 	refused := findingOf(err) == unreadable && fault.ClassOf(err) == fault.Terminal
 	if !refused || r.RefreshCredentials == nil {
 		return err
@@ -127,7 +130,7 @@ func (r *Reconciler) checkReadable(ctx context.Context, namespace string, source
 	if err := r.RefreshCredentials(ctx, namespace, source.Folder()); err != nil {
 		log.FromContext(ctx).Info("cannot refresh the S3 credentials in a namespace", "cause", err.Error())
 	}
-	return r.UncachedObjects.CheckReadable(ctx, namespace, source, wanted)
+	return check(r.UncachedObjects)
 }
 
 // hasCopy reports whether a restore can read a Backup from a mirror. The label is absent once all mirrors of the Backup
