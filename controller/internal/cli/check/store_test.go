@@ -110,3 +110,24 @@ func TestTheSourceOfDedicatedCredentialsIsRead(t *testing.T) {
 		})
 	}
 }
+
+func TestADedicatedBucketNeedsNoDefaultBucket(t *testing.T) {
+	failures := func(planUsesDefault bool) []string {
+		i := newInstallation(t)
+		i.controller = deployment(controllerName, "etcd-controller:v1", "--dedicated-credentials-source=platform/s3")
+		ofCozystack := i.class.DeepCopy()
+		ofCozystack.Name = "cozy-default"
+		ofCozystack.Spec.Strategies[0].StrategyRef.Name = "cozy-default-etcd"
+		i.Others = append(i.Others, ofCozystack, &corev1.Secret{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "platform", Name: "s3"},
+			Data:       map[string][]byte{"accessKey": []byte("id"), "secretKey": []byte("hunter2")},
+		})
+		if planUsesDefault {
+			i.Plan.Spec.BackupClassName = ofCozystack.Name
+		}
+		return i.storeResult(t).Failures
+	}
+
+	require.Empty(t, failures(false))
+	require.Contains(t, strings.Join(failures(true), "\n"), bucketAdvice)
+}
