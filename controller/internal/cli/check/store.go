@@ -24,7 +24,8 @@ import (
 )
 
 const (
-	// defaultStrategy and defaultCredentials are the objects that Cozystack creates for its default bucket.
+	// These are the objects that Cozystack creates for its default bucket. Only the class exists without the bucket.
+	defaultClass       = "cozy-default"
 	defaultStrategy    = "cozy-default-etcd"
 	defaultCredentials = "tenant-root/bucket-cozy-backups-system-credentials" //nolint:gosec // a name, not a credential
 
@@ -37,6 +38,8 @@ const (
 		"Otherwise Cozystack has no bucket for backups yet. " + provideDefaultBucket
 )
 
+const dedicatedSourceFlag = "dedicated-credentials-source"
+
 // copiedSource is a setting that names a Secret which the controller copies into the tenants' namespaces.
 type copiedSource struct {
 	flag       string
@@ -47,7 +50,7 @@ type copiedSource struct {
 var copiedSources = []copiedSource{
 	{flag: "credentials-source", chartValue: "controller.credentialsSource", copyName: credentials.SecretName},
 	{
-		flag:       "dedicated-credentials-source",
+		flag:       dedicatedSourceFlag,
 		chartValue: "controller.dedicatedCredentialsSource",
 		copyName:   credentials.DedicatedSecretName,
 	},
@@ -126,6 +129,9 @@ func (c *checker) checkClasses(ctx context.Context, r *result) (map[string]class
 	entries := map[string]classEntry{}
 	for i := range classes.Items {
 		class := &classes.Items[i]
+		if class.Name == defaultClass && !c.needsDefaultClass() {
+			continue
+		}
 		anyEtcd := command.Application("") // A class selects its entry by the kind, and not by the name.
 		resolved, err := backupstrategy.Resolve(class, anyEtcd)
 		if err != nil {
@@ -143,6 +149,23 @@ func (c *checker) checkClasses(ctx context.Context, r *result) (map[string]class
 			manual.ExampleBackupClass)
 	}
 	return entries, nil
+}
+
+// needsDefaultClass reports whether Cozystack's own class must work. With a dedicated bucket, only Plans can need it.
+func (c *checker) needsDefaultClass() bool {
+	controller, _ := c.controller() // The check Controller reports the error.
+	if flagOf(controller, dedicatedSourceFlag) == "" {
+		return true
+	}
+	etcds, _ := c.etcds() // checkStore reports the error.
+	for _, e := range etcds {
+		for _, plan := range e.Plans {
+			if plan.Class == defaultClass {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // checkStrategy returns the strategy that a BackupClass refers to. If that strategy is missing, or invalid with the
