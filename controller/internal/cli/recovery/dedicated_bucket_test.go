@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -51,4 +52,24 @@ func TestTheControllerMayRotateGivenDedicatedCredentials(t *testing.T) {
 	key := client.ObjectKey{Namespace: "a", Name: credentials.DedicatedSecretName}
 	require.NoError(t, f.Get(t.Context(), key, secret))
 	require.Equal(t, "etcd-controller", secret.Labels["app.kubernetes.io/managed-by"])
+}
+
+func TestARehearsalWarnsThatItsCredentialsAreOverwritten(t *testing.T) {
+	warnings := func(secretName string) string {
+		f := newFixture(t)
+		f.installed("a")
+		f.store("a", "last", "l1", 1, none)
+		s := f.session(options{Rehearse: true, StagingClass: "scratch"}, "", &outcome{})
+		s.Staging = class("scratch")
+		s.Staging.Strategy.Spec.Template.Destination.S3.CredentialsSecretRef.Name = secretName
+		tenants, err := s.Plan(t.Context())
+		require.NoError(t, err)
+		require.NoError(t, tenants[0].Err)
+		return strings.Join(tenants[0].Warnings, "\n")
+	}
+
+	const advice = "name another Secret in strategy scratch"
+	require.Contains(t, warnings(credentials.DedicatedSecretName), advice)
+	require.Contains(t, warnings(credentials.SecretName), advice)
+	require.NotContains(t, warnings("scratch-credentials"), advice)
 }
