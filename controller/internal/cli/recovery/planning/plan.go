@@ -266,6 +266,11 @@ func (p *Planner) checkCredentials(ctx context.Context, t *Tenant) error {
 	copiedByThisRun := p.Credentials != ""
 	copiedByPlatform := name == credentials.SecretName // by Cozystack or by the controller
 	copiedByRestore := name == credentials.DedicatedSecretName
+	mayBeOverwritten := copiedByPlatform || copiedByRestore
+	if p.Rehearse && copiedByThisRun && mayBeOverwritten {
+		t.Warnf("the shared S3 credentials can overwrite those of --credentials in Secret %s: "+
+			"name another Secret in strategy %s", name, p.Staging.Strategy.Name)
+	}
 	if copiedByThisRun || copiedByPlatform || copiedByRestore {
 		return nil
 	}
