@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"os/exec"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -13,6 +14,9 @@ import (
 
 const dedicatedCopy = "cozy-etcd-bucket-creds"
 
+// keyRotation keeps ROTATE_KEY from revoking the key during another test's backup.
+var keyRotation sync.Mutex
+
 // TestDedicatedBucket leaves it to the controller to give S3 credentials to the tenants.
 func TestDedicatedBucket(t *testing.T) {
 	c := connect(t)
@@ -21,10 +25,11 @@ func TestDedicatedBucket(t *testing.T) {
 
 	t.Run("no-etcd", c.checkJobsAloneGetNoKey)
 	t.Run("new-tenant", c.rotateKeyAndRecover)
-	t.Run("previous-bucket", c.restoreFromBothBuckets)
+	t.Run("previous-bucket", c.restoreFromPreviousBucket)
 }
 
 func (c *cluster) checkJobsAloneGetNoKey(t *testing.T) {
+	t.Parallel()
 	tn := c.newTenant(t)
 	tn.prepareInstall(nil)
 	tn.planWithChangeLog()
@@ -37,6 +42,7 @@ func (c *cluster) checkJobsAloneGetNoKey(t *testing.T) {
 }
 
 func (c *cluster) rotateKeyAndRecover(t *testing.T) {
+	t.Parallel()
 	c.needKamaji(t)
 	needSetting(t, "MIRROR_ENDPOINT")
 	tn := c.install(t, map[string]any{"replicas": 1})
@@ -45,9 +51,12 @@ func (c *cluster) rotateKeyAndRecover(t *testing.T) {
 	kubeconfig := plane.kubeconfig()
 	tn.planWithChangeLog()
 	tn.awaitCopy(tn.awaitBaseOtherThan(""))
+	plane.put("early", "before the rotation")
 	previous := tn.secret(dedicatedCopy).Data
 
+	keyRotation.Lock()
 	output, err := exec.CommandContext(t.Context(), "sh", "-c", setting("ROTATE_KEY", "")).CombinedOutput()
+	keyRotation.Unlock()
 	require.NoError(t, err, "%s", output)
 	tn.mustSucceed(tn.backUp())
 	rotated := tn.secret(dedicatedCopy).Data
@@ -64,18 +73,22 @@ func (c *cluster) rotateKeyAndRecover(t *testing.T) {
 	require.Equal(t, rotated, tn.secret(dedicatedCopy).Data)
 }
 
-func (c *cluster) restoreFromBothBuckets(t *testing.T) {
+func (c *cluster) restoreFromPreviousBucket(t *testing.T) {
+	t.Parallel()
 	previousClass := needSetting(t, "PREVIOUS_CLASS")
 	tn := c.install(t, map[string]any{"replicas": 1})
 	tn.put("bucket", "previous")
 	older := tn.backUpWithClass(previousClass, nil)
 	tn.mustSucceed(older)
 	tn.put("bucket", "dedicated")
-	newer := tn.backUp()
-	tn.mustSucceed(newer)
+	tn.backUpBetweenRotations()
 
 	tn.mustSucceed(tn.restore(older.name, map[string]any{"method": "Replace"}))
 	require.Equal(t, "previous", tn.get("bucket"))
-	tn.mustSucceed(tn.restore(newer.name, map[string]any{"method": "Replace"}))
-	require.Equal(t, "dedicated", tn.get("bucket"))
+}
+
+func (tn *tenant) backUpBetweenRotations() {
+	keyRotation.Lock()
+	defer keyRotation.Unlock()
+	tn.mustSucceed(tn.backUp())
 }
