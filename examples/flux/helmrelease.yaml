@@ -26,6 +26,6 @@ spec:
     strategy:
       name: RetryOnFailure
   values:
-    version: 3.6.16
+    version: 3.6.18
     replicas: 3
     size: 10Gi

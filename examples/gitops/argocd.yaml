@@ -16,7 +16,7 @@ spec:
           enabled: true
           # Set this only for the first sync of a running cluster that lacks Prune=false, and remove it in the next commit.
           handOver: false
-        version: 3.6.16
+        version: 3.6.18
         replicas: 3
         size: 10Gi
   destination:

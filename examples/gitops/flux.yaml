@@ -24,6 +24,6 @@ spec:
   values:
     gitops:
       enabled: true
-    version: 3.6.16
+    version: 3.6.18
     replicas: 3
     size: 10Gi

@@ -90,7 +90,7 @@ func commitAll(b *testing.B, t *harness.Tenant, n int) {
 		`"options":{"quotaBackendBytes":%d},"version":%q}}`
 	e := &gitopsv1alpha1.Etcd{}
 	e.Namespace, e.Name = t.Namespace, harness.ReleaseName
-	raw := fmt.Appendf(nil, patch, 700+n, 8+n, int64(4+n)<<30, []string{"3.6.16", "3.6.11"}[n%2])
+	raw := fmt.Appendf(nil, patch, 700+n, 8+n, int64(4+n)<<30, []string{"3.6.18", "3.6.11"}[n%2])
 	require.NoError(b, t.Client.Patch(b.Context(), e, client.RawPatch(types.MergePatchType, raw)))
 }
 

@@ -22,7 +22,7 @@ func kinds(t *testing.T, values string) map[string]*unstructured.Unstructured {
 
 // The Etcd has exactly the spec that the EtcdCluster would have.
 func TestGitOpsRendersEtcdInsteadOfEtcdCluster(t *testing.T) {
-	const values = "{version: 3.6.16, size: 8Gi, storageClass: fast, replicas: 5, imagePullSecrets: [{name: a}]"
+	const values = "{version: 3.6.18, size: 8Gi, storageClass: fast, replicas: 5, imagePullSecrets: [{name: a}]"
 	plain, gitops := kinds(t, values+"}"), kinds(t, values+", gitops: {enabled: true, deletionPolicy: Delete}}")
 	require.NotContains(t, plain, "Etcd")
 	require.NotContains(t, gitops, "EtcdCluster")

@@ -14,7 +14,7 @@ import (
 
 func TestOtherSpellingsGiveTheSameRelease(t *testing.T) {
 	for other, standard := range map[string]string{
-		`{changes: MANUAL, replicas: "5", version: v3.6.16}`:              `{changes: Manual, replicas: 5, version: 3.6.16}`,
+		`{changes: MANUAL, replicas: "5", version: v3.6.18}`:              `{changes: Manual, replicas: 5, version: 3.6.18}`,
 		`{changes: "off", replicas: " 1 ", allowDowntime: "True"}`:        `{changes: "Off", replicas: 1, allowDowntime: true}`,
 		`{defragment: {schedule: "@daily", full: "70", free: 1 GiB}}`:     `{defragment: {schedule: "@daily", full: 70, free: 1Gi}}`,
 		`{defragment: {schedule: "@daily", full: 70%}, size: 8gi}`:        `{defragment: {schedule: "@daily", full: 70}, size: 8Gi}`,
@@ -104,7 +104,7 @@ func TestNotesWarnOfAVersionThatCannotBeRestored(t *testing.T) {
 	release, err := Render(Request{Values: "version: 3.7.0"})
 	require.NoError(t, err)
 	require.Contains(t, release.Info.Notes, "Backups of etcd 3.7.0 cannot be restored")
-	release, err = Render(Request{Values: "version: 3.6.16"})
+	release, err = Render(Request{Values: "version: 3.6.18"})
 	require.NoError(t, err)
 	require.NotContains(t, release.Info.Notes, "WARNING")
 }

@@ -109,7 +109,7 @@ func mistakes() []mistake {
 			name:    "version",
 			initial: chartValues{"replicas": 3},
 			commit:  leavingAMemberStuck(chartValues{"version": "3.6.999"}),
-			correct: committing(chartValues{"version": "3.6.16"}),
+			correct: committing(chartValues{"version": "3.6.18"}),
 		},
 		{
 			name:      "too-few-nodes",

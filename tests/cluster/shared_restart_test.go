@@ -39,7 +39,7 @@ func TestOneRestartPerMember(t *testing.T) {
 	require.NoError(t, err)
 	began := time.Now()
 	e := tn.commitAndAwait(map[string]any{
-		"resources": map[string]any{"memory": "700Mi"}, "size": "1Gi", "quotaBackendBytes": "128Mi", "version": "3.6.16",
+		"resources": map[string]any{"memory": "700Mi"}, "size": "1Gi", "quotaBackendBytes": "128Mi", "version": "3.6.18",
 	})
 	t.Logf("the commit took %s", time.Since(began).Round(time.Second))
 	require.Equal(t, []int{1, 1, 1}, slices.Collect(maps.Values(restarts())))
@@ -52,7 +52,7 @@ func TestOneRestartPerMember(t *testing.T) {
 		opsv1alpha1.VolumeExpansion, opsv1alpha1.VerticalScaling, opsv1alpha1.Reconfigure, opsv1alpha1.UpdateVersion,
 	}, order)
 	for _, pod := range tn.members() {
-		require.Equal(t, "3.6.16", tn.status(pod.Name).Version)
+		require.Equal(t, "3.6.18", tn.status(pod.Name).Version)
 		require.Equal(t, "700Mi", pod.Spec.Containers[0].Resources.Limits.Memory().String())
 		require.Contains(t, pod.Spec.Containers[0].Command, fmt.Sprintf("--quota-backend-bytes=%d", 128<<20))
 	}

@@ -16,7 +16,7 @@ import (
 // testMinorUpgrade starts with a version that the operator cannot restore. The status must agree with a dry run, both
 // after the advised upgrade and after the advised backup.
 func testMinorUpgrade(t *testing.T, c *cluster) {
-	owner := c.installLight(t, map[string]any{"replicas": 1, "allowDowntime": true, "version": "3.5.35"}).newPlugin()
+	owner := c.installLight(t, map[string]any{"replicas": 1, "allowDowntime": true, "version": "3.5.37"}).newPlugin()
 	stage.Plan(t, owner, owner.key(release), backupsv1alpha1.EtcdApplicationKind, setting("BACKUP_CLASS", "etcd-s3"))
 	before := owner.backUp()
 	owner.mustSucceed(before)

@@ -178,7 +178,7 @@ var goodEdits = []edit{
 	{"cluster: scaled to zero", update, "cluster", `{spec: {replicas: 0}}`},
 	{"cluster: the volume grows", update, "cluster", `{spec: {storage: {size: 5Gi}}}`},
 	{"cluster: the same size in another unit", update, "cluster", `{spec: {storage: {size: "4294967296"}}}`},
-	{"cluster: another version", update, "cluster", `{spec: {version: 3.6.16}}`},
+	{"cluster: another version", update, "cluster", `{spec: {version: 3.6.18}}`},
 	{"cluster: no options", update, "cluster", `{spec: {options: null}}`},
 	{
 		"cluster: affinity", update, "cluster",

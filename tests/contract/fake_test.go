@@ -81,7 +81,7 @@ func targetOf(t *testing.T) *Target {
 	t.Helper()
 	e := platform
 	return &Target{
-		Client: e.Client, Dial: e.Front.DialContext, ClusterDomain: "cluster.local", Version: "3.6.11", OtherMinor: "3.5.35",
+		Client: e.Client, Dial: e.Front.DialContext, ClusterDomain: "cluster.local", Version: "3.6.11", OtherMinor: "3.5.37",
 		RestoresItsMinorOnly: true,
 		Bin:                  e.Bin, AuthLatch: authLatch,
 		Store: Store{
@@ -158,7 +158,7 @@ func TestFakeOperator(t *testing.T) {
 func TestLaterOperatorRestoresOlderMinor(t *testing.T) {
 	start(t, etcdoperator.Options{Mode: etcdoperator.Later})
 	target := targetOf(t)
-	target.RestoresItsMinorOnly, target.Version = false, "3.5.35"
+	target.RestoresItsMinorOnly, target.Version = false, "3.5.37"
 	require.NoError(t, checkFact(t, target, "restore-recovers-keys"))
 }
 

@@ -116,7 +116,7 @@ func rounds(b *testing.B) int {
 func plainRestore(ctx context.Context, bin, dir, path string) error {
 	data := filepath.Join(dir, "plain")
 	defer func() { _ = os.RemoveAll(data) }()
-	return exec.CommandContext(ctx, filepath.Join(bin, "etcdutl-3.6.16"), "snapshot", "restore", path, "--data-dir", data).Run()
+	return exec.CommandContext(ctx, filepath.Join(bin, "etcdutl-3.6.18"), "snapshot", "restore", path, "--data-dir", data).Run()
 }
 
 func stageSnapshot(ctx context.Context, bin, dir string, f product.File, facts product.Facts) error {

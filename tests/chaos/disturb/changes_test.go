@@ -49,9 +49,9 @@ var changes = []change{
 	}},
 	roll(opsv1alpha1.VerticalScaling, `{"resources":{"limits":{"memory":"700Mi"}}}`, `{"resources":{"limits":{"memory":"512Mi"}}}`),
 	roll(opsv1alpha1.Reconfigure, `{"options":{"autoCompactionRetention":"7m"}}`, `{"options":{"autoCompactionRetention":"5m"}}`),
-	roll(opsv1alpha1.UpdateVersion, `{"version":"3.6.16"}`, `{"version":"3.6.11"}`),
+	roll(opsv1alpha1.UpdateVersion, `{"version":"3.6.18"}`, `{"version":"3.6.11"}`),
 	{
-		kind: opsv1alpha1.UpdateVersion, variant: "3.5 to 3.6", values: map[string]any{"version": "3.5.35"}, edit: `{"version":"3.6.11"}`,
+		kind: opsv1alpha1.UpdateVersion, variant: "3.5 to 3.6", values: map[string]any{"version": "3.5.37"}, edit: `{"version":"3.6.11"}`,
 		verify: requirePodsMatchSpec,
 	},
 	scale("", 3, 5),

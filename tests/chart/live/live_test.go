@@ -159,7 +159,7 @@ func refusesImmutableChanges(t *testing.T, f *fixture) {
 	require.NoError(t, err)
 	require.Equal(t, 1, release.Version, "no failed revision is left")
 
-	require.NoError(t, f.upgrade(t, ns, ecdsa(values{"storageClass": "fast", "size": "8Gi", "replicas": 5, "version": "3.6.16"})))
+	require.NoError(t, f.upgrade(t, ns, ecdsa(values{"storageClass": "fast", "size": "8Gi", "replicas": 5, "version": "3.6.18"})))
 	require.EqualValues(t, 5, *f.cluster(t, ns).Spec.Replicas)
 }
 

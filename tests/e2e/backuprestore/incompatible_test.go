@@ -55,7 +55,7 @@ func TestIncompatibleSnapshotsDoNotAffectTheCluster(t *testing.T) {
 func etcd35Artifacts(t *testing.T) *artifacts {
 	t.Helper()
 	values := harness.Quick(1)
-	values["version"] = "3.5.35"
+	values["version"] = "3.5.37"
 	tenant := stage.Tenant(t, platform, "incompatible", time.Hour, values)
 	c := stage.Login(t, tenant)
 	require.NoError(t, harness.Write(t.Context(), c, "/registry", "good", 20))
@@ -114,7 +114,7 @@ func (a *artifacts) replaceSnapshot(content []byte) {
 func snapshotWithAuth(t *testing.T, password string) []byte {
 	t.Helper()
 	ctx := t.Context()
-	s, err := etcdserver.Start(ctx, filepath.Join(platform.Bin, "etcd-3.5.35"), filepath.Join(t.TempDir(), "data"))
+	s, err := etcdserver.Start(ctx, filepath.Join(platform.Bin, "etcd-3.5.37"), filepath.Join(t.TempDir(), "data"))
 	require.NoError(t, err)
 	defer s.Stop()
 	_, err = s.UserAdd(ctx, "root", password)
@@ -146,7 +146,7 @@ func snapshotOf(t *testing.T, c *clientv3.Client) []byte {
 func (a *artifacts) incompatibleCases(snapshot36 []byte) []refusalCase {
 	restore := func() { a.replaceSnapshot(a.good) }
 	return []refusalCase{
-		{"a 3.6 snapshot onto 3.5", backupsv1alpha1.ReasonVersionUnsupported, []string{"the snapshot is from etcd 3.6", "spec.version is 3.5.35"},
+		{"a 3.6 snapshot onto 3.5", backupsv1alpha1.ReasonVersionUnsupported, []string{"the snapshot is from etcd 3.6", "spec.version is 3.5.37"},
 			func() { a.replaceSnapshot(snapshot36) }, restore},
 		{"auth on with another password", backupsv1alpha1.ReasonPasswordWrong, []string{`"root"`}, func() {
 			a.replaceSnapshot(snapshotWithAuth(a.t, "previous"))
@@ -170,7 +170,7 @@ func (a *artifacts) runCases(t *testing.T, cases []refusalCase) {
 
 // unsupportedVersionCases returns the case in which the operator cannot restore the cluster's minor version.
 func unsupportedVersionCases() []refusalCase {
-	messages := []string{"spec.version is 3.5.35", "can restore only 3.6"}
+	messages := []string{"spec.version is 3.5.37", "can restore only 3.6"}
 	return []refusalCase{{"operator that cannot restore the minor", backupsv1alpha1.ReasonVersionUnsupported, messages, func() {}, func() {}}}
 }
 

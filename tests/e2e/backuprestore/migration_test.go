@@ -25,7 +25,7 @@ import (
 func TestMigrationOfAnUnrestorableVersionIsNotProposed(t *testing.T) {
 	stage.Parallel(t, platform)
 	values := harness.Quick(1)
-	values["version"] = "3.5.35"
+	values["version"] = "3.5.37"
 	tenant := stage.Tenant(t, platform, "migrate-old-version", time.Hour, values)
 	r := requestMigration(t, tenant, "")
 	require.Eventually(t, func() bool {

@@ -82,7 +82,7 @@ func (s *scenario) run(at crash.Point) (end string, writes []string) {
 	require.NoError(s, platform.Client.Create(s.Context(), e))
 	s.await(e, gitopsv1alpha1.Current)
 	before := e.DeepCopy()
-	e.Spec.Version = "3.6.16"
+	e.Spec.Version = "3.6.18"
 	require.NoError(s, platform.Client.Patch(s.Context(), e, client.MergeFrom(before)))
 	s.await(e, gitopsv1alpha1.Failed)
 	writes, end = s.journal.Writes(), s.dump(e)
@@ -168,7 +168,7 @@ func TestNextCommitWithARefusedValueAlsoFails(t *testing.T) {
 	s.await(e, gitopsv1alpha1.Current)
 	for _, deadline := range []int32{1000, 1001} {
 		before := e.DeepCopy()
-		e.Spec.Version, e.Spec.ProgressDeadlineSeconds = "3.6.16", &deadline
+		e.Spec.Version, e.Spec.ProgressDeadlineSeconds = "3.6.18", &deadline
 		require.NoError(t, platform.Client.Patch(t.Context(), e, client.MergeFrom(before)))
 		s.await(e, gitopsv1alpha1.Failed)
 	}

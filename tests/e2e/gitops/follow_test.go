@@ -115,7 +115,7 @@ func TestAnEtcdFollowsGit(t *testing.T) {
 	require.Empty(t, cluster.OwnerReferences)
 
 	// More memory and members, a smaller quota and another version in one commit.
-	changed := map[string]any{"replicas": 5, "version": "3.6.16", "resources": map[string]any{"memory": "700Mi"}, "quotaBackendBytes": "1Gi"}
+	changed := map[string]any{"replicas": 5, "version": "3.6.18", "resources": map[string]any{"memory": "700Mi"}, "quotaBackendBytes": "1Gi"}
 	require.NoError(t, tenant.SetValues(t.Context(), values(3, true, changed)))
 	second := await(t, tenant, gitopsv1alpha1.Current, first.Generation+1)
 	require.Len(t, second.Status.GitOps.Generations, 1)
@@ -129,7 +129,7 @@ func TestAnEtcdFollowsGit(t *testing.T) {
 		[]opsv1alpha1.Type{opsv1alpha1.VerticalScaling, opsv1alpha1.Reconfigure, opsv1alpha1.HorizontalScaling, opsv1alpha1.UpdateVersion}, order)
 	require.Len(t, membersOf(t, tenant), 5)
 	for _, m := range membersOf(t, tenant) {
-		require.Equal(t, "3.6.16", m.Status.Version)
+		require.Equal(t, "3.6.18", m.Status.Version)
 		require.Equal(t, "700Mi", m.Spec.Resources.Limits.Memory().String())
 	}
 
@@ -164,11 +164,11 @@ func requireInvalidChangesRefused(t *testing.T, tenant *harness.Tenant, good *gi
 	require.Contains(t, message, "one minor version at a time")
 	cluster, err := tenant.Cluster(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, "3.6.16", cluster.Spec.Version)
+	require.Equal(t, "3.6.18", cluster.Spec.Version)
 
 	// Removing the options restores the operator's defaults. Three members are enough from here on.
 	require.NoError(t, edit(func(e *gitopsv1alpha1.Etcd) {
-		e.Spec.Version, e.Spec.Options, e.Spec.Replicas = "3.6.16", nil, ptr.To[int32](3)
+		e.Spec.Version, e.Spec.Options, e.Spec.Replicas = "3.6.18", nil, ptr.To[int32](3)
 	}))
 	await(t, tenant, gitopsv1alpha1.Current, refused.Generation+1)
 	cluster, err = tenant.Cluster(t.Context())

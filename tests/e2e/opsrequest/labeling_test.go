@@ -133,7 +133,7 @@ func (l labeledTenant) changeTheOnlyMember() {
 		"storage": {"size": "6Gi"},
 		"resources": {"limits": {"memory": "700Mi"}},
 		"options": {"autoCompactionRetention": "7m"},
-		"version": "3.6.16"
+		"version": "3.6.18"
 	}}`))
 	require.NoError(l.t, l.Client.Patch(l.t.Context(), mustCluster(l.t, l.Tenant), edit))
 

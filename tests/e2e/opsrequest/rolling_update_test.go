@@ -101,13 +101,13 @@ func TestRequestsRollOutChanges(t *testing.T) {
 	defer func() { _ = c.Close() }()
 
 	values := harness.Quick(3)
-	values["version"] = "3.6.16"
+	values["version"] = "3.6.18"
 	values["resources"] = map[string]any{"memory": "700Mi"}
 	require.NoError(t, tenant.SetValues(t.Context(), values))
 	require.NoError(t, wait.PollUntilContextTimeout(t.Context(), harness.Poll, time.Minute, true,
 		func(ctx context.Context) (bool, error) {
 			cluster, err := tenant.Cluster(ctx)
-			return err == nil && cluster.Spec.Version == "3.6.16", err
+			return err == nil && cluster.Spec.Version == "3.6.18", err
 		}))
 
 	stop := make(chan struct{})
@@ -131,7 +131,7 @@ func TestRequestsRollOutChanges(t *testing.T) {
 	require.NoError(t, err)
 	require.GreaterOrEqual(t, read.Count, w.acked.Load(), "an acknowledged write is lost")
 	for _, m := range membersOf(t, tenant) {
-		require.Equal(t, "3.6.16", m.Status.Version)
+		require.Equal(t, "3.6.18", m.Status.Version)
 		require.Empty(t, m.Annotations[opsv1alpha1.AnnotationUnderWay])
 	}
 	pods := &corev1.PodList{}
@@ -153,12 +153,12 @@ func TestUpgradeIsRolledOutAutomatically(t *testing.T) {
 	tenant := newTenant(t, "ops-auto", 3, values)
 	restarts, err := harness.CountRestarts(t.Context(), tenant.Client, tenant.Namespace)
 	require.NoError(t, err)
-	values["version"], values["quotaBackendBytes"] = "3.6.16", "700Mi"
+	values["version"], values["quotaBackendBytes"] = "3.6.18", "700Mi"
 	require.NoError(t, tenant.SetValues(t.Context(), values))
 	require.NoError(t, wait.PollUntilContextTimeout(t.Context(), harness.Poll, 4*time.Minute, true,
 		func(context.Context) (bool, error) {
 			for _, m := range membersOf(t, tenant) {
-				if m.Status.Version != "3.6.16" || m.Annotations[opsv1alpha1.AnnotationUnderWay] != "" {
+				if m.Status.Version != "3.6.18" || m.Annotations[opsv1alpha1.AnnotationUnderWay] != "" {
 					return false, nil
 				}
 			}

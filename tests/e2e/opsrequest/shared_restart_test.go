@@ -44,7 +44,7 @@ func TestOneCommitRestartsEachMemberOnce(t *testing.T) {
 	restarts, err := harness.CountRestarts(t.Context(), tenant.Client, tenant.Namespace)
 	require.NoError(t, err)
 	maps.Copy(values, map[string]any{
-		"resources": map[string]any{"memory": "700Mi"}, "size": "8Gi", "quotaBackendBytes": "5Gi", "version": "3.6.16",
+		"resources": map[string]any{"memory": "700Mi"}, "size": "8Gi", "quotaBackendBytes": "5Gi", "version": "3.6.18",
 	})
 	history := commit(t, tenant, values, 3).Status.GitOps.Generations[0].Requests
 	require.Equal(t, []int{1, 1, 1}, slices.Collect(maps.Values(restarts())))
@@ -58,7 +58,7 @@ func TestOneCommitRestartsEachMemberOnce(t *testing.T) {
 	}
 	require.Equal(t, []string{"VolumeExpansion 0 false", "VerticalScaling 2 false", "Reconfigure 0 true", "UpdateVersion 0 true"}, order)
 	for _, m := range membersOf(t, tenant) {
-		require.Equal(t, "3.6.16 700Mi 8Gi 5368709120",
+		require.Equal(t, "3.6.18 700Mi 8Gi 5368709120",
 			fmt.Sprint(m.Status.Version, " ", m.Spec.Resources.Limits.Memory(), " ", &m.Spec.Storage.Size, " ", *m.Spec.Options.QuotaBackendBytes))
 	}
 

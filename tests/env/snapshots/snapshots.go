@@ -22,8 +22,8 @@ import (
 // The etcd versions that are built as tools.
 const (
 	V36    = "3.6.11"
-	V36New = "3.6.16"
-	V35    = "3.5.35"
+	V36New = "3.6.18"
+	V35    = "3.5.37"
 )
 
 // Tool returns the path of a built binary, such as etcdutl-3.6.11.

@@ -79,7 +79,7 @@ func startWithTLS(t *testing.T, binary string) (etcd.Target, *clientv3.Client) {
 }
 
 func TestWatchesEachSupportedEtcdOverTLS(t *testing.T) {
-	for _, binary := range []string{"etcd-3.5.35", "etcd-3.6.11"} {
+	for _, binary := range []string{"etcd-3.5.37", "etcd-3.6.11"} {
 		t.Run(binary, func(t *testing.T) {
 			ctx := t.Context()
 			target, client := startWithTLS(t, binary)
