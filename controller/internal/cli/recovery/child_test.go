@@ -110,6 +110,24 @@ func TestAChildsEmptyReplacementIsNotTakenForIt(t *testing.T) {
 	})
 }
 
+func TestAChildsChosenStateStaysAccepted(t *testing.T) {
+	for _, choice := range []state.Purpose{state.UsePredecessor, state.UseSuccessor} {
+		withStandby(t, func(t *testing.T, c *fakeStandby) {
+			c.install(parentTenant, withLog)
+			for range 2 {
+				c.create(parentTenant, childsFirst)
+				c.writeAndDelete(childsFirst)
+			}
+			refused := c.recoverChild(command.ExitFailed, childArgs)
+			c.recoverChild(0, c.advised(refused, choice))
+
+			c.recoverChild(0, childArgs)
+
+			require.Len(t, c.names(&backupsv1alpha1.RestoreJobList{}), 1, choice)
+		})
+	}
+}
+
 func TestAChildsApplicationReturnsAfterItsData(t *testing.T) {
 	p := newPlatform(t)
 	child := storedTenant("tenant-a-dev", "tenant-a", `{"host":"dev"}`)

@@ -151,6 +151,7 @@ func TestAChildIsRestoredOnceToARelativeTime(t *testing.T) {
 		args := slices.Concat(childArgs, []string{"--to=150m ago", "--include-control-planes=first"})
 		c.recoverChild(0, args)
 		c.recoverChild(0, args)
+		c.recoverChild(0, childArgs)
 		require.Len(t, c.names(&backupsv1alpha1.RestoreJobList{}), 1)
 	})
 }

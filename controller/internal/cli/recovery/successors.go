@@ -126,6 +126,11 @@ func (s *session) createMoveJob(
 		return err
 	}
 	job.Spec.Options = raw
+	if t.Deleted != nil {
+		if err := t.AnnotateForChild(job, cp.UID); err != nil {
+			return err
+		}
+	}
 
 	if err := s.storePrivateKey(ctx); err != nil {
 		return err

@@ -10,10 +10,12 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
@@ -128,7 +130,39 @@ func (p *Planner) readDeletedState(ctx context.Context, t *Tenant, request state
 		}
 	}
 	request.Scoped = len(p.Choices) > 0
+	if request.To == "" && request.Backup == "" {
+		var err error
+		if request.Choice, err = p.earlierChoice(ctx, t, request.Choice); err != nil {
+			return state.State{}, err
+		}
+	}
 	return p.stateReader().ChooseDeleted(ctx, request, snapshots, *t.Deleted)
+}
+
+// earlierChoice returns the state that the last run has chosen for a child's existing control plane, or else fallback.
+func (p *Planner) earlierChoice(ctx context.Context, t *Tenant, fallback state.Choice) (state.Choice, error) {
+	live := kamaji.WholeControlPlane()
+	exists, err := p.GetIfExists(ctx, t.Subject(), live)
+	if err != nil || !exists {
+		return fallback, err
+	}
+	jobs := &backupsv1alpha1.RestoreJobList{}
+	if err := p.Reader.List(ctx, jobs, client.InNamespace(t.Name.Namespace)); err != nil {
+		return fallback, fmt.Errorf("list RestoreJobs: %w", err)
+	}
+
+	own := slices.DeleteFunc(jobs.Items, func(job backupsv1alpha1.RestoreJob) bool {
+		progress := kinds.StateOf(&job)
+		failed := progress.Ended && !DataRestored(progress)
+		return failed || state.NoteOf(&job).Child.UID != live.GetUID()
+	})
+	if len(own) == 0 {
+		return fallback, nil
+	}
+	last := slices.MaxFunc(own, func(a, b backupsv1alpha1.RestoreJob) int {
+		return a.CreationTimestamp.Compare(b.CreationTimestamp.Time)
+	})
+	return state.NoteOf(&last).Child.Choice()
 }
 
 // Subject names what is recovered: the etcd, or only the control plane of a deleted child.

@@ -20,7 +20,7 @@ func (r Reader) ChooseDeleted(
 	if snapshot == nil {
 		return State{}, fmt.Errorf("no snapshot has all the data of control plane %s", NameOf(cp))
 	}
-	s := State{request: request, snapshots: snapshots, Snapshot: snapshot}
+	s := State{request: request, chosen: request.Choice, snapshots: snapshots, Snapshot: snapshot}
 	if intact.UID != cp.UID {
 		s.Warnf("the last control plane %s is half restored in all its snapshots, so its predecessor returns",
 			NameOf(cp))

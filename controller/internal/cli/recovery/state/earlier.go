@@ -10,7 +10,9 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
@@ -28,6 +30,25 @@ type Note struct {
 	Rehearsal bool `json:"rehearsal,omitempty"`
 	// Accepted means that a real recovery has kept the rehearsal's data.
 	Accepted bool `json:"accepted,omitempty"`
+	// Child is the only field of a job that restores the control plane of a deleted child.
+	Child ChildNote `json:"child,omitzero"`
+}
+
+// ChildNote is the state that the user has chosen for one TenantControlPlane.
+type ChildNote struct {
+	UID    types.UID `json:"uid"`
+	To     string    `json:"to,omitempty"`
+	Backup string    `json:"backup,omitempty"`
+	// Time is what To meant in that run, if it is a time.
+	Time time.Time `json:"time,omitzero"`
+}
+
+// Choice returns the choice that the note records.
+func (n ChildNote) Choice() (Choice, error) {
+	if n.Time.IsZero() {
+		return NewChoice(n.To, n.Backup, n.Time)
+	}
+	return Choice{To: n.To, Backup: n.Backup, Target: changelog.Target{Time: n.Time}}, nil
 }
 
 // OnlyRehearsed reports whether the job is a rehearsal's, and no real recovery has accepted it.
@@ -57,7 +78,17 @@ func (s *State) Annotate(job *backupsv1alpha1.RestoreJob, rehearsal bool) error 
 	if s.End.logErr == nil || s.OfEarlierRun() {
 		note.SourceEnd = s.End.Time
 	}
-	encoded, err := json.Marshal(note)
+	return note.setOn(job)
+}
+
+// AnnotateForChild notes in a job which state the user has chosen for a child's control plane.
+func (s *State) AnnotateForChild(job *backupsv1alpha1.RestoreJob, controlPlane types.UID) error {
+	child := ChildNote{UID: controlPlane, To: s.chosen.To, Backup: s.chosen.Backup, Time: s.chosen.Target.Time}
+	return Note{Child: child}.setOn(job)
+}
+
+func (n Note) setOn(job *backupsv1alpha1.RestoreJob) error {
+	encoded, err := json.Marshal(n)
 	if err != nil {
 		return err
 	}

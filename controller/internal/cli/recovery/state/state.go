@@ -56,6 +56,8 @@ type ControlPlane struct {
 // State is what an etcd is recovered to.
 type State struct {
 	request Request
+	// chosen is the choice for a deleted control plane, as the user made it.
+	chosen Choice
 	// snapshots are the etcd's snapshots in the source, oldest first.
 	snapshots []*importer.Item
 
