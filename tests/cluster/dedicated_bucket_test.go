@@ -48,10 +48,10 @@ func (c *cluster) rotateKeyAndRecover(t *testing.T) {
 	tn := c.install(t, map[string]any{"replicas": 1})
 	fromMirror := tn.newRecovery(tn.createOffsiteMirror())
 	plane := tn.startControlPlane()
-	kubeconfig := plane.kubeconfig()
 	tn.planWithChangeLog()
 	tn.awaitCopy(tn.awaitBaseOtherThan(""))
 	plane.put("early", "before the rotation")
+	kubeconfig := plane.kubeconfig()
 	previous := tn.secret(dedicatedCopy).Data
 
 	keyRotation.Lock()
