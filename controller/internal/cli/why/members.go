@@ -79,13 +79,14 @@ func (w *walker) explainUnreadyMember(ctx context.Context, member *etcdv1alpha2.
 	}
 
 	podRefused := member.Annotations[opsv1alpha1.AnnotationPodMissing] != ""
+	podOverdue := f.Problem || podRefused
 	pod := &corev1.Pod{}
 	err := w.get(ctx, podNameOf(member), pod)
 	switch {
 	case err == nil:
 		f.addCauses(w.explainPod(ctx, pod))
 		f.replacementWouldFail = !f.hasServed && pods.LacksNode(pod)
-	case apierrors.IsNotFound(err) && (f.Problem || podRefused):
+	case apierrors.IsNotFound(err) && podOverdue:
 		w.describeMissingPod(f, member)
 	}
 	return f
