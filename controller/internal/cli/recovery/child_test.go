@@ -154,7 +154,7 @@ func TestAChildsApplicationReturnsAfterItsData(t *testing.T) {
 	// This fake's restore leaves the annotation, by which a Backup knows that the data are missing.
 	placeholder := &kamajiv1alpha1.TenantControlPlane{}
 	require.NoError(t, p.Get(t.Context(), nameIn(child.Name, "kubernetes-prod"), placeholder))
-	require.Equal(t, planning.StoppedByRecover, placeholder.Annotations[backupsv1alpha1.AnnotationAsleepFor])
+	require.Equal(t, "recover", placeholder.Annotations[backupsv1alpha1.AnnotationAsleepFor])
 }
 
 func TestAReturnedChildIsBackedUp(t *testing.T) {
