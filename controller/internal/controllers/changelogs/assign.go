@@ -13,8 +13,12 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 )
 
-// refreshInterval limits how often the S3 credentials are copied again for a log that is not advancing.
-const refreshInterval = 5 * time.Minute
+const (
+	// refreshInterval limits how often the S3 credentials are copied again for a log that is not advancing.
+	refreshInterval = 5 * time.Minute
+	// refreshIntervalAfterFailure applies while the writer reports a problem, which may be a revoked key.
+	refreshIntervalAfterFailure = 10 * time.Second
+)
 
 // assign saves the assignment, which tells the writer which cluster to record and where to store the log. It also saves
 // the names and the retention of the Plans that enable the log. Before that, it makes sure that the writer has its
@@ -41,7 +45,7 @@ func (r *Reconciler) assign(ctx context.Context, e *observedEtcd) error {
 }
 
 // prepareForWriter makes sure that the signing key and the S3 credentials exist. It copies the credentials for a new
-// assignment. While the log is stuck, it copies them again every refreshInterval, because they may have been rotated.
+// assignment. While the log is stuck, it copies them again, because they may have been rotated.
 func (r *Reconciler) prepareForWriter(
 	ctx context.Context, e *observedEtcd, destination backupstrategy.Destination, assignmentChanged bool,
 ) error {
@@ -49,9 +53,7 @@ func (r *Reconciler) prepareForWriter(
 		return err
 	}
 
-	stuck := e.openLog() == nil || e.lagging() || e.state.Logs.Problem != ""
-	retryDue := stuck && e.now.Sub(e.memory.credentialsRefreshed) >= refreshInterval
-	if !assignmentChanged && !retryDue {
+	if !assignmentChanged && !e.credentialsRefreshDue() {
 		return nil
 	}
 
@@ -60,6 +62,15 @@ func (r *Reconciler) prepareForWriter(
 	}
 	e.memory.credentialsRefreshed = e.now
 	return nil
+}
+
+func (e *observedEtcd) credentialsRefreshDue() bool {
+	sinceRefresh := e.now.Sub(e.memory.credentialsRefreshed)
+	if e.writerFailing() {
+		return sinceRefresh >= refreshIntervalAfterFailure
+	}
+	stuck := e.openLog() == nil || e.lagging()
+	return stuck && sinceRefresh >= refreshInterval
 }
 
 // desiredState returns a copy of the state with the assignment, the Plans and the retention that the settings ask for.

@@ -103,6 +103,10 @@ func (e *observedEtcd) lagsAt() time.Time {
 	return e.state.Logs.Open.Head.Through.Add(maxLag)
 }
 
+func (e *observedEtcd) writerFailing() bool {
+	return e.state.Logs.Problem != ""
+}
+
 func (e *observedEtcd) lagging() bool {
 	return e.openLog() != nil && e.now.After(e.lagsAt())
 }

@@ -32,8 +32,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
 
-// recheck is the requeue interval for an etcd whose log is not current. An etcd whose log is current is reconciled
-// when the head moves, or when the head has failed to move in time.
+// recheck is the requeue interval for an etcd whose log is not current, or whose writer fails. Any other etcd is
+// reconciled when the head moves, or when the head has failed to move in time.
 const recheck = time.Minute
 
 // Store opens and audits the logs in the object store.
@@ -109,7 +109,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reco
 		return reconcile.Result{}, nil
 	case e.baseOutdated:
 		return reconcile.Result{RequeueAfter: settleTime}, nil
-	case health.reason == backupsv1alpha1.ReasonChangeLogCurrent:
+	case health.reason == backupsv1alpha1.ReasonChangeLogCurrent && !e.writerFailing():
 		// A head that stops moving causes no event, so look again just after the log would start to lag.
 		return reconcile.Result{RequeueAfter: e.lagsAt().Sub(e.now) + time.Second}, nil
 	default:
