@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -72,4 +73,30 @@ func TestARehearsalWarnsThatItsCredentialsAreOverwritten(t *testing.T) {
 	require.Contains(t, warnings(credentials.DedicatedSecretName), advice)
 	require.Contains(t, warnings(credentials.SecretName), advice)
 	require.NotContains(t, warnings("scratch-credentials"), advice)
+}
+
+// The plugin writes to the staging bucket before any job could make the controller copy a shared Secret.
+func TestARehearsalFromABucketNeedsItsCredentialsInAdvance(t *testing.T) {
+	for _, secretName := range []string{credentials.DedicatedSecretName, credentials.SecretName} {
+		f := newFixture(t)
+		f.installed("a")
+		f.store("a", "last", "l1", 1, none)
+		plan := func(mirror string) error {
+			s := f.session(options{Rehearse: true, StagingClass: "scratch"}, "", &outcome{})
+			s.Mirror = mirror // Without one, the fixture's mirror stands in for a bucket.
+			s.Credentials = ""
+			s.Staging = class("scratch")
+			s.Staging.Strategy.Spec.Template.Destination.S3.CredentialsSecretRef.Name = secretName
+			tenants, err := s.Plan(t.Context())
+			require.NoError(t, err)
+			return tenants[0].Err
+		}
+
+		require.NoError(t, plan("offsite"))
+		require.ErrorContains(t, plan(""), "--credentials NAMESPACE/NAME", secretName)
+
+		copied := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: secretName}}
+		require.NoError(t, f.Create(t.Context(), copied))
+		require.NoError(t, plan(""))
+	}
 }

@@ -60,8 +60,7 @@ func (s *session) canReuseBackup(existing *backupsv1alpha1.Backup, t *planning.T
 
 // createBackup creates the Backup unless it exists, and copies the credentials of --credentials into its namespace.
 func (s *session) createBackup(ctx context.Context, t *planning.Tenant) error {
-	rehearsesFromBucket := s.Rehearse && !s.FromMirror()
-	if rehearsesFromBucket {
+	if s.RehearsesFromBucket() {
 		if err := s.copyToStaging(ctx, t); err != nil {
 			return fmt.Errorf("copy %s to BackupClass %s: %w", path.Base(t.Snapshot.Key), s.StagingClass, err)
 		}

@@ -122,6 +122,11 @@ func (o *Options) FromMirror() bool {
 	return o.Mirror != ""
 }
 
+// RehearsesFromBucket reports whether the command itself has to copy each snapshot to the staging bucket.
+func (o *Options) RehearsesFromBucket() bool {
+	return o.Rehearse && !o.FromMirror()
+}
+
 // CreatesControlPlanes reports whether the command creates the control planes, and does not only print them.
 func (o *Options) CreatesControlPlanes() bool {
 	return o.Apply || o.Full

@@ -266,12 +266,14 @@ func (p *Planner) checkCredentials(ctx context.Context, t *Tenant) error {
 	copiedByThisRun := p.Credentials != ""
 	copiedByPlatform := name == credentials.SecretName // by Cozystack or by the controller
 	copiedByRestore := name == credentials.DedicatedSecretName
-	mayBeOverwritten := copiedByPlatform || copiedByRestore
-	if p.Rehearse && copiedByThisRun && mayBeOverwritten {
+	shared := copiedByPlatform || copiedByRestore
+	if p.Rehearse && copiedByThisRun && shared {
 		t.Warnf("the shared S3 credentials can overwrite those of --credentials in Secret %s: "+
 			"name another Secret in strategy %s", name, p.Staging.Strategy.Name)
 	}
-	if copiedByThisRun || copiedByPlatform || copiedByRestore {
+	// A shared Secret is copied for a job, but a rehearsal from a bucket needs it before it creates one.
+	copiedInTime := shared && !p.RehearsesFromBucket()
+	if copiedByThisRun || copiedInTime {
 		return nil
 	}
 
@@ -281,6 +283,11 @@ func (p *Planner) checkCredentials(ctx context.Context, t *Tenant) error {
 	}
 	if exists {
 		return nil
+	}
+	if shared {
+		return fmt.Errorf("a rehearsal from a bucket needs Secret %s before the controller copies it: "+
+			"name another Secret in strategy %s, and give its S3 credentials with --credentials NAMESPACE/NAME",
+			name, p.Staging.Strategy.Name)
 	}
 
 	problem := "a restore needs Secret " + name + " in its namespace, with the S3 credentials of strategy " +
