@@ -73,6 +73,19 @@ func LabelsOfCopy(name string) map[string]string {
 	}
 }
 
+func hasLabelsOfCopy(secret *corev1.Secret, name string) bool {
+	return labels.SelectorFromSet(LabelsOfCopy(name)).Matches(labels.Set(secret.Labels))
+}
+
+// Describe names a Secret in a message about rejected credentials. For the dedicated bucket's copy, it also names the
+// source, because a correction of the copy would be overwritten.
+func Describe(secret *corev1.Secret) string {
+	if secret.Name == DedicatedSecretName && hasLabelsOfCopy(secret, secret.Name) {
+		return fmt.Sprintf("Secret %q, a copy of controller.dedicatedCredentialsSource", secret.Name)
+	}
+	return fmt.Sprintf("Secret %q", secret.Name)
+}
+
 // RBAC can restrict an apply to a name even if it creates the object. It cannot restrict a plain create.
 // +kubebuilder:rbac:groups="",resources=secrets,verbs=get
 // +kubebuilder:rbac:groups="",resources=secrets,resourceNames=cozy-backups-creds,verbs=create;patch
@@ -140,8 +153,7 @@ func (c *Copier) RefreshSecret(
 		return nil
 	}
 	name := to.CredentialsSecretName
-	managed := labels.SelectorFromSet(LabelsOfCopy(name)).Matches(labels.Set(existing.Labels))
-	if exists && !managed {
+	if exists && !hasLabelsOfCopy(existing, name) {
 		return nil
 	}
 

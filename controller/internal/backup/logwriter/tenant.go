@@ -14,6 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logwriter/capture"
@@ -182,7 +183,7 @@ func (t *tenant) Store(ctx context.Context, assignment logstate.Assignment) (cap
 		return capture.Store{}, fmt.Errorf("Secret %q with the S3 credentials: key %s %s", secret.Name, key, problem)
 	}
 
-	config := location.StoreConfig(destination, secret.Data, fmt.Sprintf("Secret %q", secret.Name))
+	config := location.StoreConfig(destination, secret.Data, credentials.Describe(secret))
 	config.MaxAttempts = storeAttempts
 	return capture.Store{
 		Directory: changelog.In(t.bucketFor(config), destination.Prefix),

@@ -100,7 +100,7 @@ func (v *Verifier) primaryObject(ctx context.Context, namespace string, source l
 			"Secret %q with the S3 credentials: key %s %s", secret.Name, key, problem)
 	}
 
-	config := location.StoreConfig(source.Folder(), secret.Data, fmt.Sprintf("Secret %q", secret.Name))
+	config := location.StoreConfig(source.Folder(), secret.Data, credentials.Describe(secret))
 	return worker.Object{
 		Bucket:    worker.Bucket{Config: config, CABundle: v.CABundle},
 		Key:       source.Key,

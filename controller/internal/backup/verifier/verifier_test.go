@@ -1,12 +1,17 @@
 package verifier
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
@@ -32,4 +37,31 @@ func TestWithoutAnEtcdOnlyARestoreCopiesDedicatedCredentials(t *testing.T) {
 	require.ErrorContains(t, v.Remove(t.Context(), "tenant", source), notAttempted)
 	_, err := v.LogDirectory(t.Context(), "tenant", source)
 	require.ErrorContains(t, err, notAttempted)
+}
+
+func TestARejectedCopyOfCredentialsNamesItsSource(t *testing.T) {
+	fakeStore := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("X-Amz-Request-Id", "1")
+		w.WriteHeader(http.StatusForbidden)
+		_, _ = w.Write([]byte("<Error><Code>InvalidAccessKeyId</Code></Error>"))
+	}))
+	defer fakeStore.Close()
+	const name = credentials.DedicatedSecretName
+	source := location.Source{S3Object: backupstrategy.S3Object{
+		Endpoint: fakeStore.URL, Bucket: "b", ForcePathStyle: true, CredentialsSecretName: name,
+	}}
+	message := func(labels map[string]string) string {
+		secret := &corev1.Secret{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: name, Labels: labels},
+			Data:       map[string][]byte{"AWS_ACCESS_KEY_ID": []byte("id"), "AWS_SECRET_ACCESS_KEY": []byte("wrong")},
+		}
+		v := &Verifier{Reader: fake.NewClientBuilder().WithObjects(secret).Build()}
+		err := v.CheckExists(t.Context(), "tenant", source, StagedSnapshot{Key: "x.db"})
+		require.ErrorContains(t, err, name)
+		return err.Error()
+	}
+
+	const chartValue = "controller.dedicatedCredentialsSource"
+	require.Contains(t, message(credentials.LabelsOfCopy(name)), chartValue)
+	require.NotContains(t, message(nil), chartValue, "a user's own Secret has no source")
 }

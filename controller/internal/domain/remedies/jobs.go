@@ -16,8 +16,8 @@ var Store = Table{
 		Text: "Grant the S3 credentials s3:ListBucket on the bucket",
 	},
 	backupsv1alpha1.ReasonCredentialsRejected: {
-		Text: "Put valid S3 credentials into the Secret that the message names. If they are valid, " +
-			"check the region and the clocks",
+		Text: "Put valid S3 credentials into the Secret that the message names, " +
+			"or into its source if the controller copies it. If they are valid, check the region and the clocks",
 	},
 	backupsv1alpha1.ReasonStoreUnavailable: {
 		Text: "Check the endpoint in the BackupClass or its strategy, the store itself, " +
@@ -68,7 +68,8 @@ var Job = Table{
 		Command: checkInstallation,
 	},
 	backupsv1alpha1.ReasonWaitingForCredentials: {
-		Text: "Create the Secret that the message names, from a file that does not end in a line break. " +
+		Text: "If a copy has failed, an administrator must give its source the keys accessKey and secretKey. " +
+			"Otherwise create the Secret that the message names, from a file that does not end in a line break. " +
 			"The job then continues. The root password needs the key password. For S3 credentials",
 		Command: "create secret generic NAME --from-literal=AWS_ACCESS_KEY_ID=ID " +
 			"--from-file=AWS_SECRET_ACCESS_KEY=FILE",
