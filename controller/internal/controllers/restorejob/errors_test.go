@@ -195,6 +195,7 @@ func TestTerminalErrorAtEachStep(t *testing.T) {
 			require.Equal(t, []string{"tests/helm", backupsv1alpha1.UninstallFinalizer}, f.helmRelease().GetFinalizers(),
 				"it is still uninstalled when it is deleted")
 			require.Contains(t, job.Status.Message, "was left suspended")
+			require.Contains(t, job.Status.Message, "Fix the cause and create a new RestoreJob")
 			require.Len(t, f.checkpoints(), 1, "the spec is kept")
 		})
 	}

@@ -229,8 +229,13 @@ func cancelDelete(ctx context.Context, rc *steps.Context) error {
 }
 
 // deleteCluster deletes exactly the version of the EtcdCluster that was captured, since a later edit would be lost. It
-// first checks that the fence still works. It also checks the options unwritten and requireEmpty.
+// first checks that the fence still works. It also checks the options unwritten and requireEmpty. After the deletion,
+// it stops the members.
 func deleteCluster(ctx context.Context, rc *steps.Context) error {
+	memberPods, err := memberPodsToStop(ctx, rc)
+	if err != nil {
+		return err
+	}
 	if err := requireFence(ctx, rc); err != nil {
 		return err
 	}
@@ -255,7 +260,7 @@ func deleteCluster(ctx context.Context, rc *steps.Context) error {
 	exactlyThisVersion := client.Preconditions{UID: &uid, ResourceVersion: &version}
 	// With foreground propagation the EtcdCluster would outlive its members, and the operator might recreate them.
 	inBackground := client.PropagationPolicy(metav1.DeletePropagationBackground)
-	err := rc.Client.Delete(ctx, rc.Cluster, exactlyThisVersion, inBackground, actionlog.Quiet)
+	err = rc.Client.Delete(ctx, rc.Cluster, exactlyThisVersion, inBackground, actionlog.Quiet)
 	if apierrors.IsNotFound(err) {
 		return nil
 	}
@@ -263,6 +268,7 @@ func deleteCluster(ctx context.Context, rc *steps.Context) error {
 		return statemachine.ClassifyAPIError(err, backupsv1alpha1.ReasonDeleting, "delete the EtcdCluster")
 	}
 	logDeletion(ctx, rc)
+	stopMembers(ctx, rc, memberPods)
 	return nil
 }
 

@@ -288,8 +288,11 @@ func keepSecretNote(s state.Observed) string {
 
 // Remedy says what to do if no cluster came up.
 func Remedy(s state.Observed) string {
-	return "Delete the EtcdCluster and create a new RestoreJob; the captured spec is kept" +
-		safetyNote(s) + steps.SuspendedNote(s)
+	first := "Delete the EtcdCluster"
+	if s.Cluster == nil {
+		first = "Fix the cause"
+	}
+	return first + " and create a new RestoreJob; the captured spec is kept" + safetyNote(s) + steps.SuspendedNote(s)
 }
 
 // safetyNote names the Backup of the safety snapshot, if there is one.
