@@ -25,7 +25,7 @@ import (
 
 const (
 	// recheckAPIServers is the requeue interval for Pods in tenant namespaces, which no watch covers.
-	recheckAPIServers = 2 * time.Second
+	recheckAPIServers = 500 * time.Millisecond
 	// These limits keep the checkpoint within the size of a ConfigMap, even with the longest names.
 	maxAPIServerPods = 400
 	maxListErrors    = 100
