@@ -68,6 +68,15 @@ func TestOneAtATimeForAnApplication(t *testing.T) {
 	require.Equal(t, "second", s.holder())
 }
 
+func TestAJobThatLeavesTheQueueEnqueuesOnlyTheJobsOfItsEtcd(t *testing.T) {
+	s := newFixture(t)
+	first, second := s.job("first"), s.job("second")
+	s.jobOf("neighbor", "other")
+	require.NoError(t, s.Delete(t.Context(), first))
+	want := []ctrl.Request{{NamespacedName: client.ObjectKeyFromObject(second)}}
+	require.Equal(t, want, s.r.waitingJobsOfSameEtcd(t.Context(), first))
+}
+
 // A started job holds the lock only together with its snapshot, and never while it waits for something else.
 func TestTheLockIsTakenWithTheSnapshotOnly(t *testing.T) {
 	s := newFixture(t)

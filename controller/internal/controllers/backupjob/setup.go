@@ -33,6 +33,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	r.apps = !apis.Missing(mgr.GetRESTMapper(), location.ApplicationKind)
 
 	waitingInNamespace := handler.EnqueueRequestsFromMapFunc(r.waitingJobsInNamespaceOf)
+	waitingForSameEtcd := handler.EnqueueRequestsFromMapFunc(r.waitingJobsOfSameEtcd)
 	waitingEverywhere := handler.EnqueueRequestsFromMapFunc(r.allWaitingJobs)
 	waitingForSlot := handler.EnqueueRequestsFromMapFunc(r.nextForSlot)
 	leftQueue := enqueue.OnUpdateOrDelete(lock.BackupLeftQueue)
@@ -40,7 +41,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		Named("backupjob").
 		For(&backupsv1alpha1.BackupJob{}, builder.WithPredicates(isEtcdJob())).
 		Owns(&etcdv1alpha2.EtcdSnapshot{}).
-		Watches(&backupsv1alpha1.BackupJob{}, waitingInNamespace, builder.WithPredicates(leftQueue)).
+		Watches(&backupsv1alpha1.BackupJob{}, waitingForSameEtcd, builder.WithPredicates(leftQueue)).
 		Watches(&etcdv1alpha2.EtcdSnapshot{}, waitingForSlot, builder.WithPredicates(slotFreed())).
 		Watches(etcdv1alpha2.WholeCluster(), waitingInNamespace).
 		Watches(&etcdv1alpha2.EtcdMember{}, waitingInNamespace).
@@ -92,13 +93,23 @@ func (r *Reconciler) allWaitingJobs(ctx context.Context, _ client.Object) []reco
 	return r.waitingJobs(ctx)
 }
 
-// waitingJobs returns the cached jobs that are unfinished and have no snapshot yet.
-func (r *Reconciler) waitingJobs(ctx context.Context, options ...client.ListOption) []reconcile.Request {
-	isWaiting := func(job *backupsv1alpha1.BackupJob) bool {
-		if !backupstrategy.IsEtcdApplication(job.Spec.ApplicationRef) {
-			return false
-		}
-		return !job.Status.Phase.Terminal() && !snapshotWasRequested(job)
+// waitingJobsOfSameEtcd returns the waiting jobs that need the same lock as a BackupJob.
+func (r *Reconciler) waitingJobsOfSameEtcd(ctx context.Context, o client.Object) []reconcile.Request {
+	application := o.(*backupsv1alpha1.BackupJob).Spec.ApplicationRef.Name
+	sharesLock := func(job *backupsv1alpha1.BackupJob) bool {
+		return job.Spec.ApplicationRef.Name == application && isWaiting(job)
 	}
+	return enqueue.Matching(ctx, r, &backupsv1alpha1.BackupJobList{}, sharesLock, client.InNamespace(o.GetNamespace()))
+}
+
+func (r *Reconciler) waitingJobs(ctx context.Context, options ...client.ListOption) []reconcile.Request {
 	return enqueue.Matching(ctx, r, &backupsv1alpha1.BackupJobList{}, isWaiting, options...)
+}
+
+// isWaiting reports whether a job of an etcd is unfinished and has no snapshot yet.
+func isWaiting(job *backupsv1alpha1.BackupJob) bool {
+	if !backupstrategy.IsEtcdApplication(job.Spec.ApplicationRef) {
+		return false
+	}
+	return !job.Status.Phase.Terminal() && !snapshotWasRequested(job)
 }
