@@ -56,7 +56,7 @@ func (r *Reconciler) census(ctx context.Context, namespace string) error {
 		application := backup.Spec.ApplicationRef.Name
 		scope, known := scopes[application]
 		if !known {
-			cluster, err := lineage.RunningCluster(ctx, r.Reader, namespace, application)
+			cluster, err := lineage.RunningCluster(ctx, r.Client, namespace, application)
 			if err != nil {
 				return err
 			}
@@ -89,14 +89,23 @@ func exportUnmanaged(namespace string, byApplication map[string]unmanagedCounts)
 // recordLineage writes a Backup's lineage into an annotation, if only the running cluster reveals that lineage.
 // Otherwise the Backup would lose its lineage when the cluster is replaced.
 func (r *Reconciler) recordLineage(
-	ctx context.Context, backup *backupsv1alpha1.Backup, cluster *unstructured.Unstructured,
+	ctx context.Context, backup *backupsv1alpha1.Backup, cachedCluster *unstructured.Unstructured,
 ) error {
 	if backupsv1alpha1.IsImported(backup) || !backupstrategy.IsEtcdStrategy(backup.Spec.StrategyRef) {
 		return nil
 	}
 
-	withCluster := lineage.OfBackup(backup, cluster)
 	withoutCluster := lineage.OfBackup(backup, nil)
+	if lineage.OfBackup(backup, cachedCluster) == withoutCluster {
+		return nil
+	}
+
+	// The annotation is permanent, so it must not come from a cluster that has been replaced meanwhile.
+	cluster, err := lineage.RunningCluster(ctx, r.Reader, backup.Namespace, backup.Spec.ApplicationRef.Name)
+	if err != nil {
+		return err
+	}
+	withCluster := lineage.OfBackup(backup, cluster)
 	if withCluster == withoutCluster {
 		return nil
 	}
