@@ -27,6 +27,7 @@ const (
 var (
 	replaceLines  = []string{"replace", "replace-no-safety"}
 	undeleteLines = []string{"small", "log", "base", "large", "own"}
+	liveLines     = []string{"live", "partial"}
 )
 
 // TestSpeed prints how long restores and undeletes take. It asserts only that the data came back.
@@ -39,6 +40,9 @@ func TestSpeed(t *testing.T) {
 	if slices.ContainsFunc(undeleteLines, run.selects) {
 		t.Run("undelete", func(t *testing.T) { run.measureUndeletes(t, c) })
 	}
+	if slices.ContainsFunc(liveLines, run.selects) {
+		t.Run("live", func(t *testing.T) { run.measureLiveRestores(t, c) })
+	}
 	t.Logf("\n%s\n%s\n\n%s", speedHeader, strings.Join(run.table, "\n"), strings.Join(run.phases, "\n"))
 }
 
@@ -50,7 +54,7 @@ type speedRun struct {
 }
 
 func newSpeedRun(t *testing.T) *speedRun {
-	known := slices.Concat(replaceLines, undeleteLines)
+	known := slices.Concat(replaceLines, undeleteLines, liveLines)
 	selected := strings.Split(setting("OPERATION", strings.Join(known, ",")), ",")
 	require.Subset(t, known, selected, "OPERATION: write names of lines, separated by commas")
 	return &speedRun{

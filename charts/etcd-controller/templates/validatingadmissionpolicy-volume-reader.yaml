@@ -1,7 +1,8 @@
 {{- /*
 The controller may create only two Pods: the one that reads a member's volume for a quorum recovery, and the one that checks a download
-before a restore. It may delete only such Pods and members. It creates none until this policy has rejected a dry run. It may create claims
-and Services only in dry runs. The permissions are in this file, so that they are never rendered without the policy.
+before a restore. It may delete only such Pods, members and API servers. It creates none until this policy has rejected a dry run.
+It may create claims and Services only in dry runs. The permissions are in this file, so that they are never rendered
+without the policy.
 */ -}}
 {{- include "etcd-controller.normalize" . -}}
 {{- $name := include "etcd-controller.name" . -}}
@@ -38,6 +39,10 @@ spec:
     - {name: spec, expression: dyn(object).spec}
     - {name: containers, expression: "variables.spec.?initContainers.orValue([]) + variables.spec.containers"}
     - {name: proxyName, expression: "'(MEMBER_)?((HTTP|HTTPS|NO)_PROXY|(http|https|no)_proxy|SSL_CERT_DIR)|ALL_PROXY|all_proxy'"}
+    - name: isAPIServer
+      expression: >-
+        oldObject.metadata.?labels[?'kamaji.clastix.io/name'].hasValue()
+        && oldObject.spec.containers.exists(c, c.name == 'kube-apiserver')
   validations:
     # The API server reports the first validation that fails, so the others need to handle only Pods.
     - expression: request.resource.resource == 'pods'
@@ -45,8 +50,9 @@ spec:
       message: the controller may create claims and Services only in dry runs
     - expression: >-
         !variables.deletes || ['cozy-etcd.io/volume-reader', 'etcd-operator.cozystack.io/cluster'].exists(l, l in oldObject.metadata.?labels.orValue({}))
+        || variables.isAPIServer
       reason: Forbidden
-      message: the controller may delete only the Pods of etcd clusters and of volume readers
+      message: the controller may delete only the Pods of etcd clusters, Kamaji control planes and volume readers
     - expression: >-
         !variables.createsReader || 'cozy-etcd.io/volume-reader' in object.metadata.?labels.orValue({})
         && !object.metadata.labels.exists(l, l.startsWith('etcd-operator.cozystack.io/'))

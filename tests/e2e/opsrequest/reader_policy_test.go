@@ -124,6 +124,18 @@ func testReaderPolicy(t *testing.T, created *corev1.Pod) {
 	member := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: created.Namespace, Name: memberName}}
 	require.NoError(t, controller.Delete(ctx, member, client.DryRunAll))
 
+	tryDeletion := func(container string, labels map[string]string) error {
+		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: created.Namespace, GenerateName: "kube-", Labels: labels}}
+		pod.Spec.Containers = []corev1.Container{{Name: container, Image: "app"}}
+		require.NoError(t, platform.Client.Create(ctx, pod))
+		defer func() { require.NoError(t, platform.Client.Delete(ctx, pod)) }()
+		return controller.Delete(ctx, pod, client.DryRunAll)
+	}
+	ofKamaji := map[string]string{"kamaji.clastix.io/name": "kube"}
+	require.NoError(t, tryDeletion("kube-apiserver", ofKamaji))
+	require.ErrorContains(t, tryDeletion("kube-apiserver", nil), "may delete only", "the cluster's own API server")
+	require.ErrorContains(t, tryDeletion("app", ofKamaji), "may delete only")
+
 	check := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: created.Namespace, GenerateName: "cozy-etcd-ca-check-"}}
 	check.Spec.Containers = []corev1.Container{{Name: "app", Image: "app"}}
 	require.NoError(t, controller.Create(ctx, check.DeepCopy(), client.DryRunAll))

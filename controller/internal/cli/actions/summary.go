@@ -226,7 +226,7 @@ func estimateDowntime(findings *report.Report) string {
 	case findings.Downtime.Restores > 0:
 		return about(write + findings.Downtime.MedianSeconds)
 	case startup > 0:
-		return about(write+startup) + ", plus the shutdown of the API servers"
+		return about(report.ShutdownSeconds + write + startup)
 	}
 	return "of unknown length"
 }

@@ -172,6 +172,15 @@ func TestTheSummaryOfAnUndeleteAnnouncesAPause(t *testing.T) {
 	require.Contains(t, output, "Downtime:  about 41s. The API servers are stopped meanwhile\n")
 }
 
+func TestTheFirstEstimateOfADowntimeIncludesTheShutdown(t *testing.T) {
+	restore := plainUndelete()
+	restore.findings.Scope.KeepsRunning = false
+	restore.findings.Scope.WriteSeconds = 1
+	restore.findings.Scope.StartupSeconds = 20
+
+	require.Contains(t, restore.run(t, "restore earlier --control-plane prod"), "Downtime:  about 26s\n")
+}
+
 func TestTheSummaryOfALiveRestoreNamesWhatIsDeleted(t *testing.T) {
 	restore := plainUndelete()
 	restore.findings.Scope.Deleted = 3

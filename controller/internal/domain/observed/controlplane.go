@@ -21,12 +21,16 @@ type ControlPlane struct {
 	WantsServers bool
 	// Servers counts its Pods that have not terminated, and Ready counts its ready Pods.
 	Servers, Ready int
+	// DeletedWhileStarting reports that one of its Pods has a grace period that can still be shortened.
+	DeletedWhileStarting bool
 	// Startup is the longest time that one of its ready Pods took to become ready, or 0 if that is unknown.
 	Startup time.Duration
 	// Failure says why one of its Pods is not ready, if the Pod shows that.
 	Failure string
 	// Deployed is spec.replicas of its Deployment.
 	Deployed int
+	// ScaleDownPending reports that Deployed is 0, but that a ReplicaSet may still replace a deleted Pod.
+	ScaleDownPending bool
 	// Paused reports that Kamaji does not reconcile it, and OwnPause that this controller set the annotation.
 	Paused, OwnPause bool
 	// ScaledBy is the field manager that set the replicas back after this controller had scaled it to zero.
@@ -51,7 +55,7 @@ func (p ControlPlane) ScaledToZero() bool {
 
 // Stopped reports that the control plane has no API server, and that none starts even if its replicas are set back.
 func (p ControlPlane) Stopped() bool {
-	atZero := p.Deployed == 0 && p.Servers == 0
+	atZero := p.Deployed == 0 && p.Servers == 0 && !p.ScaleDownPending
 	staysAtZero := p.Paused && !p.OwnerActive()
 	return atZero && staysAtZero
 }
@@ -83,6 +87,8 @@ func (p ControlPlane) WhyNotStopped() string {
 	case p.Deployed > 0:
 		return fmt.Sprintf("Kamaji has not scaled Deployment %s to zero; "+
 			"it does so only while it runs and the DataStore is ready", p.Name)
+	case p.ScaleDownPending && p.Servers == 0:
+		return fmt.Sprintf("kube-controller-manager has not confirmed that Deployment %s is at zero", p.Name)
 	}
 	return fmt.Sprintf("API server Pods of %s are still running or terminating", p.Name)
 }

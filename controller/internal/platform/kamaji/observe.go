@@ -25,6 +25,7 @@ func (s Scaler) observePods(ctx context.Context, p *ControlPlane) error {
 	}
 	if metav1.IsControlledBy(deployment, p.object) {
 		p.Observed.Deployed = int(ptr.Deref(deployment.Spec.Replicas, 1))
+		p.Observed.ScaleDownPending = p.Observed.Deployed == 0 && mayStillCreatePods(deployment)
 	}
 	p.Observed.Blocked = ignoredByKamaji(p)
 
@@ -40,6 +41,10 @@ func (s Scaler) observePods(ctx context.Context, p *ControlPlane) error {
 		}
 
 		p.Observed.Servers++
+		p.pods = append(p.pods, pod)
+		if deletedWhileStarting(pod) {
+			p.Observed.DeletedWhileStarting = true
+		}
 		if pod.DeletionTimestamp.IsZero() && PodReady(pod) {
 			p.Observed.Ready++
 			p.Observed.Startup = max(p.Observed.Startup, startupTime(pod))
@@ -58,6 +63,14 @@ func (s Scaler) observePods(ctx context.Context, p *ControlPlane) error {
 		}
 	}
 	return nil
+}
+
+// mayStillCreatePods reports whether the ReplicaSets of a Deployment at zero may not have been scaled down yet. The
+// absence of Pods does not show that, because this controller deletes them itself.
+func mayStillCreatePods(deployment *appsv1.Deployment) bool {
+	observed := deployment.Status.ObservedGeneration
+	outdated := observed > 0 && observed < deployment.Generation
+	return outdated || deployment.Status.Replicas > 0
 }
 
 // startupTime returns how long a ready Pod took to become ready. It returns 0 if that is longer than PodRestartTimeout:

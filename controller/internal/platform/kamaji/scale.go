@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -86,6 +87,8 @@ type ControlPlane struct {
 	Observed observed.ControlPlane
 	object   *unstructured.Unstructured
 	owner    *unstructured.Unstructured
+	// pods are the API servers that have not ended.
+	pods []*corev1.Pod
 }
 
 // ScaledDownFor returns the UID of the job that scaled the control plane to zero, or "".
@@ -197,14 +200,22 @@ func (s Scaler) Stop(ctx context.Context, p *ControlPlane) error {
 	case p.Observed.NeedsPause():
 		return s.Pause(ctx, p)
 	}
+	s.ShortenGracePeriods(ctx, p)
 	return nil
 }
 
 // ScaleToZero sets the replicas to 0 and saves their previous value. It lifts our pause, under which Kamaji would not
-// scale down.
+// scale down. It also deletes the Pods, to which the ReplicaSet would give their full grace period.
 func (s Scaler) ScaleToZero(ctx context.Context, p *ControlPlane) error {
 	annotations := s.scaleDownAnnotations(p)
-	return s.patchAndLog(ctx, actionlog.ScaleDown, "scaled %s to zero", p.object, annotations, replicasPatch(int64(0)))
+	deletesPods := s.shouldDeletePods(ctx, p)
+
+	// The patch comes first. A deletion makes Kamaji update the status, with which the patch would conflict.
+	err := s.patchAndLog(ctx, actionlog.ScaleDown, "scaled %s to zero", p.object, annotations, replicasPatch(int64(0)))
+	if err == nil && deletesPods {
+		s.deletePods(ctx, p, notDeleted)
+	}
+	return err
 }
 
 func (s Scaler) scaleDownAnnotations(p *ControlPlane) map[string]any {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -39,6 +40,9 @@ const (
 	objectsPerSecond = 2000
 	bytesPerSecond   = 10 << 20
 )
+
+// ShutdownSeconds estimates how long API servers take to stop: their grace period, and the removal of their Pods.
+const ShutdownSeconds = kamaji.StopGraceSeconds + 3
 
 // ScopeOf returns the scope in a checkpoint, or nil if nothing was compared.
 func ScopeOf(cp *checkpoint.Checkpoint) *Scope {
@@ -159,8 +163,8 @@ func (s *Scope) describeDowntime(restarts Downtime) string {
 			formatSeconds(s.WriteSeconds+restarts.MaxSeconds),
 			text.Count(restarts.Restores, "earlier restore"))
 	case s.StartupSeconds > 0:
-		return fmt.Sprintf("about %s plus the shutdown, because the running API servers took %s to start",
-			formatSeconds(s.WriteSeconds+s.StartupSeconds), formatSeconds(s.StartupSeconds))
+		return fmt.Sprintf("about %s, because the running API servers took %s to start",
+			formatSeconds(ShutdownSeconds+s.WriteSeconds+s.StartupSeconds), formatSeconds(s.StartupSeconds))
 	}
 	return "unknown, because no restart of the API servers has been measured; the write takes about " +
 		formatSeconds(s.WriteSeconds)

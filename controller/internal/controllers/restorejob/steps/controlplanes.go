@@ -50,10 +50,23 @@ var ScaleUpRules = []Rule{
 	},
 }
 
-// DecideAwaitScaleDown waits until all API servers have stopped.
+// DecideAwaitScaleDown waits until all API servers have stopped. Shortening their grace periods is part of the wait,
+// because a rule of its own would repeat without a pause if the deletion is refused.
 func DecideAwaitScaleDown(s state.Observed) Decision {
-	return Decide.Wait(RecheckPods, backupsv1alpha1.ReasonSleeping,
+	wait := Decide.Wait(RecheckPods, backupsv1alpha1.ReasonSleeping,
 		"waiting until the API servers have stopped: %s%s", StopBlocker(s), ConflictNote(s))
+	if slices.ContainsFunc(s.Live.ControlPlanes, func(p observed.ControlPlane) bool { return p.DeletedWhileStarting }) {
+		wait.Action.Name = "ShortenGracePeriods"
+		wait.Action.Do = (*Context).shortenGracePeriods
+	}
+	return wait
+}
+
+func (rc *Context) shortenGracePeriods(ctx context.Context) error {
+	for _, controlPlane := range rc.ControlPlanes {
+		rc.scaler().ShortenGracePeriods(ctx, controlPlane)
+	}
+	return nil
 }
 
 // Selector chooses the control planes that a rule or an action applies to.

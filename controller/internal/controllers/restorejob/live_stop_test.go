@@ -1,0 +1,191 @@
+package restorejob
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+)
+
+// newServingIncident has two API servers. Their Pods are on a node, so they outlast their deletion.
+func newServingIncident(t *testing.T) *incident {
+	in := newIncident(t)
+	in.sets[in.controlPlaneNS+"/kube"].Spec.Template.Spec.NodeName = "without-kubelet"
+	in.scaleDeployment(2)
+	in.startAPIServer()
+	in.startAPIServer()
+	return in
+}
+
+func (in *incident) scaleDeployment(replicas int) *appsv1.Deployment {
+	deployment := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: in.controlPlaneNS, Name: "kube"}}
+	patch := client.RawPatch(types.MergePatchType, fmt.Appendf(nil, `{"spec":{"replicas":%d}}`, replicas))
+	require.NoError(in.t, in.admin.Patch(in.t.Context(), deployment, patch))
+	return deployment
+}
+
+func (in *incident) apiServers() []corev1.Pod { return in.pods(in.controlPlaneNS + "/kube") }
+
+// gracePeriods has 0 for an API server that is not deleted.
+func (in *incident) gracePeriods() (seconds []int64) {
+	for _, pod := range in.apiServers() {
+		seconds = append(seconds, ptr.Deref(pod.DeletionGracePeriodSeconds, 0))
+	}
+	return seconds
+}
+
+// removeAPIServers does what the kubelet does once the containers have ended.
+func (in *incident) removeAPIServers() {
+	for _, pod := range in.apiServers() {
+		require.NoError(in.t, in.admin.Delete(in.t.Context(), &pod, client.GracePeriodSeconds(0)))
+	}
+}
+
+// requireWaitFor runs the job until its message has the text. It must not have written a key by then.
+func (in *incident) requireWaitFor(text string) {
+	in.t.Helper()
+	in.run("r", func(j *backupsv1alpha1.RestoreJob) bool {
+		require.Zero(in.t, in.keys.count(in.t, "good"))
+		return strings.Contains(j.Status.Message, text)
+	})
+}
+
+func TestAPIServersAndTheirReplacementsGetAShortGracePeriod(t *testing.T) {
+	t.Parallel()
+	in := newServingIncident(t)
+	in.failWrite = func(write string, o client.Object) error {
+		if write != "delete Pod" {
+			return nil
+		}
+		// Kamaji reacts to each deletion with a write to the control plane.
+		return in.patchControlPlane("kamaji", fmt.Sprintf(`{"metadata":{"labels":{"deleted":%q}}}`, o.GetName()))
+	}
+	in.start(noSafety)
+	in.run("r", func(*backupsv1alpha1.RestoreJob) bool {
+		return count(in.writes, "delete Pod") > 0 || in.replicas() == 0
+	})
+	require.Zero(t, in.replicas())
+	require.Equal(t, []int64{2, 2}, in.gracePeriods())
+
+	in.removeAPIServers()
+	in.startAPIServer()
+	replacement := &in.apiServers()[0]
+	replacement.Status.Phase = corev1.PodPending
+	require.NoError(t, in.admin.Status().Update(t.Context(), replacement))
+	in.requireWaitFor("Kamaji has not scaled")
+	require.Equal(t, []int64{0}, in.gracePeriods(), "the ReplicaSet would only create another")
+
+	in.scaleDeployment(0)
+	require.NoError(t, in.admin.Delete(t.Context(), replacement))
+	in.requireWaitFor("still running or terminating")
+	require.Less(t, in.gracePeriods()[0], int64(3))
+
+	in.removeAPIServers()
+	in.succeed()
+	require.Equal(t, 3, count(in.writes, "delete Pod"), "Pods that only have the labels are left alone")
+}
+
+func TestARefusedDeletionOfAnAPIServerDoesNotBlockTheRestore(t *testing.T) {
+	t.Parallel()
+	in := newServingIncident(t)
+	var refusals atomic.Int64
+	in.failWrite = func(write string, o client.Object) error {
+		if write != "delete Pod" {
+			return nil
+		}
+		refusals.Add(1)
+		return apierrors.NewForbidden(corev1.Resource("pods"), o.GetName(), errors.New("an older chart"))
+	}
+
+	in.start(noSafety)
+	in.requireWaitFor("Kamaji has not scaled")
+	require.EqualValues(t, 2, refusals.Load())
+	in.scaleDeployment(0)
+	in.requireWaitFor("still running or terminating")
+	in.removeAPIServers()
+	in.succeed()
+}
+
+func TestNoKeyIsWrittenWhileAReplicaSetMayReplaceAnAPIServer(t *testing.T) {
+	t.Parallel()
+	for name, fallBehind := range map[string]func(*appsv1.DeploymentStatus){
+		"Deployment controller": func(s *appsv1.DeploymentStatus) { s.ObservedGeneration-- },
+		"ReplicaSet controller": func(s *appsv1.DeploymentStatus) { s.Replicas = 2 },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			in := newServingIncident(t)
+			in.start(noSafety)
+			in.requireWaitFor("Kamaji has not scaled")
+			in.removeAPIServers()
+
+			deployment := in.scaleDeployment(0)
+			current := appsv1.DeploymentStatus{ObservedGeneration: deployment.Generation}
+			deployment.Status = current
+			fallBehind(&deployment.Status)
+			require.NoError(t, in.admin.Status().Update(t.Context(), deployment))
+			in.requireWaitFor("kube-controller-manager has not confirmed")
+
+			deployment.Status = current
+			require.NoError(t, in.admin.Status().Update(t.Context(), deployment))
+			in.succeed()
+		})
+	}
+}
+
+func TestAScaleDownSparesAPIServersThatItMustNotRestart(t *testing.T) {
+	t.Parallel()
+	in := newServingIncident(t)
+	ctx := t.Context()
+	scaler := kamaji.Scaler{Client: in.admin, Reader: in.admin, Job: "job"}
+	read := func() *kamaji.ControlPlane {
+		controlPlane, err := scaler.Get(ctx, in.controlPlaneNS+"/kube")
+		require.NoError(t, err)
+		return controlPlane
+	}
+	untouched := []int64{0, 0}
+
+	stale := read()
+	require.NoError(t, in.patchControlPlane("user", `{"metadata":{"labels":{"changed":"true"}}}`))
+	require.Error(t, scaler.ScaleToZero(ctx, stale))
+	require.Equal(t, untouched, in.gracePeriods(), "the patch is refused")
+
+	stale = read()
+	earlier := in.apiServers()
+	in.removeAPIServers()
+	for _, pod := range earlier {
+		pod.ResourceVersion = ""
+		require.NoError(t, in.admin.Create(ctx, &pod))
+	}
+	require.NoError(t, scaler.ScaleToZero(ctx, stale))
+	require.Equal(t, untouched, in.gracePeriods(), "other Pods have the same names")
+
+	require.NoError(t, in.patchControlPlane("argocd", `{"spec":{"controlPlane":{"deployment":{"replicas":2}}}}`))
+	require.NoError(t, scaler.ScaleToZero(ctx, read()))
+	require.Equal(t, untouched, in.gracePeriods(), "a tool sets the replicas back")
+
+	require.NoError(t, scaler.ScaleUp(ctx, read()))
+	store := &kamajiv1alpha1.DataStore{}
+	require.NoError(t, in.admin.Get(ctx, client.ObjectKey{Name: in.ns}, store))
+	meta.SetStatusCondition(&store.Status.Conditions, metav1.Condition{
+		Type: kamajiv1alpha1.ConditionDataStoreValidation, Status: metav1.ConditionFalse, Reason: "SecretMissing",
+	})
+	require.NoError(t, in.admin.Status().Update(ctx, store))
+	require.NoError(t, scaler.ScaleToZero(ctx, read()))
+	require.Equal(t, untouched, in.gracePeriods(), "Kamaji ignores the control planes of an invalid DataStore")
+}

@@ -1,0 +1,85 @@
+package kamaji
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+)
+
+// An API server closes its port at once, but serves its open watches until it is killed, by default after 30 seconds.
+// The kubelet keeps the grace period with which it has begun to stop a Pod. So this controller deletes the Pods while
+// Kamaji is still on its way to scaling the Deployment down.
+//
+// The ReplicaSet replaces these Pods until then. The replacements are left for it to delete: deleting each new one
+// would start so many Pods that Kamaji and the nodes fall behind.
+
+// +kubebuilder:rbac:groups="",resources=pods,verbs=delete
+
+const (
+	// StopGraceSeconds is the grace period of an API server's Pod. It must not be zero, which would remove the Pod
+	// while the API server may still run.
+	StopGraceSeconds int64 = 2
+
+	// deletionTimeout keeps a hanging admission webhook from holding up the job.
+	deletionTimeout = 2 * time.Second
+)
+
+// shouldDeletePods reports whether deleting the Pods speeds up a scale-down. If Kamaji is unlikely to scale down, the
+// deletion would only restart API servers that could have kept serving.
+func (s Scaler) shouldDeletePods(ctx context.Context, p *ControlPlane) bool {
+	setBack := p.Observed.ScaledBy != ""
+	if p.Observed.Deployed == 0 || p.Observed.Blocked != "" || setBack {
+		return false
+	}
+
+	name, _, _ := unstructured.NestedString(p.object.Object, "status", "storage", "dataStoreName")
+	stores := &kamajiv1alpha1.DataStoreList{}
+	if err := s.Reader.List(ctx, stores, Named(name)); err != nil || len(stores.Items) == 0 {
+		return false
+	}
+	// Older versions of Kamaji set neither this condition nor status.ready.
+	return !meta.IsStatusConditionFalse(stores.Items[0].Status.Conditions, kamajiv1alpha1.ConditionDataStoreValidation)
+}
+
+// deletedWhileStarting reports whether a Pod was deleted with a long grace period that a second deletion can still
+// shorten. The kubelet first finishes starting such a Pod, whose new containers may then not stop until they are killed.
+func deletedWhileStarting(pod *corev1.Pod) bool {
+	return pod.Status.Phase == corev1.PodPending && ptr.Deref(pod.DeletionGracePeriodSeconds, 0) > StopGraceSeconds
+}
+
+// ShortenGracePeriods deletes those Pods again that were deleted while they started.
+func (s Scaler) ShortenGracePeriods(ctx context.Context, p *ControlPlane) {
+	s.deletePods(ctx, p, deletedWhileStarting)
+}
+
+func notDeleted(pod *corev1.Pod) bool { return pod.DeletionTimestamp.IsZero() }
+
+// deletePods only logs a failure, because the scale-down stops the Pods in any case.
+func (s Scaler) deletePods(ctx context.Context, p *ControlPlane, selects func(*corev1.Pod) bool) {
+	ctx, cancel := context.WithTimeout(ctx, deletionTimeout)
+	defer cancel()
+
+	var deletions sync.WaitGroup
+	for _, pod := range p.pods {
+		if !selects(pod) {
+			continue
+		}
+		deletions.Go(func() {
+			err := s.Client.Delete(ctx, pod, client.Preconditions{UID: &pod.UID}, client.GracePeriodSeconds(StopGraceSeconds))
+			if client.IgnoreNotFound(err) != nil {
+				log.FromContext(ctx).Info("cannot delete an API server's Pod, so it gets its full grace period",
+					"pod", client.ObjectKeyFromObject(pod).String(), "cause", err.Error())
+			}
+		})
+	}
+	deletions.Wait()
+}
