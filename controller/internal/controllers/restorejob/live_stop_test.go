@@ -56,6 +56,15 @@ func (in *incident) removeAPIServers() {
 	}
 }
 
+// createPendingAPIServer expects that no other API server exists.
+func (in *incident) createPendingAPIServer() *corev1.Pod {
+	in.startAPIServer()
+	pod := &in.apiServers()[0]
+	pod.Status.Phase = corev1.PodPending
+	require.NoError(in.t, in.admin.Status().Update(in.t.Context(), pod))
+	return pod
+}
+
 // requireWaitFor runs the job until its message has the text. It must not have written a key by then.
 func (in *incident) requireWaitFor(text string) {
 	in.t.Helper()
@@ -83,21 +92,26 @@ func TestAPIServersAndTheirReplacementsGetAShortGracePeriod(t *testing.T) {
 	require.Equal(t, []int64{2, 2}, in.gracePeriods())
 
 	in.removeAPIServers()
-	in.startAPIServer()
-	replacement := &in.apiServers()[0]
-	replacement.Status.Phase = corev1.PodPending
-	require.NoError(t, in.admin.Status().Update(t.Context(), replacement))
+	replacement := in.createPendingAPIServer()
 	in.requireWaitFor("Kamaji has not scaled")
 	require.Equal(t, []int64{0}, in.gracePeriods(), "the ReplicaSet would only create another")
 
 	in.scaleDeployment(0)
 	require.NoError(t, in.admin.Delete(t.Context(), replacement))
+	_, _ = in.reconcileOnce("r") // The pause conflicts with Kamaji's write.
+	require.Less(t, in.gracePeriods()[0], int64(3))
 	in.requireWaitFor("still running or terminating")
+
+	// The ReplicaSet may also delete the replacement only after the pause.
+	in.removeAPIServers()
+	require.NoError(t, in.admin.Delete(t.Context(), in.createPendingAPIServer()))
+	_, err := in.reconcileOnce("r")
+	require.NoError(t, err)
 	require.Less(t, in.gracePeriods()[0], int64(3))
 
 	in.removeAPIServers()
 	in.succeed()
-	require.Equal(t, 3, count(in.writes, "delete Pod"), "Pods that only have the labels are left alone")
+	require.Equal(t, 4, count(in.writes, "delete Pod"), "Pods that only have the labels are left alone")
 }
 
 func TestARefusedDeletionOfAnAPIServerDoesNotBlockTheRestore(t *testing.T) {
@@ -180,6 +194,16 @@ func TestAScaleDownSparesAPIServersThatItMustNotRestart(t *testing.T) {
 	require.Equal(t, untouched, in.gracePeriods(), "a tool sets the replicas back")
 
 	require.NoError(t, scaler.ScaleUp(ctx, read()))
+	container := &in.sets[in.controlPlaneNS+"/kube"].Spec.Template.Spec.Containers[0]
+	container.Args = []string{"--shutdown-watch-termination-grace-period=2s"}
+	in.removeAPIServers()
+	in.startAPIServer()
+	require.NoError(t, scaler.ScaleToZero(ctx, read()))
+	require.Equal(t, []int64{0}, in.gracePeriods(), "the API server ends its watches itself")
+
+	require.NoError(t, scaler.ScaleUp(ctx, read()))
+	container.Args = nil
+	in.startAPIServer()
 	store := &kamajiv1alpha1.DataStore{}
 	require.NoError(t, in.admin.Get(ctx, client.ObjectKey{Name: in.ns}, store))
 	meta.SetStatusCondition(&store.Status.Conditions, metav1.Condition{

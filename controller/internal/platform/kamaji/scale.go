@@ -213,7 +213,7 @@ func (s Scaler) ScaleToZero(ctx context.Context, p *ControlPlane) error {
 	// The patch comes first. A deletion makes Kamaji update the status, with which the patch would conflict.
 	err := s.patchAndLog(ctx, actionlog.ScaleDown, "scaled %s to zero", p.object, annotations, replicasPatch(int64(0)))
 	if err == nil && deletesPods {
-		s.deletePods(ctx, p, notDeleted)
+		s.deletePods(ctx, p, waitsForWatches)
 	}
 	return err
 }
@@ -229,6 +229,8 @@ func (s Scaler) scaleDownAnnotations(p *ControlPlane) map[string]any {
 // Pause keeps Kamaji from scaling the Deployment up when another party sets the replicas back. The pause does not keep
 // the Deployment's Pods from terminating.
 func (s Scaler) Pause(ctx context.Context, p *ControlPlane) error {
+	// This cannot wait for the patch, which often conflicts with Kamaji's status updates.
+	s.ShortenGracePeriods(ctx, p)
 	return s.patchAndLog(ctx, actionlog.Suspend, "paused %s", p.object, s.pauseAnnotations(p), nil)
 }
 

@@ -2,6 +2,8 @@ package kamaji
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -28,6 +30,9 @@ const (
 	// StopGraceSeconds is the grace period of an API server's Pod. It must not be zero, which would remove the Pod
 	// while the API server may still run.
 	StopGraceSeconds int64 = 2
+
+	// endWatchesFlag makes an API server end its watches when it stops.
+	endWatchesFlag = "--shutdown-watch-termination-grace-period"
 
 	// deletionTimeout keeps a hanging admission webhook from holding up the job.
 	deletionTimeout = 2 * time.Second
@@ -61,7 +66,15 @@ func (s Scaler) ShortenGracePeriods(ctx context.Context, p *ControlPlane) {
 	s.deletePods(ctx, p, deletedWhileStarting)
 }
 
-func notDeleted(pod *corev1.Pod) bool { return pod.DeletionTimestamp.IsZero() }
+// waitsForWatches reports whether a Pod is not deleted yet, and would keep serving its watches when it is.
+func waitsForWatches(pod *corev1.Pod) bool {
+	for _, container := range pod.Spec.Containers {
+		if slices.ContainsFunc(container.Args, func(arg string) bool { return strings.HasPrefix(arg, endWatchesFlag) }) {
+			return false
+		}
+	}
+	return pod.DeletionTimestamp.IsZero()
+}
 
 // deletePods only logs a failure, because the scale-down stops the Pods in any case.
 func (s Scaler) deletePods(ctx context.Context, p *ControlPlane, selects func(*corev1.Pod) bool) {
