@@ -78,6 +78,10 @@ func (p *platform) replay(t *testing.T, d scenario, sample int) outcome {
 	var all []disturbance
 	for _, mode := range modes {
 		for _, at := range points.Of(ownWrites(want.writes)) {
+			// The Pods of a control plane are deleted at the same time, so the journal cannot single out a later one.
+			if strings.HasSuffix(at.Write, "kube-<pod>") && at.Nth > 1 {
+				continue
+			}
 			all = append(all, disturbance{mode: mode, at: at})
 		}
 	}
