@@ -54,7 +54,10 @@ func TestAbortDisturbedAtEachWrite(t *testing.T) { acquire(t).replay(t, abort, 1
 func TestDeletedRestoreDisturbedAtEachWrite(t *testing.T) { acquire(t).replay(t, deleted, 1) }
 
 // A failed restore still rolls back to the previous state.
-func TestRollbackDisturbedAtEachWrite(t *testing.T) { acquire(t).replay(t, rollback, 1) }
+func TestRollbackDisturbedAtEachWrite(t *testing.T) {
+	want := acquire(t).replay(t, rollback, 1)
+	require.Contains(t, want.writes, "DELETE pods/etcd-<member>")
+}
 
 // skipSlow leaves a scenario to the nightly run, which sets a seed, and to make crash-replay.
 func skipSlow(t *testing.T) {

@@ -292,7 +292,11 @@ var rollback = scenario{
 	prepare: func(_ context.Context, s *session) {
 		stage.Inject(s.t, s.tenant, etcdoperator.Plan{FailSeed: s.startsFromBackup, GiveUp: s.startsFromBackup})
 	},
-	create: createRestore,
+	// Without the example's option keepOldVolumes, the restore also deletes the members' Pods.
+	create: func(ctx context.Context, s *session) error {
+		_, err := s.tenant.Restore(ctx, "r", "b", map[string]any{})
+		return err
+	},
 	await: func(ctx context.Context, s *session) error {
 		job, err := s.tenant.AwaitRestore(ctx, "r", 3*time.Minute)
 		c := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionReady)
