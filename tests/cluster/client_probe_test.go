@@ -182,21 +182,27 @@ func (c *clientProbe) awaitWrite() {
 // awaitSeen waits until all watchers have a ConfigMap with this value, and returns when the last one got it.
 func (c *clientProbe) awaitSeen(name, value string) (last time.Time) {
 	c.plane.t.Helper()
-	eventually(c.plane.t, fmt.Sprintf("the watchers to see %s=%q", name, value), func(context.Context) error {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		for i, view := range c.views {
-			seen, ok := view[name]
-			if !ok || seen.value != value {
-				return fmt.Errorf("watcher %d has %q", i, seen.value)
-			}
-			if seen.since.After(last) {
-				last = seen.since
-			}
-		}
-		return nil
+	eventually(c.plane.t, fmt.Sprintf("the watchers to see %s=%q", name, value), func(context.Context) (err error) {
+		last, err = c.seenSince(name, value)
+		return err
 	})
 	return last
+}
+
+// seenSince is awaitSeen without the wait.
+func (c *clientProbe) seenSince(name, value string) (last time.Time, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i, view := range c.views {
+		seen, ok := view[name]
+		if !ok || seen.value != value {
+			return time.Time{}, fmt.Errorf("watcher %d has %q", i, seen.value)
+		}
+		if seen.since.After(last) {
+			last = seen.since
+		}
+	}
+	return last, nil
 }
 
 // longestGap returns the times of the two consecutive acknowledgements that are furthest apart.

@@ -156,6 +156,9 @@ func formatSeconds(d time.Duration) string {
 	if d == 0 {
 		return "-"
 	}
+	if d == notRecovered {
+		return "not recovered"
+	}
 	return fmt.Sprintf("%.1f s", d.Seconds())
 }
 
