@@ -19,7 +19,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/crash"
@@ -141,18 +140,12 @@ func (r *run) beforeWrite(write string) {
 	if strings.HasPrefix(write, "PATCH tenantcontrolplanes") {
 		r.writer.stop() // the writer stands in for the tenant API server
 	}
-	if m := stopsMember.FindStringSubmatch(write); m != nil && !r.clusterDeleted() {
+	if m := stopsMember.FindStringSubmatch(write); m != nil {
 		if now := r.observer.probe(); now.up[m[1]] != nil {
 			assert.Greater(r, len(now.up)-1, len(now.voters)/2, "%s: the quorum needs this member", write)
 			assert.NotEqual(r, now.leader, m[1], "%s: this member is the leader", write)
 		}
 	}
-}
-
-// clusterDeleted reports whether a restore has deleted the EtcdCluster, whose members then need no quorum.
-func (r *run) clusterDeleted() bool {
-	key := client.ObjectKey{Namespace: r.request.Namespace, Name: r.request.Spec.ClusterRef.Name}
-	return apierrors.IsNotFound(platform.Client.Get(context.Background(), key, &etcdv1alpha2.EtcdCluster{}))
 }
 
 func (r *run) afterWrite(write string) {
