@@ -140,6 +140,9 @@ func TestNoKeyIsWrittenWhileAReplicaSetMayReplaceAnAPIServer(t *testing.T) {
 	for name, fallBehind := range map[string]func(*appsv1.DeploymentStatus){
 		"Deployment controller": func(s *appsv1.DeploymentStatus) { s.ObservedGeneration-- },
 		"ReplicaSet controller": func(s *appsv1.DeploymentStatus) { s.Replicas = 2 },
+		"a retried creation": func(s *appsv1.DeploymentStatus) {
+			s.Conditions = []appsv1.DeploymentCondition{{Type: appsv1.DeploymentReplicaFailure, Status: corev1.ConditionTrue}}
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

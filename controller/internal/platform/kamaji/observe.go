@@ -3,6 +3,7 @@ package kamaji
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -70,7 +71,11 @@ func (s Scaler) observePods(ctx context.Context, p *ControlPlane) error {
 func mayStillCreatePods(deployment *appsv1.Deployment) bool {
 	observed := deployment.Status.ObservedGeneration
 	outdated := observed > 0 && observed < deployment.Generation
-	return outdated || deployment.Status.Replicas > 0
+	// A ReplicaSet that failed to create a Pod counts none, while its next attempt may be waiting in a webhook.
+	retrying := slices.ContainsFunc(deployment.Status.Conditions, func(c appsv1.DeploymentCondition) bool {
+		return c.Type == appsv1.DeploymentReplicaFailure
+	})
+	return outdated || retrying || deployment.Status.Replicas > 0
 }
 
 // startupTime returns how long a ready Pod took to become ready. It returns 0 if that is longer than PodRestartTimeout:
