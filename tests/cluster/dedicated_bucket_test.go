@@ -26,6 +26,7 @@ func TestDedicatedBucket(t *testing.T) {
 	t.Run("no-etcd", c.checkJobsAloneGetNoKey)
 	t.Run("new-tenant", c.rotateKeyAndRecover)
 	t.Run("previous-bucket", c.restoreFromPreviousBucket)
+	t.Run("built-in-driver", c.restoreWithBuiltInDriver)
 }
 
 func (c *cluster) checkJobsAloneGetNoKey(t *testing.T) {
@@ -85,6 +86,24 @@ func (c *cluster) restoreFromPreviousBucket(t *testing.T) {
 
 	tn.mustSucceed(tn.restore(older.name, map[string]any{"method": "Replace"}))
 	require.Equal(t, "previous", tn.get("bucket"))
+}
+
+// restoreWithBuiltInDriver stops the controller, so it cannot run beside the other tests.
+func (c *cluster) restoreWithBuiltInDriver(t *testing.T) {
+	driver := needSetting(t, "COZYSTACK_DRIVER")
+	tn := c.install(t, map[string]any{"replicas": 1})
+	tn.put("written", "before the backup")
+	backup := tn.backUp()
+	tn.mustSucceed(backup)
+	tn.put("written", "after the backup")
+	require.NotEmpty(t, tn.secret(dedicatedCopy).Data)
+
+	bench := &replaceBench{tenant: tn}
+	bench.withCozystackDriver(driver, func() {
+		tn.mustSucceed(tn.restore(backup.name, map[string]any{}))
+		tn.awaitHealthy()
+		require.Equal(t, "before the backup", tn.get("written"))
+	})
 }
 
 func (tn *tenant) backUpBetweenRotations() {
