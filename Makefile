@@ -93,7 +93,7 @@ released-programs:
 .PHONY: bench
 bench: tools ## Measure overhead, calls, memory, downtime, artifacts (BENCH_… in docs/development/benchmarks.md; by default up to 4 GiB, with 20 GiB of scratch)
 	$(GO) test $(LINK) -run '^$$' -bench . -benchtime 1x -count 1 -timeout 180m ./tests/bench/... ./backupstrategy/... ./controller/internal/backup/logwriter \
-		./controller/internal/cli/recovery/...
+		./controller/internal/cli/recovery/... ./controller/internal/restore/keysync
 
 .PHONY: flip-rows
 flip-rows: ## Disable each rule of the decision tables in turn: a test must fail for each

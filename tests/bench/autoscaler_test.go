@@ -34,6 +34,8 @@ func BenchmarkAutoscalers(b *testing.B) {
 	c := g.start(b)
 	awaitAll(b, g, &gitopsv1alpha1.EtcdList{}, n, gitopsv1alpha1.ReasonCurrent)
 	awaitReconciles(b, c, "drift", n)
+	g.awaitProtections(b)
+	g.awaitAssessments(b)
 	c.Stop(time.Minute)
 
 	atStart := g.countWrites(b)
@@ -41,9 +43,12 @@ func BenchmarkAutoscalers(b *testing.B) {
 	awaitReconciles(b, c, "gitops", n)
 	awaitReconciles(b, c, "drift", n)
 	without := peak(b, c)
-	baseline := g.countWrites(b).minus(atStart)
+	ofStart := g.countWrites(b).minus(atStart)
 	g.each(b, n, g.autoscale)
 	awaitAll(b, g, &autoscalingv1alpha1.EtcdAutoscalerList{}, n, autoscalingv1alpha1.ReasonWatching)
+	g.awaitAssessments(b)
+	ofCreation := g.countWrites(b).minus(atStart).minus(ofStart)
+	report(b, float64(ofCreation.protections), "creation-protection-writes", "none; an EtcdProtection shows its autoscaler")
 	c.Stop(time.Minute)
 
 	// One etcd answers for all. Each check is one request for its metrics, and so is each poll.
@@ -61,7 +66,8 @@ func BenchmarkAutoscalers(b *testing.B) {
 	with := peak(b, c)
 	report(b, without, "without-MiB", "none")
 	report(b, with-without, "added-MiB", "at most 30 for 2,000")
-	added := g.countWrites(b).minus(atStart).minus(baseline)
+	added := g.countWrites(b).minus(atStart).minus(ofStart)
+	report(b, float64(ofStart.writes), "without-writes", "0")
 	report(b, float64(added.writes), "added-writes", "0")
 	report(b, float64(added.protections), "added-protection-writes", "none; part of added-writes")
 	report(b, float64(added.dryRuns), "added-dry-runs", "none")

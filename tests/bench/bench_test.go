@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -174,7 +175,7 @@ func measureRestores(b *testing.B, mib int) {
 	report(b, (down - operator).Seconds(), "overhead-s", "at most 2, or 3 with 100 MiB")
 }
 
-func median(d []time.Duration) time.Duration {
+func median[T cmp.Ordered](d []T) T {
 	slices.Sort(d)
 	return d[len(d)/2]
 }

@@ -3,9 +3,6 @@ package bench
 import (
 	"fmt"
 	"maps"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -21,11 +18,11 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-// baselineRelease restarts the members once for each change.
-const baselineRelease = "f25a9c6"
+// separateRestarts restarts the members once for each change.
+var separateRestarts = baseline{commit: "f25a9c6", variable: "BENCH_BASELINE_CONTROLLER"}
 
 // BenchmarkCombinedCommit times a commit of memory, size, quota and patch version to three real members, until the Etcd is Current. This
-// controller and that of baselineRelease take turns on the same etcd.
+// controller and separateRestarts take turns on the same etcd.
 func BenchmarkCombinedCommit(b *testing.B) {
 	stage.Silence()
 	e, err := env.Start(b.Context(), env.Options{Name: "commit"})
@@ -39,7 +36,7 @@ func BenchmarkCombinedCommit(b *testing.B) {
 	t, err := p.InstallTenant(b.Context(), "commit", time.Hour, values)
 	require.NoError(b, err)
 
-	binaries, restartsEach := []string{p.Binary, baselineController(b, p.Root)}, []int{1, 3}
+	binaries, restartsEach := []string{p.Binary, separateRestarts.controller(b, p.Root)}, []int{1, 3}
 	var times [2][]time.Duration
 	for n := range 2 * envInt(b, "BENCH_COMMITS", 3) {
 		p.Binary = binaries[n%2]
@@ -55,32 +52,11 @@ func BenchmarkCombinedCommit(b *testing.B) {
 		require.Equal(b, slices.Repeat([]int{restartsEach[n%2]}, 3), slices.Collect(maps.Values(restarts())), "restarts with %s", p.Binary)
 		controller.Stop(time.Minute)
 	}
-	b.Logf("this controller: %v; %s: %v", times[0], baselineRelease, times[1])
+	b.Logf("this controller: %v; %s: %v", times[0], separateRestarts.commit, times[1])
 	now, before := median(times[0]).Seconds(), median(times[1]).Seconds()
 	b.ReportMetric(now, "commit-s")
 	b.ReportMetric(before, "baseline-s")
 	report(b, 100*now/before, "%-of-baseline", "at most 40")
-}
-
-// baselineController returns BENCH_BASELINE_CONTROLLER, or else builds the controller of baselineRelease from the Git history.
-func baselineController(b *testing.B, root string) string {
-	b.Helper()
-	if path := os.Getenv("BENCH_BASELINE_CONTROLLER"); path != "" {
-		return path
-	}
-	dir := b.TempDir()
-	archive, binary := filepath.Join(dir, "source.tar"), filepath.Join(dir, "etcd-controller")
-	for _, command := range [][]string{
-		{"git", "-C", root, "archive", "--output", archive, baselineRelease},
-		{"tar", "-xf", archive},
-		{"go", "build", "-o", binary, "./controller/cmd/etcd-controller"},
-	} {
-		cmd := exec.CommandContext(b.Context(), command[0], command[1:]...)
-		cmd.Dir = dir
-		out, err := cmd.CombinedOutput()
-		require.NoError(b, err, "%v: %s\nA shallow clone lacks that commit: set BENCH_BASELINE_CONTROLLER to its binary", command, out)
-	}
-	return binary
 }
 
 // commitAll gives the Etcd the nth set of new values. It bypasses the chart, whose time is the same for both controllers.

@@ -18,7 +18,6 @@ import (
 )
 
 // BenchmarkLive repairs the same damage to a control plane with the methods Live and Replace, and ten times as much with Live.
-// At the larger size, live-write-s is the row "1 GiB with few differences: the write".
 func BenchmarkLive(b *testing.B) {
 	for _, c := range []struct{ keys, size int }{{10_000, 2_000}, {100_000, 10_800}} {
 		b.Run(fmt.Sprintf("%dkeys/%dMiB", c.keys, c.keys*c.size>>20), func(b *testing.B) {
@@ -71,7 +70,7 @@ func (p *controlPlane) write(n int) {
 	value := make([]byte, p.size)
 	for first := 0; first < n; first += perTxn {
 		var puts []clientv3.Op
-		for i := first; i < first+perTxn; i++ {
+		for i := first; i < min(first+perTxn, n); i++ {
 			_, _ = p.noise.Read(value)
 			puts = append(puts, clientv3.OpPut(fmt.Sprintf("%sdefault/%07d", objects, i*(p.keys/n)), string(value)))
 		}

@@ -46,6 +46,8 @@ type largePlatform struct {
 	snapshotTime time.Duration // how long each snapshot takes
 	running      atomic.Int32  // snapshots in progress
 	maxRunning   atomic.Int32
+
+	hasControlPlanes bool
 }
 
 // newLargePlatform starts a platform whose etcds have this spec.tls: nil or chartTLS.

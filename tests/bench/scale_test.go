@@ -2,6 +2,7 @@ package bench
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"regexp"
@@ -11,9 +12,13 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
@@ -53,28 +58,104 @@ func BenchmarkOldJobs(b *testing.B) {
 	c.Stop(time.Minute)
 }
 
-// BenchmarkScale measures the controller's memory, the time to the first job after a start, and jobs per second. Each etcd has
-// a DataStore and a control plane, unless BENCH_KAMAJI is 0.
+// beforeProtections has no EtcdProtections and no health checks.
+var beforeProtections = baseline{commit: "79f8e5ee", variable: "BENCH_SCALE_BASELINE"}
+
+// BenchmarkScale measures the controller's memory, the time to the first job after a start, and jobs per second.
+// beforeProtections runs first. Each etcd then gets a DataStore and a control plane, unless BENCH_KAMAJI is 0.
+// In a first start, this controller creates all EtcdProtections. In a restart, they exist.
 func BenchmarkScale(b *testing.B) {
 	const jobsLabelled = true
 	g := newOldPlatform(b, jobsLabelled)
-	if envInt(b, "BENCH_KAMAJI", 1) != 0 {
-		g.each(b, g.applications, g.addControlPlane)
+	rounds := envInt(b, "BENCH_ROUNDS", 3)
+	var before, firstStarts, restarts scaleRounds
+
+	current := g.Binary
+	g.Binary = beforeProtections.controller(b, g.Root)
+	for n := range rounds {
+		g.endRound(b, g.round(b, fmt.Sprintf("baseline-%d", n), &before))
 	}
 
-	c, took := g.restart(b, "start")
-	report(b, took.Seconds(), "start-first-job-s", "at most 8")
-	report(b, peak(b, c), "start-MiB", "at most 200")
-	g.burst(b, "burst", 75, 75)
-	report(b, peak(b, c), "burst-MiB", "at most 250")
-	took = g.burst(b, "rate", 300, 15)
-	report(b, 300/took.Seconds(), "jobs/s", "at least 10")
-	select {
-	case <-c.Done():
-		b.Fatalf("the controller exited: %v\n%s", c.Err(), c.LogTail(4096))
-	default:
+	g.Binary = current
+	if envInt(b, "BENCH_KAMAJI", 1) != 0 {
+		g.each(b, g.applications, g.addControlPlane)
+		g.hasControlPlanes = true
 	}
+	for n := range rounds {
+		g.deleteProtections(b)
+		c := g.round(b, fmt.Sprintf("first-start-%d", n), &firstStarts)
+		if n == rounds-1 {
+			g.awaitProtections(b)
+		}
+		g.endRound(b, c)
+	}
+	for n := range rounds {
+		g.endRound(b, g.round(b, fmt.Sprintf("restart-%d", n), &restarts))
+	}
+
+	b.ReportMetric(median(before.firstJob), "baseline-first-job-s")
+	b.ReportMetric(median(before.rate), "baseline-jobs/s")
+	firstStarts.report(b, "first-start-", before)
+	restarts.report(b, "restart-", before)
+}
+
+// scaleRounds has one figure of each kind for each round.
+type scaleRounds struct{ firstJob, startMiB, burstMiB, rate []float64 }
+
+func (r *scaleRounds) report(b *testing.B, prefix string, before scaleRounds) {
+	b.Helper()
+	report(b, median(r.firstJob), prefix+"first-job-s", "at most 8")
+	report(b, median(r.startMiB), prefix+"MiB", "at most 200")
+	report(b, median(r.burstMiB), prefix+"burst-MiB", "at most 250")
+	b.ReportMetric(median(r.rate), prefix+"jobs/s")
+	report(b, 100*median(r.rate)/median(before.rate), prefix+"%-of-baseline", "at least 80")
+}
+
+// round starts the controller, and runs one job, then 75 for as many applications, and then 300 for 15 applications.
+func (g *largePlatform) round(b *testing.B, name string, results *scaleRounds) *harness.Controller {
+	b.Helper()
+	concurrent, queued := min(75, g.applications), envInt(b, "BENCH_QUEUED", 300)
+	c, firstJob := g.restart(b, name)
+	results.firstJob = append(results.firstJob, firstJob.Seconds())
+	results.startMiB = append(results.startMiB, peak(b, c))
+	g.burst(b, name+"-burst", concurrent, concurrent)
+	results.burstMiB = append(results.burstMiB, peak(b, c))
+	rate := float64(queued) / g.burst(b, name+"-rate", queued, 15).Seconds()
+	results.rate = append(results.rate, rate)
+	b.Logf("%s: first job after %.1f s, %.2f jobs/s, %.0f MiB", name, firstJob.Seconds(), rate, peak(b, c))
+	return c
+}
+
+// endRound stops the controller and deletes its jobs, so that each round begins with the same Backups.
+func (g *largePlatform) endRound(b *testing.B, c *harness.Controller) {
+	b.Helper()
 	c.Stop(time.Minute)
+	g.deleteNewJobs(b)
+}
+
+// deleteNewJobs deletes the jobs that are not part of the history, with their EtcdSnapshots and Backups. It first
+// checks that each Backup records its control plane, because a job also succeeds if that lookup fails.
+func (g *largePlatform) deleteNewJobs(b *testing.B) {
+	b.Helper()
+	unlabelled, err := labels.Parse("!" + backupsv1alpha1.LabelFinished)
+	require.NoError(b, err)
+	var jobs backupsv1alpha1.BackupJobList
+	require.NoError(b, g.Client.List(b.Context(), &jobs, client.MatchingLabelsSelector{Selector: unlabelled}))
+	g.each(b, len(jobs.Items), func(ctx context.Context, i int) error {
+		job := &jobs.Items[i]
+		backup := &backupsv1alpha1.Backup{}
+		if err := g.Client.Get(ctx, client.ObjectKeyFromObject(job), backup); err != nil {
+			return err
+		}
+		recorded := backup.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes]
+		if g.hasControlPlanes && !strings.Contains(recorded, "on-"+job.Spec.ApplicationRef.Name) {
+			b.Errorf("Backup %s lacks its control plane: %q", backup.Name, recorded)
+		}
+		snapshot := &etcdv1alpha2.EtcdSnapshot{
+			ObjectMeta: metav1.ObjectMeta{Namespace: job.Namespace, Name: backupstrategy.SnapshotName(job)},
+		}
+		return errors.Join(g.Client.Delete(ctx, backup), g.Client.Delete(ctx, snapshot), g.Client.Delete(ctx, job))
+	})
 }
 
 // restart starts the controller with one job pending, and measures the time until that job succeeds. It then gives the controller time to
@@ -84,7 +165,10 @@ func (g *largePlatform) restart(b *testing.B, name string) (*harness.Controller,
 	first, err := g.job(b.Context(), 1, "first-after-"+name)
 	require.NoError(b, err)
 	began := time.Now()
-	c := g.start(b)
+	// Filling the caches may take longer than StartController waits.
+	c, err := g.StartUnreadyController(b.Context(), "--leader-elect=true", g.resolve)
+	require.NoError(b, err)
+	b.Cleanup(c.Kill)
 	g.await(b, []*backupsv1alpha1.BackupJob{first}, 10*time.Minute)
 	took := time.Since(began)
 	time.Sleep(10 * time.Second)
@@ -118,10 +202,12 @@ func (g *largePlatform) await(b *testing.B, jobs []*backupsv1alpha1.BackupJob, t
 	b.Helper()
 	end := time.Now().Add(timeout)
 	for _, job := range jobs {
-		for !job.Status.Phase.Terminal() {
-			require.True(b, time.Now().Before(end), "%s: %+v", job.Name, job.Status)
-			time.Sleep(20 * time.Millisecond)
+		for ; ; time.Sleep(50 * time.Millisecond) {
 			require.NoError(b, g.Client.Get(b.Context(), client.ObjectKeyFromObject(job), job))
+			if job.Status.Phase.Terminal() {
+				break
+			}
+			require.True(b, time.Now().Before(end), "%s: %+v", job.Name, job.Status)
 		}
 		require.Equal(b, backupsv1alpha1.BackupJobSucceeded, job.Status.Phase, job.Status.Message)
 	}
