@@ -67,7 +67,7 @@ func BenchmarkAutoscalers(b *testing.B) {
 	report(b, without, "without-MiB", "none")
 	report(b, with-without, "added-MiB", "at most 30 for 2,000")
 	added := g.countWrites(b).minus(atStart).minus(ofStart)
-	report(b, float64(ofStart.writes), "without-writes", "0")
+	report(b, float64(ofStart.writes), "without-writes", "none")
 	report(b, float64(added.writes), "added-writes", "0")
 	report(b, float64(added.protections), "added-protection-writes", "none; part of added-writes")
 	report(b, float64(added.dryRuns), "added-dry-runs", "none")
