@@ -86,7 +86,7 @@ func (p ControlPlane) WhyNotStopped() string {
 		return fmt.Sprintf("TenantControlPlane %s is not paused yet", p.Name)
 	case p.Deployed > 0:
 		return fmt.Sprintf("Kamaji has not scaled Deployment %s to zero; "+
-			"it does so only while it runs and the DataStore is ready", p.Name)
+			"check that it runs, that the DataStore is ready, and that no other control plane keeps it busy", p.Name)
 	case p.ScaleDownPending && p.Servers == 0:
 		return fmt.Sprintf("kube-controller-manager has not confirmed that Deployment %s is at zero", p.Name)
 	}
