@@ -1,4 +1,4 @@
-// Package pods explains why a Pod cannot be scheduled, does not run or does not terminate.
+// Package pods explains why a Pod cannot be scheduled, does not run or does not terminate. It also stops Pods quickly.
 package pods
 
 import (

@@ -4,17 +4,15 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/utils/ptr"
-	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 )
 
 // An API server closes its port at once, but serves its open watches until it is killed, by default after 30 seconds.
@@ -26,17 +24,11 @@ import (
 
 // +kubebuilder:rbac:groups="",resources=pods,verbs=delete
 
-const (
-	// StopGraceSeconds is the grace period of an API server's Pod. It must not be zero, which would remove the Pod
-	// while the API server may still run.
-	StopGraceSeconds int64 = 2
+// endWatchesFlag makes an API server end its watches when it stops.
+const endWatchesFlag = "--shutdown-watch-termination-grace-period"
 
-	// endWatchesFlag makes an API server end its watches when it stops.
-	endWatchesFlag = "--shutdown-watch-termination-grace-period"
-
-	// deletionTimeout keeps a hanging admission webhook from holding up the job.
-	deletionTimeout = 2 * time.Second
-)
+// deletionTimeout is short, because a job may stop many control planes.
+const deletionTimeout = 2 * time.Second
 
 // shouldDeletePods reports whether deleting the Pods speeds up a scale-down. If Kamaji is unlikely to scale down, the
 // deletion would only restart API servers that could have kept serving.
@@ -58,7 +50,7 @@ func (s Scaler) shouldDeletePods(ctx context.Context, p *ControlPlane) bool {
 // deletedWhileStarting reports whether a Pod was deleted with a long grace period that a second deletion can still
 // shorten. The kubelet first finishes starting such a Pod, whose new containers may then not stop until they are killed.
 func deletedWhileStarting(pod *corev1.Pod) bool {
-	return pod.Status.Phase == corev1.PodPending && ptr.Deref(pod.DeletionGracePeriodSeconds, 0) > StopGraceSeconds
+	return pod.Status.Phase == corev1.PodPending && ptr.Deref(pod.DeletionGracePeriodSeconds, 0) > pods.ShortGraceSeconds
 }
 
 // ShortenGracePeriods deletes those Pods again that were deleted while they started.
@@ -76,23 +68,12 @@ func waitsForWatches(pod *corev1.Pod) bool {
 	return pod.DeletionTimestamp.IsZero()
 }
 
-// deletePods only logs a failure, because the scale-down stops the Pods in any case.
 func (s Scaler) deletePods(ctx context.Context, p *ControlPlane, selects func(*corev1.Pod) bool) {
-	ctx, cancel := context.WithTimeout(ctx, deletionTimeout)
-	defer cancel()
-
-	var deletions sync.WaitGroup
+	var selected []*corev1.Pod
 	for _, pod := range p.pods {
-		if !selects(pod) {
-			continue
+		if selects(pod) {
+			selected = append(selected, pod)
 		}
-		deletions.Go(func() {
-			err := s.Client.Delete(ctx, pod, client.Preconditions{UID: &pod.UID}, client.GracePeriodSeconds(StopGraceSeconds))
-			if client.IgnoreNotFound(err) != nil {
-				log.FromContext(ctx).Info("cannot delete an API server's Pod, so it gets its full grace period",
-					"pod", client.ObjectKeyFromObject(pod).String(), "cause", err.Error())
-			}
-		})
 	}
-	deletions.Wait()
+	pods.StopQuickly(ctx, s.Client, selected, deletionTimeout)
 }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -42,7 +42,7 @@ const (
 )
 
 // ShutdownSeconds estimates how long API servers take to stop: their grace period, and the removal of their Pods.
-const ShutdownSeconds = kamaji.StopGraceSeconds + 3
+const ShutdownSeconds = pods.ShortGraceSeconds + 3
 
 // ScopeOf returns the scope in a checkpoint, or nil if nothing was compared.
 func ScopeOf(cp *checkpoint.Checkpoint) *Scope {

@@ -18,6 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
@@ -268,7 +269,8 @@ func deleteCluster(ctx context.Context, rc *steps.Context) error {
 		return statemachine.ClassifyAPIError(err, backupsv1alpha1.ReasonDeleting, "delete the EtcdCluster")
 	}
 	logDeletion(ctx, rc)
-	stopMembers(ctx, rc, memberPods)
+	// This is part of the same action, so that it comes before the garbage collector. It is never repeated.
+	pods.StopQuickly(ctx, rc.Client, memberPods, stopMembersTimeout)
 	return nil
 }
 
