@@ -33,15 +33,7 @@ func (r *Reconciler) Select(ctx context.Context, key client.ObjectKey) error {
 	if err := r.Metadata.Get(ctx, key, b); err != nil {
 		return client.IgnoreNotFound(err)
 	}
-	if backupsv1alpha1.IsImported(b) {
-		return nil
-	}
-
-	mirrors, err := r.mirrors(ctx)
-	if err != nil {
-		return err
-	}
-	settled, err := r.settled(ctx, b, mirrors)
+	settled, err := r.settled(ctx, b)
 	if err != nil {
 		return err
 	}
@@ -55,9 +47,15 @@ func (r *Reconciler) Select(ctx context.Context, key client.ObjectKey) error {
 }
 
 // settled reports whether the metadata of a Backup shows that its records need no change.
-func (r *Reconciler) settled(
-	ctx context.Context, b metav1.Object, mirrors []mirrorv1alpha1.BackupMirror,
-) (bool, error) {
+func (r *Reconciler) settled(ctx context.Context, b client.Object) (bool, error) {
+	if backupsv1alpha1.IsImported(b) {
+		return true, nil
+	}
+	mirrors, err := r.mirrors(ctx)
+	if err != nil {
+		return false, err
+	}
+
 	records := offsite.RecordsOf(b)
 	for _, record := range records {
 		if !isFinal(record, findMirror(mirrors, record.Mirror)) || logMayFollow(b, record) {

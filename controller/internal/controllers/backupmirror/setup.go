@@ -114,7 +114,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 
 	// This controller records on each Backup which mirrors select it.
 	selection := ctrl.NewControllerManagedBy(mgr).Named("mirror-selection").
-		For(&backupsv1alpha1.Backup{}, builder.OnlyMetadata).
+		WatchesMetadata(&backupsv1alpha1.Backup{}, handler.EnqueueRequestsFromMapFunc(r.requestIfUnsettled)).
 		Watches(&mirrorv1alpha1.BackupMirror{}, r.backupsIn(allNamespaces), edited).
 		Watches(&backupsv1alpha1.BackupClass{}, r.backupsIn(allNamespaces), edited).
 		WatchesMetadata(&corev1.Namespace{}, r.backupsIn(client.Object.GetName), relabeled)
@@ -156,11 +156,26 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	)
 }
 
-// backupsIn returns a handler that enqueues the Backups of one namespace. The argument maps the event's object to that
-// namespace, or to "" for all namespaces.
+// needsSelection keeps the Backups whose records need no change out of the queue. After a start, that is almost all.
+func (r *Reconciler) needsSelection(ctx context.Context, b client.Object) bool {
+	settled, err := r.settled(ctx, b)
+	// An event handler cannot be retried, so an error is left to the reconcile.
+	return err != nil || !settled
+}
+
+func (r *Reconciler) requestIfUnsettled(ctx context.Context, b client.Object) []reconcile.Request {
+	if !r.needsSelection(ctx, b) {
+		return nil
+	}
+	return []reconcile.Request{{NamespacedName: client.ObjectKeyFromObject(b)}}
+}
+
+// backupsIn returns a handler that enqueues those Backups of one namespace whose records may have to change. The
+// argument maps the event's object to that namespace, or to "" for all namespaces.
 func (r *Reconciler) backupsIn(namespace func(client.Object) string) handler.EventHandler {
 	return handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, o client.Object) []reconcile.Request {
-		return enqueue.All(ctx, r.Metadata, apis.MetadataList(backupKind), client.InNamespace(namespace(o)))
+		unsettled := func(b client.Object) bool { return r.needsSelection(ctx, b) }
+		return enqueue.Matching(ctx, r.Metadata, apis.MetadataList(backupKind), unsettled, client.InNamespace(namespace(o)))
 	})
 }
 
