@@ -94,6 +94,7 @@ released-programs:
 bench: tools ## Measure overhead, calls, memory, downtime, artifacts (BENCH_… in docs/development/benchmarks.md; by default up to 4 GiB, with 20 GiB of scratch)
 	$(GO) test $(LINK) -run '^$$' -bench . -benchtime 1x -count 1 -timeout 180m ./tests/bench/... ./backupstrategy/... ./controller/internal/backup/logwriter \
 		./controller/internal/cli/recovery/... ./controller/internal/restore/keysync
+	$(GO) test $(LINK) -count 1 -v -run 'TestFindingControlPlanesInAFleet/as_many_objects' ./controller/internal/backup/snapshots
 
 .PHONY: flip-rows
 flip-rows: ## Disable each rule of the decision tables in turn: a test must fail for each

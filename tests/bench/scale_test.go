@@ -64,16 +64,22 @@ var beforeProtections = baseline{commit: "79f8e5ee", variable: "BENCH_SCALE_BASE
 // BenchmarkScale measures the controller's memory, the time to the first job after a start, and jobs per second.
 // beforeProtections runs first. Each etcd then gets a DataStore and a control plane, unless BENCH_KAMAJI is 0.
 // In a first start, this controller creates all EtcdProtections. In a restart, they exist.
+// Each side's last controller is also measured in its steady state.
 func BenchmarkScale(b *testing.B) {
 	const jobsLabelled = true
 	g := newOldPlatform(b, jobsLabelled)
 	rounds := envInt(b, "BENCH_ROUNDS", 3)
 	var before, firstStarts, restarts scaleRounds
+	var steadyBefore, steady float64
 
 	current := g.Binary
 	g.Binary = beforeProtections.controller(b, g.Root)
 	for n := range rounds {
-		g.endRound(b, g.round(b, fmt.Sprintf("baseline-%d", n), &before))
+		c := g.round(b, fmt.Sprintf("baseline-%d", n), &before)
+		if n == rounds-1 {
+			steadyBefore = g.steadyRate(b, "baseline-steady", rounds)
+		}
+		g.endRound(b, c)
 	}
 
 	g.Binary = current
@@ -90,13 +96,19 @@ func BenchmarkScale(b *testing.B) {
 		g.endRound(b, c)
 	}
 	for n := range rounds {
-		g.endRound(b, g.round(b, fmt.Sprintf("restart-%d", n), &restarts))
+		c := g.round(b, fmt.Sprintf("restart-%d", n), &restarts)
+		if n == rounds-1 {
+			steady = g.steadyRate(b, "steady", rounds)
+		}
+		g.endRound(b, c)
 	}
 
 	b.ReportMetric(median(before.firstJob), "baseline-first-job-s")
 	b.ReportMetric(median(before.rate), "baseline-jobs/s")
 	firstStarts.report(b, "first-start-", before)
 	restarts.report(b, "restart-", before)
+	b.ReportMetric(steadyBefore, "baseline-steady-jobs/s")
+	b.ReportMetric(steady, "steady-jobs/s")
 }
 
 // scaleRounds has one figure of each kind for each round.
@@ -114,16 +126,35 @@ func (r *scaleRounds) report(b *testing.B, prefix string, before scaleRounds) {
 // round starts the controller, and runs one job, then 75 for as many applications, and then 300 for 15 applications.
 func (g *largePlatform) round(b *testing.B, name string, results *scaleRounds) *harness.Controller {
 	b.Helper()
-	concurrent, queued := min(75, g.applications), envInt(b, "BENCH_QUEUED", 300)
+	concurrent := min(75, g.applications)
 	c, firstJob := g.restart(b, name)
 	results.firstJob = append(results.firstJob, firstJob.Seconds())
 	results.startMiB = append(results.startMiB, peak(b, c))
 	g.burst(b, name+"-burst", concurrent, concurrent)
 	results.burstMiB = append(results.burstMiB, peak(b, c))
-	rate := float64(queued) / g.burst(b, name+"-rate", queued, 15).Seconds()
+	rate := g.jobsPerSecond(b, name)
 	results.rate = append(results.rate, rate)
 	b.Logf("%s: first job after %.1f s, %.2f jobs/s, %.0f MiB", name, firstJob.Seconds(), rate, peak(b, c))
 	return c
+}
+
+func (g *largePlatform) jobsPerSecond(b *testing.B, name string) float64 {
+	b.Helper()
+	queued := envInt(b, "BENCH_QUEUED", 300)
+	return float64(queued) / g.burst(b, name+"-rate", queued, 15).Seconds()
+}
+
+// steadyRate returns the median rate of a controller that has finished a round, and so has read the Backups by now.
+func (g *largePlatform) steadyRate(b *testing.B, name string, rounds int) float64 {
+	b.Helper()
+	var rates []float64
+	for n := range rounds {
+		g.deleteNewJobs(b)
+		time.Sleep(20 * time.Second) // for the controller to handle the deletions
+		rates = append(rates, g.jobsPerSecond(b, fmt.Sprintf("%s-%d", name, n)))
+	}
+	b.Logf("%s: %.2f jobs/s", name, rates)
+	return median(rates)
 }
 
 // endRound stops the controller and deletes its jobs, so that each round begins with the same Backups.
@@ -154,7 +185,8 @@ func (g *largePlatform) deleteNewJobs(b *testing.B) {
 		snapshot := &etcdv1alpha2.EtcdSnapshot{
 			ObjectMeta: metav1.ObjectMeta{Namespace: job.Namespace, Name: backupstrategy.SnapshotName(job)},
 		}
-		return errors.Join(g.Client.Delete(ctx, backup), g.Client.Delete(ctx, snapshot), g.Client.Delete(ctx, job))
+		remove := func(o client.Object) error { return client.IgnoreNotFound(g.Client.Delete(ctx, o)) }
+		return errors.Join(remove(backup), remove(snapshot), remove(job))
 	})
 }
 

@@ -303,7 +303,9 @@ func TestFindingControlPlanesInAFleet(t *testing.T) {
 				objects = append(objects, dataStore(name, name+"/kube"), controlPlane(name, "kube", name, name))
 			}
 			f.put(objects...)
-			require.Equal(f, readsPerBackup, f.readsOfBackup(f.frozenIndex(), "tenant-7"), "%d tenants", tenants)
+			reads := f.readsOfBackup(f.frozenIndex(), "tenant-7")
+			f.Logf("%d tenants: a backup reads %d Kamaji objects", tenants, reads)
+			require.Equal(f, readsPerBackup, reads)
 		}
 	})
 }
