@@ -2,11 +2,13 @@ package faults
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -37,14 +39,25 @@ func writesSucceedAfterRestore(t *testing.T) {
 	tenant := stage.Tenant(t, platform, "room", time.Hour, values)
 	c := stage.Login(t, tenant)
 	large := strings.Repeat("x", 90_000)
+	var puts, overwrites []clientv3.Op
 	for i := range 76 {
-		_, err := c.Put(ctx, fmt.Sprintf("/registry/%02d", i), large)
+		key := fmt.Sprintf("/registry/%02d", i)
+		puts = append(puts, clientv3.OpPut(key, large))
+		if i%2 == 0 {
+			overwrites = append(overwrites, clientv3.OpPut(key, "small"))
+		}
+	}
+	// Each commit leaves free pages, which count against the quota. Their number must not depend on the machine's speed.
+	commit := func(ops []clientv3.Op) {
+		_, err := c.Txn(ctx).Then(ops...).Commit()
+		require.NoError(t, err)
+		_, err = c.Defragment(ctx, c.Endpoints()[0])
 		require.NoError(t, err)
 	}
-	for i := 0; i < 76; i += 2 {
-		_, err := c.Put(ctx, fmt.Sprintf("/registry/%02d", i), "small")
-		require.NoError(t, err)
+	for batch := range slices.Chunk(puts, 16) {
+		commit(batch)
 	}
+	commit(overwrites)
 	want, err := harness.ReadKeys(ctx, c)
 	require.NoError(t, err)
 	backUpAndRestore(t, tenant)
