@@ -51,7 +51,7 @@ const (
 )
 
 // Descendants says whether the descendants of an etcd's tenant may back up and restore their own control planes.
-// Descendants are the nested tenants that have no etcd of their own, and so inherit this one.
+// Descendants are the child tenants that have no etcd of their own, and so inherit this one.
 type Descendants struct {
 	Enabled bool
 	// Interval limits the snapshots that descendants cause. All of their BackupJobs together cause at most one per

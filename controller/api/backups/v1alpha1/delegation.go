@@ -26,7 +26,7 @@ const (
 	// ReasonControlPlaneNotInBackup means that the snapshot does not record the UID of the application's
 	// TenantControlPlane.
 	ReasonControlPlaneNotInBackup = "ControlPlaneNotInBackup"
-	// ReasonRateLimited means that the nested tenants that inherit the etcd have caused as many snapshots as they may
+	// ReasonRateLimited means that the child tenants that inherit the etcd have caused as many snapshots as they may
 	// for now.
 	ReasonRateLimited = "RateLimited"
 )

@@ -210,8 +210,7 @@ func (e *evaluator) applyPolicyToRun(candidate Candidate) Verdict {
 }
 
 // countGoodRun counts one of the Plan's good Backups. It returns the daily, weekly or monthly rule that keeps the
-// Backup, or "". An extra base is a Backup that was taken outside the schedule for a change log. It is not counted, so
-// that it displaces no scheduled Backup.
+// Backup, or "". An extra base is not counted, so that it displaces no scheduled Backup.
 func (e *evaluator) countGoodRun(candidate Candidate) (keptBy string) {
 	if candidate.ExtraBase {
 		return e.periods.coverExtraBase(candidate.TakenAt)

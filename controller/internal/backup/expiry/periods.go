@@ -56,9 +56,9 @@ func (all periods) claim(takenAt time.Time) (keptBy string) {
 	return keptBy
 }
 
-// coverExtraBase returns the reason to keep an extra base, or "". An extra base is a Backup that was taken outside the
-// schedule for a change log. Only the policy's shortest period decides: with daily=7 and weekly=4, the base stays if it
-// is from the day of the oldest daily Backup or later. Unlike claim, coverExtraBase uses up no unit.
+// coverExtraBase returns the reason to keep an extra base, or "". Only the policy's shortest period decides: with
+// daily=7 and weekly=4, the base stays if it is from the day of the oldest daily Backup or later. Unlike claim,
+// coverExtraBase uses up no unit.
 func (all periods) coverExtraBase(takenAt time.Time) (keptBy string) {
 	for _, p := range all {
 		reachesBack := p.unitsLeft > 0 || p.lastUnit == p.unitOf(takenAt.UTC())
