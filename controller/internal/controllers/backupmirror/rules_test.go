@@ -13,6 +13,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
 var now = time.Date(2026, 11, 20, 3, 0, 0, 0, time.UTC)
@@ -33,20 +34,59 @@ func TestRefusal(t *testing.T) {
 		entries []mirror.Entry
 		name    mirror.Name
 		limit   int
-		want    string
+		refusal string // empty if the copy is made
 	}{
-		"below the limit":                   {today, nameOf("l", 0), 3, ""},
-		"at the limit":                      {today, nameOf("l", 0), 2, mirrorv1alpha1.StateLimited},
-		"yesterday's copies do not count":   {[]mirror.Entry{entry("l", 25*time.Hour)}, nameOf("l", 0), 1, ""},
-		"a backdated copy counts":           {[]mirror.Entry{backdated}, nameOf("l", 0), 1, mirrorv1alpha1.StateLimited},
-		"its own interrupted attempt":       {[]mirror.Entry{interrupted}, nameOf("l", 0), 1, ""},
-		"a backfill gets half of the limit": {today, nameOf("l", 2*day), 4, mirrorv1alpha1.StateLimited},
-		"a backfill with a limit of one":    {nil, nameOf("l", 2*day), 1, ""},
-		"older than the retention":          {today, nameOf("l", 31*day), 100, mirrorv1alpha1.StateExpired},
-		"old, but the newest of a lineage":  {today, nameOf("earlier", 31*day), 100, ""},
+		"below the limit": {
+			entries: today,
+			name:    nameOf("l", 0),
+			limit:   3,
+		},
+		"at the limit": {
+			entries: today,
+			name:    nameOf("l", 0),
+			limit:   2,
+			refusal: mirrorv1alpha1.StateLimited,
+		},
+		"yesterday's copies do not count": {
+			entries: []mirror.Entry{entry("l", 25*time.Hour)},
+			name:    nameOf("l", 0),
+			limit:   1,
+		},
+		"a backdated copy counts": {
+			entries: []mirror.Entry{backdated},
+			name:    nameOf("l", 0),
+			limit:   1,
+			refusal: mirrorv1alpha1.StateLimited,
+		},
+		"its own interrupted attempt": {
+			entries: []mirror.Entry{interrupted},
+			name:    nameOf("l", 0),
+			limit:   1,
+		},
+		"a backfill gets half of the limit": {
+			entries: today,
+			name:    nameOf("l", 2*day),
+			limit:   4,
+			refusal: mirrorv1alpha1.StateLimited,
+		},
+		"a backfill with a limit of one": {
+			name:  nameOf("l", 2*day),
+			limit: 1,
+		},
+		"older than the retention": {
+			entries: today,
+			name:    nameOf("l", 31*day),
+			limit:   100,
+			refusal: mirrorv1alpha1.StateExpired,
+		},
+		"old, but the newest of a lineage": {
+			entries: today,
+			name:    nameOf("earlier", 31*day),
+			limit:   100,
+		},
 	} {
 		s := offsite.Settings{DailyLimit: c.limit, Retention: mirror.Retention{MaxAge: 30 * day}}
-		require.Equal(t, c.want, refusal(c.entries, c.name, s, now), name)
+		require.Equal(t, c.refusal, refusal(c.entries, c.name, s, now), name)
 	}
 }
 
@@ -72,10 +112,8 @@ func TestCheckContinuesAfterTheLastCopy(t *testing.T) {
 }
 
 func recorded(namespace, name string, age time.Duration, state string) metav1.PartialObjectMetadata {
-	b := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{
-		Namespace: namespace, Name: name, CreationTimestamp: metav1.NewTime(now.Add(-age)),
-		Labels: map[string]string{backupsv1alpha1.LabelApplication: "etcd"},
-	}}
+	b := builder.Backup(namespace, name).WithLabel(backupsv1alpha1.LabelApplication, "etcd").Build()
+	b.CreationTimestamp = metav1.NewTime(now.Add(-age))
 	record := offsite.Record{Mirror: "m", State: state, Since: now.Add(-age), Stored: mirror.Stored{Name: nameOf("l", age)}}
 	record.Stored.Name.Namespace = namespace
 	offsite.SetRecords(b, []offsite.Record{record}, func(string) bool { return true })
