@@ -1,12 +1,15 @@
 #!/usr/bin/env bash
 # Mutation test of the rule tables: forces each rule to false in turn, and expects at least one TestDecide* test to fail.
 # tabletest.Flip, called from TestMain, disables the rule named in FLIP_ROW and lists all rules with FLIP_ROW=?.
+# FLIP_PACKAGE names the only package to check, as in: make flip-rows FLIP_PACKAGE=plan
 set -euo pipefail
 cd "$(dirname "$0")/.."
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 survivors=0
-for pkg in $(git grep -l -E 'tabletest[.]Flip[(]' -- 'controller/**/*_test.go' | xargs -n1 dirname | sort -u); do
+tests=$(git grep -l -E 'tabletest[.]Flip[(]' -- "controller/*/${FLIP_PACKAGE:-*}/*_test.go") ||
+  { echo "no rule table in a package named ${FLIP_PACKAGE:-*}"; exit 1; }
+for pkg in $(xargs -n1 dirname <<<"$tests" | sort -u); do
   go test -vet=off -ldflags='-s -w' -c -o "$scratch/table.test" "./$pkg"
   run() { (cd "$pkg" && FLIP_ROW=$1 "$scratch/table.test" -test.run "$2" -test.failfast -test.v) >"$scratch/log" 2>&1; }
   run '' '^TestDecide' || { cat "$scratch/log"; echo "$pkg: the tests fail with all rules enabled"; exit 1; }
