@@ -61,6 +61,8 @@ type listing struct {
 	pruneErr error
 	// announcedFor is when the retention takes effect. It is zero unless the listing was made in the notice period.
 	announcedFor time.Time
+	// unreported means that the mirror's status does not count all entries yet.
+	unreported bool
 }
 
 // add enters new copies, in place of any entries with the same names. The entries stay sorted, newest first.
@@ -126,11 +128,13 @@ func (r *Reconciler) currentListing(
 		previous.due = previous.earliest
 	}
 	if began.Before(previous.due) {
-		if len(written) == 0 {
+		if len(written) == 0 && !previous.unreported {
 			return previous, nil
 		}
 		previous.add(written)
-		return previous, r.reportListing(ctx, m, open, previous)
+		err := r.reportListing(ctx, m, open, previous)
+		previous.unreported = err != nil
+		return previous, err
 	}
 
 	effectiveFrom, err := r.announceRetention(ctx, m, open.Settings)

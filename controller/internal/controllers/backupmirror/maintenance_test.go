@@ -1,6 +1,8 @@
 package backupmirror
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -12,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
@@ -82,4 +85,33 @@ func TestTheRequestsForACopyDoNotGrowWithTheFleet(t *testing.T) {
 	withTwo := requestsForOneCopy(t, 2)
 	t.Logf("%d requests", withTwo)
 	require.Equal(t, withTwo, requestsForOneCopy(t, 200))
+}
+
+func TestANewCopyIsCountedAfterAFailedStatusWrite(t *testing.T) {
+	ctx := t.Context()
+	open := &offsite.Mirror{Bucket: mirror.Bucket{Store: storetest.NewMemory()}}
+	m := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "m"}}
+	fakeAPI := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithStatusSubresource(m).WithObjects(m).Build()
+	readClock := func() time.Time { return now }
+	r := &Reconciler{Client: fakeAPI, Reader: fakeAPI, Metadata: fakeAPI, Now: readClock, RetentionNow: readClock}
+	_, err := r.currentListing(ctx, m, open)
+	require.NoError(t, err)
+
+	refused := errors.New("connection refused")
+	r.Client = interceptor.NewClient(fakeAPI, interceptor.Funcs{
+		SubResourcePatch: func(
+			context.Context, client.Client, string, client.Object, client.Patch, ...client.SubResourcePatchOption,
+		) error {
+			return refused
+		},
+	})
+	r.trackers.of(m).copied(mirror.Stored{Name: nameOf("l", 0)}, now)
+	_, err = r.currentListing(ctx, m, open)
+	require.ErrorIs(t, err, refused)
+
+	r.Client = fakeAPI
+	_, err = r.currentListing(ctx, m, open)
+	require.NoError(t, err)
+	require.NoError(t, fakeAPI.Get(ctx, client.ObjectKeyFromObject(m), m))
+	require.EqualValues(t, 1, *m.Status.Copies)
 }
