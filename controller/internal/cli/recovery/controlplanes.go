@@ -24,7 +24,11 @@ import (
 func (s *session) restoreKeys(ctx context.Context, t *execution.Tenant) error {
 	imp := importer.Importer{Client: s.client}
 	for _, cp := range t.ControlPlanes {
-		missing := cp.KeysWithOutcome(importer.Found)
+		// The importer writes its results into the keys, so it gets copies.
+		var missing []*importer.ControlPlaneSecret
+		for _, key := range cp.KeysWithOutcome(importer.Found) {
+			missing = append(missing, new(*key))
+		}
 		// A tenant's recovery must not write Secrets into another tenant's namespace.
 		if len(missing) == 0 || !cp.InOwnNamespace {
 			continue

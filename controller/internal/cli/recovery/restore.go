@@ -48,7 +48,7 @@ func (s *session) importBackups(ctx context.Context, t *execution.Tenant) error 
 // importBackup creates the snapshot's Backup under its original name. If that name is taken by a Backup that would
 // restore something else, it uses another name.
 func (s *session) importBackup(ctx context.Context, t *execution.Tenant, snapshot *importer.Item) error {
-	if forAnotherState := snapshot.Outcome != importer.Found; forAnotherState {
+	if _, forAnotherState := t.ImportedAs[snapshot.Key]; forAnotherState {
 		return nil
 	}
 
@@ -59,8 +59,7 @@ func (s *session) importBackup(ctx context.Context, t *execution.Tenant, snapsho
 			return err
 		}
 		if !taken || s.canReuseBackup(existing, t, snapshot) {
-			snapshot.Backup = name
-			return s.createBackup(ctx, t, snapshot)
+			return s.createBackup(ctx, t, snapshot, name)
 		}
 	}
 	return fmt.Errorf("the name of Backup %q is taken by one of another snapshot or store: delete that object",
@@ -78,7 +77,10 @@ func (s *session) canReuseBackup(existing *backupsv1alpha1.Backup, t *execution.
 }
 
 // createBackup creates the Backup unless it exists, and copies the credentials of --credentials into its namespace.
-func (s *session) createBackup(ctx context.Context, t *execution.Tenant, snapshot *importer.Item) error {
+func (s *session) createBackup(ctx context.Context, t *execution.Tenant, planned *importer.Item, name string) error {
+	// The importer writes its result into the item, so it gets a copy.
+	snapshot := new(*planned)
+	snapshot.Backup = name
 	imp := importer.Importer{Client: s.client, Credentials: s.StagingCredentials.Data}
 	if _, err := imp.CreateBackups(ctx, []*importer.Item{snapshot}); err != nil {
 		return err
@@ -87,9 +89,15 @@ func (s *session) createBackup(ctx context.Context, t *execution.Tenant, snapsho
 		return errors.New(snapshot.Problem)
 	}
 	if snapshot.Outcome == importer.Imported {
-		s.printer.Reportf(t, "imported Backup %s", snapshot.Backup)
+		s.printer.Reportf(t, "imported Backup %s", name)
 	}
+	t.ImportedAs[snapshot.Key] = name
 	return nil
+}
+
+// backupName returns the name of the Backup that restores a snapshot.
+func backupName(t *execution.Tenant, snapshot *importer.Item) string {
+	return cmp.Or(t.ImportedAs[snapshot.Key], snapshot.Backup)
 }
 
 // restoreData creates the RestoreJob, unless an earlier run did, and follows it.
@@ -111,7 +119,7 @@ func (s *session) restoreData(ctx context.Context, t *execution.Tenant) error {
 	if err := s.storePrivateKey(ctx); err != nil {
 		return err
 	}
-	job, err := s.createJob(ctx, target)
+	job, err := s.createJob(ctx, target, backupName(t, t.Snapshot))
 	if err != nil {
 		return err
 	}
@@ -149,7 +157,7 @@ func (s *session) followJob(ctx context.Context, t *execution.Tenant, job *backu
 }
 
 // createJob creates the RestoreJob that replaces the etcd with the recovered state.
-func (s *session) createJob(ctx context.Context, t restoreTarget) (*backupsv1alpha1.RestoreJob, error) {
+func (s *session) createJob(ctx context.Context, t restoreTarget, backup string) (*backupsv1alpha1.RestoreJob, error) {
 	jobOptions := restoreflags.Options{"method": "Replace"}
 	maps.Copy(jobOptions, s.RestoreOptions)
 	if t.HasData() || t.FailedStart {
@@ -180,7 +188,7 @@ func (s *session) createJob(ctx context.Context, t restoreTarget) (*backupsv1alp
 	job := &backupsv1alpha1.RestoreJob{
 		ObjectMeta: metav1.ObjectMeta{Namespace: t.Name.Namespace, Name: s.nextJobName(t.Tenant)},
 		Spec: backupsv1alpha1.RestoreJobSpec{
-			BackupRef: corev1.LocalObjectReference{Name: t.Snapshot.Backup},
+			BackupRef: corev1.LocalObjectReference{Name: backup},
 			Options:   raw,
 		},
 	}

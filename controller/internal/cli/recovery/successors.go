@@ -121,7 +121,7 @@ func (s *session) createMoveJob(
 		job.Spec.BackupRef = t.RestoreJob.Spec.BackupRef
 		inherited = append(inherited, restoreflags.RecoveryRevision)
 	} else {
-		job.Spec.BackupRef.Name = cp.Own.Snapshot.Backup
+		job.Spec.BackupRef.Name = backupName(t, cp.Own.Snapshot)
 		if position := cp.Own.Position; position.DiffersFromBase() {
 			jobOptions[restoreflags.RecoveryRevision] = position.Recorded
 		}

@@ -26,6 +26,8 @@ type Tenant struct {
 	Err error
 	// OverwriteConfirmed means that a flag or the user's answer allows replacing the etcd's data.
 	OverwriteConfirmed bool
+	// ImportedAs has the name of the Backup of each snapshot that the run has imported, by the snapshot's key.
+	ImportedAs map[string]string
 	// RestoreJob restores the whole etcd. This run or an earlier one has created it.
 	RestoreJob *backupsv1alpha1.RestoreJob
 	// BackupJob takes the first Backup after the recovery. It is nil if this run has not started one.
@@ -66,6 +68,7 @@ func Start(plans []*planning.Tenant) []*Tenant {
 			Tenant:             plan,
 			Err:                plan.Refusal,
 			OverwriteConfirmed: plan.MayOverwrite,
+			ImportedAs:         map[string]string{},
 			RestoreJob:         plan.Job,
 			Ready:              map[string]bool{},
 			Problems:           map[string][]string{},
