@@ -64,7 +64,17 @@ func (t *Tenant) clone() *Tenant {
 	copied.Answers = slices.Clone(t.Answers)
 	copied.ControlPlanes = nil
 	for _, cp := range t.ControlPlanes {
-		copied.ControlPlanes = append(copied.ControlPlanes, new(*cp))
+		copied.ControlPlanes = append(copied.ControlPlanes, cp.clone())
+	}
+	return &copied
+}
+
+// clone copies the keys too, because comparing them with the cluster sets their outcomes.
+func (cp *ControlPlane) clone() *ControlPlane {
+	copied := *cp
+	copied.Keys = nil
+	for _, key := range cp.Keys {
+		copied.Keys = append(copied.Keys, new(*key))
 	}
 	return &copied
 }
