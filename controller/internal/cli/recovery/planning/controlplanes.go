@@ -1,21 +1,16 @@
 package planning
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
 
-	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/version"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
-	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
@@ -47,29 +42,12 @@ type ControlPlane struct {
 	// Keys are the two Secrets with its CA and its service-account key, or nil if they are not stored.
 	Keys []*importer.ControlPlaneSecret
 
-	etcdNamespace   string
-	namespaceExists bool
-	// InOwnNamespace means that its namespace is one of the tenant's own.
-	InOwnNamespace bool
-	// LeftOut means that its namespace is not the tenant's own, and that no administrator has brought it back there.
-	LeftOut bool
-	// missingMounts are the objects that it mounts and that the cluster lacks, each as in "Secret encryption".
-	missingMounts []string
-	// hasPodSecurity means that its namespace has a Pod Security level.
-	hasPodSecurity bool
-	// restoredPrivileged means that the level is "privileged", and comes from a recovery document.
-	restoredPrivileged bool
-	// Exists means that the cluster has a TenantControlPlane of this name.
-	Exists bool
-	// UID is that of the TenantControlPlane that the plan has seen.
-	UID types.UID
-	// Survived means that the existing TenantControlPlane is the very object that the snapshot lists.
-	Survived bool
+	inCluster
+
 	// movedAway means that it has survived on another etcd.
 	movedAway bool
 	// changedSince means that the user may have moved or restored it, so that it has newer data than the source.
 	changedSince bool
-
 	// NeedsRestore means that this run gives it its data with a live restore. It has another key prefix now, or its
 	// data were deleted.
 	NeedsRestore bool
@@ -126,44 +104,23 @@ func DeploymentPath(field string) []string {
 	return []string{"spec", "controlPlane", "deployment", field}
 }
 
-// planControlPlanes compares each control plane with what the cluster has of it: its namespace, its TenantControlPlane,
-// its data, its keys and the Secrets that it mounts.
-func (p *Planner) planControlPlanes(ctx context.Context, t *Tenant) error {
+// planControlPlanes decides what each control plane needs, from what observeControlPlanes has found.
+func (o *Options) planControlPlanes(t *Tenant) error {
 	for _, cp := range t.ControlPlanes {
-		if err := p.observeNamespace(ctx, t, cp); err != nil {
-			return err
-		}
-		live := kamaji.WholeControlPlane()
-		exists, err := p.GetIfExists(ctx, cp.Name, live)
-		if err != nil {
-			return err
-		}
-		cp.Exists = exists
-		cp.UID = live.GetUID()
-		if !cp.InOwnNamespace {
-			dataStore, _, _ := unstructured.NestedString(live.Object, "status", "storage", "dataStoreName")
-			hasItsPrefix := ReportedSchemaOf(live) == cp.Listed.DataStoreSchema && dataStore == cp.Listed.DataStore
-			cp.Exists = exists && hasItsPrefix
-		}
-		cp.LeftOut = !cp.InOwnNamespace && !cp.Exists
 		if cp.LeftOut {
 			continue
 		}
-
-		sameUID := cp.Listed.UID != "" && cp.Listed.UID == string(live.GetUID())
-		cp.Survived = exists && sameUID
-		if !live.GetDeletionTimestamp().IsZero() {
+		if cp.isBeingDeleted() {
 			cp.WhyLacksData = "it is being deleted with its data: wait until it is gone"
 			continue
 		}
-		if err := p.checkData(ctx, t, cp, live); err != nil {
+		o.planData(t, cp)
+		if err := o.checkKeys(t, cp); err != nil {
 			return err
 		}
-		if err := errors.Join(p.checkKeys(ctx, t, cp, live), p.observeMounts(ctx, t, cp)); err != nil {
-			return err
-		}
-		p.warnOfNodeGroups(t, cp)
-		cp.compareVersions(live)
+		o.warnOfMounts(t, cp)
+		o.warnOfNodeGroups(t, cp)
+		cp.compareVersions()
 	}
 	t.ControlPlanes = slices.DeleteFunc(t.ControlPlanes, func(cp *ControlPlane) bool { return cp.movedAway })
 	return nil
@@ -171,11 +128,11 @@ func (p *Planner) planControlPlanes(ctx context.Context, t *Tenant) error {
 
 // compareVersions notices an upgrade after the last snapshot. The spec is not raised, because specs come only from the
 // recovery document, and the tenant's own API server has stored the logged version.
-func (cp *ControlPlane) compareVersions(live *unstructured.Unstructured) {
+func (cp *ControlPlane) compareVersions() {
 	cp.WhyOutdated = ""
 	object := cp.Object
 	if cp.Exists {
-		object = live
+		object = cp.live
 	}
 	if object == nil {
 		return
@@ -189,43 +146,18 @@ func (cp *ControlPlane) compareVersions(live *unstructured.Unstructured) {
 	}
 }
 
-// observeNamespace sets cp.inOwnNamespace and cp.hasPodSecurity. A namespace is the tenant's own if the etcd is in it,
-// or if Cozystack has labelled it as using the etcd. The label can be trusted, because tenants cannot label namespaces.
-func (p *Planner) observeNamespace(ctx context.Context, t *Tenant, cp *ControlPlane) error {
-	// A namespace that is missing or cannot be read counts as having no labels.
-	namespace := &corev1.Namespace{}
-	exists, err := p.GetIfExists(ctx, client.ObjectKey{Name: cp.Name.Namespace}, namespace)
-	cp.namespaceExists = exists
-	cp.etcdNamespace = t.Name.Namespace
-	namespace.Labels = t.expectedLabels(cp.Name.Namespace, namespace.Labels)
-
-	besideEtcd := cp.Name.Namespace == t.Name.Namespace
-	assignedToEtcd := namespace.Labels[cozystack.LabelNamespaceEtcd] == t.Name.Namespace
-	cp.InOwnNamespace = besideEtcd || assignedToEtcd
-	cp.hasPodSecurity = namespace.Labels[labelPodSecurity] != ""
-	privileged := namespace.Labels[labelPodSecurity] == levelPrivileged
-	cp.restoredPrivileged = privileged && backupsv1alpha1.IsImported(namespace)
-	return err
-}
-
-// checkKeys compares the stored keys with the Secrets in the cluster. If a new control plane has other keys, it refuses
-// the etcd, because deleting that control plane after the restore would delete the restored data. Once it is too late
-// for that, only the control plane is left out.
-func (p *Planner) checkKeys(ctx context.Context, t *Tenant, cp *ControlPlane, live metav1.Object) error {
+// checkKeys refuses the etcd if a new control plane has other keys than the stored ones, because deleting that control
+// plane after the restore would delete the restored data. Once it is too late for that, only the control plane is left
+// out.
+func (o *Options) checkKeys(t *Tenant, cp *ControlPlane) error {
 	if !cp.namespaceExists {
 		return nil
-	}
-
-	// This sets the outcome of each key: Found if the cluster lacks it, Present if the cluster has the same one,
-	// and Refused if the cluster has a different one.
-	if err := importer.CompareSecrets(ctx, p.Reader, cp.Keys); err != nil {
-		return err
 	}
 
 	for _, key := range cp.KeysWithOutcome(importer.Refused) {
 		// Without --full, the command does not promise that a control plane of the user's has the stored keys.
 		mayBeUsers := t.Resumed() || !cp.InOwnNamespace
-		usersOwn := !p.Full && mayBeUsers
+		usersOwn := !o.Full && mayBeUsers
 		// The keys in the tenant's own namespaces return before the etcd does.
 		keysHadReturned := t.Restored && cp.InOwnNamespace
 		rotatedSince := keysHadReturned && cp.FoundInPlace() && !cp.NeedsRestore
@@ -236,7 +168,7 @@ func (p *Planner) checkKeys(ctx context.Context, t *Tenant, cp *ControlPlane, li
 			continue
 		}
 
-		t.adviseDeletion(cp.Name, live)
+		t.adviseDeletion(cp.Name, cp.live)
 		problem := fmt.Sprintf("Secret %s/%s has other keys than the stored ones, "+
 			"so control plane %s was created too early: "+
 			"delete %s and its Secrets, and run this command again. That deletes the data that it has now",

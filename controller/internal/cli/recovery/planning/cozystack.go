@@ -57,9 +57,9 @@ func (cp *ControlPlane) IsApplication() bool {
 }
 
 // warnOfNodeGroups warns of workers that a later Cozystack would not create.
-func (p *Planner) warnOfNodeGroups(t *Tenant, cp *ControlPlane) {
+func (o *Options) warnOfNodeGroups(t *Tenant, cp *ControlPlane) {
 	samePlatform := cp.Exists || t.OnlyChild()
-	if !p.Full || !cp.ofCozystack() || samePlatform {
+	if !o.Full || !cp.ofCozystack() || samePlatform {
 		return
 	}
 	var values struct{ NodeGroups map[string]any }

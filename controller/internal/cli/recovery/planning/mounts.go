@@ -25,8 +25,7 @@ type mount struct {
 
 // observeMounts notes each missing object that a control plane mounts, such as its encryption keys. No backup has
 // those objects.
-func (p *Planner) observeMounts(ctx context.Context, t *Tenant, cp *ControlPlane) error {
-	cp.missingMounts = nil
+func (p *Planner) observeMounts(ctx context.Context, cp *ControlPlane) error {
 	for _, m := range cp.requiredMounts() {
 		if !backupsv1alpha1.PossibleName(m.name) || cp.chartProvides(m.name) {
 			continue
@@ -36,16 +35,21 @@ func (p *Planner) observeMounts(ctx context.Context, t *Tenant, cp *ControlPlane
 		if err != nil {
 			return err
 		}
-		if exists {
-			continue
-		}
-		cp.missingMounts = append(cp.missingMounts, m.kind+" "+m.name)
-		// With --full, the plan already says that the control plane is not created.
-		if !p.Full || cp.Exists {
-			t.Warnf("control plane %s mounts %s %s, which is in no backup: create it", cp.Name, m.kind, m.name)
+		if !exists {
+			cp.missingMounts = append(cp.missingMounts, m.kind+" "+m.name)
 		}
 	}
 	return nil
+}
+
+func (o *Options) warnOfMounts(t *Tenant, cp *ControlPlane) {
+	// With --full, the plan already says that the control plane is not created.
+	if o.Full && !cp.Exists {
+		return
+	}
+	for _, missing := range cp.missingMounts {
+		t.Warnf("control plane %s mounts %s, which is in no backup: create it", cp.Name, missing)
+	}
 }
 
 func (cp *ControlPlane) chartProvides(secret string) bool {

@@ -186,5 +186,8 @@ func (p *Planner) Replan(ctx context.Context, first *Tenant) (*Tenant, error) {
 	t := first.clone()
 	t.NamespaceExists = true
 	t.namespacesDone = true
-	return t, errors.Join(p.planControlPlanes(ctx, t), p.checkCredentials(ctx, t))
+	if err := p.observeControlPlanes(ctx, t); err != nil {
+		return t, err
+	}
+	return t, errors.Join(p.planControlPlanes(t), p.checkCredentials(ctx, t))
 }

@@ -1,5 +1,6 @@
-// Package planning compares the cluster with the source, and decides what each etcd and control plane needs. It only
-// reads. Package recovery defines the terms.
+// Package planning compares the cluster with the source, and decides what each etcd and control plane needs. It
+// changes nothing. Only a Planner has clients: the methods of Options and Tenant decide, from the flags and from what
+// has been read. Package recovery defines the terms.
 package planning
 
 import (
@@ -106,16 +107,18 @@ func (p *Planner) Plan(ctx context.Context) ([]*Tenant, error) {
 	holdBackMovedInLog(tenants)
 	listed := sync.OnceValues(func() (kamajiObjects, error) { return p.listKamajiObjects(ctx) })
 	planEach(ctx, tenants,
-		p.applyVerdicts,
-		p.redirectToStaging,
+		p.observeSettled,
+		decide(p.applyVerdicts),
+		decide(p.redirectToStaging),
 		p.planNamespaces,
 		func(_ context.Context, t *Tenant) error { return t.checkLeftovers(listed) },
 		p.checkExclusions,
-		p.planControlPlanes,
+		p.observeControlPlanes,
+		decide(p.planControlPlanes),
 		p.planInstall,
 		p.checkCredentials,
 		p.checkPlanClasses,
-		p.checkConfirmed,
+		decide(p.checkConfirmed),
 	)
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -181,6 +184,11 @@ func planEach(ctx context.Context, tenants []*Tenant, steps ...func(context.Cont
 			}
 		}
 	})
+}
+
+// decide makes a step of a function that reads nothing.
+func decide(decision func(*Tenant) error) func(context.Context, *Tenant) error {
+	return func(_ context.Context, t *Tenant) error { return decision(t) }
 }
 
 // checkEtcdNames refuses a mistyped etcd in a flag, which would otherwise be ignored.
@@ -313,8 +321,8 @@ func (p *Planner) readState(ctx context.Context, t *Tenant) (state.State, error)
 }
 
 // checkConfirmed refuses to replace data if there is no prompt at which the user could confirm that.
-func (p *Planner) checkConfirmed(_ context.Context, t *Tenant) error {
-	if p.Yes && t.NeedsConfirmation() {
+func (o *Options) checkConfirmed(t *Tenant) error {
+	if o.Yes && t.NeedsConfirmation() {
 		return t.Answers.ErrHasData(t)
 	}
 	return nil
@@ -375,7 +383,7 @@ func (p *Planner) Hints(t *Tenant) hint.Scope {
 
 // redirectToStaging assigns the snapshots of a rehearsal to the staging class. It refuses the etcd if that class has
 // the source's bucket. Only the buckets' names are compared, because one store can have several endpoints.
-func (p *Planner) redirectToStaging(_ context.Context, t *Tenant) error {
+func (p *Planner) redirectToStaging(t *Tenant) error {
 	if !p.Rehearse {
 		return nil
 	}

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -13,16 +12,16 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 )
 
-// observeSuccessor plans for a successor: a control plane that was created again, and to which Kamaji has given
-// another schema. Names are reused, so a successor gets its predecessor's data only if the user names it.
-func (p *Planner) observeSuccessor(t *Tenant, cp *ControlPlane, live *unstructured.Unstructured) {
-	if t.dataWasMoved(cp, live.GetCreationTimestamp()) {
+// planSuccessor plans for a successor: a control plane that was created again, and to which Kamaji has given another
+// schema. Names are reused, so a successor gets its predecessor's data only if the user names it.
+func (o *Options) planSuccessor(t *Tenant, cp *ControlPlane) {
+	if t.dataWasMoved(cp, cp.live.GetCreationTimestamp()) {
 		cp.RestoredAlone = true
 		return
 	}
 
-	reportedSchema := ReportedSchemaOf(live)
-	included := p.wishes().Includes(cp.Name)
+	reportedSchema := ReportedSchemaOf(cp.live)
+	included := o.wishes().Includes(cp.Name)
 	switch {
 	case reportedSchema == "" && included:
 		cp.WhyLacksData = "Kamaji has not reported its key prefix yet"

@@ -26,6 +26,8 @@ type Tenant struct {
 	Replaced state.Note
 	// servedSince names the RestoreJob of a real recovery, if the source has gained data since.
 	servedSince string
+	// settled are the undecided records whose question the cluster answers.
+	settled []*state.Record
 	// ceded are the namespaces whose control planes have all moved to other etcds.
 	ceded []string
 	// Moved are the control planes whose later data another etcd's change log may have.

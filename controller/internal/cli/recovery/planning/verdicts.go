@@ -1,7 +1,6 @@
 package planning
 
 import (
-	"context"
 	"errors"
 	"maps"
 	"slices"
@@ -10,9 +9,7 @@ import (
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
 // ErrUndecided keeps an etcd unchanged until the user has answered the questions about it or its control planes.
@@ -33,16 +30,12 @@ type Omission struct {
 }
 
 // applyVerdicts divides the records into the control planes that return, and the omissions.
-func (p *Planner) applyVerdicts(ctx context.Context, t *Tenant) error {
+func (o *Options) applyVerdicts(t *Tenant) error {
 	for _, record := range t.Records {
-		settled, err := p.clusterHas(ctx, t, record)
-		if err != nil {
-			return err
-		}
 		// The records of an etcd go back as far as its snapshots do.
 		longGone := record.Verdict == state.LeftOut && record.Deleted != nil && record.Deleted.Intended
 		switch {
-		case settled, longGone && !t.OnlyChild():
+		case slices.Contains(t.settled, record), longGone && !t.OnlyChild():
 		case record.Verdict.Returns():
 			cp, err := newControlPlane(record)
 			if err != nil {
@@ -50,7 +43,7 @@ func (p *Planner) applyVerdicts(ctx context.Context, t *Tenant) error {
 			}
 			t.ControlPlanes = append(t.ControlPlanes, cp)
 		default:
-			t.omit(record, p.wishes())
+			t.omit(record, o.wishes())
 		}
 	}
 
@@ -58,30 +51,6 @@ func (p *Planner) applyVerdicts(ctx context.Context, t *Tenant) error {
 		return ErrUndecided
 	}
 	return nil
-}
-
-// clusterHas reports whether the cluster answers the question about a control plane. One that seems deleted may run on
-// another etcd, and the user may have created one that only the change log has.
-func (p *Planner) clusterHas(ctx context.Context, t *Tenant, record *state.Record) (bool, error) {
-	if record.Verdict != state.Undecided {
-		return false, nil
-	}
-	if record.Unnamed {
-		users, err := p.UsersOf(ctx, t)
-		// A child's etcd keeps its data, so a control plane that runs there has lost nothing.
-		hasData := record.Deleted == nil || t.OnlyChild()
-		return hasData && slices.ContainsFunc(users, func(user kamajiv1alpha1.TenantControlPlane) bool {
-			return kamaji.SchemaOf(&user) == record.Listed.DataStoreSchema
-		}), err
-	}
-
-	live := kamaji.WholeControlPlane()
-	exists, err := p.GetIfExists(ctx, record.Name(), live)
-	survived := exists && record.Listed.UID != "" && record.Listed.UID == string(live.GetUID())
-	if err != nil || !survived {
-		return false, err
-	}
-	return p.usesOtherEtcd(ctx, t, live)
 }
 
 // omit notes a control plane that does not return, with the answers if the user has to decide.
