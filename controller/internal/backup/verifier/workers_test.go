@@ -26,10 +26,13 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
@@ -290,6 +293,48 @@ func TestSlowUploadDoesNotBlockVerification(t *testing.T) {
 	_, err = f.stage(ctx, first)
 	require.NoError(t, err)
 	require.NoError(t, <-second)
+}
+
+// Each task starts the next while it holds its worker: two copies, an audit and a verification, all of one tenant. A
+// task that would have to wait ends the context.
+func TestVerificationDoesNotWaitForTheAuditOrTheCopiesOfItsTenant(t *testing.T) {
+	f := newFixture(t, snapshot(t), nil)
+	f.Workers.SmallBytes = worker.DefaultSmallBytes
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	ctx = scratch.OnWaiting(ctx, func(bool) { cancel() })
+
+	duringCopy := func(next func()) {
+		prepare := func(context.Context, Verified) (*offsite.Mirror, mirror.Request, error) {
+			next()
+			return nil, mirror.Request{}, nil
+		}
+		_, err := f.Copy(ctx, "tenant", f.source, "offsite", Task{}, prepare)
+		require.NoError(t, err)
+	}
+	duringAudit := func(next func()) {
+		errNoLog := errors.New("the log does not answer")
+		describeLog := func(context.Context) (worker.AuditedLog, error) {
+			next()
+			return worker.AuditedLog{}, errNoLog
+		}
+		_, err := f.Audit(ctx, "tenant", f.source, f.source, Task{}, describeLog)
+		require.ErrorIs(t, err, errNoLog)
+	}
+	var verifiedKeys int64
+	verify := func() {
+		outcome, err := f.VerifyInBackground(ctx, "tenant", f.source, withoutTestRestore, Task{WithDigest: true})
+		require.NoError(t, err)
+		verifiedKeys = outcome.Facts.Keys.Keys
+	}
+
+	duringCopy(func() {
+		duringCopy(func() {
+			duringAudit(verify)
+		})
+	})
+
+	require.EqualValues(t, keyCount+1, verifiedKeys)
 }
 
 func TestVerificationDoesNotDependOnTheWorkerOfTheTestRestore(t *testing.T) {
