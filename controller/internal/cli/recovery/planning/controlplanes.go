@@ -1,6 +1,7 @@
 package planning
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -105,7 +106,9 @@ func DeploymentPath(field string) []string {
 }
 
 // planControlPlanes decides what each control plane needs, from what observeControlPlanes has found.
+// It decides about all of them even if one refuses the etcd, because a dry run prints their manifests.
 func (o *Options) planControlPlanes(t *Tenant) error {
+	var refusal error
 	for _, cp := range t.ControlPlanes {
 		if cp.LeftOut {
 			continue
@@ -115,15 +118,13 @@ func (o *Options) planControlPlanes(t *Tenant) error {
 			continue
 		}
 		o.planData(t, cp)
-		if err := o.checkKeys(t, cp); err != nil {
-			return err
-		}
+		refusal = cmp.Or(refusal, o.checkKeys(t, cp))
 		o.warnOfMounts(t, cp)
 		o.warnOfNodeGroups(t, cp)
 		cp.compareVersions()
 	}
 	t.ControlPlanes = slices.DeleteFunc(t.ControlPlanes, func(cp *ControlPlane) bool { return cp.movedAway })
-	return nil
+	return refusal
 }
 
 // compareVersions notices an upgrade after the last snapshot. The spec is not raised, because specs come only from the

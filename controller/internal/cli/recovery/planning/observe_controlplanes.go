@@ -105,10 +105,18 @@ func (p *Planner) clusterHas(ctx context.Context, t *Tenant, record *state.Recor
 func (p *Planner) observeControlPlanes(ctx context.Context, t *Tenant) error {
 	for _, cp := range t.ControlPlanes {
 		if err := p.observeControlPlane(ctx, t, cp); err != nil {
+			t.forgetObservations()
 			return err
 		}
 	}
 	return nil
+}
+
+// forgetObservations keeps a control plane about which nothing is decided from looking ready to be created.
+func (t *Tenant) forgetObservations() {
+	for _, cp := range t.ControlPlanes {
+		cp.inCluster = inCluster{}
+	}
 }
 
 // observeControlPlane reads its namespace, its TenantControlPlane, its data, its keys and the objects that it mounts.
