@@ -29,8 +29,10 @@ func (s *session) restoreKeys(ctx context.Context, t *execution.Tenant) error {
 		for _, key := range cp.KeysWithOutcome(importer.Found) {
 			missing = append(missing, new(*key))
 		}
-		// A tenant's recovery must not write Secrets into another tenant's namespace.
-		if len(missing) == 0 || !cp.InOwnNamespace {
+		// A tenant's recovery must not write Secrets into another tenant's namespace. One that is being deleted would
+		// refuse them.
+		mayWrite := cp.InOwnNamespace && !cp.Deleting
+		if len(missing) == 0 || !mayWrite {
 			continue
 		}
 

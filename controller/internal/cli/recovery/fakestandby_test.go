@@ -3,6 +3,7 @@ package recovery
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,8 +16,10 @@ import (
 	"github.com/stretchr/testify/require"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -160,6 +163,9 @@ func (c *fakeStandby) Create(ctx context.Context, o client.Object, opts ...clien
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+	if c.isTerminating(ctx, o.GetNamespace()) {
+		return apierrors.NewForbidden(schema.GroupResource{}, o.GetName(), errors.New("its namespace is terminating"))
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
@@ -174,6 +180,12 @@ func (c *fakeStandby) Create(ctx context.Context, o client.Object, opts ...clien
 		c.startControlPlane(o)
 	}
 	return c.WithWatch.Create(ctx, o, opts...)
+}
+
+func (c *fakeStandby) isTerminating(ctx context.Context, name string) bool {
+	namespace := &corev1.Namespace{}
+	err := c.Get(ctx, client.ObjectKey{Name: name}, namespace)
+	return err == nil && !namespace.DeletionTimestamp.IsZero()
 }
 
 func (c *fakeStandby) cluster(etcd string) *unstructured.Unstructured {

@@ -113,8 +113,8 @@ func (o *Options) planControlPlanes(t *Tenant) error {
 		if cp.LeftOut {
 			continue
 		}
-		if cp.isBeingDeleted() {
-			cp.WhyLacksData = "it is being deleted with its data: wait until it is gone"
+		if cp.Deleting {
+			cp.WhyLacksData = "it is being deleted with its data: run this command again once it is gone"
 			continue
 		}
 		o.planData(t, cp)

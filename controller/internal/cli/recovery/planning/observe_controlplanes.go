@@ -44,10 +44,8 @@ type inCluster struct {
 	UID types.UID
 	// Survived means that the existing TenantControlPlane is the very object that the snapshot lists.
 	Survived bool
-}
-
-func (c *inCluster) isBeingDeleted() bool {
-	return !c.live.GetDeletionTimestamp().IsZero()
+	// Deleting means that the TenantControlPlane or its namespace is being deleted.
+	Deleting bool
 }
 
 // UsersOf returns the control planes that use the etcd now.
@@ -143,19 +141,21 @@ func (p *Planner) observeControlPlane(ctx context.Context, t *Tenant, cp *Contro
 
 	sameUID := cp.Listed.UID != "" && cp.Listed.UID == string(cp.UID)
 	cp.Survived = exists && sameUID
-	if cp.isBeingDeleted() {
+	cp.Deleting = cp.Deleting || !cp.live.GetDeletionTimestamp().IsZero()
+	if cp.Deleting {
 		return nil
 	}
 	return errors.Join(p.observeDataOf(ctx, t, cp), p.observeKeys(ctx, cp), p.observeMounts(ctx, cp))
 }
 
-// observeNamespace sets cp.InOwnNamespace and cp.hasPodSecurity. A namespace is the tenant's own if the etcd is in it,
-// or if Cozystack has labelled it as using the etcd. The label can be trusted, because tenants cannot label namespaces.
+// observeNamespace reads a control plane's namespace. That is the tenant's own if the etcd is in it, or if Cozystack
+// has labelled it as using the etcd. The label can be trusted, because tenants cannot label namespaces.
 func (p *Planner) observeNamespace(ctx context.Context, t *Tenant, cp *ControlPlane) error {
 	// A namespace that is missing counts as having no labels.
 	namespace := &corev1.Namespace{}
 	exists, err := p.GetIfExists(ctx, client.ObjectKey{Name: cp.Name.Namespace}, namespace)
 	cp.namespaceExists = exists
+	cp.Deleting = !namespace.DeletionTimestamp.IsZero()
 	cp.etcdNamespace = t.Name.Namespace
 	namespace.Labels = t.expectedLabels(cp.Name.Namespace, namespace.Labels)
 
