@@ -1,13 +1,17 @@
 package recovery
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
 // Kamaji keeps its finalizers while the etcd is gone, so the deletion cannot end before the recovery.
@@ -32,4 +36,36 @@ func TestATerminatingChildNamespaceDoesNotHoldUpItsParentsEtcd(t *testing.T) {
 		c.requireNewest(parentTenant, ofParent)
 		require.Empty(t, c.etcdOf(ofChild))
 	})
+}
+
+func TestAControlPlaneThatAnotherClientCreatesMeanwhileMustHaveItsData(t *testing.T) {
+	for name, test := range map[string]struct {
+		schema   string
+		exitCode int
+	}{
+		"the same schema": {schema: schemaFor(prod), exitCode: 0},
+		"another schema":  {schema: "other", exitCode: command.ExitFailed},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withStandby(t, func(t *testing.T, c *fakeStandby) {
+				c.install("a", withoutLog)
+				c.create("a", prod)
+				c.beforeCreate = func(o client.Object) {
+					if _, isRestore := o.(*backupsv1alpha1.RestoreJob); !isRestore {
+						return
+					}
+					fromGit := kamaji.WholeControlPlane()
+					fromGit.SetNamespace(prod.Namespace)
+					fromGit.SetName(prod.Name)
+					fromGit.Object["spec"] = map[string]any{"dataStore": "a", "dataStoreSchema": test.schema}
+					c.add(fromGit)
+				}
+
+				r := c.mustRun(test.exitCode, []string{"-A", "--yes", "--mirror=offsite", "--apply"})
+
+				isReported := strings.Contains(r.output, "another client has created it")
+				require.Equal(t, test.exitCode != 0, isReported, r.output)
+			})
+		})
+	}
 }

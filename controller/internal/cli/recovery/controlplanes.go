@@ -2,12 +2,14 @@ package recovery
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -127,10 +129,27 @@ func (s *session) tryCreate(
 			return "", err.Error()
 		}
 	}
-	if err := client.IgnoreAlreadyExists(s.client.Create(ctx, object)); err != nil {
+	err := s.client.Create(ctx, object)
+	if apierrors.IsAlreadyExists(err) {
+		err = s.checkCreatedByOther(ctx, cp)
+	}
+	if err != nil {
 		return "", command.Explain(err)
 	}
 	return object.GetUID(), ""
+}
+
+// checkCreatedByOther accepts a control plane that another client, such as Flux, has created on the recovered data.
+func (s *session) checkCreatedByOther(ctx context.Context, cp *planning.ControlPlane) error {
+	live := kamaji.WholeControlPlane()
+	if err := s.client.Get(ctx, cp.Name, live); err != nil {
+		return err
+	}
+	dataStore, _, _ := unstructured.NestedString(live.Object, "spec", "dataStore")
+	if dataStore != cp.DataStores[0] || planning.SchemaOf(live) != cp.Listed.DataStoreSchema {
+		return errors.New("another client has created it since the plan was made: run this command again")
+	}
+	return nil
 }
 
 // placeholderFor returns a TenantControlPlane without Pods that has the previous key prefix. An application has no
