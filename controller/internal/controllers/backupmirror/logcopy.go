@@ -216,6 +216,18 @@ func (c *logCopier) copyBase(ctx context.Context, to destination, id mirror.Log,
 	return nil
 }
 
+// openPrimaryLog opens the log beside a snapshot. The store may have got a new address since the snapshot was located.
+func (c *logCopier) openPrimaryLog(
+	ctx context.Context, id mirror.Log, snapshot location.Source,
+) (changelog.Archive, error) {
+	etcd := client.ObjectKey{Namespace: id.Namespace, Name: id.Application}
+	folder, err := c.Sources.Folder(ctx, etcd, snapshot.Folder())
+	if err != nil {
+		return nil, err
+	}
+	return c.Logs(ctx, id.Namespace, location.Source{S3Object: folder.Object(snapshot.Key)})
+}
+
 // copySegments copies segments until the mirror has the part's goal, or until c.sliceEnd. It reports whether it has
 // reached the goal.
 func (c *logCopier) copySegments(
@@ -225,7 +237,7 @@ func (c *logCopier) copySegments(
 	if reach >= p.goal {
 		return true, nil
 	}
-	primary, err := c.Logs(ctx, id.Namespace, s.source)
+	primary, err := c.openPrimaryLog(ctx, id, s.source)
 	if err != nil {
 		return false, err
 	}

@@ -215,6 +215,32 @@ func TestSegmentsFollowTheirBaseInBatches(t *testing.T) {
 	require.EqualValues(t, 19, point.Recorded)
 }
 
+func TestTheEndOfALogIsCopiedFromTheNewAddressOfItsStore(t *testing.T) {
+	f := newLogFixture(t)
+	first := f.base("first")
+	f.write(3, "")
+	require.Equal(t, "11-13", f.after(0))
+	f.write(2, logstate.CauseDestinationChanged)
+
+	const newAddress = "http://new.example"
+	strategy := &strategyv1alpha1.Etcd{}
+	require.NoError(t, f.Get(t.Context(), client.ObjectKey{Name: "s3"}, strategy))
+	destination := strategy.Spec.Template.Destination.S3
+	move := destination.Endpoint + "=" + newAddress
+	strategy.Annotations = map[string]string{backupstrategy.AnnotationMovedEndpoints: move}
+	destination.Endpoint = newAddress
+	require.NoError(t, f.Update(t.Context(), strategy))
+	f.Logs = func(_ context.Context, _ string, source location.Source) (changelog.Archive, error) {
+		if source.Endpoint != newAddress {
+			return nil, store.Failed("LIST", store.ErrUnavailable, "")
+		}
+		return changelog.Beside(f.primary, source.Key), nil
+	}
+
+	require.Equal(t, "11-13 14-15", f.after(time.Second))
+	require.Zero(t, offsite.HoldUntil(f.current(first)))
+}
+
 func TestACopyDoesNotListTheOldSegments(t *testing.T) {
 	f := newLogFixture(t)
 	f.base("first")
