@@ -82,10 +82,12 @@ func annotationRemedy(written string) (meant, remedy string) {
 
 	name, ours := cutDomain(written)
 	if !ours {
+		if hasOtherDomain := strings.Contains(name, "/"); hasOtherDomain {
+			return "", ""
+		}
 		// Without our domain, a single word such as "approved" may well belong to another tool.
 		meant = Closest(name, allAnnotations)
-		hasOtherDomain := strings.Contains(name, "/")
-		if hasOtherDomain || !isCompound(meant) {
+		if !isCompound(meant) {
 			return "", ""
 		}
 		return meant, fmt.Sprintf("write %q", Prefix+meant)
