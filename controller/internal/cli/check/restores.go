@@ -217,7 +217,8 @@ func reportRefusals(r *result, e *fleet.Etcd, method string, outcomes ...error) 
 			firstErr = cmp.Or(firstErr, err)
 			continue
 		}
-		r.failf("%s/%s: A restore with the method %s would be refused (%s): %v.",
+		// No period follows, because a refusal may end with a command.
+		r.failf("%s/%s: A restore with the method %s would be refused (%s): %v",
 			e.Namespace, e.Name, method, refusal.Reason, refusal)
 	}
 	return firstErr

@@ -21,6 +21,8 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet/fleettest"
 )
 
@@ -135,6 +137,15 @@ func (s *restoreSite) denyWithStoredBackup(kind string) {
 	s.Backup.Status.Artifact = stored.Status.Artifact
 	s.Backup.Status.UnderlyingResources = stored.Status.UnderlyingResources
 	s.denials = map[string]string{kind: "no"}
+}
+
+func TestNothingFollowsTheCommandInARefusal(t *testing.T) {
+	refusal := fault.Terminalf(backupsv1alpha1.ReasonSleepRefused, "run: kubectl label namespace a b=c --overwrite")
+
+	var r result
+	require.NoError(t, reportRefusals(&r, fleet.New("a", "etcd"), "Live", refusal))
+	require.Len(t, r.Failures, 1)
+	require.Regexp(t, "--overwrite$", r.Failures[0])
 }
 
 func TestSkippingTheDryRunsDoesNotChangeTheExitCode(t *testing.T) {
