@@ -1,12 +1,15 @@
 package restorejob
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -29,23 +32,12 @@ func TestAReportSaysWhenTheChangeLogHasALaterState(t *testing.T) {
 			t.Parallel()
 			f := newFixture(t)
 			backup := newBackup()
-			base := logstate.Base{LogID: "a", Revision: backupRevision, Start: time.Now().Add(-time.Hour)}
-			metav1.SetMetaDataAnnotation(&backup.ObjectMeta, backupsv1alpha1.AnnotationChangeLog, base.Annotation())
 			if c.safetySnapshot {
 				backup.Spec.DriverMetadata[backupsv1alpha1.MetadataSafetyFor] = "earlier"
 			}
 			job := newJob("what-if")
 			job.Spec.Options = &runtime.RawExtension{Raw: []byte(`{"dryRun":true,"keepOldVolumes":"72h"}`)}
-			f.create(newRelease(), backup, job)
-			f.apply(chartCluster(f.ns, true))
-			f.ops.up()
-
-			logs, err := logstate.Save(t.Context(), f.admin, f.logState())
-			require.NoError(t, err)
-			head := changelog.Head{Stored: c.loggedRevision, Through: time.Now()}
-			head.LogID = base.LogID
-			_, err = logstate.SetLogs(t.Context(), f.admin, f.admin, logs, logstate.Logs{Open: &logstate.Log{Head: head}})
-			require.NoError(t, err)
+			f.setupTenantWithOpenLog(backup, job, c.loggedRevision)
 
 			f.finish("what-if")
 
@@ -58,4 +50,39 @@ func TestAReportSaysWhenTheChangeLogHasALaterState(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The report stays after the restore, when the end of the change log is no longer the state that it describes.
+func TestTheReportOfARealRestoreNamesTheRevisionOfTheLaterState(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	job := newJob("again")
+	job.Spec.Options = &runtime.RawExtension{Raw: []byte(`{"safetySnapshot":false}`)}
+	f.setupTenantWithOpenLog(newBackup(), job, backupRevision+1)
+
+	key := client.ObjectKey{Namespace: f.ns, Name: report.ConfigMapName("again")}
+	f.run("again", func(*backupsv1alpha1.RestoreJob) bool {
+		return f.admin.Get(t.Context(), key, &corev1.ConfigMap{}) == nil
+	})
+
+	content, _ := f.report("again")
+	require.NotNil(t, content.Later)
+	require.Contains(t, content.Later.Command, fmt.Sprintf("--to-revision=%d", backupRevision+1))
+}
+
+// setupTenantWithOpenLog creates a tenant whose Backup is the base of a change log that has reached a revision.
+func (f *fixture) setupTenantWithOpenLog(backup *backupsv1alpha1.Backup, job *backupsv1alpha1.RestoreJob, revision int64) {
+	f.t.Helper()
+	base := logstate.Base{LogID: "a", Revision: backupRevision, Start: time.Now().Add(-time.Hour)}
+	metav1.SetMetaDataAnnotation(&backup.ObjectMeta, backupsv1alpha1.AnnotationChangeLog, base.Annotation())
+	f.create(newRelease(), backup, job)
+	f.apply(chartCluster(f.ns, true))
+	f.ops.up()
+
+	logs, err := logstate.Save(f.t.Context(), f.admin, f.logState())
+	require.NoError(f.t, err)
+	head := changelog.Head{Stored: revision, Through: time.Now()}
+	head.LogID = base.LogID
+	_, err = logstate.SetLogs(f.t.Context(), f.admin, f.admin, logs, logstate.Logs{Open: &logstate.Log{Head: head}})
+	require.NoError(f.t, err)
 }

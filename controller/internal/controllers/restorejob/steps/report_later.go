@@ -7,6 +7,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
@@ -42,7 +43,12 @@ func (rc *Context) laterState(ctx context.Context) (*report.LaterState, error) {
 		return nil, nil
 	}
 
-	if flags, ok := joboptions.FlagsWithTarget(rc.Job, newest.Target()); ok {
+	target := newest.Target()
+	if !cp.DryRun {
+		// Once this restore has run, "latest" is its own result.
+		target = changelog.Target{Revision: later.Revision}
+	}
+	if flags, ok := joboptions.FlagsWithTarget(rc.Job, target); ok {
 		later.Command = append([]string{"restore", newest.Backup}, flags...)
 	}
 	return later, nil
