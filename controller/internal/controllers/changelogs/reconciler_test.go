@@ -42,7 +42,7 @@ func TestLifeOfALog(t *testing.T) {
 	f.startLog()
 	message := f.expect(backupsv1alpha1.ReasonWaitingForBase)
 	require.Len(t, f.jobs(), 1)
-	assert.Contains(t, message, f.jobs()[0].Name)
+	assert.Contains(t, message, `see BackupJob "`+f.jobs()[0].Name)
 	assert.True(t, metav1.IsControlledBy(&f.jobs()[0], f.plan()))
 
 	f.put("/a", "1", "1")

@@ -131,8 +131,8 @@ func (e *observedEtcd) describeMissingBase(l *logstate.Log) string {
 		if e.hasBackup(last.Job) {
 			return message + fmt.Sprintf(": see Backup %q", last.Job)
 		}
-		return message + fmt.Sprintf(". BackupJob %q was to take it, and has no Backup. "+
-			"If Backups were deleted by mistake, 'kubectl cozy-etcd import' recreates them", last.Job)
+		return message + fmt.Sprintf(": see BackupJob %q. "+
+			"If it has succeeded and its Backup was deleted by mistake, 'kubectl cozy-etcd import' recreates that", last.Job)
 	}
 	if next := nextRequest(e.countedFirstBases(l), l.ID(), e.now); next.After(e.now) {
 		return message + ". After repeated gaps, the next one is requested at " + formatTime(next)
