@@ -187,7 +187,7 @@ func TestForeignClusterIsNotAdopted(t *testing.T) {
 	require.Equal(t, true, f.suspended(), "the foreign cluster never formed a quorum")
 }
 
-// Nothing is recreated while any object of the previous cluster exists. The status names each with its finalizers.
+// Nothing is recreated while any object of the previous cluster exists. The status names each, and what holds it.
 func TestStatusNamesLeftoversOfThePreviousCluster(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -205,13 +205,21 @@ func TestStatusNamesLeftoversOfThePreviousCluster(t *testing.T) {
 	}
 	f.patchCluster(`{"metadata":{"finalizers":null}}`)
 	f.await(func() bool { return f.cluster() == nil })
+	// The claim outlasts its member, so its finalizer holds nothing yet.
+	const notDeleted = "PersistentVolumeClaim"
+	for kind, o := range held {
+		if kind != notDeleted {
+			require.NoError(t, f.admin.Delete(t.Context(), o))
+		}
+	}
 	_, err := f.reconcileOnce("again")
 	require.NoError(t, err)
 	job = f.job("again")
 	require.Equal(t, "False/"+backupsv1alpha1.ReasonWaitingForDeletion, condition(job, "Deleted"))
 	for kind, o := range held {
-		require.Contains(t, job.Status.Message, kind+" "+o.GetName()+", held by")
-		require.Contains(t, job.Status.Message, "tests/of-"+kind)
+		require.Contains(t, job.Status.Message, kind+" "+o.GetName())
+		namesFinalizer := strings.Contains(job.Status.Message, "tests/of-"+kind)
+		require.Equal(t, kind != notDeleted, namesFinalizer, job.Status.Message)
 	}
 	for _, o := range held {
 		require.NoError(t, f.admin.Patch(t.Context(), o,

@@ -414,7 +414,10 @@ func ObserveLeftovers(ctx context.Context, rc *steps.Context) error {
 
 	overdue := rc.State.Now.Sub(rc.State.Checkpoint.DeleteAt) > stuckPodGrace
 	for _, object := range leftovers {
-		description := object.Kind + " " + object.Name + state.HeldBy(object.Finalizers)
+		description := object.Kind + " " + object.Name
+		if object.DeletionTimestamp != nil {
+			description += state.HeldBy(object.Finalizers)
+		}
 		if object.Kind == "Pod" && overdue {
 			description += " (if its node is down, make sure that it is off and delete the Pod with --force)"
 		}
