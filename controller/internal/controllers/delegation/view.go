@@ -136,7 +136,8 @@ func (v delegateView) filterReport(full report.Report, app application) report.R
 	if later := full.Later; later != nil {
 		// The delegate's command names a Backup of the etcd, so the application gets a command of its own.
 		filtered.Later = &report.LaterState{Time: later.Time, Revision: later.Revision}
-		if flags, ok := joboptions.FlagsWithTarget(v.job, changelog.Target{Latest: true}); ok {
+		target := later.Target(changelog.Target{Latest: true}, full.DryRun)
+		if flags, ok := joboptions.FlagsWithTarget(v.job, target); ok {
 			filtered.Later.Command = append([]string{"restore", "--kubernetes=" + app.Name}, flags...)
 		}
 	}

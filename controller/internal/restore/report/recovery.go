@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -30,6 +31,15 @@ type LaterState struct {
 	// Command has the arguments of the "kubectl cozy-etcd" command that restores this state with the same options. They
 	// do not include the namespace.
 	Command []string `json:"command,omitempty"`
+}
+
+// Target returns what Command must ask for. current reaches this state as long as nothing is restored. After a real
+// restore only the revision does, because "latest" is then that restore's own result.
+func (s *LaterState) Target(current changelog.Target, dryRun bool) changelog.Target {
+	if dryRun {
+		return current
+	}
+	return changelog.Target{Revision: s.Revision}
 }
 
 // RecoveryOf returns the resolved recovery target in a checkpoint, or nil if there is none.

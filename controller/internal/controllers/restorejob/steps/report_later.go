@@ -7,7 +7,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
@@ -43,11 +42,7 @@ func (rc *Context) laterState(ctx context.Context) (*report.LaterState, error) {
 		return nil, nil
 	}
 
-	target := newest.Target()
-	if !cp.DryRun {
-		// Once this restore has run, "latest" is its own result.
-		target = changelog.Target{Revision: later.Revision}
-	}
+	target := later.Target(newest.Target(), cp.DryRun)
 	if flags, ok := joboptions.FlagsWithTarget(rc.Job, target); ok {
 		later.Command = append([]string{"restore", newest.Backup}, flags...)
 	}
