@@ -129,6 +129,27 @@ func TestARehearsalAcceptsNoLaterCopyThatCannotBeRead(t *testing.T) {
 	})
 }
 
+func TestARehearsalAcceptsNoLaterSegmentThatCannotBeRead(t *testing.T) {
+	withStandby(t, func(t *testing.T, c *fakeStandby) {
+		h := newHistory(t, c, 0)
+		name := nameIn(parentTenant, "main")
+		h.install(parentTenant, withLog)
+		h.create(parentTenant, name)
+		require.Zero(t, h.runAndCheck(h.recoverLine("--rehearse", "--staging-class", "primary")).code)
+		h.hasEarlierState = true
+		h.rotateKey()
+		h.write(parentTenant, name)
+
+		r := h.runAndCheck(h.recoverLine())
+		require.Equal(t, command.ExitFailed, r.code, r.output)
+		require.True(t, h.mirrorIsReadOnly())
+
+		keepsRehearsal := r.commands()[0]
+		require.Equal(t, []string{parentTenant + "/etcd=current"}, keepsRehearsal.values("state"))
+		require.Zero(t, h.runPlugin(keepsRehearsal).code)
+	})
+}
+
 func TestOnePrintedCommandAnswersAllQuestions(t *testing.T) {
 	withStandby(t, func(t *testing.T, c *fakeStandby) {
 		h := newHistory(t, c, 0)

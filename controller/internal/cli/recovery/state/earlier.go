@@ -190,6 +190,14 @@ func (s *State) compareEarlierRun() error {
 		if fault.ClassOf(err) != fault.Terminal {
 			return fmt.Errorf("compare it with the source's change log: %w", err)
 		}
+		chosen := s.request.Current || s.request.fixed()
+		wouldKeepRehearsal := s.endsRehearsal() && !s.sourceHasGained()
+		if wouldKeepRehearsal && !chosen {
+			return &refusal{
+				cause:  fmt.Errorf("only a rehearsal has restored it, and its change log may have later data: %w", err),
+				remedy: "To give those up, use " + s.offer(KeepCurrent, Choice{Current: true}),
+			}
+		}
 		s.Warnf("only the source's snapshots were checked for newer data, and not its change log: %v", err)
 	}
 	if !s.sourceHasGained() {
