@@ -250,6 +250,7 @@ func TestAControlPlaneThatRunsOnTheEtcdCannotBeLeftOut(t *testing.T) {
 		r := c.mustRun(command.ExitFailed, recoverAllArgs, "--overwrite", "--exclude-control-planes=a/sibling")
 
 		require.Contains(t, r.output, "a/sibling is excluded, but runs on it")
+		require.Contains(t, r.output, "tenantcontrolplane/sibling")
 		require.Empty(t, c.restored)
 	})
 }

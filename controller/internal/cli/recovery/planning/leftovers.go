@@ -79,6 +79,7 @@ func (p *Planner) checkExclusions(ctx context.Context, t *Tenant) error {
 	for i := range users {
 		name := client.ObjectKeyFromObject(&users[i])
 		if named.Excludes(name) {
+			t.adviseDeletion(name, &users[i])
 			return fmt.Errorf("control plane %s is excluded, but runs on it, and would lose its data too. "+
 				"Delete it, remove it from --%s, or restore single control planes with '%s restore'",
 				name, excludeControlPlanes, command.Name)
