@@ -3,12 +3,20 @@ package goodstate
 import "slices"
 
 // wasRecovered reports whether a control plane got its new UID in a disaster recovery, and not through a deletion.
-// last is the last state with the old UID, and newer has all states after it, newest first.
+// last is the last good state with the old UID, and newer has all states after it, newest first.
 //
 // A recovery restores the data into a new EtcdCluster, and creates the control plane again with its previous schema, so
 // that it finds those data. Anything else counts as a deletion, because a needless warning does less harm than a
 // missing one.
 func wasRecovered(controlPlane string, last State, newer []State) bool {
+	// A later safety snapshot can show that the control plane still existed. Only the states after it tell its fate.
+	uid := last.ControlPlanes[controlPlane]
+	stillHasIt := func(s State) bool { return s.hasComplete(controlPlane) && s.ControlPlanes[controlPlane] == uid }
+	if index := slices.IndexFunc(newer, stillHasIt); index >= 0 {
+		last = newer[index]
+		newer = newer[:index]
+	}
+
 	schema := last.schemaOf(controlPlane)
 	if last.ClusterUID == "" || schema == "" || len(newer) == 0 {
 		return false

@@ -35,6 +35,14 @@ func TestARecoveryIsToldFromADeletion(t *testing.T) {
 			later: []goodstate.State{asSafety(of("new", on(2, "a:2"))), of("restored", on(3, "a:2"))},
 			want:  []string{"recovered after 1"},
 		},
+		"last seen in a safety snapshot, and recovered": {
+			later: []goodstate.State{asSafety(of("old", on(2, "a:1"))), of("new", on(3, "a:2"))},
+			want:  []string{"recovered after 1"},
+		},
+		"last seen in a safety snapshot, and recreated on that cluster": {
+			later: []goodstate.State{asSafety(of("new", on(2, "a:1"))), of("new", on(3, "a:2"))},
+			want:  []string{"deleted after 1"},
+		},
 		"recovered twice": {
 			later: []goodstate.State{of("new", on(2, "a:2")), of("newer", on(3, "a:3"))},
 			want:  []string{"recovered after 2", "recovered after 1"},
