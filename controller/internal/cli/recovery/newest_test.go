@@ -163,6 +163,7 @@ func TestALineageWhoseDataAreOnlyInItsLogIsNotOverlooked(t *testing.T) {
 		c.arrive("a", sibling, "new")
 
 		r := c.mustRun(command.ExitFailed, recoverAllArgs)
+		require.NotEqual(t, c.advised(r, state.UseLineage), c.advised(r, state.UseEarlier))
 		r = c.mustRun(command.ExitFailed, c.advised(r, state.UseLineage))
 		require.Contains(t, r.output, "a/a_sibling: only the change log has it")
 		c.mustRun(0, c.advised(r, planning.LeaveOut))

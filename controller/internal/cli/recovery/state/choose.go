@@ -72,10 +72,14 @@ func (s *State) newestCandidate() (*importer.Item, error) {
 	var options []Option
 	for _, snapshot := range candidates {
 		option := Option{Purpose: UseLineage, Flag: "lineage", Value: lineage.Short(snapshot.Lineage)}
-		if !slices.Contains(options, option) {
-			options = append(options, option)
-			descriptions = append(descriptions, DescribeSnapshot(snapshot))
+		if slices.ContainsFunc(options, func(other Option) bool { return other.Value == option.Value }) {
+			continue
 		}
+		if len(options) > 0 {
+			option.Purpose = UseEarlier
+		}
+		options = append(options, option)
+		descriptions = append(descriptions, DescribeSnapshot(snapshot))
 	}
 	if len(options) == 1 || slices.Contains(s.request.Lineages, NewestLineage) {
 		return candidates[0], nil
