@@ -150,6 +150,23 @@ func TestARehearsalAcceptsNoLaterSegmentThatCannotBeRead(t *testing.T) {
 	})
 }
 
+func TestARehearsalWithoutTheUnreadableLogIsKeptByTheSameFlag(t *testing.T) {
+	withStandby(t, func(t *testing.T, c *fakeStandby) {
+		h := newHistory(t, c, 0)
+		name := nameIn(parentTenant, "main")
+		h.install(parentTenant, withLog)
+		h.create(parentTenant, name)
+		h.rotateKey()
+		h.write(parentTenant, name)
+		rehearsal := h.runPlugin(h.recoverLine("--to", "snapshot", "--rehearse", "--staging-class", "primary"))
+		require.Zero(t, rehearsal.code, rehearsal.output)
+
+		r := h.runPlugin(h.recoverLine("--to", "snapshot"))
+
+		require.Zero(t, r.code, r.output)
+	})
+}
+
 func TestOnePrintedCommandAnswersAllQuestions(t *testing.T) {
 	withStandby(t, func(t *testing.T, c *fakeStandby) {
 		h := newHistory(t, c, 0)

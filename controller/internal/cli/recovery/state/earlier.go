@@ -190,9 +190,7 @@ func (s *State) compareEarlierRun() error {
 		if fault.ClassOf(err) != fault.Terminal {
 			return fmt.Errorf("compare it with the source's change log: %w", err)
 		}
-		chosen := s.request.Current || s.request.fixed()
-		wouldKeepRehearsal := s.endsRehearsal() && !s.sourceHasGained()
-		if wouldKeepRehearsal && !chosen {
+		if s.keepsRehearsalUnasked() {
 			return &refusal{
 				cause:  fmt.Errorf("only a rehearsal has restored it, and its change log may have later data: %w", err),
 				remedy: "To give those up, use " + s.offer(KeepCurrent, Choice{Current: true}),
@@ -216,6 +214,16 @@ func (s *State) compareEarlierRun() error {
 	s.request.Job = nil
 	s.snapshots = s.foreignSnapshots()
 	return nil
+}
+
+// keepsRehearsalUnasked reports whether a real recovery would keep a rehearsal's data, although no flag names them.
+func (s *State) keepsRehearsalUnasked() bool {
+	namesState := s.request.fixed() || s.request.To == ToSnapshot
+	if s.request.Current || namesState {
+		return false
+	}
+	resumesRehearsal := s.endsRehearsal() && s.resumedSnapshot() != nil
+	return resumesRehearsal && !s.sourceHasGained()
 }
 
 // foreignSnapshots returns the snapshots that this cluster did not take of recovered data.
