@@ -2,15 +2,11 @@ package install
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
@@ -37,22 +33,20 @@ func (e LostEtcd) StoredHelmRelease() (*flux.Release, error) {
 	return &flux.Release{Object: object, Typed: typed}, nil
 }
 
-// helmReleaseProblem returns why the stored HelmRelease must not be created or could not work, or "".
-func (p Planner) helmReleaseProblem(ctx context.Context, e Request) (string, error) {
+// helmReleaseProblem returns why the stored HelmRelease must not be created, or "".
+func (p Planner) helmReleaseProblem(e LostEtcd) string {
 	if !p.SourceTrusted {
-		return "tenants can write a class's bucket: review it with --dry-run --show-secrets, and apply it yourself", nil
+		return "tenants can write a class's bucket: review it with --dry-run --show-secrets, and apply it yourself"
 	}
 	if p.Full {
-		return "--full installs no chart that a tenant may have chosen", nil
+		return "--full installs no chart that a tenant may have chosen"
 	}
 	release, err := e.StoredHelmRelease()
 	if err != nil {
-		return "it is not valid", nil //nolint:nilerr // the error could quote a value
+		// The error could quote a value.
+		return "it is not valid"
 	}
-	if problem := whyUnsafe(release, e.Name.Name); problem != "" {
-		return problem, nil
-	}
-	return p.missingPrerequisite(ctx, release)
+	return whyUnsafe(release, e.Name.Name)
 }
 
 // whyUnsafe returns why a stored HelmRelease is not safe to create without a review, or "".
@@ -71,27 +65,6 @@ func whyUnsafe(release *flux.Release, etcd string) string {
 		return fmt.Sprintf("it installs the release %q, which is not this etcd", name)
 	}
 	return ""
-}
-
-// missingPrerequisite says what the cluster lacks to install a HelmRelease, or returns "".
-func (p Planner) missingPrerequisite(ctx context.Context, release *flux.Release) (string, error) {
-	_, err := p.Mapper.RESTMapping(release.Object.GroupVersionKind().GroupKind())
-	if meta.IsNoMatchError(err) {
-		return "Flux is not installed", nil
-	}
-
-	for _, needed := range requiredObjects(release) {
-		name := client.ObjectKeyFromObject(needed)
-		err := p.Reader.Get(ctx, name, needed.DeepCopy())
-		if apierrors.IsNotFound(err) {
-			return fmt.Sprintf("it needs %s %s: create that first", needed.Kind, name), nil
-		}
-		// A source that is served only in another API version is not checked here. Flux itself reports on it.
-		if err != nil && !meta.IsNoMatchError(err) {
-			return "", err
-		}
-	}
-	return "", nil
 }
 
 // helmReleaseName returns the name of the Helm release that Flux derives from a HelmRelease.

@@ -1,19 +1,12 @@
 package install
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os/exec"
 
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/cli-runtime/pkg/genericclioptions"
 	"k8s.io/utils/ptr"
-	"sigs.k8s.io/controller-runtime/pkg/client"
-
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/helm"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
 // planHelm plans to install the chart of --chart with the stored values. It uses the helm program, because the library
@@ -29,8 +22,7 @@ func (p Planner) planHelm(e Request) (Installer, error) {
 		return Installer{}, err
 	}
 
-	program, err := exec.LookPath("helm")
-	if err != nil {
+	if e.helmProgram == "" {
 		return Installer{}, errors.New("--chart needs the helm program, which is not in PATH")
 	}
 	args, err := p.helmArgs(e)
@@ -41,7 +33,7 @@ func (p Planner) planHelm(e Request) (Installer, error) {
 	return Installer{
 		Description: fmt.Sprintf("install %s with helm, and its values for chart %s %s",
 			p.Chart, stored.Chart, stored.ChartVersion),
-		Helm: &HelmCommand{Program: program, Args: args, Values: encodedValues},
+		Helm: &HelmCommand{Program: e.helmProgram, Args: args, Values: encodedValues},
 	}, nil
 }
 
@@ -86,19 +78,4 @@ func helmConnectionFlags(f *genericclioptions.ConfigFlags) ([]string, error) {
 		addIfSet("--kube-as-group", group)
 	}
 	return args, nil
-}
-
-// HelmStatuses returns the status of each revision of the etcd's Helm release.
-func HelmStatuses(ctx context.Context, reader client.Reader, etcd client.ObjectKey) ([]string, error) {
-	secrets := apis.MetadataList(corev1.SchemeGroupVersion.WithKind("Secret"))
-	ofRelease := client.MatchingLabels{"owner": "helm", "name": etcd.Name}
-	if err := reader.List(ctx, secrets, client.InNamespace(etcd.Namespace), ofRelease); err != nil {
-		return nil, fmt.Errorf("list Helm's releases: %w", err)
-	}
-
-	var statuses []string
-	for i := range secrets.Items {
-		statuses = append(statuses, secrets.Items[i].Labels[helm.LabelStatus])
-	}
-	return statuses, nil
 }

@@ -2,28 +2,22 @@
 package install
 
 import (
-	"context"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
-	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/cli-runtime/pkg/genericclioptions"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
-	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/helm"
 )
 
-// Planner has what the installations of all etcds depend on.
+// Planner has the flags that the installations of all etcds depend on.
 type Planner struct {
-	Reader client.Reader
-	Mapper meta.RESTMapper
 	// Flags are kubectl's connection flags.
 	Flags *genericclioptions.ConfigFlags
 	// These are the values of --chart, --chart-version and --full.
@@ -37,6 +31,7 @@ type Planner struct {
 // Request is an etcd that needs its release.
 type Request struct {
 	LostEtcd
+	Observed
 	// Cluster is its current EtcdCluster, or nil.
 	Cluster *unstructured.Unstructured
 	HasData bool
@@ -70,8 +65,8 @@ type installApplication struct {
 }
 
 // Plan decides how the etcd is installed. An error refuses the etcd.
-func (p Planner) Plan(ctx context.Context, e Request) (Installer, error) {
-	installed, err := p.isInstalled(ctx, e)
+func (p Planner) Plan(e Request) (Installer, error) {
+	installed, err := p.isInstalled(e)
 	if err != nil || installed {
 		return Installer{}, err
 	}
@@ -85,10 +80,7 @@ func (p Planner) Plan(ctx context.Context, e Request) (Installer, error) {
 
 	refusal := "it is not installed. Install it yourself, or name its chart with --chart"
 	if e.Document.HelmRelease != nil {
-		problem, err := p.helmReleaseProblem(ctx, e)
-		if err != nil {
-			return Installer{}, err
-		}
+		problem := cmp.Or(p.helmReleaseProblem(e.LostEtcd), e.missingPrerequisite)
 		if problem == "" {
 			return p.planFlux(e)
 		}
@@ -106,36 +98,20 @@ func (p Planner) Plan(ctx context.Context, e Request) (Installer, error) {
 }
 
 // isInstalled reports whether the etcd exists, or Flux, Helm or the GitOps controller is responsible for creating it.
-func (p Planner) isInstalled(ctx context.Context, e Request) (bool, error) {
-	hasHelmRelease, err := state.GetIfExists(ctx, p.Reader, e.HelmReleaseKey(), fluxv2.WholeRelease())
-	if err != nil {
-		return false, err
-	}
-	if hasHelmRelease {
+func (p Planner) isInstalled(e Request) (bool, error) {
+	if e.hasHelmRelease || slices.Contains(e.helmStatuses, helm.StatusDeployed) {
 		return true, nil
 	}
-
-	statuses, err := HelmStatuses(ctx, p.Reader, e.Name)
-	if err != nil {
-		return false, err
-	}
-	if slices.Contains(statuses, helm.StatusDeployed) {
-		return true, nil
-	}
-	if slices.Contains(statuses, helm.StatusPendingInstall) {
+	if slices.Contains(e.helmStatuses, helm.StatusPendingInstall) {
 		return false, fmt.Errorf("a helm install of it has not finished. "+
 			"If it was killed, remove it with: helm uninstall %s -n %s", e.Name.Name, e.Name.Namespace)
 	}
 	// A failed install is repeated, even if it has left an empty cluster.
 	canInstallAgain := p.Chart != "" && !e.HasData
-	if canInstallAgain && slices.Contains(statuses, helm.StatusFailed) {
+	if canInstallAgain && slices.Contains(e.helmStatuses, helm.StatusFailed) {
 		return false, nil
 	}
-
-	if e.Cluster != nil {
-		return true, nil
-	}
-	return state.GetIfExists(ctx, p.Reader, e.Name, &gitopsv1alpha1.Etcd{})
+	return e.Cluster != nil || e.hasGitOpsEtcd, nil
 }
 
 // errCozystackMustInstall tells the user how to make Cozystack install the etcd, and with which sizes.

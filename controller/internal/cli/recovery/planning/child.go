@@ -194,7 +194,7 @@ func (p *Planner) readChildState(ctx context.Context, t *Tenant, request state.R
 			return state.State{}, err
 		}
 	}
-	return p.stateReader().ChooseForChild(ctx, request, t.newest, t.Records)
+	return p.stateReader().ReadForChild(ctx, request, t.newest, t.Records)
 }
 
 // choiceForChild returns the state that the flags name. Without one, it keeps what the last run has chosen for the

@@ -3,6 +3,7 @@ package planning
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -25,15 +26,27 @@ func (p *Planner) HasClass(ctx context.Context, name string) (bool, error) {
 	return exists, nil
 }
 
-// checkPlanClasses warns of missing BackupClasses, so that the user can apply them before the restores end.
-func (p *Planner) checkPlanClasses(ctx context.Context, t *Tenant) error {
+// observeClasses finds the BackupClasses that the stored Plans need, and the cluster lacks.
+func (p *Planner) observeClasses(ctx context.Context, t *Tenant) error {
 	if p.Rehearse {
 		return nil
 	}
-	for _, n := range t.Namespaces {
+	for _, n := range t.StoredNamespaces {
 		for _, plan := range n.Plans {
 			// A failed read is no reason to refuse the etcd. createPlan reads the class again.
 			if exists, err := p.HasClass(ctx, plan.Spec.BackupClassName); err == nil && !exists {
+				t.missingClasses = append(t.missingClasses, plan.Spec.BackupClassName)
+			}
+		}
+	}
+	return nil
+}
+
+// checkPlanClasses warns of missing BackupClasses, so that the user can apply them before the restores end.
+func (t *Tenant) checkPlanClasses() error {
+	for _, n := range t.Namespaces {
+		for _, plan := range n.Plans {
+			if slices.Contains(t.missingClasses, plan.Spec.BackupClassName) {
 				t.Warnf("a Plan needs BackupClass %q, which is missing: apply it", plan.Spec.BackupClassName)
 			}
 		}

@@ -44,6 +44,7 @@ type ControlPlane struct {
 	Keys []*importer.ControlPlaneSecret
 
 	inCluster
+	standing
 
 	// movedAway means that it has survived on another etcd.
 	movedAway bool
@@ -105,11 +106,12 @@ func DeploymentPath(field string) []string {
 	return []string{"spec", "controlPlane", "deployment", field}
 }
 
-// planControlPlanes decides what each control plane needs, from what observeControlPlanes has found.
+// planControlPlanes decides what each control plane needs, from what observeControlPlane has found.
 // It decides about all of them even if one refuses the etcd, because a dry run prints their manifests.
 func (o *Options) planControlPlanes(t *Tenant) error {
 	var refusal error
 	for _, cp := range t.ControlPlanes {
+		cp.standing = t.standingOf(cp)
 		if cp.LeftOut {
 			continue
 		}

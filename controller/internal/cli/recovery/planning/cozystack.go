@@ -1,16 +1,13 @@
 package planning
 
 import (
-	"context"
 	"encoding/json"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/install"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 )
@@ -29,20 +26,6 @@ func NewApplication(kind, namespace, name string) *unstructured.Unstructured {
 func TenantApplication(namespace string) *unstructured.Unstructured {
 	parent, name := tenancy.TenantOf(namespace)
 	return NewApplication(tenancy.KindTenant, parent, name)
-}
-
-// planEtcdModule notes whether "etcd: true" must be set in the Tenant.
-func (p *Planner) planEtcdModule(ctx context.Context, t *Tenant) error {
-	if !t.Lost().IsEtcdModule() || !t.StartsRestore() {
-		return nil
-	}
-	live := TenantApplication(t.Name.Namespace)
-	if _, err := p.GetIfExists(ctx, client.ObjectKeyFromObject(live), live); err != nil {
-		return err
-	}
-	enabled, _, _ := unstructured.NestedBool(live.Object, "spec", install.EtcdModule)
-	t.EnablesEtcd = !enabled
-	return nil
 }
 
 // IsApplication reports whether the control plane belonged to a Kubernetes application, or to a Tenant's module.

@@ -11,30 +11,46 @@ func (t *Tenant) Lost() install.LostEtcd {
 	return install.LostEtcd{Name: t.Name, Document: t.Document, ClusterSpec: t.ClusterSpec}
 }
 
-// planInstall chooses the installer. The etcd must be installed before its restore, because only the release creates
-// the certificates and the DataStore.
-func (p *Planner) planInstall(ctx context.Context, t *Tenant) error {
-	if !t.StartsRestore() {
-		return nil
-	}
-	request := install.Request{LostEtcd: t.Lost(), Cluster: t.Cluster, HasData: t.HasData(), HasTenants: t.HasTenants()}
-	for _, cp := range t.ControlPlanes {
-		if len(cp.DataStores) == 1 {
-			request.SoleDataStores = append(request.SoleDataStores, cp.DataStores[0])
-		}
-	}
-	installs := install.Planner{
-		Reader:        p.Reader,
-		Mapper:        p.mapper,
+func (p *Planner) installs() install.Planner {
+	return install.Planner{
 		Flags:         p.flags,
 		Chart:         p.Chart,
 		ChartVersion:  p.chartVersion,
 		Full:          p.Full,
 		SourceTrusted: p.SourceTrusted(),
 	}
+}
+
+func (p *Planner) observeRelease(ctx context.Context, t *Tenant) error {
+	if !t.StartsRestore() {
+		return nil
+	}
+	var err error
+	t.release, err = p.installs().Observe(ctx, install.Cluster{Reader: p.Reader, Mapper: p.mapper}, t.Lost())
+	return err
+}
+
+// planInstall chooses the installer. The etcd must be installed before its restore, because only the release creates
+// the certificates and the DataStore.
+func (t *Tenant) planInstall(installs install.Planner) error {
+	if !t.StartsRestore() {
+		return nil
+	}
+	request := install.Request{
+		LostEtcd:   t.Lost(),
+		Observed:   t.release,
+		Cluster:    t.Cluster,
+		HasData:    t.HasData(),
+		HasTenants: t.HasTenants(),
+	}
+	for _, cp := range t.ControlPlanes {
+		if len(cp.DataStores) == 1 {
+			request.SoleDataStores = append(request.SoleDataStores, cp.DataStores[0])
+		}
+	}
 
 	var err error
-	t.Installer, err = installs.Plan(ctx, request)
+	t.Installer, err = installs.Plan(request)
 	// The plan shows the warnings of a refused etcd too.
 	keepsItsSpec := t.Installer == install.Installer{}
 	if warning := request.SizeWarning(t.Cluster); warning != "" && keepsItsSpec {

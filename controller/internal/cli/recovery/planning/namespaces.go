@@ -1,16 +1,13 @@
 package planning
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
@@ -53,8 +50,8 @@ func (t *Tenant) HasTenants() bool {
 }
 
 // planNamespaces decides which namespaces return with --full.
-func (p *Planner) planNamespaces(ctx context.Context, t *Tenant) error {
-	if !p.Full {
+func (o *Options) planNamespaces(t *Tenant) error {
+	if !o.Full {
 		return nil
 	}
 	t.OlderDocument = len(t.StoredNamespaces) == 0
@@ -62,14 +59,15 @@ func (p *Planner) planNamespaces(ctx context.Context, t *Tenant) error {
 		t.Warnf("its copy is of an earlier release, and lacks Tenants, labels, Talos Secrets, worker pools and Plans")
 	}
 
-	t.selectNamespaces(t.StoredNamespaces, slices.Concat(p.Exclude, t.ceded))
+	t.selectNamespaces(t.StoredNamespaces, slices.Concat(o.Exclude, t.ceded))
 	t.narrowToChild()
 	for _, n := range t.Namespaces {
-		if err := p.compareNamespace(ctx, t, n); err != nil {
+		if err := t.compareNamespace(n); err != nil {
 			return err
 		}
 	}
-	return p.planEtcdModule(ctx, t)
+	t.EnablesEtcd = t.lacksEtcdModule
+	return nil
 }
 
 // selectNamespaces takes the etcd's namespace and those that used the etcd. On Cozystack, the latter must be its
@@ -108,12 +106,8 @@ func (t *Tenant) selectNamespaces(stored []tenancy.Namespace, exclude []string) 
 }
 
 // compareNamespace notes what the cluster lacks of a namespace. No existing label is changed.
-func (p *Planner) compareNamespace(ctx context.Context, t *Tenant, n *NamespacePlan) error {
-	live := &corev1.Namespace{}
-	exists, err := p.GetIfExists(ctx, client.ObjectKey{Name: n.Name}, live)
-	if err != nil {
-		return err
-	}
+func (t *Tenant) compareNamespace(n *NamespacePlan) error {
+	live, exists := t.liveNamespaces[n.Name]
 	n.Missing = !exists
 	if n.Missing && n.Name == tenancy.RootNamespace && t.HasTenants() {
 		return errors.New("it ran on Cozystack, but namespace tenant-root is missing: install Cozystack first")
@@ -133,7 +127,7 @@ func (p *Planner) compareNamespace(ctx context.Context, t *Tenant, n *NamespaceP
 		return nil
 	}
 	n.NewLabels = tenancy.ReturningLabels(n.Labels)
-	maps.DeleteFunc(n.NewLabels, func(name, _ string) bool { return metav1.HasLabel(live.ObjectMeta, name) })
+	maps.DeleteFunc(n.NewLabels, func(name, _ string) bool { return metav1.HasLabel(live, name) })
 	if t.HasTenants() {
 		// Cozystack sets this label itself.
 		delete(n.NewLabels, cozystack.LabelNamespaceEtcd)
@@ -178,16 +172,4 @@ func useNewestTenants(tenants []*Tenant) {
 			n.Tenant = newest[n.Name]
 		}
 	}
-}
-
-// Replan returns a new plan after the creation of the namespaces, which the first has assumed. Now only what the
-// cluster shows counts.
-func (p *Planner) Replan(ctx context.Context, first *Tenant) (*Tenant, error) {
-	t := first.clone()
-	t.NamespaceExists = true
-	t.namespacesDone = true
-	if err := p.observeControlPlanes(ctx, t); err != nil {
-		return t, err
-	}
-	return t, errors.Join(p.planControlPlanes(t), p.checkCredentials(ctx, t))
 }

@@ -53,16 +53,16 @@ func (p *Planner) observeDataOf(ctx context.Context, t *Tenant, cp *ControlPlane
 }
 
 func (p *Planner) findData(ctx context.Context, t *Tenant, cp *ControlPlane) (dataState, error) {
-	if cp.Exists {
+	if cp.nameIsTaken {
 		elsewhere, err := p.usesOtherEtcd(ctx, t, cp.live)
 		switch {
 		case err != nil:
 			return dataWithEtcd, err
 		case elsewhere:
 			return dataOnOtherEtcd, nil
-		case t.wasRestoredAlone(cp, cp.UID):
+		case t.wasRestoredAlone(cp, cp.live.GetUID()):
 			return dataRestoredAlone, nil
-		case !cp.Survived && SchemaOf(cp.live) != cp.Listed.DataStoreSchema:
+		case !isListed(cp.live, cp.Listed) && SchemaOf(cp.live) != cp.Listed.DataStoreSchema:
 			return dataUnderOtherSchema, nil
 		}
 	}

@@ -84,7 +84,7 @@ func assignMoved(tenants []*Tenant) {
 		})
 		t.ceded = slices.DeleteFunc(t.ceded, func(namespace string) bool {
 			return slices.ContainsFunc(t.Records, func(record *state.Record) bool {
-				return record.Listed.Namespace == namespace && record.Verdict.Returns()
+				return record.Listed.Namespace == namespace && t.VerdictOf(record).Returns()
 			})
 		})
 	}
@@ -109,9 +109,8 @@ func holdBackPossiblyMoved(tenants []*Tenant) {
 			if snapshot == nil || etcdOf(snapshot) == t.Name {
 				continue
 			}
-			if record.Verdict.Returns() && snapshot.TakenAt.After(record.ListedAt) {
-				record.Verdict = state.Undecided
-				record.Why = "it may have moved to etcd " + etcdOf(snapshot).String() +
+			if t.VerdictOf(record).Returns() && snapshot.TakenAt.After(record.ListedAt) {
+				record.Obstacle = "it may have moved to etcd " + etcdOf(snapshot).String() +
 					", whose newer snapshots cannot be read. Decide about that etcd first"
 			}
 		}
@@ -124,7 +123,7 @@ func holdBackMovedInLog(tenants []*Tenant) {
 	gainedBy := map[string]client.ObjectKey{}
 	for _, t := range tenants {
 		for _, record := range t.Records {
-			isOpen := record.Unnamed && record.Verdict == state.Undecided
+			isOpen := record.Unnamed && t.VerdictOf(record) == state.Undecided
 			if isOpen && record.Deleted == nil {
 				gainedBy[record.Listed.DataStoreSchema] = t.Name
 			}
@@ -134,9 +133,9 @@ func holdBackMovedInLog(tenants []*Tenant) {
 	for _, t := range tenants {
 		for _, record := range t.Records {
 			other, gained := gainedBy[record.Listed.DataStoreSchema]
-			if gained && other != t.Name && record.Verdict.Returns() {
-				record.Verdict = state.Undecided
-				record.Why = "it may have moved to etcd " + other.String() + ", whose change log has its key prefix. " +
+			if gained && other != t.Name && t.VerdictOf(record).Returns() {
+				record.Obstacle = "it may have moved to etcd " + other.String() +
+					", whose change log has its key prefix. " +
 					"Leave that one out to get its data from before the move. " +
 					"Or import its keys, create it there, and exclude it here"
 				t.Moved = append(t.Moved, record.Name())

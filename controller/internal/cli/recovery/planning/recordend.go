@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/cron"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
@@ -21,8 +20,8 @@ const (
 
 // compareRecordEnds points out the etcds whose record ends well before the others'. A mirror also keeps the last copy
 // of a tenant that was deleted on purpose.
-func (p *Planner) compareRecordEnds(tenants []*Tenant, snapshots []*importer.Item) {
-	newest := state.NewestTime(snapshots)
+func (o *Options) compareRecordEnds(tenants []*Tenant, newestSnapshot time.Time) {
+	newest := newestSnapshot
 	for _, t := range tenants {
 		newest = state.Later(newest, t.RecordEnd)
 	}
@@ -31,7 +30,7 @@ func (p *Planner) compareRecordEnds(tenants []*Tenant, snapshots []*importer.Ite
 		if t.RecordEnd.IsZero() || !t.StartsRestore() {
 			continue
 		}
-		needsNaming := p.Full && p.AllNamespaces && !namesEtcd(p.Include, t.Name)
+		needsNaming := o.Full && o.AllNamespaces && !namesEtcd(o.Include, t.Name)
 		if needsNaming && newest.After(t.overdueAt()) {
 			t.Answers.addFlag(t.Name, BringBack, "include", t.Name.String())
 			t.Answers.addFlag(t.Name, LeaveOut, "exclude", t.Name.String())
@@ -42,7 +41,7 @@ func (p *Planner) compareRecordEnds(tenants []*Tenant, snapshots []*importer.Ite
 		}
 
 		usualGap := usualGapWithoutLog
-		if t.Position != nil && p.ChoiceFor(t.Name).Target.Latest {
+		if t.Position != nil && o.ChoiceFor(t.Name).Target.Latest {
 			usualGap = usualGapWithLog
 		}
 		if gap := newest.Sub(t.RecordEnd); gap > usualGap && !t.Refused() {

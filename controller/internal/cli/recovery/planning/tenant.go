@@ -21,13 +21,12 @@ type Tenant struct {
 	// Child is set if the etcd keeps running, and only the deleted control planes of this namespace return.
 	Child string
 	observed
+	surroundings
 	state.State
 	// Replaced is the note of an earlier run's restore, if this run replaces its data.
 	Replaced state.Note
 	// servedSince names the RestoreJob of a real recovery, if the source has gained data since.
 	servedSince string
-	// settled are the undecided records whose question the cluster answers.
-	settled []*state.Record
 	// ceded are the namespaces whose control planes have all moved to other etcds.
 	ceded []string
 	// Moved are the control planes whose later data another etcd's change log may have.

@@ -9,7 +9,9 @@ import (
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
 // ErrUndecided keeps an etcd unchanged until the user has answered the questions about it or its control planes.
@@ -32,16 +34,15 @@ type Omission struct {
 // applyVerdicts divides the records into the control planes that return, and the omissions.
 func (o *Options) applyVerdicts(t *Tenant) error {
 	for _, record := range t.Records {
+		verdict := t.VerdictOf(record)
 		// The records of an etcd go back as far as its snapshots do.
-		longGone := record.Verdict == state.LeftOut && record.Deleted != nil && record.Deleted.Intended
+		longGone := verdict == state.LeftOut && record.Deleted != nil && record.Deleted.Intended
 		switch {
-		case slices.Contains(t.settled, record), longGone && !t.OnlyChild():
-		case record.Verdict.Returns():
-			cp, err := newControlPlane(record)
-			if err != nil {
-				return err
-			}
-			t.ControlPlanes = append(t.ControlPlanes, cp)
+		case longGone && !t.OnlyChild():
+		case verdict.Returns():
+			index := slices.IndexFunc(t.candidates, func(cp *ControlPlane) bool { return cp.record == record })
+			t.ControlPlanes = append(t.ControlPlanes, t.candidates[index])
+		case verdict == state.Undecided && t.clusterAnswers(record):
 		default:
 			t.omit(record, o.wishes())
 		}
@@ -53,10 +54,24 @@ func (o *Options) applyVerdicts(t *Tenant) error {
 	return nil
 }
 
+// clusterAnswers reports whether the cluster answers the question about a control plane. One that seems deleted may run
+// on another etcd, and the user may have created one that only the change log has.
+func (t *Tenant) clusterAnswers(record *state.Record) bool {
+	if !record.Unnamed {
+		return slices.Contains(t.runElsewhere, record)
+	}
+	// A child's etcd keeps its data, so a control plane that runs there has lost nothing.
+	hasData := record.Deleted == nil || t.OnlyChild()
+	return hasData && slices.ContainsFunc(t.users, func(user kamajiv1alpha1.TenantControlPlane) bool {
+		return kamaji.SchemaOf(&user) == record.Listed.DataStoreSchema
+	})
+}
+
 // omit notes a control plane that does not return, with the answers if the user has to decide.
 func (t *Tenant) omit(record *state.Record, wishes state.Wishes) {
 	name := record.Name()
-	omission := Omission{Name: name, Etcd: t.Name, Open: record.Verdict == state.Undecided, Why: record.Why}
+	omission := Omission{Name: name, Etcd: t.Name, Why: t.WhyOmitted(record)}
+	omission.Open = t.VerdictOf(record) == state.Undecided
 	omission.deleted = record.Deleted != nil
 	if record.Own != nil {
 		omission.State = record.Own.RecoveredTime()
@@ -136,7 +151,7 @@ func (t *Tenant) adviseStatesWithDeletions() {
 func (t *Tenant) excludeOthers(record *state.Record) []flagValue {
 	var flags []flagValue
 	for _, other := range t.Records {
-		if other != record && other.Verdict != state.LeftOut && !other.Unnamed {
+		if other != record && t.VerdictOf(other) != state.LeftOut && !other.Unnamed {
 			flags = append(flags, flagValue{excludeControlPlanes, other.Name().String()})
 		}
 	}

@@ -18,19 +18,22 @@ import (
 // holds up only that control plane. The etcd's state becomes the newest of these, for its recovery document.
 func (r Reader) readForChild(ctx context.Context, s *State) error {
 	for _, c := range s.Records {
-		s.decideForChild(c)
-		if !c.mayReturnAlone() {
+		snapshot, _ := lastIntact(s.snapshots, c.Listed)
+		c.Deleted.Restorable = snapshot != nil
+		if s.childHasOutlived(c) {
+			c.Deleted.WithTenant = false
+			c.Deleted.Intended = true
+		}
+		if !s.mayReturnAlone(c) {
 			continue
 		}
 
-		snapshot, _ := lastIntact(s.snapshots, c.Listed)
 		own := s.ownState(snapshot, c.Deleted.Choice)
 		if err := r.chooseOwn(ctx, s, c, own); err != nil {
-			c.Verdict = Undecided
-			c.Why = command.Explain(err)
+			c.Obstacle = command.Explain(err)
 			c.Options = own.Options
 		}
-		if c.Verdict != Alone {
+		if s.VerdictOf(c) != Alone {
 			continue
 		}
 		if s.Snapshot == nil || own.RecoveredTime().After(s.RecoveredTime()) {
@@ -42,23 +45,6 @@ func (r Reader) readForChild(ctx context.Context, s *State) error {
 		}
 	}
 	return ctx.Err()
-}
-
-// decideForChild sets the verdict of a child's deleted control plane.
-func (s *State) decideForChild(c *Record) {
-	snapshot, _ := lastIntact(s.snapshots, c.Listed)
-	c.Deleted.Restorable = snapshot != nil
-	if s.childHasOutlived(c) {
-		c.Deleted.WithTenant = false
-		c.Deleted.Intended = true
-	}
-	c.Verdict, c.Why = s.verdictForChild(c)
-}
-
-// verdictForChild needs no decisions of earlier runs, and the choice of a state accepts no other deletion.
-func (s *State) verdictForChild(c *Record) (Verdict, string) {
-	const stateChosen = false
-	return Decide(c, s.request.Wishes, Note{}, stateChosen)
 }
 
 // childHasOutlived reports whether a Backup that the mirror lacks shows a control plane's deletion, and still has
@@ -142,9 +128,7 @@ func (r Reader) addUncopied(ctx context.Context, s *State) error {
 				continue
 			}
 			c := &Record{Listed: cp, ListedAt: snapshot.TakenAt, Deleted: &Deleted{}}
-			if c.Verdict, c.Why = s.verdictForChild(c); c.Verdict == Undecided {
-				c.Why = "the mirror has no copy with its keys. Repeat this command once it has Backup " + snapshot.Backup
-			}
+			c.Obstacle = "the mirror has no copy with its keys. Repeat this command once it has Backup " + snapshot.Backup
 			s.Records = append(s.Records, c)
 		}
 	}
@@ -179,10 +163,8 @@ func (r Reader) addUnlisted(ctx context.Context, s *State) error {
 		}
 		c := s.newUnnamed(schema, last)
 		c.Deleted = &Deleted{}
-		if c.Verdict, c.Why = s.verdictForChild(c); c.Verdict == Undecided {
-			c.Why = "only the change log has it, without its keys, its spec and its namespace. " +
-				"It no longer exists, and may have been this tenant's"
-		}
+		c.Obstacle = "only the change log has it, without its keys, its spec and its namespace. " +
+			"It no longer exists, and may have been this tenant's"
 		s.Records = append(s.Records, c)
 	}
 	return nil

@@ -55,15 +55,42 @@ func (w Wishes) lists(names []string, name client.ObjectKey) bool {
 	return byNameAlone || slices.Contains(names, name.String())
 }
 
-// Decide returns what becomes of a control plane, and why it does not return. earlier has the decisions of the run that
-// has restored the etcd. stateChosen means that the user has chosen the etcd's state, and so accepts its deletions.
-func Decide(c *Record, wishes Wishes, earlier Note, stateChosen bool) (Verdict, string) {
+// rules are what the user has said about the control planes of one etcd.
+type rules struct {
+	wishes Wishes
+	// earlier has the decisions of the run that has restored the etcd.
+	earlier Note
+	// stateChosen means that the user has chosen the etcd's state, and so accepts its deletions.
+	stateChosen bool
+}
+
+// VerdictOf returns what becomes of a control plane. A verdict is never stored: it follows from the record and the flags.
+func (s *State) VerdictOf(c *Record) Verdict {
+	verdict, _ := s.rules.decide(c)
+	return verdict
+}
+
+// WhyOmitted explains the verdict of a control plane that does not return.
+func (s *State) WhyOmitted(c *Record) string {
+	_, why := s.rules.decide(c)
+	return why
+}
+
+func (r rules) decide(c *Record) (Verdict, string) {
+	verdict, why := r.decideWithoutObstacle(c)
+	if verdict != LeftOut && c.Obstacle != "" {
+		return Undecided, c.Obstacle
+	}
+	return verdict, why
+}
+
+func (r rules) decideWithoutObstacle(c *Record) (Verdict, string) {
 	name := c.Name()
-	included := wishes.Includes(name) || slices.Contains(earlier.Returning, name.String())
+	included := r.wishes.Includes(name) || slices.Contains(r.earlier.Returning, name.String())
 	switch {
-	case wishes.Excludes(name):
+	case r.wishes.Excludes(name):
 		return LeftOut, "it is excluded"
-	case !included && slices.Contains(earlier.LeftOut, name.String()):
+	case !included && slices.Contains(r.earlier.LeftOut, name.String()):
 		return LeftOut, "an earlier run has left it out"
 	case c.Deleted == nil && c.Unnamed:
 		return Undecided, "only the change log has it, so its data return without its keys and spec. " +
@@ -76,7 +103,7 @@ func Decide(c *Record, wishes Wishes, earlier Note, stateChosen bool) (Verdict, 
 	switch {
 	case wanted && c.Deleted.Restorable:
 		return Alone, ""
-	case stateChosen, c.Deleted.Intended:
+	case r.stateChosen, c.Deleted.Intended:
 		return LeftOut, c.DescribeDeletion()
 	case c.Deleted.Restorable:
 		return Undecided, c.DescribeDeletion()
@@ -85,15 +112,27 @@ func Decide(c *Record, wishes Wishes, earlier Note, stateChosen bool) (Verdict, 
 }
 
 // mayReturnAlone reports whether a control plane needs a state of its own, now or after the user's decision.
-func (c *Record) mayReturnAlone() bool {
-	return c.Deleted != nil && c.Deleted.Restorable && c.Verdict != LeftOut
+func (s *State) mayReturnAlone(c *Record) bool {
+	return c.Deleted != nil && c.Deleted.Restorable && s.VerdictOf(c) != LeftOut
+}
+
+// Decide draws the consequences of the verdicts for a whole etcd: what later runs must keep, what would be lost, and
+// which other state can be offered.
+func (s *State) Decide() {
+	for _, c := range s.Records {
+		s.remember(c)
+	}
+	s.checkOwnStates()
+	if s.Question == nil {
+		s.offerStateBeforeDeletions()
+	}
 }
 
 // checkOwnStates finds the deleted control planes whose return would lose later writes.
 func (s *State) checkOwnStates() {
 	for _, c := range s.Records {
 		written := s.reusedUntil(c)
-		if !c.mayReturnAlone() {
+		if !s.mayReturnAlone(c) {
 			if !written.IsZero() {
 				s.Warnf("control plane %s is left out, but its key prefix was in use again until %s. "+
 					"To use those data, create it with spec.dataStoreSchema %.80q",
@@ -101,7 +140,6 @@ func (s *State) checkOwnStates() {
 			}
 			continue
 		}
-		c.Why = c.DescribeDeletion()
 		if c.Deleted.unread != nil {
 			s.noteLoss(c, c.Deleted.unread)
 		}
@@ -110,9 +148,6 @@ func (s *State) checkOwnStates() {
 				"would overwrite that. To keep those data, leave it out, and create it with spec.dataStoreSchema %.80q",
 				c.Name(), FormatSecond(written), c.Listed.DataStoreSchema))
 		}
-	}
-	if s.Question == nil {
-		s.offerStateBeforeDeletions()
 	}
 }
 
@@ -133,7 +168,7 @@ func (s *State) reusedUntil(c *Record) time.Time {
 func (s *State) noteLoss(c *Record, cause error) {
 	chosen := s.request.fixed() || s.request.Current
 	switch {
-	case chosen, c.Verdict != Alone, s.Question != nil:
+	case chosen, s.VerdictOf(c) != Alone, s.Question != nil:
 		s.Warnf("%v", cause)
 	case s.OfEarlierRun():
 		name, value := s.flagFor(Choice{Current: true})
@@ -142,6 +177,15 @@ func (s *State) noteLoss(c *Record, cause error) {
 	default:
 		s.Question = s.errPassesOver(cause)
 	}
+}
+
+// rulesOfEtcd returns the rules for a whole etcd, whose records must have been collected.
+func (s *State) rulesOfEtcd() rules {
+	earlier := s.note()
+	if s.endsRehearsal() {
+		earlier.LeftOut = nil
+	}
+	return rules{wishes: s.request.Wishes, earlier: earlier, stateChosen: s.acceptsDeletions()}
 }
 
 // acceptsDeletions reports whether the user has chosen the state, with whatever it lacks.
@@ -166,7 +210,7 @@ func (s *State) offerStateBeforeDeletions() {
 	for _, c := range s.Records {
 		known[c.Listed.DataStoreSchema] = true
 		switch {
-		case c.Verdict == LeftOut:
+		case s.VerdictOf(c) == LeftOut:
 		case c.Deleted != nil:
 			deleted = append(deleted, c)
 		default:
@@ -174,7 +218,8 @@ func (s *State) offerStateBeforeDeletions() {
 			lastWrite = Later(lastWrite, Later(s.Snapshot.TakenAt, s.changeOf(c.Listed.DataStoreSchema).written))
 		}
 	}
-	if !slices.ContainsFunc(deleted, func(c *Record) bool { return c.Verdict == Undecided }) {
+	otherStateHelps := func(c *Record) bool { return s.VerdictOf(c) == Undecided && c.Obstacle == "" }
+	if !slices.ContainsFunc(deleted, otherStateHelps) {
 		return
 	}
 	if s.Position != nil {

@@ -42,7 +42,7 @@ func (s *State) ownState(snapshot *importer.Item, choice Choice) *State {
 // readOwnStates reads the last state of each deleted control plane of a whole etcd that may return.
 func (r Reader) readOwnStates(ctx context.Context, s *State) error {
 	for _, c := range s.Records {
-		if !c.mayReturnAlone() {
+		if !s.mayReturnAlone(c) {
 			continue
 		}
 		own, err := r.readLastState(ctx, s, c.Listed)

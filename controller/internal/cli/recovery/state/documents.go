@@ -86,7 +86,7 @@ func (r Reader) readDocuments(ctx context.Context, s *State) error {
 	}
 
 	for _, c := range s.Records {
-		if c.Verdict != WithEtcd {
+		if s.VerdictOf(c) != WithEtcd {
 			continue
 		}
 		var err error

@@ -86,10 +86,11 @@ func (s *State) remember(c *Record) {
 	name := c.Name()
 	intended := c.Deleted != nil && c.Deleted.Intended
 	withNamespace := slices.Contains(s.request.Wishes.ExcludedNamespaces, name.Namespace)
+	verdict := s.VerdictOf(c)
 	switch {
-	case c.Verdict == Alone:
+	case verdict == Alone:
 		s.decisions.Returning = append(s.decisions.Returning, name.String())
-	case c.Verdict == LeftOut && !intended && !withNamespace:
+	case verdict == LeftOut && !intended && !withNamespace:
 		s.decisions.LeftOut = append(s.decisions.LeftOut, name.String())
 	}
 }

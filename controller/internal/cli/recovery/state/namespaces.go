@@ -34,10 +34,11 @@ func (r Reader) readNamespaces(ctx context.Context, s *State) error {
 	}
 
 	for _, c := range s.Records {
-		described := c.Verdict == WithEtcd && s.describesFully(c.Listed.Namespace)
-		if !c.Verdict.Returns() {
+		verdict := s.VerdictOf(c)
+		if !verdict.Returns() {
 			continue
 		}
+		described := verdict == WithEtcd && s.describesFully(c.Listed.Namespace)
 		if !described {
 			nearby := cmp.Or(c.Own, s).nearbyDocuments().snapshots
 			lists := func(snapshot *importer.Item) bool { return listsControlPlane(snapshot, c.Listed) }

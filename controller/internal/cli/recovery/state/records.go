@@ -18,7 +18,7 @@ import (
 // dyingTime is how long an API server may continue to write after its control plane is gone.
 const dyingTime = 5 * time.Minute
 
-// Record is what is known of one control plane of an etcd, and what is to become of it.
+// Record is what is known of one control plane of an etcd.
 type Record struct {
 	// Listed is its entry in the snapshot of ListedAt.
 	Listed   backupstrategy.ManifestControlPlane
@@ -29,10 +29,9 @@ type Record struct {
 	MayLackData bool
 	// Deleted is nil if its data are in the etcd's state.
 	Deleted *Deleted
+	// Obstacle is set if its right state is unknown or out of reach. It says what the user can do.
+	Obstacle string
 
-	Verdict Verdict
-	// Why explains any verdict but WithEtcd.
-	Why string
 	// Own is the state of a deleted control plane, if that may return.
 	Own *State
 	// Doubt is set if it must not get that state before the user has accepted a loss of later writes.
@@ -90,7 +89,7 @@ func (s *State) record(name client.ObjectKey) *Record {
 	return s.Records[index]
 }
 
-// collectRecords finds every control plane that the etcd has had up to the recovered state, and decides about each.
+// collectRecords finds every control plane that the etcd has had up to the recovered state.
 func (s *State) collectRecords() {
 	until, after := s.splitSnapshots()
 	last := s.lastSnapshotWithList(until)
@@ -107,16 +106,8 @@ func (s *State) collectRecords() {
 	good := goodstate.Choose(statesOf(until))
 	s.addDeleted(until, good)
 	s.addUnnamed(until, last)
+	s.rules = s.rulesOfEtcd()
 
-	stateChosen := s.acceptsDeletions()
-	earlier := s.note()
-	if s.endsRehearsal() {
-		earlier.LeftOut = nil
-	}
-	for _, c := range s.Records {
-		c.Verdict, c.Why = Decide(c, s.request.Wishes, earlier, stateChosen)
-		s.remember(c)
-	}
 	if s.OfEarlierRun() {
 		return
 	}

@@ -1,7 +1,8 @@
-// Package state reads what is known of an etcd and of each of its control planes, and decides which state each gets: a
-// snapshot, a position in its change log, and the recovery documents of that time. It changes nothing.
+// Package state reads what is known of an etcd and of each of its control planes, and decides which of them return. It
+// changes nothing. A state is a snapshot, a position in its change log, and the recovery documents of that time.
 //
-// Only a Reader has clients. The methods of State decide, from the flags and from what has been read.
+// Only a Reader has clients. It looks up the state that the flags name, and collects a Record for each control plane.
+// The verdicts follow from those records and the flags, in decide.go.
 package state
 
 import (
@@ -65,6 +66,7 @@ type Request struct {
 // State is what an etcd, or one deleted control plane, is recovered to.
 type State struct {
 	request Request
+	rules   rules
 	// snapshots are the etcd's snapshots, oldest first.
 	snapshots []*importer.Item
 	// logs is this cluster's record of the etcd's change logs. It is empty in a new cluster.
@@ -117,29 +119,28 @@ type State struct {
 	Options []Option
 }
 
-// Choose returns the state of a whole etcd. snapshots has at least its newest snapshot of each lineage. An error
+// Read returns the state of a whole etcd. snapshots has at least its newest snapshot of each lineage. An error
 // refuses the etcd, and the state then has what was found until then.
 //
-// Reading and deciding alternate, because change logs are large: each decision says which part is read next.
-func (r Reader) Choose(ctx context.Context, request Request, snapshots []*importer.Item) (State, error) {
+// Change logs are large, so Read follows only those that lead to the state, or to a control plane that may return.
+func (r Reader) Read(ctx context.Context, request Request, snapshots []*importer.Item) (State, error) {
 	s := State{request: request, snapshots: snapshots}
 	err := s.run(ctx,
 		r.addOlderSnapshots,
 		r.addOwnBackups,
 		r.readHeads,
 		r.readEarlierRun,
-		decide((*State).compareEarlierRun),
+		check((*State).compareEarlierRun),
 		r.readEmptyLineages,
-		decide((*State).chooseSnapshot),
+		check((*State).chooseSnapshot),
 		asQuestion(r.followLog),
 		r.noteEnd,
 		r.readLastSegment,
-		decide((*State).checkNotEmpty),
-		asQuestion(decide((*State).checkPassedOver)),
-		assess((*State).collectRecords),
+		check((*State).checkNotEmpty),
+		asQuestion(check((*State).checkPassedOver)),
+		collectRecords,
 		r.warnOfPredecessors,
 		r.readOwnStates,
-		assess((*State).checkOwnStates),
 		r.readDocuments,
 		r.readNamespaces,
 	)
@@ -155,17 +156,14 @@ func (s *State) HasQuestion() bool {
 
 type step func(context.Context, *State) error
 
-// assess makes a step of a decision that never refuses the etcd.
-func assess(decision func(*State)) step {
-	return func(_ context.Context, s *State) error {
-		decision(s)
-		return nil
-	}
+// check makes a step of a function that reads nothing, and can refuse the etcd.
+func check(run func(*State) error) step {
+	return func(_ context.Context, s *State) error { return run(s) }
 }
 
-// decide makes a step of a decision that can refuse the etcd.
-func decide(decision func(*State) error) step {
-	return func(_ context.Context, s *State) error { return decision(s) }
+func collectRecords(_ context.Context, s *State) error {
+	s.collectRecords()
+	return nil
 }
 
 // asQuestion lets the reading continue after a step has refused the state, so that one run finds all questions.
@@ -183,12 +181,14 @@ func asQuestion(run step) step {
 	}
 }
 
-// ChooseForChild returns the states of some deleted control planes, whose etcd still runs. snapshots are all of that
+// ReadForChild returns the states of some deleted control planes, whose etcd still runs. snapshots are all of that
 // etcd's, oldest first. The result is the newest of those states, and has no snapshot if none was found.
-func (r Reader) ChooseForChild(
+func (r Reader) ReadForChild(
 	ctx context.Context, request Request, snapshots []*importer.Item, records []*Record,
 ) (State, error) {
 	s := State{request: request, snapshots: snapshots, Records: records}
+	// No decision of an earlier run applies, and the choice of a state accepts no other deletion.
+	s.rules = rules{wishes: request.Wishes}
 	err := s.run(ctx, r.addOwnBackups, r.readHeads, r.readForChild, r.addUncopied, r.addUnlisted, r.readNamespaces)
 	s.dropSnapshots()
 	return s, err

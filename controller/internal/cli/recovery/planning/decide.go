@@ -1,0 +1,65 @@
+package planning
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+)
+
+// decide makes the plan of each etcd. Its result depends only on the findings and the flags.
+func (o *Options) decide(found findings) []*Tenant {
+	tenants := found.tenants
+	assignMoved(tenants)
+	holdBackPossiblyMoved(tenants)
+	holdBackMovedInLog(tenants)
+
+	steps := []func(*Tenant) error{
+		o.applyVerdicts,
+		o.planNamespaces,
+		(*Tenant).checkLeftovers,
+		o.checkExclusions,
+		o.planControlPlanes,
+		func(t *Tenant) error { return t.planInstall(found.installs) },
+		o.checkCredentials,
+		(*Tenant).checkPlanClasses,
+		o.checkConfirmed,
+	}
+	for _, t := range tenants {
+		t.decideState()
+		for _, run := range steps {
+			if !t.Refused() {
+				t.Refusal = run(t)
+			}
+		}
+	}
+	o.compareRecordEnds(tenants, found.newestSnapshot)
+	useNewestTenants(tenants)
+
+	// An ancestor's etcd is of no concern if another etcd had the child's control planes later.
+	tenants = slices.DeleteFunc(slices.Clone(tenants), func(t *Tenant) bool {
+		return errors.Is(t.Refusal, ErrUndecided) && len(t.Records) == 0
+	})
+	for _, t := range tenants {
+		t.refuseIfUndecided()
+	}
+	return tenants
+}
+
+// decideState notes whether the user has to accept the etcd's state.
+func (t *Tenant) decideState() {
+	if !t.Refused() && !t.OnlyChild() {
+		t.Decide()
+	}
+	if t.HasQuestion() {
+		t.Questions = append(t.Questions, command.Explain(t.Question))
+	}
+}
+
+// checkConfirmed refuses to replace data if there is no prompt at which the user could confirm that.
+func (o *Options) checkConfirmed(t *Tenant) error {
+	if o.Yes && t.NeedsConfirmation() {
+		return t.Answers.ErrHasData(t)
+	}
+	return nil
+}

@@ -1,0 +1,95 @@
+package planning
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
+)
+
+// findEtcds returns the etcds of the selected namespaces, and those of ancestors on which they have lost control planes.
+func (p *Planner) findEtcds(ctx context.Context, snapshots []*importer.Item) ([]*Tenant, error) {
+	tenants := p.groupByEtcd(snapshots)
+	ofAncestors, err := p.findOnAncestors(ctx, snapshots)
+	if err != nil {
+		return nil, err
+	}
+	tenants = append(tenants, ofAncestors...)
+	if len(tenants) == 0 {
+		if excludesWholeChild := !p.AllNamespaces && len(p.recorded) > 0; excludesWholeChild {
+			return nil, nil
+		}
+		return nil, command.Errorf(command.ExitNotFound, "%s has no snapshot to recover, and no deleted control plane "+
+			"on an ancestor's etcd. Check the namespace and the destination; '%s import --dry-run' lists what is there",
+			p.DescribeSource(), command.Name)
+	}
+	return tenants, cmp.Or(p.checkLineages(snapshots), p.checkEtcdNames(tenants))
+}
+
+// checkEtcdNames refuses a mistyped etcd in a flag, which would otherwise be ignored.
+func (p *Planner) checkEtcdNames(tenants []*Tenant) error {
+	for _, value := range slices.Concat(slices.Sorted(maps.Keys(p.Choices)), p.overwriteEtcds) {
+		name, _, _ := strings.Cut(value, "=")
+		namespace, etcd, _ := strings.Cut(name, "/")
+		known := slices.ContainsFunc(tenants, func(t *Tenant) bool { return t.Name.String() == name })
+		if !known && !namesEtcd(p.Exclude, client.ObjectKey{Namespace: namespace, Name: etcd}) {
+			return command.Errorf(command.ExitUsage, "--state or --overwrite-etcd names %q, "+
+				"which is not among the etcds to recover: write NAMESPACE/NAME, as in %s", name, tenants[0].Name)
+		}
+	}
+	return nil
+}
+
+// checkLineages refuses a mistyped ID in --lineage, which would otherwise select nothing and be ignored.
+func (p *Planner) checkLineages(snapshots []*importer.Item) error {
+	for _, input := range p.Lineages {
+		if input == state.NewestLineage {
+			continue
+		}
+		matches := func(snapshot *importer.Item) bool { return lineage.Matches(input, snapshot.Lineage) }
+		if !slices.ContainsFunc(snapshots, matches) {
+			return command.Errorf(command.ExitUsage, "--lineage %q matches no snapshot: "+
+				"give at least the first eight characters of an ID that '%s import --dry-run' lists, or %s",
+				input, command.Name, state.NewestLineage)
+		}
+	}
+	return nil
+}
+
+// groupByEtcd returns a tenant for each etcd that has snapshots and is not excluded, sorted by name.
+func (p *Planner) groupByEtcd(snapshots []*importer.Item) []*Tenant {
+	byName := map[client.ObjectKey]*Tenant{}
+	for _, snapshot := range snapshots {
+		if snapshot.Namespace == "" {
+			p.out.Notef("warning: skipped %s: %s\n", snapshot.Key, snapshot.Problem)
+			continue
+		}
+		if namesEtcd(p.Exclude, etcdOf(snapshot)) {
+			continue
+		}
+
+		name := etcdOf(snapshot)
+		t := byName[name]
+		if t == nil {
+			t = &Tenant{Name: name}
+			t.MayOverwrite = p.Overwrite || slices.Contains(p.overwriteEtcds, name.String())
+			byName[name] = t
+		}
+		t.newest = append(t.newest, snapshot)
+	}
+	return sortedByName(byName)
+}
+
+func sortedByName(byName map[client.ObjectKey]*Tenant) []*Tenant {
+	return slices.SortedFunc(maps.Values(byName), func(a, b *Tenant) int {
+		return strings.Compare(a.Name.String(), b.Name.String())
+	})
+}

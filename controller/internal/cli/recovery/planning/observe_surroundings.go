@@ -1,0 +1,98 @@
+package planning
+
+import (
+	"context"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/install"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+)
+
+// surroundings are what the cluster has besides the etcd itself.
+type surroundings struct {
+	// users are the control planes that use the etcd. usersErr counts only for the checks that must know all of them.
+	users    []kamajiv1alpha1.TenantControlPlane
+	usersErr error
+	// candidates are the control planes that return, unless another etcd has later data of them.
+	candidates []*ControlPlane
+	// runElsewhere are the records of the control planes that have survived on another etcd.
+	runElsewhere []*state.Record
+
+	release install.Observed
+	// hasStagingSecret means that its namespace has the S3 credentials that stagingStrategy names.
+	hasStagingSecret bool
+	stagingStrategy  string
+
+	// These are read only for --full. liveNamespaces has those of the stored namespaces and their ancestors that exist.
+	liveNamespaces map[string]metav1.ObjectMeta
+	missingClasses []string
+	// lacksEtcdModule means that its Tenant had "etcd: true", and lacks that now.
+	lacksEtcdModule bool
+}
+
+// observeUsers lists Kamaji's objects once for all etcds.
+func (p *Planner) observeUsers(ctx context.Context, tenants []*Tenant) {
+	dataStores, controlPlanes, err := p.listKamajiObjects(ctx)
+	for _, t := range tenants {
+		own := kamaji.DataStoresOf(dataStores, t.Name.Namespace, t.Name.Name)
+		t.users = kamaji.UsersOf(controlPlanes, kamaji.DataStoreNames(own))
+		t.usersErr = err
+	}
+}
+
+func (p *Planner) listKamajiObjects(
+	ctx context.Context,
+) ([]kamajiv1alpha1.DataStore, []kamajiv1alpha1.TenantControlPlane, error) {
+	dataStores := &kamajiv1alpha1.DataStoreList{}
+	err := client.IgnoreNotFound(p.Reader.List(ctx, dataStores))
+	if err != nil && !meta.IsNoMatchError(err) {
+		return nil, nil, fmt.Errorf("list DataStores: %w", err)
+	}
+	finder := &kamaji.Finder{Reader: p.Reader}
+	controlPlanes, err := finder.AllControlPlanes(ctx)
+	return dataStores.Items, controlPlanes, err
+}
+
+// observeNamespaces reads the namespaces that --full may bring back, and the etcd's Tenant.
+func (p *Planner) observeNamespaces(ctx context.Context, t *Tenant) error {
+	if !p.Full {
+		return nil
+	}
+	names := sets.New(t.Name.Namespace).Insert(tenancy.Ancestors(t.Name.Namespace)...)
+	for _, n := range t.StoredNamespaces {
+		names.Insert(n.Name).Insert(tenancy.Ancestors(n.Name)...)
+	}
+	t.liveNamespaces = map[string]metav1.ObjectMeta{}
+	for _, name := range sets.List(names) {
+		live := &corev1.Namespace{}
+		exists, err := p.GetIfExists(ctx, client.ObjectKey{Name: name}, live)
+		if err != nil {
+			return err
+		}
+		if exists {
+			t.liveNamespaces[name] = live.ObjectMeta
+		}
+	}
+	return p.observeEtcdModule(ctx, t)
+}
+
+func (p *Planner) observeEtcdModule(ctx context.Context, t *Tenant) error {
+	if !t.Lost().IsEtcdModule() || !t.StartsRestore() {
+		return nil
+	}
+	live := TenantApplication(t.Name.Namespace)
+	_, err := p.GetIfExists(ctx, client.ObjectKeyFromObject(live), live)
+	enabled, _, _ := unstructured.NestedBool(live.Object, "spec", install.EtcdModule)
+	t.lacksEtcdModule = !enabled
+	return err
+}

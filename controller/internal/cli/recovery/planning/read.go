@@ -1,0 +1,137 @@
+package planning
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"k8s.io/client-go/util/workqueue"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/install"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
+)
+
+// plannedAtOnce is the number of etcds that are examined in parallel.
+const plannedAtOnce = 8
+
+// findings are all that has been read for a plan.
+type findings struct {
+	tenants []*Tenant
+	// newestSnapshot is the time of the source's newest snapshot.
+	newestSnapshot time.Time
+	installs       install.Planner
+}
+
+// read finds the etcds in the source, and collects what the source and the cluster have of each.
+func (p *Planner) read(ctx context.Context) (findings, error) {
+	p.out.Progressf("Listing the snapshots…")
+	// The newest snapshot of each lineage, and the flawed ones, are enough to find the etcds. Package state lists the
+	// older ones, one etcd at a time.
+	p.Inventory.Newest = 1
+	p.Inventory.KeepFlawed = true
+	snapshots, err := p.Inventory.Find(ctx)
+	if err != nil {
+		return findings{}, p.Explain(err)
+	}
+	p.recorded = recordedControlPlanes(snapshots)
+
+	tenants, err := p.findEtcds(ctx, snapshots)
+	if err != nil {
+		return findings{}, err
+	}
+	p.scoped = p.AllNamespaces || len(tenants) > 1 || len(p.Choices) > 0
+	if err := p.prepareNewerSources(ctx); err != nil {
+		return findings{}, err
+	}
+
+	p.out.Progressf("Examining the tenants…")
+	readEach(ctx, tenants, p.observe, p.readSource)
+	// Reading the source can take minutes, so the rest of the cluster is read after it.
+	p.observeUsers(ctx, tenants)
+	readEach(ctx, tenants,
+		p.observeRecords,
+		p.observeStaging,
+		p.observeNamespaces,
+		p.observeClasses,
+		p.observeRelease,
+	)
+	return findings{tenants: tenants, newestSnapshot: state.NewestTime(snapshots), installs: p.installs()}, ctx.Err()
+}
+
+// readEach runs some steps for each etcd. An error refuses that etcd.
+func readEach(ctx context.Context, tenants []*Tenant, steps ...func(context.Context, *Tenant) error) {
+	workqueue.ParallelizeUntil(ctx, plannedAtOnce, len(tenants), func(i int) {
+		t := tenants[i]
+		for _, run := range steps {
+			if !t.Refused() {
+				t.Refusal = run(ctx, t)
+			}
+		}
+	})
+}
+
+func (p *Planner) stateReader() state.Reader {
+	return state.Reader{
+		Client:              p.Reader,
+		Source:              p.Inventory,
+		Identities:          p.Identities,
+		LogKeys:             p.LogKeys,
+		ControllerNamespace: p.ControllerNamespace,
+		PrimaryLog:          p.primaryLog,
+		Patience:            p.patience,
+		Progressf:           p.out.Progressf,
+		Full:                p.Full,
+	}
+}
+
+// readSource sets the state that the flags name, with its records. It forgets an earlier run's job that restores another.
+func (p *Planner) readSource(ctx context.Context, t *Tenant) error {
+	chosen, err := p.readState(ctx, t)
+	chosen.Warnings = append(t.Warnings, chosen.Warnings...)
+	t.State = chosen
+	if err != nil {
+		return err
+	}
+
+	switch {
+	case !t.Resumed():
+	case t.OfEarlierRun():
+		if state.NoteOf(t.Job).Rehearsal && !p.Rehearse {
+			t.Warnf("a rehearsal has restored it, and what was written during the rehearsal stays")
+		}
+	case t.RestoreRunning():
+		return p.ErrRestoreRunning(t, t.Job.Name)
+	default:
+		t.Replaced = state.NoteOf(t.Job)
+		if !t.Outdated.IsZero() && !t.Replaced.OnlyRehearsed() {
+			t.servedSince = t.Job.Name
+			t.MayOverwrite = slices.Contains(p.overwriteEtcds, t.overwriteValue())
+		}
+		t.Job = nil
+		t.Restored = false
+	}
+	return nil
+}
+
+func (p *Planner) readState(ctx context.Context, t *Tenant) (state.State, error) {
+	request := state.Request{
+		Etcd:       t.Name,
+		Choice:     p.ChoiceFor(t.Name),
+		Lineages:   p.Lineages,
+		Wishes:     p.wishes(),
+		Rehearsal:  p.Rehearse,
+		Scoped:     p.scoped,
+		Running:    t.Cluster != nil,
+		FailedJobs: t.failedJobs,
+		HasData:    t.HasData(),
+	}
+	if t.OnlyChild() {
+		return p.readChildState(ctx, t, request)
+	}
+	var err error
+	request.Job = t.Job
+	if request.OwnClusters, err = p.ownClusters(ctx, t); err != nil {
+		return state.State{}, err
+	}
+	return p.stateReader().Read(ctx, request, t.newest)
+}
