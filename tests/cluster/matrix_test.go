@@ -31,6 +31,8 @@ type cell struct {
 	// member is the one that the state breaks and that ReplaceMember replaces.
 	member string
 	backup string
+	// raisedQuota is the quota that lifts a NOSPACE alarm.
+	raisedQuota int
 	// before are the member Pods when the operation was started.
 	before []corev1.Pod
 	// options and spec are what remedies have added to the next attempt.
@@ -101,13 +103,17 @@ func newCell(t *testing.T, cl *cluster, s state, node *nodeUser) *cell {
 		"certificates": map[string]any{"privateKey": map[string]any{"algorithm": "ECDSA", "size": 256}},
 	}
 	maps.Copy(values, s.values)
-	return &cell{tenant: cl.install(t, values), state: s, node: node, options: map[string]any{}}
+	return &cell{tenant: cl.install(t, values), state: s, node: node, raisedQuota: raisedQuota, options: map[string]any{}}
 }
 
 // breakAfterBackup takes a Backup, changes the data, and enters the cell's state.
 func (c *cell) breakAfterBackup(data store) {
 	c.backup = c.backUpThenChange(data)
 	c.fragment()
+	c.enterState()
+}
+
+func (c *cell) enterState() {
 	c.member = c.chooseMember()
 	c.node.awaitBroken()
 	c.state.enter(c)

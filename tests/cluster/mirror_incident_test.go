@@ -7,7 +7,6 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -28,10 +27,7 @@ func TestMirrorIncident(t *testing.T) {
 	cl := connect(t)
 	needMirror(t)
 	plugin := filepath.Join(pluginDir(t), "kubectl-cozy_etcd")
-	for _, s := range states() {
-		if !slices.Contains([]string{"nospace", "node-dead", "pods-ended"}, s.name) {
-			continue
-		}
+	for _, s := range commonStates() {
 		t.Run(s.name, func(t *testing.T) {
 			runRow(t, cl, s, []operation{{name: "restore"}, {name: "recover"}}, func(t *testing.T, op operation, node *nodeUser) {
 				c := newCell(t, cl, s, node)

@@ -22,44 +22,23 @@ import (
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 )
 
+const annotationPatch = `{"metadata":{"annotations":{%q:%q}}}`
+
 // The store gets a new address, and the old one stops answering. After the step that the refusal names, a Backup from
 // before is verified, restored with its change log, and deleted.
 func TestMovedStore(t *testing.T) {
 	c := connect(t)
-	// These are created first, so that they are still there when the tenant's Backups are removed.
-	oldService, oldAddress := c.addStoreAddress(t)
-	_, newAddress := c.addStoreAddress(t)
-	strategy := c.copyClass(t, oldAddress)
-
+	store := c.newMovingStore(t)
 	tn := c.install(t, map[string]any{"replicas": 1, "changes": "Off"})
-	tn.planWithChangeLogIn(strategy.Name)
-	base := tn.awaitBaseOtherThan("")
-	var revision int64
-	tn.etcd("a write", func(ctx context.Context, etcd *clientv3.Client) error {
-		written, err := etcd.Put(ctx, "logged", "before the move")
-		if err == nil {
-			revision = written.Header.Revision
-		}
-		return err
-	})
-	// A restore of the latest state waits until the log has stored the write.
-	tn.mustSucceed(tn.restore(base, map[string]any{"recoveryTime": "latest", "dryRun": true}))
+	base, revision := tn.logWriteIn(store)
 
-	require.NoError(t, c.Delete(t.Context(), oldService))
-	tn.patch(strategy, fmt.Sprintf(`{"spec":{"template":{"destination":{"s3":{"endpoint":%q}}}}}`, newAddress))
+	store.move(tn)
 	tn.put("logged", "after the move")
-	tn.awaitStored(base, backupsv1alpha1.ReasonDestinationMismatch)
 	options := map[string]any{"method": "Replace", "recoveryRevision": revision}
-	refusal := tn.awaitEnd(tn.restore(base, options))
-	require.Equal(t, backupsv1alpha1.ReasonDestinationMismatch, refusal.reason, "%s", refusal)
-	move := oldAddress + "=" + newAddress
-	require.Contains(t, refusal.message, move)
+	store.declareAfterRefusal(tn, base, options)
 
-	const annotate = `{"metadata":{"annotations":{%q:%q}}}`
-	tn.patch(strategy, fmt.Sprintf(annotate, backupstrategy.AnnotationMovedEndpoints, move))
-	tn.awaitStored(base, backupsv1alpha1.ReasonSnapshotStored)
 	backup := &backupsv1alpha1.Backup{ObjectMeta: tn.meta(base)}
-	tn.patch(backup, fmt.Sprintf(annotate, backupsv1alpha1.AnnotationNextProof, "now"))
+	tn.patch(backup, fmt.Sprintf(annotationPatch, backupsv1alpha1.AnnotationNextProof, "now"))
 	before := meta.FindStatusCondition(backup.Status.Conditions, backupsv1alpha1.ConditionVerified).Message
 	eventually(t, "another verification", func(ctx context.Context) error {
 		if err := tn.Get(ctx, tn.key(base), backup); err != nil {
@@ -74,11 +53,98 @@ func TestMovedStore(t *testing.T) {
 	require.Equal(t, "before the move", tn.get("logged"))
 
 	tn.removeAll(&backupsv1alpha1.RestoreJob{}, &backupsv1alpha1.RestoreJobList{})
-	tn.patch(backup, fmt.Sprintf(annotate, backupsv1alpha1.AnnotationRemove, "true"))
+	tn.patch(backup, fmt.Sprintf(annotationPatch, backupsv1alpha1.AnnotationRemove, "true"))
 	eventually(t, "the Backup to be deleted with its object", func(ctx context.Context) error {
 		err := tn.Get(ctx, tn.key(base), backup)
 		return unless(apierrors.IsNotFound(err), "%v: %v", err, backup.Status.Conditions)
 	})
+}
+
+// The store moves while a large etcd is broken. A write that was logged at the old address is restored all the same.
+func TestStoreMovesDuringIncident(t *testing.T) {
+	const (
+		dataBytes = 300_000_000
+		quota     = 512 << 20
+	)
+	cl := connect(t)
+	for _, s := range commonStates() {
+		s.values = map[string]any{"size": "3Gi", "quotaBackendBytes": quota, "resources": map[string]any{"memory": "2Gi"}}
+		t.Run(s.name, func(t *testing.T) {
+			runRow(t, cl, s, []operation{{name: "restore"}}, func(t *testing.T, _ operation, node *nodeUser) {
+				store := cl.newMovingStore(t)
+				c := newCell(t, cl, s, node)
+				defer node.release() // before the cleanup, which needs the node
+				c.raisedQuota = 2 * quota
+				neighbors := c.copierForNeighbors()
+				neighbors.fillTo(dataBytes, bulkTransaction)
+				c.backup, c.options["recoveryRevision"] = c.logWriteIn(store)
+				c.put("logged", "after the revision")
+
+				c.enterState()
+				store.move(c.tenant)
+				store.declareAfterRefusal(c.tenant, c.backup, c.options)
+				if s.name == "pods-ended" {
+					s.enter(c) // the members have restarted meanwhile
+				}
+				t.Log(c.attempt(operation{name: "replace-restore", start: restoreWith("Replace"), check: func(c *cell, _ job) {
+					require.Equal(t, "before the move", c.get("logged"))
+					require.Equal(t, neighbors.keys, c.countNeighborKeys())
+				}}))
+				c.put("probe", "after the restore")
+			})
+		})
+	}
+}
+
+// movingStore is the store of the BackupClass behind two more addresses, with a class and a strategy of its own.
+type movingStore struct {
+	strategy   *strategyv1alpha1.Etcd
+	oldService *corev1.Service
+	oldAddress string
+	newAddress string
+}
+
+// newMovingStore must precede the tenant, so that the store is still there when the tenant's Backups are removed.
+func (c *cluster) newMovingStore(t *testing.T) movingStore {
+	var store movingStore
+	store.oldService, store.oldAddress = c.addStoreAddress(t)
+	_, store.newAddress = c.addStoreAddress(t)
+	store.strategy = c.copyClass(t, store.oldAddress)
+	return store
+}
+
+// logWriteIn starts a change log. It returns its base, and the revision of a write that the log has stored.
+func (tn *tenant) logWriteIn(store movingStore) (base string, revision int64) {
+	tn.planWithChangeLogIn(store.strategy.Name)
+	base = tn.awaitBaseOtherThan("")
+	tn.etcd("a write", func(ctx context.Context, etcd *clientv3.Client) error {
+		written, err := etcd.Put(ctx, "logged", "before the move")
+		if err == nil {
+			revision = written.Header.Revision
+		}
+		return err
+	})
+	// A restore of the latest state waits until the log has stored the write.
+	tn.mustSucceed(tn.restore(base, map[string]any{"recoveryTime": "latest", "dryRun": true}))
+	return base, revision
+}
+
+// move ends the old address, and gives the strategy the new one.
+func (s movingStore) move(tn *tenant) {
+	require.NoError(tn.t, tn.Delete(tn.t.Context(), s.oldService))
+	tn.patch(s.strategy, fmt.Sprintf(`{"spec":{"template":{"destination":{"s3":{"endpoint":%q}}}}}`, s.newAddress))
+}
+
+// declareAfterRefusal expects a restore to be refused, and takes the step that the refusal names.
+func (s movingStore) declareAfterRefusal(tn *tenant, backup string, options map[string]any) {
+	tn.awaitStored(backup, backupsv1alpha1.ReasonDestinationMismatch)
+	refusal := tn.awaitEnd(tn.restore(backup, options))
+	require.Equal(tn.t, backupsv1alpha1.ReasonDestinationMismatch, refusal.reason, "%s", refusal)
+	move := s.oldAddress + "=" + s.newAddress
+	require.Contains(tn.t, refusal.message, move)
+
+	tn.patch(s.strategy, fmt.Sprintf(annotationPatch, backupstrategy.AnnotationMovedEndpoints, move))
+	tn.awaitStored(backup, backupsv1alpha1.ReasonSnapshotStored)
 }
 
 // addStoreAddress creates another Service for the store of the BackupClass, and returns its endpoint.

@@ -60,7 +60,7 @@ func requestOf(kind opsv1alpha1.Type) func(*cell) job {
 	}
 }
 
-func raiseQuota(c *cell) job { return c.reconfigure("quotaBackendBytes", raisedQuota) }
+func raiseQuota(c *cell) job { return c.reconfigure("quotaBackendBytes", c.raisedQuota) }
 
 // reconfigure upgrades the release, and follows the requests that the controller creates for it.
 func (tn *tenant) reconfigure(name string, value any) job {

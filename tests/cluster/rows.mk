@@ -34,6 +34,7 @@ CLUSTER_TEST_recover := TestRecover
 CLUSTER_TEST_last-state := TestLastState/$(OPERATION)
 CLUSTER_TEST_dedicated-bucket := TestDedicatedBucket/$(OPERATION)
 CLUSTER_TEST_moved-store := TestMovedStore
+CLUSTER_TEST_moved-store-incident := TestStoreMovesDuringIncident/$(OPERATION)
 CLUSTER_TEST_drill := TestDrill
 CLUSTER_TEST_new-prefix := TestNewPrefix
 CLUSTER_TEST_bootstrap-token := TestBootstrapToken

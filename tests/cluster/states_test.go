@@ -70,6 +70,13 @@ func states() []state {
 	}
 }
 
+// commonStates returns the states in which other features are tried too.
+func commonStates() []state {
+	return slices.DeleteFunc(states(), func(s state) bool {
+		return !slices.Contains([]string{"nospace", "node-dead", "pods-ended"}, s.name)
+	})
+}
+
 // fill writes until etcd raises NOSPACE.
 func fill(c *cell) {
 	written := 0

@@ -133,7 +133,7 @@ func (s *selfService) survive(i incident) {
 	uids := s.shop.UIDs()
 	s.shop.Delete()
 	deleted := s.shopKeys()
-	repair := i.enter(&cell{tenant: s.owner})
+	repair := i.enter(&cell{tenant: s.owner, raisedQuota: raisedQuota})
 
 	refusal := s.tryUndelete()
 	backup := s.startBackup()
