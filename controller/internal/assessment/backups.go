@@ -177,10 +177,7 @@ func (l *loader) applyBackups(cache *BackupCache) {
 
 // add includes a Backup in the summary. cluster is the etcd's running cluster, or nil.
 func (s *backupSummary) add(backup *backupsv1alpha1.Backup, cluster *unstructured.Unstructured) {
-	// A base is offered if users may see the period that can be restored from it. A restore refuses a Backup that is
-	// outside its strategy's destinations.
-	misplaced := storeFailure(backup).Reason == backupsv1alpha1.ReasonDestinationMismatch
-	if base, offered := logstate.OfferedBase(backup); offered && !misplaced {
+	if base, offered := offeredBase(backup); offered {
 		s.bases = append(s.bases, base)
 	}
 
@@ -201,6 +198,12 @@ func (s *backupSummary) add(backup *backupsv1alpha1.Backup, cluster *unstructure
 	if cluster != nil {
 		s.lineages.add(backup, cluster)
 	}
+}
+
+// offeredBase returns the base that a Backup is, and whether users may see the period that can be restored from it.
+func offeredBase(backup *backupsv1alpha1.Backup) (logstate.Base, bool) {
+	base, offered := logstate.OfferedBase(backup)
+	return base, offered && !deletionmark.IsMisplaced(backup)
 }
 
 // addMirrorState records the off-site copies of a Backup. usable is the result of describeIfUsable, and may be nil.

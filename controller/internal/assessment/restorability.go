@@ -12,6 +12,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
@@ -26,6 +27,8 @@ type backupEvidence struct {
 	backup *protectionv1alpha1.Backup
 	// unreadableSince is set together with the Backup's StoreError.
 	unreadableSince time.Time
+	// misplaced means that the Backup is unreadable until its strategy is edited, so no grace period applies.
+	misplaced bool
 	// etcdVersion is the version of the cluster from which the Backup was taken.
 	etcdVersion string
 	// restorableMinors lists the etcd versions that the operator can restore. It is empty until the controller has
@@ -49,6 +52,7 @@ func (r *restorability) add(backup *backupsv1alpha1.Backup, usable *protectionv1
 	evidence := backupEvidence{
 		backup:           usable,
 		unreadableSince:  storeFailure(backup).LastTransitionTime.Time,
+		misplaced:        deletionmark.IsMisplaced(backup),
 		etcdVersion:      backup.Spec.DriverMetadata[backupsv1alpha1.MetadataEtcdVersion],
 		restorableMinors: backup.Annotations[backupsv1alpha1.AnnotationRestorableMinors],
 	}
@@ -104,7 +108,7 @@ func (e *Etcd) storeProblems() []problem {
 		if backup == nil || backup.StoreError == "" {
 			continue
 		}
-		if neverRead || e.passed(evidence.unreadableSince.Add(storeGracePeriod)) {
+		if neverRead || evidence.misplaced || e.passed(evidence.unreadableSince.Add(storeGracePeriod)) {
 			const reason = protectionv1alpha1.ProblemStoreUnreadable
 			what := "The controller cannot read Backup " + backup.Name
 			return []problem{problemCausedBy("backup/"+backup.Name, reason, what, backup.StoreError)}

@@ -184,7 +184,7 @@ func (s *Sources) add(backup *backupsv1alpha1.Backup, restorable bool) {
 
 	// A restore of the application starts only from a restorable source, so only restorable sources count as bases for
 	// its windows.
-	if base, offered := logstate.OfferedBase(backup); offered {
+	if base, offered := offeredBase(backup); offered {
 		s.bases = append(s.bases, base)
 	}
 

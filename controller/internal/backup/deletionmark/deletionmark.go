@@ -59,7 +59,7 @@ func Patch(
 	return nil
 }
 
-// IsUsable reports whether a Backup can be restored, as far as is known.
+// IsUsable reports whether a Backup can be restored, as far as is known, once its strategy leads to its object.
 func IsUsable(backup *backupsv1alpha1.Backup) bool {
 	if backup.Status.Phase != backupsv1alpha1.BackupReady {
 		return false
@@ -73,9 +73,18 @@ func IsUsable(backup *backupsv1alpha1.Backup) bool {
 	return !failedCheck && !aboutToBeDeleted
 }
 
+// IsMisplaced reports whether a Backup is outside its strategy's destinations, so that every restore of it is refused.
+//
+// Such a Backup is neither good nor broken. It is not shown as restorable, replaces no other Backup, and does not
+// expire. But it stays usable: a restore must be refused with the remedy, and must not fall back on an older state.
+func IsMisplaced(backup *backupsv1alpha1.Backup) bool {
+	stored := meta.FindStatusCondition(backup.Status.Conditions, backupsv1alpha1.ConditionStored)
+	return stored != nil && stored.Reason == backupsv1alpha1.ReasonDestinationMismatch
+}
+
 // CanReplaceOlder reports whether a Backup can replace older Backups of its lineage, so that they may be deleted.
 func CanReplaceOlder(backup *backupsv1alpha1.Backup) bool {
-	if !IsUsable(backup) || backupsv1alpha1.IsImported(backup) {
+	if !IsUsable(backup) || IsMisplaced(backup) || backupsv1alpha1.IsImported(backup) {
 		return false
 	}
 	// A Backup has a flaw if it is a safety snapshot, or if all its control planes are half restored.

@@ -115,3 +115,24 @@ func TestAMisspelledPinKeepsTheBackup(t *testing.T) {
 	b.Annotations = map[string]string{"cozy-etcd.io/Remove": "false"}
 	require.True(t, pinned(b))
 }
+
+func TestAMisplacedBackupNeitherExpiresNorReplacesOthers(t *testing.T) {
+	policy := backupstrategy.Retention{MaxCount: 1}
+	f := Forecast{Policies: map[string]backupstrategy.Retention{"nightly": policy}, Now: now}
+	f.Plans = []backupsv1alpha1.Plan{reportingPlan("nightly", policy, "")}
+	f.Cluster = etcdv1alpha2.WholeCluster()
+	f.Cluster.SetUID("running")
+	misplaced := []metav1.Condition{{
+		Type:   backupsv1alpha1.ConditionStored,
+		Status: metav1.ConditionUnknown,
+		Reason: backupsv1alpha1.ReasonDestinationMismatch,
+	}}
+	backups := threeNights()
+	backups[0].Status.Conditions = misplaced
+	backups[2].Status.Conditions = misplaced
+
+	verdicts := f.Verdicts(backups)
+
+	require.Equal(t, Verdict{Reason: "newest good Backup"}, verdicts[backups[1].Name])
+	require.Equal(t, Verdict{Reason: "outside its strategy's destination"}, verdicts[backups[2].Name])
+}

@@ -8,6 +8,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
@@ -99,6 +100,8 @@ func verificationOf(b *backupsv1alpha1.Backup) string {
 	switch {
 	case b.Status.Phase == backupsv1alpha1.BackupFailed:
 		return backupsv1alpha1.ProofFailed
+	case deletionmark.IsMisplaced(b):
+		return backupsv1alpha1.ReasonDestinationMismatch
 	case label != "":
 		return label
 	case offsite.OnlyInMirror(b):
@@ -109,7 +112,7 @@ func verificationOf(b *backupsv1alpha1.Backup) string {
 }
 
 // changeLogBaseOf describes a Backup that is a usable base. It returns nil for any other Backup, including a base that
-// has expired or whose signing key is no longer trusted.
+// has expired or is misplaced, or whose signing key is no longer trusted.
 func changeLogBaseOf(b *backupsv1alpha1.Backup) *changeLogBase {
 	base, isBase := logstate.BaseOf(b)
 	if !isBase {
@@ -117,7 +120,7 @@ func changeLogBaseOf(b *backupsv1alpha1.Backup) *changeLogBase {
 	}
 	// The controller sets Expires only once the base is too old, so it need not be compared with the current time.
 	expired := !base.Expires.IsZero()
-	if expired || base.Untrusted {
+	if expired || base.Untrusted || deletionmark.IsMisplaced(b) {
 		return nil
 	}
 	return &changeLogBase{

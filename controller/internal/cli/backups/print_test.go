@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet/fleettest"
@@ -42,4 +43,19 @@ func TestBackupsOfKubernetesApplicationsHaveNoUnexplainedEmptyCells(t *testing.T
 	require.Regexp(t, `(?s)AGE +VERIFICATION +RETENTION\n.*Pending.*`+note, table(ofKubernetes))
 	require.Regexp(t, `(?s)SIZE +VERIFICATION +LINEAGE.*`+note, table(ofEtcd, ofKubernetes))
 	require.NotContains(t, table(ofEtcd), note)
+}
+
+func TestAMisplacedBackupIsNotListedAsRestorable(t *testing.T) {
+	a := fleettest.NewTenant("a")
+	a.Log(backupsv1alpha1.ReasonChangeLogCurrent, 0)
+	a.Backup.Status.Conditions = []metav1.Condition{{
+		Type:   backupsv1alpha1.ConditionStored,
+		Status: metav1.ConditionUnknown,
+		Reason: backupsv1alpha1.ReasonDestinationMismatch,
+	}}
+
+	listed := newEtcdItem(a.Backup, nil, nil)
+
+	require.Equal(t, backupsv1alpha1.ReasonDestinationMismatch, listed.Verification)
+	require.Nil(t, listed.Base)
 }

@@ -96,6 +96,21 @@ func TestAnUnreadableStoreMakesTheProtectionUnknown(t *testing.T) {
 	}
 }
 
+func TestAMisplacedBackupStopsProtectingAtOnce(t *testing.T) {
+	a := fleettest.NewTenant("a")
+	a.Backup.Status.Conditions = []metav1.Condition{{
+		Type:               backupsv1alpha1.ConditionStored,
+		Status:             metav1.ConditionUnknown,
+		Reason:             backupsv1alpha1.ReasonDestinationMismatch,
+		Message:            "the endpoint differs",
+		LastTransitionTime: timeAgo(time.Second),
+	}}
+	require.Equal(t, "Unknown StoreUnreadable", protectionOf(t, a))
+
+	addBackup(a, "at-new-address", "running", time.Minute)
+	require.Equal(t, "Protected", protectionOf(t, a))
+}
+
 // restoreInto replaces the tenant's cluster with one that continues a lineage.
 func restoreInto(a tenant, lineage string) {
 	a.Cluster.UID = types.UID("restored")

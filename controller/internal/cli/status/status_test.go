@@ -165,3 +165,12 @@ func TestTheFleetShowsTheLagOnlyWithAMirror(t *testing.T) {
 	b.Mirror("True", "Pending")
 	require.Regexp(t, `VERIFIED +MIRROR LAG +NEXT.*\nb .*MirrorBehind +10h +10h +10h +14h .*\na .*Protected +10h +10h +- +14h`, table())
 }
+
+func TestAnUnreadableBackupIsNotShownAsRestorable(t *testing.T) {
+	backup := &protectionv1alpha1.Backup{Name: "old", TakenAt: metav1.NewTime(fleettest.Now)}
+	backup.Verification = backupsv1alpha1.ProofRestorable
+	require.Regexp(t, ", Restorable$", formatBackup(backup, fleettest.Now))
+
+	backup.StoreError = "the endpoint differs"
+	require.Regexp(t, ", unreadable$", formatBackup(backup, fleettest.Now))
+}

@@ -448,3 +448,16 @@ func TestVerdictThatIsNotStoredIsOutdated(t *testing.T) {
 	f.verdict()
 	require.Empty(t, outdated())
 }
+
+func TestAMisplacedBaseGivesAnApplicationNoWindow(t *testing.T) {
+	f := newVerdictFixture(t)
+	f.snapshot("base", asBase, func(b *backupsv1alpha1.Backup, _ *backupstrategy.ManifestControlPlane) {
+		b.Status.Conditions = []metav1.Condition{{
+			Type:               backupsv1alpha1.ConditionStored,
+			Status:             metav1.ConditionUnknown,
+			Reason:             backupsv1alpha1.ReasonDestinationMismatch,
+			LastTransitionTime: metav1.NewTime(f.now),
+		}}
+	})
+	require.Empty(t, f.verdict().Status.ChangeLog.Windows)
+}
