@@ -13,13 +13,16 @@ const noBase int64 = math.MaxInt64
 // ignoreNoRecords is the ignoredPrefix with which oldestBaseRevision counts all base records.
 const ignoreNoRecords = ""
 
-// Use says whether a log may get bases that are not recorded yet.
+// Use says whether a log may have or get bases whose records are not in the store.
 type Use struct {
 	// Open means that the log is still written, so future snapshots need the segments at its end.
 	Open bool
 	// Pending means that an existing snapshot may still be recorded as a base of the log. The snapshot's revision is
 	// not known, so all segments are kept.
 	Pending bool
+	// KeepAfter is the revision of the oldest other base that the caller knows of, or 0. The segments after it are kept
+	// even if the store lacks its record, as while the objects are copied to another server.
+	KeepAfter int64
 }
 
 // RemoveBase deletes the base record of a snapshot that has been deleted, and the segments that no other base needs.
@@ -75,6 +78,9 @@ func pruneSegments(
 	if deleteUpTo == noBase && use.Open {
 		// The log will get another base, whose snapshot cannot be older than the removed snapshot.
 		deleteUpTo = removed.revision
+	}
+	if use.KeepAfter > 0 {
+		deleteUpTo = min(deleteUpTo, use.KeepAfter)
 	}
 	return deleteSegments(ctx, dir, keys, removed.logID, deleteUpTo)
 }

@@ -81,7 +81,7 @@ func nextBase(after Base, backups []metav1.PartialObjectMetadata) (next Base, fo
 func Unrecorded(
 	logID, deletedBase string, siblings []metav1.PartialObjectMetadata, now time.Time,
 ) []metav1.PartialObjectMetadata {
-	keptFrom := oldestRemainingStart(logID, deletedBase, siblings)
+	keptFrom := OldestRemainingBase(logID, deletedBase, siblings).Start
 
 	var unrecorded []metav1.PartialObjectMetadata
 	for i := range siblings {
@@ -100,10 +100,10 @@ func Unrecorded(
 	return unrecorded
 }
 
-// oldestRemainingStart returns the Start of the oldest base of a log that stays, or zero if no base stays. All bases
-// stay, except deletedBase and the bases that are marked for deletion.
-func oldestRemainingStart(logID, deletedBase string, backups []metav1.PartialObjectMetadata) time.Time {
-	var oldest time.Time
+// OldestRemainingBase returns the oldest base of a log that stays, or the zero value if no base stays. All bases stay,
+// except deletedBase and the bases that are marked for deletion.
+func OldestRemainingBase(logID, deletedBase string, backups []metav1.PartialObjectMetadata) Base {
+	var oldest Base
 	for i := range backups {
 		backup := &backups[i]
 		base, isBase := BaseOf(backup)
@@ -113,8 +113,8 @@ func oldestRemainingStart(logID, deletedBase string, backups []metav1.PartialObj
 		if backup.Name == deletedBase || backupsv1alpha1.ToRemove(backup) {
 			continue
 		}
-		if oldest.IsZero() || base.Start.Before(oldest) {
-			oldest = base.Start
+		if oldest.Start.IsZero() || base.Start.Before(oldest.Start) {
+			oldest = base
 		}
 	}
 	return oldest

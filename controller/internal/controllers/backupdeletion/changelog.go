@@ -106,14 +106,18 @@ func (rc *reconcileContext) deleteFromChangeLog(ctx context.Context) error {
 		return err
 	}
 
-	// RemoveBase keeps the segments that future bases of the log may need.
-	futureUse := func(logID string) changelog.Use {
+	// RemoveBase keeps the segments that remaining and future bases of the log may need.
+	useOf := func(logID string) changelog.Use {
 		l, known := state.Log(logID)
 		unrecorded := logstate.Unrecorded(logID, rc.backup.Name, siblings, rc.Now())
-		return changelog.Use{Open: known && l.Cause == "", Pending: len(unrecorded) > 0}
+		return changelog.Use{
+			Open:      known && l.Cause == "",
+			Pending:   len(unrecorded) > 0,
+			KeepAfter: logstate.OldestRemainingBase(logID, rc.backup.Name, siblings).Revision,
+		}
 	}
 	snapshot := path.Base(rc.source.Key)
-	err = changelog.RemoveBase(ctx, dir, keys, rc.backup.Namespace, snapshot, rc.source.Checksum, futureUse)
+	err = changelog.RemoveBase(ctx, dir, keys, rc.backup.Namespace, snapshot, rc.source.Checksum, useOf)
 
 	// The credentials of an etcd without a change log may lack the permission to list the bucket. So a refusal is no
 	// error, unless the Backup is annotated as a base or a candidate.

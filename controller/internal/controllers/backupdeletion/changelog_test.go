@@ -132,6 +132,23 @@ func TestTheLastBaseTakesOnlyAnEndedLogWithIt(t *testing.T) {
 	l.expect(nil, 0)
 }
 
+func TestABaseKeepsItsSegmentsWhileItsRecordIsNotCopiedYet(t *testing.T) {
+	l := newLogged(t)
+	l.setLogs(logstate.Logs{Ended: []logstate.Log{{Head: l.log.Head, Cause: logstate.CauseDestinationChanged}}})
+	newer := l.newer.Status.Artifact
+	snapshot := path.Base(newer.URI)
+	onlyRecord := func(string) changelog.Use { return changelog.Use{Pending: true} }
+	err := changelog.RemoveBase(t.Context(), l.log.Dir, l.log.Keys, l.namespace, snapshot, newer.Checksum, onlyRecord)
+	require.NoError(t, err)
+	l.expect(l.segments, 1)
+
+	l.mark(l.older, manualMark)
+	require.NoError(t, l.remove(l.older, immortal))
+
+	require.True(t, l.gone(l.older))
+	l.expect(l.segments[2:], 0)
+}
+
 func TestABaseStaysWhileItIsNeeded(t *testing.T) {
 	for name, prepare := range map[string]func(*logged){
 		"by a restore": func(l *logged) {
