@@ -46,8 +46,8 @@ type Candidate struct {
 	FailedAt time.Time
 	// Verified means that the Backup's snapshot passed verification.
 	Verified bool
-	// Protected says why no rule may delete the Backup: it is pinned, misplaced or exempt, or a restore may need it.
-	// It is empty if the rules apply.
+	// Protected says why no rule may delete the Backup: it is pinned or exempt, or a restore may need it. It is empty
+	// if the rules apply.
 	Protected string
 	// HeldUntil is the time until which the Backup waits for its copy in a mirror. It is zero if no copy is pending.
 	HeldUntil time.Time

@@ -12,9 +12,6 @@ func (s Scope) whyProtected(backup *backupsv1alpha1.Backup, restores []backupsv1
 	if pinned(backup) {
 		return "pinned"
 	}
-	if deletionmark.IsMisplaced(backup) {
-		return "outside its strategy's destination"
-	}
 
 	if job := FailedRestoreOf(backup, restores); job != "" {
 		return "failed RestoreJob " + job + " keeps it until that job is deleted"

@@ -44,7 +44,7 @@ type ControlPlane struct {
 	Keys []*importer.ControlPlaneSecret
 
 	inCluster
-	standing
+	ownership
 
 	// movedAway means that it has survived on another etcd.
 	movedAway bool
@@ -111,7 +111,7 @@ func DeploymentPath(field string) []string {
 func (o *Options) planControlPlanes(t *Tenant) error {
 	var refusal error
 	for _, cp := range t.ControlPlanes {
-		cp.standing = t.standingOf(cp)
+		cp.ownership = t.ownershipOf(cp)
 		if cp.LeftOut {
 			continue
 		}

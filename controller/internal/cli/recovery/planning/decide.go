@@ -7,9 +7,12 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 )
 
-// decide makes the plan of each etcd. Its result depends only on the findings and the flags.
+// decide completes the findings to a plan for each etcd. It depends on nothing but them and the flags.
 func (o *Options) decide(found findings) []*Tenant {
 	tenants := found.tenants
+	for _, t := range tenants {
+		t.decideState()
+	}
 	assignMoved(tenants)
 	holdBackPossiblyMoved(tenants)
 	holdBackMovedInLog(tenants)
@@ -17,6 +20,7 @@ func (o *Options) decide(found findings) []*Tenant {
 	steps := []func(*Tenant) error{
 		o.applyVerdicts,
 		o.planNamespaces,
+		func(t *Tenant) error { return t.readErr },
 		(*Tenant).checkLeftovers,
 		o.checkExclusions,
 		o.planControlPlanes,
@@ -26,7 +30,6 @@ func (o *Options) decide(found findings) []*Tenant {
 		o.checkConfirmed,
 	}
 	for _, t := range tenants {
-		t.decideState()
 		for _, run := range steps {
 			if !t.Refused() {
 				t.Refusal = run(t)
@@ -46,7 +49,7 @@ func (o *Options) decide(found findings) []*Tenant {
 	return tenants
 }
 
-// decideState notes whether the user has to accept the etcd's state.
+// decideState draws the consequences of the verdicts, and notes whether the user has to accept the etcd's state.
 func (t *Tenant) decideState() {
 	if !t.Refused() && !t.OnlyChild() {
 		t.Decide()

@@ -15,7 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 )
 
-// findEtcds returns the etcds of the selected namespaces, and those of ancestors on which they have lost control planes.
+// findEtcds returns the etcds of the selected namespaces, and the ancestors' on which those have lost control planes.
 func (p *Planner) findEtcds(ctx context.Context, snapshots []*importer.Item) ([]*Tenant, error) {
 	tenants := p.groupByEtcd(snapshots)
 	ofAncestors, err := p.findOnAncestors(ctx, snapshots)

@@ -53,39 +53,32 @@ func (p *Planner) DataStoresOf(ctx context.Context, t *Tenant) ([]kamajiv1alpha1
 	return finder.DataStores(ctx, t.Name.Namespace, t.Name.Name)
 }
 
-// observeRecords reads what the cluster has of each control plane that the flags do not leave out.
-func (p *Planner) observeRecords(ctx context.Context, t *Tenant) error {
+// observeMoves finds the control planes that have survived on another etcd.
+func (p *Planner) observeMoves(ctx context.Context, t *Tenant) error {
 	for _, record := range t.Records {
-		verdict := t.VerdictOf(record)
-		if verdict == state.LeftOut || record.Unnamed {
+		if t.VerdictOf(record) == state.LeftOut || record.Unnamed {
 			continue
 		}
-		if err := p.observeMove(ctx, t, record); err != nil {
+		live := kamaji.WholeControlPlane()
+		if _, err := p.GetIfExists(ctx, record.Name(), live); err != nil {
 			return err
 		}
-		if !verdict.Returns() {
+		if !isListed(live, record.Listed) {
 			continue
 		}
-		cp, err := newControlPlane(record)
+		elsewhere, err := p.usesOtherEtcd(ctx, t, live)
 		if err != nil {
 			return err
 		}
-		t.candidates = append(t.candidates, cp)
+		if elsewhere {
+			t.runElsewhere = append(t.runElsewhere, record)
+		}
 	}
-	return p.observeEach(ctx, t, t.candidates)
+	return nil
 }
 
-// observeMove notes whether a control plane has survived on another etcd.
-func (p *Planner) observeMove(ctx context.Context, t *Tenant, record *state.Record) error {
-	live := kamaji.WholeControlPlane()
-	if _, err := p.GetIfExists(ctx, record.Name(), live); err != nil || !isListed(live, record.Listed) {
-		return err
-	}
-	elsewhere, err := p.usesOtherEtcd(ctx, t, live)
-	if elsewhere {
-		t.runElsewhere = append(t.runElsewhere, record)
-	}
-	return err
+func (p *Planner) observeCandidates(ctx context.Context, t *Tenant) error {
+	return p.observeEach(ctx, t, t.candidates)
 }
 
 func (p *Planner) observeEach(ctx context.Context, t *Tenant, controlPlanes []*ControlPlane) error {
@@ -101,11 +94,19 @@ func (p *Planner) observeEach(ctx context.Context, t *Tenant, controlPlanes []*C
 func (p *Planner) observeControlPlane(ctx context.Context, t *Tenant, cp *ControlPlane) error {
 	cp.inCluster = inCluster{namespace: &corev1.Namespace{}, live: kamaji.WholeControlPlane()}
 	var err error
-	if cp.namespaceExists, err = p.GetIfExists(ctx, client.ObjectKey{Name: cp.Name.Namespace}, cp.namespace); err != nil {
+	cp.namespaceExists, err = p.GetIfExists(ctx, client.ObjectKey{Name: cp.Name.Namespace}, cp.namespace)
+	if err != nil {
 		return err
 	}
-	if cp.nameIsTaken, err = p.GetIfExists(ctx, cp.Name, cp.live); err != nil || cp.isBeingDeleted() {
+	cp.nameIsTaken, err = p.GetIfExists(ctx, cp.Name, cp.live)
+	if err != nil {
 		return err
+	}
+
+	// A forged manifest can name another tenant's Secrets. Only --full can still make a namespace the tenant's own.
+	isForeign := !p.Full && t.ownershipOf(cp).LeftOut
+	if isForeign || cp.isBeingDeleted() {
+		return nil
 	}
 	return errors.Join(p.observeDataOf(ctx, t, cp), p.observeKeys(ctx, cp), p.observeMounts(ctx, cp))
 }

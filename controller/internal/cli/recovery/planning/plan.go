@@ -1,6 +1,6 @@
-// Package planning makes the plan of a recovery, and changes nothing. A Planner first reads the source and the cluster
-// (read.go). Options then decide from the flags and from what has been read, without a client (decide.go). Package
-// recovery defines the terms.
+// Package planning makes the plan of a recovery, and changes nothing. A Planner first reads the states that the flags
+// name, and what the cluster has (read.go). Options then decide what each etcd and control plane needs, without a
+// client (decide.go). Package recovery defines the terms.
 package planning
 
 import (

@@ -45,16 +45,10 @@ func (p *Planner) read(ctx context.Context) (findings, error) {
 	}
 
 	p.out.Progressf("Examining the tenants…")
-	readEach(ctx, tenants, p.observe, p.readSource)
-	// Reading the source can take minutes, so the rest of the cluster is read after it.
+	readEach(ctx, tenants, p.observe, p.readSource, p.observeNamespaces)
+	// Reading the source can take minutes, so the control planes are read after it.
 	p.observeUsers(ctx, tenants)
-	readEach(ctx, tenants,
-		p.observeRecords,
-		p.observeStaging,
-		p.observeNamespaces,
-		p.observeClasses,
-		p.observeRelease,
-	)
+	readEach(ctx, tenants, p.observeRelated)
 	return findings{tenants: tenants, newestSnapshot: state.NewestTime(snapshots), installs: p.installs()}, ctx.Err()
 }
 
@@ -84,7 +78,7 @@ func (p *Planner) stateReader() state.Reader {
 	}
 }
 
-// readSource sets the state that the flags name, with its records. It forgets an earlier run's job that restores another.
+// readSource sets the state that the flags name, with its records. It forgets an earlier run's job for another state.
 func (p *Planner) readSource(ctx context.Context, t *Tenant) error {
 	chosen, err := p.readState(ctx, t)
 	chosen.Warnings = append(t.Warnings, chosen.Warnings...)

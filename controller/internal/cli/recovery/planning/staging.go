@@ -12,8 +12,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 )
 
-// observeStaging finds the store in which the etcd's restores are staged, and reads what the cluster has for that.
-func (p *Planner) observeStaging(ctx context.Context, t *Tenant) error {
+// prepareStaging assigns the snapshots to the store that stages their restores, and looks for its credentials.
+func (p *Planner) prepareStaging(ctx context.Context, t *Tenant) error {
 	if nothingReturns := t.Snapshot == nil; nothingReturns {
 		return nil
 	}
@@ -53,10 +53,28 @@ func (p *Planner) redirectToStaging(t *Tenant) error {
 
 func (p *Planner) observeCredentials(ctx context.Context, t *Tenant) error {
 	t.stagingStrategy = p.Staging.Strategy.Name
+	if !p.needsStagingSecret(t) {
+		return nil
+	}
 	secret := client.ObjectKey{Namespace: t.Name.Namespace, Name: t.Snapshot.Object().CredentialsSecretName}
 	var err error
 	t.hasStagingSecret, err = p.GetIfExists(ctx, secret, &corev1.Secret{})
 	return err
+}
+
+// isSharedSecret reports whether Cozystack, the controller or a restore copies a Secret into the namespace.
+func isSharedSecret(name string) bool {
+	return name == credentials.SecretName || name == credentials.DedicatedSecretName
+}
+
+// needsStagingSecret reports whether the namespace must have the S3 credentials already, because nothing copies them.
+func (o *Options) needsStagingSecret(t *Tenant) bool {
+	copiedByThisRun := o.Credentials != ""
+	if t.Resumed() || copiedByThisRun {
+		return false
+	}
+	// A shared Secret is copied for a job, but a rehearsal from a bucket needs it before it creates one.
+	return !isSharedSecret(t.Snapshot.Object().CredentialsSecretName) || o.RehearsesFromBucket()
 }
 
 // checkCredentials checks that the restore will have the S3 credentials to stage its snapshot.
@@ -65,17 +83,12 @@ func (o *Options) checkCredentials(t *Tenant) error {
 		return nil
 	}
 	name := t.Snapshot.Object().CredentialsSecretName
-	copiedByThisRun := o.Credentials != ""
-	copiedByPlatform := name == credentials.SecretName // by Cozystack or by the controller
-	copiedByRestore := name == credentials.DedicatedSecretName
-	shared := copiedByPlatform || copiedByRestore
-	if o.Rehearse && copiedByThisRun && shared {
+	shared := isSharedSecret(name)
+	if o.Rehearse && o.Credentials != "" && shared {
 		t.Warnf("the shared S3 credentials can overwrite those of --credentials in Secret %s: "+
 			"name another Secret in strategy %s", name, t.stagingStrategy)
 	}
-	// A shared Secret is copied for a job, but a rehearsal from a bucket needs it before it creates one.
-	copiedInTime := shared && !o.RehearsesFromBucket()
-	if copiedByThisRun || copiedInTime || t.hasStagingSecret {
+	if !o.needsStagingSecret(t) || t.hasStagingSecret {
 		return nil
 	}
 	if shared {

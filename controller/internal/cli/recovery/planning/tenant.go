@@ -21,7 +21,7 @@ type Tenant struct {
 	// Child is set if the etcd keeps running, and only the deleted control planes of this namespace return.
 	Child string
 	observed
-	surroundings
+	relatedObjects
 	state.State
 	// Replaced is the note of an earlier run's restore, if this run replaces its data.
 	Replaced state.Note

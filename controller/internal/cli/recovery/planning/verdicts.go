@@ -42,6 +42,8 @@ func (o *Options) applyVerdicts(t *Tenant) error {
 		case verdict.Returns():
 			index := slices.IndexFunc(t.candidates, func(cp *ControlPlane) bool { return cp.record == record })
 			t.ControlPlanes = append(t.ControlPlanes, t.candidates[index])
+		case verdict == state.Undecided && record.Unnamed && t.usersErr != nil:
+			return t.usersErr
 		case verdict == state.Undecided && t.clusterAnswers(record):
 		default:
 			t.omit(record, o.wishes())

@@ -128,7 +128,8 @@ func (r Reader) addUncopied(ctx context.Context, s *State) error {
 				continue
 			}
 			c := &Record{Listed: cp, ListedAt: snapshot.TakenAt, Deleted: &Deleted{}}
-			c.Obstacle = "the mirror has no copy with its keys. Repeat this command once it has Backup " + snapshot.Backup
+			c.Obstacle = "the mirror has no copy with its keys. " +
+				"Repeat this command once it has Backup " + snapshot.Backup
 			s.Records = append(s.Records, c)
 		}
 	}

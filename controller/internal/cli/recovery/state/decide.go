@@ -64,7 +64,7 @@ type rules struct {
 	stateChosen bool
 }
 
-// VerdictOf returns what becomes of a control plane. A verdict is never stored: it follows from the record and the flags.
+// VerdictOf returns what becomes of a control plane. It follows from the record and the rules.
 func (s *State) VerdictOf(c *Record) Verdict {
 	verdict, _ := s.rules.decide(c)
 	return verdict
@@ -218,8 +218,7 @@ func (s *State) offerStateBeforeDeletions() {
 			lastWrite = Later(lastWrite, Later(s.Snapshot.TakenAt, s.changeOf(c.Listed.DataStoreSchema).written))
 		}
 	}
-	otherStateHelps := func(c *Record) bool { return s.VerdictOf(c) == Undecided && c.Obstacle == "" }
-	if !slices.ContainsFunc(deleted, otherStateHelps) {
+	if !slices.ContainsFunc(deleted, func(c *Record) bool { return s.VerdictOf(c) == Undecided }) {
 		return
 	}
 	if s.Position != nil {

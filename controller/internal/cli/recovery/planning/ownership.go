@@ -9,8 +9,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 )
 
-// standing says whether a control plane's place in the cluster is its own. It is zero until the plan has decided that.
-type standing struct {
+// ownership says whether a control plane's namespace and object are the tenant's. It is zero until that is decided.
+type ownership struct {
 	etcdNamespace string
 	// InOwnNamespace means that its namespace is one of the tenant's own.
 	InOwnNamespace bool
@@ -31,14 +31,14 @@ type standing struct {
 	Deleting bool
 }
 
-// standingOf counts a namespace as the tenant's own if the etcd is in it, or if Cozystack has labelled it as using the
+// ownershipOf counts a namespace as the tenant's own if the etcd is in it, or if Cozystack has labelled it as using the
 // etcd. The label can be trusted, because tenants cannot label namespaces.
-func (t *Tenant) standingOf(cp *ControlPlane) standing {
+func (t *Tenant) ownershipOf(cp *ControlPlane) ownership {
 	namespace := &metav1.ObjectMeta{Labels: t.expectedLabels(cp.Name.Namespace, cp.namespace.Labels)}
 	besideEtcd := cp.Name.Namespace == t.Name.Namespace
 	assignedToEtcd := namespace.Labels[cozystack.LabelNamespaceEtcd] == t.Name.Namespace
 	level := namespace.Labels[labelPodSecurity]
-	s := standing{
+	s := ownership{
 		etcdNamespace:      t.Name.Namespace,
 		InOwnNamespace:     besideEtcd || assignedToEtcd,
 		hasPodSecurity:     level != "",

@@ -18,8 +18,10 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
-// surroundings are what the cluster has besides the etcd itself.
-type surroundings struct {
+// relatedObjects are what the cluster has besides the etcd itself.
+type relatedObjects struct {
+	// readErr refuses the etcd, but only after the plan has asked about its control planes.
+	readErr error
 	// users are the control planes that use the etcd. usersErr counts only for the checks that must know all of them.
 	users    []kamajiv1alpha1.TenantControlPlane
 	usersErr error
@@ -38,6 +40,40 @@ type surroundings struct {
 	missingClasses []string
 	// lacksEtcdModule means that its Tenant had "etcd: true", and lacks that now.
 	lacksEtcdModule bool
+}
+
+// observeRelated reads what the restores and the installation depend on.
+func (p *Planner) observeRelated(ctx context.Context, t *Tenant) error {
+	if err := t.findCandidates(); err != nil {
+		return err
+	}
+	steps := []func(context.Context, *Tenant) error{
+		p.observeMoves,
+		p.prepareStaging,
+		p.observeCandidates,
+		p.observeClasses,
+		p.observeRelease,
+	}
+	for _, run := range steps {
+		if t.readErr == nil {
+			t.readErr = run(ctx, t)
+		}
+	}
+	return nil
+}
+
+func (t *Tenant) findCandidates() error {
+	for _, record := range t.Records {
+		if !t.VerdictOf(record).Returns() {
+			continue
+		}
+		cp, err := newControlPlane(record)
+		if err != nil {
+			return err
+		}
+		t.candidates = append(t.candidates, cp)
+	}
+	return nil
 }
 
 // observeUsers lists Kamaji's objects once for all etcds.
