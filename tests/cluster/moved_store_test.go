@@ -65,10 +65,12 @@ func TestStoreMovesDuringIncident(t *testing.T) {
 	const (
 		dataBytes = 300_000_000
 		quota     = 512 << 20
+		// A volume may be a tmpfs. The database and the write-ahead log then count against the limit too.
+		memory = "4Gi"
 	)
 	cl := connect(t)
 	for _, s := range commonStates() {
-		s.values = map[string]any{"size": "3Gi", "quotaBackendBytes": quota, "resources": map[string]any{"memory": "2Gi"}}
+		s.values = map[string]any{"size": "3Gi", "quotaBackendBytes": quota, "resources": map[string]any{"memory": memory}}
 		t.Run(s.name, func(t *testing.T) {
 			runRow(t, cl, s, []operation{{name: "restore"}}, func(t *testing.T, _ operation, node *nodeUser) {
 				store := cl.newMovingStore(t)
