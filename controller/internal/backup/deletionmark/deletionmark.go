@@ -75,8 +75,8 @@ func IsUsable(backup *backupsv1alpha1.Backup) bool {
 
 // IsMisplaced reports whether a Backup is outside its strategy's destinations, so that every restore of it is refused.
 //
-// Such a Backup is neither good nor broken. It is not shown as restorable, replaces no other Backup, and does not
-// expire. But it stays usable: a restore must be refused with the remedy, and must not fall back on an older state.
+// Such a Backup is neither good nor broken. It is not shown as restorable, and replaces no other Backup. But it stays
+// usable: a restore must be refused with the remedy, and must not fall back on an older state.
 func IsMisplaced(backup *backupsv1alpha1.Backup) bool {
 	stored := meta.FindStatusCondition(backup.Status.Conditions, backupsv1alpha1.ConditionStored)
 	return stored != nil && stored.Reason == backupsv1alpha1.ReasonDestinationMismatch

@@ -116,7 +116,7 @@ func TestAMisspelledPinKeepsTheBackup(t *testing.T) {
 	require.True(t, pinned(b))
 }
 
-func TestAMisplacedBackupNeitherExpiresNorReplacesOthers(t *testing.T) {
+func TestAMisplacedBackupReplacesNoOther(t *testing.T) {
 	policy := backupstrategy.Retention{MaxCount: 1}
 	f := Forecast{Policies: map[string]backupstrategy.Retention{"nightly": policy}, Now: now}
 	f.Plans = []backupsv1alpha1.Plan{reportingPlan("nightly", policy, "")}
@@ -129,10 +129,8 @@ func TestAMisplacedBackupNeitherExpiresNorReplacesOthers(t *testing.T) {
 	}}
 	backups := threeNights()
 	backups[0].Status.Conditions = misplaced
-	backups[2].Status.Conditions = misplaced
 
 	verdicts := f.Verdicts(backups)
 
 	require.Equal(t, Verdict{Reason: "newest good Backup"}, verdicts[backups[1].Name])
-	require.Equal(t, Verdict{Reason: "outside its strategy's destination"}, verdicts[backups[2].Name])
 }

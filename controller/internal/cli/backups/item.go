@@ -37,6 +37,9 @@ type item struct {
 	CurrentLineage *bool `json:"currentLineage,omitempty"`
 	// Retention is nil if the user may not read the objects that retention depends on.
 	Retention *expiry.Verdict `json:"retention,omitempty"`
+
+	// misplaced means that its restores are refused, whatever its verification has shown.
+	misplaced bool
 }
 
 // changeLogBase says which times can be restored from a Backup and the change log that follows it.
@@ -81,6 +84,7 @@ func newEtcdItem(
 		Lineage:      lineage.OfBackup(b, cluster),
 		Mirror:       b.Labels[mirrorv1alpha1.LabelMirror],
 		Base:         changeLogBaseOf(b),
+		misplaced:    deletionmark.IsMisplaced(b),
 	}
 	if b.Status.Artifact != nil {
 		result.SizeBytes = b.Status.Artifact.SizeBytes
@@ -100,8 +104,6 @@ func verificationOf(b *backupsv1alpha1.Backup) string {
 	switch {
 	case b.Status.Phase == backupsv1alpha1.BackupFailed:
 		return backupsv1alpha1.ProofFailed
-	case deletionmark.IsMisplaced(b):
-		return backupsv1alpha1.ReasonDestinationMismatch
 	case label != "":
 		return label
 	case offsite.OnlyInMirror(b):

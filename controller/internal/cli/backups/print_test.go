@@ -56,6 +56,6 @@ func TestAMisplacedBackupIsNotListedAsRestorable(t *testing.T) {
 
 	listed := newEtcdItem(a.Backup, nil, nil)
 
-	require.Equal(t, backupsv1alpha1.ReasonDestinationMismatch, listed.Verification)
+	require.Equal(t, terminal.Red(backupsv1alpha1.ReasonDestinationMismatch), listed.verificationCell())
 	require.Nil(t, listed.Base)
 }
