@@ -159,7 +159,7 @@ func (o *overview) add(name client.ObjectKey, t *execution.Tenant, cp *planning.
 	// A refusal can come before the state is complete.
 	stateIsKnown := cp != nil || t.Recoverable() || errors.Is(t.Err, planning.ErrUndecided)
 	if stateIsKnown && recovered.Snapshot != nil {
-		line.state = recovered.RecoveredTime()
+		line.state = recovered.ReportedTime()
 	}
 	if !t.Recoverable() {
 		line.text = describeRefusal(t)

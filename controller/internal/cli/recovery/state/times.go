@@ -15,6 +15,15 @@ func (s *State) RecoveredTime() time.Time {
 	return Later(s.Snapshot.TakenAt, s.Position.Time)
 }
 
+// ReportedTime returns the time up to which the state has all writes. An earlier run's job names only its last write,
+// but its note has the time that the run has reported.
+func (s *State) ReportedTime() time.Time {
+	if note := s.note(); note.Newest {
+		return Later(s.RecoveredTime(), note.SourceEnd)
+	}
+	return s.RecoveredTime()
+}
+
 // NewestTime returns the time of the newest snapshot.
 func NewestTime(snapshots []*importer.Item) time.Time {
 	var newest time.Time
