@@ -152,7 +152,8 @@ var Recovery = Table{
 		NoRetry: true,
 	},
 	backupsv1alpha1.ReasonChangeLogNotFound: {
-		Text:    "Choose a Backup that is a base, or restore this one without --to. To list the bases",
+		Text: "Choose a Backup that is a base, or restore this one without --to. " +
+			"Imported bases are not marked, so after an import, name an older Backup. To list the bases",
 		Command: listBackups,
 		NoRetry: true,
 	},
