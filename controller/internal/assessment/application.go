@@ -72,8 +72,7 @@ var sharedProblemMessages = map[string]string{
 	protectionv1alpha1.ProblemUnreachable: "The controller cannot connect to its etcd, " +
 		"which may still be up." + askOwner,
 	protectionv1alpha1.ProblemCertificateOverdue: "A certificate of its etcd is overdue for renewal." + askOwner,
-	protectionv1alpha1.ProblemStoreUnreadable: "The controller cannot read " +
-		"the newest Backup of its etcd." + askOwner,
+	protectionv1alpha1.ProblemStoreUnreadable:    "The controller cannot read a Backup of its etcd." + askOwner,
 	protectionv1alpha1.ProblemEarlierLineage: "Its etcd started empty, " +
 		"and lacks the data of an earlier one." + askOwner,
 	protectionv1alpha1.ProblemVersionUnsupported: "The etcd-operator does not support " +

@@ -37,6 +37,7 @@ func (e *Etcd) problems() []problem {
 		slices.Clone(e.evidence.CertificateProblems),
 		withArea(protectionv1alpha1.AreaAutoscaler, e.autoscalerProblems()),
 		withArea(protectionv1alpha1.AreaBackups, e.backupProblems()),
+		withArea(protectionv1alpha1.AreaBackups, e.misplacedProblems()),
 		withArea(protectionv1alpha1.AreaChangeLog, e.changeLogProblems()),
 		withArea(protectionv1alpha1.AreaChangeLog, e.heldLogProblems()),
 	)

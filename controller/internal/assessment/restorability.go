@@ -42,6 +42,8 @@ type restorability struct {
 	// newestChecked is the newest Backup that has passed its first check. It stands in for the newest Backup while that
 	// check is pending.
 	newestChecked backupEvidence
+	// newestMisplaced is the newest Backup that is outside its strategy's destinations, or nil.
+	newestMisplaced *protectionv1alpha1.Backup
 	// sizes are those of newestMeasured, the newest Backup that records them.
 	sizes          verifier.DataSizes
 	newestMeasured *protectionv1alpha1.Backup
@@ -62,6 +64,9 @@ func (r *restorability) add(backup *backupsv1alpha1.Backup, usable *protectionv1
 	checked := usable.Verification != backupsv1alpha1.ProofPending
 	if checked && isNewerBackup(usable, r.newestChecked.backup) {
 		r.newestChecked = evidence
+	}
+	if evidence.misplaced {
+		r.newestMisplaced = newerBackup(r.newestMisplaced, usable)
 	}
 
 	sizes, measured := verifier.ParseDataSizes(backup.Annotations[backupsv1alpha1.AnnotationDataBytes])
@@ -115,6 +120,19 @@ func (e *Etcd) storeProblems() []problem {
 		}
 	}
 	return nil
+}
+
+// misplacedProblems warns of older Backups that cannot be restored. Once there is a Backup at the store's new address,
+// nothing else shows that the move has not been declared.
+func (e *Etcd) misplacedProblems() []problem {
+	backup := e.backups.restorability.newestMisplaced
+	if backup == nil || len(e.storeProblems()) > 0 {
+		return nil
+	}
+	const what = "Older Backups cannot be restored"
+	p := problemCausedBy("backup/"+backup.Name, protectionv1alpha1.ProblemStoreUnreadable, what, backup.StoreError)
+	p.Warning = true
+	return []problem{p}
 }
 
 // versionProblems reports that a restore would be refused, because the operator cannot start a cluster of this version

@@ -108,7 +108,10 @@ func TestAMisplacedBackupStopsProtectingAtOnce(t *testing.T) {
 	require.Equal(t, "Unknown StoreUnreadable", protectionOf(t, a))
 
 	addBackup(a, "at-new-address", "running", time.Minute)
-	require.Equal(t, "Protected", protectionOf(t, a))
+	require.Equal(t, "Protected StoreUnreadable", protectionOf(t, a))
+	remaining := load(t, a)[0].Attention[0]
+	require.True(t, remaining.Warning)
+	require.Equal(t, "Older Backups cannot be restored: the endpoint differs.", remaining.Message)
 }
 
 // restoreInto replaces the tenant's cluster with one that continues a lineage.

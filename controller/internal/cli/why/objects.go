@@ -62,6 +62,12 @@ func (w *walker) describeVerification(f *Finding, backup *backupsv1alpha1.Backup
 			f.addConditionDetail(condition)
 		}
 		f.Problem = true
+		if condition.Reason == backupsv1alpha1.ReasonDestinationMismatch {
+			f.advise("An administrator must annotate the strategy, as the message says. "+
+				"To list the Backups that wait for that:",
+				w.Hints.Plugin("backups", "--etcd="+backup.Spec.ApplicationRef.Name))
+			continue
+		}
 		f.setRetry("The controller verifies the Backup again later. An administrator can request that now:",
 			w.Hints.Kubectl("annotate", "--overwrite", "bkp/"+backup.Name, backupsv1alpha1.AnnotationNextProof+"=now"))
 	}

@@ -367,6 +367,16 @@ func TestCausesAndRemedies(t *testing.T) {
 			}},
 			arg: "backup/b", chain: "Backup/b", has: []string{"bad page", "backups --etcd=etcd", "cozy-etcd.io/next-proof=now"},
 		},
+		"a Backup at the previous address of its store": {
+			scene: scene{objects: []string{
+				`Backup b {spec: {` + app + `}, status: {phase: Ready, conditions: [
+					{type: Stored, status: Unknown, reason: DestinationMismatch, message: declare the move}]}}`,
+			}},
+			arg:   "backup/b",
+			chain: "Backup/b",
+			has:   []string{"declare the move", "annotate the strategy"},
+			lacks: []string{"next-proof"},
+		},
 		"a commit that waits for confirmation": {
 			scene: scene{objects: []string{
 				`Etcd etcd {status: {conditions: [` + ready("WaitingForConfirmation", "") + `]}}`,
