@@ -75,8 +75,8 @@ func IsUsable(backup *backupsv1alpha1.Backup) bool {
 
 // IsMisplaced reports whether a Backup is outside its strategy's destinations, so that every restore of it is refused.
 //
-// Such a Backup is neither good nor broken. It is not shown as restorable, and replaces no other Backup. But it stays
-// usable: a restore must be refused with the remedy, and must not fall back on an older state.
+// Such a Backup is not shown as restorable, but it stays usable. Retention must keep it as before, and a restore must
+// be refused with the remedy instead of falling back on an older state.
 func IsMisplaced(backup *backupsv1alpha1.Backup) bool {
 	stored := meta.FindStatusCondition(backup.Status.Conditions, backupsv1alpha1.ConditionStored)
 	return stored != nil && stored.Reason == backupsv1alpha1.ReasonDestinationMismatch
@@ -84,7 +84,7 @@ func IsMisplaced(backup *backupsv1alpha1.Backup) bool {
 
 // CanReplaceOlder reports whether a Backup can replace older Backups of its lineage, so that they may be deleted.
 func CanReplaceOlder(backup *backupsv1alpha1.Backup) bool {
-	if !IsUsable(backup) || IsMisplaced(backup) || backupsv1alpha1.IsImported(backup) {
+	if !IsUsable(backup) || backupsv1alpha1.IsImported(backup) {
 		return false
 	}
 	// A Backup has a flaw if it is a safety snapshot, or if all its control planes are half restored.

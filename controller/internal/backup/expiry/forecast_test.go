@@ -116,8 +116,8 @@ func TestAMisspelledPinKeepsTheBackup(t *testing.T) {
 	require.True(t, pinned(b))
 }
 
-func TestAMisplacedBackupReplacesNoOther(t *testing.T) {
-	policy := backupstrategy.Retention{MaxCount: 1}
+func TestAnUndeclaredMoveOfTheStoreExpiresNoBackup(t *testing.T) {
+	policy := backupstrategy.Retention{Daily: 7}
 	f := Forecast{Policies: map[string]backupstrategy.Retention{"nightly": policy}, Now: now}
 	f.Plans = []backupsv1alpha1.Plan{reportingPlan("nightly", policy, "")}
 	f.Cluster = etcdv1alpha2.WholeCluster()
@@ -128,9 +128,9 @@ func TestAMisplacedBackupReplacesNoOther(t *testing.T) {
 		Reason: backupsv1alpha1.ReasonDestinationMismatch,
 	}}
 	backups := threeNights()
-	backups[0].Status.Conditions = misplaced
+	beforeMove := f.Verdicts(backups)
+	backups[1].Status.Conditions = misplaced
+	backups[2].Status.Conditions = misplaced
 
-	verdicts := f.Verdicts(backups)
-
-	require.Equal(t, Verdict{Reason: "newest good Backup"}, verdicts[backups[1].Name])
+	require.Equal(t, beforeMove, f.Verdicts(backups))
 }
