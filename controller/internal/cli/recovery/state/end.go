@@ -123,7 +123,8 @@ func (r Reader) noteEnd(ctx context.Context, s *State) error {
 
 // SourceIsNewer reports whether the source has data from after the state.
 func (s *State) SourceIsNewer() bool {
-	if s.OfEarlierRun() && s.Outdated.IsZero() && NoteOf(s.request.Job).Newest {
+	reachedKnownEnd := s.note().Newest && !s.note().SourceEnd.IsZero()
+	if reachedKnownEnd && s.Outdated.IsZero() {
 		// The job names only the last recorded revision. The log can end later without having more data.
 		return false
 	}

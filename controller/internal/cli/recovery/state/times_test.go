@@ -24,3 +24,17 @@ func TestARepeatedRunReportsTheTimeOfTheFirst(t *testing.T) {
 	require.Equal(t, endOfLog, reportedAfter(Note{SourceEnd: endOfLog, Newest: true}))
 	require.Equal(t, lastWrite, reportedAfter(Note{SourceEnd: endOfLog}), "the user has chosen an older state")
 }
+
+func TestAnUnreadEndOfTheSourceIsNotReportedLater(t *testing.T) {
+	snapshot := &importer.Item{}
+	snapshot.TakenAt = time.Date(2026, 12, 30, 10, 0, 0, 0, time.UTC)
+	job := &backupsv1alpha1.RestoreJob{}
+	withoutEnd := Note{Newest: true}
+	require.NoError(t, withoutEnd.setOn(job))
+	s := State{request: Request{Job: job}, Snapshot: snapshot, End: End{Time: snapshot.TakenAt.Add(time.Hour)}}
+
+	const rehearsal = false
+	require.NoError(t, s.Annotate(job, rehearsal))
+
+	require.Equal(t, snapshot.TakenAt, s.ReportedTime())
+}
