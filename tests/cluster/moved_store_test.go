@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -19,6 +20,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 )
 
@@ -34,8 +36,11 @@ func TestMovedStore(t *testing.T) {
 
 	store.move(tn)
 	tn.put("logged", "after the move")
+	tn.awaitBaseOtherThan(base)
+	tn.awaitAttention("Older Backups cannot be restored")
 	options := map[string]any{"method": "Replace", "recoveryRevision": revision}
 	store.declareAfterRefusal(tn, base, options)
+	tn.awaitAttention("")
 
 	backup := &backupsv1alpha1.Backup{ObjectMeta: tn.meta(base)}
 	tn.patch(backup, fmt.Sprintf(annotationPatch, backupsv1alpha1.AnnotationNextProof, "now"))
@@ -47,7 +52,6 @@ func TestMovedStore(t *testing.T) {
 		verified := meta.FindStatusCondition(backup.Status.Conditions, backupsv1alpha1.ConditionVerified)
 		return unless(verified.Status == metav1.ConditionTrue && verified.Message != before, "%s", verified.Message)
 	})
-	tn.awaitBaseOtherThan(base)
 
 	tn.mustSucceed(tn.restore(base, options))
 	require.Equal(t, "before the move", tn.get("logged"))
@@ -211,5 +215,21 @@ func (tn *tenant) awaitStored(name, reason string) {
 		}
 		stored := meta.FindStatusCondition(backup.Status.Conditions, backupsv1alpha1.ConditionStored)
 		return unless(stored != nil && stored.Reason == reason, "%v", stored)
+	})
+}
+
+// awaitAttention waits until the EtcdProtection's first problem begins with a text. "" means no problem.
+func (tn *tenant) awaitAttention(beginning string) {
+	tn.t.Helper()
+	eventually(tn.t, "the problem "+strconv.Quote(beginning), func(ctx context.Context) error {
+		protection := &protectionv1alpha1.EtcdProtection{}
+		if err := tn.Get(ctx, tn.key(release), protection); err != nil {
+			return err
+		}
+		var first string
+		if problems := protection.Status.Attention; len(problems) > 0 {
+			first, _, _ = strings.Cut(problems[0].Message, ":")
+		}
+		return unless(first == beginning, "%v", protection.Status.Attention)
 	})
 }

@@ -37,9 +37,9 @@ func (e *Etcd) problems() []problem {
 		slices.Clone(e.evidence.CertificateProblems),
 		withArea(protectionv1alpha1.AreaAutoscaler, e.autoscalerProblems()),
 		withArea(protectionv1alpha1.AreaBackups, e.backupProblems()),
-		withArea(protectionv1alpha1.AreaBackups, e.misplacedProblems()),
 		withArea(protectionv1alpha1.AreaChangeLog, e.changeLogProblems()),
 		withArea(protectionv1alpha1.AreaChangeLog, e.heldLogProblems()),
+		withArea(protectionv1alpha1.AreaBackups, e.misplacedProblems()),
 	)
 }
 

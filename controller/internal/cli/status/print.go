@@ -120,7 +120,7 @@ func formatBackup(backup *protectionv1alpha1.Backup, now time.Time) string {
 	age := terminal.Age(now, backup.TakenAt.Time)
 	verification := cmp.Or(backup.Verification, emptyCell)
 	if backup.StoreError != "" {
-		verification += " earlier, but unreadable now"
+		verification += " (unreadable now)"
 	}
 	return fmt.Sprintf("%s, %s ago, %s, %s", backup.Name, age, text.Size(backup.SizeBytes), verification)
 }

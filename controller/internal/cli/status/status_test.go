@@ -172,5 +172,5 @@ func TestAnUnreadableBackupIsNotShownAsRestorable(t *testing.T) {
 	require.Regexp(t, ", Restorable$", formatBackup(backup, fleettest.Now))
 
 	backup.StoreError = "the endpoint differs"
-	require.Regexp(t, ", Restorable earlier, but unreadable now$", formatBackup(backup, fleettest.Now))
+	require.Regexp(t, `, Restorable \(unreadable now\)$`, formatBackup(backup, fleettest.Now))
 }

@@ -63,8 +63,8 @@ func (w *walker) describeVerification(f *Finding, backup *backupsv1alpha1.Backup
 		}
 		f.Problem = true
 		if condition.Reason == backupsv1alpha1.ReasonDestinationMismatch {
-			f.advise("An administrator must annotate the strategy, as the message says. "+
-				"To list the Backups that wait for that:",
+			f.advise("If the store has moved, an administrator must annotate the strategy. "+
+				"Otherwise, or if you no longer need the Backup, delete it. To list the others:",
 				w.Hints.Plugin("backups", "--etcd="+backup.Spec.ApplicationRef.Name))
 			continue
 		}

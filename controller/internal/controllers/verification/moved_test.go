@@ -53,6 +53,31 @@ func TestAnEditOfTheStrategyHasAllBackupsProbedAtOnce(t *testing.T) {
 	requireAfterEdit(f, good)
 }
 
+// fakeFormerDestination trusts all Backups, but only the store of the Backup "new" answers.
+type fakeFormerDestination struct{ Sources }
+
+func (s fakeFormerDestination) Source(ctx context.Context, b *backupsv1alpha1.Backup) (location.Source, error) {
+	if b.Name == "new" {
+		return s.Sources.Source(ctx, b)
+	}
+	return location.Source{}, fault.Terminalf(backupsv1alpha1.ReasonCredentialsRejected, "the key is unknown")
+}
+
+func TestADeclaredDestinationThatFailsIsNoLongerAMismatch(t *testing.T) {
+	f := newFakeBucket(t, "old", "new")
+	f.r.Sources = fakeMovedStrategy{f}
+	f.r.requestAllProbes()
+	f.step()
+
+	f.r.Sources = fakeFormerDestination{f}
+	f.r.requestAllProbes()
+	f.step()
+	f.runFor(5 * time.Minute)
+
+	stored := map[string]string{"Ready": good, "Stored": "Unknown CredentialsRejected"}
+	f.requireState(f.backups["old"], "Stored", "Ready", stored)
+}
+
 // fakeConflictingStrategy also stands for the controller of change logs, which writes to a base after the same edit.
 type fakeConflictingStrategy struct {
 	fakeMovedStrategy

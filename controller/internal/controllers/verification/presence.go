@@ -282,7 +282,8 @@ func (r *Reconciler) runRound(
 		// Whether a Backup is misplaced follows from its strategy. That needs no confirmation, and lasts until an edit.
 		storeFailed := result.finding != present && !result.misplaced
 		// An unreadable store says nothing about an older Backup. The problem is reported on the newest Backup instead.
-		watchedClosely := newest[backup.uid] || failedBefore || result.misplaced
+		concernsMove := result.misplaced || result.wasMisplaced
+		watchedClosely := newest[backup.uid] || failedBefore || concernsMove
 		if result.finding == unreadable && !watchedClosely {
 			continue
 		}

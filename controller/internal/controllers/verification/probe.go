@@ -13,6 +13,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
@@ -51,6 +52,8 @@ type probeResult struct {
 	refused bool
 	// misplaced means that the Backup is in none of its strategy's destinations, so the store was not asked.
 	misplaced bool
+	// wasMisplaced means that the Backup's status says so.
+	wasMisplaced bool
 }
 
 // knownMissing reports whether the object is missing, and the Backup's status already shows that only a mirror has it.
@@ -86,9 +89,10 @@ func (r *Reconciler) compareWithStatus(
 	showsThisProblem := showsAProblem && stored.Reason == fault.ReasonOf(problem, stored.Reason)
 
 	result := probeResult{
-		finding:   findingOf(problem),
-		refused:   errors.Is(problem, store.ErrRefused),
-		misplaced: fault.ReasonOf(problem, "") == backupsv1alpha1.ReasonDestinationMismatch,
+		finding:      findingOf(problem),
+		refused:      errors.Is(problem, store.ErrRefused),
+		misplaced:    fault.ReasonOf(problem, "") == backupsv1alpha1.ReasonDestinationMismatch,
+		wasMisplaced: deletionmark.IsMisplaced(b),
 	}
 	switch result.finding {
 	case present:
