@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net"
 	"net/url"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -37,10 +36,10 @@ func TestMovedStore(t *testing.T) {
 	store.move(tn)
 	tn.put("logged", "after the move")
 	tn.awaitBaseOtherThan(base)
-	tn.awaitAttention("Older Backups cannot be restored")
+	tn.awaitVerdict(isProtected, hasProblem(protectionv1alpha1.AreaBackups, protectionv1alpha1.ProblemStoreUnreadable))
 	options := map[string]any{"method": "Replace", "recoveryRevision": revision}
 	store.declareAfterRefusal(tn, base, options)
-	tn.awaitAttention("")
+	tn.awaitVerdict(isProtected, hasNoProblem)
 
 	backup := &backupsv1alpha1.Backup{ObjectMeta: tn.meta(base)}
 	tn.patch(backup, fmt.Sprintf(annotationPatch, backupsv1alpha1.AnnotationNextProof, "now"))
@@ -215,21 +214,5 @@ func (tn *tenant) awaitStored(name, reason string) {
 		}
 		stored := meta.FindStatusCondition(backup.Status.Conditions, backupsv1alpha1.ConditionStored)
 		return unless(stored != nil && stored.Reason == reason, "%v", stored)
-	})
-}
-
-// awaitAttention waits until the EtcdProtection's first problem begins with a text. "" means no problem.
-func (tn *tenant) awaitAttention(beginning string) {
-	tn.t.Helper()
-	eventually(tn.t, "the problem "+strconv.Quote(beginning), func(ctx context.Context) error {
-		protection := &protectionv1alpha1.EtcdProtection{}
-		if err := tn.Get(ctx, tn.key(release), protection); err != nil {
-			return err
-		}
-		var first string
-		if problems := protection.Status.Attention; len(problems) > 0 {
-			first, _, _ = strings.Cut(problems[0].Message, ":")
-		}
-		return unless(first == beginning, "%v", protection.Status.Attention)
 	})
 }

@@ -96,6 +96,10 @@ func hasProblem(area protectionv1alpha1.Area, reason string) verdict {
 	}
 }
 
+func isProtected(s protectionv1alpha1.EtcdProtectionStatus) error {
+	return unless(s.Protection == protectionv1alpha1.Protected, "it is not Protected")
+}
+
 func hasNoProblem(s protectionv1alpha1.EtcdProtectionStatus) error {
 	return unless(len(s.Attention) == 0, "something needs attention")
 }
