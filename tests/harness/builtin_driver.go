@@ -2,11 +2,10 @@ package harness
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"os/exec"
 	"path/filepath"
-	"regexp"
+	"reflect"
 	"strings"
 	"sync"
 
@@ -29,8 +28,6 @@ type Rival struct {
 	worked map[string]string // the first write of a job, by "KIND NAMESPACE/NAME"
 }
 
-var driverWrite = regexp.MustCompile(`^\*v1alpha1\.(\w+) (\S+): (\w+): <nil>$`)
-
 // StartRival starts the fake driver, with the Lease that the real one holds.
 func (p *Platform) StartRival(ctx context.Context) (*Rival, error) {
 	source := &corev1.Secret{
@@ -50,7 +47,7 @@ func (p *Platform) StartRival(ctx context.Context) (*Rival, error) {
 	}
 	r := &Rival{admin: p.Client, worked: map[string]string{}}
 	var err error
-	r.Driver, err = stockdriver.Start(ctx, stockdriver.Options{Config: p.Config, Log: r.record})
+	r.Driver, err = stockdriver.Start(ctx, stockdriver.Options{Config: p.Config, AfterWrite: r.record})
 	return r, err
 }
 
@@ -64,15 +61,17 @@ func (r *Rival) Stop() {
 
 // record keeps the first successful write per job. It ignores finalizers and copied credentials, which the driver adds
 // for all jobs.
-func (r *Rival) record(format string, args ...any) {
-	m := driverWrite.FindStringSubmatch(fmt.Sprintf(format, args...))
-	if m == nil || m[3] == string(stockdriver.Finalizer) || m[3] == string(stockdriver.Credentials) {
+func (r *Rival) record(o client.Object, stage stockdriver.Stage) {
+	if stage == stockdriver.Finalizer || stage == stockdriver.Credentials {
 		return
 	}
+	kind := reflect.TypeOf(o).Elem().Name()
+	job := kind + " " + join(o.GetNamespace(), o.GetName())
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if job := m[1] + " " + m[2]; r.worked[job] == "" {
-		r.worked[job] = m[3]
+	if r.worked[job] == "" {
+		r.worked[job] = string(stage)
 	}
 }
 

@@ -42,8 +42,8 @@ type Options struct {
 	NoLease bool
 	// Poll is the interval at which the driver rechecks a job. The default is 250 ms; the real driver uses 10 s.
 	Poll time.Duration
-	// Log receives one line per write. It may be nil.
-	Log func(format string, args ...any)
+	// AfterWrite is called after each successful write, with the job or Backup that the write is for. It may be nil.
+	AfterWrite func(client.Object, Stage)
 }
 
 // Driver is the running fake.
@@ -58,8 +58,8 @@ type Driver struct {
 // Start runs the fake until Stop is called or ctx is cancelled. It returns once the caches have synced, possibly before
 // it holds the Lease.
 func Start(ctx context.Context, o Options) (*Driver, error) {
-	if o.Log == nil {
-		o.Log = func(string, ...any) {}
+	if o.AfterWrite == nil {
+		o.AfterWrite = func(client.Object, Stage) {}
 	}
 	if o.Poll == 0 {
 		o.Poll = 250 * time.Millisecond

@@ -33,7 +33,7 @@ func TestServesEveryKindOfItsClass(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(e.Stop)
 	platform(t, e)
-	d, err := stockdriver.Start(ctx, stockdriver.Options{Config: e.Config, Log: t.Logf})
+	d, err := stockdriver.Start(ctx, stockdriver.Options{Config: e.Config})
 	require.NoError(t, err)
 	defer d.Stop()
 

@@ -52,7 +52,9 @@ func (d *Driver) write(ctx context.Context, o client.Object, at Stage, do func()
 	if err := d.faults.Strike(ctx, point{o, at}); err != nil {
 		return err
 	}
-	err := do()
-	d.opts.Log("%T %s/%s: %s: %v", o, o.GetNamespace(), o.GetName(), at, err)
-	return err
+	if err := do(); err != nil {
+		return err
+	}
+	d.opts.AfterWrite(o, at)
+	return nil
 }

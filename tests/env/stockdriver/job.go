@@ -93,14 +93,14 @@ func (d *Driver) end(ctx context.Context, j job, phase string) error {
 	now := metav1.Now()
 	*j.completedAt = &now
 	j.setPhase(phase)
-	return d.write(ctx, j, End, func() error { return d.client.Status().Update(ctx, j.Object) })
+	return d.write(ctx, j.Object, End, func() error { return d.client.Status().Update(ctx, j.Object) })
 }
 
 // begin runs first in every reconcile. It copies the credentials, checks the kind of application, and only then sets
 // the start time.
 func (d *Driver) begin(ctx context.Context, j job, application, strategy corev1.TypedLocalObjectReference) error {
 	copyCredentials := func() error { return d.copyCredentials(ctx, j.GetNamespace()) }
-	if err := d.write(ctx, j, Credentials, copyCredentials); err != nil {
+	if err := d.write(ctx, j.Object, Credentials, copyCredentials); err != nil {
 		return err
 	}
 	if backupstrategy.IsEtcdStrategy(strategy) && application.Kind != backupsv1alpha1.EtcdApplicationKind {
@@ -116,7 +116,7 @@ func (d *Driver) begin(ctx context.Context, j job, application, strategy corev1.
 		j.setPhase(running)
 	}
 	patchStatus := func() error { return d.client.Status().Patch(ctx, j.Object, client.MergeFrom(before)) }
-	if err := d.write(ctx, j, Begin, patchStatus); err != nil {
+	if err := d.write(ctx, j.Object, Begin, patchStatus); err != nil {
 		return err
 	}
 	return errRequeue
