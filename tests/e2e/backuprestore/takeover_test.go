@@ -91,11 +91,11 @@ func TestUninstallHandsJobsBackToTheBuiltInDriver(t *testing.T) {
 	builtIn, err := platform.StartRival(ctx)
 	require.NoError(t, err)
 	defer builtIn.Stop()
-	c, err := platform.StartController(ctx)
-	require.NoError(t, err)
+	stage.Controller(t, platform)
 	tenant := stage.Tenant(t, platform, "handback", time.Hour, harness.Quick(1))
 	stage.Backup(t, tenant, "b")
 	resume := restoreUntilDeletion(t, tenant, "b")
+	queueBackup(t, tenant, "queued")
 
 	var out output
 	ended := make(chan error, 1)
@@ -115,16 +115,21 @@ func TestUninstallHandsJobsBackToTheBuiltInDriver(t *testing.T) {
 	require.NoError(t, <-ended, out.String())
 	_, err = tenant.AwaitRestore(ctx, "r", time.Second)
 	require.NoError(t, err, "the restore has finished")
-	job, err := tenant.BackupJob(ctx, "late")
-	require.NoError(t, err)
-	require.Nil(t, job.Status.StartedAt, "neither driver starts the job")
+	pending := []string{"queued", "late"}
+	for _, name := range pending {
+		job, err := tenant.BackupJob(ctx, name)
+		require.NoError(t, err)
+		require.Nil(t, job.Status.StartedAt, "neither driver starts the job %s", name)
+	}
 
-	c.Stop(10 * time.Second)
+	// The controller keeps running, as it does when an upgrade turns the takeover off.
 	removeTakeoverPolicies(t)
-	job, err = tenant.AwaitBackup(ctx, "late", time.Minute)
-	require.NoError(t, err)
-	requireOneDriver(t, tenant, builtIn, job)
-	require.NotEmpty(t, builtIn.WorkedOn("BackupJob", job.Namespace, job.Name))
+	for _, name := range pending {
+		job, err := tenant.AwaitBackup(ctx, name, time.Minute)
+		require.NoError(t, err)
+		requireOneDriver(t, tenant, builtIn, job)
+		require.NotEmpty(t, builtIn.WorkedOn("BackupJob", job.Namespace, job.Name))
+	}
 }
 
 // Without the takeover policies, Cozystack's built-in driver picks up the controller's restore, finds no cluster, and fails the job. The
@@ -155,6 +160,21 @@ func TestRestoreFinishesAfterTheTakeoverPoliciesAreRemoved(t *testing.T) {
 	require.NoError(t, err)
 	requireOneDriver(t, tenant, builtIn, late)
 	require.NotEmpty(t, builtIn.WorkedOn("BackupJob", late.Namespace, late.Name))
+}
+
+// queueBackup creates a BackupJob, and returns when it waits for the etcd's lock.
+func queueBackup(t *testing.T, tenant *harness.Tenant, name string) {
+	t.Helper()
+	_, err := tenant.Backup(t.Context(), name)
+	require.NoError(t, err)
+	require.Eventually(t, func() bool {
+		job, err := tenant.BackupJob(t.Context(), name)
+		if err != nil {
+			return false
+		}
+		ready := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionReady)
+		return ready != nil && ready.Reason == backupsv1alpha1.ReasonWaitingForLock
+	}, time.Minute, harness.Poll)
 }
 
 // removeHookAfterTest deletes the hook's Job, which keeps the controller from starting jobs.

@@ -50,7 +50,7 @@ type JobFacts struct {
 	CreatedAt time.Time
 	// StartedAt is zero if the job has not started.
 	StartedAt time.Time
-	// Claimed is true if this controller has written the job's status.
+	// Claimed is true if this controller has started the job, or has continued it for another driver.
 	Claimed bool
 	// FromPlan is true if the job has a planRef.
 	FromPlan bool

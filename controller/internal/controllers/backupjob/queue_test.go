@@ -25,6 +25,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -41,6 +42,18 @@ func (s *fixture) holder() string {
 		return h.Name
 	}
 	return ""
+}
+
+// lockWaiters returns the names of the BackupJobs that have a place in the queue for the lock.
+func (s *fixture) lockWaiters() []string {
+	s.Helper()
+	claims, err := lock.BackupClaims(s.Context(), s.Client, s.namespace, "etcd")
+	require.NoError(s, err)
+	var names []string
+	for _, claim := range claims {
+		names = append(names, claim.Name)
+	}
+	return names
 }
 
 // requireQueued asserts that a job waits for the lock and has not started, so its deadline is not running.
@@ -67,6 +80,24 @@ func TestOneAtATimeForAnApplication(t *testing.T) {
 	s.converge(second)
 	s.requireWaiting(second, backupsv1alpha1.ReasonSnapshotRunning, "")
 	require.Equal(t, "second", s.holder())
+}
+
+// After a hand-back, Cozystack's built-in driver starts the jobs that are still pending, and keeps their conditions.
+func TestAQueuedJobBelongsToTheDriverThatStartsIt(t *testing.T) {
+	s := newFixture(t)
+	first := s.job("first")
+	second := s.job("second")
+	s.converge(first)
+	s.converge(second)
+	s.requireQueued(second, `BackupJob "first"`)
+	require.Equal(t, cozystack.ThisController, cozystack.BackupJobOwner(first))
+	require.Equal(t, cozystack.Unclaimed, cozystack.BackupJobOwner(second))
+	require.Equal(t, []string{"second"}, s.lockWaiters())
+
+	second.Status.StartedAt = new(metav1.Now())
+	require.NoError(t, s.Status().Update(t.Context(), second))
+	require.Equal(t, cozystack.OtherDriver, cozystack.BackupJobOwner(second))
+	require.Empty(t, s.lockWaiters())
 }
 
 func TestAJobThatLeavesTheQueueEnqueuesOnlyTheJobsOfItsEtcd(t *testing.T) {

@@ -99,7 +99,11 @@ func updateStatus(
 	if d.Verb == statemachine.Succeed && !isSkipped(d) {
 		job.Status.BackupRef = &corev1.LocalObjectReference{Name: s.Backup.Name}
 	}
-	setResolved(d, conditions)
+	// The condition Resolved identifies the job as ours, so it is saved together with the start time. A pending job has
+	// none, because another driver may still start it after a hand-back.
+	if job.Status.StartedAt != nil {
+		setResolved(d, conditions)
+	}
 	setSnapshotStored(d, conditions)
 }
 
@@ -109,7 +113,6 @@ func isSkipped(d Decision) bool {
 }
 
 func setResolved(d Decision, conditions status.Conditions) {
-	// The condition Resolved identifies the job as ours, so the very first status has to include it.
 	if meta.FindStatusCondition(*conditions.List, backupsv1alpha1.ConditionResolved) == nil {
 		conditions.Set(backupsv1alpha1.ConditionResolved, metav1.ConditionUnknown, backupsv1alpha1.ReasonProgressing,
 			"class and strategy have not been resolved yet")

@@ -108,9 +108,15 @@ func BackupClaims(ctx context.Context, r client.Reader, namespace, application s
 // wantsLock reports whether a BackupJob is waiting for the lock or for a slot, or has just started.
 func wantsLock(j *backupsv1alpha1.BackupJob) bool {
 	ready := meta.FindStatusCondition(j.Status.Conditions, backupsv1alpha1.ConditionReady)
-	// Other drivers do not set the condition Resolved.
-	ours := meta.FindStatusCondition(j.Status.Conditions, backupsv1alpha1.ConditionResolved) != nil
-	if ready == nil || backupEnded(j) || !ours {
+	if ready == nil || backupEnded(j) {
+		return false
+	}
+	if j.Status.StartedAt == nil {
+		return ready.Reason == backupsv1alpha1.ReasonWaitingForLock
+	}
+
+	// A job that has started without the condition Resolved belongs to another driver.
+	if meta.FindStatusCondition(j.Status.Conditions, backupsv1alpha1.ConditionResolved) == nil {
 		return false
 	}
 	switch ready.Reason {
