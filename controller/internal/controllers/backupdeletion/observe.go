@@ -33,6 +33,8 @@ type reconcileContext struct {
 	backup *backupsv1alpha1.Backup
 	// cluster is the EtcdCluster of the Backup's application, or nil if there is none.
 	cluster *unstructured.Unstructured
+	// successor is the newer Backup that retention's mark names, or nil.
+	successor *backupsv1alpha1.Backup
 	// source is the Backup's object in S3.
 	source location.Source
 	// versionsLeft is set if the object was deleted, but the store has kept some of its versions.
@@ -56,14 +58,18 @@ func (r *Reconciler) observe(ctx context.Context, backup *backupsv1alpha1.Backup
 		s.Marked = false // Deleting a namespace keeps the objects in S3.
 	}
 
-	source, err := r.Sources.Removable(ctx, backup)
+	var err error
+	rc.successor, err = rc.readSuccessor(ctx)
+	if err != nil {
+		return s, rc, err
+	}
+	err = rc.locate(ctx)
 	if fault.ClassOf(err) == fault.Terminal {
 		s.LocationError = err.Error()
 		s.Reason = fault.ReasonOf(err, backupsv1alpha1.ReasonDestinationMismatch)
 	} else if err != nil {
 		return s, rc, err
 	}
-	rc.source = source
 
 	rc.cluster, err = lineage.RunningCluster(ctx, r.Reader, backup.Namespace, backup.Spec.ApplicationRef.Name)
 	if err != nil {
@@ -83,6 +89,42 @@ func (r *Reconciler) observe(ctx context.Context, backup *backupsv1alpha1.Backup
 	}
 	s.SharedWith, err = rc.otherBackupOfObject(ctx)
 	return s, rc, err
+}
+
+// readSuccessor returns the newer Backup that replaces the marked Backup. It returns nil for a user's mark, and if that
+// Backup does not exist.
+func (rc *reconcileContext) readSuccessor(ctx context.Context) (*backupsv1alpha1.Backup, error) {
+	name := rc.backup.Annotations[backupsv1alpha1.AnnotationSuccessor]
+	if !rc.markedByRetention() || !backupsv1alpha1.PossibleName(name) {
+		return nil, nil
+	}
+	successor := &backupsv1alpha1.Backup{}
+	err := rc.Reader.Get(ctx, types.NamespacedName{Namespace: rc.backup.Namespace, Name: name}, successor)
+	if apierrors.IsNotFound(err) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read Backup %q: %w", name, err)
+	}
+	return successor, nil
+}
+
+func (rc *reconcileContext) markedByRetention() bool {
+	return rc.backup.Annotations[backupsv1alpha1.AnnotationRemoveBy] != ""
+}
+
+// locate finds the Backup's object, and checks that a restore would find the successor's. It does not rely on the
+// successor's conditions, because the edit of a strategy that unblocks a deletion may also have misplaced the successor.
+func (rc *reconcileContext) locate(ctx context.Context) error {
+	var err error
+	rc.source, err = rc.Sources.Removable(ctx, rc.backup)
+	if err != nil || rc.successor == nil {
+		return err
+	}
+	if _, err := rc.Sources.Source(ctx, rc.successor); err != nil {
+		return fmt.Errorf("the newer Backup %q cannot be restored: %w", rc.successor.Name, err)
+	}
+	return nil
 }
 
 // neededBy names what may still read the Backup's object: a restore, a cluster that bootstraps from the object, or the
@@ -113,12 +155,11 @@ func (rc *reconcileContext) clusterBootstrapsFromObject() bool {
 	return clusterspec.PendingBootstrapKey(rc.cluster) == rc.source.Key
 }
 
-// whyMarkIsInvalid returns why retention's mark is no longer valid, or "" if the Backup may be deleted. The mark names
-// a successor, which is the newer Backup that replaces the marked Backup. The successor may have been deleted or found
-// broken since the mark was set, or the marked Backup may be exempt from retention. A user's mark is always valid.
+// whyMarkIsInvalid returns why retention's mark is no longer valid, or "" if the Backup may be deleted. The
+// successor may have been deleted or found broken since the mark was set, or the marked Backup may be exempt from
+// retention. A user's mark is always valid.
 func (rc *reconcileContext) whyMarkIsInvalid(ctx context.Context) (string, error) {
-	markedByRetention := rc.backup.Annotations[backupsv1alpha1.AnnotationRemoveBy] != ""
-	if !markedByRetention {
+	if !rc.markedByRetention() {
 		return "", nil
 	}
 
@@ -126,19 +167,13 @@ func (rc *reconcileContext) whyMarkIsInvalid(ctx context.Context) (string, error
 	if !backupsv1alpha1.PossibleName(name) {
 		return "its mark names no newer Backup", nil
 	}
-	successor := &backupsv1alpha1.Backup{}
-	err := rc.Reader.Get(ctx, types.NamespacedName{Namespace: rc.backup.Namespace, Name: name}, successor)
-	if apierrors.IsNotFound(err) {
+	if rc.successor == nil {
 		return fmt.Sprintf("the newer Backup %q no longer exists", name), nil
 	}
-	if err != nil {
-		return "", fmt.Errorf("read Backup %q: %w", name, err)
-	}
-
-	if !canReplace(successor, rc.backup) {
+	if !canReplace(rc.successor, rc.backup) {
 		return fmt.Sprintf("the newer Backup %q is not a usable replacement", name), nil
 	}
-	return rc.whyExempt(ctx, successor)
+	return rc.whyExempt(ctx, rc.successor)
 }
 
 // canReplace reports whether the successor is another Backup of the same application, and is good enough to replace

@@ -29,9 +29,11 @@ import (
 // concurrency is low, because deletions are not urgent and an unresponsive store must not use many resources.
 const concurrency = 2
 
-// Sources locates a Backup's object, and checks that the object cannot belong to another tenant. It returns a terminal
-// error if that is uncertain.
+// Sources locates a Backup's object. It returns a terminal error if the location is uncertain.
 type Sources interface {
+	// Source returns the object that a restore would read.
+	Source(ctx context.Context, backup *backupsv1alpha1.Backup) (location.Source, error)
+	// Removable also checks that the object cannot belong to another tenant.
 	Removable(ctx context.Context, backup *backupsv1alpha1.Backup) (location.Source, error)
 }
 

@@ -290,6 +290,12 @@ func TestBackupsThatAreNotDeleted(t *testing.T) {
 			require.NoError(s, s.Update(s.Context(), newer))
 			s.mark(b, deletionmark.Marked("nightly", "newer"))
 		}, backupsv1alpha1.ReasonMarkTakenBack},
+		"a successor outside its strategy's destinations": {func(s *fixture, b *backupsv1alpha1.Backup) {
+			newer := s.stored("newer")
+			newer.Status.Artifact.URI = strings.Replace(newer.Status.Artifact.URI, s.namespace, "other", 1)
+			require.NoError(s, s.Update(s.Context(), newer))
+			s.mark(b, deletionmark.Marked("nightly", "newer"))
+		}, `DestinationMismatch nothing was deleted: the newer Backup "newer" cannot be restored`},
 		"another tenant's object": {func(s *fixture, b *backupsv1alpha1.Backup) {
 			b.Status.Artifact.URI = strings.Replace(b.Status.Artifact.URI, s.namespace, "other", 1)
 			require.NoError(s, s.Update(s.Context(), b))

@@ -27,7 +27,7 @@ type Observed struct {
 	NeededBy string
 	// CancelCause says why retention's mark is no longer valid. It is always empty for a user's mark.
 	CancelCause string
-	// LocationError says why the Backup's object cannot be located safely.
+	// LocationError says why the object of the Backup, or of its successor, cannot be located safely.
 	LocationError string
 	// Reason is the reason of the event that reports LocationError.
 	Reason string
