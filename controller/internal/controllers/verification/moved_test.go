@@ -78,6 +78,24 @@ func TestADeclaredDestinationThatFailsIsNoLongerAMismatch(t *testing.T) {
 	f.requireState(f.backups["old"], "Stored", "Ready", stored)
 }
 
+// Each probe of a store that does not answer takes long, and delays those of the newest Backup.
+func TestOlderBackupsAtADeclaredDestinationThatFailsAreNotRetried(t *testing.T) {
+	f := newFakeBucket(t, "oldest", "old", "new")
+	f.r.Sources = fakeMovedStrategy{f}
+	f.r.requestAllProbes()
+	f.step()
+
+	f.r.Sources = fakeFormerDestination{f}
+	f.r.requestAllProbes()
+	f.step()
+	f.runFor(10 * time.Minute)
+
+	stored := map[string]string{"Ready": good, "Stored": "Unknown CredentialsRejected"}
+	f.requireState(f.backups["oldest"], "Stored", "Ready", stored)
+	f.requireState(f.backups["old"], "Stored", "Ready", stored)
+	require.Empty(t, f.r.probeStateOf(f.request().Namespace, 0).failingSince)
+}
+
 // fakeConflictingStrategy also stands for the controller of change logs, which writes to a base after the same edit.
 type fakeConflictingStrategy struct {
 	fakeMovedStrategy

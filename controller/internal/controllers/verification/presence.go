@@ -279,10 +279,12 @@ func (r *Reconciler) runRound(
 		if !failedBefore {
 			since = now
 		}
-		// Whether a Backup is misplaced follows from its strategy. That needs no confirmation, and lasts until an edit.
-		storeFailed := result.finding != present && !result.misplaced
+		// Whether a Backup is misplaced follows from its strategy. So neither the start nor the end of that state needs a
+		// confirmation or a retry.
+		isOrWasMisplaced := result.misplaced || result.wasMisplaced
+		concernsMove := isOrWasMisplaced && result.finding == unreadable
+		storeFailed := result.finding != present && !concernsMove
 		// An unreadable store says nothing about an older Backup. The problem is reported on the newest Backup instead.
-		concernsMove := result.misplaced || result.wasMisplaced
 		watchedClosely := newest[backup.uid] || failedBefore || concernsMove
 		if result.finding == unreadable && !watchedClosely {
 			continue
