@@ -63,8 +63,8 @@ func (w *walker) describeVerification(f *Finding, backup *backupsv1alpha1.Backup
 		}
 		f.Problem = true
 		if condition.Reason == backupsv1alpha1.ReasonDestinationMismatch {
-			f.advise("If the store has moved, an administrator must annotate the strategy. "+
-				"Otherwise, or if you no longer need the Backup, delete it. To list the others:",
+			f.advise("An administrator must correct the strategy, or declare that the store has moved. "+
+				"If you no longer need the Backup, delete it. To list the others:",
 				w.Hints.Plugin("backups", "--etcd="+backup.Spec.ApplicationRef.Name))
 			continue
 		}
