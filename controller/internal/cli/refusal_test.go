@@ -21,6 +21,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet/fleettest"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
+	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
 // refuseWithoutPause ends each RestoreJob when it is created, and writes its report. It fails those that do not pause the control plane.
@@ -78,10 +79,7 @@ func TestARefusalIsPrintedOnceAndItsSuggestedCommandWorks(t *testing.T) {
 }
 
 func TestATenantLearnsWhichCommandsServeItsApplication(t *testing.T) {
-	b := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: "dev", Name: "mine"}}
-	b.Spec.ApplicationRef = command.Target{Kubernetes: "prod"}.Ref()
-	b.Status.Phase = backupsv1alpha1.BackupReady
-	b.Spec.StrategyRef = corev1.TypedLocalObjectReference{APIGroup: new("strategy.backups.cozystack.io"), Kind: "Etcd", Name: "s3"}
+	b := builder.Backup("dev", "mine").Of(backupsv1alpha1.KubernetesApplicationKind, "prod").Ready().Build()
 	c := fleettest.Builder().WithObjects(b).Build()
 	for args, want := range map[string]string{
 		"history configmap/settings":  "For a Kubernetes application (prod), use status",

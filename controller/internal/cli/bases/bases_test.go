@@ -16,6 +16,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
 type backups = []*backupsv1alpha1.Backup
@@ -23,12 +24,12 @@ type backups = []*backupsv1alpha1.Backup
 func at(hour int) time.Time { return time.Date(2026, 12, 24, hour, 0, 0, 0, time.UTC) }
 
 func plain(name, lineage string, hour int) *backupsv1alpha1.Backup {
-	b := &backupsv1alpha1.Backup{}
-	b.Name = name
-	b.Spec.TakenAt.Time = at(hour)
-	b.Status.Phase = backupsv1alpha1.BackupReady
-	b.Spec.DriverMetadata = map[string]string{backupsv1alpha1.MetadataLineage: lineage, backupsv1alpha1.MetadataRevision: "5"}
-	return b
+	return builder.Backup("a", name).
+		TakenAt(at(hour)).
+		WithDriverMetadata(backupsv1alpha1.MetadataLineage, lineage).
+		WithDriverMetadata(backupsv1alpha1.MetadataRevision, "5").
+		Ready().
+		Build()
 }
 
 func imported(name string, hour int) *backupsv1alpha1.Backup {
@@ -107,15 +108,12 @@ func TestAHalfRestoredBaseIsUsedOnlyWhereNoOtherReaches(t *testing.T) {
 		b.Status.Conditions = []metav1.Condition{{Type: backupsv1alpha1.ConditionHalfRestored, Status: metav1.ConditionTrue}}
 		return b
 	}
-	builder := fake.NewClientBuilder().WithScheme(api.NewScheme())
+	objects := fake.NewClientBuilder().WithScheme(api.NewScheme())
 	for _, b := range (backups{base("whole", "old", 1, 4), half(base("covered", "old", 2, 4)), half(base("only", "old", 6, 0))}) {
-		b.Namespace = "a"
-		b.Spec.ApplicationRef.Kind = "Etcd"
-		b.Spec.ApplicationRef.Name = "etcd"
-		builder.WithObjects(b)
+		objects.WithObjects(b)
 	}
 	s := &Set{Namespace: "a", Etcd: "etcd"}
-	require.NoError(t, s.read(t.Context(), builder.Build()))
+	require.NoError(t, s.read(t.Context(), objects.Build()))
 	for hour, want := range map[int]string{3: "whole", 7: "only"} {
 		b, err := s.Choose(changelog.Target{Time: at(hour)}, nil)
 		require.NoError(t, err)

@@ -12,15 +12,13 @@ import (
 	"github.com/stretchr/testify/require"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
-	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
+	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
 // The test only reads kubeconfigs. It connects to nothing.
@@ -63,15 +61,8 @@ func TestErrorsAreExplained(t *testing.T) {
 }
 
 func TestFindEtcd(t *testing.T) {
-	cluster := func(name string) client.Object {
-		return &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: name}}
-	}
-	backup := func(kind, name string) client.Object {
-		b := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: name}}
-		b.Spec.ApplicationRef.Kind = kind
-		b.Spec.ApplicationRef.Name = name
-		return b
-	}
+	cluster := func(name string) client.Object { return builder.Cluster("a", name).Build() }
+	backup := func(kind, name string) client.Object { return builder.Backup("a", name).Of(kind, name).Build() }
 	for _, c := range []struct {
 		objects []client.Object
 		name    string

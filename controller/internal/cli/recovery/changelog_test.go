@@ -11,7 +11,6 @@ import (
 
 	"filippo.io/age"
 	"github.com/stretchr/testify/require"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
@@ -23,6 +22,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
 // logged is tenant a of a fixture, with a change log that is in its bucket and in the mirror. Revision 10+N is written N hours after noon.
@@ -62,9 +62,8 @@ func (l *logged) snapshot(name string, isBase bool, edits ...func(*backupstrateg
 			edit(m)
 		}
 	})
-	b := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: name}}
-	b.Spec.ApplicationRef.Kind, b.Spec.ApplicationRef.Name, b.Spec.TakenAt = "Etcd", "etcd", metav1.NewTime(at)
-	b.Status.Artifact = &backupsv1alpha1.BackupArtifact{SizeBytes: int64(len(content)), Checksum: checksum}
+	artifact := backupsv1alpha1.BackupArtifact{SizeBytes: int64(len(content)), Checksum: checksum}
+	b := builder.Backup("a", name).TakenAt(at).WithArtifact(artifact).Build()
 	key := "a/etcd/" + name + "-1.db"
 	manifest, err := backupstrategy.NewManifest(b, key, nil).Encode()
 	require.NoError(l.t, err)

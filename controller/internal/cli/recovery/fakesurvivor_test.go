@@ -12,6 +12,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
 // The methods in this file give the standby what survives if only a tenant is lost, and the cluster is production.
@@ -40,18 +41,14 @@ func (c *fakeStandby) keepBackup(etcd string, r record) {
 		Revision:      fmt.Sprint(r.revision),
 		ControlPlanes: backupstrategy.EncodeControlPlanes(r.listing(etcd)),
 	}
-	backup := &backupsv1alpha1.Backup{ObjectMeta: metaOf(etcd, r.backup)}
+	backup := builder.Backup(etcd, r.backup).WithStrategy("primary").TakenAt(r.at).Ready().Build()
 	backup.UID = types.UID(r.backup)
 	backup.CreationTimestamp = metav1.NewTime(r.at)
-	backup.Spec.ApplicationRef = dailyPlan("primary").Spec.ApplicationRef
-	backup.Spec.StrategyRef = backupstrategy.StrategyRef("primary")
-	backup.Spec.TakenAt = backup.CreationTimestamp
 	backup.Spec.DriverMetadata = facts.Metadata()
 	backup.Spec.DriverMetadata[backupsv1alpha1.MetadataEndpoint] = "http://store.example"
 	backup.Spec.DriverMetadata[backupsv1alpha1.MetadataBucket] = "primary"
 	backup.Spec.DriverMetadata[backupsv1alpha1.MetadataKey] = etcd + "/etcd/"
 	backup.Spec.DriverMetadata[backupsv1alpha1.MetadataCredentialsSecretName] = "keys"
-	backup.Status.Phase = backupsv1alpha1.BackupReady
 	backup.Status.Artifact = &backupsv1alpha1.BackupArtifact{
 		URI:       "s3://primary/" + etcd + "/etcd/" + r.backup + "-1.db",
 		SizeBytes: int64(len("snapshot of " + r.backup)),
