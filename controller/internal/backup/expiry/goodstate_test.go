@@ -6,11 +6,10 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
-	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
 func TestRetentionKeepsTheBackupThatARecoveryNeeds(t *testing.T) {
@@ -25,11 +24,9 @@ func TestRetentionKeepsTheBackupThatARecoveryNeeds(t *testing.T) {
 	} {
 		var candidates []Candidate
 		for i, facts := range []backupstrategy.Facts{{ControlPlanes: kube}, {ControlPlanes: kube}, newest} {
-			b := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint(i)}}
 			facts.Lineage = "first"
+			b := builder.Backup("a", fmt.Sprint(i)).TakenAt(today.AddDate(0, 0, i-30)).Ready().Build()
 			b.Spec.DriverMetadata = facts.Metadata()
-			b.Spec.TakenAt = metav1.NewTime(today.AddDate(0, 0, i-30))
-			b.Status.Phase = backupsv1alpha1.BackupReady
 			c, _ := scope.CandidateOf(b, nil)
 			candidates = append(candidates, c)
 		}

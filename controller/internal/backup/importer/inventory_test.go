@@ -12,6 +12,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
 
@@ -34,11 +35,10 @@ func destinations() Destinations {
 func stored(t *testing.T, m *storetest.Memory, key, namespace, name string, controlPlanes ...backupstrategy.ManifestControlPlane) {
 	t.Helper()
 	require.NoError(t, m.Put(t.Context(), key, storetest.Content(storetest.Noise(100))))
-	b := &backupsv1alpha1.Backup{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}, Spec: backupsv1alpha1.BackupSpec{ApplicationRef: etcdApplication("etcd")},
-	}
-	b.Spec.TakenAt = metav1.NewTime(time.Date(2026, 1, 2, 2, 0, 0, 0, time.UTC))
-	b.Status.Artifact = &backupsv1alpha1.BackupArtifact{SizeBytes: 100}
+	b := builder.Backup(namespace, name).
+		TakenAt(time.Date(2026, 1, 2, 2, 0, 0, 0, time.UTC)).
+		WithArtifact(backupsv1alpha1.BackupArtifact{SizeBytes: 100}).
+		Build()
 	text, err := backupstrategy.NewManifest(b, key, controlPlanes).Encode()
 	require.NoError(t, err)
 	require.NoError(t, m.Put(t.Context(), key+backupstrategy.ManifestSuffix, storetest.Content(text)))

@@ -28,6 +28,7 @@ import (
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/recovery"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/shared"
 )
@@ -164,9 +165,7 @@ func (f *fleet) readsOfBackup(index *kamaji.Index, namespace string) int {
 	f.read = 0
 	m := f.manager(index)
 	record := m.markDeleting(f.Context(), m.ControlPlanes(f.Context(), namespace, "etcd"))
-	backup := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: namespace}}
-	backup.Spec.ApplicationRef.Name = "etcd"
-	backup.Spec.DriverMetadata = map[string]string{backupsv1alpha1.MetadataControlPlanes: record}
+	backup := builder.Backup(namespace, "b").WithDriverMetadata(backupsv1alpha1.MetadataControlPlanes, record).Build()
 
 	inManifest, err := recovery.ControlPlanesOf(f.Context(), m.Reader, backup)
 	require.NoError(f, err)

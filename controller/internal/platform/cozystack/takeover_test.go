@@ -19,10 +19,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/shared"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
@@ -152,10 +152,7 @@ func (n *tenant) backupJob(name, kind, status string) client.Object {
 }
 
 func (n *tenant) backup(name, kind string) *backupsv1alpha1.Backup {
-	return &backupsv1alpha1.Backup{ObjectMeta: n.meta(name), Spec: backupsv1alpha1.BackupSpec{
-		ApplicationRef: corev1.TypedLocalObjectReference{Kind: kind, Name: name}, StrategyRef: backupstrategy.StrategyRef("s"),
-		TakenAt: metav1.Now(),
-	}}
+	return builder.Backup(n.namespace, name).Of(kind, name).WithStrategy("s").Build()
 }
 
 func (n *tenant) restoreJob(name, backup, status string, finalizers ...string) client.Object {

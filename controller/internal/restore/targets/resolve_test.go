@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
@@ -21,27 +20,17 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
 var now = time.Unix(1_800_000_000, 0)
 
-func etcdRef() corev1.TypedLocalObjectReference {
-	group := "apps.cozystack.io"
-	return corev1.TypedLocalObjectReference{APIGroup: &group, Kind: "Etcd", Name: "etcd"}
-}
-
 func newBackup() *backupsv1alpha1.Backup {
-	group := "strategy.backups.cozystack.io"
-	return &backupsv1alpha1.Backup{
-		ObjectMeta: metav1.ObjectMeta{Name: "good"},
-		Spec: backupsv1alpha1.BackupSpec{
-			ApplicationRef: etcdRef(), StrategyRef: corev1.TypedLocalObjectReference{APIGroup: &group, Kind: "Etcd", Name: "s3"},
-			TakenAt: metav1.Now(), DriverMetadata: map[string]string{backupsv1alpha1.MetadataRevision: "900"},
-		},
-		Status: backupsv1alpha1.BackupStatus{
-			Phase: backupsv1alpha1.BackupReady, Artifact: &backupsv1alpha1.BackupArtifact{URI: "s3://b/p/x.db", SizeBytes: 1},
-		},
-	}
+	return builder.Backup("", "good").
+		WithDriverMetadata(backupsv1alpha1.MetadataRevision, "900").
+		WithArtifact(backupsv1alpha1.BackupArtifact{URI: "s3://b/p/x.db", SizeBytes: 1}).
+		Ready().
+		Build()
 }
 
 // fakeChangeLogs is a change log that resolves every target with the function.

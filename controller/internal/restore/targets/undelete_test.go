@@ -9,16 +9,14 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
 func TestTheSearchPrefersALogToTheBackupsInItsWindow(t *testing.T) {
 	var backups []backupsv1alpha1.Backup
 	for i, name := range []string{"old-base", "in-a-gap", "base", "covered", "next-base", "newest"} {
-		b := backupsv1alpha1.Backup{}
-		b.Name = name
-		b.Spec.TakenAt.Time = time.Unix(int64(10*i), 0)
-		b.Status.Phase = backupsv1alpha1.BackupReady
-		backups = append(backups, b)
+		b := builder.Backup("a", name).TakenAt(time.Unix(int64(10*i), 0)).Ready().Build()
+		backups = append(backups, *b)
 	}
 	windows := []logstate.Window{
 		{End: time.Unix(5, 0), EndRevision: 7, Cause: logstate.CauseSegmentsMissing, Bases: []logstate.Base{{Backup: "old-base"}}},
