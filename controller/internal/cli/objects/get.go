@@ -198,8 +198,8 @@ func (g *getRun) printObjects(
 		}
 	}
 	if hiddenSecrets > 0 {
-		g.warn("The values of "+text.Count(hiddenSecrets, "Secret"),
-			"are hidden, and cannot be applied. Add --show-secrets to print them")
+		g.env.Notef("%s The values of %s are hidden, and cannot be applied. Add --show-secrets to print them.\n",
+			terminal.Yellow("Warning:"), text.Count(hiddenSecrets, "Secret"))
 	}
 	if failed > 0 {
 		return command.Exit(command.ExitError)
