@@ -7,7 +7,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
 
-// RecordedLineage returns a Backup's lineage, which names one history of an etcd's data. The lineage comes from the
+// RecordedLineage returns the ID of a Backup's lineage (see docs/concepts/glossary.md). The ID comes from the
 // spec, or else from an annotation that was added later. The result is empty if there is neither.
 func RecordedLineage(b *backupsv1alpha1.Backup) string {
 	return cmp.Or(b.Spec.DriverMetadata[backupsv1alpha1.MetadataLineage],

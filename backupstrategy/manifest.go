@@ -33,7 +33,7 @@ type Manifest struct {
 	Strategy    string                           `json:"strategy"`
 	TakenAt     metav1.Time                      `json:"takenAt"`
 	StoredAt    metav1.Time                      `json:"storedAt"`
-	// Lineage names the history of data that the snapshot belongs to. Manifests of earlier releases have none.
+	// Lineage is the ID of the snapshot's lineage. Manifests of earlier releases have none.
 	Lineage string `json:"lineage,omitempty"`
 	// SafetyFor names the RestoreJob that took the snapshot before it changed the etcd.
 	SafetyFor string `json:"safetyFor,omitempty"`

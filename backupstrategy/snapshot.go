@@ -52,7 +52,7 @@ type Facts struct {
 	ClusterUID  string
 	Revision    string // decimal; the snapshot's revision is at least this
 	ClusterSpec string // JSON, without bootstrap
-	// Lineage names the history of data that the cluster belongs to.
+	// Lineage is the ID of the cluster's lineage.
 	Lineage string
 	// ControlPlanes is the result of EncodeControlPlanes.
 	ControlPlanes string

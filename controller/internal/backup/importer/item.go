@@ -37,7 +37,7 @@ type Item struct {
 	TakenAt       time.Time                             `json:"takenAt"`
 	EtcdVersion   string                                `json:"etcdVersion,omitempty"`
 	ControlPlanes []backupstrategy.ManifestControlPlane `json:"controlPlanes,omitempty"`
-	// Lineage identifies the history of data that the snapshot belongs to. The manifests of earlier releases have no
+	// Lineage is the ID of the snapshot's lineage (see package lineage). The manifests of earlier releases have no
 	// lineage, so the cluster's UID is used for them.
 	Lineage string `json:"lineage,omitempty"`
 	// SafetyFor names the RestoreJob that took the snapshot, if it is a safety snapshot.

@@ -36,7 +36,7 @@ type Record struct {
 	Stored mirror.Stored `json:"stored,omitzero"`
 	// MissingKeys counts the control planes whose keys were unavailable when the copy was written.
 	MissingKeys int `json:"missingKeys,omitempty"`
-	// Log is set if the Backup has been copied and is a base, which means that a change log follows it.
+	// Log is set if the Backup has been copied and is a base (see package changelog).
 	Log LogRecord `json:"log,omitzero"`
 	// Attempts is set while a worker writes the copy, and remains if the controller is killed.
 	Attempts Attempts `json:"attempts,omitzero"`

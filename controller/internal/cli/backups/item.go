@@ -24,14 +24,14 @@ type item struct {
 	SizeBytes    int64     `json:"sizeBytes"`
 	Verification string    `json:"verification"`
 	HalfRestored bool      `json:"halfRestored,omitempty"`
-	// Lineage identifies an EtcdCluster together with the clusters that were restored from it.
+	// Lineage is the ID of the Backup's lineage (see package lineage).
 	Lineage string `json:"lineage"`
 	// Kubernetes is set in place of Etcd for the Backup of a Kubernetes application. Such a Backup has neither a size
 	// nor a lineage.
 	Kubernetes string `json:"kubernetes,omitempty"`
 	// Mirror is the state of the Backup's off-site copy. It is empty unless a BackupMirror selects the Backup.
 	Mirror string `json:"mirror,omitempty"`
-	// Base is nil unless a change log can be applied to the Backup. Such a Backup is called a base.
+	// Base is nil unless the Backup is a base (see package changelog).
 	Base *changeLogBase `json:"base,omitempty"`
 	// CurrentLineage says whether the running cluster has the Backup's lineage. It is nil if there is no cluster.
 	CurrentLineage *bool `json:"currentLineage,omitempty"`
