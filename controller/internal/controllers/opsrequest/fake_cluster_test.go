@@ -39,6 +39,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
+	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
 const (
@@ -97,12 +98,10 @@ func emptyFakeCluster(t *testing.T, objects ...client.Object) *fakeCluster {
 func newFakeCluster(t *testing.T, replicas int32) *fakeCluster {
 	t.Helper()
 	f := emptyFakeCluster(t)
-	c := &etcdv1alpha2.EtcdCluster{
-		ObjectMeta: metav1.ObjectMeta{Namespace: tenant, Name: "etcd", UID: "cluster"}, Status: etcdv1alpha2.EtcdClusterStatus{ClusterID: "1"},
-	}
-	c.Spec = etcdv1alpha2.EtcdClusterSpec{
-		Version: "3.6.11", Replicas: &replicas, Resources: limits("512Mi"), Storage: etcdv1alpha2.StorageSpec{Size: resource.MustParse("4Gi")},
-	}
+	c := builder.Cluster(tenant, "etcd").WithUID("cluster").WithClusterID("1").Build()
+	c.Spec.Replicas = &replicas
+	c.Spec.Resources = limits("512Mi")
+	c.Spec.Storage.Size = resource.MustParse("4Gi")
 	f.must(f.store.Create(f.Context(), c))
 	f.must(f.store.Create(f.Context(), &storagev1.StorageClass{
 		ObjectMeta: metav1.ObjectMeta{Name: "grows"}, AllowVolumeExpansion: ptr.To(true),
@@ -301,20 +300,13 @@ func (f *fakeCluster) addMember(c *etcdv1alpha2.EtcdCluster) {
 	f.created++
 	name := fmt.Sprintf("etcd-%02d", f.created)
 	labels := map[string]string{etcdv1alpha2.LabelCluster: c.Name}
-	m := &etcdv1alpha2.EtcdMember{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: tenant, Name: name, UID: types.UID(name), Labels: labels, CreationTimestamp: metav1.NewTime(f.now),
-			Finalizers:      []string{"operator"},
-			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(c, etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))},
-		},
-		Spec: etcdv1alpha2.EtcdMemberSpec{
-			ClusterName: c.Name, Version: c.Spec.Version, Resources: c.Spec.Resources, Options: c.Spec.Options, Storage: c.Spec.Storage,
-			Affinity: c.Spec.Affinity,
-
-			TopologySpreadConstraints: c.Spec.TopologySpreadConstraints,
-			AdditionalMetadata:        c.Spec.AdditionalMetadata,
-		},
-	}
+	m := builder.Member(c, name).WithUID(types.UID(name)).Build()
+	m.CreationTimestamp = metav1.NewTime(f.now)
+	m.Finalizers = []string{"operator"}
+	m.Spec.Storage = c.Spec.Storage
+	m.Spec.Affinity = c.Spec.Affinity
+	m.Spec.TopologySpreadConstraints = c.Spec.TopologySpreadConstraints
+	m.Spec.AdditionalMetadata = c.Spec.AdditionalMetadata
 	f.must(f.store.Create(f.Context(), m))
 	claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{
 		Namespace: tenant, Name: "data-" + name, Labels: labels, OwnerReferences: []metav1.OwnerReference{

@@ -18,6 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
 // scalingContext creates members with the given health, oldest first. Their names sort in the opposite order.
@@ -27,12 +28,10 @@ func scalingContext(from, to int, healthy ...bool) *handler.Context {
 			Spec: opsv1alpha1.EtcdOpsRequestSpec{HorizontalScaling: &opsv1alpha1.HorizontalScalingSpec{Replicas: int32(to)}},
 		},
 	}
+	cluster := builder.Cluster("tenant", "etcd").Build()
 	for i, up := range healthy {
-		m := &etcdv1alpha2.EtcdMember{
-			ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprintf("etcd-%c", 'z'-i), CreationTimestamp: metav1.Unix(int64(i)*60, 0)},
-		}
-		m.Status.IsVoter = true
-		m.Status.Conditions = []metav1.Condition{{Type: etcdv1alpha2.ConditionReady, Status: metav1.ConditionTrue}}
+		m := builder.Member(cluster, fmt.Sprintf("etcd-%c", 'z'-i)).Voter().Ready().Build()
+		m.CreationTimestamp = metav1.Unix(int64(i)*60, 0)
 		one := &handler.Member{Member: specdiff.MemberOf(m, &corev1.Pod{})}
 		one.Answer = observed.MemberStatus{Queried: true, HasLeader: true}
 		if !up {

@@ -26,6 +26,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdserver"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
@@ -46,20 +47,16 @@ func etcdWithAuth(t *testing.T, password string) (*handler.Context, func(string)
 
 	dialer := etcd.NetDialer{}
 	require.NoError(t, dialer.Resolve.Set("*="+s.Address))
-	m := &etcdv1alpha2.EtcdMember{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "t", Name: "etcd-a"}, Status: etcdv1alpha2.EtcdMemberStatus{IsVoter: true},
-	}
-	m.Status.Conditions = []metav1.Condition{{Type: etcdv1alpha2.ConditionReady, Status: metav1.ConditionTrue}}
+	cluster := builder.Cluster("t", "etcd").Build()
+	rootSecret := &corev1.LocalObjectReference{Name: "s"}
+	cluster.Spec.Auth = &etcdv1alpha2.AuthSpec{Enabled: true, RootCredentialsSecretRef: rootSecret}
+	m := builder.Member(cluster, "etcd-a").Voter().Ready().Build()
 	plaintext := func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return nil, nil }
 	h := &handler.Context{
 		Dependencies: handler.Dependencies{
 			Dialer: dialer, MemberClient: &members.Connector{TLS: plaintext},
 		},
-		Cluster: &etcdv1alpha2.EtcdCluster{
-			Spec: etcdv1alpha2.EtcdClusterSpec{
-				Auth: &etcdv1alpha2.AuthSpec{Enabled: true, RootCredentialsSecretRef: &corev1.LocalObjectReference{Name: "s"}},
-			},
-		},
+		Cluster: cluster,
 		Members: []*handler.Member{
 			{Member: specdiff.MemberOf(m, &corev1.Pod{}), Answer: observed.MemberStatus{Queried: true, HasLeader: true}},
 		},

@@ -18,6 +18,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
 func TestRecoveryFromAMemberBehindABackupOrLogIsDenied(t *testing.T) {
@@ -77,12 +78,10 @@ func TestTheAdviceForAStaleMemberPassesOverAHalfRestoredBase(t *testing.T) {
 	newBase := func(name string, revision int64, controlPlanes string) backupsv1alpha1.Backup {
 		takenAt := time.Unix(revision, 0)
 		base := logstate.Base{LogID: logID, Revision: revision, Start: takenAt}
-		backup := backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Name: name}}
-		backup.Annotations = map[string]string{backupsv1alpha1.AnnotationChangeLog: base.Annotation()}
-		backup.Spec.TakenAt.Time = takenAt
-		backup.Spec.DriverMetadata = map[string]string{backupsv1alpha1.MetadataControlPlanes: controlPlanes}
-		backup.Status.Phase = backupsv1alpha1.BackupReady
-		return backup
+		return *builder.Backup("a", name).TakenAt(takenAt).Ready().
+			WithAnnotation(backupsv1alpha1.AnnotationChangeLog, base.Annotation()).
+			WithDriverMetadata(backupsv1alpha1.MetadataControlPlanes, controlPlanes).
+			Build()
 	}
 	backups := []backupsv1alpha1.Backup{
 		newBase("good", 1000, `[{"namespace":"a","name":"prod","uid":"1"}]`),
