@@ -37,6 +37,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/targets"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
+	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 	"github.com/cozy-etcd/cozy-etcd/tests/crash/points"
 )
 
@@ -389,20 +390,12 @@ func etcdRef() corev1.TypedLocalObjectReference {
 }
 
 func newBackup() *backupsv1alpha1.Backup {
-	group := "strategy.backups.cozystack.io"
-	return &backupsv1alpha1.Backup{
-		ObjectMeta: metav1.ObjectMeta{Name: "good"},
-		Spec: backupsv1alpha1.BackupSpec{
-			ApplicationRef: etcdRef(),
-			StrategyRef:    corev1.TypedLocalObjectReference{APIGroup: &group, Kind: "Etcd", Name: "s3"},
-			TakenAt:        metav1.Now(),
-			DriverMetadata: map[string]string{backupsv1alpha1.MetadataRevision: fmt.Sprint(backupRevision)},
-		},
-		Status: backupsv1alpha1.BackupStatus{
-			Phase:    backupsv1alpha1.BackupReady,
-			Artifact: &backupsv1alpha1.BackupArtifact{URI: "s3://b/p/x.db", SizeBytes: 1},
-		},
-	}
+	backup := builder.Backup("", "good").Ready().
+		WithDriverMetadata(backupsv1alpha1.MetadataRevision, fmt.Sprint(backupRevision)).
+		WithArtifact(backupsv1alpha1.BackupArtifact{URI: "s3://b/p/x.db", SizeBytes: 1}).
+		Build()
+	backup.Spec.ApplicationRef = etcdRef() // with its API group
+	return backup
 }
 
 func newJob(name string) *backupsv1alpha1.RestoreJob {

@@ -13,6 +13,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
 func TestAMemberWithoutPodAndClaimIsNotCountedAsReady(t *testing.T) {
@@ -20,15 +21,11 @@ func TestAMemberWithoutPodAndClaimIsNotCountedAsReady(t *testing.T) {
 	cluster.SetName("etcd")
 	cluster.SetUID("cluster")
 	claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "data-only"}}
-	member := &etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{
-		Name:            "only",
-		Labels:          map[string]string{etcdv1alpha2.LabelCluster: "etcd"},
-		Annotations:     map[string]string{opsv1alpha1.AnnotationPodMissing: "it is refused"},
-		OwnerReferences: []metav1.OwnerReference{{UID: cluster.GetUID(), Controller: new(true)}},
-	}}
-	member.Status.IsVoter = true
+	owner, err := etcdv1alpha2.ClusterOf(cluster)
+	require.NoError(t, err)
+	member := builder.Member(owner, "only").Voter().Ready().Build()
+	member.Annotations = map[string]string{opsv1alpha1.AnnotationPodMissing: "it is refused"}
 	member.Status.PVCName = claim.Name
-	member.Status.Conditions = []metav1.Condition{{Type: etcdv1alpha2.ConditionReady, Status: metav1.ConditionTrue}}
 	server := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(member, claim).Build()
 	rc := &Context{Tools: &Tools{Reader: server}, Job: &backupsv1alpha1.RestoreJob{}, Cluster: cluster}
 

@@ -22,7 +22,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
 func TestAStepWaitsForThePlatformsCredentialsOnlyForALimitedTime(t *testing.T) {
@@ -85,16 +85,10 @@ func TestRollbackDropsResourcesThatALimitRangeForbids(t *testing.T) {
 	memory := func(amount string) corev1.ResourceList {
 		return corev1.ResourceList{corev1.ResourceMemory: resource.MustParse(amount)}
 	}
-	member := &etcdv1alpha2.EtcdMember{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: "t", Name: "etcd-1", Labels: map[string]string{etcdv1alpha2.LabelCluster: "etcd"},
-			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(cluster, clusterspec.Kind)},
-		},
-		Spec: etcdv1alpha2.EtcdMemberSpec{Version: "3.6.11", Resources: corev1.ResourceRequirements{Limits: memory("2Gi")}},
-		Status: etcdv1alpha2.EtcdMemberStatus{
-			Conditions: []metav1.Condition{{Type: etcdv1alpha2.ConditionReady, Status: metav1.ConditionTrue}},
-		},
-	}
+	owner, err := etcdv1alpha2.ClusterOf(cluster)
+	require.NoError(t, err)
+	member := builder.Member(owner, "etcd-1").Ready().Build()
+	member.Spec.Resources.Limits = memory("2Gi")
 	for most, want := range map[string]int{"1Gi": 0, "2Gi": 1} {
 		limits := &corev1.LimitRange{ObjectMeta: metav1.ObjectMeta{Namespace: "t", Name: "l"}}
 		// as the API server defaults it
