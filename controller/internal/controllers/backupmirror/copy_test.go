@@ -11,21 +11,17 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
-	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
 // newCopier has a Backup whose copy was interrupted once, as the annotation stores that.
 func newCopier(t *testing.T) *copier {
 	t.Helper()
-	b := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "b", Annotations: map[string]string{
-		mirrorv1alpha1.AnnotationCopies: `[{"mirror":"m","state":"Pending","attempts":{"count":1,"generation":3}}]`,
-	}}}
-	b.Spec.StrategyRef = backupstrategy.StrategyRef("s3")
-	b.Status.Phase = backupsv1alpha1.BackupReady
+	const copies = `[{"mirror":"m","state":"Pending","attempts":{"count":1,"generation":3}}]`
+	b := builder.Backup("a", "b").WithAnnotation(mirrorv1alpha1.AnnotationCopies, copies).Ready().Build()
 	m := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "m", UID: "uid", Generation: 3}}
 	fakeAPI := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(b, m).Build()
 	r := &Reconciler{Client: fakeAPI, Reader: fakeAPI, Metadata: fakeAPI, Now: func() time.Time { return now }}

@@ -16,6 +16,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
 func TestSelection(t *testing.T) {
@@ -86,9 +87,7 @@ func TestABackupKeepsACopyThatCannotBeWrittenAgain(t *testing.T) {
 		Name: nameOf("l", 0), Manifest: mirror.Object{Version: "locked"},
 	}}
 	for _, state := range []string{mirrorv1alpha1.StatePending, mirrorv1alpha1.StateDamaged, mirrorv1alpha1.StateLimited} {
-		b := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "b"}}
-		b.Spec.StrategyRef = backupstrategy.StrategyRef("s3")
-		b.Status.Phase = backupsv1alpha1.BackupReady
+		b := builder.Backup("a", "b").Ready().Build()
 		offsite.SetRecords(b, []offsite.Record{copied}, func(string) bool { return true })
 		m := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "m"}}
 		fakeAPI := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(b, m).Build()

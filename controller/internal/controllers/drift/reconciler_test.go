@@ -25,6 +25,7 @@ import (
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
 // platform is a fake API server with minimal objects. The test itself ends the requests.
@@ -94,14 +95,9 @@ func keyOf(cluster string) types.NamespacedName {
 
 // cluster creates a cluster with one member, and an edit of its spec that has not reached that member.
 func (p *platform) cluster(name, mode string, edit func(*etcdv1alpha2.EtcdClusterSpec)) *etcdv1alpha2.EtcdCluster {
-	c := &etcdv1alpha2.EtcdCluster{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: namespaceOf(name), Name: name, Annotations: map[string]string{opsv1alpha1.AnnotationChanges: mode},
-		},
-	}
-	c.Spec.Version = "3.6.11"
+	c := builder.Cluster(namespaceOf(name), name).WithClusterID("1").Build()
+	c.Annotations = map[string]string{opsv1alpha1.AnnotationChanges: mode}
 	c.Spec.Resources.Limits = corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("512Mi")}
-	c.Status.ClusterID = "1"
 	meta.SetStatusCondition(&c.Status.Conditions, metav1.Condition{
 		Type: etcdv1alpha2.ConditionAvailable, Status: metav1.ConditionTrue, Reason: etcdv1alpha2.ReasonQuorumHealthy,
 	})

@@ -17,28 +17,32 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
 var now = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
 // objectsOf builds a cluster with one member per phase. The members' status still says Ready, as it does before the operator notices.
 func objectsOf(phases []corev1.PodPhase, edit func(specdiff.Member)) []client.Object {
-	child := func(name string, owner client.Object, kind string) metav1.ObjectMeta {
+	ownedBy := func(m specdiff.Member, name string) metav1.ObjectMeta {
+		owner := metav1.NewControllerRef(m.EtcdMember, etcdv1alpha2.GroupVersion.WithKind("EtcdMember"))
 		return metav1.ObjectMeta{
-			Namespace: "tenant", Name: name, UID: types.UID(kind + name), Labels: map[string]string{etcdv1alpha2.LabelCluster: "etcd"},
+			Namespace:         m.Namespace,
+			Name:              name,
+			UID:               types.UID("owned-" + name),
+			Labels:            map[string]string{etcdv1alpha2.LabelCluster: "etcd"},
 			CreationTimestamp: metav1.NewTime(now.Add(-time.Hour)),
-			OwnerReferences:   []metav1.OwnerReference{*metav1.NewControllerRef(owner, etcdv1alpha2.GroupVersion.WithKind(kind))},
+			OwnerReferences:   []metav1.OwnerReference{*owner},
 		}
 	}
-	cluster := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "etcd", UID: "cluster"}}
+	cluster := builder.Cluster("tenant", "etcd").WithUID("cluster").Build()
 	objects := []client.Object{cluster}
 	for i, phase := range phases {
-		m := specdiff.MemberOf(&etcdv1alpha2.EtcdMember{ObjectMeta: child(fmt.Sprint("etcd-", i), cluster, "EtcdCluster")}, nil)
-		m.Pod = &corev1.Pod{ObjectMeta: child(m.Name, m.EtcdMember, "EtcdMember"), Status: corev1.PodStatus{Phase: phase}}
-		m.Claim = &corev1.PersistentVolumeClaim{ObjectMeta: child("data-"+m.Name, m.EtcdMember, "EtcdMember")}
-		m.Status.IsVoter = true
+		name := fmt.Sprint("etcd-", i)
+		m := specdiff.MemberOf(builder.Member(cluster, name).WithUID(types.UID(name)).Voter().Ready().Build(), nil)
+		m.Pod = &corev1.Pod{ObjectMeta: ownedBy(m, m.Name), Status: corev1.PodStatus{Phase: phase}}
+		m.Claim = &corev1.PersistentVolumeClaim{ObjectMeta: ownedBy(m, "data-"+m.Name)}
 		m.Status.PodUID = string(m.Pod.UID)
-		m.Status.Conditions = []metav1.Condition{{Type: etcdv1alpha2.ConditionReady, Status: metav1.ConditionTrue}}
 		edit(m)
 		objects = append(objects, m.EtcdMember, m.Pod, m.Claim)
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/jobcache"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/finalizers"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/strategy"
+	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
 )
 
@@ -70,11 +71,10 @@ func objectMeta(name string, finalizers ...string) metav1.ObjectMeta {
 }
 
 func etcdBackup(name, kind string, finalizers ...string) *backupsv1alpha1.Backup {
-	ref := backupstrategy.StrategyRef("s")
-	ref.Kind = kind
-	return &backupsv1alpha1.Backup{ObjectMeta: objectMeta(name, finalizers...), Spec: backupsv1alpha1.BackupSpec{
-		ApplicationRef: corev1.TypedLocalObjectReference{Kind: "Etcd", Name: "etcd"}, StrategyRef: ref, TakenAt: metav1.Now(),
-	}}
+	backup := builder.Backup("default", name).WithStrategy("s").Build()
+	backup.Spec.StrategyRef.Kind = kind
+	backup.Finalizers = finalizers
+	return backup
 }
 
 func gone(t *testing.T, o client.Object) func() bool {
