@@ -22,6 +22,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/stockdriver"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
@@ -130,6 +131,32 @@ func TestUninstallHandsJobsBackToTheBuiltInDriver(t *testing.T) {
 		requireOneDriver(t, tenant, builtIn, job)
 		require.NotEmpty(t, builtIn.WorkedOn("BackupJob", job.Namespace, job.Name))
 	}
+}
+
+// The hook runs with the chart's permissions, which must let it tell a dangerous RestoreJob from a harmless one.
+func TestUninstallIgnoresPendingRestoresThatEndangerNoEtcd(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	tenant := &harness.Tenant{Platform: platform, Namespace: "pending-restores"}
+	require.NoError(t, platform.Env.Namespace(ctx, tenant.Namespace))
+
+	// No built-in driver is installed that could start the restore of the etcd.
+	for _, backup := range []*backupsv1alpha1.Backup{
+		builder.Backup(tenant.Namespace, "etcd").Build(),
+		builder.Backup(tenant.Namespace, "postgres").Of("Postgres", "db").Build(),
+	} {
+		require.NoError(t, platform.Client.Create(ctx, backup))
+		job, err := tenant.Restore(ctx, backup.Name, backup.Name, nil)
+		require.NoError(t, err)
+		t.Cleanup(func() {
+			require.NoError(t, platform.Client.Delete(context.Background(), job))
+			require.NoError(t, platform.Client.Delete(context.Background(), backup))
+		})
+	}
+
+	var out output
+	removeHookAfterTest(t)
+	require.NoError(t, platform.HandBack(ctx, &out), &out)
 }
 
 // Without the takeover policies, Cozystack's built-in driver picks up the controller's restore, finds no cluster, and fails the job. The

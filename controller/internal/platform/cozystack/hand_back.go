@@ -2,7 +2,6 @@ package cozystack
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,8 +11,6 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
-	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -152,42 +149,36 @@ func mayHaveScaledDown(r *opsv1alpha1.EtcdOpsRequest) bool {
 	return inProgress && !paused
 }
 
-// wouldBeMisread reports whether the built-in driver would start a waiting job, but ignore its options or the name of
-// its etcd. If a request to the API server fails, it reports true to be safe.
-func (h HandBack) wouldBeMisread(ctx context.Context, job *backupsv1alpha1.RestoreJob) bool {
+// builtInDriverWouldRun reports whether the built-in driver would start a pending restore of an etcd. That driver takes
+// no safety snapshot, ignores the job's options, and always replaces the etcd that is named etcd.
+func (h HandBack) builtInDriverWouldRun(ctx context.Context, job *backupsv1alpha1.RestoreJob) (bool, error) {
 	// A delegate is a job that this controller has created for an etcd, on behalf of a Kubernetes application.
 	if RestoreJobOwner(job) != Unclaimed || backupsv1alpha1.IsDelegateName(job.Name) {
-		return false
+		return false, nil
 	}
 	if !backupsv1alpha1.PossibleName(job.Spec.BackupRef.Name) {
-		return false
+		return false, nil
 	}
 
 	backup := &backupsv1alpha1.Backup{}
 	key := client.ObjectKey{Namespace: job.Namespace, Name: job.Spec.BackupRef.Name}
-	if err := h.Reader.Get(ctx, key, backup); err != nil {
-		return !apierrors.IsNotFound(err)
+	err := h.Reader.Get(ctx, key, backup)
+	if apierrors.IsNotFound(err) {
+		return false, nil
 	}
-	// Only the restore of an etcd is at risk, so the Backup must have an etcd snapshot of its own.
+	if err != nil {
+		return false, fmt.Errorf("read Backup %s: %w", key, err)
+	}
 	if !backupstrategy.HoldsSnapshot(backup) {
-		return false
+		return false, nil
 	}
 
-	// The built-in driver knows only one option, and always restores the etcd that is named etcd.
-	var options map[string]any
-	_ = json.Unmarshal(ptr.Deref(job.Spec.Options, runtime.RawExtension{}).Raw, &options) // The options may be absent.
-	delete(options, "restoreTimeoutSeconds")
-	driverUnderstands := len(options) == 0 && backup.Spec.ApplicationRef.Name == "etcd"
-	if driverUnderstands {
-		return false
-	}
-
-	// The job is in danger only if the built-in driver is installed, which its Lease shows.
+	// The Lease shows that the built-in driver is installed.
 	leases := &coordinationv1.LeaseList{}
 	if err := h.Reader.List(ctx, leases, client.MatchingFields{"metadata.name": LeaseName}); err != nil {
-		return true
+		return false, fmt.Errorf("look up the Lease %s of Cozystack's built-in driver: %w", LeaseName, err)
 	}
-	return len(leases.Items) > 0
+	return len(leases.Items) > 0, nil
 }
 
 // inProgress lists this controller's unfinished work. Restores that have deleted their cluster come first, because
@@ -212,8 +203,12 @@ func (h HandBack) inProgress(ctx context.Context) ([]string, error) {
 		job := &restores.Items[i]
 		name := "RestoreJob " + job.Namespace + "/" + job.Name
 		deletedCluster := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionDeleted) != nil
+		endangersEtcd, err := h.builtInDriverWouldRun(ctx, job)
+		if err != nil {
+			return nil, err
+		}
 		switch {
-		case h.wouldBeMisread(ctx, job):
+		case endangersEtcd:
 			others = append(others,
 				name+" (delete it: Cozystack's built-in driver would replace the whole etcd named etcd)")
 		case RestoreJobOwner(job) != ThisController:

@@ -1,7 +1,6 @@
 package cozystack
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -43,22 +42,37 @@ func TestHandBackWaitsForAMigrationThatMayHaveStoppedControlPlanes(t *testing.T)
 	}
 }
 
-func TestHandBackLeavesNoJobThatTheBuiltInDriverWouldMisread(t *testing.T) {
+func TestHandBackLeavesNoRestoreOfAnEtcdToTheBuiltInDriver(t *testing.T) {
 	for _, c := range []struct {
-		etcd, options, lease string
-		waits                bool
+		name    string
+		etcd    string
+		options string
+		lease   string
+		waits   bool
 	}{
-		{"etcd", `{"dryRun":true}`, LeaseName, true}, {"kubernetes-prod-etcd", `{}`, LeaseName, true},
-		{"etcd", `{"restoreTimeoutSeconds":60}`, LeaseName, false}, {"etcd", `{"dryRun":true}`, "another-program", false},
+		{name: "an option that it ignores", etcd: "etcd", options: `{"dryRun":true}`, lease: LeaseName, waits: true},
+		{name: "another etcd", etcd: "kubernetes-prod-etcd", options: `{}`, lease: LeaseName, waits: true},
+		{name: "no options", etcd: "etcd", options: `{}`, lease: LeaseName, waits: true},
+		{name: "the driver is not installed", etcd: "etcd", options: `{"dryRun":true}`, lease: "another-program"},
 	} {
 		n := &tenant{T: t, namespace: "a"}
 		job := n.restoreWith(c.etcd, c.options)
 		job.SetName("r")
 		job.SetUID("1")
+		lease := &coordinationv1.Lease{ObjectMeta: n.meta(c.lease)}
+		byName := func(o client.Object) []string { return []string{o.GetName()} }
 		reader := fake.NewClientBuilder().WithScheme(api.NewScheme()).
-			WithObjects(job, n.backup(c.etcd, "Etcd"), &coordinationv1.Lease{ObjectMeta: n.meta(c.lease)}).
-			WithIndex(&coordinationv1.Lease{}, "metadata.name", func(o client.Object) []string { return []string{o.GetName()} }).Build()
-		require.Equal(t, c.waits, strings.Contains(HandBack{Reader: reader}.poll(t.Context()), "RestoreJob a/r (delete it"), c)
+			WithObjects(job, n.backup(c.etcd, "Etcd"), lease).
+			WithIndex(lease, "metadata.name", byName).
+			Build()
+
+		waitingFor := HandBack{Reader: reader}.poll(t.Context())
+
+		if c.waits {
+			require.Contains(t, waitingFor, "RestoreJob a/r (delete it", c.name)
+		} else {
+			require.Empty(t, waitingFor, c.name)
+		}
 	}
 }
 
