@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -13,6 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // item is one Backup. Its JSON form is the output of "backups -o json".
@@ -38,8 +40,8 @@ type item struct {
 	// Retention is nil if the user may not read the objects that retention depends on.
 	Retention *expiry.Verdict `json:"retention,omitempty"`
 
-	// misplaced means that its restores are refused, whatever its verification has shown.
-	misplaced bool
+	// unreadable is the reason why the controller cannot read the object now, whatever its verification has shown.
+	unreadable string
 }
 
 // changeLogBase says which times can be restored from a Backup and the change log that follows it.
@@ -70,6 +72,16 @@ func newKubernetesItem(b *backupsv1alpha1.Backup) item {
 	}
 }
 
+// whyUnreadable returns the reason why the controller could not read a Backup's object, or "". A missing object does not
+// count: either a mirror has a copy, or the Backup has failed.
+func whyUnreadable(b *backupsv1alpha1.Backup) string {
+	stored := status.Find(b.Status.Conditions, backupsv1alpha1.ConditionStored)
+	if stored.Status != metav1.ConditionUnknown || stored.Reason == backupsv1alpha1.ReasonObjectNotFound {
+		return ""
+	}
+	return stored.Reason
+}
+
 // newEtcdItem describes the Backup of an etcd. The running cluster and the verdicts of retention may be nil.
 func newEtcdItem(
 	b *backupsv1alpha1.Backup, cluster *unstructured.Unstructured, verdicts map[string]expiry.Verdict,
@@ -84,7 +96,7 @@ func newEtcdItem(
 		Lineage:      lineage.OfBackup(b, cluster),
 		Mirror:       b.Labels[mirrorv1alpha1.LabelMirror],
 		Base:         changeLogBaseOf(b),
-		misplaced:    deletionmark.IsMisplaced(b),
+		unreadable:   whyUnreadable(b),
 	}
 	if b.Status.Artifact != nil {
 		result.SizeBytes = b.Status.Artifact.SizeBytes

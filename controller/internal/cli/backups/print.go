@@ -72,8 +72,8 @@ func (i item) verificationCell() any {
 	switch {
 	case i.Verification == backupsv1alpha1.ProofFailed:
 		return terminal.Red(i.Verification)
-	case i.misplaced:
-		return terminal.Red(backupsv1alpha1.ReasonDestinationMismatch)
+	case i.unreadable != "":
+		return terminal.Red(i.unreadable)
 	case i.HalfRestored:
 		return terminal.Yellow(i.Verification + ", has a half-restored control plane")
 	case i.Verification == backupsv1alpha1.ProofVerified, i.Verification == backupsv1alpha1.ProofRestorable:

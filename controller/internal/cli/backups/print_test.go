@@ -59,3 +59,19 @@ func TestAMisplacedBackupIsNotListedAsRestorable(t *testing.T) {
 	require.Equal(t, terminal.Red(backupsv1alpha1.ReasonDestinationMismatch), listed.verificationCell())
 	require.Nil(t, listed.Base)
 }
+
+func TestABackupShowsItsVerificationOnlyIfItCanBeRead(t *testing.T) {
+	for reason, want := range map[string]any{
+		backupsv1alpha1.ReasonCredentialsRejected: terminal.Red(backupsv1alpha1.ReasonCredentialsRejected),
+		backupsv1alpha1.ReasonObjectNotFound:      terminal.Green(backupsv1alpha1.ProofVerified), // a mirror has a copy
+	} {
+		backup := fleettest.NewTenant("a").Backup
+		backup.Status.Conditions = []metav1.Condition{{
+			Type:   backupsv1alpha1.ConditionStored,
+			Status: metav1.ConditionUnknown,
+			Reason: reason,
+		}}
+
+		require.Equal(t, want, newEtcdItem(backup, nil, nil).verificationCell(), reason)
+	}
+}
