@@ -31,7 +31,6 @@ metadata:
 rules:
   - {apiGroups: [backups.cozystack.io], resources: [backupjobs, restorejobs], verbs: [list]}
   - {apiGroups: [backups.cozystack.io], resources: [backups], verbs: [get]}
-  - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [strategy.backups.cozystack.io], verbs: [list]}
   - {apiGroups: [etcd-operator.cozystack.io], resources: [etcdmembers], verbs: [list]}
   - {apiGroups: [ops.cozy-etcd.io], resources: [etcdopsrequests], verbs: [list]}
 ---

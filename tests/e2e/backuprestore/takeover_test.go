@@ -133,30 +133,36 @@ func TestUninstallHandsJobsBackToTheBuiltInDriver(t *testing.T) {
 	}
 }
 
-// The hook runs with the chart's permissions, which must let it tell a dangerous RestoreJob from a harmless one.
-func TestUninstallIgnoresPendingRestoresThatEndangerNoEtcd(t *testing.T) {
+// The hook runs with the chart's permissions, which must let it tell the restore of an etcd from other restores.
+func TestUninstallWaitsOnlyForPendingRestoresOfEtcds(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	tenant := &harness.Tenant{Platform: platform, Namespace: "pending-restores"}
 	require.NoError(t, platform.Env.Namespace(ctx, tenant.Namespace))
-
-	// No built-in driver is installed that could start the restore of the etcd.
-	for _, backup := range []*backupsv1alpha1.Backup{
-		builder.Backup(tenant.Namespace, "etcd").Build(),
-		builder.Backup(tenant.Namespace, "postgres").Of("Postgres", "db").Build(),
-	} {
+	pendingRestore := func(backup *backupsv1alpha1.Backup) *backupsv1alpha1.RestoreJob {
 		require.NoError(t, platform.Client.Create(ctx, backup))
 		job, err := tenant.Restore(ctx, backup.Name, backup.Name, nil)
 		require.NoError(t, err)
 		t.Cleanup(func() {
-			require.NoError(t, platform.Client.Delete(context.Background(), job))
+			require.NoError(t, client.IgnoreNotFound(platform.Client.Delete(context.Background(), job)))
 			require.NoError(t, platform.Client.Delete(context.Background(), backup))
 		})
+		return job
 	}
+	pendingRestore(builder.Backup(tenant.Namespace, "postgres").Of("Postgres", "db").Build())
+	ofEtcd := pendingRestore(builder.Backup(tenant.Namespace, "etcd").Build())
 
 	var out output
+	ended := make(chan error, 1)
+	go func() { ended <- platform.HandBack(ctx, &out) }()
 	removeHookAfterTest(t)
-	require.NoError(t, platform.HandBack(ctx, &out), &out)
+	require.Eventually(t, func() bool {
+		return strings.Contains(out.String(), "waiting for RestoreJob pending-restores/etcd (delete it")
+	}, time.Minute, harness.Poll)
+	require.NoError(t, platform.Client.Delete(ctx, ofEtcd))
+
+	require.NoError(t, <-ended, &out)
+	require.NotContains(t, out.String(), "postgres")
 }
 
 // Without the takeover policies, Cozystack's built-in driver picks up the controller's restore, finds no cluster, and fails the job. The

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	batchv1 "k8s.io/api/batch/v1"
-	coordinationv1 "k8s.io/api/coordination/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -149,9 +148,10 @@ func mayHaveScaledDown(r *opsv1alpha1.EtcdOpsRequest) bool {
 	return inProgress && !paused
 }
 
-// builtInDriverWouldRun reports whether the built-in driver would start a pending restore of an etcd. That driver takes
-// no safety snapshot, ignores the job's options, and always replaces the etcd that is named etcd.
-func (h HandBack) builtInDriverWouldRun(ctx context.Context, job *backupsv1alpha1.RestoreJob) (bool, error) {
+// isPendingEtcdRestore reports whether a job would restore an etcd, and has not started. Such a job must not be left to
+// the built-in driver, which takes no safety snapshot, ignores the job's options, and always replaces the etcd that is
+// named etcd. It does not matter whether that driver is running, because it may have been stopped only for a while.
+func (h HandBack) isPendingEtcdRestore(ctx context.Context, job *backupsv1alpha1.RestoreJob) (bool, error) {
 	// A delegate is a job that this controller has created for an etcd, on behalf of a Kubernetes application.
 	if RestoreJobOwner(job) != Unclaimed || backupsv1alpha1.IsDelegateName(job.Name) {
 		return false, nil
@@ -169,16 +169,7 @@ func (h HandBack) builtInDriverWouldRun(ctx context.Context, job *backupsv1alpha
 	if err != nil {
 		return false, fmt.Errorf("read Backup %s: %w", key, err)
 	}
-	if !backupstrategy.HoldsSnapshot(backup) {
-		return false, nil
-	}
-
-	// The Lease shows that the built-in driver is installed.
-	leases := &coordinationv1.LeaseList{}
-	if err := h.Reader.List(ctx, leases, client.MatchingFields{"metadata.name": LeaseName}); err != nil {
-		return false, fmt.Errorf("look up the Lease %s of Cozystack's built-in driver: %w", LeaseName, err)
-	}
-	return len(leases.Items) > 0, nil
+	return backupstrategy.HoldsSnapshot(backup), nil
 }
 
 // inProgress lists this controller's unfinished work. Restores that have deleted their cluster come first, because
@@ -203,14 +194,14 @@ func (h HandBack) inProgress(ctx context.Context) ([]string, error) {
 		job := &restores.Items[i]
 		name := "RestoreJob " + job.Namespace + "/" + job.Name
 		deletedCluster := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionDeleted) != nil
-		endangersEtcd, err := h.builtInDriverWouldRun(ctx, job)
+		isPending, err := h.isPendingEtcdRestore(ctx, job)
 		if err != nil {
 			return nil, err
 		}
 		switch {
-		case endangersEtcd:
-			others = append(others,
-				name+" (delete it: Cozystack's built-in driver would replace the whole etcd named etcd)")
+		case isPending:
+			others = append(others, name+" (delete it: it no longer starts here, "+
+				"and Cozystack's built-in driver would replace the whole etcd named etcd)")
 		case RestoreJobOwner(job) != ThisController:
 			if slices.Contains(job.Finalizers, backupsv1alpha1.ResultFinalizer) {
 				others = append(others, name+" (its result must reach its Kubernetes application)")

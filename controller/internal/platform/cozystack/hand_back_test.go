@@ -4,9 +4,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
@@ -47,32 +45,18 @@ func TestHandBackLeavesNoRestoreOfAnEtcdToTheBuiltInDriver(t *testing.T) {
 		name    string
 		etcd    string
 		options string
-		lease   string
-		waits   bool
 	}{
-		{name: "an option that it ignores", etcd: "etcd", options: `{"dryRun":true}`, lease: LeaseName, waits: true},
-		{name: "another etcd", etcd: "kubernetes-prod-etcd", options: `{}`, lease: LeaseName, waits: true},
-		{name: "no options", etcd: "etcd", options: `{}`, lease: LeaseName, waits: true},
-		{name: "the driver is not installed", etcd: "etcd", options: `{"dryRun":true}`, lease: "another-program"},
+		{name: "an option that it ignores", etcd: "etcd", options: `{"dryRun":true}`},
+		{name: "another etcd", etcd: "kubernetes-prod-etcd", options: `{}`},
+		{name: "no options", etcd: "etcd", options: `{}`},
 	} {
 		n := &tenant{T: t, namespace: "a"}
 		job := n.restoreWith(c.etcd, c.options)
 		job.SetName("r")
 		job.SetUID("1")
-		lease := &coordinationv1.Lease{ObjectMeta: n.meta(c.lease)}
-		byName := func(o client.Object) []string { return []string{o.GetName()} }
-		reader := fake.NewClientBuilder().WithScheme(api.NewScheme()).
-			WithObjects(job, n.backup(c.etcd, "Etcd"), lease).
-			WithIndex(lease, "metadata.name", byName).
-			Build()
+		reader := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(job, n.backup(c.etcd, "Etcd")).Build()
 
-		waitingFor := HandBack{Reader: reader}.poll(t.Context())
-
-		if c.waits {
-			require.Contains(t, waitingFor, "RestoreJob a/r (delete it", c.name)
-		} else {
-			require.Empty(t, waitingFor, c.name)
-		}
+		require.Contains(t, HandBack{Reader: reader}.poll(t.Context()), "RestoreJob a/r (delete it", c.name)
 	}
 }
 
