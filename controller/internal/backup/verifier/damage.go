@@ -25,4 +25,7 @@ var damageReasons = []string{
 
 // IsDamage reports whether an error means that the snapshot itself is missing or damaged. All other errors only mean
 // that the snapshot could not be checked.
-func IsDamage(err error) bool { return slices.Contains(damageReasons, fault.ReasonOf(err, "")) }
+func IsDamage(err error) bool { return IsDamageReason(fault.ReasonOf(err, "")) }
+
+// IsDamageReason is IsDamage for the reason of a condition.
+func IsDamageReason(reason string) bool { return slices.Contains(damageReasons, reason) }

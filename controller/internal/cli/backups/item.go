@@ -14,6 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -72,11 +73,11 @@ func newKubernetesItem(b *backupsv1alpha1.Backup) item {
 	}
 }
 
-// whyUnreadable returns the reason why the controller could not read a Backup's object, or "". A missing object does not
-// count: either a mirror has a copy, or the Backup has failed.
+// whyUnreadable returns the reason why the controller could not read a Backup's object, or "". A missing or damaged
+// object does not count: either a mirror has a copy, or the Backup has failed.
 func whyUnreadable(b *backupsv1alpha1.Backup) string {
 	stored := status.Find(b.Status.Conditions, backupsv1alpha1.ConditionStored)
-	if stored.Status != metav1.ConditionUnknown || stored.Reason == backupsv1alpha1.ReasonObjectNotFound {
+	if stored.Status != metav1.ConditionUnknown || verifier.IsDamageReason(stored.Reason) {
 		return ""
 	}
 	return stored.Reason

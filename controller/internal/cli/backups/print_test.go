@@ -64,6 +64,7 @@ func TestABackupShowsItsVerificationOnlyIfItCanBeRead(t *testing.T) {
 	for reason, want := range map[string]any{
 		backupsv1alpha1.ReasonCredentialsRejected: terminal.Red(backupsv1alpha1.ReasonCredentialsRejected),
 		backupsv1alpha1.ReasonObjectNotFound:      terminal.Green(backupsv1alpha1.ProofVerified), // a mirror has a copy
+		backupsv1alpha1.ReasonObjectChanged:       terminal.Green(backupsv1alpha1.ProofVerified),
 	} {
 		backup := fleettest.NewTenant("a").Backup
 		backup.Status.Conditions = []metav1.Condition{{
