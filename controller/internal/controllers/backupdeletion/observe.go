@@ -122,7 +122,8 @@ func (rc *reconcileContext) locate(ctx context.Context) error {
 		return err
 	}
 	if _, err := rc.Sources.Source(ctx, rc.successor); err != nil {
-		return fmt.Errorf("the newer Backup %q cannot be restored: %w", rc.successor.Name, err)
+		return fmt.Errorf("the newer Backup %q cannot be restored. To restore this one, annotate it with %s=false. "+
+			"Cause: %w", rc.successor.Name, backupsv1alpha1.AnnotationRemove, err)
 	}
 	return nil
 }
