@@ -149,7 +149,9 @@ func TestUninstallWaitsOnlyForPendingRestoresOfEtcds(t *testing.T) {
 		})
 		return job
 	}
-	pendingRestore(builder.Backup(tenant.Namespace, "postgres").Of("Postgres", "db").Build())
+	database := builder.Backup(tenant.Namespace, "postgres").Of("Postgres", "db").Build()
+	database.Spec.StrategyRef.Kind = "CNPG"
+	pendingRestore(database)
 	ofEtcd := pendingRestore(builder.Backup(tenant.Namespace, "etcd").Build())
 
 	var out output
