@@ -149,7 +149,7 @@ func lease(holder string) string {
 }
 
 func TestCausesAndRemedies(t *testing.T) {
-	waiter := backupJob("j", status("Pending", "WaitingForLock", `BackupJob "old" holds the lock of the application when the wait began`))
+	waiter := backupJob("j", status("Pending", "WaitingForLock", `BackupJob "old" holds the lock of the application (as of the start of the wait)`))
 	deleted := `{type: Deleted, status: "True"}`
 	for name, c := range map[string]struct {
 		scene

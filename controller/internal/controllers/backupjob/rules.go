@@ -146,7 +146,7 @@ func awaitLockBeforeStart(s Observed) Decision {
 // cost a write for every waiting job.
 func awaitLock(s Observed, requeueAfter time.Duration) Decision {
 	d := decide.Wait(requeueAfter, backupsv1alpha1.ReasonWaitingForLock,
-		"%s when the wait began; see Lease %q for the current lock holder", s.Queue.Ahead, s.Queue.Lease)
+		"%s (as of the start of the wait); see Lease %q for the current lock holder", s.Queue.Ahead, s.Queue.Lease)
 	d.KeepMessage = true
 	return d
 }
