@@ -374,7 +374,7 @@ func TestCausesAndRemedies(t *testing.T) {
 			}},
 			arg:   "backup/b",
 			chain: "Backup/b",
-			has:   []string{"declare the move", "annotate the strategy"},
+			has:   []string{"declare the move", "must correct the strategy"},
 			lacks: []string{"next-proof"},
 		},
 		"a commit that waits for confirmation": {
