@@ -12,6 +12,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/drift"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/endedpods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/gitops"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/memberguard"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/missingpods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
@@ -21,9 +22,10 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/volumereader"
 )
 
-// setupOps adds the deletion of ended member Pods. If the API server serves EtcdOpsRequests, it also adds the
-// controllers that run or create such requests, and the retries of missing member Pods.
+// setupOps adds the member guard and the deletion of ended member Pods. If the API server serves EtcdOpsRequests, it
+// also adds the controllers that run or create such requests, and the retries of missing member Pods.
 func (w *wiring) setupOps() {
+	w.add("the member guard", &memberguard.Reconciler{Client: w.client, Reader: w.live})
 	if w.deleteEnded {
 		w.add("the deletion of ended Pods", &endedpods.Reconciler{
 			Client: w.client,

@@ -1,0 +1,98 @@
+// Package memberguard keeps the operator from deleting the members of an etcd that has no quorum.
+//
+// The operator deletes a crashing member, and so its volume, if the EtcdCluster's status.readyMembers shows a quorum.
+// But it does not update that field while etcd does not answer, so this controller lowers it.
+package memberguard
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/builder"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
+
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+)
+
+// +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdclusters/status,verbs=patch
+
+// recheck is the interval at which a cluster with an unready Pod is checked again.
+const recheck = 10 * time.Second
+
+// Reconciler reconciles all EtcdClusters. It takes no lock, and does not call etcd.
+type Reconciler struct {
+	Client client.Client
+	Reader client.Reader // uncached
+}
+
+// SetupWithManager starts the watches, if the API server serves EtcdMembers. A change of readyMembers triggers nothing:
+// while the operator counts differently, the two would overwrite each other without a pause.
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+	if served, err := apis.Served(mgr.GetClient(), &etcdv1alpha2.EtcdMember{}); err != nil || !served {
+		return err
+	}
+	b := ctrl.NewControllerManagedBy(mgr).Named("memberguard").
+		Watches(&etcdv1alpha2.EtcdMember{}, enqueue.Named(enqueue.Label(etcdv1alpha2.LabelCluster))).
+		Watches(&corev1.Pod{}, enqueue.Named(clusterOfMemberPod), builder.OnlyMetadata)
+	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: 4}, r)
+}
+
+func clusterOfMemberPod(pod client.Object) string {
+	if owner := metav1.GetControllerOf(pod); owner == nil || owner.Kind != "EtcdMember" {
+		return ""
+	}
+	return pod.GetLabels()[etcdv1alpha2.LabelCluster]
+}
+
+// Reconcile reads the cluster before its members, so that the patch fails if the status is newer than the count.
+func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
+	cluster := &etcdv1alpha2.EtcdCluster{}
+	if err := r.Reader.Get(ctx, req.NamespacedName, cluster); err != nil {
+		return ctrl.Result{}, client.IgnoreNotFound(err)
+	}
+	if !cluster.DeletionTimestamp.IsZero() {
+		return ctrl.Result{}, nil
+	}
+	all, err := members.List(ctx, r.Reader, cluster)
+	if err != nil {
+		return ctrl.Result{}, err
+	}
+
+	if err := r.lowerReadyMembers(ctx, cluster, all); err != nil {
+		return ctrl.Result{}, err
+	}
+	if slices.ContainsFunc(all, members.Member.PodUnready) {
+		return ctrl.Result{RequeueAfter: recheck}, nil
+	}
+	return ctrl.Result{}, nil
+}
+
+// lowerReadyMembers never raises the field. The operator does that once etcd answers, and no member is joining.
+func (r *Reconciler) lowerReadyMembers(
+	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, all []members.Member,
+) error {
+	lowered := cluster.DeepCopy()
+	lowered.Status.ReadyMembers = min(cluster.Status.ReadyMembers, int32(countReady(all)))
+	_, err := status.Patch(ctx, r.Client, cluster, lowered)
+	return client.IgnoreNotFound(err)
+}
+
+func countReady(all []members.Member) int {
+	ready := 0
+	for _, m := range all {
+		if m.Ready() {
+			ready++
+		}
+	}
+	return ready
+}
