@@ -10,13 +10,14 @@ import (
 
 // Retention defines how long Backups are kept. The zero value deletes nothing.
 type Retention struct {
-	// MaxCount is the number of healthy Backups to keep per Plan, and MaxAge their maximum age. 0 disables a rule.
+	// MaxCount is the number of healthy Backups to keep per Plan, and MaxAge how far back they reach.
+	// 0 disables a rule.
 	MaxCount int
 	MaxAge   time.Duration
 	// Daily, Weekly and Monthly keep the newest Backup of that many days, weeks and months, regardless of the rules
 	// above.
 	Daily, Weekly, Monthly int
-	// OthersMaxAge is the maximum age of Backups without a Plan: manual ones and safety snapshots.
+	// OthersMaxAge is MaxAge for the Backups without a Plan: manual ones and safety snapshots.
 	OthersMaxAge time.Duration
 	// DryRun only reports what would be deleted.
 	DryRun bool

@@ -35,31 +35,35 @@ func lineageOf(entry Entry) lineageKey {
 	}
 }
 
-// Expired returns the entries to delete, in their given order. Each copy expires by its own age, so that no number of
-// newer copies shortens its life. These copies never expire:
-//   - the newest complete copy of each lineage;
+// Expired returns the entries to delete, in their given order. No number of newer copies makes a copy expire within
+// MaxAge. These older copies stay too:
 //   - the newest good copies of each lineage, as far as the summaries that Summarize has read identify them;
+//   - each lineage's newest complete copy and newest good copy from before MaxAge, which a user needs to go back
+//     that far;
 //   - a copy that is locked, or that was written within the last day.
 func Expired(entries []Entry, r Retention, now time.Time) []Entry {
 	if r.MaxAge <= 0 {
 		return nil
 	}
-	newestComplete := newestCompleteCopies(entries)
 	goodStates := chooseGoodStates(entries)
 	fallbacks := halfRestoredFallbacks(entries, goodStates)
 
+	old := slices.DeleteFunc(slices.Clone(entries), func(e Entry) bool { return now.Sub(e.Name.Time) <= r.MaxAge })
+	oldAndGood := slices.DeleteFunc(slices.Clone(old), func(e Entry) bool { return e.state().Flaw != "" })
+	// The newest old copy stays even if it is flawed. A caller without summaries would otherwise write it again.
+	newestOld := newestCompleteCopies(old)
+	newestOldAndGood := newestCompleteCopies(oldAndGood)
+
 	var expired []Entry
-	for _, entry := range entries {
-		exceedsMaxAge := now.Sub(entry.Name.Time) > r.MaxAge
-		storedLongEnough := now.Sub(entry.Written) > r.minStoredTime()
-		if !exceedsMaxAge || !storedLongEnough {
+	for _, entry := range old {
+		if now.Sub(entry.Written) <= r.minStoredTime() {
 			continue
 		}
 
 		lineage := lineageOf(entry)
-		isNewest := newestComplete[lineage].Name == entry.Name
+		startsWindow := newestOld[lineage].Name == entry.Name || newestOldAndGood[lineage].Name == entry.Name
 		mayBeNewestGood := goodStates[lineage].Needs(entry.Name.String()) || fallbacks[entry.Name]
-		if isNewest || mayBeNewestGood {
+		if startsWindow || mayBeNewestGood {
 			continue
 		}
 		expired = append(expired, entry)

@@ -45,7 +45,8 @@ func TestExpired(t *testing.T) {
 		entries   []mirror.Entry
 		want      []string
 	}{
-		{"by age", week, []mirror.Entry{entry("a", 8), entry("b", 7), entry("c", 1)}, []string{"a"}},
+		{"by age", week, []mirror.Entry{entry("a", 9), entry("b", 8), entry("c", 7), entry("d", 1)}, []string{"a"}},
+		{"the last copy before an outage stays", week, []mirror.Entry{entry("a", 15), entry("b", 0)}, nil},
 		{"no retention", mirror.Retention{}, []mirror.Entry{entry("a", 800), entry("b", 1)}, nil},
 		{"a flood expires nothing", week, append(slices.Repeat([]mirror.Entry{entry("flood", 0)}, 1000), entry("a", 6)), nil},
 		{"the newest stays", week, []mirror.Entry{entry("a", 30), entry("b", 20), entry("c", 40)}, []string{"a", "c"}},
@@ -55,10 +56,10 @@ func TestExpired(t *testing.T) {
 		}, nil},
 		{"an incomplete copy replaces none", week, []mirror.Entry{entry("a", 30), entry("b", 20, incomplete)}, []string{"b"}},
 		{"a backdated copy stays for a day", week, []mirror.Entry{
-			entry("a", 1), entry("b", 30, writtenAgo(time.Hour)), entry("c", 30, writtenAgo(2*day)),
+			entry("a", 8), entry("b", 30, writtenAgo(time.Hour)), entry("c", 30, writtenAgo(2*day)),
 		}, []string{"c"}},
 		{"the lock counts from the write", mirror.Retention{MaxAge: 7 * day, Lock: 5 * day}, []mirror.Entry{
-			entry("a", 1), entry("b", 30, writtenAgo(4*day)), entry("c", 30, writtenAgo(6*day)),
+			entry("a", 8), entry("b", 30, writtenAgo(4*day)), entry("c", 30, writtenAgo(6*day)),
 		}, []string{"c"}},
 	} {
 		var got []string

@@ -24,7 +24,7 @@ func TestBasesAfterGapsDisplaceNoScheduledBackup(t *testing.T) {
 	}
 	isBase := func(name string) bool { return strings.HasSuffix(name, "-base") }
 	for policy, bases := range map[backupstrategy.Retention]int{
-		{MaxCount: 3}: 3, {MaxAge: 3 * day}: 3, {Daily: 3}: 3, {Daily: 3, Monthly: 2}: 3, {Weekly: 1}: 1,
+		{MaxCount: 3}: 3, {Daily: 3}: 3, {Daily: 3, Monthly: 2}: 3, {Weekly: 1}: 1,
 	} {
 		all := kept(policy, candidates)
 		scheduled := slices.DeleteFunc(slices.Clone(all), isBase)
@@ -32,6 +32,10 @@ func TestBasesAfterGapsDisplaceNoScheduledBackup(t *testing.T) {
 		require.GreaterOrEqual(t, len(all)-len(scheduled), bases, policy.String())
 		require.NotContains(t, all, "6-base", policy.String())
 	}
+
+	// Only outside the window does a base take the place of a scheduled Backup.
+	want := []string{"0", "1", "0-base", "1-base", "2-base"}
+	require.Equal(t, want, kept(backupstrategy.Retention{MaxAge: 2 * day}, candidates))
 }
 
 func TestBaseNamesAreRunsOfThePlanAndDiffer(t *testing.T) {

@@ -62,6 +62,8 @@ type Candidate struct {
 	HalfRestored  []string
 }
 
+func (c Candidate) isRunOf(plan string) bool { return c.Plan == plan && !c.Manual }
+
 // CandidateOf collects the facts about a Backup. evaluated is false for a Backup that counts as deleted already,
 // because it is being deleted or a user has marked it for deletion.
 //

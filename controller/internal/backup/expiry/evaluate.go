@@ -147,6 +147,9 @@ type evaluator struct {
 	foundVerified bool
 	// scheduledCount is the number of good Backups from the Plan's scheduled runs.
 	scheduledCount int
+	// nextRun and nextBackup are the times of the oldest Backups that can start the windows of maxAge and othersMaxAge.
+	nextRun    time.Time
+	nextBackup time.Time
 }
 
 // evaluateNext returns the verdict for a Backup that is older than all Backups visited so far.
@@ -158,6 +161,7 @@ func (e *evaluator) evaluateNext(candidate Candidate) Verdict {
 	verdict := e.applyPolicy(candidate)
 	verdict = e.limitDelegated(candidate, verdict)
 	verdict = e.applyExceptions(candidate, verdict)
+	e.noteWindowStart(candidate, verdict)
 
 	if candidate.Good && e.successor == "" {
 		e.successor = candidate.Name
@@ -170,15 +174,14 @@ func (e *evaluator) evaluateNext(candidate Candidate) Verdict {
 
 // applyPolicy returns the verdict of the policy's rules alone.
 func (e *evaluator) applyPolicy(candidate Candidate) Verdict {
-	isRunOfPlan := candidate.Plan == e.plan && !candidate.Manual
-	if isRunOfPlan {
+	if candidate.isRunOf(e.plan) {
 		return e.applyPolicyToRun(candidate)
 	}
 
 	// The remaining Backups are manual, or belong to another Plan, which has its own policy.
 	ofAnotherPlan := candidate.Plan != "" && candidate.Plan != e.plan
 	if e.policy.OthersMaxAge > 0 && !ofAnotherPlan {
-		return e.expireAtAge(candidate, e.policy.OthersMaxAge, "othersMaxAge")
+		return e.expireAfterWindow(candidate, e.nextBackup, e.policy.OthersMaxAge, "othersMaxAge")
 	}
 	return Verdict{Reason: noRule}
 }
@@ -201,7 +204,7 @@ func (e *evaluator) applyPolicyToRun(candidate Candidate) Verdict {
 	case e.policy.MaxCount > 0 && newerRuns >= e.policy.MaxCount:
 		return e.expireAtAge(candidate, atOnce, "maxCount")
 	case e.policy.MaxAge > 0:
-		return e.expireAtAge(candidate, e.policy.MaxAge, "maxAge")
+		return e.expireAfterWindow(candidate, e.nextRun, e.policy.MaxAge, "maxAge")
 	case e.policy.MaxCount > 0:
 		return Verdict{Reason: "within maxCount"}
 	default:

@@ -49,7 +49,7 @@ func TestRules(t *testing.T) {
 	}{
 		{backupstrategy.Retention{}, 3, []string{"0", "1", "2"}},
 		{backupstrategy.Retention{MaxCount: 2}, 5, []string{"0", "1"}},
-		{backupstrategy.Retention{MaxAge: 3 * day}, 9, []string{"0", "1", "2"}},
+		{backupstrategy.Retention{MaxAge: 3 * day}, 9, []string{"0", "1", "2", "3"}},
 		{backupstrategy.Retention{MaxAge: 3 * day, MaxCount: 2}, 9, []string{"0", "1"}},
 		{backupstrategy.Retention{Daily: 3}, 9, []string{"0", "1", "2"}},
 		// 20 November 2026 is a Friday: the newest of each week are of that day and of two Sundays.
@@ -93,7 +93,7 @@ func TestTheNextChangeByAge(t *testing.T) {
 	candidates := nightly(3)
 	result := Evaluate(backupstrategy.Retention{MaxAge: 5 * day}, "nightly", candidates, now)
 	require.Empty(t, result.Expired)
-	require.Equal(t, candidates[2].TakenAt.Add(5*day), result.Next)
+	require.Equal(t, candidates[1].TakenAt.Add(5*day), result.Next)
 	require.Equal(t, []string{"2"}, names(Evaluate(backupstrategy.Retention{MaxAge: 5 * day}, "nightly", candidates, result.Next).Expired))
 }
 

@@ -62,7 +62,7 @@ func TestForecastOfTheOldestBackup(t *testing.T) {
 		"no policy":        {want: Verdict{Reason: noRule}},
 		"within the count": {policy: rules{MaxCount: 3}, want: Verdict{Reason: "within maxCount"}},
 		"beyond the count": {policy: two, want: Verdict{now, "maxCount"}},
-		"by age":           {policy: rules{MaxAge: 5 * day}, want: Verdict{now.Add(3 * day), "maxAge"}},
+		"by age":           {policy: rules{MaxAge: 5 * day}, want: Verdict{now.Add(4 * day), "maxAge"}},
 		"by period":        {policy: rules{MaxCount: 1, Daily: 3}, want: Verdict{Reason: "daily"}},
 		"dry run":          {policy: rules{MaxCount: 2, DryRun: true}, want: Verdict{Reason: "would be deleted, but for the dry run"}},
 		"new policy":       {two, func(f *Forecast, _ backup) { f.Plans[0].Status.Conditions = nil }, Verdict{now.Add(time.Hour), "maxCount"}},
@@ -81,7 +81,7 @@ func TestForecastOfTheOldestBackup(t *testing.T) {
 			b.Spec.PlanRef = nil
 			f.Policies["weekly"] = rules{OthersMaxAge: 4 * day}
 			f.Plans = append(f.Plans, reportingPlan("weekly", f.Policies["weekly"], ""))
-		}, Verdict{now.Add(2 * day), "othersMaxAge"}},
+		}, Verdict{now.Add(3 * day), "othersMaxAge"}},
 	} {
 		f := Forecast{Policies: map[string]rules{"nightly": c.policy}, Now: now}
 		f.Cluster = etcdv1alpha2.WholeCluster()

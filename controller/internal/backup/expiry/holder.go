@@ -31,7 +31,9 @@ func LogHolder(policy backupstrategy.Retention, plan string, candidates []Candid
 		if !isBase || keptAnyway[candidate.LogID] {
 			continue
 		}
-		if ifRuns[candidate.Name].expiredBy(now) && !actual[candidate.Name].deletes() {
+		keptByUser := candidate.Pinned || candidate.MayBeImportedBase || !candidate.isRunOf(plan)
+		outlastsRuns := ifRuns[candidate.Name].expiredBy(now) && !actual[candidate.Name].deletes()
+		if keptByUser && outlastsRuns {
 			return candidate, true
 		}
 		if !actual[candidate.Name].expiredBy(now) {

@@ -73,9 +73,14 @@ func TestRefusal(t *testing.T) {
 			name:  nameOf("l", 2*day),
 			limit: 1,
 		},
-		"older than the retention": {
+		"the newest from before the retention": {
 			entries: today,
 			name:    nameOf("l", 31*day),
+			limit:   100,
+		},
+		"older than the retention": {
+			entries: []mirror.Entry{entry("l", 31*day)},
+			name:    nameOf("l", 32*day),
 			limit:   100,
 			refusal: mirrorv1alpha1.StateExpired,
 		},

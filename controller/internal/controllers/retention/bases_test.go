@@ -44,13 +44,14 @@ func TestTheBackupOfARecoveryExpiresLikeOtherBases(t *testing.T) {
 	s.backups(1)
 	require.Empty(t, s.enforce())
 
-	s.now = s.now.Add(13 * day)
+	s.now = s.now.Add(14 * day)
 	require.Equal(t, []string{afterRecovery}, s.converge(), "a user has named the other one")
 }
 
 func TestTheBackupOfARecoveryThatAnEarlierReleaseKeptIsAnnounced(t *testing.T) {
 	s := newFixture(t, twoWeeks)
 	s.aliases[afterRecovery] = "b1"
+	s.run("before-the-window", s.now.Add(-15*day))
 	s.backups(1)
 	require.Empty(t, s.enforce())
 
@@ -81,6 +82,7 @@ func TestABaseThatHoldsTheLogPastTheRetentionIsReported(t *testing.T) {
 		t.Run(want, func(t *testing.T) {
 			s := newFixture(t, twoWeeks)
 			create(s, s.now.Add(-13*day))
+			s.run("next", s.now.Add(-13*day+time.Minute))
 			s.backup("not-a-base", "", s.now.Add(-30*day))
 			newest := s.makeBase(s.run("new", s.now))
 			require.Empty(t, s.enforce())

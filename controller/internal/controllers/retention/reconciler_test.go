@@ -233,14 +233,14 @@ func TestPolicyIsAnnouncedAnHourBeforeItTakesEffect(t *testing.T) {
 
 func TestDryRunOnlyReports(t *testing.T) {
 	s := newFixture(t, map[string]string{"retention.maxAge": "2d", "retention.dryRun": "true"})
-	s.backups(4)
+	s.backups(5)
 	s.now = s.now.Add(time.Second)
 	require.Empty(t, s.converge())
 	s.now = s.now.Add(2 * expiry.NoticePeriod)
 	require.Empty(t, s.converge())
 	reason, message := s.condition()
 	require.Equal(t, backupsv1alpha1.ReasonWouldRemove, reason)
-	require.Contains(t, message, "2 Backups would be deleted: b3, b2")
+	require.Contains(t, message, "2 Backups would be deleted: b4, b3")
 }
 
 func TestExemptBackupsAreNotMarked(t *testing.T) {
@@ -249,6 +249,7 @@ func TestExemptBackupsAreNotMarked(t *testing.T) {
 	s.converge()
 	old := s.now.Add(-50 * day)
 	s.backup("manual", "", s.now.Add(-29*day))
+	s.backup("manual-before-the-window", "", s.now.Add(-31*day))
 	s.backup("manual-old", "", old)
 	s.backup("of-a-plan-that-is-gone", "gone", old)
 	pinned := s.get("b2")

@@ -1,0 +1,42 @@
+package expiry
+
+import "time"
+
+// maxAge and othersMaxAge are windows. To go back to the start of a window, a user needs the newest good Backup from
+// before it. After a long outage, that may be the only Backup from before the data were damaged.
+
+// canStartWindow reports whether a Backup may be kept as the newest one before a window. A Backup that was taken for
+// an application may not, because it expires after delegatedMaxAge.
+func (c Candidate) canStartWindow() bool { return c.Good && !c.Delegated }
+
+// expireAfterWindow returns a verdict that deletes a Backup once the next good Backup has left the window too. next is
+// when that Backup was taken, or zero if there is none.
+func (e *evaluator) expireAfterWindow(candidate Candidate, next time.Time, window time.Duration, rule string) Verdict {
+	byOwnAge := e.expireAtAge(candidate, window, rule)
+	if !candidate.canStartWindow() {
+		return byOwnAge
+	}
+	if next.IsZero() {
+		return Verdict{Reason: "needed to go back as far as " + rule}
+	}
+
+	verdict := e.expireAtAge(candidate, next.Sub(candidate.TakenAt)+window, rule)
+	if byOwnAge.expiredBy(e.now) && !verdict.expiredBy(e.now) {
+		verdict.Reason += "; until then, needed to go back that far"
+	}
+	return verdict
+}
+
+// noteWindowStart records a Backup as the next good one of the older Backups.
+func (e *evaluator) noteWindowStart(candidate Candidate, verdict Verdict) {
+	if !candidate.canStartWindow() || verdict.expiredBy(e.now) {
+		return
+	}
+	if candidate.isRunOf(e.plan) {
+		e.nextRun = candidate.TakenAt
+	}
+	// A run that a shorter maxAge deletes within othersMaxAge never takes the place of a manual Backup.
+	if !verdict.expiredBy(candidate.TakenAt.Add(e.policy.OthersMaxAge)) {
+		e.nextBackup = candidate.TakenAt
+	}
+}
