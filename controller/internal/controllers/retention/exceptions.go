@@ -56,11 +56,7 @@ func (rc *reconcileContext) observeExceptions(ctx context.Context, s *Observed, 
 		return err
 	}
 
-	settings := slices.Concat(ofLogs, ofMirrors)
-	if s.DryRun {
-		settings = append(settings, "dryRun")
-	}
-	for _, setting := range settings {
+	for _, setting := range slices.Concat(ofLogs, ofMirrors) {
 		s.Exceptions = append(s.Exceptions, fingerprint(settingPrefix, setting))
 	}
 	unprotected := sets.New[string]()

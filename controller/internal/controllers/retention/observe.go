@@ -109,6 +109,10 @@ func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (O
 		return s, rc, err
 	}
 	s.ClusterGone = rc.scope.Cluster == nil
+	deletesNothing := s.Policy == "" || s.DryRun || s.ClusterGone
+	if wasPaused(plan) && !deletesNothing {
+		s.EffectiveFrom = s.Now.Add(expiry.NoticePeriod)
+	}
 
 	if policy.On() {
 		rc.unmanaged = unmanagedCounts{}
@@ -122,7 +126,6 @@ func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (O
 		return s, rc, err
 	}
 
-	deletesNothing := s.Policy == "" || s.DryRun || s.ClusterGone
 	if deletesNothing {
 		return s, rc, nil
 	}
@@ -130,6 +133,12 @@ func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (O
 	s.Snapshots = len(rc.snapshots)
 	jobsErr := rc.observeFailedJobs(ctx, backups)
 	return s, rc, errors.Join(snapshotsErr, jobsErr)
+}
+
+// wasPaused reports whether a Plan's status shows that its retention is held back by anything but the notice period.
+func wasPaused(plan *backupsv1alpha1.Plan) bool {
+	reported := status.Find(plan.Status.Conditions, backupsv1alpha1.ConditionRetention)
+	return reported.Status == metav1.ConditionFalse && reported.Reason != backupsv1alpha1.ReasonAnnounced
 }
 
 // readClass returns a Plan's BackupClass, or an empty BackupClass if it does not exist.

@@ -143,7 +143,7 @@ func setPolicyCondition(conditions status.Conditions, s Observed) {
 }
 
 // setExceptionsCondition stores the exceptions with which the policy was announced. An exception is a
-// setting that keeps Backups from the rules, such as a pin or a dry run.
+// setting that keeps Backups from the rules, such as a pin.
 func setExceptionsCondition(conditions status.Conditions, s Observed) {
 	const conditionType = backupsv1alpha1.ConditionRetentionExceptions
 	if s.Policy == "" || len(s.Exceptions) == 0 {

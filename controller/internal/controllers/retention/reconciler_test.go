@@ -380,3 +380,19 @@ func TestFailedJobsAreDeletedWhenALaterBackupExpires(t *testing.T) {
 	require.ElementsMatch(t, []string{"b2", "b1"}, s.converge())
 	require.ElementsMatch(t, []string{succeeded, "running", "manual"}, jobs())
 }
+
+func TestRetentionResumesWithAnHourOfNoticeAfterTheEtcdWasGone(t *testing.T) {
+	s := newFixture(t, keepOne)
+	s.backups(2)
+	require.Equal(t, []string{"b1"}, s.enforce())
+	require.NoError(t, s.Delete(t.Context(), &etcdv1alpha2.EtcdCluster{ObjectMeta: s.meta("etcd")}))
+	require.Empty(t, s.converge())
+
+	s.now = s.now.Add(15 * day)
+	s.replaceCluster(restored(s.lineage))
+	s.requireAnHourOfNotice()
+
+	s.r = s.reconciler()
+	s.run("new", s.now)
+	require.Equal(t, []string{"b0", "b1"}, s.converge(), "a restart of the controller is no pause")
+}
