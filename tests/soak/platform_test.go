@@ -21,6 +21,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/util/retry"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
@@ -143,8 +144,19 @@ func (p *platform) Stored(ctx context.Context, namespace string) ([]string, erro
 
 func (p *platform) DeleteStored(ctx context.Context, key string) error { return p.S3.Delete(ctx, key) }
 
-// PruneMirror edits the mirror, because it is listed again after any change of its spec.
+// PruneMirror edits the mirror, because it is listed again after any change of its spec. It also skips the hour of
+// notice that an import starts.
 func (p *platform) PruneMirror(ctx context.Context) error {
+	m := p.offsite.BackupMirror
+	err := retry.RetryOnConflict(retry.DefaultBackoff, func() error {
+		if err := p.Client.Get(ctx, client.ObjectKeyFromObject(m), m); err != nil {
+			return err
+		}
+		return harness.SkipMirrorNotice(ctx, p.Client, m)
+	})
+	if err != nil {
+		return err
+	}
 	edit := mergePatch(`{"spec":{"dailyLimit":%d}}`, 10001+p.offsite.Generation)
 	return p.Client.Patch(ctx, p.offsite.BackupMirror, edit)
 }

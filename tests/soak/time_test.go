@@ -56,7 +56,11 @@ func passDays(r *run, t *tenant) {
 // expiredLeft returns an error if more Backups or copies from before a time are left than the exceptions of retention explain.
 func (r *run) expiredLeft(t *tenant, before time.Time) error {
 	var old []string
+	imported := 0
 	for _, b := range r.backups(t) {
+		if backupsv1alpha1.IsImported(&b) {
+			imported++
+		}
 		if b.Spec.TakenAt.Time.Before(before) && !backupsv1alpha1.IsImported(&b) && b.Status.Phase == backupsv1alpha1.BackupReady {
 			old = append(old, b.Name)
 		}
@@ -78,7 +82,8 @@ func (r *run) expiredLeft(t *tenant, before time.Time) error {
 		lineages[n.Lineage] = true
 	}
 	// Of each lineage, the newest and the newest good copy stay. So does the last before each deletion and creation of a control plane.
-	if limit := 2*len(lineages) + 2*t.deletions(); len(copies) > limit {
+	// An imported Backup keeps its copy too.
+	if limit := 2*len(lineages) + 2*t.deletions() + imported; len(copies) > limit {
 		return fmt.Errorf("%s has more than %d expired copies: %v", t.Namespace, limit, copies)
 	}
 	return nil

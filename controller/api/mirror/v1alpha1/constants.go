@@ -40,9 +40,9 @@ const (
 	ConditionTestRestored = "TestRestored"
 	// ConditionPruned is False if expired copies cannot be deleted. It is absent without a retention.
 	ConditionPruned = "Pruned"
-	// ConditionRetentionPolicy records when spec.retention takes effect. Its reason is a digest of spec.retention and
-	// the destination. No copy is deleted before its lastTransitionTime. The condition is absent without
-	// spec.retention.
+	// ConditionRetentionPolicy records when spec.retention takes effect. Its reason is a digest of spec.retention, the
+	// destination and the spared copies. No copy is deleted before its lastTransitionTime. The condition is absent
+	// without spec.retention.
 	ConditionRetentionPolicy = "RetentionPolicy"
 )
 

@@ -89,7 +89,7 @@ func (s Scope) CandidateOf(
 		Protected: s.whyProtected(backup, restores),
 		HeldUntil: offsite.HoldUntil(backup),
 		MarkedBy:  markedBy,
-		Pinned:    pinned(backup),
+		Pinned:    IsPinned(backup),
 	}
 	candidate.NeededByLog = NeededByLog(backup)
 	candidate.MayBeImportedBase = backupsv1alpha1.IsImported(backup) && s.ofRunningCluster(backup)

@@ -111,9 +111,9 @@ func TestTheReportedPolicyIsThePolicy(t *testing.T) {
 
 func TestAMisspelledPinKeepsTheBackup(t *testing.T) {
 	b := &backupsv1alpha1.Backup{}
-	require.False(t, pinned(b))
+	require.False(t, IsPinned(b))
 	b.Annotations = map[string]string{"cozy-etcd.io/Remove": "false"}
-	require.True(t, pinned(b))
+	require.True(t, IsPinned(b))
 }
 
 func TestAnUndeclaredMoveOfTheStoreExpiresNoBackup(t *testing.T) {

@@ -1,6 +1,8 @@
 package expiry
 
 import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
@@ -9,7 +11,7 @@ import (
 
 // whyProtected returns why no rule may delete a Backup, or "" if the rules apply.
 func (s Scope) whyProtected(backup *backupsv1alpha1.Backup, restores []backupsv1alpha1.RestoreJob) string {
-	if pinned(backup) {
+	if IsPinned(backup) {
 		return "pinned"
 	}
 
@@ -38,16 +40,16 @@ func (s Scope) whyProtected(backup *backupsv1alpha1.Backup, restores []backupsv1
 // KeptUntilEdited reports whether no rule applies to a Backup until a user unpins it, adopts it, releases its lineage
 // or recreates its Plan.
 func (s Scope) KeptUntilEdited(backup *backupsv1alpha1.Backup) bool {
-	return pinned(backup) || s.ExemptionOf(backup).Reason != ""
+	return IsPinned(backup) || s.ExemptionOf(backup).Reason != ""
 }
 
-// pinned reports whether a user has set AnnotationRemove to a value such as "false", to keep the Backup. A misspelled
+// IsPinned reports whether a user has set AnnotationRemove to a value such as "false", to keep the Backup. A misspelled
 // name of the annotation pins the Backup too, whatever the value, because a deletion cannot be undone.
-func pinned(backup *backupsv1alpha1.Backup) bool {
+func IsPinned(backup metav1.Object) bool {
 	if backupsv1alpha1.ToKeep(backup) {
 		return true
 	}
-	for _, mistake := range spelling.Annotations(backup.Annotations) {
+	for _, mistake := range spelling.Annotations(backup.GetAnnotations()) {
 		if spelling.Prefix+mistake.Meant == backupsv1alpha1.AnnotationRemove {
 			return true
 		}

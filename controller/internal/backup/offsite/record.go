@@ -19,7 +19,7 @@ import (
 )
 
 // Record is what a Backup says about its copy in one mirror. It is a stored format: a Backup has its records as JSON in
-// an annotation. Tenants can edit that annotation, so a record never decides what is deleted or overwritten in a
+// an annotation. Tenants can edit that annotation, so a record never causes a deletion or an overwrite in a
 // mirror.
 type Record struct {
 	Mirror string `json:"mirror"`

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
@@ -49,6 +50,8 @@ type listing struct {
 	uid        types.UID
 	generation int64
 	entries    []mirror.Entry
+	// spared has the copies that pinned or imported Backups depend on.
+	spared sets.Set[mirror.Name]
 	// due is when the mirror is listed again.
 	due time.Time
 	// earliest is how soon the mirror may be listed again after an outage.
@@ -137,22 +140,28 @@ func (r *Reconciler) currentListing(
 		return previous, err
 	}
 
-	effectiveFrom, err := r.announceRetention(ctx, m, open.Settings)
-	if err != nil {
-		return nil, err
-	}
-
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	entries, err := open.Bucket.List(ctx, everyNamespace)
 	if err != nil {
 		return nil, storeError{err}
 	}
+	// A listing can take minutes, so the Backups are read after it.
+	spared, err := r.sparedCopies(ctx, m.Name)
+	if err != nil {
+		return nil, err
+	}
+	effectiveFrom, err := r.announceRetention(ctx, m, open.Settings, spared)
+	if err != nil {
+		return nil, err
+	}
+
 	now := r.Now()
 	l := &listing{
 		uid:        m.UID,
 		generation: m.Generation,
 		entries:    entries,
+		spared:     spared,
 		due:        now.Add(listInterval),
 		earliest:   now.Add(listShare * now.Sub(began)),
 	}
@@ -166,7 +175,8 @@ func (r *Reconciler) currentListing(
 		// Retention needs the summaries of the copies, so no copy is pruned unless Summarize can read them.
 		l.pruneErr = open.Bucket.Summarize(ctx, entries, previous.entries, open.Retention, r.RetentionNow())
 		if l.pruneErr == nil {
-			l.entries, l.pruneErr = prune(ctx, open, entries, m.Status.DamagedCopies, r.RetentionNow())
+			toDelete := l.withoutSpared(expired(entries, m.Status.DamagedCopies, open.Retention, r.RetentionNow()))
+			l.entries, l.pruneErr = prune(ctx, open, entries, toDelete)
 		}
 		deleted := len(entries) - len(l.entries)
 
@@ -237,13 +247,11 @@ func namesOf(entries []mirror.Entry) map[mirror.Name]mirror.Entry {
 
 // prune deletes expired copies, and returns the remaining entries. It skips locked copies, and stops at any other
 // refusal.
-func prune(
-	ctx context.Context, open *offsite.Mirror, entries []mirror.Entry, damaged []string, now time.Time,
-) ([]mirror.Entry, error) {
+func prune(ctx context.Context, open *offsite.Mirror, entries, toDelete []mirror.Entry) ([]mirror.Entry, error) {
 	ctx = actionlog.WithCause(ctx, fmt.Sprintf("retention of BackupMirror %q", open.Name))
 	deleted := map[mirror.Name]bool{}
 	var problem error
-	for _, e := range expired(entries, damaged, open.Retention, now) {
+	for _, e := range toDelete {
 		err := open.Bucket.Remove(ctx, e.Name)
 		if err != nil {
 			problem = err
@@ -330,13 +338,14 @@ func (r *Reconciler) reportListing(
 				fault.ReasonOf(l.pruneErr, backupsv1alpha1.ReasonRetrying),
 				"expired copies remain, and are tried again every hour. Copying is not affected: %s", l.pruneErr)
 		case !l.announcedFor.IsZero():
-			toDelete := expired(entries, s.DamagedCopies, open.Retention, l.announcedFor)
+			toDelete := l.withoutSpared(expired(entries, s.DamagedCopies, open.Retention, l.announcedFor))
 			c.Set(mirrorv1alpha1.ConditionPruned, metav1.ConditionTrue, backupsv1alpha1.ReasonAnnounced,
-				"nothing is deleted before %s. Copies older than %s that are deleted then: %d",
-				l.announcedFor.UTC().Format(time.RFC3339), maxAgeOf(m), len(toDelete))
+				"nothing is deleted before %s. Copies older than %s that are deleted then: %d%s",
+				l.announcedFor.UTC().Format(time.RFC3339), maxAgeOf(m), len(toDelete), l.describeSpared())
 		default:
 			c.Set(mirrorv1alpha1.ConditionPruned, metav1.ConditionTrue, backupsv1alpha1.ReasonSucceeded,
-				"copies older than %s are deleted, except the newest good ones of each lineage", maxAgeOf(m))
+				"copies older than %s are deleted, except the newest good ones of each lineage%s",
+				maxAgeOf(m), l.describeSpared())
 		}
 	})
 }

@@ -7,7 +7,9 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
@@ -15,10 +17,10 @@ import (
 )
 
 // announceRetention returns when a mirror's retention takes effect, and saves that time in the status. A notice period
-// comes first. It starts again whenever maxAge, the lock or the destination changes. The time is zero if the mirror
-// deletes nothing.
+// comes first. It starts again whenever maxAge, the lock, the destination or the set of spared copies changes. The time
+// is zero if the mirror deletes nothing.
 func (r *Reconciler) announceRetention(
-	ctx context.Context, m *mirrorv1alpha1.BackupMirror, settings offsite.Settings,
+	ctx context.Context, m *mirrorv1alpha1.BackupMirror, settings offsite.Settings, spared sets.Set[mirror.Name],
 ) (effectiveFrom time.Time, err error) {
 	const conditionType = mirrorv1alpha1.ConditionRetentionPolicy
 	announced := status.Find(m.Status.Conditions, conditionType)
@@ -32,11 +34,15 @@ func (r *Reconciler) announceRetention(
 		})
 	}
 
-	digest := expiry.Digest([]string{
+	inputs := []string{
 		"maxAge " + settings.Retention.MaxAge.String(),
 		"lock " + settings.Retention.Lock.String(),
 		"destination " + settings.Destination.String(),
-	})
+	}
+	for name := range spared {
+		inputs = append(inputs, "spared "+name.String())
+	}
+	digest := expiry.Digest(inputs)
 	afterNotice := r.RetentionNow().Add(expiry.NoticePeriod).Truncate(time.Second)
 	if announced.Reason == digest && !announced.LastTransitionTime.After(afterNotice) {
 		return announced.LastTransitionTime.Time, nil

@@ -27,7 +27,7 @@ func TestAStoredNoticePeriodDoesNotStartAgain(t *testing.T) {
 	fakeAPI := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithStatusSubresource(m).WithObjects(m).Build()
 	r := &Reconciler{Client: fakeAPI, Reader: fakeAPI, Now: aDayLater, RetentionNow: aDayLater}
 
-	effectiveFrom, err := r.announceRetention(t.Context(), m, settings)
+	effectiveFrom, err := r.announceRetention(t.Context(), m, settings, nil)
 	require.NoError(t, err)
 	require.Equal(t, announced, effectiveFrom.UTC())
 }
