@@ -189,6 +189,9 @@ func (s *backupSummary) add(backup *backupsv1alpha1.Backup, cluster *unstructure
 			s.newestVerified = newerBackup(s.newestVerified, usable)
 		}
 	}
+	if deletionmark.IsMisplaced(backup) {
+		s.restorability.addMisplaced(backup)
+	}
 
 	s.addMirrorState(backup, usable)
 	if s.newestStates == nil {

@@ -42,7 +42,7 @@ type restorability struct {
 	// newestChecked is the newest Backup that has passed its first check. It stands in for the newest Backup while that
 	// check is pending.
 	newestChecked backupEvidence
-	// newestMisplaced is the newest Backup that is outside its strategy's destinations, or nil.
+	// newestMisplaced is the newest Backup that its strategy cannot locate, or nil.
 	newestMisplaced *protectionv1alpha1.Backup
 	// sizes are those of newestMeasured, the newest Backup that records them.
 	sizes          verifier.DataSizes
@@ -65,15 +65,22 @@ func (r *restorability) add(backup *backupsv1alpha1.Backup, usable *protectionv1
 	if checked && isNewerBackup(usable, r.newestChecked.backup) {
 		r.newestChecked = evidence
 	}
-	if evidence.misplaced {
-		r.newestMisplaced = newerBackup(r.newestMisplaced, usable)
-	}
 
 	sizes, measured := verifier.ParseDataSizes(backup.Annotations[backupsv1alpha1.AnnotationDataBytes])
 	if measured && isNewerBackup(usable, r.newestMeasured) {
 		r.newestMeasured = usable
 		r.sizes = sizes
 	}
+}
+
+// addMisplaced includes a Backup that its strategy cannot locate. One that is marked for deletion counts too, because
+// that deletion waits.
+func (r *restorability) addMisplaced(backup *backupsv1alpha1.Backup) {
+	r.newestMisplaced = newerBackup(r.newestMisplaced, &protectionv1alpha1.Backup{
+		Name:       backup.Name,
+		TakenAt:    backup.Spec.TakenAt,
+		StoreError: storeFailure(backup).Message,
+	})
 }
 
 // storeReasons are the reasons which mean that a verification could not read the store.

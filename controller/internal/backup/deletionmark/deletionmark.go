@@ -73,13 +73,18 @@ func IsUsable(backup *backupsv1alpha1.Backup) bool {
 	return !failedCheck && !aboutToBeDeleted
 }
 
-// IsMisplaced reports whether a Backup is outside its strategy's destinations, so that every restore of it is refused.
+// IsMisplaced reports whether a Backup's strategy cannot locate it, so that every restore of it is refused.
 //
 // Such a Backup is not shown as restorable, but it stays usable. Retention must keep it as before, and a restore must
 // be refused with the remedy instead of falling back on an older state.
 func IsMisplaced(backup *backupsv1alpha1.Backup) bool {
 	stored := meta.FindStatusCondition(backup.Status.Conditions, backupsv1alpha1.ConditionStored)
-	return stored != nil && stored.Reason == backupsv1alpha1.ReasonDestinationMismatch
+	return stored != nil && IsMisplacedReason(stored.Reason)
+}
+
+// IsMisplacedReason reports whether a reason means that a Backup's strategy points elsewhere, or is gone.
+func IsMisplacedReason(reason string) bool {
+	return reason == backupsv1alpha1.ReasonDestinationMismatch || reason == backupsv1alpha1.ReasonStrategyNotFound
 }
 
 // CanReplaceOlder reports whether a Backup can replace older Backups of its lineage, so that they may be deleted.

@@ -15,6 +15,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
@@ -106,7 +107,7 @@ func (imp Importer) markPresent(ctx context.Context, item *Item, existing *backu
 		return
 	}
 	_, err := location.Resolver{Client: imp.Client, Reader: imp.Client}.Source(ctx, existing)
-	if fault.ReasonOf(err, "") == backupsv1alpha1.ReasonDestinationMismatch {
+	if deletionmark.IsMisplacedReason(fault.ReasonOf(err, "")) {
 		item.refuse("%v", err)
 	}
 }

@@ -107,6 +107,9 @@ func newEtcdItem(
 	}
 	if verdict, known := verdicts[b.Name]; known {
 		verdict.Expires = verdict.Expires.UTC().Truncate(time.Second)
+		if !verdict.Expires.IsZero() && deletionmark.IsMisplaced(b) {
+			verdict.Reason += "; waits until its strategy locates it"
+		}
 		result.Retention = &verdict
 	}
 	return result

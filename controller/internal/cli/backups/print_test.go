@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet/fleettest"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 )
@@ -46,18 +47,22 @@ func TestBackupsOfKubernetesApplicationsHaveNoUnexplainedEmptyCells(t *testing.T
 }
 
 func TestAMisplacedBackupIsNotListedAsRestorable(t *testing.T) {
-	a := fleettest.NewTenant("a")
-	a.Log(backupsv1alpha1.ReasonChangeLogCurrent, 0)
-	a.Backup.Status.Conditions = []metav1.Condition{{
-		Type:   backupsv1alpha1.ConditionStored,
-		Status: metav1.ConditionUnknown,
-		Reason: backupsv1alpha1.ReasonDestinationMismatch,
-	}}
+	for _, reason := range []string{backupsv1alpha1.ReasonDestinationMismatch, backupsv1alpha1.ReasonStrategyNotFound} {
+		a := fleettest.NewTenant("a")
+		a.Log(backupsv1alpha1.ReasonChangeLogCurrent, 0)
+		a.Backup.Status.Conditions = []metav1.Condition{{
+			Type:   backupsv1alpha1.ConditionStored,
+			Status: metav1.ConditionUnknown,
+			Reason: reason,
+		}}
 
-	listed := newEtcdItem(a.Backup, nil, nil)
+		expired := map[string]expiry.Verdict{a.Backup.Name: {Expires: fleettest.Now, Reason: "maxAge"}}
+		listed := newEtcdItem(a.Backup, nil, expired)
 
-	require.Equal(t, terminal.Red(backupsv1alpha1.ReasonDestinationMismatch), listed.verificationCell())
-	require.Nil(t, listed.Base)
+		require.Equal(t, terminal.Red(reason), listed.verificationCell())
+		require.Nil(t, listed.Base)
+		require.Equal(t, "maxAge; waits until its strategy locates it", listed.Retention.Reason)
+	}
 }
 
 func TestABackupShowsItsVerificationOnlyIfItCanBeRead(t *testing.T) {

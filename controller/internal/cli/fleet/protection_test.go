@@ -78,7 +78,7 @@ func TestAnEtcdThatIsTooNewIsNotToldToDowngrade(t *testing.T) {
 }
 
 func TestAnUnreadableStoreMakesTheProtectionUnknown(t *testing.T) {
-	for _, reason := range []string{backupsv1alpha1.ReasonStoreUnavailable, backupsv1alpha1.ReasonStrategyNotFound} {
+	for _, reason := range []string{backupsv1alpha1.ReasonStoreUnavailable, backupsv1alpha1.ReasonCredentialsRejected} {
 		a := fleettest.NewTenant("a")
 		a.Backup.Status.Conditions = []metav1.Condition{{
 			Type: backupsv1alpha1.ConditionStored, Status: metav1.ConditionUnknown, Reason: reason, Message: "why",

@@ -7,8 +7,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
-	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 )
 
@@ -33,6 +33,6 @@ func (r *Reconciler) openDirectory(ctx context.Context, namespace string, l logs
 // mayAwaitMove reports whether work on a recent Backup should wait, although its location was refused. The store may
 // have a new address that the strategy does not declare yet.
 func mayAwaitMove(refusal error, taken, now time.Time) bool {
-	misplaced := fault.ReasonOf(refusal, "") == backupsv1alpha1.ReasonDestinationMismatch
+	misplaced := deletionmark.IsMisplacedReason(fault.ReasonOf(refusal, ""))
 	return misplaced && now.Sub(taken) < logstate.Patience
 }

@@ -241,7 +241,8 @@ func (c *Controllers) writeVerdict(
 	protection.OwnerReferences = app.ownerReferences()
 	protection.Status.ApplicationAssessment = assessed
 	protection.Status.ControllerNamespace = c.Namespace
-	meta.SetStatusCondition(&protection.Status.Conditions, readyCondition(assessed))
+	ready := assessment.ReadyCondition(assessed.Protection, assessed.Attention)
+	meta.SetStatusCondition(&protection.Status.Conditions, ready)
 
 	var err error
 	if exists := protection.ResourceVersion != ""; !exists {
@@ -258,25 +259,6 @@ func (c *Controllers) writeVerdict(
 		return fmt.Errorf("write KubernetesProtection %s: %w", app.ObjectKey, err)
 	}
 	return nil
-}
-
-// readyCondition returns the Ready condition for a verdict. It is False, with the first problem, if anything needs
-// attention.
-func readyCondition(assessed protectionv1alpha1.ApplicationAssessment) metav1.Condition {
-	if len(assessed.Attention) == 0 {
-		return metav1.Condition{
-			Type:   backupsv1alpha1.ConditionReady,
-			Status: metav1.ConditionTrue,
-			Reason: string(assessed.Protection),
-		}
-	}
-	problem := assessed.Attention[0]
-	return metav1.Condition{
-		Type:    backupsv1alpha1.ConditionReady,
-		Status:  metav1.ConditionFalse,
-		Reason:  problem.Reason,
-		Message: problem.Message,
-	}
 }
 
 // deleteVerdict deletes the KubernetesProtection of an application, if there is one.

@@ -14,7 +14,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
@@ -129,18 +128,7 @@ func (r *Reconciler) desiredProtection(
 		status.Certificates.CAs = results.certificates.CAs
 	}
 
-	ready := metav1.Condition{
-		Type:   backupsv1alpha1.ConditionReady,
-		Status: metav1.ConditionTrue,
-		Reason: string(assessed.Protection),
-	}
-	if len(status.Attention) > 0 {
-		firstProblem := status.Attention[0]
-		ready.Status = metav1.ConditionFalse
-		ready.Reason = firstProblem.Reason
-		ready.Message = firstProblem.Message
-	}
-	meta.SetStatusCondition(&status.Conditions, ready)
+	meta.SetStatusCondition(&status.Conditions, assessment.ReadyCondition(status.Protection, status.Attention))
 	return desired
 }
 

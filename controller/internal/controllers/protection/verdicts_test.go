@@ -110,3 +110,34 @@ func (f *fixture) withoutAccessToMirrors() client.Client {
 		},
 	})
 }
+
+func TestAnOlderBackupThatCannotBeLocatedIsListedButLeavesTheEtcdReady(t *testing.T) {
+	for _, reason := range []string{backupsv1alpha1.ReasonDestinationMismatch, backupsv1alpha1.ReasonStrategyNotFound} {
+		for _, remove := range []string{"false", "true"} {
+			a := fleettest.NewTenant("a")
+			older := a.Backup.DeepCopy()
+			older.Name = "older"
+			older.Spec.TakenAt.Time = older.Spec.TakenAt.Add(-time.Hour)
+			older.Annotations = map[string]string{backupsv1alpha1.AnnotationRemove: remove}
+			older.Status.Conditions = []metav1.Condition{{
+				Type:               backupsv1alpha1.ConditionStored,
+				Status:             metav1.ConditionUnknown,
+				Reason:             reason,
+				Message:            "the cause",
+				LastTransitionTime: metav1.NewTime(fleettest.Now),
+			}}
+			a.Others = append(a.Others, older)
+			f := newFixture(t, a)
+
+			p, _ := f.reconcile()
+			require.Len(t, p.Status.Attention, 1, reason)
+			require.Equal(t, "Older Backups cannot be restored: the cause.", p.Status.Attention[0].Message)
+			require.Equal(t, metav1.ConditionTrue, p.Status.Conditions[0].Status, reason)
+
+			a = fleettest.NewTenant("a")
+			a.Backup.Status.Conditions = older.Status.Conditions
+			p, _ = newFixture(t, a).reconcile()
+			require.Equal(t, metav1.ConditionFalse, p.Status.Conditions[0].Status, "the newest Backup has %s", reason)
+		}
+	}
+}

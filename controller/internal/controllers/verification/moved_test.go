@@ -161,3 +161,30 @@ func TestOneFailedProbeAfterAnEditDoesNotSkipTheOtherBackups(t *testing.T) {
 
 	require.Positive(t, f.heads["old"])
 }
+
+type fakeDeletedStrategy struct{ Sources }
+
+func (fakeDeletedStrategy) Source(context.Context, *backupsv1alpha1.Backup) (location.Source, error) {
+	return location.Source{}, fault.Terminalf(backupsv1alpha1.ReasonStrategyNotFound, "it no longer exists")
+}
+
+func TestAllBackupsOfADeletedStrategyShowIt(t *testing.T) {
+	f := newFakeBucket(t, "oldest", "old", "new")
+	requireAll := func(stored string) {
+		t.Helper()
+		for _, backup := range f.backups {
+			f.read(backup)
+			f.requireState(backup, "Stored", "Ready", map[string]string{"Ready": good, "Stored": stored})
+		}
+	}
+
+	f.r.Sources = fakeDeletedStrategy{f}
+	f.r.requestAllProbes()
+	f.step()
+	requireAll("Unknown StrategyNotFound")
+
+	// The controller gets no event for a strategy that was recreated while it was down.
+	f.r.Sources = f
+	f.runFor(2 * roundInterval)
+	requireAll(good)
+}

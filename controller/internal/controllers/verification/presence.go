@@ -75,7 +75,7 @@ func (r *Reconciler) setupProbes(mgr ctrl.Manager) error {
 	edited := builder.WithPredicates(predicate.Funcs{
 		CreateFunc: func(e event.CreateEvent) bool { return !e.IsInInitialList && len(locationsOf(e.Object)) > 0 },
 		UpdateFunc: locationsMayHaveChanged,
-		DeleteFunc: func(event.DeleteEvent) bool { return false },
+		DeleteFunc: func(e event.DeleteEvent) bool { return len(locationsOf(e.Object)) > 0 },
 	})
 
 	b := ctrl.NewControllerManagedBy(mgr).
@@ -328,7 +328,7 @@ func (r *Reconciler) probeDueBackups(
 		return result
 	}
 
-	var newestIsMissing, storeIsUnreadable bool
+	var newestIsMissing, newestWasRelocated, storeIsUnreadable bool
 	for _, backup := range oldestFirst {
 		if !newest[backup.uid] {
 			continue
@@ -336,6 +336,10 @@ func (r *Reconciler) probeDueBackups(
 		result := probe(backup)
 		if result.finding == missing && !result.knownMissing() {
 			newestIsMissing = true
+		}
+		// This notices a strategy that was changed while the controller was down.
+		if result.misplaced != result.wasMisplaced {
+			newestWasRelocated = true
 		}
 		if result.finding == unreadable && !result.misplaced {
 			storeIsUnreadable = true
@@ -351,7 +355,7 @@ func (r *Reconciler) probeDueBackups(
 			continue
 		}
 		// If the newest Backup is missing, an older Backup is about to take its place, and may be missing too.
-		urgent := newestIsMissing || state.relocated[backup.uid]
+		urgent := newestIsMissing || newestWasRelocated || state.relocated[backup.uid]
 		due := urgent || hasTurn(backup.uid, state.lastRound, round)
 		if due && !storeIsUnreadable {
 			result := probe(backup)

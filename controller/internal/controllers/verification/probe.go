@@ -50,7 +50,7 @@ type probeResult struct {
 	changed bool
 	// refused means that the store answers, but does not serve this object, for example because it is archived.
 	refused bool
-	// misplaced means that the Backup is in none of its strategy's destinations, so the store was not asked.
+	// misplaced means that the Backup's strategy cannot locate it, so the store was not asked.
 	misplaced bool
 	// wasMisplaced means that the Backup's status says so.
 	wasMisplaced bool
@@ -91,7 +91,7 @@ func (r *Reconciler) compareWithStatus(
 	result := probeResult{
 		finding:      findingOf(problem),
 		refused:      errors.Is(problem, store.ErrRefused),
-		misplaced:    fault.ReasonOf(problem, "") == backupsv1alpha1.ReasonDestinationMismatch,
+		misplaced:    deletionmark.IsMisplacedReason(fault.ReasonOf(problem, "")),
 		wasMisplaced: deletionmark.IsMisplaced(b),
 	}
 	switch result.finding {

@@ -1,0 +1,22 @@
+package assessment
+
+import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
+)
+
+// ReadyCondition returns the condition Ready of an EtcdProtection or a KubernetesProtection. It is False, with the
+// first problem, if anything needs attention. The warning of misplacedProblems does not count: the newest good Backup
+// is not affected, and health checks of Flux wait for this condition.
+func ReadyCondition(protection protectionv1alpha1.Protection, attention []protectionv1alpha1.Problem) metav1.Condition {
+	const ready = backupsv1alpha1.ConditionReady
+	for _, p := range attention {
+		onlyOlderBackups := p.Warning && p.Reason == protectionv1alpha1.ProblemStoreUnreadable
+		if !onlyOlderBackups {
+			return metav1.Condition{Type: ready, Status: metav1.ConditionFalse, Reason: p.Reason, Message: p.Message}
+		}
+	}
+	return metav1.Condition{Type: ready, Status: metav1.ConditionTrue, Reason: string(protection)}
+}
