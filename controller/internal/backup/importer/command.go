@@ -91,6 +91,9 @@ func (o *Options) findAndImport(ctx context.Context, inventory *Inventory, imp I
 	report := &Report{DryRun: o.dryRun, Items: items, Skipped: inventory.Skipped}
 	report.existingSchemas = existingSchemas(ctx, imp.Client)
 
+	if err := imp.assignNames(ctx, items); err != nil {
+		return report, err
+	}
 	report.MissingSecrets, err = imp.CreateBackups(ctx, items)
 	if err != nil {
 		return report, err

@@ -140,7 +140,8 @@ func (imp Importer) writeBackup(ctx context.Context, item *Item) error {
 // ConflictWith returns why a restore of an existing Backup would not read the item's snapshot, or "".
 func (i *Item) ConflictWith(b *backupsv1alpha1.Backup) string {
 	if !snapshots.IsBackupOf(b, i.request.Snapshot) {
-		return fmt.Sprintf("Backup %q of this namespace holds another snapshot", b.Name)
+		return fmt.Sprintf("Backup %q of this namespace holds another snapshot: "+
+			"delete that object, which leaves its snapshot in the store, and import again", b.Name)
 	}
 	if i.mirrored == nil {
 		return ""

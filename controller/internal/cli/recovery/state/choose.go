@@ -107,7 +107,7 @@ func (c Choice) allows(snapshot *importer.Item) bool {
 	if !c.backupNamed() {
 		return snapshot.Usable()
 	}
-	return snapshot.Backup == c.Backup && snapshot.Outcome != importer.Refused
+	return slices.Contains(snapshot.Names(), c.Backup) && snapshot.Outcome != importer.Refused
 }
 
 // errNoSnapshot explains why none of an etcd's snapshots can be recovered.
