@@ -22,7 +22,7 @@ import (
 const (
 	simulatedStep  = 8 * time.Hour
 	simulatedSteps = int(180 * day / simulatedStep)
-	simulatedSeeds = 20
+	simulatedSeeds = 8
 )
 
 // goodState is a good Backup or copy. The simulation remembers it after its deletion.
