@@ -58,7 +58,8 @@ func (b liveBench) restoreLive(backup string, options map[string]any) job {
 	return b.restore(backup, all)
 }
 
-func (b liveBench) addRound(line *speedLine, watches int, options map[string]any) {
+// addRound adds the downtime to the line, and returns the whole round.
+func (b liveBench) addRound(line *speedLine, watches int, options map[string]any) timing {
 	b.put("changed", "after")
 	b.put("added", "after")
 	probe := b.startProbe(watches)
@@ -77,6 +78,7 @@ func (b liveBench) addRound(line *speedLine, watches int, options map[string]any
 
 	probe.awaitSeen("changed", "before")
 	b.checkData(b.controlPlane, true)
+	return round
 }
 
 // downtime lasts from the start of the first gap between acknowledgements to the end of the last. There are two gaps if

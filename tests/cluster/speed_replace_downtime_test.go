@@ -22,6 +22,10 @@ const (
 // replaceLine has the results of one way to replace an etcd.
 type replaceLine struct {
 	total speedLine
+	// Both end at the deletion of the EtcdCluster.
+	untilDeletion, safetyAge speedLine
+	// apiOutages has the number of the API server's pauses in each round.
+	apiOutages []int
 	// etcdDown and apiDown are the times in which no write was accepted.
 	etcdDown, apiDown speedLine
 	// recovered lasts from the old etcd's last write until the API server has accepted a write, and all its watchers
@@ -31,10 +35,12 @@ type replaceLine struct {
 
 func newReplaceLine(title string) *replaceLine {
 	return &replaceLine{
-		total:     speedLine{title: title},
-		etcdDown:  speedLine{title: title + ": etcd accepts no write"},
-		apiDown:   speedLine{title: title + ": the API server accepts no write"},
-		recovered: speedLine{title: title + ": until the tenant writes and sees the restored state"},
+		total:         speedLine{title: title},
+		untilDeletion: speedLine{title: title + ": until the deletion"},
+		safetyAge:     speedLine{title: title + ": the safety snapshot's age at the deletion"},
+		etcdDown:      speedLine{title: title + ": etcd accepts no write"},
+		apiDown:       speedLine{title: title + ": the API server accepts no write"},
+		recovered:     speedLine{title: title + ": until the tenant writes and sees the restored state"},
 	}
 }
 
@@ -64,6 +70,7 @@ func (l *replaceLine) addDowntimes(t *testing.T, c replaceClients) {
 
 	l.etcdDown.rounds = append(l.etcdDown.rounds, timing{total: etcdPauses.sum()})
 	l.apiDown.rounds = append(l.apiDown.rounds, timing{total: apiPauses.sum()})
+	l.apiOutages = append(l.apiOutages, len(apiPauses))
 	l.recovered.rounds = append(l.recovered.rounds, timing{total: recovered})
 	t.Logf("the clients ran for %s\netcd accepted no write %s\nthe API server accepted no write %s\nits watchers %s",
 		formatSeconds(c.ended.Sub(c.started)), etcdPauses.describe(c.started), apiPauses.describe(c.started), watchers)

@@ -25,7 +25,8 @@ const (
 )
 
 var (
-	replaceLines  = []string{"replace", "replace-no-safety"}
+	replaceLines  = []string{"replace", "replace-no-safety", "replace-two-servers"}
+	gigabyteLines = []string{"1gb-undelete", "1gb-live", "1gb-backup", "1gb-replace"}
 	undeleteLines = []string{"small", "log", "base", "large", "own"}
 	liveLines     = []string{"live", "partial"}
 )
@@ -36,6 +37,9 @@ func TestSpeed(t *testing.T) {
 	run := newSpeedRun(t)
 	if slices.ContainsFunc(replaceLines, run.selects) {
 		t.Run("replace", func(t *testing.T) { run.measureReplaces(t, c) })
+	}
+	if slices.ContainsFunc(gigabyteLines, run.selects) {
+		t.Run("1gb", func(t *testing.T) { run.measureGigabyte(t, c) })
 	}
 	if slices.ContainsFunc(undeleteLines, run.selects) {
 		t.Run("undelete", func(t *testing.T) { run.measureUndeletes(t, c) })
@@ -54,7 +58,7 @@ type speedRun struct {
 }
 
 func newSpeedRun(t *testing.T) *speedRun {
-	known := slices.Concat(replaceLines, undeleteLines, liveLines)
+	known := slices.Concat(replaceLines, gigabyteLines, undeleteLines, liveLines)
 	selected := strings.Split(setting("OPERATION", strings.Join(known, ",")), ",")
 	require.Subset(t, known, selected, "OPERATION: write names of lines, separated by commas")
 	return &speedRun{
@@ -85,6 +89,9 @@ type speedLine struct {
 }
 
 func (l speedLine) medianOf(part func(timing) time.Duration) time.Duration {
+	if len(l.rounds) == 0 {
+		return 0
+	}
 	var durations []time.Duration
 	for _, round := range l.rounds {
 		durations = append(durations, part(round))
@@ -141,7 +148,9 @@ func (l speedLine) phaseList() string {
 // report prints a line at once, and keeps it for the table.
 func (r *speedRun) report(t *testing.T, line speedLine) {
 	r.table = append(r.table, line.tableRow())
-	r.phases = append(r.phases, line.phaseList())
+	if len(line.rounds[0].phases) > 0 {
+		r.phases = append(r.phases, line.phaseList())
+	}
 	t.Logf("RESULT %s\n%s", line.tableRow(), line.phaseList())
 }
 

@@ -127,20 +127,26 @@ func (b *undeleteBench) removeLog() {
 	b.removeBackups()
 }
 
+// timeUndelete deletes the namespace shop, and brings it back.
+func (b *undeleteBench) timeUndelete(title string) timing {
+	shop := b.prod.contents("shop")
+	b.prod.call("the namespace to be removed", func(ctx context.Context, core corev1client.CoreV1Interface) error {
+		err := core.Namespaces().Delete(ctx, "shop", metav1.DeleteOptions{})
+		return unless(apierrors.IsNotFound(err), "it still exists (%v)", err)
+	})
+	round := b.timed(title, func() {
+		output, err := b.run("undelete", "namespace/shop", "--control-plane="+b.prod.name, "--yes")
+		require.NoError(b.t, err, output)
+	})
+	require.Equal(b.t, shop, b.prod.contents("shop"))
+	return round
+}
+
 func (b *undeleteBench) measure(data string) (line speedLine) {
 	var reads []time.Duration
 	var baseBytes, logBytes int64
-	shop := b.prod.contents("shop")
 	for range b.rounds {
-		b.prod.call("the namespace to be removed", func(ctx context.Context, core corev1client.CoreV1Interface) error {
-			err := core.Namespaces().Delete(ctx, "shop", metav1.DeleteOptions{})
-			return unless(apierrors.IsNotFound(err), "it still exists (%v)", err)
-		})
-		line.rounds = append(line.rounds, b.timed("Undelete, "+data, func() {
-			output, err := b.run("undelete", "namespace/shop", "--control-plane=prod", "--yes")
-			require.NoError(b.t, err, output)
-		}))
-		require.Equal(b.t, shop, b.prod.contents("shop"))
+		line.rounds = append(line.rounds, b.timeUndelete("Undelete, "+data))
 		b.awaitNoWorker()
 
 		started := time.Now()

@@ -186,13 +186,16 @@ func (tn *tenant) remove() {
 	})
 }
 
-// removeBackups deletes the Backups with their objects.
-func (tn *tenant) removeBackups() {
+// removeBackups deletes the Backups with their objects, except for those that it is told to keep.
+func (tn *tenant) removeBackups(keep ...string) {
 	eventually(tn.t, "the Backups to be removed", func(ctx context.Context) error {
 		backups := &backupsv1alpha1.BackupList{}
 		if err := tn.List(ctx, backups, client.InNamespace(tn.namespace)); err != nil {
 			return err
 		}
+		backups.Items = slices.DeleteFunc(backups.Items, func(b backupsv1alpha1.Backup) bool {
+			return slices.Contains(keep, b.Name)
+		})
 		mark := client.RawPatch(types.MergePatchType,
 			fmt.Appendf(nil, `{"metadata":{"annotations":{%q:"true"}}}`, backupsv1alpha1.AnnotationRemove))
 		for i := range backups.Items {
