@@ -24,7 +24,11 @@ persistentvolumes:
   - metadata.annotations.cozy-etcd.io/*
 persistentvolumeclaims:
   - spec.resources.requests
-  # Cozystack's lineage webhook adds these labels in any update of a claim or a Secret that lacks them.
+  # Cozystack's lineage webhook adds these labels in any update of a claim, a Pod or a Secret that lacks them.
+  - metadata.labels.apps.cozystack.io/application.*
+  - metadata.labels.internal.cozystack.io/*
+pods:
+  - metadata.ownerReferences
   - metadata.labels.apps.cozystack.io/application.*
   - metadata.labels.internal.cozystack.io/*
 rootPassword:

@@ -22,7 +22,7 @@ spec:
   matchConstraints:
     resourceRules:
       - {apiGroups: [""], apiVersions: ["*"], resources: [configmaps, secrets], operations: [CREATE, UPDATE, DELETE]}
-      - {apiGroups: [""], apiVersions: ["*"], resources: [namespaces, persistentvolumes, persistentvolumeclaims], operations: [UPDATE]}
+      - {apiGroups: [""], apiVersions: ["*"], resources: [namespaces, persistentvolumes, persistentvolumeclaims, pods], operations: [UPDATE]}
       - {apiGroups: [backups.cozystack.io], apiVersions: ["*"], resources: [backups, plans], operations: [CREATE, UPDATE, DELETE]}
       - {apiGroups: [cert-manager.io], apiVersions: ["*"], resources: [certificates], operations: [UPDATE]}
       - {apiGroups: [controlplane.cluster.x-k8s.io], apiVersions: ["*"], resources: [kamajicontrolplanes], operations: [UPDATE]}
@@ -80,6 +80,19 @@ spec:
     # A volume shows only its claim's name. A retained volume may have lost its claim.
     - name: mayBeMemberVolume
       expression: oldObject.spec.?claimRef.?name.orValue('').startsWith('data-') || 'cozy-etcd.io/kept-by' in variables.labels
+    # An API server's Pod has one owner: the Deployment that is named after its control plane, or the ReplicaSet of its template.
+    - {name: controlPlane, expression: "string(variables.labels[?'kamaji.clastix.io/name'].orValue(''))"}
+    - name: apiServerOwners
+      expression: >-
+        ['apps/v1 Deployment ' + variables.controlPlane,
+        'apps/v1 ReplicaSet ' + variables.controlPlane + '-' + variables.labels[?'pod-template-hash'].orValue('')]
+    {{- range $name, $pod := dict "wasAPIServer" "oldObject" "staysAPIServer" "object" }}
+    - name: {{ $name }}
+      expression: >-
+        size({{ $pod }}.metadata.?ownerReferences.orValue([])) == 1 && {{ $pod }}.metadata.ownerReferences.all(o,
+        o.?controller.orValue(false) && (o.apiVersion + ' ' + o.kind + ' ' + o.name) in variables.apiServerOwners)
+        && {{ $pod }}.spec.containers.exists(c, c.name == 'kube-apiserver')
+    {{- end }}
     - name: isChangeLog
       expression: variables.resource == 'configmaps' && variables.name.startsWith('change-log-')
     - name: target
@@ -93,6 +106,7 @@ spec:
         : variables.resource == 'rolebindings' ? (variables.isOurBinding ? 'anyField' : 'foreign')
         : variables.resource == 'persistentvolumeclaims' && !variables.isMemberClaim ? 'foreign'
         : variables.resource == 'persistentvolumes' && !variables.mayBeMemberVolume ? 'foreign'
+        : variables.resource == 'pods' && !variables.wasAPIServer ? 'foreign'
         : variables.resource
 
     - name: writable
@@ -190,6 +204,11 @@ spec:
         || n.endsWith('-client.' + request.namespace + '.svc'))
       reason: Forbidden
       message: cozy-etcd may only add the name of an etcd's client Service to a Certificate
+    - expression: >-
+        variables.target != 'pods'
+        || variables.staysAPIServer && !(object.metadata.ownerReferences[0].kind in variables.ownerKinds)
+      reason: Forbidden
+      message: cozy-etcd may only hand an API server's Pod from its ReplicaSet to its Deployment, and back
     # Cozystack chooses the driver by the strategy alone, and that driver restores whatever the spec names.
     - expression: >-
         variables.resource != 'backups' || variables.deletes || object.?spec.?strategyRef.?kind.orValue('') == 'Etcd'

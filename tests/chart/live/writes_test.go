@@ -98,11 +98,11 @@ func TestTheControllerWritesOnlyWhatItNeedsTo(t *testing.T) {
 			if !sequence.Absent {
 				require.NoError(t, e.Client.Create(t.Context(), sequence.Object.DeepCopy()))
 			}
-			policy := writesPolicy
-			if sequence.Object.GetKind() == "Pod" {
-				policy = podPolicy
-			}
 			for i, w := range sequence.Writes {
+				policy := writesPolicy
+				if sequence.Object.GetKind() == "Pod" && w.Patch == nil {
+					policy = podPolicy
+				}
 				err := w.send(t.Context(), clients[cmp.Or(w.By, "controller")], sequence.Object.DeepCopy())
 				if w.Refused == "" {
 					assert.NoError(t, err, "write %d", i+1)

@@ -156,7 +156,7 @@ func (s *session) printRestoreRemarks(job *backupsv1alpha1.RestoreJob) {
 
 	restarted := kinds.Condition(job.Status.Conditions, backupsv1alpha1.ConditionConsumersRestarted)
 	if restarted.Status == metav1.ConditionFalse {
-		s.Notef("%s not all API servers were restarted, and they still cache what the restore undid: %s\n",
+		s.Notef("%s not all API servers were restarted, so they may ignore restored objects: %s\n",
 			terminal.Yellow("warning:"), restarted.Message)
 	}
 

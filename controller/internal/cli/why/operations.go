@@ -216,7 +216,7 @@ func (w *walker) describeRestoreJob(ctx context.Context, f *Finding, job *backup
 	case state.Succeeded && apiServerRestart.Reason == backupsv1alpha1.ReasonConsumersNotRestarted:
 		f.addDetail(apiServerRestart.Message)
 		f.advise("Fix the cause, and delete the remaining Pods of the tenant API servers one at a time. "+
-			"They still cache what the restore undid.", "")
+			"Until then, they may ignore restored objects.", "")
 	case state.Reason == backupsv1alpha1.ReasonBackupNotReady:
 		f.addCauses(w.explainRef(ctx, kinds.Ref{Kind: kinds.Backup, Name: job.Spec.BackupRef.Name}))
 	case state.Reason == backupsv1alpha1.ReasonSuspending:

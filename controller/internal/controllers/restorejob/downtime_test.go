@@ -58,7 +58,7 @@ func TestReplaceFailsIfARestartedAPIServerDoesNotBecomeReady(t *testing.T) {
 	k := f.dataStore()
 	k.createControlPlane(f.ns+"-a", "kube", 1, refersTo(f.ns))
 	job := k.drive("again", 0, func() { // no Pod is replaced
-		if count(f.writes, "eviction Pod") > 0 {
+		if count(f.writes, "patch Pod") > 0 {
 			f.clockOffset += time.Minute
 		}
 	})

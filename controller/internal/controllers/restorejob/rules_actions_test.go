@@ -22,6 +22,8 @@ const (
 	actionEvict                 = "Evict"
 	actionExtendDeadline        = "ExtendDeadline"
 	actionFence                 = "Fence"
+	actionHandBack              = "HandBack"
+	actionHandOver              = "HandOver"
 	actionKeepCheckpoint        = "KeepCheckpoint"
 	actionKeepVolume            = "KeepVolume"
 	actionLeaveSuspended        = "LeaveSuspended"

@@ -206,6 +206,22 @@ func apiServerCases() []decideCase {
 			rule:     "Evict", verb: statemachine.Do, action: actionEvict,
 		},
 		{
+			name: "the only Pod",
+			observed: with(resumed, func(s *state.Observed) {
+				s.APIServers.Next = "a/b"
+				s.APIServers.HandOver = true
+			}),
+			rule: "HandOver", verb: statemachine.Do, action: actionHandOver,
+		},
+		{
+			name: "the job is deleted after a handover",
+			observed: with(resumed, func(s *state.Observed) {
+				s.APIServers.HandBack = "a/b"
+				s.Job.Deleting = true
+			}),
+			rule: "HandBack", verb: statemachine.Do, action: actionHandBack,
+		},
+		{
 			name: "a replacement is not ready",
 			observed: with(resumed, func(s *state.Observed) {
 				s.APIServers.Waiting = "waiting"

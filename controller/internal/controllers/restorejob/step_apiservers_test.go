@@ -50,6 +50,7 @@ func TestAPIServersAreRestartedOneAtATime(t *testing.T) {
 	})
 	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
 	require.Equal(t, "True/"+backupsv1alpha1.ReasonConsumersRestarted, condition(job, "ConsumersRestarted"))
+	require.NotContains(t, f.writes, "patch Pod")
 	require.Equal(t, 4, count(f.writes, "eviction Pod"), "%q", f.writes)
 	for _, uid := range append(k.uids(one), k.uids(two)...) {
 		require.NotContains(t, before, uid)
@@ -124,6 +125,7 @@ func TestAnAPIServerIsNotEvictedIfItsReplacementWouldBeRefused(t *testing.T) {
 	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
 	require.Equal(t, "False/"+backupsv1alpha1.ReasonConsumersNotRestarted, condition(job, "ConsumersRestarted"))
 	require.Contains(t, messageOf(job, "ConsumersRestarted"), "or exempt them from it")
+	require.NotContains(t, f.writes, "patch Pod")
 	require.NotContains(t, f.writes, "eviction Pod")
 }
 

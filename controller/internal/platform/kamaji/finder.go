@@ -175,3 +175,9 @@ func PodReady(pod *corev1.Pod) bool {
 	}
 	return false
 }
+
+// ControlledBy reports whether a Pod's controller is of the given kind.
+func ControlledBy(pod *corev1.Pod, kind string) bool {
+	controller := metav1.GetControllerOf(pod)
+	return controller != nil && controller.Kind == kind
+}

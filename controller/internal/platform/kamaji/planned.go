@@ -1,6 +1,8 @@
 package kamaji
 
 import (
+	"slices"
+
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -78,7 +80,9 @@ func (p *ControlPlane) NextAPIServer() *corev1.Pod {
 	if p.Observed.Deployed == 0 || len(p.pods) == 0 {
 		return nil
 	}
-	current := p.pods[0]
+	// A Pod that was handed over has another owner than its replacement.
+	inReplicaSet := slices.IndexFunc(p.pods, func(pod *corev1.Pod) bool { return ControlledBy(pod, "ReplicaSet") })
+	current := p.pods[max(inReplicaSet, 0)]
 	template := p.template.DeepCopy()
 	next := &corev1.Pod{ObjectMeta: template.ObjectMeta, Spec: template.Spec}
 	next.Namespace = current.Namespace

@@ -11,9 +11,12 @@ import (
 
 // Pod is the current state of an API server's Pod.
 type Pod struct {
-	UID         types.UID
-	Ready       bool
+	UID   types.UID
+	Ready bool
+	// Terminating is also true for a Pod that has ended.
 	Terminating bool
+	// InReplicaSet means that a ReplicaSet controls the Pod.
+	InReplicaSet bool
 }
 
 // RestartStep is the result of AdvanceRestart: the state to save, and the Pod to evict or the reason to wait.
@@ -21,8 +24,10 @@ type RestartStep struct {
 	Restart *Restart
 	// Changed means that Restart differs from the saved state.
 	Changed bool
-	// Next is the namespace/name of the Pod to evict now, or empty.
+	// Next is the namespace/name of the Pod to restart now, or empty.
 	Next string
+	// HandOver means that Next is to be handed over, and not evicted yet.
+	HandOver bool
 	// Waiting says what the restart waits for, or is empty.
 	Waiting string
 }
@@ -55,7 +60,7 @@ func AdvanceRestart(
 	current, err := listPods(pod.Namespace, pod.ControlPlane)
 	if err != nil {
 		// A failed read does not mean that the Pod is gone.
-		step.Waiting = fmt.Sprintf("cannot read Pod %s: %v", pod.qualifiedName(), err)
+		step.Waiting = fmt.Sprintf("cannot read Pod %s: %v", pod.QualifiedName(), err)
 		return step
 	}
 
@@ -74,12 +79,13 @@ func (s *RestartStep) advancePending(i int, current []Pod, now time.Time) {
 	switch {
 	case podGone(current, pod.UID):
 		s.setState(i, RestartEvicted, now, "")
+		s.Restart.Pods[i].Handover = nil
 	case pod.timedOut(now):
 		s.giveUp(i, now, "its eviction was refused for "+PodRestartTimeout.String()+": "+pod.Message)
 	case recentlyRefused:
-		s.Waiting = fmt.Sprintf("Pod %s is not evicted yet: %s", pod.qualifiedName(), pod.Message)
+		s.Waiting = fmt.Sprintf("Pod %s is not evicted yet: %s", pod.QualifiedName(), pod.Message)
 	default:
-		s.Next = pod.qualifiedName()
+		s.advanceRunning(i, current, now)
 	}
 }
 
@@ -94,11 +100,12 @@ func (s *RestartStep) advanceEvicted(i int, current []Pod, now time.Time) {
 		s.giveUp(i, now, fmt.Sprintf("its replacement is not ready after %s", PodRestartTimeout))
 		s.Restart.Pods[i].ReplacementFailed = true
 	default:
-		s.Waiting = fmt.Sprintf("Pod %s is evicted; waiting until its replacement is ready", pod.qualifiedName())
+		s.Waiting = fmt.Sprintf("Pod %s is evicted; waiting until its replacement is ready", pod.QualifiedName())
 	}
 }
 
-func (p APIServerPod) qualifiedName() string { return p.Namespace + "/" + p.Name }
+// QualifiedName returns the Pod's namespace/name.
+func (p APIServerPod) QualifiedName() string { return p.Namespace + "/" + p.Name }
 
 // timedOut reports whether the Pod has waited too long for its eviction or its replacement.
 func (p APIServerPod) timedOut(now time.Time) bool {
@@ -228,4 +235,9 @@ type APIServerPod struct {
 	Message string       `json:"message,omitempty"`
 	// ReplacementFailed means that the Pod was evicted, and that its replacement did not become ready in time.
 	ReplacementFailed bool `json:"replacementFailed,omitempty"`
+
+	// Handover is set while the Deployment may be the Pod's controller.
+	Handover *Handover `json:"handover,omitempty"`
+	// EvictFirst means that a handover has failed, so that the Pod is evicted before its replacement starts.
+	EvictFirst bool `json:"evictFirst,omitempty"`
 }

@@ -200,7 +200,7 @@ type Outcome struct {
 }
 
 // ClusterRecreated reports whether the restore has succeeded or was rolled back. With the method Replace, both outcomes
-// leave a new cluster, so the caches of etcd's clients are stale. The result is also true for a successful dry run or
+// leave a new cluster, whose API servers need a restart. The result is also true for a successful dry run or
 // live restore, although these recreate nothing.
 func (o *Outcome) ClusterRecreated() bool {
 	return o.Succeeded || o.Reason == backupsv1alpha1.ReasonRolledBack

@@ -433,6 +433,34 @@
     - {create: {metadata: {labels: {app.kubernetes.io/managed-by: etcd-operator}}}, refused: of a member}
     - create: {metadata: {labels: {team: a, app.kubernetes.io/managed-by: platform}}}
 
+- name: the handover of an API server
+  object:
+    apiVersion: v1
+    kind: Pod
+    metadata:
+      namespace: tenant
+      name: kube-abc-1
+      labels: {kamaji.clastix.io/name: kube, pod-template-hash: abc}
+      ownerReferences: [&set {apiVersion: apps/v1, kind: ReplicaSet, name: kube-abc, uid: set, controller: true}]
+      # The owners do not exist, so the garbage collector deletes the Pod.
+      finalizers: [example.com/hold]
+    spec: {containers: [{name: kube-apiserver, image: a}]}
+  writes:
+    - patch: &handOver
+        metadata: &handedOver
+          ownerReferences: [{apiVersion: apps/v1, kind: Deployment, name: kube, uid: kube, controller: true}]
+    - patch: {metadata: {ownerReferences: [*set], labels: {internal.cozystack.io/managed-by-cozystack: "true"}}}
+    - {patch: {metadata: *handedOver, spec: {activeDeadlineSeconds: 1}}, refused: spec.activeDeadlineSeconds}
+    - {patch: {metadata: {labels: {pod-template-hash: other}}}, refused: metadata.labels.pod-template-hash}
+    - {patch: {metadata: {labels: {team: a}}}, refused: may only hand}
+    - {patch: {metadata: {ownerReferences: null}}, refused: may only hand}
+    - patch: {metadata: {ownerReferences: [{apiVersion: apps/v1, kind: Deployment, name: kube, uid: kube}]}}
+      refused: may only hand
+    - patch: {metadata: {ownerReferences: [{apiVersion: apps/v1, kind: Deployment, name: other, uid: a, controller: true}]}}
+      refused: may only hand
+    - {by: administrator, patch: {metadata: {labels: null}}}
+    - {patch: *handOver, refused: *foreign}
+
 - name: Plans
   absent: true
   object:

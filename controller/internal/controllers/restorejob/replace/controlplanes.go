@@ -35,9 +35,20 @@ const (
 	maxRefusal = 1500
 )
 
-// APIServerRules restart the tenant API servers one at a time, because their caches are from the previous cluster. Each
-// step has a time limit. The restart affects the result of the restore only if a replacement Pod does not become ready.
+// APIServerRules restart the tenant API servers one at a time. Restored objects keep their old resourceVersion, while
+// quota admission and some controllers in those Pods remember newer ones, and so ignore the restored objects.
+//
+// Each step has a time limit, except for HandBack. The restart affects the result of the restore only if a replacement
+// Pod does not become ready.
 var APIServerRules = []steps.Rule{
+	{
+		Name: "HandBack",
+		When: func(s state.Observed) bool { return s.APIServers.HandBack != "" },
+		Then: func(s state.Observed) steps.Decision {
+			return steps.Do("HandBack", handBackAPIServer, backupsv1alpha1.ReasonRestartingConsumers,
+				"handing Pod %s back to its ReplicaSet", s.APIServers.HandBack)
+		},
+	},
 	{
 		Name: "ListAPIServers",
 		When: func(s state.Observed) bool { return RestartsAPIServers(s) && !s.APIServers.Listed },
@@ -60,6 +71,14 @@ var APIServerRules = []steps.Rule{
 		Then: func(state.Observed) steps.Decision {
 			return steps.Do("ReportAPIServers", reportRestartProgress, backupsv1alpha1.ReasonRestartingConsumers,
 				"the cluster is healthy; updating the report")
+		},
+	},
+	{
+		Name: "HandOver",
+		When: func(s state.Observed) bool { return RestartsAPIServers(s) && s.APIServers.HandOver },
+		Then: func(s state.Observed) steps.Decision {
+			return steps.Do("HandOver", handOverAPIServer, backupsv1alpha1.ReasonRestartingConsumers,
+				"the cluster is healthy; starting the successor of Pod %s", s.APIServers.Next)
 		},
 	},
 	{
@@ -101,10 +120,16 @@ func ObserveAPIServers(ctx context.Context, rc *steps.Context) error {
 	if rc.Checkpoint == nil || rc.Checkpoint.APIServerRestart == nil {
 		return nil
 	}
+	saved := rc.Checkpoint.APIServerRestart
+	if pod := saved.HandedOver(); pod != nil {
+		givenUp := pod.State == kamaji.RestartFailed || !RestartsAPIServers(rc.State)
+		if givenUp || pod.EvictFirst {
+			rc.State.APIServers.HandBack = pod.QualifiedName()
+		}
+	}
 	if state.Terminal(rc.State) || !RestartsAPIServers(rc.State) {
 		return nil
 	}
-	saved := rc.Checkpoint.APIServerRestart
 
 	const anyControlPlaneUID = ""
 	listPods := func(namespace, controlPlane string) ([]kamaji.Pod, error) {
@@ -118,6 +143,7 @@ func ObserveAPIServers(ctx context.Context, rc *steps.Context) error {
 	servers.Listed = true
 	servers.Changed = progress.Changed
 	servers.Next = progress.Next
+	servers.HandOver = progress.HandOver
 	servers.Waiting = status.Truncate(progress.Waiting)
 	for _, pod := range saved.Pods {
 		if pod.ReplacementFailed {
@@ -134,12 +160,19 @@ func podStates(pods []corev1.Pod) []kamaji.Pod {
 	for i := range pods {
 		pod := &pods[i]
 		states = append(states, kamaji.Pod{
-			UID:         pod.UID,
-			Ready:       kamaji.PodReady(pod),
-			Terminating: !pod.DeletionTimestamp.IsZero(),
+			UID:          pod.UID,
+			Ready:        kamaji.PodReady(pod),
+			Terminating:  stopsServing(*pod),
+			InReplicaSet: kamaji.ControlledBy(pod, "ReplicaSet"),
 		})
 	}
 	return states
+}
+
+// stopsServing reports whether a Pod is terminating or has ended. Evicting it would start no replacement.
+func stopsServing(pod corev1.Pod) bool {
+	ended := pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
+	return ended || !pod.DeletionTimestamp.IsZero()
 }
 
 // reportShowsProgress reports whether the report's ConfigMap already shows the current progress of the restart. That is
@@ -190,10 +223,7 @@ func listAPIServers(ctx context.Context, rc *steps.Context) error {
 // podsToRestart chooses among the API servers of one control plane. It returns none if all of them were started after
 // the restore, as after a migration.
 func podsToRestart(s state.Observed, pods []corev1.Pod) []corev1.Pod {
-	// A Pod that has ended has no cache to lose, and evicting it starts no replacement.
-	running := slices.DeleteFunc(pods, func(pod corev1.Pod) bool {
-		return pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
-	})
+	running := slices.DeleteFunc(pods, stopsServing)
 
 	// If one Pod needs a restart, all are listed. Otherwise the restart would mistake an unlisted Pod for the
 	// replacement of an evicted Pod.
@@ -210,37 +240,43 @@ func predatesRestore(s state.Observed, pod corev1.Pod) bool {
 	created := pod.CreationTimestamp.Time
 	// Both timestamps are the API server's, so the controller's clock does not matter.
 	mayKnowPreviousCluster := !created.After(s.Cluster.CreatedAt)
-	// A Pod that started while the cluster was still being restored has no stale cache, but may be in a crash loop.
+	// A Pod that started while the cluster was still being restored knows no newer data, but may be in a crash loop.
 	startedBeforeOutcome := created.Before(s.Checkpoint.Outcome.At.Time)
 	return mayKnowPreviousCluster || startedBeforeOutcome
 }
 
-// evictNextAPIServer evicts one Pod. It names the Pod's UID, so that a repeated request cannot hit the replacement. If
-// the replacement would not be admitted, or the eviction fails, as it may because of a PodDisruptionBudget, it saves the
-// error, and a later reconcile tries again. Success is not saved here: the next reconcile sees that the Pod is
-// terminating or gone.
-func evictNextAPIServer(ctx context.Context, rc *steps.Context) error {
-	next := kamaji.NextPod(rc.Checkpoint.APIServerRestart)
-	// A negative index means that no Pod is left to restart.
-	if next < 0 {
-		return nil
-	}
-	server := &rc.Checkpoint.APIServerRestart.Pods[next]
+// nextAPIServer returns the checkpoint's entry for APIServers.Next, which must be set.
+func nextAPIServer(rc *steps.Context) *kamaji.APIServerPod {
+	restart := rc.Checkpoint.APIServerRestart
+	return &restart.Pods[kamaji.NextPod(restart)]
+}
 
+// evictNextAPIServer does not save a success: the next reconcile sees that the Pod is terminating or gone.
+func evictNextAPIServer(ctx context.Context, rc *steps.Context) error {
+	server := nextAPIServer(rc)
+	if err := evict(ctx, rc, server); err != nil {
+		return saveRefusal(ctx, rc, server, err)
+	}
+	return nil
+}
+
+// evict evicts a Pod if its replacement would be admitted. It names the Pod's UID, so that a repeated request cannot
+// hit the replacement.
+func evict(ctx context.Context, rc *steps.Context, server *kamaji.APIServerPod) error {
+	if err := rc.CheckAPIServer(ctx, server.Namespace+"/"+server.ControlPlane); err != nil {
+		return err
+	}
 	uid := server.UID
 	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: server.Namespace, Name: server.Name}}
 	eviction := &policyv1.Eviction{
 		ObjectMeta:    metav1.ObjectMeta{Namespace: server.Namespace, Name: server.Name},
 		DeleteOptions: &metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &uid}},
 	}
-	err := rc.CheckAPIServer(ctx, server.Namespace+"/"+server.ControlPlane)
-	if err == nil {
-		err = client.IgnoreNotFound(rc.Client.SubResource("eviction").Create(ctx, pod, eviction))
-	}
-	if err == nil {
-		return nil
-	}
+	return client.IgnoreNotFound(rc.Client.SubResource("eviction").Create(ctx, pod, eviction))
+}
 
+// saveRefusal saves why a Pod cannot be restarted now, such as a PodDisruptionBudget. A later reconcile tries again.
+func saveRefusal(ctx context.Context, rc *steps.Context, server *kamaji.APIServerPod, err error) error {
 	now := metav1.NewTime(rc.State.Now)
 	server.TriedAt = &now
 	server.Message = text.TruncateMiddle(err.Error(), maxRefusal)

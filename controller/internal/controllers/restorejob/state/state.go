@@ -323,8 +323,12 @@ type APIServers struct {
 	Changed bool
 	// Reported is true if the report matches the checkpoint, or if there is no report.
 	Reported bool
-	// Next is the namespace/name of the Pod to evict now, if any.
+	// Next is the namespace/name of the Pod to restart now, if any.
 	Next string
+	// HandOver reports that Next is to be handed to its Deployment, so that its successor starts first.
+	HandOver bool
+	// HandBack is the namespace/name of a Pod that must return to its ReplicaSet, if any.
+	HandBack string
 	// Waiting says what the next eviction waits for. It is empty when all evictions are done.
 	Waiting string
 	// NotReady names the control planes in which the replacement of an evicted Pod did not become ready.

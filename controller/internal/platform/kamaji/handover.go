@@ -1,0 +1,62 @@
+package kamaji
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+const (
+	// SuccessorCreationTimeout is how long a ReplicaSet may take to create the successor of a Pod that was handed over.
+	SuccessorCreationTimeout = 15 * time.Second
+	// SuccessorReadyTimeout is how long the eviction of such a Pod waits for its successor to become ready.
+	SuccessorReadyTimeout = time.Minute
+)
+
+// Handover is the intent to make the Deployment the controller of a control plane's only Pod. The ReplicaSet then
+// starts a successor while that Pod still serves. A rollout cannot do that, because Kamaji reverts the Pod template.
+//
+// Scaling does not stop such a Pod. So the intent stays until the Pod is evicted or handed back.
+type Handover struct {
+	At metav1.Time `json:"at"`
+	// ReplicaSet is the Pod's previous controller.
+	ReplicaSet metav1.OwnerReference `json:"replicaSet"`
+}
+
+// HandedOver returns the Pod that has a Handover, or nil. There is at most one.
+func (r *Restart) HandedOver() *APIServerPod {
+	for i := range r.Pods {
+		if r.Pods[i].Handover != nil {
+			return &r.Pods[i]
+		}
+	}
+	return nil
+}
+
+// advanceRunning decides whether the Pod with index i is handed over, waits for its successor, or is evicted.
+func (s *RestartStep) advanceRunning(i int, current []Pod, now time.Time) {
+	pod := &s.Restart.Pods[i]
+	self := current[slices.IndexFunc(current, func(p Pod) bool { return p.UID == pod.UID })]
+	alone := !slices.ContainsFunc(current, func(p Pod) bool { return p.UID != pod.UID && !p.Terminating })
+
+	if pod.Handover == nil || self.InReplicaSet {
+		s.Next = pod.QualifiedName()
+		s.HandOver = alone && self.Ready && self.InReplicaSet && !pod.EvictFirst
+		return
+	}
+
+	waited := now.Sub(pod.Handover.At.Time)
+	switch {
+	case alone && waited >= SuccessorCreationTimeout:
+		// A ReplicaSet that a quota refuses backs off for minutes, and only the deletion of its own Pods wakes it. So
+		// it gets this Pod back before the eviction.
+		pod.EvictFirst = true
+		s.Changed = true
+	case countReadyReplacements(current, s.Restart, *pod) > 0, waited >= SuccessorReadyTimeout:
+		s.Next = pod.QualifiedName()
+	default:
+		s.Waiting = fmt.Sprintf("Pod %s is not evicted yet: waiting until its successor is ready", pod.QualifiedName())
+	}
+}
