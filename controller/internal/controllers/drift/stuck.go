@@ -122,7 +122,7 @@ func (r *Reconciler) correctMember(
 		return err
 	}
 	if equality.Semantic.DeepEqual(m.Spec, next.Spec) {
-		if podPredatesCorrection(m) {
+		if podPredatesCorrection(m) || want.podPredatesRestartedPeer(m) {
 			return r.deleteStuckPod(ctx, m)
 		}
 		return nil
@@ -153,6 +153,20 @@ func (r *Reconciler) correctMember(
 // it, because admission may change them.
 func podPredatesCorrection(m specdiff.Member) bool {
 	return m.Pod != nil && !m.Pod.CreationTimestamp.After(correctedAt(m))
+}
+
+// podPredatesRestartedPeer reports whether a corrected learner has waited for a node since before another member got
+// its Pod. That member's previous Pod may have repelled it. The scheduler of Kubernetes 1.34 takes five minutes to
+// notice that such a Pod is gone, but it tries a new Pod at once.
+func (want desiredState) podPredatesRestartedPeer(m specdiff.Member) bool {
+	learnerLacksNode := m.NeverStarted() && pods.LacksNode(m.Pod)
+	if !learnerLacksNode || correctedAt(m).IsZero() {
+		return false
+	}
+	return slices.ContainsFunc(want.members, func(peer specdiff.Member) bool {
+		runs := peer.HasLivePod() && peer.Ready()
+		return runs && !m.Pod.CreationTimestamp.After(peer.Pod.CreationTimestamp.Time)
+	})
 }
 
 // correctedAt returns the time of a member's last correction, or zero.

@@ -37,6 +37,9 @@ type fakeSite struct {
 	maxMemory, memoryQuota int64
 	// requiredLabel is the label without which a policy refuses a Pod, or empty.
 	requiredLabel string
+	// noRetries makes the scheduler try each Pod only once. That of Kubernetes 1.34 ignores the deletion of a Pod whose
+	// anti-affinity has repelled another.
+	noRetries bool
 }
 
 var etcdKey = client.ObjectKey{Namespace: tenant, Name: "etcd"}
@@ -224,7 +227,7 @@ func (s *fakeSite) settle() {
 func (s *fakeSite) stepSite() {
 	// Waiting Pods come first, which is the worst order for a member that is being restarted.
 	for _, pod := range s.pods() {
-		if pod.Spec.NodeName == "" {
+		if pod.Spec.NodeName == "" && !s.noRetries {
 			s.bind(pod)
 			s.must(s.tracker.Update(corev1.SchemeGroupVersion.WithResource("pods"), pod, tenant))
 		}

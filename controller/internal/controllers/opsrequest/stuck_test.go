@@ -191,6 +191,18 @@ func TestTheOnlyRunningMemberIsRestartedOnlyIfThatHelps(t *testing.T) {
 	require.Contains(t, s.messages(), "Restart Successful")
 }
 
+func TestARepelledMemberStartsAlthoughTheSchedulerDoesNotRetry(t *testing.T) {
+	s := withOneOfThreeRunning(t)
+	s.noRetries = true
+
+	s.setAffinity(nil)
+	s.request("restart", opsv1alpha1.Restart)
+	s.settle()
+
+	require.Contains(t, s.messages(), "Restart Successful")
+	require.True(t, s.healthy())
+}
+
 func TestAWaitingMemberCannotTakeTheNodeOfTheOnlyCopy(t *testing.T) {
 	s := withOneOfThreeRunning(t)
 	s.setAffinity(onePer(hostname))
