@@ -116,7 +116,7 @@ func (o *Object) readJSON(resource string, value []byte) bool {
 	o.HasFinalizers = bytes.ContainsRune(metadata.Finalizers, '"')
 
 	switch resource {
-	case Volumes, Claims, Services, IPAddresses, StatefulSets, Definitions, nodes, Jobs, Autoscalers:
+	case Volumes, Claims, Services, IPAddresses, StatefulSets, Definitions, Nodes, Jobs, Autoscalers:
 		return o.readJSONSpecAndStatus(value)
 	}
 	return true

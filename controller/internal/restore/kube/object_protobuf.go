@@ -17,7 +17,7 @@ func (o *Object) readProtobuf(resource string, body message) bool {
 	switch resource {
 	case Pods:
 		o.UnfinishedPod = isUnfinishedPod(body)
-	case nodes:
+	case Nodes:
 		o.readProtobufNode(spec)
 	case Jobs:
 		o.readProtobufJob(spec, body.child(objectStatus))

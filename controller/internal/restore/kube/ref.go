@@ -20,7 +20,7 @@ const (
 	IPAddresses    = "ipaddresses"
 	Pods           = "pods"
 	Jobs           = "jobs"
-	nodes          = "nodes"
+	Nodes          = "nodes"
 	Autoscalers    = "horizontalpodautoscalers"
 	StatefulSets   = "statefulsets"
 	APIServices    = "apiservices.apiregistration.k8s.io"

@@ -29,12 +29,21 @@ func (insp *inspection) checkUndelete(c *comparedKey) {
 	case c.written:
 		insp.checkCreatedObject(c)
 	case isNamedObject && insp.undeleteRefusal == nil:
-		// The object is missing, but the planner has withheld it.
-		insp.undeleteRefusal = refuse(backupsv1alpha1.ReasonNotDeleted,
-			"a controller has replaced %s, or has run it. "+
-				"Use its successor, or create a copy from 'kubectl cozy-etcd get'",
-			kube.Printable(c.String()))
+		insp.undeleteRefusal = refuseWithheld(c.Ref)
 	}
+}
+
+// refuseWithheld refuses the undelete of an object that is missing, but that the planner has withheld.
+func refuseWithheld(r kube.Ref) *checkpoint.Refusal {
+	if r.Resource == kube.Nodes {
+		return refuse(backupsv1alpha1.ReasonNotDeleted,
+			"another Node has taken the Pod range of Node %s. "+
+				"Restart the kubelet of the deleted Node, which then registers again and gets a free range",
+			kube.Printable(r.Name))
+	}
+	return refuse(backupsv1alpha1.ReasonNotDeleted,
+		"a controller has replaced %s, or has run it. Use its successor, or create a copy from 'kubectl cozy-etcd get'",
+		kube.Printable(r.String()))
 }
 
 // checkExistingNamedObject refuses the undelete of an object that exists. An existing Namespace can get its missing

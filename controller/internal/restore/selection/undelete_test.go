@@ -62,6 +62,19 @@ func TestChecksOfAnUndelete(t *testing.T) {
 	}
 }
 
+func TestANodeWhosePodRangeIsTakenMustRegisterAgain(t *testing.T) {
+	withNode := func(name string) Keys {
+		node := &corev1.Node{Spec: corev1.NodeSpec{PodCIDRs: []string{"10.244.1.0/24"}}}
+		return Encode(t, false, Objects{Namespace("shop"), At("minions", name, Stored{Object: node})})
+	}
+	undelete := checkpoint.Selection{Undelete: checkpoint.Object{Type: "node", Name: "old"}, AddOnly: true}
+
+	refusal := refusalOf(run(t, undelete, withNode("old"), withNode("new"), maxMemory))
+
+	assert.Regexp(t, "^NotDeleted: .* Node old. Restart the kubelet", refusal)
+	assert.NotContains(t, refusal, "copy")
+}
+
 func TestAnUndeleteSkipsOnlyWhatIsRegenerated(t *testing.T) {
 	shop := Namespace("shop")
 	owner := ConfigMap("shop/settings", "")
