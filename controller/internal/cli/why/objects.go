@@ -37,7 +37,8 @@ func (w *walker) describeBackup(f *Finding, backup *backupsv1alpha1.Backup) {
 	switch {
 	case backupsv1alpha1.ToRemove(backup):
 		f.addDetail("It is marked for deletion, so no restore can use it.")
-		w.applyAdvice(f, remedies.ChooseAnotherBackup, etcd, nil)
+		f.advise("To keep it and restore it, pin it:",
+			w.Hints.Kubectl("annotate", "--overwrite", "bkp/"+backup.Name, backupsv1alpha1.AnnotationRemove+"=false"))
 	case backup.Status.Phase == "":
 		f.advise("The Backup has no status, so its snapshot is unknown. "+
 			"Delete it, and import it again with 'kubectl cozy-etcd import'.", "")

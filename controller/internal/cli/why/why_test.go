@@ -361,6 +361,14 @@ func TestCausesAndRemedies(t *testing.T) {
 			}},
 			arg: "plan/p", chain: "Plan/p BackupJob/j", has: []string{"replicas to 1", "backup --wait --etcd=etcd --class=s3"},
 		},
+		"a marked Backup can be pinned": {
+			scene: scene{objects: []string{
+				`Backup b {metadata: {annotations: {cozy-etcd.io/remove: "true"}}, spec: {` + app + `}, status: {phase: Ready}}`,
+			}},
+			arg:   "backup/b",
+			chain: "Backup/b",
+			has:   []string{"annotate --overwrite bkp/b cozy-etcd.io/remove=false"},
+		},
 		"a damaged Backup": {
 			scene: scene{objects: []string{
 				`Backup b {spec: {` + app + `}, ` + status("Failed", "ArtifactBroken", "bad page", `{type: Verified, status: "False"}`) + `}`,

@@ -29,7 +29,9 @@ var Table = statemachine.Table[state.Observed, *steps.Context, steps.Detail]{
 	)},
 
 	// 1. Validate the job, take the lock and capture the cluster.
-	{Name: "no checkpoint yet", When: awaitsCheckpoint, Rules: slices.Concat(steps.ValidateRules, steps.StartRules)},
+	{Name: "no checkpoint yet", When: awaitsCheckpoint, Rules: steps.AnnotateRefused(
+		steps.ValidateRules, steps.StartRules,
+	)},
 
 	// 2. Verify the snapshot, write the report and take the safety snapshot. Replace also stages both snapshots,
 	// and checks that a new member can download from the store.

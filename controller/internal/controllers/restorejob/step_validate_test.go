@@ -107,6 +107,39 @@ func TestCopiedJobRestoresNothing(t *testing.T) {
 	require.Equal(t, before, f.cluster().GetUID())
 }
 
+func TestCopyOfARefusedJobRestoresNothing(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.create(newJob("early"))
+	refused := f.finish("early")
+	require.Equal(t, "False/"+backupsv1alpha1.ReasonBackupNotFound, condition(refused, "Ready"))
+	require.Empty(t, refused.Finalizers)
+
+	f.setupSingleMember("copy")
+	copied := f.job("copy")
+	copied.Annotations = refused.Annotations
+	require.NoError(t, f.admin.Update(t.Context(), copied))
+
+	f.requireRefused("copy", backupsv1alpha1.ReasonJobCopied)
+}
+
+func TestTheRefusalOfAMarkedBackupNamesThePin(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.setupSingleMember("marked")
+	backup := f.backup("good")
+	backup.Annotations = map[string]string{backupsv1alpha1.AnnotationRemove: "true"}
+	require.NoError(t, f.admin.Update(t.Context(), backup))
+
+	message := f.requireRefused("marked", backupsv1alpha1.ReasonBackupNotReady)
+	require.Contains(t, message, "kubectl -n "+f.ns+" annotate --overwrite bkp/good cozy-etcd.io/remove=false")
+
+	backup.Annotations[backupsv1alpha1.AnnotationRemove] = "false"
+	require.NoError(t, f.admin.Update(t.Context(), backup))
+	f.create(newJob("pinned"))
+	require.Equal(t, phaseSucceeded, f.finish("pinned").Status.Phase)
+}
+
 func TestDryRunIsNotAnnotatedAndMayBeCopied(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

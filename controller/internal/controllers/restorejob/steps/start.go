@@ -3,6 +3,7 @@ package steps
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -18,6 +19,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/targets"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 // StartRules queue the job, take the application's lock and create the checkpoint.
@@ -42,10 +44,7 @@ var StartRules = []Rule{
 	{
 		Name: "AddFinalizer",
 		When: func(s state.Observed) bool { return !s.Job.Finalizer || s.Request.LacksRunAs },
-		Then: func(state.Observed) Decision {
-			return Do("AddFinalizer", addFinalizer, backupsv1alpha1.ReasonCapturing,
-				"adding the finalizer to the RestoreJob")
-		},
+		Then: decideAddFinalizer,
 	},
 	{Name: "Lock", When: lacksLock, Then: decideLock},
 	{
@@ -84,6 +83,27 @@ var RecaptureRules = []Rule{
 				"the cluster's spec is captured, sha256 %s", s.Checkpoint.SHA256))
 		},
 	},
+}
+
+// AnnotateRefused returns rules that annotate a job before they fail it. Otherwise a copy of the job would run once
+// the cause of the refusal is gone. The finalizer comes with the annotation, which alone means that the job has ended.
+func AnnotateRefused(groups ...[]Rule) []Rule {
+	annotate := decideAddFinalizer(state.Observed{}).Action
+	rules := slices.Concat(groups...)
+	for i, rule := range rules {
+		rules[i].Then = func(s state.Observed) Decision {
+			d := rule.Then(s)
+			if d.Verb == statemachine.Fail && s.Request.LacksRunAs {
+				return d.WithAction(annotate)
+			}
+			return d
+		}
+	}
+	return rules
+}
+
+func decideAddFinalizer(state.Observed) Decision {
+	return Do("AddFinalizer", addFinalizer, backupsv1alpha1.ReasonCapturing, "adding the finalizer to the RestoreJob")
 }
 
 // queuedTooLong reports whether a job that has not started has waited for the lock beyond the queue limit.

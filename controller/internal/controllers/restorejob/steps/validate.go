@@ -30,7 +30,7 @@ var ValidateRules = []Rule{
 		When: func(s state.Observed) bool { return s.Job.CopyOf != "" },
 		Then: func(s state.Observed) Decision {
 			return Decide.Fail(backupsv1alpha1.ReasonJobCopied,
-				"this is a copy of a RestoreJob that has run already, with UID %s: "+
+				"this is a copy of a RestoreJob that has run already or was refused, with UID %s: "+
 					"to restore again, create one without annotation %s",
 				s.Job.CopyOf, backupsv1alpha1.AnnotationRunAs)
 		},
@@ -55,8 +55,9 @@ var ValidateRules = []Rule{
 		When: func(s state.Observed) bool { return s.Request.Backup.Deleting },
 		Then: func(s state.Observed) Decision {
 			return Decide.Fail(backupsv1alpha1.ReasonBackupNotReady,
-				"Backup %q is being deleted, or is marked for deletion: see its annotation %s",
-				s.Request.BackupName, backupsv1alpha1.AnnotationRemove)
+				"Backup %q is being deleted, or is marked for deletion. To restore a marked Backup, first pin it: "+
+					"kubectl -n %s annotate --overwrite bkp/%s %s=false",
+				s.Request.BackupName, s.Lock.Namespace, s.Request.BackupName, backupsv1alpha1.AnnotationRemove)
 		},
 	},
 	{
