@@ -27,6 +27,9 @@ const allMembers = -1
 // fakeOperator creates the objects that the real operator would, one stage per step. It runs no etcd: the fixture
 // answers for the members.
 type fakeOperator struct {
+	// helmWaits means that a Helm action is running, so that helm-controller observes no suspension.
+	helmWaits bool
+
 	f *fixture
 	// members is how many members come up, or allMembers.
 	members int
@@ -126,7 +129,7 @@ func (o *fakeOperator) grow(cluster *unstructured.Unstructured, id string) {
 // flux simulates helm-controller for a suspended release: it only updates the observed generation.
 func (o *fakeOperator) flux() {
 	hr := o.f.helmRelease()
-	if hr == nil {
+	if hr == nil || o.helmWaits {
 		return
 	}
 	if suspended, _, _ := unstructured.NestedBool(hr.Object, "spec", "suspend"); !suspended {

@@ -54,11 +54,30 @@ func observeRelease(ctx context.Context, rc *steps.Context) error {
 
 	rc.Release = &flux.Release{Object: object, Typed: typed}
 	rc.State.Release = flux.Observe(rc.Release, rc.Cluster, rc.Job.UID)
-	if rc.Checkpoint != nil {
-		suspendedAt := rc.Checkpoint.Steps[checkpoint.StepSuspend].Time
-		rc.State.Release.Busy = flux.IsBusy(typed, suspendedAt, rc.State.Now)
+	if state.Reversible(rc.State) {
+		rc.State.Release.Busy, err = mustAwaitHelm(ctx, rc)
 	}
-	return nil
+	return err
+}
+
+// mustAwaitHelm reports whether the restore has to wait for a Helm action. If the etcd has no quorum, the action may
+// itself wait for the etcd until its timeout. The restore then waits only for the grace period, and relies on the fence.
+func mustAwaitHelm(ctx context.Context, rc *steps.Context) (bool, error) {
+	suspendedAt := rc.Checkpoint.Steps[checkpoint.StepSuspend].Time
+	if !flux.IsBusy(rc.Release.Typed, suspendedAt, rc.State.Now) {
+		return false, nil
+	}
+
+	inGracePeriod := rc.State.Now.Before(suspendedAt.Add(flux.SuspendGracePeriod))
+	fenceSuffices := !rc.MissingFence && rc.Release.ActionIsHarmless()
+	if inGracePeriod || !fenceSuffices {
+		return true, nil
+	}
+	if rc.Cluster == nil {
+		return false, nil
+	}
+	votes, err := rc.CountVoters(ctx)
+	return votes.CanServe(), err
 }
 
 // releaseName returns the name of the HelmRelease. That is the name in the checkpoint, or else the name in the

@@ -16,7 +16,7 @@ type Release struct {
 	Suspended      bool
 	Finalizer      bool   // has our finalizer
 	SuspendedByJob bool   // our annotation attributes the suspension to this job
-	Busy           bool   // a Helm action is in progress
+	Busy           bool   // the restore has to wait for a Helm action
 	Unsafe         string // why a restore must not rely on it
 	// Helm is the namespace/name of the Helm release, or empty if it is not installed.
 	Helm string

@@ -99,6 +99,20 @@ func IsBusy(hr *fluxv2.HelmRelease, suspendedAt, now time.Time) bool {
 	return progressing && now.Sub(reconciling.LastTransitionTime.Time) < longestAction
 }
 
+// ActionIsHarmless reports whether a Helm action that is still running could not delete a restored cluster, provided
+// that UnsafeReason accepts the release. The action keeps the spec with which it began, so a restore's suspension must
+// be the only edit since.
+func (r *Release) ActionIsHarmless() bool {
+	for _, action := range []string{"upgrade", "rollback"} {
+		// With this setting, a failed action deletes what it has created, which may include the EtcdCluster.
+		if cleansUp, _, _ := unstructured.NestedBool(r.Object.Object, "spec", action, "cleanupOnFail"); cleansUp {
+			return false
+		}
+	}
+	editedOnce := r.Typed.Generation == r.Typed.Status.LastAttemptedGeneration+1
+	return editedOnce && SuspendedByRestore(r.Object)
+}
+
 // AppliedServerSide reports whether helm-controller applied the cluster server-side. It keeps doing so unless
 // spec.upgrade.serverSideApply is set.
 func AppliedServerSide(cluster metav1.Object) bool {

@@ -38,7 +38,8 @@ var SuspendRules = []steps.Rule{
 		When: func(s state.Observed) bool { return s.Release != nil && s.Release.Busy },
 		Then: func(s state.Observed) steps.Decision {
 			return steps.Decide.Wait(flux.SuspendGracePeriod, backupsv1alpha1.ReasonSuspending,
-				"HelmRelease %q is suspended, but helm-controller has not noticed yet, and may still be upgrading",
+				"HelmRelease %q is suspended: waiting for any running Helm action, "+
+					"which ends at its timeout or when helm-controller restarts",
 				s.Release.Name)
 		},
 	},
