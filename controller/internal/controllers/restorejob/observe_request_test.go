@@ -63,6 +63,7 @@ kind: EtcdCluster
 metadata:
   name: etcd
   labels: {chart.example/label: "yes"}
+  annotations: {cozy-etcd.io/changes: Automatic}
 spec:
   version: 3.6.11
   replicas: 1
@@ -118,7 +119,7 @@ func TestRestoreWithoutALiveClusterFromTheBackup(t *testing.T) {
 	u := f.cluster()
 	require.True(t, has(u, "spec", "futureField", "x"))
 	size, _, _ := nested(u, "spec", "storage", "size")
-	require.Equal(t, "2Gi", size)
+	require.Equal(t, "3Gi", size, "the release has the larger size")
 	require.Equal(t, map[string]string{"chart.example/label": "yes", "app.kubernetes.io/managed-by": "Helm"}, u.GetLabels(),
 		"the metadata come from the manifest")
 	require.Equal(t, "etcd", u.GetAnnotations()["meta.helm.sh/release-name"])

@@ -139,6 +139,8 @@ type Checkpoint struct {
 
 	// SpecFrom says where Cluster came from, such as FromLive.
 	SpecFrom string `json:"specFrom"`
+	// SpecWarning says which settings Cluster may lack, if it came from a Backup.
+	SpecWarning string `json:"specWarning,omitempty"`
 	// SHA256 is the digest of the JSON form of Cluster, in hex.
 	SHA256 string `json:"sha256"`
 	// PreviousUID and PreviousClusterID identify the replaced cluster, if there was one.

@@ -38,13 +38,16 @@ func (cp *Checkpoint) DataAt() time.Time {
 // pass the result as recoveryTime.
 func FormatTime(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 
-// Warnings returns the warnings about the recovery target. Once there are Findings, it adds the warnings of the review
-// and of the download check.
+// Warnings returns the warnings about the recovery target. Once there are Findings, it adds the warnings of the review,
+// of the spec and of the download check.
 func (cp *Checkpoint) Warnings() []string {
 	if cp.Findings == nil {
 		return cp.RecoveryWarnings
 	}
 	warnings := slices.Concat(cp.RecoveryWarnings, cp.Findings.Warnings)
+	if cp.SpecWarning != "" {
+		warnings = append(warnings, cp.SpecWarning)
+	}
 	if cp.DownloadCheck.Warning != "" {
 		warnings = append(warnings, cp.DownloadCheck.Warning)
 	}

@@ -70,6 +70,8 @@ type Request struct {
 	Options checkpoint.Options
 	// Spec is the EtcdCluster to recreate.
 	Spec map[string]any
+	// SpecWarning says which settings Spec may lack, or is empty.
+	SpecWarning string
 	// Older is the checkpoint of an earlier restore, if Spec came from there.
 	Older *checkpoint.Checkpoint
 }

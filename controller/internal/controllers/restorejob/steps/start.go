@@ -196,6 +196,7 @@ func capture(ctx context.Context, rc *Context) error {
 	// An existing cluster takes precedence over any other source of the spec.
 	if rc.Cluster != nil {
 		cp.SpecFrom = checkpoint.FromLive
+		cp.SpecWarning = ""
 		cp.Supersedes = ""
 		if err := cp.SetCluster(clusterspec.Capture(rc.Cluster)); err != nil {
 			return err
@@ -218,6 +219,7 @@ func (rc *Context) newCheckpoint() *checkpoint.Checkpoint {
 		BackupUID:   rc.Request.Backup.UID,
 		Options:     rc.Request.Options,
 		SpecFrom:    rc.State.Request.SpecFrom,
+		SpecWarning: rc.Request.SpecWarning,
 		HighWater:   rc.Lock.HighWater,
 	}
 	targets.SetBackup(cp, rc.Request.Backup, rc.Request.Source, rc.Cluster)

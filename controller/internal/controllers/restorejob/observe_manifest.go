@@ -1,0 +1,113 @@
+package restorejob
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/helm"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
+)
+
+// deployedRelease is the Helm release of an application whose EtcdCluster is gone.
+type deployedRelease struct {
+	name             string
+	namespace        string
+	storageNamespace string
+	// revision is 0 if no deployed revision was found.
+	revision int
+	// cluster is the EtcdCluster in the manifest, or nil if none can be read.
+	cluster map[string]any
+}
+
+// findDeployedRelease takes the release from the HelmRelease's history. Without a HelmRelease, it looks for a release
+// with the application's name.
+func findDeployedRelease(ctx context.Context, rc *steps.Context) (deployedRelease, error) {
+	release := deployedRelease{name: rc.Application(), namespace: rc.Job.Namespace, storageNamespace: rc.Job.Namespace}
+	if rc.Release == nil {
+		var err error
+		release.revision, err = helm.DeployedRevision(ctx, rc.Reader, rc.Key(release.name))
+		return release, err
+	}
+
+	status := rc.Release.Typed.Status
+	release.storageNamespace = cmp.Or(status.StorageNamespace, rc.Job.Namespace)
+	for _, entry := range status.History { // Flux lists the newest revision first.
+		if entry.Status == helm.StatusDeployed || entry.Status == "superseded" {
+			release.name = entry.Name
+			release.namespace = entry.Namespace
+			release.revision = entry.Version
+			break
+		}
+	}
+	return release, nil
+}
+
+// readDeployedRelease finds the release, and reads its manifest. It reads no Secret of another namespace.
+func readDeployedRelease(ctx context.Context, rc *steps.Context) (deployedRelease, error) {
+	release, err := findDeployedRelease(ctx, rc)
+	if err != nil {
+		return release, err
+	}
+	if release.revision == 0 || release.storageNamespace != rc.Job.Namespace {
+		return release, nil
+	}
+
+	secret := &corev1.Secret{}
+	name := helm.SecretName(release.name, release.revision)
+	err = rc.Reader.Get(ctx, rc.Key(name), secret)
+	if apierrors.IsNotFound(err) {
+		return release, nil
+	}
+	if err != nil {
+		return release, fmt.Errorf("read the Helm release Secret %s: %w", name, err)
+	}
+
+	// If the Secret cannot be decoded, the error is only logged, because another source may have the spec.
+	release.cluster, err = decodeClusterFromSecret(secret, rc.Application())
+	if err != nil {
+		log.FromContext(ctx).Info("cannot take the cluster's spec from the Helm release Secret",
+			"secret", name, "problem", err.Error())
+	}
+	return release, nil
+}
+
+func decodeClusterFromSecret(secret *corev1.Secret, application string) (map[string]any, error) {
+	release, err := helm.Decode(secret.Data["release"])
+	if err != nil {
+		return nil, err
+	}
+	return clusterspec.FromManifest(release.Manifest, application)
+}
+
+// settingsWarning says which settings of the release a cluster with the Backup's spec lacks, or returns "".
+func settingsWarning(ctx context.Context, rc *steps.Context, release deployedRelease, cluster map[string]any) string {
+	// In GitOps mode, the Etcd applies its settings after the restore. A failed read only causes a needless warning.
+	etcd := apis.Metadata(gitopsv1alpha1.GroupVersion.WithKind("Etcd"))
+	if err := rc.Reader.Get(ctx, rc.Key(rc.Application()), etcd); err == nil {
+		return ""
+	}
+
+	// An upgrade would not do: Helm 3 patches a custom resource only where two revisions differ.
+	applyAgain := fmt.Sprintf("helm get manifest %s -n %s | kubectl apply -n %s -f -",
+		text.ShellQuote(release.name), text.ShellQuote(release.storageNamespace), rc.Job.Namespace)
+	if release.cluster == nil {
+		return fmt.Sprintf("no Helm manifest of the EtcdCluster can be read, so it gets the Backup's spec, "+
+			"and loses its labels and annotations. Apply its manifest again after the restore. With Helm, run %q",
+			applyAgain)
+	}
+	differences := clusterspec.Differences(cluster, release.cluster)
+	if len(differences) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("the EtcdCluster gets the Backup's spec, which differs from the Helm release in %s. "+
+		"After the restore, correct the release's values, or apply them with %q", text.List(differences), applyAgain)
+}
