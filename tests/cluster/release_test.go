@@ -50,15 +50,15 @@ func (r *managedRelease) create(values chartValues) {
 	upgrade := maps.Clone(retry)
 	// Flux applies a commit only after it has given up waiting for the previous one.
 	upgrade["timeout"] = "45s"
+	r.createHelmRelease(map[string]any{"releaseName": release, "interval": "1h", "install": retry, "upgrade": upgrade})
+}
+
+// createHelmRelease adds the published chart and the values to a spec, and creates a HelmRelease with it.
+func (r *managedRelease) createHelmRelease(spec map[string]any) {
+	spec["chartRef"] = map[string]any{"kind": "ExternalArtifact", "name": release}
+	spec["values"] = r.values
 	hr := r.helmRelease()
-	hr.Object["spec"] = map[string]any{
-		"releaseName": release,
-		"interval":    "1h",
-		"chartRef":    map[string]any{"kind": "ExternalArtifact", "name": release},
-		"install":     retry,
-		"upgrade":     upgrade,
-		"values":      r.values,
-	}
+	hr.Object["spec"] = spec
 	require.NoError(r.t, r.Create(r.t.Context(), hr))
 
 	// Flux does not uninstall a suspended release, so the tenant's cleanup can remove the control plane first.

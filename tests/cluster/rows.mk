@@ -21,6 +21,7 @@ CLUSTER_TEST_shared-access := TestSharedEtcdDoesNotIsolateControlPlanes
 CLUSTER_TEST_autoscaler := TestAutoscaler
 CLUSTER_TEST_corrections := TestCorrections/$(OPERATION)
 CLUSTER_TEST_obstacles := TestObstacles/$(OPERATION)
+CLUSTER_TEST_release-incident := TestReleaseIncident/$(OPERATION)
 CLUSTER_TEST_cozystack := TestCozystack$$/$(OPERATION)
 CLUSTER_TEST_cozystack-recovery := TestCozystackRecovery
 CLUSTER_TEST_one-restart := TestOneRestartPerMember
