@@ -67,6 +67,7 @@ annotations:
 - record
 - recovery
 - release-lineages
+- removable
 - remove
 - remove-by
 - replicas-before

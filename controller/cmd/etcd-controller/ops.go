@@ -25,7 +25,7 @@ import (
 // setupOps adds the member guard and the deletion of ended member Pods. If the API server serves EtcdOpsRequests, it
 // also adds the controllers that run or create such requests, and the retries of missing member Pods.
 func (w *wiring) setupOps() {
-	w.add("the member guard", &memberguard.Reconciler{Client: w.client, Reader: w.live})
+	w.add("the member guard", &memberguard.Reconciler{Client: w.client, Reader: w.live, Now: time.Now})
 	if w.deleteEnded {
 		w.add("the deletion of ended Pods", &endedpods.Reconciler{
 			Client: w.client,

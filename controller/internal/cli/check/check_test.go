@@ -163,6 +163,7 @@ func TestEachFaultIsFound(t *testing.T) {
 		{"Policies", warning, "aggregated API servers unready: etcd-restore-fence", func(i in) {
 			i.policies["etcd-restore-fence"].Spec.ParamKind = &admissionv1.ParamKind{APIVersion: "coordination.k8s.io/v1", Kind: "Lease"}
 		}},
+		{"Policies", warning, "members all crash", func(i in) { i.policies["etcd-member-deletion"].Name = "" }},
 		{"Policies", warning, "any HelmRelease", func(i in) { i.policies["etcd-controller-writes"].Name = "" }},
 		{"Policies", failed, "no binding with the action Deny", func(i in) { i.bindings["etcd-in-use"].Spec.ValidationActions[0] = "Warn" }},
 		{"Policies", failed, "takeover.enabled=true", func(i in) {

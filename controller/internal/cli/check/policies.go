@@ -29,6 +29,7 @@ var policies = map[string]admissionv1.ValidationAction{
 	"etcd-authority":             admissionv1.Deny,
 	"etcd-controller-writes":     admissionv1.Deny,
 	"etcd-in-use":                admissionv1.Deny,
+	"etcd-member-deletion":       admissionv1.Deny,
 	"etcd-versions":              admissionv1.Deny,
 	"etcd-restore-fence":         admissionv1.Deny,
 	"etcd-restore-credentials":   admissionv1.Deny,
@@ -42,6 +43,12 @@ var policies = map[string]admissionv1.ValidationAction{
 	"etcd-takeover-snapshots":    admissionv1.Deny,
 	"etcd-takeover-classes":      admissionv1.Deny,
 	"etcd-restore-options":       admissionv1.Deny,
+}
+
+// riskWithout describes the policies that earlier charts lack, and without which everything still works.
+var riskWithout = map[string]string{
+	"etcd-controller-writes": "the controller may change any HelmRelease",
+	"etcd-member-deletion":   "the operator may delete the volumes of an etcd whose members all crash",
 }
 
 // isTakeoverPolicy reports whether a policy is one of those that keep other backup drivers away from the jobs of etcds.
@@ -130,10 +137,8 @@ func (c *checker) checkPolicies(ctx context.Context, r *result) error {
 		if !exists[name] && optional {
 			continue
 		}
-		if !exists[name] && shortName == "etcd-controller-writes" {
-			// Earlier charts lack this policy, and everything works without it.
-			r.warnf("ValidatingAdmissionPolicy %s is missing, so the controller may change any HelmRelease. %s.",
-				name, upgradeChart)
+		if risk := riskWithout[shortName]; !exists[name] && risk != "" {
+			r.warnf("ValidatingAdmissionPolicy %s is missing, so %s. %s.", name, risk, upgradeChart)
 			continue
 		}
 		checked++

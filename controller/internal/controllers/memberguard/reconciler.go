@@ -2,19 +2,25 @@
 //
 // The operator deletes a crashing member, and so its volume, if the EtcdCluster's status.readyMembers shows a quorum.
 // But it does not update that field while etcd does not answer, so this controller lowers it.
+//
+// That comes too late if the Pods have restarted before, or if the controller is down. So the chart's policy
+// etcd-member-deletion also refuses the deletion until this controller has annotated the member as removable.
 package memberguard
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
@@ -33,6 +39,7 @@ const recheck = 10 * time.Second
 type Reconciler struct {
 	Client client.Client
 	Reader client.Reader // uncached
+	Now    func() time.Time
 }
 
 // SetupWithManager starts the watches, if the API server serves EtcdMembers. A change of readyMembers triggers nothing:
@@ -41,10 +48,18 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	if served, err := apis.Served(mgr.GetClient(), &etcdv1alpha2.EtcdMember{}); err != nil || !served {
 		return err
 	}
+	targetChanges := predicate.Funcs{UpdateFunc: enqueue.Update(targetChanged)}
 	b := ctrl.NewControllerManagedBy(mgr).Named("memberguard").
+		For(etcdv1alpha2.WholeCluster(), builder.WithPredicates(targetChanges)).
 		Watches(&etcdv1alpha2.EtcdMember{}, enqueue.Named(enqueue.Label(etcdv1alpha2.LabelCluster))).
 		Watches(&corev1.Pod{}, enqueue.Named(clusterOfMemberPod), builder.OnlyMetadata)
 	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: 4}, r)
+}
+
+func targetChanged(before, after *unstructured.Unstructured) bool {
+	from, _, _ := unstructured.NestedInt64(before.Object, "status", "observed", "replicas")
+	to, _, _ := unstructured.NestedInt64(after.Object, "status", "observed", "replicas")
+	return from != to
 }
 
 func clusterOfMemberPod(pod client.Object) string {
@@ -68,7 +83,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 		return ctrl.Result{}, err
 	}
 
-	if err := r.lowerReadyMembers(ctx, cluster, all); err != nil {
+	if err := errors.Join(r.lowerReadyMembers(ctx, cluster, all), r.annotateRemovable(ctx, cluster, all)); err != nil {
 		return ctrl.Result{}, err
 	}
 	if slices.ContainsFunc(all, members.Member.PodUnready) {

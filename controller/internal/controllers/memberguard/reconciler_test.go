@@ -68,7 +68,7 @@ func newAPI(status etcdv1alpha2.EtcdClusterStatus, states ...state) client.WithW
 }
 
 func newReconciler(c client.Client) *Reconciler {
-	return &Reconciler{Client: c, Reader: c}
+	return &Reconciler{Client: c, Reader: c, Now: func() time.Time { return now }}
 }
 
 func clusterIn(t *testing.T, c client.Client) *etcdv1alpha2.EtcdCluster {
