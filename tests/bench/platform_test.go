@@ -148,19 +148,19 @@ func (g *largePlatform) install(ctx context.Context, i int) error {
 	if err := g.Client.Status().Update(ctx, pod); err != nil {
 		return err
 	}
+	member.Status.IsVoter = true
+	meta.SetStatusCondition(&member.Status.Conditions, metav1.Condition{
+		Type: etcdv1alpha2.ConditionReady, Status: metav1.ConditionTrue, Reason: "PodReady",
+	})
+	if err := g.Client.Status().Update(ctx, member); err != nil {
+		return err
+	}
 	cluster.Status.ClusterID = "1"
 	cluster.Status.ReadyMembers = 1
 	meta.SetStatusCondition(&cluster.Status.Conditions, metav1.Condition{
 		Type: etcdv1alpha2.ConditionAvailable, Status: metav1.ConditionTrue, Reason: "QuorumHealthy",
 	})
-	if err := g.Client.Status().Update(ctx, cluster); err != nil {
-		return err
-	}
-	member.Status.IsVoter = true
-	meta.SetStatusCondition(&member.Status.Conditions, metav1.Condition{
-		Type: etcdv1alpha2.ConditionReady, Status: metav1.ConditionTrue, Reason: "PodReady",
-	})
-	return g.Client.Status().Update(ctx, member)
+	return g.Client.Status().Update(ctx, cluster)
 }
 
 // addControlPlane creates an application's DataStore and one control plane on it. No Kamaji runs, so it also writes their status.

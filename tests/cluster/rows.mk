@@ -29,6 +29,7 @@ CLUSTER_TEST_point-in-time := TestPointInTimeNamespace
 CLUSTER_TEST_point-in-time-latest := TestPointInTimeLatest
 CLUSTER_TEST_cancelled-backup := TestCancelledBackup/$(OPERATION)
 CLUSTER_TEST_power-cut := TestPowerCut
+CLUSTER_TEST_crashing-members := TestCrashingMembers
 CLUSTER_TEST_stopping := TestStopping/$(OPERATION)
 CLUSTER_TEST_successor := TestSuccessor/$(OPERATION)
 CLUSTER_TEST_private-ca := TestPrivateCA

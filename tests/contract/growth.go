@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -169,16 +168,7 @@ func crashingMemberIsReplaced(ctx context.Context, l *fixture) error {
 		return err
 	}
 	m := &ms[2]
-	old := m.DeepCopy()
-	// The schema accepts a duration that overflows in etcd, which then exits immediately.
-	m.Spec.Options.AutoCompactionMode = "periodic"
-	m.Spec.Options.AutoCompactionRetention = "9999999999h"
-	if err := l.Client.Patch(ctx, m, client.MergeFrom(old)); err != nil {
-		return err
-	}
-	pod := &corev1.Pod{}
-	key := client.ObjectKeyFromObject(m)
-	if err := errors.Join(l.Client.Get(ctx, key, pod), l.Client.Delete(ctx, pod)); err != nil {
+	if err := l.restartWithRetention(ctx, m, crashingRetention); err != nil {
 		return err
 	}
 	err = l.until(ctx, "two of three", func() error {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	admissionv1 "k8s.io/api/admissionregistration/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
@@ -39,11 +40,15 @@ func TestRealOperator(t *testing.T) {
 	require.NoError(t, err)
 	bin, err := env.Bin()
 	require.NoError(t, err)
+	policy := client.ObjectKey{Name: "etcd-member-deletion.cozy-etcd.io"}
+	err = c.Get(t.Context(), policy, &admissionv1.ValidatingAdmissionPolicy{})
+	require.NoError(t, client.IgnoreNotFound(err))
+	guarded := err == nil
 	checkAll(t, &Target{
 		Client: c, Dial: forwarder{config, c}.dial, ClusterDomain: setting("CLUSTER_DOMAIN", "cluster.local"),
 		Version: setting("ETCD_VERSION", "3.6.11"), OtherMinor: setting("OTHER_MINOR", ""),
 		RestoresItsMinorOnly: setting("LATER_OPERATOR", "") != "true",
-		AuthLatch:            latch, Bin: bin,
+		AuthLatch:            latch, Bin: bin, Guarded: guarded,
 		Store: Store{
 			Inside: required(t, "S3_INSIDE"), Outside: required(t, "S3_OUTSIDE"), Bucket: required(t, "S3_BUCKET"),
 			Region:    setting("S3_REGION", "us-east-1"),

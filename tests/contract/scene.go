@@ -23,6 +23,7 @@ type Scene struct {
 func Scenes(t *Target) []Scene {
 	return []Scene{
 		{"three-members", growthFacts()},
+		{"outage", outageFacts(t)},
 		{"restored", restoreFacts(t)},
 		{"changed", changeFacts()},
 		{"snapshots", snapshotFacts(t)},

@@ -47,6 +47,9 @@ type Target struct {
 	Version, OtherMinor string
 	// RestoresItsMinorOnly is true for v0.5.4.
 	RestoresItsMinorOnly bool
+	// Guarded means that our controller or its policy keeps the operator from deleting members. That skips the facts
+	// about an outage.
+	Guarded bool
 	// AuthLatch is how long a snapshot waits for authentication to be enabled: 15 minutes on a real operator. Zero skips its fact.
 	AuthLatch time.Duration
 	// Bin is a directory that contains etcdutl-<version>.

@@ -73,6 +73,7 @@ func startLocal(t *testing.T, logs string) *local {
 		}
 	}
 	e.Operator.Faults.Update(func(p *etcdoperator.Plan) {
+		p.AsServiceAccount = l.upgrade == nil // an earlier controller marks no member as removable
 		p.HoldStart = func(namespace, pod string) bool {
 			l.mu.Lock()
 			defer l.mu.Unlock()

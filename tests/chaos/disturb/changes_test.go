@@ -13,6 +13,7 @@ import (
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
@@ -189,6 +190,8 @@ func loseQuorum(r *run) {
 		return err == nil && len(slices.Compact(slices.Collect(maps.Values(revisions)))) == 1
 	}, waitTimeout, harness.Poll)
 	voters := r.awaitHealthy().voters
+	// Until the controller runs, only the chart's policy keeps the operator from deleting the members.
+	platform.Operator.Faults.Update(func(p *etcdoperator.Plan) { p.AsServiceAccount = true })
 	r.keepDown(func(member string) bool { return slices.Contains(voters[1:], member) })
 	r.kill(voters[1])
 	r.kill(voters[2])

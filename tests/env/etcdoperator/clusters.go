@@ -116,13 +116,21 @@ func (c clusters) step(ctx context.Context, p *clusterState) (ctrl.Result, error
 	switch {
 	case p.desired() > 0 && p.ready() == 0 && resuming(p):
 		return c.requeue(), nil
-	case p.desired() > 0 && p.ready() > 0 && c.promote(ctx, p): // no member can be queried while none is ready
-		return c.requeue(), nil // the status is not refreshed while a member is being added
+	case p.ready() == 0 && reportedPaused(p.cluster):
+		// A resumed member answers seconds before its Pod is ready. Here, that is too brief for a call to etcd.
+		return c.report(ctx, p)
+	case p.desired() > 0 && c.promote(ctx, p):
+		return c.requeue(), nil // the status is not refreshed while a member is being added, or etcd does not answer
 	}
 	if p.desired() > 0 && p.complete() && awaitsAuth(p.cluster) {
 		return c.requeue(), c.enableAuth(ctx, p)
 	}
 	return c.report(ctx, p)
+}
+
+func reportedPaused(c *etcdv1alpha2.EtcdCluster) bool {
+	available := meta.FindStatusCondition(c.Status.Conditions, etcdv1alpha2.ConditionAvailable)
+	return available != nil && available.Reason == etcdv1alpha2.ReasonPaused
 }
 
 // resuming reports whether a member's status still says Paused after a scale-up. Until that changes, quorum loss is not

@@ -12,6 +12,9 @@ import (
 type Plan struct {
 	// Frozen stops all reconciles, as if the operator hung.
 	Frozen bool
+	// AsServiceAccount makes the operator delete members as a ServiceAccount, so that the policy etcd-member-deletion
+	// applies. Otherwise it acts as the environment's administrator, and needs no running controller.
+	AsServiceAccount bool
 	// BlockPVC keeps a claim Pending.
 	BlockPVC func(namespace, claim string) bool
 	// BlockStore keeps a Pod from the store, as a network policy would, while the controller still reaches it. It

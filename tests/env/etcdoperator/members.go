@@ -3,6 +3,7 @@ package etcdoperator
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	corev1 "k8s.io/api/core/v1"
@@ -61,7 +62,7 @@ func (r members) run(ctx context.Context, m *etcdv1alpha2.EtcdMember) (ctrl.Resu
 		hadPod := m.Status.PodUID != ""
 		hasSamePod := pod != nil && string(pod.UID) == m.Status.PodUID
 		if hadPod && !hasSamePod {
-			return ctrl.Result{}, r.client.Delete(ctx, m) // its data was lost with the Pod
+			return ctrl.Result{}, r.deleteMember(ctx, m) // its data was lost with the Pod
 		}
 	} else if err := r.createOwned(ctx, m, claim(m)); err != nil {
 		return ctrl.Result{}, err
@@ -163,29 +164,34 @@ func (r members) labelRole(ctx context.Context, m *etcdv1alpha2.EtcdMember, pod 
 	return client.IgnoreNotFound(r.client.Patch(ctx, pod, client.MergeFrom(before)))
 }
 
-// replaceBroken deletes a member whose etcd has crashed too often, if the others keep quorum without it. Its Pod and
-// claim are deleted with it, and the cluster then adds a new member.
+// replaceBroken deletes a member whose etcd has crashed too often, if readyMembers shows a quorum without it, however
+// old that count is. Its Pod and claim are deleted with it, and the cluster then adds a new member.
 func (r members) replaceBroken(ctx context.Context, m *etcdv1alpha2.EtcdMember, pod *corev1.Pod) (bool, error) {
 	containers := pod.Status.ContainerStatuses
 	reachedCrashLimit := len(containers) > 0 && containers[0].RestartCount >= crashLimit
 	if node.PodReady(pod) || !reachedCrashLimit {
 		return false, nil
 	}
-	list := &etcdv1alpha2.EtcdMemberList{}
-	if err := r.client.List(ctx, list, client.InNamespace(m.Namespace),
-		client.MatchingLabels{etcdv1alpha2.LabelCluster: m.Spec.ClusterName}); err != nil {
-		return false, err
+	cluster := &etcdv1alpha2.EtcdCluster{}
+	err := r.client.Get(ctx, client.ObjectKey{Namespace: m.Namespace, Name: m.Spec.ClusterName}, cluster)
+	if err != nil || cluster.Status.Observed == nil {
+		return false, client.IgnoreNotFound(err)
 	}
-	others := 0
-	for i := range list.Items {
-		if list.Items[i].Name != m.Name && ready(&list.Items[i]) && list.Items[i].Status.IsVoter {
-			others++
-		}
+	others := cluster.Status.ReadyMembers
+	if ready(m) {
+		others--
 	}
-	if others == 0 || others < len(list.Items)/2+1 {
+	if target := cluster.Status.Observed.Replicas; target == 0 || others <= target/2 {
 		return false, nil
 	}
-	return true, client.IgnoreNotFound(r.client.Delete(ctx, m))
+	return true, r.deleteMember(ctx, m)
+}
+
+func (o *Operator) deleteMember(ctx context.Context, m *etcdv1alpha2.EtcdMember) error {
+	if o.Faults.in(m.Namespace).AsServiceAccount {
+		return client.IgnoreNotFound(o.serviceAccount.Delete(ctx, m))
+	}
+	return client.IgnoreNotFound(o.client.Delete(ctx, m))
 }
 
 // report derives the member's status from its Pod. It returns true if the member must be polled again.
@@ -371,6 +377,10 @@ func (r members) leave(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, m
 		client.MatchingLabels{etcdv1alpha2.LabelCluster: m.Spec.ClusterName}); err != nil {
 		return err
 	}
+	stays := func(o etcdv1alpha2.EtcdMember) bool { return o.DeletionTimestamp.IsZero() }
+	if !slices.ContainsFunc(list.Items, stays) {
+		return nil // the operator takes each of them for the last member, and does not ask etcd
+	}
 	if !r.quorumWithout(ctx, list.Items, m) {
 		return fmt.Errorf("etcd would refuse to remove %s: the remaining members have no quorum", m.Name)
 	}
@@ -380,9 +390,6 @@ func (r members) leave(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, m
 		if o.Name != m.Name && o.DeletionTimestamp.IsZero() && o.Status.PodName != "" {
 			others = append(others, o)
 		}
-	}
-	if len(others) == 0 && len(list.Items) == 1 {
-		return nil
 	}
 	return r.withEtcd(ctx, cluster, others, func(ctx context.Context, etcd *clientv3.Client) error {
 		known, err := etcd.MemberList(ctx)

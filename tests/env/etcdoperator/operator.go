@@ -17,6 +17,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/util/workqueue"
 	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
@@ -46,6 +47,8 @@ type Operator struct {
 	file   *os.File
 	mode   atomic.Value // Mode
 
+	serviceAccount client.Client // for Plan.AsServiceAccount
+
 	stop   sync.Once
 	mu     sync.Mutex
 	cancel context.CancelFunc
@@ -71,6 +74,14 @@ func Start(ctx context.Context, o Options) (*Operator, error) {
 	op.SetMode(o.Mode)
 	if op.direct, err = client.New(o.Config, client.Options{Scheme: op.scheme}); err != nil {
 		return nil, fmt.Errorf("client of the fake operator: %w", err)
+	}
+	config := rest.CopyConfig(o.Config)
+	config.Impersonate = rest.ImpersonationConfig{
+		UserName: "system:serviceaccount:etcd-operator-system:etcd-operator",
+		Groups:   []string{"system:masters"},
+	}
+	if op.serviceAccount, err = client.New(config, client.Options{Scheme: op.scheme}); err != nil {
+		return nil, fmt.Errorf("client of the fake operator's ServiceAccount: %w", err)
 	}
 
 	fakeAgent := agent.Agent{

@@ -226,20 +226,22 @@ func (c clusters) shrink(ctx context.Context, p *clusterState) (ctrl.Result, err
 		victim.Spec.Dormant = true
 		return c.requeue(), c.client.Patch(ctx, victim, client.MergeFrom(before))
 	}
-	return c.requeue(), client.IgnoreNotFound(c.client.Delete(ctx, victim))
+	return c.requeue(), c.deleteMember(ctx, victim)
 }
 
-// promote promotes a learner that has caught up. It reports whether there was a learner, in which case another
-// reconcile is needed.
+// promote promotes a learner that has caught up. It reports whether there was a learner or no answer, in which case
+// another reconcile is needed.
 func (c clusters) promote(ctx context.Context, p *clusterState) bool {
 	if len(p.running) == 0 {
 		return false
 	}
-	// If etcd does not respond in time, use the last known state.
+	// If the operator cannot even log in, use the last known state.
 	learner := slices.ContainsFunc(p.running, func(m etcdv1alpha2.EtcdMember) bool { return !m.Status.IsVoter })
+	unanswered := false
 	_ = c.withEtcd(ctx, p.cluster, p.running, func(call context.Context, etcd *clientv3.Client) error {
 		list, err := etcd.MemberList(call)
 		if err != nil {
+			unanswered = true
 			return err
 		}
 		if err := c.setVoters(ctx, p, list.Members); err != nil {
@@ -251,7 +253,7 @@ func (c clusters) promote(ctx context.Context, p *clusterState) bool {
 		}
 		return err
 	})
-	return learner
+	return learner || unanswered
 }
 
 // setVoters copies each member's voting state from etcd to its status.
