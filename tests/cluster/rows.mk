@@ -52,6 +52,7 @@ CLUSTER_TEST_good-state := TestGoodState
 CLUSTER_TEST_admission := TestAdmission
 CLUSTER_TEST_labeling-policy := TestLabelingPolicy
 CLUSTER_TEST_claim-policy := TestClaimPolicy/$(OPERATION)
+CLUSTER_TEST_one-refusal := TestOneRefusal/$(OPERATION)
 CLUSTER_TEST_denials := TestDenials
 CLUSTER_TEST_denials-audit := TestRestoreWritesAreListed
 CLUSTER_TEST_outages := TestOutages/$(OPERATION)

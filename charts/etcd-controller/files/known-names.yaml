@@ -139,6 +139,7 @@ options:
 - restartConsumers
 - restoreTimeoutSeconds
 - safetySnapshot
+- skipAdmissionChecks
 - skipDownloadCheck
 - storageClassName
 - storageSize

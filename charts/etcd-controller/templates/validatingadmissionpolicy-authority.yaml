@@ -1,6 +1,7 @@
 {{- /*
 A restore recreates the EtcdCluster with the controller's permissions, and the controller cannot tell who asked for it. So a request that
 changes the cluster's certificates, or a RestoreJob that changes its volumes, needs an author who may change the EtcdCluster directly.
+So does the option skipAdmissionChecks, which stands for an annotation of the EtcdCluster.
 The controller refuses to change spec.tls until this policy has refused its dry run of a RestoreJob named authority-probe.
 */ -}}
 apiVersion: admissionregistration.k8s.io/v1
@@ -27,7 +28,8 @@ spec:
     - name: fields
       expression: >-
         has(variables.spec.reconfigureTLS) ? ['spec.reconfigureTLS']
-        : ['tls', 'storageClassName', 'storageSize'].filter(o, o in variables.spec.?options.orValue({})).map(o, 'spec.options.' + o)
+        : ['tls', 'storageClassName', 'storageSize', 'skipAdmissionChecks']
+        .filter(o, o in variables.spec.?options.orValue({})).map(o, 'spec.options.' + o)
   validations:
     - expression: >-
         size(variables.fields) == 0 || ['update', 'patch'].exists(verb,
@@ -35,7 +37,7 @@ spec:
         .name(variables.spec.?clusterRef.?name.orValue('')).check(verb).allowed())
       reason: Forbidden
       messageExpression: >-
-        variables.fields[0] + ' changes the EtcdCluster, so it requires the RBAC permission to update etcdclusters.etcd-operator.cozystack.io'
+        variables.fields[0] + ' requires the RBAC permission to update etcdclusters.etcd-operator.cozystack.io'
         + ' in namespace ' + request.namespace + '. Remove it, or ask a user who has that permission'
     - expression: "!(request.?dryRun.orValue(false) && object.metadata.?name.orValue('') == 'authority-probe')"
       reason: Forbidden

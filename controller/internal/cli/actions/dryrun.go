@@ -2,18 +2,14 @@ package actions
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 
-	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/follow"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
@@ -70,7 +66,7 @@ func (r *restoration) dryRunResult(ctx context.Context, job *backupsv1alpha1.Res
 		return nil, command.Errorf(command.ExitUsage, "%s", state.Message)
 	}
 
-	findings, reportText, readErr := r.readReport(ctx, job)
+	findings, reportText, readErr := report.Read(ctx, r.client, job)
 	if r.offersPause(state.Reason) {
 		r.Notef("\n%s %s\nChecking that now.\n\n",
 			terminal.Yellow("The control plane cannot keep running:"), state.Message)
@@ -130,6 +126,7 @@ func (r *restoration) explainFailedDryRun(
 	reportShowedMessage := reportWasShown && findings.Compatibility.Reason == reason
 	if reportShowedMessage {
 		explanation.Object.Message = ""
+		explanation.Object.Obstacles = nil
 	}
 	if suggestsAfterRefusal(reason) {
 		explanation.Remedy = withSuggestions(explanation.Remedy, r.suggestions(findings, afterUndelete), reason)
@@ -138,38 +135,6 @@ func (r *restoration) explainFailedDryRun(
 	r.Notef("\n")
 	explanation.Print(r.Notef)
 	return findings, command.Errorf(command.ExitFailed, "the dry run failed. Nothing was changed")
-}
-
-// readReport returns the report of a job, both as data and as text for people.
-func (r *restoration) readReport(
-	ctx context.Context, job *backupsv1alpha1.RestoreJob,
-) (findings *report.Report, text string, err error) {
-	data, err := r.readReportData(ctx, job)
-	if err != nil {
-		return nil, "", fmt.Errorf("read the report: %w", err)
-	}
-
-	findings = &report.Report{}
-	if err := json.Unmarshal([]byte(data[report.KeyJSON]), findings); err != nil {
-		return nil, "", fmt.Errorf("decode the report in ConfigMap %s: %w", report.ConfigMapName(job.Name), err)
-	}
-	return findings, data[report.KeyText], nil
-}
-
-// readReportData returns the data of the report's ConfigMap. For a user who may not read ConfigMaps, and for a
-// Kubernetes application, it prefers the job's EtcdRestoreReport, which has the same keys.
-func (r *restoration) readReportData(ctx context.Context, job *backupsv1alpha1.RestoreJob) (map[string]string, error) {
-	configMap := &corev1.ConfigMap{}
-	key := client.ObjectKey{Namespace: job.Namespace, Name: report.ConfigMapName(job.Name)}
-	configMapErr := r.client.Get(ctx, key, configMap)
-
-	if apierrors.IsForbidden(configMapErr) || r.delegated() {
-		published := &protectionv1alpha1.EtcdRestoreReport{}
-		if err := r.client.Get(ctx, client.ObjectKeyFromObject(job), published); err == nil {
-			return published.Data, nil
-		}
-	}
-	return configMap.Data, configMapErr
 }
 
 // deleteDryRun deletes the job and its report. It does so even after Ctrl-C, because a running job holds the etcd's

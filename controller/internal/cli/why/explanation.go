@@ -34,6 +34,8 @@ type Finding struct {
 	Message string `json:"message,omitempty"`
 	// Problem means that the object has failed or is blocked.
 	Problem bool `json:"problem"`
+	// Obstacles replace the message of a dry run that has found several.
+	Obstacles []string `json:"obstacles,omitempty"`
 	// Details are further conditions, events and log lines.
 	Details []string   `json:"details,omitempty"`
 	Causes  []*Finding `json:"causes,omitempty"`
@@ -226,6 +228,9 @@ func (f *Finding) print(printf func(format string, args ...any), titlePrefix, in
 
 	if f.Message != "" {
 		printf("%s%s\n", indent, f.Message)
+	}
+	for _, line := range f.Obstacles {
+		printf("%s- %s\n", indent, line)
 	}
 	for _, line := range f.Details {
 		printf("%s%s\n", indent, line)

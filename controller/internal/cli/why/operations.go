@@ -198,6 +198,9 @@ func (w *walker) describeRestoreJob(ctx context.Context, f *Finding, job *backup
 	}
 
 	state := w.describeOperation(ctx, f, op)
+	if hasFailed(state) {
+		w.describeObstacles(ctx, f, job, op.etcd)
+	}
 	// A committed restore can no longer be aborted by deleting its job.
 	if state.Committed && !state.Ended {
 		w.disruptionExpected = true

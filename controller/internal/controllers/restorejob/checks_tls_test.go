@@ -59,7 +59,7 @@ func TestChangingTheClusterThroughARestoreRequiresPermissionToUpdateIt(t *testin
 
 	for _, o := range []client.Object{
 		f.jobWith(`{"tls":{"client":{"serverSecretRef":{"name":"other-ca"}}}}`), f.jobWith(`{"storageClassName":"fast"}`),
-		f.jobWith(`{"storageSize":"9Ti"}`), request,
+		f.jobWith(`{"storageSize":"9Ti"}`), f.jobWith(`{"skipAdmissionChecks":true}`), request,
 	} {
 		err := tenant.Create(ctx, o, client.DryRunAll)
 		require.True(t, apierrors.IsForbidden(err), "%v", err)

@@ -15,7 +15,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/joboptions"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
@@ -174,19 +173,8 @@ func observeSnapshots(ctx context.Context, rc *steps.Context) error {
 	if cp.Verified == nil || !state.Reversible(rc.State) {
 		return nil
 	}
-	rc.State.Refusal, err = checkVerifiedSnapshot(ctx, rc)
-	return err
-}
-
-// checkVerifiedSnapshot runs the checks of both methods, and then the checks of the job's method. It returns the first
-// refusal, or nil.
-func checkVerifiedSnapshot(ctx context.Context, rc *steps.Context) (*observed.Problem, error) {
-	refusal, err := rc.CheckReview(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if refusal != nil {
-		return refusal, nil
+	if err := rc.Collect(rc.CheckReview(ctx)); err != nil {
+		return err
 	}
 	return rc.Method.Check(ctx, rc)
 }

@@ -21,7 +21,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/replace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadcheck"
@@ -55,12 +54,12 @@ func (p *Planner) Precheck(
 	if d := Decide(rc.State); d.Verb == statemachine.Fail {
 		return fault.Terminalf(d.Reason, "%s", d.Message)
 	}
-	problem, err := checkPlanned(ctx, rc, source, expected)
-	if err != nil {
+	if err := checkPlanned(ctx, rc, source, expected); err != nil {
 		return err
 	}
-	if problem != nil {
-		return fault.Terminalf(problem.Reason, "%s", problem.Message)
+	if state.Refused(rc.State) {
+		first := rc.State.Obstacles[0]
+		return fault.Terminalf(first.Reason, "%s", first.Message)
 	}
 
 	// The remaining checks cover what the verification and the staging will need.
@@ -117,11 +116,9 @@ func (p *Planner) observePlanned(
 	return rc, nil
 }
 
-// checkPlanned returns why a planned restore would be refused once its snapshot is verified, or nil. It sets
+// checkPlanned finds the obstacles that a planned restore would meet once its snapshot is verified. It sets
 // rc.Checkpoint to the checkpoint that the restore would have by then, but does not save it.
-func checkPlanned(
-	ctx context.Context, rc *steps.Context, source location.Source, expected verifier.Verified,
-) (*observed.Problem, error) {
+func checkPlanned(ctx context.Context, rc *steps.Context, source location.Source, expected verifier.Verified) error {
 	rc.Checkpoint = &checkpoint.Checkpoint{
 		Job:         checkpoint.Job{Namespace: rc.Job.Namespace, Name: rc.Job.Name, UID: rc.Job.UID},
 		Application: rc.Application(),

@@ -127,7 +127,7 @@ func hasRightData(s state.Observed) bool { return s.Bootstrapped() && replace.Da
 
 // mayChangeData reports whether the preconditions hold that a deletion and a live write share.
 func mayChangeData(s state.Observed) bool {
-	accepted := s.Reported && s.Refusal == nil && !s.Checkpoint.DryRun
+	accepted := s.Reported && !state.Refused(s) && !s.Checkpoint.DryRun
 	running := !s.Job.Deleting && !s.Expired() && s.Lock.Mine
 	protected := s.Gates.Verified && s.Gates.SafetyCopied
 	return accepted && running && protected
@@ -252,7 +252,7 @@ func mutated(rng *rand.Rand, s state.Observed) state.Observed {
 	flip(rng, &s.Job.Deleting, &s.Job.Reconciling, &s.Job.Finalizer, &s.Job.CozystackFinalizer, &s.Job.Serving, &s.Namespace.Terminating)
 	choose(rng, (*string)(&s.Job.Phase), string(s.Job.Phase), string(phaseFailed))
 	if rng.IntN(8) == 0 {
-		s.Refusal = &observed.Problem{Reason: "x", Message: "y"}
+		s.Obstacles = []observed.Obstacle{{Reason: "x", Message: "y"}}
 	}
 	flip(rng, &s.Working, &s.Reported, &s.APIServers.Listed, &s.APIServers.Changed, &s.APIServers.Reported)
 	choose(rng, &s.APIServers.Next, "", "a/b")

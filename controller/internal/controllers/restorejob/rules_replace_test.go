@@ -462,7 +462,7 @@ func reversibleCases() []decideCase {
 		{
 			name: "the snapshot does not fit",
 			observed: with(captured(), func(s *state.Observed) {
-				s.Refusal = &observed.Problem{Reason: backupsv1alpha1.ReasonQuotaTooSmall, Message: "9 bytes and 8"}
+				s.Obstacles = []observed.Obstacle{{Reason: backupsv1alpha1.ReasonQuotaTooSmall, Message: "9 bytes and 8"}}
 			}),
 			rule: "ChecksFailed", verb: statemachine.Persist, action: actionRecordOutcome,
 			reason: backupsv1alpha1.ReasonQuotaTooSmall,

@@ -31,7 +31,7 @@ func reportCases() []decideCase {
 		{
 			name: "a refused restore writes no report",
 			observed: with(captured(), func(s *state.Observed) {
-				s.Refusal = &observed.Problem{Reason: "x", Message: "y"}
+				s.Obstacles = []observed.Obstacle{{Reason: "x", Message: "y"}}
 				s.Reported = false
 			}),
 			rule: "ChecksFailed", verb: statemachine.Persist, action: actionRecordOutcome, reason: "x",
@@ -39,7 +39,7 @@ func reportCases() []decideCase {
 		{
 			name: "a dry run reports a failed check",
 			observed: with(dryRun(), func(s *state.Observed) {
-				s.Refusal = &observed.Problem{Reason: "x", Message: "y"}
+				s.Obstacles = []observed.Obstacle{{Reason: "x", Message: "y"}}
 				s.Reported = false
 			}),
 			rule: "Report", verb: statemachine.Do, action: actionReport,
@@ -47,7 +47,7 @@ func reportCases() []decideCase {
 		{
 			name: "a dry run fails after the report",
 			observed: with(dryRun(), func(s *state.Observed) {
-				s.Refusal = &observed.Problem{Reason: "x", Message: "y"}
+				s.Obstacles = []observed.Obstacle{{Reason: "x", Message: "y"}}
 			}),
 			rule: "ChecksFailed", verb: statemachine.Persist, action: actionRecordOutcome, reason: "x",
 		},

@@ -3,11 +3,25 @@
 package observed
 
 import (
+	"strings"
 	"time"
 )
 
 // Problem explains why something cannot be used.
 type Problem struct{ Reason, Message string }
+
+// Obstacle is a problem that refuses a restore. It is stored in checkpoints and reports.
+type Obstacle struct {
+	Reason  string `json:"reason"`
+	Message string `json:"message"`
+	// Inconclusive means that admission has refused the controller a write that another program would make.
+	Inconclusive bool `json:"inconclusive,omitempty"`
+}
+
+// String returns one line, even if a webhook's message has several.
+func (o Obstacle) String() string {
+	return o.Reason + ": " + strings.Join(strings.Fields(o.Message), " ")
+}
 
 // Release is the HelmRelease.
 type Release struct {

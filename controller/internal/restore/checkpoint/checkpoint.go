@@ -24,6 +24,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
@@ -103,6 +104,8 @@ type Checkpoint struct {
 	Staged *verifier.StagedSnapshot `json:"prepared,omitempty"`
 	// DownloadCheck is empty in checkpoints of earlier releases, and of live restores.
 	DownloadCheck DownloadCheck `json:"downloadCheck,omitzero"`
+	// Obstacles are those that a dry run had found when it began its download check.
+	Obstacles []observed.Obstacle `json:"obstacles,omitempty"`
 	// Findings are the inputs of the report. They are nil until verification has passed.
 	Findings *Findings `json:"findings,omitempty"`
 	// ReportError explains why there is no report.

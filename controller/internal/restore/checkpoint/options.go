@@ -18,6 +18,8 @@ type Options struct {
 	SkipSafetySnapshot bool `json:"noSafety,omitempty"`
 	// SkipDownloadCheck disables the check that a new member can download its snapshot.
 	SkipDownloadCheck bool `json:"skipDownloadCheck,omitempty"`
+	// SkipAdmissionChecks disables the dry runs of the writes that follow a scale-down or a deletion.
+	SkipAdmissionChecks bool `json:"skipAdmissionChecks,omitempty"`
 	// KeepVolumesSeconds is how long the previous cluster's volumes are retained. 0 disables that.
 	KeepVolumesSeconds int64 `json:"keepVolumesSeconds,omitempty"`
 	// Prefix is the key prefix of a live restore, with its trailing slash. It is empty if the cluster is replaced.

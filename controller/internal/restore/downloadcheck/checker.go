@@ -20,6 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/helperpod"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -107,7 +108,11 @@ func (c *Checker) checkNameConflict(ctx context.Context, target Target) (*Result
 
 // NotCreated returns the result of a check whose Pod cannot be created.
 func NotCreated(err error) *Result {
-	return &Result{Outcome: Incomplete, Cause: "its Pod cannot be created: " + status.Brief(err.Error())}
+	return &Result{
+		Outcome:   Incomplete,
+		Cause:     "its Pod cannot be created: " + status.Brief(err.Error()),
+		OverQuota: preflight.RefusedByQuota(err),
+	}
 }
 
 // Pod returns the Pod that runs the check for a RestoreJob or an EtcdOpsRequest, or nil if there is none. It ignores a

@@ -46,6 +46,8 @@ type Result struct {
 	Outcome Outcome `json:"outcome"`
 	// Cause explains any outcome but Passed.
 	Cause string `json:"cause,omitempty"`
+	// OverQuota means that a ResourceQuota had no space for the Pod.
+	OverQuota bool `json:"overQuota,omitempty"`
 }
 
 // Stakes describe what a restore would destroy, and what it has to download.

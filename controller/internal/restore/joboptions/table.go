@@ -174,6 +174,11 @@ var All = []Option{
 		decode:          boolean(func(o *decodedOptions, v bool) { o.AllowVolumeDeletion = v }),
 	},
 	{
+		Name: "skipAdmissionChecks", Flag: "skip-admission-checks", Type: OffByDefault, methods: bothMethods,
+		Usage:  "Do not try later writes in dry runs. If a policy refuses one, the etcd or control plane stays down",
+		decode: boolean(func(o *decodedOptions, v bool) { o.SkipAdmissionChecks = v }),
+	},
+	{
 		Name: PauseControlPlane, Flag: "pause-control-plane", Type: OnByDefault, methods: liveOnly,
 		ForApplications: true,
 		Usage:           "Live: scale the control plane to zero during the write",

@@ -82,6 +82,9 @@ func (c *Checks) checkAdmission(ctx context.Context, change plannedChange) ([]po
 			if verdict.outcome == temporarilyRefused {
 				return nil, change.temporaryRefusal(verdict.message)
 			}
+			if verdict.inconclusive(limits) {
+				return nil, inconclusiveError{change.refusal(verdict.problem(limits))}
+			}
 			if problem := verdict.problem(limits); problem != "" {
 				return nil, change.refusal(problem)
 			}
@@ -131,6 +134,11 @@ func (v podVerdict) problem(limits Limits) string {
 	default:
 		return ""
 	}
+}
+
+// inconclusive reports whether the Pod was refused by something that may treat its real creator differently.
+func (v podVerdict) inconclusive(limits Limits) bool {
+	return v.outcome == refused && limits.podProblem(&v.pod) == "" && !violatesPodSecurity.MatchString(v.message)
 }
 
 // explainRefusal adds a remedy to the API server's refusal. If the limits do not explain the refusal, it assumes that a

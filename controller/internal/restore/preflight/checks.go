@@ -38,7 +38,7 @@ type Checks struct {
 // For returns the checks for an EtcdCluster with these annotations. An annotation can turn the dry runs off.
 func (c *Checks) For(annotations map[string]string) *Checks {
 	if SkipsDryRuns(annotations) {
-		return c.withoutDryRuns()
+		return c.WithoutDryRuns()
 	}
 	return c
 }
@@ -48,7 +48,8 @@ func SkipsDryRuns(annotations map[string]string) bool {
 	return spelling.IsTrue(annotations[opsv1alpha1.AnnotationSkipPodDryRun])
 }
 
-func (c *Checks) withoutDryRuns() *Checks { return &Checks{Reader: c.Reader, Images: c.Images} }
+// WithoutDryRuns returns checks that only read.
+func (c *Checks) WithoutDryRuns() *Checks { return &Checks{Reader: c.Reader, Images: c.Images} }
 
 // IsRefusal reports whether an error says that successors would not be admitted, rather than that the check failed.
 func IsRefusal(err error) bool {
@@ -68,7 +69,7 @@ func (c *Checks) CheckRecreation(ctx context.Context, cluster *etcdv1alpha2.Etcd
 	if !live {
 		// Without a cluster, the restore takes nothing down. The images may also be a guess, because no Pod shows them,
 		// and a policy could refuse a wrong guess.
-		checks = checks.withoutDryRuns()
+		checks = checks.WithoutDryRuns()
 	}
 	verdicts, err := checks.checkAdmission(ctx, plannedChange{
 		namespace:    cluster.Namespace,

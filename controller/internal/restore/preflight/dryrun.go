@@ -66,6 +66,10 @@ func RefusedByQuota(err error) bool {
 	return apierrors.IsForbidden(err) && strings.Contains(err.Error(), "exceeded quota: ")
 }
 
+func claimOutsideLimitRange(err error) bool {
+	return apierrors.IsForbidden(err) && strings.Contains(err.Error(), " usage per PersistentVolumeClaim is ")
+}
+
 // LacksPermission reports whether RBAC has denied a write, so that admission has not seen it.
 func LacksPermission(err error) bool {
 	return apierrors.IsForbidden(err) && noPermission.MatchString(err.Error())

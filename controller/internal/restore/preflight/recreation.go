@@ -41,7 +41,9 @@ type Recreation struct {
 	ChangesSpec bool
 	// FenceOptional means that the controller runs with --allow-missing-fence.
 	FenceOptional bool
-	Now           time.Time
+	// SkipDryRuns has the effect of the cluster's annotation skip-pod-dry-run.
+	SkipDryRuns bool
+	Now         time.Time
 }
 
 // recreationChecks must pass before a cluster is deleted. The running members prove nothing: they have been admitted,
@@ -62,11 +64,21 @@ var recreationChecks = []func(Recreation, context.Context, *Checks) error{
 }
 
 // Obstacles runs the checks of a recreation in order, and yields the error of each check that does not pass. A terminal
-// error is a refusal. The controller stops at the first error, and the plugin's command "check" reports all.
+// error is a refusal.
 func (c *Checks) Obstacles(ctx context.Context, r Recreation) iter.Seq[error] {
 	return func(yield func(error) bool) {
 		for _, check := range recreationChecks {
-			if err := check(r, ctx, c); err != nil && !yield(err) {
+			err := check(r, ctx, c)
+			if IsInconclusive(err) {
+				if !yield(err) {
+					return
+				}
+				// A user who skips the dry runs must know what the rest of this check finds.
+				skipping := r
+				skipping.SkipDryRuns = true
+				err = check(skipping, ctx, c)
+			}
+			if err != nil && !yield(err) {
 				return
 			}
 		}
@@ -76,7 +88,7 @@ func (c *Checks) Obstacles(ctx context.Context, r Recreation) iter.Seq[error] {
 // skipsDryRuns reports whether the optional dry runs are left out. Without a cluster, the restore takes nothing down,
 // so they could only delay the recovery.
 func (r Recreation) skipsDryRuns() bool {
-	return !r.ClusterExists || SkipsDryRuns(r.Cluster.Annotations)
+	return !r.ClusterExists || r.SkipDryRuns || SkipsDryRuns(r.Cluster.Annotations)
 }
 
 func (r Recreation) checkSecrets(ctx context.Context, c *Checks) error {
@@ -88,6 +100,9 @@ func (r Recreation) checkStorage(ctx context.Context, c *Checks) error {
 }
 
 func (r Recreation) checkMembers(ctx context.Context, c *Checks) error {
+	if r.SkipDryRuns {
+		c = c.WithoutDryRuns()
+	}
 	return c.CheckRecreation(ctx, r.Cluster, r.ClusterExists, r.SnapshotBytes)
 }
 
@@ -180,7 +195,7 @@ func (r Recreation) checkRelease(ctx context.Context, c *Checks) error {
 
 // checkFence runs even without a cluster, because no restore continues without the fence.
 func (r Recreation) checkFence(ctx context.Context, c *Checks) error {
-	if r.FenceOptional || SkipsDryRuns(r.Cluster.Annotations) {
+	if r.FenceOptional || r.SkipDryRuns || SkipsDryRuns(r.Cluster.Annotations) {
 		return nil
 	}
 	return c.CheckFence(ctx, client.ObjectKeyFromObject(r.Cluster))

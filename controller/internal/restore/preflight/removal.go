@@ -54,6 +54,10 @@ func (c *Checks) tryRemoval(ctx context.Context, object *metav1.PartialObjectMet
 		// The controller may not remove those finalizers, even in a dry run. Admission also judges an empty patch.
 		response := c.Writer.Patch(ctx, object.DeepCopy(), client.RawPatch(types.MergePatchType, []byte("{}")),
 			client.DryRunAll, fieldOwner)
+		if claimOutsideLimitRange(response) {
+			// Kubernetes exempts a claim that is being deleted.
+			return nil
+		}
 		return c.judgeRemoval("the update that removes the finalizers of "+name, object, response)
 	}
 	return nil
@@ -68,6 +72,6 @@ func (c *Checks) judgeRemoval(subject string, object *metav1.PartialObjectMetada
 		"(kubectl -n %s label %s %s KEY=VALUE), or exempt it from that policy. "+
 		"If the policy admits this from Kubernetes and the operator, or for objects that are being deleted, %s",
 		object.Namespace, strings.ToLower(object.Kind), object.Name, skipDryRuns)
-	write := plannedWrite{subject: subject, reason: backupsv1alpha1.ReasonRecreateRefused, remedy: remedy}
+	write := plannedWrite{subject: subject, reason: backupsv1alpha1.ReasonRecreateRefused, remedy: remedy, byOthers: true}
 	return c.judge(write, client.IgnoreNotFound(response))
 }

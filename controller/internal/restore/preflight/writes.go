@@ -3,6 +3,7 @@ package preflight
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
@@ -20,7 +21,9 @@ import (
 )
 
 const (
-	skipDryRuns = "annotate the EtcdCluster with " + opsv1alpha1.AnnotationSkipPodDryRun + "=true"
+	skipDryRuns = "set spec.options.skipAdmissionChecks to true for one restore, " +
+		"or annotate the EtcdCluster with " + opsv1alpha1.AnnotationSkipPodDryRun + "=true. " +
+		"If the policy refuses everyone, the etcd or control plane then stays down"
 	// A dry run comes from the controller, so its denial does not show whether the real write would be denied too.
 	skipRemedy          = "If the policy admits this from Kubernetes or the operator, but not from the controller, " + skipDryRuns
 	operatorWriteRemedy = "Add any required metadata to spec.additionalMetadata of the EtcdCluster " +
@@ -41,7 +44,17 @@ type plannedWrite struct {
 	// reason and remedy are those of a refusal.
 	reason string
 	remedy string
+	// byOthers means that Kubernetes or the operator makes the real write.
+	byOthers bool
 }
+
+// inconclusiveError is the denial of a dry run whose real write may be admitted, because another program makes it.
+type inconclusiveError struct{ error }
+
+func (e inconclusiveError) Unwrap() error { return e.error }
+
+// IsInconclusive reports whether a refused operation may succeed without its dry runs.
+func IsInconclusive(err error) bool { return errors.As(err, &inconclusiveError{}) }
 
 // judge interprets the API server's response to a dry run. It returns a terminal error for a refusal, and a transient
 // error if the cause may end without any change, as with a webhook that does not respond.
@@ -62,6 +75,9 @@ func (c *Checks) judge(write plannedWrite, response error) error {
 	case cozystack.DeniedByPolicy(response, writePolicy):
 		return fault.Terminalf(write.reason, "the API server would refuse %s: %w", write.subject, response)
 	case isDenial(response):
+		if write.byOthers {
+			response = inconclusiveError{response}
+		}
 		return fault.Terminalf(write.reason,
 			"the API server would refuse %s: %w. %s", write.subject, response, write.remedy)
 	default:
@@ -74,7 +90,12 @@ func (c *Checks) tryOperatorCreate(ctx context.Context, subject string, object c
 	if c.Writer == nil {
 		return nil
 	}
-	write := plannedWrite{subject: subject, reason: backupsv1alpha1.ReasonMembersNotAdmitted, remedy: operatorWriteRemedy}
+	write := plannedWrite{
+		subject:  subject,
+		reason:   backupsv1alpha1.ReasonMembersNotAdmitted,
+		remedy:   operatorWriteRemedy,
+		byOthers: true,
+	}
 	return c.judge(write, c.Writer.Create(ctx, object, client.DryRunAll))
 }
 

@@ -16,6 +16,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
@@ -67,6 +68,10 @@ type Report struct {
 	Warnings      []string      `json:"warnings,omitempty"`
 	Compatibility Compatibility `json:"fit"`
 	Downtime      Downtime      `json:"downtime"`
+	// Obstacles are all refusals that a dry run has found. Compatibility has the first one too.
+	Obstacles []observed.Obstacle `json:"obstacles,omitempty"`
+	// CanKeepVolumes means that a Replace lacks the option keepOldVolumes, and would not be refused for it.
+	CanKeepVolumes bool `json:"canKeepVolumes,omitempty"`
 	// APIServerRestart is absent until the restart has begun.
 	APIServerRestart *RestartSummary `json:"consumers,omitempty"`
 }

@@ -242,6 +242,13 @@ func writeNames(line linePrinter, title string, names Names) {
 }
 
 func (r Report) writeCompatibility(line linePrinter) {
+	if len(r.Obstacles) > 1 {
+		line("Checks:    FAILED: %d obstacles", len(r.Obstacles))
+		for _, obstacle := range r.Obstacles {
+			line("  - %s", obstacle)
+		}
+		return
+	}
 	checks := r.Compatibility
 	if !checks.Compatible {
 		line("Checks:    FAILED: %s: %s", checks.Reason, checks.Message)

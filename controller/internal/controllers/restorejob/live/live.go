@@ -63,22 +63,23 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 	return rc.RunUntilDeadline(ctx, steps.StepVerify, verify)
 }
 
-// checkRefusals returns why the verified snapshot cannot be written into the running etcd, or nil. It runs no checks
-// itself. It reads the refusals that the verification, or an undelete's search, has saved in the checkpoint.
-func checkRefusals(_ context.Context, rc *steps.Context) (*observed.Problem, error) {
+// checkRefusals adds to the obstacles why the verified snapshot cannot be written into the running etcd. It runs no
+// checks itself. It reads the refusals that the verification, or an undelete's search, has saved in the checkpoint.
+func checkRefusals(_ context.Context, rc *steps.Context) error {
 	if refusal := rc.Checkpoint.SearchRefusal; refusal != nil {
-		return &observed.Problem{Reason: refusal.Reason, Message: refusal.Message}, nil
+		rc.Refuse(&observed.Problem{Reason: refusal.Reason, Message: refusal.Message})
+		return nil
 	}
 
 	findings := rc.Checkpoint.Findings
 	if findings == nil || findings.Scope == nil {
-		return nil, nil
+		return nil
 	}
 	// The scope describes what the restore would change. It has a reason only if that change is refused.
 	if scope := findings.Scope; scope.Reason != "" {
-		return &observed.Problem{Reason: scope.Reason, Message: scope.Message}, nil
+		rc.Refuse(&observed.Problem{Reason: scope.Reason, Message: scope.Message})
 	}
-	return nil, nil
+	return nil
 }
 
 // Observe reads the progress of the write. Before the checkpoint exists, it resolves the control plane or the prefix in

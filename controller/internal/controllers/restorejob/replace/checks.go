@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -34,57 +35,67 @@ import (
 // After that, the restore is refused.
 const stuckPodGrace = time.Minute
 
-// Check returns why the verified snapshot cannot replace the captured cluster, or nil. Restores, dry runs and prechecks
-// share these checks.
-func Check(ctx context.Context, rc *steps.Context) (*observed.Problem, error) {
+// Check adds to the obstacles why the verified snapshot cannot replace the captured cluster. Restores, dry runs and
+// prechecks share these checks.
+func Check(ctx context.Context, rc *steps.Context) error {
 	cp := rc.Checkpoint
-	problem, err := CheckTLSChange(ctx, rc, cp.Cluster, cp.Options)
-	if err != nil {
-		return nil, err
-	}
-	if problem != nil {
-		return problem, nil
+	if len(cp.Obstacles) > 0 {
+		// This dry run is refused already, and has continued only for its download check.
+		rc.State.Obstacles = slices.Clone(cp.Obstacles)
+		return checkDownload(ctx, rc)
 	}
 
+	if err := rc.Collect(CheckTLSChange(ctx, rc, cp.Cluster, cp.Options)); err != nil {
+		return err
+	}
 	minors, err := rc.RestoreMinors(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	problem, err = checkFit(cp, minors)
-	if err != nil {
-		return nil, err
+	if err := rc.Collect(checkFit(cp, minors)); err != nil {
+		return err
 	}
-	if problem != nil {
-		return problem, nil
-	}
-
-	problem, err = downloadRefusal(ctx, rc)
-	if err != nil {
-		return nil, err
-	}
-	if problem != nil {
-		return problem, nil
+	if err := checkDownload(ctx, rc); err != nil {
+		return err
 	}
 
-	// firstObstacle takes over 20 requests and lists all Nodes, so it runs only before the staging and before the
+	// checkRecreation takes over 20 requests and lists all Nodes, so it runs only before the staging and before the
 	// deletion. A dry run never stages, so it stops repeating the call once its download check has begun. The Pod of
 	// that check would count against quotas.
 	downloadCheckBegun := rc.State.Download.PodExists || cp.DownloadCheck.Result != nil
 	beforeStaging := cp.Staged == nil && !downloadCheckBegun
 	aboutToDelete := rc.State.Gates.Fenced
 	if beforeStaging || aboutToDelete {
-		if err := firstObstacle(ctx, rc); err != nil {
-			return terminalAsRefusal(err)
+		if err := checkRecreation(ctx, rc); err != nil {
+			return err
 		}
 	}
 
 	if cp.DryRun {
-		return blockerAsRefusal(dryRunRecreate(ctx, rc))
+		return rc.Collect(blockerAsRefusal(checkOperatorCanRecreate(ctx, rc)))
 	}
 	if rc.State.Now.Sub(rc.State.Job.StartedAt) >= stuckPodGrace {
-		return blockerAsRefusal(checkPodsCanTerminate(ctx, rc))
+		return rc.Collect(blockerAsRefusal(checkPodsCanTerminate(ctx, rc)))
 	}
-	return nil, nil
+	return nil
+}
+
+// checkDownload adds the obstacles that the result of the download check shows.
+func checkDownload(ctx context.Context, rc *steps.Context) error {
+	refusal, err := downloadRefusal(ctx, rc)
+	if refusal == nil {
+		return err
+	}
+	rc.Refuse(refusal)
+
+	if cp := rc.Checkpoint; cp.DownloadCheck.Result.OverQuota && !cp.SkipSafetySnapshot {
+		rc.Refuse(&observed.Problem{
+			Reason: backupsv1alpha1.ReasonSafetySnapshotFailed,
+			Message: "the safety snapshot needs a Pod too. " +
+				"Raise that ResourceQuota, or set spec.options.safetySnapshot to false",
+		})
+	}
+	return nil
 }
 
 const (
@@ -150,7 +161,7 @@ func checkTLSChangePolicy(ctx context.Context, rc *steps.Context) (*observed.Pro
 func checkFit(cp *checkpoint.Checkpoint, minors []string) (*observed.Problem, error) {
 	target, err := steps.FitTarget(cp, minors)
 	if err != nil {
-		return terminalAsRefusal(err)
+		return nil, err
 	}
 
 	verified := cp.Verified
@@ -187,12 +198,12 @@ func largestStagedSize(cp *checkpoint.Checkpoint) int64 {
 	return size
 }
 
-// firstObstacle runs the checks that the plugin's command "check" shares. A terminal error is a refusal.
-func firstObstacle(ctx context.Context, rc *steps.Context) error {
+// checkRecreation runs the checks that the plugin's command "check" shares.
+func checkRecreation(ctx context.Context, rc *steps.Context) error {
 	cp := rc.Checkpoint
 	cluster, err := recreatedCluster(rc)
 	if err != nil {
-		return err
+		return rc.Collect(nil, err)
 	}
 
 	recreation := preflight.Recreation{
@@ -201,6 +212,7 @@ func firstObstacle(ctx context.Context, rc *steps.Context) error {
 		SnapshotBytes:  largestStagedSize(cp),
 		FenceOptional:  rc.MissingFence,
 		RetainsVolumes: cp.KeepVolumesSeconds > 0,
+		SkipDryRuns:    cp.SkipAdmissionChecks,
 		Now:            rc.State.Now,
 	}
 	if rc.Cluster != nil {
@@ -219,13 +231,16 @@ func firstObstacle(ctx context.Context, rc *steps.Context) error {
 	}
 
 	for err := range rc.Preflight().Obstacles(ctx, recreation) {
-		return err
+		if err := rc.Collect(nil, err); err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
-// dryRunRecreate checks that the cluster can be deleted and recreated now. It changes nothing.
-func dryRunRecreate(ctx context.Context, rc *steps.Context) error {
+// checkOperatorCanRecreate checks that the operator runs, that the old Pods can end, and that a new member would trust
+// the store.
+func checkOperatorCanRecreate(ctx context.Context, rc *steps.Context) error {
 	if rc.OperatorRuns != nil {
 		if err := rc.OperatorRuns(ctx); err != nil {
 			return err
@@ -234,7 +249,12 @@ func dryRunRecreate(ctx context.Context, rc *steps.Context) error {
 	if err := checkPodsCanTerminate(ctx, rc); err != nil {
 		return err
 	}
-	if err := rc.StoreCA.PrepareRestore(ctx, rc.Job.Namespace, rc.Checkpoint.Source, rc.Checkpoint.DryRun); err != nil {
+	return rc.StoreCA.PrepareRestore(ctx, rc.Job.Namespace, rc.Checkpoint.Source, rc.Checkpoint.DryRun)
+}
+
+// dryRunRecreate checks that the cluster can be deleted and recreated now. It changes nothing.
+func dryRunRecreate(ctx context.Context, rc *steps.Context) error {
+	if err := checkOperatorCanRecreate(ctx, rc); err != nil {
 		return err
 	}
 
@@ -262,14 +282,6 @@ func checkPodsCanTerminate(ctx context.Context, rc *steps.Context) error {
 		return nil
 	}
 	return rc.Preflight().CheckPodsCanTerminate(ctx, rc.Job.Namespace, rc.Application(), rc.State.Now)
-}
-
-// terminalAsRefusal turns a terminal error into a refusal. Any other error stays an error.
-func terminalAsRefusal(err error) (*observed.Problem, error) {
-	if fault.ClassOf(err) == fault.Terminal {
-		return refusalFromError(err, backupsv1alpha1.ReasonInternalError), nil
-	}
-	return nil, err
 }
 
 // blockerAsRefusal turns an error that would stop or delay a restore into a refusal. A conflict stays an error, and so

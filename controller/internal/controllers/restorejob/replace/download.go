@@ -30,7 +30,7 @@ const CheckingDownloadMessage = "checking in a Pod of the namespace that a new m
 var CheckDownloadRules = []steps.Rule{
 	{
 		Name: "StartDownloadCheck",
-		When: func(s state.Observed) bool { return downloadCheckDue(s) && !s.Download.PodExists && s.Refusal == nil },
+		When: func(s state.Observed) bool { return downloadCheckDue(s) && !s.Download.PodExists },
 		Then: func(state.Observed) steps.Decision {
 			return steps.Do("StartDownloadCheck", startDownloadCheck, backupsv1alpha1.ReasonCheckingDownload,
 				CheckingDownloadMessage)
@@ -63,9 +63,10 @@ var AwaitDownloadRules = []steps.Rule{
 
 // downloadCheckDue reports whether the check has no result yet, and can begin. A restore must first stage the snapshot
 // that the check downloads. A dry run stages nothing, so its check downloads the Backup's own snapshot.
+// Only a dry run continues after a refusal, so that it can report all obstacles.
 func downloadCheckDue(s state.Observed) bool {
-	objectReady := s.Gates.Staged || s.Checkpoint.DryRun
-	return s.Download.Pending && objectReady
+	restoreReady := s.Gates.Staged && !state.Refused(s)
+	return s.Download.Pending && (restoreReady || s.Checkpoint.DryRun)
 }
 
 // needsDownloadResultNow reports whether the next rules have to wait for a running check. A dry run waits, because its
@@ -152,6 +153,11 @@ func startDownloadCheck(ctx context.Context, rc *steps.Context) error {
 	cluster, err := recreatedCluster(rc)
 	if err != nil {
 		return err
+	}
+	if state.Refused(rc.State) && len(cp.Obstacles) == 0 {
+		// Check cannot find them again, because the Pod would count against quotas.
+		cp.Obstacles = rc.State.Obstacles
+		return rc.SaveCheckpoint(ctx)
 	}
 	if skipped := skippedDownloadCheck(rc, cluster); skipped != nil {
 		return recordDownloadResult(ctx, rc, *skipped)

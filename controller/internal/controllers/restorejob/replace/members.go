@@ -132,7 +132,7 @@ func memberProblem(
 	if !podOverdue {
 		return ""
 	}
-	why, err := rc.Preflight().For(rc.Cluster.GetAnnotations()).ExplainMissingPod(ctx, member)
+	why, err := rc.ClusterPreflight().ExplainMissingPod(ctx, member)
 	if err != nil {
 		// The error only becomes the explanation, because a failed diagnosis must not delay the deadline or a rollback.
 		why = status.Brief(err.Error())

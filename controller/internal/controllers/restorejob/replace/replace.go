@@ -19,7 +19,7 @@ import (
 var Method = steps.Method{
 	Verify:         verifySnapshot,
 	Check:          Check,
-	CompleteReport: addPastRestores,
+	CompleteReport: completeReport,
 	ControlPlanes:  controlPlanesToScale,
 	// The dry run comes before the safety snapshot, so that a restore that cannot complete leaves no Backup behind.
 	BeforeSafety: dryRunRecreate,

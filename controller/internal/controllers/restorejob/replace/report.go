@@ -11,9 +11,28 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 )
+
+func completeReport(ctx context.Context, rc *steps.Context, out *report.Report) error {
+	out.CanKeepVolumes = canKeepVolumes(ctx, rc)
+	return addPastRestores(ctx, rc, out)
+}
+
+// canKeepVolumes reports whether the plugin may advise adding the option keepOldVolumes. In doubt it may, because a
+// refusal loses no data.
+func canKeepVolumes(ctx context.Context, rc *steps.Context) bool {
+	if rc.Cluster == nil || rc.Checkpoint.KeepVolumesSeconds > 0 {
+		return false
+	}
+	cluster, err := recreatedCluster(rc)
+	if err == nil {
+		err = rc.Preflight().CheckKeepOldVolumes(ctx, cluster, rc.State.Now)
+	}
+	return fault.ClassOf(err) != fault.Terminal
+}
 
 // addPastRestores adds the downtimes of the application's earlier successful restores to the report.
 func addPastRestores(ctx context.Context, rc *steps.Context, out *report.Report) error {

@@ -146,3 +146,6 @@ func HeldBy(finalizers []string) string {
 	}
 	return fmt.Sprintf(", held by finalizer %s", strings.Join(finalizers, ", "))
 }
+
+// Refused reports whether a check has found an obstacle.
+func Refused(s Observed) bool { return len(s.Obstacles) > 0 }

@@ -39,8 +39,8 @@ type Observed struct {
 	Partial bool
 	// Working reports that a step of the job runs in the background.
 	Working bool
-	// Refusal is the result of the checks that need a verified snapshot. It is nil unless a check has failed.
-	Refusal *observed.Problem
+	// Obstacles are the refusals of the checks that need a verified snapshot. The first gives the job its reason.
+	Obstacles []observed.Obstacle
 
 	// Release is the HelmRelease, or nil if it does not exist.
 	Release *observed.Release

@@ -18,7 +18,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -80,8 +79,8 @@ type Request struct {
 type Method struct {
 	// Verify starts the verification of the snapshot in the background, or saves its result.
 	Verify Action
-	// Check returns why the verified snapshot cannot be restored, or nil.
-	Check func(context.Context, *Context) (*observed.Problem, error)
+	// Check adds to the obstacles why the verified snapshot cannot be restored.
+	Check Action
 	// CompleteReport adds what only this method reports, such as its expected downtime.
 	CompleteReport func(context.Context, *Context, *report.Report) error
 	// ControlPlanes returns the control planes that the restore scales down or up, as namespace/name.

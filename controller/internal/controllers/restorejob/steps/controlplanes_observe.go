@@ -50,14 +50,12 @@ func ObserveControlPlanes(ctx context.Context, rc *Context) error {
 	// A restore of one control plane cannot continue without it. Other restores ignore a control plane that is gone.
 	stopsNamedControlPlane := cp.ControlPlane != "" && len(names) == 1
 	if stopsNamedControlPlane && len(facts.ControlPlanes) == 0 {
-		rc.State.Refusal = &observed.Problem{
+		rc.State.Obstacles = []observed.Obstacle{{
 			Reason:  backupsv1alpha1.ReasonAborted,
 			Message: fmt.Sprintf("TenantControlPlane %s is gone", cp.ControlPlane),
-		}
+		}}
 	}
-	if rc.State.Refusal == nil {
-		rc.State.Refusal = checkStoppable(facts.ControlPlanes)
-	}
+	rc.Refuse(checkStoppable(facts.ControlPlanes))
 	return nil
 }
 

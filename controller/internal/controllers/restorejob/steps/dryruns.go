@@ -4,9 +4,7 @@ import (
 	"context"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -23,10 +21,13 @@ func (rc *Context) Preflight() *preflight.Checks {
 	return checks
 }
 
-// ClusterPreflight is Preflight without the dry runs, if the EtcdCluster turns them off or does not exist.
+// ClusterPreflight is Preflight without the dry runs, if they are turned off or the EtcdCluster does not exist.
 func (rc *Context) ClusterPreflight() *preflight.Checks {
 	if rc.Cluster == nil {
 		return &preflight.Checks{Reader: rc.Reader}
+	}
+	if rc.Checkpoint.SkipAdmissionChecks {
+		return rc.Preflight().WithoutDryRuns()
 	}
 	return rc.Preflight().For(rc.Cluster.GetAnnotations())
 }
@@ -62,8 +63,7 @@ func (rc *Context) CheckAPIServer(ctx context.Context, name string) error {
 // refused restore takes no safety snapshot. The actions that stop control planes repeat the check.
 func ObserveScaleDownRefusal(ctx context.Context, rc *Context) error {
 	s := rc.State
-	passedOtherChecks := state.Reversible(s) && s.Gates.Verified && s.Refusal == nil
-	if !passedOtherChecks {
+	if !state.Reversible(s) || !s.Gates.Verified {
 		return nil
 	}
 	// A dry run ends after its report, and needs the refusal again for its outcome.
@@ -72,12 +72,9 @@ func ObserveScaleDownRefusal(ctx context.Context, rc *Context) error {
 	}
 
 	err := rc.CheckScaleDown(ctx)
-	if fault.ClassOf(err) != fault.Terminal {
-		return err
+	if retry := rc.Collect(nil, err); !preflight.IsInconclusive(err) {
+		return retry
 	}
-	rc.State.Refusal = &observed.Problem{
-		Reason:  fault.ReasonOf(err, backupsv1alpha1.ReasonSleepRefused),
-		Message: err.Error(),
-	}
-	return nil
+	// A user who skips the dry runs must know whether the controller's own write would be refused too.
+	return rc.Collect(nil, rc.ClusterPreflight().CheckHistory(ctx, rc.Cluster))
 }

@@ -28,13 +28,7 @@ var ReportRules = []Rule{
 			return WithStatus(Do("Report", writeReport, backupsv1alpha1.ReasonReporting, "writing the report"))
 		},
 	},
-	{
-		Name: "ChecksFailed",
-		When: func(s state.Observed) bool { return s.Refusal != nil },
-		Then: func(s state.Observed) Decision {
-			return AbortWith(s.Refusal.Reason, "%s: %s", s.Refusal.Message, UnchangedNote(s))
-		},
-	},
+	{Name: "ChecksFailed", When: state.Refused, Then: decideChecksFailed},
 	{
 		Name: "DryRun",
 		When: func(s state.Observed) bool { return s.Checkpoint.DryRun },
@@ -55,7 +49,7 @@ func reportIsDue(s state.Observed) bool {
 	if s.Reported {
 		return false
 	}
-	return s.Checkpoint.DryRun || s.Refusal == nil
+	return s.Checkpoint.DryRun || !state.Refused(s)
 }
 
 // ObserveReport reads the report's metadata if a rule depends on it.

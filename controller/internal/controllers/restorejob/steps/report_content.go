@@ -53,7 +53,8 @@ func (rc *Context) buildReport(ctx context.Context) (report.Report, error) {
 			Removed:   report.Names(found.RemovedNodes),
 			Returning: report.Names(found.ReturningNodes),
 		},
-		Recovery: report.RecoveryOf(cp),
+		Recovery:  report.RecoveryOf(cp),
+		Obstacles: rc.State.Obstacles,
 	}
 
 	// With a recovery target, the verified size is that of the snapshot with the change log applied. The report needs
@@ -108,9 +109,9 @@ func (rc *Context) reportCompatibility(snapshotVersion string) (report.Compatibi
 	}
 
 	verified := rc.Checkpoint.Verified
-	refusal := rc.State.Refusal
+	obstacles := rc.State.Obstacles
 	compatibility := report.Compatibility{
-		Compatible:      refusal == nil,
+		Compatible:      len(obstacles) == 0,
 		InUseBytes:      verified.InUseBytes,
 		QuotaBytes:      target.QuotaBytes,
 		VolumeBytes:     target.VolumeBytes,
@@ -119,9 +120,9 @@ func (rc *Context) reportCompatibility(snapshotVersion string) (report.Compatibi
 		SnapshotAuth:    verified.AuthEnabled,
 		ClusterAuth:     target.AuthEnabled,
 	}
-	if refusal != nil {
-		compatibility.Reason = refusal.Reason
-		compatibility.Message = refusal.Message
+	if len(obstacles) > 0 {
+		compatibility.Reason = obstacles[0].Reason
+		compatibility.Message = obstacles[0].Message
 	}
 	return compatibility, nil
 }

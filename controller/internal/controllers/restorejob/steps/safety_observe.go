@@ -204,6 +204,7 @@ func (rc *Context) observeSafetySnapshot(ctx context.Context) error {
 	}
 	diagnosis := rc.snapshotManager().Diagnose(ctx, snapshot, rc.Checkpoint.Safety.Source.Folder(), rc.State.Now)
 	safetyFromSnapshot(facts, snapshot, rc.Job, diagnosis)
+	rc.observeRefusedSafetyPod(ctx)
 	return rc.observeLateOutage(ctx)
 }
 

@@ -1,0 +1,48 @@
+package steps
+
+import (
+	"context"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadcheck"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+)
+
+// sharedQuotaGrace is how long the Pod of the download check may hold the last space of a quota, until it has started,
+// run and been deleted.
+const sharedQuotaGrace = 3 * downloadcheck.Limit
+
+// observeRefusedSafetyPod fails a slow safety snapshot whose Pod admission refuses. The operator's Job would retry
+// until the restore's deadline.
+func (rc *Context) observeRefusedSafetyPod(ctx context.Context) {
+	facts := &rc.State.Safety
+	snapshot := rc.Safety.Snapshot
+	// Once the outcome is recorded, a problem would keep the rule CancelSafety from deleting the snapshot.
+	if facts.Problem != "" || state.Decided(rc.State) {
+		return
+	}
+
+	endpoint := rc.Checkpoint.Safety.Source.Endpoint
+	refusal, byQuota := rc.Preflight().SnapshotPodRefusal(ctx, snapshot.Namespace, rc.Application(), endpoint)
+	// The Pods are listed last, because the real Pod may just have taken the space that the dry run lacked.
+	if !rc.snapshotManager().LacksPod(ctx, snapshot) {
+		return
+	}
+	if refusal == "" {
+		facts.Detail += "; " + stopWaitingAdvice
+		return
+	}
+
+	problem := "its Pod is refused: " + status.Brief(refusal)
+	check := rc.Checkpoint.DownloadCheck.Result
+	checkHadPod := rc.State.Download.PodExists || (check != nil && check.Outcome != downloadcheck.NotRun)
+	withinGrace := rc.State.Now.Sub(snapshot.CreationTimestamp.Time) < sharedQuotaGrace
+	if byQuota && checkHadPod && withinGrace {
+		facts.Detail = problem + "; " + stopWaitingAdvice
+		return
+	}
+	facts.Problem = problem
+}
+
+const stopWaitingAdvice = "if you cannot remove the cause, delete this RestoreJob, " +
+	"and set spec.options.safetySnapshot to false in a new one"
