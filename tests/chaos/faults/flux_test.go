@@ -76,7 +76,7 @@ func TestRestoreWhileReleaseIsConstantlyUpdated(t *testing.T) {
 
 var readyAtYear = regexp.MustCompile(`"readyAt": "\d{4}`)
 
-// backdateSafetySnapshot makes the staged safety snapshot look old, if the checkpoint records its time.
+// backdateSafetySnapshot makes the safety snapshot look old, if the checkpoint records its time.
 func backdateSafetySnapshot(t *testing.T, job *backupsv1alpha1.RestoreJob) {
 	t.Helper()
 	checkpoints := &corev1.ConfigMapList{}

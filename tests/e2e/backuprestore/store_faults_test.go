@@ -142,9 +142,8 @@ func TestStoreFaultsDuringARestore(t *testing.T) {
 				copies = append(copies, key)
 			}
 		}
-		require.Len(t, copies, 2, "staged from the Backup and from the safety snapshot")
-		require.True(t, strings.Contains(left, copies[0]) || strings.Contains(left, copies[1]),
-			"the event names the object to delete manually: %s", left)
+		require.Len(t, copies, 1, "only the Backup was staged")
+		require.Contains(t, left, copies[0], "the event names the object to delete manually")
 		require.Contains(t, left, "s3:DeleteObject", "the event gives the cause")
 	})
 }

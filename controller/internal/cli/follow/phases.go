@@ -88,7 +88,7 @@ var restorePhases = map[string]string{
 // decide.
 func restorePhase(state kinds.State, conditions []metav1.Condition) string {
 	rolledBack := kinds.Condition(conditions, backupsv1alpha1.ConditionRolledBack)
-	if rolledBack.Reason == backupsv1alpha1.ReasonRollingBack {
+	if state.Reason == backupsv1alpha1.ReasonRollingBack || rolledBack.Reason == backupsv1alpha1.ReasonRollingBack {
 		return "Rolling back"
 	}
 

@@ -110,14 +110,11 @@ func setSafetyCondition(s state.Observed, c status.Conditions) {
 		return
 	}
 
-	// The staged copy is the S3 object from which a rollback would start. The cleanup deletes it, but the condition
-	// must stay true, because the Backup remains.
-	wasReadyForDeletion := safety.Verified && s.Checkpoint.DeleteIntended
 	switch {
 	case safety.Skipped != "":
 		c.Set(condition, metav1.ConditionFalse, backupsv1alpha1.ReasonSafetySnapshotSkipped,
 			"there is no safety snapshot: %s", safety.Skipped)
-	case safety.Staged || wasReadyForDeletion:
+	case safety.Verified:
 		c.Set(condition, metav1.ConditionTrue, backupsv1alpha1.ReasonSafetySnapshotStored,
 			"Backup %q holds the state before the restore", safety.Backup)
 	default:
@@ -128,7 +125,9 @@ func setSafetyCondition(s state.Observed, c status.Conditions) {
 
 // setRollbackConditions reports a rollback to the safety snapshot.
 func setRollbackConditions(s state.Observed, c status.Conditions) {
-	if !s.RollingBack() {
+	// A rollback can fail before it has begun, while its snapshot is staged.
+	rollbackFailed := state.Decided(s) && s.Checkpoint.Outcome.Reason == backupsv1alpha1.ReasonRollbackFailed
+	if !s.RollingBack() && !rollbackFailed {
 		return
 	}
 

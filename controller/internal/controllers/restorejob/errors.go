@@ -91,7 +91,7 @@ func decideFailure(s state.Observed, reason string, err error) steps.Decision {
 		return steps.Decide.Fail(reason, "%s", err)
 	case state.Reversible(s):
 		return steps.AbortWith(reason, "%s: %s", err, steps.UnchangedNote(s))
-	case s.RollingBack():
+	case s.RollingBack(), replace.NeedsSafetyStaging(s):
 		return steps.RecordOutcome(replace.RollbackFailedOutcome(s, err.Error()))
 	case s.Bootstrapped():
 		return steps.RecordOutcome(state.Outcome{Reason: reason, Message: err.Error(), Resume: true})

@@ -104,8 +104,9 @@ func TestDecideOnErrorAfterTheDeadline(t *testing.T) {
 		failure  error
 		ends     bool
 	}{
-		{"the intent to roll back", at(noQuorum, 0), "RollBack", lost, false},
-		{"the intent to roll back, long after", at(noQuorum, 24*time.Hour), "RollBack", lost, false},
+		{"the plan to roll back", at(noQuorum, 24*time.Hour), "PlanRollback", lost, false},
+		{"the intent to roll back", at(stagedForRollback(), 0), "RollBack", lost, false},
+		{"the intent to roll back, long after", at(stagedForRollback(), 24*time.Hour), "RollBack", lost, false},
 		{"success", at(healthyCluster(), 24*time.Hour), "Healthy", lost, false},
 		{"the outcome of a restore that deleted nothing", at(captured(), time.Hour), "ExpiredReversible", lost, false},
 		{"the fence", at(with(clusterGone(), func(s *state.Observed) { s.Lock = state.Lock{} }), time.Minute), "FenceAgain", lost, false},

@@ -57,6 +57,9 @@ func (o *fakeOperator) snapshots() {
 			s.Status.Phase = o.snapshot()
 		}
 		s3 := s.Spec.Destination.S3
+		if s.Status.Phase == etcdv1alpha2.SnapshotComplete {
+			o.f.uploaded.Store(s3.Key+s.Name+".db", true)
+		}
 		s.Status.Artifact = &etcdv1alpha2.SnapshotArtifact{
 			URI:       "s3://" + s3.Bucket + "/" + s3.Key + s.Name + ".db",
 			SizeBytes: 20512,

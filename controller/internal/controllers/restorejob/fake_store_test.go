@@ -110,7 +110,9 @@ func (f *fixture) CheckExists(
 	if err := f.login(ctx, ns, source); err != nil {
 		return err
 	}
-	if _, existing := f.stored.Load(staged.Key); !existing {
+	_, stored := f.stored.Load(staged.Key)
+	_, uploaded := f.uploaded.Load(staged.Key)
+	if !stored && !uploaded {
 		return store.Failed("HEAD "+staged.Key, store.ErrNotFound, "")
 	}
 	return nil
@@ -134,6 +136,7 @@ func (f *fixture) Discard(ctx context.Context, ns, _ string, source location.Sou
 		return err
 	}
 	f.stored.Delete(key)
+	f.uploaded.Delete(key)
 	return nil
 }
 

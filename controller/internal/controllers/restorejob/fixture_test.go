@@ -67,6 +67,7 @@ type fixture struct {
 	liveWriter
 	background   *statemachine.Background[*checkpoint.Checkpoint]
 	stored       sync.Map // keys of staged snapshots
+	uploaded     sync.Map // keys of the snapshots that the operator has completed
 	password     string   // of the store; empty disables the check
 	fakeHistory  fakeHistory
 	missingFence bool // the controller's flag

@@ -86,6 +86,10 @@ func checkpointState(cp *checkpoint.Checkpoint) *state.Checkpoint {
 	if cp.GraceUntil != nil {
 		facts.GraceUntil = cp.GraceUntil.Time
 	}
+	if cp.PlannedRollback != nil {
+		facts.PlannedRollback = cp.PlannedRollback
+		facts.Cause = cp.PlannedRollback.Cause
+	}
 	if cp.Rollback != nil {
 		facts.RollbackAt = cp.Rollback.At.Time
 		facts.Cause = cp.Rollback.Cause

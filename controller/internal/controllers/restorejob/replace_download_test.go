@@ -190,7 +190,8 @@ func TestAFailedSecondRangeRefusesOnlyASnapshotThatNeedsOne(t *testing.T) {
 	f.checkDownloads("")
 	f.runUntilReason("r", backupsv1alpha1.ReasonCheckingDownload)
 	cp := f.checkpoints()[0]
-	cp.Safety.Staged.SizeBytes = 6 << 20
+	cp.Safety.Verified.DatabaseBytes = 6 << 20
+	cp.Safety.Verified.InUseBytes = 6 << 20
 	require.NoError(t, f.reconciler().Checkpoints.Save(t.Context(), cp))
 	f.downloads.outcome = downloadcheck.SecondRangeFailed
 	f.requireRefused("r", backupsv1alpha1.ReasonDownloadFailed)
@@ -324,15 +325,16 @@ func TestTheSafetySnapshotIsDownloadedIfOnlyItNeedsASecondRange(t *testing.T) {
 	f.checkDownloads("")
 	f.runUntilReason("r", backupsv1alpha1.ReasonCheckingDownload)
 
-	// The small snapshot has passed by the time the large safety snapshot is staged.
+	// The small snapshot has passed by the time the large safety snapshot is verified.
 	cp := f.checkpoints()[0]
 	cp.DownloadCheck.Result = &downloadcheck.Result{Outcome: downloadcheck.Passed}
-	cp.Safety.Staged.SizeBytes = 6 << 20
+	cp.Safety.Verified.DatabaseBytes = 6 << 20
+	cp.Safety.Verified.InUseBytes = 6 << 20
 	require.NoError(t, f.reconciler().Checkpoints.Save(t.Context(), cp))
 	f.downloads.outcome = downloadcheck.SecondRangeFailed
 
 	f.requireRefused("r", backupsv1alpha1.ReasonDownloadFailed)
-	require.Equal(t, []string{cp.Staged.Key, cp.Safety.Staged.Key}, f.downloads.keys)
+	require.Equal(t, []string{cp.Staged.Key, cp.Safety.Source.Key}, f.downloads.keys)
 }
 
 func TestADryRunDoesNotCountItsDownloadPodAgainstTheQuota(t *testing.T) {

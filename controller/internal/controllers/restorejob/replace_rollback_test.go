@@ -14,6 +14,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/replace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
@@ -74,7 +75,7 @@ func TestRollbackOfWrongData(t *testing.T) {
 	f := newFixture(t)
 	f.setupTenant("again")
 	f.memberStatus = func(_ string, s etcd.Status) (etcd.Status, error) {
-		if s.Revision < steps.RollbackDistance {
+		if s.Revision < replace.RollbackDistance {
 			s.Revision = 899
 		}
 		return s, nil

@@ -30,9 +30,9 @@ func TestClusterIsNotDeletedWithoutItsStagedSnapshots(t *testing.T) {
 			}
 			return nil
 		}},
-		{"the staged safety snapshot was deleted", backupsv1alpha1.ReasonObjectNotFound, func(f *fixture, call int) error {
+		{"the safety snapshot was deleted", backupsv1alpha1.ReasonObjectNotFound, func(f *fixture, call int) error {
 			if call == 2 {
-				f.stored.Clear()
+				f.uploaded.Clear()
 			}
 			return nil
 		}},

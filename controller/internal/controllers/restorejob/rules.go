@@ -33,12 +33,12 @@ var Table = statemachine.Table[state.Observed, *steps.Context, steps.Detail]{
 		steps.ValidateRules, steps.StartRules,
 	)},
 
-	// 2. Verify the snapshot, write the report and take the safety snapshot. Replace also stages both snapshots,
+	// 2. Verify the snapshot, write the report and take the safety snapshot. Replace also stages the snapshot,
 	// and checks that a new member can download from the store.
 	{Name: "before any data change", When: state.Reversible, Rules: slices.Concat(
 		live.DowntimeLimitRules, steps.AbortRules, steps.RecaptureRules, steps.RecordWaitRules,
 		steps.ResolveRules, steps.VerifyRules, replace.CheckDownloadRules, steps.ReportRules, replace.StageRules,
-		steps.SafetyRules, steps.VerifySafetyRules, replace.StageSafetyRules, replace.AwaitDownloadRules,
+		steps.SafetyRules, steps.VerifySafetyRules, replace.AwaitDownloadRules,
 	)},
 
 	// 3, for Live. Stop the control planes and write the keys.
@@ -53,7 +53,8 @@ var Table = statemachine.Table[state.Observed, *steps.Context, steps.Detail]{
 		replace.BeginDeleteRules,
 	)},
 	{Name: "from the intent to delete on", Rules: slices.Concat(
-		replace.DeleteRules, replace.RecreateRules, replace.RollbackRules, replace.HealthRules,
+		replace.DeleteRules, replace.RecreateRules, replace.StageSafetyRules, replace.RollbackRules,
+		replace.HealthRules,
 	)},
 }
 

@@ -34,6 +34,7 @@ const (
 	actionMarkHalfRestored      = "MarkHalfRestored"
 	actionPause                 = "Pause"
 	actionPauseOwner            = "PauseOwner"
+	actionPlanRollback          = "PlanRollback"
 	actionPlanSafety            = "PlanSafety"
 	actionPlanStaging           = "PlanStaging"
 	actionRecheck               = "Recheck"

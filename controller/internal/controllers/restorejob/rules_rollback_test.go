@@ -3,10 +3,13 @@ package restorejob
 import (
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -137,20 +140,6 @@ func safetyCases() []decideCase {
 			rule:     "AwaitSafetyVerification", verb: statemachine.Wait, reason: backupsv1alpha1.ReasonProving,
 		},
 		{
-			name:     "verified",
-			observed: with(safetyStored(), func(s *state.Observed) { s.Safety.Verified = true }),
-			rule:     "StageSafety", verb: statemachine.Do, action: actionStageSafety,
-			reason: backupsv1alpha1.ReasonPreparing,
-		},
-		{
-			name: "staging in progress",
-			observed: with(safetyStored(), func(s *state.Observed) {
-				s.Safety.Verified = true
-				s.Working = true
-			}),
-			rule: "AwaitSafetyStaging", verb: statemachine.Wait, reason: backupsv1alpha1.ReasonPreparing,
-		},
-		{
 			name:     "deleted while the snapshot runs",
 			observed: with(safetyPlanned(), func(s *state.Observed) { s.Job.Deleting = true }),
 			rule:     "Abort", verb: statemachine.Persist, action: actionRecordOutcome,
@@ -264,6 +253,16 @@ func withSafetySnapshot() state.Observed {
 	return s
 }
 
+// stagedForRollback returns a cluster without a quorum, whose rollback is planned and staged.
+func stagedForRollback() state.Observed {
+	s := withSafetySnapshot()
+	s.Now = now.Add(2 * time.Hour)
+	s.Checkpoint.PlannedRollback = &checkpoint.Rollback{At: metav1.NewTime(s.Now)}
+	s.Cluster.ClusterID = ""
+	s.Members = nil
+	return s
+}
+
 // rollingBack returns a rollback that the status shows, with the cluster that replaced the failed one.
 func rollingBack() state.Observed {
 	s := withSafetySnapshot()
@@ -299,29 +298,108 @@ func rollbackCases() []decideCase {
 			change(&s.Members[i].Etcd)
 		}
 	}
+	formQuorum := func(s *state.Observed) {
+		s.Cluster = healthyCluster().Cluster
+		s.Members = healthyCluster().Members
+	}
 	return []decideCase{
+		{
+			name: "planned",
+			observed: with(stagedForRollback(), func(s *state.Observed) {
+				s.Safety.Staged = false
+			}),
+			rule: "StageSafety", verb: statemachine.Do, action: actionStageSafety,
+		},
+		{
+			name: "staging in progress",
+			observed: with(stagedForRollback(), func(s *state.Observed) {
+				s.Safety.Staged = false
+				s.Working = true
+			}),
+			rule: "AwaitSafetyStaging", verb: statemachine.Wait,
+		},
+		{
+			name: "the staging hangs",
+			observed: with(stagedForRollback(), func(s *state.Observed) {
+				s.Safety.Staged = false
+				s.Working = true
+				s.Now = s.Deadline()
+			}),
+			rule: "ExpiredSafetyStaging", verb: statemachine.Persist, action: actionRecordOutcome,
+		},
+		{
+			name: "the wait for a worker does not count",
+			observed: with(stagedForRollback(), func(s *state.Observed) {
+				s.Safety.Staged = false
+				s.Working = true
+				s.Now = s.Deadline()
+				s.Checkpoint.UnsavedWait = time.Minute
+			}),
+			rule: "AwaitSafetyStaging", verb: statemachine.Wait,
+		},
+		{
+			name: "staged at the last moment",
+			observed: with(stagedForRollback(), func(s *state.Observed) {
+				s.Now = s.Deadline()
+			}),
+			rule: "RollBack", verb: statemachine.Persist, action: actionRollBack,
+		},
+		{
+			name: "staged, and the data are still wrong",
+			observed: with(stagedForRollback(), func(s *state.Observed) {
+				formQuorum(s)
+				s.Checkpoint.PlannedRollback.FailedClusterID = s.Cluster.ClusterID
+				s.Members[2].Etcd.Hash = 8
+			}),
+			rule: "RollBack", verb: statemachine.Persist, action: actionRollBack,
+		},
+		{
+			name: "staged, but the data are right by now",
+			observed: with(stagedForRollback(), func(s *state.Observed) {
+				formQuorum(s)
+				s.Checkpoint.PlannedRollback.FailedClusterID = s.Cluster.ClusterID
+			}),
+			rule: "Healthy", verb: statemachine.Persist, action: actionRecordOutcome,
+		},
+		{
+			name: "a late quorum gets time for a mismatch",
+			observed: with(stagedForRollback(), func(s *state.Observed) {
+				formQuorum(s)
+				s.Members[2].Etcd.Hash = 8
+			}),
+			rule: "CheckMembers", verb: statemachine.Wait,
+		},
+		{
+			name: "a late quorum fails too",
+			observed: with(stagedForRollback(), func(s *state.Observed) {
+				formQuorum(s)
+				s.Members[2].Etcd.Hash = 8
+				s.Now = s.Deadline()
+			}),
+			rule: "PlanRollback", verb: statemachine.Persist, action: actionPlanRollback,
+		},
 		{
 			name:     "the operator gave up",
 			observed: with(withSafetySnapshot(), bootstrapFailed),
-			rule:     "RollBack", verb: statemachine.Persist, action: actionRollBack,
+			rule:     "PlanRollback", verb: statemachine.Persist, action: actionPlanRollback,
 			reason: backupsv1alpha1.ReasonRollingBack,
 		},
 		{
 			name:     "no quorum",
 			observed: with(withSafetySnapshot(), noQuorum),
-			rule:     "RollBack", verb: statemachine.Persist, action: actionRollBack,
+			rule:     "PlanRollback", verb: statemachine.Persist, action: actionPlanRollback,
 		},
 		{
 			name:     "wrong data",
 			observed: with(withSafetySnapshot(), wrongData),
-			rule:     "RollBack", verb: statemachine.Persist, action: actionRollBack,
+			rule:     "PlanRollback", verb: statemachine.Persist, action: actionPlanRollback,
 		},
 		{
 			name: "another snapshot's data, at once",
 			observed: with(withSafetySnapshot(), func(s *state.Observed) {
 				onAllMembers(s, func(e *observed.MemberStatus) { e.Revision = 9 })
 			}),
-			rule: "RollBack", verb: statemachine.Persist, action: actionRollBack,
+			rule: "PlanRollback", verb: statemachine.Persist, action: actionPlanRollback,
 		},
 		{
 			name: "other keys, at once",
@@ -329,7 +407,7 @@ func rollbackCases() []decideCase {
 				s.Members[0].Etcd.Keys = 3
 				s.Members[0].Etcd.KeysKnown = true
 			}),
-			rule: "RollBack", verb: statemachine.Persist, action: actionRollBack,
+			rule: "PlanRollback", verb: statemachine.Persist, action: actionPlanRollback,
 		},
 		{
 			name: "one member is behind",
@@ -384,7 +462,7 @@ func rollbackCases() []decideCase {
 				s.Now = late
 				s.Members[0].Etcd.Alarms = []string{"memberID:1 alarm:CORRUPT"}
 			}),
-			rule: "RollBack", verb: statemachine.Persist, action: actionRollBack,
+			rule: "PlanRollback", verb: statemachine.Persist, action: actionPlanRollback,
 		},
 		{
 			name: "a full database holds the right data",

@@ -81,6 +81,7 @@ var backgroundReasons = []string{
 	backupsv1alpha1.ReasonProving,
 	backupsv1alpha1.ReasonPreparing,
 	backupsv1alpha1.ReasonReadingChangeLog,
+	backupsv1alpha1.ReasonRollingBack,
 }
 
 // backgroundNote says that a background step is queued, how far it has come, or why its previous attempt failed.

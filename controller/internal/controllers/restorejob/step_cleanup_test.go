@@ -189,7 +189,7 @@ func TestStagedSnapshotsAreDeletedWithTheirNamespace(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.runUntilRecreated("again")
-	require.Len(t, f.stagedKeys(), 2)
+	require.Len(t, f.stagedKeys(), 1)
 	require.NoError(t, f.admin.Delete(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: f.ns}}))
 	f.run("again", func(j *backupsv1alpha1.RestoreJob) bool { return j == nil })
 	f.await(func() bool { return f.cluster() == nil })

@@ -48,7 +48,7 @@ func TestSafetySnapshotIsARestorableBackup(t *testing.T) {
 	require.Equal(t, "s3://b/p/"+snapshot.Name+".db", b.Status.Artifact.URI)
 	require.Equal(t, string(before.GetUID()), b.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterUID])
 	require.Contains(t, b.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterSpec], `"quotaBackendBytes"`)
-	require.Empty(t, f.stagedKeys(), "both staged snapshots are deleted")
+	require.Empty(t, f.stagedKeys(), "the staged snapshot is deleted")
 
 	next := newJob("back")
 	next.Spec.BackupRef.Name = "again"
@@ -78,11 +78,12 @@ func TestStagedSafetySnapshotIsFarAheadOfTheStagedSnapshot(t *testing.T) {
 	f.runUntilReason("again", backupsv1alpha1.ReasonWaitingForDeletion)
 	cp := f.checkpoints()[0]
 	require.EqualValues(t, 1_000+1_000_000, cp.Staged.Revision)
-	require.Equal(t, cp.Staged.Revision+steps.RollbackDistance, cp.Safety.Staged.Revision)
-	require.Len(t, f.stagedKeys(), 2, "both are staged before anything is deleted")
 	require.Equal(t, cp.Staged.Revision, cp.HighestRevision(), "no cluster was meant to start from the safety snapshot yet")
 	f.patchCluster(`{"metadata":{"finalizers":null}}`)
-	require.Equal(t, phaseSucceeded, f.finish("again").Status.Phase)
+	f.failSeed(false)
+	require.Equal(t, "True/RolledBack", condition(f.finish("again"), "RolledBack"))
+	revision, _ := f.revisions.Load(sourceKey(f.cluster()))
+	require.Equal(t, cp.Staged.Revision+replace.RollbackDistance, revision)
 }
 
 func TestRestoreWithoutASafetySnapshot(t *testing.T) {
@@ -183,14 +184,6 @@ func TestSafetySnapshotFailureTouchesNothing(t *testing.T) {
 		"verification fails": {func(f *fixture) {
 			f.storeHook = func(verb string) error {
 				if verb == "verify" && f.backup("again") != nil {
-					return errDamagedSnapshot()
-				}
-				return nil
-			}
-		}, "is damaged", true},
-		"staging fails": {func(f *fixture) {
-			f.storeHook = func(verb string) error {
-				if verb == "stage" && f.backup("again") != nil {
 					return errDamagedSnapshot()
 				}
 				return nil

@@ -53,6 +53,9 @@ func takeOverFrom(t *testing.T, release, point string) *fixture {
 	}
 	require.NoError(t, testEnv.cluster.Plant(t.Context(), objects))
 	for _, cp := range f.checkpoints() {
+		if cp.Safety.Ready() {
+			f.uploaded.Store(cp.Safety.Source.Key, true)
+		}
 		for _, p := range cp.StagedSnapshots() {
 			if p.Stored() {
 				f.revisions.Store(p.Key, p.Revision)
@@ -217,6 +220,29 @@ func TestReplaceRestoreOfThePreviousReleaseIsFinished(t *testing.T) {
 			require.Empty(t, f.checkpoints())
 			require.Empty(t, f.holder())
 			f.deleteNamespace()
+		})
+	}
+}
+
+// That release staged the safety snapshot before the deletion.
+func TestRestoreOf90f10fa3FinishesAndCanRollBack(t *testing.T) {
+	t.Parallel()
+	for _, point := range []string{"safety-verified", "safety-staged", "cluster-recreated"} {
+		t.Run(point, func(t *testing.T) {
+			t.Parallel()
+			for _, want := range []string{"True/Succeeded", "False/RolledBack"} {
+				f := takeOverFrom(t, "90f10fa3", point)
+				rollsBack := want == "False/RolledBack"
+				if rollsBack {
+					f.failSeed(false)
+				}
+				job := f.finish("again")
+				require.Equal(t, want, condition(job, "Ready"), job.Status.Message)
+				require.Equal(t, rollsBack, f.startsFromSafety())
+				require.Empty(t, f.stagedKeys())
+				require.Empty(t, f.checkpoints())
+				f.deleteNamespace()
+			}
 		})
 	}
 }

@@ -119,6 +119,9 @@ type Checkpoint struct {
 	Safety *SafetySnapshot `json:"safety,omitempty"`
 	// MemberConfig is what the previous members ran with, for a rollback. It is nil if there were none.
 	MemberConfig *MemberConfig `json:"ran,omitempty"`
+	// PlannedRollback is set once the restored cluster has failed. Rollback replaces it if the failure lasts until the
+	// safety snapshot is staged.
+	PlannedRollback *Rollback `json:"plannedRollback,omitempty"`
 	// Rollback is set once the restore rolls back to the safety snapshot.
 	Rollback *Rollback `json:"rollback,omitempty"`
 	// Volumes are retained until RetainedUntil. Both are set together with StepRetainVolumes.
@@ -128,7 +131,7 @@ type Checkpoint struct {
 	// timeout.
 	WaitedSeconds int64 `json:"waitedSeconds,omitempty"`
 	// GraceUntil is the new deadline if a controller took over after the original deadline had passed. It is set once,
-	// and once more for a rollback.
+	// and once more each for a rollback and its staging.
 	GraceUntil *metav1.Time `json:"graceUntil,omitempty"`
 
 	// Written is set after the last write of a live restore.

@@ -12,7 +12,7 @@ type DownloadCheck struct {
 	FailingSince metav1.Time `json:"failingSince,omitzero"`
 	// Result is nil until the check has ended.
 	Result *downloadcheck.Result `json:"result,omitempty"`
-	// OfRollback means that the result is for the staged safety snapshot.
+	// OfRollback means that the result is for the safety snapshot.
 	OfRollback bool `json:"ofRollback,omitempty"`
 	// QuorumAnswered means that a quorum of members answered when the result was saved. It is set only for the outcome
 	// Incomplete.

@@ -26,9 +26,10 @@ type SafetySnapshot struct {
 	Source location.Source `json:"source"`
 	// Verified is the result of verifying Source. It is nil until verification has passed.
 	Verified *verifier.Verified `json:"proof,omitempty"`
-	// Staged is the staged snapshot for a rollback. It is planned together with Verified, before the upload.
+	// Staged is the staged snapshot for a rollback. It is planned once the restored cluster has failed. Earlier
+	// releases stored it before the deletion.
 	Staged *verifier.StagedSnapshot `json:"prepared,omitempty"`
-	// ReadyAt is when a rollback first became possible. It is nil until then, and in checkpoints of earlier releases.
+	// ReadyAt is when the snapshot was verified. It is nil until then, and in checkpoints of earlier releases.
 	ReadyAt *metav1.Time `json:"readyAt,omitempty"`
 	// Retakes counts the earlier snapshots that were outdated by the time the cluster could be deleted.
 	Retakes int `json:"renewed,omitempty"`
@@ -43,13 +44,8 @@ type SafetySnapshot struct {
 // Wanted reports whether a safety snapshot has been or will be taken.
 func (s *SafetySnapshot) Wanted() bool { return s != nil && s.Skipped == "" }
 
-// Ready reports whether a cluster could start from the safety snapshot.
-func (s *SafetySnapshot) Ready() bool {
-	if !s.Wanted() || s.Verified == nil {
-		return false
-	}
-	return s.Staged.Stored() && !s.Staged.Discarded
-}
+// Ready reports whether the safety snapshot is verified, so that a rollback is possible.
+func (s *SafetySnapshot) Ready() bool { return s.Wanted() && s.Verified != nil }
 
 // Rollback describes the replacement of a failed restored cluster with one that starts from the safety snapshot.
 type Rollback struct {

@@ -210,7 +210,7 @@ func beginDelete(ctx context.Context, rc *steps.Context) error {
 		// Earlier rules now take or stage a snapshot again.
 		return nil
 	}
-	if err := confirmStaged(ctx, rc); err != nil {
+	if err := confirmSnapshots(ctx, rc); err != nil {
 		return err
 	}
 	if err := rc.Staging().SaveCredentials(ctx, rc.Checkpoint); err != nil {

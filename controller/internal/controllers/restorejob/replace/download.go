@@ -115,7 +115,7 @@ func ObserveDownload(ctx context.Context, rc *steps.Context) error {
 		return nil
 	}
 
-	if checksRollback(cp) && !downloadcheck.Downloads(pod, cp.Safety.Staged.Key) {
+	if checksRollback(cp) && !downloadcheck.Downloads(pod, cp.Safety.Source.Key) {
 		rc.State.Download.PodOutdated = true
 		rc.DownloadResult = downloadcheck.ResultOfOutdated(pod, rc.State.Now)
 	} else {
@@ -137,14 +137,14 @@ func downloadPending(cp *checkpoint.Checkpoint) bool {
 	return check.Result.Outcome == downloadcheck.Passed && checksRollback(cp) && !check.OfRollback
 }
 
-// checksRollback reports whether the object to check is the staged safety snapshot. The operator downloads a large
+// checksRollback reports whether the object to check is the safety snapshot. The operator downloads a large
 // object in several byte ranges, and a store may refuse the second range. So the safety snapshot is checked if it needs
 // a second range and the snapshot to restore does not.
 func checksRollback(cp *checkpoint.Checkpoint) bool {
 	if !cp.Staged.Stored() || !cp.Safety.Ready() {
 		return false
 	}
-	return cp.Staged.SizeBytes <= s3.OperatorRangeBytes && cp.Safety.Staged.SizeBytes > s3.OperatorRangeBytes
+	return cp.Staged.SizeBytes <= s3.OperatorRangeBytes && stagedSize(cp.Safety.Verified) > s3.OperatorRangeBytes
 }
 
 // startDownloadCheck creates the Pod, or records why there is none.
@@ -179,7 +179,6 @@ func startDownloadCheck(ctx context.Context, rc *steps.Context) error {
 	}
 	if checksRollback(cp) {
 		target.Object = cp.Safety.Source
-		target.Object.Key = cp.Safety.Staged.Key
 	} else if !cp.DryRun {
 		target.Object.Key = cp.Staged.Key
 	}
@@ -303,7 +302,7 @@ func largestDownload(cp *checkpoint.Checkpoint) int64 {
 		return stagedSize(cp.Verified)
 	}
 	if cp.Safety.Ready() {
-		return max(cp.Staged.SizeBytes, cp.Safety.Staged.SizeBytes)
+		return max(cp.Staged.SizeBytes, stagedSize(cp.Safety.Verified))
 	}
 	return cp.Staged.SizeBytes
 }

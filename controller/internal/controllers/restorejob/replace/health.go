@@ -318,7 +318,7 @@ func Remedy(s state.Observed) string {
 
 // safetyNote names the Backup of the safety snapshot, if there is one.
 func safetyNote(s state.Observed) string {
-	if !s.Safety.Staged {
+	if !s.Safety.Verified {
 		return ""
 	}
 	return fmt.Sprintf("; the state before the restore is in Backup %q", s.Safety.Backup)

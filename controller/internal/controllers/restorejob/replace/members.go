@@ -77,8 +77,8 @@ func credentialsOf(rc *steps.Context, member *etcdv1alpha2.EtcdMember) string {
 
 // needsMemberAnswers reports whether a rule needs the members' own answers in this reconcile.
 func needsMemberAnswers(s state.Observed) bool {
-	// The answers decide the outcome once all members have joined, and at the deadline.
-	if s.Complete() || s.Expired() {
+	// The answers decide the outcome once all members have joined, at the deadline, and before a rollback.
+	if s.Complete() || s.Expired() || s.RollbackPlanned() {
 		return true
 	}
 	if !s.Bootstrapped() {

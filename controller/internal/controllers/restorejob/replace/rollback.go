@@ -17,7 +17,8 @@ import (
 )
 
 // RollbackRules give up a recreated cluster that has failed, and later end the rollback. In between, DeleteRules and
-// RecreateRules replace the failed cluster with a cluster that starts from the safety snapshot.
+// RecreateRules replace the failed cluster with a cluster that starts from the safety snapshot. StageSafetyRules must
+// come first.
 var RollbackRules = []steps.Rule{
 	{
 		Name: "RolledBack",
@@ -38,14 +39,16 @@ var RollbackRules = []steps.Rule{
 	},
 	{
 		Name: "RollBack",
-		When: func(s state.Observed) bool { return canRollBack(s) && clusterFailure(s) != "" },
+		When: needsRollback,
 		Then: decideRollBack,
 	},
 }
 
-// canRollBack reports whether the safety snapshot is staged, and no rollback has begun yet. The safety snapshot holds
-// the data from just before the restore.
-func canRollBack(s state.Observed) bool { return !s.RollingBack() && s.Safety.Staged }
+// needsRollback reports whether the restored cluster has failed, and a verified safety snapshot can replace it. The
+// safety snapshot holds the data from just before the restore.
+func needsRollback(s state.Observed) bool {
+	return !s.RollingBack() && s.Safety.Verified && clusterFailure(s) != ""
+}
 
 func decideRollBack(s state.Observed) steps.Decision {
 	decision := steps.Persist("RollBack", beginRollback, backupsv1alpha1.ReasonRollingBack,
@@ -79,30 +82,36 @@ func decideRolledBackIncomplete(s state.Observed) steps.Decision {
 // RollbackFailedOutcome is the outcome of a restore whose rollback has failed too. It leaves the release suspended,
 // since no cluster has the wanted data.
 func RollbackFailedOutcome(s state.Observed, why string) state.Outcome {
+	command := fmt.Sprintf("kubectl cozy-etcd restore %s -n %s --method Replace", s.Safety.Backup, s.Lock.Namespace)
 	return state.Outcome{
 		Reason:         backupsv1alpha1.ReasonRollbackFailed,
 		KeepCheckpoint: true,
 		Message: fmt.Sprintf("the restore of Backup %q failed (%s), "+
 			"and so did the rollback to Backup %q, the state before: %s. "+
-			"Remove the cause, delete the EtcdCluster if it exists, and create a new RestoreJob for either Backup; "+
-			"the captured spec is kept%s",
-			s.Checkpoint.Backup, s.Checkpoint.Cause, s.Safety.Backup, status.Brief(why), steps.SuspendedNote(s)),
+			"Remove the cause, delete the EtcdCluster if it exists, and create a new RestoreJob for either Backup. "+
+			"For the state before, run %q; the captured spec is kept%s",
+			s.Checkpoint.Backup, s.Checkpoint.Cause, s.Safety.Backup, status.Brief(why), command,
+			steps.SuspendedNote(s)),
 	}
 }
 
 // beginRollback saves which cluster has failed and why, before that cluster is deleted.
 func beginRollback(ctx context.Context, rc *steps.Context) error {
-	now := rc.Now()
-	rc.Checkpoint.Rollback = &checkpoint.Rollback{
-		At:              metav1.NewTime(now),
+	rc.Checkpoint.Rollback = describeRollback(rc)
+	rc.Checkpoint.PlannedRollback = nil
+	// The deadline starts again, so that a slow staging leaves enough time for the deletion and the recreation.
+	rc.Checkpoint.GraceUntil = nil
+	rc.Checkpoint.SetIntent(checkpoint.StepRollback, rc.Checkpoint.Rollback.At.Time)
+	return rc.SaveCheckpoint(ctx)
+}
+
+func describeRollback(rc *steps.Context) *checkpoint.Rollback {
+	return &checkpoint.Rollback{
+		At:              metav1.NewTime(rc.Now()),
 		FailedUID:       rc.Cluster.GetUID(),
 		FailedClusterID: rc.State.Cluster.ClusterID,
 		Cause:           status.Brief(clusterFailure(rc.State)),
 	}
-	// The rollback has its own deadline, which may be extended once too.
-	rc.Checkpoint.GraceUntil = nil
-	rc.Checkpoint.SetIntent(checkpoint.StepRollback, now)
-	return rc.SaveCheckpoint(ctx)
 }
 
 // clusterFailure returns why the recreated cluster has failed, or "". It has failed if it formed no quorum, or if its
@@ -117,8 +126,8 @@ func clusterFailure(s state.Observed) string {
 		return "the restored data are not as expected: " + s.DefiniteMismatch()
 	}
 
-	// All other failures count only at the deadline.
-	if !s.Expired() {
+	// All other failures count only at the deadline. They still count after a planned rollback has moved it.
+	if !s.Expired() && !s.RollbackPlanned() {
 		return ""
 	}
 	if !quorumFormed(s) {

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"time"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -26,7 +24,7 @@ const (
 	// live revision.
 	SafeRevisionDistance = 500_000
 	// MaxSafetyAge is how old a safety snapshot may be at the deletion, if etcd was written to since. The age counts
-	// from the end of the staging. Otherwise the snapshot of a large, busy cluster would always be too old.
+	// from the end of its verification. Otherwise the snapshot of a large, busy cluster would always be too old.
 	MaxSafetyAge = 2 * time.Minute
 )
 
@@ -48,11 +46,6 @@ var planStagingRules = []steps.Rule{
 		},
 	},
 }
-
-// StageSafetyRules stage the safety snapshot before the deletion, so that a rollback needs no further work that could
-// fail.
-var StageSafetyRules = steps.BackgroundRules("AwaitSafetyStaging", "StageSafety",
-	steps.NeedsSafety, steps.WithSafetyAdvice(stageSafety), backupsv1alpha1.ReasonPreparing, safetyStagingMessage)
 
 // DeleteStagedRules delete the staged snapshots of a job that has ended.
 var DeleteStagedRules = []steps.Rule{
@@ -77,10 +70,6 @@ var DeleteStagedRules = []steps.Rule{
 func needsStaging(s state.Observed) bool { return !s.Gates.Staged }
 
 func stagingMessage(state.Observed) string { return "staging a copy of the snapshot" }
-
-func safetyStagingMessage(s state.Observed) string {
-	return fmt.Sprintf("staging the safety snapshot, Backup %q", s.Safety.Backup)
-}
 
 // planStaging saves the key of the staged snapshot, and how much its revision is raised. That amount depends on the
 // running members, which cannot be asked after the deletion.
@@ -130,43 +119,9 @@ func stageSnapshot(ctx context.Context, rc *steps.Context) error {
 		if err != nil {
 			return nil, err
 		}
-		return func(cp *checkpoint.Checkpoint) {
-			cp.Staged = &staged
-			// The revision of the staged safety snapshot must stay above the new revision.
-			steps.PlanSafetyStaging(cp)
-		}, nil
+		return func(cp *checkpoint.Checkpoint) { cp.Staged = &staged }, nil
 	}
 	return rc.RunUntilDeadline(ctx, steps.StepStage, stage)
-}
-
-// stageSafety creates and uploads the staged safety snapshot in the background. Like stageSnapshot, it first copies the
-// S3 credentials.
-func stageSafety(ctx context.Context, rc *steps.Context) error {
-	if err := rc.Staging().SaveCredentials(ctx, rc.Checkpoint); err != nil {
-		return err
-	}
-
-	// The background work outlives this reconcile, so it gets copies of its inputs.
-	restore := rc.Restore()
-	owner := string(rc.Job.UID)
-	source := rc.Checkpoint.Safety.Source
-	plan := *rc.Checkpoint.Safety.Staged
-	verified := *rc.Checkpoint.Safety.Verified
-
-	stage := func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
-		staged, err := rc.Artifacts.Stage(ctx, restore, owner, source, verified, plan)
-		if err != nil {
-			return nil, err
-		}
-		return func(cp *checkpoint.Checkpoint) {
-			cp.Safety.Staged = &staged
-			// Staging the same snapshot again does not make its data newer, so the first time stays.
-			if cp.Safety.ReadyAt == nil {
-				cp.Safety.ReadyAt = new(metav1.NewTime(rc.Now()))
-			}
-		}, nil
-	}
-	return rc.RunUntilDeadline(ctx, steps.StepStageSafety, stage)
 }
 
 // liveAnswers returns the status of the running cluster's members that answer, and whether they form a quorum. If they
@@ -240,21 +195,20 @@ func safetyOutdated(safety *checkpoint.SafetySnapshot, liveRevision int64, now t
 	return lacksWrites && tooOld
 }
 
-// retakeSafety plans another safety snapshot. The Backup of the previous safety snapshot stays, but its staged copy is
-// overwritten.
+// retakeSafety plans another safety snapshot. The Backup of the previous safety snapshot stays.
 func retakeSafety(ctx context.Context, rc *steps.Context) error {
 	previous := rc.Checkpoint.Safety
 	retakes := previous.Retakes + 1
 	return rc.PlanSafetySnapshot(ctx, &checkpoint.SafetySnapshot{
 		Retakes:  retakes,
 		Snapshot: steps.RetakeName(rc.Job, retakes),
-		Staged:   &verifier.StagedSnapshot{Key: previous.Staged.Key},
+		Staged:   previous.Staged, // The cleanup must still find a copy that an earlier release has staged.
 	})
 }
 
-// confirmStaged checks that the staged snapshots are still readable. A lifecycle rule or a user may have deleted them
-// or the credentials.
-func confirmStaged(ctx context.Context, rc *steps.Context) error {
+// confirmSnapshots checks that the staged snapshot and the safety snapshot are still readable. A lifecycle rule or a
+// user may have deleted them or the credentials.
+func confirmSnapshots(ctx context.Context, rc *steps.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, staging.ConfirmTimeout)
 	defer cancel()
 
@@ -262,8 +216,9 @@ func confirmStaged(ctx context.Context, rc *steps.Context) error {
 		return fmt.Errorf("check the staged snapshot: %w", err)
 	}
 	if safety := rc.Checkpoint.Safety; safety.Ready() {
-		if err := rc.Artifacts.CheckExists(ctx, rc.Job.Namespace, safety.Source, *safety.Staged); err != nil {
-			return fmt.Errorf("check the staged safety snapshot: %w", err)
+		object := verifier.StagedSnapshot{Key: safety.Source.Key, SizeBytes: safety.Verified.SizeBytes}
+		if err := rc.Artifacts.CheckExists(ctx, rc.Job.Namespace, safety.Source, object); err != nil {
+			return fmt.Errorf("check the safety snapshot: %w", err)
 		}
 	}
 	return nil

@@ -59,10 +59,13 @@ func (s Observed) Deadline() time.Time {
 }
 
 // regularDeadline returns the deadline without any grace period. The time that the restore has waited for a worker
-// extends it, except in a rollback, which gets a new timeout.
+// extends it, except in a rollback, which gets a new timeout. So does the staging before a rollback.
 func (s Observed) regularDeadline() time.Time {
 	if s.RollingBack() {
 		return s.Checkpoint.RollbackAt.Add(s.Timeout())
+	}
+	if s.Checkpoint != nil && s.Checkpoint.PlannedRollback != nil {
+		return s.Checkpoint.PlannedRollback.At.Add(s.Timeout() + s.Checkpoint.UnsavedWait)
 	}
 
 	deadline := s.startedAt().Add(s.Timeout())

@@ -54,6 +54,13 @@ func (s Observed) changesData() bool {
 // RollingBack reports whether the restored cluster was given up in favor of the safety snapshot.
 func (s Observed) RollingBack() bool { return s.Checkpoint != nil && !s.Checkpoint.RollbackAt.IsZero() }
 
+// RollbackPlanned reports whether a rollback is planned for the cluster as it is now. A cluster that has formed its
+// first quorum since then has a cluster ID, and is judged again like any cluster that has just started.
+func (s Observed) RollbackPlanned() bool {
+	planned := s.Checkpoint.PlannedRollback
+	return planned != nil && s.Ours() && s.Cluster.ClusterID == planned.FailedClusterID
+}
+
 // PhaseOverwritten reports whether another client set a final phase while the restore runs. The phase stays until the
 // restore ends, because clients do not expect a final phase to change back.
 func (s Observed) PhaseOverwritten() bool { return s.Job.Phase.Terminal() && !Terminal(s) }

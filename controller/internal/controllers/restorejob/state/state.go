@@ -210,6 +210,8 @@ type Checkpoint struct {
 	RollbackAt  time.Time
 	// Cause says why the restore rolls back.
 	Cause string
+	// PlannedRollback is set from the failure of the restored cluster until the rollback begins.
+	PlannedRollback *checkpoint.Rollback
 
 	// Written is set after the last write of a live restore.
 	Written *checkpoint.WriteResult
@@ -388,10 +390,11 @@ type Safety struct {
 	// Stored reports that the Backup is Ready.
 	Stored   bool
 	Verified bool
-	Staged   bool
+	// Staged reports that the copy for a rollback is stored.
+	Staged bool
 }
 
-// SafetyCopied reports whether a safety snapshot is staged, or is omitted for a reason that still holds.
+// SafetyCopied reports whether a safety snapshot is verified, or is omitted for a reason that still holds.
 func (s Safety) SafetyCopied() bool {
 	if s.Off {
 		return true
@@ -402,5 +405,5 @@ func (s Safety) SafetyCopied() bool {
 	if s.Skipped != "" {
 		return true
 	}
-	return s.Staged && s.Problem == ""
+	return s.Verified && s.Problem == ""
 }

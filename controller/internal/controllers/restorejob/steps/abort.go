@@ -107,8 +107,8 @@ var AbortRules = []Rule{
 // fenceUnconfirmed reports whether the restore has set the fence, but the API server has not been seen to enforce it.
 func fenceUnconfirmed(s state.Observed) bool { return s.Lock.Fenced && !s.Gates.Fenced }
 
-// lastStateNote keeps the last message, which may be an error, in the message of a timeout.
-func lastStateNote(s state.Observed) string {
+// LastStateNote keeps the last message, which may be an error, in the message of a timeout.
+func LastStateNote(s state.Observed) string {
 	if s.Job.LastMessage == "" {
 		return ""
 	}
@@ -118,7 +118,7 @@ func lastStateNote(s state.Observed) string {
 func abortExpired(s state.Observed) Decision {
 	return AbortWith(backupsv1alpha1.ReasonDeadlineExceeded,
 		"nothing was deleted, because the preparation did not complete within %s%s%s: %s",
-		s.Timeout(), waitedNote(s), lastStateNote(s), UnchangedNote(s))
+		s.Timeout(), waitedNote(s), LastStateNote(s), UnchangedNote(s))
 }
 
 // AbortWith records a failure of a restore that has deleted nothing.

@@ -46,10 +46,6 @@ func (rc *Context) observeDecidedSafety(ctx context.Context) error {
 	facts := &rc.State.Safety
 	SafetyFromCheckpoint(facts, saved)
 
-	// A live restore is undone by another live restore, which needs no staged snapshot.
-	if rc.Checkpoint.Live() && facts.Verified {
-		facts.Staged = true
-	}
 	if state.Reversible(rc.State) {
 		revalidateSafety(facts, saved, rc.State)
 	}
@@ -67,11 +63,10 @@ func (rc *Context) observeDecidedSafety(ctx context.Context) error {
 	}
 
 	// The final snapshot is taken while the control planes are stopped. The restore does not verify it, but counts it
-	// as verified and staged. A verification may have to wait for scratch space that other restores use, and the
+	// as verified. A verification may have to wait for scratch space that other restores use, and the
 	// control planes would stay down meanwhile.
 	if saved.Final && facts.Stored {
 		facts.Verified = true
-		facts.Staged = true
 	}
 	return nil
 }
@@ -82,7 +77,7 @@ func SafetyFromCheckpoint(facts *state.Safety, saved *checkpoint.SafetySnapshot)
 	facts.Skipped = saved.Skipped
 	facts.Name = saved.Snapshot
 	facts.Backup = saved.Backup
-	facts.Staged = saved.Ready()
+	facts.Staged = saved.Staged.Stored()
 	if saved.Staged.Pending() {
 		facts.Key = saved.Staged.Key
 	}

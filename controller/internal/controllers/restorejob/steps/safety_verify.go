@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -16,7 +18,7 @@ import (
 // VerifySafetyRules download and verify the safety snapshot.
 var VerifySafetyRules = BackgroundRules(
 	"AwaitSafetyVerification", "VerifySafety",
-	func(s state.Observed) bool { return NeedsSafety(s) && !s.Safety.Verified },
+	NeedsSafety,
 	WithSafetyAdvice(verifySafety),
 	backupsv1alpha1.ReasonProving,
 	func(s state.Observed) string {
@@ -60,7 +62,7 @@ func verifySafety(ctx context.Context, rc *Context) error {
 		return func(cp *checkpoint.Checkpoint) {
 			cp.Safety.Source = source
 			cp.Safety.Verified = &verified
-			PlanSafetyStaging(cp)
+			cp.Safety.ReadyAt = new(metav1.NewTime(rc.Now()))
 		}, nil
 	})
 }
@@ -70,34 +72,4 @@ func (rc *Context) EtcdVersion() string {
 	spec, _ := rc.Checkpoint.Cluster["spec"].(map[string]any)
 	version, _ := spec["version"].(string)
 	return version
-}
-
-// RollbackDistance keeps a rollback from taking the revision backwards. A rollback starts this many revisions above the
-// restored cluster. The restored cluster cannot accept that many writes before it is given up.
-//
-// A staged snapshot is a copy in S3 from which a recreated cluster starts. Its field Bump is the number that is added
-// to the revision.
-const RollbackDistance = 1_000_000_000
-
-// PlanSafetyStaging chooses the key and the revision of the staged safety snapshot. It does nothing until the safety
-// snapshot is verified and the snapshot to restore is staged. It keeps an existing plan that is still at least half of
-// RollbackDistance above the staged snapshot.
-func PlanSafetyStaging(cp *checkpoint.Checkpoint) {
-	safety := cp.Safety
-	safetyVerified := safety.Wanted() && safety.Verified != nil
-	if !safetyVerified || !cp.Staged.Stored() {
-		return
-	}
-
-	key := artifact.PreparedKey(safety.Source.Key, string(cp.Job.UID))
-	if safety.Staged != nil {
-		plannedRevision := safety.Verified.Revision + safety.Staged.Bump
-		if plannedRevision >= cp.Staged.Revision+RollbackDistance/2 {
-			return
-		}
-		key = safety.Staged.Key // The new upload overwrites the outdated object.
-	}
-
-	rollbackRevision := max(cp.Staged.Revision, safety.Verified.Revision) + RollbackDistance
-	safety.Staged = &verifier.StagedSnapshot{Key: key, Bump: rollbackRevision - safety.Verified.Revision}
 }

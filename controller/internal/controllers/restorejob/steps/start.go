@@ -37,7 +37,7 @@ var StartRules = []Rule{
 		When: state.Observed.Expired,
 		Then: func(s state.Observed) Decision {
 			return Decide.Fail(backupsv1alpha1.ReasonDeadlineExceeded,
-				"the restore could not begin within %s%s; nothing was changed", s.Timeout(), lastStateNote(s))
+				"the restore could not begin within %s%s; nothing was changed", s.Timeout(), LastStateNote(s))
 		},
 	},
 	{Name: "Queue", When: state.Observed.Queued, Then: decideQueue},

@@ -12,13 +12,11 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -53,23 +51,8 @@ func TestAMirrorsLogIsRecordedOnlyIfTheRestoreAppliesALog(t *testing.T) {
 	require.Empty(t, shared.FromMirror, "copies of the checkpoint share the point")
 }
 
-func TestPlanSafetyStagingKeepsTheRevisionDistance(t *testing.T) {
-	cp := &checkpoint.Checkpoint{Staged: &verifier.StagedSnapshot{Revision: 2000}, Safety: &checkpoint.SafetySnapshot{
-		Source: location.Source{S3Object: backupstrategy.S3Object{Key: "p/s.db"}}, Verified: &verifier.Verified{Revision: 1500},
-		Staged: &verifier.StagedSnapshot{Key: "x", Bump: RollbackDistance, Revision: RollbackDistance + 1500},
-	}}
-	cp.Job.UID = "u"
-	PlanSafetyStaging(cp)
-	require.Equal(t, "x", cp.Safety.Staged.Key, "far enough")
-	cp.Staged.Revision = RollbackDistance
-	PlanSafetyStaging(cp)
-	require.Equal(t, &verifier.StagedSnapshot{Key: "x", Bump: 2*RollbackDistance - 1500}, cp.Safety.Staged,
-		"planned again, so it is staged again")
-	PlanSafetyStaging(&checkpoint.Checkpoint{})
-}
-
 func TestSafetySnapshotOfAnotherClusterIsInvalid(t *testing.T) {
-	f := state.Safety{Decided: true, Staged: true}
+	f := state.Safety{Decided: true, Verified: true}
 	require.True(t, f.SafetyCopied())
 	revalidateSafety(&f, &checkpoint.SafetySnapshot{Snapshot: "s", ClusterUID: "one"}, state.Observed{Cluster: &observed.Cluster{UID: "two"}})
 	require.NotEmpty(t, f.Problem)
