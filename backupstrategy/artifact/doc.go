@@ -5,7 +5,7 @@
 //	file := Fetch(...)                downloads; checks the size, the recorded sha256 and etcd's trailing sha256
 //	facts := file.Inspect(...)        reads every page and entry of the database
 //	Fit(facts, ...)                   checks version, quota, volume and auth
-//	prepared := Prepare(...)          bumps the revision and compacts, with etcdutl of the snapshot's minor version
+//	prepared := Prepare(...)          tries etcdutl of the snapshot's minor version, bumps the revision and compacts
 //
 // Memory use does not depend on the snapshot's size, here and in the subpackages.
 package artifact

@@ -3,10 +3,9 @@ package artifact
 import (
 	"cmp"
 	"context"
-	"errors"
+	"io"
 	"os"
 	"path/filepath"
-	"strconv"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
@@ -15,7 +14,6 @@ import (
 )
 
 const (
-	dataName     = "data"
 	preparedName = "prepared.db"
 	// walSize covers what etcdutl allocates for the WAL and after the last page of the database, plus a margin.
 	walSize = 96 << 20
@@ -32,6 +30,8 @@ type PrepareOptions struct {
 	Bump int64
 	// Minor selects the etcdutl version, such as "3.6". It defaults to the snapshot's.
 	Minor string
+	// InPlace turns the snapshot's own file into the result, which saves a copy. That file must be in the workspace.
+	InPlace bool
 }
 
 // Prepared is the local file of a staged snapshot: the copy that a restore starts from. Like a snapshot, it ends with
@@ -41,15 +41,15 @@ type Prepared struct {
 	SizeBytes int64
 	Checksum  string // sha256:<hex> over all bytes
 	Revision  int64  // initial revision of the restored cluster; earlier ones are compacted
-	Etcdutl   string // name of the binary that made it
+	Etcdutl   string // name of the binary that accepted it
 }
 
-// PrepareNeed returns the additional scratch space that Prepare needs for a snapshot of this size: etcdutl makes one
-// copy.
+// PrepareNeed returns the additional scratch space that Prepare or Unpack may need for a snapshot of this size: one
+// copy, and etcdutl's WAL.
 func PrepareNeed(size int64) int64 { return size + walSize }
 
-// Prepare creates the copy that a restore starts from: etcdutl bumps the revision and compacts earlier ones, then free
-// pages are removed. The facts must be the result of inspecting f.
+// Prepare creates the copy that a restore starts from: it bumps the revision, compacts earlier ones, and removes
+// free pages. The facts must be the result of inspecting f.
 func Prepare(ctx context.Context, f File, facts database.Facts, o PrepareOptions) (Prepared, error) {
 	if o.Bump < 1 {
 		return Prepared{}, fault.Terminalf(backupsv1alpha1.ReasonPrepareFailed,
@@ -67,26 +67,22 @@ func Prepare(ctx context.Context, f File, facts database.Facts, o PrepareOptions
 		return Prepared{}, err
 	}
 
-	prepared, err := o.makeCopy(ctx, tool, f, facts)
-	return prepared, errors.Join(err, os.RemoveAll(o.Workspace.Path(dataName)))
-}
-
-// makeCopy runs etcdutl, and turns the database in its data directory into a snapshot. The caller removes that
-// directory.
-func (o PrepareOptions) makeCopy(ctx context.Context, tool string, f File, facts database.Facts) (Prepared, error) {
-	data := o.Workspace.Path(dataName)
-	// The download has already verified the checksum. Checking it again would take a quarter of etcdutl's time.
-	args := []string{
-		"snapshot", "restore", f.Path, "--skip-hash-check", "--data-dir", data,
-		"--bump-revision", strconv.FormatInt(o.Bump, 10), "--mark-compacted",
-	}
-	if err := runTool(ctx, o.Workspace.Dir, tool, args...); err != nil {
+	if err := o.tryEtcdutl(ctx, f, facts.Revision); err != nil {
 		return Prepared{}, err
 	}
 
+	// As with etcdutl, the bump is added to the last entry's revision, or to 0 if there are no entries.
+	revision := o.Bump
+	if facts.Revisions > 0 {
+		revision += facts.Revision
+	}
+
 	path := o.Workspace.Path(preparedName)
-	if err := os.Rename(filepath.Join(data, "member", "snap", "db"), path); err != nil {
-		return Prepared{}, scratch.Failed(err)
+	if err := o.moveOrCopy(f.Path, path); err != nil {
+		return Prepared{}, err
+	}
+	if err := database.RaiseRevision(path, revision); err != nil {
+		return Prepared{}, err
 	}
 	if err := database.EndDowngrade(path); err != nil {
 		return Prepared{}, err
@@ -95,12 +91,6 @@ func (o PrepareOptions) makeCopy(ctx context.Context, tool string, f File, facts
 	sums, err := shrinkAndSeal(ctx, path, facts)
 	if err != nil {
 		return Prepared{}, err
-	}
-
-	// etcdutl adds the bump to the last entry's revision, or to 0 if there are no entries.
-	revision := o.Bump
-	if facts.Revisions > 0 {
-		revision += facts.Revision
 	}
 	if err := checkRevision(path, revision); err != nil {
 		return Prepared{}, err
@@ -112,6 +102,16 @@ func (o PrepareOptions) makeCopy(ctx context.Context, tool string, f File, facts
 		Revision:  revision,
 		Etcdutl:   filepath.Base(tool),
 	}, nil
+}
+
+func (o PrepareOptions) moveOrCopy(from, to string) error {
+	if o.InPlace {
+		return scratch.Failed(os.Rename(from, to))
+	}
+	return withFiles(from, to, func(in, out *os.File) error {
+		_, err := io.Copy(out, in)
+		return scratch.Failed(err)
+	})
 }
 
 // PreparedBytes estimates the size of the copy from the size of the database and of its used pages. The copy loses its
@@ -148,7 +148,7 @@ func shrinkAndSeal(ctx context.Context, path string, facts database.Facts) (_ Su
 	return sum.seal(f)
 }
 
-// checkRevision verifies that etcdutl bumped and compacted the revision.
+// checkRevision verifies that the revision was bumped and compacted.
 func checkRevision(path string, want int64) error {
 	last, compacted, err := database.CopiedRevisions(path)
 	if err != nil {
@@ -156,7 +156,7 @@ func checkRevision(path string, want int64) error {
 	}
 	if last != want || compacted != want {
 		return fault.Terminalf(backupsv1alpha1.ReasonPrepareFailed,
-			"etcdutl left revision %d and compaction at %d, but both should be %d", last, compacted, want)
+			"the staged snapshot has revision %d and compaction at %d, but both should be %d", last, compacted, want)
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package artifact
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"os"
@@ -203,30 +204,30 @@ func TestPrepareRefusals(t *testing.T) {
 		_, err := Prepare(ctx, f, facts, options)
 		require.ErrorIs(t, err, context.Canceled)
 	})
-	// Without free pages the snapshot itself goes to etcdutl.
 	facts.InUseBytes = facts.DatabaseBytes
-	t.Run("etcdutl fails", func(t *testing.T) {
+	t.Run("etcdutl refuses what the inspection accepts", func(t *testing.T) {
 		damaged := f
 		damaged.Path = w.Path("damaged.db")
-		b := snapshots.ReadFile(t, f.Path)
-		clear(b[:2*4096])
-		require.NoError(t, os.WriteFile(damaged.Path, b, 0o600))
-		_, err := Prepare(t.Context(), damaged, facts, options)
+		id := []byte(facts.Members[0].ID)
+		notHex := bytes.Repeat([]byte("z"), len(id))
+		renamed := bytes.ReplaceAll(snapshots.ReadFile(t, f.Path), id, notHex)
+		require.NoError(t, os.WriteFile(damaged.Path, renamed, 0o600))
+		_, err := damaged.Inspect(t.Context(), database.Options{})
+		require.NoError(t, err)
+		_, err = Prepare(t.Context(), damaged, facts, options)
 		require.Equal(t, backupsv1alpha1.ReasonPrepareFailed, fault.ReasonOf(err, ""))
 		require.ErrorContains(t, err, "exit status")
 		require.ErrorContains(t, err, "etcdutl-"+snapshots.V36New)
 		require.NoDirExists(t, w.Path(dataName))
 	})
-	t.Run("etcdutl does something else", func(t *testing.T) {
-		dir := t.TempDir()
-		script := "#!/bin/sh\nexec " + snapshots.Tool(t, "etcdutl-"+snapshots.V36) +
-			" snapshot restore --skip-hash-check \"$3\" --data-dir \"$6\"\n"
-		require.NoError(t, os.WriteFile(filepath.Join(dir, "etcdutl-3.6.99"), []byte(script), 0o700)) //nolint:gosec // it is to be run
+	t.Run("the snapshot is above the new revision", func(t *testing.T) {
 		o := options
-		o.Tools = Tools{Dir: dir}
-		_, err := Prepare(t.Context(), f, facts, o)
+		o.Bump = 1
+		older := facts
+		older.Revision = 1
+		_, err := Prepare(t.Context(), f, older, o)
 		require.Equal(t, backupsv1alpha1.ReasonPrepareFailed, fault.ReasonOf(err, ""))
-		require.ErrorContains(t, err, fmt.Sprintf("both should be %d", facts.Revision+million))
+		require.ErrorContains(t, err, "revision 2 is not above")
 	})
 	p, err := Prepare(t.Context(), f, facts, options)
 	require.NoError(t, err, "earlier failures leave the workspace usable")

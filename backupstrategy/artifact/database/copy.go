@@ -14,7 +14,7 @@ import (
 // keyDowngrade, in bucketCluster, records a downgrade that was enabled when the snapshot was taken.
 const keyDowngrade = "downgrade"
 
-// EndDowngrade removes an enabled downgrade from the copy that etcdutl made. Otherwise the first restored member would
+// EndDowngrade removes an enabled downgrade from a staged copy. Otherwise the first restored member would
 // resume the downgrade, and permanently reject further members of its own version as incompatible.
 func EndDowngrade(path string) error {
 	// The check opens the copy read-only, because opening a large database for writing is slow.
@@ -32,9 +32,9 @@ func EndDowngrade(path string) error {
 		return nil
 	}
 
-	db, err := bbolt.Open(path, 0o600, &bbolt.Options{NoFreelistSync: true})
+	db, err := bbolt.Open(path, 0o600, &bbolt.Options{NoSync: true, NoGrowSync: true, NoFreelistSync: true})
 	if err != nil {
-		return fault.Terminalf(backupsv1alpha1.ReasonPrepareFailed, "open the output of etcdutl: %w", err)
+		return fault.Terminalf(backupsv1alpha1.ReasonPrepareFailed, "open the staged snapshot: %w", err)
 	}
 
 	err = db.Update(func(tx *bbolt.Tx) error {
@@ -59,15 +59,15 @@ func CopiedRevisions(path string) (last, compacted int64, err error) {
 	return last, compacted, err
 }
 
-// readCopy opens the copy that etcdutl made, and calls read in a read-only transaction.
+// readCopy opens a staged copy, and calls read in a read-only transaction.
 func readCopy(path string, read func(*bbolt.Tx) error) error {
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true})
 	if err != nil {
-		return fault.Terminalf(backupsv1alpha1.ReasonPrepareFailed, "open the output of etcdutl: %w", err)
+		return fault.Terminalf(backupsv1alpha1.ReasonPrepareFailed, "open the staged snapshot: %w", err)
 	}
 	defer func() { _ = db.Close() }()
 	if err := db.View(read); err != nil {
-		return fault.Terminalf(backupsv1alpha1.ReasonPrepareFailed, "read the output of etcdutl: %w", err)
+		return fault.Terminalf(backupsv1alpha1.ReasonPrepareFailed, "read the staged snapshot: %w", err)
 	}
 	return nil
 }

@@ -146,7 +146,11 @@ func (s *squeezer) renumbered(id uint64) uint64 {
 // write writes the meta pages and then each used page, with new IDs in its header and its references.
 func (s *squeezer) write(ctx context.Context, target io.Writer) error {
 	out := bufio.NewWriterSize(target, squeezeBuffer)
-	if err := s.writeMetas(out); err != nil {
+	squeezed := s.meta
+	squeezed.root = s.renumbered(s.meta.root)
+	squeezed.freelist = noFreelist
+	squeezed.pages = s.reachedCount
+	if err := writeMetas(out, squeezed); err != nil {
 		return err
 	}
 
@@ -178,19 +182,19 @@ func (s *squeezer) write(ctx context.Context, target io.Writer) error {
 }
 
 // writeMetas writes both meta pages. The first is the newer one, as in a snapshot.
-func (s *squeezer) writeMetas(out io.Writer) error {
+func writeMetas(out io.Writer, m meta) error {
 	le := binary.LittleEndian
 	for id := range uint64(metaPages) {
-		b := make([]byte, s.meta.pageSize)
+		b := make([]byte, m.pageSize)
 		le.PutUint64(b, id)
 		le.PutUint16(b[pageFlagsOffset:], flagMeta)
 		body := b[pageHeaderSize : pageHeaderSize+metaSize]
-		copy(body, s.meta.raw[:])
-		le.PutUint64(body[metaRootOffset:], s.renumbered(s.meta.root))
-		le.PutUint64(body[metaFreelistOffset:], noFreelist)
-		le.PutUint64(body[metaPagesOffset:], s.reachedCount)
+		copy(body, m.raw[:])
+		le.PutUint64(body[metaRootOffset:], m.root)
+		le.PutUint64(body[metaFreelistOffset:], m.freelist)
+		le.PutUint64(body[metaPagesOffset:], m.pages)
 		// Page 0 gets the transaction ID and page 1 the one before, so that ID must be at least 1.
-		newestTxid := max(s.meta.txid, 1)
+		newestTxid := max(m.txid, 1)
 		le.PutUint64(body[metaTxidOffset:], newestTxid-id)
 		sum := fnv.New64a()
 		_, _ = sum.Write(body[:metaSummed])

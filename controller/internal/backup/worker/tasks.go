@@ -203,7 +203,7 @@ func (t Prepare) run(ctx context.Context, s *session, result *Result) error {
 		defer largeChildProcess.Release(1)
 	}
 
-	options := artifact.PrepareOptions{Workspace: s.space, Tools: s.Tools, Bump: t.Bump, Minor: t.Minor}
+	options := artifact.PrepareOptions{Workspace: s.space, Tools: s.Tools, Bump: t.Bump, Minor: t.Minor, InPlace: true}
 	prepared, err := artifact.Prepare(ctx, s.snapshot, t.Facts, options)
 	s.prepared = prepared
 	result.Prepared = prepared
