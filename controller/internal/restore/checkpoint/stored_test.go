@@ -44,3 +44,13 @@ func TestStoredOptionalFieldsAreRead(t *testing.T) {
 	require.Equal(t, &Refusal{Reason: "NotDeleted", Message: "it exists"}, cp.SearchRefusal)
 	require.Equal(t, "tenant-a/etcd/safety.db", cp.Safety.Orphan.Key)
 }
+
+// Format 11 has added this field. Do not update the literal.
+func TestStoredPlannedRollbackIsRead(t *testing.T) {
+	const stored = `{"plannedRollback": {"at": "2027-01-02T12:00:00Z", "failedUID": "u", "cause": "no quorum"}}`
+	cp := &Checkpoint{}
+	require.NoError(t, json.Unmarshal([]byte(stored), cp))
+
+	require.NotNil(t, cp.PlannedRollback)
+	require.Equal(t, "no quorum", cp.PlannedRollback.Cause)
+}
