@@ -32,6 +32,7 @@ CLUSTER_TEST_power-cut := TestPowerCut
 CLUSTER_TEST_crashing-members := TestCrashingMembers
 CLUSTER_TEST_stopping := TestStopping/$(OPERATION)
 CLUSTER_TEST_successor := TestSuccessor/$(OPERATION)
+CLUSTER_TEST_staging := TestStaging/$(OPERATION)
 CLUSTER_TEST_private-ca := TestPrivateCA
 CLUSTER_TEST_recover := TestRecover
 CLUSTER_TEST_last-state := TestLastState/$(OPERATION)
