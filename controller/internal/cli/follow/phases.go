@@ -92,7 +92,7 @@ func restorePhase(state kinds.State, conditions []metav1.Condition) string {
 		return "Rolling back"
 	}
 
-	// The safety snapshot is verified and prepared like the restored snapshot, and with the same reasons.
+	// The safety snapshot is verified like the restored snapshot, with the same reason. Earlier versions staged it too.
 	worksOnSnapshot := state.Reason == backupsv1alpha1.ReasonProving || state.Reason == backupsv1alpha1.ReasonPreparing
 	safetyCopied := kinds.Condition(conditions, backupsv1alpha1.ConditionSafetyCopied)
 	if worksOnSnapshot && safetyCopied.Reason == backupsv1alpha1.ReasonSnapshotRunning {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -56,6 +57,15 @@ func TestSuccessfulRestoreDoesNotStageItsSafetySnapshot(t *testing.T) {
 	require.Equal(t, phaseSucceeded, f.finish("again").Status.Phase)
 	verbs = slices.DeleteFunc(verbs, func(verb string) bool { return verb == "exists" })
 	require.Equal(t, []string{"verify", "stage", "verify", "discard"}, verbs)
+}
+
+func TestRestoreKeepsNoWorkerWhileItsMembersStart(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	freed := false
+	f.background.OnStop = func(types.UID) { freed = true }
+	f.runUntilRecreated("again")
+	require.True(t, freed)
 }
 
 func TestClusterThatRecoversDuringTheStagingIsKept(t *testing.T) {

@@ -269,6 +269,8 @@ func deleteCluster(ctx context.Context, rc *steps.Context) error {
 	logDeletion(ctx, rc)
 	// This is part of the same action, so that it comes before the garbage collector. It is never repeated.
 	pods.StopQuickly(ctx, rc.Client, memberPods, stopMembersTimeout)
+	// The worker that has verified the safety snapshot would hold its slot and its space while the new members start.
+	rc.Background.Stop(rc.Job.UID)
 	return nil
 }
 
