@@ -55,7 +55,7 @@ func (s *session) restoreKeys(ctx context.Context, t *execution.Tenant) error {
 // that has outlived its namespace would otherwise stay unready although its Secrets are back. Kamaji before 26.6.1-edge
 // does not watch those Secrets, and Helm does not change an object that it adopts.
 func (s *session) revalidateDataStores(ctx context.Context, t *execution.Tenant) error {
-	dataStores, err := s.DataStoresOf(ctx, t.Tenant)
+	dataStores, err := s.DataStoresOf(ctx, t.EtcdPlan)
 	if err != nil {
 		return err
 	}
@@ -79,7 +79,7 @@ func (s *session) createControlPlanes(ctx context.Context, t *execution.Tenant) 
 	if !s.CreatesControlPlanes() {
 		return nil
 	}
-	dataStores, err := s.DataStoresOf(ctx, t.Tenant)
+	dataStores, err := s.DataStoresOf(ctx, t.EtcdPlan)
 	if err != nil {
 		return err
 	}
@@ -90,7 +90,7 @@ func (s *session) createControlPlanes(ctx context.Context, t *execution.Tenant) 
 			continue
 		}
 		outcome := t.Outcome(cp)
-		if outcome.WhyLacksData, err = s.CheckRestoredData(ctx, t.Tenant, cp); err != nil {
+		if outcome.WhyLacksData, err = s.CheckRestoredData(ctx, t.EtcdPlan, cp); err != nil {
 			return err
 		}
 		if outcome.WhyLacksData != "" {

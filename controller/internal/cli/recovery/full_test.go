@@ -341,7 +341,7 @@ func TestAFullRecoveryNeedsATrustedMirror(t *testing.T) {
 func TestATerminalShowsTheTimeTheLossAndEachWarningOnce(t *testing.T) {
 	f := newFixture(t)
 	snapshot := &importer.Item{TakenAt: noon.Add(time.Millisecond)}
-	tenants := []*planning.Tenant{
+	tenants := []*planning.EtcdPlan{
 		{State: state.State{Snapshot: snapshot, Warnings: []string{"the end is unverified"}}},
 		{State: state.State{Snapshot: snapshot, Warnings: []string{"the end is unverified"}}},
 	}

@@ -135,7 +135,7 @@ func (s *session) followJob(ctx context.Context, t *execution.Tenant, job *backu
 	follower := follow.Follower{
 		Env:    s.Env,
 		Client: s.client,
-		Hints:  s.Hints(t.Tenant),
+		Hints:  s.Hints(t.EtcdPlan),
 		Printf: func(format string, args ...any) {
 			// reportf adds its own line break.
 			s.printer.Reportf(t, strings.TrimSuffix(format, "\n"), args...)
@@ -150,7 +150,7 @@ func (s *session) followJob(ctx context.Context, t *execution.Tenant, job *backu
 	progress := kinds.StateOf(ended)
 	if !planning.DataRestored(progress) {
 		return fmt.Errorf("%s failed (%s): %s. Find the cause with: %s",
-			ref, progress.Reason, strings.TrimSuffix(progress.Message, "."), s.Hints(t.Tenant).Plugin("why", ref.Arg()))
+			ref, progress.Reason, strings.TrimSuffix(progress.Message, "."), s.Hints(t.EtcdPlan).Plugin("why", ref.Arg()))
 	}
 	s.printer.PrintJobResult(t, progress.Message)
 	return nil
@@ -166,7 +166,7 @@ func (s *session) createJob(ctx context.Context, t restoreTarget, backup string)
 		// job must allow the deletion explicitly.
 		jobOptions[restoreflags.AllowVolumeDeletion] = true
 	}
-	if returned := returnedEarlier(t.Tenant); len(returned) > 0 {
+	if returned := returnedEarlier(t.EtcdPlan); len(returned) > 0 {
 		// The controller takes them for other control planes, because they have new UIDs.
 		const include = restoreflags.IncludeControlPlanes
 		jobOptions[include] = slices.Concat(s.RestoreOptions.Names(include), returned)
@@ -186,7 +186,7 @@ func (s *session) createJob(ctx context.Context, t restoreTarget, backup string)
 	}
 
 	job := &backupsv1alpha1.RestoreJob{
-		ObjectMeta: metav1.ObjectMeta{Namespace: t.Name.Namespace, Name: s.nextJobName(t.Tenant)},
+		ObjectMeta: metav1.ObjectMeta{Namespace: t.Name.Namespace, Name: s.nextJobName(t.EtcdPlan)},
 		Spec: backupsv1alpha1.RestoreJobSpec{
 			BackupRef: corev1.LocalObjectReference{Name: backup},
 			Options:   raw,
@@ -202,7 +202,7 @@ func (s *session) createJob(ctx context.Context, t restoreTarget, backup string)
 }
 
 // returnedEarlier names the control planes that were created again with their stored keys, as in a rehearsal.
-func returnedEarlier(t *planning.Tenant) []string {
+func returnedEarlier(t *planning.EtcdPlan) []string {
 	var names []string
 	for _, cp := range t.ControlPlanes {
 		hasItsKeys := len(cp.Keys) > 0 && len(cp.KeysWithOutcome(importer.Present)) == len(cp.Keys)
@@ -232,7 +232,7 @@ func (s *session) keepCurrent(ctx context.Context, t *execution.Tenant) error {
 
 // nextJobName returns the name for the next attempt at the recovery. The attempts are numbered, because a RestoreJob
 // runs only once. Two runs at the same time pick the same name, so one of them fails to create its job.
-func (s *session) nextJobName(t *planning.Tenant) string {
+func (s *session) nextJobName(t *planning.EtcdPlan) string {
 	defaultTo := state.ToSnapshot
 	if t.Position != nil {
 		defaultTo = state.ToLatest

@@ -124,7 +124,7 @@ func (s *session) confirmOverwrite(ctx context.Context, t *execution.Tenant) err
 	prompt := fmt.Sprintf("%s %s. To replace its data, type its name (%[1]s): ", t.Name, t.DescribeData())
 	err := s.Confirm(ctx, prompt, t.Name.String())
 	if errors.Is(err, terminal.ErrNotConfirmed) {
-		t.Err = t.LaterAnswers.ErrHasData(t.Tenant)
+		t.Err = t.LaterAnswers.ErrHasData(t.EtcdPlan)
 		return nil
 	}
 	if err != nil {
@@ -175,11 +175,11 @@ func (s *session) prepareFull(ctx context.Context) error {
 
 // report describes the run as it is now.
 func (s *session) report(tenants []*execution.Tenant) *report.Report {
-	var plans []*planning.Tenant
+	var plans []*planning.EtcdPlan
 	var answers planning.Answers
 	var restored []string
 	for _, t := range tenants {
-		plans = append(plans, t.Tenant)
+		plans = append(plans, t.EtcdPlan)
 		answers = append(answers, slices.Concat(t.Answers, t.LaterAnswers)...)
 		if t.RestoreJob != nil {
 			restored = append(restored, t.Name.String())

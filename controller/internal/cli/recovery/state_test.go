@@ -211,7 +211,7 @@ func TestKeysAndSpecsAreThoseOfTheTarget(t *testing.T) {
 	s := l.session(options{}, "", &outcome{})
 	tenants, err := s.Plan(t.Context())
 	require.NoError(t, err)
-	job, err := s.createJob(t.Context(), restoreTarget{Tenant: tenants[0]}, tenants[0].Snapshot.Backup)
+	job, err := s.createJob(t.Context(), restoreTarget{EtcdPlan: tenants[0]}, tenants[0].Snapshot.Backup)
 	require.NoError(t, err)
 	job.Status.Phase = backupsv1alpha1.RestoreJobRunning
 	require.NoError(t, l.Update(t.Context(), job))
@@ -233,7 +233,7 @@ func TestARepeatedRunKeepsTheRestoredMomentAfterAFailedAudit(t *testing.T) {
 	s := l.session(options{}, "", &outcome{})
 	tenants, err := s.Plan(t.Context())
 	require.NoError(t, err)
-	job, err := s.createJob(t.Context(), restoreTarget{Tenant: tenants[0]}, tenants[0].Snapshot.Backup)
+	job, err := s.createJob(t.Context(), restoreTarget{EtcdPlan: tenants[0]}, tenants[0].Snapshot.Backup)
 	require.NoError(t, err)
 	job.Status.Phase = backupsv1alpha1.RestoreJobRunning
 	require.NoError(t, l.Update(t.Context(), job))
@@ -444,7 +444,7 @@ func TestARepeatedRunFindsTheRestoreFromAnEmptyBase(t *testing.T) {
 	s := l.session(options{}, "", &outcome{})
 	tenants, err := s.Plan(t.Context())
 	require.NoError(t, err)
-	job, err := s.createJob(t.Context(), restoreTarget{Tenant: tenants[0]}, tenants[0].Snapshot.Backup)
+	job, err := s.createJob(t.Context(), restoreTarget{EtcdPlan: tenants[0]}, tenants[0].Snapshot.Backup)
 	require.NoError(t, err)
 	job.Status.Phase = backupsv1alpha1.RestoreJobRunning
 	require.NoError(t, l.Update(t.Context(), job))

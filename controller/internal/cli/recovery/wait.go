@@ -18,7 +18,7 @@ import (
 
 // restoreTarget is the plan with the etcd as it is just before its restore.
 type restoreTarget struct {
-	*planning.Tenant
+	*planning.EtcdPlan
 	// unused means that the etcd was never written to, and has no control plane.
 	unused bool
 }
@@ -31,7 +31,7 @@ func (s *session) awaitReplaceable(ctx context.Context, t *execution.Tenant) (re
 	remaining, err := s.Await(ctx, obstacle)
 	if remaining != "" {
 		return now, fmt.Errorf("it has not started after %s: %s. See: %s",
-			s.Timeout, remaining, s.Hints(t.Tenant).Plugin("status"))
+			s.Timeout, remaining, s.Hints(t.EtcdPlan).Plugin("status"))
 	}
 	return now, err
 }
@@ -49,16 +49,16 @@ func (s *session) restoreObstacle(ctx context.Context, t *execution.Tenant, now 
 		return noCluster, err
 	}
 	now.unused = false
-	if now.Tenant, err = s.ObserveAgain(ctx, t.Tenant); err != nil {
+	if now.EtcdPlan, err = s.ObserveAgain(ctx, t.EtcdPlan); err != nil {
 		return "it could not be read", err
 	}
 
 	if now.RestoreRunning() {
-		return "", s.ErrRestoreRunning(now.Tenant, now.Job.Name)
+		return "", s.ErrRestoreRunning(now.EtcdPlan, now.Job.Name)
 	}
 	if now.HasData() {
 		if !t.OverwriteConfirmed {
-			return "", t.LaterAnswers.ErrHasData(now.Tenant)
+			return "", t.LaterAnswers.ErrHasData(now.EtcdPlan)
 		}
 		return "", nil
 	}
@@ -67,7 +67,7 @@ func (s *session) restoreObstacle(ctx context.Context, t *execution.Tenant, now 
 		return "", nil
 	}
 	if now.Cluster != nil {
-		now.unused = s.isUnused(ctx, now.Tenant)
+		now.unused = s.isUnused(ctx, now.EtcdPlan)
 		// Helm may be waiting for the members, and must not fail because the restore deletes them.
 		installing := slices.Contains(statuses, helm.StatusPendingInstall)
 		if now.unused && !installing {
@@ -93,7 +93,7 @@ func (s *session) restoreObstacle(ctx context.Context, t *execution.Tenant, now 
 
 // isUnused reports whether the etcd is known to have had no write, and has no control plane that could write at any
 // moment. Its restore then needs neither the other members nor a safety snapshot.
-func (s *session) isUnused(ctx context.Context, t *planning.Tenant) bool {
+func (s *session) isUnused(ctx context.Context, t *planning.EtcdPlan) bool {
 	if planning.StartsFromSnapshot(t.Cluster) || !s.NeverWritten(ctx, t.Name) {
 		return false
 	}
@@ -121,6 +121,6 @@ func (s *session) startupObstacle(ctx context.Context, t *restoreTarget) (string
 		return "it is being written to", nil
 	}
 	// The leader may have started to answer only now.
-	t.unused = s.isUnused(ctx, t.Tenant)
+	t.unused = s.isUnused(ctx, t.EtcdPlan)
 	return "", nil
 }

@@ -19,8 +19,8 @@ type Step func(context.Context, *Tenant) error
 
 // Tenant is the progress of one etcd.
 type Tenant struct {
-	// Tenant is the plan. --full replaces it with a new one, once the namespaces exist.
-	*planning.Tenant
+	// EtcdPlan is the plan. --full replaces it with a new one, once the namespaces exist.
+	*planning.EtcdPlan
 
 	// Err is why the etcd was refused, or has failed.
 	Err error
@@ -61,11 +61,11 @@ type Outcome struct {
 }
 
 // Start returns the progress of plans of which nothing is done yet.
-func Start(plans []*planning.Tenant) []*Tenant {
+func Start(plans []*planning.EtcdPlan) []*Tenant {
 	tenants := make([]*Tenant, len(plans))
 	for i, plan := range plans {
 		tenants[i] = &Tenant{
-			Tenant:             plan,
+			EtcdPlan:           plan,
 			Err:                plan.Refusal,
 			OverwriteConfirmed: plan.MayOverwrite,
 			ImportedAs:         map[string]string{},

@@ -32,7 +32,7 @@ func (s *Steps) restoreNamespaces(ctx context.Context, t *execution.Tenant) erro
 		t.Problemf(n, "%s", command.Explain(err))
 	}
 	var err error
-	t.Tenant, err = s.Replan(ctx, t.Tenant)
+	t.EtcdPlan, err = s.Replan(ctx, t.EtcdPlan)
 	return err
 }
 

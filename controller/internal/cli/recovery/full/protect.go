@@ -102,7 +102,7 @@ func (s *Steps) awaitProtection(ctx context.Context, t *execution.Tenant) error 
 		return s.protectionObstacle(ctx, t, t.BackupJob)
 	})
 	if remaining != "" {
-		return fmt.Errorf("after %s, %s. See: %s", s.Timeout, remaining, s.Hints(t.Tenant).Plugin("status"))
+		return fmt.Errorf("after %s, %s. See: %s", s.Timeout, remaining, s.Hints(t.EtcdPlan).Plugin("status"))
 	}
 	t.Protected = err == nil
 	return err
@@ -195,7 +195,7 @@ func (s *Steps) findPlan(ctx context.Context, t *execution.Tenant, expected bool
 		return "", err
 	})
 	if remaining != "" {
-		return nil, fmt.Errorf("%s after %s. See: %s", remaining, s.Timeout, s.Hints(t.Tenant).Kubectl("get", "plans"))
+		return nil, fmt.Errorf("%s after %s. See: %s", remaining, s.Timeout, s.Hints(t.EtcdPlan).Kubectl("get", "plans"))
 	}
 	return found, err
 }
@@ -215,7 +215,7 @@ func (s *Steps) protectionObstacle(
 		return fmt.Sprintf("%s has not ended: %s", ref, progress.Message), nil
 	case !progress.Succeeded:
 		return "", fmt.Errorf("%s failed (%s). Find the cause with: %s",
-			ref, progress.Reason, s.Hints(t.Tenant).Plugin("why", ref.Arg()))
+			ref, progress.Reason, s.Hints(t.EtcdPlan).Plugin("why", ref.Arg()))
 	case s.takesOverMirror():
 		return "", errors.New("it is backed up, but gets no copies while the mirror is read-only")
 	case s.mirrorReadOnly:

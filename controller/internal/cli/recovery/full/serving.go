@@ -50,7 +50,7 @@ func (s *Steps) servingObstacle(ctx context.Context, t *execution.Tenant, cp *pl
 		return ""
 	}
 
-	dataStores, err := s.DataStoresOf(ctx, t.Tenant)
+	dataStores, err := s.DataStoresOf(ctx, t.EtcdPlan)
 	if err != nil {
 		return command.Explain(err)
 	}

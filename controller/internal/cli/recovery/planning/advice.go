@@ -146,7 +146,7 @@ func (all *Answers) add(a answer) {
 }
 
 // withdrawAdvice removes advice that cannot work before another problem is fixed.
-func (t *Tenant) withdrawAdvice(about client.ObjectKey, purpose state.Purpose) {
+func (t *EtcdPlan) withdrawAdvice(about client.ObjectKey, purpose state.Purpose) {
 	t.Answers = slices.DeleteFunc(t.Answers, func(a answer) bool { return a.about == about && a.purpose == purpose })
 }
 
@@ -156,7 +156,7 @@ func (all *Answers) addFlag(about client.ObjectKey, purpose state.Purpose, name,
 }
 
 // adviseStates advises to repeat the command with each of some states. more are flags that each of them needs.
-func (t *Tenant) adviseStates(about client.ObjectKey, options []state.Option, more ...flagValue) {
+func (t *EtcdPlan) adviseStates(about client.ObjectKey, options []state.Option, more ...flagValue) {
 	for _, option := range options {
 		flags := append([]flagValue{{option.Flag, option.Value}}, more...)
 		t.Answers.add(answer{about: about, purpose: option.Purpose, flags: flags, stateOf: &t.Name})
@@ -171,7 +171,7 @@ func (all *Answers) Include(cp *ControlPlane) string {
 
 // adviseDeletion advises to delete a control plane and its keys. live is empty if only the keys exist. There is no
 // command for a control plane that an unknown owner would create again.
-func (t *Tenant) adviseDeletion(name client.ObjectKey, live metav1.Object) {
+func (t *EtcdPlan) adviseDeletion(name client.ObjectKey, live metav1.Object) {
 	object := "tenantcontrolplane/" + name.Name
 	if metav1.GetControllerOf(live) != nil {
 		application, isApplication := strings.CutPrefix(name.Name, tenancy.KubernetesPrefix)
@@ -191,7 +191,7 @@ func (t *Tenant) adviseDeletion(name client.ObjectKey, live metav1.Object) {
 }
 
 // ErrHasData refuses to replace an etcd's data without a confirmation, and advises to give that.
-func (all *Answers) ErrHasData(t *Tenant) error {
+func (all *Answers) ErrHasData(t *EtcdPlan) error {
 	all.addFlag(t.Name, ReplaceData, "overwrite-etcd", t.overwriteValue())
 	return fmt.Errorf("it %s, and was not changed. "+
 		"To replace its data, type its name at the prompt, or use --overwrite-etcd %s",

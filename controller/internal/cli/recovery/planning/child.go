@@ -22,7 +22,7 @@ import (
 
 // findOnAncestors plans for the control planes that the selected namespace has lost on its ancestors' etcds. own are
 // the namespace's own snapshots. Each of those control planes returns alone, because each was deleted at its own time.
-func (p *Planner) findOnAncestors(ctx context.Context, own []*importer.Item) ([]*Tenant, error) {
+func (p *Planner) findOnAncestors(ctx context.Context, own []*importer.Item) ([]*EtcdPlan, error) {
 	snapshots, err := p.listAncestors(ctx, len(own) > 0)
 	if err != nil || len(snapshots) == 0 {
 		return nil, err
@@ -33,7 +33,7 @@ func (p *Planner) findOnAncestors(ctx context.Context, own []*importer.Item) ([]
 		return nil, err
 	}
 
-	byEtcd := map[client.ObjectKey]*Tenant{}
+	byEtcd := map[client.ObjectKey]*EtcdPlan{}
 	for _, lost := range findLost(snapshots, p.Inventory.Namespace, running) {
 		record := &state.Record{Listed: lost.listed, ListedAt: lost.last.TakenAt}
 		record.Deleted = &state.Deleted{WithTenant: lost.withTenant, Intended: !lost.withTenant}
@@ -49,12 +49,12 @@ func (p *Planner) findOnAncestors(ctx context.Context, own []*importer.Item) ([]
 		if byEtcd[etcd] == nil {
 			ofOtherEtcd := func(snapshot *importer.Item) bool { return etcdOf(snapshot) != etcd }
 			ofEtcd := slices.DeleteFunc(slices.Clone(snapshots), ofOtherEtcd)
-			byEtcd[etcd] = &Tenant{Name: etcd, Child: p.Inventory.Namespace, newest: ofEtcd}
+			byEtcd[etcd] = &EtcdPlan{Name: etcd, Child: p.Inventory.Namespace, newest: ofEtcd}
 		}
 		byEtcd[etcd].Records = append(byEtcd[etcd].Records, record)
 	}
 
-	return slices.DeleteFunc(sortedByName(byEtcd), func(t *Tenant) bool {
+	return slices.DeleteFunc(sortedByName(byEtcd), func(t *EtcdPlan) bool {
 		return !slices.ContainsFunc(t.Records, p.mayReturn)
 	}), nil
 }
@@ -171,7 +171,7 @@ func isRunning(cp backupstrategy.ManifestControlPlane, running []kamajiv1alpha1.
 }
 
 // readChildState returns the states of a child's control planes.
-func (p *Planner) readChildState(ctx context.Context, t *Tenant, request state.Request) (state.State, error) {
+func (p *Planner) readChildState(ctx context.Context, t *EtcdPlan, request state.Request) (state.State, error) {
 	if t.Cluster == nil || t.RestoreRunning() {
 		return state.State{}, fmt.Errorf("it has control planes of namespace %s, but is not running: "+
 			"recover it first, with -n %s", t.Child, t.Name.Namespace)
@@ -200,7 +200,7 @@ func (p *Planner) readChildState(ctx context.Context, t *Tenant, request state.R
 // choiceForChild returns the state that the flags name. Without one, it keeps what the last run has chosen for the
 // existing control plane.
 func (p *Planner) choiceForChild(
-	ctx context.Context, t *Tenant, name client.ObjectKey, flags state.Choice,
+	ctx context.Context, t *EtcdPlan, name client.ObjectKey, flags state.Choice,
 ) (state.Choice, error) {
 	if flags.To != "" || flags.Backup != "" {
 		return flags, nil
@@ -230,7 +230,7 @@ func (p *Planner) choiceForChild(
 }
 
 // narrowToChild keeps only a deleted child's namespace. Its ancestors return if they are missing, and are not changed.
-func (t *Tenant) narrowToChild() {
+func (t *EtcdPlan) narrowToChild() {
 	if !t.OnlyChild() {
 		return
 	}

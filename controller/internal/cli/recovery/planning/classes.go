@@ -27,7 +27,7 @@ func (p *Planner) HasClass(ctx context.Context, name string) (bool, error) {
 }
 
 // observeClasses finds the BackupClasses that the stored Plans need, and the cluster lacks.
-func (p *Planner) observeClasses(ctx context.Context, t *Tenant) error {
+func (p *Planner) observeClasses(ctx context.Context, t *EtcdPlan) error {
 	if p.Rehearse {
 		return nil
 	}
@@ -43,7 +43,7 @@ func (p *Planner) observeClasses(ctx context.Context, t *Tenant) error {
 }
 
 // checkPlanClasses warns of missing BackupClasses, so that the user can apply them before the restores end.
-func (t *Tenant) checkPlanClasses() error {
+func (t *EtcdPlan) checkPlanClasses() error {
 	for _, n := range t.Namespaces {
 		for _, plan := range n.Plans {
 			if slices.Contains(t.missingClasses, plan.Spec.BackupClassName) {

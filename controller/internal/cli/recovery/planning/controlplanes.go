@@ -108,7 +108,7 @@ func DeploymentPath(field string) []string {
 
 // planControlPlanes decides what each control plane needs, from what observeControlPlane has found.
 // It decides about all of them even if one refuses the etcd, because a dry run prints their manifests.
-func (o *Options) planControlPlanes(t *Tenant) error {
+func (o *Options) planControlPlanes(t *EtcdPlan) error {
 	var refusal error
 	for _, cp := range t.ControlPlanes {
 		cp.ownership = t.ownershipOf(cp)
@@ -152,7 +152,7 @@ func (cp *ControlPlane) compareVersions() {
 // checkKeys refuses the etcd if a new control plane has other keys than the stored ones, because deleting that control
 // plane after the restore would delete the restored data. Once it is too late for that, only the control plane is left
 // out.
-func (o *Options) checkKeys(t *Tenant, cp *ControlPlane) error {
+func (o *Options) checkKeys(t *EtcdPlan, cp *ControlPlane) error {
 	if !cp.namespaceExists {
 		return nil
 	}

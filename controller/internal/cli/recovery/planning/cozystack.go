@@ -40,7 +40,7 @@ func (cp *ControlPlane) IsApplication() bool {
 }
 
 // warnOfNodeGroups warns of workers that a later Cozystack would not create.
-func (o *Options) warnOfNodeGroups(t *Tenant, cp *ControlPlane) {
+func (o *Options) warnOfNodeGroups(t *EtcdPlan, cp *ControlPlane) {
 	samePlatform := cp.Exists || t.OnlyChild()
 	if !o.Full || !cp.ofCozystack() || samePlatform {
 		return

@@ -17,7 +17,7 @@ import (
 
 // planData decides whether a control plane has the recovered data, or gets them from the etcd's restore. If not, it
 // needs a restore of its own.
-func (o *Options) planData(t *Tenant, cp *ControlPlane) {
+func (o *Options) planData(t *EtcdPlan, cp *ControlPlane) {
 	cp.NeedsRestore = false
 	cp.WhyLacksData = ""
 	switch cp.data {
@@ -46,7 +46,7 @@ func ReportedSchemaOf(live *unstructured.Unstructured) string {
 }
 
 // noteOtherEtcd handles an existing control plane that uses another etcd.
-func (o *Options) noteOtherEtcd(t *Tenant, cp *ControlPlane) {
+func (o *Options) noteOtherEtcd(t *EtcdPlan, cp *ControlPlane) {
 	if cp.Survived {
 		cp.movedAway = true
 		t.Warnf("control plane %s has moved to another etcd, and is not changed", cp.Name)
@@ -65,7 +65,7 @@ func (o *Options) noteOtherEtcd(t *Tenant, cp *ControlPlane) {
 }
 
 // mayHaveServed reports whether a control plane is newer than the etcd's finished restore, or was included in it.
-func (t *Tenant) mayHaveServed(cp *ControlPlane, created metav1.Time) bool {
+func (t *EtcdPlan) mayHaveServed(cp *ControlPlane, created metav1.Time) bool {
 	if !t.Restored {
 		return false
 	}
@@ -74,7 +74,7 @@ func (t *Tenant) mayHaveServed(cp *ControlPlane, created metav1.Time) bool {
 }
 
 // planOwnRestore plans a live restore of a control plane whose data are gone, if the user has asked for that.
-func (o *Options) planOwnRestore(t *Tenant, cp *ControlPlane) {
+func (o *Options) planOwnRestore(t *EtcdPlan, cp *ControlPlane) {
 	if cp.schemaTakenBy != "" {
 		cp.WhyLacksData = "control plane " + cp.schemaTakenBy + " has its key prefix now"
 		return
@@ -112,7 +112,7 @@ func (o *Options) planOwnRestore(t *Tenant, cp *ControlPlane) {
 
 // otherRestoreOf names a job of the user's that may have restored a control plane since its creation, or returns "".
 // Most entries in the history do not say which control plane they were for.
-func (t *Tenant) otherRestoreOf(live metav1.Object) string {
+func (t *EtcdPlan) otherRestoreOf(live metav1.Object) string {
 	created := live.GetCreationTimestamp()
 	for _, entry := range clusterspec.History(t.Cluster) {
 		ofRecovery := strings.HasPrefix(entry.Job, state.MoveJobPrefix) ||

@@ -8,7 +8,7 @@ import (
 )
 
 // decide completes the findings to a plan for each etcd. It depends on nothing but them and the flags.
-func (o *Options) decide(found findings) []*Tenant {
+func (o *Options) decide(found findings) []*EtcdPlan {
 	tenants := found.tenants
 	for _, t := range tenants {
 		t.decideState()
@@ -17,16 +17,16 @@ func (o *Options) decide(found findings) []*Tenant {
 	holdBackPossiblyMoved(tenants)
 	holdBackMovedInLog(tenants)
 
-	steps := []func(*Tenant) error{
+	steps := []func(*EtcdPlan) error{
 		o.applyVerdicts,
 		o.planNamespaces,
-		func(t *Tenant) error { return t.readErr },
-		(*Tenant).checkLeftovers,
+		func(t *EtcdPlan) error { return t.readErr },
+		(*EtcdPlan).checkLeftovers,
 		o.checkExclusions,
 		o.planControlPlanes,
-		func(t *Tenant) error { return t.planInstall(found.installs) },
+		func(t *EtcdPlan) error { return t.planInstall(found.installs) },
 		o.checkCredentials,
-		(*Tenant).checkPlanClasses,
+		(*EtcdPlan).checkPlanClasses,
 		o.checkConfirmed,
 	}
 	for _, t := range tenants {
@@ -40,7 +40,7 @@ func (o *Options) decide(found findings) []*Tenant {
 	useNewestTenants(tenants)
 
 	// An ancestor's etcd is of no concern if another etcd had the child's control planes later.
-	tenants = slices.DeleteFunc(slices.Clone(tenants), func(t *Tenant) bool {
+	tenants = slices.DeleteFunc(slices.Clone(tenants), func(t *EtcdPlan) bool {
 		return errors.Is(t.Refusal, ErrUndecided) && len(t.Records) == 0
 	})
 	for _, t := range tenants {
@@ -50,7 +50,7 @@ func (o *Options) decide(found findings) []*Tenant {
 }
 
 // decideState draws the consequences of the verdicts, and notes whether the user has to accept the etcd's state.
-func (t *Tenant) decideState() {
+func (t *EtcdPlan) decideState() {
 	if !t.Refused() && !t.OnlyChild() {
 		t.Decide()
 	}
@@ -60,7 +60,7 @@ func (t *Tenant) decideState() {
 }
 
 // checkConfirmed refuses to replace data if there is no prompt at which the user could confirm that.
-func (o *Options) checkConfirmed(t *Tenant) error {
+func (o *Options) checkConfirmed(t *EtcdPlan) error {
 	if o.Yes && t.NeedsConfirmation() {
 		return t.Answers.ErrHasData(t)
 	}

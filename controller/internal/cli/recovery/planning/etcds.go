@@ -16,7 +16,7 @@ import (
 )
 
 // findEtcds returns the etcds of the selected namespaces, and the ancestors' on which those have lost control planes.
-func (p *Planner) findEtcds(ctx context.Context, snapshots []*importer.Item) ([]*Tenant, error) {
+func (p *Planner) findEtcds(ctx context.Context, snapshots []*importer.Item) ([]*EtcdPlan, error) {
 	tenants := p.groupByEtcd(snapshots)
 	ofAncestors, err := p.findOnAncestors(ctx, snapshots)
 	if err != nil {
@@ -35,11 +35,11 @@ func (p *Planner) findEtcds(ctx context.Context, snapshots []*importer.Item) ([]
 }
 
 // checkEtcdNames refuses a mistyped etcd in a flag, which would otherwise be ignored.
-func (p *Planner) checkEtcdNames(tenants []*Tenant) error {
+func (p *Planner) checkEtcdNames(tenants []*EtcdPlan) error {
 	for _, value := range slices.Concat(slices.Sorted(maps.Keys(p.Choices)), p.overwriteEtcds) {
 		name, _, _ := strings.Cut(value, "=")
 		namespace, etcd, _ := strings.Cut(name, "/")
-		known := slices.ContainsFunc(tenants, func(t *Tenant) bool { return t.Name.String() == name })
+		known := slices.ContainsFunc(tenants, func(t *EtcdPlan) bool { return t.Name.String() == name })
 		if !known && !namesEtcd(p.Exclude, client.ObjectKey{Namespace: namespace, Name: etcd}) {
 			return command.Errorf(command.ExitUsage, "--state or --overwrite-etcd names %q, "+
 				"which is not among the etcds to recover: write NAMESPACE/NAME, as in %s", name, tenants[0].Name)
@@ -65,8 +65,8 @@ func (p *Planner) checkLineages(snapshots []*importer.Item) error {
 }
 
 // groupByEtcd returns a tenant for each etcd that has snapshots and is not excluded, sorted by name.
-func (p *Planner) groupByEtcd(snapshots []*importer.Item) []*Tenant {
-	byName := map[client.ObjectKey]*Tenant{}
+func (p *Planner) groupByEtcd(snapshots []*importer.Item) []*EtcdPlan {
+	byName := map[client.ObjectKey]*EtcdPlan{}
 	for _, snapshot := range snapshots {
 		if snapshot.Namespace == "" {
 			p.out.Notef("warning: skipped %s: %s\n", snapshot.Key, snapshot.Problem)
@@ -79,7 +79,7 @@ func (p *Planner) groupByEtcd(snapshots []*importer.Item) []*Tenant {
 		name := etcdOf(snapshot)
 		t := byName[name]
 		if t == nil {
-			t = &Tenant{Name: name}
+			t = &EtcdPlan{Name: name}
 			t.MayOverwrite = p.Overwrite || slices.Contains(p.overwriteEtcds, name.String())
 			byName[name] = t
 		}
@@ -88,8 +88,8 @@ func (p *Planner) groupByEtcd(snapshots []*importer.Item) []*Tenant {
 	return sortedByName(byName)
 }
 
-func sortedByName(byName map[client.ObjectKey]*Tenant) []*Tenant {
-	return slices.SortedFunc(maps.Values(byName), func(a, b *Tenant) int {
+func sortedByName(byName map[client.ObjectKey]*EtcdPlan) []*EtcdPlan {
+	return slices.SortedFunc(maps.Values(byName), func(a, b *EtcdPlan) int {
 		return strings.Compare(a.Name.String(), b.Name.String())
 	})
 }

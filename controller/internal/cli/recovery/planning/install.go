@@ -7,7 +7,7 @@ import (
 )
 
 // Lost returns what the source records of the etcd's installation.
-func (t *Tenant) Lost() install.LostEtcd {
+func (t *EtcdPlan) Lost() install.LostEtcd {
 	return install.LostEtcd{Name: t.Name, Document: t.Document, ClusterSpec: t.ClusterSpec}
 }
 
@@ -21,7 +21,7 @@ func (p *Planner) installs() install.Planner {
 	}
 }
 
-func (p *Planner) observeRelease(ctx context.Context, t *Tenant) error {
+func (p *Planner) observeRelease(ctx context.Context, t *EtcdPlan) error {
 	if !t.StartsRestore() {
 		return nil
 	}
@@ -32,7 +32,7 @@ func (p *Planner) observeRelease(ctx context.Context, t *Tenant) error {
 
 // planInstall chooses the installer. The etcd must be installed before its restore, because only the release creates
 // the certificates and the DataStore.
-func (t *Tenant) planInstall(installs install.Planner) error {
+func (t *EtcdPlan) planInstall(installs install.Planner) error {
 	if !t.StartsRestore() {
 		return nil
 	}

@@ -13,7 +13,7 @@ import (
 
 // checkLeftovers refuses to end a rehearsal while the etcd has a control plane that production has since deleted or
 // moved. That control plane would serve without data, and the next copies would record it.
-func (t *Tenant) checkLeftovers() error {
+func (t *EtcdPlan) checkLeftovers() error {
 	if !t.Replaced.OnlyRehearsed() {
 		return nil
 	}
@@ -41,7 +41,7 @@ func (t *Tenant) checkLeftovers() error {
 
 // checkExclusions refuses to leave out a control plane that runs on the etcd, because the restore replaces all data.
 // If only its namespace is excluded, it gets a warning.
-func (o *Options) checkExclusions(t *Tenant) error {
+func (o *Options) checkExclusions(t *EtcdPlan) error {
 	replacesData := t.StartsRestore() && t.HasData()
 	excludesAny := len(o.ExcludedControlPlanes) > 0 || len(o.Exclude) > 0
 	if !replacesData || !excludesAny {

@@ -42,7 +42,7 @@ func (p *Planner) observeMounts(ctx context.Context, cp *ControlPlane) error {
 	return nil
 }
 
-func (o *Options) warnOfMounts(t *Tenant, cp *ControlPlane) {
+func (o *Options) warnOfMounts(t *EtcdPlan, cp *ControlPlane) {
 	// With --full, the plan already says that the control plane is not created.
 	if o.Full && !cp.Exists {
 		return

@@ -29,7 +29,7 @@ type NamespacePlan struct {
 }
 
 // Namespace returns the plan of a namespace, or nil.
-func (t *Tenant) Namespace(name string) *NamespacePlan {
+func (t *EtcdPlan) Namespace(name string) *NamespacePlan {
 	for _, n := range t.Namespaces {
 		if n.Name == name {
 			return n
@@ -39,18 +39,18 @@ func (t *Tenant) Namespace(name string) *NamespacePlan {
 }
 
 // Home returns the plan of the etcd's own namespace. planNamespaces always makes one.
-func (t *Tenant) Home() *NamespacePlan {
+func (t *EtcdPlan) Home() *NamespacePlan {
 	return t.Namespace(t.Name.Namespace)
 }
 
 // HasTenants reports whether the namespaces were made by Cozystack.
-func (t *Tenant) HasTenants() bool {
+func (t *EtcdPlan) HasTenants() bool {
 	hasTenant := func(n *NamespacePlan) bool { return n.Tenant != nil }
 	return t.Lost().OfCozystack() || slices.ContainsFunc(t.Namespaces, hasTenant)
 }
 
 // planNamespaces decides which namespaces return with --full.
-func (o *Options) planNamespaces(t *Tenant) error {
+func (o *Options) planNamespaces(t *EtcdPlan) error {
 	if !o.Full {
 		return nil
 	}
@@ -72,7 +72,7 @@ func (o *Options) planNamespaces(t *Tenant) error {
 
 // selectNamespaces takes the etcd's namespace and those that used the etcd. On Cozystack, the latter must be its
 // descendants by name, and each namespace is preceded by its ancestors.
-func (t *Tenant) selectNamespaces(stored []tenancy.Namespace, exclude []string) {
+func (t *EtcdPlan) selectNamespaces(stored []tenancy.Namespace, exclude []string) {
 	byName := map[string]tenancy.Namespace{}
 	for _, n := range stored {
 		byName[n.Name] = n
@@ -106,7 +106,7 @@ func (t *Tenant) selectNamespaces(stored []tenancy.Namespace, exclude []string) 
 }
 
 // compareNamespace notes what the cluster lacks of a namespace. No existing label is changed.
-func (t *Tenant) compareNamespace(n *NamespacePlan) error {
+func (t *EtcdPlan) compareNamespace(n *NamespacePlan) error {
 	live, exists := t.liveNamespaces[n.Name]
 	n.Missing = !exists
 	if n.Missing && n.Name == tenancy.RootNamespace && t.HasTenants() {
@@ -140,7 +140,7 @@ func (t *Tenant) compareNamespace(n *NamespacePlan) error {
 }
 
 // expectedLabels returns the labels that a namespace is going to have, given those that it has now.
-func (t *Tenant) expectedLabels(name string, current map[string]string) map[string]string {
+func (t *EtcdPlan) expectedLabels(name string, current map[string]string) map[string]string {
 	n := t.Namespace(name)
 	if n == nil || !n.UsesEtcd || t.namespacesDone {
 		return current
@@ -153,9 +153,9 @@ func (t *Tenant) expectedLabels(name string, current map[string]string) map[stri
 }
 
 // useNewestTenants gives each Tenant the values from the newest document. An ancestor is in those of several etcds.
-func useNewestTenants(tenants []*Tenant) {
-	withPlans := slices.DeleteFunc(slices.Clone(tenants), func(t *Tenant) bool { return len(t.Namespaces) == 0 })
-	slices.SortStableFunc(withPlans, func(a, b *Tenant) int {
+func useNewestTenants(tenants []*EtcdPlan) {
+	withPlans := slices.DeleteFunc(slices.Clone(tenants), func(t *EtcdPlan) bool { return len(t.Namespaces) == 0 })
+	slices.SortStableFunc(withPlans, func(a, b *EtcdPlan) int {
 		return a.DocumentSource.TakenAt.Compare(b.DocumentSource.TakenAt)
 	})
 

@@ -53,14 +53,14 @@ func (p *Planner) GetIfExists(ctx context.Context, key client.ObjectKey, into cl
 }
 
 // ObserveAgain returns a copy of a plan, with the etcd as it is now.
-func (p *Planner) ObserveAgain(ctx context.Context, t *Tenant) (*Tenant, error) {
+func (p *Planner) ObserveAgain(ctx context.Context, t *EtcdPlan) (*EtcdPlan, error) {
 	now := t.clone()
 	return now, p.observe(ctx, now)
 }
 
 // observe reads the etcd's current state into t.observed. It refuses an etcd that is being deleted, or that another
 // client is restoring.
-func (p *Planner) observe(ctx context.Context, t *Tenant) error {
+func (p *Planner) observe(ctx context.Context, t *EtcdPlan) error {
 	t.observed = observed{failedJobs: map[string]string{}}
 
 	namespace := &corev1.Namespace{}
@@ -105,7 +105,7 @@ func (p *Planner) observe(ctx context.Context, t *Tenant) error {
 // observeJobs looks for the RestoreJob of an earlier run. A running job takes precedence over one that has ended.
 // observeJobs refuses the etcd if another client's job is restoring it. It ignores this command's jobs that move data
 // to a recreated control plane, because moveData follows them later.
-func (p *Planner) observeJobs(ctx context.Context, t *Tenant, jobs []backupsv1alpha1.RestoreJob) error {
+func (p *Planner) observeJobs(ctx context.Context, t *EtcdPlan, jobs []backupsv1alpha1.RestoreJob) error {
 	for i := range jobs {
 		job := &jobs[i]
 		t.JobNames = append(t.JobNames, job.Name)
@@ -142,7 +142,7 @@ func (p *Planner) observeJobs(ctx context.Context, t *Tenant, jobs []backupsv1al
 
 // checkOtherRestore takes a running RestoreJob that is not part of this etcd's recovery. It refuses the etcd if that
 // job restores one of the etcd's Backups.
-func (p *Planner) checkOtherRestore(ctx context.Context, t *Tenant, job *backupsv1alpha1.RestoreJob) error {
+func (p *Planner) checkOtherRestore(ctx context.Context, t *EtcdPlan, job *backupsv1alpha1.RestoreJob) error {
 	backupName := client.ObjectKey{Namespace: job.Namespace, Name: job.Spec.BackupRef.Name}
 	backup := &backupsv1alpha1.Backup{}
 	if _, err := p.GetIfExists(ctx, backupName, backup); err != nil {
@@ -155,7 +155,7 @@ func (p *Planner) checkOtherRestore(ctx context.Context, t *Tenant, job *backups
 }
 
 // ErrRestoreRunning refuses an etcd while a job restores another state of it.
-func (p *Planner) ErrRestoreRunning(t *Tenant, jobName string) error {
+func (p *Planner) ErrRestoreRunning(t *EtcdPlan, jobName string) error {
 	return fmt.Errorf("RestoreJob %s is restoring another snapshot or time. Wait for it with: %s",
 		jobName, p.Hints(t).Plugin("follow", "restorejob/"+jobName))
 }
@@ -196,7 +196,7 @@ func StartsFromSnapshot(cluster *unstructured.Unstructured) bool {
 }
 
 // observeData notes whether the existing cluster has data that a restore would replace.
-func (p *Planner) observeData(ctx context.Context, t *Tenant) {
+func (p *Planner) observeData(ctx context.Context, t *EtcdPlan) {
 	fromSnapshot := StartsFromSnapshot(t.Cluster)
 	neverStarted := members.ClusterID(t.Cluster) == ""
 	if neverStarted && !fromSnapshot {
@@ -219,7 +219,7 @@ func (p *Planner) observeData(ctx context.Context, t *Tenant) {
 }
 
 // ownClusters returns the UIDs of the EtcdClusters that a recovered etcd has had in this Kubernetes cluster.
-func (p *Planner) ownClusters(ctx context.Context, t *Tenant) ([]string, error) {
+func (p *Planner) ownClusters(ctx context.Context, t *EtcdPlan) ([]string, error) {
 	if !t.Resumed() {
 		return nil, nil
 	}

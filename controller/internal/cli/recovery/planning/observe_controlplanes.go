@@ -41,20 +41,20 @@ func isListed(live *unstructured.Unstructured, listed backupstrategy.ManifestCon
 }
 
 // UsersOf returns the control planes that use the etcd now.
-func (p *Planner) UsersOf(ctx context.Context, t *Tenant) ([]kamajiv1alpha1.TenantControlPlane, error) {
+func (p *Planner) UsersOf(ctx context.Context, t *EtcdPlan) ([]kamajiv1alpha1.TenantControlPlane, error) {
 	finder := &kamaji.Finder{Reader: p.Reader}
 	_, users, err := finder.ControlPlanes(ctx, t.Name.Namespace, t.Name.Name)
 	return users, err
 }
 
 // DataStoresOf returns the DataStores that point at the etcd.
-func (p *Planner) DataStoresOf(ctx context.Context, t *Tenant) ([]kamajiv1alpha1.DataStore, error) {
+func (p *Planner) DataStoresOf(ctx context.Context, t *EtcdPlan) ([]kamajiv1alpha1.DataStore, error) {
 	finder := &kamaji.Finder{Reader: p.Reader}
 	return finder.DataStores(ctx, t.Name.Namespace, t.Name.Name)
 }
 
 // observeMoves finds the control planes that have survived on another etcd.
-func (p *Planner) observeMoves(ctx context.Context, t *Tenant) error {
+func (p *Planner) observeMoves(ctx context.Context, t *EtcdPlan) error {
 	for _, record := range t.Records {
 		if t.VerdictOf(record) == state.LeftOut || record.Unnamed {
 			continue
@@ -77,11 +77,11 @@ func (p *Planner) observeMoves(ctx context.Context, t *Tenant) error {
 	return nil
 }
 
-func (p *Planner) observeCandidates(ctx context.Context, t *Tenant) error {
+func (p *Planner) observeCandidates(ctx context.Context, t *EtcdPlan) error {
 	return p.observeEach(ctx, t, t.candidates)
 }
 
-func (p *Planner) observeEach(ctx context.Context, t *Tenant, controlPlanes []*ControlPlane) error {
+func (p *Planner) observeEach(ctx context.Context, t *EtcdPlan, controlPlanes []*ControlPlane) error {
 	for _, cp := range controlPlanes {
 		if err := p.observeControlPlane(ctx, t, cp); err != nil {
 			return err
@@ -91,7 +91,7 @@ func (p *Planner) observeEach(ctx context.Context, t *Tenant, controlPlanes []*C
 }
 
 // observeControlPlane reads its namespace, its TenantControlPlane, its data, its keys and the objects that it mounts.
-func (p *Planner) observeControlPlane(ctx context.Context, t *Tenant, cp *ControlPlane) error {
+func (p *Planner) observeControlPlane(ctx context.Context, t *EtcdPlan, cp *ControlPlane) error {
 	cp.inCluster = inCluster{namespace: &corev1.Namespace{}, live: kamaji.WholeControlPlane()}
 	var err error
 	cp.namespaceExists, err = p.GetIfExists(ctx, client.ObjectKey{Name: cp.Name.Namespace}, cp.namespace)

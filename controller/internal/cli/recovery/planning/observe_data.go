@@ -35,7 +35,7 @@ const (
 )
 
 // observeDataOf sets cp.data and cp.schemaTakenBy.
-func (p *Planner) observeDataOf(ctx context.Context, t *Tenant, cp *ControlPlane) error {
+func (p *Planner) observeDataOf(ctx context.Context, t *EtcdPlan, cp *ControlPlane) error {
 	var err error
 	cp.data, err = p.findData(ctx, t, cp)
 	if err != nil || cp.data != dataGone {
@@ -52,7 +52,7 @@ func (p *Planner) observeDataOf(ctx context.Context, t *Tenant, cp *ControlPlane
 	return err
 }
 
-func (p *Planner) findData(ctx context.Context, t *Tenant, cp *ControlPlane) (dataState, error) {
+func (p *Planner) findData(ctx context.Context, t *EtcdPlan, cp *ControlPlane) (dataState, error) {
 	if cp.nameIsTaken {
 		elsewhere, err := p.usesOtherEtcd(ctx, t, cp.live)
 		switch {
@@ -78,7 +78,7 @@ func (p *Planner) findData(ctx context.Context, t *Tenant, cp *ControlPlane) (da
 }
 
 // usesOtherEtcd reports whether a control plane's DataStore exists, and does not point at the etcd.
-func (p *Planner) usesOtherEtcd(ctx context.Context, t *Tenant, live *unstructured.Unstructured) (bool, error) {
+func (p *Planner) usesOtherEtcd(ctx context.Context, t *EtcdPlan, live *unstructured.Unstructured) (bool, error) {
 	name, _, _ := unstructured.NestedString(live.Object, "spec", "dataStore")
 	overrides := fieldOfEach(live, []string{"spec", "dataStoreOverrides"}, "dataStore")
 	if name == "" || len(overrides) > 0 {
@@ -92,7 +92,7 @@ func (p *Planner) usesOtherEtcd(ctx context.Context, t *Tenant, live *unstructur
 
 // dataAreGone reports whether a control plane's data were deleted after the etcd's restore, as Kamaji does with a
 // deleted control plane. A count of keys would not show that, because an API server soon creates some again.
-func (p *Planner) dataAreGone(ctx context.Context, t *Tenant, cp *ControlPlane) (bool, error) {
+func (p *Planner) dataAreGone(ctx context.Context, t *EtcdPlan, cp *ControlPlane) (bool, error) {
 	if cp.Own != nil {
 		return true, nil
 	}
@@ -139,7 +139,7 @@ func hadNoData(found report.ControlPlanes, cp *ControlPlane) bool {
 
 // CheckRestoredData looks for a control plane's data in the restored etcd, if the snapshot does not show whether it has
 // them. It returns why the control plane must not start, or "".
-func (p *Planner) CheckRestoredData(ctx context.Context, t *Tenant, cp *ControlPlane) (string, error) {
+func (p *Planner) CheckRestoredData(ctx context.Context, t *EtcdPlan, cp *ControlPlane) (string, error) {
 	if !cp.record.MayLackData || cp.NeedsRestore {
 		return "", nil
 	}

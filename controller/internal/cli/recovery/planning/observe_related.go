@@ -43,11 +43,11 @@ type relatedObjects struct {
 }
 
 // observeRelated reads what the restores and the installation depend on.
-func (p *Planner) observeRelated(ctx context.Context, t *Tenant) error {
+func (p *Planner) observeRelated(ctx context.Context, t *EtcdPlan) error {
 	if err := t.findCandidates(); err != nil {
 		return err
 	}
-	steps := []func(context.Context, *Tenant) error{
+	steps := []func(context.Context, *EtcdPlan) error{
 		p.observeMoves,
 		p.prepareStaging,
 		p.observeCandidates,
@@ -62,7 +62,7 @@ func (p *Planner) observeRelated(ctx context.Context, t *Tenant) error {
 	return nil
 }
 
-func (t *Tenant) findCandidates() error {
+func (t *EtcdPlan) findCandidates() error {
 	for _, record := range t.Records {
 		if !t.VerdictOf(record).Returns() {
 			continue
@@ -77,7 +77,7 @@ func (t *Tenant) findCandidates() error {
 }
 
 // observeUsers lists Kamaji's objects once for all etcds.
-func (p *Planner) observeUsers(ctx context.Context, tenants []*Tenant) {
+func (p *Planner) observeUsers(ctx context.Context, tenants []*EtcdPlan) {
 	dataStores, controlPlanes, err := p.listKamajiObjects(ctx)
 	for _, t := range tenants {
 		own := kamaji.DataStoresOf(dataStores, t.Name.Namespace, t.Name.Name)
@@ -100,7 +100,7 @@ func (p *Planner) listKamajiObjects(
 }
 
 // observeNamespaces reads the namespaces that --full may bring back, and the etcd's Tenant.
-func (p *Planner) observeNamespaces(ctx context.Context, t *Tenant) error {
+func (p *Planner) observeNamespaces(ctx context.Context, t *EtcdPlan) error {
 	if !p.Full {
 		return nil
 	}
@@ -122,7 +122,7 @@ func (p *Planner) observeNamespaces(ctx context.Context, t *Tenant) error {
 	return p.observeEtcdModule(ctx, t)
 }
 
-func (p *Planner) observeEtcdModule(ctx context.Context, t *Tenant) error {
+func (p *Planner) observeEtcdModule(ctx context.Context, t *EtcdPlan) error {
 	if !t.Lost().IsEtcdModule() || !t.StartsRestore() {
 		return nil
 	}

@@ -33,7 +33,7 @@ type ownership struct {
 
 // ownershipOf counts a namespace as the tenant's own if the etcd is in it, or if Cozystack has labelled it as using the
 // etcd. The label can be trusted, because tenants cannot label namespaces.
-func (t *Tenant) ownershipOf(cp *ControlPlane) ownership {
+func (t *EtcdPlan) ownershipOf(cp *ControlPlane) ownership {
 	namespace := &metav1.ObjectMeta{Labels: t.expectedLabels(cp.Name.Namespace, cp.namespace.Labels)}
 	besideEtcd := cp.Name.Namespace == t.Name.Namespace
 	assignedToEtcd := namespace.Labels[cozystack.LabelNamespaceEtcd] == t.Name.Namespace

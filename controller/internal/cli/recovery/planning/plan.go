@@ -68,7 +68,7 @@ func NewPlanner(env *command.Env, o *Options, reader client.Reader, mapper meta.
 }
 
 // Plan finds the etcds in the source, and decides what each needs.
-func (p *Planner) Plan(ctx context.Context) ([]*Tenant, error) {
+func (p *Planner) Plan(ctx context.Context) ([]*EtcdPlan, error) {
 	found, err := p.read(ctx)
 	if err != nil {
 		return nil, err
@@ -80,7 +80,7 @@ func (p *Planner) Plan(ctx context.Context) ([]*Tenant, error) {
 
 // Replan returns a new plan after the creation of the namespaces, which the first has assumed. Now only what the
 // cluster shows counts.
-func (p *Planner) Replan(ctx context.Context, first *Tenant) (*Tenant, error) {
+func (p *Planner) Replan(ctx context.Context, first *EtcdPlan) (*EtcdPlan, error) {
 	t := first.clone()
 	t.NamespaceExists = true
 	t.namespacesDone = true
@@ -91,7 +91,7 @@ func (p *Planner) Replan(ctx context.Context, first *Tenant) (*Tenant, error) {
 }
 
 // warnOfUnknownExclusions points out a mistyped name. It is no error, because a later run may no longer know the name.
-func (p *Planner) warnOfUnknownExclusions(tenants []*Tenant) {
+func (p *Planner) warnOfUnknownExclusions(tenants []*EtcdPlan) {
 	known := slices.Collect(maps.Keys(p.recorded))
 	allWereRead := len(p.Exclude) == 0
 	for _, t := range tenants {
@@ -114,6 +114,6 @@ func (p *Planner) SourceTrusted() bool {
 }
 
 // Hints returns the scope for commands that are suggested in an etcd's namespace.
-func (p *Planner) Hints(t *Tenant) hint.Scope {
+func (p *Planner) Hints(t *EtcdPlan) hint.Scope {
 	return hint.NewScope(p.flags, t.Name.Namespace)
 }

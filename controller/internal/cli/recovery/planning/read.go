@@ -16,7 +16,7 @@ const plannedAtOnce = 8
 
 // findings are all that has been read for a plan.
 type findings struct {
-	tenants []*Tenant
+	tenants []*EtcdPlan
 	// newestSnapshot is the time of the source's newest snapshot.
 	newestSnapshot time.Time
 	installs       install.Planner
@@ -53,7 +53,7 @@ func (p *Planner) read(ctx context.Context) (findings, error) {
 }
 
 // readEach runs some steps for each etcd. An error refuses that etcd.
-func readEach(ctx context.Context, tenants []*Tenant, steps ...func(context.Context, *Tenant) error) {
+func readEach(ctx context.Context, tenants []*EtcdPlan, steps ...func(context.Context, *EtcdPlan) error) {
 	workqueue.ParallelizeUntil(ctx, plannedAtOnce, len(tenants), func(i int) {
 		t := tenants[i]
 		for _, run := range steps {
@@ -79,7 +79,7 @@ func (p *Planner) stateReader() state.Reader {
 }
 
 // readSource sets the state that the flags name, with its records. It forgets an earlier run's job for another state.
-func (p *Planner) readSource(ctx context.Context, t *Tenant) error {
+func (p *Planner) readSource(ctx context.Context, t *EtcdPlan) error {
 	chosen, err := p.readState(ctx, t)
 	chosen.Warnings = append(t.Warnings, chosen.Warnings...)
 	t.State = chosen
@@ -107,7 +107,7 @@ func (p *Planner) readSource(ctx context.Context, t *Tenant) error {
 	return nil
 }
 
-func (p *Planner) readState(ctx context.Context, t *Tenant) (state.State, error) {
+func (p *Planner) readState(ctx context.Context, t *EtcdPlan) (state.State, error) {
 	request := state.Request{
 		Etcd:       t.Name,
 		Choice:     p.ChoiceFor(t.Name),

@@ -42,7 +42,7 @@ type claim struct {
 }
 
 // claimsOf returns the claims by control plane. A refused etcd claims what its newest snapshot lists.
-func claimsOf(tenants []*Tenant) map[client.ObjectKey][]claim {
+func claimsOf(tenants []*EtcdPlan) map[client.ObjectKey][]claim {
 	claims := map[client.ObjectKey][]claim{}
 	for _, t := range tenants {
 		for _, record := range t.Records {
@@ -61,7 +61,7 @@ func claimsOf(tenants []*Tenant) map[client.ObjectKey][]claim {
 }
 
 // assignMoved leaves a control plane that several etcds have had to the one that had it last. The others have old data.
-func assignMoved(tenants []*Tenant) {
+func assignMoved(tenants []*EtcdPlan) {
 	claims := claimsOf(tenants)
 	for _, t := range tenants {
 		t.Records = slices.DeleteFunc(t.Records, func(record *state.Record) bool {
@@ -92,7 +92,7 @@ func assignMoved(tenants []*Tenant) {
 
 // holdBackPossiblyMoved keeps a control plane from starting on another namespace's etcd while an etcd of its own
 // namespace has later snapshots that cannot be read. Only those would show that it has moved there.
-func holdBackPossiblyMoved(tenants []*Tenant) {
+func holdBackPossiblyMoved(tenants []*EtcdPlan) {
 	unread := map[string]*importer.Item{}
 	for _, t := range tenants {
 		unsettled := t.Refused() || t.HasQuestion()
@@ -119,7 +119,7 @@ func holdBackPossiblyMoved(tenants []*Tenant) {
 
 // holdBackMovedInLog keeps a control plane from starting with old data if another etcd's change log has gained its
 // schema. Kamaji leaves the keys behind when it moves a control plane.
-func holdBackMovedInLog(tenants []*Tenant) {
+func holdBackMovedInLog(tenants []*EtcdPlan) {
 	gainedBy := map[string]client.ObjectKey{}
 	for _, t := range tenants {
 		for _, record := range t.Records {

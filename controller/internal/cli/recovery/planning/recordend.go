@@ -20,7 +20,7 @@ const (
 
 // compareRecordEnds points out the etcds whose record ends well before the others'. A mirror also keeps the last copy
 // of a tenant that was deleted on purpose.
-func (o *Options) compareRecordEnds(tenants []*Tenant, newestSnapshot time.Time) {
+func (o *Options) compareRecordEnds(tenants []*EtcdPlan, newestSnapshot time.Time) {
 	newest := newestSnapshot
 	for _, t := range tenants {
 		newest = state.Later(newest, t.RecordEnd)
@@ -54,7 +54,7 @@ func (o *Options) compareRecordEnds(tenants []*Tenant, newestSnapshot time.Time)
 
 // overdueAt returns the time that is two intervals of the etcd's most frequent Plan after the end of its record.
 // Without a Plan, it is a week after that end.
-func (t *Tenant) overdueAt() time.Time {
+func (t *EtcdPlan) overdueAt() time.Time {
 	var plans []tenancy.Plan
 	if home := t.Home(); home != nil {
 		plans = home.Plans

@@ -13,7 +13,7 @@ import (
 )
 
 // prepareStaging assigns the snapshots to the store that stages their restores, and looks for its credentials.
-func (p *Planner) prepareStaging(ctx context.Context, t *Tenant) error {
+func (p *Planner) prepareStaging(ctx context.Context, t *EtcdPlan) error {
 	if nothingReturns := t.Snapshot == nil; nothingReturns {
 		return nil
 	}
@@ -25,7 +25,7 @@ func (p *Planner) prepareStaging(ctx context.Context, t *Tenant) error {
 
 // redirectToStaging assigns the snapshots of a rehearsal to the staging class. It refuses the etcd if that class has
 // the source's bucket. Only the buckets' names are compared, because one store can have several endpoints.
-func (p *Planner) redirectToStaging(t *Tenant) error {
+func (p *Planner) redirectToStaging(t *EtcdPlan) error {
 	if !p.Rehearse {
 		return nil
 	}
@@ -51,7 +51,7 @@ func (p *Planner) redirectToStaging(t *Tenant) error {
 	return nil
 }
 
-func (p *Planner) observeCredentials(ctx context.Context, t *Tenant) error {
+func (p *Planner) observeCredentials(ctx context.Context, t *EtcdPlan) error {
 	t.stagingStrategy = p.Staging.Strategy.Name
 	if !p.needsStagingSecret(t) {
 		return nil
@@ -68,7 +68,7 @@ func isSharedSecret(name string) bool {
 }
 
 // needsStagingSecret reports whether the namespace must have the S3 credentials already, because nothing copies them.
-func (o *Options) needsStagingSecret(t *Tenant) bool {
+func (o *Options) needsStagingSecret(t *EtcdPlan) bool {
 	copiedByThisRun := o.Credentials != ""
 	if t.Resumed() || copiedByThisRun {
 		return false
@@ -78,7 +78,7 @@ func (o *Options) needsStagingSecret(t *Tenant) bool {
 }
 
 // checkCredentials checks that the restore will have the S3 credentials to stage its snapshot.
-func (o *Options) checkCredentials(t *Tenant) error {
+func (o *Options) checkCredentials(t *EtcdPlan) error {
 	if t.Resumed() {
 		return nil
 	}

@@ -14,7 +14,7 @@ import (
 
 // planSuccessor plans for a successor: a control plane that was created again, and to which Kamaji has given another
 // schema. Names are reused, so a successor gets its predecessor's data only if the user names it.
-func (o *Options) planSuccessor(t *Tenant, cp *ControlPlane) {
+func (o *Options) planSuccessor(t *EtcdPlan, cp *ControlPlane) {
 	if t.dataWasMoved(cp, cp.live.GetCreationTimestamp()) {
 		cp.RestoredAlone = true
 		return
@@ -45,7 +45,7 @@ func (cp *ControlPlane) IncludeFlag() string {
 
 // dataWasMoved reports whether any RestoreJob has given a successor its data since the etcd was recovered. It reads the
 // cluster's history of restores, because that job may have been deleted.
-func (t *Tenant) dataWasMoved(cp *ControlPlane, successorCreated metav1.Time) bool {
+func (t *EtcdPlan) dataWasMoved(cp *ControlPlane, successorCreated metav1.Time) bool {
 	if !t.Restored {
 		return false
 	}
@@ -65,7 +65,7 @@ func (t *Tenant) dataWasMoved(cp *ControlPlane, successorCreated metav1.Time) bo
 
 // MoveJobPrefix begins the names of the jobs that give one TenantControlPlane the recovered state. etcdJob has
 // restored the etcd, and is nil for a child.
-func (t *Tenant) MoveJobPrefix(etcdJob *backupsv1alpha1.RestoreJob, cp *ControlPlane, controlPlane types.UID) string {
+func (t *EtcdPlan) MoveJobPrefix(etcdJob *backupsv1alpha1.RestoreJob, cp *ControlPlane, controlPlane types.UID) string {
 	if t.OnlyChild() {
 		return state.SuccessorJobPrefix(cp.Own.Origin(), controlPlane)
 	}
@@ -74,7 +74,7 @@ func (t *Tenant) MoveJobPrefix(etcdJob *backupsv1alpha1.RestoreJob, cp *ControlP
 
 // wasRestoredAlone reports whether an earlier run has given this very TenantControlPlane the recovered state. Kamaji
 // deletes those data only together with the object.
-func (t *Tenant) wasRestoredAlone(cp *ControlPlane, controlPlane types.UID) bool {
+func (t *EtcdPlan) wasRestoredAlone(cp *ControlPlane, controlPlane types.UID) bool {
 	if t.StartsRestore() || t.Cluster == nil {
 		return false
 	}

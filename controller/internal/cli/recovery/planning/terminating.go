@@ -19,7 +19,7 @@ import (
 // errTerminating returns the refusal for a namespace that is being deleted. Kamaji removes its finalizers only after it
 // has cleaned up in etcd, so a namespace stays Terminating forever if its etcd was deleted first. The error then has
 // the commands that remove those finalizers.
-func (p *Planner) errTerminating(ctx context.Context, t *Tenant) error {
+func (p *Planner) errTerminating(ctx context.Context, t *EtcdPlan) error {
 	const deleting = "its namespace is being deleted"
 	kindsWithFinalizers := []schema.GroupVersionKind{
 		kamajiv1alpha1.GroupVersion.WithKind("TenantControlPlane"),

@@ -32,7 +32,7 @@ type Omission struct {
 }
 
 // applyVerdicts divides the records into the control planes that return, and the omissions.
-func (o *Options) applyVerdicts(t *Tenant) error {
+func (o *Options) applyVerdicts(t *EtcdPlan) error {
 	for _, record := range t.Records {
 		verdict := t.VerdictOf(record)
 		// The records of an etcd go back as far as its snapshots do.
@@ -58,7 +58,7 @@ func (o *Options) applyVerdicts(t *Tenant) error {
 
 // clusterAnswers reports whether the cluster answers the question about a control plane. One that seems deleted may run
 // on another etcd, and the user may have created one that only the change log has.
-func (t *Tenant) clusterAnswers(record *state.Record) bool {
+func (t *EtcdPlan) clusterAnswers(record *state.Record) bool {
 	if !record.Unnamed {
 		return slices.Contains(t.runElsewhere, record)
 	}
@@ -70,7 +70,7 @@ func (t *Tenant) clusterAnswers(record *state.Record) bool {
 }
 
 // omit notes a control plane that does not return, with the answers if the user has to decide.
-func (t *Tenant) omit(record *state.Record, wishes state.Wishes) {
+func (t *EtcdPlan) omit(record *state.Record, wishes state.Wishes) {
 	name := record.Name()
 	omission := Omission{Name: name, Etcd: t.Name, Why: t.WhyOmitted(record)}
 	omission.Open = t.VerdictOf(record) == state.Undecided
@@ -106,7 +106,7 @@ func (t *Tenant) omit(record *state.Record, wishes state.Wishes) {
 }
 
 // refuseIfUndecided ends the plan of an etcd. A question refuses the etcd only now, so that one run asks all of them.
-func (t *Tenant) refuseIfUndecided() {
+func (t *EtcdPlan) refuseIfUndecided() {
 	undecided := t.asksAboutDeletion || len(t.Questions) > 0
 	if undecided && !t.Refused() {
 		t.Refusal = ErrUndecided
@@ -122,7 +122,7 @@ func (t *Tenant) refuseIfUndecided() {
 
 // adviseStatesWithDeletions advises to accept an older state. The choice of a state also accepts its deletions, so each
 // command says what becomes of the deleted control planes.
-func (t *Tenant) adviseStatesWithDeletions() {
+func (t *EtcdPlan) adviseStatesWithDeletions() {
 	var bringBack, leaveOut []flagValue
 	for _, omission := range t.Omitted {
 		if !omission.Open || !omission.deleted {
@@ -150,7 +150,7 @@ func (t *Tenant) adviseStatesWithDeletions() {
 }
 
 // excludeOthers returns the flags that keep the choice of a state from rewinding a child's other control planes.
-func (t *Tenant) excludeOthers(record *state.Record) []flagValue {
+func (t *EtcdPlan) excludeOthers(record *state.Record) []flagValue {
 	var flags []flagValue
 	for _, other := range t.Records {
 		if other != record && t.VerdictOf(other) != state.LeftOut && !other.Unnamed {
@@ -162,7 +162,7 @@ func (t *Tenant) excludeOthers(record *state.Record) []flagValue {
 
 // Omissions returns the control planes that the run does not try to bring back, sorted by name. It adds those of the
 // source's newest snapshots that no plan accounts for.
-func (p *Planner) Omissions(tenants []*Tenant) []Omission {
+func (p *Planner) Omissions(tenants []*EtcdPlan) []Omission {
 	var omitted []Omission
 	remaining := maps.Clone(p.recorded)
 	refused := map[client.ObjectKey]bool{}

@@ -22,7 +22,7 @@ func TestTheWaitQuotesAHelmReleaseWithAnotherNameThanTheEtcd(t *testing.T) {
 	release.Spec.ReleaseName = "etcd"
 	release.Status.Conditions = []metav1.Condition{{Type: fluxv2.ConditionReady, Message: "the chart is missing"}}
 	s := &Planner{Reader: fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(release).Build()}
-	etcd := &Tenant{
+	etcd := &EtcdPlan{
 		Name:  client.ObjectKey{Namespace: "a", Name: "etcd"},
 		State: state.State{Document: sealing.Secrets{HelmRelease: &sealing.Object{Name: "datastore"}}},
 	}

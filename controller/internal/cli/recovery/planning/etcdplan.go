@@ -12,8 +12,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 )
 
-// Tenant is the plan for one etcd. Only this package changes it. Package execution has the progress.
-type Tenant struct {
+// EtcdPlan is the plan for one etcd. Only this package changes it. Package execution has the progress.
+type EtcdPlan struct {
 	// Name is the etcd's namespace and name.
 	Name client.ObjectKey
 	// newest has at least its newest snapshot of each lineage, oldest first.
@@ -59,7 +59,7 @@ type Tenant struct {
 }
 
 // clone returns a copy that can be planned again without changing t.
-func (t *Tenant) clone() *Tenant {
+func (t *EtcdPlan) clone() *EtcdPlan {
 	copied := *t
 	copied.Warnings = slices.Clone(t.Warnings)
 	copied.Answers = slices.Clone(t.Answers)
@@ -81,17 +81,17 @@ func (cp *ControlPlane) clone() *ControlPlane {
 }
 
 // OnlyChild reports whether the etcd keeps running, and only a child's control planes return.
-func (t *Tenant) OnlyChild() bool {
+func (t *EtcdPlan) OnlyChild() bool {
 	return t.Child != ""
 }
 
 // StateOf returns the state that a control plane gets.
-func (t *Tenant) StateOf(cp *ControlPlane) *state.State {
+func (t *EtcdPlan) StateOf(cp *ControlPlane) *state.State {
 	return cmp.Or(cp.Own, &t.State)
 }
 
 // States returns the states that this run starts to restore: the etcd's, and those of deleted control planes.
-func (t *Tenant) States() []*state.State {
+func (t *EtcdPlan) States() []*state.State {
 	var states []*state.State
 	if t.StartsRestore() {
 		states = append(states, &t.State)
@@ -105,27 +105,27 @@ func (t *Tenant) States() []*state.State {
 }
 
 // Refused reports whether the plan leaves the etcd unchanged.
-func (t *Tenant) Refused() bool {
+func (t *EtcdPlan) Refused() bool {
 	return t.Refusal != nil
 }
 
 // Resumed reports whether an earlier run has started the restore. That restore may have ended.
-func (t *Tenant) Resumed() bool {
+func (t *EtcdPlan) Resumed() bool {
 	return t.Job != nil
 }
 
 // RestoreRunning reports whether the restore of an earlier run is still in progress.
-func (t *Tenant) RestoreRunning() bool {
+func (t *EtcdPlan) RestoreRunning() bool {
 	return t.Job != nil && !t.Restored
 }
 
 // HasData reports whether the running etcd has data, or may have.
-func (t *Tenant) HasData() bool {
+func (t *EtcdPlan) HasData() bool {
 	return t.existingData != ""
 }
 
 // NeedsConfirmation reports whether this run would replace data, and no flag allows that.
-func (t *Tenant) NeedsConfirmation() bool {
+func (t *EtcdPlan) NeedsConfirmation() bool {
 	if !t.StartsRestore() {
 		return false
 	}
@@ -134,7 +134,7 @@ func (t *Tenant) NeedsConfirmation() bool {
 
 // overwriteValue returns the value of --overwrite-etcd that confirms replacing the etcd's data. After a recovery, it
 // names that recovery's job, because the confirmation in a repeated command was meant for the data before it.
-func (t *Tenant) overwriteValue() string {
+func (t *EtcdPlan) overwriteValue() string {
 	if t.servedSince == "" {
 		return t.Name.String()
 	}
@@ -142,12 +142,12 @@ func (t *Tenant) overwriteValue() string {
 }
 
 // StartsRestore reports whether this run replaces the etcd's data.
-func (t *Tenant) StartsRestore() bool {
+func (t *EtcdPlan) StartsRestore() bool {
 	return !t.Resumed() && !t.OnlyChild()
 }
 
 // DescribeData continues a sentence about an etcd that has data.
-func (t *Tenant) DescribeData() string {
+func (t *EtcdPlan) DescribeData() string {
 	if t.Outdated.IsZero() {
 		return t.existingData
 	}
@@ -156,7 +156,7 @@ func (t *Tenant) DescribeData() string {
 }
 
 // ControlPlane returns a control plane of the recovered state, or nil.
-func (t *Tenant) ControlPlane(name client.ObjectKey) *ControlPlane {
+func (t *EtcdPlan) ControlPlane(name client.ObjectKey) *ControlPlane {
 	for _, cp := range t.ControlPlanes {
 		if cp.Name == name {
 			return cp
