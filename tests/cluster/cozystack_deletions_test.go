@@ -104,7 +104,7 @@ func (r *cozyRecovery) returnTenant() {
 	r.deleteParent()
 
 	// The command asks if a store has the deletion of a control plane, or if it cannot read the end of the log.
-	output, err := r.stream(r.fullRecovery("-n", r.shop.namespace), neverInterrupt)
+	output, err := r.streamForLast(r.fullRecovery("-n", r.shop.namespace))
 	if strings.Contains(output, "To bring back") {
 		output, err = r.stream(r.advised(output, "bring back"), neverInterrupt)
 	}

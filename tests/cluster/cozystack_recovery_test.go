@@ -179,9 +179,18 @@ func (r *cozyRecovery) fullRecovery(flags ...string) *exec.Cmd {
 
 func (r *cozyRecovery) mustStream(cmd *exec.Cmd) string {
 	r.t.Helper()
-	output, err := r.stream(cmd, neverInterrupt)
+	output, err := r.streamForLast(cmd)
 	require.NoError(r.t, err)
 	return output
+}
+
+// streamForLast asks for the last control planes, if the deletions of earlier steps have left predecessors.
+func (r *cozyRecovery) streamForLast(cmd *exec.Cmd) (string, error) {
+	output, err := r.stream(cmd, neverInterrupt)
+	if strings.Contains(output, "To get the last") {
+		return r.stream(r.advised(output, "get the last"), neverInterrupt)
+	}
+	return output, err
 }
 
 // runAdvice runs the command that the output gives for a purpose, as it is printed.

@@ -101,7 +101,7 @@ func (r *cozyRecovery) mirrorObjects() map[string]time.Time {
 func (r *cozyRecovery) recoverAfterRehearsal() {
 	r.mirrorHistory("forward")
 
-	output, err := r.stream(r.fullRecovery("-A"), neverInterrupt)
+	output, err := r.streamForLast(r.fullRecovery("-A"))
 	if !r.isResumed() {
 		require.EqualError(r.t, err, "exit status 3")
 		require.True(r.t, r.mirrorIsReadOnly())

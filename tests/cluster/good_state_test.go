@@ -62,7 +62,7 @@ func TestGoodStateOfControlPlanes(t *testing.T) {
 	recovery.awaitLog()
 
 	tn.deleteNamespace("prod", "trial")
-	recovery.apply()
+	recovery.mustFollow([]string{"--apply", "--yes"}, "get the last .*", bringBackDeleted)
 	require.Equal(t, "with the new CA", prod.getWith(ofProd, "note"))
 	require.Equal(t, "of the successor", trial.getWith(ofTrial, "note"))
 }

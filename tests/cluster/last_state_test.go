@@ -29,6 +29,7 @@ func TestLastState(t *testing.T) {
 	t.Run("accepted-deletion", c.acceptADeletion)
 	t.Run("two-deletions", c.recoverAfterTwoDeletions)
 	t.Run("lagging-mirror", c.recoverWhatTheMirrorLacks)
+	t.Run("running-etcd", c.recoverOntoARunningEtcd)
 	t.Run("deleted-child", c.recoverAChildAtOnce)
 	t.Run("large-neighbors", c.recoverAChildBesideLargeNeighbors)
 }
@@ -109,7 +110,7 @@ func (c *cluster) acceptADeletion(t *testing.T) {
 
 	output := r.mustFollow([]string{"-A", "--full", "--yes"}, "leave out "+r.namespace+"/trial")
 
-	require.Regexp(t, `trial +\S+ +left out`, output)
+	require.Regexp(t, `trial +\S+ +\S+ +left out`, output)
 	trial.requireAbsent()
 	require.Equal(t, "after the deletion", prod.getWith(kubeconfig, "note"))
 	mirror := &mirrorv1alpha1.BackupMirror{}
@@ -164,6 +165,33 @@ func (c *cluster) recoverWhatTheMirrorLacks(t *testing.T) {
 func (r recovery) awaitLogInPrimaryStore(base string) {
 	options := map[string]any{"recoveryTime": quietMoment(), "dryRun": true, "controlPlane": r.namespace + "/prod"}
 	r.mustSucceed(r.restore(base, options))
+}
+
+// Without a change log, a restore of the whole etcd would rewind "prod" to the Backup.
+func (c *cluster) recoverOntoARunningEtcd(t *testing.T) {
+	r := c.mirroredTenant(t)
+	prod := r.startNamedControlPlane("prod")
+	trial := r.startNamedControlPlane("trial")
+	trial.put("note", "in the Backup")
+	backup := r.backUp()
+	r.mustSucceed(backup)
+	r.awaitCopy(backup.name)
+	kubeconfig := trial.kubeconfig()
+	trial.deleteRunning()
+	prod.put("note", "after the deletion")
+	apiServer := prod.apiServerUID()
+	member := r.members()[0].UID
+	flags := []string{"--full", "--yes", "--include-control-planes=trial"}
+
+	require.NotContains(t, r.mustFollow(flags), "predecessor")
+
+	require.Equal(t, "in the Backup", trial.getWith(kubeconfig, "note"))
+	trial.put("note", "after its return")
+	r.mustFollow(flags)
+	require.Equal(t, "after its return", trial.get("note"))
+	require.Equal(t, "after the deletion", prod.get("note"))
+	require.Equal(t, apiServer, prod.apiServerUID())
+	require.Equal(t, member, r.members()[0].UID)
 }
 
 func (c *cluster) recoverAChildAtOnce(t *testing.T) {

@@ -300,6 +300,7 @@ func removeTenant(ctx context.Context, c client.Client, namespace string) error 
 var (
 	patchAdvice = regexp.MustCompile(`kubectl patch (secret|tenantcontrolplane) (\S+) --type=merge -p '(\S+)' -n ([\w-]+)`)
 
+	successorAdvice  = adviceTo("get the last .*")
 	leaveOutAdvice   = adviceTo("leave out .*")
 	olderStateAdvice = adviceTo("recover .* without its newer data")
 	finishAdvice     = adviceTo("give .* its data, once you have created it")
@@ -311,15 +312,15 @@ func adviceTo(purpose string) *regexp.Regexp {
 }
 
 // recoverTenant runs "recover" for the tenant's own control planes, and then the commands that it prints. The user
-// leaves out children that were deleted on purpose, and gives up what only a lost bucket had.
+// keeps recreated control planes, leaves out children that were deleted on purpose, and accepts the offered state after
+// a recent restore or the loss of the bucket.
 func (r *run) recoverTenant(t *tenant, fromMirror bool, faults *recoveryFaults) {
-	var acceptable []*regexp.Regexp
+	acceptable := []*regexp.Regexp{successorAdvice}
 	if t.deletedChildren > 0 {
 		acceptable = append(acceptable, leaveOutAdvice)
 	}
-	if fromMirror {
-		acceptable = append(acceptable, olderStateAdvice)
-	} else {
+	acceptable = append(acceptable, olderStateAdvice)
+	if !fromMirror {
 		acceptable = append(acceptable, finishAdvice)
 	}
 
@@ -343,6 +344,10 @@ func (r *run) recoverTenant(t *tenant, fromMirror bool, faults *recoveryFaults) 
 		advice := acceptable[i].FindStringSubmatch(refusal.output)
 		r.logf("following the advice %q, because %v", advice[0], err)
 		args = strings.Fields(strings.ReplaceAll(advice[1], "'", ""))
+		if acceptable[i] == successorAdvice {
+			ofChild := func(arg string) bool { return strings.Contains(arg, ":"+childNamespace(t.Namespace)+"/") }
+			args = slices.DeleteFunc(args, ofChild)
+		}
 		acceptable = slices.Delete(acceptable, i, i+1)
 	}
 }

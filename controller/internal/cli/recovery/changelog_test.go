@@ -224,7 +224,7 @@ func TestABucketNeedsTheAdministratorsKey(t *testing.T) {
 	log, err = run(options{SigningKeysFile: file})
 	require.NoError(t, err, log)
 	require.Contains(t, log, "the end of the log is unverified")
-	require.Regexp(t, "2026-03-01T13:00:00Z +recovered", log)
+	require.Regexp(t, "2026-03-01T13:00:00Z .* recovered", log)
 	require.Equal(t, []string{`{"method":"Replace","recoveryRevision":11}`}, l.jobOptions())
 	trusted, err := logstate.TrustedKeys(ctx, l, "system")
 	require.NoError(t, err)

@@ -12,6 +12,7 @@
 //   - The recovered state is the data that the etcd gets: a snapshot, plus its change log up to some position.
 //   - A record is what is known of one control plane, and its verdict says whether it returns. A deleted control plane
 //     returns alone: it has a state of its own, which a live restore writes into the etcd.
+//   - A sighting is a snapshot in any store. The chosen states are checked against all sightings (state/check.go).
 //   - A recovery document is stored with a snapshot. It has the keys and specs of the control planes, and the release
 //     that installed the etcd.
 //   - The keys of a control plane are its CA and its service-account key. Its schema is the prefix of its data in etcd.

@@ -125,26 +125,36 @@ func (s *session) bucketCredentials() (importer.Credentials, error) {
 	return creds, command.Errorf(command.ExitUsage, "%w. The bucket of BackupClass %q is read with it", err, s.Class)
 }
 
-// openPrimaryStore opens the store that stages a mirror's restores, to read its change logs. It takes the credentials
-// from --credentials, or else from the etcd's namespace, its nearest ancestor that has them, or the environment.
+// openPrimaryStore opens the store of a class, to read it. It takes the credentials from the etcd's namespace, its
+// nearest ancestor that has them, --credentials or the environment. For the staging bucket, --credentials comes first.
 func (s *session) openPrimaryStore(
 	ctx context.Context, namespace string, object backupstrategy.S3Object,
 ) (changelog.Bucket, error) {
-	if s.Credentials != "" {
-		return s.Store(object.Folder(), s.StagingEndpoint, s.StagingCredentials), nil
+	// An error means that the bucket depends on the etcd's name. The endpoint is still known then.
+	staging, _ := s.Staging.Bucket(namespace)
+	endpoint := ""
+	if object.Endpoint == staging.Endpoint {
+		endpoint = s.StagingEndpoint
 	}
-	for _, holder := range slices.Backward(append(tenancy.Ancestors(namespace), namespace)) {
+	holders := append(tenancy.Ancestors(namespace), namespace)
+	if s.Credentials != "" && object.Bucket == staging.Bucket {
+		holders = nil
+	}
+	for _, holder := range slices.Backward(holders) {
 		secret := client.ObjectKey{Namespace: holder, Name: object.CredentialsSecretName}
 		if creds, err := importer.SecretCredentials(ctx, s.client, secret); err == nil {
-			return s.Store(object.Folder(), s.StagingEndpoint, creds), nil
+			return s.Store(object.Folder(), endpoint, creds), nil
 		}
+	}
+	if s.Credentials != "" {
+		return s.Store(object.Folder(), endpoint, s.StagingCredentials), nil
 	}
 	creds, err := importer.EnvironmentCredentials()
 	if err != nil {
 		return nil, fmt.Errorf("no Secret %s has its credentials: pass them with --credentials NAMESPACE/NAME",
 			object.CredentialsSecretName)
 	}
-	return s.Store(object.Folder(), s.StagingEndpoint, creds), nil
+	return s.Store(object.Folder(), endpoint, creds), nil
 }
 
 // classForMirror returns the BackupClass whose store stages the restores from a mirror. If no flag names a class,
@@ -157,12 +167,7 @@ func (s *session) classForMirror(ctx context.Context) (string, error) {
 		return s.Class, nil
 	}
 
-	var names []string
-	err := command.Each(ctx, s.client, &backupsv1alpha1.BackupClassList{}, func(class *backupsv1alpha1.BackupClass) {
-		if coversEtcds(class) {
-			names = append(names, class.Name)
-		}
-	})
+	names, err := planning.EtcdClasses(ctx, s.client)
 	if err != nil {
 		return "", fmt.Errorf("list BackupClasses: %w", err)
 	}
@@ -185,15 +190,6 @@ const packageClass = "cozy-etcd"
 
 func isCustomClass(name string) bool {
 	return !slices.Contains([]string{"cozy-default", packageClass, packageClass + "-shared"}, name)
-}
-
-func coversEtcds(class *backupsv1alpha1.BackupClass) bool {
-	for _, entry := range class.Spec.Strategies {
-		if backupstrategy.IsEtcdStrategy(entry.StrategyRef) {
-			return true
-		}
-	}
-	return false
 }
 
 // checkMirror acts on the result of CheckSeparate, which checks that the mirror shares no bucket with a BackupClass. A

@@ -87,6 +87,8 @@ type fakeProduction struct {
 	// etcds and records are by namespace. The records outlive their etcd.
 	etcds   map[string]*fakeEtcd
 	records map[string][]record
+	// otherRecords can be restored, but the model ignores them: damaged states, and the Backups of a recovery.
+	otherRecords map[string][]record
 	// primary is the store in which the writer keeps the change logs.
 	primary *storetest.Memory
 	// While mirrorLags is set, the writes to the mirror wait in backlog.
@@ -109,10 +111,11 @@ func newFakeProduction(t testing.TB) *fakeProduction {
 	f := newPlatform(t).fixture
 	f.signingKeys = changelogtest.Signer().Keys()
 	return &fakeProduction{
-		fixture: f,
-		etcds:   map[string]*fakeEtcd{},
-		records: map[string][]record{},
-		primary: storetest.NewMemory(),
+		fixture:      f,
+		etcds:        map[string]*fakeEtcd{},
+		records:      map[string][]record{},
+		otherRecords: map[string][]record{},
+		primary:      storetest.NewMemory(),
 	}
 }
 
@@ -304,6 +307,45 @@ func (p *fakeProduction) backUp(etcd string) {
 	require.NoError(p.t, err)
 	name := e.lastBase
 	p.toMirror(func() { require.NoError(p.t, p.bucket.WriteBase(p.t.Context(), name, base, p.protection())) })
+}
+
+func (p *fakeProduction) takeSafetySnapshot(etcd, job string) {
+	p.editManifest = func(m *backupstrategy.Manifest) { m.SafetyFor = job }
+	p.backUp(etcd)
+	p.editManifest = nil
+}
+
+// damageAndRestore backs up a good state and a damaged one, and restores the good one, which it returns. The stores get
+// nothing of the restored etcd.
+func (p *fakeProduction) damageAndRestore(etcd string, name client.ObjectKey) record {
+	p.backUp(etcd)
+	good := len(p.records[etcd])
+	p.write(etcd, name)
+	p.backUp(etcd)
+	p.takeSafetySnapshot(etcd, "undo")
+	// The log continues until the restore deletes the cluster.
+	p.delay = 2 * time.Minute
+	p.commit(etcd, changelogtest.Put("/"+schemaFor(name)+"/lease", "v", p.etcds[etcd].revision+1, 1))
+
+	p.otherRecords[etcd] = append(p.otherRecords[etcd], p.records[etcd][good:]...)
+	p.records[etcd] = p.records[etcd][:good]
+	return p.newest(etcd)
+}
+
+// useFormerEtcd gives a control plane an etcd in its own namespace, deletes both, and lets a month pass.
+func (p *fakeProduction) useFormerEtcd(name client.ObjectKey) {
+	p.install(name.Namespace, withoutLog)
+	p.create(name.Namespace, name)
+	delete(p.etcds, name.Namespace)
+	p.hour += 30 * 24
+}
+
+// stored returns the newest record that matches, including those that the model ignores.
+func (p *fakeProduction) stored(etcd string, matches func(record) bool) record {
+	if i := slices.IndexFunc(p.otherRecords[etcd], matches); i >= 0 {
+		return p.otherRecords[etcd][i]
+	}
+	return p.lastRecord(etcd, matches)
 }
 
 func sortedNames(planes map[client.ObjectKey]fakePlane) []client.ObjectKey {

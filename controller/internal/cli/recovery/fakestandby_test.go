@@ -215,13 +215,13 @@ func (c *fakeStandby) runRestore(job *backupsv1alpha1.RestoreJob) {
 	etcd := job.Namespace
 	backup := &backupsv1alpha1.Backup{}
 	require.NoError(c.t, c.Get(c.t.Context(), nameIn(etcd, job.Spec.BackupRef.Name), backup))
-	base := c.lastRecord(etcd, func(r record) bool { return r.checksum() == backup.Status.Artifact.Checksum })
+	base := c.stored(etcd, func(r record) bool { return r.checksum() == backup.Status.Artifact.Checksum })
 	source := base
 	if asked.RecoveryRevision > 0 {
 		require.GreaterOrEqual(c.t, asked.RecoveryRevision, base.revision, "a log is not replayed backwards")
 	}
 	if asked.RecoveryRevision > base.revision {
-		source = c.lastRecord(etcd, func(r record) bool {
+		source = c.stored(etcd, func(r record) bool {
 			return r.backup == "" && r.lineage == base.lineage && r.revision == asked.RecoveryRevision
 		})
 	}
@@ -316,6 +316,7 @@ func (c *fakeStandby) runBackup(job *backupsv1alpha1.BackupJob) {
 		require.NoError(c.t, c.Get(c.t.Context(), name, tcp))
 		r.newUIDs[name] = string(tcp.UID)
 	}
+	c.otherRecords[etcd] = append(c.otherRecords[etcd], r)
 	c.uncopied = append(c.uncopied, func() { c.copyToMirror(etcd, r, clusterUID) })
 }
 

@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
@@ -35,6 +36,10 @@ func (c *fakeStandby) saveHead(etcd string) {
 
 // keepBackup creates the Backup of a record, as the controller has done before it copied the snapshot.
 func (c *fakeStandby) keepBackup(etcd string, r record) {
+	c.add(backupOf(etcd, r))
+}
+
+func backupOf(etcd string, r record) *backupsv1alpha1.Backup {
 	facts := backupstrategy.Facts{
 		ClusterUID:    r.lineage,
 		Lineage:       r.lineage,
@@ -54,12 +59,34 @@ func (c *fakeStandby) keepBackup(etcd string, r record) {
 		SizeBytes: int64(len("snapshot of " + r.backup)),
 		Checksum:  r.checksum(),
 	}
-	c.add(backup)
+	return backup
+}
+
+// backUpWithoutCopy takes a Backup with the class "manual", which is not mirrored. Only its objects survive.
+func (c *fakeStandby) backUpWithoutCopy(etcd string) record {
+	c.tick("back up without a copy", etcd)
+	c.add(class("primary").Strategy)
+	c.apply(`{apiVersion: backups.cozystack.io/v1alpha1, kind: BackupClass, metadata: {name: manual},
+		spec: {strategies: [{application: {apiGroup: apps.cozystack.io, kind: Etcd},
+		strategyRef: {apiGroup: strategy.backups.cozystack.io, kind: Etcd, name: primary}}]}}`)
+
+	r := c.remember(etcd, fmt.Sprint("manual-", c.hour))
+	key := etcd + "/etcd/" + r.backup + "-1.db"
+	manifest, err := backupstrategy.NewManifest(backupOf(etcd, r), key, nil).Encode()
+	require.NoError(c.t, err)
+	require.NoError(c.t, c.primary.Put(c.t.Context(), key, storetest.Content([]byte("snapshot of "+r.backup))))
+	require.NoError(c.t, c.primary.Put(c.t.Context(), key+backupstrategy.ManifestSuffix, storetest.Content(manifest)))
+	return r
 }
 
 // keepRunning starts an etcd's control planes with the UIDs, keys and data that they have in production.
 func (c *fakeStandby) keepRunning(etcd string) {
 	c.installEtcds()
+	cluster := c.cluster(etcd)
+	c.drop(cluster)
+	cluster.SetUID(types.UID(c.etcds[etcd].lineage))
+	cluster.SetResourceVersion("")
+	c.add(cluster)
 	for name, plane := range c.etcds[etcd].planes {
 		keys := map[string][]byte{"key": []byte(plane.uid), "ca.crt": []byte(certificate(plane.uid))}
 		c.add(&corev1.Secret{ObjectMeta: metaOf(name.Namespace, name.Name+"-ca"), Data: keys})

@@ -191,6 +191,9 @@ func (f *fixture) session(o options, stdin string, out *outcome) *session {
 		Destinations: class("primary"),
 	}
 	s.StagingCredentials = importer.Credentials{Data: map[string][]byte{"AWS_ACCESS_KEY_ID": []byte("id")}}
+	s.PrimaryStore = func(context.Context, string, backupstrategy.S3Object) (changelog.Bucket, error) {
+		return storetest.NewMemory(), nil
+	}
 	s.NeverWritten = func(context.Context, client.ObjectKey) bool { return false }
 	s.CountKeys = func(_ context.Context, etcd client.ObjectKey) (int64, error) { return f.keys[etcd.Namespace], nil }
 	return s

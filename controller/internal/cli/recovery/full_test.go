@@ -201,7 +201,7 @@ func TestARefusedChildDoesNotStopItsSibling(t *testing.T) {
 	p.refused = "bad"
 
 	out := p.recoverAll(command.ExitFailed, options{Exclude: []string{"tenant-a-former"}})
-	require.Regexp(t, "tenant-a +etcd/etcd .* recovered", out)
+	require.Regexp(t, "tenant-a +.the etcd. .* recovered", out)
 	require.Contains(t, out, "tenant-a-bad: create Tenant tenant-a/bad")
 	require.ElementsMatch(t, []string{"/tenant-root", "/tenant-a", "/tenant-a-good"}, p.names(&corev1.NamespaceList{}))
 	require.True(t, p.mirrorIsReadOnly(), "new copies would lack the child")
@@ -252,7 +252,7 @@ func TestTheMirrorStaysReadOnly(t *testing.T) {
 		p.storePlain("b", 1)
 		p.failing = "a"
 
-		require.Regexp(t, `b +etcd/etcd +\S+ +recovered`, p.recoverAll(command.ExitFailed, options{}))
+		require.Regexp(t, `b +.the etcd. +\S+ +\S+ +recovered`, p.recoverAll(command.ExitFailed, options{}))
 		require.True(t, p.mirrorIsReadOnly())
 	})
 	t.Run("while a control plane lacks its encryption key", func(t *testing.T) {

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -36,11 +37,33 @@ func (h *history) followAdvice(line commandLine) {
 		acceptable := slices.DeleteFunc(r.commands(), h.declines)
 		require.NotEmpty(h.t, acceptable, "no acceptable advice\n%s", r.output)
 		if advised := pick(h, acceptable); advised.isPlugin() {
-			line = advised
+			line = h.answerWith(advised, r)
 		} else {
 			h.runKubectl(advised)
 		}
 	}
+}
+
+// answerWith returns the command that the administrator runs for an advised one, and notes what that decides.
+func (h *history) answerWith(advised commandLine, asked pluginRun) commandLine {
+	for _, value := range advised.values("state") {
+		subject, choice, _ := strings.Cut(value, "=")
+		if _, name, found := strings.Cut(subject, ":"); found && choice != "latest" {
+			h.wantsPrevious = append(h.wantsPrevious, name)
+		}
+	}
+	if h.withoutCopy != "" && strings.Contains(asked.output, h.withoutCopy) {
+		h.t.Log("the administrator learns of the Backup without a copy, and gives it up")
+		h.records[parentTenant] = h.records[parentTenant][:len(h.records[parentTenant])-1]
+		h.withoutCopy = ""
+	}
+	if strings.Contains(asked.output, "RestoreJob undo may have") {
+		stateOfEtcd := regexp.MustCompile("^--(to|backup|state=" + parentTenant + "/etcd)=")
+		if i := slices.IndexFunc(advised, stateOfEtcd.MatchString); i >= 0 {
+			advised[i] = "--backup=" + h.restoredBackup
+		}
+	}
+	return advised
 }
 
 func (h *history) interruptAtCreate(nth int64) {
@@ -52,9 +75,13 @@ func (h *history) interruptAtCreate(nth int64) {
 	}
 }
 
-// declines reports whether a command says itself that it gives up newer data: it selects an earlier lineage, or keeps
-// what an earlier run has restored. The administrator trusts all other advice.
+// declines reports whether a command says itself that it gives up newer data: it selects an earlier lineage or etcd,
+// or keeps what an earlier run has restored. The administrator trusts all other advice that continues the recovery.
 func (h *history) declines(line commandLine) bool {
+	isOtherCommand := line.isPlugin() && line[2] != "recover"
+	if isOtherCommand || strings.Contains(line.String(), childTenant+"/etcd:"+childTenant+"/prod=backup/") {
+		return true
+	}
 	keepsCurrent := func(value string) bool { return strings.HasSuffix(value, "=current") }
 	if slices.ContainsFunc(line.values("state"), keepsCurrent) {
 		return true
@@ -95,7 +122,7 @@ func (h *history) repeat() {
 			required = append(required, want.name)
 		}
 	}
-	keepsAll := len(required) == 0 || h.tenant == childTenant
+	keepsAll := len(required) == 0 || h.etcdKeepsRunning()
 	if keepsAll || h.oneIn(2) {
 		r := h.runAndCheck(h.line)
 		require.Zero(h.t, r.code, "a repeated command fails\n%s", r.output)

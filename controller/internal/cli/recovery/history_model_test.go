@@ -28,7 +28,7 @@ type expectation struct {
 	required bool
 	// forbidden means that it must not return.
 	forbidden bool
-	// undecided means that it was deleted, and that exit code 0 needs the user's decision.
+	// undecided means that it or a predecessor was deleted, and that exit code 0 needs the user's decision.
 	undecided bool
 }
 
@@ -76,7 +76,7 @@ func (h *history) expectationFor(name client.ObjectKey, sightings []sighting) ex
 	switch {
 	case h.isExcluded(name):
 		want.forbidden = true
-	case h.tenant == childTenant && name.Namespace != childTenant:
+	case h.isNeighbour(name):
 		// It has kept running, with writes that no record may have.
 		running, isRunning := h.etcds[parentTenant].planes[name]
 		want.states = []fakePlane{running}
@@ -86,9 +86,15 @@ func (h *history) expectationFor(name client.ObjectKey, sightings []sighting) ex
 		want.forbidden = !want.required && h.childOutlived(last)
 	case !h.counts(last):
 		// The user has given up its last state. What another etcd has of it may return.
+	case slices.Contains(h.wantsPrevious, name.String()):
+		want.required = !h.hasEarlierState
 	case alive:
 		want.states = []fakePlane{last.plane}
 		want.required = true
+		want.undecided = slices.ContainsFunc(sightings, func(s sighting) bool {
+			isPredecessor := s.etcd == last.etcd && h.counts(s) && s.plane.uid != last.plane.uid
+			return isPredecessor && s.record.backup != "" && newest.at.Sub(s.record.at) < intendedAfter
+		})
 	default:
 		want.required = named
 		lastCopy := h.lastRecord(last.etcd, func(r record) bool {
@@ -149,8 +155,8 @@ func (h *history) runAndCheck(line commandLine) pluginRun {
 		confirmed := slices.ContainsFunc(line.values("overwrite-etcd"), confirms)
 		require.True(h.t, confirmed, "the etcd of %s was replaced unasked\n%s", etcd, r.output)
 	}
-	if h.tenant == childTenant {
-		require.Empty(h.t, h.restored, "the parent's etcd was replaced\n%s", r.output)
+	if h.etcdKeepsRunning() {
+		require.NotContains(h.t, h.restored, parentTenant, "the parent's etcd was replaced\n%s", r.output)
 	}
 
 	tookOverMirror := wasReadOnly && !h.mirrorIsReadOnly()
@@ -204,8 +210,7 @@ func (h *history) checkReturned(want expectation, r pluginRun) {
 	if want.undecided {
 		require.True(h.t, h.hasDecisions(), "nothing was asked about the deletion of %s\n%s", want.name, r.output)
 	}
-	isNeighbour := h.tenant == childTenant && want.name.Namespace != childTenant
-	if want.required && !isNeighbour {
+	if want.required && !h.isNeighbour(want.name) {
 		row := regexp.MustCompile("(?m)^ *" + want.name.Namespace + "[: ].*" + want.name.Name + " ")
 		require.Regexp(h.t, row, r.output)
 	}

@@ -44,6 +44,7 @@ func TestRandomPlatformHistories(t *testing.T) {
 		{name: "tenant", play: (*history).loseTenant},
 		{name: "platform", play: (*history).losePlatform},
 		{name: "child", play: (*history).loseChild},
+		{name: "control-plane", play: (*history).loseControlPlane},
 	}
 	for seed := range seeds {
 		loss := losses[seed%uint64(len(losses))]
@@ -69,6 +70,14 @@ type history struct {
 	childsLast []client.ObjectKey
 	// hasEarlierState means that a rehearsal or a finished recovery has left control planes in the cluster.
 	hasEarlierState bool
+	// lostAlone is the control plane that was deleted from its namespace's running etcd, if that is the loss.
+	lostAlone client.ObjectKey
+	// restoredBackup is what the parent's etcd was restored to just before the loss, and withoutCopy its last Backup
+	// if the mirror does not get that.
+	restoredBackup string
+	withoutCopy    string
+	// wantsPrevious has the control planes whose predecessor the administrator has asked for.
+	wantsPrevious []string
 }
 
 func newHistory(t *testing.T, c *fakeStandby, seed uint64) *history {
@@ -103,11 +112,19 @@ func (h *history) recoverLine(more ...string) commandLine {
 	} else {
 		line = append(line, "-n", h.tenant)
 	}
+	if h.lostAlone.Name != "" {
+		line = append(line, "--include-control-planes="+h.lostAlone.String())
+	}
 	return append(line, more...)
 }
 
 func (h *history) losePlatform() {
 	etcds := []string{parentTenant, parentTenant, parentTenant, otherTenant, otherTenant, childTenant}
+	if name := nameIn(childTenant, "prod"); h.oneIn(8) {
+		h.useFormerEtcd(name)
+		h.install(parentTenant, h.oneIn(2))
+		h.create(parentTenant, name)
+	}
 	h.operate(etcds, 6+h.random.IntN(20))
 	h.startsLate = h.oneIn(2)
 	if h.oneIn(3) {
@@ -133,13 +150,27 @@ func (h *history) losePlatform() {
 // loseTenant deletes a namespace that has its own etcd. The mirror gets nothing of it afterwards.
 func (h *history) loseTenant() {
 	h.tenant = parentTenant
-	h.prepareDeletion(nameIn(parentTenant, "prod"))
-	if !h.mirrorLags && h.oneIn(4) {
-		h.backUpDuringDeletion()
-	}
-	// Kamaji is sometimes quick enough to delete the data before the etcd is gone.
-	if h.oneIn(2) {
-		h.deleteAll(sortedNames(h.etcds[parentTenant].planes))
+	name := nameIn(parentTenant, "prod")
+	h.prepareDeletion(name)
+	// The choice of a lineage would be the choice of a state.
+	oneLineage := h.records[parentTenant][0].lineage == h.etcds[parentTenant].lineage
+	switch {
+	case oneLineage && h.oneIn(4):
+		h.catchUp()
+		h.restoredBackup = h.damageAndRestore(parentTenant, name).backup
+	case oneLineage && h.etcds[parentTenant].log == nil && h.oneIn(2):
+		h.catchUp()
+		h.backUp(parentTenant)
+		h.write(parentTenant, name)
+		h.withoutCopy = h.backUpWithoutCopy(parentTenant).backup
+	default:
+		if !h.mirrorLags && h.oneIn(4) {
+			h.backUpDuringDeletion()
+		}
+		// Kamaji is sometimes quick enough to delete the data before the etcd is gone.
+		if h.oneIn(2) {
+			h.deleteAll(sortedNames(h.etcds[parentTenant].planes))
+		}
 	}
 	h.saveHead(parentTenant)
 	h.trustOwnKey()
@@ -152,6 +183,9 @@ func (h *history) loseTenant() {
 // loseChild deletes a namespace that uses its parent's etcd. That etcd keeps running, and the mirror catches up.
 func (h *history) loseChild() {
 	h.tenant = childTenant
+	if h.oneIn(4) {
+		h.useFormerEtcd(nameIn(childTenant, "prod"))
+	}
 	h.prepareDeletion(nameIn(childTenant, "prod"))
 	switch {
 	case h.oneIn(3):
@@ -166,6 +200,31 @@ func (h *history) loseChild() {
 		return name.Namespace != childTenant
 	})
 	h.deleteAll(h.childsLast)
+	h.recoverBesideNeighbours()
+}
+
+// loseControlPlane deletes one control plane from the etcd of its own namespace, which keeps running.
+func (h *history) loseControlPlane() {
+	h.tenant = parentTenant
+	h.lostAlone = nameIn(parentTenant, "trial")
+	h.prepareDeletion(h.lostAlone)
+	h.deleteInProduction(parentTenant, h.lostAlone)
+	h.recoverBesideNeighbours()
+}
+
+func (h *history) etcdKeepsRunning() bool {
+	return h.tenant == childTenant || h.lostAlone.Name != ""
+}
+
+// isNeighbour reports whether a control plane is beside the lost ones, on an etcd that keeps running.
+func (h *history) isNeighbour(name client.ObjectKey) bool {
+	if h.tenant == childTenant {
+		return name.Namespace != childTenant
+	}
+	return h.etcdKeepsRunning() && name != h.lostAlone
+}
+
+func (h *history) recoverBesideNeighbours() {
 	if !h.mirrorLags && h.oneIn(3) {
 		h.backUp(parentTenant)
 	}
@@ -194,6 +253,10 @@ func (h *history) prepareDeletion(running client.ObjectKey) {
 		h.install(parentTenant, h.oneIn(2))
 	}
 	h.create(parentTenant, running)
+	if h.oneIn(5) {
+		h.deleteInProduction(parentTenant, running)
+		h.create(parentTenant, running)
+	}
 	h.changeControlPlanes(parentTenant, running, h.random.IntN(4))
 
 	h.mirrorLags = h.oneIn(2)
@@ -297,6 +360,11 @@ func (h *history) changeControlPlane(etcd string) {
 		h.move(etcd, name)
 	case h.oneIn(3):
 		h.deleteInProduction(etcd, name)
+	case h.oneIn(6):
+		// A live restore is one more write, if a Backup follows it.
+		h.takeSafetySnapshot(etcd, "live")
+		h.write(etcd, name)
+		h.backUp(etcd)
 	default:
 		h.write(etcd, name)
 	}

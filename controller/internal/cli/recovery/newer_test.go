@@ -165,7 +165,7 @@ func TestADeletedControlPlaneReturnsWithoutItsLastWritesOnlyOnRequest(t *testing
 	wanted := options{RestoreOptions: restoreflags.Options{restoreflags.IncludeControlPlanes: []string{"a/trial"}}}
 	wanted.Apply = true
 
-	require.Regexp(t, "control plane a/trial is of 2026-03-01T12:00:00Z.*--backup without", l.refusal(wanted))
+	require.Regexp(t, "a/trial: its change log cannot be used.*--state a/etcd:a/trial=snapshot", l.refusal(wanted))
 
 	wanted.Backup = "without"
 	require.Regexp(t, "trial +2026-03-01T12:00:00Z", l.plan(0, wanted))

@@ -49,7 +49,7 @@ func TestChoiceOfTheSnapshot(t *testing.T) {
 	f.store("a", "good", "aaaaaaaa-1", 2, none)
 	f.store("a", "safety", "aaaaaaaa-1", 3, none, func(m *backupstrategy.Manifest) { m.SafetyFor = "job" })
 	f.store("a", "empty", "bbbbbbbb-1", 4, none, func(m *backupstrategy.Manifest) { m.Etcd.Revision = "1" })
-	require.Contains(t, chosen(0, options{}), "Backup good of")
+	require.Contains(t, chosen(0, options{To: "snapshot"}), "Backup good of")
 	require.Contains(t, chosen(command.ExitFailed, options{Lineages: []string{"bbbbbbbb"}}), "never written to")
 	require.Contains(t, chosen(0, options{Backup: "safety"}), "Backup safety of")
 	require.Contains(t, chosen(command.ExitFailed, options{Backup: "typo"}), `Backup named "typo"`)
@@ -82,7 +82,7 @@ func TestOneFailingTenantDoesNotStopTheOthers(t *testing.T) {
 	f.failing = "a"
 	out := f.run(command.ExitFailed, options{Apply: true}, "recover\n")
 	require.Regexp(t,
-		`(?s)RESULT\nb +kube +\S+ +recovered\na .* not recovered\nc .* not recovered\n.*it broke.*it is not installed`,
+		`(?s)RESULT\nb +kube +\S+ +\S+ +recovered\na .* not recovered\nc .* not recovered\n.*it broke.*it is not installed`,
 		out.stderr.String())
 	require.Equal(t, []string{"b/kube"}, f.names(&kamajiv1alpha1.TenantControlPlaneList{}))
 	require.Contains(t, out.stdout.String(), "namespace: b")

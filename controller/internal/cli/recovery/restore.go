@@ -102,7 +102,7 @@ func backupName(t *execution.Tenant, snapshot *importer.Item) string {
 
 // restoreData creates the RestoreJob, unless an earlier run did, and follows it.
 func (s *session) restoreData(ctx context.Context, t *execution.Tenant) error {
-	if t.Restored || t.OnlyChild() {
+	if t.Restored || t.KeepsRunning {
 		return nil
 	}
 	if t.RestoreRunning() {

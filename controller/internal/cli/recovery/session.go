@@ -192,6 +192,7 @@ func (s *session) report(tenants []*execution.Tenant) *report.Report {
 		Now:           s.Now(),
 		Namespace:     s.Inventory.Namespace,
 		SourceTrusted: s.SourceTrusted(),
+		Unsearched:    s.Unsearched,
 		Tenants:       tenants,
 		Omissions:     s.Omissions(plans),
 		Advice:        s.AdviceFor(answers, restored),

@@ -67,7 +67,7 @@ func TestAnEmptiedEtcdIsRefusedWithATimeBeforeTheDeletion(t *testing.T) {
 	l.write()
 	l.write(deletes("kube"))
 	l.write(creates("kube")) // its API server is still running
-	const refused = "(?s)kube +2026-03-01T13:00:00Z +needs a decision.*--to=2026-03-01T13:59:59Z"
+	const refused = "(?s)kube +2026-03-01T13:00:00Z .* needs a decision.*--to=2026-03-01T13:59:59Z"
 	require.Regexp(t, refused, l.plan(command.ExitFailed, options{}))
 
 	l.controlPlanes[0].Deleting = true
@@ -128,7 +128,7 @@ func TestADeletionIsRefusedAlthoughAPredecessorWasRecreated(t *testing.T) {
 	l.snapshot("successor", true)
 	l.write()
 	l.write(deletes("kube"))
-	require.Regexp(t, "(?s)a new one has taken its name.*a/kube: it was deleted at", l.plan(command.ExitFailed, options{}))
+	require.Regexp(t, "(?s)get the previous a/kube.*get the last a/kube.*leave out", l.plan(command.ExitFailed, options{}))
 }
 
 func TestANewEtcdIsRecoveredFromItsChangeLogAlone(t *testing.T) {
@@ -161,7 +161,7 @@ func TestADeletionIsNoticedWithoutAChangeLog(t *testing.T) {
 		o.DryRun = true
 		return f.run(code, o, "").stderr.String()
 	}
-	require.Regexp(t, "kube +2026-03-01T13:00:00Z +needs a decision", plan(command.ExitFailed, options{}))
+	require.Regexp(t, "kube +2026-03-01T13:00:00Z .* needs a decision", plan(command.ExitFailed, options{}))
 	require.Regexp(t, "a/kube: it was deleted", plan(0, options{To: "snapshot"}))
 	f.store("a", "a-week-later", "l1", 170, left)
 	require.NotContains(t, plan(0, options{}), "a/kube")
@@ -173,8 +173,8 @@ func TestFlawedSnapshotsAreNotPassedOverInSilence(t *testing.T) {
 	f.store("a", "safety", "l1", 2, none, func(m *backupstrategy.Manifest) { m.SafetyFor = "job" })
 	require.Contains(t, f.run(command.ExitFailed, options{DryRun: true}, "").stderr.String(), "apart from safety snapshots")
 	f.store("a", "good", "l1", 1, none)
-	require.Regexp(t, "Warning: +Backup safety of .* is newer, but it is the safety snapshot",
-		f.run(0, options{DryRun: true}, "").stderr.String())
+	require.Regexp(t, "RestoreJob job may have replaced .* safety Backup safety .* use --backup NAME",
+		f.run(command.ExitFailed, options{DryRun: true}, "").stderr.String())
 }
 
 func TestAHalfRestoredControlPlaneDoesNotSetItsNeighborsBack(t *testing.T) {
@@ -286,8 +286,8 @@ func TestARecreatedControlPlaneDoesNotGetItsPredecessorsKeys(t *testing.T) {
 	l.hosts("second", plane("kube", "2"))
 	l.snapshot("manual", false)
 	l.write()
-	require.Regexp(t, "Warning:.*a new one has taken its name.*of 2026-03-01T12:00:00Z", l.plan(0, options{}))
-	l.recoversWith("kube", "second", options{})
+	require.Regexp(t, "empty replacement.*of 2026-03-01T12:00:00Z", l.refusal(options{}))
+	l.recoversWith("kube", "second", options{To: "latest"})
 }
 
 func TestThePredecessorsLastStateIsNamed(t *testing.T) {
@@ -300,7 +300,7 @@ func TestThePredecessorsLastStateIsNamed(t *testing.T) {
 	l.hosts("second", plane("kube", "2"))
 	l.snapshot("next", true)
 	l.write()
-	require.Regexp(t, "Warning:.*a new one has taken its name.*of 2026-03-01T13:00:00Z", l.plan(0, options{}))
+	require.Regexp(t, "empty replacement.*of 2026-03-01T13:00:00Z", l.refusal(options{}))
 }
 
 func TestASurvivingControlPlaneKeepsItsNewerKeys(t *testing.T) {
@@ -404,7 +404,7 @@ func TestADeletedControlPlaneDoesNotReturnHalfRestored(t *testing.T) {
 	l.write(deletes("kube"))
 	l.hosts("ca", plane("neighbor", "2"))
 	l.snapshot("deleted", true)
-	require.Regexp(t, "kube +2026-03-01T12:00:00Z +needs a decision", l.refusal(options{}))
+	require.Regexp(t, "kube +2026-03-01T12:00:00Z .* needs a decision", l.refusal(options{}))
 }
 
 // ofCluster sets the UID of the EtcdCluster that a snapshot was taken of.
@@ -413,7 +413,7 @@ func ofCluster(uid string) func(*backupstrategy.Manifest) {
 }
 
 func TestAControlPlaneThatWasRecoveredDoesNotCountAsDeleted(t *testing.T) {
-	planAfter := func(cluster, schema string) string {
+	planAfter := func(code int, cluster, schema string) string {
 		l := newLogged(t)
 		l.hosts("ca", plane("kube", "first"))
 		l.snapshot("before", true, ofCluster("old"))
@@ -423,17 +423,17 @@ func TestAControlPlaneThatWasRecoveredDoesNotCountAsDeleted(t *testing.T) {
 		successor.DataStoreSchema = schema
 		l.hosts("ca", successor)
 		l.snapshot("after", true, ofCluster(cluster))
-		return l.plan(0, options{})
+		return l.plan(code, options{})
 	}
 
-	recovered := planAfter("new", "kube")
+	recovered := planAfter(0, "new", "kube")
 	require.Regexp(t, "(?s)Backup after of.*Control plane: +a/kube", recovered)
 	require.NotContains(t, recovered, "was deleted")
 
-	const warning = "a/kube was deleted, and a new one has taken its name"
-	require.Contains(t, planAfter("old", "kube"), warning, "the etcd has outlived the control plane")
-	require.Contains(t, planAfter("", "kube"), warning, "the cluster is unknown")
-	require.Contains(t, planAfter("new", "other"), warning, "the new control plane does not read the old data")
+	const question = "a/kube: it may be an empty replacement"
+	require.Contains(t, planAfter(command.ExitFailed, "old", "kube"), question, "the etcd has outlived the control plane")
+	require.Contains(t, planAfter(command.ExitFailed, "", "kube"), question, "the cluster is unknown")
+	require.Contains(t, planAfter(command.ExitFailed, "new", "other"), question, "the new control plane does not read the old data")
 }
 
 func TestARepeatedRunFindsTheRestoreFromAnEmptyBase(t *testing.T) {

@@ -137,8 +137,8 @@ func (s *session) createMoveJob(
 		return err
 	}
 	job.Spec.Options = raw
-	if t.OnlyChild() {
-		if err := cp.Own.AnnotateForChild(job, live.GetUID()); err != nil {
+	if cp.Own != nil {
+		if err := cp.Own.AnnotateLiveRestore(job, live.GetUID()); err != nil {
 			return err
 		}
 	}

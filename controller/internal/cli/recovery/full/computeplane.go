@@ -19,7 +19,7 @@ func (s *Steps) enableComputePlanes(ctx context.Context, t *execution.Tenant) er
 			continue
 		}
 		cp := t.ControlPlane(client.ObjectKey{Namespace: n.Name, Name: planning.ComputePlaneName})
-		hasNoData := cp == nil && !t.OnlyChild()
+		hasNoData := cp == nil && !t.KeepsRunning
 		isBack := cp != nil && t.InPlace(cp)
 		if !hasNoData && !isBack {
 			continue

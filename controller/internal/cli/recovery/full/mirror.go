@@ -161,6 +161,9 @@ func (s *Steps) checkMirrorSelects(ctx context.Context, t *execution.Tenant) err
 // production is meant to write during one.
 func restoreBeganBefore(tenants []*execution.Tenant, lastWrite time.Time) bool {
 	return slices.ContainsFunc(tenants, func(t *execution.Tenant) bool {
+		if t.KeepsRunning {
+			return false
+		}
 		started := t.RestoreJob.CreationTimestamp.Time
 		return !started.IsZero() && lastWrite.After(started) && !state.NoteOf(t.RestoreJob).Rehearsal
 	})

@@ -33,8 +33,8 @@ func (s *Steps) resumeBackups(ctx context.Context, t *execution.Tenant) error {
 	if s.Rehearse {
 		return nil
 	}
-	if t.OnlyChild() {
-		return s.backUpChild(ctx, t)
+	if t.KeepsRunning {
+		return s.backUpRunning(ctx, t)
 	}
 	startedEmpty := func(cp *planning.ControlPlane) bool { return t.Exists(cp) && t.WhyLacksData(cp) != "" }
 	if slices.ContainsFunc(t.ControlPlanes, startedEmpty) {
@@ -64,9 +64,9 @@ func (s *Steps) resumeBackups(ctx context.Context, t *execution.Tenant) error {
 	return s.startBackup(ctx, t, plan)
 }
 
-// backUpChild does not leave a returned child to the ancestor's next Backup. Those that were taken during the recovery
-// lack the child's data or its application.
-func (s *Steps) backUpChild(ctx context.Context, t *execution.Tenant) error {
+// backUpRunning does not leave a returned control plane to the etcd's next Backup. Those that were taken during the
+// recovery lack its data or its application.
+func (s *Steps) backUpRunning(ctx context.Context, t *execution.Tenant) error {
 	s.createPlans(ctx, t)
 	if !slices.ContainsFunc(t.ControlPlanes, t.InPlace) {
 		return nil
@@ -235,8 +235,8 @@ func (s *Steps) protectionObstacle(
 	if !hasCopy || mirror.NewestCopy.TakenAt.Before(&backup.Spec.TakenAt) {
 		return "its new Backup has no copy: check that the BackupMirror selects it", nil
 	}
-	// A child's recovery does not depend on the ancestor's other problems.
-	if !t.OnlyChild() && protection.Status.Protection != protectionv1alpha1.Protected {
+	// A control plane's return does not depend on the running etcd's other problems.
+	if !t.KeepsRunning && protection.Status.Protection != protectionv1alpha1.Protected {
 		return "its protection is " + string(protection.Status.Protection), nil
 	}
 	return "", nil

@@ -24,6 +24,10 @@ const (
 	RestoreControlPlane state.Purpose = "give %s the recovered data, in place of any that it has"
 	FinishReturn        state.Purpose = "give %s its data, once you have created it"
 	DeleteControlPlane  state.Purpose = "delete %s with its current data and keys, before you repeat the recovery"
+	LeaveToOtherEtcd    state.Purpose = "leave out %s here, so that you can recover it with its later etcd"
+	ListBackups         state.Purpose = "list the Backups of %s"
+	ImportNewer         state.Purpose = "import the newer Backup of %s after that recovery, if you trust it"
+	RestoreNewer        state.Purpose = "restore the newer Backup of %s afterwards"
 	MakeWritable        state.Purpose = "make %s writable once the other cluster is off, before you repeat the recovery"
 )
 
@@ -42,7 +46,7 @@ type Advice struct {
 	// Kubectl has the arguments of any other command. It has one subject, and runs in that one's namespace.
 	Kubectl []string
 
-	// stateOf has the etcds whose state the command chooses. A command can choose only one for each.
+	// stateOf has the subjects whose state the command chooses. A command can choose only one for each.
 	stateOf []client.ObjectKey
 }
 
@@ -53,7 +57,7 @@ type answer struct {
 	// Either flags or kubectl is set.
 	flags   []flagValue
 	kubectl []string
-	// stateOf is the etcd whose state the answer chooses, or nil.
+	// stateOf is the etcd or control plane whose state the answer chooses, or nil.
 	stateOf *client.ObjectKey
 }
 
@@ -138,7 +142,8 @@ func (v FlagValues) Args() []string {
 // add adds an answer, unless it is there already.
 func (all *Answers) add(a answer) {
 	same := func(other answer) bool {
-		return other.about == a.about && other.purpose == a.purpose && slices.Equal(other.flags, a.flags)
+		sameCommand := slices.Equal(other.flags, a.flags) && slices.Equal(other.kubectl, a.kubectl)
+		return other.about == a.about && other.purpose == a.purpose && sameCommand
 	}
 	if !slices.ContainsFunc(*all, same) {
 		*all = append(*all, a)
@@ -159,7 +164,7 @@ func (all *Answers) addFlag(about client.ObjectKey, purpose state.Purpose, name,
 func (t *EtcdPlan) adviseStates(about client.ObjectKey, options []state.Option, more ...flagValue) {
 	for _, option := range options {
 		flags := append([]flagValue{{option.Flag, option.Value}}, more...)
-		t.Answers.add(answer{about: about, purpose: option.Purpose, flags: flags, stateOf: &t.Name})
+		t.Answers.add(answer{about: about, purpose: option.Purpose, flags: flags, stateOf: &about})
 	}
 }
 
@@ -213,6 +218,11 @@ func (o *Options) AdviceFor(answers Answers, restored []string) []Advice {
 	for _, advice := range all {
 		advice.Flags.dropUsedConfirmations(restored)
 	}
+	// These commands follow a recovery.
+	afterwards := []state.Purpose{ImportNewer, RestoreNewer}
+	slices.SortStableFunc(all, func(a, b Advice) int {
+		return slices.Index(afterwards, a.Purpose) - slices.Index(afterwards, b.Purpose)
+	})
 	return all
 }
 

@@ -7,7 +7,9 @@ import (
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 )
 
 // HasClass reports whether a BackupClass exists. It outlasts a busy API server.
@@ -52,4 +54,16 @@ func (t *EtcdPlan) checkPlanClasses() error {
 		}
 	}
 	return nil
+}
+
+// EtcdClasses returns the names of the BackupClasses that cover etcds.
+func EtcdClasses(ctx context.Context, reader client.Reader) ([]string, error) {
+	var names []string
+	forEtcd := func(e backupsv1alpha1.BackupClassStrategy) bool { return backupstrategy.IsEtcdStrategy(e.StrategyRef) }
+	err := command.Each(ctx, reader, &backupsv1alpha1.BackupClassList{}, func(class *backupsv1alpha1.BackupClass) {
+		if slices.ContainsFunc(class.Spec.Strategies, forEtcd) {
+			names = append(names, class.Name)
+		}
+	})
+	return names, err
 }

@@ -84,7 +84,7 @@ func (o *Options) planOwnRestore(t *EtcdPlan, cp *ControlPlane) {
 	nothingToLose := !cp.Exists || isPlaceholder || awaitsRestore(cp.live)
 	otherJob := t.otherRestoreOf(cp.live)
 	// Without its flag, one that is missing may have been deleted again since it returned.
-	returnsUnasked := t.OnlyChild() || cp.Exists
+	returnsUnasked := t.KeepsRunning || cp.Exists || cp.record.Chosen
 	ownIsWanted := cp.Own != nil && nothingToLose && returnsUnasked
 	at := state.FormatSecond(t.StateOf(cp).RecoveredTime())
 	switch {
@@ -95,18 +95,14 @@ func (o *Options) planOwnRestore(t *EtcdPlan, cp *ControlPlane) {
 		cp.changedSince = true
 		cp.WhyLacksData = "RestoreJob " + otherJob + " may have given it newer data, so it is not changed. " +
 			"If it lacks data, restore it from a Backup"
-	case cp.record.Doubt != "":
-		cp.WhyLacksData = cp.record.Doubt
-		t.adviseStates(cp.Name, cp.record.Options, flagValue{includeControlPlanes, cp.Name.String()})
 	case o.wishes().Includes(cp.Name), ownIsWanted:
 		cp.NeedsRestore = true
 	case cp.Own != nil && cp.Exists:
 		cp.WhyLacksData = fmt.Sprintf("a control plane of that name is running. "+
 			"To replace its data with those of %s, add %s", at, t.Answers.Include(cp))
 	default:
-		// The deletion may have been intended, and this cluster's own Backups may have later data.
-		cp.WhyLacksData = fmt.Sprintf("its data were deleted. To get those of %s back, add %s",
-			at, t.Answers.Include(cp))
+		// The deletion may have been intended.
+		cp.WhyLacksData = "its data were deleted. To get them back, add " + t.Answers.Include(cp)
 	}
 }
 

@@ -13,7 +13,8 @@ func (o *Options) decide(found findings) []*EtcdPlan {
 	for _, t := range tenants {
 		t.decideState()
 	}
-	assignMoved(tenants)
+	o.assignMoved(tenants)
+	tenants = dropFormerEtcd(tenants)
 	holdBackPossiblyMoved(tenants)
 	holdBackMovedInLog(tenants)
 
@@ -30,11 +31,15 @@ func (o *Options) decide(found findings) []*EtcdPlan {
 		o.checkConfirmed,
 	}
 	for _, t := range tenants {
+		if t.Refused() {
+			continue
+		}
 		for _, run := range steps {
 			if !t.Refused() {
 				t.Refusal = run(t)
 			}
 		}
+		o.checkStates(t, found)
 	}
 	o.compareRecordEnds(tenants, found.newestSnapshot)
 	useNewestTenants(tenants)
@@ -51,7 +56,7 @@ func (o *Options) decide(found findings) []*EtcdPlan {
 
 // decideState draws the consequences of the verdicts, and notes whether the user has to accept the etcd's state.
 func (t *EtcdPlan) decideState() {
-	if !t.Refused() && !t.OnlyChild() {
+	if !t.Refused() && !t.KeepsRunning {
 		t.Decide()
 	}
 	if t.HasQuestion() {

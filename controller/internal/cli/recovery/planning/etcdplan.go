@@ -18,8 +18,12 @@ type EtcdPlan struct {
 	Name client.ObjectKey
 	// newest has at least its newest snapshot of each lineage, oldest first.
 	newest []*importer.Item
-	// Child is set if the etcd keeps running, and only the deleted control planes of this namespace return.
-	Child string
+	// KeepsRunning means that only deleted control planes return, each by a live restore.
+	KeepsRunning bool
+	// child is the selected namespace, if the etcd is an ancestor's.
+	child string
+	// superseded means that another etcd had one of its control planes after the end of its record.
+	superseded bool
 	observed
 	relatedObjects
 	state.State
@@ -80,11 +84,6 @@ func (cp *ControlPlane) clone() *ControlPlane {
 	return &copied
 }
 
-// OnlyChild reports whether the etcd keeps running, and only a child's control planes return.
-func (t *EtcdPlan) OnlyChild() bool {
-	return t.Child != ""
-}
-
 // StateOf returns the state that a control plane gets.
 func (t *EtcdPlan) StateOf(cp *ControlPlane) *state.State {
 	return cmp.Or(cp.Own, &t.State)
@@ -143,7 +142,7 @@ func (t *EtcdPlan) overwriteValue() string {
 
 // StartsRestore reports whether this run replaces the etcd's data.
 func (t *EtcdPlan) StartsRestore() bool {
-	return !t.Resumed() && !t.OnlyChild()
+	return !t.Resumed() && !t.KeepsRunning
 }
 
 // DescribeData continues a sentence about an etcd that has data.

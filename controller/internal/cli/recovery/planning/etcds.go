@@ -40,7 +40,9 @@ func (p *Planner) checkEtcdNames(tenants []*EtcdPlan) error {
 		name, _, _ := strings.Cut(value, "=")
 		namespace, etcd, _ := strings.Cut(name, "/")
 		known := slices.ContainsFunc(tenants, func(t *EtcdPlan) bool { return t.Name.String() == name })
-		if !known && !namesEtcd(p.Exclude, client.ObjectKey{Namespace: namespace, Name: etcd}) {
+		_, isChoice := p.Choices[name]
+		ofControlPlane := isChoice && strings.Contains(name, ":")
+		if !known && !ofControlPlane && !namesEtcd(p.Exclude, client.ObjectKey{Namespace: namespace, Name: etcd}) {
 			return command.Errorf(command.ExitUsage, "--state or --overwrite-etcd names %q, "+
 				"which is not among the etcds to recover: write NAMESPACE/NAME, as in %s", name, tenants[0].Name)
 		}

@@ -60,7 +60,7 @@ func (o *Options) planNamespaces(t *EtcdPlan) error {
 	}
 
 	t.selectNamespaces(t.StoredNamespaces, slices.Concat(o.Exclude, t.ceded))
-	t.narrowToChild()
+	t.narrowToControlPlanes()
 	for _, n := range t.Namespaces {
 		if err := t.compareNamespace(n); err != nil {
 			return err
@@ -122,7 +122,8 @@ func (t *EtcdPlan) compareNamespace(n *NamespacePlan) error {
 
 	// An existing namespace may be another tenant's by now. And after the restore, its labels are the administrator's.
 	isOwn := n == t.Home() || live.Labels[cozystack.LabelNamespaceEtcd] == t.Name.Namespace
-	mayChange := isOwn && !t.Resumed()
+	inUse := t.Resumed() || (t.KeepsRunning && n == t.Home())
+	mayChange := isOwn && !inUse
 	if exists && !mayChange {
 		return nil
 	}

@@ -43,6 +43,8 @@ type observed struct {
 	Restored bool
 	// failedJobs has the names of the earlier runs' failed RestoreJobs, by the name of their Backup.
 	failedJobs map[string]string
+	// liveJobs are the earlier runs' RestoreJobs of single control planes, without the failed ones.
+	liveJobs []*backupsv1alpha1.RestoreJob
 	// JobNames are the names of all RestoreJobs in the namespace.
 	JobNames []string
 }
@@ -103,8 +105,8 @@ func (p *Planner) observe(ctx context.Context, t *EtcdPlan) error {
 }
 
 // observeJobs looks for the RestoreJob of an earlier run. A running job takes precedence over one that has ended.
-// observeJobs refuses the etcd if another client's job is restoring it. It ignores this command's jobs that move data
-// to a recreated control plane, because moveData follows them later.
+// observeJobs refuses the etcd if another client's job is restoring it. It only collects this command's jobs for
+// single control planes, because moveData follows them later.
 func (p *Planner) observeJobs(ctx context.Context, t *EtcdPlan, jobs []backupsv1alpha1.RestoreJob) error {
 	for i := range jobs {
 		job := &jobs[i]
@@ -131,7 +133,9 @@ func (p *Planner) observeJobs(ctx context.Context, t *EtcdPlan, jobs []backupsv1
 				t.Job = job
 				t.Restored = true
 			}
-		case !progress.Ended && !movesData:
+		case movesData && !failed:
+			t.liveJobs = append(t.liveJobs, job)
+		case !progress.Ended:
 			if err := p.checkOtherRestore(ctx, t, job); err != nil {
 				return err
 			}

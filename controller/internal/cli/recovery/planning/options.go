@@ -98,7 +98,8 @@ func (o *Options) AddFlags(f *pflag.FlagSet) {
 			"(default: latest; snapshot with --backup or without a log)")
 	f.StringArrayVar(&o.states, "state", nil,
 		"The state of one etcd, as `namespace/name=state`, instead of --to and --backup: a value of --to, "+
-			"\"backup/NAME\", or \"current\" to keep what an earlier run has restored. Can be repeated")
+			"\"backup/NAME\", or \"current\" to keep what an earlier run has restored. "+
+			"For one control plane, add \":namespace/name\" to its etcd. Can be repeated")
 	f.StringVar(&o.SigningKeysFile, "signing-keys", "",
 		"A PEM `file` with the public keys that signed the change logs. "+
 			"The controller trusts them from then on. A mirror has its own")
@@ -234,6 +235,9 @@ func (o *Options) parseStates(now time.Time) error {
 		choice, err := state.ParseChoice(value, now)
 		if err != nil {
 			return fmt.Errorf("--state %q: %w. Write NAMESPACE/NAME=STATE, as in tenant-a/etcd=snapshot", input, err)
+		}
+		if choice.Current && strings.Contains(etcd, ":") {
+			return fmt.Errorf("--state %q: only an etcd can be kept. Write a time, latest or backup/NAME", input)
 		}
 		if _, repeated := o.Choices[etcd]; repeated {
 			return fmt.Errorf("--state names etcd %q twice: remove one", etcd)

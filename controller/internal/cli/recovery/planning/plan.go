@@ -16,6 +16,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
@@ -50,8 +51,15 @@ type Planner struct {
 	// LogKeys are the public keys that verify the change logs of the source.
 	LogKeys changelog.Keys
 
-	// PrimaryStore opens the store of the class's object for an etcd's namespace. It is nil if there is no way to.
+	// PrimaryStore opens the store of the class's object for an etcd's namespace.
 	PrimaryStore func(ctx context.Context, namespace string, object backupstrategy.S3Object) (changelog.Bucket, error)
+
+	// seen has all snapshots that were listed, and Unsearched the places that could not be listed, with the causes.
+	seen           *state.Sightings
+	Unsearched     []string
+	mirrorReadOnly bool
+	// allControlPlanes lists the cluster's control planes at its first call.
+	allControlPlanes func() ([]kamajiv1alpha1.TenantControlPlane, error)
 
 	// primaryLog and patience are how a mirror's change logs are continued.
 	primaryLog func(context.Context, *importer.Item) (changelog.Log, error)
@@ -73,9 +81,8 @@ func (p *Planner) Plan(ctx context.Context) ([]*EtcdPlan, error) {
 	if err != nil {
 		return nil, err
 	}
-	tenants := p.decide(found)
-	p.warnOfUnknownExclusions(found.tenants)
-	return tenants, nil
+	p.warnOfUnknownNames(found.tenants)
+	return p.decide(found), nil
 }
 
 // Replan returns a new plan after the creation of the namespaces, which the first has assumed. Now only what the
@@ -90,15 +97,21 @@ func (p *Planner) Replan(ctx context.Context, first *EtcdPlan) (*EtcdPlan, error
 	return t, errors.Join(p.planControlPlanes(t), p.checkCredentials(t))
 }
 
-// warnOfUnknownExclusions points out a mistyped name. It is no error, because a later run may no longer know the name.
-func (p *Planner) warnOfUnknownExclusions(tenants []*EtcdPlan) {
+// warnOfUnknownNames points out a mistyped name. It is no error, because a later run may no longer know the name.
+func (p *Planner) warnOfUnknownNames(tenants []*EtcdPlan) {
 	known := slices.Collect(maps.Keys(p.recorded))
+	unusedChoices := maps.Clone(p.Choices)
 	allWereRead := len(p.Exclude) == 0
 	for _, t := range tenants {
 		allWereRead = allWereRead && t.Snapshot != nil
+		delete(unusedChoices, t.Name.String())
 		for _, record := range t.Records {
+			delete(unusedChoices, state.Subject(t.Name, record.Name()))
 			known = append(known, record.Name())
 		}
+	}
+	for subject := range unusedChoices {
+		p.out.Notef("warning: --state %q matches nothing that is recovered\n", subject)
 	}
 	for _, name := range p.ExcludedControlPlanes {
 		named := state.Wishes{Exclude: []string{name}, NameIsEnough: !p.AllNamespaces}

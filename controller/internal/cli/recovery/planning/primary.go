@@ -31,6 +31,7 @@ func (p *Planner) prepareNewerSources(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	p.mirrorReadOnly = mirror.Spec.ReadOnly
 	if exists && !mirror.Spec.ReadOnly && !p.DryRun {
 		p.patience = p.Timeout
 	}
@@ -44,7 +45,7 @@ func (p *Planner) prepareNewerSources(ctx context.Context) error {
 	maps.Copy(keys, trusted)
 	maps.Copy(keys, p.SigningKeys)
 	for id := range p.LogKeys {
-		if _, isTrusted := keys[id]; isTrusted && p.PrimaryStore != nil {
+		if _, isTrusted := keys[id]; isTrusted {
 			primary := &primaryLogs{planner: p, keys: keys}
 			p.primaryLog = primary.open
 			break

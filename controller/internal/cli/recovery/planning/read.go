@@ -3,12 +3,15 @@ package planning
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"k8s.io/client-go/util/workqueue"
 
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/install"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
 // plannedAtOnce is the number of etcds that are examined in parallel.
@@ -20,6 +23,8 @@ type findings struct {
 	// newestSnapshot is the time of the source's newest snapshot.
 	newestSnapshot time.Time
 	installs       install.Planner
+	seen           *state.Sightings
+	mirrorReadOnly bool
 }
 
 // read finds the etcds in the source, and collects what the source and the cluster have of each.
@@ -34,6 +39,12 @@ func (p *Planner) read(ctx context.Context) (findings, error) {
 		return findings{}, p.Explain(err)
 	}
 	p.recorded = recordedControlPlanes(snapshots)
+	p.seen = state.NewSightings()
+	p.seen.AddSnapshots(state.InSource, snapshots)
+	p.allControlPlanes = sync.OnceValues(func() ([]kamajiv1alpha1.TenantControlPlane, error) {
+		finder := &kamaji.Finder{Reader: p.Reader}
+		return finder.AllControlPlanes(ctx)
+	})
 
 	tenants, err := p.findEtcds(ctx, snapshots)
 	if err != nil {
@@ -45,11 +56,18 @@ func (p *Planner) read(ctx context.Context) (findings, error) {
 	}
 
 	p.out.Progressf("Examining the tenants…")
-	readEach(ctx, tenants, p.observe, p.readSource, p.observeNamespaces)
+	readEach(ctx, tenants, p.observe, p.findOnOwnEtcd, p.readSource, p.observeNamespaces)
 	// Reading the source can take minutes, so the control planes are read after it.
 	p.observeUsers(ctx, tenants)
 	readEach(ctx, tenants, p.observeRelated)
-	return findings{tenants: tenants, newestSnapshot: state.NewestTime(snapshots), installs: p.installs()}, ctx.Err()
+	p.searchSnapshots(ctx, tenants)
+	return findings{
+		tenants:        tenants,
+		newestSnapshot: state.NewestTime(snapshots),
+		installs:       p.installs(),
+		seen:           p.seen,
+		mirrorReadOnly: p.mirrorReadOnly,
+	}, ctx.Err()
 }
 
 // readEach runs some steps for each etcd. An error refuses that etcd.
@@ -75,6 +93,7 @@ func (p *Planner) stateReader() state.Reader {
 		Patience:            p.patience,
 		Progressf:           p.out.Progressf,
 		Full:                p.Full,
+		Seen:                p.seen,
 	}
 }
 
@@ -109,18 +128,22 @@ func (p *Planner) readSource(ctx context.Context, t *EtcdPlan) error {
 
 func (p *Planner) readState(ctx context.Context, t *EtcdPlan) (state.State, error) {
 	request := state.Request{
-		Etcd:       t.Name,
-		Choice:     p.ChoiceFor(t.Name),
-		Lineages:   p.Lineages,
-		Wishes:     p.wishes(),
-		Rehearsal:  p.Rehearse,
-		Scoped:     p.scoped,
-		Running:    t.Cluster != nil,
-		FailedJobs: t.failedJobs,
-		HasData:    t.HasData(),
+		Etcd:         t.Name,
+		Choice:       p.ChoiceFor(t.Name),
+		Choices:      p.Choices,
+		LiveJobs:     t.liveJobs,
+		KeepsRunning: t.KeepsRunning,
+		ForChild:     t.child != "",
+		Lineages:     p.Lineages,
+		Wishes:       p.wishes(),
+		Rehearsal:    p.Rehearse,
+		Scoped:       p.scoped,
+		Running:      t.Cluster != nil,
+		FailedJobs:   t.failedJobs,
+		HasData:      t.HasData(),
 	}
-	if t.OnlyChild() {
-		return p.readChildState(ctx, t, request)
+	if t.KeepsRunning {
+		return p.readDeleted(ctx, t, request)
 	}
 	var err error
 	request.Job = t.Job

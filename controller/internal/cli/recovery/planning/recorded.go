@@ -1,12 +1,13 @@
 package planning
 
 import (
+	"fmt"
 	"slices"
-	"time"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 )
 
@@ -36,9 +37,8 @@ func etcdOf(snapshot *importer.Item) client.ObjectKey {
 
 // claim says that an etcd had a control plane at some time.
 type claim struct {
-	etcd client.ObjectKey
-	uid  string
-	at   time.Time
+	etcd *EtcdPlan
+	*state.Record
 }
 
 // claimsOf returns the claims by control plane. A refused etcd claims what its newest snapshot lists.
@@ -46,48 +46,102 @@ func claimsOf(tenants []*EtcdPlan) map[client.ObjectKey][]claim {
 	claims := map[client.ObjectKey][]claim{}
 	for _, t := range tenants {
 		for _, record := range t.Records {
-			name := record.Name()
-			claims[name] = append(claims[name], claim{etcd: t.Name, uid: record.Listed.UID, at: record.ListedAt})
+			claims[record.Name()] = append(claims[record.Name()], claim{t, record})
 		}
-		if !t.Refused() || t.OnlyChild() {
+		if !t.Refused() || t.KeepsRunning {
 			continue
 		}
 		for name, snapshot := range recordedControlPlanes(t.newest) {
-			uid := snapshot.State().ControlPlanes[name.String()]
-			claims[name] = append(claims[name], claim{etcd: t.Name, uid: uid, at: snapshot.TakenAt})
+			record := &state.Record{ListedAt: snapshot.TakenAt}
+			record.Listed.UID = snapshot.State().ControlPlanes[name.String()]
+			claims[name] = append(claims[name], claim{t, record})
 		}
 	}
 	return claims
 }
 
-// assignMoved leaves a control plane that several etcds have had to the one that had it last. The others have old data.
-func assignMoved(tenants []*EtcdPlan) {
-	claims := claimsOf(tenants)
-	for _, t := range tenants {
-		t.Records = slices.DeleteFunc(t.Records, func(record *state.Record) bool {
-			name := record.Name()
-			for _, other := range claims[name] {
-				// A tenant can edit its Backups, so a name alone must not take away another tenant's control plane.
-				sameObject := other.uid != "" && other.uid == record.Listed.UID
-				credible := sameObject || other.etcd.Namespace == name.Namespace
-				isLater := other.etcd != t.Name && other.at.After(record.ListedAt)
-				if !credible || !isLater {
-					continue
-				}
-				if record.Deleted == nil {
-					t.Warnf("control plane %s has moved to etcd %s, which has its later data", name, other.etcd)
-					t.ceded = append(t.ceded, name.Namespace)
-				}
-				return true
+// assignMoved leaves a control plane that several etcds have had to the one that had it last, or that the user has
+// chosen. The others have old data.
+func (o *Options) assignMoved(tenants []*EtcdPlan) {
+	for name, claims := range claimsOf(tenants) {
+		slices.SortStableFunc(claims, func(a, b claim) int { return b.ListedAt.Compare(a.ListedAt) })
+		chosen := slices.IndexFunc(claims, func(c claim) bool { return c.Chosen })
+		last := claims[max(chosen, 0)]
+		for _, other := range claims {
+			switch {
+			case other.etcd == last.etcd, other.etcd.Refused():
+			case other.isLeftOut() || o.isCredible(name, last, other):
+				other.cedeTo(last)
+			case last.isLeftOut() || last.etcd.Refused():
+				// The other etcd keeps it, and checkStates asks about the later snapshot.
+				last.withdraw()
+			default:
+				last.askAbout(other)
+				other.cedeTo(last)
 			}
-			return false
-		})
+		}
+	}
+	for _, t := range tenants {
 		t.ceded = slices.DeleteFunc(t.ceded, func(namespace string) bool {
 			return slices.ContainsFunc(t.Records, func(record *state.Record) bool {
 				return record.Listed.Namespace == namespace && t.VerdictOf(record).Returns()
 			})
 		})
 	}
+}
+
+// isCredible reports whether the last claim may replace another. A tenant can edit its Backups, so a name alone must
+// not take away another tenant's control plane.
+func (o *Options) isCredible(name client.ObjectKey, last, other claim) bool {
+	sameObject := last.Listed.UID != "" && last.Listed.UID == other.Listed.UID
+	ofAncestor := slices.Contains(tenancy.Ancestors(name.Namespace), last.etcd.Name.Namespace)
+	confirmed := last.Chosen || hasName(last.etcd.users, name) || (ofAncestor && o.wishes().Includes(name))
+	return sameObject || confirmed || last.etcd.Name.Namespace == name.Namespace
+}
+
+func (c claim) isLeftOut() bool {
+	return c.etcd.VerdictOf(c.Record) == state.LeftOut
+}
+
+func (c claim) withdraw() {
+	c.etcd.Records = slices.DeleteFunc(c.etcd.Records, func(record *state.Record) bool { return record == c.Record })
+}
+
+func (c claim) cedeTo(last claim) {
+	c.withdraw()
+	c.etcd.superseded = c.etcd.superseded || last.ListedAt.After(c.etcd.RecordEnd)
+	if c.Deleted == nil {
+		c.etcd.Warnf("control plane %s has moved to etcd %s", c.Name(), last.etcd.Name)
+		c.etcd.ceded = append(c.etcd.ceded, c.Listed.Namespace)
+	}
+}
+
+// askAbout holds up both etcds until the user has chosen between their claims.
+func (c claim) askAbout(earlier claim) {
+	if c.Obstacle == "" {
+		c.Obstacle = fmt.Sprintf("etcd %s had it last, but etcd %s had another control plane of this name at %s",
+			c.etcd.Name, earlier.etcd.Name, state.FormatSecond(earlier.ListedAt))
+		c.Options = append(c.Options, c.etcd.OptionFor(c.Record, state.UseLastEtcd))
+	}
+	c.Options = append(c.Options, earlier.etcd.OptionFor(earlier.Record, state.UseEarlierEtcd))
+	earlier.etcd.Questions = append(earlier.etcd.Questions, "it waits for the decision about "+c.Name().String())
+}
+
+// dropFormerEtcd leaves out a child's own etcd if all its control planes were later on an ancestor's. Its recovery
+// would assign the child's namespace to it again.
+func dropFormerEtcd(tenants []*EtcdPlan) []*EtcdPlan {
+	index := slices.IndexFunc(tenants, func(t *EtcdPlan) bool { return t.child != "" })
+	if index < 0 {
+		return tenants
+	}
+	return slices.DeleteFunc(slices.Clone(tenants), func(t *EtcdPlan) bool {
+		mayReturn := func(record *state.Record) bool { return t.VerdictOf(record) != state.LeftOut }
+		isFormer := t.superseded && t.StartsRestore() && !slices.ContainsFunc(t.Records, mayReturn)
+		if isFormer {
+			tenants[index].Warnf("etcd %s is not recovered, because its control planes were later on this one", t.Name)
+		}
+		return isFormer
+	})
 }
 
 // holdBackPossiblyMoved keeps a control plane from starting on another namespace's etcd while an etcd of its own

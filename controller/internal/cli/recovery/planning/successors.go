@@ -64,12 +64,16 @@ func (t *EtcdPlan) dataWasMoved(cp *ControlPlane, successorCreated metav1.Time) 
 }
 
 // MoveJobPrefix begins the names of the jobs that give one TenantControlPlane the recovered state. etcdJob has
-// restored the etcd, and is nil for a child.
+// restored the etcd, and is nil if that keeps running.
 func (t *EtcdPlan) MoveJobPrefix(etcdJob *backupsv1alpha1.RestoreJob, cp *ControlPlane, controlPlane types.UID) string {
-	if t.OnlyChild() {
+	if t.KeepsRunning {
 		return state.SuccessorJobPrefix(cp.Own.Origin(), controlPlane)
 	}
-	return state.SuccessorJobPrefix(string(etcdJob.UID), controlPlane)
+	origin := string(etcdJob.UID)
+	if cp.Own != nil && cp.Own.Fixed() {
+		origin += cp.Own.Origin()
+	}
+	return state.SuccessorJobPrefix(origin, controlPlane)
 }
 
 // wasRestoredAlone reports whether an earlier run has given this very TenantControlPlane the recovered state. Kamaji
@@ -79,6 +83,7 @@ func (t *EtcdPlan) wasRestoredAlone(cp *ControlPlane, controlPlane types.UID) bo
 		return false
 	}
 	return slices.ContainsFunc(clusterspec.History(t.Cluster), func(entry clusterspec.HistoryEntry) bool {
-		return strings.HasPrefix(entry.Job, t.MoveJobPrefix(t.Job, cp, controlPlane))
+		returnedLater := !t.KeepsRunning && entry.Job == cp.record.LiveJob
+		return returnedLater || strings.HasPrefix(entry.Job, t.MoveJobPrefix(t.Job, cp, controlPlane))
 	})
 }

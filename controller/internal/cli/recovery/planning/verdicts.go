@@ -10,6 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
@@ -28,7 +29,8 @@ type Omission struct {
 	// Why is empty if the reason is that its etcd is not recovered.
 	Why string
 
-	deleted bool
+	deleted    bool
+	hasOptions bool
 }
 
 // applyVerdicts divides the records into the control planes that return, and the omissions.
@@ -38,7 +40,7 @@ func (o *Options) applyVerdicts(t *EtcdPlan) error {
 		// The records of an etcd go back as far as its snapshots do.
 		longGone := verdict == state.LeftOut && record.Deleted != nil && record.Deleted.Intended
 		switch {
-		case longGone && !t.OnlyChild():
+		case longGone && !t.KeepsRunning:
 		case verdict.Returns():
 			index := slices.IndexFunc(t.candidates, func(cp *ControlPlane) bool { return cp.record == record })
 			t.ControlPlanes = append(t.ControlPlanes, t.candidates[index])
@@ -50,7 +52,7 @@ func (o *Options) applyVerdicts(t *EtcdPlan) error {
 		}
 	}
 
-	if t.OnlyChild() && len(t.ControlPlanes) == 0 {
+	if t.KeepsRunning && len(t.ControlPlanes) == 0 {
 		return ErrUndecided
 	}
 	return nil
@@ -63,7 +65,7 @@ func (t *EtcdPlan) clusterAnswers(record *state.Record) bool {
 		return slices.Contains(t.runElsewhere, record)
 	}
 	// A child's etcd keeps its data, so a control plane that runs there has lost nothing.
-	hasData := record.Deleted == nil || t.OnlyChild()
+	hasData := record.Deleted == nil || t.KeepsRunning
 	return hasData && slices.ContainsFunc(t.users, func(user kamajiv1alpha1.TenantControlPlane) bool {
 		return kamaji.SchemaOf(&user) == record.Listed.DataStoreSchema
 	})
@@ -75,6 +77,7 @@ func (t *EtcdPlan) omit(record *state.Record, wishes state.Wishes) {
 	omission := Omission{Name: name, Etcd: t.Name, Why: t.WhyOmitted(record)}
 	omission.Open = t.VerdictOf(record) == state.Undecided
 	omission.deleted = record.Deleted != nil
+	omission.hasOptions = len(record.Options) > 0
 	if record.Own != nil {
 		omission.State = record.Own.RecoveredTime()
 	}
@@ -90,16 +93,19 @@ func (t *EtcdPlan) omit(record *state.Record, wishes state.Wishes) {
 		return
 	}
 
-	if record.Own != nil {
+	if record.Own != nil && record.Obstacle == "" {
 		t.Answers.addFlag(name, BringBack, includeControlPlanes, name.String())
 	}
-	t.adviseStates(name, record.Options, t.excludeOthers(record)...)
+	t.adviseStates(name, record.Options)
 	// The command that leaves out the later data of a moved control plane must not drop its earlier data too.
-	if !slices.Contains(t.Moved, name) {
+	// Without the control plane that keeps its own etcd running, the command would replace that etcd.
+	reasonOfRun := t.KeepsRunning && t.child == ""
+	if !slices.Contains(t.Moved, name) && !reasonOfRun {
 		t.Answers.addFlag(name, LeaveOut, excludeControlPlanes, name.String())
 	}
 	// The deletion may be the disaster itself, and the answer can be another state of the whole etcd.
-	if record.Deleted != nil && !t.OnlyChild() {
+	holdsUpEtcd := record.Deleted != nil || len(record.Options) > 0
+	if holdsUpEtcd && !t.KeepsRunning {
 		t.asksAboutDeletion = true
 	}
 	t.Omitted = append(t.Omitted, omission)
@@ -113,6 +119,8 @@ func (t *EtcdPlan) refuseIfUndecided() {
 	}
 	switch {
 	case !t.Refused():
+	case slices.ContainsFunc(t.Omitted, func(o Omission) bool { return o.hasOptions }):
+		// The choice of the etcd's state would also answer the question about that control plane, so it comes second.
 	case t.asksAboutDeletion && t.Question != nil:
 		t.adviseStatesWithDeletions()
 	default:
@@ -149,17 +157,6 @@ func (t *EtcdPlan) adviseStatesWithDeletions() {
 	advise(AndLeaveOut, leaveOut)
 }
 
-// excludeOthers returns the flags that keep the choice of a state from rewinding a child's other control planes.
-func (t *EtcdPlan) excludeOthers(record *state.Record) []flagValue {
-	var flags []flagValue
-	for _, other := range t.Records {
-		if other != record && t.VerdictOf(other) != state.LeftOut && !other.Unnamed {
-			flags = append(flags, flagValue{excludeControlPlanes, other.Name().String()})
-		}
-	}
-	return flags
-}
-
 // Omissions returns the control planes that the run does not try to bring back, sorted by name. It adds those of the
 // source's newest snapshots that no plan accounts for.
 func (p *Planner) Omissions(tenants []*EtcdPlan) []Omission {
@@ -168,6 +165,9 @@ func (p *Planner) Omissions(tenants []*EtcdPlan) []Omission {
 	refused := map[client.ObjectKey]bool{}
 	for _, t := range tenants {
 		refused[t.Name] = t.Refused()
+		maps.DeleteFunc(remaining, func(name client.ObjectKey, _ *importer.Item) bool {
+			return t.KeepsRunning && hasName(t.users, name)
+		})
 		for _, cp := range t.ControlPlanes {
 			delete(remaining, cp.Name)
 		}

@@ -3,6 +3,7 @@ package report
 import (
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
@@ -18,6 +19,9 @@ func (r *Report) printAdvice() {
 		}
 		purpose := fmt.Sprintf(string(a.Purpose), strings.Join(subjects, ", "))
 		r.Notef("\nTo %s, run:\n  %s\n", purpose, r.commandOf(a))
+	}
+	if slices.ContainsFunc(r.Advice, func(a planning.Advice) bool { return len(a.About) > 1 }) {
+		r.Notef("\nTo answer differently for some names, edit a command's lists: each name has a flag of its own.\n")
 	}
 }
 

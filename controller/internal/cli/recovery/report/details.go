@@ -1,9 +1,7 @@
 package report
 
 import (
-	"cmp"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
@@ -18,10 +16,10 @@ func (r *Report) printField(label string, value any) {
 	r.Notef("  %-15s %s\n", label+":", value)
 }
 
-// printDetails prints the whole plan of one etcd.
+// printDetails prints the snapshots and keys of one etcd. The table has the actions.
 func (r *Report) printDetails(t *execution.Tenant) {
 	r.Notef("\n%s\n", t.Name)
-	if t.Snapshot != nil && !t.OnlyChild() {
+	if t.Snapshot != nil && !t.KeepsRunning {
 		age := terminal.Age(r.Now, t.Snapshot.TakenAt)
 		r.printField("Snapshot", state.DescribeSnapshot(t.Snapshot)+", "+age+" old")
 	}
@@ -29,9 +27,8 @@ func (r *Report) printDetails(t *execution.Tenant) {
 		if t.StartsRestore() {
 			r.printField("Recovers to", r.describeTarget(&t.State))
 		}
-		r.printField("Etcd", describeSteps(t))
 		for _, cp := range t.ControlPlanes {
-			r.printField("Control plane", cp.Name.String()+": "+r.describeControlPlane(cp))
+			r.printField("Control plane", cp.Name.String()+": "+describeKeys(cp))
 			if cp.Own != nil {
 				r.printField("Its snapshot", state.DescribeSnapshot(cp.Own.Snapshot))
 				r.printField("Recovers to", r.describeTarget(cp.Own))
@@ -60,39 +57,11 @@ func (r *Report) describeTarget(s *state.State) string {
 	return fmt.Sprintf("%s: revision %d, from the snapshot and its change log", at, revision)
 }
 
-// describeSteps says what happens to the etcd. The result is a string, or a colored text for the terminal.
-func describeSteps(t *execution.Tenant) any {
-	switch {
-	case t.OnlyChild():
-		return "it keeps running, and its other control planes keep their data"
-	case t.Restored:
-		return "already restored, by RestoreJob " + t.Job.Name +
-			". To restore it again, delete that job and use --overwrite-etcd " + t.Name.String()
-	case t.Resumed():
-		return "follow RestoreJob " + t.Job.Name + " of an earlier run"
-	case t.HasData():
-		return terminal.Yellow("it " + t.DescribeData() + ". The restore replaces its data")
-	}
-
-	var steps []string
-	if !t.NamespaceExists {
-		steps = append(steps, "create the namespace")
-	}
-	steps = append(steps, cmp.Or(t.Installer.Description, "already installed"), "restore the data")
-	return strings.Join(steps, "; ")
-}
-
-// describeControlPlane says what happens to a control plane's keys, and then what happens to the control plane.
-func (r *Report) describeControlPlane(cp *planning.ControlPlane) string {
-	if !cp.InOwnNamespace {
-		return "its namespace is missing or is not this tenant's, so its keys are not restored and it is not created"
-	}
-	return describeKeys(cp) + "; " + r.describeAction(cp)
-}
-
 func describeKeys(cp *planning.ControlPlane) string {
 	allPresent := len(cp.KeysWithOutcome(importer.Present)) == len(cp.Keys)
 	switch {
+	case !cp.InOwnNamespace:
+		return "its namespace is missing or is not this tenant's, so its keys are not restored"
 	case len(cp.Keys) == 0:
 		return "its keys are not available, so its kubeconfigs, tokens and nodes become invalid"
 	case cp.HasOtherKeys():
@@ -101,22 +70,4 @@ func describeKeys(cp *planning.ControlPlane) string {
 		return "it has its keys"
 	}
 	return "restore its keys"
-}
-
-func (r *Report) describeAction(cp *planning.ControlPlane) string {
-	switch {
-	case cp.NeedsRestore:
-		return "stop or create it, and replace its data"
-	case cp.WhyLacksData != "":
-		return cp.WhyLacksData
-	case cp.Exists:
-		return "it exists, and is not changed"
-	case !r.CreatesControlPlanes():
-		return "print its manifest or settings"
-	}
-
-	if obstacle := r.CreationObstacle(cp); obstacle != "" {
-		return "not created, because " + obstacle
-	}
-	return "create it"
 }

@@ -47,17 +47,20 @@ func (r *Report) PrintPlan() {
 	r.printOverview(r.planOverview(), "ACTION")
 	r.printNotes("", r.plannedChanges())
 	r.printNotes(terminal.Yellow("Warning: "), warnings)
+	for _, place := range r.Unsearched {
+		r.Notef("\nCould not look for newer snapshots in %s\n", place)
+	}
 	if slices.ContainsFunc(r.Tenants, (*execution.Tenant).Recoverable) {
 		r.printConsequences()
 	}
 }
 
-// countSubjects counts the etcds that are replaced, or else the control planes of a child.
+// countSubjects counts the etcds that are replaced, or else the control planes that return.
 func (r *Report) countSubjects() string {
 	etcds := 0
 	controlPlanes := 0
 	for _, t := range r.Tenants {
-		if !t.OnlyChild() {
+		if !t.KeepsRunning {
 			etcds++
 		}
 		controlPlanes += len(t.ControlPlanes)
@@ -107,9 +110,9 @@ func (r *Report) describePlan(t *execution.Tenant, cp *planning.ControlPlane) (a
 	case !r.CreatesControlPlanes():
 		action = "restore, and print its manifest"
 	case r.CreationObstacle(cp) != "":
-		action = "restore, but do not create"
+		action = "restore, but do not create: " + r.CreationObstacle(cp)
 	case cp.NeedsRestore:
-		action = "create, and restore alone"
+		action = "create, then restore its data"
 	default:
 		action = "restore and create"
 	}
@@ -140,11 +143,13 @@ func (r *Report) plannedChanges() notes {
 		}
 
 		switch {
-		case t.OnlyChild():
-			changes.add(t.Name, "it keeps running")
+		case t.KeepsRunning:
+			changes.add(t.Name, "it keeps running, and its other control planes keep their data")
 			continue
 		case t.Restored:
-			changes.add(t.Name, "already restored")
+			changes.add(t.Name, "already restored. To restore it again, delete its RestoreJob, and use --overwrite-etcd")
+		case t.Resumed():
+			changes.add(t.Name, "follow RestoreJob "+t.Job.Name+" of an earlier run")
 		case t.HasData():
 			changes.add(t.Name, "it "+t.DescribeData()+": stop it, and replace its data")
 		}

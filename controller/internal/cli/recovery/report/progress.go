@@ -30,6 +30,7 @@ func (p Printer) Brief() bool {
 
 // PrintJobResult prints the final message of a RestoreJob. In a summary, each warning gets its own line.
 func (p Printer) PrintJobResult(t *execution.Tenant, message string) {
+	message = predecessorWarning.ReplaceAllString(message, "")
 	if !p.Brief() {
 		p.Reportf(t, "%s", message)
 		return
@@ -56,3 +57,6 @@ var (
 	impliedWarning = regexp.MustCompile(`^keys with an etcd lease[^.]*$|` +
 		`^the (snapshot|change log) comes from BackupMirror "[^"]*", because the primary \w+ is missing \(\w+\)$`)
 )
+
+// The controller takes each control plane that returns for a new one, because it has a new UID.
+var predecessorWarning = regexp.MustCompile(`\. Warning: the data and Secrets of a predecessor [^(]*\([^)]*\)`)

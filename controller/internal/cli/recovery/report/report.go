@@ -29,6 +29,8 @@ type Report struct {
 	Tenants   []*execution.Tenant
 	Omissions []planning.Omission
 	Advice    []planning.Advice
+	// Unsearched are the places that may have newer snapshots, each with the cause.
+	Unsearched []string
 
 	// These fields are for --full. MirrorErr is why the mirror was not made writable.
 	MirrorReadOnly  bool

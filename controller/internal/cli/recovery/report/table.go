@@ -85,7 +85,8 @@ func (r *Report) newOverview(describe describer) *overview {
 		}
 		hasRow := !t.Recoverable() && slices.ContainsFunc(r.Omissions, standsForEtcd)
 		if len(t.ControlPlanes) == 0 && !hasRow {
-			o.add(client.ObjectKey{Namespace: t.Name.Namespace, Name: "etcd/" + t.Name.Name}, t, nil, describe)
+			label := "(the etcd" + strings.TrimSuffix(" "+t.Name.Name, " etcd") + ")"
+			o.add(client.ObjectKey{Namespace: t.Name.Namespace, Name: label}, t, nil, describe)
 		}
 	}
 
@@ -196,7 +197,7 @@ func describeRefusal(t *execution.Tenant) string {
 // printOverview prints the table and the causes. lastColumn is the header of the rows' texts.
 func (r *Report) printOverview(o *overview, lastColumn string) {
 	r.Notef("\n")
-	table := r.NoteTable("NAMESPACE", "NAME", "STATE", lastColumn)
+	table := r.NoteTable("NAMESPACE", "NAME", "STATE", "AGE", lastColumn)
 	for _, line := range o.rows {
 		at := "-"
 		if !line.state.IsZero() {
@@ -206,7 +207,7 @@ func (r *Report) printOverview(o *overview, lastColumn string) {
 		if line.failed {
 			text = terminal.Red(line.text)
 		}
-		table.Row(line.name.Namespace, line.name.Name, at, text)
+		table.Row(line.name.Namespace, line.name.Name, at, terminal.Age(r.Now, line.state), text)
 	}
 	table.Print()
 	r.printNotes("", o.causes)

@@ -115,7 +115,7 @@ func (s *State) advance(read logReading) error {
 // snapshot alone is recovered instead, and otherwise the reason to refuse the etcd.
 func (s *State) handleUnusableLog(err error) error {
 	// The last state of a deleted control plane needs no log, even with --to latest.
-	isLastState := s.alone && s.request.Target.Latest
+	isLastState := s.controlPlane != nil && s.request.Target.Latest
 	logOptional := s.request.To == "" || isLastState
 	switch {
 	case logOptional && errors.Is(err, errNoBase):

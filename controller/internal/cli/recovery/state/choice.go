@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
 )
@@ -63,6 +65,16 @@ func (c Choice) backupNamed() bool {
 	return c.Backup != ""
 }
 
+// given reports whether a flag has made the choice.
+func (c Choice) given() bool {
+	return c.To != "" || c.backupNamed()
+}
+
+// Subject returns how --state names one control plane of an etcd.
+func Subject(etcd, controlPlane client.ObjectKey) string {
+	return etcd.String() + ":" + controlPlane.String()
+}
+
 // fixed reports whether the choice means the same state, however much the source gains.
 func (c Choice) fixed() bool {
 	onlyBackup := c.backupNamed() && !c.Target.Latest
@@ -78,10 +90,13 @@ const (
 	WithoutNewer   Purpose = "recover %s without its newer data"
 	WithoutLog     Purpose = "recover %s from the newest snapshot alone"
 	UseFlawed      Purpose = "recover %s from that snapshot anyway"
+	UndoRestore    Purpose = "recover %s with the data that the restore was to replace"
 	UseLineage     Purpose = "recover %s from its newest lineage, which may lack your data"
 	UseEarlier     Purpose = "recover %s from an earlier lineage"
 	UsePredecessor Purpose = "get the previous %s back"
 	UseSuccessor   Purpose = "get the last %s back"
+	UseLastEtcd    Purpose = "get %s back from the etcd that had it last"
+	UseEarlierEtcd Purpose = "get %s back from an earlier etcd, with older data"
 	KeepCurrent    Purpose = "keep the data of %s, and give up the source's newer data"
 )
 
@@ -92,16 +107,19 @@ type Option struct {
 	Value   string
 }
 
-// flagFor returns the flag that makes a choice for this etcd, and for no other.
+// flagFor returns the flag that makes a choice for this etcd or control plane, and for no other.
 func (s *State) flagFor(c Choice) (name, value string) {
-	etcd := s.request.Etcd.String() + "="
+	subject := s.request.Etcd.String() + "="
+	if s.controlPlane != nil {
+		subject = Subject(s.request.Etcd, *s.controlPlane) + "="
+	}
 	switch {
 	case c.Current:
-		return "state", etcd + current
+		return "state", subject + current
 	case s.request.Scoped && c.backupNamed():
-		return "state", etcd + backupPrefix + c.Backup
+		return "state", subject + backupPrefix + c.Backup
 	case s.request.Scoped:
-		return "state", etcd + c.To
+		return "state", subject + c.To
 	case c.backupNamed():
 		return "backup", c.Backup
 	}
@@ -119,6 +137,16 @@ func (s *State) offer(purpose Purpose, c Choice) string {
 	name, value := s.flagFor(c)
 	s.Options = append(s.Options, Option{Purpose: purpose, Flag: name, Value: value})
 	return s.spell(c)
+}
+
+// OptionFor returns the option that gives a control plane its state on this etcd, although another etcd had it too.
+func (s *State) OptionFor(c *Record, purpose Purpose) Option {
+	choice := Choice{To: ToLatest}
+	if stateIsKnown := c.Own != nil || c.Deleted == nil; stateIsKnown && purpose == UseEarlierEtcd {
+		choice = cmp.Or(c.Own, s).asChoice()
+	}
+	name, value := s.ownState(c.Listed, choice).flagFor(choice)
+	return Option{Purpose: purpose, Flag: name, Value: value}
 }
 
 // choiceAt returns the choice of a time up to latest, and not before earliest. The time has as few digits as it can.

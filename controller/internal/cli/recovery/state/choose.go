@@ -19,6 +19,10 @@ const NewestLineage = "newest"
 // chooseSnapshot sets the snapshot to restore. It keeps the choice of an earlier run, unless the flags now ask for
 // something else.
 func (s *State) chooseSnapshot() error {
+	lineages := newestOfEachLineage(s.snapshots)
+	takesNewest := len(lineages) > 1 && slices.Contains(s.request.Lineages, NewestLineage)
+	s.lineageChosen = takesNewest || slices.ContainsFunc(lineages, s.request.namesLineageOf)
+
 	if s.Snapshot = s.resumedSnapshot(); s.Snapshot != nil {
 		return nil
 	}
@@ -92,13 +96,15 @@ func (s *State) newestCandidate() (*importer.Item, error) {
 // inNamedLineages applies --lineage. That can list IDs for several etcds, so it does not affect an etcd that has none
 // of those lineages.
 func (r Request) inNamedLineages(snapshots []*importer.Item) []*importer.Item {
-	named := filterSnapshots(snapshots, func(snapshot *importer.Item) bool {
-		return slices.ContainsFunc(r.Lineages, func(id string) bool { return lineage.Matches(id, snapshot.Lineage) })
-	})
+	named := filterSnapshots(snapshots, r.namesLineageOf)
 	if len(named) == 0 {
 		return snapshots
 	}
 	return named
+}
+
+func (r Request) namesLineageOf(snapshot *importer.Item) bool {
+	return slices.ContainsFunc(r.Lineages, func(id string) bool { return lineage.Matches(id, snapshot.Lineage) })
 }
 
 // allows reports whether a snapshot may be recovered. A safety snapshot, or a snapshot in which all control planes are

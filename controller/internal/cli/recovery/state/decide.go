@@ -2,7 +2,6 @@ package state
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
@@ -86,7 +85,7 @@ func (r rules) decide(c *Record) (Verdict, string) {
 
 func (r rules) decideWithoutObstacle(c *Record) (Verdict, string) {
 	name := c.Name()
-	included := r.wishes.Includes(name) || slices.Contains(r.earlier.Returning, name.String())
+	included := c.Chosen || r.wishes.Includes(name) || slices.Contains(r.earlier.Returning, name.String())
 	switch {
 	case r.wishes.Excludes(name):
 		return LeftOut, "it is excluded"
@@ -111,71 +110,14 @@ func (r rules) decideWithoutObstacle(c *Record) (Verdict, string) {
 	return Undecided, c.DescribeDeletion() + ", and no snapshot has its data"
 }
 
-// mayReturnAlone reports whether a control plane needs a state of its own, now or after the user's decision.
-func (s *State) mayReturnAlone(c *Record) bool {
-	return c.Deleted != nil && c.Deleted.Restorable && s.VerdictOf(c) != LeftOut
-}
-
-// Decide draws the consequences of the verdicts for a whole etcd: what later runs must keep, what would be lost, and
-// which other state can be offered.
+// Decide draws the consequences of the verdicts for a whole etcd: what later runs must keep, and which other state
+// can be offered.
 func (s *State) Decide() {
 	for _, c := range s.Records {
 		s.remember(c)
 	}
-	s.checkOwnStates()
 	if s.Question == nil {
 		s.offerStateBeforeDeletions()
-	}
-}
-
-// checkOwnStates finds the deleted control planes whose return would lose later writes.
-func (s *State) checkOwnStates() {
-	for _, c := range s.Records {
-		written := s.reusedUntil(c)
-		if !s.mayReturnAlone(c) {
-			if !written.IsZero() {
-				s.Warnf("control plane %s is left out, but its key prefix was in use again until %s. "+
-					"To use those data, create it with spec.dataStoreSchema %.80q",
-					c.Name(), FormatSecond(written), c.Listed.DataStoreSchema)
-			}
-			continue
-		}
-		if c.Deleted.unread != nil {
-			s.noteLoss(c, c.Deleted.unread)
-		}
-		if !written.IsZero() {
-			s.noteLoss(c, fmt.Errorf("the key prefix of control plane %s was in use again until %s, and its return "+
-				"would overwrite that. To keep those data, leave it out, and create it with spec.dataStoreSchema %.80q",
-				c.Name(), FormatSecond(written), c.Listed.DataStoreSchema))
-		}
-	}
-}
-
-// reusedUntil returns the last write to a deleted control plane's key prefix. A dying API server's do not count.
-func (s *State) reusedUntil(c *Record) time.Time {
-	if c.Deleted == nil || c.Deleted.logged == nil {
-		return time.Time{}
-	}
-	written := s.changeOf(c.Listed.DataStoreSchema).written
-	if !written.After(c.Deleted.logged.At.Add(dyingTime)) {
-		return time.Time{}
-	}
-	return written
-}
-
-// noteLoss handles a deleted control plane whose return would lose later writes. The user accepts that by choosing the
-// etcd's state. If the etcd is restored already, only that control plane waits for the answer.
-func (s *State) noteLoss(c *Record, cause error) {
-	chosen := s.request.fixed() || s.request.Current
-	switch {
-	case chosen, s.VerdictOf(c) != Alone, s.Question != nil:
-		s.Warnf("%v", cause)
-	case s.OfEarlierRun():
-		name, value := s.flagFor(Choice{Current: true})
-		c.Doubt = cause.Error()
-		c.Options = []Option{{Purpose: WithoutNewer, Flag: name, Value: value}}
-	default:
-		s.Question = s.errPassesOver(cause)
 	}
 }
 
@@ -190,8 +132,7 @@ func (s *State) rulesOfEtcd() rules {
 
 // acceptsDeletions reports whether the user has chosen the state, with whatever it lacks.
 func (s *State) acceptsDeletions() bool {
-	acceptedEarlier := s.OfEarlierRun() && !s.endsRehearsal()
-	if acceptedEarlier || s.request.backupNamed() {
+	if s.continuesEarlierRun() || s.request.backupNamed() {
 		return true
 	}
 	if s.request.To == ToSnapshot {

@@ -2,7 +2,7 @@ package state
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"slices"
 	"time"
 
@@ -31,45 +31,33 @@ func lastIntact(
 	return snapshotOfState(readable, last), listed
 }
 
-// ownState starts the state of one control plane of an etcd, at a snapshot.
-func (s *State) ownState(snapshot *importer.Item, choice Choice) *State {
-	request := s.request
-	request.Job = nil
-	request.Choice = choice
-	return &State{request: request, snapshots: s.snapshots, logs: s.logs, alone: true, Snapshot: snapshot}
+// ownState starts the state of one control plane at its last intact snapshot, which is nil if there is none.
+func (s *State) ownState(cp backupstrategy.ManifestControlPlane, choice Choice) *State {
+	own := &State{request: s.request, snapshots: s.snapshots, logs: s.logs, lineageChosen: s.lineageChosen}
+	own.request.Job = nil
+	own.request.Choice = choice
+	own.request.Scoped = true
+	own.controlPlane = new(NameOf(cp))
+	own.Snapshot, _ = lastIntact(s.snapshots, cp)
+	return own
 }
 
-// readOwnStates reads the last state of each deleted control plane of a whole etcd that may return.
-func (r Reader) readOwnStates(ctx context.Context, s *State) error {
-	for _, c := range s.Records {
-		if !s.mayReturnAlone(c) {
-			continue
-		}
-		own, err := r.readLastState(ctx, s, c.Listed)
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		if err != nil {
-			c.Deleted.unread = fmt.Errorf("the last readable state of control plane %s is of %s: %w",
-				c.Name(), FormatSecond(own.RecoveredTime()), withoutOffer(err))
-		}
-		if err := r.adopt(ctx, s, c, own); err != nil {
+// advanceOwn moves the state of one control plane from its last intact snapshot to what the user has asked for. After
+// an error, the state is the last one that could be read.
+func (r Reader) advanceOwn(ctx context.Context, own *State, cp backupstrategy.ManifestControlPlane) error {
+	last, intact := lastIntact(own.snapshots, cp)
+	if own.request.backupNamed() {
+		if err := own.chooseSnapshot(); err != nil {
 			return err
 		}
 	}
-	return nil
-}
-
-// readLastState returns the last state of a deleted control plane that some snapshot has intact. After an error, it
-// returns the last state that could be read. It does not wait for the mirror.
-func (r Reader) readLastState(ctx context.Context, s *State, cp backupstrategy.ManifestControlPlane) (*State, error) {
-	r.Patience = 0
-	snapshot, intact := lastIntact(s.snapshots, cp)
-	own := s.ownState(snapshot, Choice{Target: changelog.Target{Latest: true}})
-	if s.request.To == ToSnapshot {
-		return own, own.checkNoNewerRefused(own.unusableAfter(snapshot))
+	if own.request.Target.Latest {
+		return r.advanceToDeletion(ctx, own, intact)
 	}
-	return own, r.advanceToDeletion(ctx, own, intact)
+	if err := r.followLog(ctx, own); err != nil {
+		return err
+	}
+	return own.checkNoNewerRefused(own.unusableAfter(last))
 }
 
 // advanceToDeletion moves a state from a control plane's last intact snapshot to the last revision before its deletion.
@@ -163,8 +151,7 @@ func isHalfRestoredIn(snapshot *importer.Item, cp backupstrategy.ManifestControl
 	})
 }
 
-// adopt gives a deleted control plane its own state, and the entry and the documents of that time. A record without
-// Own afterwards means that the state lacks the control plane.
+// adopt gives a deleted control plane its own state, and the entry and the documents of that time.
 func (r Reader) adopt(ctx context.Context, s *State, c *Record, own *State) error {
 	until, after := own.splitSnapshots()
 	last := own.lastSnapshotWithList(until)
@@ -178,7 +165,7 @@ func (r Reader) adopt(ctx context.Context, s *State, c *Record, own *State) erro
 	}
 	inState := own.record(c.Name())
 	if inState == nil || inState.Deleted != nil {
-		return nil
+		return errors.New("the chosen state lacks it: leave out --to, --backup and --state")
 	}
 	own.Records = []*Record{inState}
 	if err := r.readDocuments(ctx, own); err != nil {

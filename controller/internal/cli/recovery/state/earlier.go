@@ -33,7 +33,7 @@ type Note struct {
 	// Returning names the deleted control planes that the user wants back, and LeftOut those that stay out.
 	Returning []string `json:"returning,omitempty"`
 	LeftOut   []string `json:"leftOut,omitempty"`
-	// Child is the only field of a job that restores the control plane of a deleted child.
+	// Child is the only field of a job that restores a deleted control plane.
 	Child ChildNote `json:"child,omitzero"`
 }
 
@@ -81,6 +81,30 @@ func (s *State) endsRehearsal() bool {
 	return s.note().OnlyRehearsed() && !s.request.Rehearsal
 }
 
+// continuesEarlierRun reports whether the decisions of the run that has restored the etcd still hold.
+func (s *State) continuesEarlierRun() bool {
+	return s.OfEarlierRun() && !s.endsRehearsal()
+}
+
+// lastLiveJob returns the job that has last restored a TenantControlPlane, if its data stay in the etcd, or nil.
+func (s *State) lastLiveJob(controlPlane types.UID) *backupsv1alpha1.RestoreJob {
+	var last *backupsv1alpha1.RestoreJob
+	for _, job := range s.request.LiveJobs {
+		matches := controlPlane != "" && NoteOf(job).Child.UID == controlPlane
+		stays := s.request.KeepsRunning
+		if etcdJob := s.request.Job; s.continuesEarlierRun() {
+			// Earlier releases gave such a job no note.
+			matches = matches || strings.HasPrefix(job.Name, SuccessorJobPrefix(string(etcdJob.UID), controlPlane))
+			stays = !job.CreationTimestamp.Before(&etcdJob.CreationTimestamp)
+		}
+		isLater := last == nil || last.CreationTimestamp.Before(&job.CreationTimestamp)
+		if matches && stays && isLater {
+			last = job
+		}
+	}
+	return last
+}
+
 // remember notes a verdict for later runs. --exclude holds only for its own run, and an intended deletion needs no note.
 func (s *State) remember(c *Record) {
 	name := c.Name()
@@ -120,8 +144,8 @@ func (s *State) Annotate(job *backupsv1alpha1.RestoreJob, rehearsal bool) error 
 	return note.setOn(job)
 }
 
-// AnnotateForChild notes in a job which state the user has chosen for a child's control plane.
-func (s *State) AnnotateForChild(job *backupsv1alpha1.RestoreJob, controlPlane types.UID) error {
+// AnnotateLiveRestore notes in a job which state the user has chosen for a deleted control plane.
+func (s *State) AnnotateLiveRestore(job *backupsv1alpha1.RestoreJob, controlPlane types.UID) error {
 	chosen := s.request.Choice
 	child := ChildNote{UID: controlPlane, To: chosen.To, Backup: chosen.Backup, Time: chosen.Target.Time}
 	return Note{Child: child}.setOn(job)
@@ -262,4 +286,9 @@ func (s *State) Origin() string {
 		return s.request.Backup + "@" + s.request.To
 	}
 	return fmt.Sprint(s.Snapshot.Key, s.Revision())
+}
+
+// Fixed reports whether the user has named the state's time or Backup.
+func (s *State) Fixed() bool {
+	return s.request.fixed()
 }

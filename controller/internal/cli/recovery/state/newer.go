@@ -7,10 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
 )
 
 // mirrorPollInterval is the pause between two readings of a mirror that is behind.
@@ -104,23 +102,6 @@ func (s *State) errBehind(behind *behindError) error {
 // errPassesOver refuses a state that is not the newest, and offers to accept it.
 func (s *State) errPassesOver(cause error) error {
 	return &refusal{cause: cause, remedy: "To give up the later data, use " + s.offer(WithoutNewer, s.asChoice())}
-}
-
-// checkPassedOver looks at the snapshots after the state. It refuses the etcd if one cannot be read, and warns of a
-// flawed one.
-func (s *State) checkPassedOver() error {
-	if err := s.checkNoNewerRefused(s.snapshots); err != nil {
-		return err
-	}
-	_, after := s.splitSnapshots()
-	wantsNewest := !s.OfEarlierRun() && !s.request.fixed()
-	if wantsNewest && len(goodstate.Choose(statesOf(after)).PassedOver) > 0 {
-		newest := after[0]
-		s.Warnf("Backup %s of %s is newer, but it is %s. To recover that one, use %s",
-			newest.Backup, moment.Format(newest.TakenAt), newest.State().Flaw.Describe(),
-			s.spell(Choice{Backup: newest.Backup}))
-	}
-	return nil
 }
 
 // checkNoNewerRefused refuses a state if one of some snapshots is newer and cannot be read, unless the user has chosen

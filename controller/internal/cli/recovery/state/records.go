@@ -1,7 +1,6 @@
 package state
 
 import (
-	"context"
 	"maps"
 	"slices"
 	"time"
@@ -34,10 +33,11 @@ type Record struct {
 
 	// Own is the state of a deleted control plane, if that may return.
 	Own *State
-	// Doubt is set if it must not get that state before the user has accepted a loss of later writes.
-	Doubt string
-	// Options are the choices that settle that doubt, or the question about a child's control plane.
+	// Options are the choices that remove the obstacle.
 	Options []Option
+	// Chosen means that --state or an earlier run has asked for it from this etcd. LiveJob names that run's RestoreJob.
+	Chosen  bool
+	LiveJob string
 
 	// Document has the keys and the spec that it had at the time of its state, as far as they are stored.
 	Document sealing.Secrets
@@ -55,13 +55,9 @@ type Deleted struct {
 	Intended bool
 	// WithTenant means that it was deleted together with the child that the user asks for.
 	WithTenant bool
-	// Choice is the state that the user has asked for, if only this control plane is concerned.
-	Choice Choice
 
 	// logged is the deletion in the change log, or nil if only the snapshots show it.
 	logged *loggedDeletion
-	// unread is why its own state may lack later writes, or nil.
-	unread error
 }
 
 // Name returns the control plane's namespace and name.
@@ -145,8 +141,7 @@ func (s *State) addListed(last *importer.Item) {
 		logged := s.deletionAfter(last, cp.DataStoreSchema)
 		// The note counts too, because the log of an earlier run may have become unreadable.
 		if logged != nil || slices.Contains(s.note().Returning, record.Name().String()) {
-			snapshot, _ := lastIntact(s.snapshots, cp)
-			record.Deleted = &Deleted{Restorable: snapshot != nil, logged: logged}
+			record.Deleted = &Deleted{logged: logged}
 		} else if cp.HalfRestored && last != s.Snapshot {
 			s.Warnf("control plane %s was half restored when Backup %s was taken. "+
 				"Start it only if a restore has completed since", NameOf(cp), last.Backup)
@@ -186,7 +181,7 @@ func (s *State) addDeleted(until []*importer.Item, good goodstate.Choice) {
 			s.Records = append(s.Records, &Record{
 				Listed:   cp,
 				ListedAt: snapshot.TakenAt,
-				Deleted:  &Deleted{Restorable: true, Intended: intended},
+				Deleted:  &Deleted{Intended: intended},
 			})
 		}
 	}
@@ -235,40 +230,4 @@ func listsSchema(schema string, snapshots ...*importer.Item) bool {
 	return slices.ContainsFunc(snapshots, func(snapshot *importer.Item) bool {
 		return slices.ContainsFunc(snapshot.ControlPlanes, hasSchema)
 	})
-}
-
-// warnOfPredecessors names the last state of each lost control plane whose name a later one has taken.
-func (r Reader) warnOfPredecessors(ctx context.Context, s *State) error {
-	if s.OfEarlierRun() {
-		return nil
-	}
-	for _, loss := range s.losses() {
-		predecessor := listingOf(s.snapshots, loss)
-		record := s.record(NameOf(predecessor))
-		hasSuccessor := record != nil && record.Listed.UID != predecessor.UID
-		if !hasSuccessor {
-			continue
-		}
-		// After an error, the state is the last snapshot, which is good enough for a warning.
-		own, _ := r.readLastState(ctx, s, predecessor)
-		s.Warnf("control plane %s was deleted, and a new one has taken its name. "+
-			"The previous one's last state is of %s: import Backup %s afterwards, and restore only this control plane",
-			loss.ControlPlane, FormatSecond(own.RecoveredTime()), own.Snapshot.Backup)
-	}
-	return ctx.Err()
-}
-
-// losses returns the control planes that were deleted before the state, possibly by accident.
-func (s *State) losses() []goodstate.Loss {
-	until, _ := s.splitSnapshots()
-	lost := goodstate.Choose(statesOf(until)).Lost
-	return slices.DeleteFunc(lost, func(loss goodstate.Loss) bool { return loss.Recovered })
-}
-
-// listingOf returns the entry of a lost control plane in its last good snapshot.
-func listingOf(snapshots []*importer.Item, loss goodstate.Loss) backupstrategy.ManifestControlPlane {
-	listed := snapshotOfState(snapshots, loss.Last).ControlPlanes
-	return listed[slices.IndexFunc(listed, func(cp backupstrategy.ManifestControlPlane) bool {
-		return NameOf(cp).String() == loss.ControlPlane && goodstate.Intact(cp)
-	})]
 }

@@ -30,7 +30,7 @@ func (r Reader) addOlderSnapshots(ctx context.Context, s *State) error {
 	if !s.needsOlderSnapshots() {
 		return nil
 	}
-	all, err := r.listAllSnapshots(ctx, s)
+	all, err := r.ListEtcd(ctx, s.request.Etcd)
 	if err == nil {
 		s.snapshots = all
 		return nil
@@ -56,17 +56,19 @@ func (r Reader) ListNamespace(ctx context.Context, namespace string) ([]*importe
 	const noLimit = 0
 	inventory.Newest = noLimit
 	inventory.Namespace = namespace
-	return inventory.Find(ctx)
+	snapshots, err := inventory.Find(ctx)
+	r.Seen.AddSnapshots(InSource, snapshots)
+	return snapshots, err
 }
 
-// listAllSnapshots lists the snapshots of an etcd, oldest first.
-func (r Reader) listAllSnapshots(ctx context.Context, s *State) ([]*importer.Item, error) {
-	snapshots, err := r.ListNamespace(ctx, s.request.Etcd.Namespace)
+// ListEtcd lists the snapshots of an etcd, oldest first.
+func (r Reader) ListEtcd(ctx context.Context, etcd client.ObjectKey) ([]*importer.Item, error) {
+	snapshots, err := r.ListNamespace(ctx, etcd.Namespace)
 	if err != nil {
 		return nil, err
 	}
 
-	ofOtherEtcd := func(snapshot *importer.Item) bool { return snapshot.Application != s.request.Etcd.Name }
+	ofOtherEtcd := func(snapshot *importer.Item) bool { return snapshot.Application != etcd.Name }
 	return slices.DeleteFunc(snapshots, ofOtherEtcd), nil
 }
 
@@ -94,6 +96,7 @@ func (r Reader) addOwnBackups(ctx context.Context, s *State) error {
 			return precedes && related
 		})
 	})
+	r.Seen.AddSnapshots(InSource, uncopied)
 	s.snapshots = slices.Concat(copies, uncopied)
 	slices.SortStableFunc(s.snapshots, func(a, b *importer.Item) int { return a.TakenAt.Compare(b.TakenAt) })
 	return nil

@@ -39,12 +39,16 @@ type Reader struct {
 	Progressf func(format string, args ...any)
 	// Full means that the namespaces are read too.
 	Full bool
+	// Seen gets each snapshot that is listed.
+	Seen *Sightings
 }
 
 // Request is what the flags and the cluster say about one etcd.
 type Request struct {
 	Etcd client.ObjectKey
 	Choice
+	// Choices has the values of --state, by their subject.
+	Choices map[string]Choice
 	// Lineages is the value of --lineage.
 	Lineages  []string
 	Wishes    Wishes
@@ -53,10 +57,15 @@ type Request struct {
 	Scoped bool
 	// Job is the RestoreJob of an earlier run, if that is running or has created the current cluster.
 	Job *backupsv1alpha1.RestoreJob
+	// LiveJobs are the earlier runs' RestoreJobs of single control planes, without the failed ones.
+	LiveJobs []*backupsv1alpha1.RestoreJob
 	// FailedJobs has the names of the earlier runs' failed RestoreJobs, by the name of their Backup.
 	FailedJobs map[string]string
 	// Running means that the EtcdCluster exists.
 	Running bool
+	// KeepsRunning means that only deleted control planes return. ForChild means that all of a child's are wanted.
+	KeepsRunning bool
+	ForChild     bool
 	// HasData means that the running etcd has data, or may have.
 	HasData bool
 	// OwnClusters are the UIDs of the EtcdClusters that the etcd has had in this Kubernetes cluster.
@@ -79,8 +88,10 @@ type State struct {
 	lastSegment int64
 	// primaryErr is why the primary store's change log could not continue the mirror's.
 	primaryErr error
-	// alone means that this is the state of one deleted control plane.
-	alone bool
+	// controlPlane is set if this is the state of one deleted control plane.
+	controlPlane *client.ObjectKey
+	// lineageChosen means that --lineage has selected the state's lineage.
+	lineageChosen bool
 	// deletion follows the last state of a control plane in the change log. It is nil for any other state.
 	deletion *logstate.Deletion
 
@@ -137,9 +148,8 @@ func (r Reader) Read(ctx context.Context, request Request, snapshots []*importer
 		r.noteEnd,
 		r.readLastSegment,
 		check((*State).checkNotEmpty),
-		asQuestion(check((*State).checkPassedOver)),
+		asQuestion(check(func(s *State) error { return s.checkNoNewerRefused(s.snapshots) })),
 		collectRecords,
-		r.warnOfPredecessors,
 		r.readOwnStates,
 		r.readDocuments,
 		r.readNamespaces,
@@ -181,15 +191,15 @@ func asQuestion(run step) step {
 	}
 }
 
-// ReadForChild returns the states of some deleted control planes, whose etcd still runs. snapshots are all of that
+// ReadDeleted returns the states of some deleted control planes, whose etcd still runs. snapshots are all of that
 // etcd's, oldest first. The result is the newest of those states, and has no snapshot if none was found.
-func (r Reader) ReadForChild(
+func (r Reader) ReadDeleted(
 	ctx context.Context, request Request, snapshots []*importer.Item, records []*Record,
 ) (State, error) {
 	s := State{request: request, snapshots: snapshots, Records: records}
 	// No decision of an earlier run applies, and the choice of a state accepts no other deletion.
 	s.rules = rules{wishes: request.Wishes}
-	err := s.run(ctx, r.addOwnBackups, r.readHeads, r.readForChild, r.addUncopied, r.addUnlisted, r.readNamespaces)
+	err := s.run(ctx, r.addOwnBackups, r.readHeads, r.readOwnStates, r.addUncopied, r.addUnlisted, r.readNamespaces)
 	s.dropSnapshots()
 	return s, err
 }

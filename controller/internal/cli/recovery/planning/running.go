@@ -10,14 +10,12 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
-	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
 // findOnAncestors plans for the control planes that the selected namespace has lost on its ancestors' etcds. own are
@@ -27,14 +25,14 @@ func (p *Planner) findOnAncestors(ctx context.Context, own []*importer.Item) ([]
 	if err != nil || len(snapshots) == 0 {
 		return nil, err
 	}
-	finder := &kamaji.Finder{Reader: p.Reader}
-	running, err := finder.AllControlPlanes(ctx)
+	running, err := p.allControlPlanes()
 	if err != nil {
 		return nil, err
 	}
 
 	byEtcd := map[client.ObjectKey]*EtcdPlan{}
-	for _, lost := range findLost(snapshots, p.Inventory.Namespace, running) {
+	ofChild := func(name client.ObjectKey) bool { return name.Namespace == p.Inventory.Namespace }
+	for _, lost := range findLost(snapshots, ofChild, running) {
 		record := &state.Record{Listed: lost.listed, ListedAt: lost.last.TakenAt}
 		record.Deleted = &state.Deleted{WithTenant: lost.withTenant, Intended: !lost.withTenant}
 		if len(own) > 0 && !p.mayBelongToTenant(record, lost, own, running) {
@@ -49,7 +47,7 @@ func (p *Planner) findOnAncestors(ctx context.Context, own []*importer.Item) ([]
 		if byEtcd[etcd] == nil {
 			ofOtherEtcd := func(snapshot *importer.Item) bool { return etcdOf(snapshot) != etcd }
 			ofEtcd := slices.DeleteFunc(slices.Clone(snapshots), ofOtherEtcd)
-			byEtcd[etcd] = &EtcdPlan{Name: etcd, Child: p.Inventory.Namespace, newest: ofEtcd}
+			byEtcd[etcd] = &EtcdPlan{Name: etcd, KeepsRunning: true, child: p.Inventory.Namespace, newest: ofEtcd}
 		}
 		byEtcd[etcd].Records = append(byEtcd[etcd].Records, record)
 	}
@@ -57,6 +55,67 @@ func (p *Planner) findOnAncestors(ctx context.Context, own []*importer.Item) ([]
 	return slices.DeleteFunc(sortedByName(byEtcd), func(t *EtcdPlan) bool {
 		return !slices.ContainsFunc(t.Records, p.mayReturn)
 	}), nil
+}
+
+// findOnOwnEtcd lets an etcd keep running if the user asks for control planes that were deleted from it, and has not
+// allowed replacing it. Otherwise it advises to ask for those that were deleted last.
+func (p *Planner) findOnOwnEtcd(ctx context.Context, t *EtcdPlan) error {
+	wishes := p.wishes()
+	runs := t.Cluster != nil && !t.RestoreRunning()
+	wantsWholeEtcd := (t.MayOverwrite && !t.Resumed()) || p.ChoiceFor(t.Name).Current
+	mayConcern := len(wishes.Include) > 0 || t.NeedsConfirmation()
+	if t.KeepsRunning || !runs || wantsWholeEtcd || !mayConcern {
+		return nil
+	}
+	running, err := p.allControlPlanes()
+	if err != nil {
+		return err
+	}
+	snapshots, err := p.stateReader().ListEtcd(ctx, t.Name)
+	if err != nil {
+		return nil //nolint:nilerr // readSource lists them again, and has a remedy
+	}
+
+	var records []*state.Record
+	for _, lost := range findLost(snapshots, wishes.Includes, running) {
+		if !t.continues(lost.last, running) {
+			return nil
+		}
+		record := &state.Record{Listed: lost.listed, ListedAt: lost.last.TakenAt, Deleted: &state.Deleted{}}
+		records = append(records, record)
+	}
+	if len(records) > 0 {
+		t.KeepsRunning = true
+		t.newest = snapshots
+		t.Records = records
+		return nil
+	}
+
+	isMissing := func(name client.ObjectKey) bool { return !hasName(running, name) && !wishes.Excludes(name) }
+	for _, lost := range findLost(snapshots, isMissing, running) {
+		if name := state.NameOf(lost.listed); lost.withTenant && t.continues(lost.last, running) {
+			t.Warnf("to bring back only %s and keep the etcd running, use --%s=%[1]s", name, includeControlPlanes)
+			t.Answers.addFlag(name, BringBack, includeControlPlanes, name.String())
+		}
+	}
+	return nil
+}
+
+// continues reports whether the running etcd is the one of a snapshot, and not a standby's or an empty replacement.
+func (t *EtcdPlan) continues(snapshot *importer.Item, running []kamajiv1alpha1.TenantControlPlane) bool {
+	if uid := snapshot.State().ClusterUID; uid != "" && uid == string(t.Cluster.GetUID()) {
+		return true
+	}
+	// A restore or a migration replaces the EtcdCluster, but keeps its lineage and its control planes.
+	survives := func(cp backupstrategy.ManifestControlPlane) bool { return isRunning(cp, running) }
+	sameLineage := snapshot.Lineage == lineage.OfCluster(t.Cluster)
+	return !t.Resumed() && sameLineage && slices.ContainsFunc(snapshot.ControlPlanes, survives)
+}
+
+func hasName(controlPlanes []kamajiv1alpha1.TenantControlPlane, name client.ObjectKey) bool {
+	return slices.ContainsFunc(controlPlanes, func(live kamajiv1alpha1.TenantControlPlane) bool {
+		return client.ObjectKeyFromObject(&live) == name
+	})
 }
 
 // listAncestors returns the snapshots of the selected namespace's ancestors, oldest first.
@@ -100,7 +159,7 @@ func (p *Planner) mayBelongToTenant(
 	}
 	goneEarlier := !lost.missingSince.IsZero() && !lost.missingSince.After(state.NewestTime(own))
 	nameIsTaken := slices.ContainsFunc(running, func(live kamajiv1alpha1.TenantControlPlane) bool {
-		return client.ObjectKeyFromObject(&live) == record.Name()
+		return client.ObjectKeyFromObject(&live) == record.Name() && live.Spec.DataStore != lost.listed.DataStore
 	})
 	return lost.withTenant && !goneEarlier && !nameIsTaken
 }
@@ -111,13 +170,13 @@ type lostControlPlane struct {
 	// last is the last good snapshot that lists it, and missingSince the time of its etcd's next one, or zero.
 	last         *importer.Item
 	missingSince time.Time
-	// withTenant means that it is in the last snapshot that has any lost control plane of its namespace.
+	// withTenant means that it is in the last snapshot that has any of the lost control planes.
 	withTenant bool
 }
 
-// findLost returns the lost control planes of a namespace. snapshots are sorted oldest first.
+// findLost returns the lost ones among some control planes. snapshots are sorted oldest first.
 func findLost(
-	snapshots []*importer.Item, namespace string, running []kamajiv1alpha1.TenantControlPlane,
+	snapshots []*importer.Item, selects func(client.ObjectKey) bool, running []kamajiv1alpha1.TenantControlPlane,
 ) []lostControlPlane {
 	var lost []lostControlPlane
 	var lastSeen time.Time
@@ -128,7 +187,7 @@ func findLost(
 		for _, cp := range snapshot.ControlPlanes {
 			name := state.NameOf(cp)
 			isKnown := func(other lostControlPlane) bool { return state.NameOf(other.listed) == name }
-			if cp.Namespace != namespace || slices.ContainsFunc(lost, isKnown) {
+			if !selects(name) || slices.ContainsFunc(lost, isKnown) {
 				continue
 			}
 			if isRunning(cp, running) {
@@ -170,77 +229,46 @@ func isRunning(cp backupstrategy.ManifestControlPlane, running []kamajiv1alpha1.
 	})
 }
 
-// readChildState returns the states of a child's control planes.
-func (p *Planner) readChildState(ctx context.Context, t *EtcdPlan, request state.Request) (state.State, error) {
+// readDeleted returns the states of the control planes that return to a running etcd.
+func (p *Planner) readDeleted(ctx context.Context, t *EtcdPlan, request state.Request) (state.State, error) {
 	if t.Cluster == nil || t.RestoreRunning() {
 		return state.State{}, fmt.Errorf("it has control planes of namespace %s, but is not running: "+
-			"recover it first, with -n %s", t.Child, t.Name.Namespace)
+			"recover it first, with -n %s", t.child, t.Name.Namespace)
 	}
 	// An earlier recovery of the whole etcd has nothing to do with this one.
 	t.Job = nil
 	t.Restored = false
 
-	child := &corev1.Namespace{}
-	if _, err := p.GetIfExists(ctx, client.ObjectKey{Name: t.Child}, child); err != nil {
-		return state.State{}, err
-	}
-	if !child.DeletionTimestamp.IsZero() {
-		return state.State{}, fmt.Errorf("namespace %s is being deleted: wait until it is gone", child.Name)
-	}
-
 	for _, record := range t.Records {
-		var err error
-		if record.Deleted.Choice, err = p.choiceForChild(ctx, t, record.Name(), request.Choice); err != nil {
+		namespace := &corev1.Namespace{}
+		if _, err := p.GetIfExists(ctx, client.ObjectKey{Name: record.Listed.Namespace}, namespace); err != nil {
 			return state.State{}, err
 		}
+		if !namespace.DeletionTimestamp.IsZero() {
+			return state.State{}, fmt.Errorf("namespace %s is being deleted: wait until it is gone", namespace.Name)
+		}
 	}
-	return p.stateReader().ReadForChild(ctx, request, t.newest, t.Records)
+	return p.stateReader().ReadDeleted(ctx, request, t.newest, t.Records)
 }
 
-// choiceForChild returns the state that the flags name. Without one, it keeps what the last run has chosen for the
-// existing control plane.
-func (p *Planner) choiceForChild(
-	ctx context.Context, t *EtcdPlan, name client.ObjectKey, flags state.Choice,
-) (state.Choice, error) {
-	if flags.To != "" || flags.Backup != "" {
-		return flags, nil
-	}
-	live := kamaji.WholeControlPlane()
-	exists, err := p.GetIfExists(ctx, name, live)
-	if err != nil || !exists {
-		return flags, err
-	}
-	jobs := &backupsv1alpha1.RestoreJobList{}
-	if err := p.Reader.List(ctx, jobs, client.InNamespace(t.Name.Namespace)); err != nil {
-		return flags, fmt.Errorf("list RestoreJobs: %w", err)
-	}
-
-	own := slices.DeleteFunc(jobs.Items, func(job backupsv1alpha1.RestoreJob) bool {
-		progress := kinds.StateOf(&job)
-		failed := progress.Ended && !DataRestored(progress)
-		return failed || state.NoteOf(&job).Child.UID != live.GetUID()
-	})
-	if len(own) == 0 {
-		return flags, nil
-	}
-	last := slices.MaxFunc(own, func(a, b backupsv1alpha1.RestoreJob) int {
-		return a.CreationTimestamp.Compare(b.CreationTimestamp.Time)
-	})
-	return state.NoteOf(&last).Child.Choice()
-}
-
-// narrowToChild keeps only a deleted child's namespace. Its ancestors return if they are missing, and are not changed.
-func (t *EtcdPlan) narrowToChild() {
-	if !t.OnlyChild() {
+// narrowToControlPlanes keeps only the namespaces of the control planes that return to a running etcd, and not that
+// etcd's own Plans. Ancestors return if they are missing, and are not changed.
+func (t *EtcdPlan) narrowToControlPlanes() {
+	if !t.KeepsRunning {
 		return
 	}
-	t.Namespaces = slices.DeleteFunc(t.Namespaces, func(n *NamespacePlan) bool {
-		return n.Name != t.Child && !slices.Contains(tenancy.Ancestors(t.Child), n.Name)
-	})
+	var own []string
+	needed := []string{t.Name.Namespace}
+	for _, cp := range t.ControlPlanes {
+		own = append(own, cp.Name.Namespace)
+		needed = slices.Concat(needed, own, tenancy.Ancestors(cp.Name.Namespace))
+	}
+	t.Namespaces = slices.DeleteFunc(t.Namespaces, func(n *NamespacePlan) bool { return !slices.Contains(needed, n.Name) })
 	for _, n := range t.Namespaces {
-		if n.Name != t.Child {
-			n.UsesEtcd = false
-			n.Plans = nil
-		}
+		n.UsesEtcd = n.UsesEtcd && slices.Contains(own, n.Name)
+		n.Plans = slices.DeleteFunc(slices.Clone(n.Plans), func(plan tenancy.Plan) bool {
+			isCovered := func(cp *ControlPlane) bool { return plan.Covers(cp.Name.Name) }
+			return !n.UsesEtcd || !slices.ContainsFunc(t.ControlPlanes, isCovered)
+		})
 	}
 }

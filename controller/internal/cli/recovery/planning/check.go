@@ -1,0 +1,87 @@
+package planning
+
+import (
+	"slices"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
+)
+
+// checkStates asks about each state that this run would put to use, although a newer snapshot exists.
+func (o *Options) checkStates(t *EtcdPlan, found findings) {
+	note := t.Replaced
+	if t.Resumed() {
+		note = state.NoteOf(t.Job)
+	}
+	whole := state.Comparison{Sightings: found.seen, WholeEtcd: true, Job: t.Job, JobNames: t.JobNames}
+	mayBeNewCluster := found.mirrorReadOnly && !t.KeepsRunning
+	whole.Standby = note.Rehearsal || mayBeNewCluster
+	endsRehearsal := note.OnlyRehearsed() && !o.Rehearse
+	unfinished := t.StartsRestore() || t.RestoreRunning() || endsRehearsal
+
+	for _, cp := range t.ControlPlanes {
+		isCreated := !cp.Exists && cp.WhyLacksData == ""
+		if cp.Own == nil && (unfinished || isCreated) {
+			whole.ControlPlanes = append(whole.ControlPlanes, cp.Name)
+		}
+		ownIsPending := cp.Own != nil && (unfinished || !cp.Exists)
+		if cp.NeedsRestore || ownIsPending {
+			single := whole
+			single.WholeEtcd = false
+			single.ControlPlanes = []client.ObjectKey{cp.Name}
+			o.checkState(t, cp.Name, t.StateOf(cp), single)
+		}
+	}
+	if unfinished || len(whole.ControlPlanes) > 0 {
+		o.checkState(t, t.Name, &t.State, whole)
+	}
+}
+
+// checkState checks the state of an etcd or a control plane, and advises how to get the newer data.
+func (o *Options) checkState(t *EtcdPlan, about client.ObjectKey, s *state.State, c state.Comparison) {
+	newer := s.Check(c)
+	for _, warning := range s.Warnings {
+		t.Warnf("%s", warning)
+	}
+	if newer == nil {
+		return
+	}
+	question := s.Question.Error()
+	if !c.WholeEtcd {
+		question = "control plane " + about.String() + ": " + question
+	}
+	t.Questions = append(t.Questions, question)
+	if s != &t.State {
+		t.adviseStates(about, s.Options)
+	}
+
+	advise := func(purpose state.Purpose, args ...string) {
+		t.Answers.add(answer{about: t.Name, purpose: purpose, kubectl: append([]string{"cozy-etcd"}, args...)})
+	}
+	held := slices.DeleteFunc(slices.Clone(c.ControlPlanes), func(name client.ObjectKey) bool { return !newer.Holds(name) })
+	switch {
+	case newer.Etcd != t.Name:
+		for _, name := range held {
+			t.Answers.addFlag(name, LeaveToOtherEtcd, excludeControlPlanes, name.String())
+		}
+	case newer.SafetyFor != "":
+		source := FlagValues{"class": {o.Class}}
+		for _, flag := range []string{"mirror", "identity", "endpoint", "ca-bundle", "controller-namespace"} {
+			source[flag] = o.Given[flag]
+		}
+		advise(ListBackups, append([]string{"import", "--dry-run"}, source.Args()...)...)
+	case newer.Place != state.InSource:
+		if newer.Place != state.InCluster {
+			advise(ImportNewer, "import", "--class="+newer.Place)
+		}
+		restore := []string{"restore", newer.Backup}
+		for _, name := range held {
+			restore = append(restore, "--"+includeControlPlanes+"="+name.String())
+		}
+		if !c.WholeEtcd {
+			restore = append(restore, "--control-plane="+about.String())
+		}
+		advise(RestoreNewer, restore...)
+	}
+}

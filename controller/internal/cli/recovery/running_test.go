@@ -1,0 +1,124 @@
+package recovery
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
+)
+
+func TestAControlPlaneReturnsToItsOwnRunningEtcd(t *testing.T) {
+	for _, logged := range []bool{withLog, withoutLog} {
+		withStandby(t, func(t *testing.T, c *fakeStandby) {
+			last := c.deleteTrial(logged)
+			c.keepRunning("a")
+			running := c.holds(prod)
+			c.beforeCreate = func(client.Object) { t.Error("something was created unasked") }
+			args := c.advised(c.runCommand("a", childArgs), planning.BringBack)
+
+			for range 2 {
+				r := c.runCommand("a", args)
+				t.Log(r.output)
+				require.Zero(t, r.code)
+				require.NotContains(t, r.output, "left out")
+			}
+
+			require.Equal(t, last, c.holds(trial))
+			require.Equal(t, running, c.holds(prod))
+			require.Empty(t, c.restored)
+			require.Empty(t, c.names(&backupsv1alpha1.PlanList{}))
+			require.Len(t, c.names(&backupsv1alpha1.RestoreJobList{}), 1)
+		})
+	}
+}
+
+func TestARunningEtcdIsStillReplacedOnRequest(t *testing.T) {
+	withStandby(t, func(t *testing.T, c *fakeStandby) {
+		c.deleteTrial(withLog)
+		c.keepRunning("a")
+
+		c.mustRun(0, recoverAllArgs, "--overwrite", "--include-control-planes=a/trial")
+
+		require.Equal(t, []string{"a"}, c.overwritten)
+	})
+}
+
+func TestAControlPlaneReturnsToARecoveredEtcdWithItsLaterWrites(t *testing.T) {
+	withStandby(t, func(t *testing.T, c *fakeStandby) {
+		c.startProd()
+		c.mustRun(0, recoverAllArgs)
+		c.prefixes["a"][schemaFor(prod)] = prefixData{data: 99, created: 2}
+		c.mustRun(0, recoverAllArgs)
+		c.deleteControlPlane(prod)
+
+		c.mustRun(0, recoverAllArgs, "--include-control-planes=a/prod")
+
+		require.Equal(t, 99, c.holds(prod).data)
+	})
+}
+
+func TestAnEmptyReplacementOnALostEtcdIsAskedAbout(t *testing.T) {
+	for _, logged := range []bool{withLog, withoutLog} {
+		for _, choice := range []state.Purpose{state.UsePredecessor, state.UseSuccessor} {
+			withStandby(t, func(t *testing.T, c *fakeStandby) {
+				want := c.deleteTrial(logged)
+				c.create("a", trial)
+				if choice == state.UseSuccessor {
+					want = c.newest("a").planes[trial]
+				}
+
+				r := c.mustRun(command.ExitFailed, recoverAllArgs, "--include-control-planes=a/trial")
+				require.Empty(t, c.restored)
+				c.mustRun(0, c.advised(r, choice))
+				jobs := c.names(&backupsv1alpha1.RestoreJobList{})
+				c.mustRun(0, c.advised(r, choice))
+				c.mustRun(0, recoverAllArgs)
+
+				require.Equal(t, want, c.holds(trial))
+				c.requireNewest("a", prod)
+				require.Equal(t, jobs, c.names(&backupsv1alpha1.RestoreJobList{}))
+			})
+		}
+	}
+}
+
+func TestAChildThatOnceHadItsOwnEtcdHasOneRow(t *testing.T) {
+	for choice, etcd := range map[state.Purpose]string{state.UseLastEtcd: parentTenant, state.UseEarlierEtcd: childTenant} {
+		withStandby(t, func(t *testing.T, c *fakeStandby) {
+			c.patchMirror(`{"spec":{"readOnly":false}}`)
+			c.useFormerEtcd(childsFirst)
+			c.install(parentTenant, withoutLog)
+			c.create(parentTenant, childsFirst)
+			c.remove(parentTenant, childsFirst)
+
+			asked := c.recoverChild(command.ExitFailed, childArgs)
+			t.Log(asked.output)
+			require.Equal(t, 1, strings.Count(asked.output, " first "))
+			require.Empty(t, c.names(&backupsv1alpha1.BackupList{}))
+
+			for _, args := range [][]string{c.advised(asked, choice), childArgs} {
+				r := c.runCommand(childTenant, args)
+				require.Zero(t, r.code, r.output)
+				c.requireNewest(etcd, childsFirst)
+			}
+		})
+	}
+}
+
+func TestAReturnDoesNotWarnOfAPredecessorsSecrets(t *testing.T) {
+	p := newPlatform(t)
+	p.storePlain("a", 1)
+	p.onRestore = func(job *backupsv1alpha1.RestoreJob) {
+		job.Status.Phase = backupsv1alpha1.RestoreJobSucceeded
+		job.Status.Message = "restored. Warning: the data and Secrets of a predecessor are restored into a/prod " +
+			"(recreated since the backup). Warning: a disk is gone"
+	}
+
+	require.Contains(t, p.recoverAll(0, options{Details: true}), "restored. Warning: a disk is gone")
+}
