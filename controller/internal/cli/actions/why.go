@@ -19,11 +19,15 @@ func whyCommand(env *command.Env) *cobra.Command {
 KIND is backupjob, restorejob, etcdopsrequest, backup, backupmirror, plan, etcdcluster, etcdautoscaler, or etcd for the GitOps wrapper.
 The command changes nothing. It lists what it could not read, and exits with 3 if the object needs attention.`,
 		Example: `  kubectl cozy-etcd why backupjob/before-upgrade -n tenant-a
-  kubectl cozy-etcd why etcdcluster etcd -n tenant-a
+  kubectl cozy-etcd why etcd -n tenant-a   # short for etcdcluster/etcd
   kubectl cozy-etcd why plan/nightly -n tenant-a -o json`,
 		Args:              cobra.RangeArgs(1, 2),
 		ValidArgsFunction: completeRefs(env, kinds.All),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 1 && args[0] == "etcd" {
+				// That is the name of every EtcdCluster that the chart installs.
+				args = []string{"etcdcluster/etcd"}
+			}
 			ref, err := kinds.Parse(args, kinds.All...)
 			if err != nil {
 				return err
