@@ -108,3 +108,9 @@ func TestNotesWarnOfAVersionThatCannotBeRestored(t *testing.T) {
 	require.NoError(t, err)
 	require.NotContains(t, release.Info.Notes, "WARNING")
 }
+
+func TestAllUnknownValuesAreRefusedAtOnce(t *testing.T) {
+	_, err := Render(Request{Values: "{replicaCount: 5, resources: {cpus: 1}, tolerations: []}"})
+	require.Error(t, err)
+	require.Regexp(t, `replicaCount: .*\nresources.cpus: .*\ntolerations: `, err.Error())
+}

@@ -1,6 +1,6 @@
 {{/* Checks that the schema cannot express. Each renders nothing, or fails with the name, the value and the remedy. */}}
 {{- define "etcd.checks" -}}
-{{- include "etcd.check.names" (dict "values" .Values "prefix" "") -}}
+{{- include "etcd.check.names" . -}}
 {{- include "etcd.check.release" . -}}
 {{- include "etcd.check.version" . -}}
 {{- include "etcd.check.domain" . -}}

@@ -1,7 +1,12 @@
-{{/*
-etcd.check.names: {values, prefix}. Refuses a key that this chart does not know, with a hint that a schema could not give.
-*/}}
+{{/* etcd.check.names: refuses all values that this chart does not know at once. */}}
 {{- define "etcd.check.names" -}}
+{{- with include "etcd.unknown.lines" (dict "values" .Values "prefix" "") -}}
+  {{- fail (trim .) -}}
+{{- end -}}
+{{- end }}
+
+{{/* etcd.unknown.lines: {values, prefix}. One line for each unknown key, with a hint that a schema could not give. */}}
+{{- define "etcd.unknown.lines" -}}
 {{- $ignored := list "_cluster" "_namespace" "global" "enabled" "schedulingClass" "backup" -}}
 {{- $types := include "etcd.types" . | fromYaml -}}
 {{- range $name, $value := .values -}}
@@ -10,9 +15,9 @@ etcd.check.names: {values, prefix}. Refuses a key that this chart does not know,
   {{- else if or (not (hasKey $types $path)) (contains "." $name) -}}
     {{- $advice := include "etcd.unknown.advice" (dict "path" $path "value" $value) -}}
     {{- $similar := include "etcd.unknown.similar" (dict "name" $name "prefix" $.prefix "paths" (keys $types | sortAlpha)) -}}
-    {{- fail (printf "%s: %s" $path ($advice | default $similar)) -}}
+    {{- printf "%s: %s\n" $path ($advice | default $similar) -}}
   {{- else if kindIs "map" $value -}}
-    {{- include "etcd.check.names" (dict "values" $value "prefix" (print $path ".")) -}}
+    {{- include "etcd.unknown.lines" (dict "values" $value "prefix" (print $path ".")) -}}
   {{- end -}}
 {{- end -}}
 {{- end }}
