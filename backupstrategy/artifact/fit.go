@@ -22,9 +22,6 @@ const (
 	volumeFactor = 2
 	// walBytes is the space for etcd's WAL on the data volume. Its files have 64 MB, and the next file is preallocated.
 	walBytes = 128 << 20
-	// ext4 uses up to 1/40 of a volume plus a fixed amount for inodes, the journal and copies of its tables.
-	fileSystemDivisor = 40
-	fileSystemBytes   = 72 << 20
 )
 
 // Target is the cluster that a snapshot is to be restored into.
@@ -133,19 +130,17 @@ func fitQuota(size int64, t Target) error {
 // FitVolume returns an error if the target's data volume is too small to restore an object of this size.
 func FitVolume(size int64, t Target) error {
 	need := volumeFactor*size + walBytes
-	usable := t.VolumeBytes - t.VolumeBytes/fileSystemDivisor - fileSystemBytes
+	usable := UsableBytes(t.VolumeBytes)
 	sizeUnknown := t.VolumeBytes <= 0
 	if sizeUnknown || need <= usable {
 		return nil
 	}
 
-	// Solve the formula of usable for the volume's size, and round up to the next GiB.
-	minBytes := (need + fileSystemBytes) / (fileSystemDivisor - 1) * fileSystemDivisor
-	minGiB := minBytes>>30 + 1
+	minGiB := divideUp(VolumeFor(need), 1<<30)
 	return fault.Terminalf(backupsv1alpha1.ReasonVolumeTooSmall,
 		"a restore of %d bytes needs about %d bytes on the data volume; spec.storage.size is %d, "+
 			"and the file system leaves about %d of them: "+
-			"raise it to %dGi", size, need, t.VolumeBytes, max(usable, 0), minGiB)
+			"raise it to %dGi", size, need, t.VolumeBytes, usable, minGiB)
 }
 
 func fitAuth(a database.Auth, t Target) error {

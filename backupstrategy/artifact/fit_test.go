@@ -157,10 +157,11 @@ func TestFit(t *testing.T) {
 				},
 			}, backupsv1alpha1.ReasonVolumeTooSmall, "raise it to 11Gi",
 		},
-		{"volume that is just enough", change{size: 4850 << 20, target: func(t *Target) {
+		{"volume that is just enough", change{size: 4600 << 20, target: func(t *Target) {
 			t.QuotaBytes = 8 << 30
 			t.VolumeBytes = 10 << 30
 		}}, "", ""},
+		{"volume of which ext4 reserves 5%", change{size: 1866 << 20, target: largeQuota}, backupsv1alpha1.ReasonVolumeTooSmall, "to 5Gi"},
 		{"volume unknown", change{size: 2 << 30, target: func(t *Target) {
 			t.QuotaBytes = 8 << 30
 			t.VolumeBytes = 0

@@ -75,9 +75,8 @@ podLabels: {}
 podAnnotations: {}
 
 # @section Storage quota and names
-# Database size at which etcd refuses writes, between 1Mi and `size`. Empty means `size` minus 512 MiB for etcd's log, at least half of
-# `size` and at most 8 GiB; a running cluster with a larger quota keeps it. Never set it below the current database size: the next new
-# member would stop all writes.
+# Database size at which etcd refuses writes, between 1Mi and `size`. Empty means what fits `size`; a running cluster with a larger
+# quota keeps it. Never set it below the current database size: the next new member would stop all writes.
 # @type quantity
 # @optional
 quotaBackendBytes: ""
@@ -180,7 +179,7 @@ autoscaling:
   storage:
     # Let the autoscaler own `size` and `quotaBackendBytes`.
     enabled: true
-    # Largest size of a member's volume. The quota is raised to at most half of what is left after 384Mi for etcd's log.
+    # Largest size of a member's volume. The quota is raised to at most half of its usable space after 384Mi for etcd's log.
     # @type quantity
     maxSize: 20Gi
     # Largest quota.

@@ -9,11 +9,13 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 )
 
 const quotaCap = 8 << 30
 
-// wantQuota computes the expected quota with Kubernetes' quantity type: the size minus 512 MiB, at least half of the size, and at most 8
+// wantQuota computes the expected quota from the usable space as Go has it: that space minus 512 MiB, at least half of it, and at most 8
 // GiB. ok is false if rendering must fail, because the size is invalid or too small for a database.
 func wantQuota(size string) (quota int64, ok bool) {
 	q, err := resource.ParseQuantity(size)
@@ -23,7 +25,8 @@ func wantQuota(size string) (quota int64, ok bool) {
 	if q.Cmp(*resource.NewQuantity(1<<40, resource.BinarySI)) > 0 {
 		return quotaCap, true
 	}
-	return min(max(q.Value()-512<<20, (q.Value()+1)/2), quotaCap), true
+	usable := artifact.UsableBytes(q.Value())
+	return min(max(usable-512<<20, usable/2), quotaCap), true
 }
 
 func cluster(t *testing.T, values string) (*unstructured.Unstructured, error) {
@@ -197,7 +200,7 @@ func TestExplicitQuota(t *testing.T) {
 		"quotaBackendBytes: 1.5Gi":                 1610612736,
 		"quotaBackendBytes: 4Gi":                   4294967296,
 		"size: 20Gi\nquotaBackendBytes: 16Gi":      17179869184,
-		"quotaBackendBytes: null":                  3758096384,
+		"quotaBackendBytes: null":                  3355443200,
 		"size: 20Gi":                               quotaCap,
 		"quotaBackendBytes: 4294967296\nsize: 4Gi": 4294967296,
 	} {

@@ -39,7 +39,7 @@ func TestSizeInAnyGoType(t *testing.T) {
 	}{
 		{float64(10737418240), ten}, {int64(10737418240), ten}, {10737418240, ten}, {uint64(10737418240), ten},
 		{json.Number("10737418240"), ten}, {"10737418240", ten},
-		{5e9, "5000000000 4463129088"}, {int32(2000000000), "2000000000 1463129088"}, {1610612736.5, "1.6106127365e+09 1073741825"},
+		{5e9, "5000000000 4005395224"}, {int32(2000000000), "2000000000 1239770224"}, {1610612736.5, "1.6106127365e+09 880803840"},
 	} {
 		got, err := probe(`{{ include "etcd.quantity.text" .Values.size }} {{ include "etcd.quota.derived" . }}`, map[string]any{"size": c.size})
 		require.NoError(t, err)

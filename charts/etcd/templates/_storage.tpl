@@ -57,16 +57,23 @@ A quota that an autoscaler has raised stays out of the release.
 {{- end -}}
 {{- end }}
 
+{{/* etcd.usableBytes: what a default ext4 leaves of a volume of that many bytes. It must match artifact.UsableBytes in Go. */}}
+{{- define "etcd.usableBytes" -}}
+{{- $part := div (int64 .) 64 -}}
+{{- max (sub (mul $part 59) 67108864) (mul $part 51) -}}
+{{- end }}
+
 {{/*
-etcd.quota.derived: the volume less 512 MiB, at least half of it, at most the 8 GiB that etcd is tested with. The rest is for etcd's log, its snapshots and the file
-system, so that writes stop with etcd's alarm and never with a full disk.
+etcd.quota.derived: the usable space less 512 MiB, at least half of it, at most the 8 GiB that etcd is tested with. The rest is for
+etcd's log and its snapshots, so that writes stop with etcd's alarm and not with a full disk.
 */}}
 {{- define "etcd.quota.derived" -}}
 {{- $volume := include "etcd.storageBytes" . -}}
 {{- if gt (len $volume) 12 -}}
   {{- include "etcd.quotaCap" . -}}
 {{- else -}}
-  {{- min (sub (int64 $volume) (min 536870912 (div (int64 $volume) 2))) (include "etcd.quotaCap" . | int64) -}}
+  {{- $usable := include "etcd.usableBytes" $volume | int64 -}}
+  {{- min (max (sub $usable 536870912) (div $usable 2)) (include "etcd.quotaCap" . | int64) -}}
 {{- end -}}
 {{- end }}
 

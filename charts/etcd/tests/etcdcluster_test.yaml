@@ -12,7 +12,7 @@ tests:
           value: {limits: {cpu: 1000m, memory: 512Mi}, requests: {cpu: 100m, memory: 512Mi}}
       - equal:
           path: spec.options
-          value: {quotaBackendBytes: 3758096384, autoCompactionMode: periodic, autoCompactionRetention: 5m, snapshotCount: 10000}
+          value: {quotaBackendBytes: 3355443200, autoCompactionMode: periodic, autoCompactionRetention: 5m, snapshotCount: 10000}
       - equal: {path: spec.additionalMetadata.labels, value: {cozystack.io/service: etcd}}
 
   - it: references its Secrets by name, so the operator issues no certificates
@@ -57,7 +57,7 @@ tests:
     set: {size: 1.5Gi}
     asserts:
       - equal: {path: spec.storage.size, value: 1.5Gi}
-      - equal: {path: spec.options.quotaBackendBytes, value: 1073741824}
+      - equal: {path: spec.options.quotaBackendBytes, value: 880803840}
   - it: does not render an integer size in scientific notation
     set: {size: 10737418240}
     asserts:
@@ -66,7 +66,7 @@ tests:
   - it: distinguishes decimal from binary units
     set: {size: 500M}
     asserts:
-      - equal: {path: spec.options.quotaBackendBytes, value: 250000000}
+      - equal: {path: spec.options.quotaBackendBytes, value: 199218750}
   - it: accepts the milli form that the API server returns
     set: {size: 219902325555200m}
     asserts:

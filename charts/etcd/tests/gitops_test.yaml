@@ -74,7 +74,7 @@ kubernetesProvider:
         progressDeadlineSeconds: 1800.0
         storage: {size: 4Gi, medium: ""}
         resources: {limits: {cpu: 1000m, memory: 512Mi}, requests: {cpu: 100m, memory: 512Mi}}
-        options: {autoCompactionMode: periodic, autoCompactionRetention: 5m, quotaBackendBytes: 3758096384.0, snapshotCount: 10000.0}
+        options: {autoCompactionMode: periodic, autoCompactionRetention: 5m, quotaBackendBytes: 3355443200.0, snapshotCount: 10000.0}
         additionalMetadata: {labels: {cozystack.io/service: etcd}}
         affinity: {podAntiAffinity: {}}
         tls: {client: {serverSecretRef: {name: etcd-server-tls}, operatorClientSecretRef: {name: etcd-client-tls}}, peer: {secretRef: {name: etcd-peer-tls}}}

@@ -14,8 +14,16 @@ tests:
     asserts:
       - equal: {path: spec.options.quotaBackendBytes, value: 4080218931}
         template: etcdcluster.yaml
-      - matchRegexRaw: {pattern: 'NOTE The quota stays at the 4080218931 bytes .* size 4Gi is 3758096384'}
+      - matchRegexRaw: {pattern: 'NOTE The quota stays at the 4080218931 bytes .* size 4Gi is 3355443200'}
         template: NOTES.txt
+  - it: keeps the default quota of an earlier release
+    kubernetesProvider:
+      scheme: *scheme
+      objects:
+        - {apiVersion: etcd-operator.cozystack.io/v1alpha2, kind: EtcdCluster, metadata: {name: etcd, namespace: tenant-a}, spec: {storage: {size: 4Gi}, options: {quotaBackendBytes: 3758096384.0}}}
+    asserts:
+      - equal: {path: spec.options.quotaBackendBytes, value: 3758096384}
+        template: etcdcluster.yaml
   - it: keeps a quota above 8 GiB
     set: {size: 20Gi}
     kubernetesProvider:
@@ -29,15 +37,15 @@ tests:
     set: {size: 8Gi}
     kubernetesProvider: {scheme: *scheme, objects: *existing}
     asserts:
-      - equal: {path: spec.options.quotaBackendBytes, value: 8053063680}
+      - equal: {path: spec.options.quotaBackendBytes, value: 7314866176}
         template: etcdcluster.yaml
       - notMatchRegexRaw: {pattern: The quota stays}
         template: NOTES.txt
   - it: prefers an explicit quota
-    set: {quotaBackendBytes: 3758096384}
+    set: {quotaBackendBytes: 3355443200}
     kubernetesProvider: {scheme: *scheme, objects: *existing}
     asserts:
-      - equal: {path: spec.options.quotaBackendBytes, value: 3758096384}
+      - equal: {path: spec.options.quotaBackendBytes, value: 3355443200}
         template: etcdcluster.yaml
       - notMatchRegexRaw: {pattern: The quota stays}
         template: NOTES.txt
@@ -48,5 +56,5 @@ tests:
         - {apiVersion: etcd-operator.cozystack.io/v1alpha2, kind: EtcdCluster, metadata: {name: etcd, namespace: tenant-a}, spec: {options: {quotaBackendBytes: 0.0}}}
         - {apiVersion: etcd-operator.cozystack.io/v1alpha2, kind: EtcdCluster, metadata: {name: etcd, namespace: tenant-b}, spec: {}}
     asserts:
-      - equal: {path: spec.options.quotaBackendBytes, value: 3758096384}
+      - equal: {path: spec.options.quotaBackendBytes, value: 3355443200}
         template: etcdcluster.yaml

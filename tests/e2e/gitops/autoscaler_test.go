@@ -27,7 +27,7 @@ func TestAnEtcdGrowsWithItsData(t *testing.T) {
 	controller := stage.Parallel(t, platform)
 	require.NoError(t, platform.Env.Operator.InstallStorageClasses(t.Context()))
 	v := values(3, true, map[string]any{
-		"changes": "Automatic", "storageClass": node.LimitedClass, "size": "448Mi", "quotaBackendBytes": "16Mi",
+		"changes": "Automatic", "storageClass": node.LimitedClass, "size": "556Mi", "quotaBackendBytes": "16Mi",
 		"resources": map[string]any{"memory": "200Mi"}, "gitops": map[string]any{"enabled": true, "deletionPolicy": "Delete"},
 		"autoscaling": map[string]any{"enabled": true, "storage": map[string]any{"maxQuota": "64Mi"}},
 	})
@@ -60,7 +60,7 @@ func TestAnEtcdGrowsWithItsData(t *testing.T) {
 	requireValues(t, tenant, "1Gi", 64<<20, "256Mi")
 
 	pods := podsOf(t, tenant)
-	v["size"] = "512Mi"
+	v["size"] = "640Mi"
 	v["resources"] = map[string]any{"memory": "1Gi"}
 	require.NoError(t, tenant.SetValues(ctx, v))
 	awaitRelease(t, tenant, 2)

@@ -71,9 +71,9 @@ func largerQuotaClearsNoSpace(t *testing.T, replicas int) {
 
 func defragmentationNeedsFreeSpace(t *testing.T) {
 	values := harness.Quick(1)
-	// etcd's log takes 122 MiB of the volume.
+	// etcd's log takes 122 MiB of the 192 MiB that count as usable.
 	values["storageClass"] = node.LimitedClass
-	values["size"] = "192Mi"
+	values["size"] = "241Mi"
 	tenant := newTenant(t, "ops-full-volume", 1, values)
 	c := stage.Login(t, tenant)
 	member := membersOf(t, tenant)[0].Name

@@ -160,9 +160,8 @@ spec:
                     - type: integer
                     - type: string
                     description: |-
-                      MaxSize is the largest size of a member's volume, such as 20Gi. The volume also limits the quota. 384Mi are
-                      reserved for etcd's log, and the quota is raised to at most half of the rest, so that a defragmentation has space
-                      for a second database file.
+                      MaxSize is the largest size of a member's volume, such as 20Gi. The quota is raised to at most half of what
+                      the file system and 384Mi for etcd's log leave, so that a defragmentation fits.
                     pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                     x-kubernetes-int-or-string: true
                     x-kubernetes-validations:

@@ -23,9 +23,8 @@ type EtcdAutoscalerSpec struct {
 
 // StorageSpec configures defragmentation, volume expansion and the quota.
 type StorageSpec struct {
-	// MaxSize is the largest size of a member's volume, such as 20Gi. The volume also limits the quota. 384Mi are
-	// reserved for etcd's log, and the quota is raised to at most half of the rest, so that a defragmentation has space
-	// for a second database file.
+	// MaxSize is the largest size of a member's volume, such as 20Gi. The quota is raised to at most half of what
+	// the file system and 384Mi for etcd's log leave, so that a defragmentation fits.
 	// +kubebuilder:validation:XValidation:rule="isQuantity(string(self)) && quantity(string(self)).compareTo(quantity('1Mi')) >= 0 && quantity(string(self)).compareTo(quantity('1Pi')) <= 0",message="must be from 1Mi to 1Pi, such as 20Gi"
 	MaxSize resource.Quantity `json:"maxSize"`
 	// MaxQuota is the upper limit for the database quota. Defaults to 8Gi, the largest size with which etcd is tested.

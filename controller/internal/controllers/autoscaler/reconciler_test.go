@@ -85,9 +85,9 @@ func TestAVolumeThatCannotGrowIsNotAskedTo(t *testing.T) {
 		prevent(p)
 		p.usage.DBSize = 900 * mi
 		p.usage.DBInUse = 900 * mi
-		require.Equal(t, "1344Mi", p.settle().Status.Quota.String(), reason)
+		require.Equal(t, "1192Mi", p.settle().Status.Quota.String(), reason)
 		p.restart()
-		p.usage = etcd.Usage{DBSize: 1100 * mi, DBInUse: 1100 * mi, Quota: 1344 * mi}
+		p.usage = etcd.Usage{DBSize: 1100 * mi, DBInUse: 1100 * mi, Quota: 1192 * mi}
 		a := p.settle()
 		require.Equal(t, "3Gi", a.Status.Size.String(), reason)
 		require.Equal(t, reason, a.Shortages()[0].Reason)

@@ -132,10 +132,10 @@ func TestTheSizeFollowsTheQuotaOnVolumesThatAreLargerThanRequested(t *testing.T)
 	r := newRollout(newFakePlatformWith(t, specOf(512*mi, 448*mi), 5120*mi))
 	r.forbidExpansion()
 	r.fill(440 * mi)
-	require.Equal(t, "2Gi 832Mi 512Mi", valuesOf(r.finish()))
+	require.Equal(t, "3Gi 832Mi 512Mi", valuesOf(r.finish()))
 	r.fill(2000 * mi)
-	require.Equal(t, "5Gi 2368Mi 512Mi", valuesOf(r.finish()))
-	r.fill(2300 * mi)
+	require.Equal(t, "5Gi 2136Mi 512Mi", valuesOf(r.finish()))
+	r.fill(2100 * mi)
 	require.Equal(t, "NotExpandable", r.finish().Shortages()[0].Reason)
 }
 
@@ -146,7 +146,7 @@ func TestARecordedQuotaThatTheEtcdRefusesIsReplaced(t *testing.T) {
 	edit(r.fakePlatform, &autoscalingv1alpha1.EtcdAutoscaler{}, "etcd", func(a *autoscalingv1alpha1.EtcdAutoscaler) {
 		a.Status.Quota = quantity(832 * mi)
 	})
-	require.Equal(t, "2Gi 832Mi 512Mi", valuesOf(r.finish()))
+	require.Equal(t, "3Gi 832Mi 512Mi", valuesOf(r.finish()))
 }
 
 // The volumes may be larger than requested, and the quota may be etcd's default or exceed the size.
@@ -210,7 +210,7 @@ func failAtTheLastMember(t *testing.T, usage int64) (*rollout, *opsv1alpha1.Etcd
 	r.usage.Memory = 100 * mi
 	raised := valuesOf(r.run(8))
 	before := specOf(3072*mi, 1024*mi)
-	require.Equal(t, "4Gi 1696Mi 768Mi", raised)
+	require.Equal(t, "5Gi 1696Mi 768Mi", raised)
 	carrier := &r.requests(opsv1alpha1.VerticalScaling)[0]
 	carried := &r.requests(opsv1alpha1.Reconfigure)[0]
 	carrier.Status.Carries = []opsv1alpha1.CarriedRequest{{Name: carried.Name, UID: carried.UID, Type: carried.Spec.Type}}
@@ -239,7 +239,7 @@ func failAtTheLastMember(t *testing.T, usage int64) (*rollout, *opsv1alpha1.Etcd
 
 func TestMemoryThatTheLastMemberCannotGetIsWithdrawnAndTheQuotaArrives(t *testing.T) {
 	r, failed := failAtTheLastMember(t, 100*mi)
-	require.Equal(t, "4Gi 1696Mi 512Mi", valuesOf(r.finish()))
+	require.Equal(t, "5Gi 1696Mi 512Mi", valuesOf(r.finish()))
 	require.True(t, specdiff.SameResources(specOf(0, 0).Resources, r.spec().Resources), "the request is lowered too")
 
 	r.reasons = nil

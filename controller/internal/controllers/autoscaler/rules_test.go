@@ -147,7 +147,7 @@ var examples = []struct {
 		name:      "fast growth",
 		observed:  idle(withVolume(512), withQuota(64), withDatabase(4), growsFast),
 		rule:      "Grow",
-		newValues: values{size: 1024, quota: 256, memory: 512},
+		newValues: values{size: 2048, quota: 256, memory: 512},
 	},
 	{
 		name:      "fast growth again",
@@ -165,25 +165,25 @@ var examples = []struct {
 		name:      "memory follows the quota",
 		observed:  idle(withVolume(9216), withQuota(4096), withDatabase(3300), coolingDown),
 		rule:      "Grow",
-		newValues: values{size: 13312, quota: 6192, memory: 784},
+		newValues: values{size: 14336, quota: 6192, memory: 784},
 	},
 	{
 		name:      "the chart's defaults leave no room to defragment",
-		observed:  idle(withVolume(4096), withQuota(3584), withDatabase(1700)),
+		observed:  idle(withVolume(4096), withQuota(3200), withDatabase(1550)),
 		rule:      "Grow",
-		newValues: values{size: 8192, quota: 3584, memory: 512},
+		newValues: values{size: 8192, quota: 3200, memory: 512},
 	},
 	{
 		name:      "the last step",
 		observed:  idle(aboveThreshold, func(s *Observed) { s.Storage.MaxSize = 3200 * mi }),
 		rule:      "Grow",
-		newValues: values{size: 3200, quota: 1408, memory: 512},
+		newValues: values{size: 3200, quota: 1251, memory: 512},
 	},
 	{
 		name:      "a fixed volume with room",
 		observed:  idle(aboveThreshold, cannotExpand),
 		rule:      "Grow",
-		newValues: values{size: 3072, quota: 1344, memory: 512},
+		newValues: values{size: 3072, quota: 1192, memory: 512},
 	},
 	{
 		name:     "a fixed volume without room",
@@ -207,7 +207,7 @@ var examples = []struct {
 	},
 	{
 		name:     "a volume below the quota, with room",
-		observed: idle(withVolume(1024), withQuota(2048), withDatabase(500), cannotExpand),
+		observed: idle(withVolume(1024), withQuota(2048), withDatabase(390), cannotExpand),
 		rule:     "Watch",
 	},
 	{

@@ -1,6 +1,7 @@
 package autoscaler
 
 import (
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	autoscalingv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/autoscaling/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 )
@@ -22,12 +23,12 @@ const (
 // volumeFor returns the size of a volume on which a database as large as the quota can be defragmented. A
 // defragmentation writes a copy of the database.
 func volumeFor(quota int64) int64 {
-	return 2*quota + walReserve
+	return artifact.VolumeFor(2*quota + walReserve)
 }
 
 // quotaFor is the inverse of volumeFor, rounded down to whole mebibytes.
 func quotaFor(volume int64) int64 {
-	quota := (volume - walReserve) / 2
+	quota := (artifact.UsableBytes(volume) - walReserve) / 2
 	return quota - quota%mebibyte
 }
 
@@ -63,8 +64,9 @@ func (s *Storage) pressure() *observed.Problem {
 // volumeFills reports pressure on a volume that would be full before the quota is reached. An example is a volume of
 // 1Gi with etcd's default quota of 2Gi.
 func (s *Storage) volumeFills() bool {
+	usable := artifact.UsableBytes(s.Volume)
 	// Like charts/etcd, this leaves at least half of a small volume to the database.
-	capacity := max(s.Volume-walReserve, s.Volume/2)
+	capacity := max(usable-walReserve, usable/2)
 	if holdsQuota := capacity >= s.RunningQuota; holdsQuota {
 		return false
 	}
@@ -99,12 +101,12 @@ func (s *Storage) lacksDefragSpace() bool {
 	// The volume has to hold the file and its copy, with a margin of a tenth. Growth adds to both.
 	fileAndCopy := (s.DB + s.InUse) / 10 * 11
 	needed := fileAndCopy + 2*s.expectedGrowth() + walReserve
-	return needed > s.Volume
+	return needed > artifact.UsableBytes(s.Volume)
 }
 
 // defragFits reports whether a member's volume can hold the copy that a defragmentation writes.
 func (s *Storage) defragFits() bool {
-	return s.DB+s.InUse+s.WAL <= s.Volume
+	return s.DB+s.InUse+s.WAL <= artifact.UsableBytes(s.Volume)
 }
 
 // defragSuffices reports whether a defragmentation would end the pressure, with a quarter of the threshold to spare.

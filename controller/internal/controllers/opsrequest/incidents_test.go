@@ -269,7 +269,8 @@ func TestDefragmentIsVerified(t *testing.T) {
 		reason, message string
 		started         int
 	}{
-		"the copy would not fit": {func(f *fakeCluster) { f.fill(2100e6, 2000e6) }, "NotEnoughSpace", "needs a volume of 4484000000 bytes", 0},
+		"the copy would not fit": {func(f *fakeCluster) { f.fill(2100e6, 2000e6) }, "NotEnoughSpace", "needs a volume of 4936796096 bytes", 0},
+		"ext4 takes the rest":    {func(f *fakeCluster) { f.fill(1850e6, 1800e6) }, "NotEnoughSpace", "for the file system", 0},
 		"the disk is full":       {func(f *fakeCluster) { f.diskFull = true }, "NotEnoughSpace", "no space left on device", 1},
 		"it fails after the call": {func(f *fakeCluster) {
 			f.diskFull = true

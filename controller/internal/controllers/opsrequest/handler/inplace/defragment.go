@@ -9,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
@@ -210,11 +211,12 @@ func checkDefragmentSpace(h *handler.Context) *handler.Refusal {
 		}
 
 		capacity := volumeCapacity(m)
-		needed := answer.DBSize + answer.DBInUse + answer.WALSize()
+		needed := artifact.VolumeFor(answer.DBSize + answer.DBInUse + answer.WALSize())
 		if capacity > 0 && capacity < needed {
 			return handler.Refuse(opsv1alpha1.ReasonNotEnoughSpace,
 				"member %s needs a volume of %d bytes to defragment, and has %d: "+
-					"%d for the database, %d for its copy, and about %d for the write-ahead log. %s",
+					"%d for the database, %d for its copy, about %d for the write-ahead log, "+
+					"and the rest for the file system. %s",
 				m.Name, needed, capacity, answer.DBSize, answer.DBInUse, answer.WALSize(), growVolumeRemedy)
 		}
 	}
