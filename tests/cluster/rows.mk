@@ -49,6 +49,7 @@ CLUSTER_TEST_undelete-incident := TestUndeleteIncident/$(OPERATION)
 CLUSTER_TEST_undelete-tenant := TestUndeleteAsATenant/$(OPERATION)
 CLUSTER_TEST_workloads := TestWorkloadsAfterARestore
 CLUSTER_TEST_advice := TestAdvice$$/$(OPERATION)
+CLUSTER_TEST_exhaustion := TestExhaustion/$(OPERATION)
 CLUSTER_TEST_good-state := TestGoodState
 CLUSTER_TEST_admission := TestAdmission
 CLUSTER_TEST_labeling-policy := TestLabelingPolicy

@@ -92,6 +92,9 @@ func (e *Etcd) applyEvidence() {
 	switch {
 	case check.Result == protectionv1alpha1.CheckNoQuorum && byPlugin:
 		e.Health = protectionv1alpha1.NoQuorum
+	case check.Result == protectionv1alpha1.CheckNotReady && len(e.evidence.crashes()) > 0:
+		e.checkedOutageCause = "too few members are ready after a crash"
+		e.Health = protectionv1alpha1.Unavailable
 	case check.Result != protectionv1alpha1.CheckServing:
 		e.Health = protectionv1alpha1.Unavailable
 	case len(check.Alarms) > 0:

@@ -12,6 +12,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 )
 
 // newestStates has the newest good state of each lineage of an etcd. All advice to restore a lost or empty etcd takes
@@ -100,6 +101,14 @@ func (e *Etcd) adviseRestore(p *problem, n *newestState) {
 	}
 	// The BackupClass may default to Live, which needs a running etcd and does not continue the lineage.
 	p.Command = append(p.Command, "--method", "Replace")
+
+	// Without a safety snapshot, only the volumes have the latest writes. If no check knows whether they can be kept,
+	// the command asks for it, because a refusal loses nothing.
+	noSafetySnapshot := e.bootstrapped && e.ReadyMembers < quorum.Of(e.Replicas)
+	refused := e.evidence.Stored != nil && e.evidence.Stored.KeepOldVolumesRefused
+	if noSafetySnapshot && !refused {
+		p.Command = append(p.Command, "--keep-old-volumes", "72h")
+	}
 }
 
 // lacksControlPlane reports whether no control plane with a UID is known to use the etcd. Backups of earlier releases

@@ -24,6 +24,7 @@ const (
 // problems returns everything that needs attention.
 func (e *Etcd) problems() []problem {
 	serviceProblems := slices.Concat(
+		e.crashProblems(),
 		e.healthProblems(),
 		e.unreachableProblems(),
 		e.controlPlaneProblems(),

@@ -279,6 +279,23 @@ spec:
                     description: ClusterUID is the UID of the EtcdCluster that was
                       checked.
                     type: string
+                  crashes:
+                    description: Crashes lists the members that are down after a crash.
+                    items:
+                      description: Crash is the last termination of a member's etcd.
+                      properties:
+                        member:
+                          description: Member is the member's name.
+                          type: string
+                        oomKilled:
+                          description: OOMKilled means that it ran out of memory.
+                          type: boolean
+                      type: object
+                    type: array
+                  keepOldVolumesRefused:
+                    description: KeepOldVolumesRefused means that the only member
+                      is down, and a restore with keepOldVolumes would be refused.
+                    type: boolean
                   message:
                     description: Message explains any result other than Serving. It
                       also explains why members reject a new connection.

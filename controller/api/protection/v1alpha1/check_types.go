@@ -20,6 +20,18 @@ type HealthCheck struct {
 	RefusingMembers int `json:"refusingMembers,omitempty"`
 	// Alarms are the types of etcd's active alarms.
 	Alarms []string `json:"alarms,omitempty"`
+	// Crashes lists the members that are down after a crash.
+	Crashes []Crash `json:"crashes,omitempty"`
+	// KeepOldVolumesRefused means that the only member is down, and a restore with keepOldVolumes would be refused.
+	KeepOldVolumesRefused bool `json:"keepOldVolumesRefused,omitempty"`
+}
+
+// Crash is the last termination of a member's etcd.
+type Crash struct {
+	// Member is the member's name.
+	Member string `json:"member"`
+	// OOMKilled means that it ran out of memory.
+	OOMKilled bool `json:"oomKilled,omitempty"`
 }
 
 // CheckResult is the result of a HealthCheck.

@@ -151,5 +151,7 @@ func (r *report) observation() *protectionv1alpha1.HealthCheck {
 			Probe:   m.probe,
 		})
 	}
-	return new(assessment.Summarize(all))
+	check := assessment.Summarize(all)
+	check.Crashes = r.crashes
+	return &check
 }

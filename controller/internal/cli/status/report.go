@@ -18,6 +18,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
@@ -45,6 +46,8 @@ type report struct {
 	Errors []string `json:"errors,omitempty"`
 	// Omitted says what could not be read for lack of RBAC permissions.
 	Omitted []command.Omission `json:"omitted,omitempty"`
+
+	crashes []protectionv1alpha1.Crash
 }
 
 func newReport(key client.ObjectKey) *report {
@@ -219,6 +222,7 @@ func (c *collector) readMembers(ctx context.Context, r *report) {
 	if podsErr != nil {
 		c.noteFailure("nodes, leader, sizes and alarms", podsErr)
 	}
+	r.crashes = assessment.CrashesOf(podList.Items, c.now)
 
 	for i := range owned {
 		objects := members.Reported(&owned[i])

@@ -9,6 +9,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
@@ -17,6 +19,10 @@ const (
 	alarmNoSpace = "NOSPACE"
 	alarmCorrupt = "CORRUPT"
 )
+
+// volumeFull is the operating system's error for a full volume. Only the log has it, because the operator's Pods leave
+// no termination message.
+const volumeFull = "no space left on device"
 
 const (
 	// searchedLines and searchedBytes limit the end of a log that is read, and searched for an alarm.
@@ -55,6 +61,14 @@ func (w *walker) describeLog(
 		f.Problem = true
 		// Under an alarm, the end of the log has mostly rejected writes.
 		shown = []string{alarmLine}
+	}
+
+	fullAt := slices.IndexFunc(lines, func(line string) bool { return strings.Contains(line, volumeFull) })
+	etcdCrashed := container.Name == members.EtcdContainer && !isLogOfRunningProcess
+	if etcdCrashed && fullAt >= 0 {
+		w.adviseRaisingValue(ctx, f, pod, "A member's volume is full. "+remedies.RaiseSize)
+		// After a panic, the end of the log has only a stack trace.
+		shown = []string{lines[fullAt]}
 	}
 
 	for _, line := range shown {

@@ -13,7 +13,10 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 )
 
 // explainPod explains a Pod. It looks in turn at the Pod's node, its scheduling, the start of its containers, and the
@@ -156,16 +159,21 @@ func (w *walker) describeFailingContainer(
 	usePreviousLog := f.Problem && crashedBefore
 
 	if f.Problem {
-		w.adviseOnFailingContainer(f, pod, container, usePreviousLog)
+		w.adviseOnFailingContainer(ctx, f, pod, container, usePreviousLog)
 	}
 	w.describeLog(ctx, f, pod, container, usePreviousLog)
 }
 
 func (w *walker) adviseOnFailingContainer(
-	f *Finding, pod *corev1.Pod, container *corev1.ContainerStatus, usePreviousLog bool,
+	ctx context.Context, f *Finding, pod *corev1.Pod, container *corev1.ContainerStatus, usePreviousLog bool,
 ) {
 	lastExit := cmp.Or(container.State.Terminated, container.LastTerminationState.Terminated)
-	if lastExit != nil && lastExit.Reason == "OOMKilled" {
+	oomKilled := lastExit != nil && lastExit.Reason == "OOMKilled"
+	if oomKilled && container.Name == members.EtcdContainer {
+		w.adviseRaisingValue(ctx, f, pod, "etcd ran out of memory. "+remedies.RaiseMemberMemory)
+		return
+	}
+	if oomKilled {
 		f.advise(fmt.Sprintf("Container %s ran out of memory. Raise its limit.", container.Name), "")
 		return
 	}
@@ -175,6 +183,14 @@ func (w *walker) adviseOnFailingContainer(
 		args = append(args, "--previous")
 	}
 	f.setFallback("Fix the error in the log of Pod "+pod.Name+":", w.Hints.In(pod.Namespace).Kubectl(args...))
+}
+
+// adviseRaisingValue adds a remedy for a member's Pod that raises a chart value, which an autoscaler may own.
+func (w *walker) adviseRaisingValue(ctx context.Context, f *Finding, pod *corev1.Pod, remedy string) {
+	if w.autoscalerOf(ctx, pod.Labels[etcdv1alpha2.LabelCluster]) != nil {
+		remedy += ". " + remedies.OverruleAutoscaler
+	}
+	f.advise(remedy+".", "")
 }
 
 // schedulingRemedy tells a Pod that fits no node from one that the scheduler has failed to bind.

@@ -1,6 +1,7 @@
 package why
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -15,5 +16,20 @@ func TestANodeIsAdvisedOnlyForAPodThatFitsNone(t *testing.T) {
 		pod := &corev1.Pod{}
 		pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodScheduled, Reason: reason}}
 		require.Contains(t, schedulingRemedy(pod), want)
+	}
+}
+
+func TestTheRemedyForACrashBeginsWithItsCause(t *testing.T) {
+	oomKilled := strings.Replace(crashed, "exitCode: 1", "exitCode: 137, reason: OOMKilled", 1)
+	volumeFullPanic := "panic: write db: no space left on device" + strings.Repeat("\nstack frame", 20)
+	for name, c := range map[string]struct{ pod, log, want string }{
+		"memory": {oomKilled, "starting", `Remedy:\n.*resources.memory.*allowDowntime`},
+		"volume": {crashed, volumeFullPanic, `no space left on device\s+Remedy:\n.*Raise the chart value size`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			objects := []string{cluster(0, "False", "QuorumLost"), unreadyMember, `Pod m {` + c.pod + `}`}
+			_, output := scene{log: c.log, objects: objects}.explain(t, "etcdcluster/etcd")
+			require.Regexp(t, c.want, output)
+		})
 	}
 }

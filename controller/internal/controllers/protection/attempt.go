@@ -15,10 +15,12 @@ import (
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
@@ -82,12 +84,12 @@ func (c *checker) fingerprintOf(
 	return strings.Join(parts, " "), nil
 }
 
-// readPods returns the members' Pods in which etcd is running. It asks the API server, because the cache has only the
-// Pods' metadata. An empty result is not nil, because nil means that the Pods have not been read.
-func (c *checker) readPods(ctx context.Context, cluster client.ObjectKey) ([]memberPod, error) {
+// readPods records the members' Pods in which etcd is running, and the crashes. It asks the API server, because the
+// cache has only the Pods' metadata. An empty result is not nil, because nil means that the Pods have not been read.
+func (c *checker) readPods(ctx context.Context, cluster client.ObjectKey, state *checkState) error {
 	list := &corev1.PodList{}
 	if err := c.reader.List(ctx, list, inCluster(cluster)...); err != nil {
-		return nil, fmt.Errorf("list the members' Pods: %w", err)
+		return fmt.Errorf("list the members' Pods: %w", err)
 	}
 
 	found := []memberPod{}
@@ -99,7 +101,9 @@ func (c *checker) readPods(ctx context.Context, cluster client.ObjectKey) ([]mem
 			found = append(found, memberPod{memberUID: memberUID, ready: pods.Serving(pod), startedAt: startedAt})
 		}
 	}
-	return found, nil
+	state.pods = found
+	state.crashes = assessment.CrashesOf(list.Items, c.now())
+	return nil
 }
 
 // votersOf returns the members that count for the quorum, ordered by name.
@@ -149,7 +153,21 @@ func (c *checker) attemptCheck(
 	check := assessment.Summarize(observations)
 	check.ClusterUID = cluster.UID
 	check.Message = status.Brief(check.Message)
+	check.Crashes = state.crashes
+	if onlyMemberIsDown := len(voters) == 1 && check.ReadyMembers == 0; onlyMemberIsDown {
+		check.KeepOldVolumesRefused = c.refusesKeepOldVolumes(ctx, cluster)
+	}
 	return check
+}
+
+// refusesKeepOldVolumes reports whether a restore is known to refuse that option. The plugin cannot find that out,
+// because policies depend on who asks.
+func (c *checker) refusesKeepOldVolumes(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster) bool {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	checks := preflight.Checks{Reader: c.reader, Writer: c.dryRuns}
+	err := checks.CheckKeepOldVolumes(ctx, cluster, c.now())
+	return err != nil && fault.ClassOf(err) == fault.Terminal
 }
 
 // runningMember is a member to probe, with the observation in which to store the result.

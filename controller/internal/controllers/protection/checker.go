@@ -43,6 +43,8 @@ type checker struct {
 	cache client.Reader
 	// reader bypasses the cache.
 	reader client.Reader
+	// dryRuns is used for nothing but dry runs.
+	dryRuns client.Writer
 	// preparing has one slot for each check that is reading what it needs to connect.
 	preparing *semaphore.Weighted
 	probe     func(context.Context, etcd.Target) etcd.ProbeResult
@@ -99,9 +101,9 @@ func (c *checker) Reconcile(ctx context.Context, request reconcile.Request) (rec
 	endPreparation := sync.OnceFunc(func() { c.preparing.Release(1) })
 	defer endPreparation()
 
-	if podsChanged || state.pods == nil {
-		state.pods, err = c.readPods(ctx, key)
-		if err != nil {
+	// A crash stops counting once etcd has run for a while, which does not change its Pod.
+	if podsChanged || state.pods == nil || len(state.crashes) > 0 {
+		if err := c.readPods(ctx, key, &state); err != nil {
 			return reconcile.Result{}, err
 		}
 		state.fingerprint = fingerprint

@@ -27,7 +27,8 @@ type checkState struct {
 	// fingerprint identifies the state of the members and Pods at the last attempt.
 	fingerprint string
 	// pods is nil until the Pods are read.
-	pods []memberPod
+	pods    []memberPod
+	crashes []protectionv1alpha1.Crash
 
 	certificates  protectionv1alpha1.Certificates
 	inspectionDue time.Time

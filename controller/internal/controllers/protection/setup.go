@@ -158,6 +158,7 @@ func (r *Reconciler) newChecker(notify func(namespace string)) *checker {
 	return &checker{
 		cache:         r.Cache,
 		reader:        newLimitedReader(r.Reader),
+		dryRuns:       r.Writer,
 		preparing:     semaphore.NewWeighted(maxPreparing),
 		probe:         r.Probe,
 		now:           r.Now,

@@ -55,19 +55,26 @@ func containerStatuses(pod *corev1.Pod) []corev1.ContainerStatus {
 	return slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses)
 }
 
-// diagnoseContainer explains why a container has failed or does not start. It is empty if nothing is known.
-func diagnoseContainer(c *corev1.ContainerStatus, now time.Time) string {
+// LastFailure returns the termination that explains why a container is not ready, or nil. The container may just have
+// started again.
+func LastFailure(c *corev1.ContainerStatus, now time.Time) *corev1.ContainerStateTerminated {
 	running := c.State.Running
 	runsSteadily := running != nil && !running.StartedAt.IsZero() && now.Sub(running.StartedAt.Time) > SlowStart
-	if runsSteadily {
-		return "" // an earlier exit does not explain its current state
+	if runsSteadily || c.Ready {
+		return nil // an earlier exit does not explain its current state
 	}
 
 	for _, t := range []*corev1.ContainerStateTerminated{c.State.Terminated, c.LastTerminationState.Terminated} {
-		failed := t != nil && t.ExitCode != 0
-		if !failed || c.Ready {
-			continue
+		if t != nil && t.ExitCode != 0 {
+			return t
 		}
+	}
+	return nil
+}
+
+// diagnoseContainer explains why a container has failed or does not start. It is empty if nothing is known.
+func diagnoseContainer(c *corev1.ContainerStatus, now time.Time) string {
+	if t := LastFailure(c, now); t != nil {
 		summary := fmt.Sprintf("exit code %d", t.ExitCode)
 		if t.Reason != "" && t.Reason != "Error" { // such as OOMKilled, which the container cannot report itself
 			summary += " " + t.Reason

@@ -15,6 +15,14 @@ const (
 	// FreeSpaceWithRequests has both remedies for the alarm NOSPACE, for a user of the API.
 	FreeSpaceWithRequests = RaiseQuotaOrDeleteKeys + ", then create a Compact and a Defragment request"
 
+	// RaiseMemberMemory is the remedy for members that are OOM-killed.
+	RaiseMemberMemory = "Raise the chart value resources.memory. With one member, also set allowDowntime: true " +
+		"(the annotation cozy-etcd.io/allow-downtime on the EtcdCluster)"
+	// RaiseSize is the remedy for a member whose volume is full.
+	RaiseSize = "Raise the chart value size, which keeps the data. The StorageClass must allow volume expansion"
+	// OverruleAutoscaler follows either of these for an etcd that has an autoscaler.
+	OverruleAutoscaler = "If the autoscaler owns that value and does not raise it, also set autoscaling.enabled: false"
+
 	// RegainQuorum is the remedy for a lost quorum.
 	RegainQuorum = "Bring back enough members for a quorum, and do not restart the remaining ones. " +
 		"If the others are lost permanently, create an EtcdOpsRequest of type RecoverFromQuorumLoss"
