@@ -21,6 +21,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/writes" //nolint:staticcheck // it exists for these tests
+	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
 )
 
 // future is a field that our Go types do not have, in spec and status of every kind.
@@ -32,6 +33,7 @@ func TestUpstreamKeepsUnknownFields(t *testing.T) { keepsUnknownFields(t, upstre
 // keepsUnknownFields uses CRDs with an extra field. The controller's patches preserve it, whereas a typed update, the control case, drops
 // it. This is why the controller only patches.
 func keepsUnknownFields(t *testing.T, dirs ...string) {
+	servers.Need(t)
 	s, err := serve(withFutureField(t, dirs...))
 	require.NoError(t, err)
 	t.Cleanup(s.stop)

@@ -24,6 +24,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/kube"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
 )
 
 const upstreamVariable = "UPSTREAM_CRDS"
@@ -70,12 +71,8 @@ func serve(dirs ...string) (_ *server, err error) {
 			s.stop()
 		}
 	}()
-	bin := os.Getenv("COZY_ETCD_BIN")
-	if bin == "" {
-		bin = filepath.Join(root(), "bin")
-	}
 	ctx := context.Background()
-	if s.cluster, err = kube.Start(ctx, kube.Options{Dir: dir, Bin: bin, FewerAPIs: true}); err != nil {
+	if s.cluster, err = kube.Start(ctx, kube.Options{Dir: dir, Bin: servers.Dir(), FewerAPIs: true}); err != nil {
 		return nil, err
 	}
 	if err = s.cluster.InstallCRDs(ctx, dirs...); err != nil {
@@ -105,6 +102,7 @@ var running struct {
 // shared returns a server with these CRDs that all tests of the package share.
 func shared(t *testing.T, dirs ...string) *server {
 	t.Helper()
+	servers.Need(t)
 	running.Lock()
 	defer running.Unlock()
 	key := fmt.Sprint(dirs)

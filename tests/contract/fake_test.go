@@ -20,6 +20,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdoperator"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
 )
 
 // platform is the environment that all tests share. launched lists the operators that have run on it, one at a time.
@@ -33,6 +34,9 @@ func TestMain(m *testing.M) { os.Exit(run(m)) }
 func run(m *testing.M) int {
 	if os.Getenv("CONTRACT_KUBECONFIG") != "" {
 		return m.Run()
+	}
+	if servers.SkipPackage() {
+		return 0
 	}
 	// The scenes mostly wait, so more of them can run than there are cores.
 	if err := flag.Set("test.parallel", "5"); err != nil {

@@ -23,6 +23,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
 )
 
 // withoutFakes returns options for an environment that has only the real components.
@@ -32,6 +33,7 @@ func withoutFakes(name string) Options {
 
 // Two environments start in parallel and are shared by all checks of a healthy environment.
 func TestTwoEnvironmentsRunInParallel(t *testing.T) {
+	servers.Need(t)
 	plain, full := startBoth(t, withoutFakes("plain"), Options{Name: "full"})
 	t.Run("share nothing", func(t *testing.T) { sharesNothing(t, plain, full) })
 	t.Run("CA issuer", func(t *testing.T) { issuesFromCA(t, plain) })
@@ -227,6 +229,7 @@ func runsHelm(t *testing.T, e *Env) {
 }
 
 func TestFailedStartNamesTheComponent(t *testing.T) {
+	servers.Need(t)
 	for part, file := range map[string]string{
 		"kubernetes":              "kube-apiserver",
 		"kube-controller-manager": "kube-controller-manager",
@@ -246,6 +249,7 @@ func TestFailedStartNamesTheComponent(t *testing.T) {
 }
 
 func TestContextCancellationStopsEverything(t *testing.T) {
+	servers.Need(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	o := withoutFakes("cancelled")
 	o.NoCertManager = true

@@ -17,11 +17,13 @@ import (
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/helmcontroller"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
 )
 
 // The tenant chart is installed by a HelmRelease with each apply method, and a control plane is then created on its
 // DataStore.
 func TestHelmReleaseInstallsAUsableDataStore(t *testing.T) {
+	servers.Need(t)
 	e, err := Start(t.Context(), Options{Name: "tenant", NoS3: true})
 	require.NoError(t, err)
 	t.Cleanup(e.Stop)

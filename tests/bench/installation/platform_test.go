@@ -23,6 +23,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdserver"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
@@ -39,6 +40,7 @@ const downtime = 200 * time.Millisecond
 
 func start(tb testing.TB) *platform {
 	tb.Helper()
+	servers.Need(tb)
 	stage.Silence()
 	ctx := tb.Context()
 	e, err := env.Start(ctx, env.Options{

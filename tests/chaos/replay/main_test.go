@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cozy-etcd/cozy-etcd/tests/crash"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
@@ -32,6 +33,9 @@ var idle struct {
 }
 
 func TestMain(m *testing.M) {
+	if servers.SkipPackage() {
+		return
+	}
 	stage.Silence()
 	code := m.Run()
 	for _, p := range idle.platforms {

@@ -21,6 +21,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/helm"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
 )
 
 // fixture is the environment and Helm client that all tests share. Each test uses its own namespace.
@@ -30,6 +31,7 @@ type fixture struct {
 }
 
 func TestChartOnARealAPIServer(t *testing.T) {
+	servers.Need(t)
 	e, err := env.Start(t.Context(), env.Options{
 		Name: "chart", CRDDirs: cozystack.CRDDirs(chart.Root()), NoOperator: true, NoFlux: true, NoKamaji: true, NoS3: true,
 	})

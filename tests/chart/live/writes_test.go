@@ -23,6 +23,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/tests/chart"
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
 )
 
 const (
@@ -144,6 +145,7 @@ func TestTheControllerMayBlockTheDeletionOfOwners(t *testing.T) {
 // It uses the upstream CRDs if they are available, because their defaults add to what a write changes.
 func startWithWritesPolicy(t *testing.T) *env.Env {
 	t.Helper()
+	servers.Need(t)
 	crds := append(env.CRDDirs(chart.Root()), "testdata/crds")
 	if upstream := os.Getenv("UPSTREAM_CRDS"); upstream != "" {
 		crds = []string{upstream, "testdata/crds"}

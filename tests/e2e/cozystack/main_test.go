@@ -23,12 +23,14 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/helmcontroller"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/stockdriver"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
 func TestAlongsideTheBuiltInDriver(t *testing.T) {
+	servers.Need(t)
 	stage.Silence()
 	ctx := t.Context()
 	e, err := cozystack.Start(ctx, env.Options{Name: "cozystack"})

@@ -28,6 +28,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/kube"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/process"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/s3"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
@@ -123,9 +124,8 @@ func createEncryptionKey(t *testing.T, p *harness.Platform) (file string) {
 
 func startBucket(t *testing.T) *s3.Server {
 	t.Helper()
-	root, err := env.Root()
-	require.NoError(t, err)
-	binary, err := kube.Binary(filepath.Join(root, "bin"), "versitygw")
+	servers.Need(t)
+	binary, err := kube.Binary(servers.Dir(), "versitygw")
 	require.NoError(t, err)
 	bucket, err := s3.Start(t.Context(), s3.Options{Dir: t.TempDir(), Binary: binary})
 	require.NoError(t, err)

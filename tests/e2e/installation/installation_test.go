@@ -23,6 +23,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/tests/chart"
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
@@ -43,6 +44,9 @@ var (
 )
 
 func TestMain(m *testing.M) {
+	if servers.SkipPackage() {
+		return
+	}
 	stage.Silence()
 	os.Exit(m.Run())
 }

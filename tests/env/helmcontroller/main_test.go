@@ -23,6 +23,7 @@ import (
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/helmcontroller"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/kube"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
 )
 
 var (
@@ -34,6 +35,9 @@ var (
 func TestMain(m *testing.M) { os.Exit(run(m)) }
 
 func run(m *testing.M) int {
+	if servers.SkipPackage() {
+		return 0
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	ctrl.SetLogger(logr.Discard())

@@ -25,6 +25,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/kube"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/ports"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/process"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
 )
 
 var (
@@ -36,6 +37,9 @@ var (
 func TestMain(m *testing.M) { os.Exit(run(m)) }
 
 func run(m *testing.M) int {
+	if servers.SkipPackage() {
+		return 0
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	ctrl.SetLogger(logr.Discard())

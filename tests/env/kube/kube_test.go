@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strconv"
 	"testing"
 	"time"
@@ -15,16 +14,13 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
+
+	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
 )
 
-// bin returns $COZY_ETCD_BIN, or bin in the repository.
 func bin(t *testing.T) string {
-	if dir := os.Getenv("COZY_ETCD_BIN"); dir != "" {
-		return dir
-	}
-	dir, err := filepath.Abs("../../../bin")
-	require.NoError(t, err)
-	return dir
+	servers.Need(t)
+	return servers.Dir()
 }
 
 func TestControlPlaneServesAndStops(t *testing.T) {

@@ -2,7 +2,6 @@ package s3
 
 import (
 	"net/http"
-	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -10,14 +9,13 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/stretchr/testify/require"
+
+	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
 )
 
 func start(t *testing.T) (*Server, *Proxy, *Server) {
-	bin := os.Getenv("COZY_ETCD_BIN")
-	if bin == "" {
-		bin = "../../../bin"
-	}
-	path, err := filepath.Abs(filepath.Join(bin, "versitygw"))
+	servers.Need(t)
+	path, err := filepath.Abs(filepath.Join(servers.Dir(), "versitygw"))
 	require.NoError(t, err)
 	s, err := Start(t.Context(), Options{Dir: t.TempDir(), Binary: path})
 	require.NoError(t, err)

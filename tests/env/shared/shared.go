@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
 )
 
 // ControlPlane starts with the first test that needs it.
@@ -25,12 +26,10 @@ type ControlPlane struct {
 	n    int
 }
 
-// Env returns the running control plane. It skips the test in short mode.
+// Env returns the running control plane. It skips the test as servers.Need does.
 func (c *ControlPlane) Env(t *testing.T) *env.Env {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("needs an API server")
-	}
+	servers.Need(t)
 	c.once.Do(func() {
 		c.env, c.err = env.Start(context.Background(), env.Options{
 			Name:          c.Name,

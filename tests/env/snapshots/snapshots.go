@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdserver"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
 )
 
 // The etcd versions that are built as tools.
@@ -27,33 +28,14 @@ const (
 )
 
 // Tool returns the path of a built binary, such as etcdutl-3.6.11.
-// It skips the test in short mode.
+// It skips the test as servers.Need does.
 func Tool(t testing.TB, name string) string {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("needs the test servers")
-	}
-	dir := os.Getenv("COZY_ETCD_BIN")
-	if dir == "" {
-		dir = filepath.Join(root(t), "bin")
-	}
-	path, err := filepath.Abs(filepath.Join(dir, name))
+	servers.Need(t)
+	path, err := filepath.Abs(filepath.Join(servers.Dir(), name))
 	require.NoError(t, err)
 	require.FileExists(t, path, "run `make tools`")
 	return path
-}
-
-// root returns the nearest parent directory that contains a go.mod.
-func root(t testing.TB) string {
-	t.Helper()
-	dir, err := os.Getwd()
-	require.NoError(t, err)
-	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
-			break
-		}
-	}
-	return dir
 }
 
 // Start runs etcd until the test ends. dir may hold data restored from a snapshot.

@@ -20,6 +20,7 @@ import (
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/stockdriver"
 )
 
@@ -28,6 +29,7 @@ const ns = "tenant-a"
 // The fake driver alone backs up and restores an etcd, and handles jobs for kinds that the class does and does not
 // list.
 func TestServesEveryKindOfItsClass(t *testing.T) {
+	servers.Need(t)
 	ctx := t.Context()
 	e, err := env.Start(ctx, env.Options{Name: "stockdriver", NoKamaji: true, Audit: true})
 	require.NoError(t, err)

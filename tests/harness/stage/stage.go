@@ -19,11 +19,15 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdoperator"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
 // Main starts a platform, calls ready to set it up, and runs the package's tests. It returns the exit code.
 func Main(m *testing.M, name string, ready func(context.Context, *harness.Platform) error) int {
+	if servers.SkipPackage() {
+		return 0
+	}
 	Silence()
 	ctx := context.Background()
 	p, err := Start(ctx, name)

@@ -35,6 +35,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
 	envkube "github.com/cozy-etcd/cozy-etcd/tests/env/kube"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
 )
 
 // startStore returns an HTTPS server that, like S3, denies a request without credentials. Its certificate is its own CA.
@@ -245,9 +246,7 @@ func TestARestoreWritesTheConfigMapUnlessItIsADryRun(t *testing.T) {
 }
 
 func TestARealAPIServerWithoutThePolicyAPIIsRecognized(t *testing.T) {
-	if testing.Short() {
-		t.Skip("needs an API server")
-	}
+	servers.Need(t)
 	bin, err := env.Bin()
 	require.NoError(t, err)
 	const resource = "admissionregistration.k8s.io/v1/mutatingadmission"

@@ -2,7 +2,6 @@ package finalizers_test
 
 import (
 	"context"
-	"flag"
 	"os"
 	"testing"
 	"time"
@@ -27,14 +26,14 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/strategy"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
 )
 
 var platform *env.Env
 
 // TestMain starts a control plane with the finalizers and strategy controllers.
 func TestMain(m *testing.M) {
-	flag.Parse()
-	if testing.Short() {
+	if servers.SkipPackage() {
 		return // all tests here need an API server
 	}
 	os.Exit(run(m))

@@ -39,6 +39,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 	"github.com/cozy-etcd/cozy-etcd/tests/crash/points"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
 )
 
 // fixture is one test's namespace, with a fake operator and a reconciler that the test runs step by step.
@@ -97,9 +98,7 @@ func newFixture(t *testing.T) *fixture {
 
 func newFixtureIn(t *testing.T, namespace string) *fixture {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("needs an API server")
-	}
+	servers.Need(t)
 	testEnv.once.Do(func() { testEnv.err = startTestEnv(context.Background()) })
 	require.NoError(t, testEnv.err)
 	config := rest.CopyConfig(testEnv.cluster.Config)

@@ -31,6 +31,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/fences"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine/tabletest"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/kube"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
 )
 
 func TestMain(m *testing.M) {
@@ -75,14 +76,10 @@ func startTestEnv(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	bin := os.Getenv("COZY_ETCD_BIN")
-	if bin == "" {
-		bin = filepath.Join(root, "bin")
-	}
 	if testEnv.dir, err = os.MkdirTemp("", "restorejob-"); err != nil {
 		return err
 	}
-	if testEnv.cluster, err = kube.Start(ctx, kube.Options{Dir: testEnv.dir, Bin: bin, FewerAPIs: true}); err != nil {
+	if testEnv.cluster, err = kube.Start(ctx, kube.Options{Dir: testEnv.dir, Bin: servers.Dir(), FewerAPIs: true}); err != nil {
 		return err
 	}
 	err = testEnv.cluster.PlantCRDs(ctx, filepath.Join(root, "charts", "etcd-controller", "files", "crds"),
