@@ -38,7 +38,6 @@ updates:
       - {dependency-name: github.com/helm-unittest/helm-unittest, dependency-type: all}
       - {dependency-name: github.com/prometheus/prometheus, dependency-type: all}
       - {dependency-name: github.com/rhysd/actionlint, dependency-type: all}
-      - {dependency-name: github.com/yannh/kubeconform, dependency-type: all}
       - {dependency-name: golang.org/x/vuln, dependency-type: all}
       - {dependency-name: sigs.k8s.io/controller-tools, dependency-type: all}
     groups:

@@ -51,10 +51,7 @@ lint() {
 apidiff() { want apidiff apidiff github.com/cozy-etcd/cozy-etcd/hack/tools/apidiff 0; }
 vuln() { want govulncheck vuln golang.org/x/vuln/cmd/govulncheck 1; }
 prometheus() { for name in prometheus promtool; do want $name prometheus github.com/prometheus/prometheus/cmd/$name 4; done; }
-chart() {
-  want kubeconform gen github.com/yannh/kubeconform/cmd/kubeconform 0
-  want helm-unittest helmunittest github.com/helm-unittest/helm-unittest/cmd/helm-unittest 2
-}
+chart() { want helm-unittest helmunittest github.com/helm-unittest/helm-unittest/cmd/helm-unittest 1; }
 
 fetch_all() {
   local out module; go run ./hack/prebuilt "${download[@]#* * }"

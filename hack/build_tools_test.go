@@ -108,7 +108,7 @@ func TestDemoModulesMatchProductVersions(t *testing.T) {
 		`|google\.golang\.org/.*|github\.com/(prometheus/.*|aws/smithy-go|aws/aws-sdk-go-v2(/service/s3|/credentials)?|google/gnostic-models)` +
 		`|go\.opentelemetry\.io/otel(/.*)?)$`)
 	product := requirements(t, "..")
-	for _, module := range []string{"kube", "etcd3611", "s3"} {
+	for _, module := range []string{"kube", "etcd3611", "s3", "helmunittest"} {
 		for path, version := range requirements(t, "tools/"+module) {
 			if want := product[path]; want != "" && shared.MatchString(path) {
 				require.Equal(t, want, version, "the first run gets slower by minutes: go get -C hack/tools/%s %s@%s", module, path, want)
@@ -122,11 +122,17 @@ func requirements(t *testing.T, dir string) map[string]string {
 	require.NoError(t, err)
 	var module struct {
 		Require []struct{ Path, Version string }
+		Replace []struct {
+			New struct{ Path, Version string }
+		}
 	}
 	require.NoError(t, json.Unmarshal(out, &module))
 	versions := map[string]string{}
 	for _, r := range module.Require {
 		versions[r.Path] = r.Version
+	}
+	for _, r := range module.Replace {
+		versions[r.New.Path] = r.New.Version
 	}
 	return versions
 }
