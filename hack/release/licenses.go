@@ -69,7 +69,9 @@ func licensesIn(dir string) ([]file, error) {
 	var files []file
 	for _, entry := range entries {
 		name := entry.Name()
-		if entry.IsDir() || filepath.Ext(name) == ".go" || !licenseName.MatchString(name) && !noticeName.MatchString(name) {
+		isDocument := !entry.IsDir() && filepath.Ext(name) != ".go"
+		namesLicense := licenseName.MatchString(name) || noticeName.MatchString(name)
+		if !isDocument || !namesLicense {
 			continue
 		}
 		data, err := os.ReadFile(filepath.Join(dir, name))

@@ -38,13 +38,15 @@ func imported(name string, hour int) *backupsv1alpha1.Backup {
 	return b
 }
 
-// base returns a base whose log ends at an hour, or is open if that is 0. Each hour has ten revisions.
-func base(name, lineage string, hour, end int) *backupsv1alpha1.Backup {
-	b := plain(name, lineage, hour)
-	r := logstate.Base{LogID: lineage + at(end).String(), Revision: int64(10 * hour), Start: at(hour)}
-	if end > 0 {
-		r.End = at(end)
-		r.EndRevision = int64(10 * end)
+// hours is the time that a log covers. Each hour has ten revisions, and a log without an end is still open.
+type hours struct{ from, to int }
+
+func base(name, lineage string, log hours) *backupsv1alpha1.Backup {
+	b := plain(name, lineage, log.from)
+	r := logstate.Base{LogID: lineage + at(log.to).String(), Revision: int64(10 * log.from), Start: at(log.from)}
+	if log.to > 0 {
+		r.End = at(log.to)
+		r.EndRevision = int64(10 * log.to)
 		r.Cause = "Compacted"
 	}
 	b.Annotations = map[string]string{backupsv1alpha1.AnnotationChangeLog: r.Annotation()}
@@ -62,8 +64,16 @@ func cluster(uid, restored string) *unstructured.Unstructured {
 func TestChoose(t *testing.T) {
 	latest := changelog.Target{Latest: true}
 	hour := func(h int) changelog.Target { return changelog.Target{Time: at(h)} }
-	gap := backups{base("a", "old", 1, 4), base("b", "old", 2, 4), base("c", "old", 6, 0)}
-	recreated := backups{base("a", "old", 1, 4), plain("no-base", "old", 3), base("empty", "new", 6, 0)}
+	gap := backups{
+		base("a", "old", hours{from: 1, to: 4}),
+		base("b", "old", hours{from: 2, to: 4}),
+		base("c", "old", hours{from: 6}),
+	}
+	recreated := backups{
+		base("a", "old", hours{from: 1, to: 4}),
+		plain("no-base", "old", 3),
+		base("empty", "new", hours{from: 6}),
+	}
 	for name, c := range map[string]struct {
 		backups       backups
 		cluster       *unstructured.Unstructured
@@ -81,7 +91,8 @@ func TestChoose(t *testing.T) {
 		"recreated, no base yet":  {backups: recreated[:2], cluster: cluster("new", ""), target: latest, want: "a"},
 		"the lost one had no log": {backups: recreated[1:], cluster: cluster("new", ""), target: latest, refusal: "without a change log"},
 		"restored since": {
-			backups: backups{base("empty", "new", 1, 2), base("a", "old", 3, 0)}, cluster: cluster("third", "old"), target: latest, want: "a",
+			backups: backups{base("empty", "new", hours{from: 1, to: 2}), base("a", "old", hours{from: 3})},
+			cluster: cluster("third", "old"), target: latest, want: "a",
 		},
 		"switched off":           {backups: backups{gap[0], plain("n", "old", 9)}, target: latest, refusal: "Backup n of 2026-12-24T09:00:00Z"},
 		"imported":               {backups: backups{imported("i", 1), imported("j", 3), imported("k", 5)}, target: hour(4), want: "j"},
@@ -92,13 +103,15 @@ func TestChoose(t *testing.T) {
 		"imported, then a gap":   {backups: backups{imported("i", 0), gap[0], gap[2]}, target: hour(5), refusal: "Nearest reachable"},
 		"imported, older than c": {backups: backups{imported("i", 1), gap[2]}, target: latest, want: "c"},
 	} {
-		s := &Set{Backups: c.backups, cluster: c.cluster}
-		b, err := s.Choose(c.target, func(backup string) string { return "restore " + backup })
-		if c.refusal != "" {
-			assert.ErrorContains(t, err, c.refusal, name)
-		} else if assert.NoError(t, err, name) {
-			assert.Equal(t, c.want, b.Name, name)
-		}
+		t.Run(name, func(t *testing.T) {
+			s := &Set{Backups: c.backups, cluster: c.cluster}
+			b, err := s.Choose(c.target, func(backup string) string { return "restore " + backup })
+			if c.refusal != "" {
+				assert.ErrorContains(t, err, c.refusal)
+			} else if assert.NoError(t, err) {
+				assert.Equal(t, c.want, b.Name)
+			}
+		})
 	}
 }
 
@@ -109,7 +122,12 @@ func TestAHalfRestoredBaseIsUsedOnlyWhereNoOtherReaches(t *testing.T) {
 		return b
 	}
 	objects := fake.NewClientBuilder().WithScheme(api.NewScheme())
-	for _, b := range (backups{base("whole", "old", 1, 4), half(base("covered", "old", 2, 4)), half(base("only", "old", 6, 0))}) {
+	all := backups{
+		base("whole", "old", hours{from: 1, to: 4}),
+		half(base("covered", "old", hours{from: 2, to: 4})),
+		half(base("only", "old", hours{from: 6})),
+	}
+	for _, b := range all {
 		objects.WithObjects(b)
 	}
 	s := &Set{Namespace: "a", Etcd: "etcd"}
