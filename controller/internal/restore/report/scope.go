@@ -86,8 +86,12 @@ func (r Report) writeScope(line linePrinter) {
 	scope.writeSelection(line)
 
 	options := checkpoint.Options{ControlPlane: scope.ControlPlane, Prefix: scope.Prefix}
-	line("Scope:     %s, below %s: %s to delete, %d to create, %d to update",
-		options.Subject(), scope.Prefix, text.Count(scope.Deleted, "object"), scope.Created, scope.Updated)
+	subject := options.Subject()
+	if subject != scope.Prefix {
+		subject += ", below " + scope.Prefix
+	}
+	line("Scope:     %s: %s to delete, %d to create, %d to update",
+		subject, text.Count(scope.Deleted, "object"), scope.Created, scope.Updated)
 	scope.writeGroups(line)
 	scope.writeNeeds(line)
 
