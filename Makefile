@@ -8,10 +8,9 @@ help: ## List the targets
 	@awk 'BEGIN {FS = ":.*##"; printf "usage: make TARGET\n"} /^[a-zA-Z0-9_-]+:.*?##/ {printf "  %-16s %s\n", $$1, $$2} /^##@/ {printf "\n%s\n", substr($$0, 5)}' $(MAKEFILE_LIST)
 
 .PHONY: demo
-demo: ## The main job, end to end, on the local environment: install, back up, damage, restore
-	@$(BATCH) hack/build-tools.sh demo
+demo: demo-tools ## The main job, end to end, on the local environment: install, back up, damage, restore
 	@[ -x $(BIN)/demo ] || echo "building the controller, the plugin and the demo, about 2 min" >&2
-	@$(SET_VERSION); GO='$(GO)' $(BATCH) hack/go-build.sh -gcflags './...=-l -dwarf=false' -ldflags "-s -w $(STAMP)" \
+	@$(SET_VERSION); GO='$(GO)' $(BATCH) hack/go-build.sh -ldflags "-s -w $(STAMP)" \
 	  -o $(BIN)/ ./controller/cmd/{etcd-controller,kubectl-cozy_etcd} ./tests/demo
 	COZY_ETCD_CONTROLLER=$(BIN)/etcd-controller COZY_ETCD_PLUGIN=$(BIN)/kubectl-cozy_etcd $(BIN)/demo
 
@@ -24,25 +23,26 @@ env: tools ## Run the local environment until Ctrl-C
 .PHONY: test-unit
 test-unit: ## Tests that need no servers
 	@mkdir -p $(BIN)
-	@$(GOTEST) -json -short $(UNIT) | $(REPORT)
+	@GOGC=400 $(GOTEST_CACHED) -json -short $(UNIT) | $(REPORT)
 
 .PHONY: test
-test: tools chart-tools programs ## Unit and API server tests, the charts, and each feature once end to end
+test: demo-tools chart-tools programs ## The tests that need no servers, the charts' rendering, and the main job once end to end
 	$(BIN)/helm-unittest charts/etcd charts/etcd-controller
-	@# The end-to-end tests wait a lot, so they run beside the others. A command in the background would ignore Ctrl-C.
-	@others=$$($(LIST_OTHERS)); { status=0; \
-	  { trap - INT; $(GOTEST_E2E) -p $$((($(AT_ONCE) + 1) / 2)) -json -run '$(FEATURES)' ./tests/e2e/{liverestore,disasterrecovery,gitops,...}; } & \
-	  GOGC=400 $(GOTEST) -json $(SLOW) $$others || status=$$?; \
-	  wait $$! && exit $$status; } | $(REPORT)
+	@cacheable=$$($(GO) list ./... | $(call EXCEPT,$(SCRIPT_TESTS))); { status=0; \
+	  GOGC=400 $(GOTEST_CACHED) -json -short $$cacheable || status=$$?; \
+	  $(GOTEST) -json -short $(SCRIPT_TESTS) || status=$$?; \
+	  $(GOTEST_E2E) -json -run '$(MAIN_JOB)' ./tests/e2e/backuprestore && exit $$status; } | $(REPORT)
 
 .PHONY: test-e2e
 test-e2e: PACKAGES_AT_ONCE ?= 4
-test-e2e: tools programs ## The other end-to-end tests, a sample of the crash replays (CRASH_SEED=…), and the tests of the fakes
-	@$(GOTEST_E2E) -json -skip '$(FEATURES)' $(E2E) | $(REPORT)
+test-e2e: tools programs ## All other tests that need servers, with a sample of the crash replays (CRASH_SEED=…)
+	@others=$$($(LIST_WITH_SERVERS) | $(call EXCEPT,$(E2E))); { status=0; \
+	  GOGC=400 $(GOTEST) -json $(SLOW) $$others || status=$$?; \
+	  $(GOTEST_E2E) -json -skip '$(MAIN_JOB)' $(E2E) && exit $$status; } | $(REPORT)
 
 .PHONY: programs
 programs:
-	@$(GO) build $(RACE) $(OVERLAY) $(LINK) -o $(PROGRAMS)/ ./controller/cmd/{etcd-controller,kubectl-cozy_etcd}
+	@GO='$(GO)' hack/go-build.sh $(RACE) $(OVERLAY) $(LINK) -o $(PROGRAMS)/ ./controller/cmd/{etcd-controller,kubectl-cozy_etcd}
 
 .PHONY: test-monitoring
 test-monitoring: tools ## Test the alert rules with promtool, and the dashboards against a real Prometheus
@@ -54,7 +54,7 @@ test-race: tools chart-tools ## make test and make test-e2e with the race detect
 	@rm -rf $(BIN)/races; mkdir -p $(BIN)/races
 	@# A race in a child process fails no test, so all processes write their reports to files.
 	@status=0; CGO_ENABLED=1 GORACE=log_path=$(BIN)/races/report $(MAKE) -k $(or $(SUITES),test test-e2e) \
-	  RACE=-race PROGRAMS=$(PROGRAMS)-race TEST_BINARIES= PACKAGES_AT_ONCE=2 GOTEST_TIMEOUT=120m || status=$$?; \
+	  RACE=-race PROGRAMS=$(PROGRAMS)-race PACKAGES_AT_ONCE=2 GOTEST_TIMEOUT=120m || status=$$?; \
 	  if cat $(BIN)/races/* 2>/dev/null; then echo "the race detector reported the races above"; exit 1; fi; exit $$status
 
 .PHONY: crash-replay
@@ -101,7 +101,7 @@ flip-rows: ## Disable each rule of the decision tables in turn: a test must fail
 	hack/flip-rows.sh
 
 .PHONY: upstream-crds
-upstream-crds: ## Download the pinned upstream CRDs, which make conformance and make test then use
+upstream-crds: ## Download the pinned upstream CRDs, which make conformance and make test-e2e then use
 	rm -rf $(BIN)/upstream-crds{,.new}
 	hack/upstream-crds.sh $(BIN)/upstream-crds.new
 	mv $(BIN)/upstream-crds{.new,}
@@ -167,6 +167,11 @@ docs: ## Build the manual as a site in bin/site/html (needs Python and npm: see 
 .PHONY: tools
 tools: ## Build the servers that tests and demo run (kube-apiserver, etcd, S3; PREBUILT=1 downloads the first two)
 	@hack/build-tools.sh etcd kube s3
+
+.PHONY: demo-tools
+demo-tools:
+	@[ "$$(uname)" = Linux ] || { echo "the test servers need Linux, and this is $$(uname): use a Linux virtual machine or container"; exit 1; }
+	@$(BATCH) hack/build-tools.sh demo
 
 .PHONY: chart-tools
 chart-tools:

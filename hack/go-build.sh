@@ -4,4 +4,4 @@
 set -euo pipefail
 cores=${GOMAXPROCS:-$(nproc 2>/dev/null || getconf _NPROCESSORS_ONLN)}
 export GOMAXPROCS=$(((cores + 1) / 2)) GOGC=${GOGC:-off} GOMEMLIMIT=${GOMEMLIMIT:-2GiB}
-exec "${GO:-go}" build -p $((cores + 1)) "$@"
+exec "$(dirname "$0")/progress.sh" building "${GO:-go}" build -p $((cores + 1)) "$@"

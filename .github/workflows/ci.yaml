@@ -27,8 +27,6 @@ jobs:
           go-version: "1.26"
           cache-dependency-path: "**/go.sum"
       - run: make ci
-        env:
-          TEST_BINARIES: "" # they would fill the disk
 
   monitoring:
     runs-on: ubuntu-24.04

@@ -23,10 +23,9 @@ endif
 
 # Three or four packages keep two cores busy. With more, each test polls for longer, and all of them take more CPU time.
 AT_ONCE = $(or $(PACKAGES_AT_ONCE),3)
-# If this names a directory, test binaries are kept there, about 7 GB, and are linked again only when their sources change.
-TEST_BINARIES ?=
-# Go's cached results would miss a change of the controller or the plugin, hence -count=1. `make lint` runs go vet.
+# `make lint` runs go vet.
+GOTEST_CACHED = $(BATCH) $(GO) test $(RACE) -vet=off -ldflags='-s -w' -p $(AT_ONCE) -timeout $(GOTEST_TIMEOUT)
+# Go's cached results would miss a change of the controller or the plugin, hence -count=1.
 GOTEST = COZY_ETCD_CONTROLLER=$${COZY_ETCD_CONTROLLER:-$(PROGRAMS)/etcd-controller} COZY_ETCD_PLUGIN=$${COZY_ETCD_PLUGIN:-$(PROGRAMS)/kubectl-cozy_etcd} \
-  COZY_ETCD_SERVER_THREADS=1 $(BATCH) $(GO) test $(RACE) -count=1 -vet=off -ldflags='-s -w' -p $(AT_ONCE) -timeout $(GOTEST_TIMEOUT) \
-  $(if $(TEST_BINARIES),-toolexec '$(CURDIR)/hack/reuse-links.sh $(abspath $(TEST_BINARIES))')
+  COZY_ETCD_SERVER_THREADS=1 $(GOTEST_CACHED) -count=1
 GOTEST_E2E = $(if $(RACE),,$(SHARED_CORES)) $(GOTEST) -parallel 2
