@@ -101,8 +101,12 @@ func (w *walker) describeCluster(ctx context.Context, f *Finding, cluster *etcdv
 	replicas := ptr.Deref(cluster.Spec.Replicas, etcdv1alpha2.DefaultReplicas)
 	available := kinds.Condition(cluster.Status.Conditions, etcdv1alpha2.ConditionAvailable)
 	f.State = fmt.Sprintf("%d of %d members ready", cluster.Status.ReadyMembers, replicas)
-	f.Reason = available.Reason
-	f.Message = available.Message
+	// The operator does not update the condition while etcd does not answer.
+	outdated := available.Reason == etcdv1alpha2.ReasonQuorumHealthy && cluster.Status.ReadyMembers < replicas
+	if !outdated {
+		f.Reason = available.Reason
+		f.Message = available.Message
+	}
 
 	beingDeleted := !cluster.DeletionTimestamp.IsZero()
 	healthy := assessment.HealthOf(cluster) == protectionv1alpha1.Healthy && !beingDeleted

@@ -33,3 +33,10 @@ func TestTheRemedyForACrashBeginsWithItsCause(t *testing.T) {
 		})
 	}
 }
+
+func TestAnOutageIsNotDescribedAsAHealthyQuorum(t *testing.T) {
+	objects := []string{cluster(0, "True", "QuorumHealthy"), unreadyMember, `Pod m {` + crashed + `}`}
+	_, output := scene{objects: objects}.explain(t, "etcdcluster/etcd")
+	require.Contains(t, output, "0 of 3 members ready")
+	require.NotContains(t, output, "QuorumHealthy")
+}
