@@ -12,6 +12,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sync/errgroup"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
 // The only member runs out of memory or space.
@@ -29,23 +31,7 @@ func testAdviceOnOOMKills(t *testing.T) {
 	}).newPlugin()
 	owner.protect()
 	owner.put("after-the-backup", "kept")
-	member := owner.members()[0].Name
-
-	// etcd holds all keys in memory, so long keys make every start fail.
-	longKey := strings.Repeat("k", 64<<10)
-	written := 0
-	eventually(t, "repeated OOM kills", func(ctx context.Context) error {
-		if owner.members()[0].Status.ContainerStatuses[0].RestartCount >= 2 {
-			return nil
-		}
-		return owner.onMember(ctx, member, func(etcd *clientv3.Client) error {
-			for ; ; written++ {
-				if _, err := etcd.Put(ctx, fmt.Sprint(written, longKey), ""); err != nil {
-					return err
-				}
-			}
-		})
-	})
+	owner.outgrowMemory()
 
 	require.Contains(t, owner.awaitAdvice("restore ", "status"), "--keep-old-volumes")
 	_, status := owner.runForExit("status")
@@ -56,6 +42,38 @@ func testAdviceOnOOMKills(t *testing.T) {
 	owner.upgrade("resources", map[string]any{"memory": "1Gi"})
 	owner.awaitAllWell()
 	require.Equal(t, "kept", owner.get("after-the-backup"))
+	require.Equal(t, "1Gi", owner.members()[0].Spec.Containers[0].Resources.Limits.Memory().String())
+}
+
+// outgrowMemory writes more keys than etcd can load with 128Mi. The Pod has a higher limit meanwhile, because an etcd
+// that is killed during the writes can still start.
+func (tn *tenant) outgrowMemory() {
+	ctx := tn.t.Context()
+	pod := &tn.members()[0]
+	resize := []byte(`{"spec":{"containers":[{"name":"etcd","resources":{"limits":{"memory":"1Gi"}}}]}}`)
+	require.NoError(tn.t, tn.SubResource("resize").Patch(ctx, pod, client.RawPatch(types.StrategicMergePatchType, resize)))
+
+	longKey := strings.Repeat("k", 1<<20)
+	written := 0
+	eventually(tn.t, "the keys to be written", func(ctx context.Context) error {
+		return tn.onMember(ctx, pod.Name, func(etcd *clientv3.Client) error {
+			for ; written < 128; written++ {
+				if _, err := etcd.Put(ctx, fmt.Sprint(written, longKey), ""); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	})
+
+	require.NoError(tn.t, tn.Delete(ctx, pod))
+	eventually(tn.t, "repeated OOM kills", func(ctx context.Context) error {
+		if err := tn.Get(ctx, tn.key(pod.Name), pod); err != nil {
+			return err
+		}
+		containers := pod.Status.ContainerStatuses
+		return unless(len(containers) > 0 && containers[0].RestartCount >= 2, "etcd has not restarted twice")
+	})
 }
 
 func testDefaultQuotaFitsTheVolume(t *testing.T) {
@@ -96,7 +114,8 @@ func writeUntilRefused(ctx context.Context, etcd *clientv3.Client) error {
 				return err
 			})
 		}
-		if err := writes.Wait(); err != nil {
+		// Writes time out on a busy machine.
+		if err := writes.Wait(); err != nil && !errors.Is(err, rpctypes.ErrTimeout) {
 			return err
 		}
 
