@@ -139,6 +139,14 @@ func (s *Source) openMirror(ctx context.Context, c client.Reader) (*Mirror, erro
 	return &Mirror{Mirror: opened, Identities: s.Identities, credentials: creds}, err
 }
 
+// ClassEndpoint returns the value of --endpoint, unless that is a mirror's address.
+func (s *Source) ClassEndpoint() string {
+	if s.Mirror != "" {
+		return ""
+	}
+	return s.endpoint
+}
+
 // Store opens the bucket of a class's destination. If endpoint is empty, the destination's own endpoint is used.
 func (s *Source) Store(destination backupstrategy.Destination, endpoint string, creds Credentials) *s3.Store {
 	config := location.StoreConfig(destination, creds.Data, creds.From)

@@ -2,7 +2,11 @@ package recovery
 
 import (
 	"context"
+	"flag"
 	"iter"
+	"net/http"
+	"net/http/httptest"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -70,6 +74,59 @@ func TestAChosenStatePassesTheCheck(t *testing.T) {
 	})
 }
 
+func TestTheLogOfANamedBackupPassesTheCheck(t *testing.T) {
+	withStandby(t, func(t *testing.T, c *fakeStandby) {
+		c.startProd()
+		newer := c.backUpWithoutCopy("a").backup
+
+		r := c.runCommand("a", append([]string{"--dry-run", "--backup=backup-4", "--to=latest"}, childArgs...))
+
+		require.Zero(t, r.code, r.output)
+		require.Regexp(t, "Warning: +Backup "+newer, r.output)
+	})
+}
+
+func TestTheAdvisedRestoreIsOfTheNewerBackupOfAReusedName(t *testing.T) {
+	withStandby(t, func(t *testing.T, c *fakeStandby) {
+		const reused = "manual-6"
+		c.editManifest = func(m *backupstrategy.Manifest) { m.Name = reused }
+		_, newer := c.loseBackupWithoutCopy()
+		require.Equal(t, reused, newer)
+
+		require.Contains(t, c.mustRun(command.ExitFailed, recoverAllArgs).output, "restore "+reused+"-1 ")
+	})
+}
+
+func TestAnotherClassInTheSourcesStoreIsReadAtTheGivenEndpoint(t *testing.T) {
+	var requests atomic.Int64
+	forwarded := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		requests.Add(1)
+		http.NotFound(w, r)
+	}))
+	defer forwarded.Close()
+	internal := httptest.NewServer(http.NotFoundHandler())
+	defer internal.Close()
+
+	s := newFixture(t).session(options{}, "", &outcome{})
+	flags := flag.NewFlagSet("recover", flag.ContinueOnError)
+	s.Source.Register(flags)
+	require.NoError(t, flags.Parse([]string{"--class=primary", "--endpoint=" + forwarded.URL}))
+	s.StagingCredentials.Data["AWS_SECRET_ACCESS_KEY"] = []byte("secret")
+	s.Staging.Strategy.Spec.Template.Destination.S3.Endpoint = internal.URL
+	other, err := s.Staging.Bucket("a")
+	require.NoError(t, err)
+	other.Bucket = "manual"
+	other.ForcePathStyle = true
+
+	bucket, err := s.openPrimaryStore(t.Context(), "a", other.Object(other.Prefix))
+	require.NoError(t, err)
+	for _, err := range bucket.List(t.Context(), "a/") {
+		require.Error(t, err)
+	}
+
+	require.Positive(t, requests.Load())
+}
+
 func TestARehearsalIsComparedOnlyWithItsSourceUntilItEnds(t *testing.T) {
 	withStandby(t, func(t *testing.T, c *fakeStandby) {
 		_, newer := c.loseBackupWithoutCopy()
@@ -116,6 +173,7 @@ func TestAStoreThatNeverAnswersDoesNotHoldUpThePlan(t *testing.T) {
 
 		require.NoError(t, s.run(t.Context()))
 		require.Contains(t, out.stderr.String(), "BackupClass manual: it did not answer in time")
+		require.Contains(t, out.stderr.String(), "--staging-endpoint")
 	})
 }
 
@@ -141,6 +199,35 @@ func TestARestoreAfterTheLastBackupIsAskedAbout(t *testing.T) {
 			c.requireNewest("a", prod)
 		})
 	}
+}
+
+func TestAUsersRestoreIsAskedAboutWhateverItsName(t *testing.T) {
+	withStandby(t, func(t *testing.T, c *fakeStandby) {
+		c.startProd()
+		job := &backupsv1alpha1.RestoreJob{ObjectMeta: metaOf("a", "recover-monday")}
+		job.Status.Phase = backupsv1alpha1.RestoreJobSucceeded
+		c.add(job)
+		c.takeSafetySnapshot("a", job.Name)
+
+		require.Contains(t, c.mustRun(command.ExitFailed, recoverAllArgs).output, "RestoreJob recover-monday")
+	})
+}
+
+func TestOneAnswerBringsBackAControlPlaneThatWasDeletedAfterARestore(t *testing.T) {
+	withStandby(t, func(t *testing.T, c *fakeStandby) {
+		c.startProd()
+		last := c.newest("a").planes[prod]
+		c.takeSafetySnapshot("a", "undo")
+		c.delay = time.Minute
+		delete(c.etcds["a"].planes, prod)
+		c.commit("a", deletes(schemaFor(prod)))
+
+		r := c.mustRun(command.ExitFailed, recoverAllArgs, "--include-control-planes=a/prod")
+		require.Contains(t, r.output, "If it was a live restore")
+		c.mustRun(0, c.advised(r, state.WithoutNewer))
+
+		require.Equal(t, last, c.holds(prod))
+	})
 }
 
 func TestTheSafetySnapshotOfAFailedAttemptIsNotAskedAbout(t *testing.T) {

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -134,7 +135,7 @@ func (s *session) openPrimaryStore(
 	staging, _ := s.Staging.Bucket(namespace)
 	endpoint := ""
 	if object.Endpoint == staging.Endpoint {
-		endpoint = s.StagingEndpoint
+		endpoint = cmp.Or(s.StagingEndpoint, s.ClassEndpoint())
 	}
 	holders := append(tenancy.Ancestors(namespace), namespace)
 	if s.Credentials != "" && object.Bucket == staging.Bucket {

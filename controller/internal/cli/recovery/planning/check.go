@@ -59,7 +59,8 @@ func (o *Options) checkState(t *EtcdPlan, about client.ObjectKey, s *state.State
 	advise := func(purpose state.Purpose, args ...string) {
 		t.Answers.add(answer{about: t.Name, purpose: purpose, kubectl: append([]string{"cozy-etcd"}, args...)})
 	}
-	held := slices.DeleteFunc(slices.Clone(c.ControlPlanes), func(name client.ObjectKey) bool { return !newer.Holds(name) })
+	isMissing := func(name client.ObjectKey) bool { return !newer.Holds(name) }
+	held := slices.DeleteFunc(slices.Clone(c.ControlPlanes), isMissing)
 	switch {
 	case newer.Etcd != t.Name:
 		for _, name := range held {
@@ -72,10 +73,14 @@ func (o *Options) checkState(t *EtcdPlan, about client.ObjectKey, s *state.State
 		}
 		advise(ListBackups, append([]string{"import", "--dry-run"}, source.Args()...)...)
 	case newer.Place != state.InSource:
+		backup := newer.Backup
 		if newer.Place != state.InCluster {
 			advise(ImportNewer, "import", "--class="+newer.Place)
+			if takenByRecovery := backup == s.Snapshot.Backup; takenByRecovery {
+				backup = newer.UniqueName
+			}
 		}
-		restore := []string{"restore", newer.Backup}
+		restore := []string{"restore", backup}
 		for _, name := range held {
 			restore = append(restore, "--"+includeControlPlanes+"="+name.String())
 		}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -111,8 +110,7 @@ func (o *Options) planOwnRestore(t *EtcdPlan, cp *ControlPlane) {
 func (t *EtcdPlan) otherRestoreOf(live metav1.Object) string {
 	created := live.GetCreationTimestamp()
 	for _, entry := range clusterspec.History(t.Cluster) {
-		ofRecovery := strings.HasPrefix(entry.Job, state.MoveJobPrefix) ||
-			strings.HasPrefix(entry.Job, state.EtcdJobPrefix(t.Name.Name))
+		ofRecovery := state.IsRecoveryJob(entry.Job, t.Name.Name)
 		ofNeighbor := entry.ControlPlaneUID != "" && entry.ControlPlaneUID != string(live.GetUID())
 		if !ofRecovery && !ofNeighbor && !entry.At.Before(&created) {
 			return entry.Job

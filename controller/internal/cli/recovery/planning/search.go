@@ -113,7 +113,8 @@ func (p *Planner) searchClass(ctx context.Context, class string, since map[strin
 		snapshots, err := p.listRecent(ctx, destinations, namespace, recent)
 		timer.Stop()
 		if ctx.Err() != nil || errors.Is(err, store.ErrUnavailable) {
-			return cmp.Or(context.Cause(ctx), err)
+			return fmt.Errorf("%w. If it is reachable only inside the cluster, forward a port to it and pass "+
+				"--staging-endpoint (without a mirror, --endpoint)", cmp.Or(context.Cause(ctx), err))
 		}
 		if err != nil {
 			failed = append(failed, namespace)

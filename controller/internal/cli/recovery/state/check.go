@@ -3,7 +3,6 @@ package state
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -65,7 +64,7 @@ func (s *State) findNewer(c Comparison) *Sighting {
 // counts reports whether a snapshot can show data that the user would miss.
 func (s *State) counts(c Comparison, seen *Sighting) bool {
 	ofEarlierRecovery := seen.Place == InSource && !slices.Contains(c.JobNames, seen.SafetyFor)
-	ofRecovery := strings.HasPrefix(seen.SafetyFor, JobPrefix) && !ofEarlierRecovery
+	ofRecovery := IsRecoveryJob(seen.SafetyFor, seen.Etcd.Name) && !ofEarlierRecovery
 	// An idle etcd gets new snapshots of the data that an earlier run has restored.
 	sameData := s.OfEarlierRun() && seen.SafetyFor == "" && s.hasRevisionOf(seen)
 	if ofRecovery || sameData || seen.revision == initialRevision {
@@ -101,7 +100,10 @@ func (s *State) Check(c Comparison) *Sighting {
 			"To recover the Backup that it restored, use %s",
 			newer.SafetyFor, at, newer, s.spell(Choice{Backup: "NAME"}))
 	}
-	if s.lineageChosen || s.request.To == ToSnapshot {
+	if logContinues := newer.takenAt.Before(s.ReportedTime()); logContinues {
+		question = fmt.Errorf("%w. If it was a live restore and had ended by then, that state includes it", question)
+	}
+	if s.lineageChosen || s.request.backupNamed() || s.request.To == ToSnapshot {
 		s.Warnf("%v", question)
 		return nil
 	}

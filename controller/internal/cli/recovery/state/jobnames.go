@@ -42,6 +42,11 @@ func EtcdJobPrefix(application string) string {
 	return JobPrefix + shortDigest(application, etcdDigestLength)
 }
 
+// IsRecoveryJob reports whether a name is that of one of the command's jobs for an etcd or its control planes.
+func IsRecoveryJob(name, application string) bool {
+	return strings.HasPrefix(name, MoveJobPrefix) || strings.HasPrefix(name, EtcdJobPrefix(application))
+}
+
 // snapshotJobPrefix begins the names of all jobs that start from a snapshot, whatever their target.
 func snapshotJobPrefix(snapshot *importer.Item) string {
 	return EtcdJobPrefix(snapshot.Application) + shortDigest(snapshot.Key, snapshotDigestLength) + "-"

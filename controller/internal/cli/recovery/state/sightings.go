@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -29,6 +30,8 @@ type Sighting struct {
 	Etcd      client.ObjectKey
 	Backup    string
 	SafetyFor string
+	// UniqueName is what an import calls the Backup if its name is taken.
+	UniqueName string
 
 	takenAt       time.Time
 	flaw          goodstate.Flaw
@@ -90,6 +93,7 @@ func (all *Sightings) AddBackup(backup *backupsv1alpha1.Backup) {
 }
 
 func (all *Sightings) add(key string, state goodstate.State, seen *Sighting) {
+	seen.UniqueName = strings.TrimSuffix(path.Base(key), ".db")
 	seen.takenAt = state.Time
 	seen.flaw = state.Flaw
 	seen.clusterUID = state.ClusterUID
