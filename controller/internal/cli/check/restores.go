@@ -166,7 +166,7 @@ func (c *restoreChecks) run(ctx context.Context, r *result, e *fleet.Etcd) error
 		Release:       release,
 		ClusterExists: true,
 		FenceOptional: c.fenceOptional,
-		ReadyMembers:  int64(cluster.Status.ReadyMembers),
+		ReadyMembers:  int64(e.ReadyMembers),
 		SnapshotBytes: e.MinRestoreBytes(),
 		Now:           c.now,
 	}

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/util/cert"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -91,6 +92,31 @@ func TestClusterIsNotDeletedWhileAPodCannotTerminate(t *testing.T) {
 	job = f.finish("again")
 	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
 	require.NoError(t, f.admin.Delete(t.Context(), node))
+}
+
+// The member guard has lowered readyMembers during a restart. The operator does not raise it while a member is joining.
+func TestNodesAreCheckedWhileReadyMembersIsTooLow(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	ctx := t.Context()
+	f.setupTenant("again")
+	f.setOptions("again", map[string]any{"safetySnapshot": false})
+	f.ops.off = true
+
+	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: f.ns}}
+	node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
+	require.NoError(t, f.admin.Create(ctx, node))
+	binding := &corev1.Binding{Target: corev1.ObjectReference{Kind: "Node", Name: node.Name}}
+	require.NoError(t, f.admin.SubResource("binding").Create(ctx, &f.memberPods()[0], binding))
+
+	fitsNoNode := []byte(`{"spec":{"affinity":{"nodeAffinity":{"requiredDuringSchedulingIgnoredDuringExecution":
+		{"nodeSelectorTerms":[{"matchExpressions":[{"key":"removed-pool","operator":"Exists"}]}]}}}}}`)
+	require.NoError(t, f.admin.Patch(ctx, f.cluster(), client.RawPatch(types.MergePatchType, fitsNoNode)))
+	lowered := []byte(`{"status":{"readyMembers":1}}`)
+	require.NoError(t, f.admin.Status().Patch(ctx, f.cluster(), client.RawPatch(types.MergePatchType, lowered)))
+
+	job := f.run("again", settled)
+	require.Equal(t, "False/"+backupsv1alpha1.ReasonMembersUnschedulable, condition(job, "Ready"), job.Status.Message)
 }
 
 // Without a safety snapshot, which the operator would take, nothing else shows that the operator is running.

@@ -224,7 +224,13 @@ func checkRecreation(ctx context.Context, rc *steps.Context) error {
 		sameTLS := equality.Semantic.DeepEqual(old.Spec.TLS, cluster.Spec.TLS)
 		recreation.ChangesSpec = !sameStorage || !sameTLS
 		recreation.ClusterExists = true
-		recreation.ReadyMembers = rc.State.Cluster.ReadyMembers
+
+		// The cluster's readyMembers can stay too low for as long as a member is joining.
+		votes, err := rc.CountVoters(ctx)
+		if err != nil {
+			return err
+		}
+		recreation.ReadyMembers = int64(votes.ReadyVoters)
 	}
 	if rc.Release != nil && !releaseHeld(rc.State) {
 		recreation.Release = rc.Release.Object
