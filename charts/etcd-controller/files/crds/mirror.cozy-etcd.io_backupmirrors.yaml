@@ -280,7 +280,7 @@ spec:
                   maxAge:
                     description: |-
                       MaxAge is how long a copy is kept, counted from when its snapshot was taken. The minimum is 1d. The newest copy
-                      of each lineage is always kept.
+                      of each lineage from before that period is kept too.
                     maxLength: 32
                     type: string
                     x-kubernetes-validations:

@@ -147,7 +147,7 @@ type Encryption struct {
 // Retention deletes old copies.
 type Retention struct {
 	// MaxAge is how long a copy is kept, counted from when its snapshot was taken. The minimum is 1d. The newest copy
-	// of each lineage is always kept.
+	// of each lineage from before that period is kept too.
 	MaxAge Duration `json:"maxAge"`
 }
 

@@ -13,7 +13,10 @@ func (c Candidate) canStartWindow() bool { return c.Good && !c.Delegated }
 // when that Backup was taken, or zero if there is none.
 func (e *evaluator) expireAfterWindow(candidate Candidate, next time.Time, window time.Duration, rule string) Verdict {
 	byOwnAge := e.expireAtAge(candidate, window, rule)
-	if !candidate.canStartWindow() {
+	isRun := candidate.isRunOf(e.plan)
+	// After the repair of a store, a new Backup may be taken before the failed ones are checked again.
+	mayPassRecheck := isRun && !candidate.Delegated && !candidate.FailedAt.IsZero()
+	if !candidate.canStartWindow() && !mayPassRecheck {
 		return byOwnAge
 	}
 	if next.IsZero() {

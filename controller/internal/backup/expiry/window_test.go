@@ -62,3 +62,12 @@ func TestTheRunBeforeTheWindowIsNotReportedAsHoldingTheLog(t *testing.T) {
 	_, held := LogHolder(backupstrategy.Retention{MaxAge: 2 * day}, "nightly", candidates, now)
 	require.False(t, held)
 }
+
+func TestARunThatFailedDuringAnOutageOutlastsTheFirstNewBackup(t *testing.T) {
+	policy := backupstrategy.Retention{MaxAge: 14 * day}
+	missing := Candidate{Name: "missing", Plan: "nightly", TakenAt: now.Add(-16 * day), FailedAt: now.Add(-15 * day)}
+	candidates := []Candidate{goodBackup("damaged", "nightly", 0), missing, goodBackup("older", "nightly", 17*day)}
+
+	require.Empty(t, Evaluate(policy, "nightly", candidates, now).Expired)
+	require.Len(t, Evaluate(policy, "nightly", candidates, now.Add(14*day)).Expired, 2)
+}
