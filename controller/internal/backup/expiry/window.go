@@ -19,14 +19,21 @@ func (e *evaluator) expireAfterWindow(candidate Candidate, next time.Time, windo
 	if !candidate.canStartWindow() && !mayPassRecheck {
 		return byOwnAge
 	}
+	needed := Verdict{Reason: "needed to go back as far as " + rule}
 	if next.IsZero() {
-		return Verdict{Reason: "needed to go back as far as " + rule}
+		return needed
 	}
 
 	verdict := e.expireAtAge(candidate, next.Sub(candidate.TakenAt)+window, rule)
-	if byOwnAge.expiredBy(e.now) && !verdict.expiredBy(e.now) {
-		verdict.Reason += "; until then, needed to go back that far"
+	startsWindow := byOwnAge.expiredBy(e.now) && !verdict.expiredBy(e.now)
+	if !startsWindow {
+		return verdict
 	}
+	if !isRun {
+		// Other rules may delete each later run before it leaves this window, so no date can be given.
+		return needed
+	}
+	verdict.Reason += "; until then, needed to go back that far"
 	return verdict
 }
 

@@ -71,3 +71,19 @@ func TestARunThatFailedDuringAnOutageOutlastsTheFirstNewBackup(t *testing.T) {
 	require.Empty(t, Evaluate(policy, "nightly", candidates, now).Expired)
 	require.Len(t, Evaluate(policy, "nightly", candidates, now.Add(14*day)).Expired, 2)
 }
+
+func TestAManualBaseThatOutlastsAllRunsIsReportedAsHoldingTheLog(t *testing.T) {
+	base := goodBackup("manual", "nightly", 90*day)
+	base.Manual = true
+	base.Verified = false // The runs are not verified, and the newest verified Backup always stays.
+	base.LogID = "l"
+	candidates := append(nightly(15), base)
+
+	for _, policy := range []backupstrategy.Retention{{MaxAge: 14 * day}, {MaxCount: 14}} {
+		policy.OthersMaxAge = 30 * day
+		_, held := LogHolder(policy, "nightly", candidates, now)
+		require.True(t, held, policy.String())
+		verdict := Evaluate(policy, "nightly", candidates, now).Verdicts["manual"]
+		require.Equal(t, Verdict{Reason: "needed to go back as far as othersMaxAge"}, verdict)
+	}
+}
