@@ -30,7 +30,7 @@ func passHour(r *run, _ *tenant) {
 }
 
 // passDays makes all that is stored older than maxAge, until both retentions have deleted it. Later steps must do with what they keep.
-func passDays(r *run, t *tenant) {
+func passDays(r *run, _ *tenant) {
 	r.awaitFaults()
 	began := time.Now()
 	end, err := r.env.PassTime(r.ctx, maxAge+time.Hour)
@@ -38,12 +38,13 @@ func passDays(r *run, t *tenant) {
 		r.logf("no time can pass here")
 		return
 	}
-	passHour(r, t)
 	var lastPruning time.Time
 	for _, t := range r.tenants {
 		t.backups = nil
 		r.await(nothingLeaks, func() error {
 			if time.Since(lastPruning) > pruningInterval {
+				// A Plan announces its rules again when it notices the end of a Replace, which may be only now.
+				passHour(r, t)
 				r.must(r.env.PruneMirror(r.ctx))
 				lastPruning = time.Now()
 			}
