@@ -71,7 +71,7 @@ func TestFind(t *testing.T) {
 
 	var table, document bytes.Buffer
 	require.NoError(t, Report{Items: items}.Table(&table))
-	require.Regexp(t, `(?m)^a +one +2026-01-02T02:00:00Z +1Ki +\? +unknown +- +Found$`, table.String())
+	require.Regexp(t, `(?m)^a +one +2026-01-02T02:00:00Z +100 B +\? +unknown +- +Found$`, table.String())
 	require.Regexp(t, `(?m)^a/prod +a +a_prod`, table.String(), "what a new control plane needs")
 	require.NotContains(t, table.String(), "\x1b")
 	require.NoError(t, Report{}.JSON(&document))

@@ -13,8 +13,6 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"k8s.io/apimachinery/pkg/api/resource"
-
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
@@ -87,7 +85,7 @@ func (r Report) printSnapshots(out io.Writer) error {
 			cmp.Or(item.Namespace, "?"),
 			cmp.Or(item.Backup, printable(item.Key)),
 			item.TakenAt.Format(time.RFC3339),
-			formatSize(item.SizeBytes),
+			text.Size(item.SizeBytes),
 			cmp.Or(item.EtcdVersion, "?"),
 			lineage.Short(item.Lineage),
 			item.kindColumn(),
@@ -236,19 +234,4 @@ func (r Report) controlPlaneRows() []string {
 	}
 	slices.Sort(rows)
 	return rows
-}
-
-// formatSize returns a short Kubernetes quantity. It rounds down to MiB from 10 MiB on, and up to KiB below that.
-func formatSize(sizeBytes int64) string {
-	const (
-		kib = 1 << 10
-		mib = 1 << 20
-	)
-	var rounded int64
-	if sizeBytes >= 10*mib {
-		rounded = sizeBytes / mib * mib
-	} else {
-		rounded = (sizeBytes + kib - 1) / kib * kib
-	}
-	return resource.NewQuantity(rounded, resource.BinarySI).String()
 }

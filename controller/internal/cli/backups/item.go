@@ -18,6 +18,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
+// incomplete is the verification of a Backup without a status, which cannot be restored whatever its labels say.
+const incomplete = "Incomplete"
+
 // item is one Backup. Its JSON form is the output of "backups -o json".
 type item struct {
 	Namespace    string    `json:"namespace"`
@@ -120,6 +123,8 @@ func verificationOf(b *backupsv1alpha1.Backup) string {
 	switch {
 	case b.Status.Phase == backupsv1alpha1.BackupFailed:
 		return backupsv1alpha1.ProofFailed
+	case b.Status.Phase == "":
+		return incomplete
 	case label != "":
 		return label
 	case offsite.OnlyInMirror(b):
@@ -133,7 +138,7 @@ func verificationOf(b *backupsv1alpha1.Backup) string {
 // has expired or is misplaced, or whose signing key is no longer trusted.
 func changeLogBaseOf(b *backupsv1alpha1.Backup) *changeLogBase {
 	base, isBase := logstate.BaseOf(b)
-	if !isBase {
+	if !isBase || b.Status.Phase == "" {
 		return nil
 	}
 	// The controller sets Expires only once the base is too old, so it need not be compared with the current time.

@@ -62,7 +62,7 @@ func printTable(t *terminal.Terminal, items []item, namespace string, now time.T
 }
 
 func (i item) sizeCell() any {
-	if i.Kubernetes != "" {
+	if i.SizeBytes == 0 {
 		return "-"
 	}
 	return text.Size(i.SizeBytes)
@@ -70,7 +70,7 @@ func (i item) sizeCell() any {
 
 func (i item) verificationCell() any {
 	switch {
-	case i.Verification == backupsv1alpha1.ProofFailed:
+	case i.Verification == backupsv1alpha1.ProofFailed, i.Verification == incomplete:
 		return terminal.Red(i.Verification)
 	case i.unreadable != "":
 		return terminal.Red(i.unreadable)

@@ -81,3 +81,15 @@ func TestABackupShowsItsVerificationOnlyIfItCanBeRead(t *testing.T) {
 		require.Equal(t, want, newEtcdItem(backup, nil, nil).verificationCell(), reason)
 	}
 }
+
+func TestABackupWithoutAStatusIsListedAsIncomplete(t *testing.T) {
+	a := fleettest.NewTenant("a")
+	a.Log(backupsv1alpha1.ReasonChangeLogCurrent, 0)
+	a.Backup.Status = backupsv1alpha1.BackupStatus{}
+
+	listed := newEtcdItem(a.Backup, nil, nil)
+
+	require.Equal(t, terminal.Red("Incomplete"), listed.verificationCell())
+	require.Equal(t, "-", listed.sizeCell())
+	require.Nil(t, listed.Base)
+}
