@@ -56,8 +56,8 @@ type probeState struct {
 	failingSince map[types.UID]time.Time
 	// retryAt is when the failed probes are repeated.
 	retryAt time.Time
-	// relocated has the Backups that do not wait for their turn, because their location may have changed.
-	relocated map[types.UID]bool
+	// dueAtOnce has the Backups that do not wait for their turn, because their location may have changed.
+	dueAtOnce map[types.UID]bool
 }
 
 // setupProbes adds the controller that looks for the objects of existing Backups. Its requests name only a namespace.
@@ -151,9 +151,9 @@ func (r *Reconciler) probeNamespace(ctx context.Context, request reconcile.Reque
 	round, nextRoundAt := roundOf(namespace, now)
 	state := r.probeStateOf(namespace, round)
 	if relocated {
-		state.relocated = map[types.UID]bool{}
+		state.dueAtOnce = map[types.UID]bool{}
 		for i := range all {
-			state.relocated[all[i].UID] = true
+			state.dueAtOnce[all[i].UID] = true
 		}
 	}
 	roundHasBegun := round != state.lastRound
@@ -279,23 +279,12 @@ func (r *Reconciler) runRound(
 		if !failedBefore {
 			since = now
 		}
-		// Whether a Backup is misplaced follows from its strategy. So neither the start nor the end of that state needs a
-		// confirmation or a retry.
-		isOrWasMisplaced := result.misplaced || result.wasMisplaced
-		concernsMove := isOrWasMisplaced && result.finding == unreadable
-		storeFailed := result.finding != present && !concernsMove
-		// An unreadable store says nothing about an older Backup. The problem is reported on the newest Backup instead.
-		watchedClosely := newest[backup.uid] || failedBefore || concernsMove
-		if result.finding == unreadable && !watchedClosely {
-			continue
+		watchedClosely := newest[backup.uid] || failedBefore
+		save, repeat := result.nextSteps(watchedClosely, now.Sub(since))
+		if save && !r.saveProbeResult(ctx, backup.key) {
+			repeat = true
 		}
-
-		saved := true
-		confirmed := !storeFailed || now.Sub(since) >= confirmAfter
-		if result.changed && confirmed {
-			saved = r.saveProbeResult(ctx, backup.key)
-		}
-		if storeFailed || !saved {
+		if repeat {
 			failingSince[backup.uid] = since
 		}
 	}
@@ -310,6 +299,23 @@ func (r *Reconciler) runRound(
 	return nil
 }
 
+// nextSteps decides whether a probe's result is saved in the Backup's status now, and whether the probe is repeated.
+func (r probeResult) nextSteps(watchedClosely bool, failingFor time.Duration) (save, repeat bool) {
+	isOrWasMisplaced := r.misplaced || r.wasMisplaced
+	switch {
+	case r.finding == present:
+		return r.changed, false
+	case r.finding == unreadable && isOrWasMisplaced:
+		// That state follows from the strategy, so neither its start nor its end needs a confirmation.
+		return r.changed, false
+	case r.finding == unreadable && !watchedClosely:
+		// An unreadable store says nothing about an older Backup. The problem is reported on the newest Backup instead.
+		return false, false
+	default:
+		return r.changed && failingFor >= confirmAfter, true
+	}
+}
+
 // probeDueBackups probes the newest Backups, the Backups whose last probe failed, and the older Backups whose turn has
 // come since the last round. It returns the result of each probe that could be run.
 func (r *Reconciler) probeDueBackups(
@@ -317,7 +323,7 @@ func (r *Reconciler) probeDueBackups(
 ) map[types.UID]probeResult {
 	results := map[types.UID]probeResult{}
 	probe := func(backup backupSummary) probeResult {
-		delete(state.relocated, backup.uid)
+		delete(state.dueAtOnce, backup.uid)
 		result, err := r.probeBackup(ctx, backup.key, newest[backup.uid])
 		if err != nil {
 			log.FromContext(ctx).Info("cannot look for the object of a Backup",
@@ -355,7 +361,7 @@ func (r *Reconciler) probeDueBackups(
 			continue
 		}
 		// If the newest Backup is missing, an older Backup is about to take its place, and may be missing too.
-		urgent := newestIsMissing || newestWasRelocated || state.relocated[backup.uid]
+		urgent := newestIsMissing || newestWasRelocated || state.dueAtOnce[backup.uid]
 		due := urgent || hasTurn(backup.uid, state.lastRound, round)
 		if due && !storeIsUnreadable {
 			result := probe(backup)
