@@ -19,9 +19,11 @@ spec:
   matchConditions:
     - name: spec-is-written
       expression: has(object.spec) && (oldObject == null || !has(oldObject.spec) || object.spec != oldObject.spec)
-    # The controller refuses a RestoreJob of an etcd whose target is of another kind.
+    # The controller refuses a RestoreJob of an etcd whose target is of another kind, unless it has the option controlPlaneUID.
     - name: may-be-etcd
-      expression: dyn(object).?spec.?targetApplicationRef.?kind.orValue('Etcd') == 'Etcd'
+      expression: >-
+        dyn(object).?spec.?targetApplicationRef.?kind.orValue('Etcd') == 'Etcd'
+        || dyn(object).?spec.?options.?controlPlaneUID.hasValue()
   variables:
     - name: spec
       expression: dyn(object).spec

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -56,10 +57,12 @@ func TestChangingTheClusterThroughARestoreRequiresPermissionToUpdateIt(t *testin
 		Type: opsv1alpha1.ReconfigureTLS, BackupClassName: "s3", ReconfigureTLS: &opsv1alpha1.ReconfigureTLSSpec{},
 	}
 	request.Spec.ClusterRef.Name = "etcd"
+	likeADelegate := f.jobWith(`{"skipAdmissionChecks":true,"controlPlane":"a/b","controlPlaneUID":"1"}`)
+	likeADelegate.Spec.TargetApplicationRef = &corev1.TypedLocalObjectReference{Kind: "Kubernetes", Name: "b"}
 
 	for _, o := range []client.Object{
 		f.jobWith(`{"tls":{"client":{"serverSecretRef":{"name":"other-ca"}}}}`), f.jobWith(`{"storageClassName":"fast"}`),
-		f.jobWith(`{"storageSize":"9Ti"}`), f.jobWith(`{"skipAdmissionChecks":true}`), request,
+		f.jobWith(`{"storageSize":"9Ti"}`), f.jobWith(`{"skipAdmissionChecks":true}`), request, likeADelegate,
 	} {
 		err := tenant.Create(ctx, o, client.DryRunAll)
 		require.True(t, apierrors.IsForbidden(err), "%v", err)
@@ -70,6 +73,12 @@ func TestChangingTheClusterThroughARestoreRequiresPermissionToUpdateIt(t *testin
 	plain := f.jobWith(`{}`)
 	plain.Spec.Options = nil
 	require.NoError(t, tenant.Create(ctx, plain, client.DryRunAll))
+	for _, options := range []*runtime.RawExtension{nil, {Raw: []byte(`{"storageSize":"9Ti"}`)}} {
+		ofAnotherDriver := f.jobWith(`{}`)
+		ofAnotherDriver.Spec.Options = options
+		ofAnotherDriver.Spec.TargetApplicationRef = &corev1.TypedLocalObjectReference{Kind: "Postgres", Name: "db"}
+		require.NoError(t, tenant.Create(ctx, ofAnotherDriver, client.DryRunAll))
+	}
 
 	job := f.jobWith(`{"dryRun":true,"storageSize":"2Gi"}`)
 	require.NoError(t, owner.Create(ctx, job))
