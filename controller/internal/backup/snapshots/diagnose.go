@@ -137,10 +137,10 @@ func (m Manager) listPods(ctx context.Context, namespace, snapshot string) ([]co
 	return list.Items, nil
 }
 
-// LacksPod reports whether the Job of a started snapshot is known to have no Pod.
+// LacksPod reports whether a snapshot is known to have no Pod.
 func (m Manager) LacksPod(ctx context.Context, snapshot *etcdv1alpha2.EtcdSnapshot) bool {
 	jobPods, err := m.listPods(ctx, snapshot.Namespace, snapshot.Name)
-	return err == nil && len(jobPods) == 0 && snapshot.Status.Phase == etcdv1alpha2.SnapshotStarted
+	return err == nil && len(jobPods) == 0
 }
 
 // diagnosePod returns the problem of the latest Pod of the operator's Job. If a sidecar has kept that Pod running for

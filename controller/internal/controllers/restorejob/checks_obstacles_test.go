@@ -157,6 +157,22 @@ func TestARefusedSafetyPodWaitsForTheQuotaOfTheDownloadCheck(t *testing.T) {
 	f.requireRefused("r", backupsv1alpha1.ReasonSafetySnapshotFailed)
 }
 
+func TestASafetySnapshotWhoseJobIsRefusedSaysSo(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.setupSingleMember("r")
+	f.awaitSafetyWithoutPod()
+	// The operator only logs that it cannot create the Job.
+	snapshot := &f.snapshots()[0]
+	snapshot.Status.Phase = etcdv1alpha2.SnapshotPending
+	snapshot.Status.Conditions = nil
+	require.NoError(t, f.admin.Status().Update(t.Context(), snapshot))
+	require.Regexp(t, "is waiting.*has no Job.*safetySnapshot to false", f.nextMessage("r"))
+
+	require.Error(t, f.fillPodQuota())
+	require.Regexp(t, "is waiting.*exceeded quota.*safetySnapshot to false", f.nextMessage("r"))
+}
+
 func TestAnOldClaimAboveALimitRangeDoesNotRefuseASmallerOne(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

@@ -1,8 +1,10 @@
 package steps
 
 import (
+	"cmp"
 	"context"
 
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadcheck"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -29,7 +31,8 @@ func (rc *Context) observeRefusedSafetyPod(ctx context.Context) {
 		return
 	}
 	if refusal == "" {
-		facts.Detail += "; " + stopWaitingAdvice
+		const noJob = "it has no Job: a quota or a policy may reject that, see the operator's log"
+		facts.Detail = cmp.Or(facts.Detail, noJob) + "; " + stopWaitingAdvice
 		return
 	}
 
@@ -37,7 +40,10 @@ func (rc *Context) observeRefusedSafetyPod(ctx context.Context) {
 	check := rc.Checkpoint.DownloadCheck.Result
 	checkHadPod := rc.State.Download.PodExists || (check != nil && check.Outcome != downloadcheck.NotRun)
 	withinGrace := rc.State.Now.Sub(snapshot.CreationTimestamp.Time) < sharedQuotaGrace
-	if byQuota && checkHadPod && withinGrace {
+	quotaMayBeFreed := byQuota && checkHadPod && withinGrace
+	// A policy for Pods may refuse the Job too, as Kyverno's do. But the operator may also just be slow.
+	lacksJob := snapshot.Status.Phase == etcdv1alpha2.SnapshotPending
+	if quotaMayBeFreed || lacksJob {
 		facts.Detail = problem + "; " + stopWaitingAdvice
 		return
 	}
