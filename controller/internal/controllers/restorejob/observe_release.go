@@ -16,6 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/helm"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
@@ -73,11 +74,28 @@ func mustAwaitHelm(ctx context.Context, rc *steps.Context) (bool, error) {
 	if inGracePeriod || !fenceSuffices {
 		return true, nil
 	}
+	if uninstalls, err := actionMayUninstall(ctx, rc); err != nil || uninstalls {
+		return true, err
+	}
 	if rc.Cluster == nil {
 		return false, nil
 	}
 	votes, err := rc.CountVoters(ctx)
 	return votes.CanServe(), err
+}
+
+// actionMayUninstall reports whether the running action may be an install whose failure deletes the cluster. While
+// Flux reinstalls a release after "helm uninstall", the HelmRelease still has its old history, and so looks safe.
+func actionMayUninstall(ctx context.Context, rc *steps.Context) (bool, error) {
+	if !flux.UninstallsFailedInstall(rc.Release.Typed) {
+		return false, nil
+	}
+	release, err := findDeployedRelease(ctx, rc)
+	if err != nil {
+		return false, err
+	}
+	status, err := helm.RevisionStatus(ctx, rc.Reader, rc.Key(release.name), release.revision)
+	return status != helm.StatusDeployed, err
 }
 
 // releaseName returns the name of the HelmRelease. That is the name in the checkpoint, or else the name in the

@@ -14,6 +14,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/helm"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
@@ -78,6 +79,21 @@ func TestARestoreDoesNotWaitForAHelmActionThatWaitsForTheEtcd(t *testing.T) {
 	job := f.finish("again")
 	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
 	require.Nil(t, f.suspended())
+}
+
+func TestARestoreWaitsForAReinstallWhoseFailureUninstalls(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.setupWaitingHelm("again")
+	f.patchRelease(`{"spec":{"install":{"remediation":{"retries":-1}}}}`)
+	f.setDeployedHistory()
+	f.beginHelmAction()
+	require.Equal(t, "WaitIdle", f.ruleAfterSuspension("again", flux.SuspendGracePeriod), "Helm has no such revision")
+
+	secret := helmReleaseSecret(t, f.ns)
+	secret.Labels = map[string]string{helm.LabelStatus: helm.StatusDeployed}
+	f.create(secret)
+	require.Equal(t, "Fence", f.ruleAfterSuspension("again", flux.SuspendGracePeriod), "the action is an upgrade")
 }
 
 func TestARestoreWaitsForAnyOtherHelmAction(t *testing.T) {

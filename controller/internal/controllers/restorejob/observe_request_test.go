@@ -92,6 +92,11 @@ func helmReleaseSecret(t *testing.T, ns string) *corev1.Secret {
 func (f *fixture) createDeployedRelease() {
 	f.t.Helper()
 	f.create(newRelease(), helmReleaseSecret(f.t, f.ns))
+	f.setDeployedHistory()
+}
+
+func (f *fixture) setDeployedHistory() {
+	f.t.Helper()
 	hr := &fluxv2.HelmRelease{}
 	require.NoError(f.t, f.admin.Get(f.t.Context(), client.ObjectKey{Namespace: f.ns, Name: "etcd"}, hr))
 	at := metav1.Now()

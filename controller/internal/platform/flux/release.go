@@ -186,21 +186,24 @@ func usesServerSideApply(setting string, appliedBefore bool) bool {
 // unsafeInstall returns why a release that was never deployed could delete the restored cluster. Flux treats its next
 // action as an install, and uninstalls if that fails.
 func unsafeInstall(hr *fluxv2.HelmRelease) string {
-	install := hr.Spec.Install
-	if install == nil || install.Remediation == nil {
-		return ""
-	}
-	onlyRetries := install.Strategy != nil && install.Strategy.Name == fluxv2.StrategyRetryOnFailure
-	if onlyRetries || deployedOnce(hr) {
-		return ""
-	}
-	remediates := install.Remediation.Retries != 0 || ptr.Deref(install.Remediation.RemediateLastFailure, false)
-	if !remediates {
+	if deployedOnce(hr) || !UninstallsFailedInstall(hr) {
 		return ""
 	}
 	return "it has never been installed successfully, and spec.install.remediation uninstalls after a failed " +
 		"install, which would delete the restored cluster: set spec.install.strategy.name to RetryOnFailure, " +
 		"or remove the remediation"
+}
+
+// UninstallsFailedInstall reports whether Flux remediates a failed install, which deletes the release's objects.
+func UninstallsFailedInstall(hr *fluxv2.HelmRelease) bool {
+	install := hr.Spec.Install
+	if install == nil || install.Remediation == nil {
+		return false
+	}
+	if install.Strategy != nil && install.Strategy.Name == fluxv2.StrategyRetryOnFailure {
+		return false
+	}
+	return install.Remediation.Retries != 0 || ptr.Deref(install.Remediation.RemediateLastFailure, false)
 }
 
 func deployedOnce(hr *fluxv2.HelmRelease) bool {

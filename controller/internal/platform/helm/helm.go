@@ -94,7 +94,7 @@ const (
 func DeployedRevision(ctx context.Context, r client.Reader, release client.ObjectKey) (int, error) {
 	revision := 1
 	for {
-		status, err := revisionStatus(ctx, r, release, revision)
+		status, err := RevisionStatus(ctx, r, release, revision)
 		if err != nil {
 			return 0, err
 		}
@@ -119,7 +119,7 @@ func deployedAround(ctx context.Context, r client.Reader, release client.ObjectK
 	for _, direction := range []int{newer, older} {
 		for distance := range maxHistory {
 			revision := start + distance*direction
-			status, err := revisionStatus(ctx, r, release, revision)
+			status, err := RevisionStatus(ctx, r, release, revision)
 			if err != nil {
 				return revision, err
 			}
@@ -134,8 +134,8 @@ func deployedAround(ctx context.Context, r client.Reader, release client.ObjectK
 	return 0, nil
 }
 
-// revisionStatus returns the status of a revision, or "" if its Secret does not exist.
-func revisionStatus(ctx context.Context, r client.Reader, release client.ObjectKey, revision int) (string, error) {
+// RevisionStatus returns the status of a revision, or "" if its Secret does not exist.
+func RevisionStatus(ctx context.Context, r client.Reader, release client.ObjectKey, revision int) (string, error) {
 	secret := apis.Metadata(corev1.SchemeGroupVersion.WithKind("Secret"))
 	name := SecretName(release.Name, revision)
 	key := client.ObjectKey{Namespace: release.Namespace, Name: name}
