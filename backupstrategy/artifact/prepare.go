@@ -84,6 +84,9 @@ func Prepare(ctx context.Context, f File, facts database.Facts, o PrepareOptions
 	if err := database.RaiseRevision(path, revision); err != nil {
 		return Prepared{}, err
 	}
+	if err := checkStructure(ctx, path); err != nil {
+		return Prepared{}, err
+	}
 	if err := database.EndDowngrade(path); err != nil {
 		return Prepared{}, err
 	}
@@ -146,6 +149,13 @@ func shrinkAndSeal(ctx context.Context, path string, facts database.Facts) (_ Su
 		return Sums{}, err
 	}
 	return sum.seal(f)
+}
+
+// checkStructure reads all pages again after a write, as etcdutl does. Some damage to a branch page breaks the tree
+// only once bbolt writes below that page.
+func checkStructure(ctx context.Context, path string) error {
+	const sizeOfFile = 0
+	return database.Revisions(ctx, path, sizeOfFile, func(database.Revision) error { return nil })
 }
 
 // checkRevision verifies that the revision was bumped and compacted.

@@ -16,8 +16,8 @@ const (
 
 // tryEtcdutl checks that etcdutl accepts the snapshot, because the first member of a restored cluster depends on that.
 //
-// etcdutl gets the snapshot without its keys and leases. It interprets neither, and Inspect has checked their pages.
-// With them, it would copy and sync the whole file, and then walk through it several times.
+// etcdutl gets the snapshot without its keys and leases. It would check only their pages and revisions, which Inspect
+// and checkStructure do too. With them, it would copy and sync the whole file, and then walk through it several times.
 func (o PrepareOptions) tryEtcdutl(ctx context.Context, f File, revision int64) (err error) {
 	trial := File{Path: o.Workspace.Path(trialName)}
 	defer func() { err = errors.Join(err, os.RemoveAll(trial.Path), os.RemoveAll(o.Workspace.Path(dataName))) }()

@@ -167,7 +167,7 @@ func parseRevision(b []byte) (main int64, deleted, ok bool) {
 		return 0, false, false
 	}
 
-	negative := b[0] > 0x7f
+	negative := b[0] > 0x7f || b[revisionSubOffset] > 0x7f
 	if negative || b[revisionSeparatorOffset] != '_' {
 		return 0, false, false
 	}

@@ -218,6 +218,9 @@ func (p *page) orderedElement(i int, before, to []byte) (element, error) {
 	if err != nil {
 		return e, err
 	}
+	if len(e.key) == 0 {
+		return e, damagedAt(e.at, "entry %d of page %d has an empty key", i, p.id)
+	}
 
 	order := bytes.Compare(before, e.key)
 	repeatsKey := order == 0 && i > 0
