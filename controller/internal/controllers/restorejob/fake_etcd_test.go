@@ -70,6 +70,9 @@ func (m *fakeMember) CountKeys(ctx context.Context, revision int64) (int64, erro
 	if s, err := m.Status(ctx); err != nil || revision > s.Revision {
 		return 0, fmt.Errorf("no revision %d yet: %w", revision, err)
 	}
+	if m.f.countKeys != nil {
+		return m.f.countKeys()
+	}
 	return 7, nil
 }
 

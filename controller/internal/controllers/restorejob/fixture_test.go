@@ -84,6 +84,8 @@ type fixture struct {
 	memberStatus func(member string, s etcd.Status) (etcd.Status, error)
 	// refuseRead, if set, can fail a client's read.
 	refuseRead func(as etcd.Target) error
+	// countKeys, if set, replaces a member's key count.
+	countKeys func() (int64, error)
 }
 
 // backupRevision is the revision of the snapshot in the Backup that newBackup returns.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 )
 
 // onSafetyStaging calls a hook whenever the safety snapshot is staged. The first staging is that of the Backup.
@@ -95,6 +96,19 @@ func TestClusterThatRecoversDuringTheStagingIsKept(t *testing.T) {
 	require.Empty(t, condition(job, "RolledBack"))
 	require.Equal(t, 1, count(f.writes, "delete EtcdCluster"))
 	require.Empty(t, f.stagedKeys())
+}
+
+func TestWrongKeyCountIsRolledBackAfterACompactionHidesIt(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.setupSingleMember("again")
+	f.countKeys = func() (int64, error) { return 1, nil }
+	f.runUntilMessage("again", `staging Backup "again"`)
+
+	f.countKeys = func() (int64, error) { return 0, etcd.ErrCompacted }
+	job := f.finish("again")
+	require.Equal(t, "True/RolledBack", condition(job, "RolledBack"), job.Status.Message)
+	require.Contains(t, job.Status.Message, "but the snapshot has 7")
 }
 
 func TestFailedStagingKeepsTheClusterAndNamesTheRestoreCommand(t *testing.T) {

@@ -56,6 +56,8 @@ type Rollback struct {
 	FailedClusterID string    `json:"failedClusterID,omitempty"`
 	// Cause describes the failure.
 	Cause string `json:"cause"`
+	// WrongData means that the cluster started with the wrong data, from which it cannot recover.
+	WrongData bool `json:"wrongData,omitempty"`
 }
 
 // MemberConfig is what the members of the captured cluster ran with. Edits of an EtcdCluster apply to new members only,

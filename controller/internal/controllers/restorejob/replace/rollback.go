@@ -111,6 +111,7 @@ func describeRollback(rc *steps.Context) *checkpoint.Rollback {
 		FailedUID:       rc.Cluster.GetUID(),
 		FailedClusterID: rc.State.Cluster.ClusterID,
 		Cause:           status.Brief(clusterFailure(rc.State)),
+		WrongData:       dataDefinitelyWrong(rc.State),
 	}
 }
 
@@ -124,6 +125,10 @@ func clusterFailure(s state.Observed) string {
 	}
 	if dataDefinitelyWrong(s) {
 		return "the restored data are not as expected: " + s.DefiniteMismatch()
+	}
+	// A compaction during the staging hides a wrong key count, and later writes hide a low revision.
+	if s.RollbackPlanned() && s.Checkpoint.PlannedRollback.WrongData {
+		return s.Checkpoint.PlannedRollback.Cause
 	}
 
 	// All other failures count only at the deadline. They still count after a planned rollback has moved it.
