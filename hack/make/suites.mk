@@ -5,7 +5,7 @@ MAIN_JOB := ^TestBackUpDamageRestore$$
 # These run scripts and the go command, whose changes Go's test cache would miss.
 SCRIPT_TESTS := ./hack ./hack/{prebuilt,release,testreport}
 # Each list starts with its slow packages, so that none of them runs alone at the end.
-SLOW := ./controller/internal/controllers/{restorejob,backupjob,changelogs,retention,protection,opsrequest}
+SLOW := ./controller/internal/controllers/{restorejob,backupjob,changelogs,retention,protection}
 SLOW += ./controller/internal/{platform/cozystack,restore/keysync} ./tests/{chart/live,conformance,bench/installation}
 UNIT := ./controller/internal/controllers/{opsrequest,restorejob} ./controller/... ./backupstrategy/... ./docs
 E2E := ./tests/chaos/replay ./tests/e2e/{backuprestore,opsrequest} ./tests/contract ./tests/e2e/gitops ./tests/chaos/faults ./tests/e2e/liverestore
