@@ -13,7 +13,7 @@ import (
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 )
@@ -45,7 +45,7 @@ type restorability struct {
 	// newestMisplaced is the newest Backup that its strategy cannot locate, or nil.
 	newestMisplaced *protectionv1alpha1.Backup
 	// sizes are those of newestMeasured, the newest Backup that records them.
-	sizes          verifier.DataSizes
+	sizes          snapshotinfo.DataSizes
 	newestMeasured *protectionv1alpha1.Backup
 }
 
@@ -66,7 +66,7 @@ func (r *restorability) add(backup *backupsv1alpha1.Backup, usable *protectionv1
 		r.newestChecked = evidence
 	}
 
-	sizes, measured := verifier.ParseDataSizes(backup.Annotations[backupsv1alpha1.AnnotationDataBytes])
+	sizes, measured := snapshotinfo.ParseDataSizes(backup.Annotations[backupsv1alpha1.AnnotationDataBytes])
 	if measured && isNewerBackup(usable, r.newestMeasured) {
 		r.newestMeasured = usable
 		r.sizes = sizes

@@ -26,6 +26,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
@@ -205,7 +206,7 @@ func (t *costedTenant) upload() error {
 }
 
 func (t *costedTenant) probe() error {
-	wanted := verifier.StagedSnapshot{Key: t.source.Key, SizeBytes: t.source.SizeBytes}
+	wanted := snapshotinfo.StagedSnapshot{Key: t.source.Key, SizeBytes: t.source.SizeBytes}
 	return t.verifier.CheckReadable(t.ctx, costNamespace, t.source, wanted)
 }
 
@@ -243,7 +244,7 @@ func (t *costedTenant) copy() (err error) {
 	if err := t.listCopies(); err != nil {
 		return err
 	}
-	prepare := func(context.Context, verifier.Verified) (*offsite.Mirror, mirror.Request, error) {
+	prepare := func(context.Context, snapshotinfo.Verified) (*offsite.Mirror, mirror.Request, error) {
 		request := mirror.Request{Name: t.copyName, SizeBytes: t.source.SizeBytes, Checksum: t.source.Checksum}
 		return t.mirror, request, t.listCopies()
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 )
 
@@ -37,7 +37,7 @@ const storeTimeout = 5 * time.Second
 type Store interface {
 	// CheckExists checks that an object exists. For a missing object or a wrong size, it returns an error of package
 	// store.
-	CheckExists(ctx context.Context, namespace string, source location.Source, wanted verifier.StagedSnapshot) error
+	CheckExists(ctx context.Context, namespace string, source location.Source, wanted snapshotinfo.StagedSnapshot) error
 	// CheckOperatorCanWrite checks that the operator's snapshot Job could write a new object.
 	CheckOperatorCanWrite(ctx context.Context, namespace string, source location.Source) error
 }
@@ -101,7 +101,7 @@ func (m Manager) diagnoseStore(
 
 	// CheckExists takes the description of a staged snapshot. Only the key is known here.
 	object := location.Snapshot(destination, snapshot.Name)
-	err := m.Store.CheckExists(ctx, snapshot.Namespace, object, verifier.StagedSnapshot{Key: object.Key})
+	err := m.Store.CheckExists(ctx, snapshot.Namespace, object, snapshotinfo.StagedSnapshot{Key: object.Key})
 	if errors.Is(err, store.ErrMissingKeyDenied) {
 		return fmt.Sprintf("; %v; %s", store.ErrMissingKeyDenied, store.MissingKeyDeniedAdvice)
 	}

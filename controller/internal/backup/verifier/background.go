@@ -14,6 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
 
@@ -279,7 +280,7 @@ func mirrorOwner(name string) string { return "mirror/" + name }
 // nothing is written.
 func (v *Verifier) Copy(
 	ctx context.Context, namespace string, source location.Source, mirrorName string, task Task,
-	prepare func(context.Context, Verified) (*offsite.Mirror, mirror.Request, error),
+	prepare func(context.Context, snapshotinfo.Verified) (*offsite.Mirror, mirror.Request, error),
 ) (stored mirror.Stored, err error) {
 	needs := backgroundNeeds(namespace, "copy", v.sizeOf(ctx, namespace, source), withoutTestRestore)
 	err = v.inBackground(ctx, mirrorOwner(mirrorName), needs, task, func(ctx context.Context, w *worker.Worker) error {

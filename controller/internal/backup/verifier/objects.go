@@ -11,12 +11,13 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 )
 
 // CheckExists checks that an object exists and has the expected size. It uses the same credentials as the first member
 // of a restored cluster.
 func (v *Verifier) CheckExists(
-	ctx context.Context, namespace string, source location.Source, expected StagedSnapshot,
+	ctx context.Context, namespace string, source location.Source, expected snapshotinfo.StagedSnapshot,
 ) error {
 	bucket, err := v.openStore(ctx, namespace, source)
 	if err != nil {
@@ -29,7 +30,7 @@ func (v *Verifier) CheckExists(
 // CheckReadable is like CheckExists, but also reads the object's last byte. A store that keeps its metadata apart from
 // its data, as SeaweedFS does, still answers HEAD after it has lost the data.
 func (v *Verifier) CheckReadable(
-	ctx context.Context, namespace string, source location.Source, expected StagedSnapshot,
+	ctx context.Context, namespace string, source location.Source, expected snapshotinfo.StagedSnapshot,
 ) error {
 	bucket, err := v.openStore(ctx, namespace, source)
 	if err != nil {
@@ -57,7 +58,7 @@ func (v *Verifier) CheckReadable(
 }
 
 // checkSize returns the size of an object, or an error if that is not the expected size.
-func checkSize(ctx context.Context, bucket store.Reader, expected StagedSnapshot) (int64, error) {
+func checkSize(ctx context.Context, bucket store.Reader, expected snapshotinfo.StagedSnapshot) (int64, error) {
 	info, err := bucket.Head(ctx, expected.Key)
 	if err != nil {
 		return 0, err

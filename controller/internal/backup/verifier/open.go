@@ -8,12 +8,13 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
 
 // OpenSnapshot is a verified snapshot whose keys stay in the controller's scratch directory until it is closed.
 type OpenSnapshot struct {
-	Verified Verified
+	Verified snapshotinfo.Verified
 	Facts    artifact.Facts
 	// Keys are the keys below the requested prefix.
 	Keys *keyspace.Snapshot

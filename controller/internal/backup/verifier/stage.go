@@ -4,19 +4,18 @@ import (
 	"context"
 	"fmt"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
 
 // Stage creates the planned staged snapshot and uploads it. If the worker that verified the source is gone, Stage
 // downloads the source again. That download must have the verified sha256. owner is the RestoreJob's UID.
 func (v *Verifier) Stage(
-	ctx context.Context, restore Restore, owner string, source location.Source, verified Verified, plan StagedSnapshot,
-) (StagedSnapshot, error) {
+	ctx context.Context, restore Restore, owner string, source location.Source, verified snapshotinfo.Verified, plan snapshotinfo.StagedSnapshot,
+) (snapshotinfo.StagedSnapshot, error) {
 	// With a change log, verified describes the state after the log was applied, and not the object in the store. The
 	// base's checksum and the log's hash chain then guarantee that a second download has the same result.
 	if source.Log == nil {
@@ -83,28 +82,3 @@ func (v *Verifier) Discard(ctx context.Context, namespace, owner string, source 
 	}
 	return store.Purge(ctx, bucket, key)
 }
-
-// StagedSnapshot is the copy of a snapshot from which the restored cluster starts. It is saved in the checkpoint before
-// the upload, so that the object can be found after a controller restart.
-type StagedSnapshot struct {
-	Key string `json:"key"` // next to the source's key
-	// Bump is added to the revision. Live is the highest revision that a member reported, or 0.
-	Bump int64 `json:"bump"`
-	Live int64 `json:"live,omitempty"`
-
-	// Revision is the initial revision of the cluster. It is 0 until the upload has finished.
-	Revision  int64  `json:"revision,omitempty"`
-	SizeBytes int64  `json:"sizeBytes,omitempty"`
-	Checksum  string `json:"checksum,omitempty"`
-	Etcdutl   string `json:"etcdutl,omitempty"`
-	// Discarded means that the object needs no further cleanup.
-	Discarded bool `json:"discarded,omitempty"`
-	// FailedAt is the time of the first failed deletion. From then on, the periodic sweep retries it.
-	FailedAt *metav1.Time `json:"failedAt,omitempty"`
-}
-
-// Stored reports whether the upload has finished.
-func (s *StagedSnapshot) Stored() bool { return s != nil && s.Revision > 0 }
-
-// Pending reports whether the restore has not yet tried to delete the object.
-func (s *StagedSnapshot) Pending() bool { return s != nil && !s.Discarded && s.FailedAt == nil }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 )
 
 // streamedFile holds a snapshot on its way from the member to the object store.
@@ -16,24 +17,24 @@ const streamedFile = "streamed.db"
 // object that requested the snapshot. The source's size is only an estimate of the database size.
 func (v *Verifier) Store(
 	ctx context.Context, namespace, owner string, source location.Source, stream func(context.Context, io.Writer) error,
-) (Verified, error) {
+) (snapshotinfo.Verified, error) {
 	bucket, err := v.openStoreWithFreshCredentials(ctx, namespace, source)
 	if err != nil {
-		return Verified{}, err
+		return snapshotinfo.Verified{}, err
 	}
 	space, err := v.Workers.Workspace(ctx, source.SizeBytes)
 	if err != nil {
-		return Verified{}, err
+		return snapshotinfo.Verified{}, err
 	}
 	defer func() { _ = space.Close() }()
 
 	file, err := os.OpenFile(space.Path(streamedFile), os.O_CREATE|os.O_RDWR|os.O_TRUNC, 0o600)
 	if err != nil {
-		return Verified{}, err
+		return snapshotinfo.Verified{}, err
 	}
 	defer func() { _ = file.Close() }()
 	if err := stream(ctx, file); err != nil {
-		return Verified{}, err
+		return snapshotinfo.Verified{}, err
 	}
 
 	var description artifact.Description
@@ -44,7 +45,7 @@ func (v *Verifier) Store(
 		return err
 	})
 	if err != nil {
-		return Verified{}, err
+		return snapshotinfo.Verified{}, err
 	}
 
 	// The upload only reads the file, so the workspace gives up its slot and its reserved space.

@@ -15,6 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 )
 
 // The administrator's Secret is missing, so each error shows whether a copy was attempted.
@@ -56,7 +57,7 @@ func TestARejectedCopyOfCredentialsNamesItsSource(t *testing.T) {
 			Data:       map[string][]byte{"AWS_ACCESS_KEY_ID": []byte("id"), "AWS_SECRET_ACCESS_KEY": []byte("wrong")},
 		}
 		v := &Verifier{Reader: fake.NewClientBuilder().WithObjects(secret).Build()}
-		err := v.CheckExists(t.Context(), "tenant", source, StagedSnapshot{Key: "x.db"})
+		err := v.CheckExists(t.Context(), "tenant", source, snapshotinfo.StagedSnapshot{Key: "x.db"})
 		require.ErrorContains(t, err, name)
 		return err.Error()
 	}

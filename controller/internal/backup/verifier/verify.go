@@ -7,35 +7,16 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
-
-// Verified describes a snapshot that was read completely. It is stored in the checkpoint of the restore.
-type Verified struct {
-	SizeBytes int64  `json:"sizeBytes"`
-	Checksum  string `json:"checksum"` // sha256:<hex> over all bytes
-
-	DatabaseBytes int64 `json:"databaseBytes"` // without the trailing sha256
-	InUseBytes    int64 `json:"inUseBytes"`    // in pages that are not free
-	// Minor is the etcd minor version, such as 3.6. It is empty if neither the database nor the Backup records it.
-	Minor     string `json:"minor,omitempty"`
-	Revision  int64  `json:"revision"`
-	Revisions int64  `json:"revisions"` // entries, history included
-	Keys      int64  `json:"keys"`      // live keys
-	// UnleasedKeys counts the live keys without a lease. It is recorded only if the RestoreJob has the option
-	// "unwritten", which stops the restore if etcd was modified after the Backup.
-	UnleasedKeys *int64 `json:"unleasedKeys,omitempty"`
-	AuthEnabled  bool   `json:"authEnabled,omitempty"`
-	// CorruptMember is the hex ID of a member with a CORRUPT alarm in the snapshot, if there is one.
-	CorruptMember string `json:"corruptMember,omitempty"`
-}
 
 // Verify downloads a snapshot and checks it: its size and sha256 against the Backup, etcd's own sha256, and every page
 // and entry of the database. If the snapshot has authentication enabled, Verify also checks the login. It fails early
 // if there is not enough space to stage the snapshot.
 func (v *Verifier) Verify(
 	ctx context.Context, restore Restore, source location.Source, login Login,
-) (Verified, error) {
+) (snapshotinfo.Verified, error) {
 	// Verify neither compares the snapshot with a running etcd nor reads its keys.
 	verified, _, err := v.Examine(ctx, restore, source, login, nil, nil)
 	return verified, err
@@ -52,21 +33,21 @@ type Keys func(ctx context.Context, from, to []byte) iter.Seq2[keyspace.Entry, e
 func (v *Verifier) Examine(
 	ctx context.Context, restore Restore, source location.Source, login Login,
 	liveKeys iter.Seq2[[]byte, error], useKeys func(Keys, artifact.Facts),
-) (Verified, artifact.Facts, error) {
+) (snapshotinfo.Verified, artifact.Facts, error) {
 	w, err := v.workerWithSnapshot(ctx, restore, source, allKeys)
 	if err != nil {
-		return Verified{}, artifact.Facts{}, err
+		return snapshotinfo.Verified{}, artifact.Facts{}, err
 	}
 	defer v.Workers.Keep(ctx, restore.ForQueue(), w)
 
 	if liveKeys != nil {
 		if err := w.AddLiveKeys(ctx, liveKeys); err != nil {
-			return Verified{}, artifact.Facts{}, err
+			return snapshotinfo.Verified{}, artifact.Facts{}, err
 		}
 	}
 	inspected, err := w.Do(ctx, worker.Inspect{ToStage: true})
 	if err != nil {
-		return Verified{}, artifact.Facts{}, err
+		return snapshotinfo.Verified{}, artifact.Facts{}, err
 	}
 
 	// Only the worker has the password hashes of the snapshot.
@@ -75,14 +56,14 @@ func (v *Verifier) Examine(
 		return err
 	}
 	if err := v.checkLogin(ctx, restore.Namespace, inspected.Facts.Auth, login, checkPassword); err != nil {
-		return Verified{}, artifact.Facts{}, err
+		return snapshotinfo.Verified{}, artifact.Facts{}, err
 	}
 
 	if useKeys != nil {
 		keys := &workerKeys{worker: w}
 		useKeys(keys.between, inspected.Facts)
 		if keys.failure != nil {
-			return Verified{}, artifact.Facts{}, keys.failure
+			return snapshotinfo.Verified{}, artifact.Facts{}, keys.failure
 		}
 	}
 
@@ -113,8 +94,8 @@ func (k *workerKeys) between(ctx context.Context, from, to []byte) iter.Seq2[key
 	}
 }
 
-func verifiedOf(size int64, checksum string, facts artifact.Facts) Verified {
-	return Verified{
+func verifiedOf(size int64, checksum string, facts artifact.Facts) snapshotinfo.Verified {
+	return snapshotinfo.Verified{
 		SizeBytes:     size,
 		Checksum:      checksum,
 		DatabaseBytes: facts.DatabaseBytes,

@@ -33,6 +33,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
@@ -161,8 +162,8 @@ func newFixture(t *testing.T, content []byte, launcher worker.Launcher) *fixture
 	return f
 }
 
-func (f *fixture) stage(ctx context.Context, verified Verified) (StagedSnapshot, error) {
-	plan := StagedSnapshot{Key: artifact.PreparedKey(f.source.Key, "uid"), Bump: 1000}
+func (f *fixture) stage(ctx context.Context, verified snapshotinfo.Verified) (snapshotinfo.StagedSnapshot, error) {
+	plan := snapshotinfo.StagedSnapshot{Key: artifact.PreparedKey(f.source.Key, "uid"), Bump: 1000}
 	return f.Stage(ctx, tenantRestore, "uid", f.source, verified, plan)
 }
 
@@ -305,7 +306,7 @@ func TestVerificationDoesNotWaitForTheAuditOrTheCopiesOfItsTenant(t *testing.T) 
 	ctx = scratch.OnWaiting(ctx, func(bool) { cancel() })
 
 	duringCopy := func(next func()) {
-		prepare := func(context.Context, Verified) (*offsite.Mirror, mirror.Request, error) {
+		prepare := func(context.Context, snapshotinfo.Verified) (*offsite.Mirror, mirror.Request, error) {
 			next()
 			return nil, mirror.Request{}, nil
 		}

@@ -14,7 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -80,7 +80,7 @@ func newKubernetesItem(b *backupsv1alpha1.Backup) item {
 // object does not count: either a mirror has a copy, or the Backup has failed.
 func whyUnreadable(b *backupsv1alpha1.Backup) string {
 	stored := status.Find(b.Status.Conditions, backupsv1alpha1.ConditionStored)
-	if stored.Status != metav1.ConditionUnknown || verifier.IsDamageReason(stored.Reason) {
+	if stored.Status != metav1.ConditionUnknown || snapshotinfo.IsDamageReason(stored.Reason) {
 		return ""
 	}
 	return stored.Reason

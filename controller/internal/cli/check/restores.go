@@ -34,6 +34,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadcheck"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadresult"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
@@ -354,7 +355,7 @@ func (c *restoreChecks) checkDownloadPod(
 		return c.checkPullSecrets(ctx, r, cluster)
 	}
 
-	if refusal := notCreated.Refusal(downloadcheck.Stakes{ClusterExists: true, HasQuorum: hasQuorum}); refusal != nil {
+	if refusal := notCreated.Refusal(downloadresult.Stakes{ClusterExists: true, HasQuorum: hasQuorum}); refusal != nil {
 		return fault.Terminalf(refusal.Reason, "%s", refusal.Message)
 	}
 	r.warnf("%s/%s: A restore with the method Replace would continue only while etcd has no quorum, because %s.",

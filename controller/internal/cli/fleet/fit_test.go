@@ -13,7 +13,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet/fleettest"
 )
 
@@ -90,7 +90,7 @@ func TestAVolumeIsComparedWithThePagesThatARestoreWrites(t *testing.T) {
 	a.Cluster.Spec.Storage.Size = resource.MustParse("384Mi")
 	require.Equal(t, "Protected", protectionOf(t, a), "the keys and values alone fit")
 
-	a.Backup.Annotations[backupsv1alpha1.AnnotationDataBytes] = verifier.DataSizesAnnotation(database.Facts{
+	a.Backup.Annotations[backupsv1alpha1.AnnotationDataBytes] = snapshotinfo.DataSizesAnnotation(database.Facts{
 		Keys:          database.Count{Bytes: 52 * mebibyte},
 		DatabaseBytes: 102 * mebibyte,
 		InUseBytes:    102 * mebibyte,

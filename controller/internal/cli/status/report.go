@@ -20,7 +20,7 @@ import (
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
@@ -339,7 +339,7 @@ func (c *collector) readSizes(ctx context.Context, r *report) {
 	if err := c.Get(ctx, key, backup); err != nil {
 		return
 	}
-	sizes, recorded := verifier.ParseDataSizes(backup.Annotations[backupsv1alpha1.AnnotationDataBytes])
+	sizes, recorded := snapshotinfo.ParseDataSizes(backup.Annotations[backupsv1alpha1.AnnotationDataBytes])
 	if !recorded {
 		return
 	}

@@ -31,7 +31,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/recordkind"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
@@ -91,7 +91,7 @@ func (c *OrphanCleaner) watchRecords(mgr ctrl.Manager) error {
 		o.Scheme = mgr.GetScheme()
 		o.HTTPClient = mgr.GetHTTPClient()
 		o.Cache.DefaultNamespaces = map[string]cache.Config{c.Records.Namespace: {}}
-		o.Cache.DefaultLabelSelector = labels.SelectorFromSet(labels.Set{checkpoint.LabelKind: recordKind})
+		o.Cache.DefaultLabelSelector = labels.SelectorFromSet(labels.Set{recordkind.Label: recordKind})
 	})
 	if err != nil {
 		return fmt.Errorf("set up the cache of cancelled snapshots: %w", err)

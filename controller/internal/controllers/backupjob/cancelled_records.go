@@ -18,14 +18,14 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/recordkind"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 )
 
 // +kubebuilder:rbac:groups="",resources=configmaps,namespace=system,verbs=get;list;watch;create;update;delete
 
 const (
-	// recordKind is the value of the label checkpoint.LabelKind on the ConfigMaps with the records.
+	// recordKind is the value of the label recordkind.Label on the ConfigMaps with the records.
 	recordKind = "cancelled-snapshots"
 	// recordPrefix is followed by a tenant's namespace, in the name of that namespace's ConfigMap.
 	recordPrefix = recordKind + "-"
@@ -163,7 +163,7 @@ func (r CancelledRecords) read(ctx context.Context, namespace string) (*corev1.C
 	configMap := &corev1.ConfigMap{}
 	err := r.Reader.Get(ctx, key, configMap)
 	if apierrors.IsNotFound(err) {
-		labels := map[string]string{checkpoint.LabelKind: recordKind}
+		labels := map[string]string{recordkind.Label: recordKind}
 		metadata := metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name, Labels: labels}
 		return &corev1.ConfigMap{ObjectMeta: metadata}, nil
 	}

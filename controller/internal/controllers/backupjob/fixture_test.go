@@ -21,7 +21,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
@@ -44,7 +44,7 @@ type fixture struct {
 }
 
 // CheckExists fakes a read from the object store.
-func (s *fixture) CheckExists(context.Context, string, location.Source, verifier.StagedSnapshot) error {
+func (s *fixture) CheckExists(context.Context, string, location.Source, snapshotinfo.StagedSnapshot) error {
 	return s.readErr
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/recovery"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 )
@@ -120,7 +121,7 @@ func (c *copier) handleCopyError(ctx context.Context, err error) error {
 		return storeError{fmt.Errorf("copy Backup %s: %w", c.key, err)}
 	}
 
-	if verifier.IsDamage(err) && !isStoreError(err) {
+	if snapshotinfo.IsDamage(err) && !isStoreError(err) {
 		// Only the verification controller marks a Backup as failed.
 		patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%q}}}`,
 			backupsv1alpha1.AnnotationNextProof, verifyNow)
@@ -200,7 +201,7 @@ func (c *copier) setAttempts(ctx context.Context, attempts offsite.Attempts) err
 
 // prepare returns what the worker is to write, once the snapshot is verified. It admits the copy again, because the
 // queue and the download may have taken long. It returns no mirror if nothing is to be written.
-func (c *copier) prepare(ctx context.Context, snapshot verifier.Verified) (*offsite.Mirror, mirror.Request, error) {
+func (c *copier) prepare(ctx context.Context, snapshot snapshotinfo.Verified) (*offsite.Mirror, mirror.Request, error) {
 	ok, err := c.admitted(ctx, snapshot.Checksum)
 	if err != nil {
 		return nil, mirror.Request{}, err

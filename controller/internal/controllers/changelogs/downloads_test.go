@@ -15,6 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 )
 
@@ -51,7 +52,7 @@ func (f *fixture) verifyAndCopy(name string) {
 		Created:     time.Now(),
 	})
 	require.NoError(f, err)
-	prepare := func(context.Context, verifier.Verified) (*offsite.Mirror, mirror.Request, error) {
+	prepare := func(context.Context, snapshotinfo.Verified) (*offsite.Mirror, mirror.Request, error) {
 		return target, request, nil
 	}
 	_, err = f.verifier.Copy(f.Context(), f.key.Namespace, source, "offsite", verifier.Task{}, prepare)

@@ -28,6 +28,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
@@ -41,7 +42,7 @@ type Store interface {
 	// LogDirectory opens the folder with the logs and base records that are stored beside a snapshot.
 	LogDirectory(ctx context.Context, namespace string, source location.Source) (changelog.Directory, error)
 	// CheckExists returns an error if an object is missing from the store of a snapshot.
-	CheckExists(ctx context.Context, namespace string, source location.Source, object verifier.StagedSnapshot) error
+	CheckExists(ctx context.Context, namespace string, source location.Source, object snapshotinfo.StagedSnapshot) error
 	// Audit waits for a worker, and returns how the previous snapshot plus the log differs from the next snapshot. It
 	// returns "" if they are equal.
 	Audit(ctx context.Context, namespace string, previous, next location.Source, t verifier.Task,

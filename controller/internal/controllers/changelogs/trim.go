@@ -14,7 +14,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 )
 
@@ -220,7 +220,7 @@ func (r *Reconciler) confirmAnchor(ctx context.Context, rs *retentionState, keys
 			backupsv1alpha1.AnnotationChangeLog))
 	}
 
-	snapshot := verifier.StagedSnapshot{Key: source.Key, SizeBytes: source.SizeBytes}
+	snapshot := snapshotinfo.StagedSnapshot{Key: source.Key, SizeBytes: source.SizeBytes}
 	if err := r.Store.CheckExists(ctx, rs.key.Namespace, source, snapshot); err != nil {
 		return logIsKept(err)
 	}

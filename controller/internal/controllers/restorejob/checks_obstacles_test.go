@@ -15,6 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadcheck"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadresult"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/tests/crash/points"
@@ -84,7 +85,7 @@ func TestObstaclesOutlastAPassedDownloadCheckAndARestart(t *testing.T) {
 	f.denyDryRuns(admissionv1.Create, "services")
 	f.denyDryRuns(admissionv1.Create, "etcdclusters")
 	f.denyDryRuns(admissionv1.Update, "persistentvolumes")
-	f.checkDownloads(downloadcheck.Passed)
+	f.checkDownloads(downloadresult.Passed)
 	f.killAt = points.Point{Write: "create Pod", Nth: 1}
 
 	f.requireRefused("r", backupsv1alpha1.ReasonMembersNotAdmitted)
@@ -148,7 +149,7 @@ func TestARefusedSafetyPodWaitsForTheQuotaOfTheDownloadCheck(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.setupSingleMember("r")
-	f.checkDownloads(downloadcheck.Passed)
+	f.checkDownloads(downloadresult.Passed)
 	f.awaitSafetyWithoutPod()
 	require.Error(t, f.fillPodQuota())
 	require.Regexp(t, "is waiting.*exceeded quota.*safetySnapshot to false", f.nextMessage("r"))

@@ -17,6 +17,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
@@ -40,7 +41,7 @@ func (f *fixture) storeError(verb string) error {
 // Verify implements Artifacts.
 func (f *fixture) Verify(
 	context.Context, verifier.Restore, location.Source, verifier.Login,
-) (verifier.Verified, error) {
+) (snapshotinfo.Verified, error) {
 	return f.verified, f.storeError("verify")
 }
 
@@ -50,9 +51,9 @@ func (f *fixture) Stage(
 	_ verifier.Restore,
 	owner string,
 	source location.Source,
-	verified verifier.Verified,
-	plan verifier.StagedSnapshot,
-) (verifier.StagedSnapshot, error) {
+	verified snapshotinfo.Verified,
+	plan snapshotinfo.StagedSnapshot,
+) (snapshotinfo.StagedSnapshot, error) {
 	if err := f.storeError("stage"); err != nil {
 		return plan, err
 	}
@@ -80,7 +81,7 @@ func (f *fixture) RestoreMethod(ctx context.Context, backup *backupsv1alpha1.Bac
 func (f *fixture) Examine(
 	ctx context.Context, restore verifier.Restore, source location.Source, login verifier.Login,
 	live iter.Seq2[[]byte, error], _ func(verifier.Keys, artifact.Facts),
-) (verifier.Verified, artifact.Facts, error) {
+) (snapshotinfo.Verified, artifact.Facts, error) {
 	p, err := f.Verify(ctx, restore, source, login)
 	facts := f.facts
 	if live != nil {
@@ -102,7 +103,7 @@ func (f *fixture) Examine(
 
 // CheckExists implements Artifacts.
 func (f *fixture) CheckExists(
-	ctx context.Context, ns string, source location.Source, staged verifier.StagedSnapshot,
+	ctx context.Context, ns string, source location.Source, staged snapshotinfo.StagedSnapshot,
 ) error {
 	if err := f.storeError("exists"); err != nil {
 		return err

@@ -29,7 +29,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
@@ -59,7 +59,7 @@ type fixture struct {
 	// revision.
 	storeHook func(verb string) error
 	revisions sync.Map
-	verified  verifier.Verified
+	verified  snapshotinfo.Verified
 	facts     artifact.Facts
 	liveKeys  []string // of every live member
 	listError error    // ends the listing of liveKeys
@@ -132,7 +132,7 @@ func newFixtureIn(t *testing.T, namespace string) *fixture {
 	}
 	f.ops = fakeOperator{f: f, members: allMembers}
 	f.background = NewBackground()
-	f.verified = verifier.Verified{
+	f.verified = snapshotinfo.Verified{
 		SizeBytes:     20512,
 		Checksum:      "sha256:5a",
 		InUseBytes:    20480,

@@ -17,6 +17,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/replace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
@@ -24,6 +25,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadcheck"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadresult"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/joboptions"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -43,7 +45,7 @@ func (p *Planner) Blocked(ctx context.Context) string { return p.Guard(ctx) }
 // the verification of that snapshot is expected to find. A terminal error is the refusal that the restore would give.
 func (p *Planner) Precheck(
 	ctx context.Context, cluster types.NamespacedName, options *runtime.RawExtension, source location.Source,
-	expected verifier.Verified,
+	expected snapshotinfo.Verified,
 ) error {
 	rc, err := p.observePlanned(ctx, cluster, options)
 	if err != nil {
@@ -118,7 +120,7 @@ func (p *Planner) observePlanned(
 
 // checkPlanned finds the obstacles that a planned restore would meet once its snapshot is verified. It sets
 // rc.Checkpoint to the checkpoint that the restore would have by then, but does not save it.
-func checkPlanned(ctx context.Context, rc *steps.Context, source location.Source, expected verifier.Verified) error {
+func checkPlanned(ctx context.Context, rc *steps.Context, source location.Source, expected snapshotinfo.Verified) error {
 	rc.Checkpoint = &checkpoint.Checkpoint{
 		Job:         checkpoint.Job{Namespace: rc.Job.Namespace, Name: rc.Job.Name, UID: rc.Job.UID},
 		Application: rc.Application(),
@@ -188,7 +190,7 @@ func (p *Planner) CheckDownload(
 	if err := p.CleanUpDownloadCheck(ctx, cluster.Namespace, owner.UID, source); err != nil {
 		return err
 	}
-	stakes := downloadcheck.Stakes{ClusterExists: true, HasQuorum: true, LargestBytes: source.SizeBytes}
+	stakes := downloadresult.Stakes{ClusterExists: true, HasQuorum: true, LargestBytes: source.SizeBytes}
 	if refusal := result.Refusal(stakes); refusal != nil {
 		return fault.Terminalf(refusal.Reason, "%s. Nothing was stopped or deleted", refusal.Message)
 	}
@@ -205,7 +207,7 @@ func testObjectFor(source location.Source) location.Source {
 // check has ended.
 func (p *Planner) advanceDownloadCheck(
 	ctx context.Context, target downloadcheck.Target,
-) (*downloadcheck.Result, error) {
+) (*downloadresult.Result, error) {
 	namespace := target.Cluster.Namespace
 	pod, err := p.Tools.Downloads.Pod(ctx, namespace, target.Owner.UID)
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/policy"
@@ -58,7 +59,7 @@ func TestPrecheckRefusesWhatTheRestoreWouldRefuse(t *testing.T) {
 			workers := worker.NewQueue(worker.Options{Local: worker.Environment{Scratch: folder, Tools: tools}})
 			p := &Planner{Tools: f.reconciler().Tools, Verifier: &verifier.Verifier{Workers: workers}}
 			err = p.Precheck(t.Context(), client.ObjectKeyFromObject(f.cluster()), &runtime.RawExtension{Raw: []byte(c.options)}, f.source,
-				verifier.Verified{Minor: "3.6", DatabaseBytes: 1 << 20, InUseBytes: 1 << 20})
+				snapshotinfo.Verified{Minor: "3.6", DatabaseBytes: 1 << 20, InUseBytes: 1 << 20})
 			require.Empty(t, f.writes)
 			if c.reason == "" {
 				require.NoError(t, err)

@@ -21,6 +21,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadcheck"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadresult"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/tests/crash/points"
 )
@@ -29,7 +30,7 @@ import (
 type fakeDownloads struct {
 	image string
 	// outcome is what each Pod reports. Without it, the Pods never finish.
-	outcome downloadcheck.Outcome
+	outcome downloadresult.Outcome
 	// createErr fails the creation of each Pod.
 	createErr error
 	// deleteErr fails the deletion of each Pod.
@@ -38,7 +39,7 @@ type fakeDownloads struct {
 	keys []string
 }
 
-func (f *fixture) checkDownloads(outcome downloadcheck.Outcome) {
+func (f *fixture) checkDownloads(outcome downloadresult.Outcome) {
 	f.downloads = &fakeDownloads{image: "controller", outcome: outcome}
 }
 
@@ -95,7 +96,7 @@ func (f *fixture) getAfterPodHasRun(
 	if f.downloads.outcome == "" {
 		return nil
 	}
-	message, err := json.Marshal(downloadcheck.Result{Outcome: f.downloads.outcome, Cause: "the fake cause"})
+	message, err := json.Marshal(downloadresult.Result{Outcome: f.downloads.outcome, Cause: "the fake cause"})
 	if err != nil {
 		return err
 	}
@@ -149,7 +150,7 @@ func TestAFailedDownloadRefusesTheRestoreAndItsDryRun(t *testing.T) {
 			f := newFixture(t)
 			f.setupSingleMember("r")
 			f.setOptions("r", options)
-			f.checkDownloads(downloadcheck.Unreachable)
+			f.checkDownloads(downloadresult.Unreachable)
 
 			message := f.requireRefused("r", backupsv1alpha1.ReasonDownloadFailed)
 			require.Contains(t, message, "the fake cause")
@@ -168,7 +169,7 @@ func TestTheStagedSnapshotIsDownloadedBesideTheSafetySnapshot(t *testing.T) {
 	f.runUntilReason("r", backupsv1alpha1.ReasonCheckingDownload)
 	require.True(t, f.checkpoints()[0].Safety.Ready(), "the safety snapshot does not wait for the Pod")
 
-	f.downloads.outcome = downloadcheck.Passed
+	f.downloads.outcome = downloadresult.Passed
 	job := f.finish("r")
 	require.Equal(t, phaseSucceeded, job.Status.Phase)
 	require.NotContains(t, job.Status.Message, "download")
@@ -181,7 +182,7 @@ func TestAFailedSecondRangeRefusesOnlyASnapshotThatNeedsOne(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.setupSingleMember("small")
-	f.checkDownloads(downloadcheck.SecondRangeFailed)
+	f.checkDownloads(downloadresult.SecondRangeFailed)
 	f.requireRestoredWithWarning("small", "could not download a snapshot above 5 MiB")
 
 	// The staged snapshot is small, but a rollback would need the second range.
@@ -193,7 +194,7 @@ func TestAFailedSecondRangeRefusesOnlyASnapshotThatNeedsOne(t *testing.T) {
 	cp.Safety.Verified.DatabaseBytes = 6 << 20
 	cp.Safety.Verified.InUseBytes = 6 << 20
 	require.NoError(t, f.reconciler().Checkpoints.Save(t.Context(), cp))
-	f.downloads.outcome = downloadcheck.SecondRangeFailed
+	f.downloads.outcome = downloadresult.SecondRangeFailed
 	f.requireRefused("r", backupsv1alpha1.ReasonDownloadFailed)
 }
 
@@ -201,7 +202,7 @@ func TestAFailedDownloadOnlyWarnsIfNoEtcdExists(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.setupSingleMember("r")
-	f.checkDownloads(downloadcheck.Unreachable)
+	f.checkDownloads(downloadresult.Unreachable)
 	f.run("r", func(*backupsv1alpha1.RestoreJob) bool { return len(f.checkpoints()) > 0 })
 	require.NoError(t, f.admin.Delete(t.Context(), f.cluster()))
 
@@ -283,7 +284,7 @@ func TestASkippedDownloadCheckSaysThatItDidNotRun(t *testing.T) {
 			t.Parallel()
 			f := newFixture(t)
 			f.setupSingleMember("r")
-			f.checkDownloads(downloadcheck.Unreachable)
+			f.checkDownloads(downloadresult.Unreachable)
 			skip(f)
 
 			f.requireRestoredWithWarning("r", "did not run: "+cause)
@@ -327,11 +328,11 @@ func TestTheSafetySnapshotIsDownloadedIfOnlyItNeedsASecondRange(t *testing.T) {
 
 	// The small snapshot has passed by the time the large safety snapshot is verified.
 	cp := f.checkpoints()[0]
-	cp.DownloadCheck.Result = &downloadcheck.Result{Outcome: downloadcheck.Passed}
+	cp.DownloadCheck.Result = &downloadresult.Result{Outcome: downloadresult.Passed}
 	cp.Safety.Verified.DatabaseBytes = 6 << 20
 	cp.Safety.Verified.InUseBytes = 6 << 20
 	require.NoError(t, f.reconciler().Checkpoints.Save(t.Context(), cp))
-	f.downloads.outcome = downloadcheck.SecondRangeFailed
+	f.downloads.outcome = downloadresult.SecondRangeFailed
 
 	f.requireRefused("r", backupsv1alpha1.ReasonDownloadFailed)
 	require.Equal(t, []string{cp.Staged.Key, cp.Safety.Source.Key}, f.downloads.keys)
@@ -347,7 +348,7 @@ func TestADryRunDoesNotCountItsDownloadPodAgainstTheQuota(t *testing.T) {
 
 	// The usage of a quota includes a deleted Pod until the quota controller has caught up.
 	f.quota(amounts("pods", "1"), amounts("pods", "2"))
-	f.downloads.outcome = downloadcheck.Passed
+	f.downloads.outcome = downloadresult.Passed
 	job := f.finish("r")
 	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
 }
@@ -355,9 +356,9 @@ func TestADryRunDoesNotCountItsDownloadPodAgainstTheQuota(t *testing.T) {
 // The controller is killed after each write from the creation of the Pod to its deletion.
 func TestDownloadCheckDisturbedAtEachWrite(t *testing.T) {
 	t.Parallel()
-	for outcome, scenario := range map[downloadcheck.Outcome]func(*fixture){
-		downloadcheck.Unreachable:       func(f *fixture) { f.requireRefused("r", backupsv1alpha1.ReasonDownloadFailed) },
-		downloadcheck.SecondRangeFailed: func(f *fixture) { f.requireRestoredWithWarning("r", "above 5 MiB") },
+	for outcome, scenario := range map[downloadresult.Outcome]func(*fixture){
+		downloadresult.Unreachable:       func(f *fixture) { f.requireRefused("r", backupsv1alpha1.ReasonDownloadFailed) },
+		downloadresult.SecondRangeFailed: func(f *fixture) { f.requireRestoredWithWarning("r", "above 5 MiB") },
 	} {
 		t.Run(string(outcome), func(t *testing.T) {
 			t.Parallel()

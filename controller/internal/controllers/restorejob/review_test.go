@@ -24,6 +24,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
@@ -50,7 +51,7 @@ func newReviewFixture(t *testing.T) *reviewFixture {
 func (r *reviewFixture) Examine(
 	ctx context.Context, _ verifier.Restore, _ location.Source, _ verifier.Login, live iter.Seq2[[]byte, error],
 	read func(verifier.Keys, artifact.Facts),
-) (verifier.Verified, artifact.Facts, error) {
+) (snapshotinfo.Verified, artifact.Facts, error) {
 	facts, err := artifact.Inspect(ctx, r.keys.snapshot, artifact.Options{Compare: live})
 	keys, openErr := keyspace.Open(ctx, r.keys.snapshot, keyspace.Options{})
 	if err := errors.Join(err, openErr); err != nil {

@@ -20,7 +20,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/staging"
@@ -36,7 +36,7 @@ func newSweepFixture(t *testing.T, change func(*checkpoint.Checkpoint), objects 
 	cp := &checkpoint.Checkpoint{
 		Job: checkpoint.Job{Namespace: f.ns, Name: "again", UID: "u"}, Application: "etcd",
 		Source:  location.Source{S3Object: backupstrategy.S3Object{Bucket: "b", Key: "p/x.db", CredentialsSecretName: "creds"}},
-		Outcome: &checkpoint.Outcome{}, CleanupOnly: true, Staged: &verifier.StagedSnapshot{Key: "p/x.prepared-u.db", Revision: 5},
+		Outcome: &checkpoint.Outcome{}, CleanupOnly: true, Staged: &snapshotinfo.StagedSnapshot{Key: "p/x.prepared-u.db", Revision: 5},
 	}
 	require.NoError(t, cp.SetCluster(map[string]any{"spec": map[string]any{}}))
 	if change != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/recovery"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 )
@@ -132,7 +132,7 @@ func (rc *reconcileContext) isBaseCandidate(ctx context.Context) bool {
 // checkObjectAndManifest checks that the object exists, and writes the manifest and the sealed keys beside it. It sets
 // the Stored and KeysSealed conditions.
 func (rc *reconcileContext) checkObjectAndManifest(ctx context.Context) error {
-	wanted := verifier.StagedSnapshot{Key: rc.source.Key, SizeBytes: rc.source.SizeBytes}
+	wanted := snapshotinfo.StagedSnapshot{Key: rc.source.Key, SizeBytes: rc.source.SizeBytes}
 	exists := func(o Objects) error { return o.CheckExists(ctx, rc.backup.Namespace, rc.source, wanted) }
 	if err := rc.retryWithFreshCredentials(ctx, rc.backup.Namespace, rc.source, exists); err != nil {
 		return err

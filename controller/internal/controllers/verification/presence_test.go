@@ -20,7 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 )
 
 // fakeBucket has one object for each Backup, under its name. It also fakes the order in which the Backups were created, because
@@ -39,13 +39,13 @@ func (f *fakeBucket) Source(_ context.Context, b *backupsv1alpha1.Backup) (locat
 	return location.Source{S3Object: backupstrategy.S3Object{Key: b.Name}}, nil
 }
 
-func (f *fakeBucket) CheckExists(_ context.Context, _ string, source location.Source, _ verifier.StagedSnapshot) error {
+func (f *fakeBucket) CheckExists(_ context.Context, _ string, source location.Source, _ snapshotinfo.StagedSnapshot) error {
 	f.heads[source.Key]++
 	return f.errs[source.Key]
 }
 
 func (f *fakeBucket) CheckReadable(
-	ctx context.Context, namespace string, source location.Source, wanted verifier.StagedSnapshot,
+	ctx context.Context, namespace string, source location.Source, wanted snapshotinfo.StagedSnapshot,
 ) error {
 	return f.CheckExists(ctx, namespace, source, wanted)
 }

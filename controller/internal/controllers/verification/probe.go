@@ -16,7 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
@@ -38,7 +38,7 @@ func findingOf(err error) finding {
 	if err == nil {
 		return present
 	}
-	if verifier.IsDamage(err) {
+	if snapshotinfo.IsDamage(err) {
 		return missing
 	}
 	return unreadable
@@ -115,7 +115,7 @@ func (r *Reconciler) lookForObject(ctx context.Context, namespace string, source
 	probeCtx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 
-	wanted := verifier.StagedSnapshot{Key: source.Key, SizeBytes: source.SizeBytes}
+	wanted := snapshotinfo.StagedSnapshot{Key: source.Key, SizeBytes: source.SizeBytes}
 	readable := func(o Objects) error { return o.CheckReadable(probeCtx, namespace, source, wanted) }
 	err := r.retryWithFreshCredentials(probeCtx, namespace, source, readable)
 	probeTimedOut := errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil

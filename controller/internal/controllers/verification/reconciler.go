@@ -31,6 +31,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
@@ -45,9 +46,9 @@ type Sources interface {
 // Objects checks objects in the object store, and writes their accompanying files.
 type Objects interface {
 	// CheckExists checks that an object exists and has the expected size.
-	CheckExists(ctx context.Context, namespace string, source location.Source, wanted verifier.StagedSnapshot) error
+	CheckExists(ctx context.Context, namespace string, source location.Source, wanted snapshotinfo.StagedSnapshot) error
 	// CheckReadable also reads one byte of the object.
-	CheckReadable(ctx context.Context, namespace string, source location.Source, wanted verifier.StagedSnapshot) error
+	CheckReadable(ctx context.Context, namespace string, source location.Source, wanted snapshotinfo.StagedSnapshot) error
 	// PutIfAbsent writes an object whose key is the source's key plus the suffix, unless that object exists.
 	PutIfAbsent(ctx context.Context, namespace string, source location.Source, suffix string, text []byte) error
 	// Exists reports whether the store has an object whose key is the source's key plus the suffix.

@@ -24,6 +24,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 )
 
@@ -46,11 +47,11 @@ func (w *fixture) Source(context.Context, *backupsv1alpha1.Backup) (location.Sou
 	return location.Source{S3Object: backupstrategy.S3Object{Key: "a/s.db", SizeBytes: 1}}, nil
 }
 
-func (w *fixture) CheckExists(context.Context, string, location.Source, verifier.StagedSnapshot) error {
+func (w *fixture) CheckExists(context.Context, string, location.Source, snapshotinfo.StagedSnapshot) error {
 	return w.existsErr
 }
 
-func (w *fixture) CheckReadable(context.Context, string, location.Source, verifier.StagedSnapshot) error {
+func (w *fixture) CheckReadable(context.Context, string, location.Source, snapshotinfo.StagedSnapshot) error {
 	return w.existsErr
 }
 

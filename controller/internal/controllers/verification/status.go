@@ -12,7 +12,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -30,7 +30,7 @@ func (rc *reconcileContext) decideAfterError(s Observed, err error) Decision {
 	reason := fault.ReasonOf(err, backupsv1alpha1.ReasonRetrying)
 
 	onlyManifest := errors.As(err, new(*manifestError))
-	if verifier.IsDamage(err) && !onlyManifest {
+	if snapshotinfo.IsDamage(err) && !onlyManifest {
 		rc.level = backupsv1alpha1.ProofFailed
 		rc.failConditions(reason, err)
 		rc.schedule(s.Now.Add(rc.recheckAfter(s.Now, reason)))

@@ -12,6 +12,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
@@ -37,7 +38,7 @@ func (rc *reconcileContext) runVerification(ctx context.Context, withTestRestore
 	}
 
 	outcome, began, err := rc.attemptVerification(ctx, withTestRestore)
-	if verifier.IsDamage(cmp.Or(err, outcome.TestRestoreErr)) {
+	if snapshotinfo.IsDamage(cmp.Or(err, outcome.TestRestoreErr)) {
 		// Damage counts only if a second read confirms it, because a download can be corrupted in transit.
 		outcome, began, err = rc.attemptVerification(ctx, withTestRestore)
 	}
@@ -51,7 +52,7 @@ func (rc *reconcileContext) runVerification(ctx context.Context, withTestRestore
 	lackedWorker := fault.ReasonOf(outcome.TestRestoreErr, "") == backupsv1alpha1.ReasonWorkerUnavailable
 	if withTestRestore {
 		rc.setTestRestorePending(rc.requested && lackedWorker)
-		if verifier.IsDamage(outcome.TestRestoreErr) {
+		if snapshotinfo.IsDamage(outcome.TestRestoreErr) {
 			return outcome.TestRestoreErr
 		}
 		rc.recordTestRestore(outcome, began)
@@ -115,7 +116,7 @@ func (rc *reconcileContext) markVerified(outcome verifier.Outcome, began time.Ti
 	metrics.BackupVerifications.WithLabelValues(backupsv1alpha1.ProofVerified).Inc()
 
 	rc.level = backupsv1alpha1.ProofVerified
-	rc.annotations[backupsv1alpha1.AnnotationDataBytes] = verifier.DataSizesAnnotation(facts)
+	rc.annotations[backupsv1alpha1.AnnotationDataBytes] = snapshotinfo.DataSizesAnnotation(facts)
 	if awaitsRevision(rc.backup) {
 		// If the last changes were deletions, a compaction can remove them from the history. The compacted revision is
 		// then higher than that of any entry.

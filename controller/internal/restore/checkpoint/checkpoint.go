@@ -23,7 +23,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
@@ -99,9 +99,9 @@ type Checkpoint struct {
 	// HighWater is the highest revision that the previous restore or the change log knew of, or 0.
 	HighWater int64 `json:"highWater,omitempty"`
 	// Verified is the result of verifying Source. It is nil until verification has passed.
-	Verified *verifier.Verified `json:"proof,omitempty"`
+	Verified *snapshotinfo.Verified `json:"proof,omitempty"`
 	// Staged is the staged snapshot that the cluster starts from. It is nil until it is planned.
-	Staged *verifier.StagedSnapshot `json:"prepared,omitempty"`
+	Staged *snapshotinfo.StagedSnapshot `json:"prepared,omitempty"`
 	// DownloadCheck is empty in checkpoints of earlier releases, and of live restores.
 	DownloadCheck DownloadCheck `json:"downloadCheck,omitzero"`
 	// Obstacles are those that a dry run had found when it began its download check.

@@ -12,6 +12,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	utiljson "k8s.io/apimachinery/pkg/util/json"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/recordkind"
 )
 
 const (
@@ -25,7 +27,6 @@ const (
 // Labels and annotations of a checkpoint. The namespace is a label, so that checkpoints can be selected by it. The job
 // is an annotation, because its name may be too long for a label.
 const (
-	LabelKind             = "cozy-etcd.io/record"
 	KindRestore           = "restore"
 	LabelNamespace        = "cozy-etcd.io/namespace"
 	AnnotationRestoreJob  = "cozy-etcd.io/restorejob"
@@ -89,7 +90,7 @@ func (cp *Checkpoint) encode(namespace string) (*corev1.ConfigMap, error) {
 			Namespace:       namespace,
 			Name:            Name(cp.Job.UID),
 			ResourceVersion: cp.resourceVersion,
-			Labels:          map[string]string{LabelKind: KindRestore, LabelNamespace: cp.Job.Namespace},
+			Labels:          map[string]string{recordkind.Label: KindRestore, LabelNamespace: cp.Job.Namespace},
 			Annotations: map[string]string{
 				AnnotationRestoreJob:  cp.Job.Namespace + "/" + cp.Job.Name,
 				AnnotationApplication: cp.Job.Namespace + "/" + cp.Application,

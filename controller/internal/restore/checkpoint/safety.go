@@ -8,7 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 )
 
 // SafetySnapshot is the snapshot of the live cluster that a restore can roll back to. The restore saves this
@@ -25,10 +25,10 @@ type SafetySnapshot struct {
 	// Source is the snapshot's object in S3, next to the snapshot that is restored.
 	Source location.Source `json:"source"`
 	// Verified is the result of verifying Source. It is nil until verification has passed.
-	Verified *verifier.Verified `json:"proof,omitempty"`
+	Verified *snapshotinfo.Verified `json:"proof,omitempty"`
 	// Staged is the staged snapshot for a rollback. It is planned once the restored cluster has failed. Earlier
 	// releases stored it before the deletion.
-	Staged *verifier.StagedSnapshot `json:"prepared,omitempty"`
+	Staged *snapshotinfo.StagedSnapshot `json:"prepared,omitempty"`
 	// ReadyAt is when the snapshot was verified. It is nil until then, and in checkpoints of earlier releases.
 	ReadyAt *metav1.Time `json:"readyAt,omitempty"`
 	// Retakes counts the earlier snapshots that were outdated by the time the cluster could be deleted.
@@ -38,7 +38,7 @@ type SafetySnapshot struct {
 	Final bool `json:"final,omitempty"`
 	// Orphan is set if the restore has ended before the snapshot got its Backup. It holds the S3 key of Source, so that
 	// the cleanup of staged snapshots deletes that object too.
-	Orphan *verifier.StagedSnapshot `json:"orphan,omitempty"`
+	Orphan *snapshotinfo.StagedSnapshot `json:"orphan,omitempty"`
 }
 
 // Wanted reports whether a safety snapshot has been or will be taken.
@@ -79,8 +79,8 @@ type Volume struct {
 type bootstrapSnapshot struct {
 	source   location.Source
 	revision int64
-	verified *verifier.Verified
-	staged   *verifier.StagedSnapshot
+	verified *snapshotinfo.Verified
+	staged   *snapshotinfo.StagedSnapshot
 }
 
 // rollsBackToSafety reports whether the recreated cluster starts from the safety snapshot.
@@ -95,7 +95,7 @@ func (cp *Checkpoint) snapshotToStartFrom() bootstrapSnapshot {
 }
 
 // BootstrapVerified returns the verification result of the snapshot that the cluster starts from, or nil.
-func (cp *Checkpoint) BootstrapVerified() *verifier.Verified {
+func (cp *Checkpoint) BootstrapVerified() *snapshotinfo.Verified {
 	return cp.snapshotToStartFrom().verified
 }
 
@@ -142,12 +142,12 @@ func (cp *Checkpoint) ClusterToDelete() (uid types.UID, clusterID string) {
 }
 
 // StagedSnapshots returns the staged snapshots that may still exist in S3, and an orphaned safety snapshot.
-func (cp *Checkpoint) StagedSnapshots() []*verifier.StagedSnapshot {
-	all := []*verifier.StagedSnapshot{cp.Staged}
+func (cp *Checkpoint) StagedSnapshots() []*snapshotinfo.StagedSnapshot {
+	all := []*snapshotinfo.StagedSnapshot{cp.Staged}
 	if cp.Safety != nil {
 		all = append(all, cp.Safety.Staged, cp.Safety.Orphan)
 	}
-	return slices.DeleteFunc(all, func(staged *verifier.StagedSnapshot) bool {
+	return slices.DeleteFunc(all, func(staged *snapshotinfo.StagedSnapshot) bool {
 		return staged == nil || staged.Discarded
 	})
 }

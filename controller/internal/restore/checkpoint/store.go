@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/recordkind"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 )
 
@@ -128,7 +129,7 @@ func (cp *Checkpoint) keptOnPurpose() bool { return cp.Outcome != nil && cp.Outc
 func (s *Store) listOfOtherJobs(
 	ctx context.Context, namespace, application string, job types.UID,
 ) ([]*Checkpoint, error) {
-	checkpoints, err := s.List(ctx, client.MatchingLabels{LabelKind: KindRestore, LabelNamespace: namespace})
+	checkpoints, err := s.List(ctx, client.MatchingLabels{recordkind.Label: KindRestore, LabelNamespace: namespace})
 	if err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/recordkind"
 )
 
 // SweepInterval is long, because an orphaned checkpoint is harmless and only needs to be noticed.
@@ -26,7 +27,7 @@ type Sweeper struct {
 
 // Sweep logs and counts the orphaned checkpoints.
 func (s *Sweeper) Sweep(ctx context.Context) error {
-	checkpoints, err := s.Store.List(ctx, client.MatchingLabels{LabelKind: KindRestore})
+	checkpoints, err := s.Store.List(ctx, client.MatchingLabels{recordkind.Label: KindRestore})
 	if err != nil {
 		return err
 	}

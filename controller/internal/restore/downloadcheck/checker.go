@@ -1,3 +1,11 @@
+// Package downloadcheck finds out whether the first member of a restored cluster can download its snapshot. That member
+// is another program and runs in the tenant's namespace, so it can fail where the controller's own download works.
+//
+//   - pod.go builds a Pod with the member's network labels, credentials and CA bundle.
+//   - namespace.go adapts that Pod to the Secrets and the members in its namespace.
+//   - proxy.go gives it the proxy that the member will get.
+//   - program.go is the program in that Pod.
+//   - checker.go creates the Pod, and reads its result.
 package downloadcheck
 
 import (
@@ -19,6 +27,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadresult"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/helperpod"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -48,14 +57,14 @@ type Checker struct {
 }
 
 // Skipped returns the result of a check that is not to run for a cluster. It returns nil if the check is to run.
-func (c *Checker) Skipped(cluster *etcdv1alpha2.EtcdCluster) *Result {
+func (c *Checker) Skipped(cluster *etcdv1alpha2.EtcdCluster) *downloadresult.Result {
 	if spelling.IsTrue(cluster.Annotations[backupsv1alpha1.AnnotationSkipDownloadCheck]) {
 		cause := "the EtcdCluster has the annotation " + backupsv1alpha1.AnnotationSkipDownloadCheck
-		return &Result{Outcome: NotRun, Cause: cause}
+		return &downloadresult.Result{Outcome: downloadresult.NotRun, Cause: cause}
 	}
 	if c.Image == "" {
-		return &Result{
-			Outcome: NotRun,
+		return &downloadresult.Result{
+			Outcome: downloadresult.NotRun,
 			Cause:   "the controller has no variable DOWNLOAD_CHECK_IMAGE; upgrade the chart etcd-controller",
 		}
 	}
@@ -64,14 +73,14 @@ func (c *Checker) Skipped(cluster *etcdv1alpha2.EtcdCluster) *Result {
 
 // Start creates the Pod of a check, unless it exists. It returns a result if the API server refuses the Pod, and an
 // error if another attempt may succeed.
-func (c *Checker) Start(ctx context.Context, target Target) (*Result, error) {
+func (c *Checker) Start(ctx context.Context, target Target) (*downloadresult.Result, error) {
 	pod := c.newPod(target)
 	if err := c.bypassAntiAffinity(ctx, pod); err != nil {
 		return nil, err
 	}
 	err := c.addMemberProxy(ctx, pod, target)
 	if errors.Is(err, errProxyNotCopied) {
-		return &Result{Outcome: Incomplete, Cause: err.Error()}, nil
+		return &downloadresult.Result{Outcome: downloadresult.Incomplete, Cause: err.Error()}, nil
 	}
 	if err != nil {
 		return nil, err
@@ -79,7 +88,7 @@ func (c *Checker) Start(ctx context.Context, target Target) (*Result, error) {
 
 	err = helperpod.Create(ctx, c.Reader, c.Client, pod, c.PullSecrets)
 	if errors.Is(err, helperpod.ErrUnconfined) {
-		return &Result{Outcome: Incomplete, Cause: err.Error()}, nil
+		return &downloadresult.Result{Outcome: downloadresult.Incomplete, Cause: err.Error()}, nil
 	}
 	if helperpod.IsRejection(err) {
 		return NotCreated(err), nil
@@ -95,7 +104,7 @@ func (c *Checker) Start(ctx context.Context, target Target) (*Result, error) {
 
 // checkNameConflict is called when the name of the check's Pod is taken. It returns nil if the check's own Pod has the
 // name, and otherwise a result that ends the check.
-func (c *Checker) checkNameConflict(ctx context.Context, target Target) (*Result, error) {
+func (c *Checker) checkNameConflict(ctx context.Context, target Target) (*downloadresult.Result, error) {
 	own, err := c.Pod(ctx, target.Cluster.Namespace, target.Owner.UID)
 	if err != nil {
 		return nil, err
@@ -107,9 +116,9 @@ func (c *Checker) checkNameConflict(ctx context.Context, target Target) (*Result
 }
 
 // NotCreated returns the result of a check whose Pod cannot be created.
-func NotCreated(err error) *Result {
-	return &Result{
-		Outcome:   Incomplete,
+func NotCreated(err error) *downloadresult.Result {
+	return &downloadresult.Result{
+		Outcome:   downloadresult.Incomplete,
 		Cause:     "its Pod cannot be created: " + status.Brief(err.Error()),
 		OverQuota: preflight.RefusedByQuota(err),
 	}
@@ -141,7 +150,7 @@ func (c *Checker) Delete(ctx context.Context, namespace string, owner types.UID)
 }
 
 // ResultOf returns the result of a Pod, or nil while the Pod has time left.
-func ResultOf(pod *corev1.Pod, now time.Time) *Result {
+func ResultOf(pod *corev1.Pod, now time.Time) *downloadresult.Result {
 	if reported := reportedResult(pod); reported != nil {
 		return reported
 	}
@@ -149,7 +158,7 @@ func ResultOf(pod *corev1.Pod, now time.Time) *Result {
 	problem := status.Brief(pods.Diagnose(pod, now))
 	if pods.Ended(pod) {
 		cause := "its Pod has ended without a result: " + cmp.Or(problem, string(pod.Status.Phase))
-		return &Result{Outcome: Incomplete, Cause: cause}
+		return &downloadresult.Result{Outcome: downloadresult.Incomplete, Cause: cause}
 	}
 
 	// The limit starts again when the container runs, because the program needs that time to detect dropped packets.
@@ -159,14 +168,14 @@ func ResultOf(pod *corev1.Pod, now time.Time) *Result {
 	}
 	if now.Sub(since) > Limit {
 		problem = cmp.Or(problem, "it is in phase "+string(pod.Status.Phase))
-		return &Result{Outcome: Incomplete, Cause: fmt.Sprintf("its Pod did not finish within %s: %s", Limit, problem)}
+		return &downloadresult.Result{Outcome: downloadresult.Incomplete, Cause: fmt.Sprintf("its Pod did not finish within %s: %s", Limit, problem)}
 	}
 	return nil
 }
 
 // ResultOfOutdated is ResultOf for a Pod that has tried another object, and has to make way for a new Pod. It returns
 // nil unless the Pod's deletion is stuck.
-func ResultOfOutdated(pod *corev1.Pod, now time.Time) *Result {
+func ResultOfOutdated(pod *corev1.Pod, now time.Time) *downloadresult.Result {
 	if pod.DeletionTimestamp.IsZero() || now.Sub(pod.DeletionTimestamp.Time) <= Limit {
 		return nil
 	}
@@ -175,18 +184,18 @@ func ResultOfOutdated(pod *corev1.Pod, now time.Time) *Result {
 
 // reportedResult returns the result in the Pod's termination message, or nil. The kubelet reports that message before
 // it changes the Pod's phase.
-func reportedResult(pod *corev1.Pod) *Result {
+func reportedResult(pod *corev1.Pod) *downloadresult.Result {
 	for _, container := range pod.Status.ContainerStatuses {
 		ended := container.State.Terminated
 		if container.Name != containerName || ended == nil {
 			continue
 		}
 
-		var result Result
+		var result downloadresult.Result
 		if err := json.Unmarshal([]byte(ended.Message), &result); err != nil {
 			continue
 		}
-		if slices.Contains([]Outcome{Passed, Unreachable, SecondRangeFailed, Failed}, result.Outcome) {
+		if slices.Contains([]downloadresult.Outcome{downloadresult.Passed, downloadresult.Unreachable, downloadresult.SecondRangeFailed, downloadresult.Failed}, result.Outcome) {
 			result.Cause = text.Truncate(result.Cause, maxCauseBytes)
 			return &result
 		}

@@ -16,6 +16,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadresult"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/helperpod"
 )
 
@@ -54,7 +55,7 @@ func TestNoPodIsCreatedWithoutTheAdmissionPolicy(t *testing.T) {
 
 	result, err := checker.Start(t.Context(), newTarget())
 	require.NoError(t, err)
-	require.Equal(t, Incomplete, result.Outcome)
+	require.Equal(t, downloadresult.Incomplete, result.Outcome)
 	pod, err := checker.Pod(t.Context(), "a", "1")
 	require.NoError(t, err)
 	require.Nil(t, pod)
@@ -72,14 +73,14 @@ func TestOnlyAReportedResultCounts(t *testing.T) {
 		return pod
 	}
 
-	require.Equal(t, Passed, ResultOf(endedWith(`{"outcome":"Passed"}`), created.Add(time.Hour)).Outcome)
+	require.Equal(t, downloadresult.Passed, ResultOf(endedWith(`{"outcome":"Passed"}`), created.Add(time.Hour)).Outcome)
 	for _, message := range []string{"", "panic", "{}", `{"outcome":"NotRun"}`} {
-		require.Equal(t, Incomplete, ResultOf(endedWith(message), created).Outcome, message)
+		require.Equal(t, downloadresult.Incomplete, ResultOf(endedWith(message), created).Outcome, message)
 	}
 
 	pending := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(created)}}
 	require.Nil(t, ResultOf(pending, created.Add(Limit)))
-	require.Equal(t, Incomplete, ResultOf(pending, created.Add(Limit+time.Second)).Outcome)
+	require.Equal(t, downloadresult.Incomplete, ResultOf(pending, created.Add(Limit+time.Second)).Outcome)
 }
 
 // fakeAdmission simulates an allow-list of registries, and after it the chart's policy.
@@ -163,7 +164,7 @@ func TestAPodThatHasOnlyTheNameIsNeitherTrustedNorDeleted(t *testing.T) {
 			result, err := checker.Start(t.Context(), newTarget())
 			require.NoError(t, err)
 			require.NotNil(t, result)
-			require.Equal(t, Incomplete, result.Outcome)
+			require.Equal(t, downloadresult.Incomplete, result.Outcome)
 
 			require.NoError(t, checker.Delete(t.Context(), "a", "1"))
 			require.NoError(t, checker.Reader.Get(t.Context(), client.ObjectKeyFromObject(foreign), foreign))
@@ -181,7 +182,7 @@ func TestASlowStartLeavesTheContainerItsTime(t *testing.T) {
 	}}
 
 	require.Nil(t, ResultOf(pod, started.Add(Limit)))
-	require.Equal(t, Incomplete, ResultOf(pod, started.Add(Limit+time.Second)).Outcome)
+	require.Equal(t, downloadresult.Incomplete, ResultOf(pod, started.Add(Limit+time.Second)).Outcome)
 }
 
 func TestAnOutdatedPodHasAResultOnlyIfItsDeletionIsStuck(t *testing.T) {
@@ -191,5 +192,5 @@ func TestAnOutdatedPodHasAResultOnlyIfItsDeletionIsStuck(t *testing.T) {
 
 	pod.DeletionTimestamp = new(metav1.NewTime(deleted))
 	require.Nil(t, ResultOfOutdated(pod, deleted.Add(Limit)))
-	require.Equal(t, Incomplete, ResultOfOutdated(pod, deleted.Add(Limit+time.Second)).Outcome)
+	require.Equal(t, downloadresult.Incomplete, ResultOfOutdated(pod, deleted.Add(Limit+time.Second)).Outcome)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadresult"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
@@ -71,10 +72,10 @@ func Run(ctx context.Context, args []string) error {
 	return os.WriteFile(*resultFile, encoded, 0o600)
 }
 
-func tryDownload(ctx context.Context, getenv func(string) string, tolerance time.Duration) Result {
+func tryDownload(ctx context.Context, getenv func(string) string, tolerance time.Duration) downloadresult.Result {
 	roots, err := readRoots(getenv(envCABundle))
 	if err != nil {
-		return Result{Outcome: Failed, Cause: err.Error()}
+		return downloadresult.Result{Outcome: downloadresult.Failed, Cause: err.Error()}
 	}
 	bucket := s3.New(s3.Config{
 		Endpoint:        getenv(envEndpoint),
@@ -93,13 +94,13 @@ func tryDownload(ctx context.Context, getenv func(string) string, tolerance time
 	failure := downloadDespiteOutage(ctx, download, tolerance)
 	switch {
 	case failure == nil:
-		return Result{Outcome: Passed}
+		return downloadresult.Result{Outcome: downloadresult.Passed}
 	case failure.SecondRange:
-		return Result{Outcome: SecondRangeFailed, Cause: failure.Error()}
+		return downloadresult.Result{Outcome: downloadresult.SecondRangeFailed, Cause: failure.Error()}
 	case failure.NoResponse:
-		return Result{Outcome: Unreachable, Cause: failure.Error()}
+		return downloadresult.Result{Outcome: downloadresult.Unreachable, Cause: failure.Error()}
 	}
-	return Result{Outcome: Failed, Cause: failure.Error()}
+	return downloadresult.Result{Outcome: downloadresult.Failed, Cause: failure.Error()}
 }
 
 // downloadDespiteOutage repeats a download that gets no response, or one such as 503 or 429. A member survives a short

@@ -19,6 +19,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadresult"
 )
 
 const (
@@ -48,7 +49,7 @@ func (s *fakeStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(make([]byte, s.size)))
 }
 
-func downloadFrom(t *testing.T, endpoint, caBundle string) Result {
+func downloadFrom(t *testing.T, endpoint, caBundle string) downloadresult.Result {
 	t.Helper()
 	return tryDownload(t.Context(), environment(endpoint, caBundle), 0)
 }
@@ -71,7 +72,7 @@ func TestTheRequestsAreThoseOfTheOperator(t *testing.T) {
 	server := httptest.NewServer(store)
 	defer server.Close()
 
-	require.Equal(t, Result{Outcome: Passed}, downloadFrom(t, server.URL, ""))
+	require.Equal(t, downloadresult.Result{Outcome: downloadresult.Passed}, downloadFrom(t, server.URL, ""))
 
 	var sent [][]string
 	for _, r := range store.requests {
@@ -89,7 +90,7 @@ func TestTheRequestsAreThoseOfTheOperator(t *testing.T) {
 func TestTheResultNamesTheCause(t *testing.T) {
 	for name, c := range map[string]struct {
 		intercept func(http.ResponseWriter, *http.Request) bool
-		outcome   Outcome
+		outcome   downloadresult.Outcome
 		cause     string
 	}{
 		"If-Match is refused": {
@@ -100,7 +101,7 @@ func TestTheResultNamesTheCause(t *testing.T) {
 				w.WriteHeader(http.StatusPreconditionFailed)
 				return true
 			},
-			outcome: SecondRangeFailed,
+			outcome: downloadresult.SecondRangeFailed,
 			cause:   "status 412 for If-Match",
 		},
 		"ranges are ignored": {
@@ -108,7 +109,7 @@ func TestTheResultNamesTheCause(t *testing.T) {
 				r.Header.Del("Range")
 				return false
 			},
-			outcome: SecondRangeFailed,
+			outcome: downloadresult.SecondRangeFailed,
 			cause:   "it ignores the range",
 		},
 		"access is denied": {
@@ -117,7 +118,7 @@ func TestTheResultNamesTheCause(t *testing.T) {
 				_, _ = w.Write([]byte("<Error><Code>AccessDenied</Code><Message>" + fakeSecretKey + "</Message></Error>"))
 				return true
 			},
-			outcome: Failed,
+			outcome: downloadresult.Failed,
 			cause:   "the credentials lack s3:GetObject",
 		},
 		"only HEAD is refused": {
@@ -128,7 +129,7 @@ func TestTheResultNamesTheCause(t *testing.T) {
 				w.WriteHeader(http.StatusMethodNotAllowed)
 				return true
 			},
-			outcome: Failed,
+			outcome: downloadresult.Failed,
 			cause:   "HEAD s3://backups/a/x.db",
 		},
 		"each transfer breaks off": {
@@ -136,7 +137,7 @@ func TestTheResultNamesTheCause(t *testing.T) {
 				w.Header().Set("Content-Length", "1000")
 				return true
 			},
-			outcome: Failed,
+			outcome: downloadresult.Failed,
 			cause:   "unexpected EOF",
 		},
 	} {
@@ -158,7 +159,7 @@ func TestAStoreThatDropsConnectionsIsUnreachable(t *testing.T) {
 	defer server.Close()
 
 	result := downloadFrom(t, server.URL, "")
-	require.Equal(t, Unreachable, result.Outcome, result.Cause)
+	require.Equal(t, downloadresult.Unreachable, result.Outcome, result.Cause)
 	require.Contains(t, result.Warning(), manual.ExampleStorePolicy)
 }
 
@@ -167,22 +168,22 @@ func TestAPrivateCAIsTrustedOnlyThroughTheBundle(t *testing.T) {
 	defer server.Close()
 
 	result := downloadFrom(t, server.URL, "")
-	require.Equal(t, Failed, result.Outcome)
+	require.Equal(t, downloadresult.Failed, result.Outcome)
 	require.Contains(t, result.Cause, "store.caBundle")
 
 	bundle := filepath.Join(t.TempDir(), "ca-bundle.crt")
-	require.Equal(t, Failed, downloadFrom(t, server.URL, bundle).Outcome, "the bundle is not mounted")
+	require.Equal(t, downloadresult.Failed, downloadFrom(t, server.URL, bundle).Outcome, "the bundle is not mounted")
 
 	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
 	require.NoError(t, os.WriteFile(bundle, certificate, 0o600))
-	require.Equal(t, Result{Outcome: Passed}, downloadFrom(t, server.URL, bundle))
+	require.Equal(t, downloadresult.Result{Outcome: downloadresult.Passed}, downloadFrom(t, server.URL, bundle))
 }
 
 func TestOnlyATemporaryErrorIsRetried(t *testing.T) {
-	for status, outcome := range map[int]Outcome{
-		http.StatusServiceUnavailable: Passed,
-		http.StatusTooManyRequests:    Passed,
-		http.StatusForbidden:          Failed,
+	for status, outcome := range map[int]downloadresult.Outcome{
+		http.StatusServiceUnavailable: downloadresult.Passed,
+		http.StatusTooManyRequests:    downloadresult.Passed,
+		http.StatusForbidden:          downloadresult.Failed,
 	} {
 		t.Run(http.StatusText(status), func(t *testing.T) {
 			t.Parallel()
@@ -214,7 +215,7 @@ func TestTheCheckOutlastsAStoreThatBrieflyDropsConnections(t *testing.T) {
 	server := httptest.NewServer(&fakeStore{size: 1000, intercept: dropAtFirst})
 	defer server.Close()
 
-	require.Equal(t, Result{Outcome: Passed}, tryDownload(t.Context(), environment(server.URL, ""), time.Hour))
+	require.Equal(t, downloadresult.Result{Outcome: downloadresult.Passed}, tryDownload(t.Context(), environment(server.URL, ""), time.Hour))
 }
 
 func TestARepetitionThatHangsEndsWithThePreviousFailure(t *testing.T) {

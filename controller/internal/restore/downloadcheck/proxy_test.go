@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadresult"
 )
 
 // checkerWithMemberAdmission returns a checker whose API server passes the Pod of a first member to admit.
@@ -90,7 +91,7 @@ func TestAProxyThatNeedsAnotherVariableIsNotChecked(t *testing.T) {
 	result, err := checker.Start(t.Context(), newTarget())
 	require.NoError(t, err)
 	require.NotNil(t, result)
-	require.Equal(t, Incomplete, result.Outcome)
+	require.Equal(t, downloadresult.Incomplete, result.Outcome)
 	require.Contains(t, result.Cause, "HTTPS_PROXY refers to another variable")
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
@@ -82,7 +83,7 @@ func (req Request) snapshotPrefix() string {
 
 // Preview is what a verified snapshot would change.
 type Preview struct {
-	Verified verifier.Verified
+	Verified snapshotinfo.Verified
 	// Facts describe the snapshot. For a partial restore, they have only the encryption keys of the values to write.
 	Facts artifact.Facts
 	// Scope counts the changes. If the restore is refused, it also has the reason and the message.

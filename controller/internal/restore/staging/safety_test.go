@@ -14,7 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
@@ -24,7 +24,7 @@ type fakeSafetyStore struct {
 	removed bool
 }
 
-func (*fakeSafetyStore) CheckExists(context.Context, string, location.Source, verifier.StagedSnapshot) error {
+func (*fakeSafetyStore) CheckExists(context.Context, string, location.Source, snapshotinfo.StagedSnapshot) error {
 	return nil
 }
 

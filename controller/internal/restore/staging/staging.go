@@ -27,9 +27,11 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/recordkind"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
@@ -42,20 +44,20 @@ type Artifacts interface {
 	// Verify reads and verifies the whole source.
 	Verify(
 		ctx context.Context, restore verifier.Restore, source location.Source, login verifier.Login,
-	) (verifier.Verified, error)
+	) (snapshotinfo.Verified, error)
 	// Examine verifies the source and compares its keys with the live keys, unless live is nil. It then calls read
 	// with the verified keys.
 	Examine(
 		ctx context.Context, restore verifier.Restore, source location.Source, login verifier.Login,
 		live iter.Seq2[[]byte, error], read func(verifier.Keys, artifact.Facts),
-	) (verifier.Verified, artifact.Facts, error)
+	) (snapshotinfo.Verified, artifact.Facts, error)
 	// Stage creates and uploads the planned staged snapshot. owner is the RestoreJob's UID.
 	Stage(
 		ctx context.Context, restore verifier.Restore, owner string, source location.Source,
-		verified verifier.Verified, plan verifier.StagedSnapshot,
-	) (verifier.StagedSnapshot, error)
+		verified snapshotinfo.Verified, plan snapshotinfo.StagedSnapshot,
+	) (snapshotinfo.StagedSnapshot, error)
 	// CheckExists checks that a staged snapshot still exists and is readable.
-	CheckExists(ctx context.Context, namespace string, source location.Source, staged verifier.StagedSnapshot) error
+	CheckExists(ctx context.Context, namespace string, source location.Source, staged snapshotinfo.StagedSnapshot) error
 	// CheckWritable checks that an object could be written at the source's key, which must be unused.
 	CheckWritable(ctx context.Context, namespace string, source location.Source) error
 	// CheckOperatorCanWrite is CheckWritable for an upload as the operator's snapshot Job makes it.
@@ -198,7 +200,7 @@ func (c *Cleaner) deleteOrphanedSafety(ctx context.Context, cp *checkpoint.Check
 
 	// Usually nothing was uploaded. Checking that first avoids an error from credentials that cannot delete. If the
 	// check fails for another reason, the deletion is tried anyway.
-	err = c.Artifacts.CheckExists(ctx, cp.Job.Namespace, source, verifier.StagedSnapshot{Key: source.Key})
+	err = c.Artifacts.CheckExists(ctx, cp.Job.Namespace, source, snapshotinfo.StagedSnapshot{Key: source.Key})
 	if errors.Is(err, store.ErrNotFound) {
 		return nil
 	}
@@ -260,7 +262,7 @@ func (c *Cleaner) deleteObject(ctx context.Context, cp *checkpoint.Checkpoint, k
 }
 
 // LeftoverMessage describes a staged snapshot that could not be deleted.
-func LeftoverMessage(cp *checkpoint.Checkpoint, staged *verifier.StagedSnapshot, err error) string {
+func LeftoverMessage(cp *checkpoint.Checkpoint, staged *snapshotinfo.StagedSnapshot, err error) string {
 	kind := "staged snapshot"
 	if isSafetySnapshot(cp, staged.Key) {
 		kind = "cancelled safety snapshot"
@@ -272,7 +274,7 @@ func LeftoverMessage(cp *checkpoint.Checkpoint, staged *verifier.StagedSnapshot,
 
 // Sweep processes all checkpoints once. An error in one checkpoint does not stop the others.
 func (c *Cleaner) Sweep(ctx context.Context) error {
-	checkpoints, err := c.Checkpoints.List(ctx, client.MatchingLabels{checkpoint.LabelKind: checkpoint.KindRestore})
+	checkpoints, err := c.Checkpoints.List(ctx, client.MatchingLabels{recordkind.Label: checkpoint.KindRestore})
 	if err != nil {
 		return err
 	}
@@ -369,13 +371,13 @@ func (c *Cleaner) cleanUp(ctx context.Context, cp *checkpoint.Checkpoint) error 
 }
 
 // retryPeriodOver reports whether the deletion of a staged snapshot has been failing for RetryPeriod.
-func (c *Cleaner) retryPeriodOver(staged *verifier.StagedSnapshot) bool {
+func (c *Cleaner) retryPeriodOver(staged *snapshotinfo.StagedSnapshot) bool {
 	return staged.FailedAt != nil && !c.Now().Before(staged.FailedAt.Add(RetryPeriod))
 }
 
 // tryDelete deletes a staged snapshot, and reports whether that worked. It notes the result in staged, which the caller
 // saves with the checkpoint.
-func (c *Cleaner) tryDelete(ctx context.Context, cp *checkpoint.Checkpoint, staged *verifier.StagedSnapshot) bool {
+func (c *Cleaner) tryDelete(ctx context.Context, cp *checkpoint.Checkpoint, staged *snapshotinfo.StagedSnapshot) bool {
 	err := c.Delete(ctx, cp, staged.Key)
 	if err == nil {
 		staged.Discarded = true

@@ -17,7 +17,7 @@ import (
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
@@ -73,7 +73,7 @@ type Dependencies struct {
 // Objects uploads snapshots to the object store.
 type Objects interface {
 	Store(ctx context.Context, namespace, owner string, to location.Source,
-		stream func(context.Context, io.Writer) error) (verifier.Verified, error)
+		stream func(context.Context, io.Writer) error) (snapshotinfo.Verified, error)
 }
 
 // Restores runs the checks of the RestoreJob that a request is going to create.
@@ -82,7 +82,7 @@ type Restores interface {
 	// exist yet: source says where it will be stored, and expected describes it. A terminal fault is the refusal that
 	// the restore would end with.
 	Precheck(ctx context.Context, cluster types.NamespacedName, options *runtime.RawExtension, source location.Source,
-		expected verifier.Verified) error
+		expected snapshotinfo.Verified) error
 	// Blocked explains why no RestoreJob may be created now. It returns an empty string if nothing prevents that.
 	Blocked(ctx context.Context) string
 	// Ready checks that a snapshot can be stored at source right now, and that scratch space for it is free.

@@ -19,7 +19,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
@@ -184,7 +184,7 @@ func checkFit(cp *checkpoint.Checkpoint, minors []string) (*observed.Problem, er
 }
 
 // stagedSize returns the size that the staged copy of a verified snapshot will have.
-func stagedSize(verified *verifier.Verified) int64 {
+func stagedSize(verified *snapshotinfo.Verified) int64 {
 	return artifact.PreparedBytes(verified.DatabaseBytes, verified.InUseBytes)
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadcheck"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadresult"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
@@ -134,7 +135,7 @@ func downloadPending(cp *checkpoint.Checkpoint) bool {
 	if check.Result == nil {
 		return true
 	}
-	return check.Result.Outcome == downloadcheck.Passed && checksRollback(cp) && !check.OfRollback
+	return check.Result.Outcome == downloadresult.Passed && checksRollback(cp) && !check.OfRollback
 }
 
 // checksRollback reports whether the object to check is the safety snapshot. The operator downloads a large
@@ -203,14 +204,14 @@ func recreatedCluster(rc *steps.Context) (*etcdv1alpha2.EtcdCluster, error) {
 }
 
 // skippedDownloadCheck returns the result of a check that is not to run, or nil.
-func skippedDownloadCheck(rc *steps.Context, cluster *etcdv1alpha2.EtcdCluster) *downloadcheck.Result {
+func skippedDownloadCheck(rc *steps.Context, cluster *etcdv1alpha2.EtcdCluster) *downloadresult.Result {
 	cp := rc.Checkpoint
 	if cp.SkipDownloadCheck {
-		return &downloadcheck.Result{Outcome: downloadcheck.NotRun, Cause: "spec.options.skipDownloadCheck is true"}
+		return &downloadresult.Result{Outcome: downloadresult.NotRun, Cause: "spec.options.skipDownloadCheck is true"}
 	}
 	if cp.DryRun && cp.Source.FromMirror != "" {
-		return &downloadcheck.Result{
-			Outcome: downloadcheck.NotRun,
+		return &downloadresult.Result{
+			Outcome: downloadresult.NotRun,
 			Cause:   "the primary store has no usable snapshot until a restore stages one",
 		}
 	}
@@ -236,10 +237,10 @@ func recordPodResult(ctx context.Context, rc *steps.Context) error {
 }
 
 // recordDownloadResult saves a result. If the check has not passed but the restore may continue, it also warns.
-func recordDownloadResult(ctx context.Context, rc *steps.Context, result downloadcheck.Result) error {
+func recordDownloadResult(ctx context.Context, rc *steps.Context, result downloadresult.Result) error {
 	check := &rc.Checkpoint.DownloadCheck
 	*check = checkpoint.DownloadCheck{Result: &result, OfRollback: checksRollback(rc.Checkpoint)}
-	if result.Outcome == downloadcheck.Incomplete {
+	if result.Outcome == downloadresult.Incomplete {
 		// Under an alarm no member is ready, so only their answers show the quorum.
 		_, quorumAnswers, err := liveAnswers(ctx, rc)
 		if err != nil {
@@ -252,7 +253,7 @@ func recordDownloadResult(ctx context.Context, rc *steps.Context, result downloa
 	if err != nil {
 		return err
 	}
-	if refusal != nil || result.Outcome == downloadcheck.Passed {
+	if refusal != nil || result.Outcome == downloadresult.Passed {
 		return rc.SaveCheckpoint(ctx)
 	}
 
@@ -280,12 +281,12 @@ func downloadRefusal(ctx context.Context, rc *steps.Context) (*observed.Problem,
 		return nil, nil
 	}
 
-	stakes := downloadcheck.Stakes{
+	stakes := downloadresult.Stakes{
 		ClusterExists: true,
 		HasQuorum:     check.QuorumAnswered,
 		LargestBytes:  largestDownload(rc.Checkpoint),
 	}
-	if check.Result.Outcome == downloadcheck.Incomplete && !stakes.HasQuorum {
+	if check.Result.Outcome == downloadresult.Incomplete && !stakes.HasQuorum {
 		votes, err := rc.CountVoters(ctx)
 		if err != nil {
 			return nil, err

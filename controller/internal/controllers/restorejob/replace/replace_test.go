@@ -16,7 +16,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
@@ -27,11 +27,11 @@ import (
 var now = time.Unix(1_800_000_000, 0)
 
 func TestCheckFit(t *testing.T) {
-	large := verifier.Verified{SizeBytes: 1 << 30, DatabaseBytes: 1 << 30, InUseBytes: 1 << 30}
+	large := snapshotinfo.Verified{SizeBytes: 1 << 30, DatabaseBytes: 1 << 30, InUseBytes: 1 << 30}
 	for _, c := range []struct {
 		name     string
 		size     any // of the volume
-		verified verifier.Verified
+		verified snapshotinfo.Verified
 		live     types.UID
 		reason   string
 	}{
@@ -39,12 +39,12 @@ func TestCheckFit(t *testing.T) {
 		{"too small a volume", "1Gi", large, "u", backupsv1alpha1.ReasonVolumeTooSmall},
 		{"the same size as a number of bytes", int64(1 << 30), large, "u", backupsv1alpha1.ReasonVolumeTooSmall},
 		{
-			"mostly free pages, which staging drops", "1Gi", verifier.Verified{SizeBytes: 1 << 30, DatabaseBytes: 1 << 30, InUseBytes: 1 << 20},
+			"mostly free pages, which staging drops", "1Gi", snapshotinfo.Verified{SizeBytes: 1 << 30, DatabaseBytes: 1 << 30, InUseBytes: 1 << 20},
 			"u", "",
 		},
 		{"no size", nil, large, "u", ""},
-		{"corrupt, with a live cluster", "4Gi", verifier.Verified{CorruptMember: "b2"}, "u", backupsv1alpha1.ReasonCorruptAlarm},
-		{"corrupt, without a live cluster", "4Gi", verifier.Verified{CorruptMember: "b2"}, "", ""},
+		{"corrupt, with a live cluster", "4Gi", snapshotinfo.Verified{CorruptMember: "b2"}, "u", backupsv1alpha1.ReasonCorruptAlarm},
+		{"corrupt, without a live cluster", "4Gi", snapshotinfo.Verified{CorruptMember: "b2"}, "", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			spec := map[string]any{"version": "3.6.11", "storage": map[string]any{}}
@@ -89,7 +89,7 @@ func TestPodPredatesRestore(t *testing.T) {
 func TestSafetySnapshotIsOutdatedOnlyAfterAWait(t *testing.T) {
 	at := metav1.NewTime(now)
 	s := &checkpoint.SafetySnapshot{
-		Verified: &verifier.Verified{Revision: 900}, Staged: &verifier.StagedSnapshot{Revision: 5000}, ReadyAt: &at,
+		Verified: &snapshotinfo.Verified{Revision: 900}, Staged: &snapshotinfo.StagedSnapshot{Revision: 5000}, ReadyAt: &at,
 	}
 	require.False(t, safetyOutdated(s, 901, now.Add(MaxSafetyAge)))
 	require.True(t, safetyOutdated(s, 901, now.Add(MaxSafetyAge+time.Second)))

@@ -7,7 +7,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -66,7 +66,7 @@ func planRollback(ctx context.Context, rc *steps.Context) error {
 		key = safety.Staged.Key
 	}
 	revision := max(cp.Staged.Revision, safety.Verified.Revision) + RollbackDistance
-	safety.Staged = &verifier.StagedSnapshot{Key: key, Bump: revision - safety.Verified.Revision}
+	safety.Staged = &snapshotinfo.StagedSnapshot{Key: key, Bump: revision - safety.Verified.Revision}
 
 	cp.PlannedRollback = describeRollback(rc)
 	// The staging has its own deadline, which may be extended once too.

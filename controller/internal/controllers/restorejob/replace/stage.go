@@ -10,7 +10,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
@@ -91,7 +91,7 @@ func planStaging(ctx context.Context, rc *steps.Context) error {
 		Quorum:    quorum && sameLineage,
 	})
 
-	cp.Staged = &verifier.StagedSnapshot{
+	cp.Staged = &snapshotinfo.StagedSnapshot{
 		Key:  artifact.PreparedKey(cp.Source.Key, string(rc.Job.UID)),
 		Live: liveRevision,
 		Bump: bump,
@@ -216,7 +216,7 @@ func confirmSnapshots(ctx context.Context, rc *steps.Context) error {
 		return fmt.Errorf("check the staged snapshot: %w", err)
 	}
 	if safety := rc.Checkpoint.Safety; safety.Ready() {
-		object := verifier.StagedSnapshot{Key: safety.Source.Key, SizeBytes: safety.Verified.SizeBytes}
+		object := snapshotinfo.StagedSnapshot{Key: safety.Source.Key, SizeBytes: safety.Verified.SizeBytes}
 		if err := rc.Artifacts.CheckExists(ctx, rc.Job.Namespace, safety.Source, object); err != nil {
 			return fmt.Errorf("check the safety snapshot: %w", err)
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/recordkind"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -246,7 +247,7 @@ func (t *Tools) RecordShutdown(ctx context.Context) error {
 
 	thisProcess := t.Background.ActiveSince(t.Now()).UnixNano()
 	// After an error, as many checkpoints as possible are still saved. All errors are logged together.
-	checkpoints, err := t.Checkpoints.List(ctx, client.MatchingLabels{checkpoint.LabelKind: checkpoint.KindRestore})
+	checkpoints, err := t.Checkpoints.List(ctx, client.MatchingLabels{recordkind.Label: checkpoint.KindRestore})
 	for _, cp := range checkpoints {
 		if cp.Attempt.Process == thisProcess && cp.Outcome == nil {
 			cp.Attempt.Process = 0

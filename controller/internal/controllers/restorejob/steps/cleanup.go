@@ -11,7 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/staging"
@@ -134,7 +134,7 @@ func decideRemoveFinalizer(state.Observed) Decision {
 // DeleteStaged deletes a staged snapshot, which is the copy in S3 that a recreated cluster starts from. It saves the
 // result in the checkpoint. A failed deletion is only a warning, so that the job can end. The periodic sweep retries
 // the deletion.
-func (rc *Context) DeleteStaged(ctx context.Context, cp *checkpoint.Checkpoint, staged *verifier.StagedSnapshot) error {
+func (rc *Context) DeleteStaged(ctx context.Context, cp *checkpoint.Checkpoint, staged *snapshotinfo.StagedSnapshot) error {
 	if err := rc.Staging().Delete(ctx, cp, staged.Key); err != nil {
 		// If the controller is shutting down, the attempt does not count, and the next leader tries again.
 		if ctx.Err() != nil {

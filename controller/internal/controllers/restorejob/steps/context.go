@@ -21,7 +21,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadcheck"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadresult"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -54,7 +54,7 @@ type Context struct {
 	Safety    safetyObjects
 	Volumes   []corev1.PersistentVolume
 	// DownloadResult is the result of the download check's Pod, or nil while there is none.
-	DownloadResult *downloadcheck.Result
+	DownloadResult *downloadresult.Result
 	// ControlPlanes are the control planes that the restore scales down or up.
 	ControlPlanes []*kamaji.ControlPlane
 

@@ -19,7 +19,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/staging"
@@ -254,7 +254,7 @@ func (rc *Context) checkCanStore(ctx context.Context, namespace string, target l
 	ctx, cancel := context.WithTimeout(ctx, staging.ConfirmTimeout)
 	defer cancel()
 
-	err := rc.Artifacts.CheckExists(ctx, namespace, target, verifier.StagedSnapshot{Key: target.Key})
+	err := rc.Artifacts.CheckExists(ctx, namespace, target, snapshotinfo.StagedSnapshot{Key: target.Key})
 	if errors.Is(err, store.ErrMissingKeyDenied) {
 		return fault.Terminalf(backupsv1alpha1.ReasonListBucketForbidden,
 			"no safety snapshot can be stored with these credentials, because %s; "+

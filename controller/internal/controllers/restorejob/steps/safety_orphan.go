@@ -9,8 +9,8 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 )
 
@@ -67,6 +67,6 @@ func settleOrphanedSafety(ctx context.Context, rc *Context) error {
 	}
 
 	safety := rc.Checkpoint.Safety
-	safety.Orphan = &verifier.StagedSnapshot{Key: safety.Source.Key}
+	safety.Orphan = &snapshotinfo.StagedSnapshot{Key: safety.Source.Key}
 	return rc.DeleteStaged(ctx, rc.Checkpoint, safety.Orphan)
 }

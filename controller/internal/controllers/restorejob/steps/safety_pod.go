@@ -7,6 +7,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadcheck"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadresult"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -38,7 +39,7 @@ func (rc *Context) observeRefusedSafetyPod(ctx context.Context) {
 
 	problem := "its Pod is refused: " + status.Brief(refusal)
 	check := rc.Checkpoint.DownloadCheck.Result
-	checkHadPod := rc.State.Download.PodExists || (check != nil && check.Outcome != downloadcheck.NotRun)
+	checkHadPod := rc.State.Download.PodExists || (check != nil && check.Outcome != downloadresult.NotRun)
 	withinGrace := rc.State.Now.Sub(snapshot.CreationTimestamp.Time) < sharedQuotaGrace
 	quotaMayBeFreed := byQuota && checkHadPod && withinGrace
 	// A policy for Pods may refuse the Job too, as Kyverno's do. But the operator may also just be slow.

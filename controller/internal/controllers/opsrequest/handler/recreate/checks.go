@@ -15,7 +15,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
@@ -32,7 +32,7 @@ func precheck(
 		return err
 	}
 
-	expected := verifier.Verified{
+	expected := snapshotinfo.Verified{
 		Minor:       database.MinorOf(h.Cluster.Spec.Version),
 		AuthEnabled: h.Cluster.Spec.Auth != nil && h.Cluster.Spec.Auth.Enabled,
 	}

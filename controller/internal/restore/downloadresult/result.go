@@ -1,13 +1,5 @@
-// Package downloadcheck finds out whether the first member of a restored cluster can download its snapshot. That member
-// is another program and runs in the tenant's namespace, so it can fail where the controller's own download works.
-//
-//   - pod.go builds a Pod with the member's network labels, credentials and CA bundle.
-//   - namespace.go adapts that Pod to the Secrets and the members in its namespace.
-//   - proxy.go gives it the proxy that the member will get.
-//   - program.go is the program in that Pod.
-//   - checker.go creates the Pod, and reads its result.
-//   - result.go decides whether a result refuses a restore.
-package downloadcheck
+// Package downloadresult has the stored result of a download check, and decides whether it refuses a restore.
+package downloadresult
 
 import (
 	"fmt"
