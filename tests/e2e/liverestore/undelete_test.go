@@ -118,7 +118,7 @@ func TestATenantUndeletesBesideRunningControllers(t *testing.T) {
 	_, err = core.Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}}, metav1.CreateOptions{})
 	require.NoError(t, err)
 	output = plugin(3, "", "undelete ns/shop --yes")
-	require.Regexp(t, `(?s)Downtime: .*exists again.*--undelete=ns/shop --pause-control-plane`, output)
+	require.Regexp(t, `(?s)exists again.*cozy-etcd undelete ns/shop --yes --pause-control-plane`, output)
 	require.NotContains(t, output, "no API server is stopped")
 	require.Regexp(t, `(?s)cannot keep running.*are stopped meanwhile`, plugin(1, "no", "undelete ns/shop"))
 	plugin(0, confirm, "undelete wd/blue -N shop")

@@ -12,6 +12,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/follow"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/restoreflags"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
@@ -74,8 +75,13 @@ func (r *restoration) dryRunResult(ctx context.Context, job *backupsv1alpha1.Res
 		return r.dryRun(ctx)
 	}
 
+	// The refusal says all that matters if only one flag is missing.
+	if r.lacksPauseFlag(state.Reason) && !r.wantsFullReport() {
+		r.brief = true
+	}
 	if readErr == nil && !r.brief {
 		r.say("\n%s", terminal.Lines(reportText))
+		r.shown = *findings
 	}
 	if !state.Succeeded {
 		return r.explainFailedDryRun(ctx, job, findings)
@@ -127,6 +133,12 @@ func (r *restoration) explainFailedDryRun(
 	if reportShowedMessage {
 		explanation.Object.Message = ""
 		explanation.Object.Obstacles = nil
+	}
+	if r.lacksPauseFlag(reason) && r.undeleteArgs != nil {
+		explanation.Remedy = []hint.Step{{
+			Text:    "Let the undelete stop the control plane:",
+			Command: r.hints.Plugin(append(r.undeleteArgs, "--pause-control-plane")...),
+		}}
 	}
 	if suggestsAfterRefusal(reason) {
 		explanation.Remedy = withSuggestions(explanation.Remedy, r.suggestions(findings, afterUndelete), reason)

@@ -129,11 +129,7 @@ func silentIfInterrupted(cause error) error {
 }
 
 func (s *session) printSuccess(ctx context.Context, operation client.Object) {
-	message := kinds.StateOf(operation).Message
-	var newWarnings []string
-	if s.brief {
-		message, newWarnings = withoutRepetitions(message, s.summarized)
-	}
+	message, newWarnings := s.withoutRepetitions(kinds.StateOf(operation).Message)
 	s.say("%s %s: %s\n", kinds.RefOf(operation), terminal.Green("succeeded"), message)
 	s.printWarnings(newWarnings)
 

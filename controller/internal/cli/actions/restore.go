@@ -42,6 +42,8 @@ type restoration struct {
 	skipDryRun bool
 	// details asks for the full report on a terminal.
 	details bool
+	// undeleteArgs repeat the command undelete. They are nil for the command restore.
+	undeleteArgs []string
 }
 
 const restoreHelp = `Restore an etcd, one of its control planes, or a part of one, from a Backup. Everything written there later is lost.

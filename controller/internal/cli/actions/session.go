@@ -75,8 +75,8 @@ type session struct {
 	nextSteps []hint.Step
 	// brief means that a restore prints a summary in place of its full report.
 	brief bool
-	// summarized is the report whose summary was printed, if any. The result of the restore does not repeat it.
-	summarized report.Report
+	// shown is the report that was printed in full or as a summary. The result of the restore does not repeat it.
+	shown report.Report
 }
 
 // connect checks the shared flags, and starts a session in the cluster and namespace that the user has selected.

@@ -30,7 +30,7 @@ const (
 	titleInPlace    = "This undelete does not bring back the whole deletion. Run this instead, or afterwards:"
 	titleAtPrompt   = "This undelete does not bring back the whole deletion. Press Enter to cancel it, and run this:"
 	titleNotInPlace = "This undelete does not bring back the whole deletion. Let it run, and then:"
-	titleAfterwards = "The undelete does not cover the whole deletion. Next:"
+	titleAfterwards = "Next:"
 )
 
 // suggestionTime is when the user would run a suggested command.

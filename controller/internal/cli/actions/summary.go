@@ -55,7 +55,7 @@ func (r *restoration) printSummary(findings *report.Report) {
 
 	if findings != nil {
 		r.printWarnings(warningsOf(findings))
-		r.summarized = *findings
+		r.shown = *findings
 	}
 }
 

@@ -143,6 +143,30 @@ func TestATerminalShowsEachWarningOnce(t *testing.T) {
 	require.Contains(t, afterPrompt, "\nWarning:   an address has changed.\n")
 }
 
+func TestRedirectedOutputShowsEachWarningOnce(t *testing.T) {
+	restore := plainUndelete()
+	restore.redirected = true
+	restore.findings.Warnings = []string{"a disk is gone"}
+	restore.message += ". Warning: a disk is gone. Warning: an address has changed"
+
+	output := restore.run(t, undeleteShop)
+
+	require.Equal(t, 1, strings.Count(output, "a disk is gone"), output)
+	require.Contains(t, output, "revision 77\nWarning:   an address has changed.\n")
+}
+
+func TestAnUndeleteThatNeedsAPauseIsRepeatedWithOneMoreFlag(t *testing.T) {
+	restore := plainUndelete()
+	restore.redirected = true
+	restore.findings.Compatibility = report.Compatibility{Reason: backupsv1alpha1.ReasonPauseNeeded, Message: "too big"}
+
+	output := restore.run(t, "undelete cm/a -N shop --control-plane prod --yes")
+
+	require.Contains(t, output, "too big")
+	require.Contains(t, output, "undelete cm/a --control-plane=prod --object-namespace=shop --yes --pause-control-plane -n ns")
+	require.NotContains(t, output, "Snapshot:")
+}
+
 func TestOnlyTimesToCopyKeepTheirFraction(t *testing.T) {
 	option := checkpoint.Moment{RecoveryTime: checkpoint.FormatTime(beforeDeletion)}.Option()
 	restore := plainUndelete()

@@ -49,6 +49,7 @@ func undeleteCommand(env *command.Env) *cobra.Command {
 				return err
 			}
 			r.jobOptions[restoreflags.Undelete] = object
+			r.undeleteArgs = slices.Concat([]string{cmd.Name()}, args, command.GivenFlags(cmd).Args())
 
 			r.session, err = connect(env, opts)
 			if err != nil {
@@ -146,10 +147,12 @@ func (r *restoration) chooseNewest(set *bases.Set) error {
 // offersPause reports whether to repeat the failed dry run of an undelete, this time with a pause of the control plane.
 // A pause means downtime, so it is offered only if a prompt follows at which the user can decline.
 func (r *restoration) offersPause(reason string) bool {
-	if !r.undeletes() || reason != backupsv1alpha1.ReasonPauseNeeded {
-		return false
-	}
-	userHasDecided := r.jobOptions[restoreflags.PauseControlPlane] != nil
 	promptFollows := !r.yes && r.jobOptions[restoreflags.DryRun] == nil
-	return !userHasDecided && promptFollows
+	return r.lacksPauseFlag(reason) && promptFollows
+}
+
+// lacksPauseFlag reports whether an undelete was refused because it needs a pause, on which the user has not decided.
+func (r *restoration) lacksPauseFlag(reason string) bool {
+	userHasDecided := r.jobOptions[restoreflags.PauseControlPlane] != nil
+	return r.undeletes() && reason == backupsv1alpha1.ReasonPauseNeeded && !userHasDecided
 }

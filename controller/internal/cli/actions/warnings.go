@@ -39,13 +39,16 @@ func warningsOf(findings *report.Report) []string {
 }
 
 // withoutRepetitions splits the final message of a restore into its result and its warnings. It leaves out the
-// recovery target and the warnings that the summary of a report has already shown.
-func withoutRepetitions(message string, summarized report.Report) (result string, newWarnings []string) {
+// warnings that a report has already shown. A summary also leaves out the recovery target that it has shown.
+func (s *session) withoutRepetitions(message string) (result string, newWarnings []string) {
 	var shownRevision int64
-	if summarized.Recovery != nil {
-		shownRevision = summarized.Recovery.Revision
+	if s.shown.Recovery != nil {
+		shownRevision = s.shown.Recovery.Revision
 	}
-	result, warnings := follow.SplitResult(message, shownRevision)
-	wasShown := func(warning string) bool { return slices.Contains(summarized.Warnings, warning) }
+	result, warnings := follow.SplitWarnings(message)
+	if s.brief {
+		result = follow.ShortenResult(result, shownRevision)
+	}
+	wasShown := func(warning string) bool { return slices.Contains(s.shown.Warnings, warning) }
 	return result, slices.DeleteFunc(warnings, wasShown)
 }

@@ -15,12 +15,17 @@ import (
 // SecondsLayout is the form of the times in a summary.
 const SecondsLayout = time.DateTime + " UTC"
 
-// SplitResult splits the final message of a restore into its result and its warnings. It leaves out the recovery
-// target if that has shownRevision, which the user has seen before the restore.
-func SplitResult(message string, shownRevision int64) (result string, warnings []string) {
+// SplitWarnings splits the final message of a restore into its result and its warnings.
+func SplitWarnings(message string) (result string, warnings []string) {
 	parts := strings.Split(message, ". Warning: ")
+	return parts[0], parts[1:]
+}
+
+// ShortenResult shortens the times in a result. It leaves out the recovery target if that has shownRevision, which the
+// user has seen before the restore.
+func ShortenResult(result string, shownRevision int64) string {
 	shownTarget := regexp.MustCompile(fmt.Sprintf(`\. Recovery target: \S+, revision %d$`, shownRevision))
-	return ShortenTimes(shownTarget.ReplaceAllString(parts[0], "")), parts[1:]
+	return ShortenTimes(shownTarget.ReplaceAllString(result, ""))
 }
 
 var timeMention = regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+Z`)

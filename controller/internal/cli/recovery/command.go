@@ -123,7 +123,7 @@ func withFlags(env *command.Env, run func(context.Context, *planning.Options) er
 			if cmd.Flags().Changed("to") && o.To == "" {
 				return command.Errorf(command.ExitUsage, "--to is empty: set a value, or remove the flag")
 			}
-			o.Given = planning.GivenFlags(cmd)
+			o.Given = command.GivenFlags(cmd)
 			return run(cmd.Context(), &o)
 		},
 	}

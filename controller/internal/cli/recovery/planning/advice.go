@@ -6,13 +6,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 )
 
@@ -42,7 +41,7 @@ type Advice struct {
 	About   []client.ObjectKey
 	Purpose state.Purpose
 	// Flags are set if the command is "recover" again, for the same namespaces.
-	Flags FlagValues
+	Flags command.FlagValues
 	// Kubectl has the arguments of any other command. It has one subject, and runs in that one's namespace.
 	Kubectl []string
 
@@ -69,34 +68,8 @@ type flagValue struct {
 	value string
 }
 
-// FlagValues has the values of flags by name. Only a list has several.
-type FlagValues map[string][]string
-
-// switchedOn stands for a switch that needs no value. No argument can contain this character.
-const switchedOn = "\x00"
-
-// GivenFlags returns the command's own flags that the user has set.
-func GivenFlags(cmd *cobra.Command) FlagValues {
-	given := FlagValues{}
-	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
-		if !f.Changed {
-			return
-		}
-		list, isList := f.Value.(pflag.SliceValue)
-		switch {
-		case isList:
-			given[f.Name] = list.GetSlice()
-		case f.NoOptDefVal != "" && f.Value.String() == f.NoOptDefVal:
-			given[f.Name] = []string{switchedOn}
-		default:
-			given[f.Name] = []string{f.Value.String()}
-		}
-	})
-	return given
-}
-
-// set adds a value, in place of those that contradict it.
-func (v FlagValues) set(name, value string) {
+// setFlag adds a value, in place of those that contradict it.
+func setFlag(v command.FlagValues, name, value string) {
 	if name == "to" || name == "backup" {
 		delete(v, "to")
 		delete(v, "backup")
@@ -117,7 +90,7 @@ func (v FlagValues) set(name, value string) {
 }
 
 // dropUsedConfirmations removes --overwrite-etcd for the etcds that have their restore. It could replace them again.
-func (v FlagValues) dropUsedConfirmations(restored []string) {
+func dropUsedConfirmations(v command.FlagValues, restored []string) {
 	const flag = "overwrite-etcd"
 	if len(v[flag]) == 0 {
 		return
@@ -126,17 +99,6 @@ func (v FlagValues) dropUsedConfirmations(restored []string) {
 		name, _, _ := strings.Cut(value, "=")
 		return slices.Contains(restored, name)
 	})
-}
-
-// Args returns the flags as arguments, sorted by name.
-func (v FlagValues) Args() []string {
-	var args []string
-	for _, name := range slices.Sorted(maps.Keys(v)) {
-		for _, value := range v[name] {
-			args = append(args, strings.TrimSuffix("--"+name+"="+value, "="+switchedOn))
-		}
-	}
-	return args
 }
 
 // add adds an answer, unless it is there already.
@@ -216,7 +178,7 @@ func (o *Options) AdviceFor(answers Answers, restored []string) []Advice {
 		all[index].add(a)
 	}
 	for _, advice := range all {
-		advice.Flags.dropUsedConfirmations(restored)
+		dropUsedConfirmations(advice.Flags, restored)
 	}
 	// These commands follow a recovery.
 	afterwards := []state.Purpose{ImportNewer, RestoreNewer}
@@ -229,7 +191,7 @@ func (o *Options) AdviceFor(answers Answers, restored []string) []Advice {
 func (o *Options) newAdvice(a answer) Advice {
 	advice := Advice{Purpose: a.purpose, Kubectl: a.kubectl}
 	if a.kubectl == nil {
-		advice.Flags = FlagValues{}
+		advice.Flags = command.FlagValues{}
 		maps.Copy(advice.Flags, o.Given)
 	}
 	return advice
@@ -248,6 +210,6 @@ func (advice *Advice) add(a answer) {
 		advice.stateOf = append(advice.stateOf, *a.stateOf)
 	}
 	for _, flag := range a.flags {
-		advice.Flags.set(flag.name, flag.value)
+		setFlag(advice.Flags, flag.name, flag.value)
 	}
 }

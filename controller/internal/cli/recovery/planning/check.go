@@ -5,6 +5,7 @@ import (
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 )
 
@@ -67,7 +68,7 @@ func (o *Options) checkState(t *EtcdPlan, about client.ObjectKey, s *state.State
 			t.Answers.addFlag(name, LeaveToOtherEtcd, excludeControlPlanes, name.String())
 		}
 	case newer.SafetyFor != "":
-		source := FlagValues{"class": {o.Class}}
+		source := command.FlagValues{"class": {o.Class}}
 		for _, flag := range []string{"mirror", "identity", "endpoint", "ca-bundle", "controller-namespace"} {
 			source[flag] = o.Given[flag]
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/restoreflags"
 )
@@ -32,7 +33,7 @@ const (
 type Options struct {
 	importer.Source
 	// Given are the flags as the user has set them, without those that all commands have.
-	Given FlagValues
+	Given command.FlagValues
 
 	// These select the etcds and their snapshots.
 	AllNamespaces bool

@@ -40,8 +40,8 @@ func (p Printer) PrintJobResult(t *execution.Tenant, message string) {
 	if t.Position != nil {
 		plannedRevision = t.Position.Recorded
 	}
-	result, warnings := follow.SplitResult(keepSecretNote.ReplaceAllString(message, ""), plannedRevision)
-	p.Reportf(t, "%s", result)
+	result, warnings := follow.SplitWarnings(keepSecretNote.ReplaceAllString(message, ""))
+	p.Reportf(t, "%s", follow.ShortenResult(result, plannedRevision))
 	for _, warning := range warnings {
 		if p.Full && impliedWarning.MatchString(warning) {
 			continue
