@@ -1,12 +1,16 @@
 package main
 
 import (
+	"bufio"
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"os/exec"
 	"strings"
 	"time"
+
+	"github.com/creack/pty"
 )
 
 // promptEnd ends the plugin's prompts.
@@ -19,29 +23,34 @@ func (d *demo) kubectl(ctx context.Context, answer string, args ...string) (stri
 	args = append(args, "-n", tenantNamespace)
 	line := "kubectl cozy-etcd " + strings.Join(args, " ")
 	fmt.Fprintf(d.report.out, "\n$ %s\n", line)
-	screen := &screen{out: d.report.out, answer: answer}
+
 	cmd := exec.CommandContext(ctx, d.plugin, args...)
-	cmd.Env = []string{"KUBECONFIG=" + d.env.Kubeconfig, "HOME=" + d.env.Dir}
+	cmd.Env = []string{"KUBECONFIG=" + d.env.Kubeconfig, "HOME=" + d.env.Dir, "NO_COLOR=1"}
 	cmd.Stdin = strings.NewReader(answer + "\n")
-	cmd.Stdout = screen
-	cmd.Stderr = screen
-	err := cmd.Run()
-	fmt.Fprintln(d.report.out)
+	// The plugin prints its summary only on a terminal.
+	terminal, err := pty.StartWithAttrs(cmd, &pty.Winsize{Rows: 40, Cols: 160}, nil)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", line, err)
 	}
-	return screen.shown.String(), nil
+	defer func() { _ = terminal.Close() }()
+
+	var shown strings.Builder
+	copyScreen(io.MultiWriter(d.report.out, &shown), terminal, answer)
+	fmt.Fprintln(d.report.out)
+	if err := cmd.Wait(); err != nil {
+		return "", fmt.Errorf("%s: %w", line, err)
+	}
+	return shown.String(), nil
 }
 
-// screen passes output on, and echoes the answer to a prompt as a terminal would.
-type screen struct {
-	out    io.Writer
-	answer string
-	shown  strings.Builder
-}
-
-func (s *screen) Write(p []byte) (int, error) {
-	s.shown.Write(p)
-	_, err := io.WriteString(s.out, strings.Replace(string(p), promptEnd, promptEnd+s.answer, 1))
-	return len(p), err
+// copyScreen copies the lines that stay on a terminal, with the answer after each prompt. It ignores read errors,
+// because Linux reports the program's exit as one.
+func copyScreen(out io.Writer, terminal io.Reader, answer string) {
+	lines := bufio.NewScanner(terminal)
+	lines.Buffer(nil, math.MaxInt) // A line includes all progress that it has overwritten.
+	for lines.Scan() {
+		line := lines.Text()
+		afterProgress := line[strings.LastIndex(line, "\r")+1:]
+		fmt.Fprintln(out, strings.Replace(afterProgress, promptEnd, promptEnd+answer, 1))
+	}
 }
