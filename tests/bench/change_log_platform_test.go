@@ -24,6 +24,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdserver"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/s3"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
@@ -157,7 +158,7 @@ func (g *loggedPlatform) assign(ctx context.Context, i int) error {
 		"clusterUID": cluster.UID, "lineage": cluster.UID, "flushInterval": g.interval.String(),
 		"destination": map[string]any{
 			"endpoint": g.S3.Endpoint, "bucket": g.S3.Bucket, "prefix": name + "/", "forcePathStyle": true,
-			"credentialsSecretName": env.CredentialsName,
+			"credentialsSecretName": s3.SecretName,
 		},
 	})
 	if err != nil {

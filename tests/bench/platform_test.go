@@ -29,6 +29,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/certmanager"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdserver"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/kube"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
@@ -63,7 +64,7 @@ func newLargePlatform(b *testing.B, applications int, tls *etcdv1alpha2.TLSSpec)
 	require.NoError(b, err)
 	e, err := env.Start(ctx, env.Options{
 		Name: "scale", APIServerHeap: "8GiB", NoOperator: true, NoFlux: true, NoKamaji: true, NoCertManager: true,
-		CRDDirs: append(env.CRDDirs(root), certManagerCRDs),
+		CRDDirs: append(kube.CRDDirs(root), certManagerCRDs),
 	})
 	require.NoError(b, err)
 	b.Cleanup(e.Stop)

@@ -32,7 +32,7 @@ type Options struct {
 	Audit bool   // the API server writes an audit log at metadata level
 	// APIServerHeap is for tests with very many objects. See kube.Options.
 	APIServerHeap string
-	CRDDirs       []string // default: CRDDirs of the repository
+	CRDDirs       []string // default: kube.CRDDirs of the repository
 	// Progress is called when a component is up; calls are serialized, but may come from different goroutines.
 	Progress func(part string)
 
@@ -118,7 +118,7 @@ func prepare(o Options) (*Env, error) {
 		e.Bin = defaultBin(root)
 	}
 	if o.CRDDirs == nil {
-		e.opts.CRDDirs = CRDDirs(root)
+		e.opts.CRDDirs = kube.CRDDirs(root)
 	}
 	if e.Dir == "" {
 		if e.Dir, err = os.MkdirTemp("", "cozy-etcd-"); err != nil {

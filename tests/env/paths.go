@@ -49,15 +49,6 @@ func defaultBin(root string) string {
 	return filepath.Join(root, "bin")
 }
 
-// CRDDirs returns the directories of our own and of the mirrored CRDs.
-func CRDDirs(root string) []string {
-	return []string{
-		filepath.Join(root, "charts", "etcd-controller", "files", "crds"),
-		filepath.Join(root, "tests", "env", "crds"),
-		filepath.Join(root, "tests", "env", "argocd"),
-	}
-}
-
 // Scheme returns the scheme of Env.Client: our kinds, the mirrored kinds, and those of Kubernetes and cert-manager.
 func Scheme() *k8sruntime.Scheme {
 	s := api.NewScheme()

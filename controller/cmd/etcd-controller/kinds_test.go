@@ -19,7 +19,6 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/tests/env"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/shared"
 )
 
@@ -84,7 +83,7 @@ func TestProcessExitsWhenAnOptionalKindIsInstalled(t *testing.T) {
 
 // startsBeforeItsCRDs starts a manager without the BackupJob and EtcdSnapshot CRDs. The caches select these kinds by label, which needs
 // their REST mappings when the cache is created.
-func startsBeforeItsCRDs(t *testing.T, e *env.Env) {
+func startsBeforeItsCRDs(t *testing.T, e *shared.Env) {
 	t.Helper()
 	later := []*apiextensionsv1.CustomResourceDefinition{}
 	for _, name := range []string{"backupjobs.backups.cozystack.io", "etcdsnapshots.etcd-operator.cozystack.io"} {

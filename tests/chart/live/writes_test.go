@@ -23,6 +23,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/tests/chart"
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/kube"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
 )
 
@@ -146,7 +147,7 @@ func TestTheControllerMayBlockTheDeletionOfOwners(t *testing.T) {
 func startWithWritesPolicy(t *testing.T) *env.Env {
 	t.Helper()
 	servers.Need(t)
-	crds := append(env.CRDDirs(chart.Root()), "testdata/crds")
+	crds := append(kube.CRDDirs(chart.Root()), "testdata/crds")
 	if upstream := os.Getenv("UPSTREAM_CRDS"); upstream != "" {
 		crds = []string{upstream, "testdata/crds"}
 	}

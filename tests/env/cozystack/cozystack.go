@@ -21,6 +21,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdoperator"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/kube"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/stockdriver"
 )
 
@@ -50,7 +51,7 @@ func read(file string) string {
 
 // CRDDirs returns the CRD directories that cover all kinds in the recorded manifests.
 func CRDDirs(root string) []string {
-	return append(env.CRDDirs(root), filepath.Join(root, "tests", "env", "cozystack", "crds"))
+	return append(kube.CRDDirs(root), filepath.Join(root, "tests", "env", "cozystack", "crds"))
 }
 
 // Release returns the tenant's HelmRelease, as its parent chart renders it on each platform upgrade.

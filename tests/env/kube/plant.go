@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"path/filepath"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -115,5 +116,14 @@ func establish(crd *apiextensionsv1.CustomResourceDefinition) {
 		c.Status = apiextensionsv1.ConditionTrue
 		c.ObservedGeneration = 1
 		c.LastTransitionTime = since
+	}
+}
+
+// CRDDirs returns the directories of our own and of the mirrored CRDs.
+func CRDDirs(root string) []string {
+	return []string{
+		filepath.Join(root, "charts", "etcd-controller", "files", "crds"),
+		filepath.Join(root, "tests", "env", "crds"),
+		filepath.Join(root, "tests", "env", "argocd"),
 	}
 }

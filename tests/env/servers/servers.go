@@ -19,8 +19,13 @@ func Dir() string {
 	if dir := os.Getenv("COZY_ETCD_BIN"); dir != "" {
 		return dir
 	}
+	return filepath.Join(Root(), "bin")
+}
+
+// Root returns the root of the repository in which the tests were compiled.
+func Root() string {
 	_, file, _, _ := runtime.Caller(0)
-	return filepath.Join(filepath.Dir(file), "..", "..", "..", "bin")
+	return filepath.Join(filepath.Dir(file), "..", "..", "..")
 }
 
 // Need skips the test in short mode, or if the servers are not built.

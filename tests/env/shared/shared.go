@@ -10,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/cozy-etcd/cozy-etcd/tests/env"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
 )
 
@@ -20,26 +19,17 @@ type ControlPlane struct {
 	S3   bool // also start an S3 server
 
 	once sync.Once
-	env  *env.Env
+	env  *Env
 	err  error
 	mu   sync.Mutex
 	n    int
 }
 
 // Env returns the running control plane. It skips the test as servers.Need does.
-func (c *ControlPlane) Env(t *testing.T) *env.Env {
+func (c *ControlPlane) Env(t *testing.T) *Env {
 	t.Helper()
 	servers.Need(t)
-	c.once.Do(func() {
-		c.env, c.err = env.Start(context.Background(), env.Options{
-			Name:          c.Name,
-			NoOperator:    true,
-			NoFlux:        true,
-			NoKamaji:      true,
-			NoCertManager: true,
-			NoS3:          !c.S3,
-		})
-	})
+	c.once.Do(func() { c.env, c.err = Start(context.Background(), c.Name, c.S3) })
 	require.NoError(t, c.err)
 	return c.env
 }

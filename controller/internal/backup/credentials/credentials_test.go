@@ -52,7 +52,7 @@ func newCopier(t *testing.T) (*Copier, client.Client) {
 }
 
 // clientWithChartRBAC returns a client that has only the permissions that the chart grants.
-func clientWithChartRBAC(t *testing.T, e *env.Env) client.Client {
+func clientWithChartRBAC(t *testing.T, e *shared.Env) client.Client {
 	t.Helper()
 	root, err := env.Root()
 	require.NoError(t, err)

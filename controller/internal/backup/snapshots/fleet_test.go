@@ -29,14 +29,13 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/recovery"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
-	"github.com/cozy-etcd/cozy-etcd/tests/env"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/shared"
 )
 
 // fleet is a real API server with Kamaji's objects. Each DataStore is named after the namespace of its etcd.
 type fleet struct {
 	*testing.T
-	env *env.Env
+	env *shared.Env
 	// read counts the Kamaji objects that the API server and the caches have returned.
 	read int
 }

@@ -33,7 +33,6 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/tests/env"
 	envkube "github.com/cozy-etcd/cozy-etcd/tests/env/kube"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
 )
@@ -247,8 +246,7 @@ func TestARestoreWritesTheConfigMapUnlessItIsADryRun(t *testing.T) {
 
 func TestARealAPIServerWithoutThePolicyAPIIsRecognized(t *testing.T) {
 	servers.Need(t)
-	bin, err := env.Bin()
-	require.NoError(t, err)
+	bin := servers.Dir()
 	const resource = "admissionregistration.k8s.io/v1/mutatingadmission"
 	cluster, err := envkube.Start(t.Context(), envkube.Options{Dir: t.TempDir(), Bin: bin, APIServerArgs: []string{
 		"--feature-gates=MutatingAdmissionPolicy=false", "--runtime-config=" + resource + "policies=false," + resource + "policybindings=false",

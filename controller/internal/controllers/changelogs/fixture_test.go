@@ -28,7 +28,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
-	"github.com/cozy-etcd/cozy-etcd/tests/env"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdserver"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/faults"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/shared"
@@ -54,7 +53,7 @@ const (
 type fixture struct {
 	*testing.T
 	client.WithWatch
-	env      *env.Env
+	env      *shared.Env
 	etcd     *etcdserver.Server
 	key      client.ObjectKey
 	system   string

@@ -25,11 +25,11 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/finalizers"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/strategy"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
-	"github.com/cozy-etcd/cozy-etcd/tests/env"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/shared"
 )
 
-var platform *env.Env
+var platform *shared.Env
 
 // TestMain starts a control plane with the finalizers and strategy controllers.
 func TestMain(m *testing.M) {
@@ -42,9 +42,9 @@ func TestMain(m *testing.M) {
 func run(m *testing.M) int {
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
+	const withS3 = false
 	var err error
-	platform, err = env.Start(ctx, env.Options{Name: "backup", NoOperator: true, NoFlux: true, NoKamaji: true, NoCertManager: true,
-		NoS3: true})
+	platform, err = shared.Start(ctx, "backup", withS3)
 	if err != nil {
 		panic(err)
 	}

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine/tabletest"
-	"github.com/cozy-etcd/cozy-etcd/tests/env"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/shared"
 )
 
@@ -18,6 +17,6 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-func platform(t *testing.T) *env.Env { t.Helper(); return controlPlane.Env(t) }
+func platform(t *testing.T) *shared.Env { t.Helper(); return controlPlane.Env(t) }
 
 func namespace(t *testing.T) string { t.Helper(); return controlPlane.Namespace(t) }
