@@ -28,7 +28,7 @@ test-unit: ## Tests that need no servers
 .PHONY: test
 test: demo-tools chart-tools programs ## The tests that need no servers, the charts' rendering, and the main job once end to end
 	$(BIN)/helm-unittest charts/etcd charts/etcd-controller
-	@cacheable=$$($(GO) list ./... | $(call EXCEPT,$(SCRIPT_TESTS))); { status=0; \
+	@cacheable=$$($(GO) list ./... | $(call EXCEPT,$(SCRIPT_TESTS) $(SERVERS_ONLY))); { status=0; \
 	  GOGC=400 $(GOTEST_CACHED) -json -short $$cacheable || status=$$?; \
 	  $(GOTEST) -json -short $(SCRIPT_TESTS) || status=$$?; \
 	  $(GOTEST_E2E) -json -run '$(MAIN_JOB)' ./tests/e2e/backuprestore && exit $$status; } | $(REPORT)
@@ -91,7 +91,7 @@ released-programs:
 	  $(GO) build -C "$$tree" $(LINK) -o $(PROGRAMS)/$(COMMIT)/ ./controller/cmd/{etcd-controller,kubectl-cozy_etcd}; }
 
 .PHONY: bench
-bench: tools ## Measure overhead, calls, memory, downtime, artifacts (BENCH_… in docs/development/benchmarks.md; by default up to 4 GiB, with 20 GiB of scratch)
+bench: tools ## Measure overhead, calls, memory, downtime, artifacts (see docs/development/benchmarks.md; by default up to 4 GiB, with 20 GiB of scratch)
 	$(GO) test $(LINK) -run '^$$' -bench . -benchtime 1x -count 1 -timeout 180m ./tests/bench/... ./backupstrategy/... ./controller/internal/backup/logwriter \
 		./controller/internal/cli/recovery/... ./controller/internal/restore/keysync
 	$(GO) test $(LINK) -count 1 -v -run 'TestFindingControlPlanesInAFleet/as_many_objects' ./controller/internal/backup/snapshots
