@@ -26,6 +26,7 @@ import (
 
 // BenchmarkAutoscalers runs the controller on many GitOps etcds, first without and then with an autoscaler each. It compares the peak
 // memory, and counts the API writes and the dry runs until each etcd has been checked twice.
+// The goal is at most 30 MiB more for 1,000 autoscalers.
 func BenchmarkAutoscalers(b *testing.B) {
 	n := envInt(b, "BENCH_APPLICATIONS", 2_000)
 	g := newLargePlatform(b, n, nil)

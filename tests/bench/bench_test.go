@@ -65,6 +65,7 @@ func envInt(b *testing.B, name string, fallback int) int {
 
 // BenchmarkBackupJob measures the time from a snapshot's Complete to its job's Succeeded, both as seen by watches of this process. It also
 // counts the controller's API calls per job and while idle.
+// The goal is a median of 50 ms, a p99 of 250 ms, and 10 API calls for each job.
 func BenchmarkBackupJob(b *testing.B) {
 	jobs := envInt(b, "BENCH_JOBS", 200)
 	t := start(b)
@@ -132,6 +133,7 @@ func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 
 
 // BenchmarkRestore compares a RestoreJob's downtime, from the cluster's deletion to the job's end, with a manual deletion and recreation.
 // BENCH_RESTORE_MIB lists the database sizes.
+// The goal is at most 2 s more than the manual recreation, and 3 s more with 100 MiB.
 func BenchmarkRestore(b *testing.B) {
 	sizes := os.Getenv("BENCH_RESTORE_MIB")
 	if sizes == "" {

@@ -84,6 +84,7 @@ type second [2][]time.Duration
 
 // BenchmarkWatchedWrites sends 250 puts a second, with fsync, to each of two etcds, of which the writer watches one. Both get their puts
 // in the same period and in random order, so that the machine's noise affects them alike. They swap roles halfway.
+// The goal is a p99 latency that is at most 5% higher.
 func BenchmarkWatchedWrites(b *testing.B) {
 	const perSecond, warmUp = 250, 2
 	g := newLoggedPlatform(b, 1, 10*time.Second, false) // a proxy in this process would delay the client that measures

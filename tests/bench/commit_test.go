@@ -23,6 +23,7 @@ var separateRestarts = baseline{commit: "f25a9c6", variable: "BENCH_BASELINE_CON
 
 // BenchmarkCombinedCommit times a commit of memory, size, quota and patch version to three real members, until the Etcd is Current. This
 // controller and separateRestarts take turns on the same etcd.
+// The goal is at most 40% of the time of separateRestarts. BENCH_BASELINE_CONTROLLER can name that binary.
 func BenchmarkCombinedCommit(b *testing.B) {
 	stage.Silence()
 	e, err := env.Start(b.Context(), env.Options{Name: "commit"})

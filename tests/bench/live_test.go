@@ -18,6 +18,7 @@ import (
 )
 
 // BenchmarkLive repairs the same damage to a control plane with the methods Live and Replace, and ten times as much with Live.
+// The goal is under 256 MiB of anonymous memory, which leaves out mapped files.
 func BenchmarkLive(b *testing.B) {
 	for _, c := range []struct{ keys, size int }{{10_000, 2_000}, {100_000, 10_800}} {
 		b.Run(fmt.Sprintf("%dkeys/%dMiB", c.keys, c.keys*c.size>>20), func(b *testing.B) {

@@ -16,6 +16,7 @@ var fullWrite = baseline{commit: "5bdaa0c1", variable: "BENCH_WRITE_BASELINE"}
 
 // BenchmarkFewDifferences times the write of a live restore in which every hundredth object differs. This controller
 // and fullWrite take turns on one etcd and one Backup. The jobs take no safety snapshots, which precede the write.
+// The goal is at most 0.2 times as long as fullWrite. BENCH_WRITE_BASELINE can name that binary.
 func BenchmarkFewDifferences(b *testing.B) {
 	keys := envInt(b, "BENCH_KEYS", 100_000)
 	p := backedUpControlPlane(b, keys, 10_800)

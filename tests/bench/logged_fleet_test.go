@@ -40,6 +40,7 @@ const (
 // a mirror. A first controller records the bases and makes the copies. The one that is measured starts on that state, and runs while the
 // heads move once a minute, as the writer moves those of idle etcds. The default time includes one turn of the mirror's five-minute timer.
 // BENCH_MIRROR=0 leaves out the mirror, whose first copies take most of the time.
+// The goal is under 256 MiB of resident memory, with BENCH_APPLICATIONS=2000 and BENCH_IDLE_MINUTES=6.
 func BenchmarkLoggedEtcds(b *testing.B) {
 	n := envInt(b, "BENCH_APPLICATIONS", 2_000)
 	minutes := envInt(b, "BENCH_IDLE_MINUTES", 6)

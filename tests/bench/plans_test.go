@@ -16,6 +16,7 @@ import (
 
 // BenchmarkPlans schedules many Plans for the same minute. Their class spreads the runs and limits concurrent snapshots, which take one
 // second each.
+// The goal is at most 5 minutes for 300 Plans.
 func BenchmarkPlans(b *testing.B) {
 	const atOnce = 5
 	plans := envInt(b, "BENCH_PLANS", 300)

@@ -21,6 +21,7 @@ import (
 
 // BenchmarkRollingRestart restarts three real members with an EtcdOpsRequest. It measures the time added to the members' own restarts, and
 // the controller's API calls.
+// The goal is at most 1 s more for each member. BENCH_ROLLS is the number of requests.
 func BenchmarkRollingRestart(b *testing.B) {
 	const members = 3
 	platform := start(b).Platform

@@ -269,6 +269,7 @@ func peak(b *testing.B, c *harness.Controller) float64 {
 }
 
 // BenchmarkQueue counts the controller's API calls for jobs that are queued for one application.
+// The goal is 10 calls for each job. BENCH_QUEUE is the number of jobs.
 func BenchmarkQueue(b *testing.B) {
 	jobs := envInt(b, "BENCH_QUEUE", 20)
 	t := start(b)

@@ -39,6 +39,7 @@ const (
 // BenchmarkApply compares applying a change log with replaying it into a real etcd without fsync, one transaction per revision. It then
 // applies a log of ten times the length. Both read and verify the same segments from local files. The replay runs once, and its time
 // excludes restoring the base and starting etcd. BENCH_APPLY_PERCENT scales base and log.
+// The goal is at most 0.1 times as long as the replay.
 func BenchmarkApply(b *testing.B) {
 	percent, err := strconv.ParseInt(cmp.Or(os.Getenv("BENCH_APPLY_PERCENT"), "100"), 10, 64)
 	require.NoError(b, err)

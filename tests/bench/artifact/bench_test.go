@@ -22,6 +22,7 @@ import (
 
 // BenchmarkArtifact compares hashing with sha256sum, and staging with a plain etcdutl restore, as the best of BENCH_SNAPSHOT_ROUNDS
 // alternating rounds. BENCH_SNAPSHOT_MIB lists the sizes, and BENCH_SNAPSHOT_FREE the percentages of free pages.
+// The goal is at most 1.25 times as long for hashing, and 1.3 times for staging.
 func BenchmarkArtifact(b *testing.B) {
 	sizes := os.Getenv("BENCH_SNAPSHOT_MIB")
 	if sizes == "" {

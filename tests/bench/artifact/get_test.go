@@ -39,6 +39,7 @@ func distinctKey(rev uint64) string {
 
 // BenchmarkGet compares the plugin's get of one object from a local file with sha256sum of that file, as the best of
 // BENCH_SNAPSHOT_ROUNDS alternating rounds. BENCH_GET_MIB is the size of the file.
+// The goal is to take no longer than sha256sum.
 func BenchmarkGet(b *testing.B) {
 	mib, err := strconv.ParseInt(cmp.Or(os.Getenv("BENCH_GET_MIB"), "1024"), 10, 64)
 	require.NoError(b, err)

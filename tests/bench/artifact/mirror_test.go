@@ -76,6 +76,7 @@ func (j copyJob) run(ctx context.Context) (mirror.Stored, error) {
 // BenchmarkMirror compares writing a copy with the programs zstd and age, piped to the same store, as the best of BENCH_SNAPSHOT_ROUNDS
 // alternating rounds. BENCH_MIRROR_MIB is the size of the snapshot. BENCH_MIRROR_SNAPSHOT is the snapshot of a control plane to report the
 // compression ratio for; the default is that of a new one.
+// The goal is at most 1.25 times as long as those programs.
 func BenchmarkMirror(b *testing.B) {
 	mib, err := strconv.ParseInt(cmp.Or(os.Getenv("BENCH_MIRROR_MIB"), "4096"), 10, 64)
 	require.NoError(b, err)

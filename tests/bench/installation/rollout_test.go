@@ -26,6 +26,7 @@ const maxChanging = 5
 func TestOldEditsDoNotAllRollAtOnce(t *testing.T) { start(t).rollOutOldEdits(12) }
 
 // BenchmarkOldEdits does the same with 200 clusters, or BENCH_OLD_EDITS.
+// The goal is at most 5 concurrent rollouts.
 func BenchmarkOldEdits(b *testing.B) {
 	etcds := 200
 	if s := os.Getenv("BENCH_OLD_EDITS"); s != "" {

@@ -27,6 +27,7 @@ import (
 
 // BenchmarkStatus compares "status -A" with reading the same EtcdClusters, Plans and Backups as "kubectl get -A -o json" does, without
 // its printing. BENCH_TENANTS is the number of etcds; each has ten Backups. The result is the best of three alternating rounds.
+// The goal is at most 5 s with 20,000 Backups.
 func BenchmarkStatus(b *testing.B) {
 	tenants, err := strconv.Atoi(cmp.Or(os.Getenv("BENCH_TENANTS"), "2000"))
 	require.NoError(b, err)

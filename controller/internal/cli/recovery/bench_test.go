@@ -48,6 +48,7 @@ func (s fakeIndexedStore) ListDirectories(ctx context.Context, prefix string, _ 
 }
 
 // BenchmarkPlan plans for etcds that each have two copies, a control plane and a change log. The mirror is in memory.
+// The goal is at most 12 times as long for 200 etcds as for 20.
 func BenchmarkPlan(b *testing.B) {
 	for _, etcds := range []int{20, 200} {
 		b.Run(fmt.Sprint("etcds=", etcds), func(b *testing.B) {

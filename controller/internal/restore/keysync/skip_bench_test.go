@@ -19,6 +19,7 @@ import (
 )
 
 // BenchmarkSkipping times the write with a skip list and without one, in turns. Every hundredth key of 1 GiB differs.
+// The goal is at most 0.2 times as long with the list.
 func BenchmarkSkipping(b *testing.B) {
 	const step = 100
 	keys, err := strconv.Atoi(cmp.Or(os.Getenv("BENCH_KEYS"), "100000"))
