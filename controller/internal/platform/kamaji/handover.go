@@ -43,7 +43,8 @@ func (s *RestartStep) advanceRunning(i int, current []Pod, now time.Time) {
 
 	if pod.Handover == nil || self.InReplicaSet {
 		s.Next = pod.QualifiedName()
-		s.HandOver = alone && self.Ready && self.InReplicaSet && !pod.EvictFirst
+		servesAlone := alone && self.Ready
+		s.HandOver = servesAlone && self.InReplicaSet && !pod.EvictFirst
 		return
 	}
 

@@ -67,7 +67,8 @@ var AwaitDownloadRules = []steps.Rule{
 // Only a dry run continues after a refusal, so that it can report all obstacles.
 func downloadCheckDue(s state.Observed) bool {
 	restoreReady := s.Gates.Staged && !state.Refused(s)
-	return s.Download.Pending && (restoreReady || s.Checkpoint.DryRun)
+	canBegin := restoreReady || s.Checkpoint.DryRun
+	return s.Download.Pending && canBegin
 }
 
 // needsDownloadResultNow reports whether the next rules have to wait for a running check. A dry run waits, because its

@@ -39,7 +39,8 @@ func (rc *Context) observeRefusedSafetyPod(ctx context.Context) {
 
 	problem := "its Pod is refused: " + status.Brief(refusal)
 	check := rc.Checkpoint.DownloadCheck.Result
-	checkHadPod := rc.State.Download.PodExists || (check != nil && check.Outcome != downloadresult.NotRun)
+	checkRan := check != nil && check.Outcome != downloadresult.NotRun
+	checkHadPod := rc.State.Download.PodExists || checkRan
 	withinGrace := rc.State.Now.Sub(snapshot.CreationTimestamp.Time) < sharedQuotaGrace
 	quotaMayBeFreed := byQuota && checkHadPod && withinGrace
 	// A policy for Pods may refuse the Job too, as Kyverno's do. But the operator may also just be slow.
