@@ -53,4 +53,8 @@ func TestStoredMarkersAreFoundByTheirNames(t *testing.T) {
 
 	plan := readSample[backupsv1alpha1.Plan](t, "format-10/plan")
 	assert.True(t, meta.IsStatusConditionTrue(plan.Status.Conditions, backupsv1alpha1.ConditionChangeLogHeld))
+
+	check := readSample[protectionv1alpha1.EtcdProtection](t, "format-11/etcdprotection").Status.Check
+	assert.Equal(t, []protectionv1alpha1.Crash{{Member: "etcd-x7k2p", OOMKilled: true}}, check.Crashes)
+	assert.True(t, check.KeepOldVolumesRefused)
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -45,12 +46,21 @@ func TestStoredOptionalFieldsAreRead(t *testing.T) {
 	require.Equal(t, "tenant-a/etcd/safety.db", cp.Safety.Orphan.Key)
 }
 
-// Format 11 has added this field. Do not update the literal.
-func TestStoredPlannedRollbackIsRead(t *testing.T) {
-	const stored = `{"plannedRollback": {"at": "2027-01-02T12:00:00Z", "failedUID": "u", "cause": "no quorum"}}`
+// Format 11 has added these fields. Do not update the literal.
+func TestFieldsOfFormat11AreRead(t *testing.T) {
+	const stored = `{
+		"skipAdmissionChecks": true,
+		"specWarning": "it may lack the size",
+		"obstacles": [{"reason": "MembersNotAdmitted", "message": "denied", "inconclusive": true}],
+		"downloadCheck": {"result": {"outcome": "Incomplete", "overQuota": true}},
+		"plannedRollback": {"at": "2027-01-02T12:00:00Z", "failedUID": "u", "cause": "too few keys", "wrongData": true},
+		"consumers": {"pods": [{"evictFirst": true, "handover": {"at": "2027-01-02T12:00:00Z", "replicaSet": {"name": "prod-1"}}}]}
+	}`
+	decoder := json.NewDecoder(strings.NewReader(stored))
+	decoder.DisallowUnknownFields()
 	cp := &Checkpoint{}
-	require.NoError(t, json.Unmarshal([]byte(stored), cp))
+	require.NoError(t, decoder.Decode(cp))
 
-	require.NotNil(t, cp.PlannedRollback)
-	require.Equal(t, "no quorum", cp.PlannedRollback.Cause)
+	require.Equal(t, "too few keys", cp.PlannedRollback.Cause)
+	require.Equal(t, "prod-1", cp.APIServerRestart.Pods[0].Handover.ReplicaSet.Name)
 }

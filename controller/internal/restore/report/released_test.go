@@ -36,3 +36,14 @@ func TestAStoredReportKeepsTheLaterState(t *testing.T) {
 	require.NoError(t, err)
 	require.JSONEq(t, string(stored), string(written))
 }
+
+// Format 11 has added these fields. Do not update the literal.
+func TestAStoredReportKeepsItsObstacles(t *testing.T) {
+	const stored = `{"obstacles": [{"reason": "QuotaTooSmall", "message": "too large"}], "canKeepVolumes": true}`
+	var report Report
+	require.NoError(t, json.Unmarshal([]byte(stored), &report))
+
+	require.True(t, report.CanKeepVolumes)
+	require.Len(t, report.Obstacles, 1)
+	require.Equal(t, "QuotaTooSmall", report.Obstacles[0].Reason)
+}
