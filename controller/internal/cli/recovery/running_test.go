@@ -63,6 +63,24 @@ func TestAControlPlaneReturnsToARecoveredEtcdWithItsLaterWrites(t *testing.T) {
 	})
 }
 
+func TestAMovedControlPlaneStaysWithItsRunningEtcdWhenANeighbourReturns(t *testing.T) {
+	withStandby(t, func(t *testing.T, c *fakeStandby) {
+		neighbour := nameIn(childTenant, "main")
+		c.install(parentTenant, withoutLog)
+		c.create(parentTenant, childsFirst)
+		c.install(childTenant, withoutLog)
+		c.create(childTenant, neighbour)
+		c.move(parentTenant, childsFirst)
+		c.mustRun(0, recoverAllArgs)
+		c.deleteControlPlane(neighbour)
+
+		c.mustRun(0, recoverAllArgs, "--include-control-planes="+neighbour.String())
+
+		c.requireNewest(childTenant, childsFirst)
+		c.requireNewest(childTenant, neighbour)
+	})
+}
+
 func TestAnEmptyReplacementOnALostEtcdIsAskedAbout(t *testing.T) {
 	for _, logged := range []bool{withLog, withoutLog} {
 		for _, choice := range []state.Purpose{state.UsePredecessor, state.UseSuccessor} {

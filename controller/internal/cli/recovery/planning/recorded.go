@@ -57,7 +57,22 @@ func claimsOf(tenants []*EtcdPlan) map[client.ObjectKey][]claim {
 			claims[name] = append(claims[name], claim{t, record})
 		}
 	}
+	for _, t := range tenants {
+		if t.KeepsRunning {
+			t.claimRunning(claims)
+		}
+	}
 	return claims
+}
+
+// claimRunning adds the control planes that have moved to a running etcd. Its records have only the deleted ones.
+func (t *EtcdPlan) claimRunning(claims map[client.ObjectKey][]claim) {
+	for name, snapshot := range recordedControlPlanes(t.newest) {
+		ownOrLater := func(c claim) bool { return c.etcd == t || c.ListedAt.After(snapshot.TakenAt) }
+		if hasName(t.users, name) && !slices.ContainsFunc(claims[name], ownOrLater) {
+			claims[name] = append(claims[name], claim{t, &state.Record{ListedAt: snapshot.TakenAt}})
+		}
+	}
 }
 
 // assignMoved leaves a control plane that several etcds have had to the one that had it last, or that the user has
