@@ -23,10 +23,12 @@ func (o *Options) checkStates(t *EtcdPlan, found findings) {
 
 	for _, cp := range t.ControlPlanes {
 		isCreated := !cp.Exists && cp.WhyLacksData == ""
-		if cp.Own == nil && (unfinished || isCreated) {
+		startsOnEtcdState := unfinished || isCreated
+		if cp.Own == nil && startsOnEtcdState {
 			whole.ControlPlanes = append(whole.ControlPlanes, cp.Name)
 		}
-		ownIsPending := cp.Own != nil && (unfinished || !cp.Exists)
+		hasReturned := cp.Exists && !unfinished
+		ownIsPending := cp.Own != nil && !hasReturned
 		if cp.NeedsRestore || ownIsPending {
 			single := whole
 			single.WholeEtcd = false

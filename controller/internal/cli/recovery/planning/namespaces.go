@@ -122,7 +122,8 @@ func (t *EtcdPlan) compareNamespace(n *NamespacePlan) error {
 
 	// An existing namespace may be another tenant's by now. And after the restore, its labels are the administrator's.
 	isOwn := n == t.Home() || live.Labels[cozystack.LabelNamespaceEtcd] == t.Name.Namespace
-	inUse := t.Resumed() || (t.KeepsRunning && n == t.Home())
+	hostsRunningEtcd := t.KeepsRunning && n == t.Home()
+	inUse := t.Resumed() || hostsRunningEtcd
 	mayChange := isOwn && !inUse
 	if exists && !mayChange {
 		return nil

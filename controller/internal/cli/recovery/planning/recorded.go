@@ -110,7 +110,8 @@ func (o *Options) assignMoved(tenants []*EtcdPlan) {
 func (o *Options) isCredible(name client.ObjectKey, last, other claim) bool {
 	sameObject := last.Listed.UID != "" && last.Listed.UID == other.Listed.UID
 	ofAncestor := slices.Contains(tenancy.Ancestors(name.Namespace), last.etcd.Name.Namespace)
-	confirmed := last.Chosen || hasName(last.etcd.users, name) || (ofAncestor && o.wishes().Includes(name))
+	includedFromAncestor := ofAncestor && o.wishes().Includes(name)
+	confirmed := last.Chosen || hasName(last.etcd.users, name) || includedFromAncestor
 	return sameObject || confirmed || last.etcd.Name.Namespace == name.Namespace
 }
 

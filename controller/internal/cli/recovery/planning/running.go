@@ -62,9 +62,11 @@ func (p *Planner) findOnAncestors(ctx context.Context, own []*importer.Item) ([]
 func (p *Planner) findOnOwnEtcd(ctx context.Context, t *EtcdPlan) error {
 	wishes := p.wishes()
 	runs := t.Cluster != nil && !t.RestoreRunning()
-	wantsWholeEtcd := (t.MayOverwrite && !t.Resumed()) || p.ChoiceFor(t.Name).Current
+	mayReplace := t.MayOverwrite && !t.Resumed()
+	wantsWholeEtcd := mayReplace || p.ChoiceFor(t.Name).Current
 	mayConcern := len(wishes.Include) > 0 || t.NeedsConfirmation()
-	if t.KeepsRunning || !runs || wantsWholeEtcd || !mayConcern {
+	mayKeepRunning := runs && !wantsWholeEtcd
+	if t.KeepsRunning || !mayKeepRunning || !mayConcern {
 		return nil
 	}
 	running, err := p.allControlPlanes()

@@ -72,7 +72,8 @@ func (s *State) counts(c Comparison, seen *Sighting) bool {
 	}
 
 	local := c.local[seen.clusterUID] || slices.Contains(s.request.OwnClusters, seen.clusterUID)
-	if c.Job != nil && local && !seen.takenAt.Before(c.Job.CreationTimestamp.Time) {
+	afterEarlierRun := c.Job != nil && !seen.takenAt.Before(c.Job.CreationTimestamp.Time)
+	if local && afterEarlierRun {
 		// The etcd keeps those data, unless a control plane that has served is restored again.
 		return !c.WholeEtcd && !NoteOf(c.Job).OnlyRehearsed()
 	}
@@ -103,7 +104,8 @@ func (s *State) Check(c Comparison) *Sighting {
 	if logContinues := newer.takenAt.Before(s.ReportedTime()); logContinues {
 		question = fmt.Errorf("%w. If it was a live restore and had ended by then, that state includes it", question)
 	}
-	if s.lineageChosen || s.request.backupNamed() || s.request.To == ToSnapshot {
+	chosenByUser := s.lineageChosen || s.request.backupNamed() || s.request.To == ToSnapshot
+	if chosenByUser {
 		s.Warnf("%v", question)
 		return nil
 	}

@@ -142,7 +142,8 @@ func (s *State) offer(purpose Purpose, c Choice) string {
 // OptionFor returns the option that gives a control plane its state on this etcd, although another etcd had it too.
 func (s *State) OptionFor(c *Record, purpose Purpose) Option {
 	choice := Choice{To: ToLatest}
-	if stateIsKnown := c.Own != nil || c.Deleted == nil; stateIsKnown && purpose == UseEarlierEtcd {
+	stateIsKnown := c.Own != nil || c.Deleted == nil
+	if stateIsKnown && purpose == UseEarlierEtcd {
 		choice = cmp.Or(c.Own, s).asChoice()
 	}
 	name, value := s.ownState(c.Listed, choice).flagFor(choice)
