@@ -177,6 +177,35 @@ func TestAStoreThatNeverAnswersDoesNotHoldUpThePlan(t *testing.T) {
 	})
 }
 
+// slowStore lists one old object a second, for an hour.
+type slowStore struct{ changelog.Bucket }
+
+func (slowStore) List(ctx context.Context, _ string) iter.Seq2[store.Listed, error] {
+	return func(yield func(store.Listed, error) bool) {
+		for range time.Hour / time.Second {
+			time.Sleep(time.Second)
+			if !yield(store.Listed{}, ctx.Err()) {
+				return
+			}
+		}
+	}
+}
+
+func TestTheSearchOfASlowStoreEnds(t *testing.T) {
+	withStandby(t, func(t *testing.T, c *fakeStandby) {
+		c.loseBackupWithoutCopy()
+		c.installEtcds()
+		out := &outcome{}
+		s := c.standbySession(options{DryRun: true}, "a", out)
+		s.PrimaryStore = func(context.Context, string, backupstrategy.S3Object) (changelog.Bucket, error) {
+			return slowStore{}, nil
+		}
+
+		require.NoError(t, s.run(t.Context()))
+		require.Contains(t, out.stderr.String(), "BackupClass manual: the search reached its limit")
+	})
+}
+
 func TestARestoreAfterTheLastBackupIsAskedAbout(t *testing.T) {
 	for _, logged := range []bool{withLog, withoutLog} {
 		withStandby(t, func(t *testing.T, c *fakeStandby) {

@@ -19,10 +19,12 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 )
 
-// A class's store has storeAnswerTime for its first answer, and storeSearchTime for the rest.
+// A class's store has storeAnswerTime for its first answer, and storeSearchTime for each further one. All stores
+// together have totalSearchTime.
 const (
 	storeAnswerTime = 5 * time.Second
 	storeSearchTime = time.Minute
+	totalSearchTime = 3 * time.Minute
 )
 
 // searchSnapshots looks for the snapshots that the chosen states are compared with. It notes where it cannot look.
@@ -39,10 +41,15 @@ func (p *Planner) searchSnapshots(ctx context.Context, tenants []*EtcdPlan) {
 
 	classes, err := EtcdClasses(ctx, p.Reader)
 	p.noteUnsearched("the stores of BackupClasses", err)
+	ctx, cancel := context.WithTimeoutCause(ctx, totalSearchTime,
+		fmt.Errorf("the search reached its limit of %s. To search less, select one tenant with -n", totalSearchTime))
+	defer cancel()
 	for _, class := range classes {
-		if p.FromMirror() || class != p.Class {
-			p.noteUnsearched("the store of BackupClass "+class, p.searchClass(ctx, class, since))
+		if isSource := !p.FromMirror() && class == p.Class; isSource {
+			continue
 		}
+		err := p.searchClass(ctx, class, since)
+		p.noteUnsearched("the store of BackupClass "+class, cmp.Or(context.Cause(ctx), err))
 	}
 }
 
