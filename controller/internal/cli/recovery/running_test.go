@@ -64,7 +64,7 @@ func TestAControlPlaneReturnsToARecoveredEtcdWithItsLaterWrites(t *testing.T) {
 }
 
 func TestAMovedControlPlaneStaysWithItsRunningEtcdWhenANeighbourReturns(t *testing.T) {
-	withStandby(t, func(t *testing.T, c *fakeStandby) {
+	withStandby(t, func(_ *testing.T, c *fakeStandby) {
 		neighbour := nameIn(childTenant, "main")
 		c.install(parentTenant, withoutLog)
 		c.create(parentTenant, childsFirst)
