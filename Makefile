@@ -10,7 +10,7 @@ help: ## List the targets
 .PHONY: demo
 demo: demo-tools ## The main job, end to end, on the local environment: install, back up, damage, restore
 	@[ -x $(BIN)/demo ] || echo "building the controller, the plugin and the demo, about 2 min" >&2
-	@$(SET_VERSION); GO='$(GO)' $(BATCH) hack/go-build.sh -ldflags "-s -w $(STAMP)" \
+	@$(SET_VERSION); GO='$(GO)' hack/go-build.sh -ldflags "-s -w $(STAMP)" \
 	  -o $(BIN)/ ./controller/cmd/{etcd-controller,kubectl-cozy_etcd} ./tests/demo
 	COZY_ETCD_CONTROLLER=$(BIN)/etcd-controller COZY_ETCD_PLUGIN=$(BIN)/kubectl-cozy_etcd $(BIN)/demo
 
@@ -171,7 +171,7 @@ tools: ## Build the servers that tests and demo run (kube-apiserver, etcd, S3; P
 .PHONY: demo-tools
 demo-tools:
 	@[ "$$(uname)" = Linux ] || { echo "the test servers need Linux, and this is $$(uname): use a Linux virtual machine or container"; exit 1; }
-	@$(BATCH) hack/build-tools.sh demo
+	@hack/build-tools.sh demo
 
 .PHONY: chart-tools
 chart-tools:

@@ -14,8 +14,6 @@ NOT_INLINED += $(addprefix github.com/,aws cert-manager google/cel-go hashicorp/
 # minutes. Such a pattern must be relative, so it first climbs to the root.
 MODULES := ../../../../../../../../../../../../../../../..$(shell $(GO) env GOMODCACHE)
 export GOFLAGS := $(shell $(GO) env GOFLAGS) -gcflags=all=-dwarf=false $(foreach m,$(NOT_INLINED),'-gcflags=$(MODULES)/$m...=-l -dwarf=false')
-# Runs a command with fewer context switches.
-BATCH := $(if $(filter Linux,$(shell uname)),$(GO) run ./hack/batch)
 # Dozens of servers share the cores, so each gets one thread, collects garbage rarely and uses the cheaper TLS key exchange. The race
 # detector needs several threads.
 SHARED_CORES := GOMAXPROCS=1 GOGC=400 GODEBUG=gcshrinkstackoff=1,tlsmlkem=0
@@ -24,7 +22,7 @@ endif
 # Three or four packages keep two cores busy. With more, each test polls for longer, and all of them take more CPU time.
 AT_ONCE = $(or $(PACKAGES_AT_ONCE),3)
 # `make lint` runs go vet.
-GOTEST_CACHED = $(BATCH) $(GO) test $(RACE) -vet=off -ldflags='-s -w' -p $(AT_ONCE) -timeout $(GOTEST_TIMEOUT)
+GOTEST_CACHED = $(GO) test $(RACE) -vet=off -ldflags='-s -w' -p $(AT_ONCE) -timeout $(GOTEST_TIMEOUT)
 # Go's cached results would miss a change of the controller or the plugin, hence -count=1.
 GOTEST = COZY_ETCD_CONTROLLER=$${COZY_ETCD_CONTROLLER:-$(PROGRAMS)/etcd-controller} COZY_ETCD_PLUGIN=$${COZY_ETCD_PLUGIN:-$(PROGRAMS)/kubectl-cozy_etcd} \
   COZY_ETCD_SERVER_THREADS=1 $(GOTEST_CACHED) -count=1
