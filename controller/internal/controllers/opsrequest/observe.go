@@ -138,9 +138,9 @@ func (rc *reconcileContext) observeObjects() error {
 		rc.observeRestore,
 		rc.observeCluster,
 		rc.observeMembers,
-		rc.observeControlPlanes,
 		rc.observeQueue,
 		rc.observeLock,
+		rc.observeControlPlanes,
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {
@@ -274,7 +274,7 @@ func (rc *reconcileContext) observeRestore() error {
 	return nil
 }
 
-// observeControlPlanes reads the control planes that the request scales to zero.
+// observeControlPlanes reads the control planes that the request scales to zero. It must run after observeLock.
 func (rc *reconcileContext) observeControlPlanes() error {
 	if !rc.handler.ScalesDown {
 		return nil
@@ -283,6 +283,7 @@ func (rc *reconcileContext) observeControlPlanes() error {
 		return err
 	}
 	rc.state.ScaledDown = rc.ScaledDown()
-	rc.state.HasData = rc.state.ClusterGone == "" && rc.HasData()
+	fenced := rc.lock.Fence != nil
+	rc.state.HasData = rc.state.ClusterGone == "" && rc.HasData(fenced)
 	return nil
 }

@@ -52,8 +52,9 @@ func (h *Context) ScaledDown() bool {
 }
 
 // HasData reports whether the EtcdCluster has the data of the control planes. That is so if the cluster existed when
-// the request started, or if a restore created the cluster and etcd has started.
-func (h *Context) HasData() bool {
+// the request started, or if a restore created the cluster, etcd has started and the fence is lifted. A restore keeps
+// the fence if it has found wrong data and could not roll back.
+func (h *Context) HasData(fenced bool) bool {
 	started := h.Request.Status.StartedAt
 	if h.Cluster == nil || started == nil {
 		return false
@@ -64,7 +65,7 @@ func (h *Context) HasData() bool {
 
 	restored := h.Cluster.Annotations[backupsv1alpha1.AnnotationRestoredBy] != ""
 	formed := h.Cluster.Status.ClusterID != ""
-	return restored && formed
+	return restored && formed && !fenced
 }
 
 // ScaleUp scales the control planes back up. An error for one control plane does not keep the others down.

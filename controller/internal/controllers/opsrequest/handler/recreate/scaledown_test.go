@@ -76,12 +76,15 @@ func TestControlPlanesAreScaledUpOnlyOnTheirOwnData(t *testing.T) {
 		created  time.Duration
 		restored string
 		id       string
+		fenced   bool
 		hasData  bool
 	}{
 		"the original one":      {created: -time.Hour, id: "1", hasData: true},
 		"a restored one":        {created: time.Minute, id: "1", restored: "job", hasData: true},
 		"one that never formed": {created: time.Minute, restored: "job"},
 		"an empty one":          {created: time.Minute, id: "1"},
+		"one with wrong data":   {created: time.Minute, id: "1", restored: "job", fenced: true},
+		"a fenced original one": {created: -time.Hour, id: "1", fenced: true, hasData: true},
 	} {
 		cluster := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(started.Add(c.created))}}
 		if cluster.Status.ClusterID = c.id; c.restored != "" {
@@ -90,7 +93,7 @@ func TestControlPlanesAreScaledUpOnlyOnTheirOwnData(t *testing.T) {
 		h := &handler.Context{
 			Cluster: cluster, Request: &opsv1alpha1.EtcdOpsRequest{Status: opsv1alpha1.EtcdOpsRequestStatus{StartedAt: &started}},
 		}
-		require.Equal(t, c.hasData, h.HasData(), name)
+		require.Equal(t, c.hasData, h.HasData(c.fenced), name)
 	}
-	require.False(t, (&handler.Context{Request: &opsv1alpha1.EtcdOpsRequest{}}).HasData())
+	require.False(t, (&handler.Context{Request: &opsv1alpha1.EtcdOpsRequest{}}).HasData(false))
 }
