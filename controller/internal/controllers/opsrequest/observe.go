@@ -283,7 +283,8 @@ func (rc *reconcileContext) observeControlPlanes() error {
 		return err
 	}
 	rc.state.ScaledDown = rc.ScaledDown()
-	fenced := rc.lock.Fence != nil
-	rc.state.HasData = rc.state.ClusterGone == "" && rc.HasData(fenced)
+	fence := rc.lock.Fence
+	fencedByOwnJob := fence != nil && fence.Job == backupstrategy.SnapshotName(rc.Request)
+	rc.state.HasData = rc.state.ClusterGone == "" && rc.HasData(fencedByOwnJob)
 	return nil
 }

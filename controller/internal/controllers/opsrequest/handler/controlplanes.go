@@ -52,8 +52,8 @@ func (h *Context) ScaledDown() bool {
 }
 
 // HasData reports whether the EtcdCluster has the data of the control planes. That is so if the cluster existed when
-// the request started, or if a restore created the cluster, etcd has started and the fence is lifted. A restore keeps
-// the fence if it has found wrong data and could not roll back.
+// the request started, or if a restore created the cluster and etcd has started. fenced means that the request's
+// restore has kept its fence, as it does if it has found wrong data and could not roll back.
 func (h *Context) HasData(fenced bool) bool {
 	started := h.Request.Status.StartedAt
 	if h.Cluster == nil || started == nil {

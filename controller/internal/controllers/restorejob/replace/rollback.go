@@ -88,7 +88,8 @@ func RollbackFailedOutcome(s state.Observed, why string) state.Outcome {
 		KeepCheckpoint: true,
 		Message: fmt.Sprintf("the restore of Backup %q failed (%s), "+
 			"and so did the rollback to Backup %q, the state before: %s. "+
-			"Remove the cause, delete the EtcdCluster if it exists, and create a new RestoreJob for either Backup. "+
+			"Remove the cause, delete the EtcdCluster if it has no quorum, "+
+			"and create a new RestoreJob for either Backup. "+
 			"For the state before, run %q; the captured spec is kept%s",
 			s.Checkpoint.Backup, s.Checkpoint.Cause, s.Safety.Backup, status.Brief(why), command,
 			steps.SuspendedNote(s)),
