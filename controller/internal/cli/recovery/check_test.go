@@ -65,6 +65,26 @@ func TestANewerSnapshotInThePrimaryStoreIsAskedAboutAndNotTrusted(t *testing.T) 
 	})
 }
 
+func TestTheAdvisedImportReachesTheStoreAsTheSearchDid(t *testing.T) {
+	withStandby(t, func(t *testing.T, c *fakeStandby) {
+		c.loseBackupWithoutCopy()
+		const ofMirror = "--endpoint=http://mirror.example"
+		flags := []string{ofMirror, "--staging-endpoint=http://forwarded.example", "--ca-bundle=ca.pem"}
+
+		require.Contains(t, c.mustRun(command.ExitFailed, recoverAllArgs, ofMirror).output,
+			"import --class=manual -n a")
+		require.Contains(t, c.mustRun(command.ExitFailed, recoverAllArgs, flags...).output,
+			"import --ca-bundle=ca.pem --class=manual --endpoint=http://forwarded.example -n a")
+
+		inOtherStore := class("primary").Strategy
+		c.drop(inOtherStore)
+		inOtherStore.Spec.Template.Destination.S3.Endpoint = "http://other.example"
+		c.add(inOtherStore)
+		require.Contains(t, c.mustRun(command.ExitFailed, recoverAllArgs, flags...).output,
+			"import --ca-bundle=ca.pem --class=manual -n a")
+	})
+}
+
 func TestAChosenStatePassesTheCheck(t *testing.T) {
 	withStandby(t, func(t *testing.T, c *fakeStandby) {
 		_, newer := c.loseBackupWithoutCopy()

@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -135,7 +134,7 @@ func (s *session) openPrimaryStore(
 	staging, _ := s.Staging.Bucket(namespace)
 	endpoint := ""
 	if object.Endpoint == staging.Endpoint {
-		endpoint = cmp.Or(s.StagingEndpoint, s.ClassEndpoint())
+		endpoint = s.ForwardedEndpoint()
 	}
 	holders := append(tenancy.Ancestors(namespace), namespace)
 	if s.Credentials != "" && object.Bucket == staging.Bucket {

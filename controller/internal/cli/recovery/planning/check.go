@@ -78,7 +78,7 @@ func (o *Options) checkState(t *EtcdPlan, about client.ObjectKey, s *state.State
 	case newer.Place != state.InSource:
 		backup := newer.Backup
 		if newer.Place != state.InCluster {
-			advise(ImportNewer, "import", "--class="+newer.Place)
+			advise(ImportNewer, o.importArgs(newer, s)...)
 			if takenByRecovery := backup == s.Snapshot.Backup; takenByRecovery {
 				backup = newer.UniqueName
 			}
@@ -92,4 +92,14 @@ func (o *Options) checkState(t *EtcdPlan, about client.ObjectKey, s *state.State
 		}
 		advise(RestoreNewer, restore...)
 	}
+}
+
+// importArgs returns the command that imports a snapshot from a class's store. It reaches that store as the search did.
+func (o *Options) importArgs(newer *state.Sighting, s *state.State) []string {
+	flags := command.FlagValues{"class": {newer.Place}, "ca-bundle": o.Given["ca-bundle"]}
+	inStagingStore := newer.Endpoint == s.Snapshot.Object().Endpoint
+	if endpoint := o.ForwardedEndpoint(); endpoint != "" && inStagingStore {
+		flags["endpoint"] = []string{endpoint}
+	}
+	return append([]string{"import"}, flags.Args()...)
 }

@@ -1,6 +1,7 @@
 package planning
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -132,6 +133,12 @@ func (o *Options) AddFlags(f *pflag.FlagSet) {
 // FromMirror reports whether the source is a mirror, and not the bucket of a BackupClass.
 func (o *Options) FromMirror() bool {
 	return o.Mirror != ""
+}
+
+// ForwardedEndpoint returns the address that the flags give the store that stages restores, or "". It holds for each
+// class in that store.
+func (o *Options) ForwardedEndpoint() string {
+	return cmp.Or(o.StagingEndpoint, o.ClassEndpoint())
 }
 
 // RehearsesFromBucket reports whether the command itself has to copy each snapshot to the staging bucket.

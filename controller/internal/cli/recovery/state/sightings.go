@@ -32,6 +32,8 @@ type Sighting struct {
 	SafetyFor string
 	// UniqueName is what an import calls the Backup if its name is taken.
 	UniqueName string
+	// Endpoint is the address that the strategy has for its store. It is empty for a Backup of this cluster.
+	Endpoint string
 
 	takenAt       time.Time
 	flaw          goodstate.Flaw
@@ -65,6 +67,7 @@ func (all *Sightings) AddSnapshots(place string, snapshots []*importer.Item) {
 			Etcd:          client.ObjectKey{Namespace: snapshot.Namespace, Name: snapshot.Application},
 			Backup:        snapshot.Backup,
 			SafetyFor:     snapshot.SafetyFor,
+			Endpoint:      snapshot.Object().Endpoint,
 			revision:      snapshot.Revision(),
 			controlPlanes: snapshot.ControlPlanes,
 		})
