@@ -25,9 +25,10 @@ const (
 	DeleteControlPlane  state.Purpose = "delete %s with its current data and keys, before you repeat the recovery"
 	LeaveToOtherEtcd    state.Purpose = "leave out %s here, so that you can recover it with its later etcd"
 	ListBackups         state.Purpose = "list the Backups of %s"
-	ImportNewer         state.Purpose = "import the newer Backup of %s after that recovery, if you trust it"
-	RestoreNewer        state.Purpose = "restore the newer Backup of %s afterwards"
-	MakeWritable        state.Purpose = "make %s writable once the other cluster is off, before you repeat the recovery"
+	ImportNewer         state.Purpose = "import the newer Backup of %s after that recovery, if you trust it. " +
+		"With its store's credentials in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
+	RestoreNewer state.Purpose = "restore the newer Backup of %s afterwards"
+	MakeWritable state.Purpose = "make %s writable once the other cluster is off, before you repeat the recovery"
 )
 
 // These continue the purpose of a state.
