@@ -9,6 +9,7 @@ import (
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/execution"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/install"
@@ -94,7 +95,7 @@ func (s *session) restoreObstacle(ctx context.Context, t *execution.Tenant, now 
 // isUnused reports whether the etcd is known to have had no write, and has no control plane that could write at any
 // moment. Its restore then needs neither the other members nor a safety snapshot.
 func (s *session) isUnused(ctx context.Context, t *planning.EtcdPlan) bool {
-	if planning.StartsFromSnapshot(t.Cluster) || !s.NeverWritten(ctx, t.Name) {
+	if lineage.IsRestored(t.Cluster) || !s.NeverWritten(ctx, t.Name) {
 		return false
 	}
 	users, err := s.UsersOf(ctx, t)

@@ -178,7 +178,7 @@ func createdByJob(cluster *unstructured.Unstructured, job *backupsv1alpha1.Resto
 	}
 	created := cluster.GetCreationTimestamp()
 	duringJob := !created.Before(&job.CreationTimestamp) && !created.After(job.Status.CompletedAt.Time)
-	return duringJob && StartsFromSnapshot(cluster)
+	return duringJob && lineage.IsRestored(cluster)
 }
 
 // wasLeftBy reports whether a job has created a cluster from its Backup. The cluster of a rollback does not count,
@@ -193,15 +193,9 @@ func wasLeftBy(cluster *unstructured.Unstructured, job *backupsv1alpha1.RestoreJ
 	return ofJob && !triedRollback
 }
 
-// StartsFromSnapshot reports whether a cluster was created by a restore, and not empty.
-func StartsFromSnapshot(cluster *unstructured.Unstructured) bool {
-	_, found, _ := unstructured.NestedFieldNoCopy(cluster.Object, "spec", "bootstrap", "restore")
-	return found
-}
-
 // observeData notes whether the existing cluster has data that a restore would replace.
 func (p *Planner) observeData(ctx context.Context, t *EtcdPlan) {
-	fromSnapshot := StartsFromSnapshot(t.Cluster)
+	fromSnapshot := lineage.IsRestored(t.Cluster)
 	neverStarted := members.ClusterID(t.Cluster) == ""
 	if neverStarted && !fromSnapshot {
 		return
