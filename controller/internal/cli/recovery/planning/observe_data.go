@@ -3,15 +3,13 @@ package planning
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 
-	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
@@ -99,8 +97,10 @@ func (p *Planner) dataAreGone(ctx context.Context, t *EtcdPlan, cp *ControlPlane
 	if !t.Restored {
 		return false, nil
 	}
-	restore, err := p.reportOf(ctx, t.Job)
-	if err != nil || hadNoData(restore.ControlPlanes, cp) {
+	restore, _, err := report.Read(ctx, p.Reader, t.Job)
+	if wasDeleted := apierrors.IsNotFound(err); wasDeleted {
+		restore = &report.Report{}
+	} else if err != nil || hadNoData(restore.ControlPlanes, cp) {
 		return false, err
 	}
 
@@ -108,18 +108,6 @@ func (p *Planner) dataAreGone(ctx context.Context, t *EtcdPlan, cp *ControlPlane
 	restoredRevision := cmp.Or(restore.Snapshot.Revision, t.Revision())
 	createdSince := restoredRevision > 0 && created > restoredRevision
 	return created == 0 || createdSince, err
-}
-
-// reportOf returns what a RestoreJob has found in its snapshot. The report is empty if it was deleted.
-func (p *Planner) reportOf(ctx context.Context, job *backupsv1alpha1.RestoreJob) (report.Report, error) {
-	var restore report.Report
-	stored := &corev1.ConfigMap{}
-	name := client.ObjectKey{Namespace: job.Namespace, Name: report.ConfigMapName(job.Name)}
-	exists, err := p.GetIfExists(ctx, name, stored)
-	if exists {
-		err = json.Unmarshal([]byte(stored.Data[report.KeyJSON]), &restore)
-	}
-	return restore, err
 }
 
 // hadNoData reports whether a restore has shown that the source has no objects of a control plane, which is so if its
