@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
-	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/execution"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
@@ -160,22 +158,12 @@ func (r *Report) printCozystackApplication(cp *planning.ControlPlane) error {
 		r.commentf("--show-secrets prints the application with its values.")
 		return nil
 	}
-	application := cozystackApplicationOf(release, cp.Name.Namespace)
+	application := planning.NewApplication(kind, cp.Name.Namespace, name).Object
+	application["spec"] = state.ValuesOf(release)
 	if !cp.InOwnNamespace {
 		return r.printCommented(application)
 	}
 	return r.YAML(application)
-}
-
-// cozystackApplicationOf returns the Cozystack application behind a HelmRelease. The application's spec is the
-// release's values.
-func cozystackApplicationOf(release *sealing.Object, namespace string) map[string]any {
-	return map[string]any{
-		"apiVersion": backupsv1alpha1.DefaultApplicationGroup + "/" + backupsv1alpha1.DefaultApplicationVersion,
-		"kind":       release.Labels[cozystack.LabelApplicationKind],
-		"metadata":   map[string]any{"namespace": namespace, "name": release.Labels[cozystack.LabelApplicationName]},
-		"spec":       state.ValuesOf(release),
-	}
 }
 
 // printRelease prints the etcd's values and its HelmRelease, for an administrator who installs the etcd manually.
