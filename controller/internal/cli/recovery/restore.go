@@ -240,11 +240,9 @@ func (s *session) nextJobName(t *planning.EtcdPlan) string {
 	prefix := state.TargetJobPrefix(t.Snapshot, cmp.Or(s.ChoiceFor(t.Name).To, defaultTo))
 
 	used := slices.Clone(t.JobNames)
-	if t.Cluster != nil {
-		// The cluster's history also has jobs that were deleted.
-		for _, entry := range clusterspec.History(t.Cluster) {
-			used = append(used, entry.Job)
-		}
+	// The cluster's history also has jobs that were deleted.
+	for _, entry := range clusterspec.History(t.Cluster) {
+		used = append(used, entry.Job)
 	}
 
 	for attempt := 1; ; attempt++ {

@@ -89,11 +89,7 @@ func keepAutoscaledSizes(values map[string]any, clusterSpec string) {
 	if !autoscaling {
 		return
 	}
-	var spec map[string]any
-	if err := utiljson.Unmarshal([]byte(clusterSpec), &spec); err != nil {
-		return
-	}
-
+	spec := decodeClusterSpec(clusterSpec)
 	for _, setting := range sizeSettings {
 		enabled, isSet, _ := unstructured.NestedBool(values, "autoscaling", setting.autoscaler, "enabled")
 		switchedOff := isSet && !enabled

@@ -151,11 +151,6 @@ func (o *Options) CreatesControlPlanes() bool {
 	return o.Apply || o.Full
 }
 
-// backupNamed reports whether the user has chosen the snapshot with --backup.
-func (o *Options) backupNamed() bool {
-	return o.Backup != ""
-}
-
 // UsageProblem returns the first thing that is wrong with the flags, or "". The namespace is the value of -n.
 func (o *Options) UsageProblem(namespace string) string {
 	bothSelections := o.AllNamespaces && namespace != ""
@@ -178,7 +173,7 @@ func (o *Options) UsageProblem(namespace string) string {
 	case o.Apply && !o.FromMirror():
 		return "--apply needs --mirror. Tenants can write a class's bucket and forge the specs in it: " +
 			"leave out --apply, review the printed manifests, and apply them yourself"
-	case o.backupNamed() && o.AllNamespaces:
+	case o.Backup != "" && o.AllNamespaces:
 		return "--backup names a Backup of one tenant: use it with -n, or write --state NAMESPACE/NAME=backup/BACKUP"
 	case len(o.Exclude) > 0 && !o.AllNamespaces:
 		return "--exclude needs -A"

@@ -79,7 +79,7 @@ func (t *EtcdPlan) MoveJobPrefix(etcdJob *backupsv1alpha1.RestoreJob, cp *Contro
 // wasRestoredAlone reports whether an earlier run has given this very TenantControlPlane the recovered state. Kamaji
 // deletes those data only together with the object.
 func (t *EtcdPlan) wasRestoredAlone(cp *ControlPlane, controlPlane types.UID) bool {
-	if t.StartsRestore() || t.Cluster == nil {
+	if t.StartsRestore() {
 		return false
 	}
 	return slices.ContainsFunc(clusterspec.History(t.Cluster), func(entry clusterspec.HistoryEntry) bool {

@@ -209,12 +209,9 @@ func (r Reader) documentWithKeys(
 
 // listsControlPlane reports whether a snapshot lists this very control plane, and not just one of the same name.
 func listsControlPlane(snapshot *importer.Item, cp backupstrategy.ManifestControlPlane) bool {
-	for _, other := range snapshot.ControlPlanes {
-		if NameOf(other) == NameOf(cp) && other.UID == cp.UID {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(snapshot.ControlPlanes, func(other backupstrategy.ManifestControlPlane) bool {
+		return NameOf(other) == NameOf(cp) && other.UID == cp.UID
+	})
 }
 
 // NameOf returns the namespace and name of a listed control plane.
