@@ -29,8 +29,8 @@ type EtcdPlan struct {
 	state.State
 	// Replaced is the note of an earlier run's restore, if this run replaces its data.
 	Replaced state.Note
-	// servedSince names the RestoreJob of a real recovery, if the source has gained data since.
-	servedSince string
+	// servingJob names the RestoreJob of a real recovery, if the source has gained data since.
+	servingJob string
 	// ceded are the namespaces whose control planes have all moved to other etcds.
 	ceded []string
 	// Moved are the control planes whose later data another etcd's change log may have.
@@ -134,10 +134,10 @@ func (t *EtcdPlan) NeedsConfirmation() bool {
 // overwriteValue returns the value of --overwrite-etcd that confirms replacing the etcd's data. After a recovery, it
 // names that recovery's job, because the confirmation in a repeated command was meant for the data before it.
 func (t *EtcdPlan) overwriteValue() string {
-	if t.servedSince == "" {
+	if t.servingJob == "" {
 		return t.Name.String()
 	}
-	return t.Name.String() + "=" + t.servedSince
+	return t.Name.String() + "=" + t.servingJob
 }
 
 // StartsRestore reports whether this run replaces the etcd's data.

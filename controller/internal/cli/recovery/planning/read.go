@@ -117,7 +117,7 @@ func (p *Planner) readSource(ctx context.Context, t *EtcdPlan) error {
 	default:
 		t.Replaced = state.NoteOf(t.Job)
 		if !t.Outdated.IsZero() && !t.Replaced.OnlyRehearsed() {
-			t.servedSince = t.Job.Name
+			t.servingJob = t.Job.Name
 			t.MayOverwrite = slices.Contains(p.overwriteEtcds, t.overwriteValue())
 		}
 		t.Job = nil
