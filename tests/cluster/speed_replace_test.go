@@ -246,7 +246,9 @@ func (b *replaceBench) clusterDeletedSince(started time.Time) bool {
 	etcd := &etcdv1alpha2.EtcdCluster{}
 	err := b.Get(b.t.Context(), b.key(release), etcd)
 	require.NoError(b.t, client.IgnoreNotFound(err))
-	return err != nil || etcd.DeletionTimestamp != nil || etcd.CreationTimestamp.After(started)
+	// The timestamp has whole seconds, and Cozystack's driver can recreate the cluster within the first.
+	recreated := !etcd.CreationTimestamp.Time.Before(started.Truncate(time.Second))
+	return err != nil || etcd.DeletionTimestamp != nil || recreated
 }
 
 func (b *replaceBench) countReadyVoters(old []corev1.Pod) (oldVoters, newVoters int) {
