@@ -6,7 +6,7 @@ LINK := -ldflags=-w
 SMALL_MACHINE ?= $(if $(filter 1 2,$(shell nproc 2>/dev/null)),1)
 ifeq ($(SMALL_MACHINE),1)
 # Nothing built here is debugged. These libraries are large and use little CPU time, and they compile faster without inlining.
-# Releases set their own flags.
+# That saves a first `make demo` three minutes. Releases set their own flags.
 NOT_INLINED := $(addprefix k8s.io/,api@ apiextensions-apiserver apiserver client-go cloud-provider component-helpers controller-manager)
 NOT_INLINED += k8s.io/kube-aggregator k8s.io/kubectl k8s.io/kubernetes sigs.k8s.io/gateway-api sigs.k8s.io/kustomize helm.sh oras.land
 NOT_INLINED += $(addprefix github.com/,aws cert-manager google/cel-go hashicorp/vault-client-go nats-io segmentio/kafka-go versity)
