@@ -37,6 +37,9 @@ func TestMembersThatAllCrashKeepTheirData(t *testing.T) {
 	stage.Inject(t, tenant, etcdoperator.Plan{
 		AsServiceAccount: true,
 		HoldContainer:    func(_, _, _ string) bool { return broken.Load() },
+		// As on a real node. If the last member is killed just after it has removed a peer, it restarts with
+		// that peer as a voter, and has no quorum.
+		StopGrace: 30 * time.Second,
 	})
 	members := membersOf(t, tenant)
 	crash := func() {

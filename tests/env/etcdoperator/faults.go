@@ -2,6 +2,7 @@ package etcdoperator
 
 import (
 	"sync"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -15,6 +16,8 @@ type Plan struct {
 	// AsServiceAccount makes the operator delete members as a ServiceAccount, so that the policy etcd-member-deletion
 	// applies. Otherwise it acts as the environment's administrator, and needs no running controller.
 	AsServiceAccount bool
+	// StopGrace overrides the node's short time from SIGTERM to SIGKILL for etcd, where > 0.
+	StopGrace time.Duration
 	// BlockPVC keeps a claim Pending.
 	BlockPVC func(namespace, claim string) bool
 	// BlockStore keeps a Pod from the store, as a network policy would, while the controller still reaches it. It

@@ -136,6 +136,7 @@ func (o *Operator) hooks() node.Hooks {
 		BlockStore:    func(ns, pod string) bool { f := o.Faults.in(ns).BlockStore; return f != nil && f(ns, pod) },
 		HoldSecrets:   func(ns, pod string) bool { f := o.Faults.in(ns).HoldSecrets; return f != nil && f(ns, pod) },
 		HoldStart:     func(ns, pod string) bool { f := o.Faults.in(ns).HoldStart; return f != nil && f(ns, pod) },
+		StopGrace:     func(ns string) time.Duration { return o.Faults.in(ns).StopGrace },
 		Partition:     func(from, to string) bool { f := o.Faults.in("").Partition; return f != nil && f(from, to) },
 		Unschedulable: func(pod *corev1.Pod) bool { return triggered(o.Faults.in(pod.Namespace).Unschedulable, pod) },
 		HoldContainer: func(ns, pod, container string) bool {

@@ -47,7 +47,7 @@ func (r *runner) runEtcd(c corev1.Container, status *corev1.ContainerStatus) err
 	r.retry(r.publish)
 	r.watch(child, addrs, status)
 	if r.ctx.Err() != nil {
-		child.Stop(r.opts.Timing.StopGrace)
+		child.Stop(r.stopGrace())
 		return nil
 	}
 	r.route(addrs, false)
@@ -57,6 +57,13 @@ func (r *runner) runEtcd(c corev1.Container, status *corev1.ContainerStatus) err
 	}
 	r.ready(status, false)
 	return child.Err()
+}
+
+func (r *runner) stopGrace() time.Duration {
+	if hook := r.opts.Hooks.StopGrace; hook != nil && hook(r.key.Namespace) > 0 {
+		return hook(r.key.Namespace)
+	}
+	return r.opts.Timing.StopGrace
 }
 
 // peersOf returns the other Pods of the same cluster.

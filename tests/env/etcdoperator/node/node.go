@@ -63,6 +63,7 @@ type Hooks struct {
 	BlockClaim    func(namespace, claim string) bool          // the claim stays Pending
 	BlockStore    func(namespace, pod string) bool            // connections to the Pod's S3_ENDPOINT are refused
 	HoldContainer func(namespace, pod, container string) bool // the container exits immediately with code 1
+	StopGrace     func(namespace string) time.Duration        // overrides Timing.StopGrace for etcd where > 0
 	HoldStart     func(namespace, pod string) bool            // the containers wait
 	HoldReady     func(namespace, pod string) bool            // a healthy container is not reported as ready yet
 	HoldSecrets   func(namespace, pod string) bool            // changed Secrets do not reach the running Pod
