@@ -4,7 +4,7 @@
 # The entries for hack/tools therefore allow each tool by name.
 version: 2
 updates:
-  # The product. The modules kube, etcd3611 and s3 must use the same versions of the libraries that they share with it.
+  # The product. The modules kube, etcd3611, s3 and helmunittest must use the same versions of the libraries that they share with it.
   # If an update breaks that, TestDemoModulesMatchProductVersions in hack/ prints the command that repairs it.
   - package-ecosystem: gomod
     directory: /

@@ -3,6 +3,7 @@ package hack
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -109,15 +110,28 @@ func TestDemoModulesMatchProductVersions(t *testing.T) {
 		`|go\.opentelemetry\.io/otel(/.*)?)$`)
 	product := requirements(t, "..")
 	for _, module := range []string{"kube", "etcd3611", "s3", "helmunittest"} {
-		for path, version := range requirements(t, "tools/"+module) {
-			if want := product[path]; want != "" && shared.MatchString(path) {
-				require.Equal(t, want, version, "the first run gets slower by minutes: go get -C hack/tools/%s %s@%s", module, path, want)
+		for path, used := range requirements(t, "tools/"+module) {
+			want := product[path].version
+			if want == "" || !shared.MatchString(path) {
+				continue
 			}
+			goInModule := "go -C hack/tools/" + module
+			repair := fmt.Sprintf("%s get %s@%s", goInModule, path, want)
+			if used.replaced {
+				repair = fmt.Sprintf("%[1]s mod edit -replace %[2]s=%[2]s@%[3]s && %[1]s mod tidy", goInModule, path, want)
+			}
+			require.Equal(t, want, used.version, "the first run gets slower by minutes: %s", repair)
 		}
 	}
 }
 
-func requirements(t *testing.T, dir string) map[string]string {
+type requirement struct {
+	version string
+	// replaced means that the version is from a replace directive, which `go get` does not edit.
+	replaced bool
+}
+
+func requirements(t *testing.T, dir string) map[string]requirement {
 	out, err := exec.CommandContext(t.Context(), "go", "-C", dir, "mod", "edit", "-json").Output()
 	require.NoError(t, err)
 	var module struct {
@@ -127,12 +141,12 @@ func requirements(t *testing.T, dir string) map[string]string {
 		}
 	}
 	require.NoError(t, json.Unmarshal(out, &module))
-	versions := map[string]string{}
+	versions := map[string]requirement{}
 	for _, r := range module.Require {
-		versions[r.Path] = r.Version
+		versions[r.Path] = requirement{version: r.Version}
 	}
 	for _, r := range module.Replace {
-		versions[r.New.Path] = r.New.Version
+		versions[r.New.Path] = requirement{version: r.New.Version, replaced: true}
 	}
 	return versions
 }
