@@ -3,6 +3,7 @@
 # With PREBUILT=1, the binaries that Kubernetes and etcd publish are downloaded instead of built.
 # usage: hack/build-tools.sh [demo|etcd|kube|s3|gen|lint|apidiff|chart|prometheus|vuln|all]...   (demo: only what the demo runs; all: not prometheus and vuln)
 set -euo pipefail
+[ "${BASH_VERSINFO[0]}" -ge 4 ] || { echo "this needs Bash 4 or later, and found $BASH_VERSION: use a Linux virtual machine or container" >&2; exit 1; }
 cd "$(dirname "$0")/.."
 BIN=${BIN:-$PWD/bin}
 mkdir -p "$BIN"
