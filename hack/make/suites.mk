@@ -4,7 +4,7 @@
 MAIN_JOB := ^TestBackUpDamageRestore$$
 # These run scripts and the go command, whose changes Go's test cache would miss.
 SCRIPT_TESTS := ./hack ./hack/{prebuilt,release,testreport}
-# All tests of these packages need servers, so `make test` does not link them.
+# These packages start servers for their tests, so `make test` does not link them.
 SERVERS_ONLY := ./tests/{chaos,e2e}/... ./tests/contract ./tests/env/{helmcontroller,kamaji}
 # Each list starts with its slow packages, so that none of them runs alone at the end.
 SLOW := ./controller/internal/controllers/{restorejob,backupjob,changelogs,retention,protection}

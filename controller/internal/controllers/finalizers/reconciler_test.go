@@ -34,7 +34,7 @@ var platform *shared.Env
 // TestMain starts a control plane with the finalizers and strategy controllers.
 func TestMain(m *testing.M) {
 	if servers.SkipPackage() {
-		return // all tests here need an API server
+		os.Exit(m.Run()) // each test skips itself, and so appears in the report
 	}
 	os.Exit(run(m))
 }
@@ -92,6 +92,7 @@ func restore(name, backupName, kind string) *backupsv1alpha1.RestoreJob {
 }
 
 func TestFinalizersOfAnUninstalledDriverAreRemoved(t *testing.T) {
+	servers.Need(t)
 	c := platform.Client
 	ours := etcdBackup("ours", "Etcd", backupsv1alpha1.CozystackCleanupFinalizer, backupsv1alpha1.CozystackVeleroCleanupFinalizer)
 	shared := etcdBackup("shared", "Etcd", backupsv1alpha1.CozystackCleanupFinalizer, "example.org/audit")
@@ -129,6 +130,7 @@ func TestFinalizersOfAnUninstalledDriverAreRemoved(t *testing.T) {
 }
 
 func TestStrategyReportsAnInvalidTemplate(t *testing.T) {
+	servers.Need(t)
 	c := platform.Client
 	s := &strategyv1alpha1.Etcd{
 		ObjectMeta: metav1.ObjectMeta{Name: "s"},
