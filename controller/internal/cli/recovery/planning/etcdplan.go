@@ -31,8 +31,8 @@ type EtcdPlan struct {
 	Replaced state.Note
 	// servingJob names the RestoreJob of a real recovery, if the source has gained data since.
 	servingJob string
-	// ceded are the namespaces whose control planes have all moved to other etcds.
-	ceded []string
+	// vacatedNamespaces are the namespaces whose control planes have all moved to other etcds.
+	vacatedNamespaces []string
 	// Moved are the control planes whose later data another etcd's change log may have.
 	Moved []client.ObjectKey
 

@@ -59,7 +59,7 @@ func (o *Options) planNamespaces(t *EtcdPlan) error {
 		t.Warnf("its copy is of an earlier release, and lacks Tenants, labels, Talos Secrets, worker pools and Plans")
 	}
 
-	t.selectNamespaces(t.StoredNamespaces, slices.Concat(o.Exclude, t.ceded))
+	t.selectNamespaces(t.StoredNamespaces, slices.Concat(o.Exclude, t.vacatedNamespaces))
 	t.narrowToControlPlanes()
 	for _, n := range t.Namespaces {
 		if err := t.compareNamespace(n); err != nil {

@@ -97,7 +97,7 @@ func (o *Options) assignMoved(tenants []*EtcdPlan) {
 		}
 	}
 	for _, t := range tenants {
-		t.ceded = slices.DeleteFunc(t.ceded, func(namespace string) bool {
+		t.vacatedNamespaces = slices.DeleteFunc(t.vacatedNamespaces, func(namespace string) bool {
 			return slices.ContainsFunc(t.Records, func(record *state.Record) bool {
 				return record.Listed.Namespace == namespace && t.VerdictOf(record).Returns()
 			})
@@ -128,7 +128,7 @@ func (c claim) cedeTo(last claim) {
 	c.etcd.superseded = c.etcd.superseded || last.ListedAt.After(c.etcd.RecordEnd)
 	if c.Deleted == nil {
 		c.etcd.Warnf("control plane %s has moved to etcd %s", c.Name(), last.etcd.Name)
-		c.etcd.ceded = append(c.etcd.ceded, c.Listed.Namespace)
+		c.etcd.vacatedNamespaces = append(c.etcd.vacatedNamespaces, c.Listed.Namespace)
 	}
 }
 
