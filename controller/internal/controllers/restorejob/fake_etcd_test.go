@@ -30,7 +30,7 @@ func (f *fixture) Dial(target etcd.Target) (etcd.Reader, error) {
 	if rest != "etcd."+f.ns+".svc" || target.Port != 2379 {
 		return nil, fmt.Errorf("no such host %s:%d", target.Host, target.Port)
 	}
-	return &fakeMember{f: f, name: member}, nil
+	return &fakeMember{f: f, name: member, target: target}, nil
 }
 
 type fakeMember struct {
@@ -63,6 +63,10 @@ func (m *fakeMember) Status(ctx context.Context) (etcd.Status, error) {
 }
 
 func (m *fakeMember) HashKV(_ context.Context, revision int64) (etcd.Hash, error) {
+	m.f.hashed.Add(1)
+	if m.f.hash != nil {
+		return m.f.hash(m.name)
+	}
 	return etcd.Hash{Hash: uint32(revision)}, nil
 }
 
@@ -71,7 +75,7 @@ func (m *fakeMember) CountKeys(ctx context.Context, revision int64) (int64, erro
 		return 0, fmt.Errorf("no revision %d yet: %w", revision, err)
 	}
 	if m.f.countKeys != nil {
-		return m.f.countKeys()
+		return m.f.countKeys(m, revision)
 	}
 	return 7, nil
 }
@@ -125,9 +129,7 @@ func (f *fixture) DialLogin(target etcd.Target) (etcd.Login, error) {
 	if err != nil {
 		return nil, err
 	}
-	member := reader.(*fakeMember)
-	member.target = target
-	return member, nil
+	return reader.(*fakeMember), nil
 }
 
 func (m *fakeMember) ReadOne(context.Context) error {

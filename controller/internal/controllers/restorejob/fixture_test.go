@@ -85,7 +85,10 @@ type fixture struct {
 	// refuseRead, if set, can fail a client's read.
 	refuseRead func(as etcd.Target) error
 	// countKeys, if set, replaces a member's key count.
-	countKeys func() (int64, error)
+	countKeys func(member *fakeMember, revision int64) (int64, error)
+	// hash, if set, replaces a member's hash. hashed counts the requests for a hash.
+	hash   func(member string) (etcd.Hash, error)
+	hashed atomic.Int64
 }
 
 // backupRevision is the revision of the snapshot in the Backup that newBackup returns.

@@ -63,6 +63,8 @@ func checkpointState(cp *checkpoint.Checkpoint) *state.Checkpoint {
 		FromMirror: cp.MirrorNote(),
 		Target:     steps.DescribeTarget(cp.Source.Log),
 
+		HashMismatch: cp.HashMismatch,
+
 		SuspendIntended:   cp.HasIntent(checkpoint.StepSuspend),
 		DeleteIntended:    cp.HasIntent(checkpoint.StepDelete),
 		ScaleDownIntended: cp.HasIntent(checkpoint.StepScaleDown),

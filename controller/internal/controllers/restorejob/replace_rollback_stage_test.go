@@ -102,10 +102,10 @@ func TestWrongKeyCountIsRolledBackAfterACompactionHidesIt(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.setupSingleMember("again")
-	f.countKeys = func() (int64, error) { return 1, nil }
+	f.countKeys = func(*fakeMember, int64) (int64, error) { return 1, nil }
 	f.runUntilMessage("again", `staging Backup "again"`)
 
-	f.countKeys = func() (int64, error) { return 0, etcd.ErrCompacted }
+	f.countKeys = func(*fakeMember, int64) (int64, error) { return 0, etcd.ErrCompacted }
 	job := f.finish("again")
 	require.Equal(t, "True/RolledBack", condition(job, "RolledBack"), job.Status.Message)
 	require.Contains(t, job.Status.Message, "but the snapshot has 7")

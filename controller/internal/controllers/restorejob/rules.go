@@ -53,8 +53,8 @@ var Table = statemachine.Table[state.Observed, *steps.Context, steps.Detail]{
 		replace.BeginDeleteRules,
 	)},
 	{Name: "from the intent to delete on", Rules: slices.Concat(
-		replace.DeleteRules, replace.RecreateRules, replace.StageSafetyRules, replace.RollbackRules,
-		replace.HealthRules,
+		replace.DeleteRules, replace.RecreateRules, replace.HashRules, replace.StageSafetyRules,
+		replace.RollbackRules, replace.HealthRules,
 	)},
 }
 

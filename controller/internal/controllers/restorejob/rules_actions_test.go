@@ -41,6 +41,7 @@ const (
 	actionRecordAPIServers      = "RecordAPIServers"
 	actionRecordDownloadCheck   = "RecordDownloadCheck"
 	actionRecordDowntime        = "RecordDowntime"
+	actionRecordHashMismatch    = "RecordHashMismatch"
 	actionRecordHistory         = "RecordHistory"
 	actionRecordOutcome         = "RecordOutcome"
 	actionRecordStoppedTime     = "RecordStoppedTime"

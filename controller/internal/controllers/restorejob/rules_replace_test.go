@@ -7,6 +7,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -735,6 +736,25 @@ func deletedCases() []decideCase {
 			reason: backupsv1alpha1.ReasonIncomplete,
 		},
 		{
+			name: "the member with another hash was replaced",
+			observed: with(healthyCluster(), func(s *state.Observed) {
+				s.Now = late
+				s.Members[1].Etcd.HashKnown = false
+				s.Checkpoint.HashMismatch = &checkpoint.HashMismatch{Member: "m0", Other: "m1"}
+			}),
+			rule: "ExpiredIncomplete", verb: statemachine.Persist, action: actionRecordOutcome,
+			reason: backupsv1alpha1.ReasonIncomplete,
+		},
+		{
+			name: "two hashes differ, and the first is unknown",
+			observed: with(healthyCluster(), func(s *state.Observed) {
+				s.HashesAsked = true
+				s.Members[0].Etcd.HashKnown = false
+				s.Members[1].Etcd.Hash = 8
+			}),
+			rule: "RecordHashMismatch", verb: statemachine.Persist, action: actionRecordHashMismatch,
+		},
+		{
 			name: "members differ",
 			observed: with(healthyCluster(), func(s *state.Observed) {
 				s.Members[1].Etcd.Hash = 8
@@ -875,9 +895,10 @@ func memberCases() []decideCase {
 			rule: "CheckMembers", verb: statemachine.Wait,
 		},
 		{
-			name: "hash unknown",
+			name: "hash unknown after a difference",
 			observed: with(healthyCluster(), func(s *state.Observed) {
 				s.Members[1].Etcd.HashKnown = false
+				s.Checkpoint.HashMismatch = &checkpoint.HashMismatch{Member: "m2", Other: "m1"}
 			}),
 			rule: "CheckMembers", verb: statemachine.Wait,
 		},

@@ -404,10 +404,20 @@ func rollbackCases() []decideCase {
 		{
 			name: "other keys, at once",
 			observed: with(withSafetySnapshot(), func(s *state.Observed) {
+				onAllMembers(s, func(e *observed.MemberStatus) {
+					e.Keys = 3
+					e.KeysKnown = true
+				})
+			}),
+			rule: "PlanRollback", verb: statemachine.Persist, action: actionPlanRollback,
+		},
+		{
+			name: "one member has other keys",
+			observed: with(withSafetySnapshot(), func(s *state.Observed) {
 				s.Members[0].Etcd.Keys = 3
 				s.Members[0].Etcd.KeysKnown = true
 			}),
-			rule: "PlanRollback", verb: statemachine.Persist, action: actionPlanRollback,
+			rule: "CheckMembers", verb: statemachine.Wait,
 		},
 		{
 			name: "one member is behind",

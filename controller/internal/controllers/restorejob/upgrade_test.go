@@ -247,6 +247,18 @@ func TestRestoreOf90f10fa3FinishesAndCanRollBack(t *testing.T) {
 	}
 }
 
+// That release asked for hashes until the deadline, however large the database was.
+func TestRestoreOfAecc539fThatWaitsForHashesFinishes(t *testing.T) {
+	t.Parallel()
+	f := takeOverFrom(t, "aecc539f", "awaiting-hashes")
+	f.hash = hashTimesOut
+	f.requireSuccess("again", "The number of keys is that of the snapshot")
+	require.NotContains(t, f.writes, "delete EtcdCluster")
+	require.Empty(t, f.stagedKeys())
+	require.Empty(t, f.checkpoints())
+	f.deleteNamespace()
+}
+
 func TestLiveRestoreOfThePreviousReleaseIsFinished(t *testing.T) {
 	t.Parallel()
 	for _, point := range []string{"live-verified", "live-writing", "live-written"} {

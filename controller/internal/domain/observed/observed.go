@@ -112,4 +112,8 @@ type MemberStatus struct {
 	// Keys is the number of keys at the restored cluster's initial revision.
 	Keys      int64
 	KeysKnown bool
+	// CommonKeys is the number of keys at a later revision that all members have. Clients may have written by then, so
+	// it can be compared only with that of another member.
+	CommonKeys      int64
+	CommonKeysKnown bool
 }

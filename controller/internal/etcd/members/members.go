@@ -59,21 +59,17 @@ func MemberTarget(host string, config *tls.Config) etcd.Target {
 	return etcd.Target{Host: host, Port: clientPort, TLS: config}
 }
 
-// Status queries one member, and reports any error in the returned status. The caller must close the reader, which is
-// nil if dialing failed.
-func (c *Connector) Status(ctx context.Context, target etcd.Target) (etcd.Reader, observed.MemberStatus) {
-	reader, err := c.Dialer.Dial(target)
+// Status queries one member, and reports any error in the returned status.
+func (c *Connector) Status(ctx context.Context, target etcd.Target) observed.MemberStatus {
+	var answer etcd.Status
+	err := Call(ctx, c.Dialer.Dial, target, func(ctx context.Context, reader etcd.Reader) (err error) {
+		answer, err = reader.Status(ctx)
+		return err
+	})
 	if err != nil {
-		return nil, failedStatus(err)
+		return failedStatus(err)
 	}
-
-	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
-	defer cancel()
-	answer, err := reader.Status(ctx)
-	if err != nil {
-		return reader, failedStatus(err)
-	}
-	return reader, StatusOf(answer)
+	return StatusOf(answer)
 }
 
 // StatusOf converts a member's answer to the type that the controllers' rules read.
@@ -137,7 +133,7 @@ func (c *Connector) Statuses(
 func (c *Connector) statusWithAnyLogin(
 	ctx context.Context, cluster *unstructured.Unstructured, target etcd.Target,
 ) observed.MemberStatus {
-	result := c.statusAndClose(ctx, target)
+	result := c.Status(ctx, target)
 	if !result.Unauthorized || RootSecret(cluster.Object) == "" {
 		return result
 	}
@@ -147,58 +143,7 @@ func (c *Connector) statusWithAnyLogin(
 		result.Error = status.Brief(err.Error())
 		return result
 	}
-	return c.statusAndClose(ctx, asRoot)
-}
-
-func (c *Connector) statusAndClose(ctx context.Context, target etcd.Target) observed.MemberStatus {
-	reader, result := c.Status(ctx, target)
-	if reader != nil {
-		_ = reader.Close()
-	}
-	return result
-}
-
-// FetchHashes sets each member's hash at the highest revision that all members have. readers has the connection of each
-// member, in the same order. It does nothing unless all members have reported their status.
-func FetchHashes(ctx context.Context, members []observed.Member, readers []etcd.Reader) {
-	revision, known := commonRevision(members)
-	if !known {
-		return
-	}
-
-	hashes := make([]etcd.Hash, len(members))
-	InParallel(len(members), func(i int) {
-		ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
-		defer cancel()
-		hash, err := readers[i].HashKV(ctx, revision)
-		if err != nil {
-			members[i].Etcd.Error = status.Brief(err.Error())
-			return
-		}
-		hashes[i] = hash
-		members[i].Etcd.Hash = hash.Hash
-	})
-
-	// Compacted revisions are not hashed, so only the hashes of members with the same compaction revision can be
-	// compared. A member's hash counts as known only if the member has the compaction revision of the first member.
-	for i := range members {
-		sameCompaction := hashes[i].CompactRevision == hashes[0].CompactRevision
-		members[i].Etcd.HashKnown = members[i].Etcd.Error == "" && sameCompaction
-	}
-}
-
-// commonRevision returns the highest revision that all members have. known is false if a member's status is missing.
-func commonRevision(members []observed.Member) (revision int64, known bool) {
-	for i := range members {
-		answer := members[i].Etcd
-		if !answer.Queried || answer.Error != "" {
-			return 0, false
-		}
-		if revision == 0 || answer.Revision < revision {
-			revision = answer.Revision
-		}
-	}
-	return revision, true
+	return c.Status(ctx, asRoot)
 }
 
 // InParallel calls f for 0 to n-1 concurrently, and waits for all calls.

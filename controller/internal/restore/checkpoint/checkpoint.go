@@ -161,6 +161,8 @@ type Checkpoint struct {
 	Steps map[Step]metav1.Time `json:"steps,omitempty"`
 	// Defragmented names the members whose databases this restore has defragmented.
 	Defragmented []string `json:"defragmented,omitempty"`
+	// HashMismatch is set once the hashes of the recreated cluster's members have differed. A rollback clears it.
+	HashMismatch *HashMismatch `json:"hashMismatch,omitempty"`
 	// Outcome is set once the result of the restore is decided.
 	Outcome *Outcome `json:"outcome,omitempty"`
 
@@ -194,6 +196,14 @@ type Release struct {
 
 // WasSuspended reports whether the release was already suspended before the restore.
 func (r *Release) WasSuspended() bool { return r != nil && r.Suspend != nil && *r.Suspend }
+
+// HashMismatch names two members whose hashes have differed at the same revision.
+type HashMismatch struct {
+	Member string `json:"member"`
+	Other  string `json:"other"`
+	// AskedAt is when the members were last asked for their hashes.
+	AskedAt metav1.Time `json:"askedAt"`
+}
 
 // Outcome is the result of a restore.
 type Outcome struct {

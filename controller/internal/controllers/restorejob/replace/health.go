@@ -1,7 +1,6 @@
 package replace
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,7 +13,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // These are the requeue intervals for the answers of members, which no watch covers.
@@ -22,6 +20,9 @@ const (
 	recheckEtcd = 500 * time.Millisecond
 	// recheckUnready applies while no member is ready.
 	recheckUnready = 2 * time.Second
+	// recheckMismatch applies while an answer is wrong. That may last until the deadline, and each count of the keys
+	// briefly delays the member's writes.
+	recheckMismatch = 5 * time.Second
 )
 
 // HealthRules wait until the recreated cluster is healthy, or the deadline has passed. The last rule always applies. A
@@ -61,14 +62,7 @@ var HealthRules = []steps.Rule{
 		Then: decideDataMismatch,
 	},
 	{Name: "ExpiredIncomplete", When: state.Observed.Expired, Then: decideIncomplete},
-	{
-		Name: "CheckMembers",
-		When: state.Observed.Complete,
-		Then: func(s state.Observed) steps.Decision {
-			missing := cmp.Or(s.Mismatch(), "waiting for the members' answers")
-			return steps.Decide.Wait(recheckEtcd, backupsv1alpha1.ReasonVerifying, "%s", missing)
-		},
-	},
+	{Name: "CheckMembers", When: state.Observed.Complete, Then: decideCheckMembers},
 	{Name: "WaitServing", When: awaitsFirstAnswer, Then: decideAwaitFirstAnswer},
 	{Name: "WaitMembers", When: steps.Always, Then: decideAwaitMembers},
 }
@@ -93,14 +87,12 @@ func decideBootstrapFailed(s state.Observed) steps.Decision {
 }
 
 func decideSucceeded(s state.Observed) steps.Decision {
-	// The message says "restored" for a single member, and "same" for several.
-	restoredOrSame := text.Form(s.Cluster.Replicas, "restored", "same")
 	return steps.RecordOutcome(state.Outcome{
 		Succeeded: true,
 		Reason:    backupsv1alpha1.ReasonSucceeded,
 		Resume:    true,
-		Message: fmt.Sprintf("%s the %s data at revision %d%s",
-			membersHoldPhrase(s), restoredOrSame, s.Revision(), keepSecretNote(s)),
+		Message: fmt.Sprintf("%s the restored data at revision %d%s%s%s",
+			membersHoldPhrase(s), s.Revision(), keyCountNote(s), hashNote(s), keepSecretNote(s)),
 	})
 }
 
@@ -129,6 +121,14 @@ func decideIncomplete(s state.Observed) steps.Decision {
 			"It is kept, and the operator continues to reconcile it",
 			s.Timeout(), s.Progress(), mismatchNote(s), problemsNote(s)),
 	})
+}
+
+func decideCheckMembers(s state.Observed) steps.Decision {
+	interval := recheckEtcd
+	if s.DefiniteMismatch() != "" {
+		interval = recheckMismatch
+	}
+	return steps.Decide.Wait(interval, backupsv1alpha1.ReasonVerifying, "%s", s.Mismatch())
 }
 
 func decideAwaitFirstAnswer(s state.Observed) steps.Decision {

@@ -156,93 +156,63 @@ func podProblem(pod *corev1.Pod, now time.Time) string {
 }
 
 // queryMembers asks the ready members for their status, or all members if none is ready. If the cluster is complete, it
-// also fetches the hashes of their data, counts the keys and reads a key as a client. Finally it asks whether the
-// members have finished their compaction. A missing answer is part of the state, not an error.
+// also counts the keys and reads a key as a client. It then asks whether the members have finished their compaction,
+// and last for their hashes. A missing answer is part of the state, not an error.
 func queryMembers(ctx context.Context, rc *steps.Context) {
-	ctx, cancel := context.WithTimeout(ctx, 2*members.RequestTimeout)
+	limited, cancel := context.WithTimeout(ctx, 3*members.RequestTimeout)
 	defer cancel()
 
-	config, tlsErr := rc.TLS(ctx, rc.Cluster)
+	config, tlsErr := rc.TLS(limited, rc.Cluster)
 	all := rc.State.Members
 	anyReady := rc.State.AnyReady()
-	// readers has the open connection to each member, or nil.
-	readers := make([]etcd.Reader, len(all))
 	members.InParallel(len(all), func(i int) {
 		member := &all[i]
 		if anyReady && !member.Ready {
 			return
 		}
-		member.Etcd.Queried = true
 		if tlsErr != nil {
-			member.Etcd.Error = status.Brief(tlsErr.Error())
+			member.Etcd = observed.MemberStatus{Queried: true, Error: status.Brief(tlsErr.Error())}
 			return
 		}
-		readers[i], member.Etcd = rc.Members().Status(ctx, members.MemberTarget(member.Host, config))
+		member.Etcd = rc.Members().Status(limited, members.MemberTarget(member.Host, config))
 	})
 
-	if rc.State.Complete() {
-		members.FetchHashes(ctx, all, readers)
-		if readers[0] != nil {
-			countKeys(ctx, rc, &all[0], readers[0])
-			checkClientsCanRead(ctx, rc, members.MemberTarget(all[0].Host, config))
-		}
+	if completeAndAnswered(rc.State) {
+		countKeys(limited, rc, config)
 	}
-	checkCompacted(ctx, rc, config)
-
-	for _, reader := range readers {
-		if reader != nil {
-			_ = reader.Close()
-		}
+	// At the deadline, the read also shows whether clients can use an incomplete cluster.
+	if completeAndAnswered(rc.State) || rc.State.Expired() {
+		checkClientsCanRead(limited, rc, config)
+	}
+	if completeAndAnswered(rc.State) || rc.State.Full() {
+		checkCompacted(limited, rc, config)
+	}
+	if rc.State.HashesDue() {
+		fetchHashes(ctx, rc, config)
 	}
 }
 
 // answered reports whether a member was asked for its status, and has returned it.
 func answered(answer observed.MemberStatus) bool { return answer.Queried && answer.Error == "" }
 
-// countKeys counts the keys at the revision that the cluster started with, which excludes later writes. One member is
-// enough, since the members' hashes are compared. It leaves the count unknown if auth is enabled, or if etcd has
-// compacted that revision.
-func countKeys(ctx context.Context, rc *steps.Context, member *observed.Member, reader etcd.Reader) {
-	cp := rc.Checkpoint
-	verified := cp.BootstrapVerified()
-	if verified == nil || verified.AuthEnabled {
-		return
-	}
-	// Without a staged snapshot, the exact revision that the cluster started with is unknown.
-	if !cp.Staged.Stored() {
-		return
-	}
-	startRevision := cp.BootstrapRevision()
-	if member.Etcd.Error != "" || member.Etcd.Revision < startRevision {
-		return
-	}
-
-	ctx, cancel := context.WithTimeout(ctx, members.RequestTimeout)
-	defer cancel()
-	keys, err := reader.CountKeys(ctx, startRevision)
-	if errors.Is(err, etcd.ErrCompacted) {
-		return
-	}
-	if err != nil {
-		member.Etcd.Error = status.Brief(err.Error())
-		return
-	}
-	member.Etcd.Keys = keys
-	member.Etcd.KeysKnown = true
+// completeAndAnswered reports whether the cluster is complete, and no call to a member has failed so far.
+func completeAndAnswered(s state.Observed) bool {
+	silent := func(member observed.Member) bool { return !answered(member.Etcd) }
+	return s.Complete() && !slices.ContainsFunc(s.Members, silent)
 }
 
-// checkClientsCanRead reads a key as the cluster's clients would. It does nothing while a member reports an error.
-// Healthy members do not prove that clients can read: the CA may have been reissued, or the snapshot may lack a
-// client's user.
-func checkClientsCanRead(ctx context.Context, rc *steps.Context, member etcd.Target) {
-	for i := range rc.State.Members {
-		if rc.State.Members[i].Etcd.Error != "" {
-			return
+// checkClientsCanRead reads a key as the cluster's clients would, through the first voter that has answered. Healthy
+// members do not prove that clients can read: the CA may have been reissued, or the snapshot may lack a client's user.
+func checkClientsCanRead(ctx context.Context, rc *steps.Context, config *tls.Config) {
+	for _, member := range rc.State.Members {
+		if !answered(member.Etcd) || member.Etcd.Learner {
+			continue
 		}
-	}
-	rc.State.Read = state.ReadCheck{Asked: true}
-	if err := readAsClients(ctx, rc, member); err != nil {
-		rc.State.Read.Error = status.Brief(err.Error())
+		rc.State.Read = state.ReadCheck{Asked: true}
+		if err := readAsClients(ctx, rc, members.MemberTarget(member.Host, config)); err != nil {
+			rc.State.Read.Error = status.Brief(err.Error())
+		}
+		return
 	}
 }
 
@@ -282,12 +252,8 @@ func readAsOperator(ctx context.Context, rc *steps.Context, member etcd.Target) 
 }
 
 // checkCompacted asks the members whether they have finished their compaction. A member that starts from a staged
-// snapshot compacts the older revisions, and its database file grows until it is done. It asks only if all members have
-// answered without an error, or if a database is full.
+// snapshot compacts the older revisions, and its database file grows until it is done.
 func checkCompacted(ctx context.Context, rc *steps.Context, config *tls.Config) {
-	if !rc.State.Read.Asked && !rc.State.Full() {
-		return
-	}
 	startRevision := rc.Checkpoint.BootstrapRevision()
 	awaitCompaction := func(ctx context.Context, backend etcd.Backend) error {
 		return backend.AwaitCompaction(ctx, startRevision)

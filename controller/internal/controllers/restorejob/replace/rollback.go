@@ -100,6 +100,7 @@ func RollbackFailedOutcome(s state.Observed, why string) state.Outcome {
 func beginRollback(ctx context.Context, rc *steps.Context) error {
 	rc.Checkpoint.Rollback = describeRollback(rc)
 	rc.Checkpoint.PlannedRollback = nil
+	rc.Checkpoint.HashMismatch = nil
 	// The deadline starts again, so that a slow staging leaves enough time for the deletion and the recreation.
 	rc.Checkpoint.GraceUntil = nil
 	rc.Checkpoint.SetIntent(checkpoint.StepRollback, rc.Checkpoint.Rollback.At.Time)
@@ -146,16 +147,16 @@ func clusterFailure(s state.Observed) string {
 }
 
 // dataDefinitelyWrong reports whether a complete cluster has the wrong data, so that waiting cannot help. Either all
-// members are below the start revision, or none is and the key count differs from the snapshot's. Other mismatches get
-// time until the deadline: a single member can be replaced, a wrong cluster ID or hash may be transient, and alarms can
-// be cleared.
+// members are below the start revision, or all have another key count than the snapshot. Other mismatches get time
+// until the deadline: a single member can be replaced, a wrong cluster ID or hash may be transient, and alarms can be
+// cleared.
 func dataDefinitelyWrong(s state.Observed) bool {
 	if !s.Complete() {
 		return false
 	}
 
 	membersBehind := 0
-	wrongKeyCount := false
+	wrongKeyCounts := 0
 	for _, member := range s.Members {
 		answer := member.Etcd
 		if !fromVoterOfNewCluster(s, answer) {
@@ -165,14 +166,11 @@ func dataDefinitelyWrong(s state.Observed) bool {
 			membersBehind++
 		}
 		if answer.KeysKnown && answer.Keys != s.Checkpoint.Keys {
-			wrongKeyCount = true
+			wrongKeyCounts++
 		}
 	}
 
-	if membersBehind == len(s.Members) {
-		return true
-	}
-	return membersBehind == 0 && wrongKeyCount
+	return membersBehind == len(s.Members) || wrongKeyCounts == len(s.Members)
 }
 
 // fromVoterOfNewCluster reports whether a member has answered as a voter of the recreated cluster.

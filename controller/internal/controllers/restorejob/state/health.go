@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -43,7 +44,10 @@ func (s Observed) Healthy() bool { return s.Complete() && s.Mismatch() == "" }
 
 // Mismatch describes what is missing or wrong in the answers of the members, or why clients cannot read. It returns ""
 // if all is well.
-func (s Observed) Mismatch() string {
+func (s Observed) Mismatch() string { return cmp.Or(s.mismatchBeforeHashes(), s.hashMismatch()) }
+
+// mismatchBeforeHashes is Mismatch without the hashes, which are compared last.
+func (s Observed) mismatchBeforeHashes() string {
 	if len(s.Members) == 0 {
 		return "no member is known"
 	}
@@ -51,6 +55,9 @@ func (s Observed) Mismatch() string {
 		if problem, _ := s.checkMember(member); problem != "" {
 			return fmt.Sprintf("member %s: %s", member.Name, problem)
 		}
+	}
+	if mismatch := s.commonKeysMismatch(); mismatch != "" {
+		return mismatch
 	}
 
 	if !s.Read.Asked {
@@ -65,6 +72,12 @@ func (s Observed) DefiniteMismatch() string {
 		if problem, definite := s.checkMember(member); definite {
 			return fmt.Sprintf("member %s: %s", member.Name, problem)
 		}
+	}
+	if mismatch := s.commonKeysMismatch(); mismatch != "" {
+		return mismatch
+	}
+	if s.hashMismatchStands() {
+		return s.hashMismatch()
 	}
 	return ""
 }
@@ -93,12 +106,6 @@ func (s Observed) checkMember(member observed.Member) (problem string, definite 
 			answer.Keys, s.Checkpoint.Revision, s.Checkpoint.Keys), true
 	case len(answer.Alarms) > 0:
 		return fmt.Sprintf("it reports %s", strings.Join(answer.Alarms, ", ")), true
-	case !answer.HashKnown:
-		return "its hash is not known yet", false
-	case answer.Hash != s.Members[0].Etcd.Hash:
-		// Every member is compared with the first, so the difference is real only if the first has reported its hash.
-		first := s.Members[0]
-		return fmt.Sprintf("its data differ from those of %s at the same revision", first.Name), first.Etcd.HashKnown
 	case !answer.Compacted:
 		return "it is still compacting revisions from before the backup", false
 	case s.NearQuota(member):

@@ -55,6 +55,8 @@ type Observed struct {
 	MemberProblems string
 	// Read is the result of a test read from the recreated cluster.
 	Read ReadCheck
+	// HashesAsked reports that the members were asked for their hashes in this reconcile.
+	HashesAsked bool
 
 	// Reported is true if the report is written, or if the API server has refused it.
 	Reported   bool
@@ -185,6 +187,8 @@ type Checkpoint struct {
 	Revision int64
 	// Keys is the number of keys in the snapshot.
 	Keys int64
+	// HashMismatch is set once the hashes of the recreated cluster's members have differed.
+	HashMismatch *checkpoint.HashMismatch
 	// StagedKey is the S3 key of the staged snapshot, from when that snapshot is planned until it is deleted.
 	StagedKey string
 	// Warnings are the warnings of the report.
@@ -274,7 +278,7 @@ type Download struct {
 	PodOutdated bool
 }
 
-// ReadCheck is the result of reading a key as the DataStores' clients do, once the members agree.
+// ReadCheck is the result of reading a key as the DataStores' clients do.
 type ReadCheck struct {
 	// Asked reports that the read was attempted.
 	Asked bool
