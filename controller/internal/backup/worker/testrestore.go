@@ -16,7 +16,7 @@ import (
 const (
 	// dataDirName is the name of etcd's data directory in the workspace.
 	dataDirName = "test-restore"
-	// etcd gets startTimeout to start, plus startTimeoutPerGiB to build its index.
+	// etcd gets startTimeout to start, plus startTimeoutPerGiB to build its index and to hash its data.
 	startTimeout       = time.Minute
 	startTimeoutPerGiB = time.Minute
 	// A starting etcd is asked for its status every statusInterval, and has statusTimeout to answer.
@@ -67,8 +67,7 @@ func (t TestRestore) Run(
 		return TestRestoreResult{}, err
 	}
 
-	sizeGiB := file.Sums.Size >> 30
-	ctx, cancel := context.WithTimeout(ctx, startTimeout+time.Duration(sizeGiB)*startTimeoutPerGiB)
+	ctx, cancel := context.WithTimeout(ctx, etcdTimeout(file.Sums.Size))
 	defer cancel()
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
@@ -87,6 +86,13 @@ func (t TestRestore) Run(
 		return reported, err
 	}
 	return reported, checkAgainstFile(reported, facts)
+}
+
+// etcdTimeout returns how long the temporary etcd may run for a snapshot of this size, which is rounded up to GiB.
+func etcdTimeout(snapshotBytes int64) time.Duration {
+	const gib = 1 << 30
+	sizeGiB := (snapshotBytes + gib - 1) / gib
+	return startTimeout + time.Duration(sizeGiB)*startTimeoutPerGiB
 }
 
 // checkAgainstFile returns an error if etcd reports other data than the inspection found in the snapshot file.

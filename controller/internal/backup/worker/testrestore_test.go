@@ -3,6 +3,7 @@ package worker
 import (
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -36,6 +37,12 @@ func load(t *testing.T, path string) (*artifact.Workspace, artifact.File, artifa
 func newTestRestore(t *testing.T) TestRestore {
 	t.Helper()
 	return TestRestore{Tools: artifact.Tools{Dir: filepath.Dir(snapshots.Tool(t, "etcdutl-"+snapshots.V36))}, Dialer: etcd.NetDialer{}}
+}
+
+func TestEtcdGetsTimeForAPartOfAGiB(t *testing.T) {
+	require.Equal(t, 2*time.Minute, etcdTimeout(942<<20))
+	require.Equal(t, 2*time.Minute, etcdTimeout(1<<30))
+	require.Equal(t, 3*time.Minute, etcdTimeout(1<<30+1))
 }
 
 // The test restore must report the same as the original etcd, even if authentication is on and the passwords are unknown.
