@@ -254,11 +254,14 @@ func restoreArgs(job *backupsv1alpha1.RestoreJob) []string {
 }
 
 // leftBehind describes what a failed restore has left: the safety snapshot of the previous data, the suspension of the
-// HelmRelease, and the fence that lets only a restore create the cluster.
+// HelmRelease, the fence that lets only a restore create the cluster, and API servers that need a restart.
 func leftBehind(conditions []metav1.Condition) []string {
 	var lines []string
 	for _, c := range conditions {
-		if c.Reason == backupsv1alpha1.ReasonLeftBehind || c.Reason == backupsv1alpha1.ReasonSafetySnapshotStored {
+		switch c.Reason {
+		case backupsv1alpha1.ReasonLeftBehind,
+			backupsv1alpha1.ReasonSafetySnapshotStored,
+			backupsv1alpha1.ReasonConsumersNotRestarted:
 			lines = append(lines, c.Message)
 		}
 	}

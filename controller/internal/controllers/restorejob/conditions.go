@@ -223,21 +223,14 @@ func changeSummary(cp *checkpoint.Checkpoint) string {
 // setAPIServersCondition reports the restart of the tenant API servers.
 func setAPIServersCondition(rc *steps.Context, c status.Conditions) {
 	const condition = backupsv1alpha1.ConditionConsumersRestarted
-	outcome := rc.State.Checkpoint.Outcome
-	recreated := outcome != nil && outcome.ClusterRecreated()
-	if !recreated || rc.State.Checkpoint.DryRun {
-		return
-	}
-	if rc.State.Checkpoint.SkipAPIServerRestart {
-		c.Set(condition, metav1.ConditionFalse, backupsv1alpha1.ReasonConsumersDeclined,
-			"spec.options.restartConsumers is false: restart the API servers that use this etcd manually")
-		return
-	}
-
-	if rc.Checkpoint.APIServerRestart == nil {
+	if !state.Decided(rc.State) || rc.State.Checkpoint.DryRun {
 		return
 	}
 	restart := rc.Checkpoint.APIServerRestart
+	if restart == nil {
+		setRestartSkippedCondition(rc.State, c)
+		return
+	}
 	summary := report.SummarizeRestart(restart)
 	if summary.Empty() {
 		return
@@ -247,12 +240,35 @@ func setAPIServersCondition(rc *steps.Context, c status.Conditions) {
 	case summary.Succeeded():
 		c.Set(condition, metav1.ConditionTrue, backupsv1alpha1.ReasonConsumersRestarted,
 			"tenant API server Pods: %s", summary.Progress())
+	case rc.State.Job.Deleting:
+		c.Set(condition, metav1.ConditionFalse, backupsv1alpha1.ReasonConsumersNotRestarted,
+			"the RestoreJob was deleted: restart the remaining API servers manually. Their Pods: %s%s",
+			summary.Progress(), restartProblemsNote(restart))
 	case summary.Done() || !replace.RestartsAPIServers(rc.State):
 		c.Set(condition, metav1.ConditionFalse, backupsv1alpha1.ReasonConsumersNotRestarted,
 			"tenant API server Pods: %s%s", summary.Progress(), restartProblemsNote(restart))
 	default:
 		c.Set(condition, metav1.ConditionFalse, backupsv1alpha1.ReasonRestartingConsumers,
 			"tenant API server Pods: %s", summary.Progress())
+	}
+}
+
+// setRestartSkippedCondition reports why the job leaves the restart of all API servers to the user, if it does.
+func setRestartSkippedCondition(s state.Observed, c status.Conditions) {
+	const condition = backupsv1alpha1.ConditionConsumersRestarted
+	const advice = "restart the API servers that use this etcd manually"
+	outcome := s.Checkpoint.Outcome
+
+	switch {
+	case outcome.CallsForRestart() && s.Checkpoint.SkipAPIServerRestart:
+		c.Set(condition, metav1.ConditionFalse, backupsv1alpha1.ReasonConsumersDeclined,
+			"spec.options.restartConsumers is false: %s", advice)
+	case outcome.Reason == backupsv1alpha1.ReasonIncomplete && !outcome.Serving:
+		c.Set(condition, metav1.ConditionFalse, backupsv1alpha1.ReasonConsumersNotRestarted,
+			"the cluster was not seen to serve its clients at the deadline. Once it does, %s", advice)
+	case s.Job.Deleting && s.Ours() && s.Bootstrapped():
+		c.Set(condition, metav1.ConditionFalse, backupsv1alpha1.ReasonConsumersNotRestarted,
+			"the RestoreJob was deleted: %s", advice)
 	}
 }
 

@@ -80,7 +80,8 @@ func reportsInitialFalse(condition metav1.Condition) bool {
 	case backupsv1alpha1.ConditionReady, backupsv1alpha1.ConditionRolledBack, backupsv1alpha1.ConditionObjectsPresent:
 		return true
 	}
-	return condition.Reason == backupsv1alpha1.ReasonSafetySnapshotSkipped
+	return condition.Reason == backupsv1alpha1.ReasonSafetySnapshotSkipped ||
+		condition.Reason == backupsv1alpha1.ReasonConsumersNotRestarted
 }
 
 func (r *Reconciler) emitConditionEvent(rc *steps.Context, condition metav1.Condition) {

@@ -212,16 +212,18 @@ type Outcome struct {
 	Message   string `json:"message"`
 	// Resume is true if the HelmRelease is to be resumed.
 	Resume bool `json:"resume"`
+	// Serving is set only with the reason Incomplete. It is true if a quorum answered, and the clients could read.
+	Serving bool `json:"serving,omitempty"`
 	// KeepCheckpoint is true if the checkpoint holds the only copy of the cluster's spec, which a later restore needs.
 	KeepCheckpoint bool        `json:"keep,omitempty"`
 	At             metav1.Time `json:"at"`
 }
 
-// ClusterRecreated reports whether the restore has succeeded or was rolled back. With the method Replace, both outcomes
-// leave a new cluster, whose API servers need a restart. The result is also true for a successful dry run or
-// live restore, although these recreate nothing.
-func (o *Outcome) ClusterRecreated() bool {
-	return o.Succeeded || o.Reason == backupsv1alpha1.ReasonRolledBack
+// CallsForRestart reports whether the restore has succeeded, is incomplete but serves, or was rolled back. With the
+// method Replace, these outcomes leave a new cluster, whose API servers need a restart. The result is also true for a
+// successful dry run or live restore, although these recreate nothing.
+func (o *Outcome) CallsForRestart() bool {
+	return o.Succeeded || o.Serving || o.Reason == backupsv1alpha1.ReasonRolledBack
 }
 
 // HoldsSpecSince returns the time from which the checkpoint may hold the only copy of the cluster's spec. It returns

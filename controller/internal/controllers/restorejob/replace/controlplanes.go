@@ -14,6 +14,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -54,7 +55,7 @@ var APIServerRules = []steps.Rule{
 		When: func(s state.Observed) bool { return RestartsAPIServers(s) && !s.APIServers.Listed },
 		Then: func(state.Observed) steps.Decision {
 			return steps.Persist("ListAPIServers", listAPIServers, backupsv1alpha1.ReasonRestartingConsumers,
-				"the cluster is healthy; looking for the control planes that use it")
+				"looking for the control planes that use the cluster")
 		},
 	},
 	{
@@ -62,7 +63,7 @@ var APIServerRules = []steps.Rule{
 		When: func(s state.Observed) bool { return RestartsAPIServers(s) && s.APIServers.Changed },
 		Then: func(state.Observed) steps.Decision {
 			return steps.Persist("RecordAPIServers", saveRestartProgress, backupsv1alpha1.ReasonRestartingConsumers,
-				"the cluster is healthy; its control planes' API servers are being restarted")
+				"restarting the tenant API servers")
 		},
 	},
 	{
@@ -70,7 +71,7 @@ var APIServerRules = []steps.Rule{
 		When: func(s state.Observed) bool { return RestartsAPIServers(s) && !s.APIServers.Reported },
 		Then: func(state.Observed) steps.Decision {
 			return steps.Do("ReportAPIServers", reportRestartProgress, backupsv1alpha1.ReasonRestartingConsumers,
-				"the cluster is healthy; updating the report")
+				"updating the report")
 		},
 	},
 	{
@@ -78,7 +79,7 @@ var APIServerRules = []steps.Rule{
 		When: func(s state.Observed) bool { return RestartsAPIServers(s) && s.APIServers.HandOver },
 		Then: func(s state.Observed) steps.Decision {
 			return steps.Do("HandOver", handOverAPIServer, backupsv1alpha1.ReasonRestartingConsumers,
-				"the cluster is healthy; starting the successor of Pod %s", s.APIServers.Next)
+				"starting the successor of Pod %s", s.APIServers.Next)
 		},
 	},
 	{
@@ -86,7 +87,7 @@ var APIServerRules = []steps.Rule{
 		When: func(s state.Observed) bool { return RestartsAPIServers(s) && s.APIServers.Next != "" },
 		Then: func(s state.Observed) steps.Decision {
 			return steps.WithStatus(steps.Do("Evict", evictNextAPIServer, backupsv1alpha1.ReasonRestartingConsumers,
-				"the cluster is healthy; evicting Pod %s", s.APIServers.Next))
+				"evicting Pod %s", s.APIServers.Next))
 		},
 	},
 	{
@@ -94,7 +95,7 @@ var APIServerRules = []steps.Rule{
 		When: func(s state.Observed) bool { return RestartsAPIServers(s) && s.APIServers.Waiting != "" },
 		Then: func(s state.Observed) steps.Decision {
 			return steps.Decide.Wait(recheckAPIServers, backupsv1alpha1.ReasonRestartingConsumers,
-				"the cluster is healthy; %s", s.APIServers.Waiting)
+				"%s", s.APIServers.Waiting)
 		},
 	},
 }
@@ -102,7 +103,7 @@ var APIServerRules = []steps.Rule{
 // RestartsAPIServers reports whether a restored or rolled back cluster is up, and the tenant API servers that use it
 // are to be restarted.
 func RestartsAPIServers(s state.Observed) bool {
-	if !state.Decided(s) || !s.Checkpoint.Outcome.ClusterRecreated() {
+	if !state.Decided(s) || !s.Checkpoint.Outcome.CallsForRestart() {
 		return false
 	}
 	if s.Checkpoint.DryRun || s.Checkpoint.SkipAPIServerRestart {
@@ -113,6 +114,21 @@ func RestartsAPIServers(s state.Observed) bool {
 	}
 	// The cluster must be the one that this restore has created, and must have formed a quorum.
 	return s.Ours() && s.Bootstrapped()
+}
+
+// servesClients reports whether a quorum of the recreated cluster has answered, and its clients could read. Otherwise a
+// restarted API server would not come back.
+func servesClients(s state.Observed) bool {
+	var votes []quorum.Member
+	for _, member := range s.Members {
+		votes = append(votes, quorum.Member{
+			Current: true,
+			Voter:   member.Voter,
+			Ready:   fromVoterOfNewCluster(s, member.Etcd),
+		})
+	}
+	clientsCanRead := s.Read.Asked && s.Read.Error == ""
+	return quorum.Count(votes).CanServe() && clientsCanRead
 }
 
 // ObserveAPIServers reads the progress of the restart of the tenant API servers.

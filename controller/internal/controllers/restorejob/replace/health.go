@@ -114,12 +114,18 @@ func decideDataMismatch(s state.Observed) steps.Decision {
 }
 
 func decideIncomplete(s state.Observed) steps.Decision {
+	serving := servesClients(s)
+	achieved := "has started"
+	if serving {
+		achieved = "serves"
+	}
 	return steps.RecordOutcome(state.Outcome{
-		Reason: backupsv1alpha1.ReasonIncomplete,
-		Resume: s.Bootstrapped(),
-		Message: fmt.Sprintf("the restored cluster serves, but not all members are healthy after %s: %s%s%s. "+
+		Reason:  backupsv1alpha1.ReasonIncomplete,
+		Resume:  s.Bootstrapped(),
+		Serving: serving,
+		Message: fmt.Sprintf("the restored cluster %s, but not all members are healthy after %s: %s%s%s. "+
 			"It is kept, and the operator continues to reconcile it",
-			s.Timeout(), s.Progress(), mismatchNote(s), problemsNote(s)),
+			achieved, s.Timeout(), s.Progress(), mismatchNote(s), problemsNote(s)),
 	})
 }
 
