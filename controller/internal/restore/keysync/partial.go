@@ -136,15 +136,15 @@ func (s *Syncer) inspectControlPlane(ctx context.Context, prefix string) (select
 }
 
 // InspectReplace checks the control planes of a snapshot that replaces all keys. roots are the first path segments that
-// hold Kubernetes objects. space is nil if there is no running etcd.
+// hold Kubernetes objects. space is nil if there is no running etcd. If it fails, it returns the findings of the
+// control planes that it has finished, and the prefixes of the others.
 func InspectReplace(
 	ctx context.Context, snapshot verifier.Keys, space etcd.KeySpace, roots []string, allowVolumeDeletion bool,
-) (selection.Findings, error) {
+) (all selection.Findings, unchecked []string, err error) {
 	s := &Syncer{space: space, prefix: []byte(checkpoint.RootPrefix), allPrefixes: true}
 	s.findControlPlanes(roots)
 
-	var all selection.Findings
-	for _, prefix := range s.controlPlanes {
+	for i, prefix := range s.controlPlanes {
 		keys := prefixSpan([]byte(prefix))
 		live := noEntries
 		if space != nil {
@@ -153,11 +153,14 @@ func InspectReplace(
 
 		found, err := selection.InspectReplace(prefix, snapshot(ctx, keys.from, keys.to), live)
 		if err != nil {
-			return all, err
+			for _, remaining := range s.controlPlanes[i:] {
+				unchecked = append(unchecked, printable(remaining))
+			}
+			return all, unchecked, err
 		}
 		s.mergeFindings(&all, prefix, found, allowVolumeDeletion)
 	}
-	return all, nil
+	return all, nil, nil
 }
 
 // noEntries is the empty sequence of keys.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"strings"
+	"time"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
@@ -22,7 +23,11 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
+
+// maxUncheckedBytes limits the list of control planes in the warning about an unfinished review.
+const maxUncheckedBytes = 1000
 
 // verifySnapshot verifies the snapshot in the background, and compares its keys with those of the running cluster. It
 // then reviews what the restore would do to the control planes and their objects. The result and the findings are saved
@@ -47,7 +52,7 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 
 		var objectReview checkpoint.Review
 		reviewKeys := func(keys verifier.Keys, facts artifact.Facts) {
-			objectReview = reviewObjects(ctx, reviewer, keys, facts.Kubernetes, listing.Live)
+			objectReview = reviewObjects(ctx, reviewer, keys, facts.Kubernetes, listing)
 		}
 		verified, facts, err := rc.Artifacts.Examine(ctx, restore, source, login, listing.All(ctx), reviewKeys)
 		if err != nil {
@@ -104,38 +109,48 @@ func LoginOf(cluster map[string]any) verifier.Login {
 }
 
 // reviewObjects returns what Kubernetes would do to volumes, namespaces and Jobs after the restore. Each root is the
-// first path segment of the keys of one Kubernetes cluster in the snapshot. A failed review gives only a warning,
-// because Replace must also work if the running etcd is broken.
+// first path segment of the keys of one Kubernetes cluster in the snapshot. A failed review keeps what it has found,
+// and adds only a warning, because Replace must also work if the running etcd is broken.
 func reviewObjects(
-	ctx context.Context, reviewer steps.Reviewer, snapshot verifier.Keys, roots []string, live report.Live,
+	ctx context.Context, reviewer steps.Reviewer, snapshot verifier.Keys, roots []string, listing *keyListing,
 ) checkpoint.Review {
 	if reviewer.Checkpoint.RequireUnmodified || len(roots) == 0 {
 		return checkpoint.Review{}
 	}
-	ctx, cancel := context.WithTimeout(ctx, steps.ListTimeout)
+
+	// The listing of a working etcd can end early too, if it is slow or its revision is compacted.
+	readsLiveKeys := listing.Live.Error == "" || listing.HasLeader
+	timeout := steps.ListTimeout
+	if readsLiveKeys {
+		// Each read needs a quorum and has its own timeout, so a broken etcd does not use up this time.
+		jobTimeout := time.Duration(reviewer.Checkpoint.TimeoutSeconds) * time.Second
+		timeout = max(timeout, jobTimeout/3)
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 
-	// liveKeys stays nil if the running etcd could not be listed.
 	var liveKeys etcd.KeySpace
-	if live.Error == "" {
+	if readsLiveKeys {
 		var err error
-		liveKeys, err = reviewer.DialMember(ctx, live.Member)
+		liveKeys, err = reviewer.DialMember(ctx, listing.Live.Member)
 		if err != nil {
-			return objectsNotReviewed(err)
+			return checkpoint.Review{Warnings: []string{objectsNotReviewed("", err)}}
 		}
 		defer func() { _ = liveKeys.Close() }()
 	}
 
-	found, err := keysync.InspectReplace(ctx, snapshot, liveKeys, roots, reviewer.Checkpoint.AcceptsVolumeDeletion())
+	acceptsVolumeDeletion := reviewer.Checkpoint.AcceptsVolumeDeletion()
+	found, unchecked, err := keysync.InspectReplace(ctx, snapshot, liveKeys, roots, acceptsVolumeDeletion)
 	if err != nil {
-		return objectsNotReviewed(err)
+		names := text.Truncate(text.List(unchecked), maxUncheckedBytes)
+		found.Warnings = append(found.Warnings, objectsNotReviewed(" below "+names, err))
 	}
 	return checkpoint.Review{Refusal: found.Refusal, Warnings: found.Warnings}
 }
 
-func objectsNotReviewed(err error) checkpoint.Review {
-	warning := "the volumes, namespaces and Jobs were not checked: " + status.Brief(err.Error())
-	return checkpoint.Review{Warnings: []string{warning}}
+// objectsNotReviewed returns the warning about a failed review. where is empty if the review could not begin.
+func objectsNotReviewed(where string, err error) string {
+	return fmt.Sprintf("the volumes, namespaces and Jobs were not checked%s: %s", where, status.Brief(err.Error()))
 }
 
 // keyListing lists the keys of one member of the running cluster. If the list is unavailable or ends early, the report
@@ -145,6 +160,8 @@ type keyListing struct {
 	Live report.Live
 	// Keys is nil if no member could be reached.
 	Keys etcd.Keys
+	// HasLeader reports that the member had a leader, and so a quorum, when the listing was opened.
+	HasLeader bool
 }
 
 // openListing connects to the member with the highest revision. It never fails: the listing says what is missing.
@@ -173,7 +190,7 @@ func openListing(ctx context.Context, rc *steps.Context, cluster *unstructured.U
 		return unavailableListing(status.Brief(err.Error()))
 	}
 	memberName, _, _ := strings.Cut(host, ".")
-	return &keyListing{Live: report.Live{Member: memberName}, Keys: keys}
+	return &keyListing{Live: report.Live{Member: memberName}, Keys: keys, HasLeader: answers[newest].HasLeader}
 }
 
 func unavailableListing(why string) *keyListing { return &keyListing{Live: report.Live{Error: why}} }
