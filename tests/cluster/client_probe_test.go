@@ -62,6 +62,11 @@ func (v probeView) sighting(configMap *corev1.ConfigMap) probeSighting {
 // startProbe returns once all watchers have seen a write.
 func (p controlPlane) startProbe(watches int) *clientProbe {
 	p.t.Helper()
+	return p.startProbeWithInterval(watches, probeInterval)
+}
+
+func (p controlPlane) startProbeWithInterval(watches int, writeInterval time.Duration) *clientProbe {
+	p.t.Helper()
 	ctx, cancel := context.WithCancel(p.t.Context())
 	var clients sync.WaitGroup
 	probe := &clientProbe{plane: p, views: make([]probeView, watches)}
@@ -72,7 +77,7 @@ func (p controlPlane) startProbe(watches int) *clientProbe {
 	p.t.Cleanup(probe.stop)
 
 	writer := p.configMapsThroughService()
-	clients.Go(func() { probe.keepWriting(ctx, writer) })
+	clients.Go(func() { probe.keepWriting(ctx, writer, writeInterval) })
 	for i := range watches {
 		watcher := p.configMapsThroughService()
 		clients.Go(func() { probe.keepWatching(ctx, watcher, i) })
@@ -93,7 +98,9 @@ func (p controlPlane) configMapsThroughService() corev1client.ConfigMapInterface
 	return core.ConfigMaps(metav1.NamespaceDefault)
 }
 
-func (c *clientProbe) keepWriting(ctx context.Context, configMaps corev1client.ConfigMapInterface) {
+func (c *clientProbe) keepWriting(
+	ctx context.Context, configMaps corev1client.ConfigMapInterface, interval time.Duration,
+) {
 	wait.UntilWithContext(ctx, func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, probeWriteTimeout)
 		defer cancel()
@@ -107,7 +114,7 @@ func (c *clientProbe) keepWriting(ctx context.Context, configMaps corev1client.C
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.acknowledged = append(c.acknowledged, write)
-	}, probeInterval)
+	}, interval)
 }
 
 // keepWatching resumes a broken watch, and lists again only if the API server rejects the resource version. An informer

@@ -42,8 +42,13 @@ spec:
     deployment:
       replicas: 1
       resources: {apiServer: {requests: {cpu: 400m}}}
-      probes: {startup: {failureThreshold: 30, timeoutSeconds: 10}, liveness: {timeoutSeconds: 10}, readiness: {timeoutSeconds: 10}}
+      probes: {%[5]s}
 `
+
+const (
+	lenientStartupProbe = "startup: {failureThreshold: 30, timeoutSeconds: 10}"
+	lenientProbes       = lenientStartupProbe + ", liveness: {timeoutSeconds: 10}, readiness: {timeoutSeconds: 10}"
+)
 
 var apiServerLabels = client.MatchingLabels{"kamaji.clastix.io/name": controlPlaneName}
 
@@ -67,9 +72,14 @@ func (tn *tenant) startControlPlane() controlPlane {
 
 func (tn *tenant) startNamedControlPlane(name string) controlPlane {
 	tn.t.Helper()
+	return tn.startControlPlaneWithProbes(name, lenientProbes)
+}
+
+func (tn *tenant) startControlPlaneWithProbes(name, probes string) controlPlane {
+	tn.t.Helper()
 	object := &unstructured.Unstructured{}
 	require.NoError(tn.t, yaml.Unmarshal(fmt.Appendf(nil, controlPlaneManifest, name, tn.namespace,
-		setting("KUBERNETES_VERSION", "v1.34.3"), cmp.Or(tn.dataStore, tn.namespace)), object))
+		setting("KUBERNETES_VERSION", "v1.34.3"), cmp.Or(tn.dataStore, tn.namespace), probes), object))
 	// Kamaji's webhook refuses a control plane until it has seen the DataStore.
 	eventually(tn.t, "the control plane to be accepted", func(ctx context.Context) error {
 		return client.IgnoreAlreadyExists(tn.Create(ctx, object))

@@ -15,23 +15,8 @@ import (
 )
 
 func TestStaging(t *testing.T) {
-	t.Run("large", testReplaceOfAGigabyteWithDefaultMemory)
 	t.Run("rollback", testRollback)
 	t.Run("read-only-store", testRollbackWhoseStagingFails)
-}
-
-func testReplaceOfAGigabyteWithDefaultMemory(t *testing.T) {
-	c := connect(t)
-	data := content{keys: 128_000, valueBytes: 8000}
-	values := map[string]any{
-		"size":         "4Gi",
-		"storageClass": setting("DISK_CLASS", ""),
-		"resources":    map[string]any{"memory": "512Mi"},
-	}
-	tn := c.installWithBackups(t, 1, c.newClass(t, backupsv1alpha1.ProofStored, ""), data, values)[0]
-
-	tn.mustSucceed(tn.restore(generatedBackup, map[string]any{"method": "Replace"}))
-	tn.checkGenerated(data)
 }
 
 func testRollback(t *testing.T) {

@@ -37,6 +37,7 @@ type tenant struct {
 	namespace string
 	values    map[string]any
 	dataStore string // of its control planes, if that is not named after the namespace
+	reusable  bool   // KEEP keeps it after a success too
 }
 
 // newTenant creates an empty namespace.
@@ -166,7 +167,7 @@ func (tn *tenant) awaitHealthy() {
 
 // remove deletes the tenant's jobs, control planes, Backups with their objects, release and namespace.
 func (tn *tenant) remove() {
-	if tn.t.Failed() && setting("KEEP", "") != "" {
+	if (tn.t.Failed() || tn.reusable) && setting("KEEP", "") != "" {
 		tn.t.Logf("keeping namespace %s", tn.namespace)
 		return
 	}
@@ -189,22 +190,31 @@ func (tn *tenant) remove() {
 // removeBackups deletes the Backups with their objects, except for those that it is told to keep.
 func (tn *tenant) removeBackups(keep ...string) {
 	eventually(tn.t, "the Backups to be removed", func(ctx context.Context) error {
-		backups := &backupsv1alpha1.BackupList{}
-		if err := tn.List(ctx, backups, client.InNamespace(tn.namespace)); err != nil {
+		left, err := tn.markBackupsForRemoval(ctx, keep...)
+		if err != nil {
 			return err
 		}
-		backups.Items = slices.DeleteFunc(backups.Items, func(b backupsv1alpha1.Backup) bool {
-			return slices.Contains(keep, b.Name)
-		})
-		mark := client.RawPatch(types.MergePatchType,
-			fmt.Appendf(nil, `{"metadata":{"annotations":{%q:"true"}}}`, backupsv1alpha1.AnnotationRemove))
-		for i := range backups.Items {
-			if err := client.IgnoreNotFound(tn.Patch(ctx, &backups.Items[i], mark)); err != nil {
-				return err
-			}
-		}
-		return unless(len(backups.Items) == 0, "%d are left", len(backups.Items))
+		return unless(left == 0, "%d are left", left)
 	})
+}
+
+// markBackupsForRemoval is removeBackups without the wait. It returns the number of marked Backups.
+func (tn *tenant) markBackupsForRemoval(ctx context.Context, keep ...string) (int, error) {
+	backups := &backupsv1alpha1.BackupList{}
+	if err := tn.List(ctx, backups, client.InNamespace(tn.namespace)); err != nil {
+		return 0, err
+	}
+	backups.Items = slices.DeleteFunc(backups.Items, func(b backupsv1alpha1.Backup) bool {
+		return slices.Contains(keep, b.Name)
+	})
+	mark := client.RawPatch(types.MergePatchType,
+		fmt.Appendf(nil, `{"metadata":{"annotations":{%q:"true"}}}`, backupsv1alpha1.AnnotationRemove))
+	for i := range backups.Items {
+		if err := client.IgnoreNotFound(tn.Patch(ctx, &backups.Items[i], mark)); err != nil {
+			return 0, err
+		}
+	}
+	return len(backups.Items), nil
 }
 
 func (tn *tenant) removeAll(kind client.Object, list client.ObjectList) {

@@ -1,0 +1,246 @@
+package cluster
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"golang.org/x/sync/errgroup"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/util/retry"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/proving"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+)
+
+const (
+	reportCount = 240_000
+	reportBytes = 3600
+	// reportOwners is the number of control planes that share the reports. Only the first one has an API server.
+	reportOwners = 6
+	// reportSampleStep selects the reports whose values are checked. It is a prime, so each owner has some of them.
+	reportSampleStep = 4999
+
+	// entriesPerRaftSnapshot is a little above the chart's snapshotCount.
+	entriesPerRaftSnapshot = 10_100
+
+	// keptEtcdRecord names and labels the ConfigMap from which a later run learns about a kept etcd.
+	keptEtcdRecord = "default-size"
+)
+
+// defaultEtcd has the chart's defaults, a control plane, and 1 GB of custom resources of the kind Report.
+type defaultEtcd struct {
+	*tenant
+	plane         controlPlane
+	class, schema string
+	// base is the Backup that all restores use. It has the entries "changed" and "deleted".
+	base string
+	// moment is a time in the change log of the base, at which the entry "logged" has the value "before".
+	moment string
+	// emptyBackup has had a test restore, so no other Backup is due for one.
+	emptyBackup string
+}
+
+// provideDefaultEtcd returns the etcd that an earlier run has kept, or builds one.
+func (c *cluster) provideDefaultEtcd(t *testing.T) defaultEtcd {
+	// Without a sample, no verification of a safety snapshot runs beside the next operation.
+	class := c.newClass(t, backupsv1alpha1.ProofRestorable, "")
+	class.Spec.Strategies[0].Parameters[proving.ParameterSample] = "0"
+	require.NoError(t, c.Update(t.Context(), class))
+	d := defaultEtcd{class: class.Name}
+
+	kept := &corev1.ConfigMapList{}
+	require.NoError(t, c.List(t.Context(), kept, client.MatchingLabels{suiteLabel: keptEtcdRecord}))
+	if len(kept.Items) > 0 {
+		d.load(t, c, kept.Items[0])
+	} else {
+		withLongPatience(func() { d.build(t, c) })
+		d.save()
+	}
+	d.reusable = true
+	return d
+}
+
+func (d *defaultEtcd) save() {
+	record := &corev1.ConfigMap{ObjectMeta: d.meta(keptEtcdRecord)}
+	record.Labels = map[string]string{suiteLabel: keptEtcdRecord}
+	record.Data = map[string]string{"base": d.base, "moment": d.moment, "emptyBackup": d.emptyBackup}
+	require.NoError(d.t, d.Create(d.t.Context(), record))
+}
+
+func (d *defaultEtcd) load(t *testing.T, c *cluster, record corev1.ConfigMap) {
+	d.tenant = &tenant{cluster: c, t: t, namespace: record.Namespace}
+	t.Cleanup(d.remove)
+	d.logStep("reusing namespace %s", d.namespace)
+	d.plane = controlPlane{d.tenant, controlPlaneName}
+	d.schema = d.plane.schema()
+	d.base = record.Data["base"]
+	d.moment = record.Data["moment"]
+	d.emptyBackup = record.Data["emptyBackup"]
+}
+
+// build fills and backs up one large member, which is faster than three small ones, and then applies the defaults.
+func (d *defaultEtcd) build(t *testing.T, c *cluster) {
+	started := time.Now()
+	d.tenant = c.installLight(t, chartValues{
+		"storageClass": setting("DISK_CLASS", ""),
+		"replicas":     1,
+		"resources":    chartValues{"cpu": "2000m", "memory": "4Gi"},
+		"changes":      opsv1alpha1.ChangesOff,
+	})
+	d.plane = d.startControlPlaneWithProbes(controlPlaneName, lenientStartupProbe)
+	empty := d.backUpWithClass(d.class, nil)
+	d.mustSucceed(empty)
+	d.emptyBackup = empty.name
+	d.schema = d.plane.schema()
+
+	d.logStep("writing %d objects", reportCount)
+	d.writeReports()
+	d.logStep("waiting for the control plane")
+	d.plane.set(metav1.NamespaceDefault, "deleted", "before")
+	d.plane.put("changed", "before")
+	prefixed{d.tenant}.put("changed", "before")
+
+	d.logStep("starting the change log")
+	d.planWithChangeLogIn(d.class)
+	d.mustSucceed(d.awaitJobOfPlan())
+	d.plane.put("logged", "before")
+	d.moment = quietMoment()
+	d.plane.put("logged", "after")
+
+	d.logStep("scaling out")
+	delete(d.values, "resources")
+	delete(d.values, "replicas")
+	d.upgrade("changes", opsv1alpha1.ChangesOff)
+	d.base = d.awaitBaseOtherThan("")
+	// A running log would take another base after each restore.
+	d.patch(&backupsv1alpha1.Plan{ObjectMeta: d.meta("logged")},
+		`{"metadata":{"annotations":{"cozy-etcd.io/changeLog.enabled":"false"}}}`)
+	d.awaitHealthy()
+
+	d.logStep("lowering the resources of the first member")
+	d.mustSucceed(d.request(opsv1alpha1.EtcdOpsRequestSpec{Type: opsv1alpha1.VerticalScaling}))
+	d.upgrade("changes", opsv1alpha1.ChangesAutomatic)
+	for _, pod := range d.members() {
+		d.logStep("member %s has a memory limit of %s, and a database of %s",
+			pod.Name, pod.Spec.Containers[0].Resources.Limits.Memory(), formatMemory(d.status(pod.Name).DbSize))
+	}
+	d.logStep("RESULT the etcd was built in %s", formatSeconds(time.Since(started)))
+}
+
+func (tn *tenant) logStep(format string, args ...any) {
+	tn.t.Helper()
+	tn.t.Log(time.Now().Format(time.TimeOnly), fmt.Sprintf(format, args...))
+}
+
+func (tn *tenant) awaitJobOfPlan() (found job) {
+	eventually(tn.t, "a BackupJob of the Plan", func(ctx context.Context) error {
+		jobs := &backupsv1alpha1.BackupJobList{}
+		err := tn.List(ctx, jobs, client.InNamespace(tn.namespace))
+		for _, j := range jobs.Items {
+			if j.Spec.PlanRef != nil {
+				found = tn.backupJob(j.Name)
+			}
+		}
+		return errors.Join(err, unless(found.name != "", "there is none"))
+	})
+	return found
+}
+
+func (d *defaultEtcd) reportPrefix(owner int) string {
+	if owner == 0 {
+		return "/" + d.schema + "/example.com/reports/"
+	}
+	return fmt.Sprint(neighborPrefix, owner, "/example.com/reports/")
+}
+
+// report always returns the same key and value for a number.
+func (d *defaultEtcd) report(number int) (key, value string) {
+	var seed [32]byte
+	binary.BigEndian.PutUint64(seed[:], uint64(number))
+	noise := make([]byte, reportBytes/2)
+	_, _ = rand.NewChaCha8(seed).Read(noise)
+
+	namespace := filledNamespace(number / reportOwners)
+	name := fmt.Sprint("report-", number)
+	value = fmt.Sprintf(`{"apiVersion":"example.com/v1","kind":"Report",`+
+		`"metadata":{"name":%q,"namespace":%q,"uid":"00000000-0000-4000-8000-%012d"},"spec":"%x"}`,
+		name, namespace, number, noise)
+	return d.reportPrefix(number%reportOwners) + namespace + "/" + name, value
+}
+
+// writeReports uses a random order, so that a read in the order of the keys jumps through the database file.
+func (d *defaultEtcd) writeReports() {
+	order := rand.New(rand.NewChaCha8([32]byte{})).Perm(reportCount)
+	d.commitAll(reportCount/bulkTransaction, keysInFlight/bulkTransaction, func(i int) (puts []clientv3.Op) {
+		for _, number := range order[i*bulkTransaction : (i+1)*bulkTransaction] {
+			puts = append(puts, clientv3.OpPut(d.report(number)))
+		}
+		return puts
+	})
+
+	// A member that starts holds all raft entries since the last snapshot in memory. Those must be small ones.
+	d.commitAll(entriesPerRaftSnapshot, keysInFlight, func(int) []clientv3.Op {
+		return []clientv3.Op{clientv3.OpPut("padding", "")}
+	})
+}
+
+// commitAll commits transactions side by side. They must be safe to repeat.
+func (tn *tenant) commitAll(count, inFlight int, transaction func(int) []clientv3.Op) {
+	anyError := func(error) bool { return true }
+	tn.onPodAddress(func(ctx context.Context, etcd *clientv3.Client) error {
+		writes, ctx := errgroup.WithContext(ctx)
+		writes.SetLimit(inFlight)
+		for i := 0; i < count && ctx.Err() == nil; i++ {
+			writes.Go(func() error {
+				return retry.OnError(retry.DefaultRetry, anyError, func() error {
+					_, err := etcd.Txn(ctx).Then(transaction(i)...).Commit()
+					return err
+				})
+			})
+		}
+		return writes.Wait()
+	})
+}
+
+// checkReports counts the reports on each member, and compares a sample. To read them all would disturb the members.
+func (d *defaultEtcd) checkReports() {
+	for _, pod := range d.members() {
+		eventually(d.t, "the objects of member "+pod.Name, func(ctx context.Context) error {
+			return d.onMember(ctx, pod.Name, func(etcd *clientv3.Client) error {
+				return d.checkReportsOf(ctx, etcd, pod.Name)
+			})
+		})
+	}
+}
+
+// checkReportsOf returns the error of a read, and fails the test if the data is wrong.
+func (d *defaultEtcd) checkReportsOf(ctx context.Context, etcd *clientv3.Client, member string) error {
+	for owner := range reportOwners {
+		prefix := d.reportPrefix(owner)
+		got, err := etcd.Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithCountOnly())
+		if err != nil {
+			return err
+		}
+		require.EqualValues(d.t, reportCount/reportOwners, got.Count, "keys below %s on member %s", prefix, member)
+	}
+	for number := 0; number < reportCount; number += reportSampleStep {
+		key, value := d.report(number)
+		got, err := etcd.Get(ctx, key)
+		if err != nil {
+			return err
+		}
+		require.Len(d.t, got.Kvs, 1, "%s on member %s", key, member)
+		require.Equal(d.t, value, string(got.Kvs[0].Value), "%s on member %s", key, member)
+	}
+	return nil
+}
