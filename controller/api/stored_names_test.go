@@ -57,4 +57,7 @@ func TestStoredMarkersAreFoundByTheirNames(t *testing.T) {
 	check := readSample[protectionv1alpha1.EtcdProtection](t, "format-11/etcdprotection").Status.Check
 	assert.Equal(t, []protectionv1alpha1.Crash{{Member: "etcd-x7k2p", OOMKilled: true}}, check.Crashes)
 	assert.True(t, check.KeepOldVolumesRefused)
+
+	check = readSample[protectionv1alpha1.EtcdProtection](t, "format-12/etcdprotection").Status.Check
+	assert.Equal(t, []string{"etcd-x7k2p"}, check.TerminatingClaims)
 }

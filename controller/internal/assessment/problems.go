@@ -25,6 +25,7 @@ const (
 func (e *Etcd) problems() []problem {
 	serviceProblems := slices.Concat(
 		e.crashProblems(),
+		e.claimProblems(),
 		e.healthProblems(),
 		e.unreachableProblems(),
 		e.controlPlaneProblems(),

@@ -105,7 +105,7 @@ spec:
                       description: |-
                         Reason identifies the problem. It is a value of health or protection, or one of RestoreFailed, CommitRefused,
                         RequestFailed, RequestStuck, MemberMissing, Unreachable, CertificateOverdue, OldCATrusted, AutoscalerBlocked,
-                        CAKeyChanged, MirrorReadOnly, SnapshotBlocked, StoreUnreadable and ChangeLogHeld.
+                        CAKeyChanged, MirrorReadOnly, SnapshotBlocked, StoreUnreadable, ClaimTerminating and ChangeLogHeld.
                       type: string
                     warning:
                       description: Warning is true if the problem may be intended,
@@ -206,7 +206,7 @@ spec:
                           description: |-
                             Reason identifies the problem. It is a value of health or protection, or one of RestoreFailed, CommitRefused,
                             RequestFailed, RequestStuck, MemberMissing, Unreachable, CertificateOverdue, OldCATrusted, AutoscalerBlocked,
-                            CAKeyChanged, MirrorReadOnly, SnapshotBlocked, StoreUnreadable and ChangeLogHeld.
+                            CAKeyChanged, MirrorReadOnly, SnapshotBlocked, StoreUnreadable, ClaimTerminating and ChangeLogHeld.
                           type: string
                         warning:
                           description: Warning is true if the problem may be intended,
@@ -312,6 +312,12 @@ spec:
                     description: Result is Serving, NoQuorum, NoRead, NotReady, Refused,
                       Unreachable or NoCredentials.
                     type: string
+                  terminatingClaims:
+                    description: TerminatingClaims names the members whose PersistentVolumeClaim
+                      is being deleted.
+                    items:
+                      type: string
+                    type: array
                 type: object
               conditions:
                 description: Conditions has Ready, which is True if nothing needs

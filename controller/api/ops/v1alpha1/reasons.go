@@ -125,4 +125,6 @@ const (
 	ReasonDefragRunning   = "DefragRunning"
 	ReasonPodsEnded       = "PodsEnded"
 	ReasonOperatorStalled = "OperatorStalled"
+
+	ReasonClaimTerminating = "ClaimTerminating" // a restart would delete the member's volume
 )

@@ -24,6 +24,8 @@ type HealthCheck struct {
 	Crashes []Crash `json:"crashes,omitempty"`
 	// KeepOldVolumesRefused means that the only member is down, and a restore with keepOldVolumes would be refused.
 	KeepOldVolumesRefused bool `json:"keepOldVolumesRefused,omitempty"`
+	// TerminatingClaims names the members whose PersistentVolumeClaim is being deleted.
+	TerminatingClaims []string `json:"terminatingClaims,omitempty"`
 }
 
 // Crash is the last termination of a member's etcd.

@@ -84,6 +84,8 @@ const (
 	ProblemMemberMissing     = "MemberMissing"
 	ProblemAutoscalerBlocked = "AutoscalerBlocked"
 	ProblemStoreUnreadable   = "StoreUnreadable"
+	// ProblemClaimTerminating means that a member's claim is being deleted, so that only its Pod keeps the volume.
+	ProblemClaimTerminating = "ClaimTerminating"
 	// ProblemChangeLogHeld means that a base keeps the change log for longer than the Plan's retention would.
 	ProblemChangeLogHeld = "ChangeLogHeld"
 	// ProblemUnreachable means that the members' Pods are ready, but the controller's connections do not reach them.

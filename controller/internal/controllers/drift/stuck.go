@@ -175,9 +175,10 @@ func correctedAt(m specdiff.Member) time.Time {
 	return at
 }
 
-// deleteStuckPod deletes a member's Pod, unless that has changed since it was seen stuck.
+// deleteStuckPod deletes a member's Pod, unless that has changed since it was seen stuck, or the volume would be
+// deleted with it.
 func (r *Reconciler) deleteStuckPod(ctx context.Context, m specdiff.Member) error {
-	if m.Pod == nil || !m.Pod.DeletionTimestamp.IsZero() {
+	if m.Pod == nil || !m.Pod.DeletionTimestamp.IsZero() || pods.HoldsTerminatingClaim(m.Pod, m.Claim) {
 		return nil
 	}
 	ctx = actionlog.WithCause(ctx, "the member cannot start, and the EtcdCluster has other values")

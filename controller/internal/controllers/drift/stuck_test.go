@@ -121,6 +121,31 @@ func TestAMemberThatCannotStartFollowsACorrection(t *testing.T) {
 	}
 }
 
+func TestACorrectionKeepsAPodThatHoldsATerminatingClaim(t *testing.T) {
+	for node, wantKept := range map[string]bool{"node1": true, "": false} {
+		p := withCorrectedAffinity(t, "Automatic")
+		member := &etcdv1alpha2.EtcdMember{}
+		p.editStuckMember(func(m *etcdv1alpha2.EtcdMember) { member = m })
+		update(p, "a", stuckKey.Name, &corev1.Pod{}, func(pod *corev1.Pod) {
+			if pod.Spec.NodeName = node; node != "" {
+				noImage := corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ErrImagePull"}}
+				pod.Status = corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "etcd", State: noImage}}}
+			}
+		})
+		owner := metav1.NewControllerRef(member, etcdv1alpha2.GroupVersion.WithKind("EtcdMember"))
+		claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{
+			Namespace: "a", Name: "data-a-b", Labels: member.Labels,
+			OwnerReferences: []metav1.OwnerReference{*owner}, Finalizers: []string{"kubernetes.io/pvc-protection"},
+		}}
+		require.NoError(t, p.Create(t.Context(), claim))
+		require.NoError(t, p.Delete(t.Context(), claim))
+
+		p.reconcileCluster("a")
+
+		require.Equal(t, wantKept, p.Get(t.Context(), stuckKey, &corev1.Pod{}) == nil, "node %q", node)
+	}
+}
+
 func TestTheOperatorIsNeverMadeToScaleDownPastTheQuorum(t *testing.T) {
 	type member = etcdv1alpha2.EtcdMemberStatus
 	joining := member{}

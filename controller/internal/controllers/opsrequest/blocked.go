@@ -11,6 +11,8 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
@@ -24,9 +26,12 @@ func (rc *reconcileContext) blocker() (*Refusal, error) {
 	s := rc.state
 	if m := s.restarting(); m != nil {
 		// During a restart, only the eviction of the old Pod can be blocked. The rollback of a member that is down is
-		// never blocked.
-		if !m.hasOldPod() || m.unhealthyDuringRollback() {
+		// blocked only if it would cost the volume.
+		if !m.hasOldPod() {
 			return nil, nil
+		}
+		if m.unhealthyDuringRollback() {
+			return rc.claimBlocker(m), nil
 		}
 		return rc.checkMembersReturn(m)
 	}
@@ -89,8 +94,11 @@ func (rc *reconcileContext) restartBlocker() (*Refusal, error) {
 }
 
 // checkMembersReturn explains why one of these members would not come back if they were restarted in this order. Each
-// member needs a node, and its new Pod must be admitted.
+// member needs its volume and a node, and its new Pod must be admitted.
 func (rc *reconcileContext) checkMembersReturn(members ...*Member) (*Refusal, error) {
+	if refusal := rc.claimBlocker(members...); refusal != nil {
+		return refusal, nil
+	}
 	// A repair is admitted without allowDowntime, but the member may have started since.
 	if onlyMemberServes := len(rc.Members) == 1 && members[0].Healthy; onlyMemberServes {
 		if refusal := rc.downtimeRefusal(); refusal != nil {
@@ -112,6 +120,18 @@ func (rc *reconcileContext) checkMembersReturn(members ...*Member) (*Refusal, er
 		return refusal, err
 	}
 	return rc.raceBlocker(members[0])
+}
+
+// claimBlocker explains that one of these members would lose its volume with its Pod, or returns nil.
+func (rc *reconcileContext) claimBlocker(members ...*Member) *Refusal {
+	for _, state := range members {
+		if m := rc.Member(state.Name); pods.HoldsTerminatingClaim(m.Pod, m.Claim) {
+			return handler.Refuse(opsv1alpha1.ReasonClaimTerminating,
+				"PersistentVolumeClaim %s is being deleted, so a restart of member %s would delete its volume. "+
+					"Replace that member first. See %s", m.Claim.Name, m.Name, manual.ClaimTerminating)
+		}
+	}
+	return nil
 }
 
 // startBlocker explains why members could not start with new Pods in this order, or returns nil.

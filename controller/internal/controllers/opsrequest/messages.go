@@ -24,6 +24,14 @@ func (s Observed) waitingFor() string {
 	return fmt.Sprintf("%d of %d members that do not exist yet", missing, s.totalMembers())
 }
 
+// blockedBy explains why no member may be taken down now. It is empty if nothing prevents that.
+func (s Observed) blockedBy() string {
+	if s.Blocked == nil {
+		return ""
+	}
+	return s.Blocked.Message
+}
+
 // progress describes how many members are done, such as "2 of 3 members were restarted".
 func (s Observed) progress() string {
 	outcome := cmp.Or(optional("run with ", s.Desired), s.Outcome)

@@ -40,7 +40,7 @@ type restartRecord struct {
 	Carries []opsv1alpha1.Type `json:"carries,omitempty"`
 	// Kept is set if the rollback has not lowered the quota.
 	Kept *keptQuota `json:"kept,omitempty"`
-	// Cause is the member's problem at the time of the rollback, or else the request's last error.
+	// Cause is the member's problem at the time of the rollback, or else what kept the request from continuing.
 	Cause string `json:"cause,omitempty"`
 }
 
@@ -106,7 +106,7 @@ func (rc *reconcileContext) rollBack() error {
 	m, record := rc.restartingMember()
 	record.RolledBack = true
 	record.At = metav1.NewTime(rc.Now)
-	record.Cause = cmp.Or(rc.state.restarting().Problem, rc.state.LastError)
+	record.Cause = cmp.Or(rc.state.restarting().Problem, rc.state.blockedBy(), rc.state.LastError)
 
 	if m.Pod != nil {
 		if neverEvicted := m.Pod.UID == record.Pod && record.Mismatches == 0; neverEvicted {

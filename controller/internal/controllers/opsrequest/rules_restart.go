@@ -107,6 +107,8 @@ func failRolledBack(s Observed) Decision {
 
 	remedy := "Correct the values"
 	switch {
+	case s.Blocked != nil:
+		remedy = fmt.Sprintf("Its Pod still has the new values: %s. %s", s.Blocked.Message, remedy)
 	case m.Restart.Mismatches >= maxMismatches:
 		remedy = "Its Pods start with other values: look for an autoscaler, webhook or image mirror that changes them"
 	case m.Restart.Cause != "":

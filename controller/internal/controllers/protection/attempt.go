@@ -84,6 +84,29 @@ func (c *checker) fingerprintOf(
 	return strings.Join(parts, " "), nil
 }
 
+// terminatingClaimsOf returns the names of the members that stay, although their claim is being deleted. It reads only
+// the cache.
+func (c *checker) terminatingClaimsOf(
+	ctx context.Context, cluster client.ObjectKey, owned []etcdv1alpha2.EtcdMember,
+) ([]string, error) {
+	claims := apis.MetadataList(corev1.SchemeGroupVersion.WithKind("PersistentVolumeClaim"))
+	if err := c.cache.List(ctx, claims, inCluster(cluster)...); err != nil {
+		return nil, fmt.Errorf("list the cached PersistentVolumeClaims: %w", err)
+	}
+
+	var names []string
+	for _, member := range owned {
+		terminating := slices.ContainsFunc(claims.Items, func(claim metav1.PartialObjectMetadata) bool {
+			return claim.DeletionTimestamp != nil && metav1.IsControlledBy(&claim, &member)
+		})
+		if terminating && member.DeletionTimestamp.IsZero() {
+			names = append(names, member.Name)
+		}
+	}
+	slices.Sort(names)
+	return names, nil
+}
+
 // readPods records the members' Pods in which etcd is running, and the crashes. It asks the API server, because the
 // cache has only the Pods' metadata. An empty result is not nil, because nil means that the Pods have not been read.
 func (c *checker) readPods(ctx context.Context, cluster client.ObjectKey, state *checkState) error {
@@ -154,6 +177,7 @@ func (c *checker) attemptCheck(
 	check.ClusterUID = cluster.UID
 	check.Message = status.Brief(check.Message)
 	check.Crashes = state.crashes
+	check.TerminatingClaims = state.terminatingClaims
 	if onlyMemberIsDown := len(voters) == 1 && check.ReadyMembers == 0; onlyMemberIsDown {
 		check.KeepOldVolumesRefused = c.refusesKeepOldVolumes(ctx, cluster)
 	}

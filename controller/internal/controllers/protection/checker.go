@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"reflect"
+	"slices"
 	"sync"
 	"time"
 
@@ -64,7 +65,7 @@ type checker struct {
 	firstRoundNext time.Time
 }
 
-// Reconcile implements reconcile.Reconciler. It does nothing unless a check is due or a Pod has changed.
+// Reconcile implements reconcile.Reconciler. It does nothing unless a check is due, or a Pod or claim has changed.
 func (c *checker) Reconcile(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
 	key := request.NamespacedName
 	cachedCluster := etcdv1alpha2.WholeCluster()
@@ -89,11 +90,17 @@ func (c *checker) Reconcile(ctx context.Context, request reconcile.Request) (rec
 	if err != nil {
 		return reconcile.Result{}, err
 	}
+	terminatingClaims, err := c.terminatingClaimsOf(ctx, key, owned)
+	if err != nil {
+		return reconcile.Result{}, err
+	}
 
 	podsChanged := fingerprint != state.fingerprint
-	if untilDue := state.checkDue.Sub(c.now()); untilDue > 0 && !podsChanged {
+	claimsChanged := !slices.Equal(terminatingClaims, state.terminatingClaims)
+	if untilDue := state.checkDue.Sub(c.now()); untilDue > 0 && !podsChanged && !claimsChanged {
 		return reconcile.Result{RequeueAfter: untilDue}, nil
 	}
+	state.terminatingClaims = terminatingClaims
 
 	if err := c.preparing.Acquire(ctx, 1); err != nil {
 		return reconcile.Result{}, err

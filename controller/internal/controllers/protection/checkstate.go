@@ -29,6 +29,8 @@ type checkState struct {
 	// pods is nil until the Pods are read.
 	pods    []memberPod
 	crashes []protectionv1alpha1.Crash
+	// terminatingClaims names the members whose claim was being deleted at the last attempt.
+	terminatingClaims []string
 
 	certificates  protectionv1alpha1.Certificates
 	inspectionDue time.Time

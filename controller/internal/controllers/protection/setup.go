@@ -178,7 +178,8 @@ func (c *checker) setupWithManager(mgr ctrl.Manager) error {
 	b := ctrl.NewControllerManagedBy(mgr).Named("health").
 		For(etcdv1alpha2.WholeCluster(), builder.WithPredicates(predicate.Funcs{UpdateFunc: isRecreated})).
 		Watches(&etcdv1alpha2.EtcdMember{}, byCluster).
-		WatchesMetadata(&corev1.Pod{}, byCluster)
+		WatchesMetadata(&corev1.Pod{}, byCluster).
+		WatchesMetadata(&corev1.PersistentVolumeClaim{}, byCluster)
 	options := controller.Options{MaxConcurrentReconciles: maxChecks, ReconciliationTimeout: reconcileTimeout}
 
 	dropOldResults := func(ctx context.Context) error {
@@ -188,7 +189,7 @@ func (c *checker) setupWithManager(mgr ctrl.Manager) error {
 	return errors.Join(ratelimit.Complete(b, options, c), mgr.Add(manager.RunnableFunc(dropOldResults)))
 }
 
-// enqueueClusterOf enqueues the cluster of a member or a Pod, after podChangeDelay.
+// enqueueClusterOf enqueues the cluster of a member, a Pod or a claim, after podChangeDelay.
 func enqueueClusterOf(object client.Object, q queue) {
 	name := object.GetLabels()[etcdv1alpha2.LabelCluster]
 	if name == "" {

@@ -11,6 +11,7 @@ const (
 	ChangeLog            = Base + "docs/guides/change-log.md"
 	ChangeLogAudit       = Base + "docs/guides/change-log.md#audit"
 	ChangeLogSigningKey  = Base + "docs/guides/change-log.md#the-signing-key"
+	ClaimTerminating     = Base + "docs/guides/incidents.md#a-volume-claim-is-being-deleted"
 	ControllerNotReady   = Base + "docs/guides/troubleshooting.md#the-controller-is-not-ready"
 	ControlPlaneFailures = Base + "docs/guides/control-plane-restore.md#failures"
 	DatabaseFull         = Base + "docs/guides/incidents.md#database-full-nospace"

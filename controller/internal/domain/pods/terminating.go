@@ -76,3 +76,12 @@ func Ended(pod *corev1.Pod) bool {
 	}
 	return pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
 }
+
+// HoldsTerminatingClaim reports whether a claim is being deleted, and stays only for as long as this Pod does. Either
+// may be nil. A Pod that has ended does not count, because nothing can use the volume through it any more.
+func HoldsTerminatingClaim(pod *corev1.Pod, claim *corev1.PersistentVolumeClaim) bool {
+	if pod == nil || claim == nil || claim.DeletionTimestamp.IsZero() {
+		return false
+	}
+	return pod.Spec.NodeName != "" && !Ended(pod)
+}

@@ -1,0 +1,34 @@
+package assessment
+
+import (
+	"slices"
+	"strings"
+
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
+)
+
+// claimProblems reports the members whose claim is being deleted, with the next step towards new volumes.
+func (e *Etcd) claimProblems() []problem {
+	check := e.evidence.Stored
+	if check == nil || len(check.TerminatingClaims) == 0 || e.beingReplaced() {
+		return nil
+	}
+
+	p := newProblem(protectionv1alpha1.ProblemClaimTerminating,
+		"The PersistentVolumeClaim of "+strings.Join(check.TerminatingClaims, ", ")+" is being deleted. "+
+			"The volume is lost when the member's Pod ends, so do not delete that Pod or drain its node. "+
+			"See "+manual.ClaimTerminating+" for all steps. ")
+	switch {
+	case slices.Contains(check.Alarms, observed.AlarmNoSpace):
+		p.Message += "First delete keys, compact and defragment. " +
+			"While the database is full, no member can be replaced, and a new quota would need a restart."
+	case e.Replicas < 3:
+		p.Message += "First set the chart value replicas to 3, so that the member can be replaced."
+	default:
+		p.Message += "Replace one such member at a time."
+		p.Command = []string{"ops", "replace-member", check.TerminatingClaims[0]}
+	}
+	return []problem{p}
+}
