@@ -60,4 +60,8 @@ func TestStoredMarkersAreFoundByTheirNames(t *testing.T) {
 
 	check = readSample[protectionv1alpha1.EtcdProtection](t, "format-12/etcdprotection").Status.Check
 	assert.Equal(t, []string{"etcd-x7k2p"}, check.TerminatingClaims)
+
+	defragment := readSample[opsv1alpha1.EtcdOpsRequest](t, "format-12/etcdopsrequest").Status
+	assert.True(t, defragment.RestartsFirst)
+	assert.NotEmpty(t, defragment.NoRestartCause)
 }

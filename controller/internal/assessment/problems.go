@@ -144,8 +144,12 @@ func (e *Etcd) stuckSince(request *opsv1alpha1.EtcdOpsRequest) (since time.Time,
 		return time.Time{}, false
 	}
 
+	// The defragmentation of a large member takes longer than maxWait.
+	defragmenting := slices.ContainsFunc(request.Status.Members, func(m opsv1alpha1.MemberStatus) bool {
+		return m.DBSizeBefore != 0 && !m.Current
+	})
 	waitingSince := request.Status.WaitingSince
-	if waitingSince != nil && e.passed(waitingSince.Add(maxWait)) {
+	if waitingSince != nil && !defragmenting && e.passed(waitingSince.Add(maxWait)) {
 		return waitingSince.Time, true
 	}
 

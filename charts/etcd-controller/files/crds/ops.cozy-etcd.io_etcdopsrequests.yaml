@@ -343,7 +343,7 @@ spec:
 
                   HorizontalScaling changes the number of members. ReplaceMember recreates one member with an empty volume.
                   MoveLeader transfers leadership. Compact discards old revisions. Defragment releases free pages of the database
-                  files without a restart. RotateAuth changes the root password.
+                  files, and may restart the members for that. RotateAuth changes the root password.
 
                   RecoverFromQuorumLoss, StorageMigration and ReconfigureTLS recreate the cluster, and wait for confirmation first.
                 enum:
@@ -551,6 +551,10 @@ spec:
               message:
                 description: Message describes the current step or the result.
                 type: string
+              noRestartCause:
+                description: NoRestartCause explains why a Defragment restarts no
+                  member.
+                type: string
               phase:
                 description: |-
                   Phase is Proposed (waiting for approval), Pending, Progressing, Successful, Failed, Denied (refused without any
@@ -585,6 +589,11 @@ spec:
               restarting:
                 description: Restarting is the name of the member that is being restarted.
                 type: string
+              restartsFirst:
+                description: |-
+                  RestartsFirst means that a Defragment restarts each member before it defragments that member, so that clients
+                  move to the others. It is decided when the request starts.
+                type: boolean
               restoreJob:
                 description: |-
                   RestoreJob is the name of the RestoreJob that recreates the cluster for a RecoverFromQuorumLoss, StorageMigration

@@ -92,7 +92,7 @@ type EtcdOpsRequestSpec struct {
 	//
 	// HorizontalScaling changes the number of members. ReplaceMember recreates one member with an empty volume.
 	// MoveLeader transfers leadership. Compact discards old revisions. Defragment releases free pages of the database
-	// files without a restart. RotateAuth changes the root password.
+	// files, and may restart the members for that. RotateAuth changes the root password.
 	//
 	// RecoverFromQuorumLoss, StorageMigration and ReconfigureTLS recreate the cluster, and wait for confirmation first.
 	Type Type `json:"type"`
@@ -252,6 +252,13 @@ type EtcdOpsRequestStatus struct {
 	// Restarting is the name of the member that is being restarted.
 	// +optional
 	Restarting string `json:"restarting,omitempty"`
+	// RestartsFirst means that a Defragment restarts each member before it defragments that member, so that clients
+	// move to the others. It is decided when the request starts.
+	// +optional
+	RestartsFirst bool `json:"restartsFirst,omitempty"`
+	// NoRestartCause explains why a Defragment restarts no member.
+	// +optional
+	NoRestartCause string `json:"noRestartCause,omitempty"`
 	// Done is the number of updated members and the total, such as 2/3.
 	// +optional
 	Done string `json:"done,omitempty"`

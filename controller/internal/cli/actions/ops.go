@@ -69,7 +69,9 @@ func defragCommand(env *command.Env) *cobra.Command {
 	return requestCommand(env, opsv1alpha1.Defragment, &cobra.Command{
 		Use:   "defrag",
 		Short: "Shrink the database files of the members",
-		Long: "Defragment the members one at a time, without a restart. Each is unresponsive meanwhile.\n" +
+		Long: "Defragment the members one at a time. Each is unresponsive meanwhile, so its clients pause.\n" +
+			"With more than 128 MiB in use and changes: Automatic, each is restarted first if possible, " +
+			"to move them away.\n" +
 			"A NOSPACE alarm is cleared if that frees enough space.",
 		Example: "  kubectl cozy-etcd ops defrag -n tenant-a",
 	})

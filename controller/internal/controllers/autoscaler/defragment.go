@@ -39,7 +39,8 @@ func (rc *reconcileContext) observeRequests(ctx context.Context) error {
 	for i := range list.Items {
 		request := &list.Items[i]
 		inProgress := request.Status.StartedAt != nil && !request.Status.Phase.Terminal()
-		if inProgress && specdiff.Restarts(request.Spec.Type) {
+		restartsMembers := specdiff.Restarts(request.Spec.Type) || request.Status.RestartsFirst
+		if inProgress && restartsMembers {
 			rc.state.Restarting = true
 		}
 		if !metav1.IsControlledBy(request, rc.cluster) || !request.DeletionTimestamp.IsZero() {

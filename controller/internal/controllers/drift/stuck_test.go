@@ -129,7 +129,8 @@ func TestACorrectionKeepsAPodThatHoldsATerminatingClaim(t *testing.T) {
 		update(p, "a", stuckKey.Name, &corev1.Pod{}, func(pod *corev1.Pod) {
 			if pod.Spec.NodeName = node; node != "" {
 				noImage := corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ErrImagePull"}}
-				pod.Status = corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "etcd", State: noImage}}}
+				pod.Status.Conditions = nil
+				pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "etcd", State: noImage}}
 			}
 		})
 		owner := metav1.NewControllerRef(member, etcdv1alpha2.GroupVersion.WithKind("EtcdMember"))

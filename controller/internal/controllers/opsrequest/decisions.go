@@ -56,7 +56,8 @@ func inPhase(phase opsv1alpha1.Phase, d Decision) Decision {
 }
 
 func succeedAllCurrent(s Observed) Decision {
-	return succeed(opsv1alpha1.ReasonAllMembersCurrent, "%s%s", s.progress(), s.alarms())
+	return succeed(opsv1alpha1.ReasonAllMembersCurrent, "%s%s%s",
+		s.progress(), s.alarms(), pauseNotice(s.NoRestartCause))
 }
 
 func failOverruled(s Observed) Decision {

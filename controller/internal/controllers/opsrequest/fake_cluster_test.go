@@ -187,7 +187,9 @@ func (f *fakeCluster) interceptors() interceptor.Funcs {
 		SubResourceCreate: func(ctx context.Context, c client.Client, name string, o, sub client.Object,
 			opts ...client.SubResourceCreateOption) error {
 			return alive(func() error {
-				if err := f.budget(o.GetName()); err != nil {
+				err := cmp.Or(f.evictionError, f.budget(o.GetName()))
+				dryRun := len(new(client.SubResourceCreateOptions).ApplyOptions(opts).DryRun) > 0
+				if err != nil || dryRun {
 					return err
 				}
 				f.requireSafeToDisrupt(o)
@@ -212,6 +214,10 @@ func (f *fakeCluster) requireSafeToDisrupt(o client.Object) {
 		}
 	}
 	f.disrupted++
+	f.history = append(f.history, "stop "+o.GetName())
+	for _, m := range all {
+		require.Zero(f, f.database(m.Name).busyUntil, "%s is taken down while %s is defragmented", o.GetName(), m.Name)
+	}
 	if f.responds(o.GetName()) && len(all) > 1 && !f.mayGoDown {
 		require.GreaterOrEqual(f, healthy, quorumOf(all), "%T %s is needed for the quorum", o, o.GetName())
 		require.NotEqual(f, f.leader, o.GetName(), "the leader is taken down")
@@ -455,6 +461,9 @@ func (r fakeReader) Status(context.Context) (etcd.Status, error) {
 		return etcd.Status{}, err
 	}
 	db := r.database(r.name)
+	if r.defragBlocksStatus && !db.busyUntil.IsZero() {
+		return etcd.Status{}, context.DeadlineExceeded
+	}
 	return etcd.Status{
 		ClusterID: 1, MemberID: idOf(r.name), Leader: idOf(r.leader), Version: r.pod(r.name).Annotations["version"], Revision: 100,
 		DBSize: db.size, DBInUse: db.inUse + db.stale, Errors: slices.Clone(r.alarms),

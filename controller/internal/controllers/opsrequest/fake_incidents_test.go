@@ -31,6 +31,14 @@ type incidents struct {
 	// defragTakes is how long a defragmentation runs, and diskFull makes it fail.
 	defragTakes time.Duration
 	diskFull    bool
+	// defragBlocksStatus keeps a member from reporting its status while it is defragmented, as etcd 3.6 does.
+	defragBlocksStatus bool
+	// defragCallsLost is the number of calls that time out without reaching the member.
+	defragCallsLost int
+	// evictionError refuses every eviction, also in a dry run.
+	evictionError error
+	// history lists the controller's disruptions, such as "stop etcd-01" and "defragment etcd-01".
+	history []string
 	// defragNeedsMemory has a member OOM-killed whenever it is defragmented. It is back after a few seconds.
 	defragNeedsMemory bool
 	// offlineResize makes file systems grow only when they are mounted again.
@@ -227,10 +235,15 @@ func (o fakeConn) Defragment(context.Context) error {
 	if err := cmp.Or(o.etcdError, o.reachable()); err != nil {
 		return err
 	}
+	if o.defragCallsLost > 0 {
+		o.defragCallsLost--
+		return context.DeadlineExceeded
+	}
 	for _, m := range o.members() {
 		require.Zero(o, o.database(m.Name).busyUntil, "%s is defragmented while %s still is", o.name, m.Name)
 	}
 	o.disrupted++
+	o.history = append(o.history, "defragment "+o.name)
 	if o.defragNeedsMemory {
 		o.oomKill(o.name)
 		return errors.New("error reading from server: EOF")

@@ -181,6 +181,9 @@ func (rc *reconcileContext) observeAdmission() error {
 		s.Blocked = blocker
 	}
 
+	if err := rc.observeDefragmentation(); err != nil {
+		return err
+	}
 	if err := rc.observeJoining(); err != nil {
 		return err
 	}

@@ -158,6 +158,7 @@ func (rc *reconcileContext) memberState(m *handler.Member) Member {
 	}
 
 	if !state.Current {
+		state.Begun = rc.handler.Begun != nil && rc.handler.Begun(&rc.Context, m)
 		createdAfterStart := rc.state.hasStarted() && m.CreationTimestamp.After(rc.state.Started)
 		switch {
 		case rc.handler.NeedsRestart != nil && rc.handler.NeedsRestart(&rc.Context, m):

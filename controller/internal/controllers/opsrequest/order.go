@@ -9,11 +9,11 @@ import (
 // This file decides in which order the members are changed, and whether the quorum allows the next change. A member is
 // current once the request has been applied to it.
 
-// remainingMembers returns the members that are not current, in the order in which they are changed. Members that await
-// repair come first, then other unhealthy members, followers, and the leader. In a concurrent request, the members
-// that already wait for their change come last.
+// remainingMembers returns the members that are not current, in the order in which they are changed. A member whose
+// change has begun comes first, then those that await repair, other unhealthy members, followers, and the leader. In a
+// concurrent request, the members that already wait for their change come last.
 func (s Observed) remainingMembers() []*Member {
-	var toRepair, blocked, unhealthy, followers, leader, waiting []*Member
+	var begun, toRepair, blocked, unhealthy, followers, leader, waiting []*Member
 	for i := range s.Members {
 		m := &s.Members[i]
 		if m.Current {
@@ -21,6 +21,8 @@ func (s Observed) remainingMembers() []*Member {
 		}
 
 		switch {
+		case m.Begun:
+			begun = append(begun, m)
 		case s.Concurrent && m.WaitingFor != "":
 			// These members come last, so that a concurrent change starts on every member before it waits for any.
 			waiting = append(waiting, m)
@@ -39,7 +41,7 @@ func (s Observed) remainingMembers() []*Member {
 			followers = append(followers, m)
 		}
 	}
-	return slices.Concat(toRepair, blocked, unhealthy, followers, leader, waiting)
+	return slices.Concat(begun, toRepair, blocked, unhealthy, followers, leader, waiting)
 }
 
 // next returns the member to change next, or nil if all existing members are current.

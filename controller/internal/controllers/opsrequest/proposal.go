@@ -47,6 +47,9 @@ func (rc *reconcileContext) proposal() handler.Proposal {
 	var proposal handler.Proposal
 	proposal.Summary = fmt.Sprintf("would roll out %s, which %s",
 		cmp.Or(rc.state.Desired, "the committed change"), rc.describeRestarts())
+	if rc.isDefragment() {
+		proposal.Summary = rc.describeDefragmentation()
+	}
 	proposal.Approval = fmt.Sprintf(". Approve with: kubectl -n %s annotate etcdops %s %s=true",
 		rc.Request.Namespace, rc.Request.Name, opsv1alpha1.AnnotationApproved)
 	return proposal
@@ -66,7 +69,7 @@ func (rc *reconcileContext) describeRestarts() string {
 			strings.Join(names, ", "), duration.Round(time.Second))
 	}
 
-	if rc.handler.NeedsRestart != nil {
+	if rc.Request.Spec.Type == opsv1alpha1.VolumeExpansion {
 		description += ", unless a file system only grows when it is mounted again"
 	}
 	return description

@@ -72,6 +72,10 @@ func (rc *reconcileContext) isHorizontalScaling() bool {
 	return rc.Request.Spec.HorizontalScaling != nil
 }
 
+func (rc *reconcileContext) isDefragment() bool {
+	return rc.Request.Spec.Type == opsv1alpha1.Defragment
+}
+
 func (rc *reconcileContext) isRollingUpdate() bool {
 	return rc.handler.CopyValues != nil
 }
@@ -156,6 +160,10 @@ func (rc *reconcileContext) healthRefusal() (*Refusal, error) {
 func (rc *reconcileContext) disruptionRefusal() (*Refusal, error) {
 	if rc.state.Online {
 		return nil, nil
+	}
+	// A Defragment can do without restarts.
+	if rc.isDefragment() {
+		return rc.downtimeRefusal(), nil
 	}
 	return rc.restartRefusal()
 }

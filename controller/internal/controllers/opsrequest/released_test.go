@@ -13,29 +13,36 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 )
 
-// Each fixture holds all objects at a moment when release f25a9c6, running against the fake cluster, had a request in progress.
+// takeOver starts a controller on a fixture. Each fixture holds all objects at a moment when a release, running against
+// the fake cluster, had a request in progress.
+func takeOver(t *testing.T, name string) *fakeCluster {
+	t.Helper()
+	raw, err := os.ReadFile("testdata/" + name + ".yaml")
+	require.NoError(t, err)
+	var fixture struct {
+		Now     time.Time                    `json:"now"`
+		Objects []*unstructured.Unstructured `json:"objects"`
+	}
+	require.NoError(t, yaml.Unmarshal(raw, &fixture))
+	var objects []client.Object
+	for _, o := range fixture.Objects {
+		objects = append(objects, o)
+	}
+	f := emptyFakeCluster(t, objects...)
+	f.now = fixture.Now
+	f.created = 50
+	f.restart()
+	f.step()
+	return f
+}
+
 func TestRequestsOfAnEarlierReleaseAreFinished(t *testing.T) {
 	for name, phase := range map[string]opsv1alpha1.Phase{
 		"restart": opsv1alpha1.Successful, "reconfigure": opsv1alpha1.Successful, "update-version": opsv1alpha1.Successful,
 		"defragment": opsv1alpha1.Successful, "replace-member": opsv1alpha1.Successful, "rollback": opsv1alpha1.Failed,
 	} {
 		t.Run(name, func(t *testing.T) {
-			raw, err := os.ReadFile("testdata/f25a9c6/" + name + ".yaml")
-			require.NoError(t, err)
-			var fixture struct {
-				Now     time.Time                    `json:"now"`
-				Objects []*unstructured.Unstructured `json:"objects"`
-			}
-			require.NoError(t, yaml.Unmarshal(raw, &fixture))
-			var objects []client.Object
-			for _, o := range fixture.Objects {
-				objects = append(objects, o)
-			}
-			f := emptyFakeCluster(t, objects...)
-			f.now = fixture.Now
-			f.created = 50
-			f.restart()
-			f.step()
+			f := takeOver(t, "f25a9c6/"+name)
 			f.requirePhases(phase)
 			require.Len(t, f.members(), 3)
 			for _, m := range f.members() {
@@ -45,4 +52,16 @@ func TestRequestsOfAnEarlierReleaseAreFinished(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The cluster has changes: Automatic, and the first of its members was being defragmented.
+func TestADefragmentationOfAecc539fFinishesInPlace(t *testing.T) {
+	f := takeOver(t, "aecc539f/defragment")
+	f.addNodes()
+	f.fill(largeFile, largeData)
+	f.database(affected).busyUntil = f.now.Add(10 * time.Second)
+
+	require.Contains(t, f.requirePhases(opsv1alpha1.Successful), "an earlier version of the controller")
+
+	require.Equal(t, []string{"defragment etcd-02", "defragment etcd-03"}, f.history)
 }

@@ -177,6 +177,12 @@ const evictionPause = 2 * time.Second
 // too. The rules have also already checked that the member may go down.
 func (rc *reconcileContext) evict() error {
 	m, record := rc.restartingMember()
+	if rc.handler.BeforeEviction != nil {
+		if err := rc.handler.BeforeEviction(rc.ctx, &rc.Context, m); err != nil {
+			return err
+		}
+	}
+
 	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: m.Namespace, Name: m.Pod.Name}}
 	recordedPodOnly := metav1.Preconditions{UID: &record.Pod}
 

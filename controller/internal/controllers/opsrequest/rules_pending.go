@@ -170,7 +170,7 @@ func startRequest(s Observed) Decision {
 		Starts:       true,
 		RequeueAfter: s.pauseAfterStart(),
 		Reason:       opsv1alpha1.ReasonChangingMember,
-		Message:      s.progress(),
+		Message:      s.progress() + pauseNotice(s.NoRestartCause),
 	}
 }
 

@@ -150,7 +150,8 @@ func failNotInTime(s Observed) Decision {
 
 // awaitInPlace waits for a change that needs no restart, such as a growing volume or a member that is being added.
 func awaitInPlace(s Observed) Decision {
-	d := stall(opsv1alpha1.ReasonWaitingForMember, "waiting for %s; %s", s.waitingFor(), s.progress())
+	d := stall(opsv1alpha1.ReasonWaitingForMember, "waiting for %s; %s%s",
+		s.waitingFor(), s.progress(), pauseNotice(s.NoRestartCause))
 
 	// A volume expansion polls more often at first, because volumes have no watch and often grow within seconds.
 	isVolumeExpansion := s.Concurrent
@@ -200,7 +201,8 @@ func changeInPlace(s Observed) Decision {
 	do := action("InPlace", func(rc *reconcileContext) error {
 		return rc.handler.Apply(rc.ctx, &rc.Context, rc.Member(name))
 	})
-	d := decide.Do(do, opsv1alpha1.ReasonChangingMember, "working on member %s; %s", name, s.progress())
+	d := decide.Do(do, opsv1alpha1.ReasonChangingMember, "working on member %s; %s%s",
+		name, s.progress(), pauseNotice(s.NoRestartCause))
 	return d.With(effects{changesInPlace: true})
 }
 

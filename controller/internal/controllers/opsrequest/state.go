@@ -96,6 +96,11 @@ type Observed struct {
 	// Full means that the NOSPACE alarm is active.
 	Full bool
 
+	// RestartsFirst means that a Defragment is about to start, and is going to restart the members.
+	RestartsFirst bool
+	// NoRestartCause explains why a Defragment that has started, or is about to, restarts no member.
+	NoRestartCause string
+
 	// Refused explains why the request must not start.
 	Refused *Refusal
 	// Blocked explains why no member may be taken down now.
@@ -148,8 +153,10 @@ type Member struct {
 	RepairBlocked bool
 	// Broken means that the member is down or corrupt, and was already unready when the request started.
 	Broken bool
-	// NeedsRestart means that an in-place change takes effect only after a restart.
+	// NeedsRestart means that an in-place change continues only after a restart.
 	NeedsRestart bool
+	// Begun means that an in-place change is half done on the member, and has to be completed first.
+	Begun bool
 	// WaitingFor explains why the request cannot act on the member now.
 	WaitingFor string
 	// Restart is nil unless this request is restarting the member.

@@ -57,6 +57,10 @@ func updateStatus(
 		request.Status.Carries = append(request.Status.Carries, s.Joining...)
 	}
 	updateMembers(request, s, rc, d)
+	if d.Starts {
+		request.Status.RestartsFirst = s.RestartsFirst
+		request.Status.NoRestartCause = s.NoRestartCause
+	}
 	if d.Starts && rc.handler.OnStart != nil {
 		rc.handler.OnStart(&rc.Context, &request.Status)
 	}

@@ -42,8 +42,12 @@ type Handler struct {
 	// Apply changes the members in place, one at a time. It takes the next step for a member, and is called until the
 	// member is current.
 	Apply func(context.Context, *Context, *Member) error
-	// NeedsRestart reports whether the change takes effect on this member only after a restart.
+	// NeedsRestart reports whether this member has to be restarted before its change can continue.
 	NeedsRestart func(*Context, *Member) bool
+	// BeforeEviction returns an error for as long as that restart has to wait.
+	BeforeEviction func(context.Context, *Context, *Member) error
+	// Begun reports whether the member's change is half done, and has to be completed before that of another begins.
+	Begun func(*Context, *Member) bool
 	// Concurrent lets the request start the change on the other members while it waits for one member. It may be set
 	// only if Impact is Online.
 	Concurrent bool

@@ -19,7 +19,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
-// Defragment defragments one member at a time, and verifies that its file has shrunk.
+// Defragment defragments one member at a time, and verifies that its file has shrunk. A member serves nothing
+// meanwhile, and its clients stay connected. With status.restartsFirst, a restart first moves them to other members.
 var Defragment = handler.Handler{
 	Outcome:    "were defragmented",
 	Impact:     handler.Pauses,
@@ -29,6 +30,10 @@ var Defragment = handler.Handler{
 	Apply:      defragmentMember,
 	WaitingFor: handler.Unresponsive,
 	Aborted:    outOfMemory,
+
+	NeedsRestart:   needsRestartFirst,
+	BeforeEviction: awaitIdleBeforeEviction,
+	Begun:          isPastRestart,
 }
 
 const (
@@ -43,6 +48,32 @@ const (
 	growVolumeRemedy = "Raise spec.storage.size (chart value size), wait for the VolumeExpansion, " +
 		"and create another request"
 )
+
+// needsRestartFirst reports whether the member's clients are still to be moved away. A member that does not respond may
+// be defragmenting for another client, so the request waits for it instead.
+func needsRestartFirst(h *handler.Context, m *handler.Member) bool {
+	return h.Request.Status.RestartsFirst && m.Answer.Responded() && !isPastRestart(h, m)
+}
+
+// isPastRestart reports whether a request that restarts members must not restart this one any more. Restarting another
+// member now would send clients back to this one.
+func isPastRestart(h *handler.Context, m *handler.Member) bool {
+	status := h.Request.Status
+	if !status.RestartsFirst || status.StartedAt == nil {
+		return false
+	}
+	restarted := m.Pod != nil && m.Pod.CreationTimestamp.After(status.StartedAt.Time)
+	defragmentationBegun := m.SizeBefore != 0
+	return restarted || defragmentationBegun
+}
+
+// awaitIdleBeforeEviction is awaitIdle, but also waits if the member to evict has stopped responding.
+func awaitIdleBeforeEviction(ctx context.Context, h *handler.Context, m *handler.Member) error {
+	if !m.Answer.Responded() {
+		return busyError(m)
+	}
+	return awaitIdle(ctx, h)
+}
 
 // defragmentMember starts the defragmentation of a member, unless an earlier reconcile has started it, and then
 // verifies the result. etcd continues when the call times out, so a timeout says nothing about the result.
@@ -60,19 +91,23 @@ func defragmentMember(ctx context.Context, h *handler.Context, m *handler.Member
 	if err != nil {
 		return err
 	}
-	free := after.DBSize - after.DBInUse
-	shrunk := after.DBSize < m.SizeBefore
-	stillFragmented := free > max(toleratedFreeBytes, after.DBSize/toleratedFreeShare)
-	if !shrunk && stillFragmented {
+	if !isDefragmented(m, after) {
 		return fault.Terminalf(opsv1alpha1.ReasonNotDefragmented,
 			"the database of member %s has not shrunk: it has %d bytes, of which %d are free. "+
 				"The remaining members were not changed. The member's log has the cause. "+
 				"If it is \"no space left on device\": %s",
-			m.Name, after.DBSize, free, growVolumeRemedy)
+			m.Name, after.DBSize, after.DBSize-after.DBInUse, growVolumeRemedy)
 	}
 
 	m.Done = true
 	return nil
+}
+
+// isDefragmented reports whether the member's file has shrunk, or has almost no free space.
+func isDefragmented(m *handler.Member, after observed.MemberStatus) bool {
+	shrunk := after.DBSize < m.SizeBefore
+	free := after.DBSize - after.DBInUse
+	return shrunk || free <= max(toleratedFreeBytes, after.DBSize/toleratedFreeShare)
 }
 
 // outOfMemory ends the request once a member was OOM-killed. Another attempt would kill the member again, and the other
@@ -122,6 +157,11 @@ func startDefragment(ctx context.Context, h *handler.Context, m *handler.Member)
 		return nil
 	}
 
+	// After a restart, DNS may still return the member's previous address, so that the call times out on its way. The
+	// member has no clients then, so another call does no harm.
+	if m.SizeBefore != 0 && h.Request.Status.RestartsFirst && isIdleAndFragmented(ctx, h, m) {
+		m.SizeBefore = 0
+	}
 	if started := m.SizeBefore != 0; started {
 		return busyError(m)
 	}
@@ -134,24 +174,35 @@ func startDefragment(ctx context.Context, h *handler.Context, m *handler.Member)
 	return fmt.Errorf("defragment member %s: %w", m.Name, err)
 }
 
+func isIdleAndFragmented(ctx context.Context, h *handler.Context, m *handler.Member) bool {
+	if awaitMemberIdle(ctx, h, m) != nil {
+		return false
+	}
+	answer, err := memberStatus(ctx, h, m)
+	return err == nil && !isDefragmented(m, answer)
+}
+
 // awaitIdle fails while any member is defragmenting, even if another client or an earlier controller started that.
 func awaitIdle(ctx context.Context, h *handler.Context) error {
 	for _, m := range h.Members {
 		if !m.Answer.Responded() {
 			continue // The quorum check already counts this member as unavailable.
 		}
-
-		err := h.Maintain(ctx, m, func(ctx context.Context, maintenance etcd.Maintenance) error {
-			return maintenance.AwaitIdle(ctx)
-		})
-		if errors.Is(err, context.DeadlineExceeded) {
-			return busyError(m)
-		}
-		if err != nil {
+		if err := awaitMemberIdle(ctx, h, m); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func awaitMemberIdle(ctx context.Context, h *handler.Context, m *handler.Member) error {
+	err := h.Maintain(ctx, m, func(ctx context.Context, maintenance etcd.Maintenance) error {
+		return maintenance.AwaitIdle(ctx)
+	})
+	if errors.Is(err, context.DeadlineExceeded) {
+		return busyError(m)
+	}
+	return err
 }
 
 // busyError makes the request wait for the member, and try again after recheckBusy.

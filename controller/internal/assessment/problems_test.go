@@ -1,0 +1,24 @@
+package assessment
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+)
+
+func TestADefragmentationIsStuckOnlyAfterTheTimeForOneMember(t *testing.T) {
+	start := metav1.NewTime(time.Date(2027, 1, 4, 0, 0, 0, 0, time.UTC))
+	request := &opsv1alpha1.EtcdOpsRequest{Status: opsv1alpha1.EtcdOpsRequestStatus{
+		StartedAt:    &start,
+		WaitingSince: &start,
+		Members:      []opsv1alpha1.MemberStatus{{Name: "a", DBSizeBefore: 1 << 30}},
+	}}
+	for elapsed, want := range map[time.Duration]bool{90 * time.Second: false, 6 * time.Minute: true} {
+		_, stuck := (&Etcd{now: start.Add(elapsed)}).stuckSince(request)
+		require.Equal(t, want, stuck, elapsed)
+	}
+}
