@@ -412,6 +412,19 @@ func rollbackCases() []decideCase {
 			rule: "PlanRollback", verb: statemachine.Persist, action: actionPlanRollback,
 		},
 		{
+			name: "hashes have differed, and a file has become too large to compare them again",
+			observed: with(withSafetySnapshot(), func(s *state.Observed) {
+				s.Now = s.Deadline()
+				s.Checkpoint.HashMismatch = &checkpoint.HashMismatch{Member: "m2", Other: "m1"}
+				s.Cluster.QuotaBytes = 1 << 30
+				onAllMembers(s, func(e *observed.MemberStatus) {
+					e.HashKnown = false
+					e.DBSize = state.MaxHashedBytes + 1
+				})
+			}),
+			rule: "ExpiredMismatch", verb: statemachine.Persist, action: actionRecordOutcome,
+		},
+		{
 			name: "one member has other keys",
 			observed: with(withSafetySnapshot(), func(s *state.Observed) {
 				s.Members[0].Etcd.Keys = 3

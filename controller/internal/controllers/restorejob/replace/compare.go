@@ -45,6 +45,7 @@ func recordHashMismatch(ctx context.Context, rc *steps.Context) error {
 func countKeys(ctx context.Context, rc *steps.Context, config *tls.Config) {
 	all := rc.State.Members
 	cp := rc.Checkpoint
+	rc.State.KeysAsked = true
 	common := commonRevision(all)
 	if common < cp.BootstrapRevision() {
 		return // A member that is behind is a mismatch already.

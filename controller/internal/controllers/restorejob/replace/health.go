@@ -20,9 +20,8 @@ const (
 	recheckEtcd = 500 * time.Millisecond
 	// recheckUnready applies while no member is ready.
 	recheckUnready = 2 * time.Second
-	// recheckMismatch applies while an answer is wrong. That may last until the deadline, and each count of the keys
-	// briefly delays the member's writes.
-	recheckMismatch = 5 * time.Second
+	// recheckKeys applies once the keys are counted, because each count briefly delays the member's writes.
+	recheckKeys = 5 * time.Second
 )
 
 // HealthRules wait until the recreated cluster is healthy, or the deadline has passed. The last rule always applies. A
@@ -131,8 +130,8 @@ func decideIncomplete(s state.Observed) steps.Decision {
 
 func decideCheckMembers(s state.Observed) steps.Decision {
 	interval := recheckEtcd
-	if s.DefiniteMismatch() != "" {
-		interval = recheckMismatch
+	if s.KeysAsked {
+		interval = recheckKeys
 	}
 	return steps.Decide.Wait(interval, backupsv1alpha1.ReasonVerifying, "%s", s.Mismatch())
 }

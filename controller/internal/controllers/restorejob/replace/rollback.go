@@ -182,8 +182,15 @@ func fromVoterOfNewCluster(s state.Observed, answer observed.MemberStatus) bool 
 }
 
 // DataMismatch returns what the members' answers show to be wrong with the data, or "". Unlike
-// state.Observed.DefiniteMismatch, it ignores the alarms that say nothing about the data, such as NOSPACE.
+// state.Observed.DefiniteMismatch, it ignores the alarms that say nothing about the data, such as NOSPACE. It also
+// ignores an earlier difference of hashes that cannot be compared again, because the members may agree by now.
 func DataMismatch(s state.Observed) string {
+	if !s.CanHash() {
+		withoutHashes := *s.Checkpoint
+		withoutHashes.HashMismatch = nil
+		s.Checkpoint = &withoutHashes
+	}
+
 	// The members are copied, so that the caller's state keeps all alarms.
 	s.Members = slices.Clone(s.Members)
 	for i := range s.Members {

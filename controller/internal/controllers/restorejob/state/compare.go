@@ -24,12 +24,17 @@ func (s Observed) TooLargeToHash() bool {
 	return slices.ContainsFunc(s.Members, tooLarge)
 }
 
-// HashesDue reports whether to ask the members for their hashes now. All other checks must have passed.
-func (s Observed) HashesDue() bool {
+// CanHash reports whether the members' hashes can be compared. All other checks must have passed.
+func (s Observed) CanHash() bool {
 	if len(s.Members) < 2 || s.TooLargeToHash() {
 		return false
 	}
-	if !s.Complete() || s.mismatchBeforeHashes() != "" {
+	return s.Complete() && s.mismatchBeforeHashes() == ""
+}
+
+// HashesDue reports whether to ask the members for their hashes now.
+func (s Observed) HashesDue() bool {
+	if !s.CanHash() {
 		return false
 	}
 	earlier := s.Checkpoint.HashMismatch
@@ -65,9 +70,9 @@ func (s Observed) hashMismatch() string {
 		differing.Member, differing.Other)
 }
 
-// hashMismatchStands reports whether two members with differing hashes both still exist. If one was replaced, the
+// differingMembersExist reports whether two members with differing hashes both still exist. If one was replaced, the
 // difference no longer shows that the cluster has wrong data.
-func (s Observed) hashMismatchStands() bool {
+func (s Observed) differingMembersExist() bool {
 	differing := s.DifferingHashes()
 	return differing != nil && s.hasMember(differing.Member) && s.hasMember(differing.Other)
 }

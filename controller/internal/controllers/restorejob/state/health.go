@@ -76,7 +76,7 @@ func (s Observed) DefiniteMismatch() string {
 	if mismatch := s.commonKeysMismatch(); mismatch != "" {
 		return mismatch
 	}
-	if s.hashMismatchStands() {
+	if s.differingMembersExist() {
 		return s.hashMismatch()
 	}
 	return ""

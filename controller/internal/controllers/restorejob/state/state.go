@@ -55,7 +55,8 @@ type Observed struct {
 	MemberProblems string
 	// Read is the result of a test read from the recreated cluster.
 	Read ReadCheck
-	// HashesAsked reports that the members were asked for their hashes in this reconcile.
+	// KeysAsked and HashesAsked report that the members were asked for their key counts or hashes in this reconcile.
+	KeysAsked   bool
 	HashesAsked bool
 
 	// Reported is true if the report is written, or if the API server has refused it.
