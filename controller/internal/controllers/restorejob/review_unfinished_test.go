@@ -3,6 +3,7 @@ package restorejob
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"testing"
@@ -72,6 +73,17 @@ func TestAnUnfinishedReviewKeepsItsRefusalAndNamesTheOtherControlPlanes(t *testi
 	require.Equal(t, "True/DryRun", condition(job, "Ready"), job.Status.Message)
 	require.Contains(t, job.Status.Message, "the disk of PersistentVolume pv could be lost")
 	require.Contains(t, job.Status.Message, warning)
+}
+
+func TestTheReviewWarnsFromTheSnapshotAloneIfEtcdCannotBeRead(t *testing.T) {
+	t.Parallel()
+	r := newReviewWithDiskAtRisk(t)
+	r.beforeRange(func(context.Context, []byte) error { return errors.New("etcdserver: corrupt cluster") })
+
+	job, _ := r.restore(dryReplace)
+	require.Equal(t, "True/DryRun", condition(job, "Ready"), job.Status.Message)
+	require.Contains(t, job.Status.Message, "not checked below /a_kube/, /b_kube/ and /c_kube/")
+	require.Contains(t, job.Status.Message, "the disk of PersistentVolume pv could be lost")
 }
 
 func TestTheReviewGetsAThirdOfTheTimeoutAndAtLeastThreeMinutes(t *testing.T) {

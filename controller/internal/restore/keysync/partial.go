@@ -144,23 +144,30 @@ func InspectReplace(
 	s := &Syncer{space: space, prefix: []byte(checkpoint.RootPrefix), allPrefixes: true}
 	s.findControlPlanes(roots)
 
-	for i, prefix := range s.controlPlanes {
+	inspect := func(prefix string, withLiveKeys bool) error {
 		keys := prefixSpan([]byte(prefix))
 		live := noEntries
-		if space != nil {
+		if withLiveKeys {
 			live = s.liveEntries(ctx, keys)
 		}
-
 		found, err := selection.InspectReplace(prefix, snapshot(ctx, keys.from, keys.to), live)
-		if err != nil {
-			for _, remaining := range s.controlPlanes[i:] {
-				unchecked = append(unchecked, printable(remaining))
-			}
-			return all, unchecked, err
+		if err == nil {
+			s.mergeFindings(&all, prefix, found, allowVolumeDeletion)
 		}
-		s.mergeFindings(&all, prefix, found, allowVolumeDeletion)
+		return err
 	}
-	return all, nil, nil
+
+	for _, prefix := range s.controlPlanes {
+		if err == nil {
+			err = inspect(prefix, space != nil)
+		}
+		if err != nil {
+			unchecked = append(unchecked, printable(prefix))
+			// The snapshot alone still shows some risks. The first error is the one to report.
+			_ = inspect(prefix, false)
+		}
+	}
+	return all, unchecked, err
 }
 
 // noEntries is the empty sequence of keys.
