@@ -46,7 +46,7 @@ resources:
 # proposes an EtcdOpsRequest for each change, and waits for approval. `Off`: running members are not changed. If empty, a new cluster
 # is `Automatic`, and an existing one keeps its policy (`Manual` if it has none). Under Argo CD, which cannot read the cluster when it
 # renders, empty always means `Automatic`.
-# Only `Automatic` lets a defragmentation of more than 128 MiB restart each member first, so that clients do not pause.
+# Only `Automatic` lets a defragmentation of more than 128 MiB restart each member first, to move its clients away.
 changes: ""
 
 # With `replicas: 1`, allow the controller to restart and defragment the only member, which makes etcd unavailable meanwhile.

@@ -2,4 +2,4 @@
 # A request has only one of the two.
 status:
   restartsFirst: true
-  noRestartCause: the chart value changes is not Automatic
+  noRestartCause: the chart value "changes" is not Automatic

@@ -34,7 +34,8 @@ func (rc *reconcileContext) observeDefragmentation() error {
 	}
 	if s.hasStarted() {
 		if stored := rc.Request.Status; !stored.RestartsFirst {
-			s.NoRestartCause = cmp.Or(stored.NoRestartCause, "an earlier version of the controller began the request")
+			s.NoRestartCause = cmp.Or(stored.NoRestartCause,
+				"an earlier version of the controller began the request, or its CRD is outdated")
 		}
 		return nil
 	}
@@ -78,7 +79,7 @@ func (rc *reconcileContext) restartsRuledOut() string {
 	case rc.NoSpace():
 		return "the database is full (alarm NOSPACE)"
 	case changes != opsv1alpha1.ChangesAutomatic:
-		return "the chart value changes is not Automatic"
+		return `the chart value "changes" is not Automatic`
 	}
 	return ""
 }

@@ -150,6 +150,18 @@ func (f *fakeCluster) isBack(member string, restarting bool) bool {
 	return member == affected && !restarting && f.responds(member)
 }
 
+func TestNoSpaceEndsTheRestartsOfADefragmentation(t *testing.T) {
+	f := largeCluster(t, 3)
+	f.fill(2<<30, 200<<20)
+	f.after("defragment etcd-01", func() { f.raise("NOSPACE", "etcd-02") })
+
+	f.requirePhases(opsv1alpha1.Successful)
+
+	require.Subset(t, f.history, []string{"defragment etcd-02", "defragment etcd-03"})
+	require.NotContains(t, f.history, "stop etcd-02")
+	require.NotContains(t, f.history, "stop etcd-03")
+}
+
 func TestALaterObstacleStopsADefragmentationThatRestarts(t *testing.T) {
 	f := largeCluster(t, 3)
 	f.after("defragment etcd-01", func() { f.deleteClaim("etcd-02") })

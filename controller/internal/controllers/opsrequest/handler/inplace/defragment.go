@@ -50,8 +50,12 @@ const (
 )
 
 // needsRestartFirst reports whether the member's clients are still to be moved away. A member that does not respond may
-// be defragmenting for another client, so the request waits for it instead.
+// be defragmenting for another client, so the request waits for it instead. Under NOSPACE, no client can write anyway,
+// and nothing may delay the repair.
 func needsRestartFirst(h *handler.Context, m *handler.Member) bool {
+	if h.NoSpace() {
+		return false
+	}
 	return h.Request.Status.RestartsFirst && m.Answer.Responded() && !isPastRestart(h, m)
 }
 
@@ -159,7 +163,7 @@ func startDefragment(ctx context.Context, h *handler.Context, m *handler.Member)
 
 	// After a restart, DNS may still return the member's previous address, so that the call times out on its way. The
 	// member has no clients then, so another call does no harm.
-	if m.SizeBefore != 0 && h.Request.Status.RestartsFirst && isIdleAndFragmented(ctx, h, m) {
+	if m.SizeBefore != 0 && justRestarted(h, m) && isIdleAndFragmented(ctx, h, m) {
 		m.SizeBefore = 0
 	}
 	if started := m.SizeBefore != 0; started {
@@ -172,6 +176,12 @@ func startDefragment(ctx context.Context, h *handler.Context, m *handler.Member)
 			m.Name, m.Answer.DBInUse, err, growVolumeRemedy)
 	}
 	return fmt.Errorf("defragment member %s: %w", m.Name, err)
+}
+
+// justRestarted reports whether the request has restarted the member so recently that DNS may be outdated.
+func justRestarted(h *handler.Context, m *handler.Member) bool {
+	const dnsLag = 2 * time.Minute
+	return h.Request.Status.RestartsFirst && m.Pod != nil && h.Now.Sub(m.Pod.CreationTimestamp.Time) < dnsLag
 }
 
 func isIdleAndFragmented(ctx context.Context, h *handler.Context, m *handler.Member) bool {
