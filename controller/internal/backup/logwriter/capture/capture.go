@@ -41,6 +41,8 @@ const (
 	CauseRevisionMissing = "RevisionMissing"
 	// CauseRevisionTooLarge means that one revision did not fit into the writer's memory.
 	CauseRevisionTooLarge = "RevisionTooLarge"
+	// CauseCatchUpFailed means that a member stopped answering while it was to send a large backlog.
+	CauseCatchUpFailed = "CatchUpFailed"
 	// CauseFilterChanged means that a log of an earlier release would have left out an application's key.
 	CauseFilterChanged = "FilterChanged"
 )

@@ -20,6 +20,8 @@ const (
 	// The log ends with a gap once maxOversizedWatches watches in a row have failed on too large a message. A retry can
 	// succeed, because the message may only have been the start of a backlog: see watch.ErrTooLarge.
 	maxOversizedWatches = 3
+	// largeBacklog is the number of revisions from which a backlog can take 100 MiB and more of a member's memory.
+	largeBacklog = 100
 )
 
 // session is one watch of one member. It does one thing at a time, so that the member waits while a segment is stored.
@@ -153,7 +155,7 @@ func (s *session) onMessage(ctx context.Context, message watchMessage) error {
 	defer s.Budget.used.Add(-message.countedBytes)
 
 	if message.err != nil {
-		return s.onWatchError(message.err)
+		return s.onWatchError(ctx, message.err)
 	}
 	if message.ClusterID != s.clusterID {
 		return errors.New("the watch has reached another cluster")
@@ -177,7 +179,7 @@ func (s *session) onMessage(ctx context.Context, message watchMessage) error {
 
 // onWatchError returns a gapError, which ends the log, if a new watch would fail in the same way. Otherwise it returns
 // the given error, and the capture retries.
-func (s *session) onWatchError(err error) error {
+func (s *session) onWatchError(ctx context.Context, err error) error {
 	if errors.Is(err, etcd.ErrCompacted) {
 		return &gapError{
 			cause:  logstate.CauseCompacted,
@@ -189,8 +191,22 @@ func (s *session) onWatchError(err error) error {
 		if s.log.oversizedWatches >= maxOversizedWatches {
 			return &gapError{cause: CauseRevisionTooLarge, detail: err.Error()}
 		}
+	} else if s.memberFailedUnderBacklog(ctx) {
+		return &gapError{cause: CauseCatchUpFailed, detail: err.Error()}
 	}
 	return err
+}
+
+// memberFailedUnderBacklog reports whether the member has stopped answering while the watch was far behind. A member
+// loads the whole backlog into memory at once, so that may have killed it. The same watch would then kill the next
+// member too, and cost the quorum.
+func (s *session) memberFailedUnderBacklog(ctx context.Context) bool {
+	farBehind := s.pendingProbe != nil && s.pendingProbe.Revision-s.log.revision > largeBacklog
+	if !farBehind {
+		return false
+	}
+	_, err := s.member.Current(ctx)
+	return err != nil && ctx.Err() == nil
 }
 
 // onEvent adds an event to the replay or to the buffer. The first event of a revision completes the previous revision.

@@ -1,0 +1,69 @@
+package capture
+
+import (
+	"context"
+	"io"
+	"iter"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/watch"
+)
+
+// interrupted is a real member whose watch breaks before its first event. If it dies, its connection ends too.
+type interrupted struct {
+	Member
+	dies bool
+}
+
+func (i interrupted) Watch(context.Context, int64) iter.Seq2[watch.Batch, error] {
+	if i.dies {
+		_ = i.Close()
+	}
+	return func(yield func(watch.Batch, error) bool) { yield(watch.Batch{}, io.ErrUnexpectedEOF) }
+}
+
+func TestABacklogThatKillsAMemberIsNotRequestedFromTheNext(t *testing.T) {
+	for name, c := range map[string]struct {
+		revisions int
+		dies, gap bool
+	}{
+		"the member dies under a large backlog": {revisions: largeBacklog + 1, dies: true, gap: true},
+		"the member dies under a small backlog": {revisions: largeBacklog, dies: true},
+		"only the watch breaks":                 {revisions: largeBacklog + 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, startServer(t), often)
+			r.start()()
+			var last int64
+			for range c.revisions {
+				last = r.put("/a/1", "missed")
+			}
+			var dials atomic.Int32
+			r.dials = func() []Dial {
+				return []Dial{func(ctx context.Context) (Member, error) {
+					member, err := dialTo(r.etcd.target())(ctx)
+					if dials.Add(1) == 1 {
+						return interrupted{member, c.dies}, err
+					}
+					return member, err
+				}}
+			}
+			r.run(&Capture{Heads: r.heads, Access: r, Budget: r.budget})
+
+			logs := r.await("a log is at etcd's revision", func(logs logstate.Logs) bool {
+				return logs.Open != nil && logs.Open.Head.Revision >= last
+			})
+			if c.gap {
+				require.Len(t, logs.Ended, 1)
+				require.Equal(t, CauseCatchUpFailed, logs.Ended[0].Cause)
+			} else {
+				r.requireComplete(last)
+				require.Empty(t, logs.Ended)
+			}
+		})
+	}
+}
