@@ -54,7 +54,7 @@ func TestANewerSnapshotInThePrimaryStoreIsAskedAboutAndNotTrusted(t *testing.T) 
 		r := c.mustRun(command.ExitFailed, recoverAllArgs)
 		t.Log(r.output)
 		require.Regexp(t, "Backup "+newer+" .* BackupClass manual", r.output)
-		require.Regexp(t, "(?s)without its newer data.*import --class=manual -n a.*restore "+newer, r.output)
+		require.Regexp(t, "(?s)without its newer data.*import --class=manual -n a", r.output)
 		require.Empty(t, c.names(&backupsv1alpha1.BackupList{}))
 		c.mustRun(command.ExitFailed, recoverAllArgs, "--state=a/etcd=backup/"+newer)
 
@@ -106,14 +106,17 @@ func TestTheLogOfANamedBackupPassesTheCheck(t *testing.T) {
 	})
 }
 
-func TestTheAdvisedRestoreIsOfTheNewerBackupOfAReusedName(t *testing.T) {
+func TestNoRestoreIsPrintedForANewerSnapshotThatWasNotExamined(t *testing.T) {
 	withStandby(t, func(t *testing.T, c *fakeStandby) {
-		const reused = "manual-6"
-		c.editManifest = func(m *backupstrategy.Manifest) { m.Name = reused }
-		_, newer := c.loseBackupWithoutCopy()
-		require.Equal(t, reused, newer)
+		c.install("a", withoutLog)
+		c.create("a", prod)
+		c.remove("a", prod)
+		c.backUpWithoutCopy("a")
 
-		require.Contains(t, c.mustRun(command.ExitFailed, recoverAllArgs).output, "restore "+reused+"-1 ")
+		r := c.mustRun(command.ExitFailed, recoverAllArgs)
+
+		require.NotContains(t, r.output, "cozy-etcd restore")
+		require.Regexp(t, "(?s)import --class=manual.*#restore-a-newer-snapshot .*backups --etcd=etcd -n a", r.output)
 	})
 }
 

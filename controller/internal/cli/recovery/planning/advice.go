@@ -13,6 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 )
 
 // These purposes are decided here, and the others in package state.
@@ -25,9 +26,10 @@ const (
 	DeleteControlPlane  state.Purpose = "delete %s with its current data and keys, before you repeat the recovery"
 	LeaveToOtherEtcd    state.Purpose = "leave out %s here, so that you can recover it with its later etcd"
 	ListBackups         state.Purpose = "list the Backups of %s"
-	ImportNewer         state.Purpose = "import the newer Backup of %s after that recovery, if you trust it. " +
-		"With its store's credentials in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
-	RestoreNewer state.Purpose = "restore the newer Backup of %s afterwards"
+	ImportNewer         state.Purpose = "import the newer Backups of %s after that recovery, if you trust them. " +
+		"With their store's credentials in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
+	ChooseNewer state.Purpose = "list the Backups of %s afterwards, and restore the right one as " +
+		manual.RestoreNewerSnapshot + " describes"
 	MakeWritable state.Purpose = "make %s writable once the other cluster is off, before you repeat the recovery"
 )
 
@@ -182,7 +184,7 @@ func (o *Options) AdviceFor(answers Answers, restored []string) []Advice {
 		dropUsedConfirmations(advice.Flags, restored)
 	}
 	// These commands follow a recovery.
-	afterwards := []state.Purpose{ImportNewer, RestoreNewer}
+	afterwards := []state.Purpose{ImportNewer, ChooseNewer}
 	slices.SortStableFunc(all, func(a, b Advice) int {
 		return slices.Index(afterwards, a.Purpose) - slices.Index(afterwards, b.Purpose)
 	})

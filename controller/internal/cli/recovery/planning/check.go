@@ -1,8 +1,6 @@
 package planning
 
 import (
-	"slices"
-
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
@@ -62,12 +60,12 @@ func (o *Options) checkState(t *EtcdPlan, about client.ObjectKey, s *state.State
 	advise := func(purpose state.Purpose, args ...string) {
 		t.Answers.add(answer{about: t.Name, purpose: purpose, kubectl: append([]string{"cozy-etcd"}, args...)})
 	}
-	isMissing := func(name client.ObjectKey) bool { return !newer.Holds(name) }
-	held := slices.DeleteFunc(slices.Clone(c.ControlPlanes), isMissing)
 	switch {
 	case newer.Etcd != t.Name:
-		for _, name := range held {
-			t.Answers.addFlag(name, LeaveToOtherEtcd, excludeControlPlanes, name.String())
+		for _, name := range c.ControlPlanes {
+			if newer.Holds(name) {
+				t.Answers.addFlag(name, LeaveToOtherEtcd, excludeControlPlanes, name.String())
+			}
 		}
 	case newer.SafetyFor != "":
 		source := command.FlagValues{"class": {o.Class}}
@@ -76,21 +74,11 @@ func (o *Options) checkState(t *EtcdPlan, about client.ObjectKey, s *state.State
 		}
 		advise(ListBackups, append([]string{"import", "--dry-run"}, source.Args()...)...)
 	case newer.Place != state.InSource:
-		backup := newer.Backup
 		if newer.Place != state.InCluster {
 			advise(ImportNewer, o.importArgs(newer, s)...)
-			if takenByRecovery := backup == s.Snapshot.Backup; takenByRecovery {
-				backup = newer.UniqueName
-			}
 		}
-		restore := []string{"restore", backup}
-		for _, name := range held {
-			restore = append(restore, "--"+includeControlPlanes+"="+name.String())
-		}
-		if !c.WholeEtcd {
-			restore = append(restore, "--control-plane="+about.String())
-		}
-		advise(RestoreNewer, restore...)
+		// No restore is advised. Nothing has examined that snapshot, and it may lack a control plane that was deleted.
+		advise(ChooseNewer, "backups", "--etcd="+t.Name.Name)
 	}
 }
 

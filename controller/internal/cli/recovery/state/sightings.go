@@ -6,7 +6,6 @@ import (
 	"path"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -30,8 +29,6 @@ type Sighting struct {
 	Etcd      client.ObjectKey
 	Backup    string
 	SafetyFor string
-	// UniqueName is what an import calls the Backup if its name is taken.
-	UniqueName string
 	// Endpoint is the address that the strategy has for its store. It is empty for a Backup of this cluster.
 	Endpoint string
 
@@ -96,7 +93,6 @@ func (all *Sightings) AddBackup(backup *backupsv1alpha1.Backup) {
 }
 
 func (all *Sightings) add(key string, state goodstate.State, seen *Sighting) {
-	seen.UniqueName = strings.TrimSuffix(path.Base(key), ".db")
 	seen.takenAt = state.Time
 	seen.flaw = state.Flaw
 	seen.clusterUID = state.ClusterUID
