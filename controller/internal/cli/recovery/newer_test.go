@@ -1,6 +1,8 @@
 package recovery
 
 import (
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -49,6 +51,20 @@ func TestThePrimaryStoreContinuesTheMirrorsLog(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestTheGivenSigningKeysAreTrustedAlthoughNoLogIsReplayed(t *testing.T) {
+	withStandby(t, func(t *testing.T, c *fakeStandby) {
+		c.loseBackupWithoutCopy()
+		file := filepath.Join(t.TempDir(), "keys.pem")
+		require.NoError(t, os.WriteFile(file, c.signingKeys.PEM(), 0o600))
+
+		c.mustRun(0, recoverAllArgs, "--to=snapshot", "--signing-keys="+file)
+
+		trusted, err := logstate.TrustedKeys(t.Context(), c, "system")
+		require.NoError(t, err)
+		require.Equal(t, c.signingKeys, trusted)
+	})
 }
 
 func TestUnreachableWritesAreGivenUpOnlyOnRequest(t *testing.T) {

@@ -253,10 +253,10 @@ func (s *session) nextJobName(t *planning.EtcdPlan) string {
 	}
 }
 
-// trustSigningKeys makes the controller trust the keys of --signing-keys, so that it can verify the log too.
-func (s *session) trustSigningKeys(ctx context.Context, t *execution.Tenant) error {
-	replaysLog := func(restored *state.State) bool { return restored.Position.DiffersFromBase() }
-	if len(s.SigningKeys) == 0 || !slices.ContainsFunc(append(t.States(), &t.State), replaysLog) {
+// trustSigningKeys makes the controller trust the keys of --signing-keys, so that it can verify the logs too.
+// That includes the logs of Backups that the user imports later.
+func (s *session) trustSigningKeys(ctx context.Context, _ *execution.Tenant) error {
+	if len(s.SigningKeys) == 0 {
 		return nil
 	}
 	if err := logstate.Trust(ctx, s.client, s.client, s.ControllerNamespace, s.SigningKeys.PEM()); err != nil {
