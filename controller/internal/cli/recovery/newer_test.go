@@ -53,6 +53,17 @@ func TestThePrimaryStoreContinuesTheMirrorsLog(t *testing.T) {
 	}
 }
 
+func TestThePlanNamesTheFlagThatMakesThePrimaryStoresLogCount(t *testing.T) {
+	withStandby(t, func(t *testing.T, c *fakeStandby) {
+		c.startProd()
+		require.Contains(t, c.mustRun(0, recoverAllArgs, "--dry-run").output, "--signing-keys")
+		require.NotContains(t, c.mustRun(0, rehearseArgs, "--dry-run").output, "--signing-keys")
+
+		c.trustOwnKey()
+		require.NotContains(t, c.mustRun(0, recoverAllArgs, "--dry-run").output, "--signing-keys")
+	})
+}
+
 func TestTheGivenSigningKeysAreTrustedAlthoughNoLogIsReplayed(t *testing.T) {
 	withStandby(t, func(t *testing.T, c *fakeStandby) {
 		c.loseBackupWithoutCopy()

@@ -70,7 +70,7 @@ func (r Reader) followLog(ctx context.Context, s *State) error {
 		return attempt.checkReachesHeads(time.Time{})
 	})
 	if err == nil && s.Position != nil {
-		s.warnOfPosition(s.Position)
+		r.warnOfPosition(s, s.Position)
 	}
 	return err
 }
@@ -334,9 +334,13 @@ func readPosition(ctx context.Context, base logBase, target changelog.Target, st
 }
 
 // warnOfPosition warns if the recovered state may lack changes that the user expects.
-func (s *State) warnOfPosition(p *Position) {
+func (r Reader) warnOfPosition(s *State, p *Position) {
 	if p.EndUnverified {
 		s.Warnf("the end of the log is unverified: this cluster has no record of it, so later changes may be missing")
+	}
+	ignoresPrimary := r.Source.Mirror != nil && r.PrimaryLog == nil && !s.request.Rehearsal
+	if p.EndUnverified && ignoresPrimary {
+		s.Warnf("if the primary store has survived, its log may be newer: to read it, add --signing-keys FILE")
 	}
 	if p.Uncertain {
 		s.Warnf("the time of the next change is uncertain, so the earlier revision is used")
