@@ -106,6 +106,23 @@ func TestAnEmptyReplacementOnALostEtcdIsAskedAbout(t *testing.T) {
 	}
 }
 
+func TestTheFirstCommandGivesAReturnedControlPlaneItsNewestData(t *testing.T) {
+	for _, logged := range []bool{withLog, withoutLog} {
+		withStandby(t, func(_ *testing.T, c *fakeStandby) {
+			keys := c.deleteTrial(logged).uid
+			c.arrive("a", trial, keys)
+			c.etcds["a"].newUIDs = map[client.ObjectKey]string{trial: "returned"}
+			c.write("a", trial)
+			c.backUp("a")
+
+			r := c.mustRun(command.ExitFailed, recoverAllArgs)
+			c.mustRun(0, r.advice[0].Flags.Args())
+
+			c.requireNewest("a", trial)
+		})
+	}
+}
+
 func TestAChildThatOnceHadItsOwnEtcdHasOneRow(t *testing.T) {
 	for choice, etcd := range map[state.Purpose]string{state.UseLastEtcd: parentTenant, state.UseEarlierEtcd: childTenant} {
 		withStandby(t, func(t *testing.T, c *fakeStandby) {

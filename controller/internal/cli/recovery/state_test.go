@@ -128,7 +128,7 @@ func TestADeletionIsRefusedAlthoughAPredecessorWasRecreated(t *testing.T) {
 	l.snapshot("successor", true)
 	l.write()
 	l.write(deletes("kube"))
-	require.Regexp(t, "(?s)get the previous a/kube.*get the last a/kube.*leave out", l.plan(command.ExitFailed, options{}))
+	require.Regexp(t, "(?s)get the last a/kube.*get the previous a/kube.*leave out", l.plan(command.ExitFailed, options{}))
 }
 
 func TestANewEtcdIsRecoveredFromItsChangeLogAlone(t *testing.T) {

@@ -159,6 +159,7 @@ func (r Reader) checkNoPredecessor(ctx context.Context, own *State) error {
 	r.Patience = 0
 	until, _ := own.splitSnapshots()
 	var times []string
+	var predecessors []Option
 	for _, loss := range goodstate.Choose(statesOf(until)).Lost {
 		if loss.Recovered || loss.ControlPlane != own.controlPlane.String() {
 			continue
@@ -167,14 +168,18 @@ func (r Reader) checkNoPredecessor(ctx context.Context, own *State) error {
 		previous := own.ownState(listed, lastState)
 		// The last state that can be read is offered in any case.
 		_ = r.advanceOwn(ctx, previous, listed)
-		own.offer(UsePredecessor, previous.asChoice())
+		flag, value := own.flagFor(previous.asChoice())
+		predecessors = append(predecessors, Option{Purpose: UsePredecessor, Flag: flag, Value: value})
 		times = append(times, FormatSecond(previous.RecoveredTime()))
 	}
 	if len(times) == 0 {
 		return nil
 	}
+	// The last one has the newest data if a restore has given it those of its predecessor, so it comes first.
 	own.offer(UseSuccessor, Choice{To: ToLatest})
-	return fmt.Errorf("it may be an empty replacement: a previous control plane of this name was deleted, with data of %s",
+	own.Options = append(own.Options, predecessors...)
+	return fmt.Errorf("it may be an empty replacement: a previous control plane of this name was deleted, "+
+		"with data of %s. Choose the last one if those data were restored into it, and otherwise the previous one",
 		strings.Join(times, ", and another with data of "))
 }
 
