@@ -18,6 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/recovery"
@@ -33,6 +34,8 @@ const (
 	slowestRate = 128 << 10
 	// unknownSize stands in for the size of a Backup that records none.
 	unknownSize = 8 << 30
+	// lineageWait is how long a copy waits at most for the lineage of its Backup.
+	lineageWait = 2 * time.Minute
 	// verifyNow is a value of AnnotationNextProof that requests a verification.
 	verifyNow = "now"
 	// notDownloaded stands for the checksum of a download that has not been made yet.
@@ -147,6 +150,9 @@ func (c *copier) admitted(ctx context.Context, checksum string) (ok bool, err er
 	if replaced || !waiting || awaitsVerification(b) {
 		return false, nil
 	}
+	if waits, err := c.awaitsLineage(ctx, b); waits || err != nil {
+		return false, err
+	}
 
 	if artifact := b.Status.Artifact; artifact != nil {
 		checksum = cmp.Or(checksum, artifact.Checksum)
@@ -155,6 +161,17 @@ func (c *copier) admitted(ctx context.Context, checksum string) (ok bool, err er
 	c.backup = b
 	c.admission, err = c.admit(ctx, m, c.tracker, b, cmp.Or(checksum, unknownChecksum))
 	return c.admission != nil, err
+}
+
+// awaitsLineage reports whether the controller backup-census is about to record a Backup's lineage. Cozystack's
+// built-in driver records none, and the lineage in the name of a copy cannot be changed later.
+func (c *copier) awaitsLineage(ctx context.Context, b *backupsv1alpha1.Backup) (bool, error) {
+	waited := c.Now().Sub(offsite.RecordOf(b, c.name).Since)
+	if lineage.OfBackup(b, nil) != lineage.Unknown || waited > lineageWait {
+		return false, nil
+	}
+	cluster, err := lineage.RunningCluster(ctx, c.Reader, b.Namespace, b.Spec.ApplicationRef.Name)
+	return lineage.OfBackup(b, cluster) != lineage.Unknown, err
 }
 
 // task returns the worker's task. Once the task has a worker, it counts the attempt on the Backup. The next leader then

@@ -12,6 +12,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
@@ -53,4 +55,32 @@ func TestACopyDownloadsNothingIfTheMirrorFailedWhileItWaited(t *testing.T) {
 	require.NoError(t, err)
 	c.tracker.finished(client.ObjectKey{Namespace: "other", Name: "b"}, storeError{errors.New("denied")}, now)
 	require.ErrorContains(t, task.Started(t.Context(), task.Interruptions+1), "unavailable")
+}
+
+func TestACopyWaitsForTheLineageOfItsBackup(t *testing.T) {
+	// The mirror has no destination, so each attempt that does not wait fails.
+	waits := func(c *copier) bool {
+		_, err := c.admitted(t.Context(), notDownloaded)
+		return err == nil
+	}
+	c := newCopier(t)
+	record := offsite.Record{Mirror: "m", State: mirrorv1alpha1.StatePending, Since: now}
+	offsite.SetRecords(c.backup, []offsite.Record{record}, func(string) bool { return true })
+	require.NoError(t, c.Update(t.Context(), c.backup))
+	require.False(t, waits(c), "no cluster can give it a lineage")
+
+	cluster := etcdv1alpha2.WholeCluster()
+	cluster.SetNamespace("a")
+	cluster.SetName("etcd")
+	cluster.SetUID("of-the-cluster")
+	require.NoError(t, c.Create(t.Context(), cluster))
+	require.True(t, waits(c))
+
+	c.Now = func() time.Time { return now.Add(time.Hour) }
+	require.False(t, waits(c), "the wait is bounded")
+
+	c.Now = func() time.Time { return now }
+	c.backup.Annotations[backupsv1alpha1.AnnotationLineage] = "of-the-cluster"
+	require.NoError(t, c.Update(t.Context(), c.backup))
+	require.False(t, waits(c), "its lineage is recorded")
 }
