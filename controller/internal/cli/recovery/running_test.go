@@ -38,6 +38,18 @@ func TestAControlPlaneReturnsToItsOwnRunningEtcd(t *testing.T) {
 	}
 }
 
+func TestNoReplacementIsPrintedIfOnlyAControlPlaneIsLost(t *testing.T) {
+	withStandby(t, func(t *testing.T, c *fakeStandby) {
+		c.deleteTrial(withLog)
+		c.keepRunning("a")
+
+		r := c.runCommand("a", childArgs)
+
+		require.Contains(t, r.output, "To bring back a/trial, run")
+		require.NotContains(t, r.output, "To replace the data of a/etcd, run")
+	})
+}
+
 func TestARunningEtcdIsStillReplacedOnRequest(t *testing.T) {
 	withStandby(t, func(t *testing.T, c *fakeStandby) {
 		c.deleteTrial(withLog)

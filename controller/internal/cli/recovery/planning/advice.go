@@ -160,9 +160,12 @@ func (t *EtcdPlan) adviseDeletion(name client.ObjectKey, live metav1.Object) {
 	})
 }
 
-// ErrHasData refuses to replace an etcd's data without a confirmation, and advises to give that.
+// ErrHasData refuses to replace an etcd's data without a confirmation, and advises to give that, unless the return of
+// single control planes would keep more.
 func (all *Answers) ErrHasData(t *EtcdPlan) error {
-	all.addFlag(t.Name, ReplaceData, "overwrite-etcd", t.overwriteValue())
+	if !t.mayKeepRunning {
+		all.addFlag(t.Name, ReplaceData, "overwrite-etcd", t.overwriteValue())
+	}
 	return fmt.Errorf("it %s, and was not changed. "+
 		"To replace its data, type its name at the prompt, or use --overwrite-etcd %s",
 		t.DescribeData(), t.overwriteValue())

@@ -20,6 +20,8 @@ type EtcdPlan struct {
 	newest []*importer.Item
 	// KeepsRunning means that only deleted control planes return, each by a live restore.
 	KeepsRunning bool
+	// mayKeepRunning means that the user was advised to bring back only those.
+	mayKeepRunning bool
 	// child is the selected namespace, if the etcd is an ancestor's.
 	child string
 	// superseded means that another etcd had one of its control planes after the end of its record.

@@ -98,6 +98,7 @@ func (p *Planner) findOnOwnEtcd(ctx context.Context, t *EtcdPlan) error {
 		if name := state.NameOf(lost.listed); lost.withTenant && t.continues(lost.last, running) {
 			t.Warnf("to bring back only %s and keep the etcd running, use --%s=%[1]s", name, includeControlPlanes)
 			t.Answers.addFlag(name, BringBack, includeControlPlanes, name.String())
+			t.mayKeepRunning = true
 		}
 	}
 	return nil
