@@ -89,7 +89,7 @@ func (s *State) hasRevisionOf(seen *Sighting) bool {
 // nil if there is none, or if the user has chosen the state.
 func (s *State) Check(c Comparison) *Sighting {
 	newer := s.findNewer(c)
-	if newer == nil || s.request.fixed() || s.request.Current {
+	if newer == nil || s.request.givesUpNewerData() {
 		return nil
 	}
 	at := FormatSecond(s.ReportedTime())
@@ -104,8 +104,7 @@ func (s *State) Check(c Comparison) *Sighting {
 	if logContinues := newer.takenAt.Before(s.ReportedTime()); logContinues {
 		question = fmt.Errorf("%w. If it was a live restore and had ended by then, that state includes it", question)
 	}
-	chosenByUser := s.lineageChosen || s.request.backupNamed() || s.request.To == ToSnapshot
-	if chosenByUser {
+	if s.namesSnapshotOrLineage() {
 		s.Warnf("%v", question)
 		return nil
 	}

@@ -148,9 +148,8 @@ func filterSnapshots(snapshots []*importer.Item, keep func(*importer.Item) bool)
 
 // mayBeEmptyByMistake reports whether the state is empty, although the user has not chosen it.
 func (s *State) mayBeEmptyByMistake() bool {
-	alreadyChosen := s.request.backupNamed() || s.OfEarlierRun()
 	empty := s.Snapshot.NeverWritten() && !s.Position.DiffersFromBase()
-	return empty && !alreadyChosen && !s.HasQuestion()
+	return empty && !s.acceptsEmpty() && !s.HasQuestion()
 }
 
 // checkNotEmpty refuses an empty state, unless the user has chosen it, or nothing shows that the etcd was ever used.

@@ -130,18 +130,6 @@ func (s *State) rulesOfEtcd() rules {
 	return rules{wishes: s.request.Wishes, earlier: earlier, stateChosen: s.acceptsDeletions()}
 }
 
-// acceptsDeletions reports whether the user has chosen the state, with whatever it lacks.
-func (s *State) acceptsDeletions() bool {
-	if s.continuesEarlierRun() || s.request.backupNamed() {
-		return true
-	}
-	if s.request.To == ToSnapshot {
-		// Users also pass this value to get around a damaged log. So it does not accept the loss of everything.
-		return slices.ContainsFunc(s.Records, func(c *Record) bool { return c.Deleted == nil })
-	}
-	return s.request.To != ""
-}
-
 // offerStateBeforeDeletions offers one state of the whole etcd that has all undecided control planes, if that loses no
 // write of any control plane that the user may want.
 func (s *State) offerStateBeforeDeletions() {

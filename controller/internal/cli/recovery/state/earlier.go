@@ -243,12 +243,8 @@ func (s *State) compareEarlierRun() error {
 
 // keepsRehearsalUnasked reports whether a real recovery would keep a rehearsal's data, although no flag names them.
 func (s *State) keepsRehearsalUnasked() bool {
-	namesState := s.request.fixed() || s.request.To == ToSnapshot
-	if s.request.Current || namesState {
-		return false
-	}
 	resumesRehearsal := s.endsRehearsal() && s.resumedSnapshot() != nil
-	return resumesRehearsal && !s.sourceHasGained()
+	return resumesRehearsal && !s.sourceHasGained() && !s.acceptsUnreadLog()
 }
 
 // foreignSnapshots returns the snapshots that this cluster did not take of recovered data.

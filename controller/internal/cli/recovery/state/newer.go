@@ -111,20 +111,11 @@ func (s *State) checkNoNewerRefused(snapshots []*importer.Item) error {
 	if refused == "" {
 		return nil
 	}
-	chosen := s.request.fixed() || s.earlierRunHasAccepted(snapshots)
-	if chosen || describeRefusedAfter(s.request.inNamedLineages(snapshots), s.RecoveredTime()) == "" {
+	ofOtherLineage := describeRefusedAfter(s.request.inNamedLineages(snapshots), s.RecoveredTime()) == ""
+	if ofOtherLineage || s.acceptsUnreadable(snapshots) {
 		s.Warnf("this is not the newest snapshot: %s", refused)
 		return nil
 	}
 	return s.errPassesOver(fmt.Errorf("its last readable state is of %s, and %s",
 		FormatSecond(s.RecoveredTime()), refused))
-}
-
-// earlierRunHasAccepted reports whether the unreadable ones among some snapshots were passed over by an earlier run. A
-// rehearsal has accepted none of those that production has added since.
-func (s *State) earlierRunHasAccepted(snapshots []*importer.Item) bool {
-	if s.note().OnlyRehearsed() {
-		return describeRefusedAfter(snapshots, s.request.Job.CreationTimestamp.Time) == ""
-	}
-	return s.OfEarlierRun()
 }

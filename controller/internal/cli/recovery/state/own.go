@@ -103,8 +103,7 @@ func (r Reader) readOwn(ctx context.Context, s *State, c *Record, own *State, ex
 		}
 		return nil
 	}
-	returnedWithEtcd := exists && c.Deleted == nil && s.continuesEarlierRun()
-	if decided := c.Chosen || s.request.given() || returnedWithEtcd; !decided {
+	if !s.acceptsRecreated(c, exists) {
 		if err := r.checkNoPredecessor(ctx, own); err != nil {
 			return err
 		}
@@ -138,8 +137,7 @@ func (s *State) toleratesLoss(c *Record, own *State) bool {
 	if s.request.KeepsRunning || own.request.fixed() {
 		return false
 	}
-	accepted := s.request.fixed() || s.request.Current || c.LiveJob != ""
-	return accepted || s.VerdictOf(c) != Alone || s.HasQuestion()
+	return s.acceptsLostWrites(c) || s.VerdictOf(c) != Alone || s.HasQuestion()
 }
 
 // reusedUntil returns the last write to a deleted control plane's key prefix. A dying API server's do not count.
