@@ -1,7 +1,7 @@
 // Package recovery implements the recover command, which brings etcds back from a mirror or a bucket after a disaster.
 //
 // Package planning first makes a plan for each etcd, with the help of packages state and install. All three only read.
-// After the user's confirmation, a session carries out the plans (recoverTenant in session.go). Each step is skipped if
+// After the user's confirmation, a session carries out the plans (recoverEtcd in session.go). Each step is skipped if
 // a comparison of the cluster with the source shows that it is done, so a run can be interrupted and repeated. Package
 // execution has the progress, package full adds the steps of --full, and package report prints the plan and the result.
 //
@@ -57,7 +57,7 @@ const longHelp = "Recover the etcds of tenants, and their control planes' keys, 
 const examples = `  # Show what would be done
   kubectl cozy-etcd recover -A --mirror offsite --identity key.txt --dry-run
 
-  # Bring back all tenants of a lost Cozystack
+  # Bring back all etcds of a lost Cozystack
   kubectl cozy-etcd recover -A --full --mirror offsite --identity key.txt
 
   # Recover one tenant and start its control planes

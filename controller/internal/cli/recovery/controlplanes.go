@@ -23,7 +23,7 @@ import (
 )
 
 // restoreKeys creates the control planes' Secrets that the plan has found missing.
-func (s *session) restoreKeys(ctx context.Context, t *execution.Tenant) error {
+func (s *session) restoreKeys(ctx context.Context, t *execution.Etcd) error {
 	imp := importer.Importer{Client: s.client}
 	for _, cp := range t.ControlPlanes {
 		// The importer writes its results into the keys, so it gets copies.
@@ -54,7 +54,7 @@ func (s *session) restoreKeys(ctx context.Context, t *execution.Tenant) error {
 // revalidateDataStores makes Kamaji check the etcd's unready DataStores again, by changing an annotation. A DataStore
 // that has outlived its namespace would otherwise stay unready although its Secrets are back. Kamaji before 26.6.1-edge
 // does not watch those Secrets, and Helm does not change an object that it adopts.
-func (s *session) revalidateDataStores(ctx context.Context, t *execution.Tenant) error {
+func (s *session) revalidateDataStores(ctx context.Context, t *execution.Etcd) error {
 	dataStores, err := s.DataStoresOf(ctx, t.EtcdPlan)
 	if err != nil {
 		return err
@@ -75,7 +75,7 @@ func (s *session) revalidateDataStores(ctx context.Context, t *execution.Tenant)
 }
 
 // createControlPlanes implements --apply. A control plane that is not created does not hold up the others.
-func (s *session) createControlPlanes(ctx context.Context, t *execution.Tenant) error {
+func (s *session) createControlPlanes(ctx context.Context, t *execution.Etcd) error {
 	if !s.CreatesControlPlanes() {
 		return nil
 	}

@@ -63,10 +63,10 @@ func TestARehearsalWarnsThatItsCredentialsAreOverwritten(t *testing.T) {
 		s := f.session(options{Rehearse: true, StagingClass: "scratch"}, "", &outcome{})
 		s.Staging = class("scratch")
 		s.Staging.Strategy.Spec.Template.Destination.S3.CredentialsSecretRef.Name = secretName
-		tenants, err := s.Plan(t.Context())
+		etcds, err := s.Plan(t.Context())
 		require.NoError(t, err)
-		require.NoError(t, tenants[0].Refusal)
-		return strings.Join(tenants[0].Warnings, "\n")
+		require.NoError(t, etcds[0].Refusal)
+		return strings.Join(etcds[0].Warnings, "\n")
 	}
 
 	const advice = "name another Secret in strategy scratch"
@@ -87,9 +87,9 @@ func TestARehearsalFromABucketNeedsItsCredentialsInAdvance(t *testing.T) {
 			s.Credentials = ""
 			s.Staging = class("scratch")
 			s.Staging.Strategy.Spec.Template.Destination.S3.CredentialsSecretRef.Name = secretName
-			tenants, err := s.Plan(t.Context())
+			etcds, err := s.Plan(t.Context())
 			require.NoError(t, err)
-			return tenants[0].Refusal
+			return etcds[0].Refusal
 		}
 
 		require.NoError(t, plan("offsite"))

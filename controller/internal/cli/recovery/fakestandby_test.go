@@ -406,11 +406,11 @@ func (c *fakeStandby) runCommand(namespace string, args []string) result {
 
 		require.NoError(c.t, s.prepareFull(ctx))
 		plans, err := s.Plan(ctx)
-		tenants := execution.Start(plans)
+		etcds := execution.Start(plans)
 		var advised []planning.Advice
 		if err == nil {
-			err = s.carryOut(ctx, tenants)
-			advised = s.report(tenants).Advice
+			err = s.carryOut(ctx, etcds)
+			advised = s.report(etcds).Advice
 		}
 		r = result{code: command.ExitCode(err), output: fmt.Sprint(&out.stderr, err), advice: advised}
 		r.manifests = out.stdout.String()

@@ -341,7 +341,7 @@ func TestAFullRecoveryNeedsATrustedMirror(t *testing.T) {
 func TestATerminalShowsTheTimeTheLossAndEachWarningOnce(t *testing.T) {
 	f := newFixture(t)
 	snapshot := &importer.Item{TakenAt: noon.Add(time.Millisecond)}
-	tenants := []*planning.EtcdPlan{
+	etcds := []*planning.EtcdPlan{
 		{State: state.State{Snapshot: snapshot, Warnings: []string{"the end is unverified"}}},
 		{State: state.State{Snapshot: snapshot, Warnings: []string{"the end is unverified"}}},
 	}
@@ -349,7 +349,7 @@ func TestATerminalShowsTheTimeTheLossAndEachWarningOnce(t *testing.T) {
 		out := &outcome{}
 		s := f.session(o, "", out)
 		s.OnScreen = true
-		s.report(execution.Start(tenants)).PrintPlan()
+		s.report(execution.Start(etcds)).PrintPlan()
 		return out.stderr.String()
 	}
 

@@ -17,7 +17,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/install"
 )
 
-func (s *session) createNamespace(ctx context.Context, t *execution.Tenant) error {
+func (s *session) createNamespace(ctx context.Context, t *execution.Etcd) error {
 	if t.NamespaceExists {
 		return nil
 	}
@@ -30,7 +30,7 @@ func (s *session) createNamespace(ctx context.Context, t *execution.Tenant) erro
 }
 
 // install carries out a planned installation with Flux or helm. It does not wait for the members.
-func (s *session) install(ctx context.Context, t *execution.Tenant) error {
+func (s *session) install(ctx context.Context, t *execution.Etcd) error {
 	switch {
 	case t.Installer.HelmRelease != nil:
 		release := t.Installer.HelmRelease

@@ -108,11 +108,11 @@ func TestDataIsReplacedOnlyAfterConfirmation(t *testing.T) {
 	// It was empty at the time of the plan.
 	f.keys["a"] = 0
 	s := f.session(options{Yes: true}, "", &outcome{})
-	tenants, err := s.Plan(t.Context())
+	etcds, err := s.Plan(t.Context())
 	require.NoError(t, err)
-	require.NoError(t, tenants[0].Refusal)
+	require.NoError(t, etcds[0].Refusal)
 	f.keys["a"] = 1
-	require.ErrorContains(t, s.recoverTenant(t.Context(), execution.Start(tenants)[0]), "it has 1 key,")
+	require.ErrorContains(t, s.recoverEtcd(t.Context(), execution.Start(etcds)[0]), "it has 1 key,")
 	require.Empty(t, f.names(&backupsv1alpha1.RestoreJobList{}))
 
 	f.run(0, options{}, "recover\na/etcd\n")
@@ -229,9 +229,9 @@ func TestWhichReleasesAreInstalled(t *testing.T) {
 		require.NotContains(t, out.stdout.String()+out.stderr.String(), "hush")
 
 		s.Mirror = "" // the same document in a class's bucket
-		tenants, err := s.Plan(t.Context())
+		etcds, err := s.Plan(t.Context())
 		require.NoError(t, err)
-		require.ErrorContains(t, tenants[0].Refusal, "tenants can write a class's bucket")
+		require.ErrorContains(t, etcds[0].Refusal, "tenants can write a class's bucket")
 	}
 }
 
@@ -297,9 +297,9 @@ func TestRehearsalCannotWriteToTheMirror(t *testing.T) {
 	f.store("a", "last", "l1", 1, none)
 	s := f.session(options{Rehearse: true, StagingClass: "scratch"}, "", &outcome{})
 	s.Staging = class("offsite")
-	tenants, err := s.Plan(t.Context())
+	etcds, err := s.Plan(t.Context())
 	require.NoError(t, err)
-	require.ErrorContains(t, tenants[0].Refusal, "could write to the source")
+	require.ErrorContains(t, etcds[0].Refusal, "could write to the source")
 
 	const object = `{apiVersion: mirror.cozy-etcd.io/v1alpha1, kind: BackupMirror, spec: {destination: {s3: {bucket: offsite}}, `
 	f.apply(object + `readOnly: true}, metadata: {name: offsite}}`)

@@ -71,7 +71,7 @@ func stagesInSameBucket(existing *backupsv1alpha1.Backup, snapshot *importer.Ite
 
 // copyToStaging copies the snapshot and its change log out of the source bucket, because a restore writes beside the
 // object that it reads.
-func (s *session) copyToStaging(ctx context.Context, t *execution.Tenant, restored *state.State) error {
+func (s *session) copyToStaging(ctx context.Context, t *execution.Etcd, restored *state.State) error {
 	staging, err := s.openStagingStore(ctx, t)
 	if err != nil {
 		return err
@@ -89,7 +89,7 @@ func (s *session) copyToStaging(ctx context.Context, t *execution.Tenant, restor
 
 // openStagingStore opens the staging class's bucket, with --credentials or else with the Secret in the etcd's
 // namespace.
-func (s *session) openStagingStore(ctx context.Context, t *execution.Tenant) (*s3.Store, error) {
+func (s *session) openStagingStore(ctx context.Context, t *execution.Etcd) (*s3.Store, error) {
 	destination, err := s.Staging.For(t.Name.Namespace, t.Name.Name)
 	if err != nil {
 		return nil, err
@@ -108,7 +108,7 @@ func (s *session) openStagingStore(ctx context.Context, t *execution.Tenant) (*s
 
 // copySnapshot copies the snapshot through a temporary file, unless the staging store already has it.
 func (s *session) copySnapshot(
-	ctx context.Context, t *execution.Tenant, snapshot *importer.Item, staging store.Store,
+	ctx context.Context, t *execution.Etcd, snapshot *importer.Item, staging store.Store,
 ) error {
 	to := snapshot.Object()
 	copied, err := s.isCopied(ctx, staging, to)

@@ -28,7 +28,7 @@ import (
 )
 
 // importBackups creates the Backups of the states that this run restores.
-func (s *session) importBackups(ctx context.Context, t *execution.Tenant) error {
+func (s *session) importBackups(ctx context.Context, t *execution.Etcd) error {
 	for _, restored := range t.States() {
 		if restored.Snapshot.InCluster {
 			continue
@@ -47,7 +47,7 @@ func (s *session) importBackups(ctx context.Context, t *execution.Tenant) error 
 
 // importBackup creates the snapshot's Backup under its original name. If that name is taken by a Backup that would
 // restore something else, it uses another name.
-func (s *session) importBackup(ctx context.Context, t *execution.Tenant, snapshot *importer.Item) error {
+func (s *session) importBackup(ctx context.Context, t *execution.Etcd, snapshot *importer.Item) error {
 	if _, forAnotherState := t.ImportedAs[snapshot.Key]; forAnotherState {
 		return nil
 	}
@@ -68,7 +68,7 @@ func (s *session) importBackup(ctx context.Context, t *execution.Tenant, snapsho
 
 // canReuseBackup reports whether an existing Backup restores the snapshot. In a rehearsal, it must also do that without
 // writing to the source. After a rehearsal, it must not depend on the rehearsal's bucket.
-func (s *session) canReuseBackup(existing *backupsv1alpha1.Backup, t *execution.Tenant, snapshot *importer.Item) bool {
+func (s *session) canReuseBackup(existing *backupsv1alpha1.Backup, t *execution.Etcd, snapshot *importer.Item) bool {
 	if snapshot.ConflictWith(existing) != "" {
 		return false
 	}
@@ -77,7 +77,7 @@ func (s *session) canReuseBackup(existing *backupsv1alpha1.Backup, t *execution.
 }
 
 // createBackup creates the Backup unless it exists, and copies the credentials of --credentials into its namespace.
-func (s *session) createBackup(ctx context.Context, t *execution.Tenant, planned *importer.Item, name string) error {
+func (s *session) createBackup(ctx context.Context, t *execution.Etcd, planned *importer.Item, name string) error {
 	// The importer writes its result into the item, so it gets a copy.
 	snapshot := new(*planned)
 	snapshot.Backup = name
@@ -96,12 +96,12 @@ func (s *session) createBackup(ctx context.Context, t *execution.Tenant, planned
 }
 
 // backupName returns the name of the Backup that restores a snapshot.
-func backupName(t *execution.Tenant, snapshot *importer.Item) string {
+func backupName(t *execution.Etcd, snapshot *importer.Item) string {
 	return cmp.Or(t.ImportedAs[snapshot.Key], snapshot.Backup)
 }
 
 // restoreData creates the RestoreJob, unless an earlier run did, and follows it.
-func (s *session) restoreData(ctx context.Context, t *execution.Tenant) error {
+func (s *session) restoreData(ctx context.Context, t *execution.Etcd) error {
 	if t.Restored || t.KeepsRunning {
 		return nil
 	}
@@ -109,7 +109,7 @@ func (s *session) restoreData(ctx context.Context, t *execution.Tenant) error {
 		if err := s.storePrivateKey(ctx); err != nil {
 			return err
 		}
-		return s.followJob(ctx, t, t.Job.DeepCopy())
+		return s.followJob(ctx, t, t.EarlierJob.DeepCopy())
 	}
 
 	target, err := s.awaitReplaceable(ctx, t)
@@ -128,7 +128,7 @@ func (s *session) restoreData(ctx context.Context, t *execution.Tenant) error {
 }
 
 // followJob prints the phases of a RestoreJob until it ends. It returns an error unless the job has restored the data.
-func (s *session) followJob(ctx context.Context, t *execution.Tenant, job *backupsv1alpha1.RestoreJob) error {
+func (s *session) followJob(ctx context.Context, t *execution.Etcd, job *backupsv1alpha1.RestoreJob) error {
 	ref := kinds.RefOf(job)
 	s.printer.Reportf(t, "following %s", ref)
 
@@ -215,19 +215,19 @@ func returnedEarlier(t *planning.EtcdPlan) []string {
 
 // keepCurrent notes that the user has chosen an earlier run's restore over newer data, so that no later run asks again.
 // It also notes that a real recovery has accepted a rehearsal's restore, and new decisions about control planes.
-func (s *session) keepCurrent(ctx context.Context, t *execution.Tenant) error {
+func (s *session) keepCurrent(ctx context.Context, t *execution.Etcd) error {
 	if !t.OfEarlierRun() {
 		return nil
 	}
-	acceptsRehearsal := state.NoteOf(t.Job).OnlyRehearsed() && !s.Rehearse
+	acceptsRehearsal := state.NoteOf(t.EarlierJob).OnlyRehearsed() && !s.Rehearse
 	if t.Outdated.IsZero() && !acceptsRehearsal && !t.ChangesDecisions() {
 		return nil
 	}
-	job := t.Job.DeepCopy()
+	job := t.EarlierJob.DeepCopy()
 	if err := t.Annotate(job, s.Rehearse); err != nil {
 		return err
 	}
-	return s.client.Patch(ctx, job, client.MergeFrom(t.Job))
+	return s.client.Patch(ctx, job, client.MergeFrom(t.EarlierJob))
 }
 
 // nextJobName returns the name for the next attempt at the recovery. The attempts are numbered, because a RestoreJob
@@ -255,7 +255,7 @@ func (s *session) nextJobName(t *planning.EtcdPlan) string {
 
 // trustSigningKeys makes the controller trust the keys of --signing-keys, so that it can verify the logs too.
 // That includes the logs of Backups that the user imports later.
-func (s *session) trustSigningKeys(ctx context.Context, _ *execution.Tenant) error {
+func (s *session) trustSigningKeys(ctx context.Context, _ *execution.Etcd) error {
 	if len(s.SigningKeys) == 0 {
 		return nil
 	}

@@ -50,35 +50,35 @@ func (s *session) run(ctx context.Context) error {
 }
 
 // carryOut prints the plan, recovers the etcds unless this is a dry run, and prints the result.
-func (s *session) carryOut(ctx context.Context, tenants []*execution.Tenant) error {
-	plan := s.report(tenants)
+func (s *session) carryOut(ctx context.Context, etcds []*execution.Etcd) error {
+	plan := s.report(etcds)
 	plan.PrintPlan()
 	if s.DryRun {
 		return plan.EndWithPlan()
 	}
-	if !slices.ContainsFunc(tenants, (*execution.Tenant).Recoverable) {
+	if !slices.ContainsFunc(etcds, (*execution.Etcd).Recoverable) {
 		return errors.Join(s.removePrivateKey(ctx), plan.EndWithPlan())
 	}
 
-	if err := s.confirm(ctx, tenants); err != nil {
+	if err := s.confirm(ctx, etcds); err != nil {
 		return err
 	}
-	cleanupErr := s.recoverAll(ctx, tenants)
+	cleanupErr := s.recoverAll(ctx, etcds)
 	if ctx.Err() != nil {
 		s.Notef("\nInterrupted. Restores that have started continue in the cluster. " +
 			"To finish, run the same command again.\n")
 		return errors.Join(cleanupErr, command.Exit(command.ExitInterrupted))
 	}
-	return errors.Join(cleanupErr, s.report(tenants).PrintResult())
+	return errors.Join(cleanupErr, s.report(etcds).PrintResult())
 }
 
 // recoverAll recovers the etcds. Each keeps its own error, so the result is only that of removing the private key.
-func (s *session) recoverAll(ctx context.Context, tenants []*execution.Tenant) error {
+func (s *session) recoverAll(ctx context.Context, etcds []*execution.Etcd) error {
 	var starting sync.WaitGroup
-	workqueue.ParallelizeUntil(ctx, s.Parallel, len(tenants), func(i int) {
-		t := tenants[i]
+	workqueue.ParallelizeUntil(ctx, s.Parallel, len(etcds), func(i int) {
+		t := etcds[i]
 		if t.Recoverable() {
-			t.Err = s.recoverTenant(ctx, t)
+			t.Err = s.recoverEtcd(ctx, t)
 		}
 		if s.Full && t.Recoverable() {
 			// A control plane that does not start must not hold up the next restore.
@@ -88,13 +88,13 @@ func (s *session) recoverAll(ctx context.Context, tenants []*execution.Tenant) e
 	err := s.removePrivateKey(ctx)
 	starting.Wait()
 	if s.Full {
-		s.fullSteps.Finish(ctx, tenants)
+		s.fullSteps.Finish(ctx, etcds)
 	}
 	return err
 }
 
 // confirm asks once for the plan, and once for each etcd that has data.
-func (s *session) confirm(ctx context.Context, tenants []*execution.Tenant) error {
+func (s *session) confirm(ctx context.Context, etcds []*execution.Etcd) error {
 	s.Notef("\n")
 	if s.Yes {
 		return nil
@@ -109,7 +109,7 @@ func (s *session) confirm(ctx context.Context, tenants []*execution.Tenant) erro
 		return err
 	}
 
-	for _, t := range tenants {
+	for _, t := range etcds {
 		if t.Err == nil && t.NeedsConfirmation() {
 			if err := s.confirmOverwrite(ctx, t); err != nil {
 				return err
@@ -120,7 +120,7 @@ func (s *session) confirm(ctx context.Context, tenants []*execution.Tenant) erro
 }
 
 // confirmOverwrite asks the user to type the name of an etcd that has data. Any other answer leaves out that etcd.
-func (s *session) confirmOverwrite(ctx context.Context, t *execution.Tenant) error {
+func (s *session) confirmOverwrite(ctx context.Context, t *execution.Etcd) error {
 	prompt := fmt.Sprintf("%s %s. To replace its data, type its name (%[1]s): ", t.Name, t.DescribeData())
 	err := s.Confirm(ctx, prompt, t.Name.String())
 	if errors.Is(err, terminal.ErrNotConfirmed) {
@@ -134,10 +134,10 @@ func (s *session) confirmOverwrite(ctx context.Context, t *execution.Tenant) err
 	return nil
 }
 
-// recoverTenant carries out the plan for one etcd. It restores the control planes' keys before it installs the etcd.
+// recoverEtcd carries out the plan for one etcd. It restores the control planes' keys before it installs the etcd.
 // Otherwise a control plane that a user creates meanwhile would generate new keys. Only a Cozystack Tenant gets its
 // etcd earlier, because its children inherit that.
-func (s *session) recoverTenant(ctx context.Context, t *execution.Tenant) error {
+func (s *session) recoverEtcd(ctx context.Context, t *execution.Etcd) error {
 	steps := []execution.Step{
 		s.createNamespace,
 		s.importBackups,
@@ -174,11 +174,11 @@ func (s *session) prepareFull(ctx context.Context) error {
 }
 
 // report describes the run as it is now.
-func (s *session) report(tenants []*execution.Tenant) *report.Report {
+func (s *session) report(etcds []*execution.Etcd) *report.Report {
 	var plans []*planning.EtcdPlan
 	var answers planning.Answers
 	var restored []string
-	for _, t := range tenants {
+	for _, t := range etcds {
 		plans = append(plans, t.EtcdPlan)
 		answers = append(answers, slices.Concat(t.Answers, t.LaterAnswers)...)
 		if t.RestoreJob != nil {
@@ -193,7 +193,7 @@ func (s *session) report(tenants []*execution.Tenant) *report.Report {
 		Namespace:     s.Inventory.Namespace,
 		SourceTrusted: s.SourceTrusted(),
 		Unsearched:    s.Unsearched,
-		Tenants:       tenants,
+		Etcds:         etcds,
 		Omissions:     s.Omissions(plans),
 		Advice:        s.AdviceFor(answers, restored),
 	}

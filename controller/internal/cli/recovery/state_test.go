@@ -209,9 +209,9 @@ func TestKeysAndSpecsAreThoseOfTheTarget(t *testing.T) {
 	// A repeated run follows the restore of the first, whose Backup is the base.
 	require.NoError(t, l.DeleteAllOf(t.Context(), &backupsv1alpha1.RestoreJob{}, client.InNamespace("a")))
 	s := l.session(options{}, "", &outcome{})
-	tenants, err := s.Plan(t.Context())
+	etcds, err := s.Plan(t.Context())
 	require.NoError(t, err)
-	job, err := s.createJob(t.Context(), restoreTarget{EtcdPlan: tenants[0]}, tenants[0].Snapshot.Backup)
+	job, err := s.createJob(t.Context(), restoreTarget{EtcdPlan: etcds[0]}, etcds[0].Snapshot.Backup)
 	require.NoError(t, err)
 	job.Status.Phase = backupsv1alpha1.RestoreJobRunning
 	require.NoError(t, l.Update(t.Context(), job))
@@ -231,9 +231,9 @@ func TestARepeatedRunKeepsTheRestoredMomentAfterAFailedAudit(t *testing.T) {
 	l.write()
 
 	s := l.session(options{}, "", &outcome{})
-	tenants, err := s.Plan(t.Context())
+	etcds, err := s.Plan(t.Context())
 	require.NoError(t, err)
-	job, err := s.createJob(t.Context(), restoreTarget{EtcdPlan: tenants[0]}, tenants[0].Snapshot.Backup)
+	job, err := s.createJob(t.Context(), restoreTarget{EtcdPlan: etcds[0]}, etcds[0].Snapshot.Backup)
 	require.NoError(t, err)
 	job.Status.Phase = backupsv1alpha1.RestoreJobRunning
 	require.NoError(t, l.Update(t.Context(), job))
@@ -442,9 +442,9 @@ func TestARepeatedRunFindsTheRestoreFromAnEmptyBase(t *testing.T) {
 	l.write(creates("kube"))
 
 	s := l.session(options{}, "", &outcome{})
-	tenants, err := s.Plan(t.Context())
+	etcds, err := s.Plan(t.Context())
 	require.NoError(t, err)
-	job, err := s.createJob(t.Context(), restoreTarget{EtcdPlan: tenants[0]}, tenants[0].Snapshot.Backup)
+	job, err := s.createJob(t.Context(), restoreTarget{EtcdPlan: etcds[0]}, etcds[0].Snapshot.Backup)
 	require.NoError(t, err)
 	job.Status.Phase = backupsv1alpha1.RestoreJobRunning
 	require.NoError(t, l.Update(t.Context(), job))

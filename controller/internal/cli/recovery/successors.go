@@ -21,7 +21,7 @@ import (
 )
 
 // restoreControlPlanes runs the live restores of single control planes. One that fails does not hold up the others.
-func (s *session) restoreControlPlanes(ctx context.Context, t *execution.Tenant) error {
+func (s *session) restoreControlPlanes(ctx context.Context, t *execution.Etcd) error {
 	for _, cp := range t.ControlPlanes {
 		if !cp.NeedsRestore || !t.Exists(cp) {
 			continue
@@ -33,7 +33,7 @@ func (s *session) restoreControlPlanes(ctx context.Context, t *execution.Tenant)
 	return ctx.Err()
 }
 
-func (s *session) restoreAlone(ctx context.Context, t *execution.Tenant, cp *planning.ControlPlane) error {
+func (s *session) restoreAlone(ctx context.Context, t *execution.Etcd, cp *planning.ControlPlane) error {
 	live := kamaji.WholeControlPlane()
 	remaining, err := s.Await(ctx, func(ctx context.Context) (string, error) {
 		if err := s.client.Get(ctx, cp.Name, live); err != nil || planning.ReportedSchemaOf(live) != "" {
@@ -69,7 +69,7 @@ func (s *session) restoreAlone(ctx context.Context, t *execution.Tenant, cp *pla
 // moveData gives one control plane its data. Each attempt is a numbered RestoreJob. It skips the attempts that have
 // failed, and is done if one has succeeded. Otherwise it follows the running attempt, or creates the next.
 func (s *session) moveData(
-	ctx context.Context, t *execution.Tenant, cp *planning.ControlPlane, live *unstructured.Unstructured,
+	ctx context.Context, t *execution.Etcd, cp *planning.ControlPlane, live *unstructured.Unstructured,
 ) error {
 	prefix := t.MoveJobPrefix(t.RestoreJob, cp, live.GetUID())
 	for attempt := 1; ; attempt++ {
@@ -100,7 +100,7 @@ func (s *session) moveData(
 // createMoveJob fills in and creates a RestoreJob that already has its name. The job restores the control plane's own
 // state, or else the same Backup and revision as the job that recovered the etcd.
 func (s *session) createMoveJob(
-	ctx context.Context, t *execution.Tenant, cp *planning.ControlPlane, live *unstructured.Unstructured,
+	ctx context.Context, t *execution.Etcd, cp *planning.ControlPlane, live *unstructured.Unstructured,
 	job *backupsv1alpha1.RestoreJob,
 ) error {
 	jobOptions := restoreflags.Options{

@@ -26,7 +26,7 @@ type restoreTarget struct {
 
 // awaitReplaceable waits until a restore may replace the etcd. That is so if the etcd is running and empty, if the user
 // has confirmed replacing its data, if an earlier restore has failed to start it, or if only its release exists.
-func (s *session) awaitReplaceable(ctx context.Context, t *execution.Tenant) (restoreTarget, error) {
+func (s *session) awaitReplaceable(ctx context.Context, t *execution.Etcd) (restoreTarget, error) {
 	var now restoreTarget
 	obstacle := func(ctx context.Context) (string, error) { return s.restoreObstacle(ctx, t, &now) }
 	remaining, err := s.Await(ctx, obstacle)
@@ -40,7 +40,7 @@ func (s *session) awaitReplaceable(ctx context.Context, t *execution.Tenant) (re
 // restoreObstacle returns what the restore still has to wait for, or "". It reads the etcd into now, because the plan
 // may be old. A failed read returns a text too. awaitReplaceable prints that text if the read has failed because the
 // wait timed out.
-func (s *session) restoreObstacle(ctx context.Context, t *execution.Tenant, now *restoreTarget) (string, error) {
+func (s *session) restoreObstacle(ctx context.Context, t *execution.Etcd, now *restoreTarget) (string, error) {
 	const noCluster = "its EtcdCluster does not exist"
 
 	// The release is read before the cluster. A release that is deployed has created its cluster already, so a cluster
@@ -55,7 +55,7 @@ func (s *session) restoreObstacle(ctx context.Context, t *execution.Tenant, now 
 	}
 
 	if now.RestoreRunning() {
-		return "", s.ErrRestoreRunning(now.EtcdPlan, now.Job.Name)
+		return "", s.ErrRestoreRunning(now.EtcdPlan, now.EarlierJob.Name)
 	}
 	if now.HasData() {
 		if !t.OverwriteConfirmed {

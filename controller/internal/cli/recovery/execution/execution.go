@@ -15,10 +15,10 @@ import (
 )
 
 // Step is one step of recovering an etcd. An error ends the work on that etcd only.
-type Step func(context.Context, *Tenant) error
+type Step func(context.Context, *Etcd) error
 
-// Tenant is the progress of one etcd.
-type Tenant struct {
+// Etcd is the progress of one etcd.
+type Etcd struct {
 	// EtcdPlan is the plan. --full replaces it with a new one, once the namespaces exist.
 	*planning.EtcdPlan
 
@@ -61,35 +61,35 @@ type Outcome struct {
 }
 
 // Start returns the progress of plans of which nothing is done yet.
-func Start(plans []*planning.EtcdPlan) []*Tenant {
-	tenants := make([]*Tenant, len(plans))
+func Start(plans []*planning.EtcdPlan) []*Etcd {
+	etcds := make([]*Etcd, len(plans))
 	for i, plan := range plans {
-		tenants[i] = &Tenant{
+		etcds[i] = &Etcd{
 			EtcdPlan:           plan,
 			Err:                plan.Refusal,
 			OverwriteConfirmed: plan.MayOverwrite,
 			ImportedAs:         map[string]string{},
-			RestoreJob:         plan.Job,
+			RestoreJob:         plan.EarlierJob,
 			Ready:              map[string]bool{},
 			Problems:           map[string][]string{},
 			outcomes:           map[client.ObjectKey]*Outcome{},
 		}
 	}
-	return tenants
+	return etcds
 }
 
 // Recoverable reports whether the etcd has neither been refused nor failed.
-func (t *Tenant) Recoverable() bool {
+func (t *Etcd) Recoverable() bool {
 	return t.Err == nil
 }
 
 // Problemf notes something of a namespace that has not returned, with its remedy.
-func (t *Tenant) Problemf(n *planning.NamespacePlan, format string, args ...any) {
+func (t *Etcd) Problemf(n *planning.NamespacePlan, format string, args ...any) {
 	t.Problems[n.Name] = append(t.Problems[n.Name], fmt.Sprintf(format, args...))
 }
 
 // Outcome returns the record of a control plane.
-func (t *Tenant) Outcome(cp *planning.ControlPlane) *Outcome {
+func (t *Etcd) Outcome(cp *planning.ControlPlane) *Outcome {
 	if t.outcomes[cp.Name] == nil {
 		t.outcomes[cp.Name] = &Outcome{}
 	}
@@ -97,16 +97,16 @@ func (t *Tenant) Outcome(cp *planning.ControlPlane) *Outcome {
 }
 
 // Exists reports whether the plan has found a control plane, or the run has created it.
-func (t *Tenant) Exists(cp *planning.ControlPlane) bool {
+func (t *Etcd) Exists(cp *planning.ControlPlane) bool {
 	return cp.Exists || t.Outcome(cp).Created
 }
 
 // WhyLacksData returns why a control plane does not get its data or keys, or has not got them.
-func (t *Tenant) WhyLacksData(cp *planning.ControlPlane) string {
+func (t *Etcd) WhyLacksData(cp *planning.ControlPlane) string {
 	return cmp.Or(t.Outcome(cp).WhyLacksData, cp.WhyLacksData)
 }
 
 // InPlace reports whether a control plane exists, and nothing is known to keep it from its data.
-func (t *Tenant) InPlace(cp *planning.ControlPlane) bool {
+func (t *Etcd) InPlace(cp *planning.ControlPlane) bool {
 	return t.Exists(cp) && t.Outcome(cp).WhyNotCreated == "" && t.WhyLacksData(cp) == ""
 }

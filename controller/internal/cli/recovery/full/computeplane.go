@@ -12,7 +12,7 @@ import (
 )
 
 // enableComputePlanes sets the value again, once the control plane's placeholder has its keys and data.
-func (s *Steps) enableComputePlanes(ctx context.Context, t *execution.Tenant) error {
+func (s *Steps) enableComputePlanes(ctx context.Context, t *execution.Etcd) error {
 	patch := client.RawPatch(types.MergePatchType, []byte(`{"spec":{"`+planning.ComputePlaneModule+`":true}}`))
 	for _, n := range t.Namespaces {
 		if !n.UsesEtcd || !t.Ready[n.Name] || !n.HadComputePlane() {

@@ -29,7 +29,7 @@ import (
 
 // createApplication creates an application with stored values, of which overrides replaces some.
 func (s *Steps) createApplication(
-	ctx context.Context, t *execution.Tenant, application *unstructured.Unstructured,
+	ctx context.Context, t *execution.Etcd, application *unstructured.Unstructured,
 	stored []byte, overrides map[string]any,
 ) error {
 	var values map[string]any
@@ -49,7 +49,7 @@ func (s *Steps) createApplication(
 //
 // A Tenant starts without an etcd. Otherwise Cozystack would install one with default values, and its StorageClass
 // could not be changed. The Etcd application comes next, and the Tenant's release then adopts it.
-func (s *Steps) restoreCozystackTenant(ctx context.Context, t *execution.Tenant, n *planning.NamespacePlan) error {
+func (s *Steps) restoreCozystackTenant(ctx context.Context, t *execution.Etcd, n *planning.NamespacePlan) error {
 	if n.Missing {
 		postponed := map[string]any{install.EtcdModule: false}
 		if n.HadComputePlane() {
@@ -79,7 +79,7 @@ func (s *Steps) restoreCozystackTenant(ctx context.Context, t *execution.Tenant,
 	return s.awaitNamespace(ctx, n.Name, t.Name.Namespace)
 }
 
-func (s *Steps) enableEtcd(ctx context.Context, t *execution.Tenant) error {
+func (s *Steps) enableEtcd(ctx context.Context, t *execution.Etcd) error {
 	if values := t.Installer.Application; values != nil {
 		application := planning.NewApplication(tenancy.KindEtcd, t.Name.Namespace, t.Name.Name)
 		if err := s.createApplication(ctx, t, application, values.Stored, values.Overrides); err != nil {
@@ -117,7 +117,7 @@ func (s *Steps) awaitNamespace(ctx context.Context, name, etcdNamespace string) 
 }
 
 // createApplications creates the Kubernetes applications of --full, once their placeholders exist.
-func (s *Steps) createApplications(ctx context.Context, t *execution.Tenant) error {
+func (s *Steps) createApplications(ctx context.Context, t *execution.Etcd) error {
 	for _, cp := range t.ControlPlanes {
 		if !s.ReturnsAsApplication(cp) || !t.InPlace(cp) {
 			continue
@@ -130,7 +130,7 @@ func (s *Steps) createApplications(ctx context.Context, t *execution.Tenant) err
 }
 
 // createKubernetes creates an application. Its Talos Secrets come first, or the chart would generate new ones.
-func (s *Steps) createKubernetes(ctx context.Context, t *execution.Tenant, cp *planning.ControlPlane) error {
+func (s *Steps) createKubernetes(ctx context.Context, t *execution.Etcd, cp *planning.ControlPlane) error {
 	namespace := cp.Name.Namespace
 	if obstacle := s.CreationObstacle(cp); obstacle != "" && !cp.Survived {
 		return errors.New(obstacle)

@@ -42,7 +42,7 @@ func (s *Steps) Around(steps []execution.Step) []execution.Step {
 
 // StartBackups begins the second half of --full for one etcd. The control planes come first, because a Backup has the
 // keys only of those that Kamaji has set up.
-func (s *Steps) StartBackups(ctx context.Context, t *execution.Tenant) {
+func (s *Steps) StartBackups(ctx context.Context, t *execution.Etcd) {
 	s.awaitControlPlanes(ctx, t)
 	if ctx.Err() == nil {
 		noteUnprotected(t, s.resumeBackups(ctx, t))
@@ -50,14 +50,14 @@ func (s *Steps) StartBackups(ctx context.Context, t *execution.Tenant) {
 }
 
 // Finish ends --full, once all etcds have started their backups.
-func (s *Steps) Finish(ctx context.Context, tenants []*execution.Tenant) {
+func (s *Steps) Finish(ctx context.Context, etcds []*execution.Etcd) {
 	if ctx.Err() != nil {
 		return
 	}
 	if s.takesOverMirror() {
-		s.mirrorErr = s.takeOverMirror(ctx, tenants)
+		s.mirrorErr = s.takeOverMirror(ctx, etcds)
 	}
-	workqueue.ParallelizeUntil(ctx, s.Parallel, len(tenants), func(i int) {
-		noteUnprotected(tenants[i], s.awaitProtection(ctx, tenants[i]))
+	workqueue.ParallelizeUntil(ctx, s.Parallel, len(etcds), func(i int) {
+		noteUnprotected(etcds[i], s.awaitProtection(ctx, etcds[i]))
 	})
 }

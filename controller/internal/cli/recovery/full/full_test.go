@@ -49,7 +49,7 @@ func TestAnAncestorThatIsNotYetInCozystacksCacheIsFound(t *testing.T) {
 	})
 	require.NoError(t, s.client.Create(t.Context(), planning.TenantApplication("tenant-a")))
 
-	etcd := &execution.Tenant{EtcdPlan: &planning.EtcdPlan{}}
+	etcd := &execution.Etcd{EtcdPlan: &planning.EtcdPlan{}}
 	err := s.createIfMissing(t.Context(), etcd, "Tenant", planning.TenantApplication("tenant-a"))
 	require.NoError(t, err)
 	require.Equal(t, 2, reads)
@@ -62,5 +62,5 @@ func TestAClassThatCannotBeReadIsNotCalledMissing(t *testing.T) {
 	plan := tenancy.Plan{Name: "daily"}
 	plan.Spec.BackupClassName = "primary"
 
-	require.ErrorIs(t, s.createPlan(t.Context(), &execution.Tenant{EtcdPlan: &planning.EtcdPlan{}}, home, plan), broken)
+	require.ErrorIs(t, s.createPlan(t.Context(), &execution.Etcd{EtcdPlan: &planning.EtcdPlan{}}, home, plan), broken)
 }

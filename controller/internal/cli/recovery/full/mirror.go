@@ -85,13 +85,13 @@ func (s *Steps) listMirror(ctx context.Context) (mirrorContent, error) {
 
 // takeOverMirror makes the mirror writable, or returns why it stays read-only. A writable mirror deletes old copies,
 // and two clusters must never write to the same one.
-func (s *Steps) takeOverMirror(ctx context.Context, tenants []*execution.Tenant) error {
-	for _, t := range tenants {
+func (s *Steps) takeOverMirror(ctx context.Context, etcds []*execution.Etcd) error {
+	for _, t := range etcds {
 		if !t.Recoverable() {
 			return fmt.Errorf("etcd %s is neither recovered nor left out with --exclude", t.Name)
 		}
 	}
-	for _, t := range tenants {
+	for _, t := range etcds {
 		if missing := firstMissing(t); missing != "" {
 			return fmt.Errorf("%s is not back, so new copies would lack it. "+
 				"To give it up, use --exclude or --exclude-control-planes, or remove spec.readOnly yourself", missing)
@@ -105,7 +105,7 @@ func (s *Steps) takeOverMirror(ctx context.Context, tenants []*execution.Tenant)
 		return errors.New("it has gained objects since the recovery began, so the old cluster is still running. " +
 			"Decide which cluster keeps the tenants. If it is this one, stop the other, and run this command again")
 	}
-	if restoreBeganBefore(tenants, now.lastWrite) {
+	if restoreBeganBefore(etcds, now.lastWrite) {
 		return errWrittenSinceRestore
 	}
 
@@ -122,7 +122,7 @@ func (s *Steps) takeOverMirror(ctx context.Context, tenants []*execution.Tenant)
 }
 
 // firstMissing names a namespace or a control plane of the etcd that has not returned, or returns "".
-func firstMissing(t *execution.Tenant) string {
+func firstMissing(t *execution.Etcd) string {
 	if len(t.Moved) > 0 {
 		return "control plane " + t.Moved[0].String()
 	}
@@ -141,7 +141,7 @@ func firstMissing(t *execution.Tenant) string {
 }
 
 // checkMirrorSelects fails if the mirror will never copy the etcd's Backups. Most labels of a namespace do not return.
-func (s *Steps) checkMirrorSelects(ctx context.Context, t *execution.Tenant) error {
+func (s *Steps) checkMirrorSelects(ctx context.Context, t *execution.Etcd) error {
 	namespace := &corev1.Namespace{}
 	if err := s.client.Get(ctx, client.ObjectKey{Name: t.Name.Namespace}, namespace); err != nil {
 		return err
@@ -159,8 +159,8 @@ func (s *Steps) checkMirrorSelects(ctx context.Context, t *execution.Tenant) err
 
 // restoreBeganBefore finds another writer that a repeated run is too short to see. A rehearsal does not count, because
 // production is meant to write during one.
-func restoreBeganBefore(tenants []*execution.Tenant, lastWrite time.Time) bool {
-	return slices.ContainsFunc(tenants, func(t *execution.Tenant) bool {
+func restoreBeganBefore(etcds []*execution.Etcd, lastWrite time.Time) bool {
+	return slices.ContainsFunc(etcds, func(t *execution.Etcd) bool {
 		if t.KeepsRunning {
 			return false
 		}

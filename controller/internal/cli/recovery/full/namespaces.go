@@ -19,7 +19,7 @@ import (
 
 // restoreNamespaces creates the Tenants or namespaces of --full, parents first. A child that fails does not stop the
 // etcd's recovery.
-func (s *Steps) restoreNamespaces(ctx context.Context, t *execution.Tenant) error {
+func (s *Steps) restoreNamespaces(ctx context.Context, t *execution.Etcd) error {
 	for _, n := range t.Namespaces {
 		err := s.restoreNamespace(ctx, t, n)
 		t.Ready[n.Name] = err == nil
@@ -36,7 +36,7 @@ func (s *Steps) restoreNamespaces(ctx context.Context, t *execution.Tenant) erro
 	return err
 }
 
-func (s *Steps) restoreNamespace(ctx context.Context, t *execution.Tenant, n *planning.NamespacePlan) error {
+func (s *Steps) restoreNamespace(ctx context.Context, t *execution.Etcd, n *planning.NamespacePlan) error {
 	if t.HasTenants() {
 		return s.restoreCozystackTenant(ctx, t, n)
 	}
@@ -61,7 +61,7 @@ func (s *Steps) addLabels(ctx context.Context, n *planning.NamespacePlan) error 
 }
 
 // createIfMissing creates an object, and leaves an existing one as it is.
-func (s *Steps) createIfMissing(ctx context.Context, t *execution.Tenant, kind string, object client.Object) error {
+func (s *Steps) createIfMissing(ctx context.Context, t *execution.Etcd, kind string, object client.Object) error {
 	name := client.ObjectKeyFromObject(object)
 	description := kind + " " + path.Join(name.Namespace, name.Name)
 	createErr := s.client.Create(ctx, object)

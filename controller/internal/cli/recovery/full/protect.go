@@ -21,7 +21,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
 )
 
-func noteUnprotected(t *execution.Tenant, err error) {
+func noteUnprotected(t *execution.Etcd, err error) {
 	if err != nil {
 		t.WhyUnprotected = command.Explain(err)
 	}
@@ -29,7 +29,7 @@ func noteUnprotected(t *execution.Tenant, err error) {
 
 // resumeBackups creates the Plans, and starts a backup. Each run takes its own Backup, which has the control planes
 // that have returned so far.
-func (s *Steps) resumeBackups(ctx context.Context, t *execution.Tenant) error {
+func (s *Steps) resumeBackups(ctx context.Context, t *execution.Etcd) error {
 	if s.Rehearse {
 		return nil
 	}
@@ -66,7 +66,7 @@ func (s *Steps) resumeBackups(ctx context.Context, t *execution.Tenant) error {
 
 // backUpRunning does not leave a returned control plane to the etcd's next Backup. Those that were taken during the
 // recovery lack its data or its application.
-func (s *Steps) backUpRunning(ctx context.Context, t *execution.Tenant) error {
+func (s *Steps) backUpRunning(ctx context.Context, t *execution.Etcd) error {
 	s.createPlans(ctx, t)
 	if !slices.ContainsFunc(t.ControlPlanes, t.InPlace) {
 		return nil
@@ -78,7 +78,7 @@ func (s *Steps) backUpRunning(ctx context.Context, t *execution.Tenant) error {
 	return s.startBackup(ctx, t, plan)
 }
 
-func (s *Steps) startBackup(ctx context.Context, t *execution.Tenant, plan *backupsv1alpha1.Plan) error {
+func (s *Steps) startBackup(ctx context.Context, t *execution.Etcd, plan *backupsv1alpha1.Plan) error {
 	job := cron.NewJob(plan, "")
 	job.GenerateName = "recovered-"
 	if err := s.client.Create(ctx, job); err != nil {
@@ -90,7 +90,7 @@ func (s *Steps) startBackup(ctx context.Context, t *execution.Tenant, plan *back
 }
 
 // awaitProtection waits until an etcd whose backups have resumed is Protected.
-func (s *Steps) awaitProtection(ctx context.Context, t *execution.Tenant) error {
+func (s *Steps) awaitProtection(ctx context.Context, t *execution.Etcd) error {
 	if t.BackupJob == nil {
 		return nil
 	}
@@ -109,7 +109,7 @@ func (s *Steps) awaitProtection(ctx context.Context, t *execution.Tenant) error 
 }
 
 // createPlans creates the stored Plans, and reports whether the etcd's own namespace has one of them now.
-func (s *Steps) createPlans(ctx context.Context, t *execution.Tenant) bool {
+func (s *Steps) createPlans(ctx context.Context, t *execution.Etcd) bool {
 	homeHasPlan := false
 	for _, n := range t.Namespaces {
 		for _, stored := range n.Plans {
@@ -127,7 +127,7 @@ func (s *Steps) createPlans(ctx context.Context, t *execution.Tenant) bool {
 }
 
 // hasTargetOf reports whether a stored Plan is for this etcd, or for a control plane that has returned.
-func hasTargetOf(t *execution.Tenant, n *planning.NamespacePlan, plan tenancy.Plan) bool {
+func hasTargetOf(t *execution.Etcd, n *planning.NamespacePlan, plan tenancy.Plan) bool {
 	if n == t.Home() && isTargetOf(t, plan.Spec) {
 		return true
 	}
@@ -137,12 +137,12 @@ func hasTargetOf(t *execution.Tenant, n *planning.NamespacePlan, plan tenancy.Pl
 	})
 }
 
-func isTargetOf(t *execution.Tenant, plan backupsv1alpha1.PlanSpec) bool {
+func isTargetOf(t *execution.Etcd, plan backupsv1alpha1.PlanSpec) bool {
 	return backupstrategy.IsEtcdApplication(plan.ApplicationRef) && plan.ApplicationRef.Name == t.Name.Name
 }
 
 func (s *Steps) createPlan(
-	ctx context.Context, t *execution.Tenant, n *planning.NamespacePlan, stored tenancy.Plan,
+	ctx context.Context, t *execution.Etcd, n *planning.NamespacePlan, stored tenancy.Plan,
 ) error {
 	plan := &backupsv1alpha1.Plan{
 		ObjectMeta: metav1.ObjectMeta{Namespace: n.Name, Name: stored.Name, Annotations: stored.Annotations},
@@ -159,7 +159,7 @@ func (s *Steps) createPlan(
 }
 
 // usablePlan returns a Plan of the etcd whose class exists, or nil. It prefers one whose Backups the mirror copies.
-func (s *Steps) usablePlan(ctx context.Context, t *execution.Tenant) (*backupsv1alpha1.Plan, error) {
+func (s *Steps) usablePlan(ctx context.Context, t *execution.Etcd) (*backupsv1alpha1.Plan, error) {
 	plans := &backupsv1alpha1.PlanList{}
 	if err := s.client.List(ctx, plans, client.InNamespace(t.Name.Namespace)); err != nil {
 		return nil, err
@@ -184,7 +184,7 @@ func (s *Steps) usablePlan(ctx context.Context, t *execution.Tenant) (*backupsv1
 
 // findPlan returns a Plan of the etcd, or nil. If one is expected, findPlan waits for it, because the controller may
 // have to derive it from the Plan of a Kubernetes application.
-func (s *Steps) findPlan(ctx context.Context, t *execution.Tenant, expected bool) (*backupsv1alpha1.Plan, error) {
+func (s *Steps) findPlan(ctx context.Context, t *execution.Etcd, expected bool) (*backupsv1alpha1.Plan, error) {
 	var found *backupsv1alpha1.Plan
 	remaining, err := s.Await(ctx, func(ctx context.Context) (string, error) {
 		var err error
@@ -203,7 +203,7 @@ func (s *Steps) findPlan(ctx context.Context, t *execution.Tenant, expected bool
 // protectionObstacle returns "" once the etcd is Protected, and the mirror has the job's Backup or a newer one. The
 // imported Backup alone could make the etcd look protected.
 func (s *Steps) protectionObstacle(
-	ctx context.Context, t *execution.Tenant, job *backupsv1alpha1.BackupJob,
+	ctx context.Context, t *execution.Etcd, job *backupsv1alpha1.BackupJob,
 ) (string, error) {
 	name := client.ObjectKeyFromObject(job)
 	if err := s.client.Get(ctx, name, job); err != nil {

@@ -16,7 +16,7 @@ import (
 )
 
 // awaitControlPlanes waits until the control planes serve, and notes why the others do not.
-func (s *Steps) awaitControlPlanes(ctx context.Context, t *execution.Tenant) {
+func (s *Steps) awaitControlPlanes(ctx context.Context, t *execution.Etcd) {
 	// Each control plane keeps its own result.
 	_, _ = s.Await(ctx, func(context.Context) (string, error) {
 		var waiting []string
@@ -37,7 +37,7 @@ func (s *Steps) awaitControlPlanes(ctx context.Context, t *execution.Tenant) {
 }
 
 // servingObstacle returns "" if an API server is ready on the recovered data, and otherwise what is missing.
-func (s *Steps) servingObstacle(ctx context.Context, t *execution.Tenant, cp *planning.ControlPlane) string {
+func (s *Steps) servingObstacle(ctx context.Context, t *execution.Etcd, cp *planning.ControlPlane) string {
 	live := &kamajiv1alpha1.TenantControlPlane{}
 	if err := s.client.Get(ctx, cp.Name, live); err != nil {
 		return command.Explain(err)

@@ -11,9 +11,9 @@ import (
 func (o *Options) checkStates(t *EtcdPlan, found findings) {
 	note := t.Replaced
 	if t.Resumed() {
-		note = state.NoteOf(t.Job)
+		note = state.NoteOf(t.EarlierJob)
 	}
-	whole := state.Comparison{Sightings: found.seen, WholeEtcd: true, Job: t.Job, JobNames: t.JobNames}
+	whole := state.Comparison{Sightings: found.seen, WholeEtcd: true, EarlierJob: t.EarlierJob, JobNames: t.JobNames}
 	mayBeNewCluster := found.mirrorReadOnly && !t.KeepsRunning
 	whole.Standby = note.Rehearsal || mayBeNewCluster
 	endsRehearsal := note.OnlyRehearsed() && !o.Rehearse

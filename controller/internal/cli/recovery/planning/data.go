@@ -68,8 +68,8 @@ func (t *EtcdPlan) mayHaveServed(cp *ControlPlane, created metav1.Time) bool {
 	if !t.Restored {
 		return false
 	}
-	included := restoreflags.Of(t.Job).Names(restoreflags.IncludeControlPlanes)
-	return slices.Contains(included, cp.Name.String()) || !created.Before(&t.Job.CreationTimestamp)
+	included := restoreflags.Of(t.EarlierJob).Names(restoreflags.IncludeControlPlanes)
+	return slices.Contains(included, cp.Name.String()) || !created.Before(&t.EarlierJob.CreationTimestamp)
 }
 
 // planOwnRestore plans a live restore of a control plane whose data are gone, if the user has asked for that.

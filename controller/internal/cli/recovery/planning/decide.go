@@ -9,14 +9,14 @@ import (
 
 // decide completes the findings to a plan for each etcd. It depends on nothing but them and the flags.
 func (o *Options) decide(found findings) []*EtcdPlan {
-	tenants := found.tenants
-	for _, t := range tenants {
+	etcds := found.etcds
+	for _, t := range etcds {
 		t.decideState()
 	}
-	o.assignMoved(tenants)
-	tenants = dropFormerEtcd(tenants)
-	holdBackPossiblyMoved(tenants)
-	holdBackMovedInLog(tenants)
+	o.assignMoved(etcds)
+	etcds = dropFormerEtcd(etcds)
+	holdBackPossiblyMoved(etcds)
+	holdBackMovedInLog(etcds)
 
 	steps := []func(*EtcdPlan) error{
 		o.applyVerdicts,
@@ -30,7 +30,7 @@ func (o *Options) decide(found findings) []*EtcdPlan {
 		(*EtcdPlan).checkPlanClasses,
 		o.checkConfirmed,
 	}
-	for _, t := range tenants {
+	for _, t := range etcds {
 		if t.Refused() {
 			continue
 		}
@@ -41,17 +41,17 @@ func (o *Options) decide(found findings) []*EtcdPlan {
 		}
 		o.checkStates(t, found)
 	}
-	o.compareRecordEnds(tenants, found.newestSnapshot)
-	useNewestTenants(tenants)
+	o.compareRecordEnds(etcds, found.newestSnapshot)
+	useNewestTenants(etcds)
 
 	// An ancestor's etcd is of no concern if another etcd had the child's control planes later.
-	tenants = slices.DeleteFunc(slices.Clone(tenants), func(t *EtcdPlan) bool {
+	etcds = slices.DeleteFunc(slices.Clone(etcds), func(t *EtcdPlan) bool {
 		return errors.Is(t.Refusal, ErrUndecided) && len(t.Records) == 0
 	})
-	for _, t := range tenants {
+	for _, t := range etcds {
 		t.refuseIfUndecided()
 	}
-	return tenants
+	return etcds
 }
 
 // decideState draws the consequences of the verdicts, and notes whether the user has to accept the etcd's state.

@@ -112,12 +112,12 @@ func (t *EtcdPlan) Refused() bool {
 
 // Resumed reports whether an earlier run has started the restore. That restore may have ended.
 func (t *EtcdPlan) Resumed() bool {
-	return t.Job != nil
+	return t.EarlierJob != nil
 }
 
 // RestoreRunning reports whether the restore of an earlier run is still in progress.
 func (t *EtcdPlan) RestoreRunning() bool {
-	return t.Job != nil && !t.Restored
+	return t.EarlierJob != nil && !t.Restored
 }
 
 // HasData reports whether the running etcd has data, or may have.

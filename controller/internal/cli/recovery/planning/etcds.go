@@ -17,13 +17,13 @@ import (
 
 // findEtcds returns the etcds of the selected namespaces, and the ancestors' on which those have lost control planes.
 func (p *Planner) findEtcds(ctx context.Context, snapshots []*importer.Item) ([]*EtcdPlan, error) {
-	tenants := p.groupByEtcd(snapshots)
+	etcds := p.groupByEtcd(snapshots)
 	ofAncestors, err := p.findOnAncestors(ctx, snapshots)
 	if err != nil {
 		return nil, err
 	}
-	tenants = append(tenants, ofAncestors...)
-	if len(tenants) == 0 {
+	etcds = append(etcds, ofAncestors...)
+	if len(etcds) == 0 {
 		if excludesWholeChild := !p.AllNamespaces && len(p.recorded) > 0; excludesWholeChild {
 			return nil, nil
 		}
@@ -31,20 +31,20 @@ func (p *Planner) findEtcds(ctx context.Context, snapshots []*importer.Item) ([]
 			"on an ancestor's etcd. Check the namespace and the destination; '%s import --dry-run' lists what is there",
 			p.DescribeSource(), command.Name)
 	}
-	return tenants, cmp.Or(p.checkLineages(snapshots), p.checkEtcdNames(tenants))
+	return etcds, cmp.Or(p.checkLineages(snapshots), p.checkEtcdNames(etcds))
 }
 
 // checkEtcdNames refuses a mistyped etcd in a flag, which would otherwise be ignored.
-func (p *Planner) checkEtcdNames(tenants []*EtcdPlan) error {
+func (p *Planner) checkEtcdNames(etcds []*EtcdPlan) error {
 	for _, value := range slices.Concat(slices.Sorted(maps.Keys(p.Choices)), p.overwriteEtcds) {
 		name, _, _ := strings.Cut(value, "=")
 		namespace, etcd, _ := strings.Cut(name, "/")
-		known := slices.ContainsFunc(tenants, func(t *EtcdPlan) bool { return t.Name.String() == name })
+		known := slices.ContainsFunc(etcds, func(t *EtcdPlan) bool { return t.Name.String() == name })
 		_, isChoice := p.Choices[name]
 		ofControlPlane := isChoice && strings.Contains(name, ":")
 		if !known && !ofControlPlane && !namesEtcd(p.Exclude, client.ObjectKey{Namespace: namespace, Name: etcd}) {
 			return command.Errorf(command.ExitUsage, "--state or --overwrite-etcd names %q, "+
-				"which is not among the etcds to recover: write NAMESPACE/NAME, as in %s", name, tenants[0].Name)
+				"which is not among the etcds to recover: write NAMESPACE/NAME, as in %s", name, etcds[0].Name)
 		}
 	}
 	return nil
@@ -66,7 +66,7 @@ func (p *Planner) checkLineages(snapshots []*importer.Item) error {
 	return nil
 }
 
-// groupByEtcd returns a tenant for each etcd that has snapshots and is not excluded, sorted by name.
+// groupByEtcd returns a plan for each etcd that has snapshots and is not excluded, sorted by name.
 func (p *Planner) groupByEtcd(snapshots []*importer.Item) []*EtcdPlan {
 	byName := map[client.ObjectKey]*EtcdPlan{}
 	for _, snapshot := range snapshots {

@@ -155,8 +155,8 @@ func (t *EtcdPlan) expectedLabels(name string, current map[string]string) map[st
 }
 
 // useNewestTenants gives each Tenant the values from the newest document. An ancestor is in those of several etcds.
-func useNewestTenants(tenants []*EtcdPlan) {
-	withPlans := slices.DeleteFunc(slices.Clone(tenants), func(t *EtcdPlan) bool { return len(t.Namespaces) == 0 })
+func useNewestTenants(etcds []*EtcdPlan) {
+	withPlans := slices.DeleteFunc(slices.Clone(etcds), func(t *EtcdPlan) bool { return len(t.Namespaces) == 0 })
 	slices.SortStableFunc(withPlans, func(a, b *EtcdPlan) int {
 		return a.DocumentSource.TakenAt.Compare(b.DocumentSource.TakenAt)
 	})

@@ -37,9 +37,9 @@ type observed struct {
 	leftBy string
 	// FailedStart means that such a cluster has never started.
 	FailedStart bool
-	// Job is the RestoreJob of an earlier run, or nil. Unless Restored is set, the job is still running.
-	Job *backupsv1alpha1.RestoreJob
-	// Restored means that Job has ended, and has created the current cluster.
+	// EarlierJob is the RestoreJob of an earlier run, or nil. Unless Restored is set, the job is still running.
+	EarlierJob *backupsv1alpha1.RestoreJob
+	// Restored means that EarlierJob has ended, and has created the current cluster.
 	Restored bool
 	// failedJobs has the names of the earlier runs' failed RestoreJobs, by the name of their Backup.
 	failedJobs map[string]string
@@ -121,7 +121,7 @@ func (p *Planner) observeJobs(ctx context.Context, t *EtcdPlan, jobs []backupsv1
 		}
 		switch {
 		case ofEarlierRun && !progress.Ended:
-			t.Job = job
+			t.EarlierJob = job
 			t.Restored = false
 		case ofEarlierRun && failed:
 			if wasLeftBy(t.Cluster, job) {
@@ -129,8 +129,8 @@ func (p *Planner) observeJobs(ctx context.Context, t *EtcdPlan, jobs []backupsv1
 				t.FailedStart = members.ClusterID(t.Cluster) == ""
 			}
 		case ofEarlierRun:
-			if createdByJob(t.Cluster, job) && t.Job == nil {
-				t.Job = job
+			if createdByJob(t.Cluster, job) && t.EarlierJob == nil {
+				t.EarlierJob = job
 				t.Restored = true
 			}
 		case movesData && !failed:

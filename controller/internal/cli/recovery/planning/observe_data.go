@@ -97,7 +97,7 @@ func (p *Planner) dataAreGone(ctx context.Context, t *EtcdPlan, cp *ControlPlane
 	if !t.Restored {
 		return false, nil
 	}
-	restore, _, err := report.Read(ctx, p.Reader, t.Job)
+	restore, _, err := report.Read(ctx, p.Reader, t.EarlierJob)
 	if wasDeleted := apierrors.IsNotFound(err); wasDeleted {
 		restore = &report.Report{}
 	} else if err != nil || hadNoData(restore.ControlPlanes, cp) {

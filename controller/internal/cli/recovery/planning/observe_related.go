@@ -77,9 +77,9 @@ func (t *EtcdPlan) findCandidates() error {
 }
 
 // observeUsers lists Kamaji's objects once for all etcds.
-func (p *Planner) observeUsers(ctx context.Context, tenants []*EtcdPlan) {
+func (p *Planner) observeUsers(ctx context.Context, etcds []*EtcdPlan) {
 	dataStores, controlPlanes, err := p.listKamajiObjects(ctx)
-	for _, t := range tenants {
+	for _, t := range etcds {
 		own := kamaji.DataStoresOf(dataStores, t.Name.Namespace, t.Name.Name)
 		t.users = kamaji.UsersOf(controlPlanes, kamaji.DataStoreNames(own))
 		t.usersErr = err

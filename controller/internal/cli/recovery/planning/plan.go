@@ -81,7 +81,7 @@ func (p *Planner) Plan(ctx context.Context) ([]*EtcdPlan, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.warnOfUnknownNames(found.tenants)
+	p.warnOfUnknownNames(found.etcds)
 	return p.decide(found), nil
 }
 
@@ -98,11 +98,11 @@ func (p *Planner) Replan(ctx context.Context, first *EtcdPlan) (*EtcdPlan, error
 }
 
 // warnOfUnknownNames points out a mistyped name. It is no error, because a later run may no longer know the name.
-func (p *Planner) warnOfUnknownNames(tenants []*EtcdPlan) {
+func (p *Planner) warnOfUnknownNames(etcds []*EtcdPlan) {
 	known := slices.Collect(maps.Keys(p.recorded))
 	unusedChoices := maps.Clone(p.Choices)
 	allWereRead := len(p.Exclude) == 0
-	for _, t := range tenants {
+	for _, t := range etcds {
 		allWereRead = allWereRead && t.Snapshot != nil
 		delete(unusedChoices, t.Name.String())
 		for _, record := range t.Records {

@@ -19,7 +19,7 @@ const plannedAtOnce = 8
 
 // findings are all that has been read for a plan.
 type findings struct {
-	tenants []*EtcdPlan
+	etcds []*EtcdPlan
 	// newestSnapshot is the time of the source's newest snapshot.
 	newestSnapshot time.Time
 	installs       install.Planner
@@ -46,23 +46,23 @@ func (p *Planner) read(ctx context.Context) (findings, error) {
 		return finder.AllControlPlanes(ctx)
 	})
 
-	tenants, err := p.findEtcds(ctx, snapshots)
+	etcds, err := p.findEtcds(ctx, snapshots)
 	if err != nil {
 		return findings{}, err
 	}
-	p.scoped = p.AllNamespaces || len(tenants) > 1 || len(p.Choices) > 0
+	p.scoped = p.AllNamespaces || len(etcds) > 1 || len(p.Choices) > 0
 	if err := p.prepareNewerSources(ctx); err != nil {
 		return findings{}, err
 	}
 
 	p.out.Progressf("Examining the tenants…")
-	readEach(ctx, tenants, p.observe, p.findOnOwnEtcd, p.readSource, p.observeNamespaces)
+	readEach(ctx, etcds, p.observe, p.findOnOwnEtcd, p.readSource, p.observeNamespaces)
 	// Reading the source can take minutes, so the control planes are read after it.
-	p.observeUsers(ctx, tenants)
-	readEach(ctx, tenants, p.observeRelated)
-	p.searchSnapshots(ctx, tenants)
+	p.observeUsers(ctx, etcds)
+	readEach(ctx, etcds, p.observeRelated)
+	p.searchSnapshots(ctx, etcds)
 	return findings{
-		tenants:        tenants,
+		etcds:          etcds,
 		newestSnapshot: state.NewestTime(snapshots),
 		installs:       p.installs(),
 		seen:           p.seen,
@@ -71,9 +71,9 @@ func (p *Planner) read(ctx context.Context) (findings, error) {
 }
 
 // readEach runs some steps for each etcd. An error refuses that etcd.
-func readEach(ctx context.Context, tenants []*EtcdPlan, steps ...func(context.Context, *EtcdPlan) error) {
-	workqueue.ParallelizeUntil(ctx, plannedAtOnce, len(tenants), func(i int) {
-		t := tenants[i]
+func readEach(ctx context.Context, etcds []*EtcdPlan, steps ...func(context.Context, *EtcdPlan) error) {
+	workqueue.ParallelizeUntil(ctx, plannedAtOnce, len(etcds), func(i int) {
+		t := etcds[i]
 		for _, run := range steps {
 			if !t.Refused() {
 				t.Refusal = run(ctx, t)
@@ -109,18 +109,18 @@ func (p *Planner) readSource(ctx context.Context, t *EtcdPlan) error {
 	switch {
 	case !t.Resumed():
 	case t.OfEarlierRun():
-		if state.NoteOf(t.Job).Rehearsal && !p.Rehearse {
+		if state.NoteOf(t.EarlierJob).Rehearsal && !p.Rehearse {
 			t.Warnf("a rehearsal has restored it, and what was written during the rehearsal stays")
 		}
 	case t.RestoreRunning():
-		return p.ErrRestoreRunning(t, t.Job.Name)
+		return p.ErrRestoreRunning(t, t.EarlierJob.Name)
 	default:
-		t.Replaced = state.NoteOf(t.Job)
+		t.Replaced = state.NoteOf(t.EarlierJob)
 		if !t.Outdated.IsZero() && !t.Replaced.OnlyRehearsed() {
-			t.servingJob = t.Job.Name
+			t.servingJob = t.EarlierJob.Name
 			t.MayOverwrite = slices.Contains(p.overwriteEtcds, t.overwriteValue())
 		}
-		t.Job = nil
+		t.EarlierJob = nil
 		t.Restored = false
 	}
 	return nil
@@ -146,7 +146,7 @@ func (p *Planner) readState(ctx context.Context, t *EtcdPlan) (state.State, erro
 		return p.readDeleted(ctx, t, request)
 	}
 	var err error
-	request.Job = t.Job
+	request.EarlierJob = t.EarlierJob
 	if request.OwnClusters, err = p.ownClusters(ctx, t); err != nil {
 		return state.State{}, err
 	}

@@ -42,9 +42,9 @@ type claim struct {
 }
 
 // claimsOf returns the claims by control plane. A refused etcd claims what its newest snapshot lists.
-func claimsOf(tenants []*EtcdPlan) map[client.ObjectKey][]claim {
+func claimsOf(etcds []*EtcdPlan) map[client.ObjectKey][]claim {
 	claims := map[client.ObjectKey][]claim{}
-	for _, t := range tenants {
+	for _, t := range etcds {
 		for _, record := range t.Records {
 			claims[record.Name()] = append(claims[record.Name()], claim{t, record})
 		}
@@ -57,7 +57,7 @@ func claimsOf(tenants []*EtcdPlan) map[client.ObjectKey][]claim {
 			claims[name] = append(claims[name], claim{t, record})
 		}
 	}
-	for _, t := range tenants {
+	for _, t := range etcds {
 		if t.KeepsRunning {
 			t.claimRunning(claims)
 		}
@@ -77,8 +77,8 @@ func (t *EtcdPlan) claimRunning(claims map[client.ObjectKey][]claim) {
 
 // assignMoved leaves a control plane that several etcds have had to the one that had it last, or that the user has
 // chosen. The others have old data.
-func (o *Options) assignMoved(tenants []*EtcdPlan) {
-	for name, claims := range claimsOf(tenants) {
+func (o *Options) assignMoved(etcds []*EtcdPlan) {
+	for name, claims := range claimsOf(etcds) {
 		slices.SortStableFunc(claims, func(a, b claim) int { return b.ListedAt.Compare(a.ListedAt) })
 		chosen := slices.IndexFunc(claims, func(c claim) bool { return c.Chosen })
 		last := claims[max(chosen, 0)]
@@ -96,7 +96,7 @@ func (o *Options) assignMoved(tenants []*EtcdPlan) {
 			}
 		}
 	}
-	for _, t := range tenants {
+	for _, t := range etcds {
 		t.vacatedNamespaces = slices.DeleteFunc(t.vacatedNamespaces, func(namespace string) bool {
 			return slices.ContainsFunc(t.Records, func(record *state.Record) bool {
 				return record.Listed.Namespace == namespace && t.VerdictOf(record).Returns()
@@ -145,16 +145,16 @@ func (c claim) askAbout(earlier claim) {
 
 // dropFormerEtcd leaves out a child's own etcd if all its control planes were later on an ancestor's. Its recovery
 // would assign the child's namespace to it again.
-func dropFormerEtcd(tenants []*EtcdPlan) []*EtcdPlan {
-	index := slices.IndexFunc(tenants, func(t *EtcdPlan) bool { return t.child != "" })
+func dropFormerEtcd(etcds []*EtcdPlan) []*EtcdPlan {
+	index := slices.IndexFunc(etcds, func(t *EtcdPlan) bool { return t.child != "" })
 	if index < 0 {
-		return tenants
+		return etcds
 	}
-	return slices.DeleteFunc(slices.Clone(tenants), func(t *EtcdPlan) bool {
+	return slices.DeleteFunc(slices.Clone(etcds), func(t *EtcdPlan) bool {
 		mayReturn := func(record *state.Record) bool { return t.VerdictOf(record) != state.LeftOut }
 		isFormer := t.superseded && t.StartsRestore() && !slices.ContainsFunc(t.Records, mayReturn)
 		if isFormer {
-			tenants[index].Warnf("etcd %s is not recovered, because its control planes were later on this one", t.Name)
+			etcds[index].Warnf("etcd %s is not recovered, because its control planes were later on this one", t.Name)
 		}
 		return isFormer
 	})
@@ -162,9 +162,9 @@ func dropFormerEtcd(tenants []*EtcdPlan) []*EtcdPlan {
 
 // holdBackPossiblyMoved keeps a control plane from starting on another namespace's etcd while an etcd of its own
 // namespace has later snapshots that cannot be read. Only those would show that it has moved there.
-func holdBackPossiblyMoved(tenants []*EtcdPlan) {
+func holdBackPossiblyMoved(etcds []*EtcdPlan) {
 	unread := map[string]*importer.Item{}
-	for _, t := range tenants {
+	for _, t := range etcds {
 		unsettled := t.Refused() || t.HasQuestion()
 		for _, snapshot := range t.newest {
 			if unsettled && snapshot.Outcome == importer.Refused {
@@ -173,7 +173,7 @@ func holdBackPossiblyMoved(tenants []*EtcdPlan) {
 		}
 	}
 
-	for _, t := range tenants {
+	for _, t := range etcds {
 		for _, record := range t.Records {
 			snapshot := unread[record.Listed.Namespace]
 			if snapshot == nil || etcdOf(snapshot) == t.Name {
@@ -189,9 +189,9 @@ func holdBackPossiblyMoved(tenants []*EtcdPlan) {
 
 // holdBackMovedInLog keeps a control plane from starting with old data if another etcd's change log has gained its
 // schema. Kamaji leaves the keys behind when it moves a control plane.
-func holdBackMovedInLog(tenants []*EtcdPlan) {
+func holdBackMovedInLog(etcds []*EtcdPlan) {
 	gainedBy := map[string]client.ObjectKey{}
-	for _, t := range tenants {
+	for _, t := range etcds {
 		for _, record := range t.Records {
 			isOpen := record.Unnamed && t.VerdictOf(record) == state.Undecided
 			if isOpen && record.Deleted == nil {
@@ -200,7 +200,7 @@ func holdBackMovedInLog(tenants []*EtcdPlan) {
 		}
 	}
 
-	for _, t := range tenants {
+	for _, t := range etcds {
 		for _, record := range t.Records {
 			other, gained := gainedBy[record.Listed.DataStoreSchema]
 			if gained && other != t.Name && t.VerdictOf(record).Returns() {

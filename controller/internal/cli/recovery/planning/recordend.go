@@ -20,13 +20,13 @@ const (
 
 // compareRecordEnds points out the etcds whose record ends well before the others'. A mirror also keeps the last copy
 // of a tenant that was deleted on purpose.
-func (o *Options) compareRecordEnds(tenants []*EtcdPlan, newestSnapshot time.Time) {
+func (o *Options) compareRecordEnds(etcds []*EtcdPlan, newestSnapshot time.Time) {
 	newest := newestSnapshot
-	for _, t := range tenants {
+	for _, t := range etcds {
 		newest = state.Later(newest, t.RecordEnd)
 	}
 
-	for _, t := range tenants {
+	for _, t := range etcds {
 		if t.RecordEnd.IsZero() || !t.StartsRestore() {
 			continue
 		}

@@ -239,7 +239,7 @@ func (p *Planner) readDeleted(ctx context.Context, t *EtcdPlan, request state.Re
 			"recover it first, with -n %s", t.child, t.Name.Namespace)
 	}
 	// An earlier recovery of the whole etcd has nothing to do with this one.
-	t.Job = nil
+	t.EarlierJob = nil
 	t.Restored = false
 
 	for _, record := range t.Records {

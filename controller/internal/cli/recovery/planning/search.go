@@ -28,9 +28,9 @@ const (
 )
 
 // searchSnapshots looks for the snapshots that the chosen states are compared with. It notes where it cannot look.
-func (p *Planner) searchSnapshots(ctx context.Context, tenants []*EtcdPlan) {
+func (p *Planner) searchSnapshots(ctx context.Context, etcds []*EtcdPlan) {
 	p.out.Progressf("Looking for newer snapshots…")
-	since := namespacesToSearch(tenants)
+	since := namespacesToSearch(etcds)
 	if !p.AllNamespaces {
 		p.noteUnsearched("other namespaces in the source", p.searchSource(ctx, since))
 	}
@@ -61,7 +61,7 @@ func (p *Planner) noteUnsearched(place string, err error) {
 
 // namespacesToSearch returns the namespaces of the etcds and their control planes, with their ancestors. Each has the
 // time of the oldest state that it concerns.
-func namespacesToSearch(tenants []*EtcdPlan) map[string]time.Time {
+func namespacesToSearch(etcds []*EtcdPlan) map[string]time.Time {
 	since := map[string]time.Time{}
 	add := func(namespace string, s *state.State) {
 		for _, name := range append(tenancy.Ancestors(namespace), namespace) {
@@ -70,7 +70,7 @@ func namespacesToSearch(tenants []*EtcdPlan) map[string]time.Time {
 			}
 		}
 	}
-	for _, t := range tenants {
+	for _, t := range etcds {
 		if t.Snapshot != nil {
 			add(t.Name.Namespace, &t.State)
 		}

@@ -55,7 +55,7 @@ func (t *EtcdPlan) dataWasMoved(cp *ControlPlane, successorCreated metav1.Time) 
 			continue
 		}
 		sinceSuccessorExists := !entry.At.Before(&successorCreated)
-		sinceRecovery := !entry.At.Before(&t.Job.CreationTimestamp)
+		sinceRecovery := !entry.At.Before(&t.EarlierJob.CreationTimestamp)
 		if sinceSuccessorExists && sinceRecovery {
 			return true
 		}
@@ -84,6 +84,6 @@ func (t *EtcdPlan) wasRestoredAlone(cp *ControlPlane, controlPlane types.UID) bo
 	}
 	return slices.ContainsFunc(clusterspec.History(t.Cluster), func(entry clusterspec.HistoryEntry) bool {
 		returnedLater := !t.KeepsRunning && entry.Job == cp.record.LiveJob
-		return returnedLater || strings.HasPrefix(entry.Job, t.MoveJobPrefix(t.Job, cp, controlPlane))
+		return returnedLater || strings.HasPrefix(entry.Job, t.MoveJobPrefix(t.EarlierJob, cp, controlPlane))
 	})
 }

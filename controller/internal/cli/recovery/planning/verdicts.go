@@ -159,11 +159,11 @@ func (t *EtcdPlan) adviseStatesWithDeletions() {
 
 // Omissions returns the control planes that the run does not try to bring back, sorted by name. It adds those of the
 // source's newest snapshots that no plan accounts for.
-func (p *Planner) Omissions(tenants []*EtcdPlan) []Omission {
+func (p *Planner) Omissions(etcds []*EtcdPlan) []Omission {
 	var omitted []Omission
 	remaining := maps.Clone(p.recorded)
 	refused := map[client.ObjectKey]bool{}
-	for _, t := range tenants {
+	for _, t := range etcds {
 		refused[t.Name] = t.Refused()
 		maps.DeleteFunc(remaining, func(name client.ObjectKey, _ *importer.Item) bool {
 			return t.KeepsRunning && hasName(t.users, name)

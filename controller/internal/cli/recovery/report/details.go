@@ -17,7 +17,7 @@ func (r *Report) printField(label string, value any) {
 }
 
 // printDetails prints the snapshots and keys of one etcd. The table has the actions.
-func (r *Report) printDetails(t *execution.Tenant) {
+func (r *Report) printDetails(t *execution.Etcd) {
 	r.Notef("\n%s\n", t.Name)
 	if t.Snapshot != nil && !t.KeepsRunning {
 		age := terminal.Age(r.Now, t.Snapshot.TakenAt)

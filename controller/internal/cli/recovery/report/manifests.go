@@ -20,7 +20,7 @@ func (r *Report) printManifests() error {
 	if r.Full {
 		return nil
 	}
-	for _, t := range r.Tenants {
+	for _, t := range r.Etcds {
 		if t.Err != nil && !r.DryRun {
 			continue
 		}
@@ -57,7 +57,7 @@ func (r *Report) printCommented(value any) error {
 }
 
 // printControlPlane prints one YAML document: the control plane's manifest, or comments that say what to do instead.
-func (r *Report) printControlPlane(t *execution.Tenant, cp *planning.ControlPlane) error {
+func (r *Report) printControlPlane(t *execution.Etcd, cp *planning.ControlPlane) error {
 	r.Printf("---\n")
 	r.commentf("Control plane %s, on etcd %s.", cp.Name, t.Name)
 	if r.DryRun {
@@ -167,7 +167,7 @@ func (r *Report) printCozystackApplication(cp *planning.ControlPlane) error {
 }
 
 // printRelease prints the etcd's values and its HelmRelease, for an administrator who installs the etcd manually.
-func (r *Report) printRelease(t *execution.Tenant) error {
+func (r *Report) printRelease(t *execution.Etcd) error {
 	if release := t.Document.Release; release != nil {
 		r.Printf("---\n")
 		r.commentf("The values of etcd %s, for chart %s %s:", t.Name, release.Chart, release.ChartVersion)

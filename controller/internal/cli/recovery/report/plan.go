@@ -34,7 +34,7 @@ func (r *Report) PrintPlan() {
 	}
 
 	var warnings notes
-	for _, t := range r.Tenants {
+	for _, t := range r.Etcds {
 		if !r.Brief() {
 			r.printDetails(t)
 			continue
@@ -50,7 +50,7 @@ func (r *Report) PrintPlan() {
 	for _, place := range r.Unsearched {
 		r.Notef("\nCould not look for newer snapshots in %s\n", place)
 	}
-	if slices.ContainsFunc(r.Tenants, (*execution.Tenant).Recoverable) {
+	if slices.ContainsFunc(r.Etcds, (*execution.Etcd).Recoverable) {
 		r.printConsequences()
 	}
 }
@@ -59,7 +59,7 @@ func (r *Report) PrintPlan() {
 func (r *Report) countSubjects() string {
 	etcds := 0
 	controlPlanes := 0
-	for _, t := range r.Tenants {
+	for _, t := range r.Etcds {
 		if !t.KeepsRunning {
 			etcds++
 		}
@@ -73,7 +73,7 @@ func (r *Report) countSubjects() string {
 
 func (r *Report) planOverview() *overview {
 	o := r.newOverview(r.describePlan)
-	for _, t := range r.Tenants {
+	for _, t := range r.Etcds {
 		for _, n := range t.Namespaces {
 			if n.Missing && t.HasTenants() && n.Tenant == nil {
 				o.fail(n.Name, "no copy has its Tenant: create it yourself")
@@ -83,7 +83,7 @@ func (r *Report) planOverview() *overview {
 	return o
 }
 
-func (r *Report) describePlan(t *execution.Tenant, cp *planning.ControlPlane) (action, cause string) {
+func (r *Report) describePlan(t *execution.Etcd, cp *planning.ControlPlane) (action, cause string) {
 	if cp == nil {
 		if t.Restored {
 			return "already restored", ""
@@ -125,7 +125,7 @@ func (r *Report) describePlan(t *execution.Tenant, cp *planning.ControlPlane) (a
 // plannedChanges names everything that the run creates or changes besides the control planes.
 func (r *Report) plannedChanges() notes {
 	var changes notes
-	for _, t := range r.Tenants {
+	for _, t := range r.Etcds {
 		if !t.Recoverable() {
 			continue
 		}
@@ -149,7 +149,7 @@ func (r *Report) plannedChanges() notes {
 		case t.Restored:
 			changes.add(t.Name, "already restored. To restore it again, delete its RestoreJob, and use --overwrite-etcd")
 		case t.Resumed():
-			changes.add(t.Name, "follow RestoreJob "+t.Job.Name+" of an earlier run")
+			changes.add(t.Name, "follow RestoreJob "+t.EarlierJob.Name+" of an earlier run")
 		case t.HasData():
 			changes.add(t.Name, "it "+t.DescribeData()+": stop it, and replace its data")
 		}
@@ -160,7 +160,7 @@ func (r *Report) plannedChanges() notes {
 	return changes
 }
 
-func (r *Report) addNamespaceChanges(changes *notes, t *execution.Tenant, n *planning.NamespacePlan) {
+func (r *Report) addNamespaceChanges(changes *notes, t *execution.Etcd, n *planning.NamespacePlan) {
 	newLabels := maps.Clone(n.NewLabels)
 	switch {
 	case !n.Missing:
@@ -191,10 +191,10 @@ func (r *Report) printConsequences() {
 		r.Notef(", disks, addresses, other applications, and the Secrets that tenants mounted")
 	}
 	r.Notef(".\n")
-	replaysLog := func(t *execution.Tenant) bool {
+	replaysLog := func(t *execution.Etcd) bool {
 		return slices.ContainsFunc(t.States(), func(s *state.State) bool { return s.Position.DiffersFromBase() })
 	}
-	if slices.ContainsFunc(r.Tenants, replaysLog) {
+	if slices.ContainsFunc(r.Etcds, replaysLog) {
 		r.Notef("A restore with a change log also drops the keys that have an etcd lease, such as Events.\n")
 	}
 	r.Notef("Downtime: nothing that is in use is stopped, unless a line above says so.\n")
@@ -212,7 +212,7 @@ func (r *Report) printConsequences() {
 			"It then gets new copies, and its retention deletes old ones.\n", r.Mirror)
 	case r.MirrorReadOnly:
 		r.Notef("BackupMirror %s stays read-only, because only a run with -A changes it.\n", r.Mirror)
-	case r.AllNamespaces && slices.ContainsFunc(r.Tenants, (*execution.Tenant).StartsRestore):
+	case r.AllNamespaces && slices.ContainsFunc(r.Etcds, (*execution.Etcd).StartsRestore):
 		r.Notef("%s BackupMirror %s is writable, so its retention deletes copies, and no other writer is noticed. "+
 			"In a new cluster, set its spec.readOnly first.\n", terminal.Yellow("Warning:"), r.Mirror)
 	}

@@ -16,7 +16,7 @@ type Printer struct {
 }
 
 // Reportf prints one line about an etcd. It uses stderr, because stdout is for the manifests.
-func (p Printer) Reportf(t *execution.Tenant, format string, args ...any) {
+func (p Printer) Reportf(t *execution.Etcd, format string, args ...any) {
 	p.Notef("%s: "+format+"\n", append([]any{t.Name}, args...)...)
 }
 
@@ -29,7 +29,7 @@ func (p Printer) Brief() bool {
 }
 
 // PrintJobResult prints the final message of a RestoreJob. In a summary, each warning gets its own line.
-func (p Printer) PrintJobResult(t *execution.Tenant, message string) {
+func (p Printer) PrintJobResult(t *execution.Etcd, message string) {
 	message = predecessorWarning.ReplaceAllString(message, "")
 	if !p.Brief() {
 		p.Reportf(t, "%s", message)

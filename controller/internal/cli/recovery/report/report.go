@@ -26,7 +26,7 @@ type Report struct {
 	// PrivateKeySecret is where the controller gets the key of a mirror.
 	PrivateKeySecret client.ObjectKey
 
-	Tenants   []*execution.Tenant
+	Etcds     []*execution.Etcd
 	Omissions []planning.Omission
 	Advice    []planning.Advice
 	// Unsearched are the places that may have newer snapshots, each with the cause.

@@ -21,8 +21,8 @@ func (r *Report) PrintResult() error {
 	if r.MirrorErr != nil {
 		r.Notef("\nBackupMirror %s %s: %s\n", r.Mirror, terminal.Red("stays read-only"), command.Explain(r.MirrorErr))
 	}
-	lacksPlans := func(t *execution.Tenant) bool { return t.Recoverable() && !t.KeepsRunning }
-	if !r.Full && !r.Rehearse && slices.ContainsFunc(r.Tenants, lacksPlans) {
+	lacksPlans := func(t *execution.Etcd) bool { return t.Recoverable() && !t.KeepsRunning }
+	if !r.Full && !r.Rehearse && slices.ContainsFunc(r.Etcds, lacksPlans) {
 		r.Notef("\nPlans were not recovered. Create them again, or no further backups are taken.\n")
 	}
 	if !result.failed && r.MirrorErr == nil {
@@ -53,7 +53,7 @@ func (r *Report) EndWithPlan() error {
 	return err
 }
 
-func (r *Report) describeResult(t *execution.Tenant, cp *planning.ControlPlane) (text, cause string) {
+func (r *Report) describeResult(t *execution.Etcd, cp *planning.ControlPlane) (text, cause string) {
 	switch {
 	case cp == nil, !r.Full:
 		text = "recovered"
@@ -77,7 +77,7 @@ func (r *Report) describeResult(t *execution.Tenant, cp *planning.ControlPlane) 
 	return text, cmp.Or(whyLeftOut(t, cp), t.WhyLacksData(cp), t.Outcome(cp).WhyNotServing, cp.WhyOutdated)
 }
 
-func whyLeftOut(t *execution.Tenant, cp *planning.ControlPlane) string {
+func whyLeftOut(t *execution.Etcd, cp *planning.ControlPlane) string {
 	if !cp.LeftOut {
 		return ""
 	}
@@ -88,7 +88,7 @@ func whyLeftOut(t *execution.Tenant, cp *planning.ControlPlane) string {
 // resultNotes returns what a user should know of the recovered etcds, although it does not fail the command.
 func (r *Report) resultNotes() notes {
 	var n notes
-	for _, t := range r.Tenants {
+	for _, t := range r.Etcds {
 		if !r.Full || !t.Recoverable() {
 			continue
 		}

@@ -67,12 +67,12 @@ type overview struct {
 
 // describer says what happens to a control plane of a recoverable etcd, and why that is not enough. cp is nil for an
 // etcd that has none.
-type describer func(t *execution.Tenant, cp *planning.ControlPlane) (text, cause string)
+type describer func(t *execution.Etcd, cp *planning.ControlPlane) (text, cause string)
 
 func (r *Report) newOverview(describe describer) *overview {
 	o := &overview{}
-	byName := map[client.ObjectKey]*execution.Tenant{}
-	for _, t := range r.Tenants {
+	byName := map[client.ObjectKey]*execution.Etcd{}
+	for _, t := range r.Etcds {
 		byName[t.Name] = t
 		o.addEtcdCauses(t)
 		for _, cp := range t.ControlPlanes {
@@ -115,7 +115,7 @@ func (r *Report) newOverview(describe describer) *overview {
 	return o
 }
 
-func (o *overview) addEtcdCauses(t *execution.Tenant) {
+func (o *overview) addEtcdCauses(t *execution.Etcd) {
 	for _, question := range t.Questions {
 		o.causes.add(t.Name, question)
 	}
@@ -138,7 +138,7 @@ func (o *overview) addEtcdCauses(t *execution.Tenant) {
 }
 
 // problemsOf returns what cannot return in a namespace, or has not returned.
-func problemsOf(t *execution.Tenant, namespace string) []string {
+func problemsOf(t *execution.Etcd, namespace string) []string {
 	if n := t.Namespace(namespace); n != nil && n.Problem != "" {
 		return append([]string{n.Problem}, t.Problems[namespace]...)
 	}
@@ -151,7 +151,7 @@ func (o *overview) fail(subject any, cause string) {
 }
 
 // add adds the row of a control plane that is to return, or of an etcd if cp is nil.
-func (o *overview) add(name client.ObjectKey, t *execution.Tenant, cp *planning.ControlPlane, describe describer) {
+func (o *overview) add(name client.ObjectKey, t *execution.Etcd, cp *planning.ControlPlane, describe describer) {
 	line := row{name: name}
 	recovered := &t.State
 	if cp != nil {
@@ -184,7 +184,7 @@ func (o *overview) add(name client.ObjectKey, t *execution.Tenant, cp *planning.
 	o.rows = append(o.rows, line)
 }
 
-func describeRefusal(t *execution.Tenant) string {
+func describeRefusal(t *execution.Etcd) string {
 	switch {
 	case len(t.Questions) > 0:
 		return needsDecision
@@ -226,7 +226,7 @@ func (r *Report) printNotes(label any, n notes) {
 // joinSubjects lists names. It shortens the list of all etcds that are recovered, or of their namespaces.
 func (r *Report) joinSubjects(subjects []string) string {
 	var etcds, namespaces []string
-	for _, t := range r.Tenants {
+	for _, t := range r.Etcds {
 		if t.Recoverable() {
 			etcds = append(etcds, t.Name.String())
 			namespaces = append(namespaces, t.Name.Namespace)

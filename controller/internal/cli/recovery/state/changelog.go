@@ -142,7 +142,7 @@ func (s *State) handleUnusableLog(err error) error {
 // specs the control planes get. The position is kept even if the log has failed an audit since, because the keys must
 // match the restored data. After an error, there is no position.
 func (r Reader) resumePosition(ctx context.Context, s *State) error {
-	revision := recoveryRevisionOf(s.request.Job)
+	revision := recoveryRevisionOf(s.request.EarlierJob)
 	if revision == 0 {
 		return nil
 	}

@@ -23,9 +23,9 @@ type Comparison struct {
 
 	// Standby means that this cluster may have run beside the one that has written the source.
 	Standby bool
-	// Job has restored the etcd in an earlier run, or is nil. JobNames has all RestoreJobs of its namespace.
-	Job      *backupsv1alpha1.RestoreJob
-	JobNames []string
+	// EarlierJob has restored the etcd in an earlier run, or is nil. JobNames has all RestoreJobs of its namespace.
+	EarlierJob *backupsv1alpha1.RestoreJob
+	JobNames   []string
 }
 
 // findNewer returns the newest snapshot that speaks against a state, or nil. It checks the choice of that state, and so
@@ -72,10 +72,10 @@ func (s *State) counts(c Comparison, seen *Sighting) bool {
 	}
 
 	local := c.local[seen.clusterUID] || slices.Contains(s.request.OwnClusters, seen.clusterUID)
-	afterEarlierRun := c.Job != nil && !seen.takenAt.Before(c.Job.CreationTimestamp.Time)
+	afterEarlierRun := c.EarlierJob != nil && !seen.takenAt.Before(c.EarlierJob.CreationTimestamp.Time)
 	if local && afterEarlierRun {
 		// The etcd keeps those data, unless a control plane that has served is restored again.
-		return !c.WholeEtcd && !NoteOf(c.Job).OnlyRehearsed()
+		return !c.WholeEtcd && !NoteOf(c.EarlierJob).OnlyRehearsed()
 	}
 	ofStandby := c.Standby && local && !c.inSource[seen.clusterUID]
 	return !ofStandby

@@ -26,7 +26,7 @@ func (s *State) chooseSnapshot() error {
 	if s.Snapshot = s.resumedSnapshot(); s.Snapshot != nil {
 		return nil
 	}
-	s.request.Job = nil
+	s.request.EarlierJob = nil
 	var err error
 	s.Snapshot, err = s.newestCandidate()
 	return err
@@ -36,18 +36,18 @@ func (s *State) chooseSnapshot() error {
 // not be a candidate: it can be the empty base of a change log, or a flawed snapshot that the user has named.
 func (s *State) resumedSnapshot() *importer.Item {
 	request := s.request
-	if request.Job == nil {
+	if request.EarlierJob == nil {
 		return nil
 	}
 	if request.Current {
-		return snapshotOfJob(s.snapshots, request.Job.Name)
+		return snapshotOfJob(s.snapshots, request.EarlierJob.Name)
 	}
 	allowed := s.snapshots
 	if request.backupNamed() || request.To != "" {
 		allowed = filterSnapshots(allowed, request.allows)
 	}
-	snapshot := snapshotOfJob(s.request.inNamedLineages(allowed), request.Job.Name)
-	if snapshot == nil || !jobMatchesFlags(request.Job.Name, snapshot, request.To, request.backupNamed()) {
+	snapshot := snapshotOfJob(s.request.inNamedLineages(allowed), request.EarlierJob.Name)
+	if snapshot == nil || !jobMatchesFlags(request.EarlierJob.Name, snapshot, request.To, request.backupNamed()) {
 		return nil
 	}
 	return snapshot

@@ -28,7 +28,7 @@ func (s *State) acceptsUnreadable(snapshots []*importer.Item) bool {
 		return true
 	}
 	if s.note().OnlyRehearsed() {
-		return describeRefusedAfter(snapshots, s.request.Job.CreationTimestamp.Time) == ""
+		return describeRefusedAfter(snapshots, s.request.EarlierJob.CreationTimestamp.Time) == ""
 	}
 	return s.OfEarlierRun()
 }

@@ -34,7 +34,7 @@ func lastIntact(
 // ownState starts the state of one control plane at its last intact snapshot, which is nil if there is none.
 func (s *State) ownState(cp backupstrategy.ManifestControlPlane, choice Choice) *State {
 	own := &State{request: s.request, snapshots: s.snapshots, logs: s.logs, lineageChosen: s.lineageChosen}
-	own.request.Job = nil
+	own.request.EarlierJob = nil
 	own.request.Choice = choice
 	own.request.Scoped = true
 	own.controlPlane = new(NameOf(cp))

@@ -73,7 +73,7 @@ func (s *State) note() Note {
 	if !s.OfEarlierRun() {
 		return Note{}
 	}
-	return NoteOf(s.request.Job)
+	return NoteOf(s.request.EarlierJob)
 }
 
 // endsRehearsal reports whether this is a real recovery, and only a rehearsal has restored the etcd so far.
@@ -92,7 +92,7 @@ func (s *State) lastLiveJob(controlPlane types.UID) *backupsv1alpha1.RestoreJob 
 	for _, job := range s.request.LiveJobs {
 		matches := controlPlane != "" && NoteOf(job).Child.UID == controlPlane
 		stays := s.request.KeepsRunning
-		if etcdJob := s.request.Job; s.continuesEarlierRun() {
+		if etcdJob := s.request.EarlierJob; s.continuesEarlierRun() {
 			// Earlier releases gave such a job no note.
 			matches = matches || strings.HasPrefix(job.Name, SuccessorJobPrefix(string(etcdJob.UID), controlPlane))
 			stays = !job.CreationTimestamp.Before(&etcdJob.CreationTimestamp)
@@ -180,7 +180,7 @@ type earlierRestore struct {
 
 // readEarlierRun reads what the request's job restores, and where the source ends now.
 func (r Reader) readEarlierRun(ctx context.Context, s *State) error {
-	job := s.request.Job
+	job := s.request.EarlierJob
 	if job == nil {
 		return nil
 	}
@@ -201,7 +201,7 @@ func (r Reader) readEarlierRun(ctx context.Context, s *State) error {
 // compareEarlierRun compares what an earlier run has restored with the source. If another cluster has added data since,
 // that restore no longer counts, unless the flags ask for its very state.
 func (s *State) compareEarlierRun() error {
-	job := s.request.Job
+	job := s.request.EarlierJob
 	restored := s.earlier.snapshot
 	if s.request.Current && restored == nil {
 		return fmt.Errorf("no earlier run has restored it from a snapshot that the source still has: leave out %s",
@@ -236,7 +236,7 @@ func (s *State) compareEarlierRun() error {
 	if restored != nil && s.request.HasData {
 		s.offer(KeepCurrent, Choice{Current: true})
 	}
-	s.request.Job = nil
+	s.request.EarlierJob = nil
 	s.snapshots = s.foreignSnapshots()
 	return nil
 }
@@ -267,13 +267,13 @@ func (s *State) sourceHasGained() bool {
 		return true
 	}
 	// An idle etcd gets new snapshots of the same data. An empty one is restored again for its new Tenants and Plans.
-	sameData := s.End.holds(restored.Lineage, cmp.Or(recoveryRevisionOf(s.request.Job), restored.Revision()))
+	sameData := s.End.holds(restored.Lineage, cmp.Or(recoveryRevisionOf(s.request.EarlierJob), restored.Revision()))
 	return !sameData || s.End.revision == initialRevision
 }
 
 // confirmedEnd returns where the source ended when the user confirmed the earlier restore.
 func (s *State) confirmedEnd() time.Time {
-	return cmp.Or(NoteOf(s.request.Job).SourceEnd, s.request.Job.CreationTimestamp.Time)
+	return cmp.Or(NoteOf(s.request.EarlierJob).SourceEnd, s.request.EarlierJob.CreationTimestamp.Time)
 }
 
 // Origin identifies the state across runs. A time counts as it was typed, because one such as "10m ago" moves.

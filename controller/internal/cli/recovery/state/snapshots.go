@@ -106,13 +106,14 @@ func (r Reader) addOwnBackups(ctx context.Context, s *State) error {
 func (r Reader) listOwnBackups(ctx context.Context, request Request) ([]*importer.Item, error) {
 	var own []*importer.Item
 	err := command.Each(ctx, r.Client, &backupsv1alpha1.BackupList{}, func(backup *backupsv1alpha1.Backup) {
-		sinceRecovery := request.Job != nil && !backup.CreationTimestamp.Before(&request.Job.CreationTimestamp)
+		earlier := request.EarlierJob
+		sinceRecovery := earlier != nil && !backup.CreationTimestamp.Before(&earlier.CreationTimestamp)
 		item := r.Source.Uncopied(backup)
 		if item == nil || sinceRecovery || item.Application != request.Etcd.Name {
 			return
 		}
 		// Only a restore shows whether the primary store still has the snapshot.
-		if job := request.FailedJobs[backup.Name]; job != "" && request.Job == nil {
+		if job := request.FailedJobs[backup.Name]; job != "" && earlier == nil {
 			item.Outcome = importer.Refused
 			item.Problem = "only this cluster has it, and its restore has failed. To try again, delete RestoreJob " + job
 		}

@@ -55,8 +55,8 @@ type Request struct {
 	Rehearsal bool
 	// Scoped means that a suggested flag must name the etcd, because the command covers others too.
 	Scoped bool
-	// Job is the RestoreJob of an earlier run, if that is running or has created the current cluster.
-	Job *backupsv1alpha1.RestoreJob
+	// EarlierJob is the RestoreJob of an earlier run, if that is running or has created the current cluster.
+	EarlierJob *backupsv1alpha1.RestoreJob
 	// LiveJobs are the earlier runs' RestoreJobs of single control planes, without the failed ones.
 	LiveJobs []*backupsv1alpha1.RestoreJob
 	// FailedJobs has the names of the earlier runs' failed RestoreJobs, by the name of their Backup.
@@ -80,7 +80,7 @@ type State struct {
 	snapshots []*importer.Item
 	// logs is this cluster's record of the etcd's change logs. It is empty in a new cluster.
 	logs logstate.State
-	// earlier is what has been read of the request's Job.
+	// earlier is what has been read of the request's EarlierJob.
 	earlier earlierRestore
 	// writtenInLog has the empty snapshots to which a change log adds data, or may do so.
 	writtenInLog []*importer.Item
@@ -223,9 +223,9 @@ func (s *State) dropSnapshots() {
 	}
 }
 
-// OfEarlierRun reports whether the state is the one that the request's Job restores.
+// OfEarlierRun reports whether the state is the one that the request's EarlierJob restores.
 func (s *State) OfEarlierRun() bool {
-	return s.request.Job != nil
+	return s.request.EarlierJob != nil
 }
 
 // Revision returns a revision that the state has reached, or 0 if none is recorded.

@@ -16,7 +16,7 @@ func TestARepeatedRunReportsTheTimeOfTheFirst(t *testing.T) {
 	reportedAfter := func(note Note) time.Time {
 		job := &backupsv1alpha1.RestoreJob{}
 		require.NoError(t, note.setOn(job))
-		s := State{request: Request{Job: job}, Snapshot: &importer.Item{}, Position: &Position{}}
+		s := State{request: Request{EarlierJob: job}, Snapshot: &importer.Item{}, Position: &Position{}}
 		s.Position.Time = lastWrite
 		return s.ReportedTime()
 	}
@@ -31,7 +31,7 @@ func TestAnUnreadEndOfTheSourceIsNotReportedLater(t *testing.T) {
 	job := &backupsv1alpha1.RestoreJob{}
 	withoutEnd := Note{Newest: true}
 	require.NoError(t, withoutEnd.setOn(job))
-	s := State{request: Request{Job: job}, Snapshot: snapshot, End: End{Time: snapshot.TakenAt.Add(time.Hour)}}
+	s := State{request: Request{EarlierJob: job}, Snapshot: snapshot, End: End{Time: snapshot.TakenAt.Add(time.Hour)}}
 
 	const rehearsal = false
 	require.NoError(t, s.Annotate(job, rehearsal))
