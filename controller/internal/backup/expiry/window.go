@@ -45,7 +45,9 @@ func (e *evaluator) noteWindowStart(candidate Candidate, verdict Verdict) {
 	if candidate.isRunOf(e.plan) {
 		e.nextRun = candidate.TakenAt
 	}
-	// A run that a shorter maxAge deletes within othersMaxAge never takes the place of a manual Backup.
+	// A manual Backup expires once a newer Backup is older than othersMaxAge, and so can start that window instead.
+	// If maxAge is shorter than othersMaxAge, a scheduled Backup is deleted before it gets that old. It must not count
+	// as that newer Backup, or nothing would be left from before the window.
 	if !verdict.expiredBy(candidate.TakenAt.Add(e.policy.OthersMaxAge)) {
 		e.nextBackup = candidate.TakenAt
 	}

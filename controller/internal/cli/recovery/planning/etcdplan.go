@@ -24,7 +24,8 @@ type EtcdPlan struct {
 	mayKeepRunning bool
 	// child is the selected namespace, if the etcd is an ancestor's.
 	child string
-	// superseded means that another etcd had one of its control planes after the end of its record.
+	// superseded means that one of its control planes was on another etcd after this etcd's last snapshot or logged
+	// write. That happens if a tenant gives up its own etcd, and its control planes continue on an ancestor's.
 	superseded bool
 	observed
 	relatedObjects

@@ -28,14 +28,16 @@ type Comparison struct {
 	JobNames   []string
 }
 
-// findNewer returns the newest snapshot that speaks against a state, or nil. It checks the choice of that state, and so
-// uses nothing of how that was made.
+// findNewer returns the newest snapshot that may have data which the state lacks, or nil. The code that chose the state
+// may have overlooked a snapshot, such as one in another store. So findNewer does not repeat that choice, but compares
+// the state's time with the times of all snapshots that were seen.
 func (s *State) findNewer(c Comparison) *Sighting {
 	var newest *Sighting
 	for _, seen := range c.byFile {
 		ofEtcd := c.WholeEtcd && seen.Etcd == s.request.Etcd
 		related := ofEtcd || slices.ContainsFunc(c.ControlPlanes, seen.Holds)
-		// This one must not hide the safety snapshot before it.
+		// A live restore takes a safety snapshot, and a Backup during its writes is then half restored. If that Backup
+		// counted as the newest, the user would not be told of the restore. So it counts only if it follows the state.
 		olderHalfRestored := seen.flaw == goodstate.HalfRestored && !seen.takenAt.After(s.ReportedTime())
 		if !related || olderHalfRestored || !s.counts(c, seen) {
 			continue

@@ -81,7 +81,9 @@ func (s *State) choiceFor(c *Record, existing types.UID) Choice {
 // completeDeletion adds what the snapshots and the user's choice say about a control plane's deletion.
 func (s *State) completeDeletion(c *Record, own *State) {
 	if c.Deleted == nil && own.request.fixed() {
-		// The etcd's state has other data than those that the user wants, such as a successor's.
+		// The etcd's state has a control plane of this name, but the user has named another time or Backup for it. For
+		// example, it was recreated empty, and the user wants the previous one. It is then treated as deleted, so that
+		// it gets that state by a live restore.
 		c.Deleted = &Deleted{}
 	}
 	if c.Deleted != nil {
