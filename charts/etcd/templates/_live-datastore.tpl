@@ -13,11 +13,11 @@
   {{- if and (eq $owner "/") (not (contains (printf ".%s.svc" .Release.Namespace) $endpoints)) -}}
     {{- fail (printf "dataStore.name: DataStore %q already exists and points to %s; %s" $name $endpoints (include "etcd.live.dataStoreTaken" .)) -}}
   {{- end -}}
-  {{- $hint := "it stays until no TenantControlPlane uses it; delete or move those first" -}}
+  {{- /* A deleted DataStore keeps working for as long as control planes use it, and their etcd must stay open to changes. */}}
   {{- if not (dig "status" "usedBy" list $store) -}}
-    {{- $hint = printf "wait a moment. If it stays, Kamaji is older than 26.4.4 and does not finalize an unused DataStore. If no TenantControlPlane refers to it, run kubectl patch datastore %s --type=json -p '[{\"op\":\"remove\",\"path\":\"/metadata/finalizers\"}]'" $name -}}
+    {{- $hint := printf "wait a moment. If it stays, Kamaji is older than 26.4.4 and does not finalize an unused DataStore. If no TenantControlPlane refers to it, run kubectl patch datastore %s --type=json -p '[{\"op\":\"remove\",\"path\":\"/metadata/finalizers\"}]'" $name -}}
+    {{- include "etcd.live.terminating" (dict "kind" "DataStore" "object" $store "hint" $hint) -}}
   {{- end -}}
-  {{- include "etcd.live.terminating" (dict "kind" "DataStore" "object" $store "hint" $hint) -}}
 {{- end -}}
 {{- end }}
 

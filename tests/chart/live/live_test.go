@@ -49,6 +49,7 @@ func TestChartOnARealAPIServer(t *testing.T) {
 		"foreign DataStore":     refusesAnotherTenantsDataStore,
 		"narrow Role":           needsOnlyARoleForItsOwnKinds,
 		"terminating DataStore": refusesTerminatingObjects,
+		"deleted DataStore":     upgradesWhileADeletedDataStoreIsInUse,
 		"precreated Secrets":    fillsPrecreatedSecrets,
 		"DataStore is ready":    dataStoreIsReadyWithDefaultValues,
 		"leftover Secrets":      reinstallsOverLeftovers,
@@ -202,7 +203,7 @@ func refusesAnotherTenantsDataStore(t *testing.T, f *fixture) {
 	f.install(t, other, ecdsa(nil))
 }
 
-// An install would patch a terminating object, such as a DataStore that a TenantControlPlane still uses, and lose it a moment later.
+// An install would patch a terminating object, such as a DataStore that no TenantControlPlane uses, and lose it a moment later.
 func refusesTerminatingObjects(t *testing.T, f *fixture) {
 	const ns = "held"
 	f.install(t, ns, ecdsa(nil))
@@ -227,15 +228,31 @@ func refusesTerminatingObjects(t *testing.T, f *fixture) {
 	require.ErrorContains(t, err, "kubectl patch datastore held", "older Kamaji versions do not finalize an unused DataStore")
 
 	require.NoError(t, f.Client.Get(t.Context(), client.ObjectKey{Name: ns}, store))
-	store.Status.UsedBy = []string{ns + "/one"}
-	require.NoError(t, f.Client.Status().Update(t.Context(), store))
-	_, err = f.helm.Install(t.Context(), ns, "etcd", dir(), ecdsa(nil))
-	require.ErrorContains(t, err, "delete or move those first")
-
-	require.NoError(t, f.Client.Get(t.Context(), client.ObjectKey{Name: ns}, store))
 	store.Finalizers = nil
 	require.NoError(t, f.Client.Update(t.Context(), store))
 	f.install(t, ns, ecdsa(nil))
+}
+
+// A refused uninstall has deleted the DataStore, and no rollback can undo that.
+func upgradesWhileADeletedDataStoreIsInUse(t *testing.T, f *fixture) {
+	const ns = "still-used"
+	ctx := t.Context()
+	f.install(t, ns, ecdsa(nil))
+	store := &kamajiv1alpha1.DataStore{ObjectMeta: metav1.ObjectMeta{Name: ns}}
+	held := mergePatch{"metadata": values{"finalizers": []string{"kamaji.clastix.io/TenantControlPlane"}}}
+	require.NoError(t, f.Client.Patch(ctx, store, held))
+	store.Status.UsedBy = []string{ns + "/one"}
+	require.NoError(t, f.Client.Status().Update(ctx, store))
+	require.NoError(t, f.Client.Delete(ctx, store))
+
+	moreMemory := ecdsa(values{"resources": values{"memory": "1Gi"}})
+	require.NoError(t, f.upgrade(t, ns, moreMemory))
+	require.Equal(t, "1Gi", f.cluster(t, ns).Spec.Resources.Limits.Memory().String())
+
+	require.NoError(t, f.Client.Patch(ctx, store, mergePatch{"metadata": values{"finalizers": nil}}))
+	require.True(t, f.absent(ctx, "", store, ns))
+	require.NoError(t, f.upgrade(t, ns, moreMemory))
+	require.False(t, f.absent(ctx, "", store, ns), "the next upgrade recreates it")
 }
 
 // The Secrets exist before the DataStore and cert-manager fills them. Neither an upgrade nor a reinstall overwrites them.
