@@ -14,10 +14,17 @@ true
 {{- end -}}
 {{- end }}
 
-{{/* Helm does not patch an EtcdCluster when it adopts it again, so other changes in that upgrade would never be applied. */}}
+{{/* Disabling GitOps mode deletes the Etcd, and returns its EtcdCluster to the release. */}}
 {{- define "etcd.live.gitopsDisabled" -}}
 {{- if and (not (.Values.gitops | default dict).enabled) (.Capabilities.APIVersions.Has "gitops.cozy-etcd.io/v1alpha1/Etcd") -}}
-  {{- $spec := dig "spec" dict (lookup "gitops.cozy-etcd.io/v1alpha1" "Etcd" .Release.Namespace (include "etcd.name" .)) -}}
+  {{- $etcd := lookup "gitops.cozy-etcd.io/v1alpha1" "Etcd" .Release.Namespace (include "etcd.name" .) -}}
+  {{- $setting := dig "settings" "deletionPolicy" "" $etcd -}}
+  {{- $policy := dig "metadata" "annotations" "cozy-etcd.io/deletion-policy" "" $etcd | default $setting -}}
+  {{- if and (eq ($policy | trim | lower) "delete") (ne $setting "Keep") -}}
+    {{- fail (printf "gitops.enabled: it is switched off, which deletes the Etcd, whose deletion policy Delete would delete the data too; first run kubectl -n %s annotate etcds.gitops.cozy-etcd.io %s cozy-etcd.io/deletion-policy=Keep --overwrite" .Release.Namespace $etcd.metadata.name) -}}
+  {{- end -}}
+  {{- /* Helm does not patch an EtcdCluster when it adopts it again, so other changes in that upgrade would never be applied. */}}
+  {{- $spec := dig "spec" dict $etcd -}}
   {{- range $field, $value := include "etcd.cluster.spec" . | fromYaml -}}
     {{- $previous := get $spec $field -}}
     {{- if kindIs "map" $value -}}

@@ -44,6 +44,7 @@ func TestChartOnARealAPIServer(t *testing.T) {
 		"certificates":          issuesUsableCertificates,
 		"immutable fields":      refusesImmutableChanges,
 		"failed rollback":       followsTheREADMEAfterAFailedRollback,
+		"leaving GitOps mode":   leavesGitOpsModeOnlyWithThePolicyKeep,
 		"running versions":      checksRunningVersions,
 		"restored cluster":      upgradesARestoredCluster,
 		"foreign DataStore":     refusesAnotherTenantsDataStore,

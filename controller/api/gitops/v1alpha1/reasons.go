@@ -28,7 +28,7 @@ const (
 )
 
 // AnnotationAllowDeletion set to "true" on an Etcd or its EtcdCluster lets DeletionDelete delete a cluster that control
-// planes still use.
+// planes still use, or whose Helm release cannot be read.
 const AnnotationAllowDeletion = "cozy-etcd.io/allow-deletion"
 
 // AnnotationBackupClass on an Etcd names the BackupClass that stores the data while a commit recreates the cluster. It

@@ -39,6 +39,16 @@ func (rc *reconcileContext) patchFinalizer(ctx context.Context, addOrRemove func
 	return rc.Client.Patch(ctx, rc.etcd, patch, fieldOwner)
 }
 
+func awaitRelease(s Observed) Decision {
+	return wait(gitopsv1alpha1.Pending, gitopsv1alpha1.ReasonDeleting,
+		"EtcdCluster %q was not deleted, because its Helm release may still contain it: %s. "+
+			"To keep the cluster, annotate this Etcd with %s=%s. "+
+			"To delete it with its data, annotate it with %s=true",
+		s.Name, s.ReleaseError,
+		gitopsv1alpha1.AnnotationDeletionPolicy, gitopsv1alpha1.DeletionKeep,
+		gitopsv1alpha1.AnnotationAllowDeletion)
+}
+
 func waitWhileInUse(s Observed) Decision {
 	return wait(gitopsv1alpha1.Pending, gitopsv1alpha1.ReasonDataStoreInUse,
 		"EtcdCluster %q was not deleted: it holds the data of %s. Delete those TenantControlPlanes first. "+

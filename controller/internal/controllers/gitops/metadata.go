@@ -11,6 +11,7 @@ import (
 
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/helm"
 )
 
 // These annotations and their values keep Helm and Argo CD from deleting an object that they no longer render.
@@ -30,7 +31,7 @@ const argoLabelPrefix = "argocd.argoproj.io/"
 
 // helmOwnershipAnnotations tie an object to a Helm release. They are copied from the Etcd, so that the same release can
 // adopt the EtcdCluster if it later renders the cluster itself.
-var helmOwnershipAnnotations = []string{"meta.helm.sh/release-name", "meta.helm.sh/release-namespace"}
+var helmOwnershipAnnotations = []string{helm.AnnotationReleaseName, helm.AnnotationReleaseNamespace}
 
 // mirroredAnnotations are set on the EtcdCluster if, and only if, the Etcd has the annotation or the matching setting.
 var mirroredAnnotations = []string{

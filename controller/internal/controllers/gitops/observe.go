@@ -89,6 +89,7 @@ func (rc *reconcileContext) fillState(ctx context.Context) error {
 	if err := rc.observeRequests(ctx); err != nil {
 		return err
 	}
+	rc.observeRelease(ctx)
 	if err := rc.observeControlPlanes(ctx); err != nil {
 		return err
 	}

@@ -30,6 +30,8 @@ var Table = statemachine.Table[Observed, *reconcileContext, effects]{
 	{Name: "being deleted", When: func(s Observed) bool { return s.Deleting }, Rules: []rule{
 		statemachine.On("KeepCluster", Observed.hasUnusedFinalizer, removeFinalizer),
 		statemachine.On("AwaitRestoreToDelete", Observed.restoreBlocksDeletion, awaitRestore),
+		statemachine.On("LeaveToRelease", func(s Observed) bool { return s.ClusterInRelease }, removeFinalizer),
+		statemachine.On("ReleaseUnreadable", func(s Observed) bool { return s.ReleaseError != "" }, awaitRelease),
 		statemachine.On("InUse", Observed.controlPlanesBlockDeletion, waitWhileInUse),
 		statemachine.On("DeleteCluster", Observed.mustDeleteCluster, deleteCluster),
 		statemachine.On("AwaitDeletion", Observed.finalizerAwaitsCluster, awaitDeletion),

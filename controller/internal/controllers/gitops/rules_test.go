@@ -85,6 +85,18 @@ var examples = []struct {
 		verb:     statemachine.Wait,
 	},
 	{
+		name:     "deleted by a release that contains the cluster, which control planes use",
+		observed: healthy(deleted, func(s *Observed) { s.ClusterInRelease, s.InUse = true, "1 control plane" }),
+		rule:     "LeaveToRelease",
+		verb:     statemachine.Do,
+	},
+	{
+		name:     "deleted while its release cannot be read",
+		observed: healthy(deleted, func(s *Observed) { s.ReleaseError = "timeout" }),
+		rule:     "ReleaseUnreadable",
+		verb:     statemachine.Wait,
+	},
+	{
 		name:     "its cluster is being deleted",
 		observed: healthy(deleted, func(s *Observed) { s.Cluster.Deleting = true }),
 		rule:     "AwaitDeletion",

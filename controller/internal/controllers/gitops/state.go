@@ -14,6 +14,10 @@ type Observed struct {
 	HasFinalizer  bool
 	// Unreadable describes a field or annotation that cannot be parsed.
 	Unreadable string
+	// ClusterInRelease reports that the Helm release of a deleted Etcd contains the EtcdCluster.
+	ClusterInRelease bool
+	// ReleaseError says why ClusterInRelease is unknown. It is empty if a user has allowed the deletion.
+	ReleaseError string
 	// InUse describes the control planes that block the deletion. It is set only if there is a cluster.
 	InUse string
 	// HadData reports that an EtcdCluster with data has existed.

@@ -17,8 +17,11 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
-// AnnotationReleaseName is set by Helm on the objects of a release.
-const AnnotationReleaseName = "meta.helm.sh/release-name"
+// Helm sets these annotations on the objects of a release.
+const (
+	AnnotationReleaseName      = "meta.helm.sh/release-name"
+	AnnotationReleaseNamespace = "meta.helm.sh/release-namespace"
+)
 
 // LabelStatus on a release Secret is the revision's status, such as StatusDeployed.
 const LabelStatus = "status"
@@ -28,6 +31,8 @@ const (
 	StatusDeployed       = "deployed"
 	StatusFailed         = "failed"
 	StatusPendingInstall = "pending-install"
+	statusUninstalling   = "uninstalling"
+	statusUninstalled    = "uninstalled"
 )
 
 // maxReleaseBytes bounds a decompressed release.
@@ -92,24 +97,29 @@ const (
 // finds none. A release's history is a run of consecutive revisions. DeployedRevision tries revision numbers until one
 // exists, and then searches the history from there.
 func DeployedRevision(ctx context.Context, r client.Reader, release client.ObjectKey) (int, error) {
-	revision := 1
-	for {
-		status, err := RevisionStatus(ctx, r, release, revision)
-		if err != nil {
-			return 0, err
-		}
+	revision, err := findRevision(ctx, r, release, 1)
+	if err != nil || revision == 0 {
+		return 0, err
+	}
+	return deployedAround(ctx, r, release, revision)
+}
 
+// findRevision returns a revision that exists, or 0. The limits of the search count from start.
+func findRevision(ctx context.Context, r client.Reader, release client.ObjectKey, start int) (int, error) {
+	for distance := 0; distance < lastRevision; {
+		status, err := RevisionStatus(ctx, r, release, start+distance)
 		switch {
-		case revision > lastRevision:
-			return 0, nil
+		case err != nil:
+			return 0, err
 		case status != "":
-			return deployedAround(ctx, r, release, revision)
-		case revision < denseUntil:
-			revision += denseStep
+			return start + distance, nil
+		case distance < denseUntil:
+			distance += denseStep
 		default:
-			revision += sparseStep
+			distance += sparseStep
 		}
 	}
+	return 0, nil
 }
 
 // deployedAround searches the history in both directions from an existing revision, and returns the deployed revision

@@ -1,0 +1,39 @@
+package live
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
+)
+
+func leavesGitOpsModeOnlyWithThePolicyKeep(t *testing.T, f *fixture) {
+	const ns = "leave-gitops"
+	const command = "kubectl -n leave-gitops annotate etcds.gitops.cozy-etcd.io etcd cozy-etcd.io/deletion-policy=Keep --overwrite"
+	mode := func(enabled bool, policy string) values {
+		return ecdsa(values{"gitops": values{"enabled": enabled, "deletionPolicy": policy}})
+	}
+	etcd := &gitopsv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "etcd"}}
+	setPolicy := func(annotation, setting any) {
+		require.NoError(t, f.Client.Patch(t.Context(), etcd, mergePatch{
+			"metadata": values{"annotations": values{gitopsv1alpha1.AnnotationDeletionPolicy: annotation}},
+			"settings": values{"deletionPolicy": setting},
+		}))
+	}
+	f.install(t, ns, mode(false, "Keep"))
+	require.NoError(t, f.upgrade(t, ns, mode(true, "Delete")))
+
+	require.ErrorContains(t, f.upgrade(t, ns, mode(false, "Delete")), command)
+	require.ErrorContains(t, f.upgrade(t, ns, mode(false, "Keep")), command, "the value would not reach the Etcd")
+	setPolicy(" delete", nil)
+	require.ErrorContains(t, f.upgrade(t, ns, mode(false, "Keep")), command, "the controller reads any spelling")
+	setPolicy(nil, "Delete")
+	require.ErrorContains(t, f.upgrade(t, ns, mode(false, "Keep")), command)
+
+	setPolicy("Keep", "Delete")
+	require.NoError(t, f.upgrade(t, ns, mode(false, "Delete")))
+	require.True(t, f.absent(t.Context(), ns, etcd, "etcd"))
+	require.Nil(t, f.cluster(t, ns).DeletionTimestamp)
+}
