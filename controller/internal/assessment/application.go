@@ -69,6 +69,7 @@ var protectionMessages = map[protectionv1alpha1.Protection]string{
 // ControlPlaneDown, RestoreFailed and OldCATrusted.
 var sharedProblemMessages = map[string]string{
 	protectionv1alpha1.ProblemMemberMissing: "A member of its etcd does not run." + askOwner,
+	protectionv1alpha1.ProblemDataLost:      "Its etcd has lost data." + askOwner,
 	protectionv1alpha1.ProblemUnreachable: "The controller cannot connect to its etcd, " +
 		"which may still be up." + askOwner,
 	protectionv1alpha1.ProblemCertificateOverdue: "A certificate of its etcd is overdue for renewal." + askOwner,

@@ -33,6 +33,7 @@ func (e *Etcd) problems() []problem {
 		e.failedRequestProblems(),
 		e.stuckRequestProblems(),
 		e.missingMemberProblems(),
+		e.lossProblems(),
 	)
 	return slices.Concat(
 		withArea(protectionv1alpha1.AreaService, serviceProblems),

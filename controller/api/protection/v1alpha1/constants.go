@@ -105,4 +105,6 @@ const (
 	ProblemVersionUnsupported = "VersionUnsupported"
 	// ProblemEarlierLineage means that Backups of an earlier cluster have data that the running etcd lacks.
 	ProblemEarlierLineage = "EarlierLineage"
+	// ProblemDataLost means that the revision of the running EtcdCluster has gone back, as on an emptied volume.
+	ProblemDataLost = "DataLost"
 )

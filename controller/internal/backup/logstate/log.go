@@ -37,6 +37,9 @@ type Log struct {
 	Last Fingerprint `json:"last,omitzero"`
 	// Cause says why the log has ended. It is empty while the log is open.
 	Cause string `json:"cause,omitempty"`
+	// RevisionFell means that the log has ended because the revision of its EtcdCluster went back, so etcd has lost
+	// data. The cause is then CauseClusterChanged.
+	RevisionFell bool `json:"revisionFell,omitempty"`
 	// MergeFrom is the revision at which the writer continues to merge segments. The writer may already have merged
 	// further.
 	MergeFrom int64 `json:"mergeFrom,omitempty"`

@@ -96,6 +96,26 @@ func TestLifeOfALog(t *testing.T) {
 	assert.Len(t, kept, 3)
 }
 
+func TestTheBasesOfALogShowThatTheRevisionFell(t *testing.T) {
+	f := newFixture(t, startEtcd(t))
+	f.withBase()
+	annotation := func() string {
+		f.converge()
+		backup := &backupsv1alpha1.Backup{ObjectMeta: f.meta("first")}
+		require.NoError(t, f.Get(t.Context(), client.ObjectKeyFromObject(backup), backup))
+		return backup.Annotations[backupsv1alpha1.AnnotationChangeLog]
+	}
+	assert.NotContains(t, annotation(), "revisionFell")
+
+	logs := f.state().End(logstate.CauseClusterChanged)
+	logs.Ended[0].RevisionFell = true
+	f.setLogs(logs)
+	assert.Contains(t, annotation(), `"cause":"ClusterChanged","revisionFell":true`)
+
+	f.setLogs(logstate.Logs{})
+	assert.Contains(t, annotation(), `"revisionFell":true`, "the state has dropped the log's head")
+}
+
 func TestAMissingClassKeepsTheLog(t *testing.T) {
 	f := newFixture(t, nil)
 	class := &backupsv1alpha1.BackupClass{}

@@ -15,6 +15,7 @@ const (
 	ControllerNotReady   = Base + "docs/guides/troubleshooting.md#the-controller-is-not-ready"
 	ControlPlaneFailures = Base + "docs/guides/control-plane-restore.md#failures"
 	DatabaseFull         = Base + "docs/guides/incidents.md#database-full-nospace"
+	DataLost             = Base + "docs/guides/incidents.md#data-lost"
 	DecryptCopy          = Base + "docs/guides/mirror.md#without-cozy-etcd"
 	FenceMissing         = Base + "docs/guides/troubleshooting.md#fencemissing"
 	FreshCozystack       = Base + "docs/guides/cozystack.md#what-a-fresh-cozystack-lacks"

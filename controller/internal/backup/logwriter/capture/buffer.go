@@ -65,14 +65,16 @@ func (b *buffer) checkContinues(current watch.Position) error {
 	recordedID := b.flushed.Head.ClusterID
 	if currentID := formatClusterID(current); currentID != recordedID {
 		return &gapError{
-			cause:  logstate.CauseClusterChanged,
-			detail: fmt.Sprintf("the cluster ID was %s and is %s", recordedID, currentID),
+			cause:        logstate.CauseClusterChanged,
+			detail:       fmt.Sprintf("the cluster ID was %s and is %s", recordedID, currentID),
+			revisionFell: current.Revision < b.revision,
 		}
 	}
 	if current.Revision < b.revision {
 		return &gapError{
-			cause:  logstate.CauseClusterChanged,
-			detail: fmt.Sprintf("the revision went back from %d to %d", b.revision, current.Revision),
+			cause:        logstate.CauseClusterChanged,
+			detail:       fmt.Sprintf("the revision went back from %d to %d", b.revision, current.Revision),
+			revisionFell: true,
 		}
 	}
 	return nil

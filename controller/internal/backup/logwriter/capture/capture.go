@@ -137,7 +137,11 @@ type Capture struct {
 }
 
 // gapError is an error after which the log cannot continue. The cause is stored with the ended log.
-type gapError struct{ cause, detail string }
+type gapError struct {
+	cause, detail string
+	// revisionFell is stored as Log.RevisionFell.
+	revisionFell bool
+}
 
 func (g *gapError) Error() string { return g.cause + ": " + g.detail }
 

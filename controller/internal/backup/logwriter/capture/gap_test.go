@@ -180,6 +180,34 @@ func TestAGapEndsTheLogAndStartsAnother(t *testing.T) {
 	}
 }
 
+func TestALogRecordsThatTheRevisionFell(t *testing.T) {
+	shared := startServer(t)
+	for name, c := range map[string]struct {
+		fell   bool
+		happen func(r *rig)
+	}{
+		"an empty volume":                          {true, func(r *rig) { r.etcd = startServer(r.t) }},
+		"an empty volume, and another cluster ID":  {true, func(r *rig) { r.etcd = startServer(r.t, "--initial-cluster-token=other") }},
+		"a higher revision has been reached since": {true, func(r *rig) { r.rewrite(2) }},
+		"another EtcdCluster, which is empty": {false, func(r *rig) {
+			r.etcd = startServer(r.t)
+			r.reassign(func(a *logstate.Assignment) { a.ClusterUID = "other" })
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, shared, often)
+			stop := r.start()
+			r.requireComplete(r.put("/a/before", "x"))
+			stop()
+			c.happen(r)
+			r.start()
+			logs := r.await("the log has ended", func(logs logstate.Logs) bool { return len(logs.Ended) > 0 })
+			assert.Equal(t, logstate.CauseClusterChanged, logs.Ended[0].Cause)
+			assert.Equal(t, c.fell, logs.Ended[0].RevisionFell)
+		})
+	}
+}
+
 func TestALargeRevisionIsRecordedAndAHugeOneIsAGap(t *testing.T) {
 	r := newRig(t, startServer(t), often)
 	r.budget = NewBudget(8 << 20)

@@ -102,8 +102,9 @@ func (s *session) finishReplay() error {
 	deletesDiffer := s.replayed.Deletes != 0 && s.replayed.Deletes != recorded.Deletes
 	if putsDiffer || deletesDiffer {
 		return &gapError{
-			cause:  logstate.CauseClusterChanged,
-			detail: fmt.Sprintf("revision %d differs from the one that was recorded", recorded.Revision),
+			cause:        logstate.CauseClusterChanged,
+			detail:       fmt.Sprintf("revision %d differs from the one that was recorded", recorded.Revision),
+			revisionFell: true,
 		}
 	}
 	return nil

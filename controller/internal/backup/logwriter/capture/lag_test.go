@@ -79,6 +79,22 @@ func TestALaggingWatchClaimsNoLaterTimeAndSurvivesAnotherWriter(t *testing.T) {
 	r.read(r.awaitHead(last), func(revision changelog.Revision) { assert.Equal(t, through, revision.NotBefore) })
 }
 
+// The member that lags is another etcd with the same cluster ID. It is cut off from a peer that never starts.
+func TestAMemberThatLagsIsNoLossOfData(t *testing.T) {
+	r := newRig(t, startServer(t), often)
+	stop := r.start()
+	r.requireComplete(r.put("/a/1", "x"))
+	stop()
+
+	behind := startServer(t)
+	_, err := behind.MemberAdd(t.Context(), []string{"unix://absent-peer:0"})
+	require.NoError(t, err)
+	r.dials = func() []Dial { return []Dial{dialTo(behind.target()), dialTo(r.etcd.target())} }
+	r.start()
+	r.awaitHead(r.put("/a/2", "x"))
+	assert.Empty(t, r.heads.get().Logs.Ended)
+}
+
 // crowded gives all captures one slot for uploads.
 type crowded struct {
 	*rig

@@ -59,6 +59,7 @@ func (c *Capture) startLog(ctx context.Context, member Member, firstProbe probe)
 func (c *Capture) endLog(ctx context.Context, gap *gapError) error {
 	head := c.state.Logs.Open.Head
 	logs := c.state.End(gap.cause)
+	logs.Ended[len(logs.Ended)-1].RevisionFell = gap.revisionFell
 	logs.Problem = ""
 	if err := c.setLogs(ctx, logs); err != nil {
 		return err

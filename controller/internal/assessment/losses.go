@@ -1,0 +1,57 @@
+package assessment
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
+)
+
+// losses has the newest base of each change log that ended because the running cluster's revision fell, oldest first.
+type losses []logstate.Base
+
+// add includes a base. The losses of a previous EtcdCluster do not count, because a restore has replaced that cluster,
+// or its Backups are of an earlier lineage.
+func (l *losses) add(base logstate.Base, backup *backupsv1alpha1.Backup, cluster *unstructured.Unstructured) {
+	clusterUID := backup.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterUID]
+	ofRunningCluster := cluster != nil && clusterUID == string(cluster.GetUID())
+	if !base.RevisionFell || !ofRunningCluster {
+		return
+	}
+	i := slices.IndexFunc(*l, func(other logstate.Base) bool { return other.LogID == base.LogID })
+	if i < 0 {
+		*l = append(*l, base)
+	} else if logstate.CompareBases(base, (*l)[i]) > 0 {
+		(*l)[i] = base
+	}
+	slices.SortFunc(*l, logstate.CompareBases)
+}
+
+// lossProblems reports the first loss that no restore has followed. The log of a later loss may be that of the empty
+// etcd. It suggests no restore, because only the user knows whether the writes since then matter more.
+func (e *Etcd) lossProblems() []problem {
+	for _, base := range e.backups.losses {
+		if e.restoredAfter(base.End) {
+			continue
+		}
+		message := fmt.Sprintf("It has lost data: its revision went back, as when a member starts on an empty volume. "+
+			"Backup %s and its change log have the earlier data, up to %s (revision %d). "+
+			"Pin that Backup before it expires: 'kubectl -n %s annotate --overwrite bkp/%s %s=false'. Then see %s.",
+			base.Backup, base.End.UTC().Format(time.RFC3339), base.EndRevision,
+			e.Namespace, base.Backup, backupsv1alpha1.AnnotationRemove, manual.DataLost)
+		return []problem{newProblem(protectionv1alpha1.ProblemDataLost, message)}
+	}
+	return nil
+}
+
+func (e *Etcd) restoredAfter(t time.Time) bool {
+	return slices.ContainsFunc(e.restores, func(r restoreSummary) bool {
+		return r.reason == backupsv1alpha1.ReasonSucceeded && r.Since.After(t)
+	})
+}
