@@ -123,6 +123,7 @@ func Summarize(all []MemberObservation) protectionv1alpha1.HealthCheck {
 	case len(probes[etcd.ProbeNoLeader]) >= majority:
 		check.Result = protectionv1alpha1.CheckNoQuorum
 		check.Message = "the members answer, but have no quorum"
+		check.Leaderless = true
 	case len(probes[etcd.ProbeNoLeader])+len(probes[etcd.ProbeNoRead]) >= majority:
 		check.Result = protectionv1alpha1.CheckNoRead
 		check.Message = "the members answer, but none has completed a read in time. " +

@@ -72,6 +72,8 @@ type loader struct {
 	lastFailures map[client.ObjectKey]failedJob
 	// members has an entry for the UID of each cluster that has members.
 	members map[types.UID]memberSummary
+	// membersUnknown means that the members could not be listed.
+	membersUnknown bool
 }
 
 func newLoader(source Source) *loader {
@@ -122,6 +124,7 @@ func (s Source) Assess(ctx context.Context, namespace string) ([]*Etcd, error) {
 	})
 	group.Go(func() error {
 		err := addAll(groupCtx, l, &etcdv1alpha2.EtcdMemberList{}, l.addMember, inNamespace)
+		l.membersUnknown = err != nil
 		return s.tolerateOptional("the members", err)
 	})
 	group.Go(func() error {
@@ -227,6 +230,7 @@ func (l *loader) applyMembersAndEvidence(key client.ObjectKey, e *Etcd) {
 	if members, hasMembers := l.members[cluster.GetUID()]; hasMembers {
 		e.applyMembers(members)
 	}
+	e.members.voters.Unknown = l.membersUnknown
 	if l.Evidence != nil {
 		e.evidence = l.Evidence(key).forCluster(cluster.GetUID())
 	}

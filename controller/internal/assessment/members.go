@@ -14,7 +14,6 @@ import (
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 )
@@ -24,10 +23,7 @@ type memberSummary struct {
 	ready int
 	// anyMayBeReady is false if the condition Ready of every member is False.
 	anyMayBeReady bool
-	// podMissing means that the operator cannot create the Pod of a member.
-	podMissing bool
-	// served counts the members that have been ready, and so have a vote.
-	served int
+	voters        Voters
 	// joining names a member that has never been ready.
 	joining string
 	// affinities are those of the members that have been ready, and have a required anti-affinity.
@@ -47,16 +43,11 @@ func (l *loader) addMember(etcdMember *etcdv1alpha2.EtcdMember) {
 	if member.ReadyCondition().Status != metav1.ConditionFalse {
 		summary.anyMayBeReady = true
 	}
-	if member.PodMissing() {
-		summary.podMissing = true
-	}
+	summary.voters.Add(member)
 	if member.Joining() {
 		summary.joining = member.Name
-	} else {
-		summary.served++
-		if len(pods.RequiredAntiAffinity(member.Spec.Affinity)) > 0 {
-			summary.affinities = append(summary.affinities, member.Spec.Affinity)
-		}
+	} else if len(pods.RequiredAntiAffinity(member.Spec.Affinity)) > 0 {
+		summary.affinities = append(summary.affinities, member.Spec.Affinity)
 	}
 	l.members[cluster.UID] = summary
 }
@@ -74,19 +65,26 @@ func (e *Etcd) applyMembers(summary memberSummary) {
 
 // adviseOnMembers adds a remedy to the problem of the health, if the members show which one applies.
 func (e *Etcd) adviseOnMembers(p *problem) {
+	outage := e.Health == protectionv1alpha1.NoQuorum || e.Health == protectionv1alpha1.Unavailable
+	if outage && e.bootstrapped {
+		p.Command = []string{"why", "etcdcluster/" + e.Name}
+	}
+	var advice Advice
+	if check, _ := e.evidence.decidingCheck(); outage && e.bootstrapped && check != nil {
+		advice = e.members.voters.Advise(check)
+	}
+
 	switch request := e.requestCausingOutage(); {
 	case request != nil:
 		p.Message += fmt.Sprintf(" EtcdOpsRequest %s is restarting member %s, which the quorum needs.",
 			request.Name, legacy.Restarting(request.Status))
 		p.Command = []string{"why", "etcdops/" + request.Name}
-	case e.onlyMemberIsDown() && e.disrupted:
+	case advice.Restore && e.disrupted:
 		// The operation explains the outage.
-	case e.onlyMemberIsDown() && e.members.podMissing:
-		p.Message += " The Pod of the only member cannot be created."
-	case e.onlyMemberIsDown():
-		e.adviseOnOnlyMember(p)
-	case e.Health == protectionv1alpha1.NoQuorum:
-		p.Message += " " + remedies.RegainQuorum + "."
+	case advice.Restore:
+		e.adviseRestoringLineage(p, advice.Text)
+	case advice.Text != "":
+		p.Message += " " + advice.Text + "."
 	case e.members.joining != "" && e.keepsEarlierAntiAffinity() && !e.disrupted:
 		p.Message += " The running members still have an earlier anti-affinity. " +
 			"If that leaves no node for member " + e.members.joining + ", restart them."
@@ -100,7 +98,7 @@ func (e *Etcd) requestCausingOutage() *opsv1alpha1.EtcdOpsRequest {
 	if e.Health != protectionv1alpha1.NoQuorum && e.Health != protectionv1alpha1.Unavailable {
 		return nil
 	}
-	if voters := cmp.Or(e.members.served, e.Replicas); voters > quorum.Of(voters) {
+	if voters := cmp.Or(e.members.voters.total, e.Replicas); voters > quorum.Of(voters) {
 		return nil
 	}
 	for _, request := range e.requests {
@@ -109,16 +107,6 @@ func (e *Etcd) requestCausingOutage() *opsv1alpha1.EtcdOpsRequest {
 		}
 	}
 	return nil
-}
-
-func (e *Etcd) onlyMemberIsDown() bool {
-	if e.Replicas != 1 || !e.bootstrapped || e.ReadyMembers > 0 {
-		return false
-	}
-	if check, _ := e.evidence.decidingCheck(); check != nil {
-		return check.Result == protectionv1alpha1.CheckNoQuorum
-	}
-	return e.Health == protectionv1alpha1.Unavailable
 }
 
 // restartCommand returns the command that gives the running members the cluster's affinity.

@@ -11,7 +11,6 @@ import (
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 )
 
@@ -134,14 +133,14 @@ func (e *Etcd) adviseOnMissingCluster(p *problem) {
 	}
 }
 
-// adviseOnOnlyMember adds the remedy for an etcd whose only member is down.
-func (e *Etcd) adviseOnOnlyMember(p *problem) {
+// adviseRestoringLineage adds a remedy that calls for a restore, with the newest state of the cluster's own lineage.
+func (e *Etcd) adviseRestoringLineage(p *problem, remedy string) {
 	if e.NewestBackup == nil && !e.protectionHidden {
-		p.Message += " Bring the only member back: there is no Backup to restore."
+		p.Message += " Keep any volume that is left: there is no Backup to restore."
 		return
 	}
 
-	p.Message += " " + remedies.RestoreOnlyMember + "."
+	p.Message += " " + remedy + "."
 	if state := e.backups.newestStates[e.lineage]; state != nil {
 		e.adviseRestore(p, state)
 	} else if e.NewestBackup != nil {

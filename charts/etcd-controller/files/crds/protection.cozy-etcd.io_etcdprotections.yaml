@@ -296,6 +296,10 @@ spec:
                     description: KeepOldVolumesRefused means that the only member
                       is down, and a restore with keepOldVolumes would be refused.
                     type: boolean
+                  leaderless:
+                    description: Leaderless means that most members answer, but have
+                      no leader.
+                    type: boolean
                   message:
                     description: Message explains any result other than Serving. It
                       also explains why members reject a new connection.

@@ -18,6 +18,8 @@ type HealthCheck struct {
 	ReadyMembers int `json:"readyMembers"`
 	// RefusingMembers is the number of members that reject a new connection, while another member serves.
 	RefusingMembers int `json:"refusingMembers,omitempty"`
+	// Leaderless means that most members answer, but have no leader.
+	Leaderless bool `json:"leaderless,omitempty"`
 	// Alarms are the types of etcd's active alarms.
 	Alarms []string `json:"alarms,omitempty"`
 	// Crashes lists the members that are down after a crash.

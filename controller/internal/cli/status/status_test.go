@@ -20,6 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
 func printed(s *report) string {
@@ -112,7 +113,11 @@ func TestTheMembersAnswersDecide(t *testing.T) {
 				s.addAnswer(s.Members[i], *a, nil)
 			}
 		}
-		source := fleettest.Source(fleettest.Builder(fleettest.NewTenant("a")).Build())
+		a := fleettest.NewTenant("a")
+		for _, m := range s.Members {
+			a.Others = append(a.Others, builder.Member(a.Cluster, m.Name).Voter().Ready().Build())
+		}
+		source := fleettest.Source(fleettest.Builder(a).Build())
 		source.Observed[client.ObjectKey{Namespace: "a", Name: "etcd"}] = s.observation()
 		etcds, err := source.Load(t.Context(), "a", &command.Omissions{})
 		require.NoError(t, err)

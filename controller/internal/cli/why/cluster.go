@@ -23,8 +23,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/requests"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
 const checkOperator = "Check that the etcd-operator is running:"
@@ -198,11 +196,8 @@ func (w *walker) adviseOnImpairedCluster(
 	available metav1.Condition, unreadyMembers []*Finding, alarms map[string]string,
 ) {
 	etcd := cluster.Name
-	replicas := specdiff.Replicas(cluster.Spec)
-	lostVoters := slices.DeleteFunc(slices.Clone(unreadyMembers), func(m *Finding) bool { return !m.hasServed })
-	// The operator does not update the condition Available while no member answers.
-	tooManyUnready := available.Status == metav1.ConditionTrue && replicas-len(lostVoters) < quorum.Of(replicas)
-	quorumLost := available.Reason == etcdv1alpha2.ReasonQuorumLost || tooManyUnready
+	advice := w.votersOf(ctx, etcd).Advise(nil)
+	quorumLost := advice.Text != "" && cluster.Status.ClusterID != ""
 	f.setFallback("Look at the members and their alarms:", w.Hints.Plugin("status", "--etcd="+etcd))
 
 	corruptMember := alarms[alarmCorrupt]
@@ -215,12 +210,12 @@ func (w *walker) adviseOnImpairedCluster(
 		w.applyAdvice(f, remedies.ReplaceCorruptMember, etcd, nil)
 	case isAlarmRaised(alarmNoSpace, alarms, unreadyMembers):
 		w.adviseOnFullDatabase(ctx, f, etcd)
-	case quorumLost && replicas == 1:
-		// The etcd's problem has the command, because only the assessment knows what there is to restore.
-		f.addLastStep(remedies.RestoreOnlyMember+".", "")
+	case quorumLost && advice.Restore:
+		// Only the assessment knows what there is to restore.
+		f.addLastStep(advice.Text+". To get the restore's command:", w.Hints.Plugin("status", "--etcd="+etcd))
 	case quorumLost:
-		w.adviseOnLostQuorum(f)
-	case available.Status == metav1.ConditionTrue:
+		w.adviseOnLostQuorum(f, advice.Text)
+	case advice.Replace && available.Status == metav1.ConditionTrue:
 		w.adviseReplacingMembers(f, etcd, unreadyMembers)
 	}
 }
@@ -236,13 +231,13 @@ func isAlarmRaised(alarm string, reported map[string]string, unreadyMembers []*F
 	})
 }
 
-func (w *walker) adviseOnLostQuorum(f *Finding) {
+func (w *walker) adviseOnLostQuorum(f *Finding, remedy string) {
 	// Some reads have failed, so a log that names an alarm may have been missed.
 	if len(w.unreadable) > 0 {
 		f.addLastStep("If all member Pods are running, first rule out a full database: "+
 			"its alarm also makes them unready. Their logs then say ALARM NOSPACE.", "")
 	}
-	f.addLastStep(remedies.Cluster[etcdv1alpha2.ReasonQuorumLost].Text+".", "")
+	f.addLastStep(remedy+".", "")
 }
 
 // adviseReplacingMembers suggests to replace the broken members of a cluster that has a quorum.

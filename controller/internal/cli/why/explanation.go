@@ -53,8 +53,6 @@ type Finding struct {
 	replacementWouldFail bool
 	// causesDowntime marks an operation that keeps an etcd or a control plane down.
 	causesDowntime bool
-	// hasServed marks a member that has been ready before.
-	hasServed bool
 }
 
 // Values of Finding.State that several kinds have.

@@ -9,6 +9,7 @@ import (
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 )
@@ -44,13 +45,29 @@ func (w *walker) isReady(ctx context.Context, member members.Member) bool {
 	if !member.ReportedReady() || w.disruptionExpected {
 		return member.Ready()
 	}
+	return w.withPod(ctx, member).Ready()
+}
+
+// votersOf counts the voters of a cluster, with their Pods.
+func (w *walker) votersOf(ctx context.Context, cluster string) assessment.Voters {
+	all, err := listMatching(ctx, w, &etcdv1alpha2.EtcdMemberList{}, func(m *etcdv1alpha2.EtcdMember) bool {
+		return m.Spec.ClusterName == cluster
+	})
+	voters := assessment.Voters{Unknown: err != nil}
+	for _, member := range all {
+		voters.Add(w.withPod(ctx, members.Reported(member)))
+	}
+	return voters
+}
+
+func (w *walker) withPod(ctx context.Context, member members.Member) members.Member {
 	pod := &corev1.Pod{}
 	err := w.get(ctx, podNameOf(member.EtcdMember), pod)
 	if err == nil {
 		member.Pod = pod
 	}
 	member.PodUnknown = err != nil && !apierrors.IsNotFound(err)
-	return member.Ready()
+	return member
 }
 
 func podNameOf(member *etcdv1alpha2.EtcdMember) string {
@@ -61,12 +78,11 @@ func (w *walker) explainUnreadyMember(ctx context.Context, member *etcdv1alpha2.
 	reported := members.Reported(member)
 	ready := reported.ReadyCondition()
 	f := &Finding{
-		Kind:      "EtcdMember",
-		Name:      member.Name,
-		State:     stateNotReady,
-		Reason:    ready.Reason,
-		Message:   ready.Message,
-		hasServed: !reported.Joining(),
+		Kind:    "EtcdMember",
+		Name:    member.Name,
+		State:   stateNotReady,
+		Reason:  ready.Reason,
+		Message: ready.Message,
 	}
 
 	switch {
@@ -90,7 +106,7 @@ func (w *walker) explainUnreadyMember(ctx context.Context, member *etcdv1alpha2.
 	switch {
 	case err == nil:
 		f.addCauses(w.explainPod(ctx, pod))
-		f.replacementWouldFail = !f.hasServed && pods.LacksNode(pod)
+		f.replacementWouldFail = reported.Joining() && pods.LacksNode(pod)
 	case apierrors.IsNotFound(err) && podOverdue:
 		w.describeMissingPod(f, member)
 	}

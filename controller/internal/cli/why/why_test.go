@@ -125,6 +125,9 @@ const (
 	crashed = `status: {phase: Running, containerStatuses: [{name: etcd, state: {waiting: {reason: CrashLoopBackOff}}, ` +
 		`lastState: {terminated: {exitCode: 1}}}]}`
 	unreadyMember = `EtcdMember m {spec: {clusterName: etcd}}`
+	lostVoter     = `EtcdMember m {spec: {clusterName: etcd}, status: {memberID: "1"}}`
+	readyVoter    = `EtcdMember n {spec: {clusterName: etcd}, status: {memberID: "2", conditions: [{type: Ready, status: "True"}]}}`
+	readyPod      = `Pod n {}`
 )
 
 func backupJob(name, status string) string {
@@ -236,7 +239,7 @@ func TestCausesAndRemedies(t *testing.T) {
 		},
 		"a crash-looping member": {
 			scene: scene{log: "panic: corrupt wal", objects: []string{
-				cluster(2, "True", "QuorumAvailable"), unreadyMember, `Pod m {` + crashed + `}`,
+				cluster(2, "True", "QuorumAvailable"), readyVoter, readyPod, unreadyMember, `Pod m {` + crashed + `}`,
 			}},
 			arg: "etcd/etcd", chain: "EtcdCluster/etcd EtcdMember/m Pod/m",
 			has: []string{"| panic: corrupt wal", "previous=true", "logs m -c etcd --previous", "ops replace-member m --etcd=etcd -n ns"},
@@ -263,8 +266,8 @@ func TestCausesAndRemedies(t *testing.T) {
 		},
 		"the only member is down": {
 			scene: scene{objects: []string{
-				`EtcdCluster etcd {spec: {replicas: 1}, status: {conditions: [{type: Available, status: "True"}]}}`,
-				`EtcdMember m {spec: {clusterName: etcd}, status: {memberID: "1"}}`, `Pod m {` + crashed + `}`,
+				`EtcdCluster etcd {spec: {replicas: 1}, status: {clusterID: a, conditions: [{type: Available, status: "True"}]}}`,
+				lostVoter, `Pod m {` + crashed + `}`,
 			}},
 			arg: "etcdcluster/etcd", chain: "EtcdCluster/etcd EtcdMember/m Pod/m",
 			has:   []string{"If its volume is lost, restore the etcd"},
@@ -284,15 +287,17 @@ func TestCausesAndRemedies(t *testing.T) {
 		},
 		"a member that has never served costs no vote": {
 			scene: scene{objects: []string{
-				`EtcdCluster etcd {spec: {replicas: 1}, status: {conditions: [{type: Available, status: "True"}]}}`,
-				unreadyMember, `Pod m {` + crashed + `}`,
+				`EtcdCluster etcd {spec: {replicas: 1}, status: {clusterID: a, conditions: [{type: Available, status: "True"}]}}`,
+				readyVoter, readyPod, unreadyMember, `Pod m {` + crashed + `}`,
 			}},
 			arg: "etcdcluster/etcd", chain: "EtcdCluster/etcd EtcdMember/m Pod/m",
 			lacks: []string{"restore the etcd"},
 		},
 		"no replacement without quorum": {
-			scene: scene{objects: []string{cluster(1, "False", "QuorumLost"), unreadyMember, `Pod m {` + crashed + `}`}},
-			arg:   "etcdcluster/etcd", chain: "EtcdCluster/etcd EtcdMember/m Pod/m",
+			scene: scene{objects: []string{
+				cluster(1, "False", "QuorumLost"), readyVoter, readyPod, lostVoter, `Pod m {` + crashed + `}`,
+			}},
+			arg: "etcdcluster/etcd", chain: "EtcdCluster/etcd EtcdMember/m Pod/m",
 			has: []string{"do not restart the remaining ones", "read the log of Pod m: no kubelet"}, lacks: []string{"replace-member"},
 		},
 		"an alarm that looks like lost quorum": {
@@ -312,7 +317,8 @@ func TestCausesAndRemedies(t *testing.T) {
 		},
 		"an alarm that cannot be ruled out": {
 			scene: scene{objects: []string{
-				cluster(0, "False", "QuorumLost"), unreadyMember, `Pod m {status: {containerStatuses: [{name: etcd, state: {running: {}}}]}}`,
+				cluster(0, "False", "QuorumLost"), readyVoter, readyPod, lostVoter,
+				`Pod m {status: {containerStatuses: [{name: etcd, state: {running: {}}}]}}`,
 			}},
 			arg: "etcdcluster/etcd", chain: "EtcdCluster/etcd EtcdMember/m Pod/m",
 			has: []string{"rule out a full database", "do not restart the remaining ones"},
