@@ -4,6 +4,8 @@ import (
 	"cmp"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
@@ -143,7 +145,8 @@ type Presence struct {
 	Current bool
 }
 
-// In looks for the object in a snapshot.
+// In looks for the object in a snapshot. It returns a terminal error if the object's Namespace is unreadable, because
+// no state can then be shown to precede the deletion.
 func (d *Deleted) In(snapshot kube.Snapshot) (Presence, error) {
 	r, inSnapshot, err := d.findIn(snapshot)
 	if err != nil {
@@ -153,16 +156,15 @@ func (d *Deleted) In(snapshot kube.Snapshot) (Presence, error) {
 		return Presence{}, nil
 	}
 
-	presence := Presence{
-		Intact:  true,
-		Current: d.Exists() && d.current.UID == inSnapshot.UID,
-	}
-	if r.Namespace != "" {
-		refusal, err := d.controlPlane.checkNamespaceInSnapshot(snapshot, r.Namespace)
+	var refusal *checkpoint.Refusal
+	if namespace := r.HomeNamespace(); namespace != "" {
+		refusal, err = d.controlPlane.checkNamespaceInSnapshot(snapshot, namespace)
 		if err != nil {
 			return Presence{}, err
 		}
-		presence.Intact = refusal == nil
 	}
-	return presence, nil
+	if refusal != nil && refusal.Reason == backupsv1alpha1.ReasonSelectionUnchecked {
+		return Presence{}, fault.Terminalf(refusal.Reason, "%s", refusal.Message)
+	}
+	return Presence{Intact: refusal == nil, Current: d.Exists() && d.current.UID == inSnapshot.UID}, nil
 }

@@ -29,6 +29,8 @@ const (
 	warnDeletion    = "these are being deleted in the snapshot, so Kubernetes deletes them with all their objects"
 	warnTerminating = "these are being deleted in the snapshot, so Kubernetes deletes them again. " +
 		"Restore an earlier state for them"
+	warnDeletionUnknown = "these are encrypted, so they may be Terminating in the snapshot, and Kubernetes would " +
+		"delete them again. Make sure that the restored state is from before their deletion was requested"
 
 	warnVersionForgotten = "these CRDs return without a version in status.storedVersions that current objects have. " +
 		listVersionRemedy + ". Do that after the restore"
@@ -129,8 +131,11 @@ func (insp *inspection) noteEffects(c *comparedKey) {
 		insp.warn(warnHelmStatus, c)
 	}
 
+	deletesOtherObjects := c.IsNamespace() || c.Resource == kube.Definitions
+	if deletesOtherObjects && createsObject && result.Opaque {
+		insp.warn(warnDeletionUnknown, c)
+	}
 	if c.resumesDeletion() {
-		deletesOtherObjects := c.IsNamespace() || c.Resource == kube.Definitions
 		if !insp.whole {
 			insp.warn(warnTerminating, c)
 		} else if deletesOtherObjects {

@@ -22,3 +22,17 @@ func TestAnEncryptedHelmReleaseReturnsWithTheCommandThatRepairsIt(t *testing.T) 
 	assert.NotContains(t, warningsFor(HelmRelease("deployed")), "helm")
 	assert.NotContains(t, warningsFor(ConfigMap("shop/settings", "").Encrypted()), "helm")
 }
+
+func TestAnEncryptedNamespaceReturnsWithAWarning(t *testing.T) {
+	warningsFor := func(then Stored, now ...Stored) string {
+		snapshot, live := Encode(t, false, Objects{then}), Encode(t, false, now)
+		found, err := InspectReplace(Prefix, snapshot.Range(nil, nil), live.Range(nil, nil))
+		assert.NoError(t, err)
+		return strings.Join(found.Warnings, "\n")
+	}
+	shop := Namespace("shop")
+
+	assert.Regexp(t, "may be Terminating in the snapshot.*: namespaces shop", warningsFor(shop.Terminating().Encrypted()))
+	assert.NotContains(t, warningsFor(shop.Encrypted(), shop.Encrypted()), "Terminating")
+	assert.NotContains(t, warningsFor(shop), "Terminating")
+}

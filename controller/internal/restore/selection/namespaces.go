@@ -69,6 +69,7 @@ func checkLiveNamespace(name string, namespace *kube.Object) *checkpoint.Refusal
 
 func refuseUnreadableNamespace(name string) *checkpoint.Refusal {
 	return refuse(backupsv1alpha1.ReasonSelectionUnchecked,
-		"Namespace %s is encrypted at rest or unreadable, so it may be Terminating. Restore the whole control plane",
+		"Namespace %s is encrypted at rest or unreadable, so it may be Terminating. Restore the whole control plane. "+
+			"To undo a deletion, choose a time before it was requested",
 		kube.Printable(name))
 }

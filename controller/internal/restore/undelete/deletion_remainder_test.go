@@ -10,6 +10,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
 	. "github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube/kubetest"
@@ -127,4 +129,29 @@ func TestNoSuggestionSelectsTheDeletedNamespaceOfAReleasedVolume(t *testing.T) {
 		written := createdBy(t, cp.Suggestions()[0].Selection, r.states[0], r.live())
 		assert.Equal(t, "first second", written)
 	})
+}
+
+// The change log shows only when an encrypted Namespace was removed. It is Terminating in the states before that, so
+// the search must end before it assesses one of them and suggests its time.
+func TestAnEncryptedNamespaceEndsTheSearch(t *testing.T) {
+	shop, cm := Namespace("shop").Encrypted(), ConfigMap("shop/settings", "").Encrypted()
+	for name, c := range map[string]struct {
+		of   checkpoint.Object
+		lose func(*recording)
+	}{
+		"the Namespace":   {theShop, func(r *recording) { r.put(shop.Terminating()).wait(5*time.Second).remove(cm, shop) }},
+		"an object in it": {settings, func(r *recording) { r.remove(cm) }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := record(t, false, Objects{shop, cm})
+			c.lose(r)
+			deleted, history := r.history(c.of)
+
+			_, err := deleted.In(r.states[history.Deletion().Revision])
+
+			require.ErrorContains(t, err, "Namespace shop is encrypted")
+			assert.Equal(t, fault.Terminal, fault.ClassOf(err))
+			assert.Equal(t, backupsv1alpha1.ReasonSelectionUnchecked, fault.ReasonOf(err, ""))
+		})
+	}
 }
