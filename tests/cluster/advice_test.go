@@ -32,7 +32,7 @@ func testAdviceAfterAReinstall(t *testing.T) {
 	base := owner.awaitBaseOtherThan("")
 	owner.put("after-the-backup", "logged")
 	// The report of a plain restore names the later state as soon as the log has it.
-	owner.awaitAdvice("restore "+base+" --to=latest", "restore", base, "--dry-run")
+	owner.awaitExit(0, "Later:", "restore", base, "--dry-run")
 
 	require.NoError(t, owner.helm.Uninstall(owner.namespace, release))
 	owner.removeDataStore()

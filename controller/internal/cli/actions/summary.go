@@ -64,11 +64,7 @@ func (r *restoration) printLaterState(findings *report.Report) {
 	if findings == nil || findings.Later == nil || !r.target.IsZero() {
 		return
 	}
-	later := findings.Later
-	r.printField("Later:", "the change log has later changes, up to "+r.describeTime(later.Time))
-	if len(later.Command) > 0 {
-		r.printField("", "To restore them too: "+r.hints.Plugin(later.Command...))
-	}
+	r.printField("Later:", "the change log has later changes, up to "+r.describeTime(findings.Later.Time))
 }
 
 func (s *session) printField(label, value any) {

@@ -229,6 +229,16 @@ func TestTheSummaryOfAReplaceNamesItsRisks(t *testing.T) {
 	require.Regexp(t, "Warning: .* cannot be undone", output)
 }
 
+func TestTheSummaryNamesALaterStateWithoutItsCommand(t *testing.T) {
+	restore := plainUndelete()
+	restore.findings.Later = &report.LaterState{Time: beforeDeletion, Command: []string{"restore", "b", "--to=latest"}}
+
+	output := restore.run(t, "restore earlier")
+
+	require.Contains(t, output, "Later:     the change log has later changes")
+	require.NotContains(t, output, "--to=latest")
+}
+
 func TestASummaryWithoutADryRunStillNamesTheLoss(t *testing.T) {
 	output := plainUndelete().run(t, "restore earlier --skip-dry-run")
 

@@ -41,10 +41,11 @@ func TestAReportSaysWhenTheChangeLogHasALaterState(t *testing.T) {
 
 			f.finish("what-if")
 
-			_, configMap := f.report("what-if")
+			content, configMap := f.report("what-if")
 			text := configMap.Data[report.KeyText]
 			if c.hasLaterState {
-				require.Contains(t, text, "kubectl cozy-etcd restore good --to=latest --keep-old-volumes=72h -n "+f.ns+"\n")
+				require.Contains(t, text, "Later:")
+				require.Equal(t, []string{"restore", "good", "--to=latest", "--keep-old-volumes=72h"}, content.Later.Command)
 			} else {
 				require.NotContains(t, text, "Later:")
 			}

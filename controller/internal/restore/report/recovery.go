@@ -2,12 +2,10 @@ package report
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // Recovery is the point of the change log that is restored.
@@ -29,7 +27,7 @@ type LaterState struct {
 	Time     time.Time `json:"time"`
 	Revision int64     `json:"revision"`
 	// Command has the arguments of the "kubectl cozy-etcd" command that restores this state with the same options. They
-	// do not include the namespace.
+	// do not include the namespace. No text shows the command, because this state may be the damage that a user undoes.
 	Command []string `json:"command,omitempty"`
 }
 
@@ -80,15 +78,6 @@ func (r Report) writeLaterState(line linePrinter) {
 		return
 	}
 	line("Later:     the change log has later changes, up to %s, revision %d", formatTime(later.Time), later.Revision)
-	if len(later.Command) == 0 {
-		return
-	}
-
-	words := slices.Concat(later.Command, []string{"-n", r.Namespace})
-	for i, word := range words {
-		words[i] = text.ShellQuote(word)
-	}
-	line("  to restore them too: kubectl cozy-etcd %s", strings.Join(words, " "))
 }
 
 // entryAtTarget returns the Backup's entry for a control plane, corrected for what happened between the Backup and the

@@ -13,11 +13,12 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
-func TestTheTextNamesTheCommandForALaterState(t *testing.T) {
-	r := Report{Namespace: "a"}
-	r.Later = &LaterState{Revision: 70, Command: []string{"restore", "base", "--to=latest", "--prefix=/it's/"}}
+// The later state may be the damage that the user is undoing.
+func TestTheTextNamesALaterStateWithoutItsCommand(t *testing.T) {
+	r := Report{Later: &LaterState{Revision: 70, Command: []string{"restore", "base", "--to=latest"}}}
 
-	require.Contains(t, r.Text(), `kubectl cozy-etcd restore base --to=latest '--prefix=/it'\''s/' -n a`)
+	require.Regexp(t, "Later: .* revision 70", r.Text())
+	require.NotContains(t, r.Text(), "--to=latest")
 }
 
 func TestTheTextHasNoNegativeDistance(t *testing.T) {
