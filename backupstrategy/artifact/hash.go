@@ -189,7 +189,8 @@ func (s Sums) checkTrailer(allowBare bool) error {
 	case afterLastSector == 0:
 		return fault.Terminalf(backupsv1alpha1.ReasonArtifactHashMismatch,
 			"the object ends at byte %d without etcd's trailing sha256: it was truncated there, "+
-				"or is a database file and not a snapshot", s.Size)
+				"or is a database file and not a snapshot. 'kubectl cozy-etcd inspect --bare FILE' tells them apart. "+
+				"To restore an intact database file, append its sha256 in binary form", s.Size)
 	case afterLastSector != trailerSize:
 		return fault.Terminalf(backupsv1alpha1.ReasonArtifactTruncated,
 			"the object is truncated: it ends at byte %d, %d bytes after a multiple of %d, "+

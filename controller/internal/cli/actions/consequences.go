@@ -42,14 +42,18 @@ func (r *restoration) describeRestore(findings *report.Report) string {
 		r.describeSelection(), r.describeScope(findings), r.describeSource(), r.describeDowntime(findings))
 }
 
-// whyIrreversible says why the restore cannot be undone. It is empty if a safety snapshot is expected.
+// whyIrreversible says why no restore can undo this one. It is empty if a safety snapshot is expected.
 func (r *restoration) whyIrreversible(findings *report.Report) string {
 	currentDataUnreadable := findings != nil && findings.Live.Error != ""
+	consequence := "this cannot be undone."
+	if r.jobOptions[restoreflags.KeepOldVolumes] != nil {
+		consequence = "only the old volumes keep the current data."
+	}
 	switch {
 	case r.jobOptions[restoreflags.SafetySnapshot] == false:
-		return "No safety snapshot is taken, so this cannot be undone."
+		return "No safety snapshot is taken, so " + consequence
 	case currentDataUnreadable:
-		return "The current data could not be read. Without a safety snapshot of it, this cannot be undone."
+		return "The current data could not be read. Without a safety snapshot of it, " + consequence
 	}
 	return ""
 }

@@ -227,6 +227,9 @@ func TestTheSummaryOfAReplaceNamesItsRisks(t *testing.T) {
 	require.Contains(t, output, "Affects:   control plane ns/prod\n")
 	require.Regexp(t, "Warning: .* lose all their data.*: ns/new", output)
 	require.Regexp(t, "Warning: .* cannot be undone", output)
+
+	output = restore.run(t, "restore earlier --keep-old-volumes 72h")
+	require.Regexp(t, "Warning: .* only the old volumes keep the current data", output)
 }
 
 func TestTheSummaryNamesALaterStateWithoutItsCommand(t *testing.T) {

@@ -26,6 +26,7 @@ const (
 	AllowVolumeDeletion  = joboptions.AllowVolumeDeletion
 	RequireEmpty         = joboptions.RequireEmpty
 	SafetySnapshot       = joboptions.SafetySnapshot
+	KeepOldVolumes       = joboptions.KeepOldVolumes
 	PauseControlPlane    = joboptions.PauseControlPlane
 	OnlyNamespaces       = joboptions.OnlyNamespaces
 	OnlyResources        = joboptions.OnlyResources

@@ -6,6 +6,7 @@ import (
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 )
 
 // nearQuotaPercent is the percentage of the quota at which a database needs attention.
@@ -27,8 +28,8 @@ func (r *report) listProblems() {
 		case m.Problem != "" && membersShouldRun:
 			r.problemf("Member %s: %s", m.Name, m.Problem)
 		case r.needsQuotaWarning(m):
-			r.problemf("Member %s is near its quota. %s; or delete keys, then run: %s && %s",
-				m.Name, remedies.RaiseQuota, r.CommandOn("ops", "compact"), r.CommandOn("ops", "defrag"))
+			r.problemf("Member %s is near its quota. %s; or delete keys, then run: %s",
+				m.Name, remedies.RaiseQuota, r.shrinkCommands())
 		}
 	}
 
@@ -77,6 +78,15 @@ func (r *report) explainAlarms() {
 			r.Command("why", "etcdautoscaler/"+r.Autoscaler.Name))
 		return
 	}
-	r.problemf("Alarm NOSPACE: etcd rejects writes. %s, then run: %s && %s",
-		remedies.RaiseQuotaOrDeleteKeys, r.CommandOn("ops", "compact"), r.CommandOn("ops", "defrag"))
+	r.problemf("Alarm NOSPACE: etcd rejects writes. %s, then run: %s",
+		remedies.RaiseQuotaOrDeleteKeys, r.shrinkCommands())
+}
+
+// shrinkCommands returns the commands that free the space of deleted keys.
+func (r *report) shrinkCommands() string {
+	defrag := []string{"ops", "defrag"}
+	if needsEveryMember := len(r.Members) == quorum.Of(len(r.Members)); needsEveryMember {
+		defrag = append(defrag, "--allow-downtime")
+	}
+	return r.CommandOn("ops", "compact") + " && " + r.CommandOn(defrag...)
 }

@@ -179,3 +179,11 @@ func TestAnUnreadableBackupIsNotShownAsRestorable(t *testing.T) {
 	backup.StoreError = "the endpoint differs"
 	require.Regexp(t, `, Restorable \(unreadable now\)$`, formatBackup(backup, fleettest.Now))
 }
+
+func TestTheAdvisedDefragmentationAllowsDowntimeOnlyIfItMust(t *testing.T) {
+	for size, want := range map[int]string{1: "ops defrag --allow-downtime -n a", 3: "ops defrag -n a"} {
+		s := &report{Etcd: fleet.New("a", "etcd"), Members: make([]*member, size), Alarms: []alarm{{Type: "NOSPACE"}}}
+		s.explainAlarms()
+		require.Contains(t, s.Problems[0], want)
+	}
+}

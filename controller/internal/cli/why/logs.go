@@ -63,11 +63,16 @@ func (w *walker) describeLog(
 		shown = []string{alarmLine}
 	}
 
+	// After a panic, the end of the log has only a stack trace.
+	panicAt := slices.IndexFunc(lines, func(line string) bool { return strings.HasPrefix(line, "panic: ") })
+	if panicAt >= 0 {
+		shown = lines[panicAt:min(panicAt+shownLines, len(lines))]
+	}
+
 	fullAt := slices.IndexFunc(lines, func(line string) bool { return strings.Contains(line, volumeFull) })
 	etcdCrashed := container.Name == members.EtcdContainer && !isLogOfRunningProcess
 	if etcdCrashed && fullAt >= 0 {
 		w.adviseRaisingValue(ctx, f, pod, "A member's volume is full. "+remedies.RaiseSize)
-		// After a panic, the end of the log has only a stack trace.
 		shown = []string{lines[fullAt]}
 	}
 

@@ -23,8 +23,9 @@ func TestTheRemedyForACrashBeginsWithItsCause(t *testing.T) {
 	oomKilled := strings.Replace(crashed, "exitCode: 1", "exitCode: 137, reason: OOMKilled", 1)
 	volumeFullPanic := "panic: write db: no space left on device" + strings.Repeat("\nstack frame", 20)
 	for name, c := range map[string]struct{ pod, log, want string }{
-		"memory": {oomKilled, "starting", `Remedy:\n.*resources.memory.*allowDowntime`},
-		"volume": {crashed, volumeFullPanic, `no space left on device\s+Remedy:\n.*Raise the chart value size`},
+		"memory":  {oomKilled, "starting", `Remedy:\n.*resources.memory.*allowDowntime`},
+		"corrupt": {crashed, "panic: freepages: failed" + strings.Repeat("\nstack frame", 20), `\| panic: freepages`},
+		"volume":  {crashed, volumeFullPanic, `no space left on device\s+Remedy:\n.*Raise the chart value size`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			objects := []string{cluster(0, "False", "QuorumLost"), unreadyMember, `Pod m {` + c.pod + `}`}

@@ -99,15 +99,17 @@ func settingsWarning(ctx context.Context, rc *steps.Context, release deployedRel
 	// An upgrade would not do: Helm 3 patches a custom resource only where two revisions differ.
 	applyAgain := fmt.Sprintf("helm get manifest %s -n %s | kubectl apply -n %s -f -",
 		text.ShellQuote(release.name), text.ShellQuote(release.storageNamespace), rc.Job.Namespace)
+	const caveats = "That does not remove settings, and Helm 4 then needs --force-conflicts to change the applied ones"
 	if release.cluster == nil {
 		return fmt.Sprintf("no Helm manifest of the EtcdCluster can be read, so it gets the Backup's spec, "+
-			"and loses its labels and annotations. Apply its manifest again after the restore. With Helm, run %q",
-			applyAgain)
+			"and loses its labels and annotations. Apply its manifest again after the restore. With Helm, run %q. %s",
+			applyAgain, caveats)
 	}
 	differences := clusterspec.Differences(cluster, release.cluster)
 	if len(differences) == 0 {
 		return ""
 	}
 	return fmt.Sprintf("the EtcdCluster gets the Backup's spec, which differs from the Helm release in %s. "+
-		"After the restore, correct the release's values, or apply them with %q", text.List(differences), applyAgain)
+		"After the restore, correct the release's values, or apply them with %q. %s",
+		text.List(differences), applyAgain, caveats)
 }

@@ -24,6 +24,7 @@ const (
 	RecoveryTime               = "recoveryTime"
 	RecoveryRevision           = "recoveryRevision"
 	ControlPlaneUID            = "controlPlaneUID"
+	KeepOldVolumes             = "keepOldVolumes"
 	Timeout                    = "restoreTimeoutSeconds"
 	AllowUnknownEncryptionKeys = "allowUnknownEncryptionKeys"
 )
@@ -195,7 +196,7 @@ var All = []Option{
 		decode: boolean(func(o *decodedOptions, v bool) { o.SkipAPIServerRestart = !v }),
 	},
 	{
-		Name: "keepOldVolumes", Flag: "keep-old-volumes", Type: Text, methods: replaceOnly,
+		Name: KeepOldVolumes, Flag: "keep-old-volumes", Type: Text, methods: replaceOnly,
 		Usage:  "Replace: keep the previous volumes for this `duration`, from 1h to 90d",
 		decode: decodeKeepOldVolumes,
 	},
