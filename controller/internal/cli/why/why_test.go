@@ -126,8 +126,9 @@ const (
 		`lastState: {terminated: {exitCode: 1}}}]}`
 	unreadyMember = `EtcdMember m {spec: {clusterName: etcd}}`
 	lostVoter     = `EtcdMember m {spec: {clusterName: etcd}, status: {memberID: "1"}}`
-	readyVoter    = `EtcdMember n {spec: {clusterName: etcd}, status: {memberID: "2", conditions: [{type: Ready, status: "True"}]}}`
-	readyPod      = `Pod n {}`
+	readyVoter    = `EtcdMember n {spec: {clusterName: etcd}, ` +
+		`status: {memberID: "2", conditions: [{type: Ready, status: "True"}]}}`
+	readyPod = `Pod n {}`
 )
 
 func backupJob(name, status string) string {
@@ -266,7 +267,8 @@ func TestCausesAndRemedies(t *testing.T) {
 		},
 		"the only member is down": {
 			scene: scene{objects: []string{
-				`EtcdCluster etcd {spec: {replicas: 1}, status: {clusterID: a, conditions: [{type: Available, status: "True"}]}}`,
+				`EtcdCluster etcd {spec: {replicas: 1}, ` +
+					`status: {clusterID: a, conditions: [{type: Available, status: "True"}]}}`,
 				lostVoter, `Pod m {` + crashed + `}`,
 			}},
 			arg: "etcdcluster/etcd", chain: "EtcdCluster/etcd EtcdMember/m Pod/m",
@@ -287,7 +289,8 @@ func TestCausesAndRemedies(t *testing.T) {
 		},
 		"a member that has never served costs no vote": {
 			scene: scene{objects: []string{
-				`EtcdCluster etcd {spec: {replicas: 1}, status: {clusterID: a, conditions: [{type: Available, status: "True"}]}}`,
+				`EtcdCluster etcd {spec: {replicas: 1}, ` +
+					`status: {clusterID: a, conditions: [{type: Available, status: "True"}]}}`,
 				readyVoter, readyPod, unreadyMember, `Pod m {` + crashed + `}`,
 			}},
 			arg: "etcdcluster/etcd", chain: "EtcdCluster/etcd EtcdMember/m Pod/m",

@@ -45,7 +45,8 @@ func TestAReportSaysWhenTheChangeLogHasALaterState(t *testing.T) {
 			text := configMap.Data[report.KeyText]
 			if c.hasLaterState {
 				require.Contains(t, text, "Later:")
-				require.Equal(t, []string{"restore", "good", "--to=latest", "--keep-old-volumes=72h"}, content.Later.Command)
+				require.Equal(t, []string{"restore", "good", "--to=latest", "--keep-old-volumes=72h"},
+					content.Later.Command)
 			} else {
 				require.NotContains(t, text, "Later:")
 			}

@@ -32,7 +32,8 @@ func TestAnEncryptedNamespaceReturnsWithAWarning(t *testing.T) {
 	}
 	shop := Namespace("shop")
 
-	assert.Regexp(t, "may be Terminating in the snapshot.*: namespaces shop", warningsFor(shop.Terminating().Encrypted()))
+	assert.Regexp(t, "may be Terminating in the snapshot.*: namespaces shop",
+		warningsFor(shop.Terminating().Encrypted()))
 	assert.NotContains(t, warningsFor(shop.Encrypted(), shop.Encrypted()), "Terminating")
 	assert.NotContains(t, warningsFor(shop), "Terminating")
 }

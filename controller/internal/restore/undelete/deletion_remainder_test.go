@@ -139,7 +139,9 @@ func TestAnEncryptedNamespaceEndsTheSearch(t *testing.T) {
 		of   checkpoint.Object
 		lose func(*recording)
 	}{
-		"the Namespace":   {theShop, func(r *recording) { r.put(shop.Terminating()).wait(5*time.Second).remove(cm, shop) }},
+		"the Namespace": {theShop, func(r *recording) {
+			r.put(shop.Terminating()).wait(5*time.Second).remove(cm, shop)
+		}},
 		"an object in it": {settings, func(r *recording) { r.remove(cm) }},
 	} {
 		t.Run(name, func(t *testing.T) {
