@@ -201,6 +201,7 @@ func (w *walker) adviseOnImpairedCluster(
 	f.setFallback("Look at the members and their alarms:", w.Hints.Plugin("status", "--etcd="+etcd))
 
 	corruptMember := alarms[alarmCorrupt]
+	blockingMember := w.memberBlockingDeletion(ctx, cluster, unreadyMembers)
 	switch {
 	case corruptMember != "":
 		f.advise("Member "+corruptMember+" has different data. "+
@@ -210,6 +211,8 @@ func (w *walker) adviseOnImpairedCluster(
 		w.applyAdvice(f, remedies.ReplaceCorruptMember, etcd, nil)
 	case isAlarmRaised(alarmNoSpace, alarms, unreadyMembers):
 		w.adviseOnFullDatabase(ctx, f, etcd)
+	case quorumLost && blockingMember != "":
+		w.adviseDeletingMember(f, blockingMember)
 	case quorumLost && advice.Restore:
 		// Only the assessment knows what there is to restore.
 		f.addLastStep(advice.Text+". To get the restore's command:", w.Hints.Plugin("status", "--etcd="+etcd))

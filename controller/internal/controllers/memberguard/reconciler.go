@@ -102,10 +102,15 @@ func (r *Reconciler) lowerReadyMembers(
 	return client.IgnoreNotFound(err)
 }
 
+// countReady includes the members that serve while they are being deleted, but only beside a ready member that stays.
+// Otherwise the operator could delete the last member that stays, and would then release all volumes.
 func countReady(all []members.Member) int {
+	if !slices.ContainsFunc(all, members.Member.Ready) {
+		return 0
+	}
 	ready := 0
 	for _, m := range all {
-		if m.Ready() {
+		if m.Ready() || m.ServesWhileDeleted() {
 			ready++
 		}
 	}

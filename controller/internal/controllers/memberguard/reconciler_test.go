@@ -44,6 +44,15 @@ func unready(restarts int32, since time.Duration) state {
 
 var crashing = unready(5, time.Hour)
 
+// deleted is a member that the operator's finalizer holds.
+func deleted(s state) state {
+	return func(m *members.Member) {
+		s(m)
+		m.DeletionTimestamp = &metav1.Time{Time: now}
+		m.Finalizers = []string{"example.com/operator"}
+	}
+}
+
 // newAPI has a cluster with one member for each state, named etcd-0 and so on.
 func newAPI(status etcdv1alpha2.EtcdClusterStatus, states ...state) client.WithWatch {
 	cluster := builder.Cluster("tenant", "etcd").WithUID("cluster").Build()
@@ -84,12 +93,15 @@ func TestReadyMembersIsLoweredAndNeverRaised(t *testing.T) {
 		reported, want int32
 		recheck        bool
 	}{
-		"all crash":               {[]state{crashing, crashing, crashing}, 3, 0, true},
-		"the only member crashes": {[]state{unready(0, 0)}, 1, 0, true},
-		"one of three crashes":    {[]state{healthy, crashing, healthy}, 3, 2, true},
-		"two have no Pod":         {[]state{healthy, withoutPod, withoutPod}, 3, 1, false},
-		"all are ready":           {[]state{healthy, healthy, healthy}, 3, 3, false},
-		"all are ready again":     {[]state{healthy, healthy, healthy}, 0, 0, false},
+		"all crash":                {[]state{crashing, crashing, crashing}, 3, 0, true},
+		"the only member crashes":  {[]state{unready(0, 0)}, 1, 0, true},
+		"one of three crashes":     {[]state{healthy, crashing, healthy}, 3, 2, true},
+		"two have no Pod":          {[]state{healthy, withoutPod, withoutPod}, 3, 1, false},
+		"a deleted member serves":  {[]state{healthy, deleted(healthy), crashing}, 2, 2, true},
+		"a deleted member is down": {[]state{healthy, deleted(withoutPod), crashing}, 2, 1, true},
+		"no ready member stays":    {[]state{deleted(healthy), deleted(healthy), crashing}, 2, 0, true},
+		"all are ready":            {[]state{healthy, healthy, healthy}, 3, 3, false},
+		"all are ready again":      {[]state{healthy, healthy, healthy}, 0, 0, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			fakeAPI := newAPI(etcdv1alpha2.EtcdClusterStatus{ReadyMembers: c.reported}, c.states...)

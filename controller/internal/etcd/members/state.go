@@ -63,6 +63,12 @@ func (m Member) Serving() bool {
 	return m.Status.IsVoter && m.Ready()
 }
 
+// ServesWhileDeleted reports whether the member is being deleted, but its Pod is still ready. That lasts for as long as
+// etcd refuses to remove the member, because the quorum needs it.
+func (m Member) ServesWhileDeleted() bool {
+	return !m.DeletionTimestamp.IsZero() && m.Pod != nil && pods.Serving(m.Pod)
+}
+
 // HasLivePod reports whether the member has a Pod that is neither terminating nor has ended.
 func (m Member) HasLivePod() bool {
 	if m.Pod == nil {
