@@ -24,7 +24,6 @@ import (
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -42,12 +41,9 @@ type Reconciler struct {
 	Now    func() time.Time
 }
 
-// SetupWithManager starts the watches, if the API server serves EtcdMembers. A change of readyMembers triggers nothing:
-// while the operator counts differently, the two would overwrite each other without a pause.
+// SetupWithManager starts the watches. A change of readyMembers triggers nothing: while the operator counts
+// differently, the two would overwrite each other without a pause.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
-	if served, err := apis.Served(mgr.GetClient(), &etcdv1alpha2.EtcdMember{}); err != nil || !served {
-		return err
-	}
 	targetChanges := predicate.Funcs{UpdateFunc: enqueue.Update(targetChanged)}
 	b := ctrl.NewControllerManagedBy(mgr).Named("memberguard").
 		For(etcdv1alpha2.WholeCluster(), builder.WithPredicates(targetChanges)).

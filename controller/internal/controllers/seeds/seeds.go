@@ -24,7 +24,6 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
@@ -47,16 +46,8 @@ type Reconciler struct {
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 }
 
-// SetupWithManager starts the watch, if the API server serves EtcdMembers.
+// SetupWithManager starts the watches.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
-	served, err := apis.Served(mgr.GetClient(), &etcdv1alpha2.EtcdMember{})
-	if err != nil {
-		return err
-	}
-	if !served {
-		return nil
-	}
-
 	memberMatters := enqueue.Update(func(_, m *etcdv1alpha2.EtcdMember) bool { return bootstrappedSeed(m) })
 	podTerminates := enqueue.Update(func(_, pod client.Object) bool { return !pod.GetDeletionTimestamp().IsZero() })
 	b := ctrl.NewControllerManagedBy(mgr).Named("seed").
