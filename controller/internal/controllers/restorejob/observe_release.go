@@ -14,6 +14,7 @@ import (
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/helm"
@@ -61,8 +62,9 @@ func observeRelease(ctx context.Context, rc *steps.Context) error {
 	return err
 }
 
-// mustAwaitHelm reports whether the restore has to wait for a Helm action. If the etcd has no quorum, the action may
-// itself wait for the etcd until its timeout. The restore then waits only for the grace period, and relies on the fence.
+// mustAwaitHelm reports whether the restore has to wait for a Helm action. The action may itself wait until its
+// timeout: for an etcd without a quorum, or for a rollout that is queued behind the restore. The restore then waits
+// only for the grace period, and relies on the fence.
 func mustAwaitHelm(ctx context.Context, rc *steps.Context) (bool, error) {
 	suspendedAt := rc.Checkpoint.Steps[checkpoint.StepSuspend].Time
 	if !flux.IsBusy(rc.Release.Typed, suspendedAt, rc.State.Now) {
@@ -80,8 +82,11 @@ func mustAwaitHelm(ctx context.Context, rc *steps.Context) (bool, error) {
 	if rc.Cluster == nil {
 		return false, nil
 	}
-	votes, err := rc.CountVoters(ctx)
-	return votes.CanServe(), err
+	if votes, err := rc.CountVoters(ctx); err != nil || !votes.CanServe() {
+		return false, err
+	}
+	queued, err := lock.HasQueuedRequest(ctx, rc.Reader, rc.Job.Namespace, rc.Application())
+	return !queued, err
 }
 
 // actionMayUninstall reports whether the running action may be an install whose failure deletes the cluster. While

@@ -13,9 +13,11 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/helm"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 )
 
 // beginHelmAction sets the status that helm-controller writes before an action on the release's current spec.
@@ -79,6 +81,48 @@ func TestARestoreDoesNotWaitForAHelmActionThatWaitsForTheEtcd(t *testing.T) {
 	job := f.finish("again")
 	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
 	require.Nil(t, f.suspended())
+}
+
+// createRequest creates a request that has not started.
+func (f *fixture) createRequest(name, cluster string) *opsv1alpha1.EtcdOpsRequest {
+	request := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	request.Spec.ClusterRef.Name = cluster
+	request.Spec.Type = opsv1alpha1.Reconfigure
+	f.create(request)
+	return request
+}
+
+func TestARestoreDoesNotWaitForAHelmActionWhoseRolloutIsQueuedBehindIt(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.setupSingleMember("again")
+	f.setOptions("again", map[string]any{"safetySnapshot": false})
+	f.patchRelease(`{"spec":{"timeout":"30m"}}`)
+	f.run("again", func(*backupsv1alpha1.RestoreJob) bool { return len(f.checkpoints()) > 0 })
+
+	f.beginHelmAction()
+	f.patchCluster(`{"spec":{"options":{"snapshotCount":4321}}}`)
+	f.createRequest("of-another-cluster", "other")
+	unapproved := f.createRequest("unapproved", "etcd")
+	unapproved.Labels = map[string]string{opsv1alpha1.LabelEdited: "etcd"}
+	require.NoError(t, f.admin.Update(t.Context(), unapproved))
+	ended := f.createRequest("ended", "etcd")
+	ended.Status.Phase = opsv1alpha1.Denied
+	require.NoError(t, f.admin.Status().Update(t.Context(), ended))
+	require.Equal(t, "WaitIdle", f.ruleAfterSuspension("again", flux.SuspendGracePeriod), "no request is queued")
+
+	f.createRequest("rollout", "etcd")
+	require.Equal(t, "WaitIdle", f.ruleAfterSuspension("again", flux.SuspendGracePeriod/2))
+	f.missingFence = true
+	require.Equal(t, "WaitIdle", f.ruleAfterSuspension("again", flux.SuspendGracePeriod))
+	f.missingFence = false
+	require.Equal(t, "Fence", f.ruleAfterSuspension("again", flux.SuspendGracePeriod))
+
+	f.clockOffset = flux.SuspendGracePeriod
+	job := f.finish("again")
+	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
+	count, _ := clusterspec.NestedInt(f.cluster().Object, "spec", "options", "snapshotCount")
+	require.EqualValues(t, 4321, count, "the new cluster has the commit")
 }
 
 func TestARestoreWaitsForAReinstallWhoseFailureUninstalls(t *testing.T) {

@@ -3,6 +3,7 @@ package lock
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -185,8 +186,32 @@ func RequestClaim(request *opsv1alpha1.EtcdOpsRequest) Claim {
 // StartedRequestClaims returns the claims of the EtcdOpsRequests that are changing an etcd's members. Such a request
 // may release the lock for backups, but a restore must still wait for its end.
 func StartedRequestClaims(ctx context.Context, r client.Reader, namespace, application string) ([]Claim, error) {
-	requests := &opsv1alpha1.EtcdOpsRequestList{}
-	err := r.List(ctx, requests, client.InNamespace(namespace))
+	requests, err := unfinishedRequests(ctx, r, namespace, application)
+	var claims []Claim
+	for _, request := range requests {
+		// A request with a BackupClass recreates the cluster, and passes the lock to a RestoreJob of its own.
+		changesMembers := request.Spec.BackupClassName == ""
+		if request.Status.StartedAt != nil && changesMembers {
+			claims = append(claims, RequestClaim(request))
+		}
+	}
+	return claims, err
+}
+
+// HasQueuedRequest reports whether an approved EtcdOpsRequest of an etcd has yet to start. It cannot start while a
+// restore holds the lock.
+func HasQueuedRequest(ctx context.Context, r client.Reader, namespace, application string) (bool, error) {
+	requests, err := unfinishedRequests(ctx, r, namespace, application)
+	return slices.ContainsFunc(requests, func(request *opsv1alpha1.EtcdOpsRequest) bool {
+		return request.Status.StartedAt == nil && !request.AwaitsApproval()
+	}), err
+}
+
+func unfinishedRequests(
+	ctx context.Context, r client.Reader, namespace, application string,
+) ([]*opsv1alpha1.EtcdOpsRequest, error) {
+	list := &opsv1alpha1.EtcdOpsRequestList{}
+	err := r.List(ctx, list, client.InNamespace(namespace))
 	if kindMissing := meta.IsNoMatchError(err) || apierrors.IsNotFound(err); kindMissing {
 		return nil, nil
 	}
@@ -194,15 +219,12 @@ func StartedRequestClaims(ctx context.Context, r client.Reader, namespace, appli
 		return nil, fmt.Errorf("list EtcdOpsRequests: %w", err)
 	}
 
-	var claims []Claim
-	for i := range requests.Items {
-		request := &requests.Items[i]
-		inProgress := request.Status.StartedAt != nil && !request.Status.Phase.Terminal()
-		// A request with a BackupClass recreates the cluster, and passes the lock to a RestoreJob of its own.
-		changesMembers := request.Spec.ClusterRef.Name == application && request.Spec.BackupClassName == ""
-		if inProgress && changesMembers {
-			claims = append(claims, RequestClaim(request))
+	var unfinished []*opsv1alpha1.EtcdOpsRequest
+	for i := range list.Items {
+		request := &list.Items[i]
+		if request.Spec.ClusterRef.Name == application && !request.Status.Phase.Terminal() {
+			unfinished = append(unfinished, request)
 		}
 	}
-	return claims, nil
+	return unfinished, nil
 }
