@@ -18,9 +18,10 @@ type clusterHealth struct {
 	// lastError is the error of the last member that did not answer.
 	lastError string
 
-	// revision and databaseBytes are the highest values of all responding members.
+	// revision, databaseBytes and inUseBytes are the highest values of all responding members.
 	revision      int64
 	databaseBytes int64
+	inUseBytes    int64
 
 	// full is true if the cluster has the alarm NOSPACE.
 	full bool
@@ -44,6 +45,7 @@ func healthOf(hosts []string, statuses []observed.MemberStatus, clusterID string
 		health.responding++
 		health.revision = max(health.revision, status.Revision)
 		health.databaseBytes = max(health.databaseBytes, status.DBSize)
+		health.inUseBytes = max(health.inUseBytes, status.DBInUse)
 
 		name, _, _ := strings.Cut(hosts[i], ".")
 		namesByID[status.MemberID] = name

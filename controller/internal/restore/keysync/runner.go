@@ -255,6 +255,7 @@ func (c *connection) preview(
 		snapshotKeys:      opened.Keys.Keys,
 		snapshotAlarms:    opened.Facts.Alarms,
 		databaseBytes:     c.health.databaseBytes,
+		inUseBytes:        c.health.inUseBytes,
 		quotaBytes:        quota,
 		keepRunning:       req.KeepRunning,
 		undelete:          req.Selection.Undeletes(),

@@ -14,8 +14,8 @@ import (
 const (
 	// maxGroups limits the groups of changed objects that a report lists.
 	maxGroups = 200
-	// maxQuotaPercent is how much of its quota the database may fill during a restore. Beyond the quota, etcd refuses
-	// all writes.
+	// maxQuotaPercent is how much of the quota may be in use after a restore. Beyond the quota, etcd refuses all
+	// writes.
 	maxQuotaPercent = 80
 	// revisionBytes estimates the database overhead of one revision, including its share of half-filled pages.
 	revisionBytes = 256
@@ -44,8 +44,9 @@ type limits struct {
 	// snapshotAlarms are the alarms that etcd had when the snapshot was taken.
 	snapshotAlarms []artifact.Alarm
 
-	// databaseBytes and quotaBytes describe the running etcd.
+	// databaseBytes, inUseBytes and quotaBytes describe the running etcd.
 	databaseBytes int64
+	inUseBytes    int64
 	quotaBytes    int64
 
 	// keepRunning is true if API servers run during the restore.
@@ -137,20 +138,26 @@ func (l limits) checkQuota(diff *Diff) *checkpoint.Refusal {
 		return nil
 	}
 
-	grownBytes := l.databaseBytes + diff.Bytes + diff.Sum()*revisionBytes
-	allowedBytes := l.quotaBytes / 100 * maxQuotaPercent
-	if grownBytes <= allowedBytes {
+	addedBytes := diff.Bytes + diff.Sum()*revisionBytes
+	grownInUse := l.inUseBytes + addedBytes
+	// etcd reuses free pages, but compares its quota with the size of the file plus each write.
+	grownFile := l.databaseBytes + addedBytes
+	dataFit := grownInUse <= l.quotaBytes/100*maxQuotaPercent
+	if dataFit && grownFile < l.quotaBytes {
 		return nil
 	}
 
-	// This is the quota of which grownBytes is maxQuotaPercent, rounded up.
-	neededQuota := (grownBytes/maxQuotaPercent + 1) * 100
+	neededQuota := max((grownInUse/maxQuotaPercent+1)*100, grownFile+1)
+	alternative := ""
+	if dataFit {
+		alternative = ", or defragment the members"
+	}
 	return refuse(backupsv1alpha1.ReasonQuotaTooSmall,
-		"the database has %d bytes and would grow to %d, more than %d%% of the quota that the members run with (%d). "+
-			"Beyond the quota etcd refuses the writes of all control planes. "+
+		"the database would grow to %d bytes, with %d in use. It must stay below the quota that the members run with "+
+			"(%d), with at most %d%% of that in use. Beyond the quota etcd refuses the writes of all control planes. "+
 			"Raise the EtcdCluster's spec.options.quotaBackendBytes (chart value quotaBackendBytes) to at least %d "+
-			"and wait for the rollout, or defragment the members",
-		l.databaseBytes, grownBytes, maxQuotaPercent, l.quotaBytes, neededQuota)
+			"and wait for the rollout%s",
+		grownFile, grownInUse, l.quotaBytes, maxQuotaPercent, neededQuota, alternative)
 }
 
 // checkSafeWhileRunning refuses writes that are too risky, or too many, for running controllers.

@@ -8,6 +8,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 )
 
 func TestLimitsRefuseALiveRestore(t *testing.T) {
@@ -20,6 +21,12 @@ func TestLimitsRefuseALiveRestore(t *testing.T) {
 	}
 	generous := limits{prefix: "/a/", snapshotKeys: 9, databaseBytes: 100, quotaBytes: 1 << 20}
 	with := func(change func(*limits)) limits { l := generous; change(&l); return l }
+	filled := func(file, inUse int64) limits {
+		health := healthOf([]string{"m"}, []observed.MemberStatus{
+			{Queried: true, ClusterID: "1", HasLeader: true, DBSize: file, DBInUse: inUse},
+		}, "1")
+		return with(func(l *limits) { l.databaseBytes, l.inUseBytes = health.databaseBytes, health.inUseBytes })
+	}
 	for _, c := range []struct {
 		name   string
 		f      *Diff
@@ -31,7 +38,9 @@ func TestLimitsRefuseALiveRestore(t *testing.T) {
 		{"a corrupt member", diffOf("pods", 3), with(func(l *limits) {
 			l.snapshotAlarms = []artifact.Alarm{{MemberID: "a", Type: artifact.AlarmCorrupt}}
 		}), backupsv1alpha1.ReasonCorruptAlarm},
-		{"near the quota", diffOf("pods", 3), with(func(l *limits) { l.databaseBytes = 838_500 }), backupsv1alpha1.ReasonQuotaTooSmall},
+		{"near the quota", diffOf("pods", 3), filled(838_500, 838_500), backupsv1alpha1.ReasonQuotaTooSmall},
+		{"a large file that is mostly free", diffOf("pods", 3), filled(900_000, 10_000), ""},
+		{"a file that would reach the quota", diffOf("pods", 3), filled(1<<20-500, 10_000), backupsv1alpha1.ReasonQuotaTooSmall},
 		{"near the quota, with nothing to write", &Diff{}, with(func(l *limits) { l.databaseBytes = 1 << 20 }), ""},
 		{"small and harmless, while controllers run", diffOf("configmaps", 1000), with(func(l *limits) { l.keepRunning = true }), ""},
 		{"too many changes while controllers run", diffOf("configmaps", 1001),
