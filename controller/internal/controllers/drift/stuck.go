@@ -45,6 +45,9 @@ func (r *Reconciler) followCorrection(
 	if err := r.resumeTarget(ctx, cluster, want.members); err != nil {
 		return err
 	}
+	if err := r.resumeScaleIn(ctx, cluster, want.members); err != nil {
+		return err
+	}
 
 	for i, m := range slices.SortedFunc(slices.Values(want.members), specdiff.ByAge) {
 		leaves := i >= specdiff.Replicas(cluster.Spec) && cluster.Status.ClusterID != ""

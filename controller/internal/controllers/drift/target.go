@@ -2,6 +2,7 @@ package drift
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -65,6 +66,22 @@ func (r *Reconciler) resumeTarget(
 		return nil
 	}
 	log.FromContext(ctx).Info("extending the operator's progress deadline, because a member has started late")
+	return r.setProgressDeadline(ctx, cluster, r.Now().Add(deadlineExtension))
+}
+
+// resumeScaleIn makes the operator remove the surplus members after its deadline. It cannot remove any while the
+// controller is down. All members must be ready, because a scale-in is no repair: it may remove the healthy ones.
+func (r *Reconciler) resumeScaleIn(
+	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, members []specdiff.Member,
+) error {
+	deadline := cluster.Status.ProgressDeadline
+	expired := deadline != nil && deadline.Time.Before(r.Now())
+	scalesIn := len(members) > specdiff.Replicas(cluster.Spec) && specdiff.StaleTarget(cluster) == ""
+	allReady := !slices.ContainsFunc(members, func(m specdiff.Member) bool { return !m.Ready() })
+	if !expired || !scalesIn || !allReady {
+		return nil
+	}
+	log.FromContext(ctx).Info("extending the operator's progress deadline, because it has members left to remove")
 	return r.setProgressDeadline(ctx, cluster, r.Now().Add(deadlineExtension))
 }
 
