@@ -69,6 +69,7 @@ func (w *walker) describeObstacles(ctx context.Context, f *Finding, job *backups
 	f.remedy = nil
 	if refusedInReport {
 		f.retry = nil
+		f.lastSteps = nil
 	}
 	f.advise("Fix each cause, and restore again. If you cannot, these flags let the restore continue:", "")
 	for _, flag := range flags {

@@ -36,7 +36,7 @@ var apiVersions = map[string]string{
 	"EtcdCluster": "etcd-operator.cozystack.io/v1alpha2", "EtcdMember": "etcd-operator.cozystack.io/v1alpha2",
 	"EtcdSnapshot": "etcd-operator.cozystack.io/v1alpha2", "Lease": "coordination.k8s.io/v1", "Job": "batch/v1", "Deployment": "apps/v1",
 	"EtcdAutoscaler": "autoscaling.cozy-etcd.io/v1alpha1", "Pod": "v1", "Secret": "v1", "Event": "v1",
-	"PersistentVolumeClaim": "v1", "Service": "v1",
+	"PersistentVolumeClaim": "v1", "Service": "v1", "ConfigMap": "v1",
 	"DataStore": "kamaji.clastix.io/v1alpha1", "TenantControlPlane": "kamaji.clastix.io/v1alpha1",
 }
 

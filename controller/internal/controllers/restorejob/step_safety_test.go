@@ -441,3 +441,32 @@ func TestSafetySnapshotThatDoesNotFitTheVolumeFails(t *testing.T) {
 	f.requireUntouched(before)
 	require.NotNil(t, f.backup("again"), "the Backup of the live data stays")
 }
+
+func TestDryRunRefusesAFullDatabaseUnlessTheSafetySnapshotIsOff(t *testing.T) {
+	for name, c := range map[string]struct {
+		safetySnapshot bool
+		alarm, reason  string
+	}{
+		"full":                      {true, "NOSPACE", backupsv1alpha1.ReasonSafetySnapshotFailed},
+		"without a safety snapshot": {false, "NOSPACE", backupsv1alpha1.ReasonDryRun},
+		"corrupt":                   {true, "CORRUPT", backupsv1alpha1.ReasonDryRun},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newFixture(t)
+			f.setupSingleMember("what-if")
+			f.setOptions("what-if", map[string]any{"dryRun": true, "safetySnapshot": c.safetySnapshot})
+			f.stopTheOnlyMember()
+			f.memberStatus = func(_ string, s etcd.Status) (etcd.Status, error) {
+				s.Errors = []string{"memberID:1 alarm:" + c.alarm + " "}
+				return s, nil
+			}
+
+			job := f.finish("what-if")
+
+			require.Equal(t, c.reason, meta.FindStatusCondition(job.Status.Conditions, "Ready").Reason, job.Status.Message)
+			findings, _ := f.report("what-if")
+			require.Equal(t, c.reason == backupsv1alpha1.ReasonDryRun, findings.Compatibility.Compatible)
+		})
+	}
+}

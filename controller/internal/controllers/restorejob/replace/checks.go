@@ -71,6 +71,11 @@ func Check(ctx context.Context, rc *steps.Context) error {
 		}
 	}
 
+	if cp.DryRun && !downloadCheckBegun {
+		if err := rc.Collect(nil, checkSafetyPossible(ctx, rc)); err != nil {
+			return err
+		}
+	}
 	if cp.DryRun {
 		return rc.Collect(blockerAsRefusal(checkOperatorCanRecreate(ctx, rc)))
 	}

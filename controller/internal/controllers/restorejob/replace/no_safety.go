@@ -23,15 +23,8 @@ import (
 // are unready but still have all data. A user could easily bring such a cluster back, and the restore would destroy its
 // data.
 func skipSafety(ctx context.Context, rc *steps.Context) error {
-	full, err := databaseFull(ctx, rc)
-	if err != nil {
+	if err := refuseFullDatabase(ctx, rc); err != nil {
 		return err
-	}
-	if full {
-		return fault.Terminalf(backupsv1alpha1.ReasonSafetySnapshotFailed, "no safety snapshot can be taken, "+
-			"because the database is full (alarm NOSPACE) and no member is ready. The members have all data. "+
-			remedies.RaiseQuotaToClearAlarm+"; or, to discard what the Backup does not have, "+
-			"set spec.options.safetySnapshot to false. Then create a new RestoreJob")
 	}
 	if err := awaitIntactMembers(ctx, rc); err != nil {
 		return err
@@ -42,6 +35,27 @@ func skipSafety(ctx context.Context, rc *steps.Context) error {
 		Skipped:    steps.SafetySkipReason(rc.State),
 	}
 	return rc.SaveCheckpoint(ctx)
+}
+
+// checkSafetyPossible gives a dry run the refusal of a full database that skipSafety would give the restore.
+func checkSafetyPossible(ctx context.Context, rc *steps.Context) error {
+	if rc.Cluster == nil || rc.Checkpoint.SkipSafetySnapshot {
+		return nil
+	}
+	if votes, err := rc.CountVoters(ctx); err != nil || votes.CanServe() {
+		return err
+	}
+	return refuseFullDatabase(ctx, rc)
+}
+
+func refuseFullDatabase(ctx context.Context, rc *steps.Context) error {
+	if full, err := databaseFull(ctx, rc); err != nil || !full {
+		return err
+	}
+	return fault.Terminalf(backupsv1alpha1.ReasonSafetySnapshotFailed, "no safety snapshot can be taken, "+
+		"because the database is full (alarm NOSPACE) and no member is ready. The members have all data. "+
+		remedies.RaiseQuotaToClearAlarm+"; or, to discard what the Backup does not have, "+
+		"set spec.options.safetySnapshot to false. Then create a new RestoreJob")
 }
 
 // databaseFull reports whether a quorum of members answers, and each has the alarm NOSPACE and no other. Such members
