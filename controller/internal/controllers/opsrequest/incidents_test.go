@@ -269,7 +269,7 @@ func TestDefragmentIsVerified(t *testing.T) {
 		reason, message string
 		started         int
 	}{
-		"the copy would not fit": {func(f *fakeCluster) { f.fill(2100e6, 2000e6) }, "NotEnoughSpace", "needs a volume of 4936796096 bytes", 0},
+		"the copy would not fit": {func(f *fakeCluster) { f.fill(2100e6, 2000e6) }, "NotEnoughSpace", "needs a volume of 4.6 GiB", 0},
 		"ext4 takes the rest":    {func(f *fakeCluster) { f.fill(1850e6, 1800e6) }, "NotEnoughSpace", "for the file system", 0},
 		"the disk is full":       {func(f *fakeCluster) { f.diskFull = true }, "NotEnoughSpace", "no space left on device", 1},
 		"it fails after the call": {func(f *fakeCluster) {
@@ -280,6 +280,10 @@ func TestDefragmentIsVerified(t *testing.T) {
 		"it was OOM-killed earlier": {func(f *fakeCluster) { f.oomKill(affected) }, succeeded, "3 of 3", 3},
 		"it outlasts the call":      {func(f *fakeCluster) { f.defragTakes = 5 * time.Second }, succeeded, "3 of 3", 3},
 		"nothing is free":           {func(f *fakeCluster) { f.fill(20<<20, 20<<20) }, succeeded, "3 of 3", 3},
+		"under NOSPACE, ext4 does not count": {func(f *fakeCluster) {
+			f.fill(2<<30, 1500e6)
+			f.raise("NOSPACE", affected)
+		}, succeeded, "3 of 3", 3},
 		"the usage predates a compaction": {func(f *fakeCluster) {
 			for _, m := range f.members() {
 				*f.database(m.Name) = fakeDatabase{size: 2 << 30, inUse: 1 << 20, stale: 2<<30 - 1<<20}

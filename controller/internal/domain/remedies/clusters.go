@@ -49,7 +49,7 @@ var Request = Table{
 	},
 	opsv1alpha1.ReasonMembersNotAdmitted: notAdmitted,
 	opsv1alpha1.ReasonNotEnoughSpace: {
-		Text: "Raise the chart value size to what the message names",
+		Text: "Raise the chart value size above what the message names",
 	},
 	opsv1alpha1.ReasonFollowsGit: {
 		Text:    "Commit the change instead. If you have",

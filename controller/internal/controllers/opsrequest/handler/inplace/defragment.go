@@ -17,6 +17,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // Defragment defragments one member at a time, and verifies that its file has shrunk. A member serves nothing
@@ -171,9 +172,9 @@ func startDefragment(ctx context.Context, h *handler.Context, m *handler.Member)
 	}
 	if strings.Contains(err.Error(), "no space left on device") {
 		return fault.Terminalf(opsv1alpha1.ReasonNotEnoughSpace,
-			"the volume of member %s has no space for a copy of %d bytes (%w). "+
+			"the volume of member %s has no space for a copy of %s (%w). "+
 				"Its database and the remaining members were not changed. %s",
-			m.Name, m.Answer.DBInUse, err, growVolumeRemedy)
+			m.Name, text.Size(m.Answer.DBInUse), err, growVolumeRemedy)
 	}
 	return fmt.Errorf("defragment member %s: %w", m.Name, err)
 }
@@ -272,13 +273,19 @@ func checkDefragmentSpace(h *handler.Context) *handler.Refusal {
 		}
 
 		capacity := volumeCapacity(m)
-		needed := artifact.VolumeFor(answer.DBSize + answer.DBInUse + answer.WALSize())
+		needed := answer.DBSize + answer.DBInUse + answer.WALSize()
+		withFileSystem := artifact.VolumeFor(needed)
+		// The share of the file system is an estimate, which must not block the repair of an etcd that refuses writes.
+		if !h.NoSpace() {
+			needed = withFileSystem
+		}
 		if capacity > 0 && capacity < needed {
 			return handler.Refuse(opsv1alpha1.ReasonNotEnoughSpace,
-				"member %s needs a volume of %d bytes to defragment, and has %d: "+
-					"%d for the database, %d for its copy, about %d for the write-ahead log, "+
+				"member %s needs a volume of %s to defragment, and has %s: "+
+					"%s for the database, %s for its copy, about %s for the write-ahead log, "+
 					"and the rest for the file system. %s",
-				m.Name, needed, capacity, answer.DBSize, answer.DBInUse, answer.WALSize(), growVolumeRemedy)
+				m.Name, text.Size(withFileSystem), text.Size(capacity),
+				text.Size(answer.DBSize), text.Size(answer.DBInUse), text.Size(answer.WALSize()), growVolumeRemedy)
 		}
 	}
 	return nil
