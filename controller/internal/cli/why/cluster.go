@@ -211,7 +211,7 @@ func (w *walker) adviseOnImpairedCluster(
 		w.applyAdvice(f, remedies.ReplaceCorruptMember, etcd, nil)
 	case isAlarmRaised(alarmNoSpace, alarms, unreadyMembers):
 		w.adviseOnFullDatabase(ctx, f, etcd)
-	case quorumLost && blockingMember != "":
+	case blockingMember != "":
 		w.adviseDeletingMember(f, blockingMember)
 	case quorumLost && advice.Restore:
 		// Only the assessment knows what there is to restore.

@@ -32,7 +32,9 @@ func (w *walker) memberBlockingDeletion(
 			broken = m.Name
 		}
 	}
-	if staying == 0 || leaving == 0 || staying+leaving < quorum.Of(len(all)) {
+	needed := quorum.Of(len(all))
+	quorumNeedsLeaving := staying < needed && staying+leaving >= needed
+	if staying == 0 || !quorumNeedsLeaving {
 		return ""
 	}
 	return broken
