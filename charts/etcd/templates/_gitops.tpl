@@ -36,3 +36,13 @@ true
   {{- end -}}
 {{- end -}}
 {{- end }}
+
+{{/* An Etcd that is being deleted applies no changes, and deletes the data once no control plane uses them. */}}
+{{- define "etcd.live.etcdDeleted" -}}
+{{- if and (.Values.gitops | default dict).enabled (.Capabilities.APIVersions.Has "gitops.cozy-etcd.io/v1alpha1/Etcd") -}}
+  {{- with lookup "gitops.cozy-etcd.io/v1alpha1" "Etcd" .Release.Namespace (include "etcd.name" .) -}}
+    {{- $hint := printf "wait until it is gone. To keep the data, first run kubectl -n %s annotate etcds.gitops.cozy-etcd.io %s cozy-etcd.io/deletion-policy=Keep --overwrite" .metadata.namespace .metadata.name -}}
+    {{- include "etcd.live.terminating" (dict "kind" "Etcd" "object" . "hint" $hint) -}}
+  {{- end -}}
+{{- end -}}
+{{- end }}

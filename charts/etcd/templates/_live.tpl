@@ -21,6 +21,7 @@ Checks of an upgrade against existing objects. Without cluster access (helm temp
 {{- include "etcd.live.reserved" . -}}
 {{- include "etcd.live.renamed" . -}}
 {{- include "etcd.live.gitopsDisabled" . -}}
+{{- include "etcd.live.etcdDeleted" . -}}
 {{- end }}
 
 {{/*

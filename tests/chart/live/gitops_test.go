@@ -37,3 +37,22 @@ func leavesGitOpsModeOnlyWithThePolicyKeep(t *testing.T, f *fixture) {
 	require.True(t, f.absent(t.Context(), ns, etcd, "etcd"))
 	require.Nil(t, f.cluster(t, ns).DeletionTimestamp)
 }
+
+func refusesUpgradesWhileTheEtcdIsBeingDeleted(t *testing.T, f *fixture) {
+	const ns = "deleted-etcd"
+	gitOps := ecdsa(values{"gitops": values{"enabled": true}})
+	etcd := &gitopsv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "etcd"}}
+	setFinalizers := func(finalizers []string) {
+		require.NoError(t, f.Client.Patch(t.Context(), etcd, mergePatch{"metadata": values{"finalizers": finalizers}}))
+	}
+	f.install(t, ns, ecdsa(values{}))
+	require.NoError(t, f.upgrade(t, ns, gitOps))
+	setFinalizers([]string{"example.com/in-use"})
+	require.NoError(t, f.Client.Delete(t.Context(), etcd))
+
+	require.ErrorContains(t, f.upgrade(t, ns, gitOps), "etcd cozy-etcd.io/deletion-policy=Keep --overwrite")
+
+	setFinalizers(nil)
+	require.NoError(t, f.upgrade(t, ns, gitOps))
+	require.False(t, f.absent(t.Context(), ns, etcd, "etcd"))
+}

@@ -45,6 +45,7 @@ func TestChartOnARealAPIServer(t *testing.T) {
 		"immutable fields":      refusesImmutableChanges,
 		"failed rollback":       followsTheREADMEAfterAFailedRollback,
 		"leaving GitOps mode":   leavesGitOpsModeOnlyWithThePolicyKeep,
+		"deleted Etcd":          refusesUpgradesWhileTheEtcdIsBeingDeleted,
 		"running versions":      checksRunningVersions,
 		"restored cluster":      upgradesARestoredCluster,
 		"foreign DataStore":     refusesAnotherTenantsDataStore,
