@@ -17,8 +17,8 @@ func (e *Etcd) claimProblems() []problem {
 	}
 
 	p := newProblem(protectionv1alpha1.ProblemClaimTerminating,
-		"The PersistentVolumeClaim of "+strings.Join(check.TerminatingClaims, ", ")+" is being deleted. "+
-			"The volume is lost when the member's Pod ends, so do not delete that Pod or drain its node. "+
+		"These members' PersistentVolumeClaims are being deleted: "+strings.Join(check.TerminatingClaims, ", ")+". "+
+			"A volume is lost when its Pod ends, so do not delete that Pod, drain its node or set replicas to 0. "+
 			"See "+manual.ClaimTerminating+" for all steps. ")
 	switch {
 	case slices.Contains(check.Alarms, observed.AlarmNoSpace):
@@ -26,6 +26,9 @@ func (e *Etcd) claimProblems() []problem {
 			"While the database is full, no member can be replaced, and a new quota would need a restart."
 	case e.Replicas < 3:
 		p.Message += "First set the chart value replicas to 3, so that the member can be replaced."
+	case e.members.voters.serving < max(e.members.voters.total, e.Replicas):
+		p.Message += "All members must be ready before one of these is replaced."
+		p.Command = []string{"why", "etcdcluster/" + e.Name}
 	default:
 		p.Message += "Replace one such member at a time."
 		p.Command = []string{"ops", "replace-member", check.TerminatingClaims[0]}

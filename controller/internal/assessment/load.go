@@ -30,6 +30,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/requests"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/joboptions"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -318,11 +319,13 @@ func (l *loader) addRestore(job *backupsv1alpha1.RestoreJob) {
 	// EtcdCluster. The condition Deleted is set as soon as the deletion begins, at first to False.
 	fenced := status.Find(conditions, backupsv1alpha1.ConditionFenced)
 	deletionBegan := meta.FindStatusCondition(conditions, backupsv1alpha1.ConditionDeleted) != nil
+	options, _ := joboptions.Of(job, "") // A job with invalid options restores nothing.
 	restore := restoreSummary{
 		Operation: newOperation("RestoreJob", job, typeRestore, string(job.Status.Phase), job.Status.Message),
 		uid:       job.UID,
 		replacing: fenced.Status == metav1.ConditionTrue || deletionBegan,
 		finished:  job.Status.Phase.Terminal(),
+		partial:   options.Partial(),
 		reason:    status.Find(conditions, backupsv1alpha1.ConditionReady).Reason,
 	}
 

@@ -17,11 +17,11 @@ import (
 type losses []logstate.Base
 
 // add includes a base. The losses of a previous EtcdCluster do not count, because a restore has replaced that cluster,
-// or its Backups are of an earlier lineage.
+// or its Backups are of an earlier lineage. Without a cluster, all losses count.
 func (l *losses) add(base logstate.Base, backup *backupsv1alpha1.Backup, cluster *unstructured.Unstructured) {
 	clusterUID := backup.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterUID]
-	ofRunningCluster := cluster != nil && clusterUID == string(cluster.GetUID())
-	if !base.RevisionFell || !ofRunningCluster {
+	ofPreviousCluster := cluster != nil && clusterUID != string(cluster.GetUID())
+	if !base.RevisionFell || ofPreviousCluster {
 		return
 	}
 	i := slices.IndexFunc(*l, func(other logstate.Base) bool { return other.LogID == base.LogID })
@@ -33,25 +33,33 @@ func (l *losses) add(base logstate.Base, backup *backupsv1alpha1.Backup, cluster
 	slices.SortFunc(*l, logstate.CompareBases)
 }
 
-// lossProblems reports the first loss that no restore has followed. The log of a later loss may be that of the empty
-// etcd. It suggests no restore, because only the user knows whether the writes since then matter more.
-func (e *Etcd) lossProblems() []problem {
-	for _, base := range e.backups.losses {
-		if e.restoredAfter(base.End) {
-			continue
+// openLoss returns the base of the first loss that no restore has followed, or nil. The log of a later loss may be that
+// of the empty etcd.
+func (e *Etcd) openLoss() *logstate.Base {
+	for i, base := range e.backups.losses {
+		if !e.restoredAfter(base.End) {
+			return &e.backups.losses[i]
 		}
-		message := fmt.Sprintf("It has lost data: its revision went back, as when a member starts on an empty volume. "+
-			"Backup %s and its change log have the earlier data, up to %s (revision %d). "+
-			"Pin that Backup before it expires: 'kubectl -n %s annotate --overwrite bkp/%s %s=false'. Then see %s.",
-			base.Backup, base.End.UTC().Format(time.RFC3339), base.EndRevision,
-			e.Namespace, base.Backup, backupsv1alpha1.AnnotationRemove, manual.DataLost)
-		return []problem{newProblem(protectionv1alpha1.ProblemDataLost, message)}
 	}
 	return nil
 }
 
+// lossProblems suggests no restore, because only the user knows whether the writes since the loss matter more.
+func (e *Etcd) lossProblems() []problem {
+	base := e.openLoss()
+	if base == nil || e.Health == protectionv1alpha1.Missing {
+		return nil
+	}
+	message := fmt.Sprintf("It has lost data: its revision went back, as when a member starts on an empty volume. "+
+		"Backup %s and its change log have the earlier data, up to %s (revision %d). "+
+		"Pin that Backup before it expires: 'kubectl -n %s annotate --overwrite bkp/%s %s=false'. Then see %s.",
+		base.Backup, base.End.UTC().Format(time.RFC3339), base.EndRevision,
+		e.Namespace, base.Backup, backupsv1alpha1.AnnotationRemove, manual.DataLost)
+	return []problem{newProblem(protectionv1alpha1.ProblemDataLost, message)}
+}
+
 func (e *Etcd) restoredAfter(t time.Time) bool {
 	return slices.ContainsFunc(e.restores, func(r restoreSummary) bool {
-		return r.reason == backupsv1alpha1.ReasonSucceeded && r.Since.After(t)
+		return r.reason == backupsv1alpha1.ReasonSucceeded && !r.partial && r.Since.After(t)
 	})
 }

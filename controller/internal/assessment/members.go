@@ -13,6 +13,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
@@ -89,6 +90,8 @@ func (e *Etcd) adviseOnMembers(p *problem) {
 		p.Message += " The running members still have an earlier anti-affinity. " +
 			"If that leaves no node for member " + e.members.joining + ", restart them."
 		p.Command = e.restartCommand()
+	case outage && e.bootstrapped && !e.disrupted:
+		p.Message += " If it does not return, see " + manual.QuorumLost + "."
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
@@ -24,13 +25,14 @@ func addBaseOfLoss(a tenant, name, logID string, taken, fell int) *backupsv1alph
 	return backup
 }
 
-func addEndedRestore(a tenant, reason string, age time.Duration) {
+func addEndedRestore(a tenant, reason string, age time.Duration) *backupsv1alpha1.RestoreJob {
 	job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "live"}}
 	job.Spec.BackupRef.Name = "good"
 	job.Status.Phase = backupsv1alpha1.RestoreJobSucceeded
 	job.Status.CompletedAt = new(timeAgo(age))
 	job.Status.Conditions = []metav1.Condition{{Type: backupsv1alpha1.ConditionReady, Reason: reason}}
 	a.Others = append(a.Others, job)
+	return job
 }
 
 func TestAnEtcdWhoseRevisionFellHasLostData(t *testing.T) {
@@ -51,6 +53,16 @@ func TestAnEtcdWhoseRevisionFellHasLostData(t *testing.T) {
 	require.Empty(t, p.Command)
 }
 
+func TestNoRestoreIsPrintedForAMissingClusterAfterALoss(t *testing.T) {
+	a := fleettest.NewTenant("a")
+	addBaseOfLoss(a, "good", "first", 14, 12)
+	a.Cluster = nil
+
+	p := load(t, a)[0].Attention[0]
+	require.Contains(t, p.Message, "went back after Backup good")
+	require.Equal(t, []string{"backups"}, p.Command)
+}
+
 func TestALossIsReportedUntilARestoreOrTheEndOfItsLog(t *testing.T) {
 	type backup = *backupsv1alpha1.Backup
 	for name, c := range map[string]struct {
@@ -62,6 +74,10 @@ func TestALossIsReportedUntilARestoreOrTheEndOfItsLog(t *testing.T) {
 		"a dry run":          {func(a tenant, _ backup) { addEndedRestore(a, backupsv1alpha1.ReasonDryRun, time.Hour) }, true},
 		"a live restore":     {func(a tenant, _ backup) { addEndedRestore(a, backupsv1alpha1.ReasonSucceeded, time.Hour) }, false},
 		"a Replace restore":  {func(a tenant, _ backup) { restoreInto(a, "running") }, false},
+		"an undelete": {func(a tenant, _ backup) {
+			job := addEndedRestore(a, backupsv1alpha1.ReasonSucceeded, time.Hour)
+			job.Spec.Options = &runtime.RawExtension{Raw: []byte(`{"controlPlane":"prod","undelete":"namespace/shop"}`)}
+		}, true},
 		"the base is removed": {
 			func(_ tenant, good backup) { good.Annotations[backupsv1alpha1.AnnotationRemove] = "true" }, false,
 		},

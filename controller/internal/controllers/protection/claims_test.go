@@ -21,6 +21,7 @@ func TestATerminatingClaimIsAProblemUntilItsMemberIsGone(t *testing.T) {
 	}{
 		"three members": {3, nil, "Replace one such member", "ops replace-member etcd-1"},
 		"one member":    {1, nil, "replicas to 3", ""},
+		"members join":  {5, nil, "All members must be ready", "why etcdcluster/etcd"},
 		"NOSPACE":       {3, []string{"memberID:11 alarm:NOSPACE "}, "delete keys, compact and defragment", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
