@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/client-go/rest"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/config"
@@ -29,14 +30,15 @@ func (m *countingManager) Add(r manager.Runnable) error {
 
 // The process does not restart when a required kind is installed, so a controller that is left out would never run.
 func TestControllersOfMembersAreAddedBeforeTheOperatorsCRDsExist(t *testing.T) {
-	fakeAPIWithoutKinds := httptest.NewServer(http.NotFoundHandler())
-	defer fakeAPIWithoutKinds.Close()
-	mgr, err := ctrl.NewManager(&rest.Config{Host: fakeAPIWithoutKinds.URL}, ctrl.Options{
-		Scheme:     api.NewScheme(),
-		Controller: config.Controller{SkipNameValidation: new(true)},
+	fakeAPI := httptest.NewServer(http.NotFoundHandler())
+	defer fakeAPI.Close()
+	noKinds := func(*rest.Config, *http.Client) (meta.RESTMapper, error) { return meta.NewDefaultRESTMapper(nil), nil }
+	mgr, err := ctrl.NewManager(&rest.Config{Host: fakeAPI.URL}, ctrl.Options{
+		MapperProvider: noKinds,
+		Scheme:         api.NewScheme(),
+		Controller:     config.Controller{SkipNameValidation: new(true)},
 	})
 	require.NoError(t, err)
-	require.Equal(t, requiredKinds(), missingKinds(mgr.GetRESTMapper(), requiredKinds()))
 
 	counted := &countingManager{Manager: mgr}
 	require.NoError(t, (&memberguard.Reconciler{}).SetupWithManager(counted))

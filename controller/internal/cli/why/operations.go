@@ -198,9 +198,6 @@ func (w *walker) describeRestoreJob(ctx context.Context, f *Finding, job *backup
 	}
 
 	state := w.describeOperation(ctx, f, op)
-	if hasFailed(state) {
-		w.describeObstacles(ctx, f, job, op.etcd)
-	}
 	// A committed restore can no longer be aborted by deleting its job.
 	if state.Committed && !state.Ended {
 		w.disruptionExpected = true
@@ -226,6 +223,9 @@ func (w *walker) describeRestoreJob(ctx context.Context, f *Finding, job *backup
 		f.addCauses(w.explainHelmRelease(ctx, op.etcd))
 	case !state.Succeeded:
 		w.addJobCauses(ctx, f, job, op.etcd)
+	}
+	if hasFailed(state) {
+		w.describeObstacles(ctx, f, job, op.etcd)
 	}
 	w.describeDowntime(ctx, f, job, op.etcd)
 }

@@ -104,11 +104,13 @@ func TestARestoreDoesNotWaitForAHelmActionWhoseRolloutIsQueuedBehindIt(t *testin
 	f.patchCluster(`{"spec":{"options":{"snapshotCount":4321}}}`)
 	f.createRequest("of-another-cluster", "other")
 	unapproved := f.createRequest("unapproved", "etcd")
+	patch := client.MergeFrom(unapproved.DeepCopy())
 	unapproved.Labels = map[string]string{opsv1alpha1.LabelEdited: "etcd"}
-	require.NoError(t, f.admin.Update(t.Context(), unapproved))
+	require.NoError(t, f.admin.Patch(t.Context(), unapproved, patch))
 	ended := f.createRequest("ended", "etcd")
+	patch = client.MergeFrom(ended.DeepCopy())
 	ended.Status.Phase = opsv1alpha1.Denied
-	require.NoError(t, f.admin.Status().Update(t.Context(), ended))
+	require.NoError(t, f.admin.Status().Patch(t.Context(), ended, patch))
 	require.Equal(t, "WaitIdle", f.ruleAfterSuspension("again", flux.SuspendGracePeriod), "no request is queued")
 
 	f.createRequest("rollout", "etcd")
