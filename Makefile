@@ -203,8 +203,14 @@ ci: ## Everything that a change must pass
 	.ci/run
 
 .PHONY: verify
-verify: generate lint ## Generated files are current, lint is clean, the released Go API is intact
+verify: check-generated lint check-api ## Generated files are current, lint is clean, the released Go API is intact
+
+.PHONY: check-api
+check-api:
 	hack/check-api.sh $(RELEASES)
+
+.PHONY: check-generated
+check-generated: generate
 	@git diff --exit-code --stat || { echo "generated files are not current: commit what 'make generate' wrote"; exit 1; }
 	@test -z "$$(git status --porcelain --untracked-files=normal)" || { git status --short; echo "uncommitted or ungenerated files"; exit 1; }
 
