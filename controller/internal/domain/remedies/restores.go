@@ -24,7 +24,7 @@ var Restore = Table{
 		Command: showStatus,
 	},
 	backupsv1alpha1.ReasonPrefixNotFound: {
-		Text:    "Correct the control plane or prefix, or choose a newer Backup",
+		Text:    "Correct the control plane or prefix, or choose another Backup",
 		Command: listBackups,
 		NoRetry: true,
 	},
