@@ -26,7 +26,7 @@ func (e *Etcd) claimProblems() []problem {
 			"While the database is full, no member can be replaced, and a new quota would need a restart."
 	case e.Replicas < 3:
 		p.Message += "First set the chart value replicas to 3, so that the member can be replaced."
-	case e.members.voters.serving < max(e.members.voters.total, e.Replicas):
+	case e.ReadyMembers < max(e.members.voters.total, e.Replicas):
 		p.Message += "All members must be ready before one of these is replaced."
 		p.Command = []string{"why", "etcdcluster/" + e.Name}
 	default:
