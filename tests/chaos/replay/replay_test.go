@@ -60,7 +60,7 @@ func TestRollbackDisturbedAtEachWrite(t *testing.T) {
 	require.Contains(t, want.writes, "DELETE pods/etcd-<member>")
 }
 
-// skipSlow leaves a scenario to the nightly run, which sets a seed, and to make crash-replay.
+// skipSlow leaves a scenario to runs that set a seed, and to make crash-replay.
 func skipSlow(t *testing.T) {
 	t.Helper()
 	if !points.All() && os.Getenv("CRASH_SEED") == "" {
