@@ -40,6 +40,8 @@ type clientProbe struct {
 type probeWrite struct {
 	name      string
 	begun, at time.Time
+	// endsOutage is set if the previous write has failed.
+	endsOutage bool
 }
 
 // probeView is a watcher's cache, by the names of the ConfigMaps.
@@ -101,12 +103,15 @@ func (p controlPlane) configMapsThroughService() corev1client.ConfigMapInterface
 func (c *clientProbe) keepWriting(
 	ctx context.Context, configMaps corev1client.ConfigMapInterface, interval time.Duration,
 ) {
+	failed := false
 	wait.UntilWithContext(ctx, func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, probeWriteTimeout)
 		defer cancel()
-		write := probeWrite{name: "probe-" + rand.String(12), begun: time.Now()}
+		write := probeWrite{name: "probe-" + rand.String(12), begun: time.Now(), endsOutage: failed}
 		configMap := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: write.name}}
-		if _, err := configMaps.Create(ctx, configMap, metav1.CreateOptions{}); err != nil {
+		_, err := configMaps.Create(ctx, configMap, metav1.CreateOptions{})
+		failed = err != nil
+		if failed {
 			return
 		}
 		write.at = time.Now()

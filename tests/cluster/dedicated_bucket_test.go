@@ -98,8 +98,7 @@ func (c *cluster) restoreWithBuiltInDriver(t *testing.T) {
 	tn.put("written", "after the backup")
 	require.NotEmpty(t, tn.secret(dedicatedCopy).Data)
 
-	bench := &replaceBench{tenant: tn}
-	bench.withCozystackDriver(driver, func() {
+	tn.withCozystackDriver(driver, func() {
 		tn.mustSucceed(tn.restore(backup.name, map[string]any{}))
 		tn.awaitHealthy()
 		require.Equal(t, "before the backup", tn.get("written"))

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -23,6 +24,7 @@ import (
 )
 
 const (
+	reportPath  = "/example.com/reports/"
 	reportCount = 240_000
 	reportBytes = 3600
 	// reportOwners is the number of control planes that share the reports. Only the first one has an API server.
@@ -69,6 +71,8 @@ func (c *cluster) provideDefaultEtcd(t *testing.T) defaultEtcd {
 	d.reusable = true
 	return d
 }
+
+func (d *defaultEtcd) keptBackups() []string { return []string{d.base, d.emptyBackup} }
 
 func (d *defaultEtcd) save() {
 	record := &corev1.ConfigMap{ObjectMeta: d.meta(keptEtcdRecord)}
@@ -158,16 +162,20 @@ func (tn *tenant) awaitJobOfPlan() (found job) {
 
 func (d *defaultEtcd) reportPrefix(owner int) string {
 	if owner == 0 {
-		return "/" + d.schema + "/example.com/reports/"
+		return "/" + d.schema + reportPath
 	}
-	return fmt.Sprint(neighborPrefix, owner, "/example.com/reports/")
+	return fmt.Sprint(neighborPrefix, owner, reportPath)
 }
 
-// report always returns the same key and value for a number.
 func (d *defaultEtcd) report(number int) (key, value string) {
+	return generateReport(d.reportPrefix(number%reportOwners), number, reportBytes)
+}
+
+// generateReport always returns the same key and value for the same arguments.
+func generateReport(prefix string, number, specBytes int) (key, value string) {
 	var seed [32]byte
 	binary.BigEndian.PutUint64(seed[:], uint64(number))
-	noise := make([]byte, reportBytes/2)
+	noise := make([]byte, specBytes/2)
 	_, _ = rand.NewChaCha8(seed).Read(noise)
 
 	namespace := filledNamespace(number / reportOwners)
@@ -175,18 +183,23 @@ func (d *defaultEtcd) report(number int) (key, value string) {
 	value = fmt.Sprintf(`{"apiVersion":"example.com/v1","kind":"Report",`+
 		`"metadata":{"name":%q,"namespace":%q,"uid":"00000000-0000-4000-8000-%012d"},"spec":"%x"}`,
 		name, namespace, number, noise)
-	return d.reportPrefix(number%reportOwners) + namespace + "/" + name, value
+	return prefix + namespace + "/" + name, value
 }
 
-// writeReports uses a random order, so that a read in the order of the keys jumps through the database file.
-func (d *defaultEtcd) writeReports() {
-	order := rand.New(rand.NewChaCha8([32]byte{})).Perm(reportCount)
-	d.commitAll(reportCount/bulkTransaction, keysInFlight/bulkTransaction, func(i int) (puts []clientv3.Op) {
-		for _, number := range order[i*bulkTransaction : (i+1)*bulkTransaction] {
-			puts = append(puts, clientv3.OpPut(d.report(number)))
+// putAll uses a random order, so that a read in the order of the keys jumps through the database file.
+func (tn *tenant) putAll(count int, entry func(number int) (key, value string)) {
+	order := rand.New(rand.NewChaCha8([32]byte{})).Perm(count)
+	transactions := slices.Collect(slices.Chunk(order, bulkTransaction))
+	tn.commitAll(len(transactions), keysInFlight/bulkTransaction, func(i int) (puts []clientv3.Op) {
+		for _, number := range transactions[i] {
+			puts = append(puts, clientv3.OpPut(entry(number)))
 		}
 		return puts
 	})
+}
+
+func (d *defaultEtcd) writeReports() {
+	d.putAll(reportCount, d.report)
 
 	// A member that starts holds all raft entries since the last snapshot in memory. Those must be small ones.
 	d.commitAll(entriesPerRaftSnapshot, keysInFlight, func(int) []clientv3.Op {

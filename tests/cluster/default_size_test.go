@@ -67,7 +67,7 @@ func TestDefaultSize(t *testing.T) {
 			r.awaitUsable()
 			usable = true
 			r.measure(op)
-			r.freeDiskSpace()
+			r.freeDiskSpace(r.keptBackups()...)
 		})
 	}
 }
@@ -85,6 +85,8 @@ type defaultRun struct {
 	probe *clientProbe
 	// took is the time of the operation's job.
 	took time.Duration
+	// pause is the longest time without an acknowledged write.
+	pause time.Duration
 }
 
 func newDefaultRun(t *testing.T, etcd defaultEtcd) *defaultRun {
@@ -148,7 +150,7 @@ func (r *defaultRun) printResult(op defaultOperation) {
 		from = last
 		to = time.Now()
 	}
-	pause := to.Sub(from)
+	r.pause = to.Sub(from)
 
 	outcome := "passed"
 	if r.t.Failed() {
@@ -156,10 +158,10 @@ func (r *defaultRun) printResult(op defaultOperation) {
 	}
 	goal := ""
 	if op.maintenance {
-		goal = "; goal " + formatSeconds(maintenancePauseGoal) + goalOutcome(pause <= maintenancePauseGoal)
+		goal = "; goal " + formatSeconds(maintenancePauseGoal) + goalOutcome(r.pause <= maintenancePauseGoal)
 	}
 	r.logStep("RESULT %s %s: took %s; longest pause of writes %s, from %s%s",
-		op.name, outcome, formatSeconds(r.took), formatSeconds(pause), from.Format(time.TimeOnly), goal)
+		op.name, outcome, formatSeconds(r.took), formatSeconds(r.pause), from.Format(time.TimeOnly), goal)
 }
 
 // containerRuns changes if a container of the control plane ends, or its Pod is replaced.
@@ -209,18 +211,18 @@ func (r *defaultRun) checkNothingLost() {
 }
 
 // freeDiskSpace has the controller delete the snapshots and old volumes that operations have left. It does not wait.
-func (r *defaultRun) freeDiskSpace() {
-	_, err := r.markBackupsForRemoval(r.t.Context(), r.base, r.emptyBackup)
-	require.NoError(r.t, err)
+func (tn *tenant) freeDiskSpace(keptBackups ...string) {
+	_, err := tn.markBackupsForRemoval(tn.t.Context(), keptBackups...)
+	require.NoError(tn.t, err)
 
 	volumes := &corev1.PersistentVolumeList{}
-	require.NoError(r.t, r.List(r.t.Context(), volumes, client.HasLabels{backupsv1alpha1.LabelKeptBy}))
+	require.NoError(tn.t, tn.List(tn.t.Context(), volumes, client.HasLabels{backupsv1alpha1.LabelKeptBy}))
 	for _, volume := range volumes.Items {
-		if claim := volume.Spec.ClaimRef; claim == nil || claim.Namespace != r.namespace {
+		if claim := volume.Spec.ClaimRef; claim == nil || claim.Namespace != tn.namespace {
 			continue
 		}
 		expired := volume.DeepCopy()
 		expired.Annotations[backupsv1alpha1.AnnotationKeptUntil] = "2001-01-01T00:00:00Z"
-		require.NoError(r.t, client.IgnoreNotFound(r.Patch(r.t.Context(), expired, client.MergeFrom(&volume))))
+		require.NoError(tn.t, client.IgnoreNotFound(tn.Patch(tn.t.Context(), expired, client.MergeFrom(&volume))))
 	}
 }

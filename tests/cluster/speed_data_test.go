@@ -192,9 +192,11 @@ func (tn *tenant) onPodAddress(call func(context.Context, *clientv3.Client) erro
 	require.NoError(tn.t, err)
 }
 
-func (tn *tenant) countNeighborKeys() (count int) {
+func (tn *tenant) countNeighborKeys() int { return tn.countKeys(neighborPrefix) }
+
+func (tn *tenant) countKeys(prefix string) (count int) {
 	tn.etcd("a count", func(ctx context.Context, etcd *clientv3.Client) error {
-		got, err := etcd.Get(ctx, neighborPrefix, clientv3.WithPrefix(), clientv3.WithCountOnly())
+		got, err := etcd.Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithCountOnly())
 		if err == nil {
 			count = int(got.Count)
 		}

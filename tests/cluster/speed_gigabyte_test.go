@@ -1,105 +1,137 @@
 package cluster
 
 import (
-	"context"
-	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"sigs.k8s.io/yaml"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
 
-// measureGigabyte fills one etcd for all of its lines. The Replaces come last, because Cozystack's driver takes the
-// etcd's revision back.
+// measureGigabyte measures on the etcd of TestDefaultSize. Each line leaves that etcd usable for both tests.
 func (r *speedRun) measureGigabyte(t *testing.T, c *cluster) {
-	class := c.newClass(t, backupsv1alpha1.ProofVerified, "").Name
-	b := newReplaceBench(t, c, class, r.scaled(1000), chartValues{
-		"replicas":     1,
-		"resources":    chartValues{"memory": "4Gi"},
-		"storageClass": setting("DISK_CLASS", ""),
-	})
+	c.needKamaji(t)
+	etcd := c.provideDefaultEtcd(t)
+	// An interrupted undelete may have left its Plan, whose log would take a base after each restore.
+	require.NoError(t, client.IgnoreNotFound(c.Delete(t.Context(), &backupsv1alpha1.Plan{ObjectMeta: etcd.meta(release)})))
+	newDefaultRun(t, etcd).awaitUsable()
+	etcd.freeDiskSpace(etcd.keptBackups()...)
+	subject := "the default etcd, " + formatSize(etcd.snapshotSize(etcd.base))
 
 	if r.selects("1gb-undelete") {
-		undeletes := undeleteBench{pluginUser: b.newPlugin(), prod: b.plane}
-		line := speedLine{title: "Undelete without a log, beside " + b.size()}
-		for range r.rounds {
-			b.awaitIdle()
-			line.rounds = append(line.rounds, undeletes.timeUndelete(line.title))
-		}
-		r.report(t, line)
+		r.compareUndeletes(etcd, subject)
 	}
 	if r.selects("1gb-live") {
-		live := liveBench{controlPlane: b.plane, backup: b.backup.Name}
-		total := speedLine{title: "Live restore beside " + b.size()}
-		downtime := speedLine{title: total.title + ": downtime"}
-		for range r.rounds {
-			total.rounds = append(total.rounds, live.addRound(&downtime, openWatches, nil))
-			b.removeBackups(b.backup.Name)
-		}
-		r.report(t, total)
-		r.report(t, downtime)
+		live := defaultOperation{name: "live-restore", run: (*defaultRun).restoreLive}
+		r.measureOperation(etcd, live, "Live restore on "+subject)
+	}
+	if r.selects("1gb-defragment") {
+		defragment := defaultOperation{name: "defragment", run: (*defaultRun).defragment, maintenance: true}
+		r.measureOperation(etcd, defragment, "Defragmentation of "+subject)
 	}
 	if r.selects("1gb-backup") {
-		r.compareBackups(b, class)
+		r.compareBackups(etcd, subject)
 	}
 	if r.selects("1gb-replace") {
-		lines := r.compareReplaces(b, b.size(), true, setting("BASELINE_TAG", ""))
-		lines.ours.untilDeletion.goal = lines.baseline.untilDeletion.median() / 2
-		lines.ours.safetyAge.goal = lines.baseline.safetyAge.median() * 7 / 10
-		lines.ours.apiDown.goal = lines.cozystack.apiDown.median()
-		r.reportReplaces(t, lines)
+		withLongPatience(func() { r.compareReplaces(etcd, subject) })
 	}
 }
 
-func (r *speedRun) compareBackups(b *replaceBench, class string) {
-	ours := speedLine{title: "BackupJob of " + b.size()}
-	cozystack := speedLine{title: ours.title + ", Cozystack's driver"}
-	addRound := func(line *speedLine) {
-		round := b.timed(line.title, func() { b.mustSucceed(b.backUpWithClass(class, nil)) })
-		round.phases = nil // They describe RestoreJobs.
-		line.rounds = append(line.rounds, round)
-	}
+// compareUndeletes starts another change log, because the log of the etcd's base has ended.
+func (r *speedRun) compareUndeletes(etcd defaultEtcd, subject string) {
+	b := &undeleteBench{pluginUser: etcd.newPlugin(), prod: etcd.plane, class: etcd.class, rounds: r.rounds}
+	b.prod.set("shop", "settings", "before the deletion")
+	b.removeBackups(etcd.keptBackups()...)
+	b.startLog(etcd.base)
 
-	driver := setting("COZYSTACK_DRIVER", "")
+	ours := b.measureConfigMap("Undelete of a ConfigMap on " + subject)
+	var baseline speedLine
+	if tag := setting("BASELINE_TAG", ""); tag != "" {
+		b.withControllerTag(tag, func() { baseline = b.measureConfigMap(ours.title + ", image " + tag) })
+	}
+	ours.goal = baseline.median() / 2
+	r.report(b.t, baseline, ours)
+
+	require.NoError(b.t, b.Delete(b.t.Context(), b.plan))
+	b.freeDiskSpace(etcd.keptBackups()...)
+}
+
+func (r *speedRun) measureOperation(etcd defaultEtcd, op defaultOperation, title string) {
+	total := speedLine{title: title}
+	pause := speedLine{title: title + ": the longest pause of writes"}
+	if op.maintenance {
+		pause.goal = maintenancePauseGoal
+	}
 	for range r.rounds {
-		b.awaitIdle()
-		addRound(&ours)
-		b.removeBackups(b.backup.Name)
-		if driver != "" {
-			b.withCozystackDriver(driver, func() { b.withApplication(func() { addRound(&cozystack) }) })
-			b.removeBackups(b.backup.Name)
+		run := newDefaultRun(etcd.t, etcd)
+		run.awaitUsable()
+		run.awaitIdle()
+		run.measure(op)
+		run.probe.stop()
+		run.freeDiskSpace(etcd.keptBackups()...)
+		total.add(run.took)
+		pause.add(run.pause)
+		logLastRound(etcd.t, total, pause)
+	}
+	r.report(etcd.t, total, pause)
+}
+
+func (r *speedRun) compareBackups(etcd defaultEtcd, subject string) {
+	ours := speedLine{title: "BackupJob of " + subject}
+	cozystack := speedLine{title: "Cozystack's driver, " + subject + ": BackupJob"}
+	for range r.rounds {
+		etcd.awaitIdle()
+		etcd.addBackupRound(&ours)
+		if driver := setting("COZYSTACK_DRIVER", ""); driver != "" {
+			etcd.withCozystackDriver(driver, func() { etcd.withApplication(func() { etcd.addBackupRound(&cozystack) }) })
 		}
 	}
-	r.report(b.t, ours)
-	if driver != "" {
-		r.report(b.t, cozystack)
-	}
+	r.report(etcd.t, cozystack, ours)
 }
 
-const applicationCRD = `
-apiVersion: apiextensions.k8s.io/v1
-kind: CustomResourceDefinition
-metadata: {name: etcds.apps.cozystack.io}
-spec:
-  group: apps.cozystack.io
-  names: {kind: Etcd, plural: etcds}
-  scope: Namespaced
-  versions: [{name: v1alpha1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]
-`
+// addBackupRound does not wait for the deletion of its Backup, because the controller may be stopped.
+func (d *defaultEtcd) addBackupRound(line *speedLine) {
+	round := d.timed(line.title, func() { d.mustSucceed(d.backUpWithClass(d.class, nil)) })
+	round.phases = nil // They describe RestoreJobs.
+	line.rounds = append(line.rounds, round)
+	logLastRound(d.t, *line)
+	d.freeDiskSpace(d.keptBackups()...)
+}
 
-// withApplication provides the Etcd application during a call. Cozystack's driver takes no backup without it.
-func (tn *tenant) withApplication(call func()) {
-	crd := &unstructured.Unstructured{}
-	require.NoError(tn.t, yaml.Unmarshal([]byte(applicationCRD), crd))
-	require.NoError(tn.t, tn.Create(tn.t.Context(), crd))
-	defer func() { require.NoError(tn.t, tn.Delete(tn.t.Context(), crd)) }()
+// compareReplaces gives the controller the last turn, because Cozystack's driver takes the etcd's revision back.
+func (r *speedRun) compareReplaces(etcd defaultEtcd, subject string) {
+	b := &replaceBench{
+		tenant:        etcd.tenant,
+		plane:         etcd.plane,
+		backup:        etcd.base,
+		keptBackups:   etcd.keptBackups(),
+		neighborKeys:  reportCount - reportCount/reportOwners,
+		apiServers:    1,
+		watchers:      1,
+		writeInterval: defaultWriteInterval,
+	}
+	ours := newReplaceLine("Replace of " + subject)
+	cozystack := newReplaceLine("Cozystack's driver, " + subject)
+	backup := speedLine{title: "Cozystack's driver, " + subject + ": BackupJob before the restore"}
+	both := speedLine{title: "Cozystack's driver, " + subject + ": BackupJob plus restore"}
 
-	application := &unstructured.Unstructured{}
-	const manifest = "{apiVersion: apps.cozystack.io/v1alpha1, kind: Etcd, metadata: {namespace: %s, name: %s}}"
-	require.NoError(tn.t, yaml.Unmarshal(fmt.Appendf(nil, manifest, tn.namespace, release), application))
-	eventually(tn.t, "the Etcd application", func(ctx context.Context) error { return tn.Create(ctx, application) })
-	call()
+	for round := range r.rounds {
+		if driver := setting("COZYSTACK_DRIVER", ""); driver != "" {
+			b.withCozystackDriver(driver, func() {
+				b.withApplication(func() { etcd.addBackupRound(&backup) })
+				b.addRound(cozystack, map[string]any{})
+			})
+			both.add(backup.rounds[round].total + cozystack.total.rounds[round].total)
+			logLastRound(b.t, both)
+		}
+		b.addRound(ours, map[string]any{"method": "Replace"})
+	}
+
+	ours.total.goal = both.median() * 14 / 10
+	ours.apiDown.goal = cozystack.apiDown.median()
+	r.report(b.t, backup, both)
+	r.report(b.t, cozystack.parts()...)
+	r.report(b.t, ours.parts()...)
+	etcd.checkReports()
 }

@@ -58,7 +58,7 @@ func (b liveBench) restoreLive(backup string, options map[string]any) job {
 	return b.restore(backup, all)
 }
 
-// addRound adds the downtime to the line, and returns the whole round.
+// addRound adds the downtime to the line, and returns the round until the end of its job.
 func (b liveBench) addRound(line *speedLine, watches int, options map[string]any) timing {
 	b.put("changed", "after")
 	b.put("added", "after")
@@ -67,9 +67,11 @@ func (b liveBench) addRound(line *speedLine, watches int, options map[string]any
 	eventually(b.t, "the background work to end", b.checkIdle)
 
 	var started time.Time
+	var took time.Duration
 	round := b.timed(line.title, func() {
 		started = time.Now()
 		b.mustSucceed(b.restoreLive(b.backup, options))
+		took = time.Since(started)
 		probe.awaitWrite()
 	})
 	from, to := probe.downtime()
@@ -78,7 +80,7 @@ func (b liveBench) addRound(line *speedLine, watches int, options map[string]any
 
 	probe.awaitSeen("changed", "before")
 	b.checkData(b.controlPlane, true)
-	return round
+	return round.between(0, took)
 }
 
 // downtime lasts from the start of the first gap between acknowledgements to the end of the last. There are two gaps if

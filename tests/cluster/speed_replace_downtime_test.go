@@ -21,13 +21,14 @@ const (
 
 // replaceLine has the results of one way to replace an etcd.
 type replaceLine struct {
-	total speedLine
-	// Both end at the deletion of the EtcdCluster.
-	untilDeletion, safetyAge speedLine
-	// apiOutages has the number of the API server's pauses in each round.
+	// All three start at the creation of the RestoreJob.
+	total, untilReady, untilDeletion speedLine
+	// safetyAge ends at the deletion of the EtcdCluster, and the other two start there.
+	safetyAge, firstReady, allReady speedLine
+	// apiOutages has, for each round, the number of the API server's pauses in which a write failed.
 	apiOutages []int
 	// etcdDown and apiDown are the times in which no write was accepted.
-	etcdDown, apiDown speedLine
+	etcdDown, apiDown, longestAPIPause speedLine
 	// recovered lasts from the old etcd's last write until the API server has accepted a write, and all its watchers
 	// have seen the restored state.
 	recovered speedLine
@@ -35,12 +36,25 @@ type replaceLine struct {
 
 func newReplaceLine(title string) *replaceLine {
 	return &replaceLine{
-		total:         speedLine{title: title},
-		untilDeletion: speedLine{title: title + ": until the deletion"},
-		safetyAge:     speedLine{title: title + ": the safety snapshot's age at the deletion"},
-		etcdDown:      speedLine{title: title + ": etcd accepts no write"},
-		apiDown:       speedLine{title: title + ": the API server accepts no write"},
-		recovered:     speedLine{title: title + ": until the tenant writes and sees the restored state"},
+		total:           speedLine{title: title + ": until the job has ended, and all members are ready"},
+		untilReady:      speedLine{title: title + ": until all members are ready"},
+		untilDeletion:   speedLine{title: title + ": until the deletion"},
+		safetyAge:       speedLine{title: title + ": the safety snapshot's age at the deletion"},
+		firstReady:      speedLine{title: title + ": from the deletion until the first member is ready"},
+		allReady:        speedLine{title: title + ": from the deletion until all members are ready"},
+		etcdDown:        speedLine{title: title + ": etcd accepts no write"},
+		apiDown:         speedLine{title: title + ": the API server accepts no write"},
+		longestAPIPause: speedLine{title: title + ": the API server's longest pause"},
+		recovered:       speedLine{title: title + ": from the outage until the tenant writes and sees the restored state"},
+	}
+}
+
+func (l *replaceLine) parts() []speedLine {
+	apiDown := l.apiDown
+	apiDown.title += fmt.Sprintf(" (outages in each round: %v)", l.apiOutages)
+	return []speedLine{
+		l.total, l.untilReady, l.untilDeletion, l.safetyAge, l.firstReady, l.allReady,
+		l.etcdDown, apiDown, l.longestAPIPause, l.recovered,
 	}
 }
 
@@ -48,6 +62,7 @@ func newReplaceLine(title string) *replaceLine {
 type replaceClients struct {
 	started, ended        time.Time
 	etcdWrites, apiWrites []time.Time
+	apiOutages            int
 	// sawRestored is zero if a watcher never saw the restored state.
 	sawRestored time.Time
 }
@@ -56,7 +71,8 @@ type replaceClients struct {
 func (l *replaceLine) addDowntimes(t *testing.T, c replaceClients) {
 	etcdPauses := findWritePauses(c.etcdWrites, c.ended)
 	apiPauses := findWritePauses(c.apiWrites, c.ended)
-	require.NotEmpty(t, etcdPauses, "the client did not notice the restore")
+	require.NotEmpty(t, etcdPauses, "the client of etcd did not notice the restore")
+	require.NotEmpty(t, apiPauses, "the client of the API server did not notice the restore")
 	outage := etcdPauses.longest()
 
 	recovered := notRecovered
@@ -68,10 +84,11 @@ func (l *replaceLine) addDowntimes(t *testing.T, c replaceClients) {
 		}
 	}
 
-	l.etcdDown.rounds = append(l.etcdDown.rounds, timing{total: etcdPauses.sum()})
-	l.apiDown.rounds = append(l.apiDown.rounds, timing{total: apiPauses.sum()})
-	l.apiOutages = append(l.apiOutages, len(apiPauses))
-	l.recovered.rounds = append(l.recovered.rounds, timing{total: recovered})
+	l.etcdDown.add(etcdPauses.sum())
+	l.apiDown.add(apiPauses.sum())
+	l.longestAPIPause.add(apiPauses.longest().length())
+	l.apiOutages = append(l.apiOutages, c.apiOutages)
+	l.recovered.add(recovered)
 	t.Logf("the clients ran for %s\netcd accepted no write %s\nthe API server accepted no write %s\nits watchers %s",
 		formatSeconds(c.ended.Sub(c.started)), etcdPauses.describe(c.started), apiPauses.describe(c.started), watchers)
 }

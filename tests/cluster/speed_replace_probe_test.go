@@ -17,17 +17,18 @@ const etcdProbeKey = "write-probe"
 // etcdProbe writes to each member that has an address, and keeps a watch open on it. Like the Service that API servers
 // use, it does not wait until a member is ready.
 type etcdProbe struct {
-	tn      *tenant
-	cancel  context.CancelFunc
-	clients sync.WaitGroup
+	tn       *tenant
+	interval time.Duration
+	cancel   context.CancelFunc
+	clients  sync.WaitGroup
 
 	mu           sync.Mutex
 	acknowledged []time.Time
 }
 
-func (tn *tenant) startEtcdProbe() *etcdProbe {
+func (tn *tenant) startEtcdProbe(interval time.Duration) *etcdProbe {
 	ctx, cancel := context.WithCancel(tn.t.Context())
-	probe := &etcdProbe{tn: tn, cancel: cancel}
+	probe := &etcdProbe{tn: tn, interval: interval, cancel: cancel}
 	probe.clients.Go(func() { probe.followMembers(ctx) })
 	eventually(tn.t, "a write to a member's address", func(context.Context) error {
 		probe.mu.Lock()
@@ -76,7 +77,7 @@ func (p *etcdProbe) keepWriting(ctx context.Context, member corev1.Pod) {
 	err := p.tn.onMemberThrough(ctx, dial, member.Name, func(etcd *clientv3.Client) error {
 		// The watched key never changes, so there are no events to read.
 		p.clients.Go(func() { etcd.Watch(ctx, etcdProbeKey+"-watched") })
-		wait.UntilWithContext(ctx, func(ctx context.Context) { p.write(ctx, etcd) }, probeInterval)
+		wait.UntilWithContext(ctx, func(ctx context.Context) { p.write(ctx, etcd) }, p.interval)
 		return nil
 	})
 	if err != nil && ctx.Err() == nil {

@@ -20,13 +20,15 @@ const (
 	// quietPeriod is how long background work must be absent to count as finished.
 	quietPeriod = 2 * time.Second
 
+	manyObjectsLine = "many-objects"
+
 	speedHeader = "| Line | Time | Rounds | Read | Small | Goal | Controller | Worker |\n" +
 		"|---|---|---|---|---|---|---|---|"
 )
 
 var (
 	replaceLines  = []string{"replace", "replace-no-safety", "replace-two-servers"}
-	gigabyteLines = []string{"1gb-undelete", "1gb-live", "1gb-backup", "1gb-replace"}
+	gigabyteLines = []string{"1gb-undelete", "1gb-live", "1gb-defragment", "1gb-backup", "1gb-replace"}
 	undeleteLines = []string{"small", "log", "base", "large", "own"}
 	liveLines     = []string{"live", "partial"}
 )
@@ -44,6 +46,9 @@ func TestSpeed(t *testing.T) {
 	if slices.ContainsFunc(undeleteLines, run.selects) {
 		t.Run("undelete", func(t *testing.T) { run.measureUndeletes(t, c) })
 	}
+	if run.selects(manyObjectsLine) {
+		t.Run(manyObjectsLine, func(t *testing.T) { run.measureBesideManyObjects(t, c) })
+	}
 	if slices.ContainsFunc(liveLines, run.selects) {
 		t.Run("live", func(t *testing.T) { run.measureLiveRestores(t, c) })
 	}
@@ -58,7 +63,7 @@ type speedRun struct {
 }
 
 func newSpeedRun(t *testing.T) *speedRun {
-	known := slices.Concat(replaceLines, gigabyteLines, undeleteLines, liveLines)
+	known := slices.Concat(replaceLines, gigabyteLines, undeleteLines, liveLines, []string{manyObjectsLine})
 	selected := strings.Split(setting("OPERATION", strings.Join(known, ",")), ",")
 	require.Subset(t, known, selected, "OPERATION: write names of lines, separated by commas")
 	return &speedRun{
@@ -87,6 +92,9 @@ type speedLine struct {
 	read, small, goal time.Duration
 	memoryGoal        int64
 }
+
+// add adds a round that has only a time.
+func (l *speedLine) add(total time.Duration) { l.rounds = append(l.rounds, timing{total: total}) }
 
 func (l speedLine) medianOf(part func(timing) time.Duration) time.Duration {
 	if len(l.rounds) == 0 {
@@ -145,13 +153,28 @@ func (l speedLine) phaseList() string {
 	return strings.Join(lines, "\n")
 }
 
-// report prints a line at once, and keeps it for the table.
-func (r *speedRun) report(t *testing.T, line speedLine) {
-	r.table = append(r.table, line.tableRow())
-	if len(line.rounds[0].phases) > 0 {
-		r.phases = append(r.phases, line.phaseList())
+// report prints the lines that have rounds, and keeps them for the table.
+func (r *speedRun) report(t *testing.T, lines ...speedLine) {
+	for _, line := range lines {
+		if len(line.rounds) == 0 {
+			continue
+		}
+		r.table = append(r.table, line.tableRow())
+		t.Logf("RESULT %s", line.tableRow())
+		if len(line.rounds[0].phases) > 0 {
+			r.phases = append(r.phases, line.phaseList())
+			t.Log(line.phaseList())
+		}
 	}
-	t.Logf("RESULT %s\n%s", line.tableRow(), line.phaseList())
+}
+
+// logLastRound prints the newest round of each line that has one.
+func logLastRound(t *testing.T, lines ...speedLine) {
+	for _, line := range lines {
+		if count := len(line.rounds); count > 0 {
+			t.Logf("ROUND %d %s: %s", count, line.title, formatSeconds(line.rounds[count-1].total))
+		}
+	}
 }
 
 func goalOutcome(met bool) string {

@@ -29,7 +29,13 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-// undeleteBench is an etcd of one member, with a control plane that has the namespace shop.
+const (
+	smallObjectCount = 150_000
+	// smallObjectBytes is the size of a spec. With its key and metadata, an object has about 500 bytes.
+	smallObjectBytes = 250
+)
+
+// undeleteBench is an etcd with a control plane that has the namespace shop.
 type undeleteBench struct {
 	pluginUser
 	prod   controlPlane
@@ -44,7 +50,7 @@ func (r *speedRun) measureUndeletes(t *testing.T, c *cluster) {
 	neighbors := b.copierForNeighbors()
 	own := b.prod.copierForItself()
 
-	b.startLog()
+	b.startLog("")
 	small := b.measure("almost empty")
 	r.report(t, small)
 	report := func(line speedLine, reads int) {
@@ -61,13 +67,13 @@ func (r *speedRun) measureUndeletes(t *testing.T, c *cluster) {
 	if r.selects("base") {
 		b.removeLog()
 		neighbors.fillTo(r.scaled(300), bulkTransaction)
-		b.startLog()
+		b.startLog("")
 		report(b.measure(formatSize(neighbors.bytes)+" of neighbors in the base"), 3)
 	}
 	if r.selects("large") {
 		b.removeLog()
 		neighbors.fillTo(r.scaled(1500), bulkTransaction)
-		b.startLog()
+		b.startLog("")
 		line := b.measure(formatSize(neighbors.bytes) + " of neighbors in the base")
 		line.memoryGoal = 256 << 20
 		report(line, 3)
@@ -79,16 +85,39 @@ func (r *speedRun) measureUndeletes(t *testing.T, c *cluster) {
 		b.removeNeighbors()
 		b.prod.prepareForCopies()
 		own.fillTo(r.scaled(300), bulkTransaction)
-		b.startLog()
+		b.startLog("")
 		report(b.measure(formatSize(own.bytes)+" in its own control plane"), 5)
 	}
+}
+
+// measureBesideManyObjects compares an undelete with a live restore of the same control plane.
+func (r *speedRun) measureBesideManyObjects(t *testing.T, c *cluster) {
+	b := newUndeleteBench(t, c, r.rounds)
+	count := smallObjectCount * r.percent / 100
+	prefix := "/" + b.prod.schema() + reportPath
+	b.putAll(count, func(number int) (key, value string) { return generateReport(prefix, number, smallObjectBytes) })
+	b.prod.put("changed", "before")
+	live := liveBench{controlPlane: b.prod, backup: b.startLog("")}
+	subject := fmt.Sprintf("%d small objects (%s)", count, formatSize(b.snapshotSize(live.backup)))
+
+	// The undeletes come first, because they would search the safety snapshots of the restores.
+	undelete := b.measureConfigMap("Undelete of a ConfigMap beside " + subject)
+	restore := speedLine{title: "Live restore of " + subject}
+	downtime := speedLine{title: restore.title + ": downtime"}
+	for range r.rounds {
+		restore.rounds = append(restore.rounds, live.addRound(&downtime, 1, nil))
+		logLastRound(t, restore, downtime)
+	}
+	undelete.goal = restore.median() / 2
+	r.report(t, restore, downtime, undelete)
+	require.Equal(t, count, b.countKeys(prefix))
 }
 
 func newUndeleteBench(t *testing.T, c *cluster, rounds int) *undeleteBench {
 	c.needKamaji(t)
 	class := c.newClass(t, backupsv1alpha1.ProofVerified, "")
 	// A volume may be a tmpfs, which counts against the memory limit.
-	tn := c.install(t, chartValues{"replicas": 1, "size": "8Gi", "resources": chartValues{"memory": "10Gi"}})
+	tn := c.installLight(t, chartValues{"replicas": 1, "size": "8Gi", "resources": chartValues{"memory": "10Gi"}})
 	prod := tn.startNamedControlPlane("prod")
 	prod.set("shop", "settings", "before the deletion")
 	return &undeleteBench{pluginUser: tn.newPlugin(), prod: prod, class: class.Name, rounds: rounds}
@@ -111,13 +140,16 @@ func (p controlPlane) prepareForCopies() {
 	})
 }
 
-// startLog enables the change log, and waits until its first base is verified.
-func (b *undeleteBench) startLog() {
+// startLog enables the change log, and waits until its first base is verified. oldBase belongs to an earlier log, or is
+// empty.
+func (b *undeleteBench) startLog(oldBase string) (base string) {
 	// A base waits for the next flush, so the interval is short until then. The undeletes get the default.
 	b.plan = stage.Plan(b.t, b, b.key(release), "Etcd", b.class, loggedPlan...)
-	b.stored = b.openLog(b.awaitBaseOtherThan(""))
+	base = b.awaitBaseOtherThan(oldBase)
+	b.stored = b.openLog(base)
 	b.patch(b.plan, `{"metadata":{"annotations":{"cozy-etcd.io/changeLog.flushInterval":null}}}`)
 	b.awaitIdle()
+	return base
 }
 
 // removeLog deletes the log and its base, so that neither an audit nor the next line's undelete reads them.
@@ -127,27 +159,48 @@ func (b *undeleteBench) removeLog() {
 	b.removeBackups()
 }
 
-// timeUndelete deletes the namespace shop, and brings it back.
-func (b *undeleteBench) timeUndelete(title string) timing {
+// timeUndelete calls remove until the object is gone, and brings the object back. It is in the namespace shop, or is
+// that namespace.
+func (b *undeleteBench) timeUndelete(
+	title string, remove func(context.Context, corev1client.CoreV1Interface) error, object ...string,
+) timing {
 	shop := b.prod.contents("shop")
-	b.prod.call("the namespace to be removed", func(ctx context.Context, core corev1client.CoreV1Interface) error {
-		err := core.Namespaces().Delete(ctx, "shop", metav1.DeleteOptions{})
+	b.prod.call(object[0]+" to be removed", func(ctx context.Context, core corev1client.CoreV1Interface) error {
+		err := remove(ctx, core)
 		return unless(apierrors.IsNotFound(err), "it still exists (%v)", err)
 	})
 	round := b.timed(title, func() {
-		output, err := b.run("undelete", "namespace/shop", "--control-plane="+b.prod.name, "--yes")
+		output, err := b.run(append([]string{"undelete", "--control-plane=" + b.prod.name, "--yes"}, object...)...)
 		require.NoError(b.t, err, output)
 	})
 	require.Equal(b.t, shop, b.prod.contents("shop"))
+	b.awaitNoWorker()
 	return round
+}
+
+func deleteShop(ctx context.Context, core corev1client.CoreV1Interface) error {
+	return core.Namespaces().Delete(ctx, "shop", metav1.DeleteOptions{})
+}
+
+func deleteShopSettings(ctx context.Context, core corev1client.CoreV1Interface) error {
+	return core.ConfigMaps("shop").Delete(ctx, "settings", metav1.DeleteOptions{})
+}
+
+func (b *undeleteBench) measureConfigMap(title string) speedLine {
+	line := speedLine{title: title}
+	for range b.rounds {
+		round := b.timeUndelete(title, deleteShopSettings, "configmap/settings", "--object-namespace=shop")
+		line.rounds = append(line.rounds, round)
+		logLastRound(b.t, line)
+	}
+	return line
 }
 
 func (b *undeleteBench) measure(data string) (line speedLine) {
 	var reads []time.Duration
 	var baseBytes, logBytes int64
 	for range b.rounds {
-		line.rounds = append(line.rounds, b.timeUndelete("Undelete, "+data))
-		b.awaitNoWorker()
+		line.rounds = append(line.rounds, b.timeUndelete("Undelete, "+data, deleteShop, "namespace/shop"))
 
 		started := time.Now()
 		baseBytes = b.stored.readBase()
