@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -13,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 )
@@ -23,6 +25,7 @@ func TestReleaseIncident(t *testing.T) {
 	for name, run := range map[string]func(*managedRelease){
 		"deleted-cluster": deleteTheClusterAfterAnUpgrade,
 		"waiting-upgrade": restoreWhileAnUpgradeWaits,
+		"queued-rollout":  commitWhileARestoreVerifies,
 		"repelled-member": restartForARepelledMember,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -89,6 +92,27 @@ func restoreWhileAnUpgradeWaits(r *managedRelease) {
 	r.awaitReadyRelease("after the next commit")
 	r.requireMemberMemory("800Mi")
 	require.Equal(r.t, restored, r.etcdCluster().UID)
+	r.checkData(r.tenant, true)
+}
+
+// Helm waits for the rollout of the commit, and the rollout waits for the restore's lock.
+func commitWhileARestoreVerifies(r *managedRelease) {
+	r.installTheFluxExample()
+	r.awaitReadyRelease("after the install")
+	restore := r.restore(r.backUpThenChange(r.tenant), nil)
+	// Each of these steps holds the lock, and may be too short to be seen.
+	preparation := []string{
+		backupsv1alpha1.ReasonProving, backupsv1alpha1.ReasonPreparing, backupsv1alpha1.ReasonSnapshotRunning,
+	}
+	r.await(restore, func(p progress) bool { return slices.Contains(preparation, p.reason) })
+	r.commitMemoryToFlux("768Mi")
+	waiting := r.logRelease("during the restore")
+	require.Less(r.t, waiting.Status.ObservedGeneration, waiting.Generation, "the upgrade does not wait")
+
+	r.mustSucceed(restore)
+
+	r.awaitReadyRelease("after the restore")
+	r.requireMemberMemory("768Mi")
 	r.checkData(r.tenant, true)
 }
 
