@@ -28,7 +28,7 @@ test-unit: ## Tests that need no servers
 .PHONY: test
 test: demo-tools chart-tools programs ## The tests that need no servers, the charts' rendering, and the main job once end to end
 	$(BIN)/helm-unittest charts/etcd charts/etcd-controller
-	@cacheable=$$($(GO) list ./... | $(call EXCEPT,$(SCRIPT_TESTS) $(SERVERS_ONLY))); { status=0; \
+	@cacheable=$$($(GO) list ./... | $(call EXCEPT,$(SCRIPT_TESTS) $(SERVERS_ONLY) $(LEFT_TO_E2E))); { status=0; \
 	  GOGC=400 $(GOTEST_CACHED) -json -short $$cacheable || status=$$?; \
 	  $(GOTEST) -json -short $(SCRIPT_TESTS) || status=$$?; \
 	  $(GOTEST_E2E) -json -run '$(MAIN_JOB)' ./tests/e2e/backuprestore && exit $$status; } | $(REPORT)

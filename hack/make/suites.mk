@@ -14,6 +14,8 @@ E2E := ./tests/chaos/replay ./tests/e2e/{backuprestore,opsrequest} ./tests/contr
 E2E += ./tests/chaos/... ./tests/e2e/... ./tests/env/...
 # The packages whose tests can skip for lack of servers. The imports decide, so that a new package cannot be forgotten.
 LIST_WITH_SERVERS = $(GO) list -test -f '{{.ImportPath}} {{.Deps}}' ./... | sed -n 's|^\([^ ]*\)\.test .*/tests/env/servers.*|\1|p'
+# `make test-e2e` runs all tests of those packages. With BEFORE_E2E=1, `make test` does not link and run them too.
+LEFT_TO_E2E = $(if $(BEFORE_E2E),$$($(LIST_WITH_SERVERS)))
 # Removes the given packages from a list.
 EXCEPT = grep -vxFf <($(GO) list $(1))
 
