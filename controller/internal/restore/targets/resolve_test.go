@@ -94,7 +94,7 @@ func TestARefusedTargetNamesWhatIsReachable(t *testing.T) {
 		"in another window": {beyond(-time.Minute), unreachable, `after the end. Backup "new" reaches the target`},
 		"in the gap":        {beyond(-45 * time.Minute), unreachable, "07:00:00Z (before a gap: Compacted) and 2027-01-15T07:30:00Z"},
 		"latest of an earlier log": {func(c *resolverCase) { c.Target = changelog.Target{Latest: true} }, unreachable,
-			`restore Backup "new". For the end of this log, set spec.options.recoveryRevision to 50`},
+			`a newer one follows it. For the end of this log, set spec.options.recoveryRevision to 50`},
 		"a failed audit": {func(c *resolverCase) { c.Logs.Ledger.Mismatches = []logstate.Mismatch{{LogID: "a", From: 10, To: 55}} },
 			backupsv1alpha1.ReasonChangeLogDamaged, "failed its audit between revisions 10 and 55"},
 	} {

@@ -270,7 +270,8 @@ func (r Resolver) checkLatest(ctx context.Context, point location.LogPoint) (str
 }
 
 // checkNotFollowed returns a refusal if the newest window belongs to a later change log than the point. The point is
-// then the end of its own log, but not the latest state.
+// then the end of its own log, but not the latest state. The refusal recommends no other Backup, because the later log
+// may be that of an etcd that has started again from nothing.
 func (r Resolver) checkNotFollowed(newest logstate.Window, point location.LogPoint) error {
 	sameLog := newest.LogID == point.LogID
 	startsEarlier := newest.Start.Before(point.Time.Truncate(time.Second))
@@ -278,9 +279,9 @@ func (r Resolver) checkNotFollowed(newest logstate.Window, point location.LogPoi
 		return nil
 	}
 
-	newestBase := newest.Bases[len(newest.Bases)-1]
 	return fault.Terminalf(backupsv1alpha1.ReasonRecoveryTargetUnreachable,
-		"the change log of Backup %q ends at %s, and a newer one follows it. For the latest state, restore Backup %q. "+
-			"For the end of this log, set spec.options.recoveryRevision to %d",
-		r.BackupName, checkpoint.FormatTime(point.Time), newestBase.Backup, point.Revision)
+		"the change log of Backup %q ends at %s, and a newer one follows it. "+
+			"For the end of this log, set spec.options.recoveryRevision to %d. "+
+			"The newer log lacks these data if etcd has lost them in between. If it has not, choose a later Backup",
+		r.BackupName, checkpoint.FormatTime(point.Time), point.Revision)
 }
