@@ -33,8 +33,12 @@ func testAdviceOnOOMKills(t *testing.T) {
 	owner.put("after-the-backup", "kept")
 	owner.outgrowMemory()
 
-	require.Contains(t, owner.awaitAdvice("restore ", "status"), "--keep-old-volumes")
-	_, status := owner.runForExit("status")
+	var status string
+	eventually(t, "status to report the OOM kill", func(context.Context) error {
+		_, status = owner.runForExit("status")
+		return unless(strings.Contains(status, "OOM-killed"), "it does not")
+	})
+	require.NotContains(t, status, "cozy-etcd restore")
 	require.Regexp(t, `(?s)OOM-killed.*resources.memory.*allowDowntime`, status)
 	require.NotContains(t, status, "NOSPACE")
 

@@ -1,6 +1,7 @@
 package assessment
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -39,6 +40,10 @@ func (e Evidence) crashes() []protectionv1alpha1.Crash {
 		return check.Crashes
 	}
 	return nil
+}
+
+func (e Evidence) showsOOMKill() bool {
+	return slices.ContainsFunc(e.crashes(), func(crash protectionv1alpha1.Crash) bool { return crash.OOMKilled })
 }
 
 // crashProblems says why members crash. These problems precede that of the health, whose remedy may lose data.

@@ -82,6 +82,8 @@ func (e *Etcd) adviseOnMembers(p *problem) {
 		p.Command = []string{"why", "etcdops/" + request.Name}
 	case advice.Restore && e.disrupted:
 		// The operation explains the outage.
+	case advice.Restore && e.evidence.showsOOMKill():
+		// More memory brings the member back with all its data, as crashProblems says.
 	case advice.Restore:
 		e.adviseRestoringLineage(p, advice.Text)
 	case advice.Text != "":

@@ -29,7 +29,7 @@ func TestStatusBeginsWithTheLastTermination(t *testing.T) {
 		state  corev1.ContainerState
 		want   string
 	}{
-		"after an OOM kill":          {"OOMKilled", waiting, memory + restore},
+		"after an OOM kill":          {"OOMKilled", waiting, memory},
 		"between two OOM kills":      {"OOMKilled", restarted, memory},
 		"only the log has the cause": {"Error", waiting, `^etcd has crashed in m\. .*why etcdcluster/etcd -n a\n` + restore},
 	} {
@@ -54,6 +54,9 @@ func TestStatusBeginsWithTheLastTermination(t *testing.T) {
 			require.NoError(t, err)
 			require.Regexp(t, c.want, strings.Join(s.Problems, "\n"))
 			require.NotContains(t, printed(s), "NOSPACE")
+			if c.reason == "OOMKilled" {
+				require.NotContains(t, printed(s), "cozy-etcd restore", "more memory keeps all data")
+			}
 		})
 	}
 }

@@ -19,17 +19,18 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 )
 
-func (f *checkedFixture) oomKill(pod *corev1.Pod, then corev1.ContainerState) {
+func (f *checkedFixture) crash(pod *corev1.Pod, reason string, then corev1.ContainerState) {
 	pod.Status.Conditions = nil
 	container := &pod.Status.ContainerStatuses[0]
 	container.State = then
-	container.LastTerminationState.Terminated = &corev1.ContainerStateTerminated{ExitCode: 137, Reason: "OOMKilled"}
+	container.LastTerminationState.Terminated = &corev1.ContainerStateTerminated{ExitCode: 137, Reason: reason}
 	require.NoError(f.t, f.Status().Update(f.t.Context(), pod))
 }
 
 func TestAnOOMKillIsTheCauseUntilEtcdRunsSteadily(t *testing.T) {
 	f := newCheckedFixture(t)
-	f.oomKill(f.pods[1], corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: metav1.NewTime(f.now)}})
+	restarted := corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: metav1.NewTime(f.now)}}
+	f.crash(f.pods[1], "OOMKilled", restarted)
 	require.Equal(t, "Degraded False Degraded", f.after(0))
 	require.Contains(t, f.message(), "OOM-killed in etcd-1")
 
@@ -49,7 +50,7 @@ func onlyMemberDown(t *testing.T, provisioner string) *checkedFixture {
 		require.NoError(t, f.Delete(t.Context(), &etcdv1alpha2.EtcdMember{ObjectMeta: pod.ObjectMeta}))
 	}
 	only := f.pods[0]
-	f.oomKill(only, corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}})
+	f.crash(only, "Error", corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}})
 
 	claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{
 		Namespace: "a", Name: "data-etcd-0", UID: "claim", Labels: only.Labels, OwnerReferences: only.OwnerReferences,
