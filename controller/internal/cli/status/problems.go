@@ -2,6 +2,7 @@ package status
 
 import (
 	"fmt"
+	"slices"
 
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
@@ -73,6 +74,11 @@ func (r *report) explainAlarms() {
 		return
 	}
 
+	if slices.ContainsFunc(r.Attention, isClaimTerminating) {
+		// A new quota needs a restart, which would destroy the volume.
+		r.problemf("Alarm NOSPACE: etcd rejects writes. Delete keys, then run: %s", r.shrinkCommands())
+		return
+	}
 	if r.Autoscaler.OwnsQuota() {
 		r.problemf("Alarm NOSPACE: etcd rejects writes. The autoscaler owns the quota. See: %s",
 			r.Command("why", "etcdautoscaler/"+r.Autoscaler.Name))
@@ -80,6 +86,10 @@ func (r *report) explainAlarms() {
 	}
 	r.problemf("Alarm NOSPACE: etcd rejects writes. %s, then run: %s",
 		remedies.RaiseQuotaOrDeleteKeys, r.shrinkCommands())
+}
+
+func isClaimTerminating(problem protectionv1alpha1.Problem) bool {
+	return problem.Reason == protectionv1alpha1.ProblemClaimTerminating
 }
 
 // shrinkCommands returns the commands that free the space of deleted keys.

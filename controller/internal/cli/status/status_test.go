@@ -187,3 +187,11 @@ func TestTheAdvisedDefragmentationAllowsDowntimeOnlyIfItMust(t *testing.T) {
 		require.Contains(t, s.Problems[0], want)
 	}
 }
+
+func TestNoQuotaIsAdvisedWhileAClaimIsBeingDeleted(t *testing.T) {
+	s := &report{Etcd: fleet.New("a", "etcd"), Alarms: []alarm{{Type: "NOSPACE"}}}
+	s.Attention = []protectionv1alpha1.Problem{{Reason: protectionv1alpha1.ProblemClaimTerminating}}
+	s.explainAlarms()
+	require.NotContains(t, s.Problems[0], "quota")
+	require.Contains(t, s.Problems[0], "ops compact")
+}

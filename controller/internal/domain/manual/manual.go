@@ -24,6 +24,7 @@ const (
 	Reasons              = Base + "docs/reference/reasons.md"
 	ReleaseUnsafe        = Base + "docs/guides/troubleshooting.md#releaseunsafe"
 	RenewCAs             = Base + "charts/etcd/README.md#renew-the-cas"
+	Restore              = Base + "docs/guides/restore.md"
 	RestoreAgain         = Base + "docs/guides/failed-restore.md#restore-again"
 	RestoreNewerSnapshot = Base + "docs/reference/recover.md#restore-a-newer-snapshot"
 	SmallerSize          = Base + "docs/guides/migration.md#return-to-a-smaller-size"

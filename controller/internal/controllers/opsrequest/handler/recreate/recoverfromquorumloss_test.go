@@ -110,7 +110,8 @@ func TestNoRestoreIsAdvisedWhileVolumesExist(t *testing.T) {
 		require.NotContains(t, refusal.Message, "restore")
 	}
 	_, refusal := survivor(recoveryContext("", dead, dead, dead))
-	require.Contains(t, refusal.Message, "restore the last Backup")
+	require.Contains(t, refusal.Message, "kubectl cozy-etcd backups")
+	require.NotContains(t, refusal.Message, "cozy-etcd restore", "no Backup has been examined")
 }
 
 // Under NOSPACE no Pod is ready, so the operator reports a lost quorum. Replacing members would not help.

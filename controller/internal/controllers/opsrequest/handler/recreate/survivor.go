@@ -9,6 +9,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
@@ -133,12 +134,13 @@ func adviceWithoutSurvivor(h *handler.Context) string {
 		volume := knownVolume(h, m)
 		// EmptyVolume also understands the entries that earlier releases wrote.
 		knownEmpty := volume != nil && legacy.EmptyVolume(volume)
-		return hasVolume(m) && !knownEmpty
+		return (hasVolume(m) && !knownEmpty) || claimTerminating(m)
 	})
 	if volumesWithData == 0 {
-		return fmt.Sprintf("No member has a volume with data any more. If the etcd has a change log, run: "+
-			"kubectl cozy-etcd restore --to latest --method Replace --etcd=%s -n %s. Otherwise restore the last Backup",
-			h.Request.Spec.ClusterRef.Name, h.Request.Namespace)
+		return fmt.Sprintf("No member has a volume with data any more, so restore a Backup, "+
+			"with --to latest if a change log follows it. See %s. "+
+			"To list the Backups: kubectl cozy-etcd backups --etcd=%s -n %s",
+			manual.Restore, h.Request.Spec.ClusterRef.Name, h.Request.Namespace)
 	}
 	return fmt.Sprintf("The data may still be on %s. Keep the volumes, "+
 		"fix what keeps them from being read or the Pods from running, and create another request",
@@ -151,6 +153,12 @@ func hasVolume(m *handler.Member) bool {
 		return false
 	}
 	return m.Claim.DeletionTimestamp.IsZero() && m.Claim.Status.Phase != corev1.ClaimLost
+}
+
+// claimTerminating reports whether the member's claim is being deleted. Its volume keeps the data for as long as the
+// member's Pod exists, but no new Pod can mount it.
+func claimTerminating(m *handler.Member) bool {
+	return m.Claim != nil && !m.Claim.DeletionTimestamp.IsZero()
 }
 
 func countMembers(h *handler.Context, matches func(*handler.Member) bool) int {

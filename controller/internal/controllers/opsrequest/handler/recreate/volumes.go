@@ -104,6 +104,9 @@ func hasUsableDatabase(volume *opsv1alpha1.VolumeStatus) bool {
 // describeVolume returns a sentence about a member's volume, to append to the description of that member. It is empty
 // if there is nothing to say about the volume.
 func describeVolume(h *handler.Context, m *handler.Member) string {
+	if claimTerminating(m) {
+		return ". Its claim is being deleted, so only its current Pod can read the volume: keep that Pod"
+	}
 	volume := knownVolume(h, m)
 	if volume == nil {
 		if dependsOnVolume(h, m) {

@@ -97,7 +97,7 @@ func TestSurvivorAmongVolumes(t *testing.T) {
 		"a running member is as far":  {h: withVolumes("", alone(6), unread, 6, 5), best: "etcd-0"},
 		"the running member is named": {h: withVolumes("etcd-0", alone(5), unread, 6, 5), best: "etcd-0"},
 		"one is still to be read":     {h: withVolumes("", alone(5), unread, 6, unread), message: "have not been read yet"},
-		"all are empty":               {h: withVolumes("", dead, empty, empty, empty), message: "restore the last Backup"},
+		"all are empty":               {h: withVolumes("", dead, empty, empty, empty), message: "restore a Backup"},
 		"one may have data":           {h: withVolumes("", dead, empty, unreadable, empty), message: "may still be on 1 volume"},
 	} {
 		best, refusal := survivor(c.h)
@@ -108,6 +108,16 @@ func TestSurvivorAmongVolumes(t *testing.T) {
 		require.Nil(t, refusal, name)
 		require.Equal(t, c.best, best.Name, name)
 	}
+}
+
+func TestAVolumeWhoseClaimIsBeingDeletedMayHaveData(t *testing.T) {
+	h := withVolumes("", dead, empty, unread, empty)
+	h.Members[1].Claim.DeletionTimestamp = new(metav1.NewTime(readAt))
+
+	_, refusal := survivor(h)
+
+	require.Regexp(t, "etcd-1: [^;]*keep that Pod.*may still be on 1 volume", refusal.Message)
+	require.Empty(t, planVolumes(h).Unread, "no new Pod can mount it")
 }
 
 func TestAVolumeIsCopiedOnlyWhileItIsTheNewest(t *testing.T) {
