@@ -98,7 +98,6 @@ func (w *walker) explainRunningRestoreOrRequest(ctx context.Context, etcd string
 func (w *walker) describeCluster(ctx context.Context, f *Finding, cluster *etcdv1alpha2.EtcdCluster) {
 	replicas := ptr.Deref(cluster.Spec.Replicas, etcdv1alpha2.DefaultReplicas)
 	available := kinds.Condition(cluster.Status.Conditions, etcdv1alpha2.ConditionAvailable)
-	f.State = fmt.Sprintf("%d of %d members ready", cluster.Status.ReadyMembers, replicas)
 	// The operator does not update the condition while etcd does not answer.
 	outdated := available.Reason == etcdv1alpha2.ReasonQuorumHealthy && cluster.Status.ReadyMembers < replicas
 	if !outdated {
@@ -114,6 +113,7 @@ func (w *walker) describeCluster(ctx context.Context, f *Finding, cluster *etcdv
 	}
 	unreadyMembers := w.explainUnreadyMembers(ctx, cluster.Name)
 	f.addCauses(unreadyMembers...)
+	f.State = w.describeReadiness(ctx, cluster, int(replicas), len(unreadyMembers))
 	alarms := w.describeAlarms(ctx, f, cluster)
 
 	ignoredByOperator := len(cluster.Status.Conditions) == 0 && w.ageOf(cluster.CreationTimestamp.Time) > maxStepTime

@@ -3,6 +3,7 @@ package why
 import (
 	"cmp"
 	"context"
+	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -30,6 +31,18 @@ func (w *walker) explainUnreadyMembers(ctx context.Context, cluster string) []*F
 		findings = append(findings, w.explainUnreadyMember(ctx, member))
 	}
 	return findings
+}
+
+// describeReadiness counts the ready members. There can be more members than replicas, and the cluster's status
+// includes a member that serves while it is being deleted.
+func (w *walker) describeReadiness(
+	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, replicas, unready int,
+) string {
+	existing, _ := listMatching(ctx, w, &etcdv1alpha2.EtcdMemberList{}, func(m *etcdv1alpha2.EtcdMember) bool {
+		return m.Spec.ClusterName == cluster.Name
+	})
+	total := max(replicas, len(existing))
+	return fmt.Sprintf("%d of %d members ready", min(int(cluster.Status.ReadyMembers), total-unready), total)
 }
 
 // hasRestartingMember reports whether a request is restarting a member. The cluster's status may not show that yet.

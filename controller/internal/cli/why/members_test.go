@@ -111,15 +111,28 @@ func (m mix) advice(t *testing.T, replicas int32) (status, why string) {
 		status += etcds[0].Describe(problem) + "\n"
 	}
 
+	for _, step := range explainEtcd(t, c).Remedy {
+		why += step.Text + " " + step.Command + "\n"
+	}
+	return status, why
+}
+
+func explainEtcd(t *testing.T, c client.Client) Explanation {
 	explanation, err := Explainer{
 		Reader: c, Hints: hint.Scope{Namespace: "a"}, Now: fleettest.Now,
 		Alarms: func(context.Context, string) (map[string]string, error) { return nil, nil },
 	}.Explain(t.Context(), kinds.Ref{Kind: kinds.Cluster, Name: "etcd"})
 	require.NoError(t, err)
-	for _, step := range explanation.Remedy {
-		why += step.Text + " " + step.Command + "\n"
-	}
-	return status, why
+	return explanation
+}
+
+func TestTheCountOfReadyMembersAgreesWithTheListedOnes(t *testing.T) {
+	scaledIn, _ := mix("icc").tenant(1)
+	assert.Equal(t, "0 of 3 members ready", explainEtcd(t, fleettest.Builder(scaledIn).Build()).Object.State)
+
+	deleted, _ := mix("itc").tenant(3)
+	deleted.Cluster.Status.ReadyMembers = 2
+	assert.Equal(t, "1 of 3 members ready", explainEtcd(t, fleettest.Builder(deleted).Build()).Object.State)
 }
 
 func TestTheAdviceFollowsTheMembersAndNotTheReplicas(t *testing.T) {
