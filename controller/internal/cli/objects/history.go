@@ -70,6 +70,9 @@ type objectHistory struct {
 	// log ends.
 	EndUnverified bool     `json:"endUnverified,omitempty"`
 	Warnings      []string `json:"warnings,omitempty"`
+
+	// adviceUnsafe means that Undelete and Restore are not printed, because their state may be too late.
+	adviceUnsafe bool
 }
 
 // suggestion is the restore to the moment before a deletion. It gives that moment as a time if possible. Otherwise it
@@ -206,6 +209,11 @@ func (h *historyRun) addRestoreAdvice(result *objectHistory, object catalog.Obje
 		return
 	}
 	result.Undelete = h.suggestUndelete(object, history)
+	if history.NamespaceOpaque {
+		result.adviceUnsafe = true
+		result.warn("Its Namespace may have been Terminating before the object was removed. " +
+			"To undo that, restore the whole control plane to a time before the deletion was requested.")
+	}
 	if history.Deletion.Before == nil {
 		result.warn("The part of the change log that was read does not show when the deletion began. " +
 			"Try an earlier --since, or look for the last complete state with ls --at.")

@@ -189,6 +189,9 @@ func (h *historyRun) printRest(result objectHistory) {
 		}
 	}
 
+	if result.adviceUnsafe {
+		return
+	}
 	if result.Undelete != nil {
 		h.env.Printf("\n")
 		result.Undelete.Print(h.env.Printf, "")

@@ -369,6 +369,19 @@ func TestHistoryAcrossGaps(t *testing.T) {
 	assert.Contains(t, r.stderr, "does not show when the deletion began")
 }
 
+func TestHistoryNamesNoTimeForADeletionInAnEncryptedNamespace(t *testing.T) {
+	const encrypted = "k8s:enc:aescbc:v1:key:"
+	f := newFakeEtcd(t, write{shopKey, encrypted + "active"}, write{settingsKey, encrypted + "one"})
+	f.write(write{shopKey, encrypted + "terminating"}, write{settingsKey, ""}, write{shopKey, ""})
+
+	for _, object := range []string{"ns/shop", "cm/settings -N shop"} {
+		r := f.run(0, "history "+object)
+		assert.Contains(t, r.stdout, "Removed", object)
+		assert.NotContains(t, r.stdout, "--to", object)
+		assert.Contains(t, r.stderr, "encrypted at rest", object)
+	}
+}
+
 func TestHistoryOfSecretsAndCustomResources(t *testing.T) {
 	const plainKey, encryptedKey, policyKey = "/uid-1/secrets/shop/plain", "/uid-1/secrets/shop/sealed", "/uid-1/a.example/policies/shop/p"
 	f := newFakeEtcd(t, activeShop, definition("/uid-1/", "a.example"))

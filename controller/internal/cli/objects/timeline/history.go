@@ -71,6 +71,8 @@ type History struct {
 	Exists bool
 	// Opaque means that a value was encrypted or could not be decoded, so a deletionTimestamp may have gone unnoticed.
 	Opaque bool
+	// NamespaceOpaque means that of the object's Namespace. The deletion may then have begun earlier than it seems.
+	NamespaceOpaque bool
 }
 
 // History returns the history of an object.
@@ -92,6 +94,7 @@ func (r *Recorder) History(object catalog.Object) History {
 	namespace := namespaceOf(object)
 	if r.track(namespace).opaque {
 		history.Opaque = true
+		history.NamespaceOpaque = true
 	}
 	earlier := entriesUpTo(r.build(namespace).entries, began)
 	namespaceBegan, namespaceDeleted := lastDeletion(earlier)
