@@ -117,8 +117,9 @@ func (l limits) checkSnapshot() *checkpoint.Refusal {
 	if l.snapshotKeys == 0 {
 		return refuse(backupsv1alpha1.ReasonPrefixNotFound,
 			"the snapshot has no key below %s, so all current keys would be deleted. "+
-				"Choose a newer Backup, or another control plane or prefix. To restore keys from another prefix, "+
-				"such as /registry, set spec.options.fromPrefix and spec.options.includeControlPlanes",
+				"Choose a Backup from when the control plane existed, or another control plane or prefix. "+
+				"To restore keys from another prefix, such as /registry, "+
+				"set spec.options.fromPrefix and spec.options.includeControlPlanes",
 			l.prefix)
 	}
 
