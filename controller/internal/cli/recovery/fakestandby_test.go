@@ -385,6 +385,7 @@ type result struct {
 	output    string
 	manifests string
 	advice    []planning.Advice
+	omissions []planning.Omission
 }
 
 // runCommand parses a command line, and runs the real planner and steps. namespace is the value of -n.
@@ -407,12 +408,14 @@ func (c *fakeStandby) runCommand(namespace string, args []string) result {
 		require.NoError(c.t, s.prepareFull(ctx))
 		plans, err := s.Plan(ctx)
 		etcds := execution.Start(plans)
-		var advised []planning.Advice
 		if err == nil {
 			err = s.carryOut(ctx, etcds)
-			advised = s.report(etcds).Advice
+			reported := s.report(etcds)
+			r.advice = reported.Advice
+			r.omissions = reported.Omissions
 		}
-		r = result{code: command.ExitCode(err), output: fmt.Sprint(&out.stderr, err), advice: advised}
+		r.code = command.ExitCode(err)
+		r.output = fmt.Sprint(&out.stderr, err)
 		r.manifests = out.stdout.String()
 		return nil
 	})

@@ -32,8 +32,13 @@ func TestARecoveredSiblingDoesNotCountAsDeleted(t *testing.T) {
 		c.arrive(parentTenant, childsSecond, "standby-1")
 		c.create(parentTenant, childsFirst)
 		c.remove(parentTenant, childsFirst)
+		c.prefixes[parentTenant][schemaFor(childsSecond)] = prefixData{data: 99, created: afterRestore}
 
-		require.NotContains(t, c.recoverChild(0, childArgs).output, "deleted earlier")
+		r := c.recoverChild(0, childArgs)
+
+		require.Empty(t, r.omissions, "the sibling is not reported as left out")
+		require.Equal(t, 99, c.holds(childsSecond).data, "the sibling keeps its data")
+		require.Equal(t, parentTenant, c.etcdOf(childsFirst))
 	})
 }
 
