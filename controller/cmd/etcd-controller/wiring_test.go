@@ -10,23 +10,11 @@ import (
 	"k8s.io/client-go/rest"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/config"
-	"sigs.k8s.io/controller-runtime/pkg/manager"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/memberguard"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/seeds"
 )
-
-// countingManager counts the controllers that are added to it.
-type countingManager struct {
-	ctrl.Manager
-	added int
-}
-
-func (m *countingManager) Add(r manager.Runnable) error {
-	m.added++
-	return m.Manager.Add(r)
-}
 
 // The process does not restart when a required kind is installed, so a controller that is left out would never run.
 func TestControllersOfMembersAreAddedBeforeTheOperatorsCRDsExist(t *testing.T) {
@@ -40,7 +28,7 @@ func TestControllersOfMembersAreAddedBeforeTheOperatorsCRDsExist(t *testing.T) {
 	})
 	require.NoError(t, err)
 
-	counted := &countingManager{Manager: mgr}
+	counted := &counting{Manager: mgr}
 	require.NoError(t, (&memberguard.Reconciler{}).SetupWithManager(counted))
 	require.NoError(t, (&seeds.Reconciler{}).SetupWithManager(counted))
 	require.Equal(t, 2, counted.added)

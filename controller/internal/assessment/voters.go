@@ -27,7 +27,9 @@ func (v *Voters) Add(m members.Member) {
 	if terminating {
 		v.terminating++
 	}
-	if stillServes := terminating && m.HasLivePod() && !m.PodUnready(); stillServes || m.Ready() {
+	podServes := m.HasLivePod() && !m.PodUnready()
+	stillServes := terminating && podServes
+	if stillServes || m.Ready() {
 		v.serving++
 	}
 	if m.PodMissing() {

@@ -39,7 +39,8 @@ func (rc *reconcileContext) observeDefragmentation() error {
 		}
 		return nil
 	}
-	aboutToStart := s.Lock.Held && s.Refused == nil && s.Blocked == nil && !s.membersMissing()
+	mustWait := s.Blocked != nil || s.membersMissing()
+	aboutToStart := s.Lock.Held && s.Refused == nil && !mustWait
 	if !aboutToStart {
 		return nil
 	}
