@@ -35,8 +35,7 @@ type keyCounter struct {
 
 type keyHash [2]uint64
 
-// keyState is the last state of a key in the snapshot, and whether the compared list contains the key. The compared
-// list is Options.Compare.
+// keyState is the last state of a key in the snapshot, and whether the list of a Comparison contains the key.
 type keyState struct {
 	bytes  int64  // size of the key and its value
 	prefix uint32 // number in the table of prefixes

@@ -31,47 +31,69 @@ func (c *Change) add(prefix string) {
 	c.Prefixes[prefix]++
 }
 
-// addListedKeys marks the keys of the compared list, which is Options.Compare, and records which Kubernetes Nodes
-// differ. The method finish then counts the keys that differ.
-func (r *report) addListedKeys(list iter.Seq2[[]byte, error]) error {
-	r.facts.Difference = &Difference{}
+// Comparison compares the live keys of an inspected database with a list of keys. It keeps what Inspect has collected,
+// so the list may be read after Inspect has returned. See Options.Comparison.
+type Comparison struct{ report *report }
+
+// Add adds a key to the list.
+func (c *Comparison) Add(key []byte) error {
+	if len(key) == 0 {
+		return nil
+	}
+	r := c.report
+	r.nodes.recordListed(key)
+	return r.keys.update(key, keyState{prefix: r.prefixes.number(key), flags: stateListed})
+}
+
+// Difference compares the database with the keys that were added.
+func (c *Comparison) Difference() (*Difference, error) {
+	r := c.report
+	d := &Difference{
+		Vanish: Change{Nodes: r.nodes.withFlags(stateListed)},
+		Appear: Change{Nodes: r.nodes.withFlags(stateLive)},
+	}
+	err := r.keys.each(func(s keyState) { d.count(s, r.prefixes.names[s.prefix]) })
+	return d, err
+}
+
+// Close frees the memory and the temporary files.
+func (c *Comparison) Close() {
+	if c.report != nil {
+		c.report.keys.close()
+		c.report = nil
+	}
+}
+
+// compare compares the live keys with a list, which is Options.Compare.
+func (r *report) compare(list iter.Seq2[[]byte, error]) (*Difference, error) {
+	comparison := Comparison{report: r}
 	for key, err := range list {
 		if err != nil {
-			return err
+			return nil, err
 		}
-		if len(key) == 0 {
-			continue
-		}
-		r.nodes.recordListed(key)
-		if err := r.keys.update(key, keyState{prefix: r.prefixes.number(key), flags: stateListed}); err != nil {
-			return err
+		if err := comparison.Add(key); err != nil {
+			return nil, err
 		}
 	}
-
-	r.facts.Difference.Vanish.Nodes = r.nodes.withFlags(stateListed)
-	r.facts.Difference.Appear.Nodes = r.nodes.withFlags(stateLive)
-	return nil
+	return comparison.Difference()
 }
 
 // finish computes the facts from what the walk collected.
-func (r *report) finish(list iter.Seq2[[]byte, error]) (Facts, error) {
+func (r *report) finish(list iter.Seq2[[]byte, error]) (_ Facts, err error) {
 	if list != nil {
-		if err := r.addListedKeys(list); err != nil {
+		if r.facts.Difference, err = r.compare(list); err != nil {
 			return Facts{}, err
 		}
 	}
 
 	counts := make([]Count, len(r.prefixes.names))
-	err := r.keys.each(func(s keyState) {
+	err = r.keys.each(func(s keyState) {
 		if s.flags&stateLive != 0 {
 			counts[s.prefix].add(Count{Keys: 1, Bytes: s.bytes})
 			r.traits.live[s.trait] = true
 		}
 		if s.flags&stateLeased != 0 {
 			r.facts.LeasedKeys++
-		}
-		if d := r.facts.Difference; d != nil {
-			d.count(s, r.prefixes.names[s.prefix])
 		}
 	})
 	if err != nil {

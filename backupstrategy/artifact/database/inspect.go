@@ -21,6 +21,8 @@ type Options struct {
 	SpillDir string
 	// Compare optionally yields unique keys, in any order, to compare with the live keys.
 	Compare iter.Seq2[[]byte, error]
+	// Comparison, if set, is filled for a list that is not known yet. The caller must close it, also after an error.
+	Comparison *Comparison
 }
 
 // Inspect reads every page and entry of a database. An error with reason ArtifactBroken names the offset of the damage.
@@ -44,7 +46,11 @@ func InspectFile(ctx context.Context, f *os.File, o Options) (_ Facts, err error
 	}
 
 	r := newReport(o.SpillDir)
-	defer r.keys.close()
+	if o.Comparison != nil {
+		o.Comparison.report = r
+	} else {
+		defer r.keys.close()
+	}
 	ahead := &readAhead{file: f, size: o.DatabaseBytes, buffer: make([]byte, 0, walkBuffer)}
 	d, err := walk(ctx, ahead, o.DatabaseBytes, r.addEntry)
 	if err != nil {

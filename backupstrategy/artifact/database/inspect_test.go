@@ -183,7 +183,13 @@ func TestCompareWithALiveList(t *testing.T) {
 		}, d.Vanish, "includes a key that is deleted in the snapshot")
 		require.Equal(t, facts.Keys.Keys-2, d.Appear.Keys)
 		require.Zero(t, d.Appear.Prefixes[""], "flat is in both")
-		r.keys.close()
+
+		later := Comparison{report: r}
+		require.NoError(t, later.Add([]byte("/new/one/m")))
+		d, err = later.Difference()
+		require.NoError(t, err)
+		require.Equal(t, map[string]int64{"/new/one": 3, "/registry/pods": 1}, d.Vanish.Prefixes, "a key after the facts")
+		later.Close()
 	}
 	failed := func(yield func([]byte, error) bool) { yield(nil, context.DeadlineExceeded) }
 	_, err := Inspect(t.Context(), path, Options{Compare: failed})

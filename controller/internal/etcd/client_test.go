@@ -53,7 +53,7 @@ func TestListKeysAtOneRevision(t *testing.T) {
 	defer func() { _ = k.Close() }()
 	require.Zero(t, k.Revision())
 	seen := map[string]int{}
-	for key, err := range k.List(ctx) {
+	for key, err := range k.List(ctx, nil, nil) {
 		require.NoError(t, err)
 		if seen[string(key)]++; len(seen) == 1 {
 			_, err := c.Delete(ctx, "/k/009999")
@@ -75,7 +75,7 @@ func TestListKeysAtOneRevision(t *testing.T) {
 	defer func() { _ = again.Close() }()
 	n := 0
 	var ended error
-	for _, err := range again.List(ctx) {
+	for _, err := range again.List(ctx, nil, nil) {
 		if n++; n == 1 {
 			r, err := c.Put(ctx, "/k/more", "x")
 			require.NoError(t, err)
@@ -85,7 +85,7 @@ func TestListKeysAtOneRevision(t *testing.T) {
 		ended = err
 	}
 	require.ErrorIs(t, ended, ErrCompacted)
-	for range again.List(ctx) {
+	for range again.List(ctx, nil, nil) {
 		break // a reader may stop at any time
 	}
 }

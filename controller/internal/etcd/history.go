@@ -52,7 +52,7 @@ func (c *conn) WrittenSince(ctx context.Context, since Baseline) (int64, error) 
 func (c *conn) compareWithBaseline(ctx context.Context, baseline Baseline) (int64, error) {
 	current := &keyLister{conn: c}
 	var unleasedKeys int64
-	for kv, err := range current.entries(ctx) {
+	for kv, err := range current.entries(ctx, nil, nil) {
 		if err != nil {
 			return 0, err
 		}

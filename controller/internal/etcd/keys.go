@@ -14,11 +14,11 @@ import (
 
 // Keys lists the keys of one member.
 type Keys interface {
-	// List returns all keys, without values, at the revision of the first page. It is a local read and needs no quorum.
-	// Each key is valid until the next iteration.
+	// List returns the keys in the interval [from, to), without values. A nil bound is open. It is a local read and
+	// needs no quorum. All calls read at the revision of the very first page. Each key is valid until the next one.
 	//
 	// An error ends the list. ErrCompacted means that the revision was compacted meanwhile.
-	List(ctx context.Context) iter.Seq2[[]byte, error]
+	List(ctx context.Context, from, to []byte) iter.Seq2[[]byte, error]
 	// Revision returns the revision of the list, or 0 before its first page.
 	Revision() int64
 	Close() error
@@ -44,9 +44,9 @@ func (l *keyLister) Revision() int64 {
 	return l.revision
 }
 
-func (l *keyLister) List(ctx context.Context) iter.Seq2[[]byte, error] {
+func (l *keyLister) List(ctx context.Context, from, to []byte) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
-		for kv, err := range l.entries(ctx) {
+		for kv, err := range l.entries(ctx, from, to) {
 			if !yield(kv.GetKey(), err) {
 				return
 			}
@@ -54,12 +54,18 @@ func (l *keyLister) List(ctx context.Context) iter.Seq2[[]byte, error] {
 	}
 }
 
-// entries returns all keys at l.revision, with their metadata but without their values.
-func (l *keyLister) entries(ctx context.Context) iter.Seq2[*mvccpb.KeyValue, error] {
+// entries returns the keys of List at l.revision, with their metadata but without their values.
+func (l *keyLister) entries(ctx context.Context, from, to []byte) iter.Seq2[*mvccpb.KeyValue, error] {
+	if from == nil {
+		from = []byte(lowestKey)
+	}
+	if to == nil {
+		to = openEnd
+	}
 	return func(yield func(*mvccpb.KeyValue, error) bool) {
 		request := &pb.RangeRequest{
-			Key:          []byte(lowestKey),
-			RangeEnd:     openEnd,
+			Key:          from,
+			RangeEnd:     to,
 			KeysOnly:     true,
 			Serializable: true,
 			Revision:     l.revision,

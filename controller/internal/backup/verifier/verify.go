@@ -1,6 +1,7 @@
 package verifier
 
 import (
+	"cmp"
 	"context"
 	"iter"
 
@@ -18,21 +19,21 @@ func (v *Verifier) Verify(
 	ctx context.Context, restore Restore, source location.Source, login Login,
 ) (snapshotinfo.Verified, error) {
 	// Verify neither compares the snapshot with a running etcd nor reads its keys.
-	verified, _, err := v.Examine(ctx, restore, source, login, nil, nil)
+	verified, _, err := v.Examine(ctx, restore, source, login, nil)
 	return verified, err
 }
 
 // Keys yields the live keys of a snapshot with from ≤ key < to, in order.
 type Keys func(ctx context.Context, from, to []byte) iter.Seq2[keyspace.Entry, error]
 
+// Review is called after the verification, and can read the snapshot's keys until it returns. It passes each key of the
+// running etcd to addLiveKey, in any order.
+type Review func(facts artifact.Facts, snapshot Keys, addLiveKey func(key []byte))
+
 // Examine does what Verify does, and also returns all facts of the snapshot. The worker keeps the verified snapshot for
-// Stage.
-//
-// liveKeys, if not nil, yields the keys of the running etcd. The facts then say how the snapshot differs from them.
-// useKeys, if not nil, is called after the verification, and can read the snapshot's keys until it returns.
+// Stage. If review is not nil, the facts also say how the snapshot differs from the keys that review has added.
 func (v *Verifier) Examine(
-	ctx context.Context, restore Restore, source location.Source, login Login,
-	liveKeys iter.Seq2[[]byte, error], useKeys func(Keys, artifact.Facts),
+	ctx context.Context, restore Restore, source location.Source, login Login, review Review,
 ) (snapshotinfo.Verified, artifact.Facts, error) {
 	w, err := v.workerWithSnapshot(ctx, restore, source, allKeys)
 	if err != nil {
@@ -40,12 +41,7 @@ func (v *Verifier) Examine(
 	}
 	defer v.Workers.Keep(ctx, restore.ForQueue(), w)
 
-	if liveKeys != nil {
-		if err := w.AddLiveKeys(ctx, liveKeys); err != nil {
-			return snapshotinfo.Verified{}, artifact.Facts{}, err
-		}
-	}
-	inspected, err := w.Do(ctx, worker.Inspect{ToStage: true})
+	inspected, err := w.Do(ctx, worker.Inspect{ToStage: true, ToCompare: review != nil})
 	if err != nil {
 		return snapshotinfo.Verified{}, artifact.Facts{}, err
 	}
@@ -59,11 +55,10 @@ func (v *Verifier) Examine(
 		return snapshotinfo.Verified{}, artifact.Facts{}, err
 	}
 
-	if useKeys != nil {
-		keys := &workerKeys{worker: w}
-		useKeys(keys.between, inspected.Facts)
-		if keys.failure != nil {
-			return snapshotinfo.Verified{}, artifact.Facts{}, keys.failure
+	if review != nil {
+		inspected.Facts.Difference, err = runReview(ctx, w, inspected.Facts, review)
+		if err != nil {
+			return snapshotinfo.Verified{}, artifact.Facts{}, err
 		}
 	}
 
@@ -72,26 +67,28 @@ func (v *Verifier) Examine(
 	return verifiedOf(inspected.Sums.Size, checksum, inspected.Facts), inspected.Facts, nil
 }
 
-// workerKeys reads the keys of a worker's snapshot for the callback of Examine. That callback may ignore errors, so
-// workerKeys also remembers a failure of the worker.
-type workerKeys struct {
-	worker  *worker.Worker
-	failure error
-}
-
-// between implements Keys. If the callback's own context has ended, an error is not a failure of the worker.
-func (k *workerKeys) between(ctx context.Context, from, to []byte) iter.Seq2[keyspace.Entry, error] {
-	return func(yield func(keyspace.Entry, error) bool) {
-		const anyPrefix = ""
-		for entry, err := range k.worker.Range(ctx, anyPrefix, from, to) {
-			if err != nil && ctx.Err() == nil {
-				k.failure = err
-			}
-			if !yield(entry, err) {
-				return
+// runReview calls a Review, and returns how the snapshot differs from the live keys. A Review may ignore errors, so
+// runReview also returns a failure of the worker.
+func runReview(
+	ctx context.Context, w *worker.Worker, facts artifact.Facts, review Review,
+) (*artifact.Difference, error) {
+	live := &worker.LiveKeys{Worker: w}
+	snapshot := func(reviewCtx context.Context, from, to []byte) iter.Seq2[keyspace.Entry, error] {
+		return func(yield func(keyspace.Entry, error) bool) {
+			const anyPrefix = ""
+			// The end of a task's context closes the worker, which must outlast the review's own time limit.
+			for entry, err := range w.Range(ctx, anyPrefix, from, to) {
+				live.Failure = cmp.Or(live.Failure, err)
+				err = cmp.Or(err, reviewCtx.Err())
+				if !yield(entry, err) || err != nil {
+					return
+				}
 			}
 		}
 	}
+
+	review(facts, snapshot, func(key []byte) { live.Add(ctx, key) })
+	return live.Difference(ctx)
 }
 
 func verifiedOf(size int64, checksum string, facts artifact.Facts) snapshotinfo.Verified {

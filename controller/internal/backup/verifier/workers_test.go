@@ -185,14 +185,13 @@ func TestARestoreDownloadsItsSnapshotOnce(t *testing.T) {
 		t.Run("Replace "+name, func(t *testing.T) {
 			f := newFixture(t, content, launcher)
 			ctx := t.Context()
-			live := func(yield func([]byte, error) bool) {
-				for i := 10; i < 10*keyCount && yield([]byte(keyOf(i)), nil); i++ {
-					continue
+			review := func(_ artifact.Facts, keys Keys, addLiveKey func([]byte)) {
+				for i := 10; i < 10*keyCount; i++ {
+					addLiveKey([]byte(keyOf(i)))
 				}
-			}
-			verified, facts, err := f.Examine(ctx, tenantRestore, f.source, Login{}, live, func(keys Keys, _ artifact.Facts) {
 				requireKeys(t, keys(ctx, []byte(keyOf(5)), []byte(keyOf(2500))), 5, 2500)
-			})
+			}
+			verified, facts, err := f.Examine(ctx, tenantRestore, f.source, Login{}, review)
 			require.NoError(t, err)
 			require.Equal(t, []int64{11, 9 * keyCount}, []int64{facts.Difference.Appear.Keys, facts.Difference.Vanish.Keys})
 			staged, err := f.stage(ctx, verified)
@@ -238,12 +237,33 @@ func TestAKilledWorkerCostsOneAttempt(t *testing.T) {
 	require.NoError(t, err)
 	require.EqualValues(t, 2, f.downloads.Load())
 
-	_, _, err = f.Examine(ctx, tenantRestore, f.source, Login{}, nil, func(keys Keys, _ artifact.Facts) {
+	_, _, err = f.Examine(ctx, tenantRestore, f.source, Login{}, func(_ artifact.Facts, keys Keys, _ func([]byte)) {
 		for range keys(ctx, nil, nil) {
 			_ = launcher.launched[1].Close()
 		}
 	})
 	require.Equal(t, "WorkerUnavailable", fault.ReasonOf(err, ""), "a check of the objects must not be skipped: %v", err)
+}
+
+func TestKeysAreStillComparedAfterTheReviewHasRunOutOfTime(t *testing.T) {
+	f := newFixture(t, snapshot(t), &fakeLauncher{t: t})
+	review := func(_ artifact.Facts, keys Keys, addLiveKey func([]byte)) {
+		reviewCtx, endReview := context.WithCancel(t.Context())
+		defer endReview()
+		var readErr error
+		for _, readErr = range keys(reviewCtx, nil, nil) {
+			endReview()
+		}
+		require.ErrorIs(t, readErr, context.Canceled)
+		addLiveKey([]byte("/new/key"))
+	}
+
+	verified, facts, err := f.Examine(t.Context(), tenantRestore, f.source, Login{}, review)
+	require.NoError(t, err)
+	require.EqualValues(t, 1, facts.Difference.Vanish.Keys)
+	_, err = f.stage(t.Context(), verified)
+	require.NoError(t, err)
+	require.EqualValues(t, 1, f.downloads.Load())
 }
 
 func TestASmallBaseWithALongLogIsLaunched(t *testing.T) {

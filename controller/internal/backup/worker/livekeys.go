@@ -1,101 +1,68 @@
 package worker
 
 import (
-	"bufio"
 	"bytes"
 	"context"
-	"encoding/gob"
-	"errors"
-	"io"
-	"iter"
-	"os"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 )
 
-// AddLiveKeys sends the keys of a running etcd to the worker. The next Inspect compares the snapshot with these keys.
-func (w *Worker) AddLiveKeys(ctx context.Context, keys iter.Seq2[[]byte, error]) error {
-	batch := addLiveKeys{First: true}
-	size := 0
-	for key, err := range keys {
-		if err != nil {
-			return err
-		}
-		batch.Keys = append(batch.Keys, bytes.Clone(key))
-		size += len(key) + entryOverheadBytes
-		if size < batchBytes {
-			continue
-		}
+// LiveKeys sends the keys of a running etcd to a worker, which compares them with its snapshot. The worker must have
+// run Inspect with ToCompare. It may run other tasks between two keys.
+type LiveKeys struct {
+	Worker *Worker
+	// Failure is the worker's first error. Once it is set, no more keys are sent.
+	Failure error
 
-		if _, err := w.Do(ctx, batch); err != nil {
-			return err
-		}
-		batch = addLiveKeys{}
-		size = 0
-	}
-
-	_, err := w.Do(ctx, batch)
-	return err
+	batch [][]byte
+	size  int
 }
 
-// addLiveKeys is the task that stores one batch of live keys in the worker.
+// Add adds a key. The keys may come in any order. If they cannot be sent, Difference returns the error.
+func (l *LiveKeys) Add(ctx context.Context, key []byte) {
+	if l.Failure != nil {
+		return
+	}
+	l.batch = append(l.batch, bytes.Clone(key))
+	l.size += len(key) + entryOverheadBytes
+	if l.size >= batchBytes {
+		_, l.Failure = l.Worker.Do(ctx, addLiveKeys{Keys: l.batch})
+		l.batch = nil
+		l.size = 0
+	}
+}
+
+// Difference ends the list, and returns how the snapshot differs from it.
+func (l *LiveKeys) Difference(ctx context.Context) (*artifact.Difference, error) {
+	if l.Failure != nil {
+		return nil, l.Failure
+	}
+	result, err := l.Worker.Do(ctx, addLiveKeys{Keys: l.batch, Last: true})
+	return &result.Difference, err
+}
+
+// addLiveKeys is the task that compares one batch of live keys with the snapshot.
 type addLiveKeys struct {
-	// First means that the batch starts a new list, which replaces the previous list.
-	First bool
-	Keys  [][]byte
+	Keys [][]byte
+	// Last means that the batch ends the list.
+	Last bool
 }
 
-func (t addLiveKeys) run(_ context.Context, s *session, _ *Result) error {
-	if t.First {
-		file, err := scratch.TempFile(s.space.Dir)
-		if err != nil {
+func (t addLiveKeys) run(_ context.Context, s *session, result *Result) error {
+	for _, key := range t.Keys {
+		if err := s.comparison.Add(key); err != nil {
 			return err
 		}
-		s.liveKeys.close()
-		s.liveKeys = &keySpool{file: file, batches: gob.NewEncoder(file)}
 	}
-	return scratch.Failed(s.liveKeys.batches.Encode(t.Keys))
-}
-
-// maxSpoolBytes exceeds the size of any file, so a section of this length reaches to the end of the file.
-const maxSpoolBytes = 1 << 62
-
-// keySpool is a list of keys, stored in batches in a file. A nil keySpool means that the controller has sent no list.
-type keySpool struct {
-	file    *os.File
-	batches *gob.Encoder
-}
-
-// all yields the keys from the start of the file. It returns nil if there is no list.
-func (s *keySpool) all() iter.Seq2[[]byte, error] {
-	if s == nil {
+	if !t.Last {
 		return nil
 	}
-	return func(yield func([]byte, error) bool) {
-		fromStart := io.NewSectionReader(s.file, 0, maxSpoolBytes)
-		batches := gob.NewDecoder(bufio.NewReader(fromStart))
-		for {
-			var keys [][]byte
-			err := batches.Decode(&keys)
-			if errors.Is(err, io.EOF) {
-				return
-			}
-			if err != nil {
-				yield(nil, scratch.Failed(err))
-				return
-			}
 
-			for _, key := range keys {
-				if !yield(key, nil) {
-					return
-				}
-			}
-		}
+	defer s.comparison.Close()
+	difference, err := s.comparison.Difference()
+	if err != nil {
+		return err
 	}
-}
-
-func (s *keySpool) close() {
-	if s != nil {
-		_ = s.file.Close()
-	}
+	result.Difference = *difference
+	return nil
 }

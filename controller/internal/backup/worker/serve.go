@@ -9,6 +9,7 @@ import (
 	"os"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 )
@@ -47,8 +48,8 @@ type session struct {
 	snapshotName string
 	// Inspect sets facts.
 	facts artifact.Facts
-	// addLiveKeys fills liveKeys.
-	liveKeys *keySpool
+	// Inspect opens comparison, and addLiveKeys fills it.
+	comparison database.Comparison
 	// readKeys opens keys, which are the snapshot's keys below keysPrefix.
 	keys       *keyspace.Snapshot
 	keysPrefix string
@@ -61,12 +62,11 @@ func (s *session) removeSnapshot() error {
 	if s.keys != nil {
 		_ = s.keys.Close()
 	}
-	s.liveKeys.close()
+	s.comparison.Close()
 
 	s.snapshot = artifact.File{}
 	s.facts = artifact.Facts{}
 	s.keys = nil
-	s.liveKeys = nil
 	return scratch.Failed(os.RemoveAll(s.space.Path(scratch.SnapshotName)))
 }
 

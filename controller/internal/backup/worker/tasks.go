@@ -45,6 +45,8 @@ type Result struct {
 	// Inspect sets Sums and Facts.
 	Sums  artifact.Sums
 	Facts artifact.Facts
+	// The last addLiveKeys sets Difference.
+	Difference artifact.Difference
 	// Digest sets Digest.
 	Digest string
 	// RunTestRestore sets TestRestore.
@@ -116,10 +118,12 @@ func (t ApplyLog) run(ctx context.Context, s *session, _ *Result) error {
 	return nil
 }
 
-// Inspect reads every page and entry of the snapshot. After AddLiveKeys, it also compares the snapshot with those keys.
+// Inspect reads every page and entry of the snapshot.
 type Inspect struct {
 	// ToStage means that Prepare will follow. Inspect then fails early if there is not enough space for Prepare.
 	ToStage bool
+	// ToCompare means that LiveKeys will follow.
+	ToCompare bool
 }
 
 func (t Inspect) run(ctx context.Context, s *session, result *Result) error {
@@ -129,8 +133,14 @@ func (t Inspect) run(ctx context.Context, s *session, result *Result) error {
 		}
 	}
 
+	s.comparison.Close()
+	var options artifact.Options
+	if t.ToCompare {
+		options.Comparison = &s.comparison
+	}
+
 	var err error
-	s.facts, err = s.snapshot.Inspect(ctx, artifact.Options{Compare: s.liveKeys.all()})
+	s.facts, err = s.snapshot.Inspect(ctx, options)
 	if err != nil {
 		return fmt.Errorf("%s: %w", s.snapshotName, err)
 	}

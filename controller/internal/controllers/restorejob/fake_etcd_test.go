@@ -139,9 +139,13 @@ func (m *fakeMember) ReadOne(context.Context) error {
 	return m.f.refuseRead(m.target)
 }
 
-func (m *fakeMember) List(context.Context) iter.Seq2[[]byte, error] {
+func (m *fakeMember) List(_ context.Context, from, to []byte) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
 		for _, k := range m.f.liveKeys {
+			if k < string(from) || to != nil && k >= string(to) {
+				continue
+			}
+			m.f.listed.Add(1)
 			if !yield([]byte(k), nil) {
 				return
 			}

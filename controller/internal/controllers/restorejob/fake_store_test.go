@@ -3,7 +3,6 @@ package restorejob
 import (
 	"context"
 	"fmt"
-	"iter"
 	"slices"
 
 	"github.com/stretchr/testify/require"
@@ -79,25 +78,23 @@ func (f *fixture) RestoreMethod(ctx context.Context, backup *backupsv1alpha1.Bac
 
 // Examine implements Artifacts.
 func (f *fixture) Examine(
-	ctx context.Context, restore verifier.Restore, source location.Source, login verifier.Login,
-	live iter.Seq2[[]byte, error], _ func(verifier.Keys, artifact.Facts),
+	ctx context.Context, restore verifier.Restore, source location.Source, login verifier.Login, review verifier.Review,
 ) (snapshotinfo.Verified, artifact.Facts, error) {
 	p, err := f.Verify(ctx, restore, source, login)
 	facts := f.facts
-	if live != nil {
-		facts.Difference = &artifact.Difference{}
-		for key := range live {
-			prefix := artifact.Prefix(key)
-			if facts.Prefixes[prefix].Keys == 0 {
-				d := &facts.Difference.Vanish
-				if d.Prefixes == nil {
-					d.Prefixes = map[string]int64{}
-				}
-				d.Keys++
-				d.Prefixes[prefix]++
+	facts.Difference = &artifact.Difference{}
+	vanish := &facts.Difference.Vanish
+	// This snapshot has no objects to review.
+	review(artifact.Facts{}, nil, func(key []byte) {
+		prefix := artifact.Prefix(key)
+		if facts.Prefixes[prefix].Keys == 0 {
+			if vanish.Prefixes == nil {
+				vanish.Prefixes = map[string]int64{}
 			}
+			vanish.Keys++
+			vanish.Prefixes[prefix]++
 		}
-	}
+	})
 	return p, facts, err
 }
 

@@ -61,8 +61,9 @@ type fixture struct {
 	revisions sync.Map
 	verified  snapshotinfo.Verified
 	facts     artifact.Facts
-	liveKeys  []string // of every live member
-	listError error    // ends the listing of liveKeys
+	liveKeys  []string     // of every live member
+	listError error        // ends the listing of liveKeys
+	listed    atomic.Int64 // counts the keys that were listed
 	disarmed  atomic.Int64
 	fakeBackend
 	liveWriter

@@ -21,6 +21,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
@@ -49,16 +50,20 @@ func newReviewFixture(t *testing.T) *reviewFixture {
 
 // Examine implements Artifacts on the real snapshot.
 func (r *reviewFixture) Examine(
-	ctx context.Context, _ verifier.Restore, _ location.Source, _ verifier.Login, live iter.Seq2[[]byte, error],
-	read func(verifier.Keys, artifact.Facts),
+	ctx context.Context, _ verifier.Restore, _ location.Source, _ verifier.Login, review verifier.Review,
 ) (snapshotinfo.Verified, artifact.Facts, error) {
-	facts, err := artifact.Inspect(ctx, r.keys.snapshot, artifact.Options{Compare: live})
+	comparison := &database.Comparison{}
+	defer comparison.Close()
+	facts, err := artifact.Inspect(ctx, r.keys.snapshot, artifact.Options{Comparison: comparison})
 	keys, openErr := keyspace.Open(ctx, r.keys.snapshot, keyspace.Options{})
 	if err := errors.Join(err, openErr); err != nil {
 		return r.verified, facts, err
 	}
-	read(func(_ context.Context, from, to []byte) iter.Seq2[keyspace.Entry, error] { return keys.Range(from, to) }, facts)
-	return r.verified, facts, keys.Close()
+	snapshot := func(_ context.Context, from, to []byte) iter.Seq2[keyspace.Entry, error] { return keys.Range(from, to) }
+	var addErr error
+	review(facts, snapshot, func(key []byte) { addErr = errors.Join(addErr, comparison.Add(key)) })
+	facts.Difference, err = comparison.Difference()
+	return r.verified, facts, errors.Join(addErr, err, keys.Close())
 }
 
 func (r *reviewFixture) put(value string, keys ...string) {

@@ -106,18 +106,11 @@ func TestTheReviewGetsAThirdOfTheTimeoutAndAtLeastThreeMinutes(t *testing.T) {
 	}
 }
 
-func TestTheReviewReadsAnEtcdWithAQuorumAlthoughItsListingEndedEarly(t *testing.T) {
+func TestARefusalStandsAlthoughTheListingEndsEarly(t *testing.T) {
 	t.Parallel()
 	r := newReviewWithDiskAtRisk(t)
 	r.listError = etcd.ErrCompacted
 
 	job, _ := r.restore(dryReplace)
-	require.Equal(t, "True/DryRun", condition(job, "Ready"), "without a leader: %s", job.Status.Message)
-
-	r.memberStatus = func(_ string, s etcd.Status) (etcd.Status, error) {
-		s.Leader = 1
-		return s, nil
-	}
-	job, _ = r.restore(dryReplace)
 	require.Equal(t, "False/VolumeAtRisk", condition(job, "Ready"), job.Status.Message)
 }

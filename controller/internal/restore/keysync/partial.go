@@ -10,8 +10,6 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/selection"
 )
@@ -134,44 +132,6 @@ func (s *Syncer) inspectControlPlane(ctx context.Context, prefix string) (select
 	writes := func(change keyspace.Change) bool { return !s.leavesUnchanged(change) }
 	return filter.Inspect(s.snapshotEntries(keys), s.liveEntries(ctx, keys), writes)
 }
-
-// InspectReplace checks the control planes of a snapshot that replaces all keys. roots are the first path segments that
-// hold Kubernetes objects. space is nil if there is no running etcd. If it fails, it returns the findings of the
-// control planes that it has finished, and the prefixes of the others.
-func InspectReplace(
-	ctx context.Context, snapshot verifier.Keys, space etcd.KeySpace, roots []string, allowVolumeDeletion bool,
-) (all selection.Findings, unchecked []string, err error) {
-	s := &Syncer{space: space, prefix: []byte(checkpoint.RootPrefix), allPrefixes: true}
-	s.findControlPlanes(roots)
-
-	inspect := func(prefix string, withLiveKeys bool) error {
-		keys := prefixSpan([]byte(prefix))
-		live := noEntries
-		if withLiveKeys {
-			live = s.liveEntries(ctx, keys)
-		}
-		found, err := selection.InspectReplace(prefix, snapshot(ctx, keys.from, keys.to), live)
-		if err == nil {
-			s.mergeFindings(&all, prefix, found, allowVolumeDeletion)
-		}
-		return err
-	}
-
-	for _, prefix := range s.controlPlanes {
-		if err == nil {
-			err = inspect(prefix, space != nil)
-		}
-		if err != nil {
-			unchecked = append(unchecked, printable(prefix))
-			// The snapshot alone still shows some risks. The first error is the one to report.
-			_ = inspect(prefix, false)
-		}
-	}
-	return all, unchecked, err
-}
-
-// noEntries is the empty sequence of keys.
-func noEntries(func(keyspace.Entry, error) bool) {}
 
 // mergeFindings adds the findings of one control plane to all. The first refusal wins.
 func (s *Syncer) mergeFindings(

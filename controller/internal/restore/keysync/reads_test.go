@@ -89,7 +89,7 @@ func TestLargeValuesAfterSmallOnesDoNotExhaustTheMember(t *testing.T) {
 	keys, err := etcd.NetDialer{}.DialKeys(target)
 	require.NoError(t, err)
 	defer func() { _ = keys.Close() }()
-	for _, err := range keys.List(ctx) {
+	for _, err := range keys.List(ctx, nil, nil) {
 		require.NoError(t, err)
 	}
 	require.Less(t, member.loaded.Load(), int64(32<<20), "the list of keys for the report of a Replace")

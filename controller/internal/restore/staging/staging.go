@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
 	"maps"
 	"time"
 
@@ -45,11 +44,10 @@ type Artifacts interface {
 	Verify(
 		ctx context.Context, restore verifier.Restore, source location.Source, login verifier.Login,
 	) (snapshotinfo.Verified, error)
-	// Examine verifies the source and compares its keys with the live keys, unless live is nil. It then calls read
-	// with the verified keys.
+	// Examine verifies the source, calls review, and compares the source's keys with the live keys that it has added.
 	Examine(
 		ctx context.Context, restore verifier.Restore, source location.Source, login verifier.Login,
-		live iter.Seq2[[]byte, error], read func(verifier.Keys, artifact.Facts),
+		review verifier.Review,
 	) (snapshotinfo.Verified, artifact.Facts, error)
 	// Stage creates and uploads the planned staged snapshot. owner is the RestoreJob's UID.
 	Stage(

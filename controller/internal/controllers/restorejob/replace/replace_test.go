@@ -21,6 +21,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -103,7 +104,7 @@ func TestSafetySnapshotIsOutdatedOnlyAfterAWait(t *testing.T) {
 // hangingMember is a member that never answers a request for its keys.
 type hangingMember struct{ etcd.Keys }
 
-func (hangingMember) List(ctx context.Context) iter.Seq2[[]byte, error] {
+func (hangingMember) List(ctx context.Context, _, _ []byte) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
 		<-ctx.Done()
 		yield(nil, ctx.Err())
@@ -113,9 +114,7 @@ func (hangingMember) List(ctx context.Context) iter.Seq2[[]byte, error] {
 func TestHangingKeyListingDoesNotBlockOtherRestores(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &keyListing{Keys: hangingMember{}}
-		for range l.All(t.Context()) {
-			t.Error("there are no keys")
-		}
+		l.countRest(t.Context(), &keysync.ReplacePass{Count: func([]byte) { t.Error("there are no keys") }})
 		require.Contains(t, l.Live.Error, "ended early")
 	})
 }

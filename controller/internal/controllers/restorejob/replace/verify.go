@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"iter"
 	"strings"
 	"time"
 
@@ -29,9 +28,9 @@ import (
 // maxUncheckedBytes limits the list of control planes in the warning about an unfinished review.
 const maxUncheckedBytes = 1000
 
-// verifySnapshot verifies the snapshot in the background, and compares its keys with those of the running cluster. It
-// then reviews what the restore would do to the control planes and their objects. The result and the findings are saved
-// in the checkpoint.
+// verifySnapshot verifies the snapshot in the background. It then reads the keys of the running cluster once, both to
+// compare them with the snapshot's, and to review what the restore would do to the control planes and their objects.
+// The result and the findings are saved in the checkpoint.
 func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 	// The background work outlives this reconcile, so its inputs are read first.
 	restore := rc.Restore()
@@ -51,10 +50,15 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 		defer listing.close()
 
 		var objectReview checkpoint.Review
-		reviewKeys := func(keys verifier.Keys, facts artifact.Facts) {
-			objectReview = reviewObjects(ctx, reviewer, keys, facts.Kubernetes, listing)
+		review := func(facts artifact.Facts, snapshot verifier.Keys, addLiveKey func([]byte)) {
+			pass := &keysync.ReplacePass{Count: func(key []byte) {
+				listing.Live.Keys++
+				addLiveKey(key)
+			}}
+			objectReview = reviewObjects(ctx, reviewer, pass, snapshot, facts.Kubernetes, listing.Live.Member)
+			listing.countRest(ctx, pass)
 		}
-		verified, facts, err := rc.Artifacts.Examine(ctx, restore, source, login, listing.All(ctx), reviewKeys)
+		verified, facts, err := rc.Artifacts.Examine(ctx, restore, source, login, review)
 		if err != nil {
 			return nil, err
 		}
@@ -110,18 +114,18 @@ func LoginOf(cluster map[string]any) verifier.Login {
 
 // reviewObjects returns what Kubernetes would do to volumes, namespaces and Jobs after the restore. Each root is the
 // first path segment of the keys of one Kubernetes cluster in the snapshot. A failed review keeps what it has found,
-// and adds only a warning, because Replace must also work if the running etcd is broken.
+// and adds only a warning, because Replace must also work if the running etcd is broken. member is empty if no member
+// answers.
 func reviewObjects(
-	ctx context.Context, reviewer steps.Reviewer, snapshot verifier.Keys, roots []string, listing *keyListing,
+	ctx context.Context, reviewer steps.Reviewer, pass *keysync.ReplacePass,
+	snapshot verifier.Keys, roots []string, member string,
 ) checkpoint.Review {
 	if reviewer.Checkpoint.RequireUnmodified || len(roots) == 0 {
 		return checkpoint.Review{}
 	}
 
-	// The listing of a working etcd can end early too, if it is slow or its revision is compacted.
-	readsLiveKeys := listing.Live.Error == "" || listing.HasLeader
 	timeout := steps.ListTimeout
-	if readsLiveKeys {
+	if member != "" {
 		// Each read needs a quorum and has its own timeout, so a broken etcd does not use up this time.
 		jobTimeout := time.Duration(reviewer.Checkpoint.TimeoutSeconds) * time.Second
 		timeout = max(timeout, jobTimeout/3)
@@ -129,26 +133,28 @@ func reviewObjects(
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 
+	var warnings []string
 	var liveKeys etcd.KeySpace
-	if readsLiveKeys {
-		var err error
-		liveKeys, err = reviewer.DialMember(ctx, listing.Live.Member)
+	if member != "" {
+		space, err := reviewer.DialMember(ctx, member)
 		if err != nil {
-			return checkpoint.Review{Warnings: []string{objectsNotReviewed("", err)}}
+			warnings = append(warnings, objectsNotReviewed("", err))
+		} else {
+			defer func() { _ = space.Close() }()
+			liveKeys = space
 		}
-		defer func() { _ = liveKeys.Close() }()
 	}
 
 	acceptsVolumeDeletion := reviewer.Checkpoint.AcceptsVolumeDeletion()
-	found, unchecked, err := keysync.InspectReplace(ctx, snapshot, liveKeys, roots, acceptsVolumeDeletion)
+	found, unchecked, err := pass.Inspect(ctx, snapshot, liveKeys, roots, acceptsVolumeDeletion)
 	if err != nil {
 		names := text.Truncate(text.List(unchecked), maxUncheckedBytes)
-		found.Warnings = append(found.Warnings, objectsNotReviewed(" below "+names, err))
+		warnings = append(warnings, objectsNotReviewed(" below "+names, err))
 	}
-	return checkpoint.Review{Refusal: found.Refusal, Warnings: found.Warnings}
+	return checkpoint.Review{Refusal: found.Refusal, Warnings: append(found.Warnings, warnings...)}
 }
 
-// objectsNotReviewed returns the warning about a failed review. where is empty if the review could not begin.
+// objectsNotReviewed returns the warning about a failed review. where is empty if no live key could be read.
 func objectsNotReviewed(where string, err error) string {
 	return fmt.Sprintf("the volumes, namespaces and Jobs were not checked%s: %s", where, status.Brief(err.Error()))
 }
@@ -160,8 +166,6 @@ type keyListing struct {
 	Live report.Live
 	// Keys is nil if no member could be reached.
 	Keys etcd.Keys
-	// HasLeader reports that the member had a leader, and so a quorum, when the listing was opened.
-	HasLeader bool
 }
 
 // openListing connects to the member with the highest revision. It never fails: the listing says what is missing.
@@ -190,7 +194,7 @@ func openListing(ctx context.Context, rc *steps.Context, cluster *unstructured.U
 		return unavailableListing(status.Brief(err.Error()))
 	}
 	memberName, _, _ := strings.Cut(host, ".")
-	return &keyListing{Live: report.Live{Member: memberName}, Keys: keys, HasLeader: answers[newest].HasLeader}
+	return &keyListing{Live: report.Live{Member: memberName}, Keys: keys}
 }
 
 func unavailableListing(why string) *keyListing { return &keyListing{Live: report.Live{Error: why}} }
@@ -219,26 +223,19 @@ func whyNoMemberAnswers(answers []observed.MemberStatus) string {
 	return why
 }
 
-// All returns the keys, or nil if the listing is unavailable. An error ends the list and is recorded in Live.
-func (l *keyListing) All(ctx context.Context) iter.Seq2[[]byte, error] {
+// countRest counts the keys that the review has not read. An error ends the list and is recorded in Live.
+func (l *keyListing) countRest(ctx context.Context, pass *keysync.ReplacePass) {
 	if l.Keys == nil {
-		return nil
+		return
 	}
-	return func(yield func([]byte, error) bool) {
-		ctx, cancel := context.WithTimeout(ctx, steps.ListTimeout)
-		defer cancel()
-		for key, err := range l.Keys.List(ctx) {
-			if err != nil {
-				l.Live.Error = status.Brief(fmt.Sprintf("the list of live keys ended early: %v", err))
-				return
-			}
-			l.Live.Keys++
-			if !yield(key, nil) {
-				return
-			}
-		}
-		l.Live.Revision = l.Keys.Revision()
+	ctx, cancel := context.WithTimeout(ctx, steps.ListTimeout)
+	defer cancel()
+
+	if err := pass.CountRest(ctx, l.Keys); err != nil {
+		l.Live.Error = status.Brief(fmt.Sprintf("the list of live keys ended early: %v", err))
+		return
 	}
+	l.Live.Revision = l.Keys.Revision()
 }
 
 func (l *keyListing) close() {

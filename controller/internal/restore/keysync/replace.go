@@ -1,0 +1,87 @@
+package keysync
+
+import (
+	"context"
+	"slices"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/selection"
+)
+
+// ReplacePass reads each live key once for the method Replace. Inspect reads the control planes with their values, and
+// CountRest then lists the other keys. Up to etcd 3.6, a member loads the values from its disk even for such a list.
+type ReplacePass struct {
+	// Count receives each live key.
+	Count func(key []byte)
+	// counted are the spans that Inspect has read.
+	counted []span
+}
+
+// Inspect checks the control planes of a snapshot that replaces all keys. roots are the first path segments that hold
+// Kubernetes objects. space is nil if there is no running etcd. If it fails, it returns the findings of the control
+// planes that it has finished, and the prefixes of the others.
+func (p *ReplacePass) Inspect(
+	ctx context.Context, snapshot verifier.Keys, space etcd.KeySpace, roots []string, allowVolumeDeletion bool,
+) (all selection.Findings, unchecked []string, err error) {
+	s := &Syncer{space: space, prefix: []byte(checkpoint.RootPrefix), allPrefixes: true}
+	s.findControlPlanes(roots)
+
+	inspect := func(prefix string, withLiveKeys bool) error {
+		keys := prefixSpan([]byte(prefix))
+		live := noEntries
+		if withLiveKeys {
+			live = s.readLive(ctx, keys, p.startSpan(keys.from))
+		}
+		found, err := selection.InspectReplace(prefix, snapshot(ctx, keys.from, keys.to), live)
+		if err == nil {
+			s.mergeFindings(&all, prefix, found, allowVolumeDeletion)
+		}
+		return err
+	}
+
+	for _, prefix := range s.controlPlanes {
+		if err == nil {
+			err = inspect(prefix, space != nil)
+		}
+		if err != nil {
+			unchecked = append(unchecked, printable(prefix))
+			// The snapshot alone still shows some risks. The first error is the one to report.
+			_ = inspect(prefix, false)
+		}
+	}
+	return all, unchecked, err
+}
+
+// noEntries is the empty sequence of keys.
+func noEntries(func(keyspace.Entry, error) bool) {}
+
+// startSpan adds an empty span to p.counted. It returns a function that counts the next key, and extends that span.
+func (p *ReplacePass) startSpan(from []byte) func(etcd.KeyValue) {
+	i := len(p.counted)
+	p.counted = append(p.counted, span{from: from, to: from})
+	return func(kv etcd.KeyValue) {
+		p.Count(kv.Key)
+		p.counted[i].to = singleKeySpan(kv.Key).to
+	}
+}
+
+// CountRest lists the keys that Inspect has not read, also if it has given up or was never called.
+func (p *ReplacePass) CountRest(ctx context.Context, member etcd.Keys) error {
+	sortSpans(p.counted)
+	var openEnd span
+
+	var from []byte
+	for _, next := range slices.Concat(p.counted, []span{openEnd}) {
+		for key, err := range member.List(ctx, from, next.from) {
+			if err != nil {
+				return err
+			}
+			p.Count(key)
+		}
+		from = next.to
+	}
+	return nil
+}
