@@ -26,7 +26,7 @@ type ReplacePass struct {
 func (p *ReplacePass) Inspect(
 	ctx context.Context, snapshot verifier.Keys, space etcd.KeySpace, roots []string, allowVolumeDeletion bool,
 ) (all selection.Findings, unchecked []string, err error) {
-	s := &Syncer{space: space, prefix: []byte(checkpoint.RootPrefix), allPrefixes: true}
+	s := &Syncer{space: readAhead{KeySpace: space}, prefix: []byte(checkpoint.RootPrefix), allPrefixes: true}
 	s.findControlPlanes(roots)
 
 	inspect := func(prefix string, withLiveKeys bool) error {
