@@ -16,24 +16,16 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 )
 
-// stayReadyWithoutEtcd makes the handover independent of the restore's speed. By default, the controller manager and
-// the scheduler exit after ten seconds without etcd, and a Pod that is not ready is evicted at once.
-const stayReadyWithoutEtcd = `{"spec":{"controlPlane":{"deployment":{
-	"probes":{"liveness":{"failureThreshold":30},"readiness":{"failureThreshold":30}},
-	"extraArgs":{
-		"controllerManager":["--leader-elect=false"],
-		"scheduler":["--leader-elect-renew-deadline=5m","--leader-elect-lease-duration=6m"]
-	}
-}}}}`
-
-// TestSuccessor replaces an etcd whose control plane has one API server.
+// TestSuccessor replaces an etcd whose control plane has one API server. With Kamaji's default probes and
+// leader election, its Pod may or may not be ready when etcd returns.
 func TestSuccessor(t *testing.T) {
-	site := newLiveBench(t, connect(t))
-	site.patch(&kamajiv1alpha1.TenantControlPlane{ObjectMeta: site.meta(site.name)}, stayReadyWithoutEtcd)
-	site.awaitAPIServersWith("--leader-elect=false")
+	c := connect(t)
+	c.needKamaji(t)
+	quickKeys := chartValues{"privateKey": chartValues{"algorithm": "ECDSA", "size": 256}}
+	tn := c.install(t, chartValues{"replicas": 1, "certificates": quickKeys})
+	site := liveBench{controlPlane: tn.startControlPlaneWithProbes(controlPlaneName, lenientStartupProbe)}
 	site.set("shop", "settings", "before")
 	site.call("a quota of one Secret", func(ctx context.Context, core corev1client.CoreV1Interface) error {
 		quotas := core.ResourceQuotas("shop")
@@ -66,16 +58,6 @@ func TestSuccessor(t *testing.T) {
 		})
 		evicted, _ := b.replaceAndRestart()
 		require.Equal(t, "ReplicaSet", metav1.GetControllerOf(&evicted).Kind)
-	})
-}
-
-// awaitAPIServersWith waits until each Pod of the control plane has a container with this flag.
-func (p controlPlane) awaitAPIServersWith(flag string) {
-	hasFlag := func(container corev1.Container) bool { return slices.Contains(container.Args, flag) }
-	outdated := func(pod corev1.Pod) bool { return !slices.ContainsFunc(pod.Spec.Containers, hasFlag) }
-	eventually(p.t, "the rollout of "+flag, func(ctx context.Context) error {
-		pods, err := p.pods(ctx, apiServerLabels)
-		return errors.Join(err, unless(!slices.ContainsFunc(pods, outdated), "a Pod lacks it"))
 	})
 }
 

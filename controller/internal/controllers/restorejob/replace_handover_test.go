@@ -103,6 +103,24 @@ func TestOnlyAPIServerServesUntilItsSuccessorIsReady(t *testing.T) {
 	require.True(t, s.successorReady)
 }
 
+func TestOnlyAPIServerThatIsNotReadyWaitsForASuccessorWithANode(t *testing.T) {
+	t.Parallel()
+	s := newOnlyAPIServer(newFixture(t))
+	s.markRunning(&s.old, false)
+	s.runUntilWrite("patch Pod")
+	set := s.sets[s.name]
+	set.Spec.Template.Spec.NodeName = "worker"
+	s.step(1)
+	s.clockOffset += kamaji.SuccessorSchedulingTimeout
+
+	s.run("again", func(job *backupsv1alpha1.RestoreJob) bool {
+		return contains(job, "until its successor is ready") || s.evictedFrom != ""
+	})
+	require.Empty(t, s.evictedFrom)
+	s.requireRestarted()
+	require.True(t, s.successorReady)
+}
+
 func TestOnlyAPIServerHandoverDisturbedAtEachWrite(t *testing.T) {
 	t.Parallel()
 	restart := func(f *fixture) {
@@ -124,7 +142,12 @@ func TestOnlyAPIServerIsEvictedFirst(t *testing.T) {
 		evictedFrom string
 		patches     int
 	}{
-		"it is not ready":      {func(s *onlyAPIServer) { s.markRunning(&s.old, false) }, "ReplicaSet", 0},
+		"it is not ready, and its successor gets no node": {func(s *onlyAPIServer) {
+			s.markRunning(&s.old, false)
+			s.runUntilWrite("patch Pod")
+			s.step(1)
+			s.clockOffset += kamaji.SuccessorSchedulingTimeout
+		}, "Deployment", 1},
 		"the patch is refused": {func(s *onlyAPIServer) { s.refused = []string{"patch Pod"} }, "ReplicaSet", 0},
 		"no successor is created": {func(s *onlyAPIServer) {
 			s.runUntilWrite("patch Pod")

@@ -11,7 +11,10 @@ import (
 const (
 	// SuccessorCreationTimeout is how long a ReplicaSet may take to create the successor of a Pod that was handed over.
 	SuccessorCreationTimeout = 15 * time.Second
-	// SuccessorReadyTimeout is how long the eviction of such a Pod waits for its successor to become ready.
+	// SuccessorSchedulingTimeout is how long the eviction of such a Pod waits for its successor to get a node, while the
+	// Pod is not ready. It serves nobody then, and may occupy the place that its successor needs.
+	SuccessorSchedulingTimeout = 15 * time.Second
+	// SuccessorReadyTimeout is how long the eviction waits for the successor to become ready.
 	SuccessorReadyTimeout = time.Minute
 )
 
@@ -39,23 +42,26 @@ func (r *Restart) HandedOver() *APIServerPod {
 func (s *RestartStep) advanceRunning(i int, current []Pod, now time.Time) {
 	pod := &s.Restart.Pods[i]
 	self := current[slices.IndexFunc(current, func(p Pod) bool { return p.UID == pod.UID })]
-	alone := !slices.ContainsFunc(current, func(p Pod) bool { return p.UID != pod.UID && !p.Terminating })
+	isOther := func(p Pod) bool { return p.UID != pod.UID && !p.Terminating }
+	alone := !slices.ContainsFunc(current, isOther)
 
 	if pod.Handover == nil || self.InReplicaSet {
 		s.Next = pod.QualifiedName()
-		servesAlone := alone && self.Ready
-		s.HandOver = servesAlone && self.InReplicaSet && !pod.EvictFirst
+		// A Pod that is not ready after the outage of etcd usually returns sooner than a new one starts.
+		s.HandOver = alone && self.InReplicaSet && !pod.EvictFirst
 		return
 	}
 
 	waited := now.Sub(pod.Handover.At.Time)
+	successorHasNode := slices.ContainsFunc(current, func(p Pod) bool { return isOther(p) && p.Scheduled })
+	mayBlockSuccessor := !self.Ready && !successorHasNode && waited >= SuccessorSchedulingTimeout
 	switch {
 	case alone && waited >= SuccessorCreationTimeout:
 		// A ReplicaSet that a quota refuses backs off for minutes, and only the deletion of its own Pods wakes it. So
 		// it gets this Pod back before the eviction.
 		pod.EvictFirst = true
 		s.Changed = true
-	case countReadyReplacements(current, s.Restart, *pod) > 0, waited >= SuccessorReadyTimeout:
+	case countReadyReplacements(current, s.Restart, *pod) > 0, mayBlockSuccessor, waited >= SuccessorReadyTimeout:
 		s.Next = pod.QualifiedName()
 	default:
 		s.Waiting = fmt.Sprintf("Pod %s is not evicted yet: waiting until its successor is ready", pod.QualifiedName())

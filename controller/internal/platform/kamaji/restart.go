@@ -13,6 +13,8 @@ import (
 type Pod struct {
 	UID   types.UID
 	Ready bool
+	// Scheduled means that the Pod has a node.
+	Scheduled bool
 	// Terminating is also true for a Pod that has ended.
 	Terminating bool
 	// InReplicaSet means that a ReplicaSet controls the Pod.

@@ -94,6 +94,29 @@ func TestAdvanceRestart(t *testing.T) {
 	}
 }
 
+func TestHandoverWaitsForANodeOnlyWhileTheOldPodIsReady(t *testing.T) {
+	now := time.Unix(1_800_000_000, 0)
+	for name, c := range map[string]struct {
+		waited              time.Duration
+		oldReady, scheduled bool
+		evicts              bool
+	}{
+		"not ready, no node yet":      {waited: 14 * time.Second},
+		"not ready, no node":          {waited: 15 * time.Second, evicts: true},
+		"not ready, a node":           {waited: 59 * time.Second, scheduled: true},
+		"not ready, a node, a minute": {waited: time.Minute, scheduled: true, evicts: true},
+		"ready again, no node":        {waited: 59 * time.Second, oldReady: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			handover := &Handover{At: metav1.NewTime(now.Add(-c.waited))}
+			restart := &Restart{StartedAt: handover.At, Pods: []APIServerPod{{Name: "old", UID: "1", Handover: handover}}}
+			pods := []Pod{{UID: "1", Ready: c.oldReady, Scheduled: true}, {UID: "2", Scheduled: c.scheduled}}
+			step := AdvanceRestart(restart, func(string, string) ([]Pod, error) { return pods, nil }, now)
+			require.Equal(t, c.evicts, step.Next != "")
+		})
+	}
+}
+
 // A failed read does not mean that the Pod is gone.
 func TestUnreadablePodIsNotTreatedAsEvicted(t *testing.T) {
 	now := time.Unix(1_800_000_000, 0)

@@ -178,6 +178,7 @@ func podStates(pods []corev1.Pod) []kamaji.Pod {
 		states = append(states, kamaji.Pod{
 			UID:          pod.UID,
 			Ready:        kamaji.PodReady(pod),
+			Scheduled:    pod.Spec.NodeName != "",
 			Terminating:  stopsServing(*pod),
 			InReplicaSet: kamaji.ControlledBy(pod, "ReplicaSet"),
 		})
