@@ -115,6 +115,12 @@ func TestCompare(t *testing.T) {
 	require.Empty(t, got, "c and d have leases")
 }
 
+func TestFolderOfIsTheInverseOfPlaceOf(t *testing.T) {
+	for _, folder := range []string{"pods/", "minions/", "ingress/", "services/specs/", "cilium.io/ciliumnodes/"} {
+		require.Equal(t, folder, FolderOf(PlaceOf([]byte(folder+"ns/a")).Resource))
+	}
+}
+
 func TestPlaceOf(t *testing.T) {
 	for key, want := range map[string]Place{
 		"pods/ns/a":                         {"pods", "ns"},

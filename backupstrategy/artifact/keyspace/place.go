@@ -49,6 +49,19 @@ func PlaceOf(key []byte) Place {
 	return p
 }
 
+// FolderOf returns the start of the keys of a resource, such as minions/ for nodes. It is the inverse of PlaceOf.
+func FolderOf(resource string) string {
+	for folder, name := range renamed {
+		if name == resource {
+			return folder + "/"
+		}
+	}
+	if plural, group, hasGroup := strings.Cut(resource, "."); hasGroup {
+		return group + "/" + plural + "/"
+	}
+	return resource + "/"
+}
+
 // runtimePrefixes hold the identities, addresses and leadership of running API servers, controllers and kubelets.
 // Restoring old values would advertise a server that is gone, or produce two leaders.
 var runtimePrefixes = []string{

@@ -130,7 +130,7 @@ func (s *Syncer) inspectControlPlane(ctx context.Context, prefix string) (select
 		return s.inspectAndList(ctx, filter, keys)
 	}
 	writes := func(change keyspace.Change) bool { return !s.leavesUnchanged(change) }
-	return filter.Inspect(s.snapshotEntries(keys), s.liveEntries(ctx, keys), writes)
+	return filter.InspectRelated(s.snapshot, s.liveKeys(ctx), writes)
 }
 
 // mergeFindings adds the findings of one control plane to all. The first refusal wins.

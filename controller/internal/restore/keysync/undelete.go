@@ -33,7 +33,7 @@ func (l liveKeys) Range(from, to []byte) iter.Seq2[keyspace.Entry, error] {
 
 func (s *Syncer) liveKeys(ctx context.Context) liveKeys {
 	return func(from, to []byte) iter.Seq2[keyspace.Entry, error] {
-		return s.liveEntries(ctx, span{from: from, to: to})
+		return s.readLive(ctx, span{from: from, to: to}, func(etcd.KeyValue) {})
 	}
 }
 

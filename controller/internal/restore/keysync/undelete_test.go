@@ -3,9 +3,13 @@ package keysync
 import (
 	"context"
 	"errors"
+	"fmt"
+	"iter"
 	"path/filepath"
+	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	corev1 "k8s.io/api/core/v1"
@@ -15,6 +19,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/selection"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
 
@@ -85,4 +90,70 @@ func TestAnUndeleteKeepsItsOrderAndLosesNoAllocation(t *testing.T) {
 	values, _ := dump(t, server)
 	require.Equal(t, service(30003), values[prefix+web])
 	require.Equal(t, ports(0b1001), values[prefix+allocator])
+}
+
+// countingSpace counts the keys that are read from etcd.
+type countingSpace struct {
+	etcd.KeySpace
+	keysRead int
+}
+
+func (s *countingSpace) Range(ctx context.Context, from, to []byte) iter.Seq2[etcd.KeyValue, error] {
+	return func(yield func(etcd.KeyValue, error) bool) {
+		for kv, err := range s.KeySpace.Range(ctx, from, to) {
+			s.keysRead++
+			if !yield(kv, err) {
+				return
+			}
+		}
+	}
+}
+
+func TestTheUndeleteOfAConfigMapReadsNoOtherConfigMap(t *testing.T) {
+	const deleted, value = prefix + "configmaps/shop/settings", `{"metadata":{"uid":"s"}}`
+	ctx := t.Context()
+	server := snapshots.Start(t, snapshots.V36, filepath.Join(t.TempDir(), "data"))
+	putAll(t, server, `{"metadata":{"uid":"n"}}`, prefix+"namespaces/shop")
+	putAll(t, server, value, deleted)
+	for i := range 40 {
+		other := fmt.Sprintf(`{"metadata":{"uid":"%d"},"data":%q}`, i, strings.Repeat("x", 10_000))
+		putAll(t, server, other, fmt.Sprintf("%sconfigmaps/shop/other-%d", prefix, i))
+	}
+	snapshot := open(t, server)
+	_, err := server.Delete(ctx, deleted)
+	require.NoError(t, err)
+
+	space := &countingSpace{KeySpace: dial(t, server)}
+	s := New(space, snapshot, prefix)
+	wanted := checkpoint.Object{Type: "cm", Namespace: "shop", Name: "settings"}
+	assertKeysRead := func(want int, step string) {
+		t.Helper()
+		assert.Equal(t, want, space.keysRead, step)
+		space.keysRead = 0
+	}
+
+	_, refusal, err := selection.LookUp(wanted, s.liveKeys(ctx), prefix)
+	require.NoError(t, err)
+	require.Nil(t, refusal)
+	assertKeysRead(1, "the lookup reads the Namespace")
+
+	require.NoError(t, s.limitTo(checkpoint.Selection{AddOnly: true, Undelete: wanted}))
+	findings, err := s.inspectControlPlane(ctx, prefix)
+	require.NoError(t, err)
+	require.Nil(t, findings.Refusal)
+	assertKeysRead(1, "the inspection")
+
+	_, err = s.Compare(ctx)
+	require.NoError(t, err)
+	assertKeysRead(1, "the comparison")
+
+	_, err = s.planWrites(ctx)
+	require.NoError(t, err)
+	assertKeysRead(1, "the list of writes")
+
+	_, err = s.Write(ctx, true)
+	require.NoError(t, err)
+	assertKeysRead(1, "the write")
+	values, _ := dump(t, server)
+	require.Equal(t, value, values[deleted])
 }

@@ -113,20 +113,35 @@ func (d *Deleted) findIn(snapshot kube.Snapshot) (kube.Ref, *kube.Object, error)
 		return d.FindNamespace(snapshot, d.Wanted.Name)
 	}
 
-	for entry, err := range d.controlPlane.keysBelow(snapshot, "") {
+	folder := keyspace.FolderOf(d.Wanted.Resource)
+	r, namespaced, err := d.findAt(snapshot, folder+d.Wanted.Path())
+	if namespaced != nil || err != nil {
+		return r, namespaced, err
+	}
+	// The resource may be cluster-scoped.
+	return d.findAt(snapshot, folder+d.Wanted.Name)
+}
+
+// FindNamespace looks up a Namespace of the wanted object's control plane. The returned object is nil if the snapshot
+// lacks that Namespace.
+func (d *Deleted) FindNamespace(snapshot kube.Snapshot, name string) (kube.Ref, *kube.Object, error) {
+	return d.findAt(snapshot, kube.Namespaces+"/"+name)
+}
+
+// findAt reads one key, which is relative to the control plane's prefix. The object is nil if the key does not exist.
+func (d *Deleted) findAt(snapshot kube.Snapshot, relativeKey string) (kube.Ref, *kube.Object, error) {
+	key := d.controlPlane.prefix + relativeKey
+
+	// This range contains at most the key itself.
+	for entry, err := range snapshot.Range([]byte(key), []byte(key+"\x00")) {
 		if err != nil {
 			return kube.Ref{}, nil, err
 		}
-
-		r := kube.RefOf(d.controlPlane.relativeKey(entry.Key))
-		if !d.Matches(r) {
-			continue
-		}
-
 		value, err := entry.Value()
 		if err != nil {
 			return kube.Ref{}, nil, err
 		}
+		r := kube.RefOf([]byte(relativeKey))
 		return r, kube.Decode(r.Resource, value), nil
 	}
 	return kube.Ref{}, nil, nil
@@ -135,6 +150,11 @@ func (d *Deleted) findIn(snapshot kube.Snapshot) (kube.Ref, *kube.Object, error)
 // Exists reports whether an object with the wanted name exists now, and is not being deleted.
 func (d *Deleted) Exists() bool {
 	return d.current != nil && !d.current.Terminating()
+}
+
+// IsCurrent reports whether a stored value has the UID of the object that exists now.
+func (d *Deleted) IsCurrent(value []byte) bool {
+	return d.Exists() && d.current.Readable() && d.current.UID == keyspace.UIDOf(value)
 }
 
 // Presence is the state of an undelete's object in a snapshot.

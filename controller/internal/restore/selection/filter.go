@@ -36,6 +36,8 @@ type Filter struct {
 	// dependents are the objects that return with the undeleted object because it owns them, directly or indirectly.
 	// The set is empty for a Namespace, whose contents are selected by their namespace.
 	dependents map[kube.Ref]bool
+	// standalone is true if the undeleted object has no owner and no dependent, and its return affects no other object.
+	standalone bool
 	// unrelated are the ranges of keys that the restore need not read, in order.
 	unrelated []keyRange
 }

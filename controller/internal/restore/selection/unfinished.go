@@ -148,26 +148,6 @@ func (d *Deleted) doomedVolumes(live kube.Snapshot) ([]doomedVolume, error) {
 	return findings.doomed, nil
 }
 
-// FindNamespace looks up a Namespace of the wanted object's control plane. The returned object is nil if the snapshot
-// lacks that Namespace.
-func (d *Deleted) FindNamespace(snapshot kube.Snapshot, name string) (kube.Ref, *kube.Object, error) {
-	path := kube.Namespaces + "/" + name
-	key := d.controlPlane.prefix + path
-
-	// This range contains at most the key itself.
-	for entry, err := range snapshot.Range([]byte(key), []byte(key+"\x00")) {
-		if err != nil {
-			return kube.Ref{}, nil, err
-		}
-		value, err := entry.Value()
-		if err != nil {
-			return kube.Ref{}, nil, err
-		}
-		return kube.RefOf([]byte(path)), kube.Decode(kube.Namespaces, value), nil
-	}
-	return kube.Ref{}, nil, nil
-}
-
 // refuseToLoseDisks names the disks that the deletion of an object destroys. It returns nil if there are none.
 func refuseToLoseDisks(deleting kube.Ref, doomed []doomedVolume) *checkpoint.Refusal {
 	var reached []doomedVolume

@@ -257,7 +257,8 @@ func (s *deletionSearch) candidatesIn(ctx context.Context, p period, source loca
 
 	var candidates []candidate
 	// If no period follows directly, the object may have been deleted in the gap after the end of this log.
-	if p.newer == nil && !history.EndsDeleted() {
+	mayBeDeletedLater := !history.EndsDeleted() && !history.EndsCurrent()
+	if p.newer == nil && mayBeDeletedLater {
 		candidates = append(candidates, candidate{backup: p.backup, source: source, revision: end.Revision})
 	}
 	if deletion := history.Deletion(); deletion != nil {

@@ -37,6 +37,8 @@ type History struct {
 	targetCreatedRevision int64
 	// targetDeleted is true from the start of the target's deletion until the target is created again.
 	targetDeleted bool
+	// targetIsCurrent is true if the target's last write has the UID of the object that exists now.
+	targetIsCurrent bool
 	// namespaceTerminating is true while the target's namespace is being deleted.
 	namespaceTerminating bool
 
@@ -77,6 +79,11 @@ func (s *Search) History(start time.Time) *History {
 // EndsDeleted reports whether the object is deleted or being deleted after the last revision.
 func (h *History) EndsDeleted() bool {
 	return h.targetDeleted
+}
+
+// EndsCurrent reports whether the log shows that the object after its last revision is the one that exists now.
+func (h *History) EndsCurrent() bool {
+	return h.targetIsCurrent
 }
 
 // Deletion returns the last deletion of the object, or nil.
@@ -133,6 +140,9 @@ func (h *History) addEvent(r kube.Ref, event changelog.Event, at instant) {
 	isNamespaceOfTarget := r.IsNamespace() && r.Name == wanted.Namespace
 	isInsideTarget := h.target.WantsNamespace() && r.Namespace == wanted.Name
 
+	if isTarget {
+		h.targetIsCurrent = h.target.IsCurrent(event.Value)
+	}
 	if isTarget && isCreation(event) {
 		h.targetCreatedRevision = at.revision
 	}
