@@ -57,7 +57,7 @@ var backupPhases = map[string]string{
 // restorePhases has the phase for each reason of a RestoreJob's Ready condition.
 var restorePhases = map[string]string{
 	backupsv1alpha1.ReasonWaitingForChangeLog:   "Waiting for the change log",
-	backupsv1alpha1.ReasonReadingChangeLog:      "Verifying the change log",
+	backupsv1alpha1.ReasonReadingChangeLog:      "Finding the state to restore",
 	backupsv1alpha1.ReasonProving:               "Verifying the snapshot",
 	backupsv1alpha1.ReasonReporting:             "Verifying the snapshot",
 	backupsv1alpha1.ReasonPreparing:             "Preparing the data",

@@ -70,6 +70,18 @@ func recoveryCases() []decideCase {
 	}
 }
 
+func TestTheSearchOfAnUndeleteDoesNotClaimToVerifyALog(t *testing.T) {
+	for _, working := range []bool{false, true} {
+		d := Decide(with(captured(), func(s *state.Observed) {
+			s.Gates.Verified = false
+			s.Recovery = state.Recovery{Unresolved: true, SearchesDeletion: true}
+			s.Working = working
+		}))
+		require.Equal(t, backupsv1alpha1.ReasonReadingChangeLog, d.Reason)
+		require.Contains(t, d.Message, "searching the Backups")
+	}
+}
+
 // fakeChangeLogs is a change log that resolves every target with the function.
 type fakeChangeLogs func() (location.LogPoint, error)
 

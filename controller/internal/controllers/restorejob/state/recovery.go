@@ -6,6 +6,8 @@ import "time"
 type Recovery struct {
 	// Unresolved reports that there is a target, and that the checkpoint does not have its point in the change log yet.
 	Unresolved bool
+	// SearchesDeletion reports that an undelete has no target, and searches for the state before the deletion.
+	SearchesDeletion bool
 	// FlushBy is until when the restore waits for the change log to reach the target. It is zero if there is nothing to
 	// wait for.
 	FlushBy time.Time

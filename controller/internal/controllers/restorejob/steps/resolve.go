@@ -14,8 +14,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/targets"
 )
 
-const resolvingMessage = "verifying the change log up to the recovery target"
-
 // ResolveRules turn the recovery target into a point of the change log, and pin that point in the checkpoint. All later
 // steps use exactly that point. So the target "latest" does not move when more changes are logged, such as this
 // restore's own writes.
@@ -23,8 +21,8 @@ var ResolveRules = []Rule{
 	{
 		Name: "AwaitResolution",
 		When: func(s state.Observed) bool { return s.Recovery.Unresolved && s.Working },
-		Then: func(state.Observed) Decision {
-			return Decide.Wait(RecheckBackground, backupsv1alpha1.ReasonReadingChangeLog, resolvingMessage)
+		Then: func(s state.Observed) Decision {
+			return Decide.Wait(RecheckBackground, backupsv1alpha1.ReasonReadingChangeLog, "%s", resolvingMessage(s))
 		},
 	},
 	{
@@ -41,11 +39,18 @@ var ResolveRules = []Rule{
 	{
 		Name: "ResolveTarget",
 		When: func(s state.Observed) bool { return s.Recovery.Unresolved },
-		Then: func(state.Observed) Decision {
+		Then: func(s state.Observed) Decision {
 			return WithStatus(Do("ResolveTarget", resolveTarget, backupsv1alpha1.ReasonReadingChangeLog,
-				resolvingMessage))
+				"%s", resolvingMessage(s)))
 		},
 	},
+}
+
+func resolvingMessage(s state.Observed) string {
+	if s.Recovery.SearchesDeletion {
+		return "searching the Backups for the last state before the deletion"
+	}
+	return "verifying the change log up to the recovery target"
 }
 
 // ObserveRecovery reads the state of the change log until the target is resolved.
@@ -53,6 +58,7 @@ func ObserveRecovery(ctx context.Context, rc *Context) error {
 	if !rc.State.Recovery.Unresolved {
 		return nil
 	}
+	rc.State.Recovery.SearchesDeletion = rc.Checkpoint.SearchesDeletion()
 
 	logs, _, err := logstate.Get(ctx, rc.Reader, rc.Checkpoints.Namespace, rc.Job.Namespace, rc.Checkpoint.Application)
 	if err != nil {
