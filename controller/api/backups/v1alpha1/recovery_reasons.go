@@ -14,7 +14,7 @@ const (
 // Reasons of a restore from a change log.
 const (
 	ReasonWaitingForChangeLog       = "WaitingForChangeLog"       // the writer has not stored the target yet
-	ReasonReadingChangeLog          = "ReadingChangeLog"          // the change log is verified, or a deletion is searched for
+	ReasonReadingChangeLog          = "ReadingChangeLog"          // the state to restore is being found
 	ReasonRecoveryTargetUnreachable = "RecoveryTargetUnreachable" // the target is outside the Backup's window
 	ReasonChangeLogDamaged          = "ChangeLogDamaged"          // a segment is changed, missing or foreign, or the log failed its audit
 	ReasonChangeLogNotFound         = "ChangeLogNotFound"         // the snapshot is not the base of any change log
