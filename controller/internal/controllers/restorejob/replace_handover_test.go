@@ -114,7 +114,7 @@ func TestOnlyAPIServerThatIsNotReadyWaitsForASuccessorWithANode(t *testing.T) {
 	s.clockOffset += kamaji.SuccessorSchedulingTimeout
 
 	s.run("again", func(job *backupsv1alpha1.RestoreJob) bool {
-		return contains(job, "until its successor is ready") || s.evictedFrom != ""
+		return contains(job, "not evicted yet: waiting") || s.evictedFrom != ""
 	})
 	require.Empty(t, s.evictedFrom)
 	s.requireRestarted()

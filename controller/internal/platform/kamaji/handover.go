@@ -64,6 +64,6 @@ func (s *RestartStep) advanceRunning(i int, current []Pod, now time.Time) {
 	case countReadyReplacements(current, s.Restart, *pod) > 0, mayBlockSuccessor, waited >= SuccessorReadyTimeout:
 		s.Next = pod.QualifiedName()
 	default:
-		s.Waiting = fmt.Sprintf("Pod %s is not evicted yet: waiting until its successor is ready", pod.QualifiedName())
+		s.Waiting = fmt.Sprintf("Pod %s is not evicted yet: waiting until its replacement is ready", pod.QualifiedName())
 	}
 }

@@ -79,7 +79,7 @@ var APIServerRules = []steps.Rule{
 		When: func(s state.Observed) bool { return RestartsAPIServers(s) && s.APIServers.HandOver },
 		Then: func(s state.Observed) steps.Decision {
 			return steps.Do("HandOver", handOverAPIServer, backupsv1alpha1.ReasonRestartingConsumers,
-				"starting the successor of Pod %s", s.APIServers.Next)
+				"starting the replacement of Pod %s", s.APIServers.Next)
 		},
 	},
 	{

@@ -47,7 +47,7 @@ func handOverAPIServer(ctx context.Context, rc *steps.Context) error {
 	if err == nil || apierrors.IsConflict(err) {
 		return err
 	}
-	log.FromContext(ctx).Error(err, "cannot start the API server's successor first", "pod", server.QualifiedName())
+	log.FromContext(ctx).Error(err, "cannot start the replacement Pod first", "pod", server.QualifiedName())
 	// The intent stays, because a patch that has timed out may still have been stored.
 	server.EvictFirst = true
 	return rc.SaveCheckpoint(ctx)
