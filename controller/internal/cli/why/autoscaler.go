@@ -10,6 +10,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 )
 
@@ -60,6 +61,13 @@ func (w *walker) describeAutoscaler(ctx context.Context, f *Finding, autoscaler 
 // adviseOnFullDatabase chooses the remedy for the alarm NOSPACE. The usual advice is to raise the quota, but a commit
 // of a higher quota has no effect while an autoscaler owns the quota.
 func (w *walker) adviseOnFullDatabase(ctx context.Context, f *Finding, etcd string) {
+	if w.hasTerminatingClaim(ctx, etcd) {
+		f.advise("The database is full (alarm NOSPACE). Delete keys, then run 'ops compact' and 'ops defrag'. "+
+			"A new quota needs a restart, which would destroy a volume whose claim is being deleted. See "+
+			manual.ClaimTerminating, "")
+		return
+	}
+
 	autoscaler := w.autoscalerOf(ctx, etcd)
 	if !assessment.AutoscalerOf(autoscaler).OwnsQuota() {
 		w.applyAdvice(f, remedies.DatabaseFull, etcd, nil)

@@ -213,6 +213,8 @@ func (w *walker) adviseOnImpairedCluster(
 		w.adviseOnFullDatabase(ctx, f, etcd)
 	case blockingMember != "":
 		w.adviseDeletingMember(f, blockingMember)
+	case advice.Restore && slices.ContainsFunc(unreadyMembers, podNeedsMemory):
+		// More memory brings the member back with all its data, as the Pod's remedy says.
 	case quorumLost && advice.Restore:
 		// Only the assessment knows what there is to restore.
 		f.addLastStep(advice.Text+". To get the restore's command:", w.Hints.Plugin("status", "--etcd="+etcd))
@@ -232,6 +234,10 @@ func isAlarmRaised(alarm string, reported map[string]string, unreadyMembers []*F
 	return slices.ContainsFunc(unreadyMembers, func(member *Finding) bool {
 		return len(member.Causes) > 0 && member.Causes[0].Reason == alarm
 	})
+}
+
+func podNeedsMemory(member *Finding) bool {
+	return len(member.Causes) > 0 && member.Causes[0].needsMemory
 }
 
 func (w *walker) adviseOnLostQuorum(f *Finding, remedy string) {

@@ -51,6 +51,8 @@ type Finding struct {
 	retry []hint.Step
 	// replacementWouldFail marks a member that gets no Pod, or has never found a node. A new member would fare no better.
 	replacementWouldFail bool
+	// needsMemory marks a Pod whose etcd was OOM-killed.
+	needsMemory bool
 	// causesDowntime marks an operation that keeps an etcd or a control plane down.
 	causesDowntime bool
 }

@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
@@ -51,6 +54,19 @@ func (w *walker) hasRestartingMember(ctx context.Context, cluster string) bool {
 		return m.Spec.ClusterName == cluster && m.Annotations[opsv1alpha1.AnnotationUnderWay] != ""
 	})
 	return len(restarting) > 0
+}
+
+// hasTerminatingClaim reports whether the claim of a member is being deleted, although that member stays.
+func (w *walker) hasTerminatingClaim(ctx context.Context, cluster string) bool {
+	isTerminating := func(claim *corev1.PersistentVolumeClaim) bool { return claim.DeletionTimestamp != nil }
+	claims, _ := listMatching(ctx, w, &corev1.PersistentVolumeClaimList{}, isTerminating,
+		client.MatchingLabels{etcdv1alpha2.LabelCluster: cluster})
+
+	affected, _ := listMatching(ctx, w, &etcdv1alpha2.EtcdMemberList{}, func(m *etcdv1alpha2.EtcdMember) bool {
+		isOwned := func(claim *corev1.PersistentVolumeClaim) bool { return metav1.IsControlledBy(claim, m) }
+		return m.DeletionTimestamp == nil && slices.ContainsFunc(claims, isOwned)
+	})
+	return len(affected) > 0
 }
 
 // isReady judges a member together with its Pod, unless an operation would explain the loss of that Pod.

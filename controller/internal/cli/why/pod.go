@@ -170,6 +170,7 @@ func (w *walker) adviseOnFailingContainer(
 	lastExit := cmp.Or(container.State.Terminated, container.LastTerminationState.Terminated)
 	oomKilled := lastExit != nil && lastExit.Reason == "OOMKilled"
 	if oomKilled && container.Name == members.EtcdContainer {
+		f.needsMemory = true
 		w.adviseRaisingValue(ctx, f, pod, "etcd ran out of memory. "+remedies.RaiseMemberMemory)
 		return
 	}

@@ -35,6 +35,15 @@ func TestTheRemedyForACrashBeginsWithItsCause(t *testing.T) {
 	}
 }
 
+func TestNoRestoreIsAdvisedForAnOnlyMemberThatNeedsMemory(t *testing.T) {
+	for reason, advisesRestore := range map[string]bool{"OOMKilled": false, "Error": true} {
+		pod := strings.Replace(crashed, "exitCode: 1", "exitCode: 137, reason: "+reason, 1)
+		objects := []string{cluster(0, "False", "QuorumLost"), lostVoter, `Pod m {` + pod + `}`}
+		_, output := scene{objects: objects}.explain(t, "etcdcluster/etcd")
+		require.Equal(t, advisesRestore, strings.Contains(output, "restore"), output)
+	}
+}
+
 func TestAnOutageIsNotDescribedAsAHealthyQuorum(t *testing.T) {
 	objects := []string{cluster(0, "True", "QuorumHealthy"), unreadyMember, `Pod m {` + crashed + `}`}
 	_, output := scene{objects: objects}.explain(t, "etcdcluster/etcd")

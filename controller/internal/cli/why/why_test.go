@@ -314,6 +314,17 @@ func TestCausesAndRemedies(t *testing.T) {
 			scene: scene{alarms: map[string]string{"NOSPACE": "m"}, objects: []string{cluster(3, "True", "QuorumHealthy")}},
 			arg:   "etcdcluster/etcd", chain: "EtcdCluster/etcd", has: []string{"report the alarm NOSPACE", "ops compact"},
 		},
+		"an alarm while a restart would destroy a volume": {
+			scene: scene{alarms: map[string]string{"NOSPACE": "m"}, objects: []string{
+				cluster(3, "True", "QuorumHealthy"), readyVoter,
+				`Pod n {status: {phase: Running, conditions: [{type: Ready, status: "True"}]}}`,
+				`PersistentVolumeClaim data-n {metadata: {labels: {etcd-operator.cozystack.io/cluster: etcd}, ` +
+					`ownerReferences: [{kind: EtcdMember, name: "n", uid: "n", controller: true}], ` +
+					`deletionTimestamp: "2030-01-01T11:59:59Z", finalizers: [kubernetes.io/pvc-protection]}}`,
+			}},
+			arg: "etcdcluster/etcd", chain: "EtcdCluster/etcd",
+			has: []string{"Delete keys", "ops compact"}, lacks: []string{"quotaBackendBytes"},
+		},
 		"an alarm that names a corrupt member": {
 			scene: scene{alarms: map[string]string{"CORRUPT": "m"}, objects: []string{cluster(3, "True", "QuorumHealthy")}},
 			arg:   "etcdcluster/etcd", chain: "EtcdCluster/etcd", has: []string{"ops replace-member m --etcd=etcd"},
