@@ -72,7 +72,8 @@ func TestLargeDatabaseIsCountedAndNeverHashed(t *testing.T) {
 		}
 		return s, nil
 	}
-	f.requireSuccess("again", "The number of keys is that of the snapshot. Hashes are not compared above 128 MiB")
+	f.requireSuccess("again",
+		"The number of keys at the start is that of the snapshot. Hashes are not compared above 128 MiB")
 	require.Zero(t, f.hashed.Load())
 }
 
@@ -80,7 +81,7 @@ func TestOnlyMemberIsNeverHashed(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.setupSingleMember("again")
-	f.requireSuccess("again", "The number of keys is that of the snapshot")
+	f.requireSuccess("again", "The number of keys at the start is that of the snapshot")
 	require.Zero(t, f.hashed.Load())
 }
 
@@ -175,7 +176,7 @@ func TestMembersAreComparedWithEachOtherAfterACompaction(t *testing.T) {
 func TestKeysAreCountedAsRootAndARefusedLoginBlocksNothing(t *testing.T) {
 	t.Parallel()
 	for password, message := range map[string]string{
-		"right": "The number of keys is that of the snapshot",
+		"right": "The number of keys at the start is that of the snapshot",
 		"wrong": "The number of keys was not compared",
 	} {
 		t.Run(password, func(t *testing.T) {

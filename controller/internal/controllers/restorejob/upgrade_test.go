@@ -252,7 +252,7 @@ func TestRestoreOfAecc539fThatWaitsForHashesFinishes(t *testing.T) {
 	t.Parallel()
 	f := takeOverFrom(t, "aecc539f", "awaiting-hashes")
 	f.hash = hashTimesOut
-	f.requireSuccess("again", "The number of keys is that of the snapshot")
+	f.requireSuccess("again", "The number of keys at the start is that of the snapshot")
 	require.NotContains(t, f.writes, "delete EtcdCluster")
 	require.Empty(t, f.stagedKeys())
 	require.Empty(t, f.checkpoints())

@@ -144,7 +144,7 @@ func fetchHashes(ctx context.Context, rc *steps.Context, config *tls.Config) {
 // keyCountNote says with what the members' numbers of keys were compared.
 func keyCountNote(s state.Observed) string {
 	if countedAtStart(s) {
-		return ". The number of keys is that of the snapshot"
+		return ". The number of keys at the start is that of the snapshot"
 	}
 	uncounted := func(member observed.Member) bool { return !member.Etcd.CommonKeysKnown }
 	if slices.ContainsFunc(s.Members, uncounted) {
