@@ -17,7 +17,7 @@ import (
 func CrashesOf(all []corev1.Pod, now time.Time) []protectionv1alpha1.Crash {
 	var crashes []protectionv1alpha1.Crash
 	for i := range all {
-		pod := &all[i]
+		pod := pods.WithoutPastExits(&all[i])
 		if wasStopped := pods.Ended(pod) || !pod.DeletionTimestamp.IsZero(); wasStopped {
 			continue
 		}

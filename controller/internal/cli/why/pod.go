@@ -22,6 +22,7 @@ import (
 // explainPod explains a Pod. It looks in turn at the Pod's node, its scheduling, the start of its containers, and the
 // log of a container that fails.
 func (w *walker) explainPod(ctx context.Context, pod *corev1.Pod) *Finding {
+	pod = pods.WithoutPastExits(pod)
 	diagnosis := redact(pods.Diagnose(pod, w.Now))
 	f := &Finding{
 		Kind:    "Pod",

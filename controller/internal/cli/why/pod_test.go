@@ -1,8 +1,10 @@
 package why
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
@@ -49,4 +51,17 @@ func TestAnOutageIsNotDescribedAsAHealthyQuorum(t *testing.T) {
 	_, output := scene{objects: objects}.explain(t, "etcdcluster/etcd")
 	require.Contains(t, output, "0 of 3 members ready")
 	require.NotContains(t, output, "QuorumHealthy")
+}
+
+func TestAnExitIsNotBlamedIfThePodWasReadyAfterIt(t *testing.T) {
+	ago := func(d time.Duration) string { return now.Add(-d).Format(time.RFC3339) }
+	for unreadyFor, blamed := range map[time.Duration]bool{20 * time.Second: false, 55 * time.Second: true} {
+		pod := fmt.Sprintf(`Pod m {status: {phase: Running,
+			conditions: [{type: ContainersReady, status: "False", lastTransitionTime: %q}],
+			containerStatuses: [{name: etcd, state: {running: {startedAt: %q}}, lastState: {terminated: {exitCode: 1}}}]}}`,
+			ago(unreadyFor), ago(50*time.Second))
+		objects := []string{cluster(0, "False", "QuorumLost"), unreadyMember, pod}
+		_, output := scene{log: "no leader", objects: objects}.explain(t, "etcdcluster/etcd")
+		require.Equal(t, blamed, strings.Contains(output, "Fix the error in the log"), output)
+	}
 }

@@ -72,6 +72,28 @@ func LastFailure(c *corev1.ContainerStatus, now time.Time) *corev1.ContainerStat
 	return nil
 }
 
+// WithoutPastExits returns a copy of a Pod without the exits after which the container has been ready. Such an exit
+// does not explain why the container is unready now. An OOM kill is kept, because it is likely to happen again.
+func WithoutPastExits(pod *corev1.Pod) *corev1.Pod {
+	var readinessChanged time.Time
+	for _, c := range pod.Status.Conditions {
+		if c.Type == corev1.ContainersReady {
+			readinessChanged = c.LastTransitionTime.Time
+		}
+	}
+
+	pod = pod.DeepCopy()
+	for i := range pod.Status.ContainerStatuses {
+		c := &pod.Status.ContainerStatuses[i]
+		exit := c.LastTerminationState.Terminated
+		wasReadyInThisRun := c.State.Running != nil && readinessChanged.After(c.State.Running.StartedAt.Time)
+		if wasReadyInThisRun && exit != nil && exit.Reason != "OOMKilled" {
+			c.LastTerminationState.Terminated = nil
+		}
+	}
+	return pod
+}
+
 // diagnoseContainer explains why a container has failed or does not start. It is empty if nothing is known.
 func diagnoseContainer(c *corev1.ContainerStatus, now time.Time) string {
 	if t := LastFailure(c, now); t != nil {
