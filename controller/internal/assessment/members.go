@@ -14,6 +14,7 @@ import (
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
@@ -71,8 +72,10 @@ func (e *Etcd) adviseOnMembers(p *problem) {
 		p.Command = []string{"why", "etcdcluster/" + e.Name}
 	}
 	var advice Advice
+	var databaseFull bool
 	if check, _ := e.evidence.decidingCheck(); outage && e.bootstrapped && check != nil {
 		advice = e.members.voters.Advise(check)
+		databaseFull = slices.Contains(check.Alarms, observed.AlarmNoSpace)
 	}
 
 	switch request := e.requestCausingOutage(); {
@@ -92,6 +95,8 @@ func (e *Etcd) adviseOnMembers(p *problem) {
 		p.Message += " The running members still have an earlier anti-affinity. " +
 			"If that leaves no node for member " + e.members.joining + ", restart them."
 		p.Command = e.restartCommand()
+	case databaseFull && !e.disrupted:
+		p.Message += " See " + manual.DatabaseFull + "."
 	case outage && e.bootstrapped && !e.disrupted:
 		p.Message += " If it does not return, see " + manual.QuorumLost + "."
 	}

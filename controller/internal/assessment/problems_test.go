@@ -8,6 +8,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 )
 
 func TestADefragmentationIsStuckOnlyAfterTheTimeForOneMember(t *testing.T) {
@@ -20,5 +22,16 @@ func TestADefragmentationIsStuckOnlyAfterTheTimeForOneMember(t *testing.T) {
 	for elapsed, want := range map[time.Duration]bool{90 * time.Second: false, 6 * time.Minute: true} {
 		_, stuck := (&Etcd{now: start.Add(elapsed)}).stuckSince(request)
 		require.Equal(t, want, stuck, elapsed)
+	}
+}
+
+func TestAnOutageLinksTheGuideForItsCause(t *testing.T) {
+	for link, alarms := range map[string][]string{manual.DatabaseFull: {"NOSPACE"}, manual.QuorumLost: nil} {
+		e := &Etcd{bootstrapped: true}
+		e.Health = protectionv1alpha1.Unavailable
+		e.evidence.Stored = &protectionv1alpha1.HealthCheck{Result: protectionv1alpha1.CheckServing, Alarms: alarms}
+		var p problem
+		e.adviseOnMembers(&p)
+		require.Contains(t, p.Message, link)
 	}
 }
