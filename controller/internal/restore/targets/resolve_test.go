@@ -165,17 +165,10 @@ func TestAResolvedTargetSaysWhatMayBeMissing(t *testing.T) {
 		"After a gap, etcd was still running": {latestOf("b"), func(c *resolverCase) {
 			c.Logs.Logs.Open.Head.Identity = changelog.Identity{LogID: "without a base", Lineage: c.Checkpoint.Lineage}
 		}},
-		`Backup "manual" of 2027-01-15T08:00:00Z is newer`: {latestOf("b"), func(c *resolverCase) {
+		`Backup "manual" of 2027-01-15T08:00:00Z was taken later, but may have older data`: {latestOf("b"), func(c *resolverCase) {
 			b := newBackup()
 			b.Name = "manual"
 			b.Spec.TakenAt = metav1.NewTime(now)
-			c.Reader = fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(b).Build()
-		}},
-		"but it is the safety snapshot of a restore": {latestOf("b"), func(c *resolverCase) {
-			b := newBackup()
-			b.Name = "safety"
-			b.Spec.TakenAt = metav1.NewTime(now)
-			b.Spec.DriverMetadata = map[string]string{backupsv1alpha1.MetadataSafetyFor: "restore"}
 			c.Reader = fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(b).Build()
 		}},
 		`tenant/a was deleted or moved after Backup "with"`: {func(c *resolverCase) {
@@ -205,6 +198,29 @@ func TestAResolvedTargetSaysWhatMayBeMissing(t *testing.T) {
 		require.Len(t, r.Checkpoint.RecoveryWarnings, 1, want)
 		require.Contains(t, r.Checkpoint.RecoveryWarnings[0], want)
 		require.Len(t, r.Checkpoint.HalfRestored, len(r.Lock.Writes), want)
+	}
+}
+
+func TestATargetAfterALossOfDataHasAWarning(t *testing.T) {
+	for name, c := range map[string]struct {
+		log, clusterOfEndedLog string
+		fell, warns            bool
+	}{
+		"after the loss":             {log: "b", fell: true, warns: true},
+		"before the loss":            {log: "a", fell: true},
+		"after another gap":          {log: "b"},
+		"a restore has replaced it":  {log: "b", clusterOfEndedLog: "previous", fell: true},
+		"a log that is not recorded": {log: "imported", fell: true},
+	} {
+		r := newResolverCase()
+		r.point.LogID = c.log
+		r.Logs.Logs.Ended[0].RevisionFell = c.fell
+		r.Logs.Logs.Ended[0].ClusterUID = c.clusterOfEndedLog
+		apply, err := r.Resolve(t.Context())
+		require.NoError(t, err, name)
+		apply(&r.Checkpoint)
+		warnings := strings.Join(r.Checkpoint.RecoveryWarnings, "\n")
+		require.Equal(t, c.warns, strings.Contains(warnings, "incidents.md#data-lost"), name)
 	}
 }
 

@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
@@ -24,6 +24,10 @@ func (r Resolver) warnings(point location.LogPoint, newerNote string, halfRestor
 	var warnings []string
 	at := checkpoint.FormatTime(point.Time)
 
+	if r.followsLoss(point) {
+		warnings = append(warnings,
+			"etcd's revision went back before this target, so the restored state may lack data. See "+manual.DataLost)
+	}
 	if point.Uncertain {
 		warnings = append(warnings, fmt.Sprintf(
 			"the writer was catching up at %s, so the target was rounded down to revision %d, "+
@@ -66,6 +70,15 @@ func (r Resolver) warnings(point location.LogPoint, newerNote string, halfRestor
 		"keys with an etcd lease, such as Events, are dropped, because the change log does not record them")
 }
 
+// followsLoss reports whether an earlier change log of the point's EtcdCluster has ended because the revision fell.
+func (r Resolver) followsLoss(point location.LogPoint) bool {
+	logs := r.Logs.All()
+	i := slices.IndexFunc(logs, func(l logstate.Log) bool { return l.ID() == point.LogID })
+	return i >= 0 && slices.ContainsFunc(logs[:i], func(earlier logstate.Log) bool {
+		return earlier.RevisionFell && earlier.ClusterUID == logs[i].ClusterUID
+	})
+}
+
 // unverifiedEndWarning says that the change log may be incomplete, and by how much if the head shows that.
 func (r Resolver) unverifiedEndWarning(point location.LogPoint) string {
 	head := r.headOf(point.LogID)
@@ -90,7 +103,8 @@ func (r Resolver) mayHaveMissedWrites(age time.Duration) bool {
 	return age > logstate.MaxLag(shortestFlushInterval)
 }
 
-// newerBackupNote names the newest usable Backup that was taken after the point, or returns "".
+// newerBackupNote names the newest usable Backup that was taken after the point, or returns "". It advises no
+// restore, because that Backup may be of an etcd that was recovered to an earlier state.
 func (r Resolver) newerBackupNote(backups []backupsv1alpha1.Backup, point location.LogPoint) string {
 	var newest *backupsv1alpha1.Backup
 	newestTime := point.Time
@@ -107,13 +121,8 @@ func (r Resolver) newerBackupNote(backups []backupsv1alpha1.Backup, point locati
 	if newest == nil {
 		return ""
 	}
-
-	note := fmt.Sprintf(". Backup %q of %s is newer, and can be restored without a recovery target",
+	return fmt.Sprintf(". Backup %q of %s was taken later, but may have older data",
 		newest.Name, checkpoint.FormatTime(newestTime))
-	if flaw := goodstate.OfBackup(newest).Flaw; flaw != "" {
-		note += ", but it is " + flaw.Describe()
-	}
-	return note
 }
 
 // newerLogNote says that another change log of the same lineage continues after the point, or returns "".
