@@ -216,7 +216,8 @@ func TestPointInTimeRestores(t *testing.T) {
 	next := l.awaitBackup("a new base", func(b backupsv1alpha1.Backup) bool { return isBase(b) && b.Name != base })
 	const unreachable = backupsv1alpha1.ReasonRecoveryTargetUnreachable
 	require.Contains(t, l.restore("gap", base, unreachable, map[string]any{"recoveryTime": gap}), "Nearest reachable: ")
-	require.Contains(t, l.restore("outdated", base, unreachable, map[string]any{"recoveryTime": "latest"}), next)
+	message = l.restore("outdated", base, unreachable, map[string]any{"recoveryTime": "latest"})
+	require.Contains(t, message, "a newer one follows it")
 
 	t.Log("a new control plane gets a base without a gap")
 	l.requireNewControlPlaneKeepsTheLog(next)
