@@ -116,7 +116,7 @@ workers:
   # @type quantity
   # @schema {"exclusiveMinimum": -1, "type": ["string", "number", "null"], "minimum": 0, "pattern": "^([+]?([0-9]+[.]?[0-9]*|[.][0-9]+)([KMGTPE]i| ?[KkMmGgTt][Ii][Bb]?|[numkMGTPE]|[eE][+-]?[0-9]+)?)?$"}
   smallSnapshotSize: 32Mi
-  # Highest memory limit of a worker, at least 512Mi. A worker gets 512Mi plus the snapshot's size, or plus four times that size for a test restore.
+  # Highest memory limit of a worker, at least 512Mi. A worker gets 512Mi, plus four times the snapshot's size for a test restore.
   # @type quantity
   # @schema {"type": ["string", "number", "null"], "minimum": 0, "pattern": "^([+]?([0-9]+[.]?[0-9]*|[.][0-9]+)([KMGTPE]i| ?[KkMmGgTt][Ii][Bb]?|[numkMGTPE]|[eE][+-]?[0-9]+)?)?$"}
   maxMemory: 4Gi

@@ -180,7 +180,7 @@ func exceededStorageLimit(pod *corev1.Pod) bool {
 // outOfMemoryError returns the error for a worker that was OOMKilled. The error is terminal only for a test restore.
 // All other tasks use a bounded amount of memory, so the node must have run out.
 func (p *process) outOfMemoryError() error {
-	limit := p.job.Spec.Template.Spec.Containers[0].Resources.Limits.Memory().Value()
+	limit := p.launcher.memoryLimit(p.needs)
 	remedy := "Check whether its node ran out of memory"
 	if p.needs.TestRestore && limit == p.launcher.MaxMemory {
 		remedy = "Raise workers.maxMemory of the controller's chart"

@@ -49,7 +49,7 @@ const (
 // Command is the subcommand of the controller's binary that a worker Job runs.
 const Command = "worker"
 
-// BaseMemory is the memory limit of a worker, without what a test restore or the page cache adds.
+// BaseMemory is the memory limit of a worker without a test restore.
 const BaseMemory = 512 << 20
 
 const (
@@ -94,7 +94,7 @@ func (l *Launcher) Check(needs worker.Needs) error {
 	return nil
 }
 
-// memoryLimit returns the memory that a worker's processes may use. A test restore adds some for its etcd's index.
+// memoryLimit returns the memory limit of a worker's container. A test restore adds memory for the index of its etcd.
 func (l *Launcher) memoryLimit(needs worker.Needs) int64 {
 	if !needs.TestRestore {
 		return BaseMemory

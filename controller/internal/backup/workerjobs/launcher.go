@@ -5,7 +5,6 @@
 //   - process.go waits for the Pod of a Job, and connection.go has both ends of the connection to that Pod.
 //   - causes.go explains why a worker did not start, or has ended.
 //   - disk.go keeps a worker from filling the disk of its node.
-//   - pagecache.go lets a worker keep its file in memory.
 //   - program.go is the program in the Job.
 package workerjobs
 
@@ -142,7 +141,6 @@ func (l *Launcher) Launch(ctx context.Context, needs worker.Needs) (worker.Proce
 // startJob creates a Job that avoids the given nodes, and connects to its worker.
 func (l *Launcher) startJob(ctx context.Context, needs worker.Needs, fullNodes []string) (*process, error) {
 	job := l.newJob(needs)
-	l.allowPageCache(ctx, &job.Spec.Template.Spec.Containers[0], needs)
 	for _, name := range fullNodes {
 		excludeNode(&job.Spec.Template.Spec, name)
 	}
