@@ -28,15 +28,15 @@ type onlyAPIServer struct {
 	// refused lists the writes that fail.
 	refused []string
 	// These describe the moment of the eviction.
-	evictedFrom    string
-	successorReady bool
+	evictedFrom      string
+	replacementReady bool
 }
 
 func newOnlyAPIServer(f *fixture) *onlyAPIServer {
 	f.setupSingleMember("again")
 	s := &onlyAPIServer{fakeKamaji: f.dataStore(), name: f.ns + "-a/one"}
 	s.createControlPlane(f.ns+"-a", "one", 0, refersTo(f.ns))
-	// This name is listed before the successor's.
+	// This name is listed before the replacement's.
 	set := s.sets[s.name]
 	owner := metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("ReplicaSet"))
 	s.createBarePod(set.Namespace, "one-0", set.Spec.Template.Labels, []metav1.OwnerReference{*owner})
@@ -47,7 +47,7 @@ func newOnlyAPIServer(f *fixture) *onlyAPIServer {
 		}
 		if write == "eviction Pod" {
 			s.evictedFrom = s.controllerKind()
-			s.successorReady = slices.ContainsFunc(s.pods(s.name), func(p corev1.Pod) bool {
+			s.replacementReady = slices.ContainsFunc(s.pods(s.name), func(p corev1.Pod) bool {
 				return p.UID != s.old.UID && kamaji.PodReady(&p)
 			})
 		}
@@ -91,7 +91,7 @@ func (s *onlyAPIServer) deleteJob() {
 	s.run("again", func(*backupsv1alpha1.RestoreJob) bool { return len(s.checkpoints()) == 0 })
 }
 
-func TestOnlyAPIServerServesUntilItsSuccessorIsReady(t *testing.T) {
+func TestOnlyAPIServerServesUntilItsReplacementIsReady(t *testing.T) {
 	t.Parallel()
 	s := newOnlyAPIServer(newFixture(t))
 	// The dry run before the eviction must not copy the owner of the Pod that was handed over.
@@ -100,10 +100,10 @@ func TestOnlyAPIServerServesUntilItsSuccessorIsReady(t *testing.T) {
 	}
 	rule.Enforce(t, s.admin, s.old.Namespace)
 	s.drive("again", 1, func() { require.NotContains(t, s.job("again").Status.Message, policy.Denial) })
-	require.True(t, s.successorReady)
+	require.True(t, s.replacementReady)
 }
 
-func TestOnlyAPIServerThatIsNotReadyWaitsForASuccessorWithANode(t *testing.T) {
+func TestOnlyAPIServerThatIsNotReadyWaitsForAReplacementWithANode(t *testing.T) {
 	t.Parallel()
 	s := newOnlyAPIServer(newFixture(t))
 	s.markRunning(&s.old, false)
@@ -111,14 +111,14 @@ func TestOnlyAPIServerThatIsNotReadyWaitsForASuccessorWithANode(t *testing.T) {
 	set := s.sets[s.name]
 	set.Spec.Template.Spec.NodeName = "worker"
 	s.step(1)
-	s.clockOffset += kamaji.SuccessorSchedulingTimeout
+	s.clockOffset += kamaji.ReplacementSchedulingTimeout
 
 	s.run("again", func(job *backupsv1alpha1.RestoreJob) bool {
 		return contains(job, "not evicted yet: waiting") || s.evictedFrom != ""
 	})
 	require.Empty(t, s.evictedFrom)
 	s.requireRestarted()
-	require.True(t, s.successorReady)
+	require.True(t, s.replacementReady)
 }
 
 func TestOnlyAPIServerHandoverDisturbedAtEachWrite(t *testing.T) {
@@ -126,7 +126,7 @@ func TestOnlyAPIServerHandoverDisturbedAtEachWrite(t *testing.T) {
 	restart := func(f *fixture) {
 		s := newOnlyAPIServer(f)
 		s.requireRestarted()
-		require.True(f.t, s.successorReady)
+		require.True(f.t, s.replacementReady)
 	}
 	undisturbed := newFixture(t)
 	restart(undisturbed)
@@ -142,18 +142,18 @@ func TestOnlyAPIServerIsEvictedFirst(t *testing.T) {
 		evictedFrom string
 		patches     int
 	}{
-		"it is not ready, and its successor gets no node": {func(s *onlyAPIServer) {
+		"it is not ready, and its replacement gets no node": {func(s *onlyAPIServer) {
 			s.markRunning(&s.old, false)
 			s.runUntilWrite("patch Pod")
 			s.step(1)
-			s.clockOffset += kamaji.SuccessorSchedulingTimeout
+			s.clockOffset += kamaji.ReplacementSchedulingTimeout
 		}, "Deployment", 1},
 		"the patch is refused": {func(s *onlyAPIServer) { s.refused = []string{"patch Pod"} }, "ReplicaSet", 0},
-		"no successor is created": {func(s *onlyAPIServer) {
+		"no replacement is created": {func(s *onlyAPIServer) {
 			s.runUntilWrite("patch Pod")
-			s.clockOffset += kamaji.SuccessorCreationTimeout
+			s.clockOffset += kamaji.ReplacementCreationTimeout
 		}, "ReplicaSet", 2},
-		"the successor does not start": {func(s *onlyAPIServer) {
+		"the replacement does not start": {func(s *onlyAPIServer) {
 			s.runUntilWrite("patch Pod")
 			s.step(1)
 			s.clockOffset += time.Minute
@@ -234,5 +234,5 @@ func TestOnlyAPIServerIsRestartedBesideATerminatingPod(t *testing.T) {
 	s.run("again", func(job *backupsv1alpha1.RestoreJob) bool { return contains(job, "waiting until its") })
 	require.Contains(t, s.job("again").Status.Message, s.old.Name)
 	s.requireRestarted()
-	require.True(t, s.successorReady)
+	require.True(t, s.replacementReady)
 }

@@ -9,17 +9,17 @@ import (
 )
 
 const (
-	// SuccessorCreationTimeout is how long a ReplicaSet may take to create the successor of a Pod that was handed over.
-	SuccessorCreationTimeout = 15 * time.Second
-	// SuccessorSchedulingTimeout is how long the eviction of such a Pod waits for its successor to get a node, while the
-	// Pod is not ready. It serves nobody then, and may occupy the place that its successor needs.
-	SuccessorSchedulingTimeout = 15 * time.Second
-	// SuccessorReadyTimeout is how long the eviction waits for the successor to become ready.
-	SuccessorReadyTimeout = time.Minute
+	// ReplacementCreationTimeout is how long a ReplicaSet may take to replace a Pod that was handed over.
+	ReplacementCreationTimeout = 15 * time.Second
+	// ReplacementSchedulingTimeout is how long the eviction of such a Pod waits for its replacement to get a node, while the
+	// Pod is not ready. It serves no client then, and may occupy the place that its replacement needs.
+	ReplacementSchedulingTimeout = 15 * time.Second
+	// ReplacementReadyTimeout is how long the eviction waits for the replacement to become ready.
+	ReplacementReadyTimeout = time.Minute
 )
 
 // Handover is the intent to make the Deployment the controller of a control plane's only Pod. The ReplicaSet then
-// starts a successor while that Pod still serves. A rollout cannot do that, because Kamaji reverts the Pod template.
+// starts a replacement while that Pod still serves. A rollout cannot do that, because Kamaji reverts the Pod template.
 //
 // Scaling does not stop such a Pod. So the intent stays until the Pod is evicted or handed back.
 type Handover struct {
@@ -38,7 +38,7 @@ func (r *Restart) HandedOver() *APIServerPod {
 	return nil
 }
 
-// advanceRunning decides whether the Pod with index i is handed over, waits for its successor, or is evicted.
+// advanceRunning decides whether the Pod with index i is handed over, waits for its replacement, or is evicted.
 func (s *RestartStep) advanceRunning(i int, current []Pod, now time.Time) {
 	pod := &s.Restart.Pods[i]
 	self := current[slices.IndexFunc(current, func(p Pod) bool { return p.UID == pod.UID })]
@@ -53,15 +53,15 @@ func (s *RestartStep) advanceRunning(i int, current []Pod, now time.Time) {
 	}
 
 	waited := now.Sub(pod.Handover.At.Time)
-	successorHasNode := slices.ContainsFunc(current, func(p Pod) bool { return isOther(p) && p.Scheduled })
-	mayBlockSuccessor := !self.Ready && !successorHasNode && waited >= SuccessorSchedulingTimeout
+	replacementHasNode := slices.ContainsFunc(current, func(p Pod) bool { return isOther(p) && p.Scheduled })
+	mayBlockReplacement := !self.Ready && !replacementHasNode && waited >= ReplacementSchedulingTimeout
 	switch {
-	case alone && waited >= SuccessorCreationTimeout:
+	case alone && waited >= ReplacementCreationTimeout:
 		// A ReplicaSet that a quota refuses backs off for minutes, and only the deletion of its own Pods wakes it. So
 		// it gets this Pod back before the eviction.
 		pod.EvictFirst = true
 		s.Changed = true
-	case countReadyReplacements(current, s.Restart, *pod) > 0, mayBlockSuccessor, waited >= SuccessorReadyTimeout:
+	case countReadyReplacements(current, s.Restart, *pod) > 0, mayBlockReplacement, waited >= ReplacementReadyTimeout:
 		s.Next = pod.QualifiedName()
 	default:
 		s.Waiting = fmt.Sprintf("Pod %s is not evicted yet: waiting until its replacement is ready", pod.QualifiedName())

@@ -18,7 +18,7 @@ import (
 // +kubebuilder:rbac:groups="",resources=pods,verbs=get;patch
 
 // handOverAPIServer hands the next Pod from its ReplicaSet to the Deployment; see kamaji.Handover. If the patch fails,
-// the Pod is evicted without a successor.
+// the Pod is evicted without a replacement.
 func handOverAPIServer(ctx context.Context, rc *steps.Context) error {
 	server := nextAPIServer(rc)
 	if err := rc.CheckAPIServer(ctx, server.Namespace+"/"+server.ControlPlane); err != nil {
@@ -35,7 +35,7 @@ func handOverAPIServer(ctx context.Context, rc *steps.Context) error {
 	}
 
 	server.Handover = &kamaji.Handover{At: metav1.NewTime(rc.Now()), ReplicaSet: *metav1.GetControllerOf(pod)}
-	// An earlier refusal has ended, and must not use up the successor's time.
+	// An earlier refusal has ended, and must not use up the replacement's time.
 	server.Since = nil
 	server.Message = ""
 	if err := rc.SaveCheckpoint(ctx); err != nil {
