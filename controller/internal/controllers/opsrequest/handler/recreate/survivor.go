@@ -134,7 +134,8 @@ func adviceWithoutSurvivor(h *handler.Context) string {
 		volume := knownVolume(h, m)
 		// EmptyVolume also understands the entries that earlier releases wrote.
 		knownEmpty := volume != nil && legacy.EmptyVolume(volume)
-		return (hasVolume(m) && !knownEmpty) || claimTerminating(m)
+		volumeMayHaveData := hasVolume(m) && !knownEmpty
+		return volumeMayHaveData || claimTerminating(m)
 	})
 	if volumesWithData == 0 {
 		return fmt.Sprintf("No member has a volume with data any more, so restore a Backup, "+
