@@ -443,6 +443,9 @@ func (c *fakeStandby) standbySession(o options, namespace string, out *outcome) 
 }
 
 func (c *fakeStandby) finishRun() {
+	// A timer may write to the mirror too.
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	c.beforeCreate = nil
 	if !c.mirrorIsReadOnly() {
 		for _, upload := range c.uncopied {

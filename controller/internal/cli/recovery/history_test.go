@@ -238,7 +238,11 @@ func (h *history) recoverBesideNeighbours() {
 	h.add(&backupsv1alpha1.Plan{ObjectMeta: metaOf(parentTenant, "daily"), Spec: dailyPlan("primary").Spec})
 
 	// The first run begins at the next hour.
-	catchUp := time.AfterFunc(time.Hour+30*time.Second, h.catchUp)
+	catchUp := time.AfterFunc(time.Hour+30*time.Second, func() {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.catchUp()
+	})
 	defer catchUp.Stop()
 	h.followAdvice(h.recoverLine())
 	h.repeat()
