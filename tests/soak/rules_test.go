@@ -113,9 +113,12 @@ func (r *run) rolledOut(t *tenant) error {
 
 // followRemedies does what the messages advise for a full etcd that cannot grow, and for requests and upgrades that a fault has ended.
 func (r *run) followRemedies(t *tenant, s status) {
-	if mentions(s.Autoscaler.Problems, "delete keys") && r.deleteFiller(t) == nil {
+	// The autoscaler measures the growth again after each defragmentation, and keeps its warning until it has a result.
+	measuredAgain := time.Since(t.freedSpace) > 90*time.Second
+	if mentions(s.Autoscaler.Problems, "delete keys") && measuredAgain && r.deleteFiller(t) == nil {
 		_, compactErr := r.plugin(t, "ops", "compact", "--allow-downtime")
 		_, defragErr := r.plugin(t, "ops", "defrag", "--allow-downtime")
+		t.freedSpace = time.Now()
 		r.logf("freed space, because %s Errors: %v", s.Autoscaler.Problems, errors.Join(compactErr, defragErr))
 	}
 	if !t.faulted {

@@ -52,6 +52,7 @@ type tenant struct {
 	settledPods []string
 	windows     []window  // when it last settled
 	lostObject  time.Time // when the store last lost one
+	freedSpace  time.Time // when its etcd was last defragmented on the autoscaler's advice
 	retaining   bool      // the Plan's retention is in effect
 	orphans     []string  // the stored objects whose Backups were lost with the namespace
 	// firstBases has the lowest revision that a base of each change log was seen with.
