@@ -332,7 +332,7 @@ type APIServers struct {
 	Reported bool
 	// Next is the namespace/name of the Pod to restart now, if any.
 	Next string
-	// HandOver reports that Next is to be handed to its Deployment, so that its successor starts first.
+	// HandOver reports that Next is to be handed to its Deployment, so that its replacement starts first.
 	HandOver bool
 	// HandBack is the namespace/name of a Pod that must return to its ReplicaSet, if any.
 	HandBack string
