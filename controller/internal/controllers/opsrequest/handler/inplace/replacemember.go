@@ -35,7 +35,8 @@ func removalWaitReason(_ *handler.Context, m *handler.Member) string {
 }
 
 // deleteMember deletes exactly the version of the EtcdMember that was read. The operator has an admission policy
-// against deleting members, so the member first gets the annotation that exempts it.
+// against deleting members, so the member first gets the annotation that exempts it. That is a step of its own, so that
+// the quorum is checked again directly before the deletion.
 func deleteMember(ctx context.Context, h *handler.Context, m *handler.Member) error {
 	if m.Annotations[etcdv1alpha2.AnnotationAllowMemberDeletion] != "true" {
 		before := m.EtcdMember.DeepCopy()
@@ -43,6 +44,7 @@ func deleteMember(ctx context.Context, h *handler.Context, m *handler.Member) er
 		if err := h.Patch(ctx, before, m.EtcdMember); err != nil {
 			return statemachine.ClassifyAPIError(err, opsv1alpha1.ReasonMemberNotFound, "annotate EtcdMember "+m.Name)
 		}
+		return nil
 	}
 
 	unchanged := client.Preconditions{UID: &m.UID, ResourceVersion: &m.ResourceVersion}
