@@ -66,7 +66,8 @@ crash-replay: tools programs ## Inject a crash, a lost response and an error at 
 
 .PHONY: disturb
 disturb: tools ## Disturb each type of EtcdOpsRequest, on real members under load and on simulated ones at each write
-	DISTURB=all $(GO) test $(LINK) -count=1 -v -timeout 120m -run TestDisturbedRequests ./controller/internal/controllers/opsrequest ./tests/chaos/disturb | grep -E '^ *\||^ *--- FAIL|^(ok|FAIL|panic)'
+	DISTURB=all $(GO) test $(LINK) -count=1 -v -timeout 120m -run TestDisturbedRequests ./controller/internal/controllers/opsrequest ./tests/chaos/disturb \
+	  | tee $(BIN)/disturb.log | grep -E '^ *\||^ *--- FAIL|^(ok|FAIL|panic)'
 
 # The release whose programs the soak test runs. Only the command line sets it.
 COMMIT =

@@ -2,6 +2,8 @@ package disturb
 
 import (
 	"context"
+	"regexp"
+	"strings"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -28,7 +30,7 @@ func mainVariant(c change) bool { return c.variant == "" }
 
 var disturbances = []disturbance{
 	{name: "undisturbed"},
-	{name: "controller killed", applies: mainVariant, each: func(r *run, _ string) { r.killController() }},
+	{name: "controller killed", applies: mainVariant, each: killAfterWrite},
 	{name: "members killed", applies: mainVariant, each: killNextMember, costsQuorum: true},
 	{name: "member stays down", applies: mainVariant, before: failMemberStarts, midway: loseMember,
 		failureReasons: func(c change) []string {
@@ -53,14 +55,32 @@ var disturbances = []disturbance{
 	}},
 }
 
+// recordsProgress matches the writes with which a restore reports its progress, also in the middle of a step.
+var recordsProgress = regexp.MustCompile(` configmaps|/status `)
+
+// killAfterWrite kills the controller after each write. A request that recreates the cluster has steps that start again after a kill,
+// and a restore gives up after two kills in one step. So it gets one kill after each action. The crash replays cover its other writes.
+func killAfterWrite(r *run, step string) {
+	spared := r.steps[step] || recordsProgress.MatchString(step)
+	if r.change.recreates() && spared {
+		return
+	}
+	r.steps[step] = true
+	r.killController()
+}
+
 // killNextMember kills the members in rotation, once per step, and only while all are healthy.
 func killNextMember(r *run, step string) {
-	if r.steps[step] {
+	// Another reconciler writes this status. Its kill could fall between the request's last check and its eviction.
+	concurrent := strings.HasPrefix(step, "PATCH etcdclusters/etcd/status")
+	if r.steps[step] || concurrent {
 		return
 	}
 	if now := r.observer.probe(); now.healthy() && len(now.voters) >= 3 {
 		r.steps[step] = true
-		r.kill(now.voters[r.memberKills%len(now.voters)])
+		member := now.voters[r.memberKills%len(now.voters)]
+		r.Logf("killing %s after %s", member, step)
+		r.kill(member)
 	}
 }
 
