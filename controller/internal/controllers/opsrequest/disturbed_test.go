@@ -198,6 +198,14 @@ func TestDisturbedRequests(t *testing.T) {
 	t.Log("\n" + text.String())
 }
 
+// A ReplaceMember writes the EtcdMember before it deletes it. A crash of another member after any write must delay the deletion.
+func TestReplaceMemberChecksTheQuorumAfterEachWrite(t *testing.T) {
+	t.Setenv("DISTURB", "all")
+	_, baseline := run(t, opsv1alpha1.ReplaceMember, disturbance{}, 0)
+	crash := slices.IndexFunc(disturbances, func(d disturbance) bool { return d.name == "another member crashes" })
+	tryAll(t, opsv1alpha1.ReplaceMember, disturbances[crash], baseline)
+}
+
 // tryAll injects one disturbance at each selected write, and counts the outcomes.
 func tryAll(t *testing.T, opType opsv1alpha1.Type, d disturbance, baseline *fakeCluster) string {
 	t.Helper()
