@@ -58,8 +58,9 @@ var disturbances = []disturbance{
 // recordsProgress matches the writes with which a restore reports its progress, also in the middle of a step.
 var recordsProgress = regexp.MustCompile(` configmaps|/status `)
 
-// killAfterWrite kills the controller after each write. A request that recreates the cluster has steps that start again after a kill,
-// and a restore gives up after two kills in one step. So it gets one kill after each action. The crash replays cover its other writes.
+// killAfterWrite kills the controller after each write. A request that recreates the cluster has steps that start again
+// after a kill, and a restore can give up after two kills in one step. So such a request gets one kill for each kind of
+// write, and none after a report of progress.
 func killAfterWrite(r *run, step string) {
 	spared := r.steps[step] || recordsProgress.MatchString(step)
 	if r.change.recreates() && spared {
