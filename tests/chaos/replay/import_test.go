@@ -61,9 +61,7 @@ func (s *session) reimport(ctx context.Context, killedAt crash.Point) []string {
 		cmd := exec.CommandContext(ctx, s.tenant.Binary, "import", "--class=etcd-s3", "--tenant="+s.tenant.Namespace,
 			"--kubeconfig="+s.config)
 		cmd.Env = process.Environ("AWS_ACCESS_KEY_ID="+s.tenant.S3.AccessKey, "AWS_SECRET_ACCESS_KEY="+s.tenant.S3.SecretKey)
-		s.journal.Arm(at, crash.Kill, func() { _ = cmd.Process.Kill() })
-		out, err := cmd.CombinedOutput()
-		return string(out), err
+		return runKilledAt(cmd, s.journal, at)
 	}
 	if killedAt.Nth > 0 {
 		out, err := run(killedAt)

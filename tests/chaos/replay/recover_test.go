@@ -98,9 +98,7 @@ func (r *recovery) replay(t *testing.T, killedAt crash.Point) {
 		cmd := exec.CommandContext(ctx, r.plugin, "recover", "--kubeconfig="+r.config, "-n", namespace, "--mirror="+r.offsite.Name,
 			"--class=etcd-s3", "--identity="+r.offsite.IdentityFile, "--credentials=default/recover", "--apply", "--yes", "--timeout=2m")
 		cmd.Env = process.Environ()
-		r.journal.Arm(at, crash.Kill, func() { _ = cmd.Process.Kill() })
-		out, err := cmd.CombinedOutput()
-		return string(out), err
+		return runKilledAt(cmd, r.journal, at)
 	}
 	if killedAt.Nth > 0 {
 		out, err := run(killedAt)
