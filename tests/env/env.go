@@ -74,12 +74,15 @@ type Env struct {
 	detach   func() bool
 }
 
+// setDefaultLogger prevents the warning and stack trace that controller-runtime prints without a logger. A logger that
+// was set earlier is kept. It runs once, because concurrent calls of SetLogger race.
+var setDefaultLogger = sync.OnceFunc(func() { ctrllog.SetLogger(logr.Discard()) })
+
 // Start starts an environment, which runs until ctx is cancelled or Stop is called. If a component fails to start, the
 // error names it and includes the end of its log, and nothing is left running. To see controller-runtime's log, set a
 // logger before calling Start.
 func Start(ctx context.Context, o Options) (*Env, error) {
-	// Without a logger, controller-runtime prints a warning and a stack trace. A logger that was set earlier is kept.
-	ctrllog.SetLogger(logr.Discard())
+	setDefaultLogger()
 	e, err := prepare(o)
 	if err != nil {
 		return nil, fmt.Errorf("environment: %w", err)

@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"sync"
 	"testing"
 	"time"
 
@@ -57,11 +58,11 @@ func Start(ctx context.Context, name string) (*harness.Platform, error) {
 	return p, nil
 }
 
-// Silence discards library logs.
-func Silence() {
+// Silence discards library logs. It sets the loggers only once, because klog reads its logger without a lock.
+var Silence = sync.OnceFunc(func() {
 	ctrl.SetLogger(logr.Discard())
 	klog.SetLogger(logr.Discard())
-}
+})
 
 // Tenant installs an etcd, waits for its members, and uninstalls it when the test ends.
 func Tenant(
