@@ -3,6 +3,9 @@ package replay
 import (
 	"os/exec"
 	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
 
 	"github.com/cozy-etcd/cozy-etcd/tests/crash"
 )
@@ -26,4 +29,12 @@ func runKilledAt(cmd *exec.Cmd, journal *crash.Journal, at crash.Point) (string,
 
 	err := cmd.Wait()
 	return output.String(), err
+}
+
+// requireKilled fails unless a signal ended the command. Without the kill, the lost response would end it with an error too.
+func requireKilled(t *testing.T, err error, output string) {
+	t.Helper()
+	var exit *exec.ExitError
+	require.ErrorAs(t, err, &exit, output)
+	require.False(t, exit.Exited(), "the command exited instead of being killed: %s", output)
 }

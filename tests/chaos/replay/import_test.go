@@ -65,7 +65,7 @@ func (s *session) reimport(ctx context.Context, killedAt crash.Point) []string {
 	}
 	if killedAt.Nth > 0 {
 		out, err := run(killedAt)
-		require.Error(s.t, err, out)
+		requireKilled(s.t, err, out)
 		require.True(s.t, s.journal.Disturbed())
 	}
 	out, err := run(crash.Point{})

@@ -102,7 +102,7 @@ func (r *recovery) replay(t *testing.T, killedAt crash.Point) {
 	}
 	if killedAt.Nth > 0 {
 		out, err := run(killedAt)
-		require.Error(t, err, out)
+		requireKilled(t, err, out)
 		require.True(t, r.journal.Disturbed(), out)
 	}
 	out, err := run(crash.Point{})
