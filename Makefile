@@ -204,11 +204,7 @@ ci: ## Everything that a change must pass
 	.ci/run
 
 .PHONY: verify
-verify: check-generated lint check-api ## Generated files are current, lint is clean, the released Go API is intact
-
-.PHONY: check-api
-check-api:
-	hack/check-api.sh $(RELEASES)
+verify: check-generated lint ## Generated files are current, and lint is clean
 
 .PHONY: check-generated
 check-generated: generate

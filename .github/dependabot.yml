@@ -23,7 +23,6 @@ updates:
   - package-ecosystem: gomod
     directories:
       - /hack/tools/actionlint
-      - /hack/tools/apidiff
       - /hack/tools/gen
       - /hack/tools/helmunittest
       - /hack/tools/lint

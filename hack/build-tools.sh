@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs the named tools into bin/, at the versions pinned by their modules in hack/tools. Up-to-date tools are skipped.
 # With PREBUILT=1, the binaries that Kubernetes and etcd publish are downloaded instead of built.
-# usage: hack/build-tools.sh [demo|etcd|kube|s3|gen|lint|apidiff|chart|prometheus|vuln|all]...   (demo: only what the demo runs; all: not prometheus and vuln)
+# usage: hack/build-tools.sh [demo|etcd|kube|s3|gen|lint|chart|prometheus|vuln|all]...   (demo: only what the demo runs; all: not prometheus and vuln)
 set -euo pipefail
 [ "${BASH_VERSINFO[0]}" -ge 4 ] || { echo "this needs Bash 4 or later, and found $BASH_VERSION: use a Linux virtual machine or container" >&2; exit 1; }
 cd "$(dirname "$0")/.."
@@ -49,7 +49,6 @@ lint() {
   want golangci-lint lint github.com/golangci/golangci-lint/v2/cmd/golangci-lint 4
   want actionlint actionlint github.com/rhysd/actionlint/cmd/actionlint 0
 }
-apidiff() { want apidiff apidiff github.com/cozy-etcd/cozy-etcd/hack/tools/apidiff 0; }
 vuln() { want govulncheck vuln golang.org/x/vuln/cmd/govulncheck 1; }
 prometheus() { for name in prometheus promtool; do want $name prometheus github.com/prometheus/prometheus/cmd/$name 4; done; }
 chart() { want helm-unittest helmunittest github.com/helm-unittest/helm-unittest/cmd/helm-unittest 1; }
@@ -89,7 +88,7 @@ build_all() {
   wait
 }
 
-all() { etcd; kube; s3; gen; lint; apidiff; chart; }
+all() { etcd; kube; s3; gen; lint; chart; }
 for family in "${@:-all}"; do "$family"; done
 if [ $published = 1 ]; then
   echo "Building Kubernetes and etcd from source once, about $(($(printf '%s+' "${minutes[@]}")0)) min on two cores. PREBUILT=1 downloads them instead: make demo PREBUILT=1" >&2
