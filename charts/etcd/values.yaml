@@ -149,6 +149,9 @@ dataStore:
   # Its name, unique in the Kubernetes cluster, at most 63 characters, because Kamaji labels its Pods with it. Empty means the release's namespace.
   # @schema {"maxLength": 63}
   name: ""
+  # Once two control planes share this etcd, the controller enables etcd's authentication, so that each can read only its own keys.
+  # Other clients then need an etcd user. `false` does not disable authentication that is already enabled.
+  isolate: true
   # Create the DataStore's two Secrets, empty, if they are missing. Kamaji before 26.6.1 needs them before the DataStore.
   # Unset: only if the installer can look them up (Helm, Flux); Argo CD uses sync waves instead. `false`: never.
   # `true`: also in the output of `helm template`, which must then not be applied over existing Secrets.

@@ -40,6 +40,7 @@ func TestGitOpsHandOverWithoutLookup(t *testing.T) {
 	require.Equal(t, both["EtcdCluster"].Object["spec"], both["Etcd"].Object["spec"])
 	require.Equal(t, map[string]string{
 		"argocd.argoproj.io/sync-options": "Prune=false", "helm.sh/resource-policy": "keep", "cozy-etcd.io/changes": "Automatic",
+		"cozy-etcd.io/isolate-control-planes": "true",
 	}, both["EtcdCluster"].GetAnnotations())
 	require.Equal(t, "Automatic", both["Etcd"].GetAnnotations()["cozy-etcd.io/changes"])
 }

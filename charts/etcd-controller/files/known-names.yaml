@@ -2,6 +2,7 @@
 annotations:
 - allow-deletion
 - allow-downtime
+- allow-empty-etcd
 - allow-tls-downgrade
 - application
 - approved
@@ -47,6 +48,7 @@ annotations:
 - high-water-revision
 - image-digest
 - imported
+- isolate-control-planes
 - kept-by
 - kept-claim-uid
 - kept-until

@@ -7,6 +7,9 @@
 {{- if .Values.allowDowntime }}
 {{- $_ := set $annotations "cozy-etcd.io/allow-downtime" "true" }}
 {{- end }}
+{{- if ne (toString .Values.dataStore.isolate) "false" }}
+{{- $_ := set $annotations "cozy-etcd.io/isolate-control-planes" "true" }}
+{{- end }}
 {{- /* Argo CD must not prune it when gitops.enabled removes it from the manifests. It is still deleted with its Application. */}}
 {{- $_ := set $annotations "argocd.argoproj.io/sync-options" "Prune=false" }}
 {{- if (.Values.gitops | default dict).enabled }}

@@ -21,6 +21,9 @@ metadata:
     {{- if .Values.allowDowntime }}
     cozy-etcd.io/allow-downtime: "true"
     {{- end }}
+    {{- if ne (toString .Values.dataStore.isolate) "false" }}
+    cozy-etcd.io/isolate-control-planes: "true"
+    {{- end }}
     {{- with include "etcd.autoscaling.sections" . }}
     cozy-etcd.io/autoscaling: {{ . | quote }}
     {{- end }}

@@ -182,23 +182,31 @@ tests:
   - it: sets no changes annotation for Manual
     set: {changes: Manual}
     asserts:
-      - equal: {path: metadata.annotations, value: {argocd.argoproj.io/sync-options: Prune=false}}
+      - equal: {path: metadata.annotations, value: {argocd.argoproj.io/sync-options: Prune=false, cozy-etcd.io/isolate-control-planes: "true"}}
   - it: defaults to Automatic changes for a new cluster
     asserts:
-      - equal: {path: metadata.annotations, value: {argocd.argoproj.io/sync-options: Prune=false, cozy-etcd.io/changes: Automatic}}
+      - equal: {path: metadata.annotations, value: {argocd.argoproj.io/sync-options: Prune=false, cozy-etcd.io/isolate-control-planes: "true", cozy-etcd.io/changes: Automatic}}
   - it: accepts an unquoted Off
     set: {changes: false}
     asserts:
-      - equal: {path: metadata.annotations, value: {argocd.argoproj.io/sync-options: Prune=false, cozy-etcd.io/changes: "Off"}}
+      - equal: {path: metadata.annotations, value: {argocd.argoproj.io/sync-options: Prune=false, cozy-etcd.io/isolate-control-planes: "true", cozy-etcd.io/changes: "Off"}}
 
   - it: sets the annotations for scheduled defragmentation
     set: {changes: Manual, defragment: {schedule: "0 */6 * * *"}}
     asserts:
-      - equal: {path: metadata.annotations, value: {argocd.argoproj.io/sync-options: Prune=false, cozy-etcd.io/defragment: "0 */6 * * *", cozy-etcd.io/defragment-free: 200Mi, cozy-etcd.io/defragment-full: "80"}}
+      - equal: {path: metadata.annotations, value: {argocd.argoproj.io/sync-options: Prune=false, cozy-etcd.io/isolate-control-planes: "true", cozy-etcd.io/defragment: "0 */6 * * *", cozy-etcd.io/defragment-free: 200Mi, cozy-etcd.io/defragment-full: "80"}}
   - it: omits defragmentation for values of an older release
     set: {changes: Manual, defragment: null}
     asserts:
-      - equal: {path: metadata.annotations, value: {argocd.argoproj.io/sync-options: Prune=false}}
+      - equal: {path: metadata.annotations, value: {argocd.argoproj.io/sync-options: Prune=false, cozy-etcd.io/isolate-control-planes: "true"}}
+  - it: asks for isolation with the values of an older release
+    set: {dataStore: {isolate: null}}
+    asserts:
+      - equal: {path: 'metadata.annotations["cozy-etcd.io/isolate-control-planes"]', value: "true"}
+  - it: does not ask for isolation if it is switched off
+    set: {dataStore: {isolate: false}}
+    asserts:
+      - notExists: {path: 'metadata.annotations["cozy-etcd.io/isolate-control-planes"]'}
   - it: adds labels and annotations to the members
     set: {podLabels: {example.com/team: platform, tier: 1}, podAnnotations: {scrape: true}}
     asserts:

@@ -34,6 +34,7 @@ tests:
     asserts:
       - {hasDocuments: {count: 1}, template: gitops.yaml}
       - {hasDocuments: {count: 0}, template: etcdcluster.yaml}
+      - {equal: {path: 'metadata.annotations["cozy-etcd.io/isolate-control-planes"]', value: "true"}, template: gitops.yaml}
   - it: leaves a StorageClass change to the controller after the handover
     set: {storageClass: fast, gitops: {backupClassName: "2026"}}
     kubernetesProvider: &marked

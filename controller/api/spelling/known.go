@@ -20,7 +20,7 @@ var userAnnotations = []string{
 	"allow-deletion", "allow-downtime", "allow-tls-downgrade", "approved", "auto-approve", "backup-class", "changes",
 	"defragment", "defragment-free", "defragment-full", "deletion-policy", "former-destinations", "moved-endpoints",
 	"next-proof", "release-lineages", "remove", "secrets-recipients", "skip-download-check",
-	"skip-pod-dry-run", "autoscaling",
+	"skip-pod-dry-run", "autoscaling", "isolate-control-planes", "allow-empty-etcd",
 }
 
 // otherNames are the remaining annotations, labels, finalizers and metadata keys in the domain. They are never

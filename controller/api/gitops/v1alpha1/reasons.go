@@ -19,6 +19,10 @@ const (
 	AnnotationDefragmentFull = "cozy-etcd.io/defragment-full"
 )
 
+// AnnotationIsolateControlPlanes set to "true" on an EtcdCluster, or on its Etcd, asks the controller to enable etcd's
+// authentication once two control planes share the etcd.
+const AnnotationIsolateControlPlanes = "cozy-etcd.io/isolate-control-planes"
+
 // AnnotationDeletionPolicy on an Etcd defines what happens to the EtcdCluster when the Etcd is deleted. The default is
 // DeletionKeep.
 const (

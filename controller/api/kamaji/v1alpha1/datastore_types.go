@@ -140,3 +140,6 @@ const (
 	// ConditionDataStoreAllowedDeletion reports whether a deletion has to wait for control planes.
 	ConditionDataStoreAllowedDeletion = "kamaji.clastix.io/DataStoreAllowedDeletion"
 )
+
+// AnnotationAllowEmptyEtcd on a DataStore that control planes use lets charts/etcd install an empty etcd for it.
+const AnnotationAllowEmptyEtcd = "cozy-etcd.io/allow-empty-etcd"

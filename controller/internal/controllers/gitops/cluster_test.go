@@ -23,6 +23,11 @@ func TestDefragmentScheduleIsMirroredToTheCluster(t *testing.T) {
 	require.NotContains(t, p.live.GetAnnotations(), gitopsv1alpha1.AnnotationDefragment)
 }
 
+func TestTheRequestForIsolationIsMirroredToTheCluster(t *testing.T) {
+	p := running(t, newEtcd(1, map[string]string{gitopsv1alpha1.AnnotationIsolateControlPlanes: "true"}))
+	require.Equal(t, "true", p.cluster().Annotations[gitopsv1alpha1.AnnotationIsolateControlPlanes])
+}
+
 func TestSettingsOverrideAnnotations(t *testing.T) {
 	annotations := map[string]string{
 		"cozy-etcd.io/changes": "Off", "cozy-etcd.io/allow-downtime": "true", "cozy-etcd.io/defragment": "@hourly",

@@ -38,6 +38,7 @@ var mirroredAnnotations = []string{
 	gitopsv1alpha1.AnnotationDefragment,
 	gitopsv1alpha1.AnnotationDefragmentFree,
 	gitopsv1alpha1.AnnotationDefragmentFull,
+	gitopsv1alpha1.AnnotationIsolateControlPlanes,
 	opsv1alpha1.AnnotationAllowDowntime,
 }
 
