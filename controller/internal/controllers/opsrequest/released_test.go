@@ -38,11 +38,19 @@ func takeOver(t *testing.T, name string) *fakeCluster {
 
 func TestRequestsOfAnEarlierReleaseAreFinished(t *testing.T) {
 	for name, phase := range map[string]opsv1alpha1.Phase{
-		"restart": opsv1alpha1.Successful, "reconfigure": opsv1alpha1.Successful, "update-version": opsv1alpha1.Successful,
-		"defragment": opsv1alpha1.Successful, "replace-member": opsv1alpha1.Successful, "rollback": opsv1alpha1.Failed,
+		"f25a9c6/restart":        opsv1alpha1.Successful,
+		"f25a9c6/reconfigure":    opsv1alpha1.Successful,
+		"f25a9c6/update-version": opsv1alpha1.Successful,
+		"f25a9c6/defragment":     opsv1alpha1.Successful,
+		"f25a9c6/replace-member": opsv1alpha1.Successful,
+		"f25a9c6/rollback":       opsv1alpha1.Failed,
+		// The first member has just been stopped. In the rollback, it was stopped again, to get its old memory back.
+		"7053cf8a/update-version": opsv1alpha1.Successful,
+		"7053cf8a/replace-member": opsv1alpha1.Successful,
+		"7053cf8a/rollback":       opsv1alpha1.Failed,
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := takeOver(t, "f25a9c6/"+name)
+			f := takeOver(t, name)
 			f.requirePhases(phase)
 			require.Len(t, f.members(), 3)
 			for _, m := range f.members() {
