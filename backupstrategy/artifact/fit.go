@@ -143,12 +143,10 @@ func FitVolume(size int64, t Target) error {
 			"raise it to %dGi", size, need, t.VolumeBytes, usable, minGiB)
 }
 
+// fitAuth accepts authentication in the snapshot without spec.auth, because etcd then takes the user from the client
+// certificate. Whether that user exists is for the caller to check, in Auth.RootUsers.
 func fitAuth(a database.Auth, t Target) error {
-	switch {
-	case a.Enabled && !t.AuthEnabled:
-		return fault.Terminalf(backupsv1alpha1.ReasonAuthMismatch,
-			"auth is on in the snapshot, but spec.auth is off: clients with only a certificate could not log in")
-	case !a.Enabled && t.AuthEnabled:
+	if t.AuthEnabled && !a.Enabled {
 		return fault.Terminalf(backupsv1alpha1.ReasonAuthMismatch,
 			"spec.auth is on, but auth is off in the snapshot: the operator could not log in")
 	}

@@ -166,11 +166,7 @@ func TestFit(t *testing.T) {
 			t.QuotaBytes = 8 << 30
 			t.VolumeBytes = 0
 		}}, "", ""},
-		{
-			"auth on, spec off", change{
-				facts: func(f *database.Facts) { f.Auth.Enabled = true },
-			}, backupsv1alpha1.ReasonAuthMismatch, "spec.auth is off",
-		},
+		{"auth by certificates alone", change{facts: func(f *database.Facts) { f.Auth.Enabled = true }}, "", ""},
 		{"auth off, spec on", change{target: func(t *Target) { t.AuthEnabled = true }}, backupsv1alpha1.ReasonAuthMismatch, "spec.auth is on"},
 		{"corrupt", change{facts: func(f *database.Facts) {
 			f.Alarms = []database.Alarm{{MemberID: "a1", Type: "NOSPACE"}, {MemberID: "b2", Type: "CORRUPT"}}

@@ -13,7 +13,11 @@ const (
 	alarmFieldMemberID = 1
 	alarmFieldType     = 2
 	userFieldPassword  = 2
+	userFieldRole      = 3
 )
+
+// rootRole is etcd's built-in role that permits everything.
+const rootRole = "root"
 
 // addMeta records an entry of the meta bucket.
 func (r *report) addMeta(key string, value []byte) {
@@ -93,15 +97,20 @@ func (r *report) addAuth(key string, value []byte) {
 	}
 }
 
-// addUser records a user and the hash of its password. The root user is recorded even beyond the limit.
+// addUser records a user, the hash of its password, and whether it has the role root. The root user is recorded even
+// beyond the limit.
 func (r *report) addUser(name string, value []byte, at int64) error {
 	if len(r.facts.Auth.Users) >= maxNames && name != rootUser {
 		return nil
 	}
 
+	hasRootRole := false
 	err := forEachField(value, func(n protowire.Number, text []byte, _ uint64) {
-		if n == userFieldPassword {
+		switch n {
+		case userFieldPassword:
 			r.facts.Auth.hashes[name] = append([]byte(nil), text...)
+		case userFieldRole:
+			hasRootRole = hasRootRole || string(text) == rootRole
 		}
 	})
 	if err != nil {
@@ -109,5 +118,8 @@ func (r *report) addUser(name string, value []byte, at int64) error {
 	}
 
 	r.facts.Auth.Users = append(r.facts.Auth.Users, name)
+	if hasRootRole {
+		r.facts.Auth.RootUsers = append(r.facts.Auth.RootUsers, name)
+	}
 	return nil
 }

@@ -73,6 +73,8 @@ type Auth struct {
 	Revision uint64   `json:"revision,omitempty"`
 	Users    []string `json:"users,omitempty"`
 	Roles    []string `json:"roles,omitempty"`
+	// RootUsers are those of Users that have the role root.
+	RootUsers []string `json:"rootUsers,omitempty"`
 
 	hashes map[string][]byte // bcrypt hashes of the listed users
 }

@@ -84,6 +84,7 @@ func TestInspectAuth(t *testing.T) {
 		require.True(t, f.Auth.Enabled)
 		require.Equal(t, []string{"root"}, f.Auth.Users)
 		require.Equal(t, []string{"root", "tenant"}, f.Auth.Roles)
+		require.Equal(t, []string{"root"}, f.Auth.RootUsers)
 		require.NoError(t, f.Auth.CheckPassword("root", snapshots.Password))
 		err = f.Auth.CheckPassword("root", "no-such-one")
 		require.Equal(t, backupsv1alpha1.ReasonPasswordWrong, fault.ReasonOf(err, ""))

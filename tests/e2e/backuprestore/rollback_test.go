@@ -23,6 +23,7 @@ func TestRestoreThatFailsIsRolledBack(t *testing.T) {
 	c := stage.Login(t, tenant)
 	require.NoError(t, harness.Write(ctx, c, "/registry", "good", 20))
 	stage.Backup(t, tenant, "b1")
+	stage.EnableAuthentication(t, c) // only the safety snapshot has it
 	require.NoError(t, harness.Write(ctx, c, "/later", "live", 10))
 	live, err := harness.ReadKeys(ctx, c)
 	require.NoError(t, err)
@@ -45,6 +46,7 @@ func TestRestoreThatFailsIsRolledBack(t *testing.T) {
 	got, err := harness.ReadKeys(ctx, c)
 	require.NoError(t, err)
 	require.Empty(t, live.Diff(got), "the data from before the restore is back")
+	stage.RequireAuthentication(t, c)
 
 	_, err = tenant.Restore(ctx, "r2", "r1", nil)
 	require.NoError(t, err)

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -12,20 +14,27 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // rootUser is the user that etcd requires for authentication. The operator creates it.
 const rootUser = "root"
 
-// Login describes how the operator logs in to etcd. The zero value skips the check.
+// maxRootUsersBytes limits the list of users in a message.
+const maxRootUsersBytes = 200
+
+// Login describes how the operator logs in to etcd.
 type Login struct {
-	// SecretName names the Secret with the password.
+	// SkipCheck means that the login is known to work.
+	SkipCheck bool
+	// SecretName names the Secret with the password. It is empty without spec.auth.
 	SecretName string
 	// CertificateSecretName names the Secret with the client certificate, if there is one.
 	CertificateSecretName string
-	// OwnCertificate means that the operator requests its certificate from cert-manager. Such a certificate cannot be
-	// checked in advance.
+	// OwnCertificate means that the operator requests its certificates from cert-manager.
 	OwnCertificate bool
+	// RequestedName is the common name of the client certificate that the operator requests, if it requests one.
+	RequestedName string
 }
 
 // checkLogin checks that the operator can log in to a cluster with the snapshot's users. A restore also restores the
@@ -34,8 +43,11 @@ func (v *Verifier) checkLogin(
 	ctx context.Context, namespace string, auth artifact.Auth, login Login,
 	checkPassword func(user, password string) error,
 ) error {
-	if login.SecretName == "" || !auth.Enabled {
+	if login.SkipCheck || !auth.Enabled {
 		return nil
+	}
+	if login.SecretName == "" {
+		return v.checkCertificateUser(ctx, namespace, auth, login)
 	}
 	if err := v.CheckCertificate(ctx, namespace, login); err != nil {
 		return err
@@ -51,19 +63,42 @@ func (v *Verifier) checkLogin(
 	return checkPassword(user, password)
 }
 
-// CheckCertificate checks that the operator can connect to a restored cluster. The operator sends no password until it
-// has discovered the cluster, so etcd takes the user from the common name of the client certificate. If etcd rejects
-// that user, the operator gives up on the cluster, and a rollback fails in the same way.
+// checkCertificateUser checks that the operator can manage the restored cluster without a password. etcd takes the user
+// from the common name of the client certificate, and changes of membership need the role root.
+func (v *Verifier) checkCertificateUser(ctx context.Context, namespace string, auth artifact.Auth, login Login) error {
+	rootUsers := text.Truncate(strings.Join(auth.RootUsers, ", "), maxRootUsersBytes)
+	advice := "the snapshot has authentication enabled, so the operator needs a client certificate " +
+		"whose common name is a user with the role root there (" + rootUsers + ")"
+	return v.checkCommonName(ctx, namespace, login, auth.RootUsers, advice)
+}
+
+// CheckCertificate checks that the operator can connect to a restored cluster with spec.auth. The operator sends no
+// password until it has discovered the cluster, so etcd takes the user from the common name of the client certificate.
+// If etcd rejects that user, the operator gives up on the cluster, and a rollback fails in the same way.
 func (v *Verifier) CheckCertificate(ctx context.Context, namespace string, login Login) error {
 	if login.OwnCertificate {
 		return nil
 	}
-
 	const advice = "the snapshot has authentication enabled, so the operator needs a client certificate " +
 		"with the common name root to discover the restored cluster"
+	return v.checkCommonName(ctx, namespace, login, []string{rootUser}, advice)
+}
+
+// checkCommonName checks that the operator's client certificate names one of the users. A refusal begins with advice.
+func (v *Verifier) checkCommonName(
+	ctx context.Context, namespace string, login Login, users []string, advice string,
+) error {
+	mismatch := func(format string, args ...any) error {
+		return fault.Terminalf(backupsv1alpha1.ReasonAuthMismatch, "%s: %s", advice, fmt.Sprintf(format, args...))
+	}
+	if login.RequestedName != "" {
+		if !slices.Contains(users, login.RequestedName) {
+			return mismatch("with spec.tls.client.certManager, it has %q", login.RequestedName)
+		}
+		return nil
+	}
 	if login.CertificateSecretName == "" {
-		return fault.Terminalf(backupsv1alpha1.ReasonAuthMismatch,
-			"%s: spec.tls.client.operatorClientSecretRef is not set", advice)
+		return mismatch("spec.tls.client.operatorClientSecretRef is not set")
 	}
 
 	secret := &corev1.Secret{}
@@ -75,9 +110,8 @@ func (v *Verifier) CheckCertificate(ctx context.Context, namespace string, login
 	if err != nil {
 		return fmt.Errorf("Secret %q: %s: %w", secret.Name, corev1.TLSCertKey, err)
 	}
-	if name := chain[0].Subject.CommonName; name != rootUser {
-		return fault.Terminalf(backupsv1alpha1.ReasonAuthMismatch,
-			"%s: the certificate in Secret %q has %q", advice, secret.Name, name)
+	if name := chain[0].Subject.CommonName; !slices.Contains(users, name) {
+		return mismatch("the certificate in Secret %q has %q", secret.Name, name)
 	}
 	return nil
 }

@@ -24,6 +24,44 @@ func TestMissingRootPasswordSecretIsReported(t *testing.T) {
 	require.Equal(t, backupsv1alpha1.ReasonCredentialsSecretInvalid, fault.ReasonOf(err, ""))
 }
 
+func TestWithoutSpecAuthTheCertificateMustNameAUserWithTheRoleRoot(t *testing.T) {
+	pem, _, err := cert.GenerateSelfSignedCertKey("operator", nil, nil)
+	require.NoError(t, err)
+	chain, err := cert.ParseCertsPEM(pem)
+	require.NoError(t, err)
+	user := chain[0].Subject.CommonName
+	v := &Verifier{Reader: fake.NewClientBuilder().WithObjects(&corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "client"}, Data: map[string][]byte{corev1.TLSCertKey: pem},
+	}).Build()}
+	fromSecret := Login{CertificateSecretName: "client"}
+	requested := Login{OwnCertificate: true, RequestedName: "etcd-operator-client"}
+
+	for _, c := range []struct {
+		name      string
+		login     Login
+		rootUsers []string
+		wantErr   string
+	}{
+		{"the user has the role", fromSecret, []string{"root", user}, ""},
+		{"the user lacks the role", fromSecret, []string{"root"}, `role root there (root): the certificate in Secret "client" has "operator`},
+		{"no certificate", Login{}, []string{"root"}, "spec.tls.client.operatorClientSecretRef is not set"},
+		{"cert-manager without a client certificate", Login{OwnCertificate: true}, []string{"root"}, "operatorClientSecretRef is not set"},
+		{"the requested user has the role", requested, []string{"etcd-operator-client", "root"}, ""},
+		{"the requested user lacks the role", requested, []string{"root"}, `it has "etcd-operator-client"`},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			auth := artifact.Auth{Enabled: true, Users: []string{"root", user, "etcd-operator-client"}, RootUsers: c.rootUsers}
+			err := v.checkLogin(t.Context(), "tenant", auth, c.login, nil)
+			if c.wantErr == "" {
+				require.NoError(t, err)
+				return
+			}
+			require.ErrorContains(t, err, c.wantErr)
+			require.Equal(t, backupsv1alpha1.ReasonAuthMismatch, fault.ReasonOf(err, ""))
+		})
+	}
+}
+
 // A restore also restores the authentication settings, and the operator has to connect before it sends a password.
 func TestOperatorCertificateMustBeForRoot(t *testing.T) {
 	secret := func(name, user string) client.Object {
@@ -48,7 +86,7 @@ func TestOperatorCertificateMustBeForRoot(t *testing.T) {
 		},
 		{"a cert-manager certificate is not checked", on, Login{SecretName: "login", OwnCertificate: true}, `no user "root"`},
 		{"auth off in the snapshot", artifact.Auth{}, Login{SecretName: "login"}, ""},
-		{"auth off in the spec, which another check covers", on, Login{}, ""},
+		{"a login that is known to work", on, Login{SkipCheck: true}, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			err := v.checkLogin(t.Context(), "tenant", c.auth, c.login, c.auth.CheckPassword)

@@ -267,7 +267,7 @@ func (r Report) writeCompatibility(line linePrinter) {
 		text.Size(checks.InUseBytes), quota, text.Size(checks.VolumeBytes))
 	line("  etcd version: %s in the snapshot, %s in the cluster",
 		cmp.Or(checks.SnapshotVersion, "unknown"), checks.ClusterVersion)
-	line("  etcd authentication: %s in the snapshot, %s in the cluster",
+	line("  etcd authentication: %s in the snapshot, %s in the cluster's spec.auth",
 		onOrOff(checks.SnapshotAuth), onOrOff(checks.ClusterAuth))
 }
 

@@ -175,5 +175,7 @@ func changesData(entry *raftpb.Entry) bool {
 	listsAlarms := request.Alarm != nil && request.Alarm.Action == etcdserverpb.AlarmRequest_GET
 	isRead := request.Range != nil || request.AuthStatus != nil || listsAlarms
 	isLogin := request.Authenticate != nil
-	return !isRead && !isLogin
+	readsUsers := request.AuthUserGet != nil || request.AuthUserList != nil
+	readsRoles := request.AuthRoleGet != nil || request.AuthRoleList != nil
+	return !isRead && !isLogin && !readsUsers && !readsRoles
 }

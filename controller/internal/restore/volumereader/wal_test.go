@@ -39,6 +39,10 @@ func writeLog(t *testing.T, batches ...batch) (dir string) {
 	data := map[rune][]byte{
 		'p': marshal(t, &etcdserverpb.InternalRaftRequest{Put: &etcdserverpb.PutRequest{Key: []byte("k"), Value: value}}),
 		'l': marshal(t, &etcdserverpb.InternalRaftRequest{Authenticate: &etcdserverpb.InternalAuthenticateRequest{Name: "root"}}),
+		'u': marshal(t, &etcdserverpb.InternalRaftRequest{AuthUserGet: &etcdserverpb.AuthUserGetRequest{Name: "root"}}),
+		'U': marshal(t, &etcdserverpb.InternalRaftRequest{AuthUserList: &etcdserverpb.AuthUserListRequest{}}),
+		'r': marshal(t, &etcdserverpb.InternalRaftRequest{AuthRoleGet: &etcdserverpb.AuthRoleGetRequest{Role: "root"}}),
+		'R': marshal(t, &etcdserverpb.InternalRaftRequest{AuthRoleList: &etcdserverpb.AuthRoleListRequest{}}),
 		'a': marshal(t, &etcdserverpb.InternalRaftRequest{Alarm: &etcdserverpb.AlarmRequest{Action: etcdserverpb.AlarmRequest_GET}}),
 	}
 	dir = filepath.Join(t.TempDir(), "wal")
@@ -66,6 +70,7 @@ func TestEntriesThatOnlyTheLogHas(t *testing.T) {
 		"one is not known to be committed":  {[]batch{{1, "ppp", 2}}, 1, 1, 1},
 		"the commit index was not synced":   {[]batch{{1, "pppp", 1}}, 3, 0, 1},
 		"they change no data":               {[]batch{{1, "pelapel", 6}}, 1, 1, 0},
+		"they only read users and roles":    {[]batch{{1, "puUrR", 5}}, 1, 0, 0},
 		"a new leader has replaced entries": {[]batch{{1, "peppp", 1}, {2, "pe", 2}}, 1, 1, 0},
 		"they are in several files":         {[]batch{{1, "pppp", 0}, {5, "pppp", 4}, {9, "pppp", 8}, {13, "p", 12}}, 6, 6, 1},
 	} {

@@ -105,11 +105,19 @@ func checkCanStage(ctx context.Context, rc *steps.Context, namespace, owner stri
 func LoginOf(cluster map[string]any) verifier.Login {
 	secret, _, _ := unstructured.NestedString(cluster, "spec", "tls", "client", "operatorClientSecretRef", "name")
 	_, usesCertManager, _ := unstructured.NestedFieldNoCopy(cluster, "spec", "tls", "client", "certManager")
-	return verifier.Login{
+	login := verifier.Login{
 		SecretName:            members.RootSecret(cluster),
 		CertificateSecretName: secret,
 		OwnCertificate:        usesCertManager,
 	}
+
+	issuer, _, _ := unstructured.NestedString(cluster,
+		"spec", "tls", "client", "certManager", "operatorClientIssuerRef", "name")
+	if issuer != "" {
+		name, _, _ := unstructured.NestedString(cluster, "metadata", "name")
+		login.RequestedName = name + "-operator-client"
+	}
+	return login
 }
 
 // reviewObjects returns what Kubernetes would do to volumes, namespaces and Jobs after the restore. Each root is the

@@ -44,8 +44,7 @@ func verifySafety(ctx context.Context, rc *Context) error {
 
 	return rc.RunUntilDeadline(ctx, stepVerifySafety, func(ctx context.Context) (checkpointUpdate, error) {
 		// The operator's login needs no check, because the operator has just taken this snapshot with it.
-		var skipLoginCheck verifier.Login
-		verified, err := rc.Artifacts.Verify(ctx, restore, source, skipLoginCheck)
+		verified, err := rc.Artifacts.Verify(ctx, restore, source, verifier.Login{SkipCheck: true})
 		if err != nil {
 			return nil, err
 		}
