@@ -84,6 +84,8 @@ const (
 	ProofRestorable = "Restorable"
 	// ProofFailed means that the object was missing or damaged when it was last checked.
 	ProofFailed = "Failed"
+	// ProofDeletionBegun means that the controller has begun to delete the object, and has not verified it since.
+	ProofDeletionBegun = "DeletionBegun"
 )
 
 // AnnotationNextProof on a Backup is the time of its next verification. A value that is not a time, such as "now",

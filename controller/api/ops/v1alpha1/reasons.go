@@ -127,4 +127,7 @@ const (
 	ReasonOperatorStalled = "OperatorStalled"
 
 	ReasonClaimTerminating = "ClaimTerminating" // a restart would delete the member's volume
+
+	ReasonOperatorUnavailable = "OperatorUnavailable" // nothing would recreate a member's Pod
+	ReasonNeverStarted        = "NeverStarted"        // the cluster has no data to migrate
 )
