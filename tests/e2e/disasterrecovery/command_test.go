@@ -66,7 +66,9 @@ func TestRecoverCommand(t *testing.T) {
 		t.Run("with a bucket", func(t *testing.T) {
 			t.Parallel()
 			require.NoError(t, rehearsed.install(t.Context(), p))
-			require.NoError(t, harness.Write(t.Context(), stage.Login(t, rehearsed.on(p)), "/registry", "good", 10))
+			c := stage.Login(t, rehearsed.on(p))
+			stage.EnableAuthentication(t, c)
+			require.NoError(t, harness.Write(t.Context(), c, "/registry", "good", 10))
 			writeAfterLastBackup(t, rehearsed.on(p))
 		})
 	}))

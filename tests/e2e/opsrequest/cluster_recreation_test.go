@@ -90,6 +90,7 @@ func TestStorageMigration(t *testing.T) {
 	values["quotaBackendBytes"] = "64Mi"
 	tenant := newTenant(t, "ops-class", 3, values)
 	c := stage.Login(t, tenant)
+	stage.EnableAuthentication(t, c)
 	for remedy, spec := range map[string]func(*opsv1alpha1.EtcdOpsRequest){
 		`there is no StorageClass "none"; available: `: migrate("none"),
 		`BackupClass "none" not found`: migrate(class.Name, func(s *opsv1alpha1.EtcdOpsRequestSpec) {
@@ -147,6 +148,7 @@ func TestStorageMigration(t *testing.T) {
 	read, err := c.Get(t.Context(), "/written/", clientv3.WithPrefix(), clientv3.WithCountOnly())
 	require.NoError(t, err)
 	require.GreaterOrEqual(t, read.Count, w.acked.Load(), "an acknowledged write is lost")
+	stage.RequireAuthentication(t, c)
 	claims := &corev1.PersistentVolumeClaimList{}
 	require.NoError(t, tenant.Client.List(t.Context(), claims, client.InNamespace(tenant.Namespace)))
 	require.Len(t, claims.Items, 3)

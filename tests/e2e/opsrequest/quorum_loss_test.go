@@ -26,6 +26,7 @@ func TestRecoverFromQuorumLoss(t *testing.T) {
 	controller := stage.Controller(t, platform)
 	tenant := newTenant(t, "ops-lost", 3, harness.Quick(3))
 	c := stage.Login(t, tenant)
+	stage.EnableAuthentication(t, c)
 	ask := func(edits ...func(*opsv1alpha1.EtcdOpsRequest)) *opsv1alpha1.EtcdOpsRequest {
 		return request(t, tenant, opsv1alpha1.RecoverFromQuorumLoss, append(edits, func(r *opsv1alpha1.EtcdOpsRequest) {
 			r.Spec.BackupClassName = "etcd-s3"
@@ -89,4 +90,5 @@ func TestRecoverFromQuorumLoss(t *testing.T) {
 	got, err := harness.ReadKeys(t.Context(), c)
 	require.NoError(t, err)
 	require.Empty(t, want.Diff(got))
+	stage.RequireAuthentication(t, c)
 }
