@@ -5,6 +5,7 @@ import (
 	"io"
 	"iter"
 	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -13,26 +14,25 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/watch"
 )
 
-// interrupted is a real member whose watch breaks before its first event. If it dies, its connection ends too.
+// interrupted is a real member whose watch breaks before its first event, after a call of before.
 type interrupted struct {
 	Member
-	dies bool
+	before func()
 }
 
 func (i interrupted) Watch(context.Context, int64) iter.Seq2[watch.Batch, error] {
-	if i.dies {
-		_ = i.Close()
-	}
+	i.before()
 	return func(yield func(watch.Batch, error) bool) { yield(watch.Batch{}, io.ErrUnexpectedEOF) }
 }
 
 func TestABacklogThatKillsAMemberIsNotRequestedFromTheNext(t *testing.T) {
 	for name, c := range map[string]struct {
-		revisions int
-		dies, gap bool
+		revisions              int
+		disconnects, dies, gap bool
 	}{
-		"the member dies under a large backlog": {revisions: largeBacklog + 1, dies: true, gap: true},
-		"the member dies under a small backlog": {revisions: largeBacklog, dies: true},
+		"the member dies under a large backlog": {revisions: largeBacklog + 1, disconnects: true, dies: true, gap: true},
+		"the member dies under a small backlog": {revisions: largeBacklog, disconnects: true, dies: true},
+		"only the connection breaks":            {revisions: largeBacklog + 1, disconnects: true},
 		"only the watch breaks":                 {revisions: largeBacklog + 1},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -42,16 +42,23 @@ func TestABacklogThatKillsAMemberIsNotRequestedFromTheNext(t *testing.T) {
 			for range c.revisions {
 				last = r.put("/a/1", "missed")
 			}
-			var dials atomic.Int32
-			r.dials = func() []Dial {
-				return []Dial{func(ctx context.Context) (Member, error) {
-					member, err := dialTo(r.etcd.target())(ctx)
-					if dials.Add(1) == 1 {
-						return interrupted{member, c.dies}, err
-					}
+			var broken atomic.Bool
+			first := func(ctx context.Context) (Member, error) {
+				if c.dies && broken.Load() {
+					return nil, syscall.ECONNREFUSED
+				}
+				member, err := dialTo(r.etcd.target())(ctx)
+				if broken.Load() {
 					return member, err
-				}}
+				}
+				return interrupted{member, func() {
+					broken.Store(true)
+					if c.disconnects {
+						_ = member.Close()
+					}
+				}}, err
 			}
+			r.dials = func() []Dial { return []Dial{first, dialTo(r.etcd.target())} }
 			r.run(&Capture{Heads: r.heads, Access: r, Budget: r.budget})
 
 			logs := r.await("a log is at etcd's revision", func(logs logstate.Logs) bool {

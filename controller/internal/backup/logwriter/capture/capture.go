@@ -197,22 +197,20 @@ func (c *Capture) connectAndWatch(ctx context.Context) error {
 	if err := c.prepareAttempt(ctx); err != nil {
 		return err
 	}
-	member, firstProbe, err := c.connect(ctx)
+	watchSession, firstProbe, err := c.connect(ctx)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = member.Close() }()
+	defer func() { _ = watchSession.member.Close() }()
 
 	if c.log == nil {
-		err = c.startLog(ctx, member, firstProbe)
+		err = c.startLog(ctx, watchSession.member, firstProbe)
 	} else {
 		err = c.log.checkContinues(firstProbe.Position)
 	}
 	if err != nil {
 		return err
 	}
-
-	watchSession := &session{Capture: c, member: member, clusterID: firstProbe.ClusterID}
 	return watchSession.follow(ctx, firstProbe)
 }
 
@@ -280,8 +278,8 @@ func (c *Capture) reset() {
 	c.store = Store{}
 }
 
-// connect returns the first member that answers a linearizable read, and the result of that read.
-func (c *Capture) connect(ctx context.Context) (Member, probe, error) {
+// connect returns a session with the first member that answers a linearizable read, and the result of that read.
+func (c *Capture) connect(ctx context.Context) (*session, probe, error) {
 	dials, err := c.Access.Members(ctx, *c.assignment)
 	if err != nil {
 		return nil, probe{}, err
@@ -299,7 +297,7 @@ func (c *Capture) connect(ctx context.Context) (Member, probe, error) {
 			lastErr = err
 			continue
 		}
-		return member, firstProbe, nil
+		return &session{Capture: c, member: member, dial: dial, clusterID: firstProbe.ClusterID}, firstProbe, nil
 	}
 	return nil, probe{}, fmt.Errorf("no member of etcd can be watched: %w", lastErr)
 }

@@ -27,7 +27,9 @@ const (
 // session is one watch of one member. It does one thing at a time, so that the member waits while a segment is stored.
 type session struct {
 	*Capture
-	member    Member
+	member Member
+	// dial opens another connection to the member.
+	dial      Dial
 	clusterID uint64
 
 	// replaying is set while the watch repeats the log's last revision, to show that etcd still has the same history.
@@ -205,8 +207,13 @@ func (s *session) memberFailedUnderBacklog(ctx context.Context) bool {
 	if !farBehind {
 		return false
 	}
-	_, err := s.member.Current(ctx)
-	return err != nil && ctx.Err() == nil
+	// The watch's connection may have broken although the member lives.
+	member, _, err := dialAndProbe(ctx, s.dial)
+	if err != nil {
+		return ctx.Err() == nil
+	}
+	_ = member.Close()
+	return false
 }
 
 // onEvent adds an event to the replay or to the buffer. The first event of a revision completes the previous revision.
