@@ -48,7 +48,6 @@ type backupSummary struct {
 	restorability       restorability
 	lineages            lineages
 	newestStates        newestStates
-	losses              losses
 	// mirrorNames has the mirrors that hold a copy of a Backup, or are to write one.
 	mirrorNames map[string]bool
 	// unselectedSince is the time of the first Backup after the newest copy that no mirror has selected. It is zero if
@@ -180,7 +179,6 @@ func (l *loader) applyBackups(cache *BackupCache) {
 func (s *backupSummary) add(backup *backupsv1alpha1.Backup, cluster *unstructured.Unstructured) {
 	if base, offered := offeredBase(backup); offered {
 		s.bases = append(s.bases, base)
-		s.losses.add(base, backup, cluster)
 	}
 
 	usable := describeIfUsable(backup, cluster)

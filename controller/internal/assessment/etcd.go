@@ -108,8 +108,6 @@ type restoreSummary struct {
 	// EtcdCluster (condition Fenced), or begun to delete the cluster.
 	replacing bool
 	finished  bool
-	// partial means that the job is an undelete, or restores only a part of a control plane.
-	partial bool
 	// reason is the reason of the job's Ready condition.
 	reason string
 }

@@ -12,14 +12,18 @@ import (
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 )
 
-// lineages finds data that were left behind when an etcd was recreated empty. The running etcd lacks the data of any
-// lineage that ended before its own lineage began.
+// lineages finds data that were left behind when an etcd was recreated empty, or its revision went back. The running
+// etcd lacks the data of any lineage that ended before its own lineage began.
 //
 // A restore also leaves Backups of another lineage behind: the Backups of the empty etcd that it replaced. That lineage
 // began later than the restored lineage, so it is not reported.
 type lineages struct {
+	// dataLost means that the running cluster has started its lineage because its revision went back. All other
+	// lineages are then earlier.
+	dataLost bool
 	// runningSince is the earliest known time at which the running lineage existed, or zero if none is known. A
 	// lineage with a Backup after that time did not end before the running lineage began.
 	runningSince time.Time
@@ -31,16 +35,17 @@ type lineages struct {
 func (l *lineages) add(backup *backupsv1alpha1.Backup, cluster *unstructured.Unstructured) {
 	backupLineage := lineage.OfBackup(backup, cluster)
 	runningLineage := lineage.OfCluster(cluster)
-	restored := lineage.IsRestored(cluster)
+	l.dataLost = lineage.LostData(cluster)
+	restored := lineage.IsRestored(cluster) && !l.dataLost
 	if !restored {
 		l.runningSince = cluster.GetCreationTimestamp().Time
 	}
 
 	if backupLineage == runningLineage {
 		// A restored cluster does not record when its lineage began, so use the oldest Backup of the lineage's first
-		// cluster. The ID of a lineage is the UID of that first cluster.
-		firstClusterReplaced := runningLineage != string(cluster.GetUID())
-		ofFirstCluster := backup.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterUID] == runningLineage
+		// cluster.
+		firstClusterReplaced := !lineage.BeganOn(runningLineage, string(cluster.GetUID()))
+		ofFirstCluster := lineage.BeganOn(runningLineage, backup.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterUID])
 		isOldest := l.runningSince.IsZero() || backup.Spec.TakenAt.Time.Before(l.runningSince)
 		if firstClusterReplaced && ofFirstCluster && isOldest {
 			l.runningSince = backup.Spec.TakenAt.Time
@@ -66,25 +71,52 @@ func (l *lineages) add(backup *backupsv1alpha1.Backup, cluster *unstructured.Uns
 	l.newestOfOthers[backupLineage] = newerBackup(l.newestOfOthers[backupLineage], described)
 }
 
-// lineageProblems reports the newest earlier lineage that no Plan has released. A user releases a lineage with an
-// annotation on a Plan, which allows retention to delete its Backups.
-func (e *Etcd) lineageProblems() []problem {
-	var newest *protectionv1alpha1.Backup
-	var newestLineage string
-	unreleased := 0
-	for id, backup := range e.backups.lineages.newestOfOthers {
-		endedEarlier := !backup.TakenAt.After(e.backups.lineages.runningSince)
-		if !endedEarlier || e.isLineageReleased(id) {
-			continue
-		}
-		unreleased++
-		if isNewerBackup(backup, newest) {
-			newest = backup
-			newestLineage = id
+// earlierLineages returns the earlier lineages that no Plan has released. A user releases a lineage with an annotation
+// on a Plan, which allows retention to delete its Backups.
+func (e *Etcd) earlierLineages() []string {
+	var earlier []string
+	all := e.backups.lineages
+	for id, backup := range all.newestOfOthers {
+		endedEarlier := all.dataLost || !backup.TakenAt.After(all.runningSince)
+		if endedEarlier && !e.isLineageReleased(id) {
+			earlier = append(earlier, id)
 		}
 	}
-	if newest == nil {
+	return earlier
+}
+
+// lossProblems reports the earlier lineages of a cluster whose revision went back.
+func (e *Etcd) lossProblems() []problem {
+	earlier := e.earlierLineages()
+	if len(earlier) == 0 || !e.backups.lineages.dataLost {
 		return nil
+	}
+	cause := "It has lost data: its revision went back, as when a member starts on an empty volume. " +
+		"Its earlier Backups are kept (see " + manual.DataLost + ")."
+	return []problem{e.lineageProblem(protectionv1alpha1.ProblemDataLost, cause, earlier)}
+}
+
+// earlierLineageProblems reports the earlier lineages of any other cluster.
+func (e *Etcd) earlierLineageProblems() []problem {
+	earlier := e.earlierLineages()
+	if len(earlier) == 0 || e.backups.lineages.dataLost {
+		return nil
+	}
+	const cause = "This etcd started empty, and lacks the data of an earlier one."
+	p := e.lineageProblem(protectionv1alpha1.ProblemEarlierLineage, cause, earlier)
+	// The user may have wanted to start with an empty etcd.
+	p.Warning = true
+	return []problem{p}
+}
+
+// lineageProblem advises to release or restore the newest of some earlier lineages.
+func (e *Etcd) lineageProblem(reason, cause string, earlier []string) problem {
+	newestOf := e.backups.lineages.newestOfOthers
+	newest := earlier[0]
+	for _, id := range earlier {
+		if isNewerBackup(newestOf[id], newestOf[newest]) {
+			newest = id
+		}
 	}
 
 	plan := "one of its Plans"
@@ -92,19 +124,16 @@ func (e *Etcd) lineageProblems() []problem {
 		plan = "Plan " + e.Plans[0].Name
 	}
 	message := fmt.Sprintf(
-		"This etcd started empty, and lacks the data of an earlier one. "+
-			"If that data is no longer needed, release it to retention: add %s to the annotation %s of %s. "+
+		"%s If that data is no longer needed, release it to retention: add %s to the annotation %s of %s. "+
 			"Otherwise restore its newest state.",
-		lineage.Short(newestLineage), backupsv1alpha1.AnnotationReleaseLineages, plan)
-	p := newProblem(protectionv1alpha1.ProblemEarlierLineage, message, e.Select("backups")...)
-	if unreleased > 1 {
+		cause, lineage.Short(newest), backupsv1alpha1.AnnotationReleaseLineages, plan)
+	p := newProblem(reason, message, e.Select("backups")...)
+	if len(earlier) > 1 {
 		p.Message += severalLineages
-	} else if state := e.backups.newestStates[newestLineage]; state != nil {
+	} else if state := e.backups.newestStates[newest]; state != nil {
 		e.adviseRestore(&p, state)
 	}
-	// The user may have wanted to start with an empty etcd.
-	p.Warning = true
-	return []problem{p}
+	return p
 }
 
 func (e *Etcd) isLineageReleased(id string) bool {

@@ -30,7 +30,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/requests"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/joboptions"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -289,8 +288,10 @@ func lineageFields(cluster *etcdv1alpha2.EtcdCluster) *unstructured.Unstructured
 		},
 		Spec: etcdv1alpha2.EtcdClusterSpec{Bootstrap: cluster.Spec.Bootstrap},
 	}
-	if stamp, found := cluster.Annotations[backupsv1alpha1.AnnotationRestoredLineage]; found {
-		part.Annotations = map[string]string{backupsv1alpha1.AnnotationRestoredLineage: stamp}
+	for _, name := range []string{backupsv1alpha1.AnnotationRestoredLineage, backupsv1alpha1.AnnotationLineage} {
+		if stamp, found := cluster.Annotations[name]; found {
+			metav1.SetMetaDataAnnotation(&part.ObjectMeta, name, stamp)
+		}
 	}
 
 	fields, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(part) // An API type always converts.
@@ -319,13 +320,11 @@ func (l *loader) addRestore(job *backupsv1alpha1.RestoreJob) {
 	// EtcdCluster. The condition Deleted is set as soon as the deletion begins, at first to False.
 	fenced := status.Find(conditions, backupsv1alpha1.ConditionFenced)
 	deletionBegan := meta.FindStatusCondition(conditions, backupsv1alpha1.ConditionDeleted) != nil
-	options, _ := joboptions.Of(job, "") // A job with invalid options restores nothing.
 	restore := restoreSummary{
 		Operation: newOperation("RestoreJob", job, typeRestore, string(job.Status.Phase), job.Status.Message),
 		uid:       job.UID,
 		replacing: fenced.Status == metav1.ConditionTrue || deletionBegan,
 		finished:  job.Status.Phase.Terminal(),
-		partial:   options.Partial(),
 		reason:    status.Find(conditions, backupsv1alpha1.ConditionReady).Reason,
 	}
 

@@ -11,7 +11,6 @@ import (
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 )
 
@@ -81,12 +80,6 @@ func (all newestStates) conclude() {
 
 // adviseRestore makes a problem end with the command that restores a state, and says what that state may lack.
 func (e *Etcd) adviseRestore(p *problem, n *newestState) {
-	if loss := e.openLoss(); loss != nil {
-		p.Message += " Its revision went back after Backup " + loss.Backup + ", so the newest state may lack data. " +
-			"See " + manual.DataLost + "."
-		p.Command = e.Select("backups")
-		return
-	}
 	if slices.ContainsFunc(n.controlPlaneUIDs, e.lacksControlPlane) {
 		p.Message += " A control plane of that Backup may have been deleted since, and the log then ends without " +
 			"its data. To get it back, use 'recover --include-control-planes' instead."

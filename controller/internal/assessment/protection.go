@@ -120,7 +120,7 @@ func (e *Etcd) backupProblems() []problem {
 		return []problem{newProblem(e.Protection, message)}
 	}
 	return slices.Concat(
-		e.lineageProblems(),
+		e.earlierLineageProblems(),
 		e.versionProblems(),
 		e.protectionProblems(),
 		e.planProblems(),
@@ -135,7 +135,7 @@ func (e *Etcd) protectionProblems() []problem {
 	switch e.Protection {
 	case protectionv1alpha1.NoBackup:
 		p := newProblem(e.Protection, "No usable Backup has its data.", e.Select("backup", "--wait")...)
-		if e.Health == protectionv1alpha1.Missing || len(e.lineageProblems()) > 0 {
+		if e.Health == protectionv1alpha1.Missing || len(e.earlierLineages()) > 0 {
 			// The etcd needs a restore first, which another problem advises.
 			p.Command = nil
 		} else {

@@ -141,6 +141,14 @@ func statusOf(response *etcdserverpb.StatusResponse) Status {
 	}
 }
 
+func (c *conn) Revision(ctx context.Context) (int64, error) {
+	response, err := c.client.Get(ctx, lowestKey, clientv3.WithCountOnly())
+	if err != nil {
+		return 0, c.wrapError("read of the revision", err)
+	}
+	return response.Header.Revision, nil
+}
+
 func (c *conn) HashKV(ctx context.Context, revision int64) (Hash, error) {
 	response, err := c.client.HashKV(ctx, c.endpoint, revision)
 	if err != nil {

@@ -51,6 +51,8 @@ type Dialer interface {
 type Reader interface {
 	// Status is answered by the member itself, without quorum.
 	Status(ctx context.Context) (Status, error)
+	// Revision returns the cluster's revision by a linearizable read. It needs quorum.
+	Revision(ctx context.Context) (int64, error)
 	// HashKV hashes the member's key space up to a revision. Revision 0 means the current revision.
 	HashKV(ctx context.Context, revision int64) (Hash, error)
 	// CountKeys counts the keys at a revision. Revision 0 means the current revision. A restore with a revision bump

@@ -78,11 +78,10 @@ func (c *conn) firstWriteAfter(ctx context.Context, revision int64) (int64, erro
 	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
 	defer cancel()
 
-	response, err := c.client.Get(ctx, lowestKey, clientv3.WithCountOnly())
+	current, err := c.Revision(ctx)
 	if err != nil {
-		return 0, c.wrapError("read of the revision", err)
+		return 0, err
 	}
-	current := response.Header.Revision
 	if current <= revision {
 		return 0, nil
 	}

@@ -14,7 +14,7 @@ const (
 )
 
 // Annotations that record and release lineages. A lineage is an EtcdCluster and the clusters that were restored from
-// it.
+// it. A cluster whose revision goes back starts a new one, and gets AnnotationLineage with its ID.
 const (
 	// AnnotationRestoredLineage on an EtcdCluster holds the lineage that it continues and the snapshot that it was
 	// restored from.

@@ -1,8 +1,8 @@
 // Package lineage identifies the history of data that an EtcdCluster or a Backup belongs to.
 //
 // A lineage consists of one EtcdCluster and the clusters restored from it, and is named by the UID of that first
-// cluster. An etcd that is reinstalled empty starts a new lineage. Retention keeps the Backups of an earlier lineage
-// until a user releases that lineage, with an annotation on a Plan.
+// cluster. An etcd that is reinstalled empty starts a new lineage, and so does one whose revision goes back. Retention
+// keeps the Backups of an earlier lineage until a user releases that lineage, with an annotation on a Plan.
 package lineage
 
 import (
@@ -57,11 +57,14 @@ func Stamp(cluster *unstructured.Unstructured, lineage string) {
 	cluster.SetAnnotations(annotations)
 }
 
-// OfCluster returns the lineage of an EtcdCluster: the lineage that a restore has stamped on it, or else the cluster's
-// own UID. It returns "" for nil.
+// OfCluster returns the lineage of an EtcdCluster: the lineage that a loss of data has started, or the one that a
+// restore has stamped on it, or else the cluster's own UID. It returns "" for nil.
 func OfCluster(cluster *unstructured.Unstructured) string {
 	if cluster == nil {
 		return ""
+	}
+	if LostData(cluster) {
+		return cluster.GetAnnotations()[backupsv1alpha1.AnnotationLineage]
 	}
 	if stamped := stampedLineage(cluster); stamped != "" {
 		return stamped

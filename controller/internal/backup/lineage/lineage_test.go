@@ -27,6 +27,19 @@ func cluster(snapshot, lineage string) *unstructured.Unstructured {
 	return u
 }
 
+func TestTheLineageOfALossCountsOnlyOnTheClusterThatLostData(t *testing.T) {
+	lost := cluster("", "")
+	const next = "5b397565-own" // Stored Backups are recognized by this value.
+	require.Equal(t, next, Next(lost))
+	lost.SetAnnotations(map[string]string{backupsv1alpha1.AnnotationLineage: next})
+	require.Equal(t, next, OfCluster(lost))
+
+	copied := lost.DeepCopy()
+	copied.SetUID("reinstalled")
+	require.Equal(t, "reinstalled", OfCluster(copied))
+	require.False(t, LostData(copied))
+}
+
 func TestAStampCountsOnlyOnTheClusterThatWasRestored(t *testing.T) {
 	restored := cluster("a.db", "first")
 	require.Equal(t, "first", OfCluster(restored))

@@ -48,8 +48,6 @@ type Base struct {
 	End         time.Time `json:"end,omitzero"`
 	EndRevision int64     `json:"endRevision,omitempty"`
 	Cause       string    `json:"cause,omitempty"`
-	// RevisionFell is a copy of Log.RevisionFell.
-	RevisionFell bool `json:"revisionFell,omitempty"`
 	// Audit is the result of auditing the log between this base and the next.
 	Audit string `json:"audit,omitempty"`
 	// AuditAttempts counts the audits that were started and did not end.

@@ -124,6 +124,17 @@ func (s State) Outdated() string {
 	}
 }
 
+// NeedsNewLineage reports whether the last log has ended because the revision of the assigned cluster went back, and
+// the assignment still has the lineage of that log. The writer starts no log until the controller assigns a new one.
+func (s State) NeedsNewLineage() bool {
+	logs := s.All()
+	if s.Assignment == nil || len(logs) == 0 {
+		return false
+	}
+	last := logs[len(logs)-1]
+	return last.RevisionFell && last.ClusterUID == s.Assignment.ClusterUID && last.Head.Lineage == s.Assignment.Lineage
+}
+
 // End returns a copy of the logs in which the open log has ended for a cause. If there are then too many ended logs, it
 // drops one of them.
 func (s State) End(cause string) Logs {

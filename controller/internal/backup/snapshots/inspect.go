@@ -89,6 +89,31 @@ func (m Manager) Inspect(
 	return facts, status, nil
 }
 
+// Revision returns a cluster's revision by a linearizable read, through the first member that serves one.
+func (m Manager) Revision(ctx context.Context, cluster *unstructured.Unstructured) (int64, error) {
+	connector := &members.Connector{Reader: m.Reader, TLS: members.FromSecrets(m.Reader)}
+	hosts, err := connector.MemberHosts(ctx, cluster)
+	if err != nil {
+		return 0, err
+	}
+	var revision int64
+	read := func(ctx context.Context, member etcd.Reader) (err error) {
+		revision, err = member.Revision(ctx)
+		return err
+	}
+	lastErr := errors.New("the cluster has no members")
+	for _, host := range hosts {
+		target, err := connector.AdminTarget(ctx, cluster, host)
+		if err != nil {
+			return 0, err
+		}
+		if lastErr = members.Call(ctx, m.Etcd.Dial, target, read); lastErr == nil {
+			break
+		}
+	}
+	return revision, lastErr
+}
+
 // isHexOf reports whether a text is an ID in hexadecimal.
 func isHexOf(text string, id uint64) bool {
 	parsed, err := strconv.ParseUint(text, 16, 64)

@@ -194,16 +194,14 @@ func (s *Set) checkLineage(base *backupsv1alpha1.Backup, suggest func(backup str
 		s.Namespace, s.Etcd, choices.String())
 }
 
-// runsRestoredLineageOf reports whether the running cluster was restored, and has the same lineage as the Backup. A
-// cluster that was never restored has its own UID as its lineage.
+// runsRestoredLineageOf reports whether the running cluster was restored, and has the same lineage as the Backup.
 func (s *Set) runsRestoredLineageOf(b *backupsv1alpha1.Backup) bool {
 	id, earlier := s.Lineage(b)
 	isRunningLineage := s.cluster != nil && !earlier
 	if !isRunningLineage {
 		return false
 	}
-	wasRestored := id != string(s.cluster.GetUID())
-	return wasRestored
+	return !lineage.BeganOn(id, string(s.cluster.GetUID()))
 }
 
 // candidateOfEachLineage returns one Backup of each lineage: the newest that may be a base, or else the newest of all.

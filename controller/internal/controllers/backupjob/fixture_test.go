@@ -20,6 +20,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/inventory"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
@@ -77,10 +78,13 @@ func (s *fixture) clear() {
 func (s *fixture) reconciler(c client.Client) *Reconciler {
 	s.recorder = events.NewFakeRecorder(100)
 	now := func() time.Time { return s.now }
+	stream, err := inventory.NewStream(platform(s.T).Config)
+	require.NoError(s, err)
 	return &Reconciler{
 		Client: c, APIReader: platform(s.T).Client, Backups: c, Events: s.recorder, Etcd: healthyEtcd{}, Store: s, Now: now,
 		Locks:     &lock.Store{Client: c, Leases: c, Live: platform(s.T).Client, Now: now},
 		Cancelled: CancelledRecords{Client: c, Reader: platform(s.T).Client, Namespace: metav1.NamespaceDefault},
+		revisions: inventory.NewView(&inventory.Inventory{Metadata: s.Client, Each: stream.Each}, collectRevisions),
 	}
 }
 

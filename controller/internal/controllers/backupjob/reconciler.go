@@ -76,13 +76,14 @@ type Reconciler struct {
 	QueueLimit time.Duration
 	// Concurrency is how many jobs are reconciled at once.
 	Concurrency int
-	// Inventory provides the Backups for the metrics of the last backups.
+	// Inventory provides the Backups for the metrics of the last backups, and for updateLineage.
 	Inventory *inventory.Inventory
 	// Wrap is optional middleware around the reconciler.
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 
 	slots       slots
 	lastBackups lastbackup.Tracker
+	revisions   *inventory.View[newestRevisions]
 	secretCache credentials.SecretCache
 	// flux is true if the API server serves HelmReleases.
 	flux bool

@@ -12,6 +12,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
@@ -198,6 +199,11 @@ func (rc *reconcileContext) createSnapshot(ctx context.Context) error {
 	if alarms.NoSpace {
 		return fault.Waitingf(backupsv1alpha1.ReasonWaitingForQuorum, "%s", noSpaceMessage)
 	}
+
+	if err := rc.updateLineage(ctx, memberStatus.Revision); err != nil {
+		return err
+	}
+	facts.Lineage = lineage.OfCluster(o.rawCluster)
 
 	key := snapshotKey(rc.job, o)
 	if err := rc.reserveSlot(ctx, key, &o.state); err != nil {

@@ -20,6 +20,18 @@ const (
 	refreshIntervalAfterFailure = 10 * time.Second
 )
 
+// updateLineage starts a new lineage if the writer has seen the revision of the running cluster go back.
+func (r *Reconciler) updateLineage(ctx context.Context, e *observedEtcd) error {
+	if !e.state.NeedsNewLineage() || e.cluster == nil {
+		return nil
+	}
+	assigned := e.state.Assignment
+	if assigned.ClusterUID != string(e.cluster.GetUID()) || assigned.Lineage != lineage.OfCluster(e.cluster) {
+		return nil
+	}
+	return lineage.StartNext(ctx, r.Client, e.cluster)
+}
+
 // assign saves the assignment, which tells the writer which cluster to record and where to store the log. It also saves
 // the names and the retention of the Plans that enable the log. Before that, it makes sure that the writer has its
 // signing key and S3 credentials.

@@ -92,6 +92,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reco
 
 	// A step that fails does not hold up the other steps. Nor does it hold up the report, which shows the error.
 	stepsErr := errors.Join(
+		r.updateLineage(ctx, e),
 		r.assign(ctx, e),
 		r.recordBases(ctx, e),
 		r.updateWindows(ctx, e),

@@ -96,24 +96,27 @@ func TestLifeOfALog(t *testing.T) {
 	assert.Len(t, kept, 3)
 }
 
-func TestTheBasesOfALogShowThatTheRevisionFell(t *testing.T) {
+func TestALogWhoseRevisionFellStartsOneNewLineage(t *testing.T) {
 	f := newFixture(t, startEtcd(t))
 	f.withBase()
-	annotation := func() string {
+	f.converge()
+	first := f.state().Assignment.Lineage
+	endLog := func(revisionFell bool) {
+		logs := f.state().End(logstate.CauseClusterChanged)
+		logs.Ended[len(logs.Ended)-1].RevisionFell = revisionFell
+		f.setLogs(logs)
 		f.converge()
-		backup := &backupsv1alpha1.Backup{ObjectMeta: f.meta("first")}
-		require.NoError(t, f.Get(t.Context(), client.ObjectKeyFromObject(backup), backup))
-		return backup.Annotations[backupsv1alpha1.AnnotationChangeLog]
 	}
-	assert.NotContains(t, annotation(), "revisionFell")
 
-	logs := f.state().End(logstate.CauseClusterChanged)
-	logs.Ended[0].RevisionFell = true
-	f.setLogs(logs)
-	assert.Contains(t, annotation(), `"cause":"ClusterChanged","revisionFell":true`)
+	endLog(false)
+	require.Equal(t, first, f.state().Assignment.Lineage)
 
-	f.setLogs(logstate.Logs{})
-	assert.Contains(t, annotation(), `"revisionFell":true`, "the state has dropped the log's head")
+	f.startLog()
+	endLog(true)
+	second := f.state().Assignment.Lineage
+	require.NotEqual(t, first, second)
+	f.converge()
+	require.Equal(t, second, f.state().Assignment.Lineage)
 }
 
 func TestAMissingClassKeepsTheLog(t *testing.T) {

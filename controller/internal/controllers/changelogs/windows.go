@@ -26,9 +26,6 @@ func (r *Reconciler) updateWindows(ctx context.Context, e *observedEtcd) error {
 		// Only the newest base shows the lag, so that an outage of the writer costs one write per etcd.
 		isNewest := len(usable) > 0 && usable[len(usable)-1].Backup == base.Backup
 		updated := withWindowEnd(base, e.state, isNewest && e.lagging())
-		if l, known := e.state.Log(base.LogID); known {
-			updated.RevisionFell = l.RevisionFell
-		}
 
 		// If the keys cannot be read, the windows are still updated, and Untrusted stays as it is.
 		if base.Key != "" && keysErr == nil {

@@ -62,6 +62,11 @@ func (m *fakeMember) Status(ctx context.Context) (etcd.Status, error) {
 	return s, nil
 }
 
+func (m *fakeMember) Revision(ctx context.Context) (int64, error) {
+	s, err := m.Status(ctx)
+	return s.Revision, err
+}
+
 func (m *fakeMember) HashKV(_ context.Context, revision int64) (etcd.Hash, error) {
 	m.f.hashed.Add(1)
 	if m.f.hash != nil {

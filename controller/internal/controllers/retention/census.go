@@ -104,8 +104,8 @@ func (s censusScope) version() string {
 		versions[plan.UID] = fmt.Sprint(plan.Generation, plan.Annotations)
 	}
 	for _, cluster := range s.clusters {
-		stamp, stamped := cluster.GetAnnotations()[backupsv1alpha1.AnnotationRestoredLineage]
-		versions[cluster.GetUID()] = fmt.Sprint(stamp, stamped)
+		_, stamped := cluster.GetAnnotations()[backupsv1alpha1.AnnotationRestoredLineage]
+		versions[cluster.GetUID()] = fmt.Sprint(lineage.OfCluster(cluster), stamped)
 	}
 	// Package fmt prints maps in the order of their keys.
 	return fmt.Sprint(versions)

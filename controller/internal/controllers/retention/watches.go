@@ -38,7 +38,7 @@ func (w coverageWatches) addTo(b *builder.Builder) {
 	b.WatchesMetadata(&backupsv1alpha1.Backup{}, w.handler(backupProtectionChanged))
 	b.Watches(&backupsv1alpha1.Plan{}, w.handler(planEdited))
 	b.Watches(&backupsv1alpha1.RestoreJob{}, w.handler(restoreProgressChanged))
-	b.Watches(etcdv1alpha2.WholeCluster(), w.handler(clusterReplaced))
+	b.Watches(etcdv1alpha2.WholeCluster(), w.handler(lineageMayDiffer))
 }
 
 // handler enqueues requests for creations, for deletions, and for the updates for which isRelevant returns true.
@@ -92,7 +92,9 @@ func restoreProgressChanged(before, after client.Object) bool {
 	return wasInProgress != isInProgress
 }
 
-// clusterReplaced reports whether an EtcdCluster was deleted and created again, which a watch may deliver as an update.
-func clusterReplaced(before, after client.Object) bool {
-	return before.GetUID() != after.GetUID()
+// lineageMayDiffer reports whether an EtcdCluster has started a new lineage, or was deleted and created again, which a
+// watch may deliver as an update.
+func lineageMayDiffer(before, after client.Object) bool {
+	const stamp = backupsv1alpha1.AnnotationLineage
+	return before.GetUID() != after.GetUID() || before.GetAnnotations()[stamp] != after.GetAnnotations()[stamp]
 }

@@ -111,6 +111,8 @@ func Recreated(cp *checkpoint.Checkpoint) *unstructured.Unstructured {
 
 	restoredBy := labels.Set{backupsv1alpha1.AnnotationRestoredBy: string(cp.Job.UID)}
 	annotations := labels.Merge(cluster.GetAnnotations(), restoredBy)
+	// This annotation is valid only on the cluster that has lost data.
+	delete(annotations, backupsv1alpha1.AnnotationLineage)
 	if cp.TLS != "" {
 		// The annotation approves only one change of spec.tls.
 		delete(annotations, backupsv1alpha1.AnnotationAllowTLSDowngrade)

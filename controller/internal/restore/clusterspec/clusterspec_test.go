@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
@@ -24,4 +25,10 @@ func TestProgressDeadlineIsRaisedOnlyIfTooShort(t *testing.T) {
 		require.Equal(t, c.want, u.Object["spec"].(map[string]any)["progressDeadlineSeconds"], "%+v", c)
 		require.Equal(t, c.want != nil && c.want != c.captured, DeadlineRaised(u, r), "%+v", c)
 	}
+}
+
+func TestARecreatedClusterLacksTheLineageThatALossStarted(t *testing.T) {
+	annotations := map[string]any{backupsv1alpha1.AnnotationLineage: "1a2b3c4d-previous"}
+	cp := &checkpoint.Checkpoint{Cluster: map[string]any{"metadata": map[string]any{"annotations": annotations}}}
+	require.NotContains(t, Recreated(cp).GetAnnotations(), backupsv1alpha1.AnnotationLineage)
 }

@@ -201,29 +201,6 @@ func TestAResolvedTargetSaysWhatMayBeMissing(t *testing.T) {
 	}
 }
 
-func TestATargetAfterALossOfDataHasAWarning(t *testing.T) {
-	for name, c := range map[string]struct {
-		log, clusterOfEndedLog string
-		fell, warns            bool
-	}{
-		"after the loss":             {log: "b", fell: true, warns: true},
-		"before the loss":            {log: "a", fell: true},
-		"after another gap":          {log: "b"},
-		"a restore has replaced it":  {log: "b", clusterOfEndedLog: "previous", fell: true},
-		"a log that is not recorded": {log: "imported", fell: true},
-	} {
-		r := newResolverCase()
-		r.point.LogID = c.log
-		r.Logs.Logs.Ended[0].RevisionFell = c.fell
-		r.Logs.Logs.Ended[0].ClusterUID = c.clusterOfEndedLog
-		apply, err := r.Resolve(t.Context())
-		require.NoError(t, err, name)
-		apply(&r.Checkpoint)
-		warnings := strings.Join(r.Checkpoint.RecoveryWarnings, "\n")
-		require.Equal(t, c.warns, strings.Contains(warnings, "incidents.md#data-lost"), name)
-	}
-}
-
 func TestARecoveredControlPlaneIsNotReportedAsDeleted(t *testing.T) {
 	backup := func(uid string, age time.Duration) *backupsv1alpha1.Backup {
 		b := newBackup()

@@ -13,7 +13,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
@@ -24,10 +23,6 @@ func (r Resolver) warnings(point location.LogPoint, newerNote string, halfRestor
 	var warnings []string
 	at := checkpoint.FormatTime(point.Time)
 
-	if r.followsLoss(point) {
-		warnings = append(warnings,
-			"etcd's revision went back before this target, so the restored state may lack data. See "+manual.DataLost)
-	}
 	if point.Uncertain {
 		warnings = append(warnings, fmt.Sprintf(
 			"the writer was catching up at %s, so the target was rounded down to revision %d, "+
@@ -68,15 +63,6 @@ func (r Resolver) warnings(point location.LogPoint, newerNote string, halfRestor
 	}
 	return append(warnings,
 		"keys with an etcd lease, such as Events, are dropped, because the change log does not record them")
-}
-
-// followsLoss reports whether an earlier change log of the point's EtcdCluster has ended because the revision fell.
-func (r Resolver) followsLoss(point location.LogPoint) bool {
-	logs := r.Logs.All()
-	i := slices.IndexFunc(logs, func(l logstate.Log) bool { return l.ID() == point.LogID })
-	return i >= 0 && slices.ContainsFunc(logs[:i], func(earlier logstate.Log) bool {
-		return earlier.RevisionFell && earlier.ClusterUID == logs[i].ClusterUID
-	})
 }
 
 // unverifiedEndWarning says that the change log may be incomplete, and by how much if the head shows that.

@@ -140,15 +140,13 @@ func TestAGapEndsTheLogAndStartsAnother(t *testing.T) {
 			for r.put("/a/other", "x") <= r.heads.get().Logs.Open.Head.Revision {
 			}
 		}},
-		"the same cluster ID at a lower revision": {logstate.CauseClusterChanged, func(r *rig) { r.etcd = startServer(r.t) }},
-		"another EtcdCluster": {logstate.CauseClusterChanged, func(r *rig) {
+		"another EtcdCluster, which is empty": {logstate.CauseClusterChanged, func(r *rig) {
+			r.etcd = startServer(r.t)
 			r.reassign(func(a *logstate.Assignment) { a.ClusterUID = "other" })
 		}},
 		"another destination": {logstate.CauseDestinationChanged, func(r *rig) {
 			r.reassign(func(a *logstate.Assignment) { a.Destination.Bucket = "other" })
 		}},
-		"volumes rolled back, and the same revision reached again": {logstate.CauseClusterChanged, func(r *rig) { r.rewrite(0) }},
-		"volumes rolled back, and a higher revision reached":       {logstate.CauseClusterChanged, func(r *rig) { r.rewrite(2) }},
 		"a hole in the watch, of a key that would be filtered": {CauseRevisionMissing, func(r *rig) {
 			r.put("/a/leases/x", serverValue)
 			r.put("/a/after", "x")
@@ -170,6 +168,7 @@ func TestAGapEndsTheLogAndStartsAnother(t *testing.T) {
 			r.start()
 			logs := r.await("the next log is open", func(logs logstate.Logs) bool { return len(logs.Ended) > 0 && logs.Open != nil })
 			assert.Equal(t, c.cause, logs.Ended[0].Cause)
+			assert.False(t, logs.Ended[0].RevisionFell)
 			assert.Equal(t, kept, r.recorded(logs.Ended[0]))
 
 			r.want = nil
@@ -180,30 +179,38 @@ func TestAGapEndsTheLogAndStartsAnother(t *testing.T) {
 	}
 }
 
-func TestALogRecordsThatTheRevisionFell(t *testing.T) {
+func TestAfterTheRevisionFellTheNextLogWaitsForANewLineage(t *testing.T) {
 	shared := startServer(t)
-	for name, c := range map[string]struct {
-		fell   bool
-		happen func(r *rig)
-	}{
-		"an empty volume":                          {true, func(r *rig) { r.etcd = startServer(r.t) }},
-		"an empty volume, and another cluster ID":  {true, func(r *rig) { r.etcd = startServer(r.t, "--initial-cluster-token=other") }},
-		"a higher revision has been reached since": {true, func(r *rig) { r.rewrite(2) }},
-		"another EtcdCluster, which is empty": {false, func(r *rig) {
-			r.etcd = startServer(r.t)
-			r.reassign(func(a *logstate.Assignment) { a.ClusterUID = "other" })
-		}},
+	for name, happen := range map[string]func(r *rig){
+		"an empty volume":                         func(r *rig) { r.etcd = startServer(r.t) },
+		"an empty volume, and another cluster ID": func(r *rig) { r.etcd = startServer(r.t, "--initial-cluster-token=other") },
+		"the same revision was reached again":     func(r *rig) { r.rewrite(0) },
+		"a higher revision was reached":           func(r *rig) { r.rewrite(2) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, shared, often)
 			stop := r.start()
 			r.requireComplete(r.put("/a/before", "x"))
 			stop()
-			c.happen(r)
-			r.start()
-			logs := r.await("the log has ended", func(logs logstate.Logs) bool { return len(logs.Ended) > 0 })
+			kept := r.want
+			happen(r)
+			stop = r.run(&Capture{Heads: r.heads, Access: r, Budget: r.budget})
+			logs := r.await("the writer has tried to start a log", func(logs logstate.Logs) bool {
+				return len(logs.Ended) > 0 && (logs.Open != nil || logs.Problem != "")
+			})
+			require.Nil(t, logs.Open)
 			assert.Equal(t, logstate.CauseClusterChanged, logs.Ended[0].Cause)
-			assert.Equal(t, c.fell, logs.Ended[0].RevisionFell)
+			assert.True(t, logs.Ended[0].RevisionFell)
+			assert.Equal(t, kept, r.recorded(logs.Ended[0]))
+
+			stop()
+			r.reassign(func(a *logstate.Assignment) { a.Lineage = "next" })
+			r.start()
+			r.want = nil
+			next := r.awaitHead(r.put("/a/next", "x"))
+			assert.Equal(t, "next", next.Head.Lineage)
+			assert.Equal(t, r.want, r.recorded(next))
+			assert.Empty(t, r.heads.get().Logs.Problem)
 		})
 	}
 }

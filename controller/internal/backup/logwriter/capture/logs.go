@@ -2,6 +2,7 @@ package capture
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -71,8 +72,12 @@ func (c *Capture) endLog(ctx context.Context, gap *gapError) error {
 	return nil
 }
 
-// checkLogMayStart returns an error while the next log has to wait, because too many logs have ended recently.
+// checkLogMayStart returns an error while the next log has to wait: for a new lineage, or because too many logs have
+// ended recently.
 func (c *Capture) checkLogMayStart() error {
+	if c.state.NeedsNewLineage() {
+		return errors.New("etcd's revision went back, and the controller has not started a new lineage yet")
+	}
 	ended := c.state.Logs.Ended
 	startAt := nextLogStart(ended, c.assignment.ClusterUID, c.LogDelay, time.Now())
 	if time.Now().Before(startAt) {

@@ -106,12 +106,15 @@ func (p *Planner) findOnOwnEtcd(ctx context.Context, t *EtcdPlan) error {
 
 // continues reports whether the running etcd is the one of a snapshot, and not a standby's or an empty replacement.
 func (t *EtcdPlan) continues(snapshot *importer.Item, running []kamajiv1alpha1.TenantControlPlane) bool {
+	sameLineage := snapshot.Lineage == lineage.OfCluster(t.Cluster)
+	if !sameLineage && lineage.LostData(t.Cluster) {
+		return false
+	}
 	if uid := snapshot.State().ClusterUID; uid != "" && uid == string(t.Cluster.GetUID()) {
 		return true
 	}
 	// A restore or a migration replaces the EtcdCluster, but keeps its lineage and its control planes.
 	survives := func(cp backupstrategy.ManifestControlPlane) bool { return isRunning(cp, running) }
-	sameLineage := snapshot.Lineage == lineage.OfCluster(t.Cluster)
 	return !t.Resumed() && sameLineage && slices.ContainsFunc(snapshot.ControlPlanes, survives)
 }
 
