@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -42,7 +43,7 @@ func (m Manager) describeControlPlanes(
 	ctx context.Context, namespace, cluster string,
 ) ([]backupstrategy.ManifestControlPlane, error) {
 	finder := kamaji.Finder{Reader: m.Reader, AllowStale: true, Index: m.Kamaji}
-	_, controlPlanes, err := finder.ControlPlanes(ctx, namespace, cluster)
+	dataStores, controlPlanes, err := finder.ControlPlanes(ctx, namespace, cluster)
 	if err != nil {
 		return nil, err
 	}
@@ -56,7 +57,7 @@ func (m Manager) describeControlPlanes(
 		}
 		entry := recovery.Describe(plane)
 		entry.UID = string(plane.UID)
-		entry.HalfRestored = halfRestored
+		entry.HalfRestored = halfRestored || isMigratingTo(plane, dataStores)
 		// markDeleting checks for a deletion again after the snapshot. In case that check fails, a deletion that has
 		// already begun is recorded now.
 		entry.Deleting = !plane.DeletionTimestamp.IsZero()
@@ -64,6 +65,13 @@ func (m Manager) describeControlPlanes(
 		entries = append(entries, entry)
 	}
 	return entries, nil
+}
+
+// isMigratingTo reports whether Kamaji has yet to finish copying a control plane's keys to one of the DataStores.
+// Kamaji copies them one by one, and only then changes the DataStore in the status.
+func isMigratingTo(plane *kamajiv1alpha1.TenantControlPlane, dataStores []string) bool {
+	source := plane.Status.Storage.DataStoreName
+	return source != "" && !slices.Contains(dataStores, source) && slices.Contains(dataStores, plane.Spec.DataStore)
 }
 
 // markDeleting updates a value of Facts.ControlPlanes after the snapshot was stored. It marks each control plane that

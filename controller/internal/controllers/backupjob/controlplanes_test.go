@@ -1,11 +1,14 @@
 package backupjob
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -110,4 +113,26 @@ func TestBackupRecordsItsControlPlanesWhileAWatchFails(t *testing.T) {
 	require.True(t, triedIndex)
 	controlPlanes, _ := backupstrategy.ControlPlanesOf(s.backup("nightly"))
 	require.Len(t, controlPlanes, 1)
+}
+
+func TestAControlPlaneThatKamajiIsCopyingIntoTheEtcdCountsAsHalfRestored(t *testing.T) {
+	s := newFixture(t)
+	s.dataStore()
+	for name, stores := range map[string]struct{ from, to string }{
+		"arriving": {"other", s.namespace},
+		"arrived":  {s.namespace, s.namespace},
+		"leaving":  {s.namespace, "other"},
+		"new":      {"", s.namespace},
+	} {
+		p := s.tenantControlPlane(name, 2, nil)
+		p.Spec.DataStore = stores.to
+		require.NoError(t, s.Update(t.Context(), p))
+		status := fmt.Sprintf(`{"status":{"storage":{"dataStoreName":%q}}}`, stores.from)
+		require.NoError(t, s.Status().Patch(t.Context(), p, client.RawPatch(types.MergePatchType, []byte(status))))
+	}
+	s.backUp("nightly")
+
+	controlPlanes, _ := backupstrategy.ControlPlanesOf(s.backup("nightly"))
+	require.Len(t, controlPlanes, 4)
+	require.Equal(t, []string{s.namespace + "/arriving"}, backupstrategy.HalfRestored(controlPlanes))
 }

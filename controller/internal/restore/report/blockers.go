@@ -39,7 +39,7 @@ var (
 		reason:  backupsv1alpha1.ReasonBackupHalfRestored,
 		applies: func(_ Survey, plane controlPlane) bool { return plane.isHalfRestoredInBackup() },
 		problem: "the Backup holds a half-restored state of %s, on which controllers could delete volumes",
-		remedy:  "Choose a Backup from before or after the unfinished restore",
+		remedy:  "Choose a Backup from before or after the unfinished restore or Kamaji migration",
 	}
 	recreatedBlocker = blocker{
 		reason:  backupsv1alpha1.ReasonControlPlaneNotNamed,
