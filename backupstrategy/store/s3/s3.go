@@ -116,7 +116,7 @@ func (p *Pool) New(c Config) *Store {
 		Credentials:                staticCredentials,
 		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenRequired,
 		ResponseChecksumValidation: aws.ResponseChecksumValidationWhenRequired,
-		HTTPClient:                 p.client,
+		HTTPClient:                 wholeResponses{client: p.client, stall: p.stall},
 		Logger:                     logging.Nop{},
 		Retryer:                    newRetryer(c.MaxAttempts),
 		APIOptions:                 []func(*middleware.Stack) error{leaveEncodingUnsigned},
