@@ -48,6 +48,7 @@ func (w *wiring) setupOps() {
 			Dialer:              w.dialer,
 			MemberClient:        w.connector(),
 			Preflight:           checks,
+			Operator:            w.operator,
 			Locations:           w.sources,
 			Objects:             w.verifier,
 			Readers:             readers,

@@ -99,6 +99,9 @@ func (rc *reconcileContext) checkMembersReturn(members ...*Member) (*Refusal, er
 	if refusal := rc.claimBlocker(members...); refusal != nil {
 		return refusal, nil
 	}
+	if refusal, err := rc.operatorBlocker(); refusal != nil || err != nil {
+		return refusal, err
+	}
 	// A repair is admitted without allowDowntime, but the member may have started since.
 	if onlyMemberServes := len(rc.Members) == 1 && members[0].Healthy; onlyMemberServes {
 		if refusal := rc.downtimeRefusal(); refusal != nil {
@@ -120,6 +123,16 @@ func (rc *reconcileContext) checkMembersReturn(members ...*Member) (*Refusal, er
 		return refusal, err
 	}
 	return rc.raceBlocker(members[0])
+}
+
+// operatorBlocker explains that nothing would recreate a member's Pod, or returns nil. An operator that is not found is
+// assumed to run.
+func (rc *reconcileContext) operatorBlocker() (*Refusal, error) {
+	operator, err := rc.Operator.Availability(rc.ctx)
+	if err != nil || operator.Problem == "" {
+		return nil, err
+	}
+	return handler.Refuse(opsv1alpha1.ReasonOperatorUnavailable, "%s", operator.Problem), nil
 }
 
 // claimBlocker explains that one of these members would lose its volume with its Pod, or returns nil.
@@ -165,6 +178,9 @@ func (rc *reconcileContext) afterRestart(state *Member) *handler.Member {
 
 // checkReplacement explains why no new member could take the place of this member.
 func (rc *reconcileContext) checkReplacement(m *handler.Member) (*Refusal, error) {
+	if refusal, err := rc.operatorBlocker(); refusal != nil || err != nil {
+		return refusal, err
+	}
 	if err := rc.Preflight.CheckReplacementNode(rc.ctx, rc.Cluster, rc.SpecMembers(), m.Name); err != nil {
 		return handler.RefuseUnlessAdmitted(err)
 	}

@@ -2,9 +2,11 @@ package opsrequest
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
+	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
@@ -71,4 +73,46 @@ func TestAnEndedPodIsRestartedAlthoughItsClaimIsBeingDeleted(t *testing.T) {
 	f.deleteClaim(affected)
 
 	f.expect(succeeded, opsv1alpha1.Restart)
+}
+
+// reconcileTimes reconciles one request, and advances the clock after each reconcile.
+func (f *fakeCluster) reconcileTimes(name string, times int) {
+	for range times {
+		_, err := f.controller.Reconcile(f.Context(), ctrl.Request{NamespacedName: client.ObjectKey{Namespace: tenant, Name: name}})
+		f.must(err)
+		f.step()
+	}
+}
+
+func TestABlockedRestartLetsBackupsAndReplacementsGoFirst(t *testing.T) {
+	for name, when := range map[string]func(f *fakeCluster, member string, inProgress bool) bool{
+		"between two members": func(f *fakeCluster, member string, _ bool) bool { return f.pod(member) == nil },
+		"before an eviction": func(_ *fakeCluster, member string, inProgress bool) bool {
+			return member == "etcd-02" && inProgress
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFakeCluster(t, 3)
+			patient := func(s *opsv1alpha1.EtcdOpsRequestSpec) { s.Timeout.Duration = 10 * time.Minute }
+			f.request("1-restart", opsv1alpha1.Restart, patient)
+			f.once(func(member string, inProgress bool) bool { return when(f, member, inProgress) }, func(string) {
+				f.deleteClaim("etcd-02")
+				f.deleteClaim("etcd-03")
+			})
+			f.reconcileTimes("1-restart", 40)
+
+			etcdLock, err := f.controller.Locks.Get(t.Context(), tenant, "etcd")
+			require.NoError(t, err)
+			require.Nil(t, etcdLock.Holder, "a backup can take the lock")
+
+			f.request("2-queued", opsv1alpha1.Compact)
+			f.step()
+			f.request("3-replace", opsv1alpha1.ReplaceMember, member("etcd-02"))
+			f.request("4-replace", opsv1alpha1.ReplaceMember, member("etcd-03"))
+
+			f.requirePhases(opsv1alpha1.Successful, opsv1alpha1.Successful, opsv1alpha1.Successful, opsv1alpha1.Successful)
+			require.ElementsMatch(t, []string{"etcd-02", "etcd-03"}, f.removed)
+			f.requireHealthy()
+		})
+	}
 }

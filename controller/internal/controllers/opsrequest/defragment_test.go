@@ -40,6 +40,7 @@ func largeCluster(t *testing.T, replicas int32) *fakeCluster {
 	f := newFakeCluster(t, replicas)
 	f.fill(largeFile, largeData)
 	f.setChanges(opsv1alpha1.ChangesAutomatic)
+	f.setOperator(corev1.ConditionTrue)
 	f.defragTakes = 2 * time.Second
 	f.defragBlocksStatus = true
 	f.request("r", opsv1alpha1.Defragment, func(s *opsv1alpha1.EtcdOpsRequestSpec) { s.AllowDowntime = true })

@@ -138,6 +138,7 @@ func (f *fakeCluster) restart() {
 		Dependencies: handler.Dependencies{Client: c, Reader: c, MemberClient: connector, Dialer: f, Preflight: &preflight.Checks{Reader: c}},
 		Locks:        &lock.Store{Client: c, Leases: c, Live: c, Now: now}, Events: &events.FakeRecorder{}, Now: now,
 	}
+	f.controller.Operator.Reader = c
 }
 
 // interceptors count the controller's writes, and fail every call once it is killed. The kill comes between a write and its response.

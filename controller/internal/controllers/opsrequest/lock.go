@@ -40,6 +40,14 @@ func (rc *reconcileContext) lockContenders() ([]lock.Claim, error) {
 		return nil, err
 	}
 
+	if rc.goesFirstAsReplacement(others) {
+		// The restores and the other types of requests all queue behind the request that has started.
+		claims = nil
+		others = slices.DeleteFunc(slices.Clone(others), func(r opsv1alpha1.EtcdOpsRequest) bool {
+			return r.Spec.Type != opsv1alpha1.ReplaceMember
+		})
+	}
+
 	all := append(slices.Clone(others), *rc.Request)
 	for i := range others {
 		other := &others[i]
@@ -48,12 +56,23 @@ func (rc *reconcileContext) lockContenders() ([]lock.Claim, error) {
 			continue
 		}
 		claim := lock.RequestClaim(other)
-		if claim.Started && rc.isHorizontalScaling() {
-			claim.CreatedAt = time.Time{} // A request that has overtaken this scaling stays ahead of it.
+		yieldsToReplacement := other.Spec.Type == opsv1alpha1.ReplaceMember && !rc.state.Replaces
+		if claim.Started && (rc.isHorizontalScaling() || yieldsToReplacement) {
+			claim.CreatedAt = time.Time{} // A request that has overtaken this request stays ahead of it.
 		}
 		claims = append(claims, claim)
 	}
 	return claims, nil
+}
+
+// goesFirstAsReplacement reports whether this request replaces a member while another request is changing the members.
+// That request releases the lock only if it cannot continue, and the replacement may be the remedy.
+func (rc *reconcileContext) goesFirstAsReplacement(others []opsv1alpha1.EtcdOpsRequest) bool {
+	return rc.state.Replaces && slices.ContainsFunc(others, func(other opsv1alpha1.EtcdOpsRequest) bool {
+		// A request with a BackupClass releases the lock for its own RestoreJob.
+		changesMembers := other.Spec.BackupClassName == ""
+		return other.Status.StartedAt != nil && inQueue(&other) && changesMembers
+	})
 }
 
 // overtakes reports whether this request goes before a scaling, whose new member cannot start without it.

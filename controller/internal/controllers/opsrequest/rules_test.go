@@ -559,8 +559,14 @@ var examples = []struct {
 		verb: statemachine.Fail,
 	},
 	{
-		name:     "its node was cordoned before the eviction",
+		name:     "its eviction is blocked while it holds the lock",
 		observed: with(duringRestart(notEvictedYet), cordoned),
+		rule:     "YieldLockMidway",
+		verb:     statemachine.Do,
+	},
+	{
+		name:     "its node was cordoned before the eviction",
+		observed: with(duringRestart(notEvictedYet), cordoned, lockIsFree),
 		rule:     "AwaitMember",
 		verb:     statemachine.Wait,
 	},
@@ -824,14 +830,20 @@ var examples = []struct {
 		verb: statemachine.Wait,
 	},
 	{
-		name:     "a node is cordoned midway",
+		name:     "it is blocked while it holds the lock",
 		observed: with(started(), cordoned),
+		rule:     "YieldLock",
+		verb:     statemachine.Do,
+	},
+	{
+		name:     "a node is cordoned midway",
+		observed: with(started(), cordoned, lockIsFree),
 		rule:     "Blocked",
 		verb:     statemachine.Wait,
 	},
 	{
 		name:     "a node stays cordoned midway",
-		observed: with(started(), cordoned, timedOut),
+		observed: with(started(), cordoned, timedOut, lockIsFree),
 		rule:     "BlockedTooLong",
 		verb:     statemachine.Fail,
 	},

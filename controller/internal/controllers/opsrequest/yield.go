@@ -10,11 +10,13 @@ import (
 const usualExpansionTime = time.Minute
 
 // yieldsLock reports whether a started request has nothing to do until the cluster provides a node, an image or a
-// volume. That may never happen, so the request releases the lock meanwhile. Only backups get the lock then, because
-// restores and other requests queue behind a request that has started. For the exception, see overtakes.
+// volume, or until a user removes what blocks it. That may never happen, so the request releases the lock meanwhile.
+// Only backups get the lock then, because restores and other requests queue behind a request that has started. For the
+// exceptions, see overtakes and goesFirstAsReplacement.
 func (s Observed) yieldsLock() bool {
 	if s.restarting() != nil {
-		return s.restartIsStuck()
+		evictionIsBlocked := s.Blocked != nil && !s.needsReapply() && !s.needsRollback()
+		return evictionIsBlocked || s.restartIsStuck()
 	}
 	if hasStep := s.ClusterStep != "" || len(s.Joining) > 0; hasStep {
 		return false
@@ -25,6 +27,9 @@ func (s Observed) yieldsLock() bool {
 	}
 	if s.Online || s.IfInterrupted != "" {
 		return false
+	}
+	if s.Blocked != nil {
+		return true
 	}
 	waits := s.mustWait() || !s.canProceed()
 	return waits && s.count(func(m Member) bool { return m.Stuck }) > 0

@@ -16,9 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
 // +kubebuilder:rbac:groups=apps,resources=deployments,verbs=get
@@ -99,25 +97,6 @@ func (c Capabilities) deployment(ctx context.Context) (*appsv1.Deployment, error
 		return nil, fmt.Errorf("read the operator's Deployment %s: %w", c.Deployment, err)
 	}
 	return d, nil
-}
-
-// CheckAvailable returns a transient error if the operator has no available replica. A Deployment without a status
-// passes.
-func (c Capabilities) CheckAvailable(ctx context.Context) error {
-	d, err := c.deployment(ctx)
-	if err != nil {
-		return err
-	}
-	if d == nil {
-		return nil
-	}
-
-	hasStatus := d.Status.ObservedGeneration != 0
-	if !hasStatus || d.Status.AvailableReplicas > 0 {
-		return nil
-	}
-	return fault.Transientf(backupsv1alpha1.ReasonRecreateRefused, "the etcd-operator is not running and could not "+
-		"recreate the cluster, so nothing is deleted. Deployment %s has no available replica", c.Deployment)
 }
 
 // ImageTag returns the tag of the operator's image in its Deployment, or "".

@@ -10,9 +10,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
@@ -109,5 +111,33 @@ func TestOperatorWithoutReplicasIsUnavailable(t *testing.T) {
 		require.ErrorContains(t, err, "Deployment n/o has no available replica")
 		require.Equal(t, fault.Transient, fault.ClassOf(err))
 	}
-	require.NoError(t, Capabilities{}.CheckAvailable(t.Context()), "no Deployment is configured")
+}
+
+func TestWithoutItsDeploymentTheOperatorIsFoundByItsPods(t *testing.T) {
+	pod := func(name string, ready corev1.ConditionStatus) client.Object {
+		p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "n", Name: name, Labels: podLabels}}
+		p.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: ready}}
+		return p
+	}
+	terminating := pod("a", corev1.ConditionTrue)
+	terminating.SetFinalizers([]string{"example.org/kubelet"})
+	terminating.SetDeletionTimestamp(new(metav1.Now()))
+	unrelated := pod("a", corev1.ConditionFalse)
+	unrelated.SetLabels(nil)
+
+	for name, c := range map[string]struct {
+		pods        []client.Object
+		found, down bool
+	}{
+		"no Pod of the operator": {pods: []client.Object{unrelated}},
+		"one of two is ready":    {pods: []client.Object{pod("a", corev1.ConditionFalse), pod("b", corev1.ConditionTrue)}, found: true},
+		"none is ready":          {pods: []client.Object{pod("a", corev1.ConditionFalse)}, found: true, down: true},
+		"it is terminating":      {pods: []client.Object{terminating}, found: true, down: true},
+	} {
+		operator := Capabilities{Reader: fake.NewClientBuilder().WithObjects(c.pods...).Build()}
+		got, err := operator.Availability(t.Context())
+		require.NoError(t, err, name)
+		require.Equal(t, c.found, got.Found, name)
+		require.Equal(t, c.down, operator.CheckAvailable(t.Context()) != nil, name)
+	}
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/volumereader"
@@ -59,6 +60,8 @@ type Dependencies struct {
 	Dialer       etcd.Dialer
 	// Preflight finds out in dry runs whether the writes that follow a disruption would be admitted.
 	Preflight *preflight.Checks
+	// Operator says whether the etcd-operator runs.
+	Operator etcdoperator.Capabilities
 	// Locations resolves a BackupClass to the place in the object store where a backup goes.
 	Locations location.Resolver
 	Objects   Objects
