@@ -127,6 +127,12 @@ func (c specChange) admit(ctx context.Context, h *handler.Context) (*handler.Ref
 			"spec.confirm is %q, and the EtcdCluster is %q: create another request with that value",
 			confirm, confirmation(h)), nil
 	}
+	if neverStarted(h) {
+		return handler.Refuse(opsv1alpha1.ReasonNeverStarted,
+			"EtcdCluster %q has not started, so it cannot be backed up. If no member ever ran, it holds no data: "+
+				"run kubectl -n %s delete etcdcluster %[1]s, and install it again with %[3]s",
+			h.Cluster.Name, h.Cluster.Namespace, c.describe(h)), nil
+	}
 	if why := whyNoScaleDown(h); why != "" {
 		return handler.Refuse(backupsv1alpha1.ReasonSleepRefused, "%s", why), nil
 	}
@@ -139,6 +145,13 @@ func (c specChange) admit(ctx context.Context, h *handler.Context) (*handler.Ref
 		func() (*handler.Refusal, error) { return dryRunCreate(ctx, h, changed) },
 		func() (*handler.Refusal, error) { return c.checkRestore(ctx, h) },
 	)
+}
+
+// neverStarted reports whether the cluster was created empty, and no member is known to have served. A cluster that
+// starts from a snapshot is left to its RestoreJob.
+func neverStarted(h *handler.Context) bool {
+	_, restored, _ := unstructured.NestedFieldNoCopy(h.RawCluster.Object, "spec", "bootstrap")
+	return h.Cluster.Status.ClusterID == "" && !restored && sourceMember(h) == nil
 }
 
 // checkGit refuses a change that is not in Git, if the cluster is in GitOps mode. The Etcd from Git would ask to revert
