@@ -23,6 +23,12 @@ type Destination struct {
 	CredentialsSecretName string `json:"credentialsSecretName"` // a Secret in the application's namespace
 }
 
+// EqualButForSecret reports whether two destinations differ at most in the name of their Secret.
+func (d Destination) EqualButForSecret(other Destination) bool {
+	d.CredentialsSecretName = other.CredentialsSecretName
+	return d == other
+}
+
 // Object returns an object in the destination's bucket. The key is the full key: the prefix is not added.
 func (d Destination) Object(key string) S3Object {
 	return S3Object{

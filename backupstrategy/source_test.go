@@ -228,7 +228,6 @@ func TestTrustedSourceRejectsEditedBackups(t *testing.T) {
 		}, "key is"},
 		"prefix":                     {metadataOnly("etcd.aenix.io/key", "other/etcd"), "key is"},
 		"name with a slash":          {metadataOnly("etcd.aenix.io/backup-name", "../../other/etcd/x"), ".."},
-		"credentials":                {metadataOnly("etcd.aenix.io/credentials-secret-name", "kube-admin"), "credentials Secret name"},
 		"endpoint":                   {metadataOnly("etcd.aenix.io/endpoint", "http://169.254.169.254"), "endpoint is"},
 		"endpoint with a password":   {metadataOnly("etcd.aenix.io/endpoint", "http://u:hunter2@s3.cozy:8333"), "not a valid URL"},
 		"bucket":                     {metadataOnly("etcd.aenix.io/bucket", "other"), "bucket is"},
@@ -255,6 +254,30 @@ func TestTrustedSourceRejectsEditedBackups(t *testing.T) {
 			require.ErrorContains(t, err, c.want)
 			require.NotContains(t, err.Error(), "hunter2")
 		})
+	}
+}
+
+func TestABackupIsReadWithTheSecretOfItsStrategy(t *testing.T) {
+	const listed = `[{"endpoint":"http://s3.cozy:8333","bucket":"cozy-backups","credentialsSecretRef":{"name":"listed"},` +
+		`"key":"{{ .Application.metadata.namespace }}/{{ .Application.metadata.name }}/"}]`
+	for recorded, want := range map[string]string{
+		"retired":    "rotated",
+		"kube-admin": "rotated", // a tenant has edited the Backup
+		"listed":     "listed",  // an exact match wins
+	} {
+		b := cozystackBackup()
+		b.Status.Artifact = nil
+		b.Status.UnderlyingResources = nil
+		b.Spec.DriverMetadata[backupsv1alpha1.MetadataCredentialsSecretName] = recorded
+		tr := trust()
+		tr.Strategy.Spec.Template.Destination.S3.CredentialsSecretRef.Name = "rotated"
+		tr.Strategy.Annotations = map[string]string{AnnotationFormerDestinations: listed}
+
+		for _, locate := range []func(*backupsv1alpha1.Backup, Trust) (S3Object, error){TrustedSource, RemovableSource} {
+			got, err := locate(b, tr)
+			require.NoError(t, err, recorded)
+			require.Equal(t, want, got.CredentialsSecretName, recorded)
+		}
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -26,9 +27,10 @@ type Trust struct {
 
 // TrustedSource returns the object that a Backup refers to, if the administrator's templates render the same
 // destination. It renders the strategy's current and previous destinations with the parameters from EntryParameters.
-// Endpoint, bucket, prefix and credentials Secret must match. Region and addressing style come from the template. If no
-// destination matches, the reason is DestinationMismatch, and the error names the field that differs from the closest
-// one. An endpoint that AnnotationMovedEndpoints lists is replaced by its new address.
+// Endpoint, bucket and prefix must match. Region, addressing style and credentials Secret come from the template, so a
+// Backup never chooses a Secret. If no destination matches, the reason is DestinationMismatch, and the error names the
+// field that differs from the closest one. An endpoint that AnnotationMovedEndpoints lists is replaced by its new
+// address.
 func TrustedSource(b *backupsv1alpha1.Backup, t Trust) (S3Object, error) {
 	object, _, err := t.findObject(b)
 	return object, err
@@ -86,17 +88,26 @@ func (t Trust) match(b *backupsv1alpha1.Backup, claimed S3Object) (S3Object, *tr
 	}
 
 	closest := difference{}
+	var matching []trustedDestination
 	for _, trusted := range candidates {
 		diff := firstDifference(claimed, trusted.Destination, moves)
 		if diff.field == "" {
-			claimed.Endpoint = trusted.Endpoint
-			claimed.Region = trusted.Region
-			claimed.ForcePathStyle = trusted.ForcePathStyle
-			return claimed, &trusted, nil
-		}
-		if diff.rank > closest.rank {
+			matching = append(matching, trusted)
+		} else if diff.rank > closest.rank {
 			closest = diff
 		}
+	}
+	if len(matching) > 0 {
+		// A destination with the claimed Secret wins. Without one, the credentials were rotated into another Secret.
+		exact := slices.IndexFunc(matching, func(d trustedDestination) bool {
+			return d.CredentialsSecretName == claimed.CredentialsSecretName
+		})
+		trusted := &matching[max(exact, 0)]
+		claimed.Endpoint = trusted.Endpoint
+		claimed.Region = trusted.Region
+		claimed.ForcePathStyle = trusted.ForcePathStyle
+		claimed.CredentialsSecretName = trusted.CredentialsSecretName
+		return claimed, trusted, nil
 	}
 
 	switch {
@@ -225,7 +236,6 @@ const (
 	rankInvalidEndpoint
 	rankEndpoint
 	rankKey
-	rankCredentials
 )
 
 // remedy says what an administrator can do so that the Backup is trusted.
@@ -261,15 +271,6 @@ func firstDifference(claimed S3Object, trusted Destination, moves endpointMoves)
 	isSnapshot := hasExtension && name != ""
 	if !isSnapshot || claimed.Key != trusted.ObjectKey(name) {
 		return difference{field: "key", got: claimed.Key, want: trusted.ObjectKey("<name>"), rank: rankKey}
-	}
-
-	if claimed.CredentialsSecretName != trusted.CredentialsSecretName {
-		return difference{
-			field: "credentials Secret name",
-			got:   claimed.CredentialsSecretName,
-			want:  trusted.CredentialsSecretName,
-			rank:  rankCredentials,
-		}
 	}
 	return difference{}
 }

@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -81,7 +80,8 @@ func (r Resolver) locate(ctx context.Context, backup *backupsv1alpha1.Backup, ch
 }
 
 // Folder returns where a folder of an etcd is now. That is the folder itself, unless its strategy declares that the
-// store has a new address. The folder must be one that the controller has recorded, because it is not checked.
+// store has a new address, or names another Secret. The folder must be one that the controller has recorded, because it
+// is not checked.
 //
 // A folder does not record its strategy. So it also stays where it is while any strategy still writes to it.
 func (r Resolver) Folder(
@@ -97,13 +97,6 @@ func (r Resolver) Folder(
 		Kind:     backupsv1alpha1.EtcdApplicationKind,
 		Name:     etcd.Name,
 	}
-	declaresMoves := func(s strategyv1alpha1.Etcd) bool {
-		return s.Annotations[backupstrategy.AnnotationMovedEndpoints] != ""
-	}
-	if !slices.ContainsFunc(strategies.Items, declaresMoves) {
-		return folder, nil
-	}
-
 	current := folder
 	for i := range strategies.Items {
 		trust, err := r.readTrust(ctx, &strategies.Items[i], ref, etcd.Namespace)
@@ -113,7 +106,9 @@ func (r Resolver) Folder(
 		if writesTo(trust, ref, folder) {
 			return folder, nil
 		}
-		if moved, hasMoved := backupstrategy.MovedFolder(folder, ref, trust); hasMoved {
+		// Another strategy's Secret must not undo a move.
+		moved, hasMoved := backupstrategy.MovedFolder(folder, ref, trust)
+		if hasMoved && current.Endpoint == folder.Endpoint {
 			current = moved
 		}
 	}

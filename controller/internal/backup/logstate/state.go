@@ -117,7 +117,7 @@ func (s State) Outdated() string {
 		return CauseClusterChanged
 	case assignment.ClusterUID != open.ClusterUID || assignment.Lineage != open.Head.Lineage:
 		return CauseClusterChanged
-	case assignment.Destination != open.Destination:
+	case !assignment.Destination.EqualButForSecret(open.Destination):
 		return CauseDestinationChanged
 	default:
 		return ""

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
@@ -124,4 +125,30 @@ func TestADeclaredMoveHasTheLogsListedAgain(t *testing.T) {
 
 	require.True(t, storeHasMoved(before, after))
 	require.Contains(t, f.r.requestFullListing(t.Context(), after), reconcile.Request{NamespacedName: f.key})
+}
+
+func TestALogIsMaintainedWithTheNewSecretOfItsStrategy(t *testing.T) {
+	f := newFixture(t, startEtcd(t))
+	f.withBase()
+	f.put("/a", "1", "1")
+	f.backUp("second")
+	f.flush()
+
+	retired := &corev1.Secret{ObjectMeta: f.meta("creds")}
+	require.NoError(t, f.Get(t.Context(), client.ObjectKeyFromObject(retired), retired))
+	require.NoError(t, f.Create(t.Context(), &corev1.Secret{ObjectMeta: f.meta("rotated"), Data: retired.Data}))
+	strategy := &strategyv1alpha1.Etcd{}
+	require.NoError(t, f.Get(t.Context(), client.ObjectKey{Name: f.key.Namespace}, strategy))
+	strategy.Spec.Template.Destination.S3.CredentialsSecretRef.Name = "rotated"
+	require.NoError(t, f.Update(t.Context(), strategy))
+	require.NoError(t, f.Delete(t.Context(), retired))
+	f.converge()
+
+	require.Equal(t, "rotated", f.state().Assignment.Destination.CredentialsSecretName)
+	require.Empty(t, f.state().Outdated(), "the log has no gap")
+	require.Equal(t, f.log.Head.LogID, f.base("second").LogID)
+	require.Equal(t, logstate.AuditPassed, f.base("first").Audit)
+	_, err := f.r.findHoles(t.Context(), reconcile.Request{NamespacedName: f.key})
+	require.NoError(t, err)
+	require.Empty(t, f.state().Ledger.Holes)
 }

@@ -186,7 +186,7 @@ func agreeOnOneLog(plans []planSettings, state logstate.State) {
 
 	for i := range plans {
 		p := &plans[i]
-		if p.Enabled && p.destination != plans[0].destination {
+		if p.Enabled && !p.destination.EqualButForSecret(plans[0].destination) {
 			p.Enabled = false
 			p.problem = fmt.Sprintf("an etcd has one change log, and Plan %q stores it in another destination: "+
 				"use the same BackupClass, or enable the log on only one of the two Plans", plans[0].plan.Name)
@@ -218,7 +218,7 @@ func (p planSettings) rank(running *logstate.Assignment) int {
 	switch {
 	case !p.Enabled:
 		return rankDisabled
-	case running != nil && p.destination == running.Destination:
+	case running != nil && p.destination.EqualButForSecret(running.Destination):
 		return rankRunningDestination
 	default:
 		return rankNewDestination

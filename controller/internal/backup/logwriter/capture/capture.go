@@ -262,7 +262,9 @@ func (c *Capture) loadState(ctx context.Context) error {
 	assignment := *c.state.Assignment
 	c.assignment = &assignment
 	if open := c.state.Logs.Open; open != nil {
-		c.log = newBuffer(*open, c.Budget)
+		continued := *open
+		continued.Destination = assignment.Destination // The Secret may have another name by now.
+		c.log = newBuffer(continued, c.Budget)
 	}
 	return nil
 }
