@@ -284,8 +284,8 @@ controller:
   # NAMESPACE/NAME of a Secret with the platform's S3 credentials, keys `accessKey` and `secretKey`. Jobs whose strategy reads them from `cozy-backups-creds`, as that of Cozystack's class `cozy-default` does, get a copy of that name in their namespace. **Anyone who can read Secrets or create Pods in such a namespace gets these credentials, and with them the backups of all tenants** ([details](../../docs/concepts/security.md#shared-s3-credentials)). Leave it empty where Cozystack's backupstrategy-controller runs, which makes the same copies.
   # @schema {"pattern": "^([a-z0-9][-a-z0-9]*/[a-z0-9][-a-z0-9.]*)?$"}
   credentialsSource: ""
-  # NAMESPACE/NAME of a Secret with the S3 credentials of a bucket for etcds only, keys `accessKey` and `secretKey`. If a strategy names the Secret `cozy-etcd-bucket-creds`, namespaces that have an etcd or restore one get a copy of that name. **All of them share this key** ([details](../../docs/concepts/security.md#shared-s3-credentials)).
-  # @schema {"pattern": "^([a-z0-9][-a-z0-9]*/[a-z0-9][-a-z0-9.]*)?$"}
+  # NAMESPACE/NAME of a Secret with the S3 credentials of a bucket for etcds only, keys `accessKey` and `secretKey`. If a strategy names the Secret `cozy-etcd-bucket-creds`, namespaces that have an etcd or restore one get a copy of that name. `{namespace}` stands for that namespace, so `cozy-etcd-system/etcd-bucket-{namespace}` gives each its own key. **Without it, all of them share one key** ([details](../../docs/concepts/security.md#shared-s3-credentials)).
+  # @schema {"pattern": "^(([a-z0-9]|[{]namespace[}])([-a-z0-9]|[{]namespace[}])*/([a-z0-9]|[{]namespace[}])([-a-z0-9.]|[{]namespace[}])*)?$"}
   dedicatedCredentialsSource: ""
   # Add the DNS name that backups need to the Certificate `etcd-server`, which Cozystack's etcd chart omits, and wait until the members
   # serve it. If disabled, the BackupJob fails with that cause.

@@ -1,4 +1,4 @@
-# One backup with Cozystack's default class, which uses the platform's bucket and credentials.
+# One backup with the class of package.yaml.
 apiVersion: backups.cozystack.io/v1alpha1
 kind: BackupJob
 metadata:
@@ -8,4 +8,4 @@ spec:
     apiGroup: apps.cozystack.io
     kind: Etcd
     name: etcd
-  backupClassName: cozy-default
+  backupClassName: cozy-etcd

@@ -1,13 +1,4 @@
-# A bucket that holds only etcd backups. Apply this file after the package, which creates the namespace.
-apiVersion: v1
-kind: Secret
-metadata:
-  name: etcd-bucket
-  namespace: cozy-etcd-system
-stringData:
-  accessKey: replace-me
-  secretKey: replace-me
----
+# The strategy of a bucket that holds only etcd backups. Fill it in, and apply it before the package.
 apiVersion: strategy.backups.cozystack.io/v1alpha1
 kind: Etcd
 metadata:
@@ -18,11 +9,11 @@ spec:
       s3:
         endpoint: https://s3.example.com
         bucket: etcd-backups
-        # Give each cluster that uses this bucket another first folder.
+        # Give each cluster that uses this bucket another first folder. Each owner's S3 key is limited to the second.
         key: "production/{{ .Application.metadata.namespace }}/{{ .Application.metadata.name }}/"
         region: us-east-1
         forcePathStyle: true
-        # The controller copies the Secret of controller.dedicatedCredentialsSource under this name, and overwrites older copies.
+        # The controller copies each owner's Secret of controller.dedicatedCredentialsSource under this name, and overwrites older copies.
         # A strategy with other credentials, such as that of a rehearsal, needs another name.
         credentialsSecretRef:
           name: cozy-etcd-bucket-creds

@@ -1,5 +1,5 @@
 # The controller and its BackupClass as a Cozystack package. A release has this file as cozystack-package.yaml, with its registry and
-# version filled in.
+# version filled in. Apply dedicated-bucket.yaml first. See docs/guides/cozystack.md.
 apiVersion: source.toolkit.fluxcd.io/v1
 kind: OCIRepository
 metadata:
@@ -33,7 +33,7 @@ spec:
       dependsOn:
         - cozystack.etcd-operator
         - cozystack.backup-controller # the backup CRDs, and Plans
-        - cozystack.backupstrategy-controller # the strategy cozy-default-etcd, its CRD and its credentials
+        - cozystack.backupstrategy-controller # the CRD of strategies
         - cozystack.prometheus-operator-crds # ServiceMonitor and PrometheusRule
         - cozystack.grafana-operator # GrafanaDashboard
       components:
@@ -57,10 +57,11 @@ spec:
         controller:
           plans: false # Cozystack's backup-controller creates the BackupJobs of Plans
           operatorDeployment: cozy-etcd-operator/etcd-operator-controller-manager # no restore deletes an etcd while it is down
-          # Cozystack copies these to a tenant only for a job, but a change log needs them before the first one.
-          credentialsSource: tenant-root/bucket-cozy-backups-system-credentials
+          # Each namespace with an etcd has its own S3 key. Create such a Secret for each of them.
+          dedicatedCredentialsSource: cozy-etcd-system/etcd-bucket-{namespace}
         backupClass:
           enabled: true
+          strategy: etcd-dedicated # from dedicated-bucket.yaml
           parameters:
             changeLog.enabled: "true"
             retention.maxAge: 14d

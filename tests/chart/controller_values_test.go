@@ -77,6 +77,24 @@ func TestControllerWarnsOfSharedCredentials(t *testing.T) {
 	require.NotContains(t, release.Info.Notes, warning)
 }
 
+func TestControllerTakesOneKeyForEachOwner(t *testing.T) {
+	render := func(source string) (string, error) {
+		release, err := Render(Request{Chart: "charts/etcd-controller", Values: noCRDs + "controller:\n  dedicatedCredentialsSource: " + source})
+		if err != nil {
+			return "", err
+		}
+		return release.Manifest + release.Info.Notes, nil
+	}
+	out, err := render("system/bucket-{namespace}")
+	require.NoError(t, err)
+	require.Contains(t, out, "--dedicated-credentials-source=system/bucket-{namespace}\n")
+	require.Contains(t, out, "create Secret system/bucket-{namespace}")
+	require.NotContains(t, out, "not isolated")
+
+	_, err = render("system/bucket-{tenant}")
+	require.ErrorContains(t, err, "dedicatedCredentialsSource")
+}
+
 func TestNotesSayThatAGlobalRegistryIsIgnored(t *testing.T) {
 	const values = "global: {imageRegistry: registry.example.com}"
 	for _, chart := range []string{"charts/etcd-controller", "charts/etcd"} {

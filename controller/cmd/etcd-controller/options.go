@@ -84,7 +84,8 @@ func (o *options) register(fs *flag.FlagSet) {
 		parseNamespacedName(&o.credentials))
 	fs.Func("dedicated-credentials-source",
 		"`NAMESPACE/NAME` of the Secret with the S3 credentials of a bucket for etcds only; it is copied to "+
-			credentials.DedicatedSecretName+" in namespaces that have an etcd or restore one (default: no copies)",
+			credentials.DedicatedSecretName+" in namespaces that have an etcd or restore one; {namespace} in it stands "+
+			"for that namespace, so that each has its own key (default: no copies)",
 		parseNamespacedName(&o.dedicatedSource))
 	fs.Func("store-ca-bundle", "PEM `file` with private CAs of the stores that strategies name; "+
 		"an admission policy of charts/etcd-controller gives them to the etcd-operator's Pods (default: none)",

@@ -85,6 +85,8 @@ type Etcd struct {
 	backups backupSummary
 	// restoreTarget is the cluster that a Backup has to fit. It is nil without an EtcdCluster.
 	restoreTarget *artifact.Target
+	// credentialsProblem says why the last backup had no usable credentials. It is empty after a later Backup.
+	credentialsProblem string
 	// protectionHidden means that the user may not list Backups or Plans.
 	protectionHidden bool
 	// newestAwaitingCopy is the name of the newest Backup that waits for its off-site copy.

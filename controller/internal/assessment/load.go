@@ -213,8 +213,8 @@ func (l *loader) conclude(healthKnown, protectionKnown bool) []*Etcd {
 
 		e.concludeOperations()
 		e.concludeHealth()
-		e.concludeProtection(protectionKnown)
 		e.concludeFailedBackup(l.lastFailures[key])
+		e.concludeProtection(protectionKnown)
 		e.Attention = e.problems()
 	}
 	return slices.Collect(maps.Values(l.etcds))

@@ -69,9 +69,9 @@ func (e *Etcd) needsScheduledBackups() bool {
 	return e.Health != protectionv1alpha1.ScaledToZero
 }
 
-// concludeProtection sets the protection, and must run after concludeHealth. listed means that both the Backups and the
-// Plans could be listed. It also sets the next run and the state of the change log. The cases of the switch are ordered
-// by priority.
+// concludeProtection sets the protection, and must run after concludeHealth and concludeFailedBackup. listed means that
+// both the Backups and the Plans could be listed. It also sets the next run and the state of the change log. The cases
+// of the switch are ordered by priority.
 func (e *Etcd) concludeProtection(listed bool) {
 	e.protectionHidden = !listed
 	e.concludeNextRun()
@@ -88,6 +88,8 @@ func (e *Etcd) concludeProtection(listed bool) {
 	case e.needsScheduledBackups() && len(e.Plans) == 0:
 		e.Protection = protectionv1alpha1.NoPlan
 	case e.needsScheduledBackups() && e.NextRun == nil:
+		e.Protection = protectionv1alpha1.PlanNotReady
+	case e.credentialsProblem != "":
 		e.Protection = protectionv1alpha1.PlanNotReady
 	case overdue:
 		e.Protection = protectionv1alpha1.Overdue
@@ -122,6 +124,7 @@ func (e *Etcd) backupProblems() []problem {
 	return slices.Concat(
 		e.earlierLineageProblems(),
 		e.versionProblems(),
+		e.credentialsProblems(),
 		e.protectionProblems(),
 		e.planProblems(),
 		e.snapshotProblems(),

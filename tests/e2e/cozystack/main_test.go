@@ -37,6 +37,7 @@ func TestAlongsideTheBuiltInDriver(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(e.Stop)
 	tenant := install(t, e)
+	requireOwnerNeedsItsKey(t, tenant)
 	requireBacksUp(t, tenant)
 	requireOtherKindsIgnored(t, tenant)
 	requireRestores(t, tenant)

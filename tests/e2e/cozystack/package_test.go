@@ -2,6 +2,7 @@ package cozystack
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
@@ -28,6 +29,7 @@ func installPackage(t *testing.T, e *cozystack.Platform) {
 	ctx := t.Context()
 	root, err := env.Root()
 	require.NoError(t, err)
+	provideBucket(t, e, root)
 	packaged, err := harness.Example(root, "cozystack", "package.yaml")
 	require.NoError(t, err)
 	source := packaged[1]
@@ -68,6 +70,35 @@ func installPackage(t *testing.T, e *cozystack.Platform) {
 	}
 	require.NoError(t, e.Client.Get(ctx, client.ObjectKey{Name: packageClass + "-shared"}, class))
 	require.Equal(t, "true", class.Spec.Strategies[0].Parameters["descendants.enabled"])
+}
+
+// provideBucket applies the strategy of the dedicated bucket, with the environment's store filled in.
+func provideBucket(t *testing.T, e *cozystack.Platform, root string) {
+	t.Helper()
+	objects, err := harness.Example(root, "cozystack", "dedicated-bucket.yaml")
+	require.NoError(t, err)
+	for field, value := range map[string]string{"endpoint": e.S3.Endpoint, "bucket": e.S3.Bucket} {
+		require.NoError(t, unstructured.SetNestedField(objects[0].Object, value, "spec", "template", "destination", "s3", field))
+	}
+	require.NoError(t, e.Client.Create(t.Context(), objects[0]))
+}
+
+// requireOwnerNeedsItsKey checks that a tenant is not backed up with another's key, and then gives it its own.
+func requireOwnerNeedsItsKey(t *testing.T, tenant *harness.Tenant) {
+	t.Helper()
+	ctx := t.Context()
+	key := &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "cozy-etcd-system", Name: "etcd-bucket-" + tenant.Namespace},
+		StringData: map[string]string{"accessKey": tenant.S3.AccessKey, "secretKey": tenant.S3.SecretKey},
+	}
+	job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: "without-a-key"}}
+	job.Spec.BackupClassName = packageClass
+	job.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: "Etcd", Name: "etcd"}
+	require.NoError(t, tenant.Client.Create(ctx, job))
+	_, err := tenant.AwaitBackup(ctx, job.Name, time.Minute)
+	require.ErrorContains(t, err, "create Secret cozy-etcd-system/"+key.Name)
+
+	require.NoError(t, tenant.Client.Create(ctx, key))
 }
 
 // requireBuiltInDriverServes checks that the built-in driver starts etcd jobs while the chart is installed, but its controller does not

@@ -16,6 +16,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
@@ -56,7 +57,8 @@ type Copier struct {
 	Reader client.Reader
 	// Source is the administrator's Secret that is copied as SecretName.
 	Source types.NamespacedName
-	// DedicatedSource is the administrator's Secret that is copied as DedicatedSecretName.
+	// DedicatedSource is the administrator's Secret that is copied as DedicatedSecretName. It may name one for each
+	// namespace: see SourceFor.
 	DedicatedSource types.NamespacedName
 }
 
@@ -73,6 +75,11 @@ func LabelsOfCopy(name string) map[string]string {
 	}
 }
 
+// IsCopy reports whether the controller refreshes a Secret, as opposed to one that a user has created.
+func IsCopy(secret *corev1.Secret) bool {
+	return LabelsOfCopy(secret.Name) != nil && hasLabelsOfCopy(secret, secret.Name)
+}
+
 func hasLabelsOfCopy(secret *corev1.Secret, name string) bool {
 	return labels.SelectorFromSet(LabelsOfCopy(name)).Matches(labels.Set(secret.Labels))
 }
@@ -80,7 +87,7 @@ func hasLabelsOfCopy(secret *corev1.Secret, name string) bool {
 // Describe names a Secret in a message about rejected credentials. For the dedicated bucket's copy, it also names the
 // source, because a correction of the copy would be overwritten.
 func Describe(secret *corev1.Secret) string {
-	if secret.Name == DedicatedSecretName && hasLabelsOfCopy(secret, secret.Name) {
+	if secret.Name == DedicatedSecretName && IsCopy(secret) {
 		return fmt.Sprintf("Secret %q, a copy of controller.dedicatedCredentialsSource", secret.Name)
 	}
 	return fmt.Sprintf("Secret %q", secret.Name)
@@ -157,14 +164,12 @@ func (c *Copier) RefreshSecret(
 		return nil
 	}
 
-	if err := c.writeCopy(ctx, reader, existing, to); err != nil {
-		err = fmt.Errorf("copy Secret %s to %s/%s: %w", c.sourceOf(name), existing.Namespace, name, err)
-		if !exists {
-			return err
-		}
+	err := c.writeCopy(ctx, reader, existing, to)
+	if err != nil && exists {
 		log.FromContext(ctx).Error(err, "cannot refresh the S3 credentials in a namespace")
+		return nil
 	}
-	return nil
+	return err
 }
 
 // providesSecretFor reports whether copying is configured, and the destination takes its credentials from the copy.
@@ -190,13 +195,22 @@ func (c *Copier) writeCopy(
 	ctx context.Context, reader client.Reader, existing *corev1.Secret, to backupstrategy.Destination,
 ) error {
 	name := to.CredentialsSecretName
+	sourceName := SourceFor(c.sourceOf(name), existing.Namespace)
+	failed := func(err error) error {
+		return fmt.Errorf("copy Secret %s to %s/%s: %w", sourceName, existing.Namespace, name, err)
+	}
+
 	source := &corev1.Secret{}
-	if err := reader.Get(ctx, c.sourceOf(name), source); err != nil {
-		return err
+	err := reader.Get(ctx, sourceName, source)
+	if apierrors.IsNotFound(err) && IsPerOwner(c.sourceOf(name)) {
+		return OwnerHasNoKey(sourceName)
+	}
+	if err != nil {
+		return failed(err)
 	}
 	data, err := secretData(source.Data, to)
 	if err != nil {
-		return err
+		return failed(err)
 	}
 	if maps.EqualFunc(data, existing.Data, bytes.Equal) {
 		return nil
@@ -208,7 +222,7 @@ func (c *Copier) writeCopy(
 		WithType(corev1.SecretTypeOpaque).
 		WithData(data)
 	if err := c.Client.Apply(ctx, wanted, client.FieldOwner(fieldManager), client.ForceOwnership); err != nil {
-		return err
+		return failed(err)
 	}
 
 	existing.ResourceVersion = *wanted.ResourceVersion

@@ -83,3 +83,28 @@ func TestDedicatedCredentials(t *testing.T) {
 		require.Equal(t, withKey("rotated"), copyIn(t, namespace))
 	})
 }
+
+func TestOwnersShareNoKey(t *testing.T) {
+	ctx := t.Context()
+	copier, c := newCopier(t)
+	system := controlPlane.Namespace(t)
+	copier.DedicatedSource = client.ObjectKey{Namespace: system, Name: "bucket-{namespace}"}
+	dedicated := backupstrategy.Destination{CredentialsSecretName: DedicatedSecretName}
+	owners := []string{controlPlane.Namespace(t), controlPlane.Namespace(t)}
+	for _, owner := range owners {
+		require.NoError(t, c.Create(ctx, &corev1.Secret{
+			ObjectMeta: metav1.ObjectMeta{Namespace: system, Name: "bucket-" + owner},
+			StringData: map[string]string{"accessKey": owner, "secretKey": "secret"},
+		}))
+	}
+
+	for _, owner := range owners {
+		require.NoError(t, copier.RefreshForRestore(ctx, owner, dedicated))
+		secret := &corev1.Secret{}
+		require.NoError(t, c.Get(ctx, client.ObjectKey{Namespace: owner, Name: DedicatedSecretName}, secret))
+		require.Equal(t, owner, string(secret.Data["AWS_ACCESS_KEY_ID"]))
+	}
+
+	newcomer := controlPlane.Namespace(t)
+	require.ErrorContains(t, copier.RefreshForRestore(ctx, newcomer, dedicated), "create Secret "+system+"/bucket-"+newcomer)
+}

@@ -41,6 +41,9 @@ func connect(ctx context.Context, env *command.Env, o *planning.Options) (*sessi
 
 	s.PrimaryStore = s.openPrimaryStore
 
+	if s.DedicatedSource, err = check.DedicatedSource(ctx, c); err != nil {
+		return nil, err
+	}
 	if err := s.loadStagingCredentials(ctx); err != nil {
 		return nil, err
 	}
@@ -137,6 +140,9 @@ func (s *session) openPrimaryStore(
 		endpoint = s.ForwardedEndpoint()
 	}
 	holders := append(tenancy.Ancestors(namespace), namespace)
+	if s.HasKeyPerOwner(object.CredentialsSecretName) {
+		holders = []string{namespace}
+	}
 	if s.Credentials != "" && object.Bucket == staging.Bucket {
 		holders = nil
 	}
@@ -151,8 +157,8 @@ func (s *session) openPrimaryStore(
 	}
 	creds, err := importer.EnvironmentCredentials()
 	if err != nil {
-		return nil, fmt.Errorf("no Secret %s has its credentials: pass them with --credentials NAMESPACE/NAME",
-			object.CredentialsSecretName)
+		return nil, fmt.Errorf("no Secret %s has its credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, "+
+			"or pass them with --credentials NAMESPACE/NAME", object.CredentialsSecretName)
 	}
 	return s.Store(object.Folder(), endpoint, creds), nil
 }

@@ -100,3 +100,35 @@ func TestARehearsalFromABucketNeedsItsCredentialsInAdvance(t *testing.T) {
 		require.NoError(t, plan(""))
 	}
 }
+
+func TestRecoverNamesTheMissingKeyOfAnOwnerAndChangesNothing(t *testing.T) {
+	f, s := sessionWithDedicatedBucket(t)
+	s.DedicatedSource = client.ObjectKey{Namespace: "system", Name: "bucket-{namespace}"}
+	s.Credentials = ""
+	s.StagingCredentials = importer.Credentials{}
+
+	etcds, err := s.Plan(t.Context())
+	require.NoError(t, err)
+	require.ErrorContains(t, etcds[0].Refusal, "create Secret system/bucket-a")
+	require.Error(t, s.run(t.Context()))
+	require.Empty(t, f.names(&backupsv1alpha1.BackupList{}))
+	require.Empty(t, f.names(&backupsv1alpha1.RestoreJobList{}))
+
+	require.NoError(t, f.Create(t.Context(), &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "system", Name: "bucket-a"},
+		Data:       map[string][]byte{"accessKey": []byte("a"), "secretKey": []byte("secret")},
+	}))
+	require.NoError(t, s.run(t.Context()))
+	require.Len(t, f.names(&backupsv1alpha1.RestoreJobList{}), 1)
+}
+
+func TestRecoverCopiesNoSharedKeyToOwnersWithTheirOwn(t *testing.T) {
+	f, s := sessionWithDedicatedBucket(t)
+	s.DedicatedSource = client.ObjectKey{Namespace: "system", Name: "bucket-{namespace}"}
+
+	etcds, err := s.Plan(t.Context())
+	require.NoError(t, err)
+	require.ErrorContains(t, etcds[0].Refusal, "leave out --credentials")
+	require.Error(t, s.run(t.Context()))
+	require.NotContains(t, f.names(&corev1.SecretList{}), "a/"+credentials.DedicatedSecretName)
+}

@@ -154,6 +154,42 @@ func TestTheFleetIncludesAnEtcdWithoutAnEtcdProtection(t *testing.T) {
 	}
 }
 
+func TestAnEtcdWhosePlanLacksItsS3KeyIsNotProtected(t *testing.T) {
+	const cause = "an administrator must create Secret system/bucket-a"
+	assess := func(edit func(*fleettest.Tenant, *backupsv1alpha1.BackupJob)) *fleet.Etcd {
+		a := fleettest.NewTenant("a")
+		job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "tonight"}}
+		job.CreationTimestamp.Time = fleettest.Now.Add(-time.Minute)
+		job.Spec.ApplicationRef = a.Plan.Spec.ApplicationRef
+		job.Spec.BackupClassName = a.Plan.Spec.BackupClassName
+		job.Status.Phase = backupsv1alpha1.BackupJobFailed
+		job.Status.Conditions = []metav1.Condition{{
+			Type: backupsv1alpha1.ConditionReady, Reason: backupsv1alpha1.ReasonCredentialsSecretInvalid, Message: cause,
+		}}
+		edit(a, job)
+		a.Others = append(a.Others, job)
+		cluster := fleettest.Builder().WithObjects(stored(t, a, time.Second)...).Build()
+		etcds, err := fleettest.Source(cluster).Stored(t.Context(), "")
+		require.NoError(t, err)
+		require.Len(t, etcds, 1)
+		return etcds[0]
+	}
+
+	e := assess(func(*fleettest.Tenant, *backupsv1alpha1.BackupJob) {})
+	require.Equal(t, protectionv1alpha1.PlanNotReady, e.Protection)
+	require.Contains(t, e.Attention[0].Message, cause)
+
+	e = assess(func(a *fleettest.Tenant, _ *backupsv1alpha1.BackupJob) { a.Backup, a.Plan = nil, nil })
+	require.Equal(t, protectionv1alpha1.NoBackup, e.Protection)
+	require.Contains(t, e.Attention[0].Message, cause)
+
+	e = assess(func(_ *fleettest.Tenant, job *backupsv1alpha1.BackupJob) { job.Spec.BackupClassName = "other" })
+	require.Equal(t, protectionv1alpha1.Protected, e.Protection, "the Plan has other credentials")
+
+	e = assess(func(a *fleettest.Tenant, _ *backupsv1alpha1.BackupJob) { a.Backup.Spec.TakenAt.Time = fleettest.Now })
+	require.Equal(t, protectionv1alpha1.Protected, e.Protection, "a Backup was taken since")
+}
+
 func TestAFailedBackupShowsInTheOverviewAndTheEtcdProtection(t *testing.T) {
 	a := fleettest.NewTenant("a")
 	job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "tonight"}}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
 // observeCredentials checks the Secret with the S3 credentials. If the platform provides that Secret, it first copies
@@ -26,6 +27,9 @@ func (r *Reconciler) observeCredentials(ctx context.Context, job *backupsv1alpha
 	}
 	if err := r.Credentials.RefreshSecret(ctx, o.secrets, secret, o.destination); err != nil {
 		facts.Message = err.Error()
+		if fault.ClassOf(err) == fault.Terminal {
+			facts.State = CredentialsInvalid
+		}
 		return nil //nolint:nilerr // reported in the status
 	}
 	// Get fills secret if it exists, and RefreshSecret fills it when it writes the copy.

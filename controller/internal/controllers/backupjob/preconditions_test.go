@@ -374,3 +374,22 @@ func TestAServerCertificateThatTheSnapshotJobRefuses(t *testing.T) {
 	require.Contains(t, j.Status.Message, `Secret "server"`)
 	require.Empty(t, s.snapshots())
 }
+
+func TestEachOwnerGetsItsOwnKeyAndAJobFailsWithoutIt(t *testing.T) {
+	s := newFixture(t)
+	require.NoError(t, s.Patch(t.Context(), s.strategyObject(), client.RawPatch(types.MergePatchType,
+		[]byte(`{"spec":{"template":{"destination":{"s3":{"credentialsSecretRef":{"name":"`+credentials.DedicatedSecretName+`"}}}}}}`))))
+	source := types.NamespacedName{Namespace: s.namespace, Name: "bucket-{namespace}"}
+	s.r.Credentials = &credentials.Copier{Client: s, Reader: s, DedicatedSource: source}
+	s.create(platformSecret(types.NamespacedName{Namespace: s.namespace, Name: "bucket-neighbour"}))
+	own := types.NamespacedName{Namespace: s.namespace, Name: "bucket-" + s.namespace}
+
+	without := s.job("without")
+	s.converge(without)
+	s.requireFailed(without, backupsv1alpha1.ReasonCredentialsSecretInvalid, "create Secret "+own.String())
+
+	s.create(platformSecret(own))
+	with := s.job("with")
+	s.converge(with)
+	require.NotEmpty(t, s.snapshot(with).Name)
+}

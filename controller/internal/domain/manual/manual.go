@@ -19,6 +19,7 @@ const (
 	DecryptCopy          = Base + "docs/guides/mirror.md#without-cozy-etcd"
 	FenceMissing         = Base + "docs/guides/troubleshooting.md#fencemissing"
 	FreshCozystack       = Base + "docs/guides/cozystack.md#what-a-fresh-cozystack-lacks"
+	PlatformBucket       = Base + "docs/guides/cozystack.md#use-the-platforms-bucket-instead"
 	PreviousPolicies     = Base + "docs/reference/version-notes.md#policies-of-earlier-versions"
 	QuorumLost           = Base + "docs/guides/incidents.md#quorum-lost"
 	Reasons              = Base + "docs/reference/reasons.md"

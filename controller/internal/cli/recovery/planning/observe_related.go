@@ -34,6 +34,8 @@ type relatedObjects struct {
 	// hasStagingSecret means that its namespace has the S3 credentials that stagingStrategy names.
 	hasStagingSecret bool
 	stagingStrategy  string
+	// ownKeyErr says why its namespace would not get an S3 key of its own, although the controller gives one to each.
+	ownKeyErr error
 
 	// These are read only for --full. liveNamespaces has those of the stored namespaces and their ancestors that exist.
 	liveNamespaces map[string]metav1.ObjectMeta

@@ -40,6 +40,8 @@ type Planner struct {
 	Staging importer.Destinations
 	// StagingCredentials are the S3 credentials of --credentials, if that is set.
 	StagingCredentials importer.Credentials
+	// DedicatedSource is the controller's source of the dedicated bucket's credentials, if it is known to have one.
+	DedicatedSource client.ObjectKey
 	// CountKeys asks a running etcd for its number of keys.
 	CountKeys func(context.Context, client.ObjectKey) (int64, error)
 	// NeverWritten reports whether a running etcd has shown that it was never written to.

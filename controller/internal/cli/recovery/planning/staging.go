@@ -53,13 +53,48 @@ func (p *Planner) redirectToStaging(t *EtcdPlan) error {
 
 func (p *Planner) observeCredentials(ctx context.Context, t *EtcdPlan) error {
 	t.stagingStrategy = p.Staging.Strategy.Name
-	if !p.needsStagingSecret(t) {
+	t.ownKeyErr = nil
+	if t.Resumed() {
 		return nil
 	}
 	secret := client.ObjectKey{Namespace: t.Name.Namespace, Name: t.Snapshot.Object().CredentialsSecretName}
+	hasOwnKey := p.HasKeyPerOwner(secret.Name)
+	if !p.needsStagingSecret(t) && !hasOwnKey {
+		return nil
+	}
 	var err error
 	t.hasStagingSecret, err = p.GetIfExists(ctx, secret, &corev1.Secret{})
+	if err == nil && hasOwnKey && !t.hasStagingSecret {
+		t.ownKeyErr = p.checkOwnKey(ctx, secret.Namespace)
+	}
 	return err
+}
+
+// HasKeyPerOwner reports whether the controller fills the Secret of this name with another key in each namespace.
+func (p *Planner) HasKeyPerOwner(secretName string) bool {
+	return secretName == credentials.DedicatedSecretName && credentials.IsPerOwner(p.DedicatedSource)
+}
+
+// checkOwnKey checks that the controller can give a namespace its own key, and that this run gives it no other key.
+func (p *Planner) checkOwnKey(ctx context.Context, namespace string) error {
+	name := credentials.SourceFor(p.DedicatedSource, namespace)
+	if p.Credentials != "" {
+		return fmt.Errorf("its S3 key comes from Secret %s, so leave out --credentials, which would give one key to "+
+			"all namespaces. A bucket is then read with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", name)
+	}
+
+	source := &corev1.Secret{}
+	exists, err := p.GetIfExists(ctx, name, source)
+	if err == nil && !exists {
+		return credentials.OwnerHasNoKey(name)
+	}
+	if err == nil {
+		err = credentials.ValidateSource(source.Data)
+	}
+	if err != nil {
+		return fmt.Errorf("Secret %s with its S3 key: %w", name, err)
+	}
+	return nil
 }
 
 // isSharedSecret reports whether Cozystack, the controller or a restore copies a Secret into the namespace.
@@ -81,6 +116,9 @@ func (o *Options) needsStagingSecret(t *EtcdPlan) bool {
 func (o *Options) checkCredentials(t *EtcdPlan) error {
 	if t.Resumed() {
 		return nil
+	}
+	if t.ownKeyErr != nil {
+		return t.ownKeyErr
 	}
 	name := t.Snapshot.Object().CredentialsSecretName
 	shared := isSharedSecret(name)
