@@ -101,12 +101,13 @@ func (e *Etcd) adviseRestore(p *problem, n *newestState) {
 	// The BackupClass may default to Live, which needs a running etcd and does not continue the lineage.
 	p.Command = append(p.Command, "--method", "Replace")
 
-	// Without a safety snapshot, only the volumes have the latest writes. If no check knows whether they can be kept,
-	// the command asks for it, because a refusal loses nothing.
+	// Without a safety snapshot, the restore keeps the old volumes. It gives them up only if a check has shown that
+	// they cannot be kept, because a refusal loses nothing.
 	noSafetySnapshot := e.bootstrapped && e.ReadyMembers < quorum.Of(e.Replicas)
 	refused := e.evidence.Stored != nil && e.evidence.Stored.KeepOldVolumesRefused
-	if noSafetySnapshot && !refused {
-		p.Command = append(p.Command, "--keep-old-volumes", "72h")
+	if noSafetySnapshot && refused {
+		p.Message += " The old volume cannot be kept, so this command deletes any data that are still on it."
+		p.Command = append(p.Command, "--safety-snapshot=false")
 	}
 }
 

@@ -44,6 +44,10 @@ func (r *restoration) describeRestore(findings *report.Report) string {
 
 // whyIrreversible says why no restore can undo this one. It is empty if a safety snapshot is expected.
 func (r *restoration) whyIrreversible(findings *report.Report) string {
+	if findings != nil && findings.NoSafetySnapshot != nil {
+		return findings.NoSafetySnapshot.String()
+	}
+
 	currentDataUnreadable := findings != nil && findings.Live.Error != ""
 	consequence := "this cannot be undone."
 	if r.jobOptions[restoreflags.KeepOldVolumes] != nil {

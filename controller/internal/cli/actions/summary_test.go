@@ -232,6 +232,21 @@ func TestTheSummaryOfAReplaceNamesItsRisks(t *testing.T) {
 	require.Regexp(t, "Warning: .* only the old volumes keep the current data", output)
 }
 
+func TestThePromptSaysThatThereIsNoSafetySnapshotAndWhatIsKept(t *testing.T) {
+	for _, redirected := range []bool{false, true} {
+		restore := plainUndelete()
+		restore.redirected = redirected
+		restore.findings.Scope = nil
+		restore.findings.Live.Error = "no member answers"
+		restore.findings.NoSafetySnapshot = &report.NoSafetySnapshot{Cause: "no quorum", KeptVolumes: 3, KeptSeconds: 259200}
+
+		output := restore.run(t, "restore earlier")
+
+		require.Regexp(t, "(?s)This restores.*No safety snapshot is taken: no quorum.* 3 old volumes for 72h", output)
+		require.NotContains(t, output, "cannot be undone")
+	}
+}
+
 func TestTheSummaryNamesALaterStateWithoutItsCommand(t *testing.T) {
 	restore := plainUndelete()
 	restore.findings.Later = &report.LaterState{Time: beforeDeletion, Command: []string{"restore", "b", "--to=latest"}}

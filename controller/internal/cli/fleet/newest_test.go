@@ -107,14 +107,12 @@ func TestAdviceToRestoreALostEtcdNamesItsNewestState(t *testing.T) {
 				lose(a)
 
 				var advice string
-				want := c.want
 				if loss == "volume lost" {
-					want = strings.Replace(want, " -n a", " --keep-old-volumes 72h -n a", 1)
 					advice = problemsAfter(t, a, protectionv1alpha1.HealthCheck{Result: protectionv1alpha1.CheckNoQuorum})
 				} else {
 					advice = adviceFor(t, a)
 				}
-				require.Contains(t, advice, want)
+				require.Contains(t, advice, c.want)
 				require.NotContains(t, advice, "backup --wait")
 			})
 		}

@@ -78,6 +78,7 @@ var offeredRestoreFlags = []string{
 	"allow-other-minor",
 	"allow-unknown-encryption-keys",
 	"include-control-planes",
+	"safety-snapshot",
 	"skip-download-check",
 }
 

@@ -20,7 +20,7 @@ import (
 func TestStatusBeginsWithTheLastTermination(t *testing.T) {
 	const (
 		memory  = `^etcd was OOM-killed in m\. .*resources.memory.*allowDowntime: true.*\n`
-		restore = `.*restore last-night --method Replace --keep-old-volumes 72h`
+		restore = `.*restore last-night --method Replace -n a`
 	)
 	waiting := corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}}
 	restarted := corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: metav1.NewTime(fleettest.Now)}}

@@ -72,10 +72,10 @@ func TestTheAdvisedRestoreKeepsTheVolumeUnlessThatIsRefused(t *testing.T) {
 		dryRun      error
 		want        string
 	}{
-		"accepted":        {"example.com/csi", nil, restore + " --keep-old-volumes 72h"},
-		"unknown":         {"example.com/csi", errors.New("timeout"), restore + " --keep-old-volumes 72h"},
-		"a policy":        {"example.com/csi", denial, restore},
-		"no spare volume": {preflight.NoProvisioner, nil, restore},
+		"accepted":        {"example.com/csi", nil, restore},
+		"unknown":         {"example.com/csi", errors.New("timeout"), restore},
+		"a policy":        {"example.com/csi", denial, restore + " --safety-snapshot=false"},
+		"no spare volume": {preflight.NoProvisioner, nil, restore + " --safety-snapshot=false"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := onlyMemberDown(t, c.provisioner)
@@ -90,6 +90,7 @@ func TestTheAdvisedRestoreKeepsTheVolumeUnlessThatIsRefused(t *testing.T) {
 			p, _ := f.reconcile()
 			require.Len(t, p.Status.Attention, 2)
 			require.Equal(t, c.want, strings.Join(p.Status.Attention[1].Command, " "))
+			require.Equal(t, c.want != restore, strings.Contains(p.Status.Attention[1].Message, "cannot be kept"))
 		})
 	}
 }

@@ -3,6 +3,7 @@ package restorejob
 import (
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	appsv1 "k8s.io/api/apps/v1"
@@ -64,6 +65,7 @@ func TestAReplaceWithoutQuorumThatTheLastReleaseBeganFinishes(t *testing.T) {
 	f.finishTakenOver("True/Succeeded")
 
 	require.Empty(t, f.snapshots())
+	f.requireKeptFor(72*time.Hour, "restore-no-quorum-data-etcd-af900")
 	f.deleteNamespace()
 }
 

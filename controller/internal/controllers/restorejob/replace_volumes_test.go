@@ -1,6 +1,8 @@
 package restorejob
 
 import (
+	"context"
+	"slices"
 	"testing"
 	"time"
 
@@ -49,9 +51,26 @@ func (f *fixture) volume(name string) *corev1.PersistentVolume {
 	return pv
 }
 
+// volumeReader limits a sweep to the volumes of one test, since tests run in parallel.
+type volumeReader struct {
+	client.Reader
+	ns string
+}
+
+// List implements client.Reader.
+func (r volumeReader) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
+	err := r.Reader.List(ctx, list, opts...)
+	all := list.(*corev1.PersistentVolumeList)
+	all.Items = slices.DeleteFunc(all.Items, func(pv corev1.PersistentVolume) bool {
+		return pv.Spec.ClaimRef.Namespace != r.ns
+	})
+	return err
+}
+
 func (f *fixture) sweepVolumes(late time.Duration) {
 	f.t.Helper()
-	s := &volumes.Sweeper{Client: f.admin, Reader: f.admin, Now: func() time.Time { return time.Now().Add(late) }}
+	now := func() time.Time { return time.Now().Add(late) }
+	s := &volumes.Sweeper{Client: f.admin, Reader: volumeReader{f.admin, f.ns}, Now: now}
 	require.NoError(f.t, s.Sweep(f.t.Context()))
 }
 

@@ -2,6 +2,7 @@ package checkpoint
 
 import (
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -73,6 +74,18 @@ type Volume struct {
 	ClaimUID types.UID `json:"claimUID"`
 	// Policy is the reclaim policy that the volume had before the restore.
 	Policy string `json:"policy"`
+}
+
+// DefaultVolumeRetention is how long the previous cluster's volumes are retained if no safety snapshot can be taken.
+const DefaultVolumeRetention = 72 * time.Hour
+
+// VolumeRetention returns how long the previous cluster's volumes are retained, or 0 if they are not.
+func (cp *Checkpoint) VolumeRetention() time.Duration {
+	skippedSafety := cp.Safety != nil && !cp.Safety.Wanted()
+	if cp.KeepVolumesSeconds == 0 && skippedSafety {
+		return DefaultVolumeRetention
+	}
+	return time.Duration(cp.KeepVolumesSeconds) * time.Second
 }
 
 // bootstrapSnapshot is a snapshot that the recreated cluster can start from.

@@ -122,7 +122,7 @@ func TestEnoughStaticVolumesMustBeAvailable(t *testing.T) {
 			"1 would be available where 2 are needed")
 		require.NoError(t, check(false, a, b, bound("a", recycled), bound("b", retained), free))
 		require.NoError(t, check(false, a, b, bound("a", recycled), bound("b", recycled)))
-		require.ErrorContains(t, check(true, a, b, bound("a", recycled), bound("b", recycled)), "remove spec.options.keepOldVolumes")
+		require.ErrorContains(t, check(true, a, b, bound("a", recycled), bound("b", recycled)), "without spec.options.keepOldVolumes")
 		require.ErrorContains(t, check(false, a, bound("a", recycled), bound("c", recycled)), "1 would be available",
 			"the other volume is not a member's")
 		require.NoError(t, check(false, free), "no member exists, and one can start")

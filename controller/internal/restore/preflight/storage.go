@@ -117,7 +117,7 @@ func (c *Checks) checkStaticVolumes(
 	return fault.Terminalf(backupsv1alpha1.ReasonVolumesMissing,
 		"volumes of class %q are not provisioned dynamically, and %d would be available where %d are needed: "+
 			"those of the running members are retained; create more, or, if released volumes are cleaned up, "+
-			"have them reclaimed and remove spec.options.keepOldVolumes", class, available, needed)
+			"have them reclaimed, without spec.options.keepOldVolumes", class, available, needed)
 }
 
 func isBoundToAny(volume *corev1.PersistentVolume, claims []corev1.PersistentVolumeClaim) bool {

@@ -47,3 +47,12 @@ func TestAStoredReportKeepsItsObstacles(t *testing.T) {
 	require.Len(t, report.Obstacles, 1)
 	require.Equal(t, "QuotaTooSmall", report.Obstacles[0].Reason)
 }
+
+// Format 13 has added this field. Do not update the literal.
+func TestAStoredReportSaysWhatIsKeptWithoutASafetySnapshot(t *testing.T) {
+	const stored = `{"noSafetySnapshot": {"cause": "no quorum", "keptVolumes": 3, "keptSeconds": 259200}}`
+	var report Report
+	require.NoError(t, json.Unmarshal([]byte(stored), &report))
+
+	require.Equal(t, &NoSafetySnapshot{Cause: "no quorum", KeptVolumes: 3, KeptSeconds: 259200}, report.NoSafetySnapshot)
+}

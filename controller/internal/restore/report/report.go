@@ -72,6 +72,8 @@ type Report struct {
 	Obstacles []observed.Obstacle `json:"obstacles,omitempty"`
 	// CanKeepVolumes means that a Replace lacks the option keepOldVolumes, and would not be refused for it.
 	CanKeepVolumes bool `json:"canKeepVolumes,omitempty"`
+	// NoSafetySnapshot is set if a Replace that passes its checks expects to take no safety snapshot.
+	NoSafetySnapshot *NoSafetySnapshot `json:"noSafetySnapshot,omitempty"`
 	// APIServerRestart is absent until the restart has begun.
 	APIServerRestart *RestartSummary `json:"consumers,omitempty"`
 }

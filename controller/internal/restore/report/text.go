@@ -81,6 +81,9 @@ func (r Report) Text() string {
 	for _, warning := range r.Warnings {
 		line("Warning:   %s.", warning)
 	}
+	if r.NoSafetySnapshot != nil {
+		line("Warning:   %s", r.NoSafetySnapshot)
+	}
 	r.writeRecovery(line)
 	r.writeSnapshot(line)
 	r.writeLaterState(line)

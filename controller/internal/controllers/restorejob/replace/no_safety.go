@@ -7,6 +7,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
@@ -19,14 +20,17 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
-// skipSafety records that the restore continues without a safety snapshot. It refuses or waits instead if the members
-// are unready but still have all data. A user could easily bring such a cluster back, and the restore would destroy its
-// data.
+// skipSafety records that the restore continues without a safety snapshot, and so retains the old volumes. It refuses if
+// they cannot be retained. It also refuses or waits if the members are unready but still have all data, because a user
+// could easily bring such a cluster back.
 func skipSafety(ctx context.Context, rc *steps.Context) error {
 	if err := refuseFullDatabase(ctx, rc); err != nil {
 		return err
 	}
 	if err := awaitIntactMembers(ctx, rc); err != nil {
+		return err
+	}
+	if err := checkDefaultRetention(ctx, rc); err != nil {
 		return err
 	}
 
@@ -37,7 +41,7 @@ func skipSafety(ctx context.Context, rc *steps.Context) error {
 	return rc.SaveCheckpoint(ctx)
 }
 
-// checkSafetyPossible gives a dry run the refusal of a full database that skipSafety would give the restore.
+// checkSafetyPossible gives a dry run the refusals that skipSafety would give the restore at once.
 func checkSafetyPossible(ctx context.Context, rc *steps.Context) error {
 	if rc.Cluster == nil || rc.Checkpoint.SkipSafetySnapshot {
 		return nil
@@ -45,7 +49,45 @@ func checkSafetyPossible(ctx context.Context, rc *steps.Context) error {
 	if votes, err := rc.CountVoters(ctx); err != nil || votes.CanServe() {
 		return err
 	}
-	return refuseFullDatabase(ctx, rc)
+	if err := refuseFullDatabase(ctx, rc); err != nil {
+		return err
+	}
+	return checkDefaultRetention(ctx, rc)
+}
+
+// checkDefaultRetention checks that the old volumes can be retained in place of a safety snapshot. checkRecreation does
+// that for the option keepOldVolumes. It also finds the faults of the storage that no option gets past, so a job that
+// is refused already is not checked.
+func checkDefaultRetention(ctx context.Context, rc *steps.Context) error {
+	cp := rc.Checkpoint
+	if rc.Cluster == nil || cp.KeepVolumesSeconds > 0 || state.Refused(rc.State) {
+		return nil
+	}
+	return withDiscardAdvice(cp, checkCanKeepVolumes(ctx, rc))
+}
+
+// checkCanKeepVolumes returns a terminal error if the restore would be refused for retaining the old volumes.
+func checkCanKeepVolumes(ctx context.Context, rc *steps.Context) error {
+	cluster, err := recreatedCluster(rc)
+	if err != nil {
+		return err
+	}
+	checks := rc.Preflight()
+	if rc.Checkpoint.SkipAdmissionChecks {
+		checks = checks.WithoutDryRuns()
+	}
+	return checks.CheckKeepOldVolumes(ctx, cluster, rc.State.Now)
+}
+
+// withDiscardAdvice adds the way out to a refusal to retain volumes, unless the user has asked for that retention.
+func withDiscardAdvice(cp *checkpoint.Checkpoint, err error) error {
+	refused := fault.ClassOf(err) == fault.Terminal || apierrors.IsForbidden(err)
+	if !refused || cp.KeepVolumesSeconds > 0 {
+		return err
+	}
+	return fault.Terminalf(backupsv1alpha1.ReasonSafetySnapshotFailed,
+		"no safety snapshot can be taken without a quorum, and the old volumes cannot be kept: %w. "+
+			"To discard what the Backup does not have, set spec.options.safetySnapshot to false in a new RestoreJob", err)
 }
 
 func refuseFullDatabase(ctx context.Context, rc *steps.Context) error {

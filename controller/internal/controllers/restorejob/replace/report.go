@@ -12,13 +12,49 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 )
 
 func completeReport(ctx context.Context, rc *steps.Context, out *report.Report) error {
 	out.CanKeepVolumes = canKeepVolumes(ctx, rc)
+	if err := addNoSafetySnapshot(ctx, rc, out); err != nil {
+		return err
+	}
 	return addPastRestores(ctx, rc, out)
+}
+
+// addNoSafetySnapshot says if the restore will take no safety snapshot as things stand, and what it keeps instead.
+func addNoSafetySnapshot(ctx context.Context, rc *steps.Context, out *report.Report) (err error) {
+	if state.Refused(rc.State) {
+		return nil
+	}
+
+	expected := *rc.Checkpoint
+	cause := "spec.options.safetySnapshot is false"
+	if !expected.SkipSafetySnapshot {
+		current := rc.State
+		if rc.Cluster != nil {
+			if current.Quorum, err = rc.CountVoters(ctx); err != nil || current.Quorum.CanServe() {
+				return err
+			}
+		}
+		cause = steps.SafetySkipReason(current)
+		expected.Safety = &checkpoint.SafetySnapshot{Skipped: cause}
+	}
+
+	out.NoSafetySnapshot = &report.NoSafetySnapshot{Cause: cause}
+	if retention := expected.VolumeRetention(); retention > 0 && rc.Cluster != nil {
+		kept, err := memberVolumes(ctx, rc)
+		if err != nil {
+			return err
+		}
+		out.NoSafetySnapshot.KeptVolumes = len(kept)
+		out.NoSafetySnapshot.KeptSeconds = int64(retention.Seconds())
+	}
+	return nil
 }
 
 // canKeepVolumes reports whether the plugin may advise adding the option keepOldVolumes. In doubt it may, because a
@@ -27,11 +63,7 @@ func canKeepVolumes(ctx context.Context, rc *steps.Context) bool {
 	if rc.Cluster == nil || rc.Checkpoint.KeepVolumesSeconds > 0 {
 		return false
 	}
-	cluster, err := recreatedCluster(rc)
-	if err == nil {
-		err = rc.Preflight().CheckKeepOldVolumes(ctx, cluster, rc.State.Now)
-	}
-	return fault.ClassOf(err) != fault.Terminal
+	return fault.ClassOf(checkCanKeepVolumes(ctx, rc)) != fault.Terminal
 }
 
 // addPastRestores adds the downtimes of the application's earlier successful restores to the report.

@@ -22,7 +22,7 @@ const stopMembersTimeout = 5 * time.Second
 // their clients' watches to end, and for a peer to take over the leadership.
 func memberPodsToStop(ctx context.Context, rc *steps.Context) ([]*corev1.Pod, error) {
 	// Members whose volumes are kept shut down cleanly.
-	if rc.Checkpoint.KeepVolumesSeconds > 0 {
+	if rc.Checkpoint.VolumeRetention() > 0 {
 		return nil, nil
 	}
 	// A finalizer keeps the cluster and its members, so the operator would recreate their Pods.

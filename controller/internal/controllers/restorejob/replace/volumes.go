@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -20,7 +19,8 @@ import (
 
 // +kubebuilder:rbac:groups="",resources=persistentvolumes,verbs=get;list;patch
 
-// KeepVolumesRules retain the volumes of the live cluster, one at a time, for the option keepOldVolumes.
+// KeepVolumesRules retain the volumes of the live cluster, one at a time. They do so for the option
+// keepOldVolumes, and if no safety snapshot can be taken.
 var KeepVolumesRules = []steps.Rule{
 	{
 		Name: "ListVolumes",
@@ -65,13 +65,18 @@ func ObserveVolumes(ctx context.Context, rc *steps.Context) error {
 	cp := rc.Checkpoint
 	progress := &rc.State.Volumes
 	// PreviousUID is empty if no cluster existed before the restore, and so no volumes either.
-	progress.Wanted = cp.KeepVolumesSeconds > 0 && cp.PreviousUID != ""
+	progress.Wanted = cp.VolumeRetention() > 0 && cp.PreviousUID != ""
 	progress.Intended = cp.HasIntent(checkpoint.StepRetainVolumes)
-	if !progress.Intended || cp.HasIntent(checkpoint.StepDelete) {
+	if !progress.Intended {
 		return nil
 	}
+	progress.Until = cp.RetainedUntil.Time
 
 	for _, listed := range cp.Volumes {
+		if cp.HasIntent(checkpoint.StepDelete) {
+			progress.Kept = append(progress.Kept, listed.Name)
+			continue
+		}
 		pv, err := volumes.Bound(ctx, rc.Reader, listed.Name, listed.ClaimUID)
 		if err != nil {
 			return err
@@ -101,13 +106,26 @@ func keptByJob(pv *corev1.PersistentVolume, job types.UID) bool {
 // listVolumes saves the intent to retain the members' volumes. It also saves their current reclaim policies and when
 // the retention ends.
 func listVolumes(ctx context.Context, rc *steps.Context) error {
-	claims := &corev1.PersistentVolumeClaimList{}
-	if err := rc.ListOfCluster(ctx, claims); err != nil {
-		return fmt.Errorf("list PersistentVolumeClaims: %w", err)
+	listed, err := memberVolumes(ctx, rc)
+	if err != nil {
+		return err
 	}
 
 	cp := rc.Checkpoint
-	cp.Volumes = nil
+	cp.Volumes = listed
+	cp.RetainedUntil = new(metav1.NewTime(rc.Now().Add(cp.VolumeRetention())))
+	cp.SetIntent(checkpoint.StepRetainVolumes, rc.Now())
+	return rc.SaveCheckpoint(ctx)
+}
+
+// memberVolumes returns the volumes that are bound to the members' claims.
+func memberVolumes(ctx context.Context, rc *steps.Context) ([]checkpoint.Volume, error) {
+	claims := &corev1.PersistentVolumeClaimList{}
+	if err := rc.ListOfCluster(ctx, claims); err != nil {
+		return nil, fmt.Errorf("list PersistentVolumeClaims: %w", err)
+	}
+
+	var bound []checkpoint.Volume
 	for i := range claims.Items {
 		claim := &claims.Items[i]
 		if !controlledByMember(claim) || claim.Spec.VolumeName == "" {
@@ -115,22 +133,18 @@ func listVolumes(ctx context.Context, rc *steps.Context) error {
 		}
 		pv, err := volumes.Bound(ctx, rc.Reader, claim.Spec.VolumeName, claim.UID)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if pv == nil {
 			continue
 		}
-		cp.Volumes = append(cp.Volumes, checkpoint.Volume{
+		bound = append(bound, checkpoint.Volume{
 			Name:     pv.Name,
 			ClaimUID: claim.UID,
 			Policy:   volumes.OriginalReclaimPolicy(pv),
 		})
 	}
-
-	retention := time.Duration(cp.KeepVolumesSeconds) * time.Second
-	cp.RetainedUntil = new(metav1.NewTime(rc.Now().Add(retention)))
-	cp.SetIntent(checkpoint.StepRetainVolumes, rc.Now())
-	return rc.SaveCheckpoint(ctx)
+	return bound, nil
 }
 
 // retainNextVolume sets the reclaim policy of one volume to Retain. The same patch stores the expiry and the previous
@@ -145,7 +159,7 @@ func retainNextVolume(ctx context.Context, rc *steps.Context) error {
 
 	before := pv.DeepCopy()
 	volumes.SetRetained(pv, rc.Job.UID, cp.RetainedUntil.Time)
-	return volumes.Patch(ctx, rc.Client, pv, before)
+	return withDiscardAdvice(cp, volumes.Patch(ctx, rc.Client, pv, before))
 }
 
 // releaseNextVolume undoes retainNextVolume for one volume.

@@ -310,7 +310,7 @@ type Lock struct {
 	FenceError string
 }
 
-// Volumes is the state of the option keepOldVolumes.
+// Volumes is the state of the retention of the previous volumes.
 type Volumes struct {
 	// Wanted reports that the previous volumes are to be retained.
 	Wanted bool
@@ -318,8 +318,9 @@ type Volumes struct {
 	Intended bool
 	// Pending names the volumes that are not retained yet.
 	Pending []string
-	// Kept names the volumes that this restore has retained.
-	Kept []string
+	// Kept names the volumes that this restore has retained, until the time Until.
+	Kept  []string
+	Until time.Time
 }
 
 // APIServers is the state of the restart of tenant API servers.

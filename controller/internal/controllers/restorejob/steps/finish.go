@@ -3,6 +3,7 @@ package steps
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -168,7 +169,7 @@ func FenceUnneeded(s state.Observed) bool {
 }
 
 // aftermathNote returns the end of the final message. It says what happened to the control planes. It also names what
-// is left behind: a suspended HelmRelease, an unfinished uninstall or the fence.
+// is left behind: a suspended HelmRelease, an unfinished uninstall, the old volumes or the fence.
 func aftermathNote(s state.Observed) string {
 	note := controlPlanesNote(s)
 	if staysSuspendedDespiteOutcome(s) {
@@ -176,6 +177,10 @@ func aftermathNote(s state.Observed) string {
 	}
 	if s.Checkpoint.UninstallNote != "" {
 		note += ". " + s.Checkpoint.UninstallNote
+	}
+	if kept := s.Volumes.Kept; len(kept) > 0 {
+		note += fmt.Sprintf(". The old volumes are kept until %s: %s",
+			s.Volumes.Until.UTC().Format(time.RFC3339), strings.Join(kept, ", "))
 	}
 	return note + fenceNote(s)
 }
