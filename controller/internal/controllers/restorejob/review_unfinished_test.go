@@ -10,7 +10,10 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 )
 
@@ -75,9 +78,67 @@ func TestAnUnfinishedReviewKeepsItsRefusalAndNamesTheOtherControlPlanes(t *testi
 	require.Contains(t, job.Status.Message, warning)
 }
 
-func TestTheReviewWarnsFromTheSnapshotAloneIfEtcdCannotBeRead(t *testing.T) {
+func TestAnUnfinishedReviewRefusesAReplaceWhileEtcdHasAQuorum(t *testing.T) {
+	t.Parallel()
+	failRead := func(err error) func(*reviewFixture) {
+		return func(r *reviewFixture) { r.beforeRange(func(context.Context, []byte) error { return err }) }
+	}
+	for cause, disturb := range map[string]func(*reviewFixture){
+		"deadline exceeded": failRead(context.DeadlineExceeded),
+		"too many requests": failRead(errors.New("etcdserver: too many requests")),
+		"no route to host": func(r *reviewFixture) {
+			r.keySync.DialKeySpace = func(etcd.Target) (etcd.KeySpace, error) { return nil, errors.New("no route to host") }
+		},
+		"no member answers": func(r *reviewFixture) {
+			r.memberStatus = func(_ string, s etcd.Status) (etcd.Status, error) { return s, errors.New("refused") }
+		},
+	} {
+		t.Run(cause, func(t *testing.T) {
+			t.Parallel()
+			r := newReviewWithDiskAtRisk(t)
+			disturb(r)
+
+			job, _ := r.restore(dryReplace)
+			require.Equal(t, "False/SelectionUnchecked", condition(job, "Ready"), job.Status.Message)
+			require.Regexp(t, cause+".*spec.options.allowVolumeDeletion", job.Status.Message)
+
+			job, _ = r.restore(`"method":"Replace"`)
+			require.Equal(t, "False/SelectionUnchecked", condition(job, "Ready"), job.Status.Message)
+			require.NotContains(t, r.writes, "delete EtcdCluster")
+
+			for _, option := range []string{"allowVolumeDeletion", "requireEmpty"} {
+				job, _ = r.restore(fmt.Sprintf("%s,%q:true", dryReplace, option))
+				require.Equal(t, "True/DryRun", condition(job, "Ready"), job.Status.Message)
+			}
+		})
+	}
+}
+
+func TestAnUnfinishedReviewRefusesAReplaceOnceTheQuorumReturns(t *testing.T) {
 	t.Parallel()
 	r := newReviewWithDiskAtRisk(t)
+	r.beforeRange(func(context.Context, []byte) error { return errors.New("etcdserver: no leader") })
+	r.crashMembers(2)
+	r.create(newJob("again"))
+	r.run("again", func(j *backupsv1alpha1.RestoreJob) bool { return j.Status.StartedAt != nil })
+	r.clockOffset = -time.Hour // extends the grace period for slow machines
+	reconciler := r.reconciler()
+	reconciler.Artifacts = r
+	r.await(func() bool {
+		_, err := reconciler.Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(r.job("again"))})
+		return err == nil && condition(r.job("again"), "Reported") != ""
+	})
+	r.runUntilReason("again", backupsv1alpha1.ReasonWaitingForQuorum)
+
+	r.ops.up()
+
+	r.requireRefusedBefore("again", backupsv1alpha1.ReasonSelectionUnchecked, "delete EtcdCluster")
+}
+
+func TestTheReviewWarnsFromTheSnapshotAloneIfEtcdHasNoQuorum(t *testing.T) {
+	t.Parallel()
+	r := newReviewWithDiskAtRisk(t)
+	r.crashMembers(2)
 	r.beforeRange(func(context.Context, []byte) error { return errors.New("etcdserver: corrupt cluster") })
 
 	job, _ := r.restore(dryReplace)

@@ -173,7 +173,9 @@ var Recovery = Table{
 		NoRetry: true,
 	},
 	backupsv1alpha1.ReasonSelectionUnchecked: {
-		Text:    "Narrow the selection, or restore the whole control plane",
+		Text: "For a partial restore, narrow the selection, or restore the whole control plane. " +
+			"For a whole restore, try again, with a longer --deadline if the check has timed out, " +
+			"or accept the risk to disks with --allow-volume-deletion",
 		NoRetry: true,
 	},
 	backupsv1alpha1.ReasonNamespaceTerminating: {

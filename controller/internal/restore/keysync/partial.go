@@ -142,6 +142,10 @@ func (s *Syncer) mergeFindings(
 		where = "below " + printable(prefix) + ", "
 	}
 
+	if found.Incomplete && found.Refusal == nil && !allowVolumeDeletion {
+		found.Refusal = selection.RefuseUnchecked("there are too many objects to check the restore")
+	}
+
 	// Displaced is a second, less urgent refusal. It applies if the user has accepted the risk of the first.
 	for _, refusal := range []*checkpoint.Refusal{found.Refusal, found.Displaced} {
 		if refusal == nil {

@@ -167,8 +167,8 @@ func (f *Filter) inspect(
 	return insp.conclude(), nil
 }
 
-// uncheckedFindings are the findings for a control plane that exceeds the memory limit. A whole restore is the last
-// resort, so it continues with a warning.
+// uncheckedFindings are the findings for a control plane that exceeds the memory limit. A whole restore gets only a
+// warning here, because the caller knows whether the user accepts the risk.
 func (f *Filter) uncheckedFindings() Findings {
 	if f.whole {
 		const warning = "there are too many objects to check what Kubernetes does after the restore"

@@ -22,6 +22,13 @@ func refuseTooManyObjects() *checkpoint.Refusal {
 			"Recreate single objects with 'kubectl cozy-etcd get', or restore the whole control plane")
 }
 
+// RefuseUnchecked refuses a whole restore whose check for disks at risk has not finished.
+func RefuseUnchecked(cause string) *checkpoint.Refusal {
+	return refuse(backupsv1alpha1.ReasonSelectionUnchecked,
+		"%s. Kubernetes may then delete disks, which no safety snapshot brings back. "+
+			"To accept that risk, set spec.options.allowVolumeDeletion", cause)
+}
+
 // formatTimestamp formats a time as Kubernetes shows a deletionTimestamp.
 func formatTimestamp(t time.Time) string {
 	return t.UTC().Format(time.RFC3339)

@@ -21,6 +21,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/selection"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -122,8 +123,8 @@ func LoginOf(cluster map[string]any) verifier.Login {
 
 // reviewObjects returns what Kubernetes would do to volumes, namespaces and Jobs after the restore. Each root is the
 // first path segment of the keys of one Kubernetes cluster in the snapshot. A failed review keeps what it has found,
-// and adds only a warning, because Replace must also work if the running etcd is broken. member is empty if no member
-// answers.
+// and adds a warning. It also adds the refusal SelectionUnchecked, which CheckReview ignores while etcd has no quorum.
+// member is empty if no member answers.
 func reviewObjects(
 	ctx context.Context, reviewer steps.Reviewer, pass *keysync.ReplacePass,
 	snapshot verifier.Keys, roots []string, member string,
@@ -143,7 +144,7 @@ func reviewObjects(
 
 	var warnings []string
 	var liveKeys etcd.KeySpace
-	if member != "" {
+	if clusterExists := reviewer.Checkpoint.PreviousUID != ""; clusterExists {
 		space, err := reviewer.DialMember(ctx, member)
 		if err != nil {
 			warnings = append(warnings, objectsNotReviewed("", err))
@@ -153,11 +154,15 @@ func reviewObjects(
 		}
 	}
 
-	acceptsVolumeDeletion := reviewer.Checkpoint.AcceptsVolumeDeletion()
+	// An empty etcd has no disks to lose.
+	acceptsVolumeDeletion := reviewer.Checkpoint.AcceptsVolumeDeletion() || reviewer.Checkpoint.RequireEmpty
 	found, unchecked, err := pass.Inspect(ctx, snapshot, liveKeys, roots, acceptsVolumeDeletion)
 	if err != nil {
 		names := text.Truncate(text.List(unchecked), maxUncheckedBytes)
 		warnings = append(warnings, objectsNotReviewed(" below "+names, err))
+	}
+	if len(warnings) > 0 && found.Refusal == nil && !acceptsVolumeDeletion {
+		found.Refusal = selection.RefuseUnchecked(warnings[0])
 	}
 	return checkpoint.Review{Refusal: found.Refusal, Warnings: append(found.Warnings, warnings...)}
 }

@@ -128,7 +128,7 @@ func (rc *Context) CheckReview(ctx context.Context) (*observed.Problem, error) {
 		return nil, nil
 	}
 	if found.Refusal != nil {
-		return (*observed.Problem)(found.Refusal), nil
+		return rc.effectiveRefusal(ctx, (*observed.Problem)(found.Refusal))
 	}
 	if !rc.Checkpoint.Live() {
 		return nil, nil
@@ -151,6 +151,21 @@ func (rc *Context) CheckReview(ctx context.Context) (*observed.Problem, error) {
 		}, nil
 	}
 	return nil, nil
+}
+
+// effectiveRefusal returns the refusal of the review, or nil if it does not apply now. An unfinished review refuses a
+// Replace only while etcd has a quorum, because an etcd that cannot be read must stay restorable.
+func (rc *Context) effectiveRefusal(ctx context.Context, refusal *observed.Problem) (*observed.Problem, error) {
+	if rc.Checkpoint.Live() || refusal.Reason != backupsv1alpha1.ReasonSelectionUnchecked {
+		return refusal, nil
+	}
+	if rc.Cluster == nil {
+		return nil, nil
+	}
+	if votes, err := rc.CountVoters(ctx); err != nil || !votes.CanServe() {
+		return nil, err
+	}
+	return refusal, nil
 }
 
 // controlPlanesChanged reports whether the findings of the review no longer fit the current control planes.
