@@ -123,7 +123,7 @@ func (tn *tenant) upgradeController(flags ...string) {
 	})
 }
 
-// TestEtcdUpgrade upgrades three members from the chart's default version while a control plane is written to.
+// TestEtcdUpgrade upgrades three members from 3.6.11 while a control plane is written to.
 // A backup, an undelete and a Replace must then work.
 func TestEtcdUpgrade(t *testing.T) {
 	c := connect(t)
@@ -132,7 +132,7 @@ func TestEtcdUpgrade(t *testing.T) {
 	if version == "" {
 		t.Skip("needs ETCD_VERSION")
 	}
-	owner := c.install(t, nil).newPlugin()
+	owner := c.install(t, map[string]any{"version": "3.6.11"}).newPlugin()
 	plane := owner.startControlPlane()
 	plane.set("shop", "settings", "before the upgrade")
 	owner.planWithChangeLog()

@@ -50,7 +50,7 @@ var changes = []change{
 	}},
 	roll(opsv1alpha1.VerticalScaling, `{"resources":{"limits":{"memory":"700Mi"}}}`, `{"resources":{"limits":{"memory":"512Mi"}}}`),
 	roll(opsv1alpha1.Reconfigure, `{"options":{"autoCompactionRetention":"7m"}}`, `{"options":{"autoCompactionRetention":"5m"}}`),
-	roll(opsv1alpha1.UpdateVersion, `{"version":"3.6.18"}`, `{"version":"3.6.11"}`),
+	roll(opsv1alpha1.UpdateVersion, `{"version":"3.6.18"}`, `{"version":"3.6.11"}`).from("3.6.11"),
 	{
 		kind: opsv1alpha1.UpdateVersion, variant: "3.5 to 3.6", values: map[string]any{"version": "3.5.37"}, edit: `{"version":"3.6.11"}`,
 		verify: requirePodsMatchSpec,
@@ -99,6 +99,12 @@ var changes = []change{
 
 func roll(kind opsv1alpha1.Type, edit, revert string) change {
 	return change{kind: kind, edit: edit, revert: revert, firstAction: eviction, startsMembers: true, verify: requirePodsMatchSpec}
+}
+
+// from returns the change for an etcd that is installed with a version.
+func (c change) from(version string) change {
+	c.values = map[string]any{"version": version}
+	return c
 }
 
 func requirePodsMatchSpec(r *run) {

@@ -20,6 +20,7 @@ func TestSharedRestartDisturbedAtEachWrite(t *testing.T) {
 	values := expandableValues()
 	values["changes"] = "Automatic"
 	values["allowDowntime"] = true
+	values["version"] = "3.6.11"
 	edited := maps.Clone(values)
 	maps.Copy(edited, map[string]any{
 		"size": "6Gi", "resources": map[string]any{"memory": "600Mi"}, "quotaBackendBytes": "1Gi", "version": "3.6.18",

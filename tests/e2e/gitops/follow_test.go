@@ -105,7 +105,7 @@ func podsOf(t *testing.T, tenant *harness.Tenant) []types.UID {
 // The lifecycle of an etcd in GitOps mode: it is created, changed in one commit, given invalid changes, restored, and orphaned.
 func TestAnEtcdFollowsGit(t *testing.T) {
 	stage.Parallel(t, platform)
-	tenant := install(t, "gitops-life", values(3, true, nil))
+	tenant := install(t, "gitops-life", values(3, true, map[string]any{"version": "3.6.11"}))
 	first := await(t, tenant, gitopsv1alpha1.Current, 1)
 	require.Eventually(t, func() bool {
 		return await(t, tenant, gitopsv1alpha1.Current, 1).Status.ReadyMembers == 3

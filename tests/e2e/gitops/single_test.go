@@ -103,6 +103,6 @@ func TestSingleMemberFollowsAutoscalerDowntimeAndZeroReplicas(t *testing.T) {
 
 	push(`{"spec":{"version":"3.7.0"}}`)
 	awaitReason(t, tenant, gitopsv1alpha1.ReasonWaitingForRequest, "cannot restore backups of etcd 3.7")
-	push(`{"spec":{"version":"3.6.11"}}`)
+	push(`{"spec":{"version":"3.6.18"}}`)
 	awaitReason(t, tenant, gitopsv1alpha1.ReasonCurrent, "")
 }

@@ -58,6 +58,7 @@ func restoreAndChangeOneLabeledMember(t *testing.T) {
 	values := harness.Quick(1)
 	values["storageClass"] = "ops-labels-old"
 	values["allowDowntime"] = true
+	values["version"] = "3.6.11"
 	tenant := newTenant(t, "ops-labels", 1, values)
 	require.NoError(t, tenant.AskForPassword(t.Context(), 1, "the-first-secret"))
 	require.NoError(t, tenant.GrantPassword(t.Context()))

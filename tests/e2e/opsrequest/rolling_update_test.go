@@ -95,12 +95,13 @@ func write(t *testing.T, c *clientv3.Client, stop <-chan struct{}) *writer {
 // A chart upgrade changes only the EtcdCluster. Requests roll out its version, memory and options to the members, and no write is lost.
 func TestRequestsRollOutChanges(t *testing.T) {
 	controller := stage.Parallel(t, platform)
-	tenant := newTenant(t, "ops-roll", 3, harness.Quick(3))
+	values := harness.Quick(3)
+	values["version"] = "3.6.11"
+	tenant := newTenant(t, "ops-roll", 3, values)
 	c, err := tenant.DataStoreClient(t.Context())
 	require.NoError(t, err)
 	defer func() { _ = c.Close() }()
 
-	values := harness.Quick(3)
 	values["version"] = "3.6.18"
 	values["resources"] = map[string]any{"memory": "700Mi"}
 	require.NoError(t, tenant.SetValues(t.Context(), values))
@@ -150,6 +151,7 @@ func TestUpgradeIsRolledOutAutomatically(t *testing.T) {
 	stage.Parallel(t, platform)
 	values := harness.Quick(3)
 	delete(values, "changes")
+	values["version"] = "3.6.11"
 	tenant := newTenant(t, "ops-auto", 3, values)
 	restarts, err := harness.CountRestarts(t.Context(), tenant.Client, tenant.Namespace)
 	require.NoError(t, err)

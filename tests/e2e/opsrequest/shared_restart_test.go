@@ -31,6 +31,7 @@ func TestOneCommitRestartsEachMemberOnce(t *testing.T) {
 	stage.Parallel(t, platform)
 	values := harness.Quick(1)
 	maps.Copy(values, map[string]any{"changes": "Automatic", "gitops": map[string]any{"enabled": true}, "storageClass": node.PinnedClass})
+	values["version"] = "3.6.11"
 	tenant := newTenant(t, "ops-commit", 1, values)
 	t.Cleanup(func() { // it outlives its release
 		cluster, err := tenant.Cluster(context.Background())
