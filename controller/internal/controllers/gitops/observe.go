@@ -89,10 +89,10 @@ func (rc *reconcileContext) fillState(ctx context.Context) error {
 	if err := rc.observeRequests(ctx); err != nil {
 		return err
 	}
-	rc.observeRelease(ctx)
 	if err := rc.observeControlPlanes(ctx); err != nil {
 		return err
 	}
+	rc.observeRelease(ctx)
 
 	// In these states the rules do not apply the spec, so there is no need to compare it.
 	s := &rc.state

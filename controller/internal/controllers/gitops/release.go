@@ -18,6 +18,13 @@ import (
 // +kubebuilder:rbac:groups="",resources=secrets,verbs=get
 // +kubebuilder:rbac:groups=helm.toolkit.fluxcd.io,resources=helmreleases,verbs=get
 
+// The number of missing revisions after which the search for a Helm release ends. While control planes block the
+// deletion, the search is repeated at each poll, and a release that it misses only prolongs the wait.
+const (
+	reachBeforeDeletion = 2000
+	reachWhileInUse     = 200
+)
+
 // observeRelease finds out whether the Helm release of a deleted Etcd still contains the EtcdCluster. The release has
 // then only left GitOps mode, as in a rollback, and its data must stay.
 func (rc *reconcileContext) observeRelease(ctx context.Context) {
@@ -42,7 +49,11 @@ func (rc *reconcileContext) releaseContainsCluster(ctx context.Context) (bool, e
 	if err != nil {
 		return false, err
 	}
-	revisions, err := helm.CurrentRevisions(ctx, rc.Reader, release, start)
+	reach := reachBeforeDeletion
+	if rc.state.InUse != "" {
+		reach = reachWhileInUse
+	}
+	revisions, err := helm.CurrentRevisions(ctx, rc.Reader, release, start, reach)
 	if err != nil {
 		return false, err
 	}
@@ -61,7 +72,7 @@ func (rc *reconcileContext) releaseContainsCluster(ctx context.Context) (bool, e
 }
 
 // locateRelease returns the name of the Etcd's release with the namespace of its Secrets, and the revision at which to
-// begin a search. Flux keeps so few revisions that a search from the first can miss them all.
+// begin a search. With Flux, that is the newest one that the HelmRelease lists.
 func (rc *reconcileContext) locateRelease(ctx context.Context) (release client.ObjectKey, start int, err error) {
 	release.Name = rc.etcd.Annotations[helm.AnnotationReleaseName]
 	release.Namespace = cmp.Or(rc.etcd.Annotations[helm.AnnotationReleaseNamespace], rc.etcd.Namespace)

@@ -76,6 +76,9 @@ func TestLeavingGitOpsModeKeepsTheCluster(t *testing.T) {
 		"while an earlier chart upgrades":    {1: {"deployed", onlyEtcd}, 2: {"pending-upgrade", onlyCluster}},
 		"cleanup on fail":                    {1: {"deployed", onlyCluster}, 2: {"failed", etcdAndCluster}},
 		"cleanup on the second failure":      {1: {"deployed", onlyCluster}, 2: {"failed", etcdAndCluster}, 3: {"failed", onlyEtcd}},
+		"a rollback with a short history":    {2: {"deployed", onlyEtcd}, 3: {"pending-rollback", onlyCluster}},
+		"a rollback after many revisions":    {1234: {"deployed", onlyEtcd}, 1235: {"pending-rollback", onlyCluster}},
+		"a rollback after pruned failures":   {1: {"deployed", onlyEtcd}, 22: {"pending-rollback", onlyCluster}},
 		"cleanup after failures were pruned": {2: {"deployed", onlyCluster}, 21: {"failed", onlyEtcd}, 22: {"failed", onlyEtcd}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -104,7 +107,7 @@ func TestAReleaseThatGivesUpTheClusterStillDeletesIt(t *testing.T) {
 	}
 }
 
-// A search from the first revision tries 61 and 71. The HelmRelease does not list a revision that is still pending.
+// The HelmRelease does not list a revision that is still pending.
 func TestARollbackByFluxKeepsTheCluster(t *testing.T) {
 	for _, storageNamespace := range []string{"tenant", "flux-system"} {
 		t.Run(storageNamespace, func(t *testing.T) {

@@ -10,42 +10,33 @@ import (
 
 // CurrentRevisions returns the newest revision of a release, followed by the deployed one if that is another. The two
 // differ while Helm upgrades or rolls back, and after that has failed. There are none if the release is uninstalled, is
-// being uninstalled, or is not found. The search begins at the revision start.
-func CurrentRevisions(ctx context.Context, r client.Reader, release client.ObjectKey, start int) ([]int, error) {
-	found, err := findRevision(ctx, r, release, start)
-	if err != nil || found == 0 {
-		return nil, err
-	}
-
-	newest, newestStatus := found, ""
-	for revision := found; revision < found+lastRevision; revision++ {
+// being uninstalled, or is not found.
+//
+// Helm may keep as little as one revision, and prunes all old ones except the deployed one, which leaves a gap. So the
+// search tries every revision within reach of start, and within reach of each revision that it finds.
+func CurrentRevisions(ctx context.Context, r client.Reader, release client.ObjectKey, start, reach int) ([]int, error) {
+	var newest, deployed int
+	var newestStatus string
+	for revision := max(1, start-reach); revision <= max(start, newest)+reach; revision++ {
 		status, err := RevisionStatus(ctx, r, release, revision)
 		if err != nil {
 			return nil, err
 		}
-		if status == "" {
-			break
-		}
-		newest, newestStatus = revision, status
-	}
-	switch newestStatus {
-	case statusUninstalling, statusUninstalled:
-		return nil, nil
-	case StatusDeployed:
-		return []int{newest}, nil
-	}
-
-	// Helm prunes old revisions except the deployed one, so a gap follows that revision after many failures.
-	for revision := newest - 1; revision > max(0, newest-lastRevision); revision-- {
-		status, err := RevisionStatus(ctx, r, release, revision)
-		if err != nil {
-			return nil, err
+		if status != "" {
+			newest, newestStatus = revision, status
 		}
 		if status == StatusDeployed {
-			return []int{newest, revision}, nil
+			deployed = revision
 		}
 	}
-	return []int{newest}, nil
+
+	switch {
+	case newest == 0, newestStatus == statusUninstalling, newestStatus == statusUninstalled:
+		return nil, nil
+	case deployed == 0, deployed == newest:
+		return []int{newest}, nil
+	}
+	return []int{newest, deployed}, nil
 }
 
 // Manifest returns the manifest of a revision.

@@ -97,26 +97,26 @@ const (
 // finds none. A release's history is a run of consecutive revisions. DeployedRevision tries revision numbers until one
 // exists, and then searches the history from there.
 func DeployedRevision(ctx context.Context, r client.Reader, release client.ObjectKey) (int, error) {
-	revision, err := findRevision(ctx, r, release, 1)
+	revision, err := findRevision(ctx, r, release)
 	if err != nil || revision == 0 {
 		return 0, err
 	}
 	return deployedAround(ctx, r, release, revision)
 }
 
-// findRevision returns a revision that exists, or 0. The limits of the search count from start.
-func findRevision(ctx context.Context, r client.Reader, release client.ObjectKey, start int) (int, error) {
-	for distance := 0; distance < lastRevision; {
-		status, err := RevisionStatus(ctx, r, release, start+distance)
+// findRevision returns a revision that exists, or 0.
+func findRevision(ctx context.Context, r client.Reader, release client.ObjectKey) (int, error) {
+	for revision := 1; revision <= lastRevision; {
+		status, err := RevisionStatus(ctx, r, release, revision)
 		switch {
 		case err != nil:
 			return 0, err
 		case status != "":
-			return start + distance, nil
-		case distance < denseUntil:
-			distance += denseStep
+			return revision, nil
+		case revision <= denseUntil:
+			revision += denseStep
 		default:
-			distance += sparseStep
+			revision += sparseStep
 		}
 	}
 	return 0, nil
