@@ -1,8 +1,9 @@
-{{- /* Renders no object. Disabling the etcd chart deletes its objects and the data, and its own checks no longer run. */}}
+{{- /* Renders no object. Disabling the etcd chart deletes the data, or leaves its kept objects behind, and its own checks no longer run. */}}
 {{- if and .Release.IsUpgrade (not .Values.install.etcd) (.Capabilities.APIVersions.Has "etcd-operator.cozystack.io/v1alpha2/EtcdCluster") }}
 {{- $cluster := lookup "etcd-operator.cozystack.io/v1alpha2" "EtcdCluster" .Release.Namespace "etcd" }}
-{{- if eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" $cluster) .Release.Name }}
-{{- fail (printf "install.etcd: false deletes the running EtcdCluster and its data; set it to true, or, if that is wanted, first: kubectl -n %s delete etcdcluster etcd" .Release.Namespace) }}
+{{- $kept := dig "metadata" "annotations" "helm.sh/resource-policy" "" (lookup "v1" "Service" .Release.Namespace "etcd-voters") }}
+{{- if or (eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" $cluster) .Release.Name) (and $kept (eq .Release.Name "etcd")) }}
+{{- fail (printf "install.etcd: false removes the etcd from the release; set it to true. To delete the etcd and its data, first upgrade with etcd.keepOnUninstall=false (in GitOps mode, etcd.gitops.deletionPolicy=Delete), and then run: kubectl -n %s delete etcdcluster etcd" .Release.Namespace) }}
 {{- end }}
 {{- end }}
 {{- /* With --reuse-values, a subchart still gets its own new defaults, so the controller's chart cannot see that its image.digest is old. */}}

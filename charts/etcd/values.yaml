@@ -53,6 +53,11 @@ changes: ""
 # Without it, changes of version, resources and quota are not rolled out, and scheduled defragmentation is refused.
 allowDowntime: false
 
+# Whether an uninstall keeps the etcd running, with its data, certificates, Services and DataStore. Unset: `true`, but `false` on
+# Cozystack, whose tenants could not delete those objects. In GitOps mode, `gitops.deletionPolicy` decides instead.
+# @type boolean
+keepOnUninstall: null
+
 # Affinity of the member Pods. It replaces the default, a soft anti-affinity across nodes (`kubernetes.io/hostname`) and zones
 # (`topology.kubernetes.io/zone`); `{podAntiAffinity: {}}` disables spreading. It applies to new Pods; use an EtcdOpsRequest of type
 # `Restart` for running members.
@@ -164,7 +169,7 @@ dataStore:
 gitops:
   # Render an Etcd instead of the EtcdCluster. A running cluster is adopted without a restart.
   enabled: false
-  # Whether the EtcdCluster and its data are deleted with the release: `Keep` or `Delete`.
+  # Whether the etcd and its data are deleted with the release: `Keep` or `Delete`. It replaces `keepOnUninstall`.
   deletionPolicy: Keep
   # To enable GitOps mode for a running cluster under Argo CD: set `true` for the first sync, which protects the EtcdCluster from
   # pruning, and `false` afterwards.

@@ -29,8 +29,7 @@ func TestGitOpsRendersEtcdInsteadOfEtcdCluster(t *testing.T) {
 	require.NotContains(t, gitops, "EtcdCluster")
 	require.Equal(t, plain["EtcdCluster"].Object["spec"], gitops["Etcd"].Object["spec"])
 	require.Equal(t, "Delete", gitops["Etcd"].GetAnnotations()["cozy-etcd.io/deletion-policy"])
-	require.NotContains(t, plain["EtcdCluster"].GetAnnotations(), "helm.sh/resource-policy", "an uninstall deletes it")
-	require.Equal(t, "Prune=false", plain["EtcdCluster"].GetAnnotations()["argocd.argoproj.io/sync-options"],
+	require.Contains(t, plain["EtcdCluster"].GetAnnotations()["argocd.argoproj.io/sync-options"], "Prune=false",
 		"enabling GitOps mode must not delete it, even while no controller runs")
 }
 
@@ -39,8 +38,8 @@ func TestGitOpsHandOverWithoutLookup(t *testing.T) {
 	both := kinds(t, "{changes: Automatic, gitops: {enabled: true, handOver: true}}")
 	require.Equal(t, both["EtcdCluster"].Object["spec"], both["Etcd"].Object["spec"])
 	require.Equal(t, map[string]string{
-		"argocd.argoproj.io/sync-options": "Prune=false", "helm.sh/resource-policy": "keep", "cozy-etcd.io/changes": "Automatic",
-		"cozy-etcd.io/isolate-control-planes": "true",
+		"argocd.argoproj.io/sync-options": "Prune=false,Delete=false", "helm.sh/resource-policy": "keep",
+		"cozy-etcd.io/changes": "Automatic", "cozy-etcd.io/isolate-control-planes": "true",
 	}, both["EtcdCluster"].GetAnnotations())
 	require.Equal(t, "Automatic", both["Etcd"].GetAnnotations()["cozy-etcd.io/changes"])
 }

@@ -21,15 +21,8 @@ func TestNotesWarnOfAVulnerableVersion(t *testing.T) {
 	}
 }
 
-func TestNotesSayWhetherAnUninstallDeletesTheData(t *testing.T) {
-	for values, want := range map[string]string{
-		"gitops: null": "Uninstalling deletes",
-		"gitops: {enabled: false, deletionPolicy: Keep}":  "Uninstalling deletes",
-		"gitops: {enabled: true}":                         "Uninstalling keeps",
-		"gitops: {enabled: true, deletionPolicy: delete}": "Uninstalling deletes",
-	} {
-		assert.Contains(t, notesFor(t, values), want, values)
-	}
+func TestNotesSayHowToTakeTheFirstBackup(t *testing.T) {
+	assert.Contains(t, notesFor(t, ""), "kubectl cozy-etcd backup -n tenant-a --wait")
 }
 
 // The EtcdCluster gets a commit only later, and does not exist right after the install.

@@ -55,7 +55,7 @@ func TestEachAlertIsInTheRunbook(t *testing.T) {
 	}
 }
 
-// helm-controller uninstalls a release whose chart name changes, which deletes the data.
+// helm-controller uninstalls a release whose chart name changes, which deletes the data on Cozystack.
 func TestChartNameMatchesCozystack(t *testing.T) {
 	rendered, err := Render(Request{})
 	require.NoError(t, err)

@@ -118,7 +118,8 @@ func TestWrongTypesAreNamed(t *testing.T) {
 	require.NoError(t, json.Unmarshal(text, &schema))
 	paths := schema.paths("")
 	require.Greater(t, len(paths), 20)
-	booleans := []string{"allowDowntime", "checkStorageLimits", "dataStore.precreateSecrets", "gitops.handOver"}
+	booleans := []string{"allowDowntime", "checkStorageLimits", "dataStore.isolate", "dataStore.precreateSecrets", "gitops.handOver",
+		"keepOnUninstall"}
 	for _, path := range paths {
 		wrong := "true"
 		if slices.Contains(booleans, path) || strings.HasPrefix(path, "platform.") || strings.HasSuffix(path, ".enabled") {
@@ -217,7 +218,7 @@ func TestReplicas(t *testing.T) {
 
 // The platform and the previous chart leave these keys in a tenant's values.
 func TestPlatformAndLegacyValuesAreIgnored(t *testing.T) {
-	plain, err := Render(Request{})
+	plain, err := Render(Request{Values: "keepOnUninstall: false"}) // the default on Cozystack
 	require.NoError(t, err)
 	with, err := Render(Request{Values: `
 backup: {enabled: true, schedule: "0 2 * * *", s3Region: us-east-1, nested: {deep: [1, 2]}}

@@ -34,7 +34,7 @@ func testAdviceAfterAReinstall(t *testing.T) {
 	// The report of a plain restore names the later state as soon as the log has it.
 	owner.awaitExit(0, "Later:", "restore", base, "--dry-run")
 
-	require.NoError(t, owner.helm.Uninstall(owner.namespace, release))
+	require.NoError(t, owner.helm.Purge(owner.namespace, release))
 	owner.removeDataStore()
 	eventually(t, "the etcd to be gone", func(ctx context.Context) error {
 		err := owner.Get(ctx, owner.key(release), &etcdv1alpha2.EtcdCluster{})

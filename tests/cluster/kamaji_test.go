@@ -235,11 +235,13 @@ func (tn *tenant) awaitUnusedDataStore() {
 	})
 }
 
-// removeDataStore finishes the deletion that Kamaji before 26.4.4-edge leaves half done; see docs/guides/uninstall.md.
+// removeDataStore deletes the DataStore, which an uninstall keeps. It also finishes the deletion that Kamaji before 26.4.4-edge leaves half
+// done; see docs/guides/uninstall.md.
 func (tn *tenant) removeDataStore() {
 	if !tn.hasKamaji() {
 		return
 	}
 	dataStore := &kamajiv1alpha1.DataStore{ObjectMeta: metav1.ObjectMeta{Name: tn.namespace}}
+	require.NoError(tn.t, client.IgnoreNotFound(tn.Delete(context.Background(), dataStore)))
 	require.NoError(tn.t, client.IgnoreNotFound(tn.Patch(context.Background(), dataStore, removeFinalizers)))
 }

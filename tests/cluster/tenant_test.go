@@ -177,7 +177,7 @@ func (tn *tenant) remove() {
 	tn.removeBackups()
 	if _, err := tn.helm.Get(tn.namespace, release); err == nil {
 		tn.awaitUnusedDataStore()
-		require.NoError(tn.t, tn.helm.Uninstall(tn.namespace, release))
+		require.NoError(tn.t, tn.helm.Purge(tn.namespace, release))
 	}
 	tn.removeAll(&opsv1alpha1.EtcdOpsRequest{}, &opsv1alpha1.EtcdOpsRequestList{})
 	tn.removeDataStore()

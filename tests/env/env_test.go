@@ -224,7 +224,7 @@ func runsHelm(t *testing.T, e *Env) {
 	require.NoError(t, err)
 	require.Equal(t, 2, rel.Version)
 
-	require.NoError(t, e.Helm.Uninstall(ns, "etcd"))
+	require.NoError(t, e.Helm.Purge(ns, "etcd"))
 	require.True(t, apierrors.IsNotFound(e.Client.Get(ctx, key, cluster)))
 }
 

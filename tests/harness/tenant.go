@@ -57,8 +57,22 @@ func (p *Platform) InstallTenant(
 	return t, nil
 }
 
-// Uninstall deletes the release without waiting. An unused etcd would slow down the next test.
+// Uninstall deletes the release and the objects that it keeps, without waiting. An unused etcd would slow down the next
+// test.
 func (t *Tenant) Uninstall(ctx context.Context) error {
+	last, notInstalled := t.Helm.Get(t.Namespace, ReleaseName)
+	if err := t.DeleteRelease(ctx); err != nil {
+		return err
+	}
+	if notInstalled == nil {
+		// The in-use policy may refuse this, which Flux would not report to the test either.
+		_ = t.Helm.DeleteKept(t.Namespace, last.Manifest)
+	}
+	return nil
+}
+
+// DeleteRelease deletes the HelmRelease without waiting.
+func (t *Tenant) DeleteRelease(ctx context.Context) error {
 	release := &fluxv2.HelmRelease{ObjectMeta: metav1.ObjectMeta{Namespace: t.Namespace, Name: ReleaseName}}
 	return client.IgnoreNotFound(t.Client.Delete(ctx, release))
 }

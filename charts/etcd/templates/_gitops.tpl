@@ -1,6 +1,8 @@
 {{/*
 etcd.cluster.rendered: "true" if the release contains the EtcdCluster. Helm deletes objects that leave a release, so the first upgrade
-with gitops.enabled only sets the keep policy on it.
+with gitops.enabled only adds the Etcd, and sets the keep policy. That upgrade contains the EtcdCluster even if it already has the policy,
+because Helm cannot safely roll back to an object that has left the release. The sign of a finished handover is the compare option, which
+only the controller sets, and which stays when the Etcd is deleted.
 */}}
 {{- define "etcd.cluster.rendered" -}}
 {{- $gitops := .Values.gitops | default dict -}}
@@ -8,7 +10,10 @@ with gitops.enabled only sets the keep policy on it.
 true
 {{- else -}}
   {{- $live := lookup "etcd-operator.cozystack.io/v1alpha2" "EtcdCluster" .Release.Namespace (include "etcd.name" .) -}}
-  {{- if and $live (ne (dig "metadata" "annotations" "helm.sh/resource-policy" "" $live) "keep") -}}
+  {{- $kept := eq (dig "metadata" "annotations" "helm.sh/resource-policy" "" $live) "keep" -}}
+  {{- $managed := dig "metadata" "annotations" "argocd.argoproj.io/compare-options" "" $live | contains "IgnoreExtraneous" -}}
+  {{- $handedOver := and $kept (or $managed .Release.IsInstall) -}}
+  {{- if and $live (not $handedOver) -}}
 true
   {{- end -}}
 {{- end -}}

@@ -22,6 +22,42 @@
 {{- end }}
 
 {{/*
+etcd.live.dataStoreDeleted: "true" if the DataStore is Terminating, and control planes use it. The release then leaves it out, because Helm 4
+and Flux would wait for it until they time out.
+*/}}
+{{- define "etcd.live.dataStoreDeleted" -}}
+{{- include "etcd.live.served" . -}}
+{{- $store := lookup "kamaji.clastix.io/v1alpha1" "DataStore" "" (include "etcd.dataStoreName" .) -}}
+{{- if and (dig "metadata" "deletionTimestamp" "" $store) (dig "status" "usedBy" list $store) -}}
+true
+{{- end -}}
+{{- end }}
+
+{{/*
+etcd.live.emptyEtcd: refuses to install an empty etcd for existing control planes. Their API servers would connect to it, and nodes and
+controllers would act on a cluster without objects.
+*/}}
+{{- define "etcd.live.emptyEtcd" -}}
+{{- $name := include "etcd.dataStoreName" . -}}
+{{- $store := lookup "kamaji.clastix.io/v1alpha1" "DataStore" "" $name -}}
+{{- $users := dig "status" "usedBy" list $store -}}
+{{- if and $users (not (include "etcd.live.allowsEmptyEtcd" $store)) -}}
+  {{- $stop := list -}}
+  {{- range $users -}}
+    {{- $stop = append $stop (printf "kubectl -n %s scale tenantcontrolplane/%s deployment/%[2]s --replicas=0" (dir .) (base .)) -}}
+  {{- end -}}
+  {{- fail (printf "DataStore %q is used by %s, but no EtcdCluster exists, so their API servers would get an empty etcd. First stop them: %s. Then permit the install: kubectl annotate --overwrite datastore %s cozy-etcd.io/allow-empty-etcd=true. Restore a Backup before you start them again: see %s#recreate-an-etcd" $name ($users | join ", ") ($stop | join "; ") $name (include "etcd.keep.manual" .)) -}}
+{{- end -}}
+{{- end }}
+
+{{/* etcd.live.allowsEmptyEtcd: "true" if a DataStore has the annotation that permits an empty etcd. */}}
+{{- define "etcd.live.allowsEmptyEtcd" -}}
+{{- if has (dig "metadata" "annotations" "cozy-etcd.io/allow-empty-etcd" "" . | trim | lower) (list "true" "t" "yes" "y" "on" "1") -}}
+true
+{{- end -}}
+{{- end }}
+
+{{/*
 etcd.live.dataStoreTaken: the remedy if the DataStore's name is taken. On Cozystack, Kubernetes applications always use the DataStore that
 is named after the tenant's namespace. With another name, the install would succeed, but they would store their data in the other etcd.
 */}}
@@ -35,20 +71,25 @@ set dataStore.name to a name of your own, or dataStore.enabled to false
 
 {{/*
 Renaming or disabling the DataStore deletes the previous one. While control planes use it, it stays in Terminating, which cannot be
-undone. Its name is stored on the client Certificate (empty if there was none), so that a tenant without a DataStore needs no
-permission to read DataStores. If an older release did not store it, the default name is assumed.
+undone. With the keep policy, Helm would silently leave it behind instead. Its name is stored on the client Certificate (empty if there
+was none), so that a tenant without a DataStore needs no permission to read DataStores. If an older release did not store it, the default
+name is assumed.
 */}}
 {{- define "etcd.live.renamed" -}}
 {{- $name := ternary (include "etcd.dataStoreName" . | quote) "none" .Values.dataStore.enabled -}}
 {{- $client := lookup "cert-manager.io/v1" "Certificate" .Release.Namespace "etcd-client" -}}
 {{- $previousName := dig "metadata" "annotations" "cozy-etcd.io/datastore" .Release.Namespace $client -}}
 {{- $served := or .Values.dataStore.enabled (.Capabilities.APIVersions.Has "kamaji.clastix.io/v1alpha1/DataStore") -}}
-{{- if and .Release.IsUpgrade $previousName $served (ne $name (quote $previousName)) -}}
+{{- if and (or .Release.IsUpgrade $client) $previousName $served (ne $name (quote $previousName)) -}}
   {{- $previous := lookup "kamaji.clastix.io/v1alpha1" "DataStore" "" $previousName -}}
   {{- $ours := eq (dig "metadata" "annotations" "meta.helm.sh/release-namespace" "" $previous) .Release.Namespace -}}
   {{- $users := dig "status" "usedBy" list $previous -}}
   {{- if and $ours $users -}}
     {{- fail (printf "dataStore: these values give %s and delete DataStore %q, which %s use(s); revert the value, or move the TenantControlPlanes first" $name $previousName ($users | join ", ")) -}}
+  {{- end -}}
+  {{- $kept := eq (dig "metadata" "annotations" "helm.sh/resource-policy" "" $previous) "keep" -}}
+  {{- if and $ours $kept (not $previous.metadata.deletionTimestamp) -}}
+    {{- fail (printf "dataStore: these values give %s, but Helm would keep DataStore %q, which no control plane uses; revert the value, or run kubectl delete datastore %[2]s --wait=false, and try again" $name $previousName) -}}
   {{- end -}}
 {{- end -}}
 {{- end }}

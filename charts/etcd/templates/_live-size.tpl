@@ -10,9 +10,7 @@ without its permission fails the release. In GitOps mode, the controller makes b
   {{- $live := include "etcd.live.bytes" $liveText -}}
   {{- if include "etcd.digits.less" (dict "a" $wanted "b" $live) -}}
     {{- $remedy := "run an EtcdOpsRequest of type StorageMigration first (https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/guides/migration.md#return-to-a-smaller-size)" -}}
-    {{- if include "etcd.live.awaitsFirstStart" .cluster -}}
-      {{- $remedy = printf "but if no member ever ran, it holds no data: kubectl -n %s delete etcdcluster %s, and try again" .cluster.metadata.namespace .cluster.metadata.name -}}
-    {{- end -}}
+    {{- $remedy = include "etcd.live.deleteIfEmpty" .cluster | default $remedy -}}
     {{- include "etcd.live.refuse" (dict "value" "size" "field" "spec.storage.size" "live" ($liveText | toString | quote)
       "wanted" (printf "%q, which is smaller" (.context.Values.size | toString)) "remedy" $remedy) -}}
   {{- else if and .context.Values.checkStorageLimits (ne $wanted $live) -}}

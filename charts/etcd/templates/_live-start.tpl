@@ -25,11 +25,18 @@ data.
 
 {{/*
 etcd.live.awaitsFirstStart: "true" if the operator is working on a new, empty EtcdCluster, and has seen no member ready. It lists the
-members, which Helm's Role may not allow, so call it only for another version or a smaller size.
+members, which Helm's Role may not allow, so call it only for another version, or before a refusal.
 */}}
 {{- define "etcd.live.awaitsFirstStart" -}}
 {{- $starting := and (dig "status" "observed" "" .) (not (dig "status" "clusterID" "" .)) -}}
 {{- if and $starting (not (hasKey .spec "bootstrap")) (not (include "etcd.live.serves" .)) -}}
 true
+{{- end -}}
+{{- end }}
+
+{{/* etcd.live.deleteIfEmpty: the remedy for an immutable field of an EtcdCluster that never started; empty for any other. */}}
+{{- define "etcd.live.deleteIfEmpty" -}}
+{{- if include "etcd.live.awaitsFirstStart" . -}}
+but if no member ever ran, it holds no data: kubectl -n {{ .metadata.namespace }} delete etcdcluster {{ .metadata.name }}, and try again
 {{- end -}}
 {{- end }}

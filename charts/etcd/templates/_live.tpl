@@ -8,7 +8,7 @@ Checks of an upgrade against existing objects. Without cluster access (helm temp
   {{- include "etcd.live.terminating" (dict "kind" "EtcdCluster" "object" $cluster "hint" "wait until it is gone") -}}
   {{- include "etcd.live.abandoned" $cluster -}}
   {{- include "etcd.live.overridden" (dict "context" . "cluster" $cluster) -}}
-  {{- include "etcd.live.storage" (dict "context" . "storage" ($cluster.spec.storage | default dict)) -}}
+  {{- include "etcd.live.storage" (dict "context" . "cluster" $cluster "storage" ($cluster.spec.storage | default dict)) -}}
   {{- include "etcd.live.security" (dict "context" . "spec" $cluster.spec) -}}
   {{- include "etcd.live.version" (dict "context" . "cluster" $cluster) -}}
 {{- end -}}
@@ -17,11 +17,15 @@ Checks of an upgrade against existing objects. Without cluster access (helm temp
 {{- include "etcd.live.leftovers" . -}}
 {{- if .Values.dataStore.enabled -}}
   {{- include "etcd.live.dataStore" . -}}
+  {{- if and .Release.IsInstall (not $cluster) -}}
+    {{- include "etcd.live.emptyEtcd" . -}}
+  {{- end -}}
 {{- end -}}
 {{- include "etcd.live.reserved" . -}}
 {{- include "etcd.live.renamed" . -}}
 {{- include "etcd.live.gitopsDisabled" . -}}
 {{- include "etcd.live.etcdDeleted" . -}}
+{{- include "etcd.live.adoption" (dict "context" . "cluster" $cluster) -}}
 {{- end }}
 
 {{/*
@@ -64,7 +68,7 @@ the check is skipped.
 etcd.live.refuse: {value, field, live, wanted, remedy, previous}. previous explains how to write the live value, if that is not obvious.
 */}}
 {{- define "etcd.live.refuse" -}}
-{{- fail (printf "%s: the running EtcdCluster has %s %s, these values give %s. The field is immutable, so the change needs backup + restore: %s; or revert the value%s" .value .field .live .wanted (get . "remedy" | default "back up, uninstall, install with the new values, restore") (get . "previous")) -}}
+{{- fail (printf "%s: the running EtcdCluster has %s %s, these values give %s. The field is immutable, so the change needs backup + restore: %s; or revert the value%s" .value .field .live .wanted (get . "remedy" | default (printf "recreate the etcd with the new values (%s#recreate-an-etcd)" (include "etcd.keep.manual" .))) (get . "previous")) -}}
 {{- end }}
 
 {{- define "etcd.live.storage" -}}
@@ -73,12 +77,15 @@ etcd.live.refuse: {value, field, live, wanted, remedy, previous}. previous expla
 {{- $wantedText := ternary (get $wanted "storageClassName" | toString | quote) "unset" (hasKey $wanted "storageClassName") -}}
 {{- $migrates := and (get $wanted "storageClassName") (not (include "etcd.cluster.rendered" .context)) -}}
 {{- if and (ne $liveText $wantedText) (not $migrates) -}}
-  {{- if and (eq $liveText "unset") (get $wanted "storageClassName") -}}
-    {{- include "etcd.live.namesDefaultClass" (dict "context" .context "class" $wanted.storageClassName) -}}
+  {{- $remedy := include "etcd.live.deleteIfEmpty" .cluster -}}
+  {{- if get $wanted "storageClassName" -}}
+    {{- if eq $liveText "unset" -}}
+      {{- include "etcd.live.namesDefaultClass" (dict "context" .context "class" $wanted.storageClassName) -}}
+    {{- end -}}
+    {{- $remedy = $remedy | default "run an EtcdOpsRequest of type StorageMigration first" -}}
   {{- end -}}
   {{- include "etcd.live.refuse" (dict "value" "storageClass" "field" "spec.storage.storageClassName" "live" $liveText "wanted" $wantedText
-    "remedy" (ternary "run an EtcdOpsRequest of type StorageMigration first" "" (not (empty (get $wanted "storageClassName"))))
-    "previous" (get (dict "unset" ", which is empty" "\"\"" ", which is \"-\"") $liveText)) -}}
+    "remedy" $remedy "previous" (get (dict "unset" ", which is empty" "\"\"" ", which is \"-\"") $liveText)) -}}
 {{- end -}}
 {{- with get .storage "medium" -}}
   {{- include "etcd.live.refuse" (dict "value" "size" "field" "spec.storage.medium" "live" (quote .) "wanted" "a volume") -}}

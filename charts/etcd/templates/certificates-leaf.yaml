@@ -16,6 +16,7 @@ metadata:
     {{- include "etcd.labels" $ | nindent 4 }}
   annotations:
     {{- include "etcd.tls.syncWave" $ | nindent 4 }}
+    {{- include "etcd.keep" $ | nindent 4 }}
     {{- if eq .name "etcd-client" }}
     # The next upgrade reads this to find the DataStore that it would delete.
     cozy-etcd.io/datastore: {{ ternary (include "etcd.dataStoreName" $) "" $.Values.dataStore.enabled | quote }}

@@ -1,5 +1,5 @@
 {{- include "etcd.checks.types" . -}}
-{{- if .Values.dataStore.enabled }}
+{{- if and .Values.dataStore.enabled (not (include "etcd.live.dataStoreDeleted" .)) }}
 apiVersion: kamaji.clastix.io/v1alpha1
 kind: DataStore
 metadata:
@@ -9,7 +9,7 @@ metadata:
   annotations:
     # After the Certificates, whose Secrets Kamaji must find when it first sees the DataStore.
     argocd.argoproj.io/sync-wave: "0"
-    {{- include "etcd.live.served" . }}
+    {{- include "etcd.keep" . | nindent 4 }}
     {{- $live := lookup "kamaji.clastix.io/v1alpha1" "DataStore" "" (include "etcd.dataStoreName" .) }}
     {{- if not (dig "status" "ready" true $live) }}
     # Any change makes Kamaji validate an unready DataStore again.

@@ -10,10 +10,12 @@
 {{- if ne (toString .Values.dataStore.isolate) "false" }}
 {{- $_ := set $annotations "cozy-etcd.io/isolate-control-planes" "true" }}
 {{- end }}
-{{- /* Argo CD must not prune it when gitops.enabled removes it from the manifests. It is still deleted with its Application. */}}
+{{- /* Argo CD must not prune it when gitops.enabled removes it from the manifests. */}}
 {{- $_ := set $annotations "argocd.argoproj.io/sync-options" "Prune=false" }}
-{{- if (.Values.gitops | default dict).enabled }}
+{{- /* In GitOps mode, only the controller deletes it. */}}
+{{- if or (include "etcd.kept" .) (.Values.gitops | default dict).enabled }}
 {{- $_ := set $annotations "helm.sh/resource-policy" "keep" }}
+{{- $_ := set $annotations "argocd.argoproj.io/sync-options" "Prune=false,Delete=false" }}
 {{- end }}
 apiVersion: etcd-operator.cozystack.io/v1alpha2
 kind: EtcdCluster

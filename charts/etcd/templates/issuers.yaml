@@ -13,6 +13,7 @@ metadata:
     {{- include "etcd.labels" $ | nindent 4 }}
   annotations:
     {{- include "etcd.tls.syncWave" $ | nindent 4 }}
+    {{- include "etcd.keep" $ | nindent 4 }}
 spec:
   {{- toYaml $spec | nindent 2 }}
 {{- end }}

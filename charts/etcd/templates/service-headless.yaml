@@ -5,6 +5,10 @@ metadata:
   namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "etcd.labels" . | nindent 4 }}
+  {{- with include "etcd.keep" . }}
+  annotations:
+    {{- . | nindent 4 }}
+  {{- end }}
 spec:
   clusterIP: None
   # Members find each other by name before they are ready.

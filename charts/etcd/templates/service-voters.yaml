@@ -6,6 +6,10 @@ metadata:
   namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "etcd.labels" . | nindent 4 }}
+  {{- with include "etcd.keep" . }}
+  annotations:
+    {{- . | nindent 4 }}
+  {{- end }}
 spec:
   selector:
     {{- include "etcd.memberLabels" . | nindent 4 }}

@@ -49,6 +49,7 @@ tests:
             namespace: tenant-a
             annotations:
               helm.sh/resource-policy: keep
+              argocd.argoproj.io/compare-options: IgnoreExtraneous
               cozy-etcd.io/wrapper: Automatic
               cozy-etcd.io/overridden: '{"quota":"3758096384","size":"4294967296"}'
           spec:

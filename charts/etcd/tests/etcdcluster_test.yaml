@@ -160,7 +160,8 @@ tests:
     set: {replicas: 0}
     asserts:
       - equal: {path: spec.replicas, value: 0}
-  - it: is deleted with its release, like its certificates
+  - it: is deleted with its release only on request
+    set: {keepOnUninstall: false}
     asserts:
       - notExists: {path: 'metadata.annotations["helm.sh/resource-policy"]'}
   - it: drops nulls in the affinity, which the CRD would reject
@@ -182,23 +183,23 @@ tests:
   - it: sets no changes annotation for Manual
     set: {changes: Manual}
     asserts:
-      - equal: {path: metadata.annotations, value: {argocd.argoproj.io/sync-options: Prune=false, cozy-etcd.io/isolate-control-planes: "true"}}
+      - equal: {path: metadata.annotations, value: {argocd.argoproj.io/sync-options: "Prune=false,Delete=false", helm.sh/resource-policy: keep, cozy-etcd.io/isolate-control-planes: "true"}}
   - it: defaults to Automatic changes for a new cluster
     asserts:
-      - equal: {path: metadata.annotations, value: {argocd.argoproj.io/sync-options: Prune=false, cozy-etcd.io/isolate-control-planes: "true", cozy-etcd.io/changes: Automatic}}
+      - equal: {path: metadata.annotations, value: {argocd.argoproj.io/sync-options: "Prune=false,Delete=false", helm.sh/resource-policy: keep, cozy-etcd.io/isolate-control-planes: "true", cozy-etcd.io/changes: Automatic}}
   - it: accepts an unquoted Off
     set: {changes: false}
     asserts:
-      - equal: {path: metadata.annotations, value: {argocd.argoproj.io/sync-options: Prune=false, cozy-etcd.io/isolate-control-planes: "true", cozy-etcd.io/changes: "Off"}}
+      - equal: {path: metadata.annotations, value: {argocd.argoproj.io/sync-options: "Prune=false,Delete=false", helm.sh/resource-policy: keep, cozy-etcd.io/isolate-control-planes: "true", cozy-etcd.io/changes: "Off"}}
 
   - it: sets the annotations for scheduled defragmentation
     set: {changes: Manual, defragment: {schedule: "0 */6 * * *"}}
     asserts:
-      - equal: {path: metadata.annotations, value: {argocd.argoproj.io/sync-options: Prune=false, cozy-etcd.io/isolate-control-planes: "true", cozy-etcd.io/defragment: "0 */6 * * *", cozy-etcd.io/defragment-free: 200Mi, cozy-etcd.io/defragment-full: "80"}}
+      - equal: {path: metadata.annotations, value: {argocd.argoproj.io/sync-options: "Prune=false,Delete=false", helm.sh/resource-policy: keep, cozy-etcd.io/isolate-control-planes: "true", cozy-etcd.io/defragment: "0 */6 * * *", cozy-etcd.io/defragment-free: 200Mi, cozy-etcd.io/defragment-full: "80"}}
   - it: omits defragmentation for values of an older release
     set: {changes: Manual, defragment: null}
     asserts:
-      - equal: {path: metadata.annotations, value: {argocd.argoproj.io/sync-options: Prune=false, cozy-etcd.io/isolate-control-planes: "true"}}
+      - equal: {path: metadata.annotations, value: {argocd.argoproj.io/sync-options: "Prune=false,Delete=false", helm.sh/resource-policy: keep, cozy-etcd.io/isolate-control-planes: "true"}}
   - it: asks for isolation with the values of an older release
     set: {dataStore: {isolate: null}}
     asserts:

@@ -22,14 +22,14 @@ tests:
     asserts:
       - {hasDocuments: {count: 1}, template: gitops.yaml}
       - {equal: {path: 'metadata.annotations["helm.sh/resource-policy"]', value: keep}, template: etcdcluster.yaml}
-      - {equal: {path: 'metadata.annotations["argocd.argoproj.io/sync-options"]', value: Prune=false}, template: etcdcluster.yaml}
+      - {equal: {path: 'metadata.annotations["argocd.argoproj.io/sync-options"]', value: "Prune=false,Delete=false"}, template: etcdcluster.yaml}
   - it: omits the EtcdCluster in the next upgrade
     kubernetesProvider:
       scheme: *scheme
       objects:
         - apiVersion: etcd-operator.cozystack.io/v1alpha2
           kind: EtcdCluster
-          metadata: {name: etcd, namespace: tenant-a, annotations: {helm.sh/resource-policy: keep}}
+          metadata: {name: etcd, namespace: tenant-a, annotations: {helm.sh/resource-policy: keep, argocd.argoproj.io/compare-options: IgnoreExtraneous}}
           spec: *spec
     asserts:
       - {hasDocuments: {count: 1}, template: gitops.yaml}
@@ -43,7 +43,7 @@ tests:
         - {apiVersion: etcd-operator.cozystack.io/v1alpha2, kind: EtcdMember, metadata: {name: etcd-a, namespace: tenant-a}, spec: {clusterName: etcd}}
         - apiVersion: etcd-operator.cozystack.io/v1alpha2
           kind: EtcdCluster
-          metadata: {name: etcd, namespace: tenant-a, annotations: {helm.sh/resource-policy: keep}}
+          metadata: {name: etcd, namespace: tenant-a, annotations: {helm.sh/resource-policy: keep, argocd.argoproj.io/compare-options: IgnoreExtraneous}}
           spec: *spec
     asserts:
       - {equal: {path: spec.storage.storageClassName, value: fast}, template: gitops.yaml}

@@ -5,6 +5,7 @@ package live
 import (
 	"context"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -56,6 +57,13 @@ func TestChartOnARealAPIServer(t *testing.T) {
 		"DataStore is ready":    dataStoreIsReadyWithDefaultValues,
 		"leftover Secrets":      reinstallsOverLeftovers,
 		"uninstall leaves":      uninstallLeavesOnlySecrets,
+		"uninstall keeps":       uninstallKeepsTheEtcd,
+		"adoption by Helm 3":    helm3AdoptsOnlyWithTheLiveValues,
+		"adoption by Flux":      fluxAppliesNewValuesToAKeptEtcd,
+		"failed first install":  correctsAFailedFirstInstall,
+		"renamed DataStore":     leavesNoRenamedDataStoreBehind,
+		"empty etcd":            installsNoEmptyEtcdForControlPlanes,
+		"entering GitOps mode":  entersGitOpsModeInTwoUpgrades,
 		"quick start":           keepsTheTenantOfAQuickStart,
 		"quick start in use":    keepsTheDataOfAQuickStart,
 		"fence":                 fencesAfterEachInstall,
@@ -128,7 +136,7 @@ func (f *fixture) secrets(t *testing.T, namespace string) map[string]map[string]
 // issue a certificate twice before its cache shows the first.
 func (f *fixture) uninstall(t *testing.T, namespace string) map[string]map[string][]byte {
 	t.Helper()
-	require.NoError(t, f.helm.Uninstall(namespace, "etcd"))
+	require.NoError(t, f.helm.Purge(namespace, "etcd"))
 	return f.secrets(t, namespace)
 }
 
@@ -216,7 +224,7 @@ func refusesTerminatingObjects(t *testing.T, f *fixture) {
 	cluster := f.cluster(t, ns)
 	cluster.Finalizers = append(cluster.Finalizers, "example.org/hold")
 	require.NoError(t, f.Client.Update(t.Context(), cluster))
-	require.NoError(t, f.helm.Uninstall(ns, "etcd"))
+	require.NoError(t, f.helm.Purge(ns, "etcd"))
 	_, err := f.helm.Install(t.Context(), ns, "etcd", dir(), ecdsa(nil))
 	require.ErrorContains(t, err, `EtcdCluster "etcd" is being deleted`)
 	require.ErrorContains(t, err, "example.org/hold")
@@ -240,16 +248,13 @@ func upgradesWhileADeletedDataStoreIsInUse(t *testing.T, f *fixture) {
 	const ns = "still-used"
 	ctx := t.Context()
 	f.install(t, ns, ecdsa(nil))
-	store := &kamajiv1alpha1.DataStore{ObjectMeta: metav1.ObjectMeta{Name: ns}}
-	held := mergePatch{"metadata": values{"finalizers": []string{"kamaji.clastix.io/TenantControlPlane"}}}
-	require.NoError(t, f.Client.Patch(ctx, store, held))
-	store.Status.UsedBy = []string{ns + "/one"}
-	require.NoError(t, f.Client.Status().Update(ctx, store))
+	store := f.use(t, ns)
 	require.NoError(t, f.Client.Delete(ctx, store))
 
 	moreMemory := ecdsa(values{"resources": values{"memory": "1Gi"}})
 	require.NoError(t, f.upgrade(t, ns, moreMemory))
 	require.Equal(t, "1Gi", f.cluster(t, ns).Spec.Resources.Limits.Memory().String())
+	require.False(t, f.releaseContains(t, ns, "DataStore"), "Helm 4 and Flux would wait for it")
 
 	require.NoError(t, f.Client.Patch(ctx, store, mergePatch{"metadata": values{"finalizers": nil}}))
 	require.True(t, f.absent(ctx, "", store, ns))
@@ -285,7 +290,7 @@ func reinstallsOverLeftovers(t *testing.T, f *fixture) {
 	f.install(t, ns, ecdsa(nil))
 	require.Equal(t, first, f.secrets(t, ns))
 
-	require.NoError(t, f.helm.Uninstall(ns, "etcd"))
+	require.NoError(t, f.helm.Purge(ns, "etcd"))
 	_, err := f.helm.Install(t.Context(), ns, "etcd", dir(), nil)
 	require.ErrorContains(t, err, "Secret etcd-ca-tls of an earlier install has the key type ECDSA 256, these values give RSA 4096")
 	f.deleteSecrets(t, ns, "etcd-ca-tls")
@@ -311,16 +316,14 @@ func (f *fixture) deleteSecrets(t *testing.T, namespace string, names ...string)
 	}
 }
 
-// Only the certificate Secrets, which cert-manager does not delete, remain after an uninstall.
+// Only the certificate Secrets, which cert-manager does not delete, remain after an uninstall without keepOnUninstall.
 func uninstallLeavesOnlySecrets(t *testing.T, f *fixture) {
 	const ns = "gone"
 	f.install(t, ns, ecdsa(nil))
 	f.secrets(t, ns)
+	require.NoError(t, f.upgrade(t, ns, ecdsa(values{"keepOnUninstall": false})))
 	require.NoError(t, f.helm.Uninstall(ns, "etcd"))
-	require.Eventually(t, func() bool {
-		return f.absent(t.Context(), ns, &etcdv1alpha2.EtcdCluster{}, "etcd") && f.absent(t.Context(), "", &kamajiv1alpha1.DataStore{}, ns) &&
-			f.absent(t.Context(), ns, &corev1.Service{}, "etcd-headless")
-	}, time.Minute, 50*time.Millisecond)
+	require.Eventually(t, func() bool { return len(f.essentials(t, ns)) == 0 }, time.Minute, 50*time.Millisecond)
 	f.secrets(t, ns)
 }
 
@@ -333,10 +336,19 @@ func keepsTheTenantOfAQuickStart(t *testing.T, f *fixture) {
 	require.NoError(t, err)
 	v["install"] = values{"controller": false, "etcd": false}
 	_, err = f.helm.Upgrade(t.Context(), ns, "etcd", chart.Root(), v)
-	require.ErrorContains(t, err, "install.etcd: false deletes the running EtcdCluster and its data")
+	require.ErrorContains(t, err, "first upgrade with etcd.keepOnUninstall=false")
 	require.NoError(t, f.Client.Delete(t.Context(), f.cluster(t, ns)))
 	_, err = f.helm.Upgrade(t.Context(), ns, "etcd", chart.Root(), v)
+	require.ErrorContains(t, err, "first upgrade with etcd.keepOnUninstall=false", "the other objects would stay")
+
+	_, err = f.helm.Upgrade(t.Context(), ns, "etcd", chart.Root(), values{
+		"install": values{"controller": false}, "etcd": ecdsa(values{"keepOnUninstall": false}),
+	})
 	require.NoError(t, err)
+	require.NoError(t, client.IgnoreNotFound(f.Client.Delete(t.Context(), f.cluster(t, ns))))
+	_, err = f.helm.Upgrade(t.Context(), ns, "etcd", chart.Root(), v)
+	require.NoError(t, err)
+	require.Empty(t, f.essentials(t, ns))
 }
 
 // Helm does not report why an uninstall was refused, and Flux retries automatically, so the policy must survive the first attempt.
@@ -345,7 +357,7 @@ func keepsTheDataOfAQuickStart(t *testing.T, f *fixture) {
 	ctx := t.Context()
 	require.NoError(t, f.Namespace(ctx, ns))
 	_, err := f.helm.Install(ctx, ns, "etcd", chart.Root(), values{
-		"etcd": ecdsa(nil), "etcd-controller": values{"crds": values{"install": false, "ops": false}},
+		"etcd": ecdsa(values{"keepOnUninstall": false}), "etcd-controller": values{"crds": values{"install": false, "ops": false}},
 	})
 	require.NoError(t, err)
 	cluster := f.cluster(t, ns)
@@ -377,4 +389,11 @@ func keepsTheDataOfAQuickStart(t *testing.T, f *fixture) {
 
 func (f *fixture) absent(ctx context.Context, namespace string, object client.Object, name string) bool {
 	return apierrors.IsNotFound(f.Client.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, object))
+}
+
+func (f *fixture) releaseContains(t *testing.T, namespace, kind string) bool {
+	t.Helper()
+	release, err := f.helm.Get(namespace, "etcd")
+	require.NoError(t, err)
+	return strings.Contains(release.Manifest, "\nkind: "+kind+"\n")
 }

@@ -50,7 +50,7 @@ func TestClientsLogInAfterEachInstall(t *testing.T) {
 		_, err = tenant.AwaitWhole(t.Context(), 1, time.Minute)
 		require.NoError(t, err, round.name)
 		logIn(t, tenant.Namespace, round.name)
-		require.NoError(t, platform.Helm.Uninstall(tenant.Namespace, harness.ReleaseName), round.name)
+		require.NoError(t, platform.Helm.Purge(tenant.Namespace, harness.ReleaseName), round.name)
 		awaitEmpty(t, tenant.Namespace)
 		// Read the CA only now, because cert-manager may issue a new certificate twice on a busy machine.
 		ca := &corev1.Secret{}

@@ -298,7 +298,7 @@ func TestFreshInstallIgnoresTheFenceOfAnUninstalledRelease(t *testing.T) {
 	require.True(t, fenced(err), "%v", err)
 	requireFence(t, tenant, true)
 
-	require.NoError(t, platform.Client.Delete(ctx, hr))
+	require.NoError(t, tenant.Uninstall(ctx))
 	require.Eventually(t, func() bool {
 		return hasEvent(t, tenant.Namespace, backupsv1alpha1.ReasonFenceLifted)
 	}, time.Minute, harness.Poll)

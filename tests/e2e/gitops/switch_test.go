@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
@@ -34,7 +35,7 @@ func TestSwitchingModesRestartsNoMember(t *testing.T) {
 	annotated := same("switched over")
 	require.Equal(t, "keep", annotated.Annotations["helm.sh/resource-policy"])
 	require.Equal(t, "Automatic", annotated.Annotations["cozy-etcd.io/changes"], "commits are rolled out automatically")
-	require.True(t, inRelease(t, tenant, "EtcdCluster"), "it stays in the release until it has the keep annotation")
+	require.True(t, inRelease(t, tenant, "EtcdCluster"), "it stays in the release until the controller manages it")
 
 	require.NoError(t, tenant.SetValues(t.Context(), values(1, true, map[string]any{"progressDeadlineSeconds": 1900})))
 	await(t, tenant, gitopsv1alpha1.Current, e.Generation+1)
@@ -50,8 +51,9 @@ func TestSwitchingModesRestartsNoMember(t *testing.T) {
 	}, time.Minute, harness.Poll)
 	same("switched back")
 
-	require.NoError(t, tenant.Uninstall(t.Context()))
-	awaitGone(t, tenant, &etcdv1alpha2.EtcdCluster{})
+	require.NoError(t, tenant.DeleteRelease(t.Context()))
+	awaitGone(t, tenant, &fluxv2.HelmRelease{})
+	require.NoError(t, tenant.Client.Delete(t.Context(), same("uninstalled")))
 }
 
 // inRelease reports whether the latest revision of the release contains an object of the given kind.

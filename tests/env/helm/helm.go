@@ -3,13 +3,17 @@ package helm
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 
 	"helm.sh/helm/v3/pkg/action"
 	"helm.sh/helm/v3/pkg/chart/loader"
+	"helm.sh/helm/v3/pkg/kube"
 	"helm.sh/helm/v3/pkg/release"
 	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/cli-runtime/pkg/resource"
 	"k8s.io/client-go/discovery"
 	"k8s.io/client-go/discovery/cached/memory"
 	"k8s.io/client-go/rest"
@@ -106,6 +110,39 @@ func (c *Client) Uninstall(namespace, name string) error {
 	uninstall.DisableHooks = true
 	_, err = uninstall.Run(name)
 	return err
+}
+
+// DeleteKept deletes the objects of a release's manifest that an uninstall keeps.
+func (c *Client) DeleteKept(namespace, manifest string) error {
+	cfg, err := c.configuration(namespace)
+	if err != nil {
+		return err
+	}
+	objects, err := cfg.KubeClient.Build(strings.NewReader(manifest), false)
+	if err != nil {
+		return err
+	}
+	kept := objects.Filter(func(info *resource.Info) bool {
+		annotations, _ := meta.NewAccessor().Annotations(info.Object)
+		return annotations[kube.ResourcePolicyAnno] == kube.KeepPolicy
+	})
+	if len(kept) == 0 {
+		return nil
+	}
+	_, errs := cfg.KubeClient.Delete(kept)
+	return errors.Join(errs...)
+}
+
+// Purge uninstalls a release, and deletes the objects that it keeps.
+func (c *Client) Purge(namespace, name string) error {
+	last, err := c.Get(namespace, name)
+	if err != nil {
+		return err
+	}
+	if err := c.Uninstall(namespace, name); err != nil {
+		return err
+	}
+	return c.DeleteKept(namespace, last.Manifest)
 }
 
 // Get returns the latest revision of a release, with its manifest and values.

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"helm.sh/helm/v3/pkg/action"
+	"helm.sh/helm/v3/pkg/chartutil"
 	"helm.sh/helm/v3/pkg/kube"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/client-go/discovery"
@@ -58,7 +59,27 @@ func (s *sdk) configuration(storageNamespace, namespace string, o clientOptions)
 	inner.Namespace = namespace
 	inner.Log = o.log
 	cfg.KubeClient = &helmClient{Client: inner, opts: o}
+	if o.serverSide {
+		var err error
+		if cfg.Capabilities, err = s.helm4Capabilities(); err != nil {
+			return nil, fmt.Errorf("discover the API: %w", err)
+		}
+	}
 	return cfg, nil
+}
+
+// helm4Capabilities returns what charts see of the Helm 4 in helm-controller, which is the one that applies server-side.
+func (s *sdk) helm4Capabilities() (*chartutil.Capabilities, error) {
+	s.discovery.Invalidate()
+	server, err := s.discovery.ServerVersion()
+	if err != nil {
+		return nil, err
+	}
+	capabilities := chartutil.DefaultCapabilities.Copy()
+	capabilities.HelmVersion.Version = "v4.2"
+	capabilities.KubeVersion = chartutil.KubeVersion{Version: server.GitVersion, Major: server.Major, Minor: server.Minor}
+	capabilities.APIVersions, err = action.GetVersionSet(s.discovery)
+	return capabilities, err
 }
 
 // clientGetter gives Helm the cached clients.

@@ -145,6 +145,7 @@ func (s *session) recoverEtcd(ctx context.Context, t *execution.Etcd) error {
 		s.restoreKeys,
 		s.install,
 		s.restoreData,
+		s.revokeEmptyEtcd,
 		s.keepCurrent,
 		s.revalidateDataStores,
 		s.createControlPlanes,
@@ -153,6 +154,8 @@ func (s *session) recoverEtcd(ctx context.Context, t *execution.Etcd) error {
 	if s.Full {
 		steps = s.fullSteps.Around(steps)
 	}
+	// This is the first step, because those of --full can install the etcd too.
+	steps = slices.Insert(steps, 0, s.permitEmptyEtcd)
 	for _, run := range steps {
 		if err := ctx.Err(); err != nil {
 			return err

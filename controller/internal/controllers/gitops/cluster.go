@@ -67,14 +67,16 @@ func createCluster(s Observed) Decision {
 	return do("Create", action, gitopsv1alpha1.ReasonCreating, "creating EtcdCluster %q", s.Name)
 }
 
-// syncMetadata writes the labels and annotations that mark the EtcdCluster as managed by this Etcd.
+// syncMetadata writes the labels and annotations that mark the EtcdCluster as managed by this Etcd. It leaves the
+// status alone, which may record that a value was denied.
 func syncMetadata(s Observed) Decision {
 	action := func(rc *reconcileContext, ctx context.Context) error {
 		changed := rc.live.DeepCopy()
 		rc.setMetadata(changed)
 		return rc.patchCluster(ctx, changed)
 	}
-	return do("SyncMetadata", action, gitopsv1alpha1.ReasonChanging, "EtcdCluster %q is managed by this Etcd", s.Name)
+	return do("SyncMetadata", action, gitopsv1alpha1.ReasonChanging,
+		"EtcdCluster %q is managed by this Etcd", s.Name).WithoutStatus()
 }
 
 // newCluster builds the EtcdCluster for an Etcd that has none yet.

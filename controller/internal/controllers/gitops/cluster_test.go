@@ -28,6 +28,11 @@ func TestTheRequestForIsolationIsMirroredToTheCluster(t *testing.T) {
 	require.Equal(t, "true", p.cluster().Annotations[gitopsv1alpha1.AnnotationIsolateControlPlanes])
 }
 
+func TestArgoCDDoesNotDeleteTheClusterWithItsApplication(t *testing.T) {
+	p := running(t, newEtcd(1, nil))
+	require.Equal(t, "Prune=false,Delete=false", p.cluster().Annotations[argoSyncOptions])
+}
+
 func TestSettingsOverrideAnnotations(t *testing.T) {
 	annotations := map[string]string{
 		"cozy-etcd.io/changes": "Off", "cozy-etcd.io/allow-downtime": "true", "cozy-etcd.io/defragment": "@hourly",

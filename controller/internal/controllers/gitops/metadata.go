@@ -21,7 +21,9 @@ const (
 
 	argoSyncOptions = "argocd.argoproj.io/sync-options"
 	argoNoPrune     = "Prune=false"
+	argoNoDelete    = "Delete=false"
 
+	// charts/etcd also reads this option, as the sign that the controller has taken over the EtcdCluster.
 	argoCompareOptions   = "argocd.argoproj.io/compare-options"
 	argoIgnoreExtraneous = "IgnoreExtraneous"
 )
@@ -65,6 +67,7 @@ func (rc *reconcileContext) setMetadata(cluster *unstructured.Unstructured) {
 
 	annotations[helmResourcePolicy] = helmKeep
 	annotations[argoSyncOptions] = appendOption(annotations[argoSyncOptions], argoNoPrune)
+	annotations[argoSyncOptions] = appendOption(annotations[argoSyncOptions], argoNoDelete)
 	annotations[argoCompareOptions] = appendOption(annotations[argoCompareOptions], argoIgnoreExtraneous)
 
 	for _, name := range helmOwnershipAnnotations {

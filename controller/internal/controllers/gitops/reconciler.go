@@ -82,8 +82,8 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 // releaseCluster ends the management of a cluster whose Etcd was deleted. It removes the wrapper annotation, which
 // marks the cluster as managed, and resets the cluster's policy for changes to the value of that annotation.
 //
-// The annotations that prevent pruning can stay. If a Helm release adopts the EtcdCluster again, it still deletes the
-// cluster on uninstall.
+// The annotations that prevent pruning can stay. If a Helm release adopts the EtcdCluster again, its own manifest
+// decides whether an uninstall deletes the cluster.
 func (r *Reconciler) releaseCluster(ctx context.Context, key client.ObjectKey) error {
 	cluster := etcdv1alpha2.WholeCluster()
 	if err := r.Client.Get(ctx, key, cluster); err != nil {

@@ -14,7 +14,7 @@ import (
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 )
 
-// After an upgrade, the controller continues from the objects that the previous release left, and rewrites none of them.
+// After an upgrade, the controller continues from the objects that the previous release left, and only adds an option for Argo CD.
 func TestObjectsOfTheReleasedControllerAreUnderstood(t *testing.T) {
 	for file, reason := range map[string]string{
 		"current.json": gitopsv1alpha1.ReasonCurrent,
@@ -34,6 +34,8 @@ func TestObjectsOfTheReleasedControllerAreUnderstood(t *testing.T) {
 		cluster := p.cluster()
 		requests := p.requests()
 		require.Equal(t, reason, p.settle().Reason, file)
+		cluster.Annotations[argoSyncOptions] += "," + argoNoDelete
+		cluster.ResourceVersion = p.cluster().ResourceVersion
 		require.Equal(t, cluster, p.cluster(), file)
 		require.Equal(t, requests, p.requests(), file)
 	}

@@ -158,7 +158,7 @@ func UnsafeReason(hr *fluxv2.HelmRelease, appliedServerSide bool) string {
 		return ""
 	}
 	if remediation.Strategy == fluxv2.RemediationUninstall {
-		return "spec.upgrade.remediation uninstalls after a failed upgrade, which would delete the restored cluster: " +
+		return "spec.upgrade.remediation uninstalls after a failed upgrade, which can delete the restored cluster: " +
 			"set spec.upgrade.strategy.name to RetryOnFailure, or remove the remediation"
 	}
 
@@ -190,7 +190,7 @@ func unsafeInstall(hr *fluxv2.HelmRelease) string {
 		return ""
 	}
 	return "it has never been installed successfully, and spec.install.remediation uninstalls after a failed " +
-		"install, which would delete the restored cluster: set spec.install.strategy.name to RetryOnFailure, " +
+		"install, which can delete the restored cluster: set spec.install.strategy.name to RetryOnFailure, " +
 		"or remove the remediation"
 }
 

@@ -106,9 +106,11 @@ func (p Planner) isInstalled(e Request) (bool, error) {
 		return false, fmt.Errorf("a helm install of it has not finished. "+
 			"If it was killed, remove it with: helm uninstall %s -n %s", e.Name.Name, e.Name.Namespace)
 	}
-	// A failed install is repeated, even if it has left an empty cluster.
+	// A failed install is repeated, even if it has left an empty cluster. Uninstalling it keeps that cluster.
 	canInstallAgain := p.Chart != "" && !e.HasData
-	if canInstallAgain && slices.Contains(e.helmStatuses, helm.StatusFailed) {
+	uninstalled := e.Cluster != nil && e.Cluster.GetAnnotations()[helm.AnnotationReleaseName] != "" &&
+		len(e.helmStatuses) == 0 && !e.hasGitOpsEtcd
+	if canInstallAgain && (uninstalled || slices.Contains(e.helmStatuses, helm.StatusFailed)) {
 		return false, nil
 	}
 	return e.Cluster != nil || e.hasGitOpsEtcd, nil

@@ -2,6 +2,10 @@ package planning
 
 import (
 	"context"
+	"fmt"
+	"strings"
+
+	"k8s.io/utils/ptr"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/install"
 )
@@ -56,5 +60,32 @@ func (t *EtcdPlan) planInstall(installs install.Planner) error {
 	if warning := request.SizeWarning(t.Cluster); warning != "" && keepsItsSpec {
 		t.Warnf("%s", warning)
 	}
-	return err
+	if err != nil || keepsItsSpec || t.Cluster != nil {
+		return err
+	}
+	if stop := t.stopCommands(); len(stop) > 0 {
+		return fmt.Errorf("it is installed empty before it is restored, and the API servers of its control planes "+
+			"must not see that. Stop them, run this command again, and then scale them back up. To stop them: %s",
+			strings.Join(stop, "; "))
+	}
+	return t.usersErr
+}
+
+// MayStartEmpty reports whether the etcd is missing, and no API server would connect to an empty one.
+func (t *EtcdPlan) MayStartEmpty() bool {
+	return t.StartsRestore() && t.Cluster == nil && t.usersErr == nil && len(t.stopCommands()) == 0
+}
+
+// stopCommands returns a command for each control plane of the etcd that is not scaled to zero. It scales the
+// Deployment too, because Kamaji does not do that while the etcd is missing.
+func (t *EtcdPlan) stopCommands() []string {
+	var commands []string
+	for i := range t.users {
+		user := &t.users[i]
+		if ptr.Deref(user.Spec.ControlPlane.Deployment.Replicas, 1) > 0 {
+			commands = append(commands, fmt.Sprintf(
+				"kubectl -n %s scale tenantcontrolplane/%s deployment/%[2]s --replicas=0", user.Namespace, user.Name))
+		}
+	}
+	return commands
 }

@@ -1,0 +1,36 @@
+package chart
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+func TestWhichReleasesKeepTheEtcd(t *testing.T) {
+	const cozystack = "_namespace: {etcd: tenant-a}"
+	essential := []string{"EtcdCluster", "Certificate", "Issuer", "Service", "DataStore"}
+	for values, keeps := range map[string]bool{
+		"gitops: null":                                     true,
+		"keepOnUninstall: false":                           false,
+		"keepOnUninstall: 'no'":                            false,
+		cozystack:                                          false,
+		cozystack + ", keepOnUninstall: true":              true,
+		cozystack + ", gitops: {enabled: true}":            true,
+		"gitops: {enabled: false, deletionPolicy: Delete}": true,
+		"keepOnUninstall: false, gitops: {enabled: true}":  true,
+		"keepOnUninstall: true, gitops: {enabled: true, deletionPolicy: delete}": false,
+	} {
+		objects, err := Objects(Request{Values: "{" + values + "}"})
+		require.NoError(t, err, values)
+		for _, o := range objects {
+			annotations := o.GetAnnotations()
+			want := keeps && slices.Contains(essential, o.GetKind())
+			assert.Equal(t, want, annotations["helm.sh/resource-policy"] == "keep", "%s: %s", values, o.GetKind())
+			assert.Equal(t, want, strings.Contains(annotations["argocd.argoproj.io/sync-options"], "Delete=false"), "%s: %s", values, o.GetKind())
+		}
+		assert.Equal(t, keeps, strings.Contains(notesFor(t, "{"+values+"}"), "Uninstalling keeps"), values)
+	}
+}
