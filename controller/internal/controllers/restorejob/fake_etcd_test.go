@@ -108,7 +108,7 @@ func (f *fixture) DialKeys(target etcd.Target) (etcd.Keys, error) {
 	if err != nil {
 		return nil, err
 	}
-	return reader.(*fakeMember), nil
+	return fakeKeys{reader.(*fakeMember)}, nil
 }
 
 // DialMaintenance returns a member that can only clear the NOSPACE alarm.
@@ -161,7 +161,10 @@ func (m *fakeMember) List(_ context.Context, from, to []byte) iter.Seq2[[]byte, 
 	}
 }
 
-func (m *fakeMember) Revision() int64 { return 1000 }
+// fakeKeys is a member as etcd.Keys, whose Revision is that of the list.
+type fakeKeys struct{ *fakeMember }
+
+func (fakeKeys) Revision() int64 { return 1000 }
 
 func (m *fakeMember) DisarmNoSpace(context.Context) error {
 	m.f.disarmed.Add(1)
