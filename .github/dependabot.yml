@@ -45,6 +45,7 @@ updates:
 
   # Each of these builds one minor version of etcd for the image, so it gets only patch releases.
   # Some tests name the exact version: search for the previous one, and change it in the same pull request.
+  # The default of charts/etcd follows etcd36, because the demo runs it.
   - package-ecosystem: gomod
     directories:
       - /hack/tools/etcd35
@@ -61,7 +62,7 @@ updates:
       etcd-patches:
         patterns: ["go.etcd.io/etcd/*"]
 
-  # This builds exactly the version of etcd that the chart installs, so etcd is never updated here.
+  # This builds exactly the version of etcd that Cozystack's chart installs and the operator contains, so etcd is never updated here.
   # The limit of zero turns off version updates. It does not apply to security updates of the other libraries.
   - package-ecosystem: gomod
     directory: /hack/tools/etcd3611

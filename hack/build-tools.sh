@@ -42,8 +42,8 @@ kube_part() { # kube_part NAME MINUTES [PACKAGE]
 }
 kube() { kube_part kube-apiserver 5; kube_part kube-controller-manager 0 github.com/cozy-etcd/cozy-etcd/hack/tools/kube; }
 s3() { want versitygw s3 github.com/cozy-etcd/cozy-etcd/hack/tools/s3 1; }
-# etcd3611 is the version that the chart installs. The API server also uses it unless a newer one is built.
-demo() { etcd_of etcd3611; kube; s3; }
+# etcd36 is the version that the chart installs. The API server also uses it.
+demo() { etcd_of etcd36; kube; s3; }
 gen() { want controller-gen gen sigs.k8s.io/controller-tools/cmd/controller-gen 1; }
 lint() {
   want golangci-lint lint github.com/golangci/golangci-lint/v2/cmd/golangci-lint 4

@@ -12,7 +12,7 @@
 # @section Common
 # etcd version, X.Y.Z. It is the tag of the image; the operator chooses the repository.
 # @required
-version: "3.6.11"
+version: "3.6.18"
 
 # Size of each member's volume, at least 1Mi. It can grow, never shrink.
 # @type quantity

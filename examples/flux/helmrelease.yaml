@@ -26,6 +26,5 @@ spec:
     strategy:
       name: RetryOnFailure
   values:
-    version: 3.6.18
     replicas: 3
     size: 10Gi

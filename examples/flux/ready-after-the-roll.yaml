@@ -33,6 +33,5 @@ spec:
   values:
     # With Manual, the release would wait for approval.
     changes: Automatic
-    version: 3.6.18
     replicas: 3
     size: 10Gi

@@ -1,5 +1,4 @@
 # Three members: one may fail.
-version: "3.6.18"
 replicas: 3
 # The volume of each member. It can grow later and never shrink; a restore needs about twice the snapshot's size free.
 size: 20Gi

@@ -1,5 +1,4 @@
 # One member, for trying things out: no redundancy, and every restart of the member is an outage.
-version: "3.6.18"
 replicas: 1
 size: 1Gi
 resources:

@@ -185,8 +185,8 @@ func (r *release) printInstallCommands(digest v1.Hash) {
 Install the controller, once per cluster:
   helm install etcd-controller %s -n cozy-etcd-system --create-namespace
 Create a tenant's etcd:
-  helm install etcd %s -n tenant-a --create-namespace --set version=3.6.18
+  helm install etcd %s -n tenant-a --create-namespace
 Or both in one release, for a trial:
-  helm install etcd %s -n tenant-a --create-namespace --set etcd.version=3.6.18
+  helm install etcd %s -n tenant-a --create-namespace
 `, r.imageName(), digest, source(controllerName), source(tenantChart), source(quickStartChart))
 }

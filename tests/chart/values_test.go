@@ -109,6 +109,15 @@ func TestNotesWarnOfAVersionThatCannotBeRestored(t *testing.T) {
 	require.NotContains(t, release.Info.Notes, "WARNING")
 }
 
+func TestOnlyAnEarlierVersionThanTheDefaultHasTheKnownVulnerability(t *testing.T) {
+	release, err := Render(Request{})
+	require.NoError(t, err)
+	require.NotContains(t, release.Info.Notes, "CVE-")
+	release, err = Render(Request{Values: "version: 3.6.11"})
+	require.NoError(t, err)
+	require.Contains(t, release.Info.Notes, "etcd 3.6.11 has CVE-2026-73500")
+}
+
 func TestAllUnknownValuesAreRefusedAtOnce(t *testing.T) {
 	_, err := Render(Request{Values: "{replicaCount: 5, resources: {cpus: 1}, tolerations: []}"})
 	require.Error(t, err)

@@ -20,7 +20,7 @@
 {{- define "etcd.check.version" -}}
 {{- $version := .Values.version | toString -}}
 {{- if not (regexMatch "^3[.]([5-9]|[1-9][0-9]{1,2})[.][0-9]{1,3}$" $version) -}}
-  {{- fail (printf "version: %s is neither 3.5 nor a later etcd 3; the operator supports no other major version, and backups of older versions cannot be restored; write for example 3.6.11" $version) -}}
+  {{- fail (printf "version: %s is neither 3.5 nor a later etcd 3; the operator supports no other major version, and backups of older versions cannot be restored; write for example 3.6.18" $version) -}}
 {{- end -}}
 {{- end }}
 

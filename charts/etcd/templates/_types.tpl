@@ -66,7 +66,7 @@ resources.cpu: [quantity, null, 1000m]
 resources.memory: [quantity, null, 512Mi]
 size: [quantity, needed, 4Gi]
 storageClass: [string, null, '"fast"']
-version: [string, needed, '"3.6.11"']
+version: [string, needed, '"3.6.18"']
 {{- end }}
 
 {{/* etcd.checks.types: normalizes and checks the values. Every template that reads them calls it first, as any may be rendered first. */}}

@@ -5,7 +5,7 @@ tests:
   - it: renders the defaults
     asserts:
       - containsDocument: {apiVersion: etcd-operator.cozystack.io/v1alpha2, kind: EtcdCluster, name: etcd, namespace: tenant-a}
-      - equal: {path: spec.version, value: "3.6.11"}
+      - equal: {path: spec.version, value: "3.6.18"}
       - equal: {path: spec.replicas, value: 3}
       - equal:
           path: spec.resources

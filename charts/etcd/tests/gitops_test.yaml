@@ -70,7 +70,7 @@ kubernetesProvider:
       kind: Etcd
       metadata: {name: etcd, namespace: tenant-a}
       spec:
-        version: 3.6.11
+        version: 3.6.18
         replicas: 3.0
         progressDeadlineSeconds: 1800.0
         storage: {size: 4Gi, medium: ""}

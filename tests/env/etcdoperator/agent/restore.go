@@ -45,7 +45,8 @@ func (a Agent) restore(ctx context.Context, env map[string]string, path func(str
 	if err := checkFreeSpace(file, env[VolumeBytes]); err != nil {
 		return "", err
 	}
-	if own != "" {
+	// The demo builds only the chart's default version, whose etcdutl is of the same minor version.
+	if _, err := os.Stat(filepath.Join(a.Bin, "etcdutl-"+own)); err == nil {
 		version = own
 	}
 
