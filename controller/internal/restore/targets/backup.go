@@ -59,10 +59,20 @@ func originOf(backup *backupsv1alpha1.Backup, cluster *unstructured.Unstructured
 	}
 
 	if cluster != nil {
-		origin.SameLineage = lineage.OfBackup(backup, cluster) == lineage.OfCluster(cluster)
+		origin.SameLineage = continuesHistory(cluster, backup)
 		origin.OtherCluster = isOfOtherCluster(backup, cluster)
 	}
 	return origin
+}
+
+// continuesHistory reports whether the running cluster serves the same control planes and disks as the etcd of a Backup.
+// A loss of data starts a new lineage, but does not change that.
+func continuesHistory(cluster *unstructured.Unstructured, backup *backupsv1alpha1.Backup) bool {
+	running := lineage.OfCluster(cluster)
+	if running == lineage.OfBackup(backup, cluster) || lineage.LostData(cluster) {
+		return true
+	}
+	return lineage.BeganOn(running, backup.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterUID])
 }
 
 // isOfOtherCluster reports whether a Backup was taken of another EtcdCluster than the running cluster.
