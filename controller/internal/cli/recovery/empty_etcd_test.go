@@ -60,3 +60,12 @@ func TestNoEmptyEtcdIsInstalledForRunningAPIServers(t *testing.T) {
 	require.Contains(t, out.stderr.String(), "kubectl -n child scale tenantcontrolplane/kube deployment/kube --replicas=0")
 	require.False(t, f.permitsEmptyEtcd())
 }
+
+// Kamaji does not scale the Deployment while the etcd is missing.
+func TestNoEmptyEtcdIsInstalledWhileOnlyTheControlPlaneIsScaledToZero(t *testing.T) {
+	f := lostUnderAControlPlane(t, "0")
+	f.apply(`{apiVersion: apps/v1, kind: Deployment, metadata: {namespace: child, name: kube}, spec: {replicas: 2}}`)
+	out := f.run(command.ExitFailed, options{Yes: true}, "")
+	require.Contains(t, out.stderr.String(), "kubectl -n child scale tenantcontrolplane/kube deployment/kube --replicas=0")
+	require.False(t, f.permitsEmptyEtcd())
+}

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"strings"
 
+	appsv1 "k8s.io/api/apps/v1"
 	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/install"
 )
@@ -31,7 +33,28 @@ func (p *Planner) observeRelease(ctx context.Context, t *EtcdPlan) error {
 	}
 	var err error
 	t.release, err = p.installs().Observe(ctx, install.Cluster{Reader: p.Reader, Mapper: p.mapper}, t.Lost())
-	return err
+	if err != nil || t.Cluster != nil {
+		return err
+	}
+	return p.observeAPIServers(ctx, t)
+}
+
+// observeAPIServers finds the control planes of a missing etcd that are not stopped. It reads their Deployments too,
+// because Kamaji does not scale them while the etcd is missing.
+func (p *Planner) observeAPIServers(ctx context.Context, t *EtcdPlan) error {
+	t.stopCommands = nil
+	for i := range t.users {
+		user := &t.users[i]
+		deployment := &appsv1.Deployment{}
+		if err := p.Reader.Get(ctx, client.ObjectKeyFromObject(user), deployment); client.IgnoreNotFound(err) != nil {
+			return fmt.Errorf("read the Deployment of control plane %s: %w", client.ObjectKeyFromObject(user), err)
+		}
+		if ptr.Deref(user.Spec.ControlPlane.Deployment.Replicas, 1) > 0 || ptr.Deref(deployment.Spec.Replicas, 0) > 0 {
+			t.stopCommands = append(t.stopCommands, fmt.Sprintf(
+				"kubectl -n %s scale tenantcontrolplane/%s deployment/%[2]s --replicas=0", user.Namespace, user.Name))
+		}
+	}
+	return nil
 }
 
 // planInstall chooses the installer. The etcd must be installed before its restore, because only the release creates
@@ -63,29 +86,15 @@ func (t *EtcdPlan) planInstall(installs install.Planner) error {
 	if err != nil || keepsItsSpec || t.Cluster != nil {
 		return err
 	}
-	if stop := t.stopCommands(); len(stop) > 0 {
+	if len(t.stopCommands) > 0 {
 		return fmt.Errorf("it is installed empty before it is restored, and the API servers of its control planes "+
 			"must not see that. Stop them, run this command again, and then scale them back up. To stop them: %s",
-			strings.Join(stop, "; "))
+			strings.Join(t.stopCommands, "; "))
 	}
 	return t.usersErr
 }
 
 // MayStartEmpty reports whether the etcd is missing, and no API server would connect to an empty one.
 func (t *EtcdPlan) MayStartEmpty() bool {
-	return t.StartsRestore() && t.Cluster == nil && t.usersErr == nil && len(t.stopCommands()) == 0
-}
-
-// stopCommands returns a command for each control plane of the etcd that is not scaled to zero. It scales the
-// Deployment too, because Kamaji does not do that while the etcd is missing.
-func (t *EtcdPlan) stopCommands() []string {
-	var commands []string
-	for i := range t.users {
-		user := &t.users[i]
-		if ptr.Deref(user.Spec.ControlPlane.Deployment.Replicas, 1) > 0 {
-			commands = append(commands, fmt.Sprintf(
-				"kubectl -n %s scale tenantcontrolplane/%s deployment/%[2]s --replicas=0", user.Namespace, user.Name))
-		}
-	}
-	return commands
+	return t.StartsRestore() && t.Cluster == nil && t.usersErr == nil && len(t.stopCommands) == 0
 }

@@ -25,6 +25,8 @@ type relatedObjects struct {
 	// users are the control planes that use the etcd. usersErr counts only for the checks that must know all of them.
 	users    []kamajiv1alpha1.TenantControlPlane
 	usersErr error
+	// stopCommands has a command for each of those whose API servers would connect to a new, empty etcd.
+	stopCommands []string
 	// candidates are the control planes that return, unless another etcd has later data of them.
 	candidates []*ControlPlane
 	// runElsewhere are the records of the control planes that have survived on another etcd.
