@@ -8,7 +8,12 @@ install is reused, so it is checked too.
   {{- $certificate := lookup "cert-manager.io/v1" "Certificate" $.Release.Namespace $name -}}
   {{- with dig "spec" "privateKey" dict $certificate -}}
     {{- if and .algorithm (or (ne .algorithm $key.algorithm) (ne (int .size) (int $key.size))) -}}
-      {{- fail (printf "certificates.privateKey: the existing CA %s has the key type %s %v, these values give %s %v. That would replace both CA keys while members are running; revert the values; another key needs a new etcd without the five etcd-*-tls Secrets: see %s#recreate-an-etcd. If no member ever ran, it holds no data: run %s, delete those Secrets, and try again" $name .algorithm .size $key.algorithm $key.size (include "etcd.keep.manual" .) (include "etcd.keep.delete" $)) -}}
+      {{- $ifEmpty := "" -}}
+      {{- $cluster := lookup "etcd-operator.cozystack.io/v1alpha2" "EtcdCluster" $.Release.Namespace (include "etcd.name" $) -}}
+      {{- if or (not $cluster) (include "etcd.live.awaitsFirstStart" $cluster) -}}
+        {{- $ifEmpty = printf ". If no member ever ran, it holds no data: run %s, delete those Secrets, and try again" (include "etcd.keep.delete" $) -}}
+      {{- end -}}
+      {{- fail (printf "certificates.privateKey: the existing CA %s has the key type %s %v, these values give %s %v. That would replace both CA keys while members are running; revert the values; another key needs a new etcd without the five etcd-*-tls Secrets: see %s#recreate-an-etcd%s" $name .algorithm .size $key.algorithm $key.size (include "etcd.keep.manual" .) $ifEmpty) -}}
     {{- end -}}
   {{- end -}}
   {{- $left := include "etcd.live.keyOf" (lookup "v1" "Secret" $.Release.Namespace (printf "%s-tls" $name)) -}}
