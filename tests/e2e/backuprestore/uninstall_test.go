@@ -27,6 +27,7 @@ import (
 )
 
 // A release that is deleted while a restore has it suspended loses Flux's finalizer immediately, but is still uninstalled.
+// An uninstall keeps the etcd, so the restore finishes first.
 func TestReleaseDeletedDuringARestoreIsUninstalled(t *testing.T) {
 	stage.Parallel(t, platform)
 	ctx := t.Context()
@@ -47,14 +48,15 @@ func TestReleaseDeletedDuringARestoreIsUninstalled(t *testing.T) {
 	require.NoError(t, platform.Client.Get(ctx, key(tenant.Namespace, harness.ReleaseName), hr))
 	require.True(t, hr.Spec.Suspend)
 	require.NoError(t, platform.Client.Delete(ctx, hr))
+	unblockClaimDeletion(t, claim)
+	awaitCondition(t, tenant, "r1", backupsv1alpha1.ConditionReady, backupsv1alpha1.ReasonSucceeded)
 	require.Eventually(t, func() bool {
 		return apierrors.IsNotFound(platform.Client.Get(ctx, client.ObjectKeyFromObject(hr), hr))
 	}, time.Minute, harness.Poll)
 	require.Zero(t, helm(), "an uninstall deleted Helm's release Secrets")
-	unblockClaimDeletion(t, claim)
-	awaitCondition(t, tenant, "r1", backupsv1alpha1.ConditionStalled, backupsv1alpha1.ReasonAborted)
-	_, err = tenant.Cluster(ctx)
-	require.True(t, apierrors.IsNotFound(err), "%v", err)
+	cluster, err := tenant.Cluster(ctx)
+	require.NoError(t, err)
+	require.Nil(t, cluster.DeletionTimestamp)
 }
 
 // requireUninstalls deletes the release and waits until its workloads and volumes are gone. No remaining object may have a finalizer of

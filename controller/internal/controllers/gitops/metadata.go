@@ -14,11 +14,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/helm"
 )
 
-// These annotations and their values keep Helm and Argo CD from deleting an object that they no longer render.
+// These annotations and their values keep Argo CD from deleting an object that it no longer renders.
 const (
-	helmResourcePolicy = "helm.sh/resource-policy"
-	helmKeep           = "keep"
-
 	argoSyncOptions = "argocd.argoproj.io/sync-options"
 	argoNoPrune     = "Prune=false"
 	argoNoDelete    = "Delete=false"
@@ -65,7 +62,7 @@ func (rc *reconcileContext) setMetadata(cluster *unstructured.Unstructured) {
 	annotations[gitopsv1alpha1.AnnotationWrapper] = policy
 	annotations[opsv1alpha1.AnnotationChanges] = cmp.Or(policy, opsv1alpha1.ChangesAutomatic)
 
-	annotations[helmResourcePolicy] = helmKeep
+	annotations[helm.AnnotationResourcePolicy] = helm.PolicyKeep
 	annotations[argoSyncOptions] = appendOption(annotations[argoSyncOptions], argoNoPrune)
 	annotations[argoSyncOptions] = appendOption(annotations[argoSyncOptions], argoNoDelete)
 	annotations[argoCompareOptions] = appendOption(annotations[argoCompareOptions], argoIgnoreExtraneous)

@@ -143,7 +143,7 @@ func observeNamespace(ctx context.Context, rc *steps.Context) error {
 	if err := rc.Reader.Get(ctx, types.NamespacedName{Name: rc.Job.Namespace}, namespace); err != nil {
 		return fmt.Errorf("read the namespace: %w", err)
 	}
-	rc.State.Namespace.Terminating = !namespace.DeletionTimestamp.IsZero()
+	rc.State.Namespace = state.Namespace{Name: rc.Job.Namespace, Terminating: !namespace.DeletionTimestamp.IsZero()}
 	return nil
 }
 

@@ -5,12 +5,14 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/live"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/replace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/helm"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 )
@@ -44,6 +46,7 @@ func observeCheckpoint(rc *steps.Context) {
 func checkpointState(cp *checkpoint.Checkpoint) *state.Checkpoint {
 	oldUID, oldClusterID := cp.ClusterToDelete()
 	replicas, hasReplicas := clusterspec.NestedInt(cp.Cluster, "spec", "replicas")
+	policy, _, _ := unstructured.NestedString(cp.Cluster, "metadata", "annotations", helm.AnnotationResourcePolicy)
 
 	facts := &state.Checkpoint{
 		Options: cp.Options,
@@ -56,6 +59,8 @@ func checkpointState(cp *checkpoint.Checkpoint) *state.Checkpoint {
 		FromLive:     cp.SpecFrom == checkpoint.FromLive,
 		HasRelease:   cp.Release != nil,
 		WasSuspended: cp.Release.WasSuspended(),
+
+		KeptOnUninstall: policy == helm.PolicyKeep,
 
 		Revision:   cp.BootstrapRevision(),
 		Warnings:   cp.Warnings(),

@@ -382,3 +382,20 @@ func TestCrashLoopingControllerDoesNotPostponeTheDeadline(t *testing.T) {
 	require.GreaterOrEqual(t, f.clockOffset, 30*time.Minute, "the deadline was extended once")
 	f.patchCluster(`{"metadata":{"finalizers":null}}`)
 }
+
+func TestAKeptClusterIsRecreatedAlthoughItsReleaseIsDeleted(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.setupSingleMember("again")
+	f.patchCluster(`{"metadata":{"finalizers":["tests/hold"],"annotations":{"helm.sh/resource-policy":"keep"}}}`)
+	old := f.cluster().GetUID()
+	f.runUntilReason("again", backupsv1alpha1.ReasonWaitingForDeletion)
+	require.NoError(t, f.admin.Delete(t.Context(), f.helmRelease()))
+	f.patchCluster(`{"metadata":{"finalizers":null}}`)
+
+	job := f.finish("again")
+	require.Equal(t, backupsv1alpha1.RestoreJobSucceeded, job.Status.Phase, job.Status.Message)
+	require.NotEqual(t, old, f.cluster().GetUID())
+	require.Nil(t, f.suspended(), "helm-controller may uninstall")
+	require.Equal(t, []string{"tests/helm"}, f.helmRelease().GetFinalizers())
+}

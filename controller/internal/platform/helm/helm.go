@@ -23,6 +23,12 @@ const (
 	AnnotationReleaseNamespace = "meta.helm.sh/release-namespace"
 )
 
+// AnnotationResourcePolicy with the value PolicyKeep keeps Helm from deleting an object.
+const (
+	AnnotationResourcePolicy = "helm.sh/resource-policy"
+	PolicyKeep               = "keep"
+)
+
 // LabelStatus on a release Secret is the revision's status, such as StatusDeployed.
 const LabelStatus = "status"
 

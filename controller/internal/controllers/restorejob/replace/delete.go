@@ -62,7 +62,7 @@ var DeleteRules = []steps.Rule{
 				"the EtcdCluster still exists, and something may have changed since: checking everything again")
 		},
 	},
-	{Name: "GiveUp", When: applicationDeleted, Then: decideGiveUp},
+	{Name: "GiveUp", When: state.Observed.ClusterUnwanted, Then: decideGiveUp},
 	{Name: "ExtendDeadline", When: state.Observed.NeedsGrace, Then: steps.DecideExtendDeadline},
 	{Name: "FenceAgain", When: lostFenceOrLock, Then: decideFence},
 	{Name: "SuspendAgain", When: lostHoldOnRelease, Then: decideSuspend},
@@ -124,12 +124,9 @@ func DeleteIntentExpired(s state.Observed) bool {
 
 	intentTooOld := !s.Now.Before(s.Checkpoint.DeleteAt.Add(DeleteIntentTTL))
 	late := intentTooOld || s.Expired()
-	changed := steps.CaptureIsStale(s) || applicationDeleted(s)
+	changed := steps.CaptureIsStale(s) || s.Namespace.Terminating || s.ReleaseDeleted()
 	return late || changed
 }
-
-// applicationDeleted reports whether a user is deleting the namespace or the HelmRelease.
-func applicationDeleted(s state.Observed) bool { return s.Namespace.Terminating || s.ReleaseDeleted() }
 
 // lostFenceOrLock reports whether the restore must set the fence or take the lock again.
 func lostFenceOrLock(s state.Observed) bool {
@@ -138,10 +135,10 @@ func lostFenceOrLock(s state.Observed) bool {
 }
 
 // lostHoldOnRelease reports whether the application's HelmRelease must be suspended again, because it was resumed or
-// has lost our finalizer.
+// has lost our finalizer. A deleted release installs nothing.
 func lostHoldOnRelease(s state.Observed) bool {
 	ownsRelease := s.Release != nil && s.Release.ForeignRelease == ""
-	return ownsRelease && !releaseHeld(s)
+	return ownsRelease && !s.Release.Deleting && !releaseHeld(s)
 }
 
 // otherClusterRuns reports whether a cluster exists that is not being deleted, and is not the cluster that this restore

@@ -96,13 +96,19 @@ func (s Observed) HasFinalizer() bool {
 // Queued reports whether another job holds the lock or is ahead in the queue.
 func (s Observed) Queued() bool { return !s.Lock.Mine && s.Lock.Ahead != "" }
 
-// ReleaseDeleted reports whether the HelmRelease, and with it the application, is being deleted or gone. A missing
-// release counts only if the checkpoint records one, so s.Checkpoint must not be nil.
+// ReleaseDeleted reports whether the HelmRelease is being deleted or gone. A missing release counts only
+// if the checkpoint records one, so s.Checkpoint must not be nil.
 func (s Observed) ReleaseDeleted() bool {
 	if s.Release == nil {
 		return s.Checkpoint.HasRelease
 	}
 	return s.Release.Deleting
+}
+
+// ClusterUnwanted reports whether a deletion of the namespace or the HelmRelease would take the cluster with it.
+func (s Observed) ClusterUnwanted() bool {
+	uninstallDeletesIt := s.ReleaseDeleted() && !s.Checkpoint.KeptOnUninstall
+	return s.Namespace.Terminating || uninstallDeletesIt
 }
 
 // ReleaseOrphaned reports whether the job's checkpoint was deleted, but the HelmRelease is still marked as suspended by

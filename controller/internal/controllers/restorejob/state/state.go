@@ -108,7 +108,10 @@ type Job struct {
 }
 
 // Namespace is the state of the job's namespace.
-type Namespace struct{ Terminating bool }
+type Namespace struct {
+	Name        string
+	Terminating bool
+}
 
 // Request is the resolved spec of the job.
 type Request struct {
@@ -181,6 +184,8 @@ type Checkpoint struct {
 	FromLive bool
 	// HasRelease reports that the checkpoint records a HelmRelease.
 	HasRelease bool
+	// KeptOnUninstall reports that Helm would not delete the captured cluster with its release.
+	KeptOnUninstall bool
 	// WasSuspended reports that a user had suspended the HelmRelease before the restore.
 	WasSuspended bool
 

@@ -116,14 +116,11 @@ func recordHistory(ctx context.Context, rc *Context) error {
 
 // specOnlyInCheckpoint reports whether the captured cluster is gone although its application is not being deleted.
 func specOnlyInCheckpoint(s state.Observed) bool {
-	if s.Checkpoint.DryRun || applicationDeleted(s) {
+	if s.Checkpoint.DryRun || s.ClusterUnwanted() {
 		return false
 	}
 	return s.Checkpoint.FromLive && !s.Bootstrapped()
 }
-
-// applicationDeleted reports whether the namespace or the HelmRelease is being deleted, or the HelmRelease is gone.
-func applicationDeleted(s state.Observed) bool { return s.Namespace.Terminating || s.ReleaseDeleted() }
 
 func keepCheckpoint(ctx context.Context, rc *Context) error {
 	rc.Checkpoint.Outcome.KeepCheckpoint = true
@@ -165,7 +162,7 @@ func FenceUnneeded(s state.Observed) bool {
 	if !s.Checkpoint.DeleteIntended && !s.Lock.FenceMine {
 		return false
 	}
-	return applicationDeleted(s) || resumesOntoCluster(s)
+	return s.Namespace.Terminating || s.ReleaseDeleted() || resumesOntoCluster(s)
 }
 
 // aftermathNote returns the end of the final message. It says what happened to the control planes. It also names what

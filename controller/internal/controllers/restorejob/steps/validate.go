@@ -5,6 +5,7 @@ import (
 	"time"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 )
@@ -228,8 +229,9 @@ func refuseForeignRelease(s state.Observed) Decision {
 		"the EtcdCluster belongs to HelmRelease %s of another namespace, which a restore does not suspend, "+
 			"and which would create an empty cluster. "+
 			"Have its administrator set spec.suspend to true there, create a new RestoreJob, "+
-			"and set it back after that",
-		s.Release.ForeignRelease)
+			"and set it back after that. If that HelmRelease was deleted, remove its labels instead: "+
+			"kubectl -n %s label etcdcluster %s %s- %s-",
+		s.Release.ForeignRelease, s.Namespace.Name, s.Release.Name, fluxv2.LabelName, fluxv2.LabelNamespace)
 }
 
 func refuseUnsafeRelease(s state.Observed) Decision {
