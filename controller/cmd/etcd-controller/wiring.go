@@ -20,6 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/storeca"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/delegation"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/isolation"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/protection"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/unpause"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
@@ -133,7 +134,7 @@ func (w *wiring) setup(watches *watchHealth) (err error) {
 	return w.err
 }
 
-// setupApplications adds the controllers of Kubernetes applications. It returns nil without Kamaji.
+// setupApplications adds the controllers of Kubernetes applications and control planes. It returns nil without Kamaji.
 func (w *wiring) setupApplications() *delegation.Controllers {
 	if !w.serves(kamajiKind) {
 		return nil
@@ -151,6 +152,15 @@ func (w *wiring) setupApplications() *delegation.Controllers {
 	}
 	w.add("the jobs of Kubernetes applications", applications)
 	w.add("the deletion of paused control planes", &unpause.Reconciler{Client: w.client, Reader: w.live})
+	w.add("the isolation of control planes", &isolation.Reconciler{
+		Client:      w.client,
+		Finder:      &kamaji.Finder{Reader: w.live, Index: w.kamaji},
+		Members:     w.connector(),
+		Dial:        w.dialer.DialAuth,
+		Locks:       w.liveLocks(),
+		Events:      w.events,
+		Protections: w.serves(protectionKind),
+	})
 	return applications
 }
 

@@ -28,6 +28,8 @@ type Maintenance interface {
 	// RefreshUsage brings Status.DBInUse up to date. That value lags by a few commits, and a cluster under an alarm
 	// commits nothing.
 	RefreshUsage(ctx context.Context) error
+	// AuthEnabled reports whether authentication is enabled. It needs quorum.
+	AuthEnabled(ctx context.Context) (bool, error)
 	// MoveTo transfers the leadership to another voter. Only the leader accepts this request.
 	MoveTo(ctx context.Context, member uint64) error
 	// Snapshot writes the member's database, followed by etcd's SHA-256 checksum. It needs no quorum.

@@ -43,6 +43,7 @@ func (c *Controller) apiServer(ctx context.Context, tcp *kamajiv1alpha1.TenantCo
 		image := "registry.k8s.io/kube-apiserver:" + tcp.Spec.Kubernetes.Version
 		if spec := &d.Spec.Template.Spec; len(spec.Containers) != 1 || spec.Containers[0].Image != image {
 			spec.Containers = []corev1.Container{{Name: "kube-apiserver", Image: image}}
+			spec.Containers[0].Args = []string{"--etcd-prefix=/" + c.storageOf(tcp).schema}
 		}
 		return controllerutil.SetControllerReference(tcp, d, c.client.Scheme())
 	})

@@ -399,6 +399,20 @@ spec:
                   Health is Healthy, ScaledToZero, Starting, Restoring, Degraded, Unavailable, ControlPlaneDown, Missing or
                   Unknown.
                 type: string
+              isolation:
+                description: Isolation is set if several control planes share the
+                  etcd. It does not affect the condition Ready.
+                properties:
+                  authentication:
+                    description: Authentication is On, Off or Unknown. etcd enforces
+                      the control planes' roles only while it is on.
+                    type: string
+                  message:
+                    description: |-
+                      Message says why authentication is not on. If it is on, the message reports a control plane whose user or etcd
+                      version does not suit it.
+                    type: string
+                type: object
               mirror:
                 description: Mirror is set if a BackupMirror selects the etcd's Backups.
                 properties:

@@ -48,6 +48,8 @@ type EtcdProtectionStatus struct {
 	Check *HealthCheck `json:"check,omitempty"`
 	// Certificates is the result of the controller's last inspection of the certificates.
 	Certificates Certificates `json:"certificates,omitzero"`
+	// Isolation is set if several control planes share the etcd. It does not affect the condition Ready.
+	Isolation *Isolation `json:"isolation,omitempty"`
 	// Conditions has Ready, which is True if nothing needs attention.
 	// +listType=map
 	// +listMapKey=type

@@ -38,6 +38,26 @@ func CheckVersionChange(from, to string) string {
 	return ""
 }
 
+// statusNeedsRoot has the ranges of versions in which, with authentication on, only root may call Status.
+// kube-apiserver learns from that call which features etcd has. Each range starts after the last release that is known
+// to allow the call.
+var statusNeedsRoot = []struct{ from, fixed string }{
+	{from: "3.5.28", fixed: "3.5.32"},
+	{from: "3.6.0", fixed: "3.6.12"},
+}
+
+// VersionForIsolation returns the first later version that lets control planes call Status while authentication is on.
+// It returns "" if the given version does.
+func VersionForIsolation(v string) string {
+	parsed := parseVersion(v)
+	for _, affected := range statusNeedsRoot {
+		if parsed.AtLeast(parseVersion(affected.from)) && parsed.LessThan(parseVersion(affected.fixed)) {
+			return affected.fixed
+		}
+	}
+	return ""
+}
+
 // MixedMinors reports whether the members run more than one minor version. etcd keeps the data in the format of the
 // lowest minor version until all members are upgraded, so such an upgrade can still be reverted.
 func MixedMinors(members []Member) bool {

@@ -20,3 +20,12 @@ func TestVersionPaths(t *testing.T) {
 		}
 	}
 }
+
+func TestIsolationNeedsAVersionThatLetsEveryUserCallStatus(t *testing.T) {
+	for version, needed := range map[string]string{
+		"3.5.27": "", "3.5.30": "3.5.32", "3.5.31": "3.5.32", "3.5.32": "",
+		"3.6.0": "3.6.12", "3.6.11": "3.6.12", "3.6.12": "", "3.7.0": "",
+	} {
+		require.Equal(t, needed, VersionForIsolation(version), version)
+	}
+}

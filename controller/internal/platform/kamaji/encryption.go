@@ -145,7 +145,7 @@ func mountedConfiguration(pod corev1.PodSpec) (source corev1.VolumeSource, file 
 		return source, ""
 	}
 	apiServer := &pod.Containers[i]
-	wanted := configurationPath(apiServer.Args)
+	wanted := pathFlag(apiServer.Args, encryptionFlag)
 
 	// Mounts can be nested. The file comes from the mount with the longest path that contains it.
 	longest := 0
@@ -165,13 +165,13 @@ func mountedConfiguration(pod corev1.PodSpec) (source corev1.VolumeSource, file 
 	return source, file
 }
 
-// configurationPath returns the last value of encryptionFlag among an API server's arguments, or "".
-func configurationPath(args []string) string {
+// pathFlag returns the last value of a flag among an API server's arguments as a clean path, or "".
+func pathFlag(args []string, flag string) string {
 	found := ""
 	for i, arg := range args {
-		if value, ok := strings.CutPrefix(arg, encryptionFlag+"="); ok {
+		if value, ok := strings.CutPrefix(arg, flag+"="); ok {
 			found = path.Clean(value)
-		} else if i > 0 && args[i-1] == encryptionFlag {
+		} else if i > 0 && args[i-1] == flag {
 			found = path.Clean(arg)
 		}
 	}

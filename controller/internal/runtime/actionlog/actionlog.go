@@ -34,6 +34,8 @@ const (
 	Compact        Action = "Compact"
 	Defragment     Action = "Defragment"
 	DisarmAlarm    Action = "DisarmAlarm"
+	EnableAuth     Action = "EnableAuth"
+	GrantRole      Action = "GrantRole"
 	MoveLeader     Action = "MoveLeader"
 	WriteKeys      Action = "WriteKeys"
 )

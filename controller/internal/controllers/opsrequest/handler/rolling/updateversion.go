@@ -9,7 +9,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 )
 
 // UpdateVersion rolls out spec.version.
@@ -22,8 +26,37 @@ var UpdateVersion = handler.Handler{
 	Overruled:    revertedTooLate,
 }
 
-func admitVersion(_ context.Context, h *handler.Context) (*handler.Refusal, error) {
-	return h.CheckVersion(), nil
+func admitVersion(ctx context.Context, h *handler.Context) (*handler.Refusal, error) {
+	if refusal := h.CheckVersion(); refusal != nil {
+		return refusal, nil
+	}
+	return checkIsolation(ctx, h)
+}
+
+// checkIsolation refuses a version that would deny the call Status to isolated control planes.
+func checkIsolation(ctx context.Context, h *handler.Context) (*handler.Refusal, error) {
+	needed := specdiff.VersionForIsolation(h.Cluster.Spec.Version)
+	runsAffectedVersion := func(m *handler.Member) bool { return specdiff.VersionForIsolation(m.Answer.Version) != "" }
+	voter := slices.IndexFunc(h.Members, func(m *handler.Member) bool { return m.Answer.HasLeader && !m.Answer.Learner })
+	// An unfinished upgrade may be reverted, and so may that of an etcd without a leader, which cannot be asked.
+	if needed == "" || voter < 0 || slices.ContainsFunc(h.Members, runsAffectedVersion) {
+		return nil, nil
+	}
+	if hasPassword := members.RootSecret(h.RawCluster.Object) != ""; hasPassword {
+		return nil, nil // The controller did not enable this authentication.
+	}
+
+	enabled := false
+	err := h.Maintain(ctx, h.Members[voter], func(ctx context.Context, maintenance etcd.Maintenance) (err error) {
+		enabled, err = maintenance.AuthEnabled(ctx)
+		return err
+	})
+	if err != nil || !enabled {
+		return nil, err
+	}
+	return handler.Refuse(opsv1alpha1.ReasonVersionPath,
+		"spec.version is %s, which denies the call Status to API servers while authentication isolates the control "+
+			"planes. Set version to %s or later", h.Cluster.Spec.Version, needed), nil
 }
 
 func runsDesiredVersion(h *handler.Context, m *handler.Member) bool {
