@@ -86,6 +86,7 @@ func (c *checker) run(ctx context.Context) []result {
 		{name: "Drivers", run: c.checkDrivers},
 		{name: "Health", run: c.checkHealth},
 		{name: "Versions", run: c.checkVersions},
+		{name: "Isolation", run: c.checkIsolation},
 		{name: "Plans", run: c.checkPlans},
 		{name: rowRestores, run: c.checkRestores},
 		{name: "Autoscalers", run: c.checkAutoscalers},

@@ -23,6 +23,8 @@ import (
 // Etcd is the assessment of an etcd, together with what is needed to suggest commands for it.
 type Etcd struct {
 	*assessment.Etcd
+	// Isolation is the controller's report, if several control planes share the etcd.
+	Isolation *protectionv1alpha1.Isolation `json:"isolation,omitempty"`
 	// hints has the user's connection flags, which suggested commands repeat.
 	hints hint.Scope
 }
@@ -47,6 +49,22 @@ func (e *Etcd) Describe(problem protectionv1alpha1.Problem) string {
 		return problem.Message + " See: " + e.Command(problem.Command...)
 	default:
 		return problem.Message + " Run: " + e.Command(problem.Command...)
+	}
+}
+
+// IsolationWarning says why the control planes of a shared etcd are not isolated. It returns "" if they are, or if the
+// etcd is not shared.
+func (e *Etcd) IsolationWarning() string {
+	if e.Isolation == nil || e.Isolation.Message == "" {
+		return ""
+	}
+	switch e.Isolation.Authentication {
+	case protectionv1alpha1.AuthenticationOff:
+		return "The control planes are not isolated from each other, because " + e.Isolation.Message
+	case protectionv1alpha1.AuthenticationOn:
+		return "Authentication isolates the control planes, but " + e.Isolation.Message
+	default:
+		return "The control planes may not be isolated from each other, because " + e.Isolation.Message
 	}
 }
 
@@ -93,18 +111,19 @@ func NewSource(env *command.Env) (Source, error) {
 // Load assesses the etcds of a namespace, or of all namespaces if namespace is empty. The etcds that need attention
 // come first. Kinds that the user may not list are added to omitted. Load fails if that leaves nothing to show.
 func (s Source) Load(ctx context.Context, namespace string, omitted *command.Omissions) ([]*Etcd, error) {
+	stored, storedErr := s.readProtections(ctx, namespace)
 	source := assessment.Source{
 		Each:       s.each,
 		EachBackup: s.EachBackup,
 		Tolerate:   omitted.Tolerate,
-		Evidence:   s.readEvidence(ctx, namespace),
+		Evidence:   s.evidenceFrom(stored, storedErr),
 		Now:        s.Now,
 	}
 	assessed, err := source.Assess(ctx, namespace)
 	if err != nil {
 		return nil, err
 	}
-	return s.completeAndSort(ctx, assessed)
+	return s.completeAndSort(ctx, assessed, stored)
 }
 
 // each implements assessment.Source.Each with requests to the API server.
@@ -114,16 +133,24 @@ func (s Source) each(
 	return command.Each(ctx, s.Reader, empty, visit, opts...)
 }
 
-// completeAndSort adds two things to each assessment: the time up to which its change log is stored, and the user's
+// completeAndSort adds to each assessment the time up to which its change log is stored, its isolation, and the user's
 // connection flags. It puts the most urgent etcds first.
-func (s Source) completeAndSort(ctx context.Context, assessed []*assessment.Etcd) ([]*Etcd, error) {
+func (s Source) completeAndSort(
+	ctx context.Context, assessed []*assessment.Etcd, stored storedProtections,
+) ([]*Etcd, error) {
 	if err := s.readHeads(ctx, assessed); err != nil {
 		return nil, fmt.Errorf("read the heads of the change logs: %w", err)
 	}
 
+	isolations := map[client.ObjectKey]*protectionv1alpha1.Isolation{}
+	for _, protection := range stored.current {
+		isolations[client.ObjectKeyFromObject(protection)] = protection.Status.Isolation
+	}
+
 	var etcds []*Etcd
 	for _, e := range assessed {
-		etcds = append(etcds, &Etcd{Etcd: e, hints: s.Hints})
+		isolation := isolations[client.ObjectKey{Namespace: e.Namespace, Name: e.Name}]
+		etcds = append(etcds, &Etcd{Etcd: e, Isolation: isolation, hints: s.Hints})
 	}
 	slices.SortFunc(etcds, compareByUrgency)
 	return etcds, nil

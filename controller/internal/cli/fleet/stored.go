@@ -95,10 +95,9 @@ func isKindNotServed(err error) bool {
 	return meta.IsNoMatchError(err) || apierrors.IsNotFound(err)
 }
 
-// readEvidence returns the function for assessment.Source.Evidence. That function provides the plugin's own checks, and
-// the controller's checks if they are current.
-func (s Source) readEvidence(ctx context.Context, namespace string) func(client.ObjectKey) assessment.Evidence {
-	stored, err := s.readProtections(ctx, namespace)
+// evidenceFrom turns the result of readProtections into the function for assessment.Source.Evidence. That function
+// provides the plugin's own checks, and the controller's checks if they are current.
+func (s Source) evidenceFrom(stored storedProtections, err error) func(client.ObjectKey) assessment.Evidence {
 	controllerDown := errors.Is(err, ErrStale)
 	var whyNotStored string
 	switch {
@@ -149,7 +148,7 @@ func (s Source) Stored(ctx context.Context, namespace string) ([]*Etcd, error) {
 		source := assessment.Source{Each: s.each, Now: s.Now}
 		_ = source.NameControlPlanes(ctx, assessed)
 	}
-	etcds, err := s.completeAndSort(ctx, assessed)
+	etcds, err := s.completeAndSort(ctx, assessed, stored)
 	if err != nil {
 		return nil, err
 	}

@@ -56,6 +56,19 @@ func printAll(t *terminal.Terminal, etcds []*fleet.Etcd, now time.Time) {
 	if len(problems) > maxRows {
 		t.Printf("… and %d more\n", len(problems)-maxRows)
 	}
+	printIsolationWarnings(t, etcds)
+}
+
+// printIsolationWarnings names the shared etcds that are not isolated. They do not count as needing attention.
+func printIsolationWarnings(t *terminal.Terminal, etcds []*fleet.Etcd) {
+	affected := slices.DeleteFunc(slices.Clone(etcds), func(e *fleet.Etcd) bool { return e.IsolationWarning() == "" })
+	if len(affected) > 0 {
+		t.Printf("\n%s\n", terminal.Yellow("Warnings:"))
+	}
+	for _, e := range firstRows(affected) {
+		t.Printf("- %s/%s: %s\n", e.Namespace, e.Name, e.IsolationWarning())
+	}
+	printOmittedRows(t, len(affected))
 }
 
 func formatReadyMembers(e *fleet.Etcd) string {

@@ -29,6 +29,7 @@ func (r *report) print(t *terminal.Terminal, now time.Time) {
 	printWindows(t, r.ChangeLog, now)
 	r.printMembers(t)
 	r.printControlPlanes(t)
+	r.printIsolation(t)
 	printOperations(t, "OPERATION", r.Operations, now)
 	printOperations(t, "PENDING APPROVAL", r.PendingApprovals, now)
 	r.printApprovalCommand(t)
@@ -221,6 +222,14 @@ func (r *report) printControlPlanes(t *terminal.Terminal) {
 		t.Printf("DATA and SHARE appear after the next verification of a Backup.\n")
 	} else {
 		t.Printf("DATA and SHARE are as of Backup %s, without history.\n", r.NewestVerifiedBackup.Name)
+	}
+}
+
+func (r *report) printIsolation(t *terminal.Terminal) {
+	if warning := r.IsolationWarning(); warning != "" {
+		t.Printf("\n%s %s\n", terminal.Yellow("Warning:"), warning)
+	} else if r.Isolation != nil {
+		t.Printf("\nAuthentication isolates the control planes from each other.\n")
 	}
 }
 
