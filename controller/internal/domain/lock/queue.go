@@ -39,7 +39,7 @@ func (c Claim) rank() int {
 	return len(kindPriority)
 }
 
-// Before reports whether c gets the lock before o. Started claims come first; then the order is by kind, age and UID.
+// Before reports whether c gets the lock before o. Started claims come first; then the order is by kind, age and name.
 func (c Claim) Before(o Claim) bool {
 	switch {
 	case c.Started != o.Started:
@@ -49,7 +49,7 @@ func (c Claim) Before(o Claim) bool {
 	case !c.CreatedAt.Equal(o.CreatedAt):
 		return c.CreatedAt.Before(o.CreatedAt)
 	}
-	return c.UID < o.UID
+	return c.Name < o.Name
 }
 
 // identity formats the Lease's holderIdentity. This is a stored format: see parseIdentity.

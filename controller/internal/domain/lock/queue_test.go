@@ -67,3 +67,13 @@ func TestHolderIdentityNamesKindAndUID(t *testing.T) {
 		require.Empty(t, parseIdentity(other).Kind, other)
 	}
 }
+
+// Objects from one file are created in the same second, and get random UIDs.
+func TestNamesOrderTheClaimsOfOneSecond(t *testing.T) {
+	first := Claim{Kind: "RestoreJob", Name: "step-1", UID: "f", CreatedAt: noon}
+	second := Claim{Kind: "RestoreJob", Name: "step-2", UID: "0", CreatedAt: noon}
+	queue := []Claim{second, first}
+
+	require.Equal(t, Verdict{}, Evaluate(first, nil, false, queue))
+	require.Contains(t, Evaluate(second, nil, false, queue).BlockedBy, "step-1")
+}
