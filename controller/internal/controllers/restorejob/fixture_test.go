@@ -33,6 +33,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/targets"
@@ -75,6 +76,8 @@ type fixture struct {
 	missingFence bool // the controller's flag
 	operatorRuns error
 	downloads    *fakeDownloads // nil turns the download check off
+
+	operatorImages func(context.Context) (etcdoperator.Images, error) // may be nil
 
 	clockOffset  time.Duration // added to the clock
 	killAt       points.Point  // the write after which the controller is killed; by default none
@@ -187,6 +190,8 @@ func (f *fixture) reconciler() *Reconciler {
 		Now:           func() time.Time { return time.Now().Add(f.clockOffset) },
 		RestoreMinors: func(context.Context) ([]string, error) { return []string{"3.6"}, nil },
 		OperatorRuns:  func(context.Context) error { return f.operatorRuns },
+
+		OperatorImages: f.operatorImages,
 	}}
 }
 

@@ -67,14 +67,32 @@ func (c Capabilities) RestorableMinors(ctx context.Context) ([]string, error) {
 		return minorsCompiledIn, nil
 	}
 
-	_, err = c.Mapper.RESTMapping(markerKind.GroupKind(), markerKind.Version)
-	switch {
-	case meta.IsNoMatchError(err):
+	served, err := c.servesMarker()
+	if err != nil {
+		return nil, err
+	}
+	if !served {
 		return c.DefaultMinors, nil
-	case err != nil:
-		return nil, fmt.Errorf("look for the kind %s: %w", markerKind.Kind, err)
 	}
 	return minorsOfImages, nil
+}
+
+// installsTools reports whether the operator is newer than lastCompiledIn. If its image is unknown or has no version
+// tag, the served kinds decide.
+func (c Capabilities) installsTools(image string) (bool, error) {
+	_, tag := splitImage(image)
+	if operatorVersion, err := version.ParseSemantic(tag); err == nil {
+		return operatorVersion.GreaterThan(lastCompiledIn), nil
+	}
+	return c.servesMarker()
+}
+
+func (c Capabilities) servesMarker() (bool, error) {
+	_, err := c.Mapper.RESTMapping(markerKind.GroupKind(), markerKind.Version)
+	if err != nil && !meta.IsNoMatchError(err) {
+		return false, fmt.Errorf("look for the kind %s: %w", markerKind.Kind, err)
+	}
+	return err == nil, nil
 }
 
 // CanRestore reports whether the operator can restore a cluster of an etcd version. minors is the result of

@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
@@ -139,5 +140,41 @@ func TestWithoutItsDeploymentTheOperatorIsFoundByItsPods(t *testing.T) {
 		require.NoError(t, err, name)
 		require.Equal(t, c.found, got.Found, name)
 		require.Equal(t, c.down, operator.CheckAvailable(t.Context()) != nil, name)
+	}
+}
+
+func TestTheFirstMemberHasInstallToolsIfTheOperatorDoes(t *testing.T) {
+	member := NewMember(&etcdv1alpha2.EtcdCluster{})
+	member.Spec.Restore = &etcdv1alpha2.RestoreSpec{}
+	for _, c := range []struct {
+		tag          string // empty if no Deployment is configured
+		servesMarker bool
+		want         bool
+	}{
+		{"v0.5.4", true, false},
+		{"v0.5.5", false, true},
+		{"latest", true, true},
+		{"latest", false, false},
+		{"", true, true},
+		{"", false, false},
+	} {
+		mapper := meta.NewDefaultRESTMapper(nil)
+		if c.servesMarker {
+			mapper.Add(markerKind, meta.RESTScopeNamespace)
+		}
+		image := "r/etcd-operator:" + c.tag
+		operator := Capabilities{Reader: fakeReader{containers: []corev1.Container{{Image: image}}}, Mapper: mapper}
+		if c.tag != "" {
+			operator.Deployment = types.NamespacedName{Namespace: "n", Name: "o"}
+		}
+
+		images, err := operator.Images(t.Context())
+		require.NoError(t, err)
+		pod := MemberPod(member, images)
+
+		require.Equal(t, c.want, pod.Spec.InitContainers[0].Name == "install-tools", "%+v", c)
+		if c.want {
+			require.Equal(t, pod.Spec.Containers[0].Image, RestoreAgent.ContainerOf(pod).Image)
+		}
 	}
 }

@@ -17,12 +17,16 @@ import (
 // User is the user and group of the operator's Pods. It cannot be configured.
 const User = 65532
 
-// The containers of a member's Pod. Only the first member of a restored cluster has RestoreContainer, as an init
-// container.
+// The containers of a member's Pod. Only the first member of a restored cluster has the init containers
+// RestoreContainer and, since v0.5.5, toolsContainer.
 const (
 	EtcdContainer    = "etcd"
 	RestoreContainer = "restore"
+	toolsContainer   = "install-tools"
 )
+
+// IsInitContainer reports whether a container of a member's Pod is one of the operator's init containers.
+func IsInitContainer(name string) bool { return name == RestoreContainer || name == toolsContainer }
 
 const (
 	defaultRepository = "quay.io/coreos/etcd"
@@ -43,6 +47,8 @@ type Images struct {
 	EtcdRepository string
 	// Operator is the image of the restore init container.
 	Operator string
+	// InstallsTools means that the restore runs in etcd's image instead, to which toolsContainer copies the program.
+	InstallsTools bool
 }
 
 // Images reads the images from the operator's Deployment, if one is configured.
@@ -51,12 +57,15 @@ func (c Capabilities) Images(ctx context.Context) (Images, error) {
 	if err != nil {
 		return Images{}, err
 	}
-	if d == nil || len(d.Spec.Template.Spec.Containers) == 0 {
-		return Images{}, nil
+	var container corev1.Container
+	if d != nil {
+		container = operatorContainer(d.Spec.Template.Spec.Containers)
 	}
 
-	container := operatorContainer(d.Spec.Template.Spec.Containers)
 	images := Images{Operator: container.Image}
+	if images.InstallsTools, err = c.installsTools(container.Image); err != nil {
+		return Images{}, err
+	}
 	for _, variable := range container.Env {
 		if variable.Name == "ETCD_IMAGE_REPOSITORY" {
 			images.EtcdRepository = variable.Value
@@ -146,8 +155,33 @@ func MemberPod(member *etcdv1alpha2.EtcdMember, images Images) *corev1.Pod {
 		// although the real image would pass.
 		image := cmp.Or(images.Operator, etcd.Image)
 		pod.Spec.InitContainers = []corev1.Container{restoreContainer(image, spec.Restore.Source.S3)}
+		if images.InstallsTools {
+			addInstallTools(pod)
+		}
 	}
 	return pod
+}
+
+// addInstallTools makes the restore of a first member run in etcd's image. Another init container, which has the
+// operator's image, copies the program to an emptyDir.
+func addInstallTools(pod *corev1.Pod) {
+	volume := corev1.Volume{Name: "restore-tools"}
+	volume.EmptyDir = &corev1.EmptyDirVolumeSource{}
+	mount := corev1.VolumeMount{Name: volume.Name, MountPath: "/tools"}
+
+	restore := pod.Spec.InitContainers[0]
+	install := restrictedContainer(toolsContainer, restore.Image, "/manager", "install-tools")
+	install.Resources = *restore.Resources.DeepCopy()
+	install.Env = []corev1.EnvVar{{Name: "TOOLS_DEST_DIR", Value: mount.MountPath}}
+	install.VolumeMounts = []corev1.VolumeMount{mount}
+
+	mount.ReadOnly = true
+	restore.Image = pod.Spec.Containers[0].Image
+	restore.Command = []string{mount.MountPath + "/manager", RestoreAgent.command}
+	restore.VolumeMounts = append(restore.VolumeMounts, mount)
+
+	pod.Spec.Volumes = append(pod.Spec.Volumes, volume)
+	pod.Spec.InitContainers = []corev1.Container{install, restore}
 }
 
 // SamePod reports whether the operator would create the same Pod for two specs of a member.

@@ -77,7 +77,7 @@ func quantityOf(n int64) resource.Quantity { return *resource.NewQuantity(n, res
 
 // describeContainer names a container in a message.
 func describeContainer(container *corev1.Container) string {
-	if container.Name == etcdoperator.RestoreContainer {
+	if etcdoperator.IsInitContainer(container.Name) {
 		return fmt.Sprintf("the etcd-operator's init container %q", container.Name)
 	}
 	return fmt.Sprintf("container %q", container.Name)

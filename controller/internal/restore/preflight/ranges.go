@@ -112,7 +112,7 @@ func podViolation(item corev1.LimitRangeItem, pod *corev1.Pod) string {
 
 // containerRemedy returns the advice for a container that violates an item of a LimitRange.
 func containerRemedy(container *corev1.Container) string {
-	if container.Name == etcdoperator.RestoreContainer {
+	if etcdoperator.IsInitContainer(container.Name) {
 		return "its requests are fixed and its limits are the LimitRange's defaults, so change the item"
 	}
 	return "change spec.resources of the EtcdCluster, or the item"
