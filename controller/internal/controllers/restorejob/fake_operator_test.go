@@ -204,6 +204,9 @@ func (o *fakeOperator) member(cluster *unstructured.Unstructured, i int64) {
 		},
 	}
 	m.Spec.Storage.Size = resource.MustParse("1Gi")
+	typed, err := etcdv1alpha2.ClusterOf(cluster)
+	require.NoError(o.f.t, err)
+	m.Spec.Options = typed.Spec.Options
 	if !o.get(name, m) {
 		if o.createOwned(m, cluster, name); m.UID == "" {
 			return

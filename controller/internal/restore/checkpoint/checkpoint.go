@@ -145,7 +145,8 @@ type Checkpoint struct {
 
 	// SpecFrom says where Cluster came from, such as FromLive.
 	SpecFrom string `json:"specFrom"`
-	// SpecWarning says which settings Cluster may lack, if it came from a Backup.
+	// SpecWarning says which settings Cluster may lack, if it came from a Backup, or which of its settings the
+	// members do not run yet.
 	SpecWarning string `json:"specWarning,omitempty"`
 	// SHA256 is the digest of the JSON form of Cluster, in hex.
 	SHA256 string `json:"sha256"`

@@ -66,6 +66,9 @@ func Check(ctx context.Context, rc *steps.Context) error {
 	beforeStaging := cp.Staged == nil && !downloadCheckBegun
 	aboutToDelete := rc.State.Gates.Fenced
 	if beforeStaging || aboutToDelete {
+		if err := rc.Collect(nil, rc.CheckFailedEdits(ctx)); err != nil {
+			return err
+		}
 		if err := checkRecreation(ctx, rc); err != nil {
 			return err
 		}

@@ -252,7 +252,10 @@ func (rc *Context) recordPreviousCluster(ctx context.Context, cp *checkpoint.Che
 		return err
 	}
 	cp.MemberConfig = config
-	return nil
+	if !cp.Live() {
+		cp.SpecWarning, err = rc.pendingEditsWarning(ctx)
+	}
+	return err
 }
 
 // runningSettings returns the version and resources of the first ready member, or nil if no member is ready. A rollback

@@ -1,0 +1,114 @@
+package steps
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
+)
+
+// pendingEdit is a part of the live cluster's spec that a member does not run. A Replace gives it to all members at
+// once, without the safeguards of a rolling update.
+type pendingEdit struct {
+	specdiff.Edit
+	// member is the spec of such a member.
+	member etcdv1alpha2.EtcdMemberSpec
+}
+
+// field returns the path of the edited field, and the member's value of it.
+func (e pendingEdit) field() (path string, running any) {
+	switch e.Type {
+	case opsv1alpha1.VerticalScaling:
+		return "spec.resources", e.member.Resources
+	case opsv1alpha1.Reconfigure:
+		return "spec.options", e.member.Options
+	case opsv1alpha1.UpdateVersion:
+		return "spec.version", e.member.Version
+	default:
+		return "spec.storage.size", e.member.Storage.Size
+	}
+}
+
+// pendingEdits returns the live cluster, which must exist, and each of its pending edits once.
+func (rc *Context) pendingEdits(ctx context.Context) (*etcdv1alpha2.EtcdCluster, []pendingEdit, error) {
+	cluster, err := etcdv1alpha2.ClusterOf(rc.Cluster)
+	if err != nil {
+		return nil, nil, err
+	}
+	all, err := specdiff.Members(ctx, rc.Reader, cluster)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	var pending []pendingEdit
+	for _, member := range specdiff.Active(cluster, all) {
+		member.Pod = nil // What admission has changed in a Pod is no edit.
+		for _, edit := range specdiff.Edits(cluster.Spec, []specdiff.Member{member}) {
+			if !slices.ContainsFunc(pending, func(e pendingEdit) bool { return e.Type == edit.Type }) {
+				pending = append(pending, pendingEdit{Edit: edit, member: member.Spec})
+			}
+		}
+	}
+	return cluster, pending, nil
+}
+
+// pendingEditsWarning returns the warning of a Replace about the pending edits, or "".
+func (rc *Context) pendingEditsWarning(ctx context.Context) (string, error) {
+	_, pending, err := rc.pendingEdits(ctx)
+	if err != nil || len(pending) == 0 {
+		return "", err
+	}
+	var paths []string
+	for _, edit := range pending {
+		path, _ := edit.field()
+		paths = append(paths, path)
+	}
+	return "the new members get the edit of " + text.List(paths) + ", which not all current members run yet", nil
+}
+
+// CheckFailedEdits returns a terminal error if a Replace would give a serving etcd a value whose rolling update has
+// failed. The size of a volume does not count: it cannot be reverted, and a new volume needs no expansion.
+func (rc *Context) CheckFailedEdits(ctx context.Context) error {
+	if rc.Cluster == nil {
+		return nil
+	}
+	cluster, pending, err := rc.pendingEdits(ctx)
+	if err != nil || len(pending) == 0 {
+		return err
+	}
+	if votes, err := rc.CountVoters(ctx); err != nil || !votes.CanServe() {
+		return err
+	}
+
+	requests := &opsv1alpha1.EtcdOpsRequestList{}
+	err = rc.Reader.List(ctx, requests, client.InNamespace(cluster.Namespace))
+	if kindMissing := meta.IsNoMatchError(err) || apierrors.IsNotFound(err); err != nil && !kindMissing {
+		return fmt.Errorf("list EtcdOpsRequests: %w", err)
+	}
+
+	for _, edit := range pending {
+		request := edit.Request(cluster, requests.Items...)
+		if request.Status.Phase != opsv1alpha1.Failed || !specdiff.Restarts(edit.Type) {
+			continue
+		}
+		path, running := edit.field()
+		value, _ := json.Marshal(running) // API types always encode.
+		return fault.Terminalf(backupsv1alpha1.ReasonRecreateRefused,
+			"the new members would get the value of %[1]s whose rollout has failed in EtcdOpsRequest %[2]q. "+
+				"Revert %[1]s to %[3]s, or correct it, in the chart's values or wherever you set it. "+
+				"If the value was not the cause, delete that request",
+			path, request.Name, value)
+	}
+	return nil
+}
