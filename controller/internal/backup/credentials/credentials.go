@@ -27,6 +27,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
 // SecretName is the name of the copy for the platform's bucket, as Cozystack's strategies expect it.
@@ -120,7 +121,7 @@ func (c *Copier) Refresh(ctx context.Context, namespace string, to backupstrateg
 			return nil
 		}
 	}
-	return c.RefreshSecret(ctx, c.Reader, existing, to)
+	return c.refresh(ctx, c.Reader, existing, to, false)
 }
 
 // RefreshForRestore is Refresh for a restore that has validated its Backup. It requires no EtcdCluster, because the
@@ -133,7 +134,7 @@ func (c *Copier) RefreshForRestore(ctx context.Context, namespace string, to bac
 	if err != nil {
 		return err
 	}
-	return c.RefreshSecret(ctx, c.Reader, existing, to)
+	return c.refresh(ctx, c.Reader, existing, to, false)
 }
 
 // readCopy reads a copy. If the copy does not exist, the result has only a namespace and a name.
@@ -146,14 +147,23 @@ func (c *Copier) readCopy(ctx context.Context, namespace, name string) (*corev1.
 	return existing, nil
 }
 
-// RefreshSecret is Refresh for a caller that has already found an EtcdCluster in the namespace, and read the copy. If
-// the copy does not exist, existing must have no resource version.
+// RefreshForBackup is Refresh for a caller that has already found an EtcdCluster in the namespace, and read the copy.
+// If the copy does not exist, existing must have no resource version.
+//
+// It fails for an owner without a key even if a copy exists, because that copy may be of a key that all owners share.
+func (c *Copier) RefreshForBackup(
+	ctx context.Context, reader client.Reader, existing *corev1.Secret, to backupstrategy.Destination,
+) error {
+	return c.refresh(ctx, reader, existing, to, true)
+}
+
+// refresh brings a copy up to date.
 //
 // A Secret without the managed-by label belongs to a user, and is not changed. A failure to refresh an existing copy is
 // only logged, because a restore does not need the source. Copies are never deleted, because other drivers and the Pods
 // of restored members read them.
-func (c *Copier) RefreshSecret(
-	ctx context.Context, reader client.Reader, existing *corev1.Secret, to backupstrategy.Destination,
+func (c *Copier) refresh(
+	ctx context.Context, reader client.Reader, existing *corev1.Secret, to backupstrategy.Destination, needsOwnKey bool,
 ) error {
 	exists := existing.ResourceVersion != ""
 	if !c.providesSecretFor(to) {
@@ -165,6 +175,9 @@ func (c *Copier) RefreshSecret(
 	}
 
 	err := c.writeCopy(ctx, reader, existing, to)
+	if needsOwnKey && fault.ReasonOf(err, "") == backupsv1alpha1.ReasonCredentialsSecretInvalid {
+		return err
+	}
 	if err != nil && exists {
 		log.FromContext(ctx).Error(err, "cannot refresh the S3 credentials in a namespace")
 		return nil

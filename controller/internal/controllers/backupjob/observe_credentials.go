@@ -25,14 +25,14 @@ func (r *Reconciler) observeCredentials(ctx context.Context, job *backupsv1alpha
 	if err := o.secrets.Get(ctx, client.ObjectKeyFromObject(secret), secret); client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("read Secret %q: %w", facts.Name, err)
 	}
-	if err := r.Credentials.RefreshSecret(ctx, o.secrets, secret, o.destination); err != nil {
+	if err := r.Credentials.RefreshForBackup(ctx, o.secrets, secret, o.destination); err != nil {
 		facts.Message = err.Error()
 		if fault.ClassOf(err) == fault.Terminal {
 			facts.State = CredentialsInvalid
 		}
 		return nil //nolint:nilerr // reported in the status
 	}
-	// Get fills secret if it exists, and RefreshSecret fills it when it writes the copy.
+	// Get fills secret if it exists, and RefreshForBackup fills it when it writes the copy.
 	exists := secret.ResourceVersion != ""
 	if !exists {
 		return nil

@@ -393,3 +393,20 @@ func TestEachOwnerGetsItsOwnKeyAndAJobFailsWithoutIt(t *testing.T) {
 	s.converge(with)
 	require.NotEmpty(t, s.snapshot(with).Name)
 }
+
+func TestTheCopyOfASharedKeyDoesNotStandInForAnOwnersKey(t *testing.T) {
+	s := newFixture(t)
+	require.NoError(t, s.Patch(t.Context(), s.strategyObject(), client.RawPatch(types.MergePatchType,
+		[]byte(`{"spec":{"template":{"destination":{"s3":{"credentialsSecretRef":{"name":"`+credentials.DedicatedSecretName+`"}}}}}}`))))
+	shared := types.NamespacedName{Namespace: s.namespace, Name: "bucket"}
+	s.create(platformSecret(shared))
+	s.r.Credentials = &credentials.Copier{Client: s, Reader: s, DedicatedSource: shared}
+	dedicated := backupstrategy.Destination{CredentialsSecretName: credentials.DedicatedSecretName}
+	require.NoError(t, s.r.Credentials.RefreshForRestore(t.Context(), s.namespace, dedicated))
+
+	s.r.Credentials.DedicatedSource.Name = "bucket-{namespace}"
+	job := s.job("without")
+	s.converge(job)
+	s.requireFailed(job, backupsv1alpha1.ReasonCredentialsSecretInvalid, "bucket-"+s.namespace)
+	require.NoError(t, s.r.Credentials.RefreshForRestore(t.Context(), s.namespace, dedicated), "restores still use the copy")
+}
