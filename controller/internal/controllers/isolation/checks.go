@@ -81,8 +81,8 @@ func (s *session) checkOperator(context.Context) (obstacle, error) {
 // checkSpecVersion checks the version of future members.
 func (s *session) checkSpecVersion(context.Context) (obstacle, error) {
 	version, _, _ := unstructured.NestedString(s.cluster.Object, "spec", "version")
-	if needed := specdiff.VersionForIsolation(version); needed != "" {
-		return lasting("spec.version is %s, which denies the call Status to API servers while authentication is on. "+
+	if needed := specdiff.SecurityFixFor(version); needed != "" {
+		return lasting("spec.version is %s, which cannot keep control planes apart. "+
 			"Set version to %s or later", version, needed), nil
 	}
 	return obstacle{}, nil
@@ -97,9 +97,9 @@ func (s *session) checkMemberVersions(ctx context.Context) (obstacle, error) {
 		if answer.Error != "" {
 			return temporary("member %s does not report its version: %s", s.owned[i].Name, answer.Error), nil
 		}
-		if specdiff.VersionForIsolation(answer.Version) != "" {
-			return lasting("member %s still runs %s, which denies the call Status to API servers while authentication "+
-				"is on. Approve the rolling update, or wait for it", s.owned[i].Name, answer.Version), nil
+		if specdiff.SecurityFixFor(answer.Version) != "" {
+			return lasting("member %s still runs %s, which cannot keep control planes apart. "+
+				"Approve the rolling update, or wait for it", s.owned[i].Name, answer.Version), nil
 		}
 	}
 	return obstacle{}, nil

@@ -117,7 +117,7 @@ func TestNothingChangesIfAClientWouldBeLockedOutOrGainAccess(t *testing.T) {
 		}, "spec.auth"},
 		"a pending downgrade": {func(f *fixture) {
 			f.editCluster(func(c *etcdv1alpha2.EtcdCluster) { c.Spec.Version = "3.6.11" })
-		}, "Set version to 3.6.12 or later"},
+		}, "Set version to 3.6.14 or later"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newSharedFixture(t)
@@ -147,7 +147,7 @@ func TestAControlPlaneWithoutAPIServersIsNoObstacle(t *testing.T) {
 	f.requireIsolates()
 }
 
-func TestAMemberThatDeniesStatusDelaysTheIsolation(t *testing.T) {
+func TestAnOutdatedMemberDelaysTheIsolation(t *testing.T) {
 	f := newFixture(t, "3.6.11")
 	f.addControlPlane(plane("a"))
 	f.addControlPlane(plane("b"))

@@ -26,14 +26,14 @@ type isolatedConn struct{ fakeConn }
 
 func (isolatedConn) AuthEnabled(context.Context) (bool, error) { return true, nil }
 
-func TestAnIsolatedEtcdKeepsAVersionThatLetsControlPlanesCallStatus(t *testing.T) {
+func TestAnIsolatedEtcdKeepsAVersionThatCanIsolate(t *testing.T) {
 	for name, c := range map[string]struct {
 		isolated bool
 		version  string
 		phase    opsv1alpha1.Phase
 	}{
-		"the last affected version": {true, "3.6.11", opsv1alpha1.Denied},
-		"the first fixed version":   {true, "3.6.12", opsv1alpha1.Successful},
+		"the last affected version": {true, "3.6.13", opsv1alpha1.Denied},
+		"the first fixed version":   {true, "3.6.14", opsv1alpha1.Successful},
 		"without authentication":    {false, "3.6.11", opsv1alpha1.Successful},
 	} {
 		t.Run(name, func(t *testing.T) {

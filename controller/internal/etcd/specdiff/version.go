@@ -38,21 +38,19 @@ func CheckVersionChange(from, to string) string {
 	return ""
 }
 
-// statusNeedsRoot has the ranges of versions in which, with authentication on, only root may call Status.
-// kube-apiserver learns from that call which features etcd has. Each range starts after the last release that is known
-// to allow the call.
-var statusNeedsRoot = []struct{ from, fixed string }{
-	{from: "3.5.28", fixed: "3.5.32"},
-	{from: "3.6.0", fixed: "3.6.12"},
-}
+// firstSecure has the first release of each minor version without CVE-2026-73500, a denial of service, and without
+// CVE-2026-73499, with which a user can watch the keys of others. With authentication on, these releases also let every
+// user call Status, from which kube-apiserver learns etcd's features; 3.5.32 and 3.6.12 restored that. The notes of
+// charts/etcd have the same list.
+var firstSecure = []string{"3.5.33", "3.6.14", "3.7.1"}
 
-// VersionForIsolation returns the first later version that lets control planes call Status while authentication is on.
-// It returns "" if the given version does.
-func VersionForIsolation(v string) string {
+// SecurityFixFor returns the patch release to which a version must be raised before it can isolate control planes, or
+// face untrusted clients. It returns "" if the version is recent enough, or unknown.
+func SecurityFixFor(v string) string {
 	parsed := parseVersion(v)
-	for _, affected := range statusNeedsRoot {
-		if parsed.AtLeast(parseVersion(affected.from)) && parsed.LessThan(parseVersion(affected.fixed)) {
-			return affected.fixed
+	for _, release := range firstSecure {
+		if fix := parseVersion(release); parsed.Minor() == fix.Minor() && parsed.LessThan(fix) {
+			return release
 		}
 	}
 	return ""

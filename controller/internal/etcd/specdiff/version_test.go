@@ -21,11 +21,12 @@ func TestVersionPaths(t *testing.T) {
 	}
 }
 
-func TestIsolationNeedsAVersionThatLetsEveryUserCallStatus(t *testing.T) {
+func TestEachMinorVersionHasItsOwnSecurityFix(t *testing.T) {
 	for version, needed := range map[string]string{
-		"3.5.27": "", "3.5.30": "3.5.32", "3.5.31": "3.5.32", "3.5.32": "",
-		"3.6.0": "3.6.12", "3.6.11": "3.6.12", "3.6.12": "", "3.7.0": "",
+		"3.5.9": "3.5.33", "3.5.27": "3.5.33", "3.5.32": "3.5.33", "3.5.33": "",
+		"3.6.0": "3.6.14", "3.6.11": "3.6.14", "3.6.13": "3.6.14", "3.6.14": "", "3.6.18": "",
+		"3.7.0": "3.7.1", "3.7.1": "", "3.8.0": "", "": "", "latest": "",
 	} {
-		require.Equal(t, needed, VersionForIsolation(version), version)
+		require.Equal(t, needed, SecurityFixFor(version), version)
 	}
 }

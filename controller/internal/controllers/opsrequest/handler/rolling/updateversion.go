@@ -33,10 +33,10 @@ func admitVersion(ctx context.Context, h *handler.Context) (*handler.Refusal, er
 	return checkIsolation(ctx, h)
 }
 
-// checkIsolation refuses a version that would deny the call Status to isolated control planes.
+// checkIsolation refuses a version that cannot keep control planes apart, if authentication is on.
 func checkIsolation(ctx context.Context, h *handler.Context) (*handler.Refusal, error) {
-	needed := specdiff.VersionForIsolation(h.Cluster.Spec.Version)
-	runsAffectedVersion := func(m *handler.Member) bool { return specdiff.VersionForIsolation(m.Answer.Version) != "" }
+	needed := specdiff.SecurityFixFor(h.Cluster.Spec.Version)
+	runsAffectedVersion := func(m *handler.Member) bool { return specdiff.SecurityFixFor(m.Answer.Version) != "" }
 	voter := slices.IndexFunc(h.Members, func(m *handler.Member) bool { return m.Answer.HasLeader && !m.Answer.Learner })
 	// An unfinished upgrade may be reverted, and so may that of an etcd without a leader, which cannot be asked.
 	if needed == "" || voter < 0 || slices.ContainsFunc(h.Members, runsAffectedVersion) {
@@ -55,8 +55,8 @@ func checkIsolation(ctx context.Context, h *handler.Context) (*handler.Refusal, 
 		return nil, err
 	}
 	return handler.Refuse(opsv1alpha1.ReasonVersionPath,
-		"spec.version is %s, which denies the call Status to API servers while authentication isolates the control "+
-			"planes. Set version to %s or later", h.Cluster.Spec.Version, needed), nil
+		"spec.version is %s, which cannot keep apart the control planes that authentication now isolates. "+
+			"Set version to %s or later", h.Cluster.Spec.Version, needed), nil
 }
 
 func runsDesiredVersion(h *handler.Context, m *handler.Member) bool {
