@@ -1,6 +1,6 @@
 # The controller, with etcd and etcdutl of each supported minor version, for pipelines that need a Containerfile. Releases use make image.
 # Build from the root: podman build --build-arg VERSION="$(hack/version.sh)" -t REGISTRY/etcd-controller:0.1.0 .
-FROM docker.io/library/golang:1.26 AS build
+FROM docker.io/library/golang:1.26.10 AS build
 WORKDIR /src
 ENV CGO_ENABLED=0 GOTOOLCHAIN=local
 COPY go.mod go.sum ./

@@ -2,6 +2,8 @@ module github.com/cozy-etcd/cozy-etcd
 
 go 1.26.0
 
+toolchain go1.26.10
+
 tool filippo.io/age/cmd/age
 
 require (

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strings"
 	"syscall"
@@ -143,6 +144,22 @@ func TestControllerFindsThePinnedToolsOfEachMinorVersion(t *testing.T) {
 		assert.NoError(t, err)
 		_, err = tools.Etcd(minor)
 		assert.NoError(t, err)
+	}
+}
+
+func TestTheImageIsBuiltWithOneToolchain(t *testing.T) {
+	find := func(pattern string, path ...string) string {
+		data, err := os.ReadFile(filepath.Join(repository, filepath.Join(path...)))
+		require.NoError(t, err)
+		match := regexp.MustCompile(pattern).FindSubmatch(data)
+		require.NotNil(t, match, "%v lacks %s", path, pattern)
+		return string(match[1])
+	}
+	const directive = `(?m)^toolchain go(\S+)$`
+	toolchain := find(directive, "go.mod")
+	assert.Equal(t, toolchain, find(`golang:(\S+)`, "Containerfile"))
+	for _, module := range etcdModules {
+		assert.Equal(t, toolchain, find(directive, module, "go.mod"), module)
 	}
 }
 

@@ -2,6 +2,8 @@ module github.com/cozy-etcd/cozy-etcd/hack/tools/etcd36
 
 go 1.26.0
 
+toolchain go1.26.10
+
 tool (
 	go.etcd.io/etcd/etcdctl/v3
 	go.etcd.io/etcd/etcdutl/v3
