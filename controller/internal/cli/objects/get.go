@@ -30,9 +30,14 @@ func getCommand(env *command.Env) *cobra.Command {
 		Long: `Print objects from a Backup or snapshot file, ready for kubectl apply.
 
 The status, the fields that the API server sets, and owner references are left out.
-Warnings about an object go to stderr.`,
+Warnings about an object go to stderr.
+
+To revert an object that still exists, use kubectl replace. kubectl apply keeps the fields that were added since.`,
 		Example: `  # Recreate a deleted ConfigMap
   kubectl cozy-etcd get nightly -n tenant-a configmap/settings -N shop | kubectl --kubeconfig prod.kubeconfig apply -f -
+
+  # Revert a Deployment
+  kubectl cozy-etcd get nightly -n tenant-a deploy/web -N shop | kubectl --kubeconfig prod.kubeconfig replace -f -
 
   # All Deployments and Services of a namespace, from one of several control planes
   kubectl cozy-etcd get nightly -n tenant-a --control-plane prod deploy,svc -N shop

@@ -74,7 +74,8 @@ func refuseExisting(r kube.Ref, live *kube.Object) *checkpoint.Refusal {
 	}
 	return refuse(backupsv1alpha1.ReasonNotDeleted,
 		"%s exists, and an undelete replaces nothing. For its earlier content, "+
-			"restore its namespace or type to an earlier time: see 'kubectl cozy-etcd restore --help'",
+			"pipe 'kubectl cozy-etcd get' into 'kubectl replace -f -', "+
+			"or restore its namespace or type to an earlier time: see 'kubectl cozy-etcd restore --help'",
 		name)
 }
 
