@@ -35,6 +35,27 @@ func (r *EtcdOpsRequest) ApprovalWithheld() *metav1.Condition {
 	return nil
 }
 
+// Queued reports whether the request lacks only an approval that the controller will give when its turn comes.
+func (r *EtcdOpsRequest) Queued() bool {
+	c := meta.FindStatusCondition(r.Status.Conditions, ConditionAutoApproved)
+	automatic := c != nil && (c.Status == metav1.ConditionTrue || c.Reason == ReasonWaitingForSlot)
+	unfinished := !r.Status.Phase.Terminal()
+	return automatic && unfinished && r.AwaitsApproval() && r.Status.CarriedBy == ""
+}
+
+// ShownPhase returns the phase that users are shown. It is Queued in place of Proposed if no user has to act.
+func (r *EtcdOpsRequest) ShownPhase() Phase {
+	if r.Queued() {
+		return "Queued"
+	}
+	return r.Status.Phase
+}
+
+// NeedsUserApproval reports whether the request waits for an approval that only a user can give.
+func (r *EtcdOpsRequest) NeedsUserApproval() bool {
+	return r.AwaitsApproval() && !r.Queued() && r.Status.CarriedBy == ""
+}
+
 // SharesSlot reports whether this request is approved only as part of another request's rolling restart. A request of
 // the same cluster may then apply this request's change without further approval.
 func (r *EtcdOpsRequest) SharesSlot() bool {

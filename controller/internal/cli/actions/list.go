@@ -95,7 +95,7 @@ func (s *session) printRequestTable(requests []*opsv1alpha1.EtcdOpsRequest, allN
 			request.Name,
 			request.Spec.ClusterRef.Name,
 			request.Spec.Type,
-			coloredPhase(request.Status.Phase),
+			coloredPhase(request.ShownPhase()),
 			cmp.Or(request.Status.Done, "-"),
 			terminal.Age(s.Now(), request.CreationTimestamp.Time),
 			text.Truncate(kinds.Proposal(request), messageWidth),
@@ -110,7 +110,7 @@ func (s *session) printRequestTable(requests []*opsv1alpha1.EtcdOpsRequest, allN
 func (s *session) suggestApproval(requests []*opsv1alpha1.EtcdOpsRequest) {
 	var waiting []*opsv1alpha1.EtcdOpsRequest
 	for _, request := range requests {
-		if kinds.Approvable(request) {
+		if kinds.Approvable(request) && request.NeedsUserApproval() {
 			waiting = append(waiting, request)
 		}
 	}

@@ -110,6 +110,9 @@ func restorePhase(state kinds.State, conditions []metav1.Condition) string {
 // requestPhase names what an EtcdOpsRequest is doing.
 func requestPhase(request *opsv1alpha1.EtcdOpsRequest, state kinds.State) string {
 	if request.Status.Phase == opsv1alpha1.Proposed {
+		if request.Queued() {
+			return "Queued"
+		}
 		if request.AwaitsApproval() {
 			return "Waiting for approval"
 		}

@@ -42,6 +42,9 @@ func (w *walker) describeRequest(ctx context.Context, f *Finding, request *opsv1
 	endedWithProblem := f.Problem && state.Ended
 	waitsForApproval := phase == opsv1alpha1.Proposed && request.AwaitsApproval()
 	switch {
+	case request.Queued():
+		f.State = string(request.ShownPhase())
+		f.Message = kinds.Proposal(request)
 	case waitsForApproval:
 		w.describeProposal(f, request)
 	case phase == opsv1alpha1.Skipped:

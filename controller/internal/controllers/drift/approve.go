@@ -121,6 +121,34 @@ func (r *Reconciler) reportBlocked(ctx context.Context, want desiredState) ([]*o
 	return blocked, nil
 }
 
+// reportQueued finds the requests that the controller will approve after an earlier request, and returns them. It says
+// so in their condition AutoApproved, so that no user is asked to approve them. The requests in others are left alone.
+func (r *Reconciler) reportQueued(
+	ctx context.Context, existing []opsv1alpha1.EtcdOpsRequest, want desiredState, others []*opsv1alpha1.EtcdOpsRequest,
+) ([]*opsv1alpha1.EtcdOpsRequest, error) {
+	if !want.automatic || r.MaxChanging == 0 {
+		return nil, nil
+	}
+
+	var queued []*opsv1alpha1.EtcdOpsRequest
+	for _, request := range want.requests {
+		if !wasCreated(request) || !isUnapproved(request) || slices.Contains(others, request) {
+			continue
+		}
+		// A request that a rolling restart already carries keeps its shared slot.
+		if specdiff.CarrierOf(request, existing) != nil {
+			continue
+		}
+		err := r.setAutoApproved(ctx, request, metav1.ConditionFalse, opsv1alpha1.ReasonWaitingForSlot,
+			"Queued behind an earlier change of the same cluster")
+		if err != nil {
+			return nil, err
+		}
+		queued = append(queued, request)
+	}
+	return queued, nil
+}
+
 // approveOrDelay approves a request, or reports on the request why it has to wait. It returns when to check again, or
 // zero if it has approved the request.
 func (r *Reconciler) approveOrDelay(

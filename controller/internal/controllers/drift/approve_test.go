@@ -108,7 +108,7 @@ func TestScalingFromACommitNeedsASlot(t *testing.T) {
 	scaling.Spec.ClusterRef.Name = c.Name
 	scaling.Spec.Type = opsv1alpha1.HorizontalScaling
 	require.NoError(t, p.Create(t.Context(), scaling))
-	p.requireWithheld("etcd", "WaitingForSlot", "maxChangingClusters is 0")
+	p.requireWithheld("etcd", "WaitingForApproval", "maxChangingClusters is 0")
 	p.MaxChanging = 1
 	require.False(t, p.requestOf("etcd").AwaitsApproval())
 }
@@ -156,4 +156,30 @@ func TestTheChangesPolicyIsReadInAnySpelling(t *testing.T) {
 	require.False(t, p.requestOf("automatic").AwaitsApproval())
 	require.True(t, p.requestOf("typo").AwaitsApproval())
 	require.Contains(t, p.condition("typo").Message, `is "Automatc", which is treated as Manual`)
+}
+
+func TestLaterRequestsOfAnAutomaticRolloutAreQueued(t *testing.T) {
+	p := newPlatform(t)
+	p.cluster("etcd", opsv1alpha1.ChangesAutomatic, func(spec *etcdv1alpha2.EtcdClusterSpec) {
+		editAll(spec)
+		spec.Version = "3.7.0" // A minor upgrade shares no restart.
+	})
+	reasons := func() (all []string) {
+		p.reconcileCluster("etcd")
+		for _, request := range p.requests() {
+			if c := meta.FindStatusCondition(request.Status.Conditions, opsv1alpha1.ConditionAutoApproved); c != nil {
+				all = append(all, c.Reason)
+			}
+		}
+		return all
+	}
+
+	for range 2 {
+		require.ElementsMatch(t, []string{"SlotGranted", "SlotShared", "WaitingForSlot"}, reasons())
+	}
+
+	p.editCluster(func(c *etcdv1alpha2.EtcdCluster) {
+		c.Annotations[opsv1alpha1.AnnotationChanges] = opsv1alpha1.ChangesManual
+	})
+	require.Equal(t, []string{"SlotGranted"}, reasons())
 }

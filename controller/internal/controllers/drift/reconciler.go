@@ -140,7 +140,11 @@ func (r *Reconciler) reconcile(ctx context.Context, key client.ObjectKey) (time.
 	}
 	// The condition AutoApproved of these requests is set in this reconcile, so it must not be cleared as stale.
 	keep := append(slices.Concat(want.requestsSharingSlot(), blocked), next)
-	if err := r.clearStaleAutoApproved(ctx, existing, keep); err != nil {
+	queued, err := r.reportQueued(ctx, existing, want, keep)
+	if err != nil {
+		return 0, err
+	}
+	if err := r.clearStaleAutoApproved(ctx, existing, append(keep, queued...)); err != nil {
 		return 0, err
 	}
 

@@ -23,7 +23,9 @@ func (r *Reconciler) slotDelay(
 	ctx context.Context, cluster *unstructured.Unstructured, request *opsv1alpha1.EtcdOpsRequest,
 ) (*delay, error) {
 	if r.MaxChanging == 0 {
-		return waitForSlot("automatic changes are turned off (controller.maxChangingClusters is 0)"), nil
+		// No slot will ever be free, so the request is not queued.
+		const message = "Automatic changes are turned off (controller.maxChangingClusters is 0)"
+		return &delay{recheck: recheckSlot, reason: opsv1alpha1.ReasonProposed, message: message}, nil
 	}
 
 	// The cache may miss the latest approval. So if the cache lets the request go ahead, the API server is asked too.
