@@ -47,6 +47,11 @@ func (p Policy) Wants(level string) bool {
 	return slices.Index(levels, p.Level) >= slices.Index(levels, level)
 }
 
+// TestRestores reports whether the policy asks for test restores.
+func (p Policy) TestRestores() bool {
+	return p.Wants(backupsv1alpha1.ProofRestorable) && p.DrillEvery > 0
+}
+
 // PolicyOf parses the policy. The Policy is usable even with an error: an invalid parameter keeps its default, and the
 // error lists it.
 func PolicyOf(parameters map[string]string) (Policy, error) {

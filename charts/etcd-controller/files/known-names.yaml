@@ -22,6 +22,7 @@ annotations:
 - consumers
 - control-planes
 - copies
+- created-by
 - data-bytes
 - datastore
 - defragment
@@ -65,6 +66,7 @@ annotations:
 - parameters
 - pod-missing
 - prior-reclaim-policy
+- probe
 - proof
 - record
 - recovery

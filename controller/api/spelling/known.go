@@ -38,5 +38,5 @@ var otherNames = []string{
 	"strategy", "successor", "suspended-by", "tenant-chart", "under-way", "uninstall", "uninstall-since", "unreadable",
 	"verification-attempts", "volume-reader", "pod-missing", "wrapper", "overridden", "requester", "requester-uid",
 	"source-namespace", "source-proof", "source-uid", "automatic", "worker", "restore-result", "restorable-minors",
-	"generated-job", "test-restore-pending", "restore-secret", "removable",
+	"created-by", "probe", "generated-job", "test-restore-pending", "restore-secret", "removable",
 }

@@ -30,10 +30,12 @@ const (
 
 const longHelp = `Check the CRDs, the controller and its RBAC permissions, the etcd-operator's version, the admission policies, the store, the
 DataStores, that each etcd is healthy and has a Plan, and the writer of the change log if a Plan uses it.
-Other backup drivers that could serve etcds are reported. Each finding names its remedy. Nothing is changed.
+Other backup drivers that could serve etcds are reported. Each finding names its remedy.
 
 The etcds of all namespaces are checked, unless -n is given or you may not list them. The store is judged by its configuration, the
-credentials and the controller's last read of it, because it is often reachable only from inside the cluster.
+credentials and the controller's last read of it, because it is often reachable only from inside the cluster. If the credentials
+have changed in the last 10 minutes, the command annotates the etcd's newest Backup, so that the controller reads it again at once.
+Nothing else is changed.
 
 The row Restores runs those checks of a restore that need no snapshot. It creates Pods in server-side dry runs as the
 controller's ServiceAccount, so it needs the permission to impersonate that account.

@@ -63,8 +63,8 @@ type classEntry struct {
 	strategy *strategyv1alpha1.Etcd
 }
 
-// checkStore checks the configuration of the store, its credentials, and the controller's last reads. It does not
-// contact the store, which is often reachable only from inside the cluster.
+// checkStore checks the configuration of the store, its credentials, and the controller's reads. It does not contact
+// the store, which is often reachable only from inside the cluster.
 func (c *checker) checkStore(ctx context.Context, r *result) error {
 	entries, err := c.checkClasses(ctx, r)
 	if err != nil {
@@ -76,14 +76,29 @@ func (c *checker) checkStore(ctx context.Context, r *result) error {
 	}
 
 	secrets := sets.New[client.ObjectKey]()
+	secretsOf := map[*fleet.Etcd][]client.ObjectKey{}
+	for _, e := range etcds {
+		secretsOf[e] = checkDestinations(r, e, entries)
+		secrets.Insert(secretsOf[e]...)
+	}
+	changed, credentialsErr := c.checkCredentials(ctx, r, secrets.UnsortedList())
+
+	var untested []*fleet.Etcd
 	foundInStore := 0
 	for _, e := range etcds {
-		secrets.Insert(checkDestinations(r, e, entries)...)
-		r.addProblems(e, protectionv1alpha1.AreaBackups, protectionv1alpha1.ProblemStoreUnreadable)
-		if wasFoundInStore(e.NewestBackup) {
+		// A Backup that only a mirror has gets no verification.
+		inStore := e.NewestBackup != nil && e.NewestBackup.Verification != ""
+		probes := inStore && changed.HasAny(secretsOf[e]...)
+		if probes {
+			untested = append(untested, e)
+		} else {
+			r.addProblems(e, protectionv1alpha1.AreaBackups, protectionv1alpha1.ProblemStoreUnreadable)
+		}
+		if probes || wasFoundInStore(e.NewestBackup) {
 			foundInStore++
 		}
 	}
+	c.probeStores(ctx, r, untested)
 
 	if foundInStore == 0 && len(r.Failures) == 0 {
 		remedy := "Install an etcd, and back it up."
@@ -95,15 +110,7 @@ func (c *checker) checkStore(ctx context.Context, r *result) error {
 
 	r.Summary = fmt.Sprintf("%d valid %s; the newest Backup of %s was found in the store",
 		len(entries), text.Form(len(entries), "BackupClass", "BackupClasses"), text.Count(foundInStore, "etcd"))
-	if err := c.checkCredentials(ctx, r, secrets.UnsortedList()); err != nil {
-		return err
-	}
-	for _, setting := range copiedSources {
-		if err := c.checkCredentialsSource(ctx, r, setting); err != nil {
-			return err
-		}
-	}
-	return nil
+	return credentialsErr
 }
 
 // wasFoundInStore reports whether the controller's last check of a Backup has found its object. backup may be nil.
@@ -224,9 +231,34 @@ func checkDestinations(r *result, e *fleet.Etcd, entries map[string]classEntry) 
 	return secrets
 }
 
-// checkCredentials checks the Secrets with the store's credentials. It gets each Secret by name, because a list would
-// transfer every Secret of the cluster.
-func (c *checker) checkCredentials(ctx context.Context, r *result, secrets []client.ObjectKey) error {
+// checkCredentials checks the Secrets with the store's credentials, and the sources from which they are copied. It
+// returns the Secrets that have changed recently, or whose source has.
+func (c *checker) checkCredentials(
+	ctx context.Context, r *result, secrets []client.ObjectKey,
+) (changed sets.Set[client.ObjectKey], err error) {
+	changed, err = c.checkSecrets(ctx, r, secrets)
+	if err != nil {
+		return changed, err
+	}
+	for _, setting := range copiedSources {
+		sourceChanged, err := c.checkCredentialsSource(ctx, r, setting)
+		if err != nil {
+			return changed, err
+		}
+		for _, key := range secrets {
+			if sourceChanged && key.Name == setting.copyName {
+				changed.Insert(key)
+			}
+		}
+	}
+	return changed, nil
+}
+
+// checkSecrets checks the Secrets of tenants, and returns those that have changed recently. It gets each Secret by
+// name, because a list would transfer every Secret of the cluster.
+func (c *checker) checkSecrets(
+	ctx context.Context, r *result, secrets []client.ObjectKey,
+) (sets.Set[client.ObjectKey], error) {
 	controller, _ := c.controller() // The check Controller reports the error.
 	controllerCopies := map[string]bool{}
 	for _, setting := range copiedSources {
@@ -234,16 +266,24 @@ func (c *checker) checkCredentials(ctx context.Context, r *result, secrets []cli
 	}
 
 	problems := make([]string, len(secrets))
+	contents := make([]corev1.Secret, len(secrets))
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(parallelRequests)
 	for i, key := range secrets {
 		group.Go(func() error {
 			var err error
-			problems[i], err = c.secretProblem(ctx, key, controllerCopies[key.Name])
+			problems[i], err = c.secretProblem(ctx, key, &contents[i], controllerCopies[key.Name])
 			return err
 		})
 	}
 	err := group.Wait()
+
+	changed := sets.New[client.ObjectKey]()
+	for i, key := range secrets {
+		if problems[i] == "" && c.changedRecently(&contents[i]) {
+			changed.Insert(key)
+		}
+	}
 
 	// The problems that were found are reported even if another Secret could not be read.
 	slices.Sort(problems)
@@ -252,13 +292,14 @@ func (c *checker) checkCredentials(ctx context.Context, r *result, secrets []cli
 			r.Failures = append(r.Failures, problem)
 		}
 	}
-	return err
+	return changed, err
 }
 
-// secretProblem says what is wrong with a Secret with the store's credentials, or returns "". controllerCopies means
-// that the controller creates this Secret when it is first needed.
-func (c *checker) secretProblem(ctx context.Context, key client.ObjectKey, controllerCopies bool) (string, error) {
-	secret := &corev1.Secret{}
+// secretProblem reads a Secret with the store's credentials, and says what is wrong with it, or returns "".
+// controllerCopies means that the controller creates this Secret when it is first needed.
+func (c *checker) secretProblem(
+	ctx context.Context, key client.ObjectKey, secret *corev1.Secret, controllerCopies bool,
+) (string, error) {
 	err := c.Get(ctx, key, secret)
 	if apierrors.IsNotFound(err) {
 		// checkCredentialsSource checks the original.
@@ -283,11 +324,12 @@ func (c *checker) secretProblem(ctx context.Context, key client.ObjectKey, contr
 }
 
 // checkCredentialsSource checks the Secret that the controller copies into the tenants' namespaces, if there is one.
-func (c *checker) checkCredentialsSource(ctx context.Context, r *result, setting copiedSource) error {
+// It reports whether that Secret is valid, and has changed recently.
+func (c *checker) checkCredentialsSource(ctx context.Context, r *result, setting copiedSource) (bool, error) {
 	controller, _ := c.controller() // The check Controller reports the error.
 	namespace, name, configured := strings.Cut(flagOf(controller, setting.flag), "/")
 	if !configured {
-		return nil
+		return false, nil
 	}
 
 	key := client.ObjectKey{Namespace: namespace, Name: name}
@@ -299,14 +341,15 @@ func (c *checker) checkCredentialsSource(ctx context.Context, r *result, setting
 			remedy = provideDefaultSource
 		}
 		r.failf("Secret %s, which %s names, is missing. %s", key, setting.chartValue, remedy)
-		return nil
+		return false, nil
 	}
 	if err != nil {
-		return err
+		return false, err
 	}
 
 	if err := credentials.ValidateSource(source.Data); err != nil {
 		r.failf("Secret %s, which %s names: %s.", key, setting.chartValue, err)
+		return false, nil
 	}
-	return nil
+	return c.changedRecently(source), nil
 }

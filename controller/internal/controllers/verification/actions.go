@@ -36,6 +36,8 @@ type reconcileContext struct {
 	testRestoreDue time.Time
 	// requested means that this verification serves a request, and is not just periodic.
 	requested bool
+	// probeRequested means that a user waits for a probe, because the credentials have changed.
+	probeRequested bool
 	// interrupted counts the earlier attempts during which the controller was killed.
 	interrupted int
 	// condition is the type of the condition that is being checked. An error of the action is reported on it.
@@ -45,6 +47,8 @@ type reconcileContext struct {
 
 	// The following fields are written with the next status patch.
 	conditionUpdates []metav1.Condition
+	// testRestoredAt is when this reconcile has tried a test restore. It is zero if there was none.
+	testRestoredAt time.Time
 	// level is the new value of LabelProof, which says how far the Backup is verified. "" leaves the label as it is.
 	level string
 	// annotations has the annotations to set. An annotation with an empty value is removed.
@@ -134,7 +138,7 @@ func (rc *reconcileContext) isBaseCandidate(ctx context.Context) bool {
 func (rc *reconcileContext) checkObjectAndManifest(ctx context.Context) error {
 	wanted := snapshotinfo.StagedSnapshot{Key: rc.source.Key, SizeBytes: rc.source.SizeBytes}
 	exists := func(o Objects) error { return o.CheckExists(ctx, rc.backup.Namespace, rc.source, wanted) }
-	if err := rc.retryWithFreshCredentials(ctx, rc.backup.Namespace, rc.source, exists); err != nil {
+	if err := rc.retryWithFreshCredentials(ctx, rc.Objects, rc.backup.Namespace, rc.source, exists); err != nil {
 		return err
 	}
 

@@ -32,7 +32,8 @@ type Observed struct {
 	// LocationProblem explains why the strategy does not lead to the object. It is nil if the object was located.
 	LocationProblem *observed.Problem
 
-	// Probed means that a periodic probe has found something that the Backup's status does not show yet.
+	// Probed means that a periodic probe has found something that the Backup's status does not show yet, or that a user
+	// has requested a probe.
 	Probed bool
 
 	// Dequeued means that this reconcile may download the snapshot. Only then are the following fields complete.
@@ -100,10 +101,15 @@ func (s Observed) needsVerification() bool {
 // alwaysLocate is a value for the needsSource of observe. The object is then located at any verification level.
 const alwaysLocate = true
 
-// observeNew observes a Backup for its first check.
+// observeNew observes a Backup for its first check, or for a probe that a user has requested.
 func (r *Reconciler) observeNew(ctx context.Context, b *backupsv1alpha1.Backup) (Observed, *reconcileContext, error) {
-	needsSource := levelOf(b) == backupsv1alpha1.ProofPending
-	return r.observe(ctx, b, needsSource)
+	if !awaitsProbe(b) {
+		return r.observe(ctx, b, awaitsFirstCheck(b))
+	}
+	s, rc, err := r.observeProbed(ctx, b)
+	rc.probeRequested = true
+	rc.annotations[backupsv1alpha1.AnnotationProbe] = ""
+	return s, rc, err
 }
 
 // observe collects the facts that all three controllers need. With needsSource, it also reads the policy and locates
@@ -140,7 +146,7 @@ func (r *Reconciler) observe(
 	// The error is ignored, because a condition of the strategy reports invalid parameters.
 	rc.policy, _ = proving.PolicyOf(proving.ParametersOf(b))
 	s.VerifyEnabled = rc.policy.Wants(backupsv1alpha1.ProofVerified)
-	s.TestRestoreEnabled = testRestoresEnabled(rc.policy)
+	s.TestRestoreEnabled = rc.policy.TestRestores()
 	s.VerifyEvery = rc.policy.VerifyEvery
 
 	err := rc.findSource(ctx)
@@ -193,11 +199,6 @@ func stableHash(text string) int64 {
 	sum := fnv.New32a()
 	_, _ = sum.Write([]byte(text))
 	return int64(sum.Sum32())
-}
-
-// testRestoresEnabled reports whether a policy asks for test restores. DrillEvery is their interval, and 0 means never.
-func testRestoresEnabled(policy proving.Policy) bool {
-	return policy.Wants(backupsv1alpha1.ProofRestorable) && policy.DrillEvery > 0
 }
 
 // levelOf returns how far a Backup has been verified, as its label says. It is "" if the Backup has no such label.

@@ -72,7 +72,7 @@ func (r *Reconciler) probeBackup(ctx context.Context, key client.ObjectKey, newe
 
 	source, problem := r.Sources.Source(ctx, b)
 	if problem == nil {
-		problem = r.lookForObject(ctx, b.Namespace, source)
+		problem = r.lookForObject(ctx, r.Objects, b.Namespace, source)
 	} else if fault.ClassOf(problem) != fault.Terminal {
 		return probeResult{}, problem
 	}
@@ -111,13 +111,15 @@ func (r *Reconciler) compareWithStatus(
 }
 
 // lookForObject checks that the object has the recorded size and can be read, and counts the probe in a metric.
-func (r *Reconciler) lookForObject(ctx context.Context, namespace string, source location.Source) error {
+func (r *Reconciler) lookForObject(
+	ctx context.Context, objects Objects, namespace string, source location.Source,
+) error {
 	probeCtx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 
 	wanted := snapshotinfo.StagedSnapshot{Key: source.Key, SizeBytes: source.SizeBytes}
 	readable := func(o Objects) error { return o.CheckReadable(probeCtx, namespace, source, wanted) }
-	err := r.retryWithFreshCredentials(probeCtx, namespace, source, readable)
+	err := r.retryWithFreshCredentials(probeCtx, objects, namespace, source, readable)
 	probeTimedOut := errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil
 	if probeTimedOut {
 		err = store.Failed("read "+source.Key, store.ErrUnavailable, "no answer within "+probeTimeout.String())
@@ -129,18 +131,22 @@ func (r *Reconciler) lookForObject(ctx context.Context, namespace string, source
 // retryWithFreshCredentials runs a check. If the request is refused, it tries again with fresh credentials. Until the
 // next backup or restore, the namespace's copy is stale after a rotation, and may be missing after an import.
 func (r *Reconciler) retryWithFreshCredentials(
-	ctx context.Context, namespace string, source location.Source, check func(Objects) error,
+	ctx context.Context, objects Objects, namespace string, source location.Source, check func(Objects) error,
 ) error {
-	err := check(r.Objects)
+	err := check(objects)
 	refused := findingOf(err) == unreadable && fault.ClassOf(err) == fault.Terminal
 	if !refused || r.RefreshCredentials == nil {
 		return err
 	}
+	return check(r.freshObjects(ctx, namespace, source))
+}
 
+// freshObjects refreshes a namespace's copy of the credentials, and returns the Objects that see it at once.
+func (r *Reconciler) freshObjects(ctx context.Context, namespace string, source location.Source) Objects {
 	if err := r.RefreshCredentials(ctx, namespace, source.Folder()); err != nil {
 		log.FromContext(ctx).Info("cannot refresh the S3 credentials in a namespace", "cause", err.Error())
 	}
-	return check(r.UncachedObjects)
+	return r.UncachedObjects
 }
 
 // hasCopy reports whether a restore can read a Backup from a mirror. The label is absent once all mirrors of the Backup
@@ -161,7 +167,12 @@ func (r *Reconciler) observeProbed(
 // recordProbe looks for the object once more, and records the result. If only a mirror still has the snapshot,
 // recordProbe also requests a new backup. onActionError records any error that recordProbe returns.
 func (rc *reconcileContext) recordProbe(ctx context.Context) error {
-	err := rc.lookForObject(ctx, rc.backup.Namespace, rc.source)
+	objects := rc.Objects
+	if rc.probeRequested && rc.RefreshCredentials != nil {
+		// The previous credentials may still be valid, and would hide that the new ones are not.
+		objects = rc.freshObjects(ctx, rc.backup.Namespace, rc.source)
+	}
+	err := rc.lookForObject(ctx, objects, rc.backup.Namespace, rc.source)
 	onlyInMirror := findingOf(err) == missing && hasCopy(rc.backup)
 	if onlyInMirror {
 		// The Backup stays Ready, so that the copy can still be used. A restore to a time, an undelete and the restore

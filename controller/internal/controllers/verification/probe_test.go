@@ -68,7 +68,7 @@ func TestAProbeNoticesAStoreThatHasOnlyTheMetadata(t *testing.T) {
 			}}
 			r := &Reconciler{Objects: &verifier.Verifier{Reader: credentials}}
 
-			err := r.lookForObject(t.Context(), "a", source)
+			err := r.lookForObject(t.Context(), r.Objects, "a", source)
 			assert.Equal(t, test.want, findingOf(err), "%v", err)
 		})
 	}

@@ -35,7 +35,7 @@ type backupSummary struct {
 func summarize(backup *metav1.PartialObjectMetadata) (summary backupSummary, tracked bool) {
 	level := levelOf(backup)
 	nextProof, annotated := backup.Annotations[backupsv1alpha1.AnnotationNextProof]
-	dueAt, parseErr := spelling.Clock{}.Time(nextProof)
+	dueAt, _ := spelling.Clock{}.Time(nextProof)
 	application := client.ObjectKey{Namespace: backup.Namespace, Name: backup.Labels[backupsv1alpha1.LabelApplication]}
 
 	summary = backupSummary{
@@ -48,7 +48,7 @@ func summarize(backup *metav1.PartialObjectMetadata) (summary backupSummary, tra
 		// A failed Backup may lack the annotation, because earlier releases did not check such a Backup again.
 		scheduled: annotated || level == backupsv1alpha1.ProofFailed,
 		dueAt:     dueAt,
-		requested: annotated && parseErr != nil,
+		requested: backupsv1alpha1.VerificationRequested(backup),
 	}
 
 	markedForVerification := level != "" || annotated

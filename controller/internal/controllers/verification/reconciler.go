@@ -31,6 +31,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
@@ -113,7 +114,7 @@ type (
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backups,verbs=get;list;watch;patch
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backups/status,verbs=patch
 
-// Reconcile runs the first check of a new Backup, which downloads nothing.
+// Reconcile runs the first check of a new Backup, or a requested probe. Neither downloads the snapshot.
 func (r *Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.Result, error) {
 	r.initOnce.Do(r.initOperations)
 	if r.SelectMirrors != nil {
@@ -156,14 +157,19 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 }
 
 func (r *Reconciler) setupFirstChecks(mgr ctrl.Manager) error {
-	onlyNew := builder.WithPredicates(predicate.NewPredicateFuncs(awaitsFirstCheck))
+	due := predicate.Or(predicate.NewPredicateFuncs(awaitsFirstCheck), predicate.NewPredicateFuncs(awaitsProbe))
 	b := ctrl.NewControllerManagedBy(mgr).
 		Named("verify").
-		For(&backupsv1alpha1.Backup{}, builder.OnlyMetadata, onlyNew)
+		For(&backupsv1alpha1.Backup{}, builder.OnlyMetadata, builder.WithPredicates(due))
 	options := controller.Options{MaxConcurrentReconciles: max(r.Concurrency, 1)}
 	return ratelimit.Complete(b, options, r, r.Wrap)
 }
 
 func awaitsFirstCheck(backup client.Object) bool {
 	return levelOf(backup) == backupsv1alpha1.ProofPending && backup.GetDeletionTimestamp().IsZero()
+}
+
+func awaitsProbe(backup client.Object) bool {
+	// A Backup that was imported from a mirror need not have an object in the primary store.
+	return backup.GetAnnotations()[backupsv1alpha1.AnnotationProbe] != "" && !offsite.OnlyInMirror(backup)
 }

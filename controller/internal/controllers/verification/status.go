@@ -133,7 +133,13 @@ func updateStatus(
 	b *backupsv1alpha1.Backup, _ Observed, rc *reconcileContext, d Decision, conditions status.Conditions,
 ) {
 	for _, update := range rc.conditionUpdates {
-		conditions.Set(update.Type, update.Status, update.Reason, "%s", update.Message)
+		// A result of a test restore has its own time, even if the one before it had the same result.
+		isResult := update.Type == backupsv1alpha1.ConditionRestorable && update.Status != metav1.ConditionUnknown
+		if isResult && !rc.testRestoredAt.IsZero() {
+			conditions.SetAt(rc.testRestoredAt, update.Type, update.Status, update.Reason, update.Message)
+		} else {
+			conditions.Set(update.Type, update.Status, update.Reason, "%s", update.Message)
+		}
 	}
 	if rc.level != "" {
 		metav1.SetMetaDataLabel(&b.ObjectMeta, backupsv1alpha1.LabelProof, rc.level)

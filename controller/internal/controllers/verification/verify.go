@@ -52,6 +52,7 @@ func (rc *reconcileContext) runVerification(ctx context.Context, withTestRestore
 	lackedWorker := fault.ReasonOf(outcome.TestRestoreErr, "") == backupsv1alpha1.ReasonWorkerUnavailable
 	if withTestRestore {
 		rc.setTestRestorePending(rc.requested && lackedWorker)
+		rc.testRestoredAt = began
 		if snapshotinfo.IsDamage(outcome.TestRestoreErr) {
 			return outcome.TestRestoreErr
 		}
@@ -99,7 +100,7 @@ func (rc *reconcileContext) recheckMissingObject(ctx context.Context) error {
 	keysSealed := meta.FindStatusCondition(conditions, backupsv1alpha1.ConditionKeysSealed)
 	manifestWasHandled := keysSealed != nil && keysSealed.Reason != backupsv1alpha1.ReasonSealingFailed
 	if manifestWasHandled {
-		return rc.lookForObject(ctx, rc.backup.Namespace, rc.source)
+		return rc.lookForObject(ctx, rc.Objects, rc.backup.Namespace, rc.source)
 	}
 	return rc.checkObjectAndManifest(ctx)
 }
@@ -151,7 +152,7 @@ func (rc *reconcileContext) nextVerification(now time.Time, testRestored bool) t
 	if rc.policy.VerifyEvery > 0 {
 		next = now.Add(rc.policy.VerifyEvery)
 	}
-	getsTestRestores := testRestoresEnabled(rc.policy) && rc.newest
+	getsTestRestores := rc.policy.TestRestores() && rc.newest
 	if !getsTestRestores {
 		return next
 	}
