@@ -35,6 +35,13 @@ func Describe(ctx context.Context, f *os.File, r Record, spillDir string) (Descr
 // Verify computes the sums of a snapshot, and compares them with the size and checksum that its Backup records, and
 // with etcd's trailing sha256.
 func Verify(ctx context.Context, f io.ReaderAt, r Record) (Sums, error) {
+	// A recorded checksum tells a damaged snapshot from another kind of file, so it is worth reading everything.
+	if r.Checksum == "" {
+		if err := checkStart(f); err != nil {
+			return Sums{}, err
+		}
+	}
+
 	h := newHasher()
 	if err := h.readFrom(ctx, f); err != nil {
 		return Sums{}, err

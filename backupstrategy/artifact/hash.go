@@ -181,9 +181,7 @@ func (s Sums) checkTrailer(allowBare bool) error {
 	case s.Trailed():
 		return nil
 	case format != "":
-		return fault.Terminalf(backupsv1alpha1.ReasonArtifactPacked,
-			"the object is not a snapshot but a file in %s format: etcd restores only plain snapshots; "+
-				"unpack it and store its content", format)
+		return packedError(format)
 	case afterLastSector == 0 && allowBare:
 		return nil
 	case afterLastSector == 0:
@@ -200,6 +198,30 @@ func (s Sums) checkTrailer(allowBare bool) error {
 	return fault.Terminalf(backupsv1alpha1.ReasonArtifactHashMismatch,
 		"etcd's trailing sha256 at byte %d is %x, but the %d bytes before it have %x: the snapshot is damaged",
 		s.Size-trailerSize, s.Trailer, s.Size-trailerSize, s.Database)
+}
+
+func packedError(format string) error {
+	return fault.Terminalf(backupsv1alpha1.ReasonArtifactPacked,
+		"the object is not a snapshot but a file in %s format: etcd restores only plain snapshots; "+
+			"unpack it and store its content", format)
+}
+
+// databaseMagic is the magic number in the two meta pages with which a database starts.
+const databaseMagic = "\xed\xda\x0c\xed"
+
+// checkStart refuses a large file that does not start like a database, so that it need not be hashed.
+func checkStart(f io.ReaderAt) error {
+	start := make([]byte, readBuffer)
+	// After a short read, the hasher either has little to do, or reports the error.
+	n, _ := f.ReadAt(start, 0)
+	if n < len(start) || bytes.Contains(start, []byte(databaseMagic)) {
+		return nil
+	}
+	if format := detectFormat(start); format != "" {
+		return packedError(format)
+	}
+	return fault.Terminalf(backupsv1alpha1.ReasonArtifactInvalid,
+		"the object is not a snapshot: it does not start like a database of etcd")
 }
 
 func checkSize(size int64, r Record) error {

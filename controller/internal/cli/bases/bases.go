@@ -25,6 +25,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -191,7 +192,7 @@ func (s *Set) checkLineage(base *backupsv1alpha1.Backup, suggest func(backup str
 	return command.Errorf(command.ExitUsage,
 		"%s/%s has Backups of several lineages, and the newest may be that of an etcd that was recreated empty. "+
 			"Give a time, or name the base:%s",
-		s.Namespace, s.Etcd, choices.String())
+		s.Namespace, s.Etcd, terminal.Lines(choices.String()))
 }
 
 // runsRestoredLineageOf reports whether the running cluster was restored, and has the same lineage as the Backup.

@@ -4,10 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 )
 
 // Exit codes of the plugin.
@@ -49,9 +52,16 @@ type exitError struct {
 
 func (e exitError) Unwrap() error { return e.error }
 
-// Errorf returns an error that ends the plugin with the code.
+// Errorf returns an error that ends the plugin with the code. The message is printed with its line breaks, so Errorf
+// escapes those of string arguments, which may come from a tenant's keys. terminal.Lines keeps its line breaks.
 func Errorf(code int, format string, args ...any) error {
-	return exitError{error: fmt.Errorf(format, args...), code: code}
+	safe := slices.Clone(args)
+	for i, arg := range args {
+		if s, isString := arg.(string); isString {
+			safe[i] = terminal.OneLine(s)
+		}
+	}
+	return exitError{error: fmt.Errorf(format, safe...), code: code}
 }
 
 // Exit returns an error that ends the plugin with the code and no message. It is for a command that has already printed

@@ -113,22 +113,28 @@ var creationOrder = map[string]int{"namespaces": -2, "serviceaccounts": -1}
 func findObjects(
 	ctx context.Context, controlPlane catalog.ControlPlane, query catalog.Query, where string,
 ) ([]keyspace.Entry, error) {
+	entriesOfTerm := make([][]keyspace.Entry, len(query.Terms))
+	for entry, err := range controlPlane.Objects(ctx, query) {
+		if err != nil {
+			return nil, err
+		}
+		// The key is valid only until the next entry.
+		entry.Key = slices.Clone(entry.Key)
+		for _, i := range query.TermsFor(entry.Key) {
+			entriesOfTerm[i] = append(entriesOfTerm[i], entry)
+		}
+	}
+
 	var entries []keyspace.Entry
 	seen := map[int]bool{} // Several terms may select one key. Its Number is its position in the snapshot.
-	for _, term := range query.Terms {
+	for i, term := range query.Terms {
 		var namespaces []string
-		for entry, err := range controlPlane.Objects(ctx, query.Only(term)) {
-			if err != nil {
-				return nil, err
-			}
+		for _, entry := range entriesOfTerm[i] {
 			namespaces = append(namespaces, catalog.RefOf(entry.Key).Namespace)
-			if seen[entry.Number] {
-				continue
+			if !seen[entry.Number] {
+				seen[entry.Number] = true
+				entries = append(entries, entry)
 			}
-			seen[entry.Number] = true
-			// The key is valid only until the next entry.
-			entry.Key = slices.Clone(entry.Key)
-			entries = append(entries, entry)
 		}
 
 		if term.Name == "" {

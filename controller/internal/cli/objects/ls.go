@@ -101,14 +101,13 @@ func (l *lsRun) run(ctx context.Context, args []string) error {
 
 // checkNames returns an error if the query has a name that is not among the objects.
 func checkNames(query catalog.Query, objects []objectInfo, where string) error {
+	type typeAndName struct{ resource, name string }
+	found := map[typeAndName]bool{}
+	for _, object := range objects {
+		found[typeAndName{resource: object.Resource, name: object.Name}] = true
+	}
 	for _, term := range query.Terms {
-		if term.Name == "" {
-			continue
-		}
-		found := slices.ContainsFunc(objects, func(object objectInfo) bool {
-			return object.Resource == term.Resource && object.Name == term.Name
-		})
-		if !found {
+		if term.Name != "" && !found[typeAndName{resource: term.Resource, name: term.Name}] {
 			return notFoundError(query, term, where)
 		}
 	}

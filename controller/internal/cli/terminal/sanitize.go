@@ -53,6 +53,9 @@ func escape(s string, selected func(rune) bool, escapeRune func(rune) string) st
 	return b.String()
 }
 
+// OneLine escapes the control characters of a text, including its line breaks.
+func OneLine(s string) string { return sanitize(s, isUnsafe) }
+
 // Lines is text whose line breaks and tabs are printed as such. In any other argument they are escaped, so that a
 // value cannot forge a line.
 type Lines string

@@ -6,6 +6,10 @@ import (
 	"unicode/utf8"
 )
 
+// maxAlignedWidth is more than the longest name in Kubernetes. A wider cell shifts only the rest of its own row.
+// Otherwise one huge name would pad all rows.
+const maxAlignedWidth = 256
+
 // Table aligns rows in columns, as kubectl does.
 type Table struct {
 	terminal *Terminal
@@ -50,7 +54,9 @@ func (t *Table) Row(values ...any) {
 		if i == len(t.widths) {
 			t.widths = append(t.widths, 0)
 		}
-		t.widths[i] = max(t.widths[i], row[i].width)
+		if row[i].width <= maxAlignedWidth {
+			t.widths[i] = max(t.widths[i], row[i].width)
+		}
 	}
 	t.rows = append(t.rows, row)
 }
@@ -83,7 +89,7 @@ func (t *Table) Print() {
 		for i, c := range row {
 			line.WriteString(c.text)
 			if i < len(row)-1 {
-				line.WriteString(strings.Repeat(" ", t.widths[i]-c.width+gap))
+				line.WriteString(strings.Repeat(" ", max(t.widths[i]-c.width, 0)+gap))
 			}
 		}
 		_ = t.terminal.write(t.to, strings.TrimRight(line.String(), " ")+"\n")

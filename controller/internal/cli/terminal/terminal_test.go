@@ -144,3 +144,13 @@ func TestFormats(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	require.Equal(t, []string{"-", "0s", "5h"}, []string{Age(now, time.Time{}), Age(now, now.Add(time.Hour)), Age(now, now.Add(-5*time.Hour))})
 }
+
+func TestOneHugeCellDoesNotPadTheOtherRows(t *testing.T) {
+	terminal, out := capture("")
+	huge := strings.Repeat("x", 100_000)
+	table := terminal.Table("NAME", "N")
+	table.Row(huge, 1)
+	table.Row("a", 2)
+	table.Print()
+	require.True(t, out.String() == "NAME   N\n"+huge+"   1\na      2\n", "%d bytes", out.Len())
+}

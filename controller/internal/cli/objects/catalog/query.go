@@ -47,13 +47,24 @@ type Query struct {
 	// Namespaces are inside the control plane. As in kubectl, they do not apply to a cluster-scoped type that a term
 	// asks for.
 	Namespaces []string
+
+	// termsByName has the positions in Terms for each name, so that a key is not compared with every name.
+	termsByName map[string][]int
+}
+
+// NewQuery returns a query for some terms. A query with terms must be built by it.
+func NewQuery(namespaces []string, terms ...Term) Query {
+	q := Query{Terms: terms, Namespaces: namespaces, termsByName: map[string][]int{}}
+	for i, term := range terms {
+		q.termsByName[term.Name] = append(q.termsByName[term.Name], i)
+	}
+	return q
 }
 
 // ParseQuery parses the two forms of arguments that kubectl accepts: "TYPE[,TYPE...] [NAME...]" and "TYPE/NAME...".
 func ParseQuery(args []string, namespaces []string) (Query, error) {
-	q := Query{Namespaces: namespaces}
 	if len(args) == 0 {
-		return q, nil
+		return NewQuery(namespaces), nil
 	}
 
 	// The first argument decides the form. With several slashes, it is a list such as TYPE/NAME,TYPE/NAME.
@@ -64,28 +75,29 @@ func ParseQuery(args []string, namespaces []string) (Query, error) {
 	}
 	for _, arg := range args {
 		if err := checkArgument(arg, slashForm); err != nil {
-			return q, err
+			return Query{}, err
 		}
 	}
 
+	var terms []Term
 	if slashForm {
 		for _, arg := range args {
 			typeWord, name, _ := strings.Cut(arg, "/")
-			q.addTerm(typeWord, name)
+			terms = append(terms, newTerm(typeWord, name))
 		}
-		return q, nil
+		return NewQuery(namespaces, terms...), nil
 	}
 
 	names := args[1:]
 	for _, typeWord := range spelling.List(args[0]) {
 		if len(names) == 0 {
-			q.addTerm(typeWord, "")
+			terms = append(terms, newTerm(typeWord, ""))
 		}
 		for _, name := range names {
-			q.addTerm(typeWord, name)
+			terms = append(terms, newTerm(typeWord, name))
 		}
 	}
-	return q, nil
+	return NewQuery(namespaces, terms...), nil
 }
 
 // checkArgument refuses an argument that is malformed, or that is in the other form than the first argument.
@@ -104,36 +116,35 @@ func checkArgument(arg string, slashForm bool) error {
 	return nil
 }
 
-func (q *Query) addTerm(typeWord, name string) {
-	q.Terms = append(q.Terms, Term{Type: typeWord, Resource: resources.BuiltIn(typeWord), Name: name})
+func newTerm(typeWord, name string) Term {
+	return Term{Type: typeWord, Resource: resources.BuiltIn(typeWord), Name: name}
 }
 
 // Named reports whether the query asks for objects by name.
 func (q Query) Named() bool { return len(q.Terms) > 0 && q.Terms[0].Name != "" }
 
-// Only returns a query with the same namespaces and a single term.
-func (q Query) Only(t Term) Query { return Query{Terms: []Term{t}, Namespaces: q.Namespaces} }
-
-// matches reports whether the query selects a key that lacks its control plane's prefix. It is called for each revision
-// in a snapshot, so it rejects other names before it allocates anything.
+// matches reports whether the query selects a key that lacks its control plane's prefix.
 func (q Query) matches(key []byte) bool {
 	if len(q.Terms) == 0 {
 		// Without a type, namespaces select only what is in them. A cluster-scoped object needs a term that asks for
 		// it.
 		return len(q.Namespaces) == 0 || slices.Contains(q.Namespaces, keyspace.PlaceOf(key).Namespace)
 	}
+	return len(q.TermsFor(key)) > 0
+}
 
-	name := lastSegment(key)
-	for _, term := range q.Terms {
-		if term.Name != "" && term.Name != string(name) {
-			continue
-		}
-		place := keyspace.PlaceOf(key)
-		if q.allowsNamespace(place.Namespace) && term.matchesResource(place.Resource) {
-			return true
-		}
+// TermsFor returns the positions of the terms that select a key without its control plane's prefix. It is called for
+// each revision in a snapshot, so it rejects other names before it allocates anything.
+func (q Query) TermsFor(key []byte) []int {
+	candidates := slices.Concat(q.termsByName[""], q.termsByName[string(lastSegment(key))])
+	if len(candidates) == 0 {
+		return nil
 	}
-	return false
+	place := keyspace.PlaceOf(key)
+	if !q.allowsNamespace(place.Namespace) {
+		return nil
+	}
+	return slices.DeleteFunc(candidates, func(i int) bool { return !q.Terms[i].matchesResource(place.Resource) })
 }
 
 // allowsNamespace reports whether a term may select an object in a namespace. A cluster-scoped object always passes.

@@ -63,8 +63,8 @@ func checkKey(t *testing.T, key []byte) {
 	}
 	require.Equal(t, string(key), string(prefix)+string(rest))
 	ref := RefOf(rest)
-	require.True(t, Query{Namespaces: []string{ref.Namespace}, Terms: []Term{{Resource: ref.Resource, Name: ref.Name}}}.matches(rest), "%q", key)
-	require.False(t, Query{Terms: []Term{{Resource: ref.Resource, Name: ref.Name + "x"}}}.matches(rest), "%q", key)
+	require.True(t, NewQuery([]string{ref.Namespace}, Term{Resource: ref.Resource, Name: ref.Name}).matches(rest), "%q", key)
+	require.False(t, NewQuery(nil, Term{Resource: ref.Resource, Name: ref.Name + "x"}).matches(rest), "%q", key)
 }
 
 func FuzzKey(f *testing.F) {

@@ -18,7 +18,7 @@ import (
 
 const namespacesResource = "namespaces"
 
-var allNamespaces = catalog.Query{Terms: []catalog.Term{{Resource: namespacesResource}}}
+var allNamespaces = catalog.NewQuery(nil, catalog.Term{Resource: namespacesResource})
 
 // Point is a state of the etcd that can be restored.
 type Point struct {
