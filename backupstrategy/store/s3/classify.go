@@ -82,8 +82,7 @@ func classify(verb string, r errorResponse) (advice string, sentinel error) { //
 	case "NoSuchBucket":
 		return "", store.ErrBucketNotFound
 	case "SignatureDoesNotMatch":
-		return "the secret key does not belong to this access key, " +
-			"or a proxy changes what was signed, such as the host or path", store.ErrUnauthorized
+		return "the secret key is wrong, or a proxy changes what was signed", store.ErrUnauthorized
 	case "InvalidAccessKeyId", "AuthFailure", "XAdminUserNotFound":
 		return "", store.ErrUnauthorized
 	case "ExpiredToken", "InvalidToken", "InvalidTokenId", "TokenRefreshRequired":

@@ -72,6 +72,11 @@ func (s *Store) convertResponseError(request, verb string, err error) error {
 		sentinel = store.ErrUnauthorized
 	}
 
+	if errors.Is(sentinel, store.ErrUnauthorized) && !response.lacksErrorCode() {
+		// The store's message only repeats its code at length.
+		response.message = ""
+	}
+
 	detail := s.describeResponse(response)
 	if advice != "" {
 		detail += " (" + advice + ")"

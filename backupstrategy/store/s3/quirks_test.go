@@ -83,7 +83,7 @@ func TestASignatureThatDoesNotMatchHasTwoCauses(t *testing.T) {
 	})
 	_, err := s.Head(t.Context(), "k")
 	require.ErrorIs(t, err, store.ErrUnauthorized)
-	require.ErrorContains(t, err, "the secret key does not belong to this access key")
+	require.ErrorContains(t, err, "the secret key is wrong")
 	require.ErrorContains(t, err, "changes what was signed")
 }
 
@@ -221,4 +221,15 @@ func TestLegacyBucketName(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, s.Put(t.Context(), "k", store.Content{Body: strings.NewReader("x"), Size: 1}))
 	require.Equal(t, []string{"HEAD /ETCD_Backups/k", "PUT /ETCD_Backups/k"}, paths)
+}
+
+func TestARejectedKeyIsReportedWithoutTheStoresOwnAdvice(t *testing.T) {
+	s := fakeStore(t, func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusForbidden)
+		_, _ = io.WriteString(w, "<Error><Code>SignatureDoesNotMatch</Code><Message>The request signature we calculated "+
+			"does not match the signature you provided. Check your key and signing method.</Message></Error>")
+	})
+	_, err := s.Head(t.Context(), "k")
+	require.ErrorContains(t, err, "status 403 SignatureDoesNotMatch (the secret key is wrong")
+	require.Less(t, len(err.Error()), 200, err)
 }

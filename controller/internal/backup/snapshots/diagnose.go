@@ -17,6 +17,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 )
 
 // +kubebuilder:rbac:groups="",resources=pods,verbs=list
@@ -156,8 +157,8 @@ func (m Manager) diagnosePod(
 	started := snapshot.Status.Phase == etcdv1alpha2.SnapshotStarted
 	if len(jobPods) == 0 && started {
 		job := jobNameOf(snapshot.Name)
-		return fmt.Sprintf("; Job %s has no Pod: a quota, a LimitRange or a policy may reject it, "+
-			"see kubectl -n %s describe job %s", job, snapshot.Namespace, job)
+		return fmt.Sprintf("; Job %s has no Pod: a quota, a LimitRange or a policy may reject it. %s. "+
+			"See kubectl -n %s describe job %s", job, remedies.SnapshotPodNeedsLimitRange, snapshot.Namespace, job)
 	}
 	if len(jobPods) == 0 {
 		return ""

@@ -19,6 +19,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
@@ -188,4 +189,14 @@ func TestWaitsAreShownEvenIfShortPhasesAreOmitted(t *testing.T) {
 	phases.printLastingMessage(second(20))
 	phases.finishPhase(second(31))
 	require.Equal(t, "     ...  Reading: read 1 MiB\n   30.0s  Reading\n", out.String())
+}
+
+func TestTheAdviceToRevertAnEditHasNoCommandThatDeletes(t *testing.T) {
+	request := &opsv1alpha1.EtcdOpsRequest{}
+	request.Labels = map[string]string{opsv1alpha1.LabelEdited: "etcd"}
+
+	step := HowToAbort(request, hint.Scope{Namespace: "ns"})
+
+	require.Contains(t, step.Text, "revert the change")
+	require.Empty(t, step.Command)
 }

@@ -50,8 +50,12 @@ func (w *walker) explainPod(ctx context.Context, pod *corev1.Pod) *Finding {
 		f.Message = whyStuck
 		f.advise("Bring node "+pod.Spec.NodeName+" back.", "")
 	case unscheduled && f.Problem:
-		f.addCauses(w.explainUnboundClaims(ctx, pod)...)
-		f.advise(schedulingRemedy(pod), "")
+		claims := w.explainUnboundClaims(ctx, pod)
+		f.addCauses(claims...)
+		// No node helps a Pod whose claim gets no volume.
+		if len(claims) == 0 {
+			f.advise(schedulingRemedy(pod), "")
+		}
 	case !started:
 		w.describeUnstartedPod(ctx, f, pod)
 	case container != nil:

@@ -65,3 +65,39 @@ func TestAnExitIsNotBlamedIfThePodWasReadyAfterIt(t *testing.T) {
 		require.Equal(t, blamed, strings.Contains(output, "Fix the error in the log"), output)
 	}
 }
+
+func TestNoNodeIsAdvisedForAMissingStorageClass(t *testing.T) {
+	_, output := scene{objects: []string{
+		cluster(2, "True", "QuorumAvailable"), unreadyMember,
+		`Pod m {spec: {volumes: [{persistentVolumeClaim: {claimName: data}}]}, status: {phase: Pending, ` +
+			`conditions: [{type: PodScheduled, status: "False", reason: Unschedulable, message: unbound claims}]}}`,
+		`PersistentVolumeClaim data {status: {phase: Pending}}`,
+		`Event e {type: Warning, reason: ProvisioningFailed, message: no such class, involvedObject: {uid: data}}`,
+	}}.explain(t, "etcdcluster/etcd")
+
+	require.Contains(t, output, "Fix its StorageClass")
+	require.NotContains(t, output, "uncordon")
+}
+
+func TestASnapshotWithoutAPodIsToldOfTheLimitRange(t *testing.T) {
+	_, output := scene{objects: []string{
+		`BackupJob j {spec: {applicationRef: {kind: Etcd, name: etcd}}, ` +
+			`status: {phase: Running, conditions: [{type: Ready, status: "False", reason: SnapshotRunning}]}}`,
+		`EtcdSnapshot s {metadata: {ownerReferences: [{uid: j, controller: true}]}, status: {phase: Started}}`,
+		`Job s-snapshot {}`,
+		`Event e {type: Warning, reason: FailedCreate, message: must specify limits.cpu, involvedObject: {uid: s-snapshot}}`,
+	}}.explain(t, "backupjob/j")
+
+	require.Contains(t, output, "needs a LimitRange for containers with default.cpu")
+}
+
+func TestAQueuedRequestNeedsNoApproval(t *testing.T) {
+	explanation, output := scene{objects: []string{
+		`EtcdOpsRequest r {metadata: {labels: {cozy-etcd.io/edited-cluster: etcd}}, status: {phase: Proposed, conditions: [` +
+			`{type: Ready, status: "False", reason: WaitingForSlot}, {type: AutoApproved, status: "False", reason: WaitingForSlot}]}}`,
+	}}.explain(t, "etcdops/r")
+
+	require.Contains(t, output, "Queued")
+	require.NotContains(t, output, "ops approve")
+	require.False(t, explanation.Object.Problem)
+}

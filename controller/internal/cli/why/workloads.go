@@ -17,6 +17,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 )
 
 // These are the times after which a delay counts as a problem.
@@ -156,7 +157,8 @@ func (w *walker) explainSnapshotJob(ctx context.Context, name string) *Finding {
 	if waitsForPod && warning != "" {
 		f.addDetail(warning)
 		f.advise("The Job cannot create its Pod. "+
-			"Change the ResourceQuota, LimitRange or policy that the event names.", "")
+			"Change the ResourceQuota, LimitRange or policy that the event names. "+
+			remedies.SnapshotPodNeedsLimitRange+".", "")
 	}
 	return f
 }

@@ -79,7 +79,7 @@ func TestClusterThatRecoversDuringTheStagingIsKept(t *testing.T) {
 		return nil
 	})
 	f.ops.off = true
-	f.runUntilMessage("again", "the etcd operator has yet to create")
+	f.runUntilReason("again", backupsv1alpha1.ReasonWaitingForMembers)
 	f.clockOffset = time.Hour
 	f.runUntilMessage("again", `staging Backup "again"`)
 

@@ -74,8 +74,11 @@ func (p ControlPlane) NeedsPause() bool { return !p.Paused && !p.WantsServers &&
 // Starting reports whether the control plane was scaled up and none of its API servers is ready yet.
 func (p ControlPlane) Starting() bool { return p.WantsServers && !p.Paused && p.Ready == 0 }
 
-// WhyNotStopped explains why the control plane is not stopped yet.
-func (p ControlPlane) WhyNotStopped() string {
+// usualScaleDownTime is how long Kamaji may take to scale a Deployment down before that suggests a problem.
+const usualScaleDownTime = 30 * time.Second
+
+// WhyNotStopped explains why the control plane is not stopped yet, a while after its scale-down began.
+func (p ControlPlane) WhyNotStopped(waited time.Duration) string {
 	switch {
 	case p.Blocked != "":
 		return p.Blocked
@@ -84,6 +87,8 @@ func (p ControlPlane) WhyNotStopped() string {
 			p.ScaledBy, p.Name)
 	case !p.Paused && p.Deployed == 0 && p.Servers == 0:
 		return fmt.Sprintf("TenantControlPlane %s is not paused yet", p.Name)
+	case p.Deployed > 0 && waited < usualScaleDownTime:
+		return fmt.Sprintf("Kamaji has not scaled Deployment %s to zero yet", p.Name)
 	case p.Deployed > 0:
 		return fmt.Sprintf("Kamaji has not scaled Deployment %s to zero; "+
 			"check that it runs, that the DataStore is ready, that no other control plane keeps it busy, "+

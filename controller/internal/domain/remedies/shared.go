@@ -15,6 +15,10 @@ const (
 	// FreeSpaceWithRequests has both remedies for the alarm NOSPACE, for a user of the API.
 	FreeSpaceWithRequests = RaiseQuotaOrDeleteKeys + ", then create a Compact and a Defragment request"
 
+	// SnapshotPodNeedsLimitRange is the remedy for the most common refusal of a snapshot's Pod.
+	SnapshotPodNeedsLimitRange = "The Pod has no CPU limit, so a ResourceQuota on limits.cpu needs a LimitRange " +
+		"for containers with default.cpu"
+
 	// RaiseMemberMemory is the remedy for members that are OOM-killed.
 	RaiseMemberMemory = "Raise the chart value resources.memory. With one member, also set allowDowntime: true " +
 		"(the annotation cozy-etcd.io/allow-downtime on the EtcdCluster)"

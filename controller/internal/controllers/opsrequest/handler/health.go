@@ -39,6 +39,8 @@ func (h *Context) Problem(m *Member) string {
 		return fmt.Sprintf("its Pod has ended (phase %s)", m.Pod.Status.Phase)
 	case h.IsCorrupt(m):
 		return "etcd has raised the CORRUPT alarm for it"
+	case h.isDefragmenting(m):
+		return beingDefragmented
 	case !answer.Responded() && !m.ReportedReady():
 		return cmp.Or(pods.Diagnose(m.Pod, h.Now), "it is not ready, and does not respond")
 	case answer.Error != "":
@@ -70,8 +72,31 @@ func (h *Context) Healthy(m *Member) bool {
 
 // Unresponsive returns the error of a member's status call, or an empty string if the member responded. It has the
 // signature of Handler.WaitingFor.
-func Unresponsive(_ *Context, m *Member) string {
+func Unresponsive(h *Context, m *Member) string {
+	if h.isDefragmenting(m) {
+		return beingDefragmented
+	}
 	return m.Answer.Error
+}
+
+const (
+	beingDefragmented = "it is being defragmented"
+	// usualDefragmentTime is how long a defragmentation explains that its member does not respond.
+	usualDefragmentTime = 5 * time.Minute
+)
+
+// isDefragmenting reports whether a member does not respond because the request has begun to defragment it.
+func (h *Context) isDefragmenting(m *Member) bool {
+	begun := m.SizeBefore != 0 && !m.Done
+	return begun && m.Answer.Error != "" && !m.Down() && h.Waited() < usualDefragmentTime
+}
+
+// Waited returns how long the request has made no progress.
+func (h *Context) Waited() time.Duration {
+	if since := h.Request.Status.WaitingSince; since != nil {
+		return h.Now.Sub(since.Time)
+	}
+	return 0
 }
 
 // PodEnded reports whether the member's Pod is in a final phase. Neither the kubelet nor the operator restarts such a

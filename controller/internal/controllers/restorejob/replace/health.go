@@ -163,14 +163,6 @@ func awaitedNote(s state.Observed) string {
 			return " (EtcdMember " + member.Name + " is not ready)"
 		}
 	}
-	// The operator reports a refusal of any of these writes only in its log.
-	if len(s.Members) == 0 {
-		return fmt.Sprintf(" (the etcd operator has yet to create and update Service %[1]s and Service %[1]s-client, "+
-			"and then to create an EtcdMember)", s.Cluster.Name)
-	}
-	if len(s.Members) < int(s.Cluster.Replicas) {
-		return " (the etcd operator has yet to create an EtcdMember for the EtcdCluster)"
-	}
 	return ""
 }
 

@@ -109,9 +109,37 @@ func observeMemberProblems(ctx context.Context, rc *steps.Context, owned []etcdv
 		problems = append(problems, "the etcd operator cannot reach it: "+cluster.Unreachable)
 	}
 
+	if problem := missingMemberProblem(rc.State, owned); len(problems) == 0 && problem != "" {
+		problems = append(problems, problem)
+	}
+
 	sort.Strings(problems)
 	rc.State.MemberProblems = strings.Join(problems, "; ")
 	return nil
+}
+
+// missingMemberProblem says that the operator is late with the next member, or returns "". The operator adds a member
+// once the others are ready, and reports a refusal of its writes only in its log.
+func missingMemberProblem(s state.Observed, owned []etcdv1alpha2.EtcdMember) string {
+	dueSince := s.Cluster.CreatedAt
+	for i := range owned {
+		member := members.Reported(&owned[i])
+		if !member.ReportedReady() {
+			return ""
+		}
+		if readySince := member.ReadyCondition().LastTransitionTime.Time; readySince.After(dueSince) {
+			dueSince = readySince
+		}
+	}
+
+	switch {
+	case len(owned) >= int(s.Cluster.Replicas) || s.Now.Sub(dueSince) <= pods.SlowStart:
+		return ""
+	case len(owned) == 0:
+		return fmt.Sprintf("the etcd operator has yet to create and update Service %[1]s and Service %[1]s-client, "+
+			"and then to create an EtcdMember", s.Cluster.Name)
+	}
+	return "the etcd operator has yet to create an EtcdMember for the EtcdCluster"
 }
 
 // memberProblem says what is wrong with a member's Pod, or why the member has none. It returns "" if nothing is known

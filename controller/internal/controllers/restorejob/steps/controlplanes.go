@@ -134,7 +134,7 @@ func AllStopped(s state.Observed) bool {
 func StopBlocker(s state.Observed) string {
 	for _, controlPlane := range s.Live.ControlPlanes {
 		if !controlPlane.Stopped() {
-			return controlPlane.WhyNotStopped()
+			return controlPlane.WhyNotStopped(s.Now.Sub(s.Checkpoint.ScaleDownAt))
 		}
 	}
 	return ""
