@@ -109,7 +109,7 @@ func (s Scope) CandidateOf(
 	if backup.Spec.PlanRef != nil {
 		candidate.Plan = backup.Spec.PlanRef.Name
 		candidate.AfterRecovery = recoveryName.MatchString(backup.Name)
-		candidate.Manual = !candidate.AfterRecovery && !isPlanRun(backup.Name, candidate.Plan, candidate.TakenAt)
+		candidate.Manual = !IsRun(backup)
 		candidate.ExtraBase = candidate.AfterRecovery || IsBaseName(backup.Name)
 	}
 	// SafetyFor names the RestoreJob that took the Backup as its safety snapshot. A delegate is the RestoreJob that the
@@ -119,6 +119,12 @@ func (s Scope) CandidateOf(
 	candidate.Delegated = isApplicationSafetySnapshot || isRunForDescendants
 
 	return candidate, backup.DeletionTimestamp.IsZero()
+}
+
+// IsRun reports whether a Backup was taken for its Plan, and not by a user's own BackupJob.
+func IsRun(backup *backupsv1alpha1.Backup) bool {
+	plan := backup.Spec.PlanRef
+	return plan != nil && (recoveryName.MatchString(backup.Name) || isPlanRun(backup.Name, plan.Name, timeTaken(backup)))
 }
 
 // withoutDeletionMark returns a shallow copy of a Backup that is not marked for deletion.

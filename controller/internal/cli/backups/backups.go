@@ -28,13 +28,18 @@ func Command(env *command.Env) *cobra.Command {
 		Short: "List Backups with their verification, lineage and retention",
 		Long: "List Backups, newest first, with their size, verification and lineage, " +
 			"and what retention will do with each.\n" +
+			"TYPE is Scheduled, Manual, Base (an extra run that starts a change log), Imported or Safety. " +
+			"A safety snapshot has\nthe state from before the RestoreJob that it names, " +
+			"including the damage that the restore undid.\n" +
 			"The column CHANGE LOG marks the bases, from which a restore to a time starts.\n" +
 			"\n" +
 			"The forecast uses the controller's own rules on today's Backups. " +
 			"Newer Backups can displace one earlier, by maxCount or a daily, weekly or\n" +
 			"monthly rule.",
 		Example: `  kubectl cozy-etcd backups -n tenant-a
-  kubectl cozy-etcd backups -n tenant-a -o json | jq -r '.items[0].name'`,
+
+  # The newest Backup that is not a safety snapshot
+  kubectl cozy-etcd backups -n tenant-a -o json | jq -r 'first(.items[] | select(.type != "Safety")).name'`,
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE:              func(cmd *cobra.Command, _ []string) error { return run(cmd.Context(), env, o) },

@@ -7,6 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
@@ -30,6 +31,10 @@ type item struct {
 	SizeBytes    int64     `json:"sizeBytes"`
 	Verification string    `json:"verification"`
 	HalfRestored bool      `json:"halfRestored,omitempty"`
+	// Type says how the Backup came about: Scheduled, Manual, Base, Imported or Safety.
+	Type string `json:"type"`
+	// SafetyFor names the RestoreJob that took a safety snapshot.
+	SafetyFor string `json:"safetyFor,omitempty"`
 	// Lineage is the ID of the Backup's lineage (see package lineage).
 	Lineage string `json:"lineage"`
 	// Kubernetes is set in place of Etcd for the Backup of a Kubernetes application. Such a Backup has neither a size
@@ -69,6 +74,8 @@ func newKubernetesItem(b *backupsv1alpha1.Backup) item {
 	return item{
 		Namespace:    b.Namespace,
 		Name:         b.Name,
+		Type:         typeOf(b),
+		SafetyFor:    backupstrategy.SafetyFor(b),
 		Kubernetes:   b.Spec.ApplicationRef.Name,
 		TakenAt:      b.Spec.TakenAt.UTC(),
 		Verification: b.Labels[backupsv1alpha1.LabelSourceProof],
@@ -93,6 +100,8 @@ func newEtcdItem(
 	result := item{
 		Namespace:    b.Namespace,
 		Name:         b.Name,
+		Type:         typeOf(b),
+		SafetyFor:    backupstrategy.SafetyFor(b),
 		Etcd:         b.Spec.ApplicationRef.Name,
 		TakenAt:      b.Spec.TakenAt.UTC(),
 		Verification: verificationOf(b),
@@ -116,6 +125,22 @@ func newEtcdItem(
 		result.Retention = &verdict
 	}
 	return result
+}
+
+// typeOf says how a Backup came about. A safety snapshot has the damage that its restore undid, so it stays one after
+// an import.
+func typeOf(b *backupsv1alpha1.Backup) string {
+	switch {
+	case backupstrategy.SafetyFor(b) != "":
+		return "Safety"
+	case backupsv1alpha1.IsImported(b):
+		return "Imported"
+	case expiry.IsRun(b) && expiry.IsBaseName(b.Name):
+		return "Base"
+	case expiry.IsRun(b), b.Labels[backupsv1alpha1.LabelAutomatic] == "true":
+		return "Scheduled"
+	}
+	return "Manual"
 }
 
 func verificationOf(b *backupsv1alpha1.Backup) string {

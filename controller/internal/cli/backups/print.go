@@ -25,7 +25,7 @@ func printTable(t *terminal.Terminal, items []item, namespace string, now time.T
 		return
 	}
 
-	table := t.Table("NAMESPACE", "ETCD", "KUBERNETES", "NAME", "TAKEN", "AGE", "SIZE", "VERIFICATION",
+	table := t.Table("NAMESPACE", "ETCD", "KUBERNETES", "NAME", "TYPE", "TAKEN", "AGE", "SIZE", "VERIFICATION",
 		"CHANGE LOG", "MIRROR", "LINEAGE", "RETENTION")
 	for _, i := range items {
 		table.Row(
@@ -33,6 +33,7 @@ func printTable(t *terminal.Terminal, items []item, namespace string, now time.T
 			cmp.Or(i.Etcd, "-"),
 			cmp.Or(i.Kubernetes, "-"),
 			i.Name,
+			i.typeCell(),
 			i.TakenAt.Format(time.RFC3339),
 			terminal.Age(now, i.TakenAt),
 			i.sizeCell(),
@@ -59,6 +60,13 @@ func printTable(t *terminal.Terminal, items []item, namespace string, now time.T
 		t.Notef("\nA Backup of a Kubernetes application refers to a Backup of the whole etcd. " +
 			"It shows that Backup's verification, and has no size or lineage of its own.\n")
 	}
+}
+
+func (i item) typeCell() any {
+	if i.SafetyFor != "" {
+		return terminal.Yellow(i.Type + " for " + i.SafetyFor)
+	}
+	return i.Type
 }
 
 func (i item) sizeCell() any {
