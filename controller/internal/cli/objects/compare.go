@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	textdiff "github.com/rogpeppe/go-internal/diff"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects/catalog"
@@ -75,6 +76,16 @@ func contentOf(controlPlane catalog.ControlPlane, entry keyspace.Entry) (*manife
 	}
 	object.RemoveServerFields(definition)
 	return object, nil
+}
+
+// hasController reports whether an object has a controller in each state in which it exists. It reports false for an
+// object that cannot be decoded.
+func hasController(pair catalog.Pair, change keyspace.Change) bool {
+	absentOrControlled := func(controlPlane catalog.ControlPlane, entry keyspace.Entry) bool {
+		object, err := contentOf(controlPlane, entry)
+		return err == nil && (object == nil || metav1.GetControllerOfNoCopy(object) != nil)
+	}
+	return absentOrControlled(pair.Old, change.Now) && absentOrControlled(pair.New, change.Then)
 }
 
 // diffSide is the old or the new side of a unified diff.

@@ -2,6 +2,9 @@ package objects
 
 import (
 	"context"
+	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -36,7 +39,8 @@ func diffCommand(env *command.Env) *cobra.Command {
 
 It counts the differences by control plane, resource and namespace. With a type, -N or --names, it lists
 each object that differs. With a name, it prints a unified diff. The status and the fields that the
-API server sets are ignored, and so are Events and Leases unless you name their type.
+API server sets are ignored, and so are Events and Leases unless you name their type. The list
+only counts the objects that have a controller, such as Pods, unless you name their type or use -o.
 
 The exit code is 0 without differences and 3 with differences. Any other code is an error.`,
 		Example: `  # What changed between two Backups
@@ -210,6 +214,8 @@ func (d *diffRun) printChanges(
 	ctx context.Context, pairs []catalog.Pair, query catalog.Query,
 ) (differ bool, err error) {
 	unified := query.Named() && !d.names
+	folds := len(query.Terms) == 0 && d.output == ""
+	foldedByResource := map[string]int{}
 	var rows []objectChange
 	table := d.env.Table("CONTROL PLANE", "RESOURCE", "NAMESPACE", "NAME", "CHANGE")
 	for _, pair := range pairs {
@@ -219,6 +225,10 @@ func (d *diffRun) printChanges(
 			}
 			label := verdictLabels[change.Verdict]
 			row := objectChange{ControlPlane: pair.String(), Ref: catalog.RefOf(change.Key), Change: label.String()}
+			if folds && hasController(pair, change) {
+				foldedByResource[row.Resource]++
+				continue
+			}
 			if unified {
 				row.Diff, err = d.unifiedDiff(pair, change)
 				if err != nil {
@@ -230,7 +240,7 @@ func (d *diffRun) printChanges(
 		}
 	}
 
-	differ = len(rows) > 0
+	differ = len(rows) > 0 || len(foldedByResource) > 0
 	switch {
 	case d.output != "":
 		return differ, d.env.PrintAs(d.output, asItems(rows))
@@ -238,10 +248,22 @@ func (d *diffRun) printChanges(
 		for _, row := range rows {
 			d.printUnified(row.Diff)
 		}
-	case differ:
+	case len(rows) > 0:
 		table.Print()
 	}
+	d.printFolded(foldedByResource)
 	return differ, nil
+}
+
+// printFolded prints the one line that stands for all objects with a controller, if there are any.
+func (d *diffRun) printFolded(countByResource map[string]int) {
+	var counts []string
+	for _, resource := range slices.Sorted(maps.Keys(countByResource)) {
+		counts = append(counts, fmt.Sprintf("%s (%d)", resource, countByResource[resource]))
+	}
+	if len(counts) > 0 {
+		d.env.Printf("Objects with a controller differ: %s. Name their type to list them.\n", catalog.List(counts))
+	}
 }
 
 // printUnified prints a unified diff, with colors for the added and removed lines.

@@ -28,6 +28,7 @@ func historyCommand(env *command.Env) *cobra.Command {
 
 Each time can be given to --to and --at, and then includes that change. "~" marks a change that may have happened earlier.
 For a deleted object, it suggests an undelete, and the restore to the moment before the deletion began. No value is printed.
+Changes of the status alone are only counted, unless you use -o.
 
 The log is read with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or else with the strategy's Secret if you may read it.
 A Backup is downloaded only if the log does not tell whether the object exists.` + namespaceHelp,

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects/catalog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects/timeline"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 const (
@@ -81,7 +83,7 @@ func (h *historyRun) printEarly(ctx context.Context, query catalog.Query) error 
 		Ref:          object.Ref,
 		From:         h.startTime(),
 		Through:      h.logEnd.Time.UTC(),
-		Items:        withoutTrailingGaps(h.entriesToShow(history)),
+		Items:        withoutTrailingGaps(withoutStatusChanges(h.entriesToShow(history))),
 	}
 	if len(partial.Items) > 0 && printed.isStartOf(partial) {
 		revisionWidth := len(fmt.Sprint(h.logEnd.Revision))
@@ -102,6 +104,15 @@ func (h *historyRun) onlyPossibleObject(query catalog.Query) (catalog.Object, bo
 	controlPlaneIsFixed := len(h.controlPlanes().Matching(h.controlPlane)) == 1
 	namespaceIsFixed := object.Namespace == "" || len(query.Namespaces) == 1
 	return object, controlPlaneIsFixed && namespaceIsFixed
+}
+
+// withoutStatusChanges returns the entries that the table shows. Controllers write the status, and not people.
+func withoutStatusChanges(entries []timeline.Entry) []timeline.Entry {
+	outsideStatus := func(field string) bool { return field != "status" && !strings.HasPrefix(field, "status.") }
+	return slices.DeleteFunc(slices.Clone(entries), func(entry timeline.Entry) bool {
+		fieldsAreKnown := entry.Type == timeline.Changed && len(entry.Fields) > 0
+		return fieldsAreKnown && !slices.ContainsFunc(entry.Fields, outsideStatus)
+	})
 }
 
 // withoutTrailingGaps drops the gaps at the end of the entries. They cannot be printed yet, because a base may still
@@ -173,6 +184,8 @@ func (h *historyRun) printRows(result objectHistory, minWidths ...int) {
 // printRest prints the part of the result that printEarly has not printed. If the early rows have turned out to be
 // wrong, it prints the whole result again.
 func (h *historyRun) printRest(result objectHistory) {
+	all := len(result.Items)
+	result.Items = withoutStatusChanges(result.Items)
 	if !h.printed.isStartOf(result) {
 		h.env.Notef("%s A later part of the log has changed the events above. The complete history follows.\n",
 			terminal.Yellow("Warning:"))
@@ -181,7 +194,10 @@ func (h *historyRun) printRest(result objectHistory) {
 	}
 
 	h.printRows(result)
-	if len(result.Items) == 0 {
+	if folded := all - len(result.Items); folded > 0 {
+		h.env.Printf("Not listed: %s of the status alone. -o yaml shows all.\n", text.Count(folded, "change"))
+	}
+	if all == 0 {
 		if result.Exists {
 			h.env.Printf("It existed, and did not change in that time.\n")
 		} else {

@@ -301,8 +301,8 @@ func TestMomentsAreListedAndCompared(t *testing.T) {
 	assert.Equal(t, []string{"tenant-a/prod configmaps shop settings removed", "tenant-a/test configmaps shop settings added"},
 		f.run(command.ExitFailed, "diff --at 2020-12-24T14:07:00Z cm").rows())
 
-	assert.Contains(t, f.run(command.ExitFailed, "ls --at 2020-12-24T14:00:00Z").stderr, "2020-12-24T14:05:00Z")
-	assert.Contains(t, f.run(command.ExitFailed, "ls --at 2020-12-24T15:00:00Z").stderr, "2020-12-24T14:11:00Z")
+	assert.Contains(t, f.run(command.ExitNotFound, "ls --at 2020-12-24T14:00:00Z").stderr, "2020-12-24T14:05:00Z")
+	assert.Contains(t, f.run(command.ExitNotFound, "ls --at 2020-12-24T15:00:00Z").stderr, "2020-12-24T14:11:00Z")
 	for _, args := range []string{"ls --at 14:00", "ls --at latest --at latest", "get at-5 --at latest", "ls --at latest " + fakeSnapshot(t)} {
 		f.run(command.ExitUsage, args)
 	}
@@ -318,7 +318,7 @@ func TestTheCommandThatADiffSuggestsForTheEndOfTheLogWorks(t *testing.T) {
 	delete(f.backups[2].Annotations, backupsv1alpha1.AnnotationChangeLog)
 
 	for _, args := range []string{"diff at-5 --at latest cm/settings", "diff --at 2020-12-24T14:05:00Z cm/settings"} {
-		refusal := f.run(command.ExitFailed, args).stderr
+		refusal := f.run(command.ExitNotFound, args).stderr
 		_, suggested, found := strings.Cut(refusal, "run: kubectl cozy-etcd ")
 		require.True(t, found, refusal)
 
