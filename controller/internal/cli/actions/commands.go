@@ -12,6 +12,7 @@ import (
 func Commands(env *command.Env) []*cobra.Command {
 	return []*cobra.Command{
 		backupCommand(env),
+		verifyCommand(env),
 		restoreCommand(env),
 		undeleteCommand(env),
 		opsCommand(env),

@@ -35,6 +35,11 @@ func phaseOf(o client.Object, state kinds.State) string {
 		return restorePhase(state, o.Status.Conditions)
 	case *opsv1alpha1.EtcdOpsRequest:
 		return requestPhase(o, state)
+	case *backupsv1alpha1.Backup:
+		if state.Phase == backupsv1alpha1.ProofPending {
+			return "Waiting for the Backup's first check"
+		}
+		return "Verifying the snapshot, and starting an etcd from it"
 	}
 	return backupPhases[state.Reason]
 }

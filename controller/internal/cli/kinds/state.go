@@ -36,7 +36,8 @@ var committedReasons = []string{
 	backupsv1alpha1.ReasonRestartingConsumers,
 }
 
-// StateOf returns the state of a BackupJob, RestoreJob or EtcdOpsRequest. For other kinds it is empty.
+// StateOf returns the state of a BackupJob, RestoreJob or EtcdOpsRequest, or of the verification of a Backup. For other
+// kinds it is empty.
 func StateOf(o client.Object) State {
 	var state State
 	var ready metav1.Condition
@@ -46,6 +47,9 @@ func StateOf(o client.Object) State {
 		ready = Ready(o.Status.Conditions)
 	case *backupsv1alpha1.RestoreJob:
 		state = stateOfRestoreJob(o)
+		ready = Ready(o.Status.Conditions)
+	case *backupsv1alpha1.Backup:
+		state = stateOfVerification(o)
 		ready = Ready(o.Status.Conditions)
 	case *opsv1alpha1.EtcdOpsRequest:
 		state = stateOfRequest(o)
@@ -83,6 +87,28 @@ func stateOfRestoreJob(job *backupsv1alpha1.RestoreJob) State {
 		Succeeded: job.Status.Phase == backupsv1alpha1.RestoreJobSucceeded,
 		Committed: reachedDeletion || slices.Contains(committedReasons, Ready(conditions).Reason),
 	}
+}
+
+// stateOfVerification describes the checks that a Backup waits for: its first check, and a requested verification.
+func stateOfVerification(backup *backupsv1alpha1.Backup) State {
+	level := backup.Labels[backupsv1alpha1.LabelProof]
+	state := State{
+		Phase:     level,
+		Message:   "waiting for the controller's result",
+		Ended:     level != backupsv1alpha1.ProofPending && !backupsv1alpha1.VerificationRequested(backup),
+		Succeeded: meta.IsStatusConditionTrue(backup.Status.Conditions, backupsv1alpha1.ConditionRestorable),
+	}
+
+	// An Unknown condition says what has blocked the last attempt. The lowest level is nearest to the cause.
+	for _, kind := range []string{
+		backupsv1alpha1.ConditionRestorable, backupsv1alpha1.ConditionVerified, backupsv1alpha1.ConditionStored,
+	} {
+		if condition := Condition(backup.Status.Conditions, kind); condition.Status == metav1.ConditionUnknown {
+			state.Message = condition.Message
+			state.Succeeded = false
+		}
+	}
+	return state
 }
 
 func stateOfRequest(request *opsv1alpha1.EtcdOpsRequest) State {
