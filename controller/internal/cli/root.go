@@ -20,6 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/restoreflags"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/restores"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/status"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 )
@@ -103,7 +104,7 @@ func Root(env *command.Env) *cobra.Command {
 	root.SetErr(env.Err)
 	env.AddFlags(root)
 
-	addGroup(root, "Inspect:", status.Command(env), backups.Command(env), check.Command(env))
+	addGroup(root, "Inspect:", status.Command(env), backups.Command(env), restores.Command(env), check.Command(env))
 	addGroup(root, "Back up, restore and operate:", actions.Commands(env)...)
 	addGroup(root, "Recover from a disaster:", recovery.Command(env))
 	addGroup(root, "Read objects in a Backup or the change log:", objects.Commands(env)...)

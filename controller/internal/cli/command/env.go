@@ -118,7 +118,7 @@ func (e *Env) newClient() (client.WithWatch, error) {
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", config.Host, err)
 	}
-	return c, nil
+	return creatorRecorder{WithWatch: c}, nil
 }
 
 // Namespace returns the namespace of -n, or else that of the kubeconfig's context.
