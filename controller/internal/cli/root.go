@@ -128,6 +128,9 @@ func exitCodesHelp() string {
 	b.WriteString("Exit codes:")
 	for _, c := range command.ExitCodes {
 		fmt.Fprintf(&b, "\n  %-4d %s", c.Code, c.Meaning)
+		if len(c.Commands) > 0 {
+			fmt.Fprintf(&b, " (%s)", strings.Join(c.Commands, ", "))
+		}
 	}
 	return b.String()
 }

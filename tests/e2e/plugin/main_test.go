@@ -140,7 +140,9 @@ func (u user) run(args ...string) result {
 	if err, exit := cmd.Run(), (*exec.ExitError)(nil); !errors.As(err, &exit) {
 		require.NoError(u.t, err)
 	}
-	return result{stdout.String(), stderr.String(), cmd.ProcessState.ExitCode()}
+	r := result{stdout.String(), stderr.String(), cmd.ProcessState.ExitCode()}
+	require.True(u.t, referenceAllows(u.t, args[0], r.code), "the reference lacks this exit code of %s: %s", args[0], r)
+	return r
 }
 
 // exits runs the plugin, and requires the exit code.

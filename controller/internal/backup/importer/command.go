@@ -10,6 +10,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
+// ErrRefused means that an import has finished, but has refused a snapshot or the keys of a control plane.
+var ErrRefused = errors.New("not everything can be imported: the report says what was refused, and why")
+
 // Options are the flags that "etcd-controller import" and the plugin's import command share.
 type Options struct {
 	Source
@@ -79,7 +82,11 @@ func (o *Options) Run(ctx context.Context, connect func() (client.Client, error)
 		}
 		imp.Credentials = creds.Data
 	}
-	return o.findAndImport(ctx, inventory, imp)
+	report, err := o.findAndImport(ctx, inventory, imp)
+	if err == nil && report.hasRefusals() {
+		return report, ErrRefused
+	}
+	return report, err
 }
 
 // findAndImport creates the Backups and, if there is a private key, the Secrets with the control planes' keys.

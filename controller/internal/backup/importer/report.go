@@ -34,6 +34,11 @@ type Report struct {
 	existingSchemas map[string]string
 }
 
+func (r Report) hasRefusals() bool {
+	return slices.ContainsFunc(r.Items, func(item *Item) bool { return item.Outcome == Refused }) ||
+		slices.ContainsFunc(r.ControlPlaneSecrets, func(s *ControlPlaneSecret) bool { return s.Outcome == Refused })
+}
+
 // JSON writes the report as JSON.
 func (r Report) JSON(out io.Writer) error {
 	if r.Items == nil {

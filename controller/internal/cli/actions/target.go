@@ -86,6 +86,10 @@ func (r *restoration) chooseBackup(ctx context.Context) error {
 		return r.hints.Plugin(slices.Concat([]string{"restore", backup}, flags)...)
 	}
 	r.backup, err = set.Choose(r.target, commandWithBackup)
+	if command.ExitCode(err) == command.ExitNotFound {
+		// The code must not depend on whether the plugin or the controller refuses the target.
+		return command.Errorf(command.ExitFailed, "%w", err)
+	}
 	if err != nil {
 		return err
 	}

@@ -145,7 +145,7 @@ func (s *Set) Choose(target changelog.Target, suggest func(backup string) string
 	// admits imported Backups, which may turn out not to be bases.
 	chosen, err := logstate.ChooseBase(snapshots, target, logstate.Rules{TryUnconfirmed: true})
 	if err != nil {
-		return nil, command.Errorf(command.ExitFailed, "%w", err)
+		return nil, command.Errorf(command.ExitNotFound, "%w", err)
 	}
 	base := s.Backup(chosen.Backup)
 
@@ -163,7 +163,7 @@ func (s *Set) Choose(target changelog.Target, suggest func(backup string) string
 
 // NoLog returns the error for an etcd without bases.
 func (s *Set) NoLog() error {
-	return command.Errorf(command.ExitFailed,
+	return command.Errorf(command.ExitNotFound,
 		"no Backup of %s/%s is the base of a change log, so only the Backups themselves can be read or restored. "+
 			"List them with: %s\nTo record changes from now on, see %s",
 		s.Namespace, s.Etcd, s.hints.Plugin("backups", "--etcd="+s.Etcd), manual.ChangeLog)
@@ -258,7 +258,7 @@ func (s *Set) checkNewest(base *backupsv1alpha1.Backup, suggest func(backup stri
 	if !logstate.EndsBefore(recorded.End, base.Name, newest) {
 		return nil
 	}
-	return command.Errorf(command.ExitFailed, "the change log ends at %s (%s), but Backup %s of %s is newer. "+
+	return command.Errorf(command.ExitNotFound, "the change log ends at %s (%s), but Backup %s of %s is newer. "+
 		"Use that Backup without a target. For the end of the log, run: %s",
 		moment.Format(recorded.End), recorded.Cause, newest.Name, moment.Format(newest.Time), suggest(base.Name))
 }

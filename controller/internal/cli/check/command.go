@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -90,6 +91,9 @@ func runCheck(ctx context.Context, env *command.Env, allNamespaces bool, output 
 	case allNamespaces:
 		namespace = metav1.NamespaceAll
 	}
+	if err := requireNamespace(ctx, c, namespace); err != nil {
+		return err
+	}
 
 	checks := newChecker(ctx, c, source, namespace)
 	checks.impersonate = newImpersonator(env, c)
@@ -120,6 +124,19 @@ func exitOf(results []result) error {
 	default:
 		return nil
 	}
+}
+
+// requireNamespace refuses a misspelled namespace, in which no check could find a fault. Other errors are ignored,
+// because a tenant may not read Namespaces.
+func requireNamespace(ctx context.Context, reader client.Reader, name string) error {
+	if name == metav1.NamespaceAll {
+		return nil
+	}
+	if err := reader.Get(ctx, client.ObjectKey{Name: name}, &corev1.Namespace{}); apierrors.IsNotFound(err) {
+		return command.Errorf(command.ExitNotFound,
+			"namespace %q does not exist. Correct -n, or leave it out to check all namespaces", name)
+	}
+	return nil
 }
 
 // tryListInAllNamespaces finds out whether the user may read all namespaces, by listing one Plan. A missing CRD is not

@@ -24,26 +24,6 @@ const (
 	ExitInterrupted = 130
 )
 
-// ExitCodes documents the exit codes, for the help text and the manual.
-var ExitCodes = []struct {
-	Code    int
-	Meaning string
-}{
-	{Code: ExitOK, Meaning: "Success"},
-	{
-		Code:    ExitError,
-		Meaning: "The command could not finish, for example because the API server is unreachable or a wait timed out",
-	},
-	{Code: ExitUsage, Meaning: "Invalid flags or arguments"},
-	{
-		Code:    ExitFailed,
-		Meaning: "The result is negative: a failed operation or check, an etcd that needs attention, or a difference",
-	},
-	{Code: ExitForbidden, Meaning: "An RBAC permission is missing"},
-	{Code: ExitNotFound, Meaning: "An object or CRD does not exist"},
-	{Code: ExitInterrupted, Meaning: "Interrupted. An operation that has started continues in the cluster"},
-}
-
 // exitError is an error with the exit code that it causes.
 type exitError struct {
 	error

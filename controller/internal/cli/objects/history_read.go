@@ -88,7 +88,7 @@ func (h *historyRun) findWindows(ctx context.Context) ([]logstate.Window, error)
 		needed = append(needed, window)
 	}
 	if len(needed) == 0 {
-		return nil, command.Errorf(command.ExitFailed,
+		return nil, command.Errorf(command.ExitNotFound,
 			"the change log ends at %s, before --since", moment.Format(all[len(all)-1].End))
 	}
 	return needed, nil

@@ -25,7 +25,8 @@ func importCommand(env *command.Env) *cobra.Command {
 To also install and restore the etcds, use recover.
 
 It reads the bucket with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and a mirror with the mirror's Secret.
-It imports the snapshots of all tenants, unless -n or --tenant selects one.`,
+It imports the snapshots of all tenants, unless -n or --tenant selects one.
+The exit code is 3 if a snapshot or the keys of a control plane were refused; the rest is imported.`,
 		Example: `  # See what is in the bucket
   kubectl cozy-etcd import --class etcd-s3 --dry-run
 
@@ -64,6 +65,9 @@ func runImport(ctx context.Context, env *command.Env, options *importer.Options,
 	report, importErr := options.Run(ctx, func() (client.Client, error) { return env.Client() })
 	if report == nil {
 		return importErr
+	}
+	if errors.Is(importErr, importer.ErrRefused) {
+		importErr = command.Errorf(command.ExitFailed, "%w", importErr)
 	}
 
 	if options.JSON {

@@ -55,9 +55,10 @@ func generate(root *cobra.Command) string {
 		}
 	}
 
-	index.WriteString("\n| Exit code | Meaning |\n|---|---|\n")
+	index.WriteString("\n## Exit codes\n\n| Exit code | Commands | Meaning |\n|---|---|---|\n")
 	for _, exit := range command.ExitCodes {
-		fmt.Fprintf(&index, "| %d | %s |\n", exit.Code, exit.Meaning)
+		commands := cmp.Or(strings.Join(exit.Commands, ", "), "All")
+		fmt.Fprintf(&index, "| %d | %s | %s |\n", exit.Code, commands, exit.Meaning)
 	}
 	return header + "| Command | Purpose |\n|---|---|\n" + index.String() + sections.String()
 }

@@ -152,7 +152,7 @@ func (l *Log) trustedKeys(ctx context.Context, controllerNamespace string) (chan
 func (r *Reader) explain(err error) error {
 	code := command.ExitError
 	if errors.Is(err, changelog.ErrUnreachable) {
-		code = command.ExitFailed
+		code = command.ExitNotFound
 	}
 	return command.Errorf(code, "read the change log after Backup %q: %w%s", r.Backup.Name, err, r.bucket.remedy(err))
 }
