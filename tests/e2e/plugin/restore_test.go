@@ -215,7 +215,7 @@ func TestRestoreAndBackup(t *testing.T) {
 		require.NoError(t, platform.Client.Delete(ctx, cluster))
 		require.Eventually(t, func() bool { _, err := tenant.Cluster(ctx); return err != nil }, time.Minute, harness.Poll)
 		r := logged(tenantUser(t, namespace).typing(namespace+"/etcd\n"), 0, "restore", backup, "-o", "json")
-		require.Contains(t, r.stderr, "The current data could not be read")
+		require.Contains(t, r.stderr, "No safety snapshot is taken: there is no EtcdCluster")
 		require.Regexp(t, `\d\.\ds  Starting\n`, r.stderr)
 		job := &backupsv1alpha1.RestoreJob{}
 		require.NoError(t, json.Unmarshal([]byte(r.stdout), job))
