@@ -39,6 +39,8 @@ type Etcd struct {
 	HasNeighbors bool `json:"-"`
 	// Incomplete reports whether the user may not list some objects that the health or the protection depends on.
 	Incomplete bool `json:"-"`
+	// RollingUpdate is set if a rolling update that makes progress explains why one member is down.
+	RollingUpdate *opsv1alpha1.EtcdOpsRequest `json:"-"`
 	// Expires is the next time at which the assessment may change although no object does. It is zero if there is no
 	// such time.
 	Expires time.Time `json:"-"`

@@ -70,6 +70,7 @@ func (e *Etcd) concludeHealth() {
 	if e.Health == protectionv1alpha1.Healthy && len(e.controlPlaneProblems()) > 0 {
 		e.Health = protectionv1alpha1.ControlPlaneDown
 	}
+	e.RollingUpdate = e.findRollingUpdate()
 }
 
 // applyEvidence corrects the health and the number of ready members with the result of a recent check.
@@ -154,6 +155,9 @@ func (e *Etcd) healthProblems() []problem {
 	case protectionv1alpha1.Unavailable, protectionv1alpha1.Alarm:
 		p.Message = "etcd is unavailable: " + e.outageCause() + "."
 	case protectionv1alpha1.Degraded:
+		if e.RollingUpdate != nil {
+			return []problem{e.rollingUpdateProblem()}
+		}
 		p.Message = fmt.Sprintf("%d of %d members are ready.", e.ReadyMembers, e.Replicas)
 		if e.checkedOutageCause != "" {
 			p.Message += " A new client cannot connect to some of them, because " + e.checkedOutageCause + "."

@@ -368,21 +368,13 @@ func (l *loader) addRequest(request *opsv1alpha1.EtcdOpsRequest) {
 
 	e := l.ensureEtcd(key.Namespace, key.Name)
 	summary := legacy.Proposal(request.Status).Summary
-	phase := string(request.Status.Phase)
+	phase := string(request.ShownPhase())
 	operation := newOperation("EtcdOpsRequest", request, string(request.Spec.Type), phase, summary)
-	if needsUserApproval(request) {
+	if request.NeedsUserApproval() {
 		e.PendingApprovals = append(e.PendingApprovals, operation)
 	} else {
 		e.Operations = append(e.Operations, operation)
 	}
-}
-
-// needsUserApproval reports whether a request waits for an approval that a user must give. If a request only waits for
-// a free slot, the controller will approve it.
-func needsUserApproval(request *opsv1alpha1.EtcdOpsRequest) bool {
-	withheld := request.ApprovalWithheld()
-	waitsForSlot := withheld != nil && withheld.Reason == opsv1alpha1.ReasonWaitingForSlot
-	return request.AwaitsApproval() && !waitsForSlot
 }
 
 func newOperation(

@@ -38,7 +38,8 @@ The exit code is 3 if an etcd needs attention: it is unhealthy or unprotected, o
 plane is down; a request has failed or is stuck; a commit is refused; or its autoscaler cannot grow what it needs. It is protected if this
 installation could restore its newest good Backup: the controller has recently found the object in the store, and the etcd-operator
 supports the version. It also needs a Plan whose last run is not more than 2 hours overdue, no BackupMirror that lags
-by more than 6 hours, and no change log that is behind. A tenant sees the lag of the change log only when it is too long.`
+by more than 6 hours, and no change log that is behind. A tenant sees the lag of the change log only when it is too long.
+The exit code is also 3 while a rolling update has a member down, so a script can wait for 0 before it drains a node.`
 
 type options struct {
 	allNamespaces bool

@@ -33,6 +33,10 @@ func (r *report) print(t *terminal.Terminal, now time.Time) {
 	printOperations(t, "OPERATION", r.Operations, now)
 	printOperations(t, "PENDING APPROVAL", r.PendingApprovals, now)
 	r.printApprovalCommand(t)
+	if onlyRollingUpdate := r.RollingUpdate != nil && len(r.Problems) == 1; onlyRollingUpdate {
+		t.Printf("\n%s\n", r.Problems[0])
+		return
+	}
 	terminal.PrintProblems(t.Printf, r.Problems)
 }
 
