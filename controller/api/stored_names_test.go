@@ -48,6 +48,12 @@ func TestStoredMarkersAreFoundByTheirNames(t *testing.T) {
 	assert.Contains(t, lease.Annotations, protectionv1alpha1.AnnotationControllerVersion)
 	assert.Contains(t, lease.Annotations, protectionv1alpha1.AnnotationOutdatedKubernetes)
 
+	probed := readSample[backupsv1alpha1.Backup](t, "format-13/backup-probe")
+	assert.Contains(t, probed.Annotations, backupsv1alpha1.AnnotationProbe)
+
+	attributed := readSample[backupsv1alpha1.RestoreJob](t, "format-13/restorejob-created-by")
+	assert.Equal(t, "alice@example.com", attributed.Annotations[backupsv1alpha1.AnnotationCreatedBy])
+
 	member := readSample[etcdv1alpha2.EtcdMember](t, "format-9/etcdmember")
 	assert.Contains(t, member.Labels, opsv1alpha1.LabelVolumeReader)
 

@@ -46,6 +46,7 @@ type backupSummary struct {
 	windows             []protectionv1alpha1.Window
 	controllerNamespace string
 	restorability       restorability
+	audit               auditFacts
 	lineages            lineages
 	newestStates        newestStates
 	// mirrorNames has the mirrors that hold a copy of a Backup, or are to write one.
@@ -156,6 +157,8 @@ func (l *loader) applyBackups(cache *BackupCache) {
 		e.backups = *summary
 		e.NewestBackup = summary.newest
 		e.NewestVerifiedBackup = summary.newestVerified
+		e.LastGoodBackup = summary.audit.lastGood
+		e.LastTestRestore = summary.audit.lastTestRestore
 		e.Mirror = summary.mirror
 		e.ControllerNamespace = summary.controllerNamespace
 		if summary.newestAwaitingCopy != nil {
@@ -193,6 +196,7 @@ func (s *backupSummary) add(backup *backupsv1alpha1.Backup, cluster *unstructure
 		s.restorability.addMisplaced(backup)
 	}
 
+	s.audit.add(backup, usable)
 	s.addMirrorState(backup, usable)
 	if s.newestStates == nil {
 		s.newestStates = newestStates{}

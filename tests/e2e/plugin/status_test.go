@@ -79,7 +79,7 @@ func TestStatusAndBackups(t *testing.T) {
 	// The controller has stopped, and its last EtcdProtection reports a problem that no longer exists.
 	createYearlyPlan(t, namespace, "etcd-s3")
 	administrator.shows(3, "status -o yaml", `health: Healthy`, `protection: Unknown`, `leader: true`, `plan: yearly`)
-	r := restricted.shows(3, "status", `Health: +Unknown`, `does not renew Lease`, `Verified Backup: +second`, `yes +voter`,
+	r := restricted.shows(3, "status", `Health: +Unknown`, `does not renew Lease`, `Last good Backup: +second`, `yes +voter`,
 		`status/large .*in the newest Backup +- +64\.\d KiB +9\d%\nstatus/small .* [0-9]%`)
 	require.Equal(t, "status/large\nstatus/small\n:4\n", restricted.exits(0, "__complete", "get", "second", "--control-plane", "").stdout)
 	require.Regexp(t, `^Not shown for lack of RBAC permissions: .*list datastores.*list pods in namespace status.*\n$`, r.stderr)

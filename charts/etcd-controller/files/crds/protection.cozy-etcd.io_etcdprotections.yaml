@@ -413,6 +413,52 @@ spec:
                       version does not suit it.
                     type: string
                 type: object
+              lastGoodBackup:
+                description: LastGoodBackup is like NewestBackup, but is neither a
+                  safety snapshot nor has only half-restored control planes.
+                properties:
+                  name:
+                    description: Name is the name of the Backup.
+                    type: string
+                  sizeBytes:
+                    description: SizeBytes is the size of its snapshot.
+                    format: int64
+                    type: integer
+                  storeError:
+                    description: |-
+                      StoreError is set if the controller could not reach or read the store when it last checked the Backup's object.
+                      It gives the cause.
+                    type: string
+                  takenAt:
+                    description: TakenAt is when its snapshot was taken.
+                    format: date-time
+                    type: string
+                  verification:
+                    description: Verification is the highest level of verification
+                      that the Backup has passed.
+                    type: string
+                type: object
+              lastTestRestore:
+                description: LastTestRestore is the most recent test restore of a
+                  Backup that still exists.
+                properties:
+                  backup:
+                    description: Backup is the name of the Backup.
+                    type: string
+                  reason:
+                    description: Reason is the reason of the Backup's condition Restorable,
+                      unless the test has passed.
+                    type: string
+                  result:
+                    description: Result is Passed, Failed, or Blocked if the test
+                      could not run.
+                    type: string
+                  time:
+                    description: Time is when the test began. If it is blocked, it
+                      is the time of the first attempt.
+                    format: date-time
+                    type: string
+                type: object
               mirror:
                 description: Mirror is set if a BackupMirror selects the etcd's Backups.
                 properties:
@@ -529,7 +575,8 @@ spec:
                       description: Name is the name of the object.
                       type: string
                     phase:
-                      description: Phase is the phase of the object.
+                      description: Phase is the phase of the object, or Queued for
+                        a request that the controller will approve later.
                       type: string
                     since:
                       description: Since is when the object was created.
@@ -556,7 +603,8 @@ spec:
                       description: Name is the name of the object.
                       type: string
                     phase:
-                      description: Phase is the phase of the object.
+                      description: Phase is the phase of the object, or Queued for
+                        a request that the controller will approve later.
                       type: string
                     since:
                       description: Since is when the object was created.

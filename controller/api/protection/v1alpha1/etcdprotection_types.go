@@ -77,6 +77,10 @@ type Assessment struct {
 	NewestBackup *Backup `json:"newestBackup,omitempty"`
 	// NewestVerifiedBackup is the newest verified Backup of the running cluster's lineage.
 	NewestVerifiedBackup *Backup `json:"newestVerifiedBackup,omitempty"`
+	// LastGoodBackup is like NewestBackup, but is neither a safety snapshot nor has only half-restored control planes.
+	LastGoodBackup *Backup `json:"lastGoodBackup,omitempty"`
+	// LastTestRestore is the most recent test restore of a Backup that still exists.
+	LastTestRestore *TestRestore `json:"lastTestRestore,omitempty"`
 	// FailedBackupJob is the name of the last BackupJob that has failed since the newest Backup. It does not affect the
 	// protection or the condition Ready.
 	FailedBackupJob string `json:"failedBackupJob,omitempty"`
@@ -111,6 +115,18 @@ type Backup struct {
 	StoreError string `json:"storeError,omitempty"`
 }
 
+// TestRestore is the result of starting a temporary etcd from a Backup.
+type TestRestore struct {
+	// Backup is the name of the Backup.
+	Backup string `json:"backup"`
+	// Time is when the test began. If it is blocked, it is the time of the first attempt.
+	Time metav1.Time `json:"time"`
+	// Result is Passed, Failed, or Blocked if the test could not run.
+	Result string `json:"result"`
+	// Reason is the reason of the Backup's condition Restorable, unless the test has passed.
+	Reason string `json:"reason,omitempty"`
+}
+
 // Run is a scheduled run of a Plan.
 type Run struct {
 	// Plan is the name of the Plan.
@@ -127,7 +143,7 @@ type Operation struct {
 	Name string `json:"name"`
 	// Type is Backup, Restore, or the type of the EtcdOpsRequest.
 	Type string `json:"type"`
-	// Phase is the phase of the object.
+	// Phase is the phase of the object, or Queued for a request that the controller will approve later.
 	Phase string `json:"phase"`
 	// Since is when the object was created.
 	Since metav1.Time `json:"since"`

@@ -23,6 +23,8 @@ import (
 // Etcd is the assessment of an etcd, together with what is needed to suggest commands for it.
 type Etcd struct {
 	*assessment.Etcd
+	// RecoveryPoint is nil if nothing of the running cluster can be restored.
+	RecoveryPoint *RecoveryPoint `json:"recoveryPoint,omitempty"`
 	// Isolation is the controller's report, if several control planes share the etcd.
 	Isolation *protectionv1alpha1.Isolation `json:"isolation,omitempty"`
 	// hints has the user's connection flags, which suggested commands repeat.
@@ -150,7 +152,7 @@ func (s Source) completeAndSort(
 	var etcds []*Etcd
 	for _, e := range assessed {
 		isolation := isolations[client.ObjectKey{Namespace: e.Namespace, Name: e.Name}]
-		etcds = append(etcds, &Etcd{Etcd: e, Isolation: isolation, hints: s.Hints})
+		etcds = append(etcds, &Etcd{Etcd: e, RecoveryPoint: recoveryPointOf(e), Isolation: isolation, hints: s.Hints})
 	}
 	slices.SortFunc(etcds, compareByUrgency)
 	return etcds, nil

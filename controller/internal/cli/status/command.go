@@ -19,6 +19,7 @@ import (
 const requestTimeout = 30 * time.Second
 
 const longHelp = `Show an etcd's members, control planes, newest Backups, restorable windows, next run, running operations and pending approvals.
+The recovery point is the newest moment that can be restored. Neither it nor the last good Backup counts a safety snapshot.
 
 Leader, sizes, alarms and key counts come from the members themselves, through a port-forward and with the etcd's client certificate.
 Healthy means that a new connection got a linearizable read: the plugin's own, or else that of the controller's last check.

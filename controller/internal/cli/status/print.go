@@ -11,6 +11,7 @@ import (
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
@@ -54,10 +55,15 @@ func (r *report) printSummary(t *terminal.Terminal, now time.Time) {
 
 	table.Row("Protection:", coloredProtection(r.Protection))
 	if !r.ProtectionHidden() {
-		if !ptr.Equal(r.NewestBackup, r.NewestVerifiedBackup) {
+		table.Row("Recovery point:", formatRecoveryPoint(r.RecoveryPoint, now))
+		if !ptr.Equal(r.NewestBackup, r.LastGoodBackup) {
 			table.Row("Newest Backup:", formatBackup(r.NewestBackup, now))
 		}
-		table.Row("Verified Backup:", formatBackup(r.NewestVerifiedBackup, now))
+		table.Row("Last good Backup:", formatBackup(r.LastGoodBackup, now))
+		if r.hasOnlyOlderVerifiedBackup() {
+			table.Row("Verified Backup:", formatBackup(r.NewestVerifiedBackup, now))
+		}
+		table.Row("Last test restore:", formatTestRestore(r.LastTestRestore, now))
 		if r.Mirror != nil {
 			table.Row("Off-site copy:", formatOffsiteCopy(r.Mirror, now))
 		}
@@ -128,6 +134,39 @@ func formatBackup(backup *protectionv1alpha1.Backup, now time.Time) string {
 		verification += " (unreadable now)"
 	}
 	return fmt.Sprintf("%s, %s ago, %s, %s", backup.Name, age, text.Size(backup.SizeBytes), verification)
+}
+
+// hasOnlyOlderVerifiedBackup reports whether the newest verified Backup is older than the last good one.
+func (r *report) hasOnlyOlderVerifiedBackup() bool {
+	verified := r.NewestVerifiedBackup
+	return verified != nil && r.LastGoodBackup != nil && verified.TakenAt.Before(&r.LastGoodBackup.TakenAt)
+}
+
+func formatRecoveryPoint(point *fleet.RecoveryPoint, now time.Time) string {
+	switch {
+	case point == nil:
+		return "none"
+	case point.Time.IsZero():
+		return "the last flush of the change log, which is current"
+	case point.Backup == "":
+		return formatTimeAndAge(point.Time.Time, now) + ", from the change log"
+	}
+	return formatTimeAndAge(point.Time.Time, now) + ", from Backup " + point.Backup
+}
+
+func formatTestRestore(test *protectionv1alpha1.TestRestore, now time.Time) string {
+	if test == nil {
+		return "none"
+	}
+	result := test.Result
+	if test.Reason != "" {
+		result += " (" + test.Reason + ")"
+	}
+	return fmt.Sprintf("%s, %s, of Backup %s", result, formatTimeAndAge(test.Time.Time, now), test.Backup)
+}
+
+func formatTimeAndAge(t, now time.Time) string {
+	return fmt.Sprintf("%s (%s ago)", t.UTC().Format(time.RFC3339), terminal.Age(now, t))
 }
 
 func formatOffsiteCopy(mirror *protectionv1alpha1.Mirror, now time.Time) string {

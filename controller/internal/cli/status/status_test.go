@@ -47,7 +47,7 @@ func TestStatusWithoutMembers(t *testing.T) {
 	}{
 		{restore(backupsv1alpha1.RestoreJobRunning), `(?s)Health: +Restoring.*restorejob/r +Restore +Running .*wait\\x1b\\n\n`, 1},
 		{restore(backupsv1alpha1.RestoreJobFailed), `(?s)Health: +Missing.*why restorejob/r -n a`, 1},
-		{func(a *fleettest.Tenant) { a.Cluster.Spec.Replicas = new(int32(0)) }, `(?s)ScaledToZero.*Verified Backup: +last-night, 10h ago`, 0},
+		{func(a *fleettest.Tenant) { a.Cluster.Spec.Replicas = new(int32(0)) }, `(?s)ScaledToZero.*Last good Backup: +last-night, 10h ago`, 0},
 		{func(a *fleettest.Tenant) { a.Mirror("True", "Copied") }, `Off-site copy: +last-night, 10h ago\n`, 0},
 		{func(a *fleettest.Tenant) { a.Mirror("True", "Pending") },
 			`(?s)MirrorBehind.*none; 1 Backup pending, lag 10h.*why backup/last-night`, 1},
