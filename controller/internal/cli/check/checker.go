@@ -82,6 +82,7 @@ func (c *checker) run(ctx context.Context) []result {
 		{name: "RBAC", run: c.checkRBAC},
 		{name: "Store", run: c.checkStore},
 		{name: "StoreCA", run: c.checkStoreCA},
+		{name: "ControlPlaneKeys", run: c.checkControlPlaneKeys},
 		{name: "DataStores", run: c.checkDataStores},
 		{name: "Drivers", run: c.checkDrivers},
 		{name: "Health", run: c.checkHealth},
