@@ -20,7 +20,7 @@ func (n NoSafetySnapshot) String() string {
 	kept := "No old volume is kept, so this cannot be undone."
 	if n.KeptVolumes > 0 {
 		retention := time.Duration(n.KeptSeconds) * time.Second
-		kept = fmt.Sprintf("There is no rollback, but the current data stay on %s for %dh.",
+		kept = fmt.Sprintf("There is no rollback, but the restore keeps %s for %dh.",
 			text.Count(n.KeptVolumes, "old volume"), retention/time.Hour)
 	}
 	return "No safety snapshot is taken: " + n.Cause + ". " + kept
