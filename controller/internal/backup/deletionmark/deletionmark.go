@@ -70,7 +70,13 @@ func IsUsable(backup *backupsv1alpha1.Backup) bool {
 		meta.IsStatusConditionFalse(conditions, backupsv1alpha1.ConditionRestorable) ||
 		meta.IsStatusConditionFalse(conditions, backupsv1alpha1.ConditionReady)
 	aboutToBeDeleted := !backup.DeletionTimestamp.IsZero() || backupsv1alpha1.ToRemove(backup)
-	return !failedCheck && !aboutToBeDeleted
+	return !failedCheck && !aboutToBeDeleted && !DeletionBegun(backup)
+}
+
+// DeletionBegun reports whether a Backup's snapshot may have been deleted. That outlasts the mark, and only a
+// verification ends it.
+func DeletionBegun(backup metav1.Object) bool {
+	return backup.GetLabels()[backupsv1alpha1.LabelProof] == backupsv1alpha1.ProofDeletionBegun
 }
 
 // IsMisplaced reports whether a Backup's strategy cannot locate it, so that every restore of it is refused.

@@ -127,11 +127,16 @@ func IsRun(backup *backupsv1alpha1.Backup) bool {
 	return plan != nil && (recoveryName.MatchString(backup.Name) || isPlanRun(backup.Name, plan.Name, timeTaken(backup)))
 }
 
-// withoutDeletionMark returns a shallow copy of a Backup that is not marked for deletion.
+// withoutDeletionMark returns a shallow copy of a Backup that is not marked for deletion, and whose deletion has not
+// begun.
 func withoutDeletionMark(backup *backupsv1alpha1.Backup) *backupsv1alpha1.Backup {
 	unmarked := *backup
 	unmarked.Annotations = maps.Clone(backup.Annotations)
 	delete(unmarked.Annotations, backupsv1alpha1.AnnotationRemove)
+	if deletionmark.DeletionBegun(backup) {
+		unmarked.Labels = maps.Clone(backup.Labels)
+		delete(unmarked.Labels, backupsv1alpha1.LabelProof)
+	}
 	return &unmarked
 }
 

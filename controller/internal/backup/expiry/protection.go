@@ -14,6 +14,10 @@ func (s Scope) whyProtected(backup *backupsv1alpha1.Backup, restores []backupsv1
 	if IsPinned(backup) {
 		return "pinned"
 	}
+	// The rules would treat it as broken, although its snapshot may be intact and the only one of its month.
+	if deletionmark.DeletionBegun(backup) {
+		return "its deletion was cancelled; waits for a verification"
+	}
 
 	if job := FailedRestoreOf(backup, restores); job != "" {
 		return "failed RestoreJob " + job + " keeps it until that job is deleted"

@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 )
 
 // Results of an audit.
@@ -127,7 +128,7 @@ func CandidateOf(backup metav1.Object) (Base, bool) {
 // Intact reports whether a Backup is neither about to be deleted nor known to be damaged.
 func Intact(backup metav1.Object) bool {
 	aboutToBeDeleted := !backup.GetDeletionTimestamp().IsZero() || backupsv1alpha1.ToRemove(backup)
-	return !aboutToBeDeleted && !failedVerification(backup)
+	return !aboutToBeDeleted && !deletionmark.DeletionBegun(backup) && !failedVerification(backup)
 }
 
 func failedVerification(backup metav1.Object) bool {

@@ -168,7 +168,7 @@ func changeLogBaseOf(b *backupsv1alpha1.Backup) *changeLogBase {
 	}
 	// The controller sets Expires only once the base is too old, so it need not be compared with the current time.
 	expired := !base.Expires.IsZero()
-	if expired || base.Untrusted || deletionmark.IsMisplaced(b) {
+	if expired || base.Untrusted || deletionmark.IsMisplaced(b) || deletionmark.DeletionBegun(b) {
 		return nil
 	}
 	return &changeLogBase{

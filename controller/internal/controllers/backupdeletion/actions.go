@@ -14,7 +14,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 )
 
@@ -28,15 +30,49 @@ func (rc *reconcileContext) unmark(ctx context.Context) error {
 }
 
 // deleteAll deletes the object in S3, the Backup's part of the change log, the job and the Backup. Each step is
-// idempotent. The Backup is last, because nothing else records what there is to delete.
+// idempotent. The Backup is last, because nothing else records what there is to delete. A step can take minutes, so the
+// mark is checked before each.
 func (rc *reconcileContext) deleteAll(ctx context.Context) error {
-	if err := rc.deleteFromStore(ctx); err != nil {
-		return err
+	steps := []func(context.Context) error{rc.recordBegin, rc.deleteFromStore, rc.deleteFromChangeLog, rc.deleteBackup}
+	for _, step := range steps {
+		if err := rc.checkStillMarked(ctx); err != nil {
+			return err
+		}
+		if err := step(ctx); err != nil {
+			return err
+		}
 	}
-	if err := rc.deleteFromChangeLog(ctx); err != nil {
-		return err
+	return nil
+}
+
+// checkStillMarked returns a conflict if the Backup has lost its mark, or no longer exists.
+func (rc *reconcileContext) checkStillMarked(ctx context.Context) error {
+	current := &backupsv1alpha1.Backup{}
+	if err := rc.Reader.Get(ctx, client.ObjectKeyFromObject(rc.backup), current); client.IgnoreNotFound(err) != nil {
+		return fmt.Errorf("read Backup %q: %w", rc.backup.Name, err)
 	}
-	return rc.deleteBackup(ctx)
+	if current.UID != rc.backup.UID || !backupsv1alpha1.ToRemove(current) {
+		return fault.Conflictf(backupsv1alpha1.ReasonMarkTakenBack, "Backup %q is no longer marked", rc.backup.Name)
+	}
+	return nil
+}
+
+// recordBegin makes the Backup unusable until a verification passes, and requests that verification. It runs only if
+// the mark is taken back. A failed Backup is in that state already, and a Backup that only a mirror has loses nothing.
+func (rc *reconcileContext) recordBegin(ctx context.Context) error {
+	failed := rc.backup.Labels[backupsv1alpha1.LabelProof] == backupsv1alpha1.ProofFailed
+	if failed || deletionmark.DeletionBegun(rc.backup) || offsite.OnlyInMirror(rc.backup) {
+		return nil
+	}
+
+	begun := rc.backup.DeepCopy()
+	metav1.SetMetaDataLabel(&begun.ObjectMeta, backupsv1alpha1.LabelProof, backupsv1alpha1.ProofDeletionBegun)
+	metav1.SetMetaDataAnnotation(&begun.ObjectMeta, backupsv1alpha1.AnnotationNextProof, "now")
+	patch := client.MergeFromWithOptions(rc.backup, client.MergeFromWithOptimisticLock{})
+	if err := rc.Patch(ctx, begun, patch); client.IgnoreNotFound(err) != nil {
+		return fmt.Errorf("record the deletion on Backup %q: %w", begun.Name, err)
+	}
+	return nil
 }
 
 // deleteFromStore deletes the Backup's object in S3. Versions that the store protects, for example with an object lock,
@@ -52,6 +88,7 @@ func (rc *reconcileContext) deleteFromStore(ctx context.Context) error {
 		return err
 	}
 
+	rc.removed.Store(rc.backup.UID, true)
 	actionlog.Log(ctx, actionlog.Delete, actionlog.S3Object(rc.source.Bucket, rc.source.Key),
 		"removed the object of a Backup", "bucket", rc.source.Bucket, "key", rc.source.Key)
 	return nil

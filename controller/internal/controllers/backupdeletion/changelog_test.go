@@ -111,7 +111,7 @@ func TestKilledWhileABaseIsDeleted(t *testing.T) {
 		require.True(t, l.gone(l.older))
 		l.expect(l.segments[2:], 1)
 	}
-	require.Equal(t, 6, writes, "two segments, the record, the job and the Backup")
+	require.Equal(t, 7, writes, "the label, two segments, the record, the job and the Backup")
 }
 
 func TestTheLastBaseTakesOnlyAnEndedLogWithIt(t *testing.T) {

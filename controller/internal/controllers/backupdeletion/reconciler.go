@@ -7,8 +7,10 @@ package backupdeletion
 import (
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
+	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/events"
@@ -16,12 +18,14 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -60,6 +64,9 @@ type Reconciler struct {
 	Now       func() time.Time
 	// Wrap is optional middleware around the reconciler.
 	Wrap func(reconcile.Reconciler) reconcile.Reconciler
+
+	// removed has the UIDs of the Backups whose objects were deleted, until the Backups are gone too.
+	removed sync.Map
 }
 
 // Reconcile implements reconcile.Reconciler.
@@ -129,9 +136,25 @@ func (r *Reconciler) emitEvent(backup, _ *backupsv1alpha1.Backup, rc *reconcileC
 
 // SetupWithManager watches marked Backups by their metadata.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
-	marked := builder.WithPredicates(predicate.NewPredicateFuncs(awaitsDeletion))
-	b := ctrl.NewControllerManagedBy(mgr).Named("removal").For(&backupsv1alpha1.Backup{}, builder.OnlyMetadata, marked)
+	const name = "removal"
+	marked := predicate.NewPredicateFuncs(awaitsDeletion)
+	marked.DeleteFunc = func(e event.DeleteEvent) bool {
+		r.logIfObjectStays(mgr.GetLogger().WithValues("controller", name), e.Object)
+		return awaitsDeletion(e.Object)
+	}
+	b := ctrl.NewControllerManagedBy(mgr).Named(name).
+		For(&backupsv1alpha1.Backup{}, builder.OnlyMetadata, builder.WithPredicates(marked))
 	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: concurrency}, r, r.Wrap)
+}
+
+// logIfObjectStays logs a marked Backup that is gone although its object was not deleted. An event would be deleted
+// with the namespace. The message names the Backup, because the logger drops a message that repeats too often.
+func (r *Reconciler) logIfObjectStays(log logr.Logger, backup client.Object) {
+	_, removed := r.removed.LoadAndDelete(backup.GetUID())
+	isReference := backup.GetLabels()[backupsv1alpha1.LabelSourceUID] != ""
+	if backupsv1alpha1.ToRemove(backup) && !removed && !isReference {
+		log.Info(actionlog.Object("Backup", backup) + " was deleted before its snapshot, which stays in the bucket")
+	}
 }
 
 // awaitsDeletion reports whether a Backup is marked for deletion, and is not being deleted already.

@@ -1,0 +1,12 @@
+apiVersion: backups.cozystack.io/v1alpha1
+kind: Backup
+metadata:
+  name: nightly-29985270
+  namespace: tenant-a
+  labels:
+    cozy-etcd.io/proof: DeletionBegun
+  annotations:
+    cozy-etcd.io/next-proof: now
+    cozy-etcd.io/remove: "true"
+status:
+  phase: Ready
