@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -38,7 +39,10 @@ const (
 		"Otherwise Cozystack has no bucket for backups yet. " + provideDefaultBucket
 )
 
-const dedicatedSourceFlag = "dedicated-credentials-source"
+const (
+	dedicatedSourceFlag  = "dedicated-credentials-source"
+	dedicatedSourceValue = "controller.dedicatedCredentialsSource"
+)
 
 // copiedSource is a setting that names a Secret which the controller copies into the tenants' namespaces.
 type copiedSource struct {
@@ -49,11 +53,7 @@ type copiedSource struct {
 
 var copiedSources = []copiedSource{
 	{flag: "credentials-source", chartValue: "controller.credentialsSource", copyName: credentials.SecretName},
-	{
-		flag:       dedicatedSourceFlag,
-		chartValue: "controller.dedicatedCredentialsSource",
-		copyName:   credentials.DedicatedSecretName,
-	},
+	{flag: dedicatedSourceFlag, chartValue: dedicatedSourceValue, copyName: credentials.DedicatedSecretName},
 }
 
 // classEntry is what a BackupClass configures for etcds.
@@ -110,7 +110,7 @@ func (c *checker) checkStore(ctx context.Context, r *result) error {
 
 	r.Summary = fmt.Sprintf("%d valid %s; the newest Backup of %s was found in the store",
 		len(entries), text.Form(len(entries), "BackupClass", "BackupClasses"), text.Count(foundInStore, "etcd"))
-	return credentialsErr
+	return cmp.Or(credentialsErr, c.warnOfPlatformKey(ctx, r, etcds))
 }
 
 // wasFoundInStore reports whether the controller's last check of a Backup has found its object. backup may be nil.
@@ -267,12 +267,20 @@ func (c *checker) checkSecrets(
 
 	problems := make([]string, len(secrets))
 	contents := make([]corev1.Secret, len(secrets))
+	ownSources := make([]corev1.Secret, len(secrets))
+	dedicated := objectOfFlag(controller, dedicatedSourceFlag)
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(parallelRequests)
 	for i, key := range secrets {
 		group.Go(func() error {
 			var err error
 			problems[i], err = c.secretProblem(ctx, key, &contents[i], controllerCopies[key.Name])
+			hasOwnSource := key.Name == credentials.DedicatedSecretName && credentials.IsPerOwner(dedicated)
+			createdByUser := contents[i].Name != "" && !credentials.IsCopy(&contents[i])
+			if err == nil && problems[i] == "" && hasOwnSource && !createdByUser {
+				source := credentials.SourceFor(dedicated, key.Namespace)
+				problems[i], err = c.sourceProblem(ctx, source, &ownSources[i], dedicatedSourceValue)
+			}
 			return err
 		})
 	}
@@ -280,7 +288,7 @@ func (c *checker) checkSecrets(
 
 	changed := sets.New[client.ObjectKey]()
 	for i, key := range secrets {
-		if problems[i] == "" && c.changedRecently(&contents[i]) {
+		if problems[i] == "" && (c.changedRecently(&contents[i]) || c.changedRecently(&ownSources[i])) {
 			changed.Insert(key)
 		}
 	}
@@ -327,29 +335,38 @@ func (c *checker) secretProblem(
 // It reports whether that Secret is valid, and has changed recently.
 func (c *checker) checkCredentialsSource(ctx context.Context, r *result, setting copiedSource) (bool, error) {
 	controller, _ := c.controller() // The check Controller reports the error.
-	namespace, name, configured := strings.Cut(flagOf(controller, setting.flag), "/")
-	if !configured {
+	key := objectOfFlag(controller, setting.flag)
+	// checkSecrets has checked the source of each owner.
+	if key.Name == "" || credentials.IsPerOwner(key) {
 		return false, nil
 	}
 
-	key := client.ObjectKey{Namespace: namespace, Name: name}
 	source := &corev1.Secret{}
+	problem, err := c.sourceProblem(ctx, key, source, setting.chartValue)
+	if problem != "" {
+		r.Failures = append(r.Failures, problem)
+	}
+	return problem == "" && err == nil && c.changedRecently(source), err
+}
+
+// sourceProblem reads a Secret that a chart value names, and says why the controller cannot copy it, or returns "".
+func (c *checker) sourceProblem(
+	ctx context.Context, key client.ObjectKey, source *corev1.Secret, chartValue string,
+) (string, error) {
 	err := c.Get(ctx, key, source)
 	if apierrors.IsNotFound(err) {
 		remedy := "Create it with the keys accessKey and secretKey, or correct that chart value."
 		if key.String() == defaultCredentials {
 			remedy = provideDefaultSource
 		}
-		r.failf("Secret %s, which %s names, is missing. %s", key, setting.chartValue, remedy)
-		return false, nil
+		return fmt.Sprintf("Secret %s, which %s names, is missing. %s", key, chartValue, remedy), nil
 	}
 	if err != nil {
-		return false, err
+		return "", err
 	}
 
 	if err := credentials.ValidateSource(source.Data); err != nil {
-		r.failf("Secret %s, which %s names: %s.", key, setting.chartValue, err)
-		return false, nil
+		return fmt.Sprintf("Secret %s, which %s names: %s.", key, chartValue, err), nil
 	}
-	return c.changedRecently(source), nil
+	return "", nil
 }

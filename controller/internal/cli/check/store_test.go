@@ -131,3 +131,54 @@ func TestADedicatedBucketNeedsNoDefaultBucket(t *testing.T) {
 	require.Empty(t, failures(false))
 	require.Contains(t, strings.Join(failures(true), "\n"), bucketAdvice)
 }
+
+func TestTheKeyOfEachOwnerIsRead(t *testing.T) {
+	valid := map[string][]byte{"accessKey": []byte("id"), "secretKey": []byte("hunter2")}
+	secret := func(namespace, name string, labels map[string]string, data map[string][]byte) *corev1.Secret {
+		return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: labels}, Data: data}
+	}
+	inTenant := func(labels map[string]string) *corev1.Secret {
+		data := map[string][]byte{"AWS_ACCESS_KEY_ID": []byte("id"), "AWS_SECRET_ACCESS_KEY": []byte("hunter2")}
+		return secret("a", credentials.DedicatedSecretName, labels, data)
+	}
+	const missing = "Secret platform/s3-a, which controller.dedicatedCredentialsSource names, is missing"
+	for name, test := range map[string]struct {
+		secret  *corev1.Secret
+		finding string
+	}{
+		"its own":                       {secret("platform", "s3-a", nil, valid), ""},
+		"only a neighbour's":            {secret("platform", "s3-b", nil, valid), missing},
+		"an incomplete one":             {secret("platform", "s3-a", nil, nil), "key accessKey is missing"},
+		"only a copy of an earlier key": {inTenant(credentials.LabelsOfCopy(credentials.DedicatedSecretName)), missing},
+		"one that a user has created":   {inTenant(nil), ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			i := newInstallation(t)
+			i.controller = deployment(controllerName, "etcd-controller:v1", "--dedicated-credentials-source=platform/s3-{namespace}")
+			i.strategy.Spec.Template.Destination.S3.CredentialsSecretRef.Name = credentials.DedicatedSecretName
+			i.Others = append(i.Others, test.secret)
+
+			r := i.storeResult(t)
+			if test.finding == "" {
+				require.Equal(t, passed, r.Outcome, r.Failures)
+				return
+			}
+			require.Len(t, r.Failures, 1)
+			require.Contains(t, r.Failures[0], test.finding)
+		})
+	}
+}
+
+func TestBackupsUnderThePlatformsKeyGetAWarning(t *testing.T) {
+	withBackupUnder := func(secret string) result {
+		i := newInstallation(t)
+		i.Backup.Spec.DriverMetadata["etcd.aenix.io/credentials-secret-name"] = secret
+		return i.storeResult(t)
+	}
+	require.Empty(t, withBackupUnder(credentials.DedicatedSecretName).Warnings)
+
+	r := withBackupUnder(credentials.SecretName)
+	require.Empty(t, r.Failures)
+	require.Len(t, r.Warnings, 1)
+	require.Contains(t, r.Warnings[0], "a/etcd: the platform's key opens 1 Backup")
+}
