@@ -13,6 +13,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -20,6 +22,7 @@ import (
 	"k8s.io/cli-runtime/pkg/genericiooptions"
 	"k8s.io/client-go/discovery"
 	"k8s.io/kubectl/pkg/cmd/apply"
+	"k8s.io/kubectl/pkg/cmd/replace"
 	cmdutil "k8s.io/kubectl/pkg/cmd/util"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
@@ -47,6 +50,27 @@ func kubectlApply(t *testing.T, cluster *kube.Cluster, manifest string) error {
 	require.NoError(t, err)
 	require.NoError(t, options.Validate())
 	return options.Run()
+}
+
+// kubectlReplace runs the code of "kubectl replace -f" on a control plane.
+func kubectlReplace(t *testing.T, cluster *kube.Cluster, manifest string) {
+	t.Helper()
+	dir := t.TempDir()
+	file := filepath.Join(dir, "manifest")
+	require.NoError(t, os.WriteFile(file, []byte(manifest), 0o600))
+	connection := genericclioptions.NewConfigFlags(true)
+	connection.KubeConfig = &cluster.Kubeconfig
+	connection.CacheDir = &dir
+	options := replace.NewReplaceOptions(genericiooptions.IOStreams{Out: io.Discard, ErrOut: io.Discard})
+	cmd := &cobra.Command{}
+	options.DeleteFlags.AddFlags(cmd)
+	cmdutil.AddValidateFlags(cmd)
+	cmdutil.AddApplyAnnotationFlags(cmd)
+	cmdutil.AddDryRunFlag(cmd)
+	require.NoError(t, cmd.ParseFlags([]string{"-f", file}))
+	factory := cmdutil.NewFactory(connection)
+	require.NoError(t, options.Complete(factory, cmd, nil))
+	require.NoError(t, options.Run(factory))
 }
 
 // withoutServerFields reads an object, without what differs when it is created again.
@@ -123,6 +147,24 @@ func TestObjectsOfARealControlPlane(t *testing.T) {
 		assert.Equal(t, want[i], withoutServerFields(t, c, o), o.GetKind())
 	}
 
+	t.Run("replace reverts objects as the manual says", func(t *testing.T) {
+		guide, err := os.ReadFile(filepath.Join(platform.Root, "docs", "guides", "recover-objects.md"))
+		require.NoError(t, err)
+		require.Regexp(t, `cozy-etcd get .* deploy/web .* replace -f -`, string(guide))
+		web := &appsv1.Deployment{}
+		require.NoError(t, c.Get(ctx, client.ObjectKey{Namespace: "shop", Name: "web"}, web))
+		pod := &web.Spec.Template.Spec
+		pod.NodeSelector = map[string]string{"added": "later"}
+		pod.Containers[0].Image = "later"
+		pod.Containers[0].Env = append(pod.Containers[0].Env, corev1.EnvVar{Name: "ADDED"})
+		require.NoError(t, c.Update(ctx, web))
+
+		kubectlReplace(t, cluster, admin(t, namespace).exits(0, "get", "before", "deploy,svc,wd", "-N", "shop").stdout)
+
+		for i, o := range objects {
+			assert.Equal(t, want[i], withoutServerFields(t, c, o), o.GetKind())
+		}
+	})
 	t.Run("every stored object can be printed", func(t *testing.T) {
 		var counts struct{ Items []struct{ Resource string } }
 		require.NoError(t, json.Unmarshal([]byte(admin(t, namespace).exits(0, "ls", "before", "-o", "json").stdout), &counts))
