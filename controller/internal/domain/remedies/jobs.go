@@ -75,7 +75,7 @@ var Job = Table{
 			"--from-file=AWS_SECRET_ACCESS_KEY=FILE",
 	},
 	backupsv1alpha1.ReasonCredentialsSecretInvalid: {
-		Text: "Correct the Secret that the message names. Its values must have no line breaks, " +
+		Text: "Create or correct the Secret that the message names. Its values must have no line breaks, " +
 			"and must not be encoded twice",
 	},
 	backupsv1alpha1.ReasonServerCertificateInvalid: {
