@@ -52,6 +52,9 @@ func (r *rollout) run(turns int) *autoscalingv1alpha1.EtcdAutoscaler {
 			require.NoError(r, err)
 		}
 		ready := meta.FindStatusCondition(get(r.fakePlatform, &gitopsv1alpha1.Etcd{}, "etcd").Status.Conditions, "Ready")
+		if ready == nil && len(r.reasons) == 0 {
+			continue // The adoption of the cluster writes no status.
+		}
 		require.NotContains(r, []string{gitopsv1alpha1.ReasonSpecRefused, gitopsv1alpha1.ReasonVolumeShrinks}, ready.Reason, ready.Message)
 		if len(r.reasons) == 0 || r.reason() != ready.Reason {
 			r.reasons = append(r.reasons, ready.Reason)

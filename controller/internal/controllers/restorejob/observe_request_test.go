@@ -260,7 +260,7 @@ func TestUntrustedBackupLocationIsRefused(t *testing.T) {
 		{"another endpoint", backupsv1alpha1.ReasonDestinationMismatch, "endpoint", edit(func(s *backupsv1alpha1.UnderlyingS3) {
 			s.Endpoint = "http://other.example:9000"
 		})},
-		{"another Secret", backupsv1alpha1.ReasonDestinationMismatch, "credentials", edit(func(s *backupsv1alpha1.UnderlyingS3) {
+		{"another Secret, which is not used", "", "", edit(func(s *backupsv1alpha1.UnderlyingS3) {
 			s.CredentialsSecretRef.Name = "root"
 		})},
 		{"a strategy that is gone", backupsv1alpha1.ReasonStrategyNotFound, "no longer exists", func(b *backupsv1alpha1.Backup) {
@@ -284,6 +284,8 @@ func TestUntrustedBackupLocationIsRefused(t *testing.T) {
 				require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
 				key, _, _ := nested(f.cluster(), "spec", "bootstrap", "restore", "source", "s3", "key")
 				require.Equal(t, artifact.PreparedKey("inst/"+f.ns+"/etcd/x.db", string(job.UID)), key)
+				secret, _, _ := nested(f.cluster(), "spec", "bootstrap", "restore", "source", "s3", "credentialsSecretRef", "name")
+				require.Equal(t, "creds", secret)
 				return
 			}
 			require.Equal(t, "True/"+c.reason, condition(job, "Stalled"))

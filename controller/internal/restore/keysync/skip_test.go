@@ -223,6 +223,7 @@ func TestWhichKeysTheWriteReadsAgain(t *testing.T) {
 		"the recheck was skipped": {keysRead: all, prepare: func(loadedRestore) {}},
 		"the recheck has ended early": {keysRead: all + oversizedKeys, prepare: func(r loadedRestore) {
 			exceedInspectionMemory(r.t, server)
+			r.connection.request.AllowVolumeDeletion = true
 			r.recheck()
 		}},
 		"no control plane was stopped": {keysRead: all, prepare: func(r loadedRestore) {

@@ -7,12 +7,13 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 )
 
 func TestAClusterWithoutMembersWaitsForItsServices(t *testing.T) {
 	s := state.Observed{Cluster: &observed.Cluster{Name: "etcd", Replicas: 3}}
-	require.Contains(t, awaitedNote(s), "Service etcd and Service etcd-client")
+	require.Empty(t, missingMemberProblem(s, nil), "the operator is not late yet")
 
-	s.Members = []observed.Member{{Name: "first", Ready: true}}
-	require.NotContains(t, awaitedNote(s), "Service")
+	s.Now = s.Cluster.CreatedAt.Add(2 * pods.SlowStart)
+	require.Contains(t, missingMemberProblem(s, nil), "Service etcd and Service etcd-client")
 }
