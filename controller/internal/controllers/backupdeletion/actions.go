@@ -1,6 +1,7 @@
 package backupdeletion
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,8 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/util/retry"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -20,8 +23,12 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 )
 
-// storeTimeout bounds one attempt to delete the object from the store.
-const storeTimeout = time.Minute
+const (
+	// storeTimeout bounds one attempt to delete the object from the store.
+	storeTimeout = time.Minute
+	// markInterval is how often the mark is read during a step of the deletion.
+	markInterval = time.Second
+)
 
 // unmark cancels the deletion.
 func (rc *reconcileContext) unmark(ctx context.Context) error {
@@ -30,17 +37,42 @@ func (rc *reconcileContext) unmark(ctx context.Context) error {
 }
 
 // deleteAll deletes the object in S3, the Backup's part of the change log, the job and the Backup. Each step is
-// idempotent. The Backup is last, because nothing else records what there is to delete. A step can take minutes, so the
-// mark is checked before each.
+// idempotent. The Backup is last, because nothing else records what there is to delete.
 func (rc *reconcileContext) deleteAll(ctx context.Context) error {
-	steps := []func(context.Context) error{rc.recordBegin, rc.deleteFromStore, rc.deleteFromChangeLog, rc.deleteBackup}
-	for _, step := range steps {
-		if err := rc.checkStillMarked(ctx); err != nil {
-			return err
+	if err := rc.checkStillMarked(ctx); err != nil {
+		return err
+	}
+	if err := rc.recordBegin(ctx); err != nil {
+		return err
+	}
+	for _, step := range []func(context.Context) error{rc.deleteFromStore, rc.deleteFromChangeLog} {
+		if err := rc.whileMarked(ctx, step); err != nil {
+			return cmp.Or(rc.recordStop(ctx), err)
 		}
-		if err := step(ctx); err != nil {
-			return err
+	}
+	if err := rc.checkStillMarked(ctx); err != nil {
+		return cmp.Or(rc.recordStop(ctx), err)
+	}
+	return rc.deleteBackup(ctx)
+}
+
+// whileMarked runs a step if the Backup is still marked. A step can retry for minutes, so it is cancelled when the
+// Backup loses its mark.
+func (rc *reconcileContext) whileMarked(ctx context.Context, step func(context.Context) error) error {
+	if err := rc.checkStillMarked(ctx); err != nil {
+		return err
+	}
+
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	go wait.UntilWithContext(ctx, func(ctx context.Context) {
+		if err := rc.checkStillMarked(ctx); fault.ClassOf(err) == fault.Conflict {
+			cancel(err)
 		}
+	}, markInterval)
+
+	if err := step(ctx); err != nil {
+		return cmp.Or(context.Cause(ctx), err)
 	}
 	return nil
 }
@@ -57,18 +89,42 @@ func (rc *reconcileContext) checkStillMarked(ctx context.Context) error {
 	return nil
 }
 
-// recordBegin makes the Backup unusable until a verification passes, and requests that verification. It runs only if
-// the mark is taken back. A failed Backup is in that state already, and a Backup that only a mirror has loses nothing.
+// recordBegin makes the Backup unusable before anything is deleted.
 func (rc *reconcileContext) recordBegin(ctx context.Context) error {
-	failed := rc.backup.Labels[backupsv1alpha1.LabelProof] == backupsv1alpha1.ProofFailed
-	if failed || deletionmark.DeletionBegun(rc.backup) || offsite.OnlyInMirror(rc.backup) {
+	if deletionmark.DeletionBegun(rc.backup) {
+		return nil
+	}
+	return rc.requireVerification(ctx, rc.backup, "now")
+}
+
+// recordStop makes the Backup unusable again if it has lost its mark, because a verification may have read the object
+// just before the last DELETE. The request has a new value, which also voids a verification that still runs.
+func (rc *reconcileContext) recordStop(ctx context.Context) error {
+	return retry.RetryOnConflict(retry.DefaultRetry, func() error {
+		current := &backupsv1alpha1.Backup{}
+		if err := rc.Reader.Get(ctx, client.ObjectKeyFromObject(rc.backup), current); client.IgnoreNotFound(err) != nil {
+			return fmt.Errorf("read Backup %q: %w", rc.backup.Name, err)
+		}
+		if current.UID != rc.backup.UID || backupsv1alpha1.ToRemove(current) {
+			return nil
+		}
+		return rc.requireVerification(ctx, current, "now-"+current.ResourceVersion)
+	})
+}
+
+// requireVerification makes a Backup unusable until a verification passes, and requests that verification. It runs only
+// if the mark is taken back. A failed Backup is in that state already, and a Backup that only a mirror has loses nothing.
+func (rc *reconcileContext) requireVerification(
+	ctx context.Context, backup *backupsv1alpha1.Backup, request string,
+) error {
+	if backup.Labels[backupsv1alpha1.LabelProof] == backupsv1alpha1.ProofFailed || offsite.OnlyInMirror(backup) {
 		return nil
 	}
 
-	begun := rc.backup.DeepCopy()
+	begun := backup.DeepCopy()
 	metav1.SetMetaDataLabel(&begun.ObjectMeta, backupsv1alpha1.LabelProof, backupsv1alpha1.ProofDeletionBegun)
-	metav1.SetMetaDataAnnotation(&begun.ObjectMeta, backupsv1alpha1.AnnotationNextProof, "now")
-	patch := client.MergeFromWithOptions(rc.backup, client.MergeFromWithOptimisticLock{})
+	metav1.SetMetaDataAnnotation(&begun.ObjectMeta, backupsv1alpha1.AnnotationNextProof, request)
+	patch := client.MergeFromWithOptions(backup, client.MergeFromWithOptimisticLock{})
 	if err := rc.Patch(ctx, begun, patch); client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("record the deletion on Backup %q: %w", begun.Name, err)
 	}

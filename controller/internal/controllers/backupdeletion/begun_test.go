@@ -3,6 +3,7 @@ package backupdeletion
 import (
 	"context"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	ctrl "sigs.k8s.io/controller-runtime"
@@ -83,4 +84,60 @@ func TestAFailedBackupStaysFailedWhenItsDeletionBegins(t *testing.T) {
 
 	require.False(t, s.gone(b))
 	require.Equal(t, backupsv1alpha1.ProofFailed, b.Labels[backupsv1alpha1.LabelProof])
+}
+
+// removeFunc is a store whose deletion is a function.
+type removeFunc func(context.Context) error
+
+func (f removeFunc) Remove(ctx context.Context, _ string, _ location.Source) error { return f(ctx) }
+
+func TestAPinEndsTheRetriesOfADeletion(t *testing.T) {
+	s := newFixture(t)
+	b := s.stored("old")
+	s.mark(b, manualMark)
+
+	var ended error
+	retrying := removeFunc(func(ctx context.Context) error {
+		s.mark(b, map[string]any{backupsv1alpha1.AnnotationRemove: "false"})
+		ctx, cancel := context.WithTimeout(ctx, 20*time.Second) // ends a test that fails
+		defer cancel()
+		<-ctx.Done()
+		ended = ctx.Err()
+		return ended
+	})
+	_, err := s.reconciler(s, retrying).Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(b)})
+
+	require.ErrorIs(t, ended, context.Canceled)
+	require.NoError(t, err)
+	require.False(t, s.gone(b))
+}
+
+func TestAVerificationDuringADeletionDoesNotCount(t *testing.T) {
+	for name, c := range map[string]struct {
+		level  string
+		result error
+	}{
+		"it has passed":                    {level: backupsv1alpha1.ProofRestorable},
+		"it has passed, and DELETE failed": {backupsv1alpha1.ProofRestorable, errKilled},
+		"it still runs":                    {level: backupsv1alpha1.ProofDeletionBegun},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newFixture(t)
+			b := s.stored("old")
+			s.mark(b, manualMark)
+
+			_ = s.reconcileThen(b, func() error {
+				s.mark(b, map[string]any{backupsv1alpha1.AnnotationRemove: "false"})
+				require.False(t, s.gone(b))
+				b.Labels[backupsv1alpha1.LabelProof] = c.level
+				require.NoError(t, s.Update(t.Context(), b))
+				return c.result
+			})
+			earlierRequest := b.Annotations[backupsv1alpha1.AnnotationNextProof]
+
+			require.False(t, s.gone(b))
+			require.True(t, deletionmark.DeletionBegun(b))
+			require.NotContains(t, []string{"", earlierRequest}, b.Annotations[backupsv1alpha1.AnnotationNextProof])
+		})
+	}
 }

@@ -85,6 +85,11 @@ func resultStillApplies(old, current *backupsv1alpha1.Backup) bool {
 	if gone {
 		return false
 	}
+	// A deletion that was stopped makes a new request, because it may have deleted the object after this read.
+	const request = backupsv1alpha1.AnnotationNextProof
+	if levelOf(current) == backupsv1alpha1.ProofDeletionBegun && current.Annotations[request] != old.Annotations[request] {
+		return false
+	}
 	sameVerdict := current.Status.Phase == old.Status.Phase && levelOf(current) == levelOf(old)
 	sameSnapshot := equality.Semantic.DeepEqual(current.Spec, old.Spec) &&
 		equality.Semantic.DeepEqual(current.Status.Artifact, old.Status.Artifact)

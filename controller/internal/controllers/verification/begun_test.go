@@ -2,6 +2,7 @@ package verification
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -33,4 +34,21 @@ func TestOnlyAVerificationRevivesABackupWhoseDeletionHasBegun(t *testing.T) {
 			require.Equal(t, c.err == nil, deletionmark.IsUsable(b))
 		})
 	}
+}
+
+func TestAVerificationThatADeletionOverlapsIsRepeated(t *testing.T) {
+	w := newFixture(t)
+	b := w.stored("b")
+	b.Labels[backupsv1alpha1.LabelProof] = backupsv1alpha1.ProofDeletionBegun
+	require.NoError(t, w.r.Update(t.Context(), b))
+	w.annotate(b, backupsv1alpha1.AnnotationNextProof, "now")
+	w.reading = func() { w.annotate(b, backupsv1alpha1.AnnotationNextProof, "now-17") }
+
+	w.dequeue(b)
+	require.Equal(t, backupsv1alpha1.ProofDeletionBegun, levelOf(b))
+
+	w.reading = nil
+	w.now = w.now.Add(time.Minute)
+	w.dequeue(b)
+	require.Equal(t, backupsv1alpha1.ProofVerified, levelOf(b))
 }
