@@ -90,9 +90,12 @@ func findSourceOf(reference client.Object, sources []backupsv1alpha1.Backup) *ba
 // labels and their constants call a verification a proof.
 func setVerification(reference *backupsv1alpha1.Backup, level string) {
 	metav1.SetMetaDataLabel(&reference.ObjectMeta, backupsv1alpha1.LabelSourceProof, level)
-	if level == backupsv1alpha1.ProofFailed {
+	switch level {
+	case backupsv1alpha1.ProofFailed:
 		reference.Status.Phase = backupsv1alpha1.BackupFailed
-	} else {
+	case backupsv1alpha1.ProofDeletionBegun:
+		reference.Status.Phase = backupsv1alpha1.BackupPending
+	default:
 		reference.Status.Phase = backupsv1alpha1.BackupReady
 	}
 }

@@ -140,6 +140,22 @@ func TestTheRefusalOfAMarkedBackupNamesThePin(t *testing.T) {
 	require.Equal(t, phaseSucceeded, f.finish("pinned").Status.Phase)
 }
 
+func TestABackupWhoseDeletionHasBegunIsRefusedUntilItIsVerified(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.setupSingleMember("begun")
+	backup := f.backup("good")
+	backup.Labels = map[string]string{backupsv1alpha1.LabelProof: backupsv1alpha1.ProofDeletionBegun}
+	require.NoError(t, f.admin.Update(t.Context(), backup))
+
+	require.Contains(t, f.requireRefused("begun", backupsv1alpha1.ReasonBackupNotReady), "deletion")
+
+	backup.Labels[backupsv1alpha1.LabelProof] = backupsv1alpha1.ProofVerified
+	require.NoError(t, f.admin.Update(t.Context(), backup))
+	f.create(newJob("verified"))
+	require.Equal(t, phaseSucceeded, f.finish("verified").Status.Phase)
+}
+
 func TestDryRunIsNotAnnotatedAndMayBeCopied(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

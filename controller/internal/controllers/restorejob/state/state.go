@@ -157,7 +157,12 @@ type Backup struct {
 }
 
 // Usable reports whether a restore may read the Backup.
-func (b *Backup) Usable() bool { return b.Phase == backupsv1alpha1.BackupReady || b.Retryable }
+func (b *Backup) Usable() bool {
+	if b.Verification == backupsv1alpha1.ProofDeletionBegun {
+		return false
+	}
+	return b.Phase == backupsv1alpha1.BackupReady || b.Retryable
+}
 
 // Checkpoint is the content of the restore's checkpoint.
 type Checkpoint struct {

@@ -213,6 +213,12 @@ func refuseUnreadyBackup(s state.Observed) Decision {
 				"Choose another Backup, or repeat the test restore by annotating it with cozy-etcd.io/next-proof=now",
 			s.Request.BackupName)
 	}
+	if s.Request.Backup.Verification == backupsv1alpha1.ProofDeletionBegun {
+		return Decide.Fail(backupsv1alpha1.ReasonBackupNotReady,
+			"the deletion of Backup %q had begun, so its snapshot may be gone. Nothing was changed. "+
+				"Restore it once it has been verified again, which its label %s shows, or choose another Backup",
+			s.Request.BackupName, backupsv1alpha1.LabelProof)
+	}
 	if s.Request.Backup.Phase == "" {
 		return Decide.Fail(backupsv1alpha1.ReasonBackupNotReady,
 			"Backup %q has no status, so its snapshot is unknown: "+
