@@ -9,6 +9,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -43,6 +44,12 @@ func updateStatus(
 	request.Status.Proposal = d.Detail.proposal
 	if d.ObserveFailed {
 		return // An incomplete state would erase the recorded progress.
+	}
+
+	// A Replace must not apply the spec that has failed here. The controller's own requests have that spec in their names.
+	createdByUser := request.Labels[opsv1alpha1.LabelEdited] == ""
+	if d.Verb == statemachine.Fail && createdByUser && specdiff.Restarts(request.Spec.Type) && rc.Cluster != nil {
+		request.Status.BlocksGeneration = rc.Cluster.Generation
 	}
 
 	// If the rolling restart of another request applies this change, the status shows the progress of that carrier.

@@ -46,3 +46,16 @@ func TestTheStatusHasTheProposalAndTheRestartingMember(t *testing.T) {
 	require.Nil(t, r.Status.Proposal)
 	require.Empty(t, r.Status.Restarting)
 }
+
+func TestAUsersFailedRolloutRecordsTheGenerationOfTheCluster(t *testing.T) {
+	f := moreMemory(t)
+	cluster := f.cluster()
+	cluster.Generation = 7
+	f.must(f.store.Update(f.Context(), cluster))
+	f.once(func(_ string, inProgress bool) bool { return inProgress }, func(string) { f.setOperator("False") })
+
+	f.requirePhases(opsv1alpha1.Failed)
+
+	require.NotZero(t, f.cluster().Generation)
+	require.Equal(t, f.cluster().Generation, f.await()[0].Status.BlocksGeneration)
+}

@@ -95,3 +95,25 @@ func TestAReplaceWarnsOfAnEditThatTheMembersDoNotRun(t *testing.T) {
 		})
 	}
 }
+
+func TestAReplaceIsRefusedAfterAUsersOwnRequestHasFailed(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.setupTooLittleMemory(opsv1alpha1.Skipped)
+	request := &opsv1alpha1.EtcdOpsRequest{}
+	request.Name = "less-memory"
+	request.Namespace = f.ns
+	request.Spec.ClusterRef.Name = f.cluster().GetName()
+	request.Spec.Type = opsv1alpha1.VerticalScaling
+	f.create(request)
+	request.Status.Phase = opsv1alpha1.Failed
+	request.Status.BlocksGeneration = f.cluster().GetGeneration()
+	require.NoError(t, f.admin.Status().Update(t.Context(), request))
+
+	message := f.requireRefused("again", backupsv1alpha1.ReasonRecreateRefused)
+	require.Regexp(t, `less-memory.*Revert spec.resources to .*512Mi`, message)
+
+	f.patchCluster(memoryPatch("1Gi"))
+	f.create(newJob("corrected"))
+	require.Equal(t, phaseSucceeded, f.finish("corrected").Status.Phase)
+}

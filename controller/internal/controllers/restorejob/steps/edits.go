@@ -40,6 +40,28 @@ func (e pendingEdit) field() (path string, running any) {
 	}
 }
 
+// failedRequest returns a request that has failed to roll out the edit, or nil. A request that a user has created does
+// not record the value, but only the generation of the cluster.
+func (e pendingEdit) failedRequest(
+	cluster *etcdv1alpha2.EtcdCluster, requests []opsv1alpha1.EtcdOpsRequest,
+) *opsv1alpha1.EtcdOpsRequest {
+	if request := e.Request(cluster, requests...); request.Status.Phase == opsv1alpha1.Failed {
+		return request
+	}
+	for i := range requests {
+		request := &requests[i]
+		createdByUser := request.Labels[opsv1alpha1.LabelEdited] == ""
+		// A recreated cluster counts its generations from the start.
+		sameCluster := request.Spec.ClusterRef.Name == cluster.Name &&
+			!request.CreationTimestamp.Before(&cluster.CreationTimestamp)
+		sameEdit := request.Spec.Type == e.Type && request.Status.BlocksGeneration == cluster.Generation
+		if createdByUser && sameCluster && sameEdit && request.Status.Phase == opsv1alpha1.Failed {
+			return request
+		}
+	}
+	return nil
+}
+
 // pendingEdits returns the live cluster, which must exist, and each of its pending edits once.
 func (rc *Context) pendingEdits(ctx context.Context) (*etcdv1alpha2.EtcdCluster, []pendingEdit, error) {
 	cluster, err := etcdv1alpha2.ClusterOf(rc.Cluster)
@@ -98,8 +120,8 @@ func (rc *Context) CheckFailedEdits(ctx context.Context) error {
 	}
 
 	for _, edit := range pending {
-		request := edit.Request(cluster, requests.Items...)
-		if request.Status.Phase != opsv1alpha1.Failed || !specdiff.Restarts(edit.Type) {
+		request := edit.failedRequest(cluster, requests.Items)
+		if request == nil || !specdiff.Restarts(edit.Type) {
 			continue
 		}
 		path, running := edit.field()
@@ -107,7 +129,7 @@ func (rc *Context) CheckFailedEdits(ctx context.Context) error {
 		return fault.Terminalf(backupsv1alpha1.ReasonRecreateRefused,
 			"the new members would get the value of %[1]s whose rollout has failed in EtcdOpsRequest %[2]q. "+
 				"Revert %[1]s to %[3]s, or correct it, in the chart's values or wherever you set it. "+
-				"If the value was not the cause, delete that request",
+				"If the value was not the cause, set it again after the restore",
 			path, request.Name, value)
 	}
 	return nil
