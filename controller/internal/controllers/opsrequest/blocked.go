@@ -126,13 +126,19 @@ func (rc *reconcileContext) checkMembersReturn(members ...*Member) (*Refusal, er
 }
 
 // operatorBlocker explains that nothing would recreate a member's Pod, or returns nil. An operator that is not found is
-// assumed to run.
+// assumed to run, except by a Defragment. That restarts members only if it has found the operator at its start.
 func (rc *reconcileContext) operatorBlocker() (*Refusal, error) {
 	operator, err := rc.Operator.Availability(rc.ctx)
-	if err != nil || operator.Problem == "" {
+	switch {
+	case err != nil:
 		return nil, err
+	case operator.Problem != "":
+		return handler.Refuse(opsv1alpha1.ReasonOperatorUnavailable, "%s", operator.Problem), nil
+	case !operator.Found && rc.isDefragment():
+		return handler.Refuse(opsv1alpha1.ReasonOperatorUnavailable,
+			"the etcd-operator was not found: start it, or set controller.operatorDeployment"), nil
 	}
-	return handler.Refuse(opsv1alpha1.ReasonOperatorUnavailable, "%s", operator.Problem), nil
+	return nil, nil
 }
 
 // claimBlocker explains that one of these members would lose its volume with its Pod, or returns nil.

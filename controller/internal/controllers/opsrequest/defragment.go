@@ -50,7 +50,6 @@ func (rc *reconcileContext) observeDefragmentation() error {
 	}
 	obstacle, err := handler.FirstRefusal(
 		rc.restartRefusal,
-		rc.unknownOperatorRefusal,
 		func() (*Refusal, error) { return rc.checkMembersReturn(s.remainingMembers()...) },
 		rc.tryEvictions,
 	)
@@ -84,17 +83,6 @@ func (rc *reconcileContext) restartsRuledOut() string {
 		return `the chart value "changes" is not Automatic`
 	}
 	return ""
-}
-
-// unknownOperatorRefusal rules out restarts if the operator is not found. Unlike a rolling update, a defragmentation can
-// do without them.
-func (rc *reconcileContext) unknownOperatorRefusal() (*Refusal, error) {
-	operator, err := rc.Operator.Availability(rc.ctx)
-	if err != nil || operator.Found {
-		return nil, err
-	}
-	return handler.Refuse(opsv1alpha1.ReasonOperatorUnavailable,
-		"the etcd-operator was not found: start it, or set controller.operatorDeployment"), nil
 }
 
 // tryEvictions evicts each member's Pod in a dry run. If the PodDisruptionBudget may only lag behind a member that has

@@ -1,6 +1,8 @@
 package opsrequest
 
 import (
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -63,3 +65,18 @@ func TestARollingUpdateContinuesWhenTheOperatorIsBack(t *testing.T) {
 
 	f.requirePhases(opsv1alpha1.Successful)
 }
+
+func TestADefragmentationEvictsNoMoreMembersOnceTheOperatorIsScaledToZero(t *testing.T) {
+	f := largeCluster(t, 3)
+	var done int
+	f.once(func(string, bool) bool { return slices.ContainsFunc(f.history, isDefragmentation) }, func(string) {
+		f.setOperator("")
+		done = len(f.history)
+	})
+
+	require.Contains(t, f.requirePhases(opsv1alpha1.Failed), "etcd-operator was not found")
+
+	require.Empty(t, f.history[done:])
+}
+
+func isDefragmentation(entry string) bool { return strings.HasPrefix(entry, "defragment ") }
