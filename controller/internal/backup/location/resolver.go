@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -97,22 +98,65 @@ func (r Resolver) Folder(
 		Kind:     backupsv1alpha1.EtcdApplicationKind,
 		Name:     etcd.Name,
 	}
-	current := folder
+	var found []backupstrategy.Destination
+	var skipped error
 	for i := range strategies.Items {
-		trust, err := r.readTrust(ctx, &strategies.Items[i], ref, etcd.Namespace)
-		if err != nil {
+		strategy := &strategies.Items[i]
+		trust, err := r.readTrust(ctx, strategy, ref, etcd.Namespace)
+		switch {
+		case err != nil && strategy.Annotations[backupstrategy.AnnotationMovedEndpoints] != "":
 			return backupstrategy.Destination{}, err
-		}
-		if writesTo(trust, ref, folder) {
+		case err != nil:
+			skipped = err
+		case writesTo(trust, ref, folder):
 			return folder, nil
-		}
-		// Another strategy's Secret must not undo a move.
-		moved, hasMoved := backupstrategy.MovedFolder(folder, ref, trust)
-		if hasMoved && current.Endpoint == folder.Endpoint {
-			current = moved
+		default:
+			if current, has := folderIn(trust, ref, folder); has {
+				found = append(found, current)
+			}
 		}
 	}
+
+	current := preferredFolder(folder, found)
+	if skipped != nil && current.Endpoint != folder.Endpoint {
+		return backupstrategy.Destination{}, skipped // That strategy may still write to the folder.
+	}
 	return current, nil
+}
+
+// folderIn returns where a strategy has a folder now, and false if the folder is none of its destinations.
+func folderIn(
+	trust backupstrategy.Trust, ref corev1.TypedLocalObjectReference, folder backupstrategy.Destination,
+) (backupstrategy.Destination, bool) {
+	if moved, hasMoved := backupstrategy.MovedFolder(folder, ref, trust); hasMoved {
+		return moved, true
+	}
+	// Each destination has a Secret. So a folder without one counts as moved exactly if the strategy has it.
+	withoutSecret := folder
+	withoutSecret.CredentialsSecretName = ""
+	_, has := backupstrategy.MovedFolder(withoutSecret, ref, trust)
+	return folder, has
+}
+
+// preferredFolder chooses among the places where strategies have a folder. A new address wins, and then the recorded
+// Secret.
+func preferredFolder(
+	recorded backupstrategy.Destination, found []backupstrategy.Destination,
+) backupstrategy.Destination {
+	if len(found) == 0 {
+		return recorded
+	}
+	rank := func(folder backupstrategy.Destination) int {
+		points := 0
+		if folder.Endpoint != recorded.Endpoint {
+			points += 2
+		}
+		if folder.CredentialsSecretName == recorded.CredentialsSecretName {
+			points++
+		}
+		return points
+	}
+	return slices.MaxFunc(found, func(a, b backupstrategy.Destination) int { return rank(a) - rank(b) })
 }
 
 // writesTo reports whether a BackupClass has a strategy store the new Backups of an application in a folder.
