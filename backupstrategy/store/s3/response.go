@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/aws/smithy-go/middleware"
@@ -27,13 +28,15 @@ func (c wholeResponses) Do(request *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	succeeded := response.StatusCode < http.StatusMultipleChoices
-	if isDownload := succeeded && middleware.GetOperationName(request.Context()) == "GetObject"; isDownload {
+	operation := middleware.GetOperationName(request.Context())
+	if isDownload := succeeded && operation == "GetObject"; isDownload {
 		return response, nil // downloadBody streams it
 	}
 
 	body, err := readUnlessStalled(response.Body, c.stall)
+	isXML := succeeded && returnsDocument(operation) || startsAsXML(body)
 	// Without a length, a response also ends cleanly if the store, or a proxy's connection to it, breaks.
-	if err != nil || response.ContentLength < 0 && isUnfinishedXML(body) {
+	if err != nil || response.ContentLength < 0 && isXML && isUnfinishedXML(body) {
 		return nil, &brokenTransferError{fmt.Errorf("the response with status %d was cut off", response.StatusCode)}
 	}
 	response.Body = io.NopCloser(bytes.NewReader(body))
@@ -62,11 +65,21 @@ func (r progressReader) Read(p []byte) (int, error) {
 	return r.Reader.Read(p)
 }
 
-// isUnfinishedXML reports whether a body starts as an XML document, and ends before that document does.
+// returnsDocument reports whether an operation answers with an XML document if it succeeds. The SDK takes an empty body
+// for an empty listing, or for a completed upload.
+func returnsDocument(operation string) bool {
+	return strings.HasPrefix(operation, "List") ||
+		operation == "CreateMultipartUpload" || operation == "CompleteMultipartUpload"
+}
+
+// startsAsXML tells a store's document from a proxy's error page, and from a body that is empty by design.
+func startsAsXML(body []byte) bool {
+	body = bytes.TrimSpace(body)
+	return bytes.HasPrefix(body, []byte("<?xml")) || bytes.HasPrefix(body, []byte("<Error"))
+}
+
+// isUnfinishedXML reports whether a body ends before its XML document does.
 func isUnfinishedXML(body []byte) bool {
-	if !bytes.HasPrefix(body, []byte("<?xml")) {
-		return false
-	}
 	err := xml.Unmarshal(body, new(struct{}))
 	syntaxErr, isSyntaxErr := errors.AsType[*xml.SyntaxError](err)
 	return errors.Is(err, io.EOF) || isSyntaxErr && syntaxErr.Msg == "unexpected EOF"

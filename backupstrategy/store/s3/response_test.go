@@ -97,6 +97,48 @@ func TestAResponseThatIsCutOffIsRetried(t *testing.T) {
 	}
 }
 
+func TestAResponseWithoutALengthMustHaveItsWholeDocument(t *testing.T) {
+	server := serve(t)
+	upload := func(ctx context.Context, s *s3.Store) error {
+		_, err := s.Upload(ctx, "k", store.Upload{Body: bytes.NewReader(make([]byte, part+1))})
+		return err
+	}
+	for name, c := range map[string]struct {
+		method, query string
+		call          func(context.Context, *s3.Store) error
+		status        int
+		body          string
+	}{
+		"an empty listing":            {http.MethodGet, "list-type", listAll, http.StatusOK, ""},
+		"a listing without a prolog":  {http.MethodGet, "list-type", listAll, http.StatusOK, "<ListBucketResult><Name>"},
+		"an empty start of an upload": {http.MethodPost, "uploads", upload, http.StatusOK, ""},
+		"an empty completion":         {http.MethodPost, "uploadId", upload, http.StatusOK, ""},
+		"a completion of whitespace":  {http.MethodPost, "uploadId", upload, http.StatusOK, " \n "},
+		"an error without a prolog":   {http.MethodGet, "list-type", listAll, http.StatusBadRequest, "\n<Error><Code>Req"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			settings := config(server)
+			settings.MaxAttempts = 1
+			settings.Endpoint = startProxy(t, server, func(w http.ResponseWriter, r *http.Request) bool {
+				if r.Method != c.method || !r.URL.Query().Has(c.query) {
+					return false
+				}
+				w.WriteHeader(c.status)
+				_, _ = io.WriteString(w, c.body)
+				_ = http.NewResponseController(w).Flush()
+				return true
+			}).String()
+
+			ctx, cancel := context.WithTimeout(t.Context(), 40*time.Second) // ends a test that fails
+			defer cancel()
+			err := c.call(ctx, s3.New(settings))
+
+			require.ErrorIs(t, err, store.ErrUnavailable)
+			require.ErrorContains(t, err, "cut off")
+		})
+	}
+}
+
 func TestAResponseThatStallsIsAnOutage(t *testing.T) {
 	forEachProtocol(t, func(t *testing.T, p protocol) {
 		t.Parallel()
