@@ -362,6 +362,7 @@ func TestBothMethodsRefuseToDeleteARetainedDiskUnlessThatIsAccepted(t *testing.T
 
 	r.setMetadata(backupsv1alpha1.MetadataSafetyFor, "")
 	r.setMetadata(backupsv1alpha1.MetadataLineage, "lost")
+	r.setMetadata(backupsv1alpha1.MetadataClusterUID, "uid-of-the-lost-cluster")
 	expect("a disaster recovery", warned, dryReplace)
 }
 
