@@ -136,7 +136,7 @@ func (o *options) registerWorkers(fs *flag.FlagSet) {
 	fs.StringVar(&o.scratchDir, "scratch-dir", filepath.Join(os.TempDir(), "etcd-controller"),
 		"`directory` in which the controller unpacks the snapshots that no worker Job handles; needs about "+
 			"twice the size of a snapshot plus 160Mi")
-	fs.Func("scratch-limit", "maximum `size` of one snapshot and its derived files in --scratch-dir, such as 8Gi; "+
+	fs.Func("scratch-limit", "maximum total `size` of the snapshots and derived files in --scratch-dir, such as 8Gi; "+
 		"0 uses the free space of the volume", parseSize(&o.scratchLimit))
 	fs.StringVar(&o.etcdutlDir, "etcdutl-dir", "",
 		"`directory` with at least one etcdutl-X.Y.Z for each etcd minor version to restore "+
