@@ -11,9 +11,9 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/proving"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/restoring"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/verificationpolicy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 )
@@ -65,7 +65,7 @@ func checkParameterValues(strategy *strategyv1alpha1.Etcd, entry backupsv1alpha1
 	_, scheduleErr := ParseSchedule(parameters, noAnnotations)
 	_, changeLogErr := ParseChangeLog(parameters, noAnnotations)
 	_, descendantsErr := ParseDescendants(parameters, noAnnotations)
-	_, verificationErr := proving.PolicyOf(parameters)
+	_, verificationErr := verificationpolicy.PolicyOf(parameters)
 	restoreErr := restoring.Check(parameters)
 	return errors.Join(retentionErr, scheduleErr, changeLogErr, descendantsErr, verificationErr, restoreErr)
 }

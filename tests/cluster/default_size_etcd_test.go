@@ -18,7 +18,7 @@ import (
 	"k8s.io/client-go/util/retry"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/proving"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/verificationpolicy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 )
@@ -56,7 +56,7 @@ type defaultEtcd struct {
 func (c *cluster) provideDefaultEtcd(t *testing.T) defaultEtcd {
 	// Without a sample, no verification of a safety snapshot runs beside the next operation.
 	class := c.newClass(t, backupsv1alpha1.ProofRestorable, "")
-	class.Spec.Strategies[0].Parameters[proving.ParameterSample] = "0"
+	class.Spec.Strategies[0].Parameters[verificationpolicy.ParameterSample] = "0"
 	require.NoError(t, c.Update(t.Context(), class))
 	d := defaultEtcd{class: class.Name}
 

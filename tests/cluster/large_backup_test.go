@@ -23,9 +23,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/proving"
 	objects "github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/verificationpolicy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
@@ -65,7 +65,7 @@ func (c *cluster) classEntry(t *testing.T) backupsv1alpha1.BackupClassStrategy {
 func (c *cluster) newClass(t *testing.T, level, endpoint string) *backupsv1alpha1.BackupClass {
 	t.Helper()
 	entry := c.classEntry(t)
-	entry.Parameters[proving.ParameterLevel] = level
+	entry.Parameters[verificationpolicy.ParameterLevel] = level
 	if endpoint != "" {
 		entry.Parameters["endpoint"] = endpoint
 	}
@@ -235,6 +235,6 @@ func (tn *tenant) uploadBackup(class *backupsv1alpha1.BackupClass, file *os.File
 		if err := tn.Get(ctx, tn.key(generatedBackup), backup); err != nil {
 			return err
 		}
-		return unless(backup.Labels[backupsv1alpha1.LabelProof] == entry.Parameters[proving.ParameterLevel], "%v", backup.Status.Conditions)
+		return unless(backup.Labels[backupsv1alpha1.LabelProof] == entry.Parameters[verificationpolicy.ParameterLevel], "%v", backup.Status.Conditions)
 	})
 }

@@ -15,7 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/proving"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/verificationpolicy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
@@ -96,7 +96,7 @@ func (d *demo) startController(ctx context.Context) error {
 		return err
 	}
 	// The tests' class only checks that a snapshot exists.
-	level := `[{"op": "add", "path": "/spec/strategies/0/parameters/` + proving.ParameterLevel + `", "value": "Verified"}]`
+	level := `[{"op": "add", "path": "/spec/strategies/0/parameters/` + verificationpolicy.ParameterLevel + `", "value": "Verified"}]`
 	class := &backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: className}}
 	if err := d.env.Client.Patch(ctx, class, client.RawPatch(types.JSONPatchType, []byte(level))); err != nil {
 		return err

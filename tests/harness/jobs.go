@@ -10,7 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/proving"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/verificationpolicy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
 
@@ -41,7 +41,7 @@ func (p *Platform) InstallNamedBackupClass(ctx context.Context, name, endpoint s
 	parameters["bucket"] = p.S3.Bucket
 	parameters["region"] = p.S3.Region
 	// Higher levels are slow, so only their own tests use them.
-	parameters[proving.ParameterLevel] = backupsv1alpha1.ProofStored
+	parameters[verificationpolicy.ParameterLevel] = backupsv1alpha1.ProofStored
 	for _, o := range strategy {
 		o.SetName(name)
 		if err := p.Apply(ctx, o); err != nil {

@@ -14,7 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/proving"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/verificationpolicy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/s3"
@@ -55,7 +55,7 @@ func TestTasksRunInWorkerJobs(t *testing.T) {
 	t.Log("a verification with a test restore")
 	class := &backupsv1alpha1.BackupClass{}
 	require.NoError(t, platform.Client.Get(ctx, client.ObjectKey{Name: "etcd-s3"}, class))
-	class.Spec.Strategies[0].Parameters[proving.ParameterLevel] = backupsv1alpha1.ProofRestorable
+	class.Spec.Strategies[0].Parameters[verificationpolicy.ParameterLevel] = backupsv1alpha1.ProofRestorable
 	require.NoError(t, platform.Client.Update(ctx, class))
 	t.Cleanup(func() { require.NoError(t, platform.Client.Delete(context.Background(), class)) })
 	tenant := stage.Tenant(t, platform, "workers", time.Hour, harness.Quick(1))

@@ -11,7 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/proving"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/verificationpolicy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
@@ -88,7 +88,7 @@ func (s *session) verify(ctx context.Context, ref kinds.Ref) error {
 // whyNoTestRestore says why the controller would not serve a request for a test restore, or returns "".
 func whyNoTestRestore(backup *backupsv1alpha1.Backup) string {
 	// An invalid parameter keeps its default, as it does for the controller.
-	policy, _ := proving.PolicyOf(proving.ParametersOf(backup))
+	policy, _ := verificationpolicy.PolicyOf(verificationpolicy.ParametersOf(backup))
 	failedVerification := backup.Labels[backupsv1alpha1.LabelProof] == backupsv1alpha1.ProofFailed
 
 	switch {
@@ -105,7 +105,7 @@ func whyNoTestRestore(backup *backupsv1alpha1.Backup) string {
 	case !policy.TestRestores():
 		return fmt.Sprintf("it was taken with the class parameters %s=%s and %s=%s. "+
 			"Set the level Restorable and an interval above 0 in the BackupClass, and take a new backup",
-			proving.ParameterLevel, policy.Level, proving.ParameterDrillEvery, policy.DrillEvery)
+			verificationpolicy.ParameterLevel, policy.Level, verificationpolicy.ParameterDrillEvery, policy.DrillEvery)
 	}
 	return ""
 }

@@ -7,7 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/proving"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/verificationpolicy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
@@ -28,7 +28,7 @@ type reconcileContext struct {
 	backup          *backupsv1alpha1.Backup
 	source          location.Source
 	locationProblem *observed.Problem
-	policy          proving.Policy
+	policy          verificationpolicy.Policy
 	// newest means that the application has no later good Backup. A good Backup has passed its first check, and has not
 	// failed since.
 	newest bool

@@ -10,7 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/proving"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/verificationpolicy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
 
@@ -44,7 +44,7 @@ func TestBackfillPicksTheNewestBackup(t *testing.T) {
 // After an upgrade, the Backup that a tenant would restore today is verified automatically.
 func TestBackfillVerifiesAnUnlabelledBackup(t *testing.T) {
 	w := newFixture(t)
-	b := w.backup("b", map[string]string{proving.ParameterLevel: backupsv1alpha1.ProofStored})
+	b := w.backup("b", map[string]string{verificationpolicy.ParameterLevel: backupsv1alpha1.ProofStored})
 	b.Labels = map[string]string{backupsv1alpha1.LabelBackupJobNamespace: w.namespace}
 	require.NoError(t, w.r.Reader.(client.Client).Update(t.Context(), b))
 	result, err := w.r.verifyNext(t.Context(), reconcile.Request{})

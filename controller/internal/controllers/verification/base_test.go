@@ -7,14 +7,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/proving"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/verificationpolicy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
 
 func TestCandidateForABaseIsReadOnceWhateverItsParameters(t *testing.T) {
 	w := newFixture(t)
 	w.r.MayBeBase = func(_ context.Context, b *backupsv1alpha1.Backup) bool { return b.Name == "base" }
-	parameters := map[string]string{proving.ParameterLevel: "Stored"}
+	parameters := map[string]string{verificationpolicy.ParameterLevel: "Stored"}
 	base := w.backup("base", parameters)
 	other := w.backup("other", parameters)
 	for _, b := range []*backupsv1alpha1.Backup{base, other} {

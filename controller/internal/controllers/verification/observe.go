@@ -8,7 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/proving"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/verificationpolicy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
@@ -144,7 +144,7 @@ func (r *Reconciler) observe(
 	}
 
 	// The error is ignored, because a condition of the strategy reports invalid parameters.
-	rc.policy, _ = proving.PolicyOf(proving.ParametersOf(b))
+	rc.policy, _ = verificationpolicy.PolicyOf(verificationpolicy.ParametersOf(b))
 	s.VerifyEnabled = rc.policy.Wants(backupsv1alpha1.ProofVerified)
 	s.TestRestoreEnabled = rc.policy.TestRestores()
 	s.VerifyEvery = rc.policy.VerifyEvery

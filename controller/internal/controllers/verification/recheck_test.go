@@ -14,14 +14,14 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/proving"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/verificationpolicy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
 
 var (
-	verifyOnly = map[string]string{proving.ParameterLevel: "Verified"}
+	verifyOnly = map[string]string{verificationpolicy.ParameterLevel: "Verified"}
 	verified   = map[string]string{"Ready": good, "Stored": good, "Verified": "True Succeeded"}
 )
 

@@ -19,8 +19,8 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/proving"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/verificationpolicy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
@@ -169,7 +169,7 @@ const good = "True SnapshotStored"
 
 func TestATestRestoreThatLostItsWorkerIsRepeatedSoon(t *testing.T) {
 	w := newFixture(t)
-	b := w.backup("b", map[string]string{proving.ParameterLevel: "Restorable"})
+	b := w.backup("b", map[string]string{verificationpolicy.ParameterLevel: "Restorable"})
 	_, err := w.reconcile(b)
 	require.NoError(t, err)
 	w.testErr = fault.Transientf(backupsv1alpha1.ReasonWorkerUnavailable, "its Pod was evicted")
@@ -184,7 +184,7 @@ func TestATestRestoreThatLostItsWorkerIsRepeatedSoon(t *testing.T) {
 
 func TestATestRestoreThatKeepsLackingAWorkerBacksOff(t *testing.T) {
 	w := newFixture(t)
-	b := w.backup("b", map[string]string{proving.ParameterLevel: "Restorable"})
+	b := w.backup("b", map[string]string{verificationpolicy.ParameterLevel: "Restorable"})
 	_, err := w.reconcile(b)
 	require.NoError(t, err)
 	w.testErr = fault.Transientf(backupsv1alpha1.ReasonWorkerUnavailable, "its Pod is refused")
@@ -198,7 +198,7 @@ func TestATestRestoreThatKeepsLackingAWorkerBacksOff(t *testing.T) {
 
 func TestARequestedTestRestoreOfAnOlderBackupIsRetriedUntilItGetsAWorker(t *testing.T) {
 	w := newFixture(t)
-	older := w.backup("older", map[string]string{proving.ParameterLevel: "Restorable"})
+	older := w.backup("older", map[string]string{verificationpolicy.ParameterLevel: "Restorable"})
 	_, err := w.reconcile(older)
 	require.NoError(t, err)
 	w.r.Backups = fakeNewerBackup{Reader: w.r.Backups}
@@ -242,7 +242,7 @@ func (f fakeNewerBackup) List(ctx context.Context, list client.ObjectList, optio
 
 func TestBackupIsVerified(t *testing.T) {
 	w := newFixture(t)
-	b := w.backup("b", map[string]string{proving.ParameterLevel: "Verified"})
+	b := w.backup("b", map[string]string{verificationpolicy.ParameterLevel: "Verified"})
 	w.existsErr = store.Failed("HEAD", store.ErrUnavailable, "")
 	result, err := w.reconcile(b)
 	require.NoError(t, err)
@@ -284,7 +284,7 @@ func TestDamagedBackupIsRetakenOnce(t *testing.T) {
 	plan.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: "Etcd", Name: "etcd"}
 	plan.Spec.BackupClassName = "class"
 	require.NoError(t, w.r.Create(t.Context(), plan))
-	b := w.backup("b", map[string]string{proving.ParameterLevel: "Verified"})
+	b := w.backup("b", map[string]string{verificationpolicy.ParameterLevel: "Verified"})
 	_, err := w.reconcile(b)
 	require.NoError(t, err)
 	w.verifyErr = fault.Terminalf(backupsv1alpha1.ReasonArtifactChecksumMismatch, "another sum")
@@ -298,7 +298,7 @@ func TestDamagedBackupIsRetakenOnce(t *testing.T) {
 	require.NoError(t, w.r.Get(t.Context(), client.ObjectKey{Namespace: w.namespace, Name: "b-again"}, job))
 	require.Equal(t, "class", job.Spec.BackupClassName)
 
-	again := w.backup("b-again", map[string]string{proving.ParameterLevel: "Verified"})
+	again := w.backup("b-again", map[string]string{verificationpolicy.ParameterLevel: "Verified"})
 	w.existsErr = store.Failed("HEAD", store.ErrNotFound, "")
 	_, err = w.reconcile(again)
 	require.NoError(t, err)

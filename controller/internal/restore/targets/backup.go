@@ -6,7 +6,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/proving"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/verificationpolicy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
@@ -23,7 +23,7 @@ func SetBackup(
 	cp.EtcdVersion = backup.Spec.DriverMetadata[backupsv1alpha1.MetadataEtcdVersion]
 	cp.Revision = recordedRevision(backup)
 	cp.Strategy = backup.Spec.StrategyRef.Name
-	cp.Parameters = proving.ParametersOf(backup)
+	cp.Parameters = verificationpolicy.ParametersOf(backup)
 	cp.Lineage = lineage.OfBackup(backup, cluster)
 	cp.Origin = originOf(backup, cluster)
 

@@ -1,6 +1,6 @@
-// Package proving parses the BackupClass parameters for verification ("proof" in released names) and test restores
+// Package verificationpolicy parses the BackupClass parameters for verification ("proof" in released names) and test restores
 // ("drill").
-package proving
+package verificationpolicy
 
 import (
 	"encoding/json"
