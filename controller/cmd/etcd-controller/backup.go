@@ -5,7 +5,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/jobcache"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/backupdeletion"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/backupjob"
@@ -158,7 +158,7 @@ func (w *wiring) setupVerification() {
 			Client:       w.client,
 			Reader:       w.live,
 			Metadata:     w.mgr.GetCache(),
-			Opener:       offsite.Opener{Reader: w.live, Namespace: w.namespace},
+			Opener:       mirroring.Opener{Reader: w.live, Namespace: w.namespace},
 			Verifier:     w.verifier,
 			Now:          time.Now,
 			RetentionNow: retentionNow,

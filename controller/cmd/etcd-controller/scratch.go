@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
@@ -32,7 +32,7 @@ func (w *wiring) newVerifier() (*verifier.Verifier, error) {
 		Reader:      w.live,
 		Workers:     queue,
 		CABundle:    w.storeCA.PEM(),
-		Mirrors:     offsite.Opener{Reader: w.live, Namespace: w.namespace},
+		Mirrors:     mirroring.Opener{Reader: w.live, Namespace: w.namespace},
 		Namespace:   w.namespace,
 		Credentials: w.copier,
 	}, nil

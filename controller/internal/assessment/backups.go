@@ -22,7 +22,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/inventory"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 )
 
 // BackupCache keeps what an assessment has learned from the Backups, so that the next assessment need not list them.
@@ -57,7 +57,7 @@ type backupSummary struct {
 
 	// These fields are set only while the Backups are listed.
 	bases   []logstate.Base
-	backlog offsite.Backlog
+	backlog mirroring.Backlog
 	// unselected has the times of the usable Backups that no mirror has selected.
 	unselected []time.Time
 }
@@ -226,17 +226,17 @@ func (s *backupSummary) addMirrorState(backup *backupsv1alpha1.Backup, usable *p
 		s.mirror = &protectionv1alpha1.Mirror{}
 		s.mirrorNames = map[string]bool{}
 	}
-	for _, record := range offsite.RecordsOf(backup) {
+	for _, record := range mirroring.RecordsOf(backup) {
 		s.mirrorNames[record.Mirror] = true
 	}
 
 	const allMirrors = ""
 	s.backlog.Add(backup, allMirrors)
-	if offsite.Waiting(state) {
+	if mirroring.Waiting(state) {
 		waiting := &protectionv1alpha1.Backup{Name: backup.Name, TakenAt: backup.Spec.TakenAt}
 		s.newestAwaitingCopy = newerBackup(s.newestAwaitingCopy, waiting)
 	}
-	if isNewerBackup(usable, s.mirror.NewestCopy) && len(offsite.CopiesOf(backup)) > 0 {
+	if isNewerBackup(usable, s.mirror.NewestCopy) && len(mirroring.CopiesOf(backup)) > 0 {
 		s.mirror.NewestCopy = usable
 	}
 }
@@ -281,7 +281,7 @@ func (s *backupSummary) conclude() {
 
 	s.bases = nil
 	s.unselected = nil
-	s.backlog = offsite.Backlog{}
+	s.backlog = mirroring.Backlog{}
 }
 
 // describeIfUsable describes a Backup that protects the data of the running cluster, and returns nil for any other

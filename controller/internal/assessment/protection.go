@@ -10,7 +10,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/cron"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
@@ -112,7 +112,7 @@ func (e *Etcd) mirrorIsBehind() bool {
 	if e.Mirror == nil || e.Mirror.LaggingSince.IsZero() {
 		return false
 	}
-	return e.passed(e.Mirror.LaggingSince.Add(offsite.MaxLag))
+	return e.passed(e.Mirror.LaggingSince.Add(mirroring.MaxLag))
 }
 
 // backupProblems returns the problems of the area Backups.

@@ -12,7 +12,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 )
 
 // Candidate is what Evaluate needs to know about a Backup.
@@ -87,7 +87,7 @@ func (s Scope) CandidateOf(
 		FailedAt:  timeFailed(backup),
 		Verified:  deletionmark.IsVerified(backup),
 		Protected: s.whyProtected(backup, restores),
-		HeldUntil: offsite.HoldUntil(backup),
+		HeldUntil: mirroring.HoldUntil(backup),
 		MarkedBy:  markedBy,
 		Pinned:    IsPinned(backup),
 	}

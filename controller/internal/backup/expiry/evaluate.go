@@ -15,7 +15,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 )
 
 // failureGrace is how long a Backup stays after a failed verification. The verification is repeated and may pass,
@@ -260,7 +260,7 @@ func (e *evaluator) applyExceptions(candidate Candidate, verdict Verdict) Verdic
 		return Verdict{Reason: "newest verified Backup"}
 	case verdict.deletes() && candidate.NeededByLog:
 		return Verdict{Reason: "base for changeLog.retention"}
-	case verdict.deletes() && candidate.HeldUntil.Equal(offsite.UntilCopied):
+	case verdict.deletes() && candidate.HeldUntil.Equal(mirroring.UntilCopied):
 		return Verdict{Reason: "base of a change log that a mirror is copying"}
 	case verdict.deletes() && candidate.HeldUntil.After(verdict.Expires):
 		return Verdict{Expires: candidate.HeldUntil, Reason: verdict.Reason + "; waits for its off-site copy"}

@@ -17,7 +17,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
 )
 
@@ -121,7 +121,7 @@ func (imp Importer) writeBackup(ctx context.Context, item *Item) error {
 	}
 	if item.mirrored != nil {
 		// The Backup records its copy in the mirror, and is left out of the verification of the primary store.
-		offsite.SetCopy(backup, item.mirrored.mirrorName, item.mirrored.stored)
+		mirroring.SetCopy(backup, item.mirrored.mirrorName, item.mirrored.stored)
 	}
 
 	manager := snapshots.Manager{Client: imp.Client, Reader: imp.Client}
@@ -147,7 +147,7 @@ func (i *Item) ConflictWith(b *backupsv1alpha1.Backup) string {
 		return ""
 	}
 
-	recordedCopy := offsite.RecordOf(b, i.mirrored.mirrorName).Stored
+	recordedCopy := mirroring.RecordOf(b, i.mirrored.mirrorName).Stored
 	if recordedCopy.Name != i.mirrored.stored.Name {
 		return fmt.Sprintf("Backup %q of this namespace does not record this copy: "+
 			"delete that object, and import again", b.Name)

@@ -18,13 +18,13 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
 )
 
 // Mirror is a BackupMirror with the private keys that decrypt it.
 type Mirror struct {
-	*offsite.Mirror
+	*mirroring.Mirror
 	Identities []age.Identity
 
 	// credentials are the mirror's own S3 credentials. CheckShareable keeps them out of tenants' namespaces.

@@ -20,7 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/storeca"
 )
 
@@ -128,7 +128,7 @@ func (s *Source) openMirror(ctx context.Context, c client.Reader) (*Mirror, erro
 		object.Spec.Destination.S3.Endpoint = s.endpoint
 	}
 
-	opener := offsite.Opener{Reader: c, Namespace: s.ControllerNamespace}
+	opener := mirroring.Opener{Reader: c, Namespace: s.ControllerNamespace}
 	opened, err := opener.OpenObject(ctx, object)
 	if err != nil {
 		return nil, err

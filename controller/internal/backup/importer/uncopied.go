@@ -5,7 +5,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 )
 
 // Uncopied describes a Backup of this cluster as the copy that the mirror would have of it. The item has the key of
@@ -21,7 +21,7 @@ func (inv *Inventory) Uncopied(backup *backupsv1alpha1.Backup) *Item {
 	if err != nil {
 		return nil
 	}
-	name, err := offsite.NameOfCopy(backup, object.Checksum)
+	name, err := mirroring.NameOfCopy(backup, object.Checksum)
 	if err != nil {
 		return nil
 	}

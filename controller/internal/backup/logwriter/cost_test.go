@@ -25,7 +25,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
@@ -74,7 +74,7 @@ type costedTenant struct {
 	source   location.Source
 	primary  s3.Config
 	log      *changelogtest.Log
-	mirror   *offsite.Mirror
+	mirror   *mirroring.Mirror
 	copyName mirror.Name
 
 	// The operations set these fields.
@@ -170,7 +170,7 @@ func newCostedTenant(b *testing.B, primary, offsiteStore s3.Config) *costedTenan
 
 	key, err := age.GenerateX25519Identity()
 	require.NoError(b, err)
-	t.mirror = &offsite.Mirror{Config: offsiteStore, Bucket: mirror.Bucket{Store: s3.New(offsiteStore)}}
+	t.mirror = &mirroring.Mirror{Config: offsiteStore, Bucket: mirror.Bucket{Store: s3.New(offsiteStore)}}
 	t.mirror.RecipientKeys = []string{key.Recipient().String()}
 	t.copyName, err = mirror.NewName(mirror.Origin{
 		Namespace:   costNamespace,
@@ -244,7 +244,7 @@ func (t *costedTenant) copy() (err error) {
 	if err := t.listCopies(); err != nil {
 		return err
 	}
-	prepare := func(context.Context, snapshotinfo.Verified) (*offsite.Mirror, mirror.Request, error) {
+	prepare := func(context.Context, snapshotinfo.Verified) (*mirroring.Mirror, mirror.Request, error) {
 		request := mirror.Request{Name: t.copyName, SizeBytes: t.source.SizeBytes, Checksum: t.source.Checksum}
 		return t.mirror, request, t.listCopies()
 	}

@@ -13,7 +13,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
@@ -280,7 +280,7 @@ func mirrorOwner(name string) string { return "mirror/" + name }
 // nothing is written.
 func (v *Verifier) Copy(
 	ctx context.Context, namespace string, source location.Source, mirrorName string, task Task,
-	prepare func(context.Context, snapshotinfo.Verified) (*offsite.Mirror, mirror.Request, error),
+	prepare func(context.Context, snapshotinfo.Verified) (*mirroring.Mirror, mirror.Request, error),
 ) (stored mirror.Stored, err error) {
 	needs := backgroundNeeds(namespace, "copy", v.sizeOf(ctx, namespace, source), withoutTestRestore)
 	err = v.inBackground(ctx, mirrorOwner(mirrorName), needs, task, func(ctx context.Context, w *worker.Worker) error {
@@ -318,7 +318,7 @@ func (v *Verifier) Copy(
 }
 
 // TestRestoreCopy decrypts, verifies and test-restores a copy.
-func (v *Verifier) TestRestoreCopy(ctx context.Context, m *offsite.Mirror, stored mirror.Stored, task Task) error {
+func (v *Verifier) TestRestoreCopy(ctx context.Context, m *mirroring.Mirror, stored mirror.Stored, task Task) error {
 	manifestCtx, cancel := context.WithTimeout(ctx, manifestTimeout)
 	defer cancel()
 	object, err := describeCopy(manifestCtx, m, stored.Name, stored.Manifest.Version)

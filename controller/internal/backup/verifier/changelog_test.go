@@ -24,7 +24,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 	envs3 "github.com/cozy-etcd/cozy-etcd/tests/env/s3"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
@@ -61,7 +61,7 @@ func verifierWithMirror(t *testing.T, key *age.X25519Identity) (*Verifier, locat
 	})
 	require.NoError(t, err)
 	source.Copies = []location.Copy{{Mirror: "offsite", Name: name}}
-	mirrors := offsite.Opener{Reader: c, Namespace: "system"}
+	mirrors := mirroring.Opener{Reader: c, Namespace: "system"}
 	return &Verifier{Reader: c, Workers: worker.NewQueue(worker.Options{}), Namespace: "system", Mirrors: mirrors}, source
 }
 

@@ -12,7 +12,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
 
@@ -127,7 +127,7 @@ func (v *Verifier) fetchCopy(
 
 // openMirror opens the mirror of a copy. Tenants can edit what a Backup says about its copies, so openMirror refuses a
 // copy of another namespace.
-func (v *Verifier) openMirror(ctx context.Context, namespace string, c location.Copy) (*offsite.Mirror, error) {
+func (v *Verifier) openMirror(ctx context.Context, namespace string, c location.Copy) (*mirroring.Mirror, error) {
 	if c.Name.Namespace != namespace {
 		return nil, fault.Terminalf(backupsv1alpha1.ReasonDestinationMismatch,
 			"%s belongs to another namespace", c.Name)
@@ -135,12 +135,12 @@ func (v *Verifier) openMirror(ctx context.Context, namespace string, c location.
 	return v.Mirrors.Open(ctx, c.Mirror)
 }
 
-func bucketOf(m *offsite.Mirror) worker.Bucket {
+func bucketOf(m *mirroring.Mirror) worker.Bucket {
 	return worker.Bucket{Config: m.Config, CABundle: m.CABundle}
 }
 
 // locateCopy describes a copy without reading its manifest. That is enough to read the change log beside the copy.
-func locateCopy(m *offsite.Mirror, name mirror.Name, identities []age.Identity) worker.Object {
+func locateCopy(m *mirroring.Mirror, name mirror.Name, identities []age.Identity) worker.Object {
 	return worker.Object{
 		Bucket: bucketOf(m),
 		Key:    m.Bucket.Prefix,
@@ -149,7 +149,7 @@ func locateCopy(m *offsite.Mirror, name mirror.Name, identities []age.Identity) 
 }
 
 // describeCopy reads the manifest of a copy, and returns all that a worker needs to download the copy.
-func describeCopy(ctx context.Context, m *offsite.Mirror, name mirror.Name, version string) (worker.Object, error) {
+func describeCopy(ctx context.Context, m *mirroring.Mirror, name mirror.Name, version string) (worker.Object, error) {
 	identities, err := m.Identities(ctx)
 	if err != nil {
 		return worker.Object{}, err
@@ -169,7 +169,7 @@ func describeCopy(ctx context.Context, m *offsite.Mirror, name mirror.Name, vers
 
 // withKeyAdvice turns the error for a missing private key into an error that says how to supply the key. It returns any
 // other error unchanged.
-func withKeyAdvice(m *offsite.Mirror, err error) error {
+func withKeyAdvice(m *mirroring.Mirror, err error) error {
 	if errors.Is(err, mirror.ErrWrongKey) {
 		return fault.Terminalf(backupsv1alpha1.ReasonMirrorKeyRequired, "%w; %s", mirror.ErrWrongKey, m.KeyAdvice())
 	}

@@ -35,7 +35,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
 
@@ -49,7 +49,7 @@ type Verifier struct {
 	// CABundle has the primary store's private CAs in PEM.
 	CABundle []byte
 	// Mirrors opens the mirrors that a restore falls back on.
-	Mirrors offsite.Opener
+	Mirrors mirroring.Opener
 	// Namespace is the controller's namespace, which has the keys that verify change logs.
 	Namespace string
 }

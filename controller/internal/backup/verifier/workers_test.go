@@ -32,7 +32,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
@@ -326,7 +326,7 @@ func TestVerificationDoesNotWaitForTheAuditOrTheCopiesOfItsTenant(t *testing.T) 
 	ctx = scratch.OnWaiting(ctx, func(bool) { cancel() })
 
 	duringCopy := func(next func()) {
-		prepare := func(context.Context, snapshotinfo.Verified) (*offsite.Mirror, mirror.Request, error) {
+		prepare := func(context.Context, snapshotinfo.Verified) (*mirroring.Mirror, mirror.Request, error) {
 			next()
 			return nil, mirror.Request{}, nil
 		}

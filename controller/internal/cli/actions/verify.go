@@ -14,7 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/verificationpolicy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/follow"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
@@ -98,7 +98,7 @@ func whyNoTestRestore(backup *backupsv1alpha1.Backup) string {
 		return "it is being deleted"
 	case backup.Status.Phase != backupsv1alpha1.BackupReady && !failedVerification:
 		return "it is incomplete"
-	case offsite.OnlyInMirror(backup):
+	case mirroring.OnlyInMirror(backup):
 		return "its snapshot is only in a mirror. Check it with 'restore --dry-run'"
 	case deletionmark.IsMisplaced(backup):
 		return kinds.Condition(backup.Status.Conditions, backupsv1alpha1.ConditionStored).Message

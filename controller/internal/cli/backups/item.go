@@ -14,7 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
@@ -152,7 +152,7 @@ func verificationOf(b *backupsv1alpha1.Backup) string {
 		return incomplete
 	case label != "":
 		return label
-	case offsite.OnlyInMirror(b):
+	case mirroring.OnlyInMirror(b):
 		// Only objects in the primary store are verified.
 		return "None"
 	}

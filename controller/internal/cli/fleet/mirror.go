@@ -10,7 +10,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 )
 
@@ -43,7 +43,7 @@ func MirrorFindings(mirror *mirrorv1alpha1.BackupMirror, now time.Time) (failure
 	}
 
 	laggingSince := mirror.Status.LaggingSince
-	lagsTooLong := laggingSince != nil && now.Sub(laggingSince.Time) > offsite.MaxLag
+	lagsTooLong := laggingSince != nil && now.Sub(laggingSince.Time) > mirroring.MaxLag
 	// A read-only mirror copies nothing, so its lag is no failure.
 	if lagsTooLong && !mirror.Spec.ReadOnly {
 		lag := terminal.Age(now, laggingSince.Time)

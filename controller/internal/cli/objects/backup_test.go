@@ -29,7 +29,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	envs3 "github.com/cozy-etcd/cozy-etcd/tests/env/s3"
 )
@@ -135,7 +135,7 @@ func TestBackupIsReadWithTheUsersCredentials(t *testing.T) {
 		Namespace: f.backup.Namespace, Application: "etcd", UID: "uid", Checksum: f.backup.Status.Artifact.Checksum, Created: time.Now(),
 	})
 	require.NoError(t, err)
-	offsite.SetCopy(f.backup, "offsite", mirror.Stored{Name: name})
+	mirroring.SetCopy(f.backup, "offsite", mirror.Stored{Name: name})
 	assert.Contains(t, f.run(command.ExitError, "ls", "nightly").stderr, `BackupMirror "offsite" has the copy`)
 }
 

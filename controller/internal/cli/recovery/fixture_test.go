@@ -34,7 +34,7 @@ import (
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
@@ -180,7 +180,7 @@ func (f *fixture) session(o options, stdin string, out *outcome) *session {
 	o.Identities, o.PrivateKeys = []age.Identity{f.identity}, []byte(f.identity.String())
 	o.Parallel, o.Timeout = 1, time.Minute
 	require.NoError(f.t, o.LoadChangeLogFlags(env.Now()))
-	opened := &offsite.Mirror{Name: o.Mirror, Bucket: f.bucket, Settings: offsite.Settings{IdentitySecret: "offsite-identity"}}
+	opened := &mirroring.Mirror{Name: o.Mirror, Bucket: f.bucket, Settings: mirroring.Settings{IdentitySecret: "offsite-identity"}}
 	opened.Bucket.Store = readOnly(f.bucket.Store)
 	opened.Destination.Bucket = "offsite"
 	s := newSession(env, &o, f)

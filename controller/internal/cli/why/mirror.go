@@ -6,7 +6,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 )
@@ -22,13 +22,13 @@ func (w *walker) describeCopies(ctx context.Context, f *Finding, backup *backups
 		return
 	}
 
-	for _, record := range offsite.RecordsOf(backup) {
-		if !offsite.Waiting(record.State) {
+	for _, record := range mirroring.RecordsOf(backup) {
+		if !mirroring.Waiting(record.State) {
 			continue
 		}
 		f.addCauses(w.explainRef(ctx, kinds.Ref{Kind: kinds.Mirror, Name: record.Mirror}))
 
-		waitsTooLong := !record.Since.IsZero() && w.ageOf(record.Since) > offsite.MaxLag
+		waitsTooLong := !record.Since.IsZero() && w.ageOf(record.Since) > mirroring.MaxLag
 		switch {
 		case record.State == mirrorv1alpha1.StateLimited:
 			f.advise("Take fewer backups, or ask an administrator to raise spec.dailyLimit of BackupMirror "+

@@ -19,7 +19,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 )
 
@@ -117,7 +117,7 @@ func (rc *reconcileContext) recordStop(ctx context.Context) error {
 func (rc *reconcileContext) requireVerification(
 	ctx context.Context, backup *backupsv1alpha1.Backup, request string,
 ) error {
-	if backup.Labels[backupsv1alpha1.LabelProof] == backupsv1alpha1.ProofFailed || offsite.OnlyInMirror(backup) {
+	if backup.Labels[backupsv1alpha1.LabelProof] == backupsv1alpha1.ProofFailed || mirroring.OnlyInMirror(backup) {
 		return nil
 	}
 

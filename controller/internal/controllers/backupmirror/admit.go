@@ -12,7 +12,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 )
 
 const (
@@ -26,7 +26,7 @@ var unknownChecksum = "sha256:" + strings.Repeat("0", 64)
 
 // admission is a copy that may be written.
 type admission struct {
-	open    *offsite.Mirror
+	open    *mirroring.Mirror
 	name    mirror.Name
 	replace bool // the copy exists, and a check has found it damaged
 }
@@ -49,7 +49,7 @@ func (r *Reconciler) admit(
 		return nil, errors.New("the mirror does not select the Backup")
 	}
 
-	name, err := offsite.NameOfCopy(b, checksum)
+	name, err := mirroring.NameOfCopy(b, checksum)
 	if err != nil {
 		return nil, fmt.Errorf("name the copy of Backup %s/%s: %w", b.Namespace, b.Name, err)
 	}
@@ -77,20 +77,20 @@ func (r *Reconciler) admit(
 
 // recordInsteadOfCopy returns a record that says why no copy is written: the copy exists, or is refused. An empty State
 // means that the copy is to be written.
-func (a *admission) recordInsteadOfCopy(ctx context.Context, now time.Time) (offsite.Record, error) {
+func (a *admission) recordInsteadOfCopy(ctx context.Context, now time.Time) (mirroring.Record, error) {
 	entries, err := a.open.Bucket.List(ctx, a.name.Namespace)
 	if err != nil {
-		return offsite.Record{}, err
+		return mirroring.Record{}, err
 	}
 
 	exists := slices.ContainsFunc(entries, func(e mirror.Entry) bool { return e.Name == a.name && e.Complete })
 	if exists && !a.replace {
 		stored, err := a.open.Bucket.Stat(ctx, a.name)
 		if !isMissingOrDamaged(err) {
-			return offsite.Record{State: mirrorv1alpha1.StateCopied, Stored: stored}, err
+			return mirroring.Record{State: mirrorv1alpha1.StateCopied, Stored: stored}, err
 		}
 	}
-	return offsite.Record{State: refusal(entries, a.name, a.open.Settings, now)}, nil
+	return mirroring.Record{State: refusal(entries, a.name, a.open.Settings, now)}, nil
 }
 
 func isMissingOrDamaged(err error) bool {
@@ -99,7 +99,7 @@ func isMissingOrDamaged(err error) bool {
 
 // refusal returns StateExpired or StateLimited for a copy that must not be written now, and otherwise "". The entries
 // are the copies in its namespace.
-func refusal(entries []mirror.Entry, name mirror.Name, s offsite.Settings, now time.Time) string {
+func refusal(entries []mirror.Entry, name mirror.Name, s mirroring.Settings, now time.Time) string {
 	isSelf := func(e mirror.Entry) bool { return e.Name == name }
 	// An interrupted attempt must not count against its own retry.
 	others := slices.DeleteFunc(slices.Clone(entries), isSelf)

@@ -20,7 +20,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
@@ -73,14 +73,14 @@ func targetsAfter(entries []mirror.Entry, last string) []target {
 type checker struct {
 	*Reconciler
 	mirror     *mirrorv1alpha1.BackupMirror
-	open       *offsite.Mirror
+	open       *mirroring.Mirror
 	identities []age.Identity
 	progress   mirrorv1alpha1.CheckStatus
 }
 
 // check starts or continues the check of a mirror's copies, and returns when to call it again.
 func (r *Reconciler) check(
-	ctx context.Context, m *mirrorv1alpha1.BackupMirror, open *offsite.Mirror, entries []mirror.Entry,
+	ctx context.Context, m *mirrorv1alpha1.BackupMirror, open *mirroring.Mirror, entries []mirror.Entry,
 ) (time.Duration, error) {
 	if open.ReadOnly || open.CheckInterval == 0 {
 		return listInterval, r.forgetChecks(ctx, m)

@@ -13,7 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 )
 
 // checkFixture has three copies. The first cannot be downloaded while refusal is set.
@@ -56,7 +56,7 @@ func (f *checkFixture) checkAfter(d time.Duration) (mirrorv1alpha1.BackupMirrorS
 	m := &mirrorv1alpha1.BackupMirror{}
 	f.now = f.now.Add(d)
 	require.NoError(f.t, f.Get(ctx, client.ObjectKey{Name: "m"}, m))
-	c := &checker{Reconciler: f.Reconciler, mirror: m, open: &offsite.Mirror{Bucket: mirror.Bucket{Store: f.offsite}}}
+	c := &checker{Reconciler: f.Reconciler, mirror: m, open: &mirroring.Mirror{Bucket: mirror.Bucket{Store: f.offsite}}}
 	if last := m.Status.Check; last != nil && last.CompletedAt == nil {
 		c.progress = *last
 	}

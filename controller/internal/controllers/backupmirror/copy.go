@@ -20,7 +20,7 @@ import (
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/recovery"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
@@ -77,7 +77,7 @@ func (r *Reconciler) copyNext(ctx context.Context, request reconcile.Request) (r
 		// attempt, so the count is reset.
 		cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), saveTimeout)
 		defer cancel()
-		err = errors.Join(err, c.setAttempts(cleanup, offsite.Attempts{}))
+		err = errors.Join(err, c.setAttempts(cleanup, mirroring.Attempts{}))
 	}
 	if err != nil && ctx.Err() == nil {
 		log.FromContext(ctx).Error(err, "cannot copy a Backup yet", "backup", key, "mirror", c.name)
@@ -146,7 +146,7 @@ func (c *copier) admitted(ctx context.Context, checksum string) (ok bool, err er
 	}
 
 	replaced := c.backup != nil && c.backup.UID != b.UID
-	waiting := offsite.Waiting(offsite.RecordOf(b, c.name).State)
+	waiting := mirroring.Waiting(mirroring.RecordOf(b, c.name).State)
 	if replaced || !waiting || awaitsVerification(b) {
 		return false, nil
 	}
@@ -166,7 +166,7 @@ func (c *copier) admitted(ctx context.Context, checksum string) (ok bool, err er
 // awaitsLineage reports whether the controller backup-census is about to record a Backup's lineage. Cozystack's
 // built-in driver records none, and the lineage in the name of a copy cannot be changed later.
 func (c *copier) awaitsLineage(ctx context.Context, b *backupsv1alpha1.Backup) (bool, error) {
-	waited := c.Now().Sub(offsite.RecordOf(b, c.name).Since)
+	waited := c.Now().Sub(mirroring.RecordOf(b, c.name).Since)
 	if lineage.OfBackup(b, nil) != lineage.Unknown || waited > lineageWait {
 		return false, nil
 	}
@@ -184,11 +184,11 @@ func (c *copier) task() (verifier.Task, error) {
 			"its verification was abandoned, because the controller was killed during it")
 	}
 
-	earlier := offsite.RecordOf(c.backup, c.name).Attempts
+	earlier := mirroring.RecordOf(c.backup, c.name).Attempts
 	if earlier.Generation != c.mirror.Generation {
-		earlier = offsite.Attempts{Generation: c.mirror.Generation}
+		earlier = mirroring.Attempts{Generation: c.mirror.Generation}
 	}
-	if earlier.Count >= offsite.MaxAttempts {
+	if earlier.Count >= mirroring.MaxAttempts {
 		return verifier.Task{}, fmt.Errorf("the controller was killed %d times while it copied the Backup. "+
 			"If it ran out of memory, raise resources.limits.memory of its chart. "+
 			"Then edit the spec of the BackupMirror to try again", earlier.Count)
@@ -200,13 +200,13 @@ func (c *copier) task() (verifier.Task, error) {
 		}
 		c.started = true
 		c.writing = false
-		return c.setAttempts(ctx, offsite.Attempts{Count: interruptions, Generation: earlier.Generation})
+		return c.setAttempts(ctx, mirroring.Attempts{Count: interruptions, Generation: earlier.Generation})
 	}
 	return verifier.Task{Interruptions: earlier.Count, Started: countAttempt}, nil
 }
 
-func (c *copier) setAttempts(ctx context.Context, attempts offsite.Attempts) error {
-	return c.updateRecords(ctx, c.backup, func(records []offsite.Record) []offsite.Record {
+func (c *copier) setAttempts(ctx context.Context, attempts mirroring.Attempts) error {
+	return c.updateRecords(ctx, c.backup, func(records []mirroring.Record) []mirroring.Record {
 		for i := range records {
 			if records[i].Mirror == c.name {
 				records[i].Attempts = attempts
@@ -218,7 +218,7 @@ func (c *copier) setAttempts(ctx context.Context, attempts offsite.Attempts) err
 
 // prepare returns what the worker is to write, once the snapshot is verified. It admits the copy again, because the
 // queue and the download may have taken long. It returns no mirror if nothing is to be written.
-func (c *copier) prepare(ctx context.Context, snapshot snapshotinfo.Verified) (*offsite.Mirror, mirror.Request, error) {
+func (c *copier) prepare(ctx context.Context, snapshot snapshotinfo.Verified) (*mirroring.Mirror, mirror.Request, error) {
 	ok, err := c.admitted(ctx, snapshot.Checksum)
 	if err != nil {
 		return nil, mirror.Request{}, err
@@ -274,7 +274,7 @@ func (c *copier) recordCopy(ctx context.Context, stored mirror.Stored) error {
 			return err
 		}
 	}
-	return c.setRecord(ctx, c.backup, offsite.Record{
+	return c.setRecord(ctx, c.backup, mirroring.Record{
 		Mirror: c.name, State: mirrorv1alpha1.StateCopied, Stored: stored, MissingKeys: len(c.missingKeys),
 	})
 }

@@ -15,7 +15,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
@@ -38,7 +38,7 @@ func TestACopyThatKillsTheControllerWaitsForAnEdit(t *testing.T) {
 	require.NoError(t, task.Started(t.Context(), task.Interruptions+1))
 	require.NoError(t, task.Started(t.Context(), task.Interruptions+1), "after a preemption")
 	require.NoError(t, c.Get(t.Context(), c.key, c.backup))
-	require.Equal(t, offsite.Attempts{Count: 2, Generation: 3}, offsite.RecordOf(c.backup, "m").Attempts)
+	require.Equal(t, mirroring.Attempts{Count: 2, Generation: 3}, mirroring.RecordOf(c.backup, "m").Attempts)
 	require.Contains(t, meta.FindStatusCondition(c.backup.Status.Conditions, mirrorv1alpha1.ConditionMirrored).Message, "was killed")
 	_, err = c.task()
 	require.ErrorContains(t, err, "killed 2 times")
@@ -64,8 +64,8 @@ func TestACopyWaitsForTheLineageOfItsBackup(t *testing.T) {
 		return err == nil
 	}
 	c := newCopier(t)
-	record := offsite.Record{Mirror: "m", State: mirrorv1alpha1.StatePending, Since: now}
-	offsite.SetRecords(c.backup, []offsite.Record{record}, func(string) bool { return true })
+	record := mirroring.Record{Mirror: "m", State: mirrorv1alpha1.StatePending, Since: now}
+	mirroring.SetRecords(c.backup, []mirroring.Record{record}, func(string) bool { return true })
 	require.NoError(t, c.Update(t.Context(), c.backup))
 	require.False(t, waits(c), "no cluster can give it a lineage")
 

@@ -16,7 +16,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 )
 
 const (
@@ -39,7 +39,7 @@ type Logs func(ctx context.Context, namespace string, source location.Source) (c
 // destination is an open mirror, with the keys that verify and sign its segments. The mirror's store already has the
 // public keys.
 type destination struct {
-	*offsite.Mirror
+	*mirroring.Mirror
 	keys   changelog.Keys
 	signer *changelog.Signer
 }

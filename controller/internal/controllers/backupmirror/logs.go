@@ -20,7 +20,7 @@ import (
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
@@ -51,7 +51,7 @@ var (
 // metadata, so the claim is trusted only once baseState.verified is set.
 type base struct {
 	backup   *metav1.PartialObjectMetadata
-	record   offsite.Record
+	record   mirroring.Record
 	revision int64
 	// reopened means that the base's part was complete, but the next base is gone and the log continues.
 	reopened bool
@@ -109,7 +109,7 @@ func basesByLog(backups []metav1.PartialObjectMetadata, mirrorName string) map[m
 		if !isBase || backupsv1alpha1.IsImported(b) {
 			continue
 		}
-		record := offsite.RecordOf(b, mirrorName)
+		record := mirroring.RecordOf(b, mirrorName)
 		if record.State == mirrorv1alpha1.StateCopied && record.Log.State != "" {
 			id := mirror.Log{Namespace: b.Namespace, Application: record.Stored.Name.Application, ID: hint.LogID}
 			logs[id] = append(logs[id], base{backup: b, record: record, revision: hint.Revision})
@@ -120,7 +120,7 @@ func basesByLog(backups []metav1.PartialObjectMetadata, mirrorName string) map[m
 		slices.SortFunc(bases, newestBaseFirst)
 		newest := &bases[0]
 		if !newest.logWaits() && isBaseOfOpenLog(newest.backup) {
-			newest.record.Log = offsite.LogRecord{State: mirrorv1alpha1.StatePending}
+			newest.record.Log = mirroring.LogRecord{State: mirrorv1alpha1.StatePending}
 			newest.reopened = true
 		}
 		if !slices.ContainsFunc(bases, base.logWaits) {
@@ -139,7 +139,7 @@ func newestBaseFirst(a, b base) int {
 }
 
 // logWaits reports whether the base's part of the log still waits to be copied.
-func (b base) logWaits() bool { return offsite.Waiting(b.record.Log.State) }
+func (b base) logWaits() bool { return mirroring.Waiting(b.record.Log.State) }
 
 // isBaseOfOpenLog reports whether a Backup is the base of a log that may still get segments.
 func isBaseOfOpenLog(backup metav1.Object) bool {
@@ -272,13 +272,13 @@ func (c *logCopier) copyLog(ctx context.Context, id mirror.Log, bases []base) er
 }
 
 // copyPart copies what is due of a base's part, and returns the new record of it.
-func (c *logCopier) copyPart(ctx context.Context, id mirror.Log, b base, s *baseState, p part) offsite.LogRecord {
+func (c *logCopier) copyPart(ctx context.Context, id mirror.Log, b base, s *baseState, p part) mirroring.LogRecord {
 	complete := false
 	err := s.retry.err
 	if !c.Now().Before(s.retry.until) {
 		complete, err = c.advance(ctx, id, b, s, p)
 		if complete && p.final {
-			return offsite.LogRecord{State: mirrorv1alpha1.StateCopied}
+			return mirroring.LogRecord{State: mirrorv1alpha1.StateCopied}
 		}
 		if errors.Is(ctx.Err(), context.Canceled) {
 			return b.record.Log
@@ -319,17 +319,17 @@ func (c *logCopier) noteResult(ctx context.Context, b base, s *baseState, p part
 // onSchedule returns the record of a part that is copied in time. A hold keeps retention from deleting the segments in
 // the primary store. Here the hold has no end, because the wait starts only when a copy fails: see overdue. If the wait
 // is zero, there is no hold.
-func onSchedule(wait time.Duration) offsite.LogRecord {
-	record := offsite.LogRecord{State: mirrorv1alpha1.StatePending}
+func onSchedule(wait time.Duration) mirroring.LogRecord {
+	record := mirroring.LogRecord{State: mirrorv1alpha1.StatePending}
 	if wait > 0 {
-		record.HoldUntil = offsite.UntilCopied
+		record.HoldUntil = mirroring.UntilCopied
 	}
 	return record
 }
 
 // overdue returns the record of a part that cannot be copied. Its hold ends at the time of the first failure plus wait.
-func overdue(old offsite.LogRecord, limited bool, wait time.Duration, now time.Time) offsite.LogRecord {
-	record := offsite.LogRecord{State: mirrorv1alpha1.StatePending, Since: waitingSince(old.Since, now)}
+func overdue(old mirroring.LogRecord, limited bool, wait time.Duration, now time.Time) mirroring.LogRecord {
+	record := mirroring.LogRecord{State: mirrorv1alpha1.StatePending, Since: waitingSince(old.Since, now)}
 	if limited {
 		record.State = mirrorv1alpha1.StateLimited
 	}
@@ -338,7 +338,7 @@ func overdue(old offsite.LogRecord, limited bool, wait time.Duration, now time.T
 }
 
 // saveLog saves the state of a base's part on its Backup, if that state has changed.
-func (c *logCopier) saveLog(ctx context.Context, b base, state offsite.LogRecord) error {
+func (c *logCopier) saveLog(ctx context.Context, b base, state mirroring.LogRecord) error {
 	old := b.record.Log
 	unchanged := old.State == state.State && old.Since.Equal(state.Since) && old.HoldUntil.Equal(state.HoldUntil)
 	if unchanged && !b.reopened {
@@ -348,12 +348,12 @@ func (c *logCopier) saveLog(ctx context.Context, b base, state offsite.LogRecord
 	// The state is saved even after a timeout, because a copy that timed out must show as lag.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), saveTimeout)
 	defer cancel()
-	return c.updateRecords(ctx, b.backup, func(records []offsite.Record) []offsite.Record {
+	return c.updateRecords(ctx, b.backup, func(records []mirroring.Record) []mirroring.Record {
 		for i := range records {
 			if records[i].Mirror != c.mirror.Name {
 				continue
 			}
-			if b.reopened || offsite.Waiting(records[i].Log.State) {
+			if b.reopened || mirroring.Waiting(records[i].Log.State) {
 				records[i].Log = state
 			}
 		}

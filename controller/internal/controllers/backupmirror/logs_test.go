@@ -29,7 +29,7 @@ import (
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
@@ -82,7 +82,7 @@ func newLogFixture(t *testing.T) *logFixture {
 func (f *logFixture) restart(c client.Client) {
 	f.Reconciler = &Reconciler{
 		Client: c, Reader: c, Metadata: c, States: c, Sources: location.Resolver{Client: c, Reader: c},
-		Opener: offsite.Opener{Namespace: "system"}, Now: func() time.Time { return f.now },
+		Opener: mirroring.Opener{Namespace: "system"}, Now: func() time.Time { return f.now },
 		Logs: func(_ context.Context, _ string, source location.Source) (changelog.Archive, error) {
 			return changelog.Beside(f.primary, source.Key), nil
 		},
@@ -92,8 +92,8 @@ func (f *logFixture) restart(c client.Client) {
 	target := &f.trackers.of(m).logTarget
 	target.generation = fmt.Sprint(m.UID, "/", m.Generation)
 	target.expires = f.now.Add(100 * day)
-	target.current = destination{keys: f.log.Keys, signer: f.log.Signer, Mirror: &offsite.Mirror{
-		Bucket: mirror.Bucket{Store: f.offsite}, Settings: offsite.Settings{Recipients: []age.Recipient{f.key.Recipient()}, DailyLimit: 1},
+	target.current = destination{keys: f.log.Keys, signer: f.log.Signer, Mirror: &mirroring.Mirror{
+		Bucket: mirror.Bucket{Store: f.offsite}, Settings: mirroring.Settings{Recipients: []age.Recipient{f.key.Recipient()}, DailyLimit: 1},
 	}}
 }
 
@@ -147,7 +147,7 @@ func (f *logFixture) base(name string, edits ...func(*mirror.Origin)) *backupsv1
 		Recipients: []age.Recipient{f.key.Recipient()},
 	})
 	require.NoError(f.t, err)
-	require.NoError(f.t, f.setRecord(ctx, b, offsite.Record{Mirror: "m", State: mirrorv1alpha1.StateCopied, Stored: stored}))
+	require.NoError(f.t, f.setRecord(ctx, b, mirroring.Record{Mirror: "m", State: mirrorv1alpha1.StateCopied, Stored: stored}))
 	return f.current(b)
 }
 
@@ -183,7 +183,7 @@ func TestSegmentsFollowTheirBaseInBatches(t *testing.T) {
 	f := newLogFixture(t)
 	f.write(1, "")
 	first := f.base("first")
-	require.Equal(t, offsite.UntilCopied, offsite.HoldUntil(first), "the hold starts with the copy")
+	require.Equal(t, mirroring.UntilCopied, mirroring.HoldUntil(first), "the hold starts with the copy")
 	f.write(3, "")
 	require.Equal(t, "12-14", f.after(0))
 	f.write(2, "")
@@ -201,13 +201,13 @@ func TestSegmentsFollowTheirBaseInBatches(t *testing.T) {
 	f.write(1, "")
 	f.restart(f.Client)
 	require.Equal(t, "12-14 15-16 17-17 18-18", f.after(0))
-	require.Zero(t, offsite.HoldUntil(f.current(first)))
-	require.NotZero(t, offsite.HoldUntil(f.current(second)))
+	require.Zero(t, mirroring.HoldUntil(f.current(first)))
+	require.NotZero(t, mirroring.HoldUntil(f.current(second)))
 
 	f.write(1, logstate.CauseSwitchedOff)
 	require.Equal(t, "12-14 15-16 17-17 18-18 19-19", f.after(time.Second), "an ended log does not wait for the interval")
-	require.Zero(t, offsite.HoldUntil(f.current(second)))
-	archive := mirror.Bucket{Store: f.offsite}.ChangeLog(offsite.RecordOf(first, "m").Stored.Name, []age.Identity{f.key})
+	require.Zero(t, mirroring.HoldUntil(f.current(second)))
+	archive := mirror.Bucket{Store: f.offsite}.ChangeLog(mirroring.RecordOf(first, "m").Stored.Name, []age.Identity{f.key})
 	base, err := changelog.FindBase(t.Context(), archive, f.log.Keys, "a", first.Status.Artifact.Checksum)
 	require.NoError(t, err)
 	point, err := changelog.Read(t.Context(), archive, f.log.Keys, "a", base, &f.log.Head, changelog.Target{Latest: true}, nil)
@@ -238,7 +238,7 @@ func TestTheEndOfALogIsCopiedFromTheNewAddressOfItsStore(t *testing.T) {
 	}
 
 	require.Equal(t, "11-13 14-15", f.after(time.Second))
-	require.Zero(t, offsite.HoldUntil(f.current(first)))
+	require.Zero(t, mirroring.HoldUntil(f.current(first)))
 }
 
 func TestACopyDoesNotListTheOldSegments(t *testing.T) {
@@ -275,7 +275,7 @@ func TestOldSegmentsInTheMirrorAreNotListedAgain(t *testing.T) {
 		}
 		return nil
 	}
-	name := offsite.RecordOf(f.base("second"), "m").Stored.Name
+	name := mirroring.RecordOf(f.base("second"), "m").Stored.Name
 	f.after(0)
 	f.write(1, "")
 	require.True(t, strings.HasSuffix(f.after(2*day), " 29011-30010 30011-30011"))
@@ -318,7 +318,7 @@ func TestTheMirrorKeepsALogThatThePrimaryStoreHasTrimmed(t *testing.T) {
 	require.Equal(t, "11-12 13-13 13-16", f.after(maxLogInterval))
 	require.Zero(t, f.laggingSince())
 
-	archive := mirror.Bucket{Store: f.offsite}.ChangeLog(offsite.RecordOf(first, "m").Stored.Name, []age.Identity{f.key})
+	archive := mirror.Bucket{Store: f.offsite}.ChangeLog(mirroring.RecordOf(first, "m").Stored.Name, []age.Identity{f.key})
 	base, err := changelog.FindBase(ctx, archive, f.log.Keys, "a", first.Status.Artifact.Checksum)
 	require.NoError(t, err)
 	point, err := changelog.Read(ctx, archive, f.log.Keys, "a", base, &f.log.Head, changelog.Target{Latest: true}, nil)
@@ -332,16 +332,16 @@ func TestThePreviousBaseTakesOverFromADeletedOne(t *testing.T) {
 	f.write(1, "")
 	second := f.base("second")
 	require.Equal(t, "11-11", f.after(0))
-	require.Zero(t, offsite.HoldUntil(f.current(first)))
+	require.Zero(t, mirroring.HoldUntil(f.current(first)))
 
 	require.NoError(t, f.Delete(t.Context(), second))
 	f.write(1, "")
 	require.Equal(t, "11-11 12-12", f.after(maxLogInterval))
-	require.NotZero(t, offsite.HoldUntil(f.current(first)))
+	require.NotZero(t, mirroring.HoldUntil(f.current(first)))
 	f.write(1, logstate.CauseSwitchedOff)
 	require.Equal(t, "11-11 12-12 13-13", f.after(time.Second))
 	ended := f.current(first)
-	require.Zero(t, offsite.HoldUntil(ended))
+	require.Zero(t, mirroring.HoldUntil(ended))
 	f.after(time.Second)
 	require.Equal(t, ended.ResourceVersion, f.current(first).ResourceVersion, "the state counts, even if the annotation is behind it")
 }
@@ -358,7 +358,7 @@ func TestAnUnreachableMirrorLagsAndCatchesUp(t *testing.T) {
 	f.restart(f.Client)
 	require.Empty(t, f.after(3*day))
 	require.Equal(t, since, f.laggingSince())
-	require.Equal(t, since.Add(7*day), offsite.HoldUntil(f.current(b)), "retention waits no longer than the limit")
+	require.Equal(t, since.Add(7*day), mirroring.HoldUntil(f.current(b)), "retention waits no longer than the limit")
 
 	f.outage = false
 	require.Equal(t, "11-12", f.after(time.Minute))
@@ -366,7 +366,7 @@ func TestAnUnreachableMirrorLagsAndCatchesUp(t *testing.T) {
 
 	require.NoError(t, f.Delete(t.Context(), &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "m"}}))
 	require.NoError(t, f.Select(t.Context(), client.ObjectKeyFromObject(b)))
-	require.Zero(t, offsite.HoldUntil(f.current(b)))
+	require.Zero(t, mirroring.HoldUntil(f.current(b)))
 }
 
 func TestOnlyVerifiedSegmentsAreCopied(t *testing.T) {
@@ -387,7 +387,7 @@ func TestOnlyVerifiedSegmentsAreCopied(t *testing.T) {
 		f.write(1, "")
 		require.Equal(t, "12-12", f.after(0), "%s: the next base is not blocked", name)
 		require.Zero(t, f.laggingSince(), name)
-		require.NotZero(t, offsite.HoldUntil(f.current(first)), name)
+		require.NotZero(t, mirroring.HoldUntil(f.current(first)), name)
 	}
 }
 
@@ -406,7 +406,7 @@ func TestTheDailyLimitIsCountedFromTheListing(t *testing.T) {
 	b := f.base("b")
 	f.write(1, "")
 	require.Equal(t, "11-11", f.after(0))
-	require.Equal(t, mirrorv1alpha1.StateLimited, offsite.RecordOf(f.current(b), "m").Log.State)
+	require.Equal(t, mirrorv1alpha1.StateLimited, mirroring.RecordOf(f.current(b), "m").Log.State)
 	require.Equal(t, "11-11 12-12", f.after(day+2*time.Hour))
 	require.Zero(t, f.laggingSince())
 }
@@ -414,11 +414,11 @@ func TestTheDailyLimitIsCountedFromTheListing(t *testing.T) {
 func TestADamagedLogIsListedWhileItsCopyIsTheNewest(t *testing.T) {
 	f := newLogFixture(t)
 	ctx := t.Context()
-	name := offsite.RecordOf(f.base("b"), "m").Stored.Name
+	name := mirroring.RecordOf(f.base("b"), "m").Stored.Name
 	f.write(1, "")
 	f.after(0)
 	m := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "m"}}
-	c := &checker{Reconciler: f.Reconciler, mirror: m, open: &offsite.Mirror{Bucket: mirror.Bucket{Store: f.offsite}}}
+	c := &checker{Reconciler: f.Reconciler, mirror: m, open: &mirroring.Mirror{Bucket: mirror.Bucket{Store: f.offsite}}}
 	check := func(newest bool) []string {
 		require.NoError(t, c.checkLog(ctx, target{mirror.Entry{Name: name}, name.String(), newest}))
 		require.NoError(t, f.Get(ctx, client.ObjectKeyFromObject(m), m))

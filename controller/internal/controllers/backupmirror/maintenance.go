@@ -25,7 +25,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -122,7 +122,7 @@ func retryMaintenance(ctx context.Context, err error) (reconcile.Result, error) 
 // A listing takes requests for each namespace, so a new copy must not cause one. Only a fresh listing leads to
 // deletions.
 func (r *Reconciler) currentListing(
-	ctx context.Context, m *mirrorv1alpha1.BackupMirror, open *offsite.Mirror,
+	ctx context.Context, m *mirrorv1alpha1.BackupMirror, open *mirroring.Mirror,
 ) (*listing, error) {
 	written, resumed := r.trackers.of(m).takeChanges()
 	began := r.Now()
@@ -247,7 +247,7 @@ func namesOf(entries []mirror.Entry) map[mirror.Name]mirror.Entry {
 
 // prune deletes expired copies, and returns the remaining entries. It skips locked copies, and stops at any other
 // refusal.
-func prune(ctx context.Context, open *offsite.Mirror, entries, toDelete []mirror.Entry) ([]mirror.Entry, error) {
+func prune(ctx context.Context, open *mirroring.Mirror, entries, toDelete []mirror.Entry) ([]mirror.Entry, error) {
 	ctx = actionlog.WithCause(ctx, fmt.Sprintf("retention of BackupMirror %q", open.Name))
 	deleted := map[mirror.Name]bool{}
 	var problem error
@@ -278,7 +278,7 @@ func prune(ctx context.Context, open *offsite.Mirror, entries, toDelete []mirror
 // pruneLogs deletes the segments and base records that only expired copies needed. Like prune, it skips what is locked,
 // and stops at any other refusal.
 func (r *Reconciler) pruneLogs(
-	ctx context.Context, open *offsite.Mirror, copies []mirror.Entry,
+	ctx context.Context, open *mirroring.Mirror, copies []mirror.Entry,
 ) (ranOutOfTime bool, problem error) {
 	if open.Retention.MaxAge == 0 {
 		return false, nil
@@ -305,7 +305,7 @@ func (r *Reconciler) pruneLogs(
 
 // reportListing saves the number and size of the copies and the Pruned condition, and updates status.damagedCopies.
 func (r *Reconciler) reportListing(
-	ctx context.Context, m *mirrorv1alpha1.BackupMirror, open *offsite.Mirror, l *listing,
+	ctx context.Context, m *mirrorv1alpha1.BackupMirror, open *mirroring.Mirror, l *listing,
 ) error {
 	entries := l.entries
 	names := namesOf(entries)
@@ -353,7 +353,7 @@ func (r *Reconciler) reportListing(
 // correctRecords updates the Backups whose copy has expired, is damaged or is missing. A Backup that still needs a copy
 // then waits for it again.
 func (r *Reconciler) correctRecords(
-	ctx context.Context, m *mirrorv1alpha1.BackupMirror, open *offsite.Mirror, entries []mirror.Entry,
+	ctx context.Context, m *mirrorv1alpha1.BackupMirror, open *mirroring.Mirror, entries []mirror.Entry,
 ) error {
 	backups, err := apis.CachedMetadata(ctx, r.Metadata, backupKind, client.HasLabels{mirrorv1alpha1.LabelMirror})
 	if err != nil {
@@ -366,7 +366,7 @@ func (r *Reconciler) correctRecords(
 	names := namesOf(entries)
 	for i := range backups {
 		b := &backups[i]
-		record := offsite.RecordOf(b, m.Name)
+		record := mirroring.RecordOf(b, m.Name)
 		if record.State != mirrorv1alpha1.StateCopied || backupsv1alpha1.IsImported(b) {
 			continue
 		}
@@ -376,7 +376,7 @@ func (r *Reconciler) correctRecords(
 			continue
 		}
 
-		corrected := offsite.Record{Mirror: m.Name, State: mirrorv1alpha1.StateDamaged}
+		corrected := mirroring.Record{Mirror: m.Name, State: mirrorv1alpha1.StateDamaged}
 		if !damaged {
 			// The copy may be newer than the listing.
 			_, err := open.Bucket.Stat(ctx, name)

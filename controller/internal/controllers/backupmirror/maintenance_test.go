@@ -21,7 +21,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 )
 
 // requestsForOneCopy counts the requests that a new copy causes in a mirror that has one copy for each tenant.
@@ -36,7 +36,7 @@ func requestsForOneCopy(t *testing.T, tenants int) int64 {
 			require.NoError(t, memory.Put(ctx, name.String()+suffix, storetest.Content([]byte("x"))))
 		}
 	}
-	open := &offsite.Mirror{Bucket: mirror.Bucket{Store: memory}, Settings: offsite.Settings{DailyLimit: 10}}
+	open := &mirroring.Mirror{Bucket: mirror.Bucket{Store: memory}, Settings: mirroring.Settings{DailyLimit: 10}}
 
 	m := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "m"}}
 	backup := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant-0", Name: "b"}}
@@ -89,7 +89,7 @@ func TestTheRequestsForACopyDoNotGrowWithTheFleet(t *testing.T) {
 
 func TestANewCopyIsCountedAfterAFailedStatusWrite(t *testing.T) {
 	ctx := t.Context()
-	open := &offsite.Mirror{Bucket: mirror.Bucket{Store: storetest.NewMemory()}}
+	open := &mirroring.Mirror{Bucket: mirror.Bucket{Store: storetest.NewMemory()}}
 	m := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "m"}}
 	fakeAPI := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithStatusSubresource(m).WithObjects(m).Build()
 	readClock := func() time.Time { return now }

@@ -10,7 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
@@ -42,7 +42,7 @@ func (g *gauges) set(m *mirrorv1alpha1.BackupMirror, q *queue, now time.Time) {
 	metrics.MirrorPending.WithLabelValues(m.Name).Set(float64(len(q.waiting)))
 
 	previous, _ := g.applications.Swap(m.Name, q.applications)
-	exported, _ := previous.(map[client.ObjectKey]*offsite.Backlog)
+	exported, _ := previous.(map[client.ObjectKey]*mirroring.Backlog)
 	for application := range exported {
 		if q.applications[application] == nil {
 			metrics.MirrorLag.DeleteLabelValues(m.Name, application.Namespace, application.Name)

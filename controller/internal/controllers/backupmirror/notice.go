@@ -12,7 +12,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -20,7 +20,7 @@ import (
 // comes first. It starts again whenever maxAge, the lock, the destination or the set of spared copies changes. The time
 // is zero if the mirror deletes nothing.
 func (r *Reconciler) announceRetention(
-	ctx context.Context, m *mirrorv1alpha1.BackupMirror, settings offsite.Settings, spared sets.Set[mirror.Name],
+	ctx context.Context, m *mirrorv1alpha1.BackupMirror, settings mirroring.Settings, spared sets.Set[mirror.Name],
 ) (effectiveFrom time.Time, err error) {
 	const conditionType = mirrorv1alpha1.ConditionRetentionPolicy
 	announced := status.Find(m.Status.Conditions, conditionType)

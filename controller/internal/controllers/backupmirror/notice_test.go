@@ -16,13 +16,13 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 func TestAnEditOfAMirrorDeletesCopiesOnlyAfterAnHour(t *testing.T) {
 	short := mirror.Retention{MaxAge: 2 * day}
-	for name, before := range map[string]offsite.Settings{
+	for name, before := range map[string]mirroring.Settings{
 		"a new retention":     {},
 		"a shorter maxAge":    {Retention: mirror.Retention{MaxAge: 30 * day}},
 		"a shorter lock":      {Retention: mirror.Retention{MaxAge: 2 * day, Lock: 30 * day}},
@@ -45,11 +45,11 @@ func TestAnEditOfAMirrorDeletesCopiesOnlyAfterAnHour(t *testing.T) {
 			readClock := func() time.Time { return clock }
 
 			// Each listing is made by a new controller, which knows only the status.
-			copiesAfter := func(d time.Duration, settings offsite.Settings) int {
+			copiesAfter := func(d time.Duration, settings mirroring.Settings) int {
 				clock = clock.Add(d)
 				r := &Reconciler{Client: fakeAPI, Reader: fakeAPI, Metadata: fakeAPI, Now: readClock}
 				r.RetentionNow = readClock
-				l, err := r.currentListing(t.Context(), m, &offsite.Mirror{Bucket: bucket, Settings: settings})
+				l, err := r.currentListing(t.Context(), m, &mirroring.Mirror{Bucket: bucket, Settings: settings})
 				require.NoError(t, err)
 				require.NoError(t, fakeAPI.Get(t.Context(), client.ObjectKeyFromObject(m), m))
 				return len(l.entries)
@@ -57,7 +57,7 @@ func TestAnEditOfAMirrorDeletesCopiesOnlyAfterAnHour(t *testing.T) {
 			require.Equal(t, 2, copiesAfter(0, before))
 			require.Equal(t, 2, copiesAfter(day, before))
 
-			after := offsite.Settings{Retention: short}
+			after := mirroring.Settings{Retention: short}
 			require.Equal(t, 2, copiesAfter(0, after))
 			pruned := status.Find(m.Status.Conditions, mirrorv1alpha1.ConditionPruned)
 			require.Contains(t, pruned.Message, "deleted then: 1")

@@ -11,7 +11,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 )
 
 // queue is what one mirror has left to do, from the metadata of Backups.
@@ -19,7 +19,7 @@ type queue struct {
 	// waiting has the newest Backup of each namespace first, so that one tenant's many Backups do not delay other
 	// tenants. The older Backups follow, newest first.
 	waiting      []waiter
-	applications map[client.ObjectKey]*offsite.Backlog
+	applications map[client.ObjectKey]*mirroring.Backlog
 	logsWait     bool // a change log is behind
 }
 
@@ -33,7 +33,7 @@ type waiter struct {
 
 // queueOf returns the work that the given Backups leave for one mirror.
 func queueOf(backups []metav1.PartialObjectMetadata, mirrorName string) *queue {
-	q := &queue{applications: map[client.ObjectKey]*offsite.Backlog{}}
+	q := &queue{applications: map[client.ObjectKey]*mirroring.Backlog{}}
 	newest := map[string]time.Time{} // when the newest mirrored Backup of each namespace was created
 	behind := map[string]bool{}      // the namespaces in which a Backup or a change log waits
 	for i := range backups {
@@ -43,14 +43,14 @@ func queueOf(backups []metav1.PartialObjectMetadata, mirrorName string) *queue {
 		if overallState != "" && b.CreationTimestamp.After(newest[b.Namespace]) {
 			newest[b.Namespace] = b.CreationTimestamp.Time
 		}
-		if offsite.MayLagInLog(b) && !offsite.RecordOf(b, mirrorName).Log.Since.IsZero() {
+		if mirroring.MayLagInLog(b) && !mirroring.RecordOf(b, mirrorName).Log.Since.IsZero() {
 			behind[b.Namespace] = true
 			q.logsWait = true
 		}
-		if !offsite.Waiting(overallState) {
+		if !mirroring.Waiting(overallState) {
 			continue
 		}
-		if state := offsite.RecordOf(b, mirrorName).State; offsite.Waiting(state) {
+		if state := mirroring.RecordOf(b, mirrorName).State; mirroring.Waiting(state) {
 			behind[b.Namespace] = true
 			q.waiting = append(q.waiting, waiter{
 				key:        client.ObjectKeyFromObject(b),
@@ -107,7 +107,7 @@ func (q *queue) add(b *metav1.PartialObjectMetadata, mirrorName string, behind b
 	}
 
 	if backlog == nil {
-		backlog = &offsite.Backlog{}
+		backlog = &mirroring.Backlog{}
 	}
 	backlog.Add(b, mirrorName)
 	if backlog.Selected > 0 {

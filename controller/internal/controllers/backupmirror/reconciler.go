@@ -8,7 +8,7 @@
 //   - maintenance.go lists a mirror and applies its retention, and check.go checks its copies.
 //     notice.go delays a new retention by an hour.
 //
-// A Backup has one record (offsite.Record) for each mirror that selects it, with the state of its copy there. The head
+// A Backup has one record (mirroring.Record) for each mirror that selects it, with the state of its copy there. The head
 // of a change log says how far the log reaches. A hold keeps retention from deleting data in the primary store while
 // that data waits to be copied.
 //
@@ -32,7 +32,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
@@ -102,7 +102,7 @@ func (r *Reconciler) probe(ctx context.Context, m *mirrorv1alpha1.BackupMirror) 
 }
 
 // probeStore returns an error unless the store accepts a listing.
-func probeStore(ctx context.Context, open *offsite.Mirror) error {
+func probeStore(ctx context.Context, open *mirroring.Mirror) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	_, err := open.Bucket.List(ctx, probeNamespace)
@@ -116,7 +116,7 @@ func probeStore(ctx context.Context, open *offsite.Mirror) error {
 // open opens a mirror's store. It refuses to write to a primary bucket. It also refuses a destination that an older
 // BackupMirror writes to. Otherwise each mirror would adopt the other's copies, although they are encrypted for other
 // recipients, and would apply its own retention to them.
-func (r *Reconciler) open(ctx context.Context, m *mirrorv1alpha1.BackupMirror) (*offsite.Mirror, error) {
+func (r *Reconciler) open(ctx context.Context, m *mirrorv1alpha1.BackupMirror) (*mirroring.Mirror, error) {
 	open, err := r.Opener.OpenObject(ctx, m)
 	if err != nil {
 		return open, err
@@ -137,7 +137,7 @@ func (r *Reconciler) open(ctx context.Context, m *mirrorv1alpha1.BackupMirror) (
 		if !isOlder(other, m) || other.Spec.ReadOnly {
 			continue
 		}
-		settings, err := offsite.SettingsOf(other)
+		settings, err := mirroring.SettingsOf(other)
 		if err != nil {
 			continue // an invalid mirror writes nothing
 		}

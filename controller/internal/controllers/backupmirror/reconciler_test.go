@@ -15,7 +15,7 @@ import (
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 )
 
 func TestDestinationsThatOthersWriteAreRefused(t *testing.T) {
@@ -45,7 +45,7 @@ func TestDestinationsThatOthersWriteAreRefused(t *testing.T) {
 	const store = "https://s3.example.com"
 	fakeAPI := fake.NewClientBuilder().WithScheme(api.NewScheme()).
 		WithObjects(strategy, class, secret, mirrorAt("first", store, "taken")).Build()
-	r := &Reconciler{Client: fakeAPI, Opener: offsite.Opener{Reader: fakeAPI, Namespace: "system"}}
+	r := &Reconciler{Client: fakeAPI, Opener: mirroring.Opener{Reader: fakeAPI, Namespace: "system"}}
 	for _, c := range []struct{ endpoint, bucket, want string }{
 		{store, "primary", `bucket is "primary", which BackupClass "gold" uses too`},
 		{store, "taken", `BackupMirror "first" already writes`},

@@ -12,7 +12,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
@@ -90,7 +90,7 @@ func TestRefusal(t *testing.T) {
 			limit:   100,
 		},
 	} {
-		s := offsite.Settings{DailyLimit: c.limit, Retention: mirror.Retention{MaxAge: 30 * day}}
+		s := mirroring.Settings{DailyLimit: c.limit, Retention: mirror.Retention{MaxAge: 30 * day}}
 		require.Equal(t, c.refusal, refusal(c.entries, c.name, s, now), name)
 	}
 }
@@ -119,9 +119,9 @@ func TestCheckContinuesAfterTheLastCopy(t *testing.T) {
 func recorded(namespace, name string, age time.Duration, state string) metav1.PartialObjectMetadata {
 	b := builder.Backup(namespace, name).WithLabel(backupsv1alpha1.LabelApplication, "etcd").Build()
 	b.CreationTimestamp = metav1.NewTime(now.Add(-age))
-	record := offsite.Record{Mirror: "m", State: state, Since: now.Add(-age), Stored: mirror.Stored{Name: nameOf("l", age)}}
+	record := mirroring.Record{Mirror: "m", State: state, Since: now.Add(-age), Stored: mirror.Stored{Name: nameOf("l", age)}}
 	record.Stored.Name.Namespace = namespace
-	offsite.SetRecords(b, []offsite.Record{record}, func(string) bool { return true })
+	mirroring.SetRecords(b, []mirroring.Record{record}, func(string) bool { return true })
 	return metav1.PartialObjectMetadata{ObjectMeta: b.ObjectMeta}
 }
 

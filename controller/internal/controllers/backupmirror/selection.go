@@ -16,7 +16,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
@@ -42,7 +42,7 @@ func (r *Reconciler) Select(ctx context.Context, key client.ObjectKey) error {
 	}
 
 	// updateRecords itself applies the selection, so no edit is needed.
-	noEdit := func(records []offsite.Record) []offsite.Record { return records }
+	noEdit := func(records []mirroring.Record) []mirroring.Record { return records }
 	return r.updateRecords(ctx, b, noEdit)
 }
 
@@ -56,7 +56,7 @@ func (r *Reconciler) settled(ctx context.Context, b client.Object) (bool, error)
 		return false, err
 	}
 
-	records := offsite.RecordsOf(b)
+	records := mirroring.RecordsOf(b)
 	for _, record := range records {
 		if !isFinal(record, findMirror(mirrors, record.Mirror)) || logMayFollow(b, record) {
 			return false, nil
@@ -78,15 +78,15 @@ func (r *Reconciler) settled(ctx context.Context, b client.Object) (bool, error)
 	}
 
 	// The label shows only the records of mirrors that exist.
-	shown := slices.DeleteFunc(records, func(record offsite.Record) bool {
+	shown := slices.DeleteFunc(records, func(record mirroring.Record) bool {
 		return findMirror(mirrors, record.Mirror) == nil
 	})
-	return b.GetLabels()[mirrorv1alpha1.LabelMirror] == offsite.StateOf(shown), nil
+	return b.GetLabels()[mirrorv1alpha1.LabelMirror] == mirroring.StateOf(shown), nil
 }
 
 // isFinal reports whether a record stays, whatever its mirror selects. The record of a finished copy even outlives the
 // BackupMirror, which may be recreated. The record of an expired copy stays until the mirror's maxAge changes.
-func isFinal(record offsite.Record, m *mirrorv1alpha1.BackupMirror) bool {
+func isFinal(record mirroring.Record, m *mirrorv1alpha1.BackupMirror) bool {
 	if record.State == mirrorv1alpha1.StateExpired {
 		return m != nil && record.MaxAge == maxAgeOf(m)
 	}
@@ -104,13 +104,13 @@ func findMirror(mirrors []mirrorv1alpha1.BackupMirror, name string) *mirrorv1alp
 }
 
 // indexOfRecord returns the index of a mirror's record, or -1.
-func indexOfRecord(records []offsite.Record, mirrorName string) int {
-	return slices.IndexFunc(records, func(record offsite.Record) bool { return record.Mirror == mirrorName })
+func indexOfRecord(records []mirroring.Record, mirrorName string) int {
+	return slices.IndexFunc(records, func(record mirroring.Record) bool { return record.Mirror == mirrorName })
 }
 
 // setRecord replaces the record of one mirror.
-func (r *Reconciler) setRecord(ctx context.Context, backup metav1.Object, record offsite.Record) error {
-	return r.updateRecords(ctx, backup, func(records []offsite.Record) []offsite.Record {
+func (r *Reconciler) setRecord(ctx context.Context, backup metav1.Object, record mirroring.Record) error {
+	return r.updateRecords(ctx, backup, func(records []mirroring.Record) []mirroring.Record {
 		i := indexOfRecord(records, record.Mirror)
 		if i < 0 {
 			return append(records, record)
@@ -123,8 +123,8 @@ func (r *Reconciler) setRecord(ctx context.Context, backup metav1.Object, record
 // successor returns the new record, with what it must keep of the old record. A waiting Backup keeps the time at which
 // it began to wait. It also keeps the location of its earlier copy. That copy may merely be hidden, or be at the
 // previous destination. A restore needs it if the snapshot in the primary store turns out to be gone.
-func successor(old, record offsite.Record) offsite.Record {
-	if offsite.Waiting(record.State) {
+func successor(old, record mirroring.Record) mirroring.Record {
+	if mirroring.Waiting(record.State) {
 		record.Since = old.Since
 		record.Stored = old.Stored
 	}
@@ -137,7 +137,7 @@ func successor(old, record offsite.Record) offsite.Record {
 // updateRecords edits the current records of a Backup, applies the mirrors' selection to them, and saves them with the
 // label and the condition. It does nothing if the Backup was deleted or replaced.
 func (r *Reconciler) updateRecords(
-	ctx context.Context, backup metav1.Object, edit func([]offsite.Record) []offsite.Record,
+	ctx context.Context, backup metav1.Object, edit func([]mirroring.Record) []mirroring.Record,
 ) error {
 	return client.IgnoreNotFound(retry.RetryOnConflict(retry.DefaultBackoff, func() error {
 		before := &backupsv1alpha1.Backup{}
@@ -154,7 +154,7 @@ func (r *Reconciler) updateRecords(
 		if err != nil {
 			return err
 		}
-		records, err := r.reselect(ctx, before, edit(offsite.RecordsOf(before)), mirrors)
+		records, err := r.reselect(ctx, before, edit(mirroring.RecordsOf(before)), mirrors)
 		if err != nil {
 			return err
 		}
@@ -166,7 +166,7 @@ func (r *Reconciler) updateRecords(
 		}
 
 		after := before.DeepCopy()
-		offsite.SetRecords(after, records, func(name string) bool { return findMirror(mirrors, name) != nil })
+		mirroring.SetRecords(after, records, func(name string) bool { return findMirror(mirrors, name) != nil })
 		_, err = status.Patch(ctx, status.WithoutSubresource(r.Client), before, after)
 		return err
 	}))
@@ -175,10 +175,10 @@ func (r *Reconciler) updateRecords(
 // reselect returns the records that a Backup should have. The final records stay. Every other mirror gets a waiting
 // record if it selects the Backup, and no record if it does not.
 func (r *Reconciler) reselect(
-	ctx context.Context, b *backupsv1alpha1.Backup, records []offsite.Record, mirrors []mirrorv1alpha1.BackupMirror,
-) ([]offsite.Record, error) {
-	var result []offsite.Record
-	old := map[string]offsite.Record{}
+	ctx context.Context, b *backupsv1alpha1.Backup, records []mirroring.Record, mirrors []mirrorv1alpha1.BackupMirror,
+) ([]mirroring.Record, error) {
+	var result []mirroring.Record
+	old := map[string]mirroring.Record{}
 	for _, record := range records {
 		hasCopy := record.Stored != (mirror.Stored{})
 		if b.Status.Phase == backupsv1alpha1.BackupFailed && hasCopy {
@@ -199,7 +199,7 @@ func (r *Reconciler) reselect(
 		if isFinal(record, m) {
 			continue
 		}
-		if offsite.Waiting(record.State) && hasInvalidSelection(m) {
+		if mirroring.Waiting(record.State) && hasInvalidSelection(m) {
 			result = append(result, record)
 			continue
 		}
@@ -210,8 +210,8 @@ func (r *Reconciler) reselect(
 		if !selected {
 			continue
 		}
-		if !offsite.Waiting(record.State) {
-			record = offsite.Record{Mirror: m.Name, State: mirrorv1alpha1.StatePending}
+		if !mirroring.Waiting(record.State) {
+			record = mirroring.Record{Mirror: m.Name, State: mirrorv1alpha1.StatePending}
 		}
 		record.Since = waitingSince(record.Since, r.Now())
 		record.HoldUntil = record.Since.Add(selection.PrimaryRetentionWait)
@@ -232,34 +232,34 @@ func waitingSince(recorded, now time.Time) time.Time {
 // that already wait then keep their records. Otherwise a mistake in the spec would let the Plans' retention delete
 // them.
 func hasInvalidSelection(m *mirrorv1alpha1.BackupMirror) bool {
-	_, err := offsite.SelectionOf(m)
+	_, err := mirroring.SelectionOf(m)
 	return err != nil
 }
 
 // logMayFollow reports whether a copy may still need segments of a change log.
-func logMayFollow(b metav1.Object, record offsite.Record) bool {
+func logMayFollow(b metav1.Object, record mirroring.Record) bool {
 	copiedWithoutLogState := record.State == mirrorv1alpha1.StateCopied && record.Log.State == ""
 	if copiedWithoutLogState {
 		// A log follows if the Backup is a base.
 		_, isBase := logstate.BaseOf(b)
 		return isBase
 	}
-	return offsite.Waiting(record.Log.State)
+	return mirroring.Waiting(record.Log.State)
 }
 
 // reselectLog returns the state of the change log that follows a copy. A hold keeps retention from deleting data in the
 // primary store. The hold for the segments starts in the same write that ends the hold for the snapshot. m is nil if
 // the mirror does not exist.
 func (r *Reconciler) reselectLog(
-	ctx context.Context, b *backupsv1alpha1.Backup, record offsite.Record, m *mirrorv1alpha1.BackupMirror,
-) (offsite.LogRecord, error) {
+	ctx context.Context, b *backupsv1alpha1.Backup, record mirroring.Record, m *mirrorv1alpha1.BackupMirror,
+) (mirroring.LogRecord, error) {
 	if !logMayFollow(b, record) {
 		return record.Log, nil
 	}
 	_, isBase := logstate.BaseOf(b)
 	isCopiedBase := isBase && record.State == mirrorv1alpha1.StateCopied
 	if !isCopiedBase || m == nil {
-		return offsite.LogRecord{}, nil
+		return mirroring.LogRecord{}, nil
 	}
 	if hasInvalidSelection(m) {
 		return record.Log, nil
@@ -267,10 +267,10 @@ func (r *Reconciler) reselectLog(
 
 	selection, selected, err := r.selects(ctx, m, b)
 	if err != nil {
-		return offsite.LogRecord{}, err
+		return mirroring.LogRecord{}, err
 	}
 	if !selected {
-		return offsite.LogRecord{}, nil
+		return mirroring.LogRecord{}, nil
 	}
 	if record.Log.State != "" {
 		return record.Log, nil
@@ -289,7 +289,7 @@ func isCopyable(b *backupsv1alpha1.Backup) bool {
 // selects reports whether a mirror is to copy a Backup.
 func (r *Reconciler) selects(
 	ctx context.Context, m *mirrorv1alpha1.BackupMirror, b *backupsv1alpha1.Backup,
-) (selection offsite.Selection, selected bool, err error) {
+) (selection mirroring.Selection, selected bool, err error) {
 	if !isCopyable(b) {
 		return selection, false, nil
 	}
@@ -334,8 +334,8 @@ func leadsToStrategyOf(class *backupsv1alpha1.BackupClass, b *backupsv1alpha1.Ba
 // covers reports whether a mirror selects a namespace.
 func (r *Reconciler) covers(
 	ctx context.Context, m *mirrorv1alpha1.BackupMirror, name string,
-) (offsite.Selection, bool, error) {
-	selection, err := offsite.SelectionOf(m)
+) (mirroring.Selection, bool, error) {
+	selection, err := mirroring.SelectionOf(m)
 	if err != nil {
 		return selection, false, nil //nolint:nilerr // the mirror's Ready condition reports it
 	}

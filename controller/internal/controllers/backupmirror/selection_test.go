@@ -15,7 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
@@ -34,16 +34,16 @@ func TestSelection(t *testing.T) {
 	tier := func(value string) spec {
 		return spec{NamespaceSelector: &metav1.LabelSelector{MatchLabels: map[string]string{"tier": value}}}
 	}
-	pending := offsite.Record{Mirror: "m", State: mirrorv1alpha1.StatePending, Since: now, HoldUntil: now.Add(7 * day)}
-	waited := offsite.Record{Mirror: "m", State: mirrorv1alpha1.StateLimited, Since: now.Add(-day), HoldUntil: now}
-	copied := offsite.Record{Mirror: "m", State: mirrorv1alpha1.StateCopied, Stored: mirror.Stored{Name: nameOf("l", 0)}}
-	tooOld := offsite.Record{Mirror: "m", State: mirrorv1alpha1.StateExpired, MaxAge: "30d"}
+	pending := mirroring.Record{Mirror: "m", State: mirrorv1alpha1.StatePending, Since: now, HoldUntil: now.Add(7 * day)}
+	waited := mirroring.Record{Mirror: "m", State: mirrorv1alpha1.StateLimited, Since: now.Add(-day), HoldUntil: now}
+	copied := mirroring.Record{Mirror: "m", State: mirrorv1alpha1.StateCopied, Stored: mirror.Stored{Name: nameOf("l", 0)}}
+	tooOld := mirroring.Record{Mirror: "m", State: mirrorv1alpha1.StateExpired, MaxAge: "30d"}
 	failed := func(b *backup) { b.Status.Phase = backupsv1alpha1.BackupFailed }
 	gold := spec{BackupClassNames: []string{"gold"}}
 	for name, c := range map[string]struct {
 		spec      spec
 		edit      func(*backup)
-		old, want offsite.Record
+		old, want mirroring.Record
 	}{
 		"everything by default":        {want: pending},
 		"a selected namespace":         {spec: tier("1"), want: pending},
@@ -71,38 +71,38 @@ func TestSelection(t *testing.T) {
 			c.edit(b)
 		}
 		mirrors := []mirrorv1alpha1.BackupMirror{{ObjectMeta: metav1.ObjectMeta{Name: "m"}, Spec: c.spec}}
-		got, err := r.reselect(t.Context(), b, []offsite.Record{c.old}, mirrors)
+		got, err := r.reselect(t.Context(), b, []mirroring.Record{c.old}, mirrors)
 		require.NoError(t, err, name)
 		if c.want.State == "" {
 			require.Empty(t, got, name)
 		} else {
-			require.Equal(t, []offsite.Record{c.want}, got, name)
+			require.Equal(t, []mirroring.Record{c.want}, got, name)
 		}
 	}
 }
 
 // The mirror's key is mistyped, or its objects are hidden. Only the download for the new copy shows that the primary object is gone too.
 func TestABackupKeepsACopyThatCannotBeWrittenAgain(t *testing.T) {
-	copied := offsite.Record{Mirror: "m", State: mirrorv1alpha1.StateCopied, MissingKeys: 1, Stored: mirror.Stored{
+	copied := mirroring.Record{Mirror: "m", State: mirrorv1alpha1.StateCopied, MissingKeys: 1, Stored: mirror.Stored{
 		Name: nameOf("l", 0), Manifest: mirror.Object{Version: "locked"},
 	}}
 	for _, state := range []string{mirrorv1alpha1.StatePending, mirrorv1alpha1.StateDamaged, mirrorv1alpha1.StateLimited} {
 		b := builder.Backup("a", "b").Ready().Build()
-		offsite.SetRecords(b, []offsite.Record{copied}, func(string) bool { return true })
+		mirroring.SetRecords(b, []mirroring.Record{copied}, func(string) bool { return true })
 		m := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "m"}}
 		fakeAPI := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(b, m).Build()
 		r := &Reconciler{Client: fakeAPI, Reader: fakeAPI, Metadata: fakeAPI, Now: func() time.Time { return now }}
 		key := client.ObjectKeyFromObject(b)
 
-		require.NoError(t, r.setRecord(t.Context(), b, offsite.Record{Mirror: "m", State: state}))
+		require.NoError(t, r.setRecord(t.Context(), b, mirroring.Record{Mirror: "m", State: state}))
 		require.NoError(t, fakeAPI.Get(t.Context(), key, b))
 		require.Equal(t, state, b.Labels[mirrorv1alpha1.LabelMirror])
-		require.Empty(t, offsite.CopiesOf(b))
+		require.Empty(t, mirroring.CopiesOf(b))
 
 		b.Status.Phase = backupsv1alpha1.BackupFailed
 		require.NoError(t, fakeAPI.Update(t.Context(), b))
 		require.NoError(t, r.Select(t.Context(), key))
 		require.NoError(t, fakeAPI.Get(t.Context(), key, b))
-		require.Equal(t, []offsite.Record{copied}, offsite.CopiesOf(b), state)
+		require.Equal(t, []mirroring.Record{copied}, mirroring.CopiesOf(b), state)
 	}
 }

@@ -21,7 +21,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
@@ -50,7 +50,7 @@ type Reconciler struct {
 	Reader client.Reader
 	// Metadata is a cache of the metadata of Backups and namespaces.
 	Metadata client.Reader
-	Opener   offsite.Opener
+	Opener   mirroring.Opener
 	Verifier *verifier.Verifier
 	// States is a cache of the change logs' heads, which say how far each log reaches.
 	States client.Reader
@@ -183,7 +183,7 @@ func (r *Reconciler) backupsIn(namespace func(client.Object) string) handler.Eve
 func mirrorsOfBackup() handler.EventHandler {
 	later := func(q workQueue, backups ...client.Object) {
 		for _, b := range backups {
-			for _, record := range offsite.RecordsOf(b) {
+			for _, record := range mirroring.RecordsOf(b) {
 				q.AddAfter(requestFor(wholeMirror, record.Mirror), debounce)
 			}
 		}
@@ -199,9 +199,9 @@ func mirrorsOfBackup() handler.EventHandler {
 // timer.
 func logsOfBackup() handler.EventHandler {
 	later := func(q workQueue, b client.Object) {
-		for _, record := range offsite.RecordsOf(b) {
+		for _, record := range mirroring.RecordsOf(b) {
 			mayGetSegments := record.Log.State != "" && isBaseOfOpenLog(b)
-			if offsite.Waiting(record.Log.State) || mayGetSegments {
+			if mirroring.Waiting(record.Log.State) || mayGetSegments {
 				q.AddAfter(requestFor(b.GetNamespace(), record.Mirror), debounce)
 			}
 		}

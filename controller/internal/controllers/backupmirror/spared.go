@@ -13,7 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
@@ -26,7 +26,7 @@ func (r *Reconciler) sparedCopies(ctx context.Context, mirrorName string) (sets.
 
 	spared := sets.New[mirror.Name]()
 	for i := range backups {
-		name := offsite.RecordOf(&backups[i], mirrorName).Stored.Name
+		name := mirroring.RecordOf(&backups[i], mirrorName).Stored.Name
 		if name == (mirror.Name{}) {
 			continue
 		}

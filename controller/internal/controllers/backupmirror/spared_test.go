@@ -15,7 +15,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
@@ -46,7 +46,7 @@ func TestAMirrorSparesTheCopyThatAKeptBackupIsReadFrom(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			ctx := t.Context()
-			open := &offsite.Mirror{Bucket: mirror.Bucket{Store: storetest.NewMemory()}}
+			open := &mirroring.Mirror{Bucket: mirror.Bucket{Store: storetest.NewMemory()}}
 			open.Retention.MaxAge = 2 * day
 			oldest := nameOf("l", 0)
 			oldest.Time = time.Now().UTC().Truncate(time.Second) // The store dates its objects by the real clock.
@@ -62,7 +62,7 @@ func TestAMirrorSparesTheCopyThatAKeptBackupIsReadFrom(t *testing.T) {
 			if c.stored != "" {
 				backup.Status.Conditions = []metav1.Condition{{Type: backupsv1alpha1.ConditionStored, Status: c.stored}}
 			}
-			offsite.SetCopy(backup, "m", mirror.Stored{Name: oldest})
+			mirroring.SetCopy(backup, "m", mirror.Stored{Name: oldest})
 			m := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "m"}}
 			fakeAPI := fake.NewClientBuilder().WithScheme(api.NewScheme()).
 				WithStatusSubresource(m).WithObjects(m, backup).Build()

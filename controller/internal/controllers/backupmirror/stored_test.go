@@ -11,7 +11,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 )
 
 func TestAStoredNoticePeriodDoesNotStartAgain(t *testing.T) {
@@ -19,7 +19,7 @@ func TestAStoredNoticePeriodDoesNotStartAgain(t *testing.T) {
 	require.NoError(t, err)
 	m := &mirrorv1alpha1.BackupMirror{}
 	require.NoError(t, yaml.UnmarshalStrict(raw, m))
-	settings, err := offsite.SettingsOf(m)
+	settings, err := mirroring.SettingsOf(m)
 	require.NoError(t, err)
 
 	announced := time.Date(2026, time.November, 17, 3, 0, 0, 0, time.UTC)

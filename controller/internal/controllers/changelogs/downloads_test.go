@@ -14,7 +14,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 )
@@ -40,7 +40,7 @@ func (f *fixture) verifyAndCopy(name string) {
 		etcdv1alpha2.AccessKeyIDKey:     []byte(f.env.S3.AccessKey),
 		etcdv1alpha2.SecretAccessKeyKey: []byte(f.env.S3.SecretKey),
 	}
-	target := &offsite.Mirror{Config: location.StoreConfig(destination, credentials, "")}
+	target := &mirroring.Mirror{Config: location.StoreConfig(destination, credentials, "")}
 	target.Bucket.Prefix = "mirror/"
 	target.RecipientKeys = []string{key.Recipient().String()}
 	request := mirror.Request{SizeBytes: source.SizeBytes, Checksum: source.Checksum}
@@ -52,7 +52,7 @@ func (f *fixture) verifyAndCopy(name string) {
 		Created:     time.Now(),
 	})
 	require.NoError(f, err)
-	prepare := func(context.Context, snapshotinfo.Verified) (*offsite.Mirror, mirror.Request, error) {
+	prepare := func(context.Context, snapshotinfo.Verified) (*mirroring.Mirror, mirror.Request, error) {
 		return target, request, nil
 	}
 	_, err = f.verifier.Copy(f.Context(), f.key.Namespace, source, "offsite", verifier.Task{}, prepare)

@@ -18,7 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -226,7 +226,7 @@ func (rs *retentionState) expired(index int) bool {
 	}
 
 	// The notice period starts only once no mirror waits for the log, because an edit of the mirror can end that wait.
-	if offsite.HoldUntil(base.backup).After(rs.now) {
+	if mirroring.HoldUntil(base.backup).After(rs.now) {
 		return false
 	}
 
@@ -246,7 +246,7 @@ func (rs *retentionState) expired(index int) bool {
 
 // expiryAwaitsMirror reports whether the base at an index is older than the anchor, but still waits for a mirror.
 func (rs *retentionState) expiryAwaitsMirror(index int) bool {
-	return rs.olderThanAnchor(index) && offsite.HoldUntil(rs.bases[index].backup).After(rs.now)
+	return rs.olderThanAnchor(index) && mirroring.HoldUntil(rs.bases[index].backup).After(rs.now)
 }
 
 // whyTrimmingPaused returns why no part of the log may be deleted although a Plan sets changeLog.retention, or "".

@@ -23,7 +23,7 @@ import (
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdserver"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/faults"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/faults/mortallog"
@@ -176,7 +176,7 @@ func TestTheOldLogWaitsForRestoresAndMirrorsAndNeedsASignedBase(t *testing.T) {
 	job.Spec.BackupRef.Name = "third"
 	require.NoError(t, f.Create(t.Context(), job))
 	second := f.backup("second")
-	offsite.SetRecords(second, []offsite.Record{{
+	mirroring.SetRecords(second, []mirroring.Record{{
 		Mirror: "m", State: mirrorv1alpha1.StatePending, HoldUntil: time.Now().Add(3 * day),
 	}}, func(string) bool { return true })
 	require.NoError(t, f.Update(t.Context(), second))
@@ -393,8 +393,8 @@ func TestARoutineListingDoesNotGrowWithTheLog(t *testing.T) {
 func TestABaseThatWaitsForAMirrorKeepsItsProtection(t *testing.T) {
 	f := threeBases(t, startEtcd(t))
 	first := f.backup("first")
-	pending := offsite.Record{Mirror: "m", State: mirrorv1alpha1.StatePending, HoldUntil: time.Now().Add(7 * day)}
-	offsite.SetRecords(first, []offsite.Record{pending}, func(string) bool { return true })
+	pending := mirroring.Record{Mirror: "m", State: mirrorv1alpha1.StatePending, HoldUntil: time.Now().Add(7 * day)}
+	mirroring.SetRecords(first, []mirroring.Record{pending}, func(string) bool { return true })
 	require.NoError(t, f.Update(t.Context(), first))
 	f.annotatePlan(logRetention, "7d")
 	f.after(3 * day)

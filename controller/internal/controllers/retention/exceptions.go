@@ -18,7 +18,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
@@ -211,7 +211,7 @@ func (rc *reconcileContext) mirrorExceptions(ctx context.Context) ([]string, err
 // describeMirrorWait returns the settings that decide which Backups wait for a mirror, and for how long. It returns ""
 // if the mirror does not select the namespace.
 func describeMirrorWait(m *mirrorv1alpha1.BackupMirror, namespace labels.Set) string {
-	selection, err := offsite.SelectionOf(m)
+	selection, err := mirroring.SelectionOf(m)
 	if err != nil {
 		return "invalid"
 	}

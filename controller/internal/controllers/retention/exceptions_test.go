@@ -17,7 +17,7 @@ import (
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 )
 
 func (s *fixture) patch(object client.Object, format string, args ...any) {
@@ -103,8 +103,8 @@ func TestEndingTheWaitForAMirrorIsAnnounced(t *testing.T) {
 			m := s.createMirror()
 			s.backups(2)
 			waiting := s.get("b1")
-			record := offsite.Record{Mirror: m.Name, State: mirrorv1alpha1.StatePending, HoldUntil: s.now.Add(7 * day)}
-			offsite.SetRecords(waiting, []offsite.Record{record}, func(string) bool { return true })
+			record := mirroring.Record{Mirror: m.Name, State: mirrorv1alpha1.StatePending, HoldUntil: s.now.Add(7 * day)}
+			mirroring.SetRecords(waiting, []mirroring.Record{record}, func(string) bool { return true })
 			require.NoError(t, s.Update(t.Context(), waiting))
 			require.Empty(t, s.enforce())
 

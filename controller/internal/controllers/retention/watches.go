@@ -16,7 +16,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 )
 
 // debounce merges changes that happen together into one reconcile.
@@ -76,7 +76,7 @@ func backupProtectionChanged(before, after client.Object) bool {
 	if expiry.RetainedByLog(before) != expiry.RetainedByLog(after) {
 		return true
 	}
-	return !offsite.HoldUntil(before).Equal(offsite.HoldUntil(after))
+	return !mirroring.HoldUntil(before).Equal(mirroring.HoldUntil(after))
 }
 
 // planEdited reports whether a Plan's spec or annotations have changed. An edit can affect the other Plans too, for

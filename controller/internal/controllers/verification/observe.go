@@ -14,7 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 )
 
@@ -226,7 +226,7 @@ func predatesVerification(backup metav1.Object) bool {
 
 // awaitsCopy reports whether a mirror selects a Backup, and has no copy of it yet.
 func awaitsCopy(b *backupsv1alpha1.Backup) bool {
-	return offsite.Waiting(b.Labels[mirrorv1alpha1.LabelMirror])
+	return mirroring.Waiting(b.Labels[mirrorv1alpha1.LabelMirror])
 }
 
 // awaitsRevision reports whether a Backup may become the base from which a change log is replayed, but lacks the

@@ -24,7 +24,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -194,7 +194,7 @@ func probeTargets(all []metav1.PartialObjectMetadata) []backupSummary {
 			continue
 		}
 		// A Backup that was imported from a mirror need not have an object in the primary store.
-		if offsite.OnlyInMirror(backup) {
+		if mirroring.OnlyInMirror(backup) {
 			continue
 		}
 		targets = append(targets, summary)

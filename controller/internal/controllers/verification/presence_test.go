@@ -19,7 +19,7 @@ import (
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 )
 
@@ -162,14 +162,14 @@ func (f *fakeBucket) recordCopy(name string, mirrorExists bool) {
 	f.t.Helper()
 	b := f.backups[name]
 	f.read(b)
-	record := offsite.Record{Mirror: "offsite", State: mirrorv1alpha1.StateCopied}
+	record := mirroring.Record{Mirror: "offsite", State: mirrorv1alpha1.StateCopied}
 	record.Stored.Name = mirror.Name{
 		Namespace: f.namespace, Application: "etcd", Lineage: "0b7a1f0e-0000-4000-8000-000000000000",
 		Time: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), ID: "0123456789abcdef",
 	}
-	offsite.SetRecords(b, []offsite.Record{record}, func(string) bool { return mirrorExists })
+	mirroring.SetRecords(b, []mirroring.Record{record}, func(string) bool { return mirrorExists })
 	require.NoError(f.t, f.r.Update(f.t.Context(), b))
-	require.Len(f.t, offsite.CopiesOf(b), 1)
+	require.Len(f.t, mirroring.CopiesOf(b), 1)
 }
 
 func TestBackupsWithACopyStayUsableWhenTheBucketIsEmptied(t *testing.T) {

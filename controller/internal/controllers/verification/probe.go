@@ -15,7 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -152,7 +152,7 @@ func (r *Reconciler) freshObjects(ctx context.Context, namespace string, source 
 // hasCopy reports whether a restore can read a Backup from a mirror. The label is absent once all mirrors of the Backup
 // have been deleted.
 func hasCopy(b *backupsv1alpha1.Backup) bool {
-	return b.Labels[mirrorv1alpha1.LabelMirror] != "" && len(offsite.CopiesOf(b)) > 0
+	return b.Labels[mirrorv1alpha1.LabelMirror] != "" && len(mirroring.CopiesOf(b)) > 0
 }
 
 // observeProbed observes a Backup whose probe has found something new.

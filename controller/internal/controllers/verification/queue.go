@@ -11,7 +11,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
@@ -56,7 +56,7 @@ func summarize(backup *metav1.PartialObjectMetadata) (summary backupSummary, tra
 		return summary, false
 	}
 	// A Backup that was imported from a mirror need not have an object in the primary store.
-	return summary, !offsite.OnlyInMirror(backup)
+	return summary, !mirroring.OnlyInMirror(backup)
 }
 
 // unverified reports whether the object of the Backup was found, but its snapshot has not been read.

@@ -31,7 +31,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
@@ -171,5 +171,5 @@ func awaitsFirstCheck(backup client.Object) bool {
 
 func awaitsProbe(backup client.Object) bool {
 	// A Backup that was imported from a mirror need not have an object in the primary store.
-	return backup.GetAnnotations()[backupsv1alpha1.AnnotationProbe] != "" && !offsite.OnlyInMirror(backup)
+	return backup.GetAnnotations()[backupsv1alpha1.AnnotationProbe] != "" && !mirroring.OnlyInMirror(backup)
 }

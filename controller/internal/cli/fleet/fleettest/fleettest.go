@@ -21,7 +21,7 @@ import (
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 )
@@ -140,7 +140,7 @@ func (t *Tenant) Mirror(ready metav1.ConditionStatus, state string) {
 	t.Others = append(t.Others, backupMirror)
 
 	t.Backup.CreationTimestamp = t.Backup.Spec.TakenAt
-	record := offsite.Record{Mirror: backupMirror.Name, State: state, Since: t.Backup.Spec.TakenAt.Time}
+	record := mirroring.Record{Mirror: backupMirror.Name, State: state, Since: t.Backup.Spec.TakenAt.Time}
 	if state == mirrorv1alpha1.StateCopied {
 		record.Stored.Name = mirror.Name{
 			Namespace:   t.Backup.Namespace,
@@ -151,7 +151,7 @@ func (t *Tenant) Mirror(ready metav1.ConditionStatus, state string) {
 		}
 	}
 	mirrorExists := func(string) bool { return true }
-	offsite.SetRecords(t.Backup, []offsite.Record{record}, mirrorExists)
+	mirroring.SetRecords(t.Backup, []mirroring.Record{record}, mirrorExists)
 }
 
 // ReadOnlyMirror adds a read-only BackupMirror that has a copy of the tenant's Backup.
@@ -167,7 +167,7 @@ func (t *Tenant) BackUpWithoutCopy() {
 	backup := t.Backup.DeepCopy()
 	backup.Name = "without-copy"
 	backup.Spec.TakenAt.Time = Now.Add(-time.Hour)
-	offsite.SetRecords(backup, nil, nil)
+	mirroring.SetRecords(backup, nil, nil)
 	t.Others = append(t.Others, backup)
 }
 

@@ -16,7 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
@@ -101,7 +101,7 @@ func keptFileName(backup *backupsv1alpha1.Backup) string {
 
 // withMirrorAdvice extends the error of a download with the location of a copy, if a mirror has one.
 func withMirrorAdvice(err error, backup *backupsv1alpha1.Backup) error {
-	copies := offsite.CopiesOf(backup)
+	copies := mirroring.CopiesOf(backup)
 	if len(copies) == 0 {
 		return err
 	}

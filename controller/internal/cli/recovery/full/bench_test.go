@@ -17,7 +17,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 )
 
 // fakeListingServer answers S3's listings, with and without versions.
@@ -89,6 +89,6 @@ func withMirrorAt(endpoint string) *Steps {
 	s := withFakeCluster(func() error { return nil })
 	s.Mirror = "offsite"
 	s.AllNamespaces = true
-	s.Inventory = &importer.Inventory{Mirror: &importer.Mirror{Mirror: &offsite.Mirror{Bucket: bucket}}}
+	s.Inventory = &importer.Inventory{Mirror: &importer.Mirror{Mirror: &mirroring.Mirror{Bucket: bucket}}}
 	return s
 }

@@ -9,7 +9,7 @@ import (
 	"k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/execution"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/report"
@@ -22,7 +22,7 @@ type Steps struct {
 	printer report.Printer
 
 	mirrorReadOnly  bool
-	mirrorSelection offsite.Selection
+	mirrorSelection mirroring.Selection
 	mirrorAtStart   mirrorContent
 	// mirrorErr is why the mirror was not made writable.
 	mirrorErr error

@@ -14,7 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/execution"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/report"
@@ -51,7 +51,7 @@ func (s *Steps) ObserveMirror(ctx context.Context) error {
 
 	// A read-only mirror selects nothing.
 	mirror.Spec.ReadOnly = false
-	selected, err := offsite.SelectionOf(mirror)
+	selected, err := mirroring.SelectionOf(mirror)
 	if err != nil {
 		return err
 	}

@@ -5,7 +5,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/offsite"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 )
 
 // SourceOf returns the S3 object of a Backup, with its copies on mirrors. A terminal error says why the object must not
@@ -24,7 +24,7 @@ const maxCopies = 8
 
 // copiesOf returns the copies that can stand in for a Backup's primary object.
 func copiesOf(backup *backupsv1alpha1.Backup) []location.Copy {
-	recorded := offsite.CopiesOf(backup)
+	recorded := mirroring.CopiesOf(backup)
 	if len(recorded) > maxCopies {
 		recorded = recorded[:maxCopies]
 	}

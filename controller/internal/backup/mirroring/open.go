@@ -1,9 +1,9 @@
-// Package offsite connects BackupMirrors and Backups. It validates a BackupMirror and opens its store, and it reads and
+// Package mirroring connects BackupMirrors and Backups. It validates a BackupMirror and opens its store, and it reads and
 // writes what a Backup records about its copies. The format of the copies is in backupstrategy/mirror.
 //
 // The primary store is the bucket of a BackupClass, to which snapshots are uploaded first. A mirror is a second bucket,
 // with encrypted copies of them.
-package offsite
+package mirroring
 
 import (
 	"bytes"

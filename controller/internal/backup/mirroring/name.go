@@ -1,4 +1,4 @@
-package offsite
+package mirroring
 
 import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"

@@ -1,4 +1,4 @@
-package offsite
+package mirroring
 
 import (
 	"context"
