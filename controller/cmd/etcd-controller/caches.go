@@ -23,8 +23,8 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/jobcache"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 )
@@ -42,7 +42,7 @@ func cacheSelectors(namespace string) map[client.Object]cache.ByObject {
 	}
 	selectors[&corev1.ConfigMap{}] = cache.ByObject{
 		Namespaces: map[string]cache.Config{namespace: {}},
-		Label:      labels.SelectorFromSet(labels.Set{logstate.Label: "true"}),
+		Label:      labels.SelectorFromSet(labels.Set{changelogstate.Label: "true"}),
 	}
 	return selectors
 }

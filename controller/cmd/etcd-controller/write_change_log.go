@@ -19,7 +19,7 @@ import (
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logwriter"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/storeca"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/version"
@@ -125,7 +125,7 @@ func (o *writerOptions) newManager(config *rest.Config) (ctrl.Manager, error) {
 		BaseContext:             func() context.Context { return ctrl.LoggerInto(context.Background(), ctrl.Log) },
 		Cache: cache.Options{
 			DefaultNamespaces:        map[string]cache.Config{o.writer.Namespace: {}},
-			DefaultLabelSelector:     labels.SelectorFromSet(labels.Set{logstate.Label: "true"}),
+			DefaultLabelSelector:     labels.SelectorFromSet(labels.Set{changelogstate.Label: "true"}),
 			DefaultTransform:         cache.TransformStripManagedFields(),
 			DefaultWatchErrorHandler: watches.failed,
 		},

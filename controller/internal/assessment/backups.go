@@ -18,10 +18,10 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/inventory"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 )
 
@@ -56,7 +56,7 @@ type backupSummary struct {
 	unselectedSince time.Time
 
 	// These fields are set only while the Backups are listed.
-	bases   []logstate.Base
+	bases   []changelogstate.Base
 	backlog mirroring.Backlog
 	// unselected has the times of the usable Backups that no mirror has selected.
 	unselected []time.Time
@@ -208,8 +208,8 @@ func (s *backupSummary) add(backup *backupsv1alpha1.Backup, cluster *unstructure
 }
 
 // offeredBase returns the base that a Backup is, and whether users may see the period that can be restored from it.
-func offeredBase(backup *backupsv1alpha1.Backup) (logstate.Base, bool) {
-	base, offered := logstate.OfferedBase(backup)
+func offeredBase(backup *backupsv1alpha1.Backup) (changelogstate.Base, bool) {
+	base, offered := changelogstate.OfferedBase(backup)
 	return base, offered && !deletionmark.IsMisplaced(backup)
 }
 
@@ -273,7 +273,7 @@ func (s *backupSummary) conclude() {
 	}
 	if len(s.bases) > 0 {
 		s.windows = windowsOf(s.bases)
-		newestBase := slices.MaxFunc(s.bases, logstate.CompareBases)
+		newestBase := slices.MaxFunc(s.bases, changelogstate.CompareBases)
 		s.controllerNamespace = newestBase.Controller
 	}
 

@@ -8,7 +8,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 )
 
 // logStartGracePeriod is how long a change log may wait for its first base, or for a new base after a gap.
@@ -50,12 +50,12 @@ func (e *Etcd) addChangeLogOf(plan *backupsv1alpha1.Plan) {
 //
 // The API stores whole seconds, so each start is rounded up to the first second that can be restored. A closed window
 // that contains no such second is left out.
-func windowsOf(bases []logstate.Base) []protectionv1alpha1.Window {
+func windowsOf(bases []changelogstate.Base) []protectionv1alpha1.Window {
 	// Backups do not say how far the open log is stored. AddHead adds that time later.
 	var unknownHead time.Time
 
 	var windows []protectionv1alpha1.Window
-	for _, exact := range logstate.Windows(bases, unknownHead) {
+	for _, exact := range changelogstate.Windows(bases, unknownHead) {
 		window := protectionv1alpha1.Window{
 			Start: metav1.NewTime(roundUpToSecond(exact.Start)),
 			End:   metav1.NewTime(exact.End),
@@ -102,7 +102,7 @@ func (e *Etcd) concludeChangeLog() {
 		return
 	}
 	for _, window := range log.Windows {
-		if window.Cause == logstate.CauseLagging {
+		if window.Cause == changelogstate.CauseLagging {
 			log.Through = window.End
 			break
 		}

@@ -9,8 +9,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 )
 
@@ -24,7 +24,7 @@ const severalLineages = " It has Backups of several lineages, and the newest may
 
 // newestState is the newest good state of one lineage.
 type newestState struct {
-	state logstate.StoredState
+	state changelogstate.StoredState
 	found bool
 	// snapshot is the newest Backup without a flaw, or nil.
 	snapshot *protectionv1alpha1.Backup
@@ -34,7 +34,7 @@ type newestState struct {
 	controlPlaneUIDs []string
 
 	// bases is set only while the Backups are listed.
-	bases []logstate.Snapshot
+	bases []changelogstate.Snapshot
 }
 
 // add includes a Backup of a lineage.
@@ -47,8 +47,8 @@ func (all newestStates) add(backup *backupsv1alpha1.Backup, lineage string) {
 	}
 	n := all[lineage]
 
-	if _, offered := logstate.OfferedBase(backup); offered {
-		base, _ := logstate.SnapshotOf(backup)
+	if _, offered := changelogstate.OfferedBase(backup); offered {
+		base, _ := changelogstate.SnapshotOf(backup)
 		n.bases = append(n.bases, base)
 	}
 
@@ -67,7 +67,7 @@ func (all newestStates) conclude() {
 		if n.snapshot != nil {
 			states = append(states, goodstate.State{Name: n.snapshot.Name, Time: n.snapshot.TakenAt.Time})
 		}
-		n.state, n.found = logstate.NewestState(states, n.bases)
+		n.state, n.found = changelogstate.NewestState(states, n.bases)
 		for _, base := range n.bases {
 			if n.state.Base != nil && base.Backup == n.state.Backup {
 				n.controlPlaneUIDs = slices.Collect(maps.Values(base.State.ControlPlanes))
@@ -92,7 +92,7 @@ func (e *Etcd) adviseRestore(p *problem, n *newestState) {
 	case target.Revision > 0:
 		p.Command = append(p.Command, "--to-revision", strconv.FormatInt(target.Revision, 10))
 		p.Message += " The log cannot be used after that revision, so later writes are left out."
-		if n.state.Base.Cause == logstate.CauseSegmentsMissing {
+		if n.state.Base.Cause == changelogstate.CauseSegmentsMissing {
 			p.Message += " If a mirror has the missing segments, use --to latest instead."
 		}
 	case n.imported:

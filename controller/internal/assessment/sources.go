@@ -11,8 +11,8 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 )
 
 // placement identifies the data of one control plane in one etcd.
@@ -86,7 +86,7 @@ type Sources struct {
 	missingFromNewest bool
 
 	// bases is set only while the Backups are listed.
-	bases []logstate.Base
+	bases []changelogstate.Base
 }
 
 // sourceState describes one source. One is kept for each Backup and control plane, so the struct must stay small.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 )
 
 func TestBasesAfterGapsDisplaceNoScheduledBackup(t *testing.T) {
@@ -50,8 +50,8 @@ func TestBaseNamesAreRunsOfThePlanAndDiffer(t *testing.T) {
 
 func TestTheBasesThatTheLogsRetentionNeedsAreKept(t *testing.T) {
 	backups := threeNights()
-	backups[2].Annotations = map[string]string{backupsv1alpha1.AnnotationChangeLog: logstate.Base{LogID: "l", Retained: true}.Annotation()}
-	backups[1].Annotations = map[string]string{backupsv1alpha1.AnnotationChangeLog: logstate.Base{LogID: "l"}.Annotation()}
+	backups[2].Annotations = map[string]string{backupsv1alpha1.AnnotationChangeLog: changelogstate.Base{LogID: "l", Retained: true}.Annotation()}
+	backups[1].Annotations = map[string]string{backupsv1alpha1.AnnotationChangeLog: changelogstate.Base{LogID: "l"}.Annotation()}
 	verdicts := func() map[string]Verdict {
 		var candidates []Candidate
 		for i := range backups {

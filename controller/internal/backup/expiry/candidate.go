@@ -10,8 +10,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 )
 
@@ -93,7 +93,7 @@ func (s Scope) CandidateOf(
 	}
 	candidate.NeededByLog = NeededByLog(backup)
 	candidate.MayBeImportedBase = backupsv1alpha1.IsImported(backup) && s.ofRunningCluster(backup)
-	if base, isBase := logstate.BaseOf(backup); isBase {
+	if base, isBase := changelogstate.BaseOf(backup); isBase {
 		candidate.LogID = base.LogID
 	}
 
@@ -159,7 +159,7 @@ func timeFailed(backup *backupsv1alpha1.Backup) time.Time {
 
 // RetainedByLog reports whether changeLog.retention needs a Backup as a base.
 func RetainedByLog(backup metav1.Object) bool {
-	base, _ := logstate.BaseOf(backup)
+	base, _ := changelogstate.BaseOf(backup)
 	return base.Retained
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logwriter/capture"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/backoff"
 )
@@ -82,7 +82,7 @@ func newMerger(
 func nextMergeTick(logID string) time.Time { return capture.NextTick(logID, mergeInterval, time.Now()) }
 
 // Schedule implements capture.Merger.
-func (m *merger) Schedule(store capture.Store, log logstate.Log) {
+func (m *merger) Schedule(store capture.Store, log changelogstate.Log) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 

@@ -18,7 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog/changelogtest"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logwriter/capture"
 )
 
@@ -131,7 +131,7 @@ func newTenantLog(t testing.TB, endpoint string, delay time.Duration, segments, 
 }
 
 func (l *tenantLog) schedule(m *merger, mergeFrom int64) {
-	log := logstate.Log{Head: l.Head, MergeFrom: mergeFrom}
+	log := changelogstate.Log{Head: l.Head, MergeFrom: mergeFrom}
 	log.Destination.Endpoint = l.endpoint
 	m.Schedule(capture.Store{Directory: changelog.In(l.bucket, ""), Signer: l.Signer}, log)
 }

@@ -15,7 +15,7 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 )
 
 // supervisor runs the captures of one shard. An etcd gets one capture if it has an assignment or an open log. The
@@ -33,7 +33,7 @@ type supervisor struct {
 
 // runningCapture is the supervisor's handle on the goroutine of one capture.
 type runningCapture struct {
-	assignment *logstate.Assignment
+	assignment *changelogstate.Assignment
 	cancel     context.CancelFunc
 	// stopping means that the capture has been cancelled. The channel done is closed when the capture has returned.
 	stopping bool
@@ -65,11 +65,11 @@ func (s *supervisor) onStateChanged(ctx context.Context, object any) {
 	if !ok {
 		return
 	}
-	if shardOf(logstate.ApplicationOf(configMap), s.shards) != s.shard {
+	if shardOf(changelogstate.ApplicationOf(configMap), s.shards) != s.shard {
 		return
 	}
 
-	state, err := logstate.Decode(configMap)
+	state, err := changelogstate.Decode(configMap)
 	if err != nil {
 		logr.FromContextOrDiscard(ctx).Error(err, "cannot read the state of a change log")
 		return
@@ -87,18 +87,18 @@ func (s *supervisor) onStateDeleted(ctx context.Context, object any) {
 	}
 
 	// A copy of a state names the same etcd, but has another name. Its deletion must not stop the capture.
-	name := logstate.ApplicationOf(configMap)
-	if configMap.Name != logstate.Name(name.Namespace, name.Name) {
+	name := changelogstate.ApplicationOf(configMap)
+	if configMap.Name != changelogstate.Name(name.Namespace, name.Name) {
 		return
 	}
 	// A state with neither an assignment nor an open log stops the capture.
-	emptyState := logstate.State{Namespace: name.Namespace, Application: name.Name}
+	emptyState := changelogstate.State{Namespace: name.Namespace, Application: name.Name}
 	s.applyState(ctx, emptyState)
 }
 
 // applyState starts, replaces or stops the capture of an etcd, so that it matches the state. A capture that already
 // matches gets the state's flush request. applyState never blocks.
-func (s *supervisor) applyState(ctx context.Context, state logstate.State) {
+func (s *supervisor) applyState(ctx context.Context, state changelogstate.State) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -126,7 +126,7 @@ func (s *supervisor) applyState(ctx context.Context, state logstate.State) {
 // startCapture starts the goroutine of a capture. If there is a previous capture, the goroutine first waits until that
 // capture has flushed to the previous destination. The supervisor's lock must be held.
 func (s *supervisor) startCapture(
-	ctx context.Context, name client.ObjectKey, state logstate.State, previous *runningCapture,
+	ctx context.Context, name client.ObjectKey, state changelogstate.State, previous *runningCapture,
 ) {
 	log := logr.FromContextOrDiscard(ctx).WithValues("namespace", name.Namespace, "etcd", name.Name)
 	ctx, cancel := context.WithCancel(logr.NewContext(ctx, log))

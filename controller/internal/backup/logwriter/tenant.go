@@ -14,9 +14,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logwriter/capture"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/watch"
@@ -103,22 +103,22 @@ type tenant struct {
 }
 
 // Load implements capture.Heads.
-func (t *tenant) Load(ctx context.Context) (logstate.State, error) {
-	var state logstate.State
+func (t *tenant) Load(ctx context.Context) (changelogstate.State, error) {
+	var state changelogstate.State
 	err := t.withReadSlot(ctx, func(ctx context.Context) (err error) {
-		state, _, err = logstate.Get(ctx, t.Client, t.Namespace, t.name.Namespace, t.name.Name)
+		state, _, err = changelogstate.Get(ctx, t.Client, t.Namespace, t.name.Namespace, t.name.Name)
 		return err
 	})
 	return state, err
 }
 
 // SetLogs implements capture.Heads.
-func (t *tenant) SetLogs(ctx context.Context, from logstate.State, logs logstate.Logs) (logstate.State, error) {
-	return logstate.SetLogs(ctx, t.Client, t.Client, from, logs)
+func (t *tenant) SetLogs(ctx context.Context, from changelogstate.State, logs changelogstate.Logs) (changelogstate.State, error) {
+	return changelogstate.SetLogs(ctx, t.Client, t.Client, from, logs)
 }
 
 // Members implements capture.Access.
-func (t *tenant) Members(ctx context.Context, assignment logstate.Assignment) ([]capture.Dial, error) {
+func (t *tenant) Members(ctx context.Context, assignment changelogstate.Assignment) ([]capture.Dial, error) {
 	var dials []capture.Dial
 	err := t.withReadSlot(ctx, func(ctx context.Context) (err error) {
 		dials, err = t.readMembers(ctx, assignment)
@@ -129,7 +129,7 @@ func (t *tenant) Members(ctx context.Context, assignment logstate.Assignment) ([
 
 // readMembers returns a Dial for each member of the assigned cluster. It uses the members' own host names, which
 // resolve even while an alarm keeps all Pods unready.
-func (t *tenant) readMembers(ctx context.Context, assignment logstate.Assignment) ([]capture.Dial, error) {
+func (t *tenant) readMembers(ctx context.Context, assignment changelogstate.Assignment) ([]capture.Dial, error) {
 	cluster := etcdv1alpha2.WholeCluster()
 	if err := t.Client.Get(ctx, t.name, cluster); err != nil {
 		return nil, fmt.Errorf("read the EtcdCluster: %w", err)
@@ -163,7 +163,7 @@ func (t *tenant) readMembers(ctx context.Context, assignment logstate.Assignment
 }
 
 // Store implements capture.Access. It reads the tenant's S3 credentials, and the controller's key that signs segments.
-func (t *tenant) Store(ctx context.Context, assignment logstate.Assignment) (capture.Store, error) {
+func (t *tenant) Store(ctx context.Context, assignment changelogstate.Assignment) (capture.Store, error) {
 	destination := assignment.Destination
 
 	secret := &corev1.Secret{}
@@ -173,7 +173,7 @@ func (t *tenant) Store(ctx context.Context, assignment logstate.Assignment) (cap
 		if err := t.Client.Get(ctx, secretName, secret); err != nil {
 			return fmt.Errorf("read Secret %q with the S3 credentials: %w", secretName.Name, err)
 		}
-		signer, err = logstate.Signer(ctx, t.Client, t.Namespace)
+		signer, err = changelogstate.Signer(ctx, t.Client, t.Namespace)
 		return err
 	})
 	if err != nil {

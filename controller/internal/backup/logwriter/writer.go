@@ -1,7 +1,7 @@
 // Package logwriter is the process that writes change logs. It runs one capture for each etcd that the controller has
 // assigned to it, and merges the small segments that the captures store.
 //
-// The controller and the writer share one ConfigMap for each etcd, which is called the state (see package logstate).
+// The controller and the writer share one ConfigMap for each etcd, which is called the state (see package changelogstate).
 // The controller writes an assignment into it. The assignment says what to record and where. The writer adds a head for
 // each log. The head says how far the log has been written.
 package logwriter
@@ -20,7 +20,7 @@ import (
 	ctrlmetrics "sigs.k8s.io/controller-runtime/pkg/metrics"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logwriter/capture"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 )
@@ -33,7 +33,7 @@ const logDelay = time.Minute
 type Writer struct {
 	// Client is uncached.
 	Client client.Client
-	// States watches only the ConfigMaps of package logstate.
+	// States watches only the ConfigMaps of package changelogstate.
 	States cache.Informers
 	// Namespace is the controller's namespace.
 	Namespace string
@@ -96,5 +96,5 @@ func (w *Writer) Start(ctx context.Context) error {
 }
 
 func (w *Writer) trustedKeys(ctx context.Context) (changelog.Keys, error) {
-	return logstate.TrustedKeys(ctx, w.Client, w.Namespace)
+	return changelogstate.TrustedKeys(ctx, w.Client, w.Namespace)
 }

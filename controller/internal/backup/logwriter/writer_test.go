@@ -15,12 +15,12 @@ import (
 	toolscache "k8s.io/client-go/tools/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 )
 
 func stateOf(namespace, assignment, logs string) *corev1.ConfigMap {
 	return &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Name: logstate.Name(namespace, "etcd")},
+		ObjectMeta: metav1.ObjectMeta{Name: changelogstate.Name(namespace, "etcd")},
 		Data:       map[string]string{"namespace": namespace, "application": "etcd", "assignment": assignment, "logs": logs},
 	}
 }

@@ -9,14 +9,14 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 )
 
 // SigningKeys returns the public keys that may have signed a change log in the mirror. These are the keys that the
 // cluster trusts, and the keys stored in the mirror. If tenants can write the mirror's bucket, they could add a key of
 // their own, so only the cluster's keys are returned then.
 func (m *Mirror) SigningKeys(ctx context.Context) (changelog.Keys, error) {
-	trusted, err := logstate.TrustedKeys(ctx, m.opener.Reader, m.opener.Namespace)
+	trusted, err := changelogstate.TrustedKeys(ctx, m.opener.Reader, m.opener.Namespace)
 	if err != nil {
 		return nil, err
 	}

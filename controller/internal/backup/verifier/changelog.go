@@ -10,8 +10,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
 
@@ -245,7 +245,7 @@ func (v *Verifier) withPrimaryLog(
 	if err != nil {
 		return err
 	}
-	keys, err := logstate.TrustedKeys(ctx, v.Reader, v.Namespace)
+	keys, err := changelogstate.TrustedKeys(ctx, v.Reader, v.Namespace)
 	if err != nil {
 		return err
 	}

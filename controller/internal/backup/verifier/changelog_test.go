@@ -22,8 +22,8 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 	envs3 "github.com/cozy-etcd/cozy-etcd/tests/env/s3"
@@ -51,7 +51,7 @@ func verifierWithMirror(t *testing.T, key *age.X25519Identity) (*Verifier, locat
 	}
 	c := fake.NewClientBuilder().WithScheme(api.NewScheme()).
 		WithObjects(m, secret("system", "offsite-identity"), secret("tenant", "keys")).Build()
-	require.NoError(t, logstate.Trust(t.Context(), c, c, "system", changelogtest.Signer().PublicPEM()))
+	require.NoError(t, changelogstate.Trust(t.Context(), c, c, "system", changelogtest.Signer().PublicPEM()))
 	source := location.Source{S3Object: backupstrategy.S3Object{
 		Endpoint: server.Endpoint, Bucket: server.Bucket, Key: "p/x.db", ForcePathStyle: true, CredentialsSecretName: "keys",
 		Checksum: "sha256:" + strings.Repeat("5a", 32),

@@ -10,10 +10,10 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -162,7 +162,7 @@ func verificationOf(b *backupsv1alpha1.Backup) string {
 // changeLogBaseOf describes a Backup that is a usable base. It returns nil for any other Backup, including a base that
 // has expired or is misplaced, or whose signing key is no longer trusted.
 func changeLogBaseOf(b *backupsv1alpha1.Backup) *changeLogBase {
-	base, isBase := logstate.BaseOf(b)
+	base, isBase := changelogstate.BaseOf(b)
 	if !isBase || b.Status.Phase == "" {
 		return nil
 	}

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -95,7 +95,7 @@ func (i item) changeLogCell() any {
 	switch {
 	case i.Base == nil:
 		return "-"
-	case i.Base.Audit == logstate.AuditMismatch:
+	case i.Base.Audit == changelogstate.AuditMismatch:
 		return terminal.Red("base, log failed its audit")
 	case i.Base.End.IsZero():
 		return "base"

@@ -19,9 +19,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
@@ -92,10 +92,10 @@ func (s *Set) Backup(name string) *backupsv1alpha1.Backup {
 
 // Recorded returns the usable bases that are known without the store. The controller records each base in an annotation
 // of its Backup.
-func (s *Set) Recorded() []logstate.Base {
-	var recorded []logstate.Base
+func (s *Set) Recorded() []changelogstate.Base {
+	var recorded []changelogstate.Base
 	for _, b := range s.Backups {
-		if base, ok := logstate.UsableBase(b); ok {
+		if base, ok := changelogstate.UsableBase(b); ok {
 			recorded = append(recorded, base)
 		}
 	}
@@ -107,7 +107,7 @@ func (s *Set) Recorded() []logstate.Base {
 func (s *Set) Imported() []*backupsv1alpha1.Backup {
 	var imported []*backupsv1alpha1.Backup
 	for _, b := range s.Backups {
-		if snapshot, ok := logstate.SnapshotOf(b); ok && snapshot.Unconfirmed {
+		if snapshot, ok := changelogstate.SnapshotOf(b); ok && snapshot.Unconfirmed {
 			imported = append(imported, b)
 		}
 	}
@@ -116,7 +116,7 @@ func (s *Set) Imported() []*backupsv1alpha1.Backup {
 
 // mayBeBase reports whether a Backup is a usable base, or is an imported Backup that may be one.
 func mayBeBase(b *backupsv1alpha1.Backup) bool {
-	_, ok := logstate.SnapshotOf(b)
+	_, ok := changelogstate.SnapshotOf(b)
 	return ok
 }
 
@@ -131,9 +131,9 @@ func (s *Set) Lineage(b *backupsv1alpha1.Backup) (id string, earlier bool) {
 // is newer than the end of the log. Those errors offer the user another command. suggest builds it: it returns the
 // user's command with the given Backup as the base.
 func (s *Set) Choose(target changelog.Target, suggest func(backup string) string) (*backupsv1alpha1.Backup, error) {
-	var snapshots []logstate.Snapshot
+	var snapshots []changelogstate.Snapshot
 	for _, b := range s.Backups {
-		if snapshot, ok := logstate.SnapshotOf(b); ok {
+		if snapshot, ok := changelogstate.SnapshotOf(b); ok {
 			snapshots = append(snapshots, snapshot)
 		}
 	}
@@ -143,7 +143,7 @@ func (s *Set) Choose(target changelog.Target, suggest func(backup string) string
 
 	// All lineages count, because a user may want the data from before the etcd was recreated. TryUnconfirmed also
 	// admits imported Backups, which may turn out not to be bases.
-	chosen, err := logstate.ChooseBase(snapshots, target, logstate.Rules{TryUnconfirmed: true})
+	chosen, err := changelogstate.ChooseBase(snapshots, target, changelogstate.Rules{TryUnconfirmed: true})
 	if err != nil {
 		return nil, command.Errorf(command.ExitNotFound, "%w", err)
 	}
@@ -254,8 +254,8 @@ func (s *Set) checkNewest(base *backupsv1alpha1.Backup, suggest func(backup stri
 	}
 	// A flawed Backup, such as a safety snapshot, does not count as the newest.
 	newest := goodstate.Choose(states).Newest
-	recorded, _ := logstate.BaseOf(base)
-	if !logstate.EndsBefore(recorded.End, base.Name, newest) {
+	recorded, _ := changelogstate.BaseOf(base)
+	if !changelogstate.EndsBefore(recorded.End, base.Name, newest) {
 		return nil
 	}
 	return command.Errorf(command.ExitNotFound, "the change log ends at %s (%s), but Backup %s of %s is newer. "+

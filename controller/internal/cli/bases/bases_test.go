@@ -14,8 +14,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
@@ -43,7 +43,7 @@ type hours struct{ from, to int }
 
 func base(name, lineage string, log hours) *backupsv1alpha1.Backup {
 	b := plain(name, lineage, log.from)
-	r := logstate.Base{LogID: lineage + at(log.to).String(), Revision: int64(10 * log.from), Start: at(log.from)}
+	r := changelogstate.Base{LogID: lineage + at(log.to).String(), Revision: int64(10 * log.from), Start: at(log.from)}
 	if log.to > 0 {
 		r.End = at(log.to)
 		r.EndRevision = int64(10 * log.to)

@@ -9,7 +9,7 @@ import (
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -73,13 +73,13 @@ func (c *checker) checkWriter(ctx context.Context, r *result) (shards int, err e
 			upgradeChart)
 	}
 
-	keys, err := logstate.TrustedKeys(ctx, c, controller.Namespace)
+	keys, err := changelogstate.TrustedKeys(ctx, c, controller.Namespace)
 	if err != nil {
 		return 0, err
 	}
 	if len(keys) == 0 {
 		r.failf("ConfigMap %s/%s has no public key, so no change log can be verified. "+
-			"The controller adds it; see its log.", controller.Namespace, logstate.KeysConfigMap)
+			"The controller adds it; see its log.", controller.Namespace, changelogstate.KeysConfigMap)
 	}
 	return shards, nil
 }

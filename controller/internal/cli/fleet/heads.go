@@ -11,7 +11,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 )
 
@@ -23,7 +23,7 @@ func (s Source) readHeads(ctx context.Context, etcds []*assessment.Etcd) error {
 	etcdByConfigMap := map[client.ObjectKey]*assessment.Etcd{}
 	for _, e := range etcds {
 		if e.ChangeLog.Enabled() && len(e.ChangeLog.Windows) > 0 {
-			key := client.ObjectKey{Namespace: e.ControllerNamespace, Name: logstate.Name(e.Namespace, e.Name)}
+			key := client.ObjectKey{Namespace: e.ControllerNamespace, Name: changelogstate.Name(e.Namespace, e.Name)}
 			etcdByConfigMap[key] = e
 		}
 	}
@@ -47,7 +47,7 @@ func (s Source) visitLogConfigMaps(ctx context.Context, keys []client.ObjectKey,
 		return nil
 	}
 	if len(keys) > 1 {
-		return command.Each(ctx, s.Reader, &corev1.ConfigMapList{}, visit, client.HasLabels{logstate.Label})
+		return command.Each(ctx, s.Reader, &corev1.ConfigMapList{}, visit, client.HasLabels{changelogstate.Label})
 	}
 
 	// The controller's namespace may be unknown, or invalid because it comes from a Backup's annotation.
@@ -64,7 +64,7 @@ func (s Source) visitLogConfigMaps(ctx context.Context, keys []client.ObjectKey,
 
 // addHead adds the head from the ConfigMap of an etcd's change log. It ignores a ConfigMap that cannot be decoded.
 func (s Source) addHead(e *assessment.Etcd, configMap *corev1.ConfigMap) {
-	state, err := logstate.Decode(configMap)
+	state, err := changelogstate.Decode(configMap)
 	if err != nil {
 		return
 	}
@@ -73,6 +73,6 @@ func (s Source) addHead(e *assessment.Etcd, configMap *corev1.ConfigMap) {
 	}
 
 	through := state.Logs.Open.Head.Through
-	lagging := s.Now.Sub(through) > logstate.MaxLag(state.Assignment.FlushInterval.Duration)
+	lagging := s.Now.Sub(through) > changelogstate.MaxLag(state.Assignment.FlushInterval.Duration)
 	e.AddHead(through, lagging)
 }

@@ -9,7 +9,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet/fleettest"
 )
 
@@ -26,14 +26,14 @@ func adviceFor(t *testing.T, a tenant) string {
 
 func TestAdviceToRestoreALostEtcdNamesItsNewestState(t *testing.T) {
 	const lostLineage = "0b7a1f0e-lost"
-	addBase := func(a tenant, base logstate.Base) {
+	addBase := func(a tenant, base changelogstate.Base) {
 		backup := addBackup(a, "base", lostLineage, 10*time.Hour)
 		base.LogID = "log"
 		base.Start = backup.Spec.TakenAt.Time
 		backup.Annotations = map[string]string{backupsv1alpha1.AnnotationChangeLog: base.Annotation()}
 	}
-	endedAgo := func(age time.Duration, cause string) logstate.Base {
-		return logstate.Base{End: timeAgo(age).Time, EndRevision: 70, Cause: cause}
+	endedAgo := func(age time.Duration, cause string) changelogstate.Base {
+		return changelogstate.Base{End: timeAgo(age).Time, EndRevision: 70, Cause: cause}
 	}
 
 	losses := map[string]func(tenant){
@@ -55,30 +55,30 @@ func TestAdviceToRestoreALostEtcdNamesItsNewestState(t *testing.T) {
 			want:  "restore last --method Replace -n a",
 		},
 		"an open log": {
-			store: func(a tenant) { addBase(a, logstate.Base{}) },
+			store: func(a tenant) { addBase(a, changelogstate.Base{}) },
 			want:  "restore base --to latest --method Replace -n a",
 		},
 		"a log that ends after the last Backup": {
 			store: func(a tenant) {
-				addBase(a, endedAgo(time.Hour, logstate.CauseCompacted))
+				addBase(a, endedAgo(time.Hour, changelogstate.CauseCompacted))
 				addBackup(a, "last", lostLineage, 5*time.Hour)
 			},
 			want: "restore base --to latest --method Replace -n a",
 		},
 		"a log that ends before the last Backup": {
 			store: func(a tenant) {
-				addBase(a, endedAgo(6*time.Hour, logstate.CauseCompacted))
+				addBase(a, endedAgo(6*time.Hour, changelogstate.CauseCompacted))
 				addBackup(a, "last", lostLineage, 5*time.Hour)
 			},
 			want: "restore last --method Replace -n a",
 		},
 		"a log with missing segments": {
-			store: func(a tenant) { addBase(a, endedAgo(time.Hour, logstate.CauseSegmentsMissing)) },
+			store: func(a tenant) { addBase(a, endedAgo(time.Hour, changelogstate.CauseSegmentsMissing)) },
 			want:  "use --to latest instead. Run: kubectl cozy-etcd restore base --to-revision 70 --method Replace -n a",
 		},
 		"a control plane that is gone": {
 			store: func(a tenant) {
-				addBase(a, logstate.Base{})
+				addBase(a, changelogstate.Base{})
 				base := a.Others[0].(*backupsv1alpha1.Backup)
 				base.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes] = `[{"namespace":"a","name":"prod","uid":"1"}]`
 			},

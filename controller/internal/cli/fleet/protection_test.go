@@ -11,7 +11,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet/fleettest"
 )
 
@@ -171,7 +171,7 @@ func TestAWindowWhoseSigningKeyIsLostIsNotShown(t *testing.T) {
 	a := fleettest.NewTenant("a")
 	a.Log(backupsv1alpha1.ReasonChangeLogCurrent, 0)
 	require.Len(t, load(t, a)[0].ChangeLog.Windows, 2)
-	closed, _ := logstate.BaseOf(a.Others[0])
+	closed, _ := changelogstate.BaseOf(a.Others[0])
 	closed.Untrusted = true
 	a.Others[0].SetAnnotations(map[string]string{backupsv1alpha1.AnnotationChangeLog: closed.Annotation()})
 	require.Len(t, load(t, a)[0].ChangeLog.Windows, 1)

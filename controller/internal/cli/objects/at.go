@@ -11,7 +11,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
@@ -140,7 +140,7 @@ func (s *session) completeMoments(
 
 // isOutsideWindow reports whether a target is a time that a base is known not to reach.
 func isOutsideWindow(target changelog.Target, base *backupsv1alpha1.Backup) bool {
-	recorded, isBase := logstate.BaseOf(base)
+	recorded, isBase := changelogstate.BaseOf(base)
 	if !isBase || target.Time.IsZero() {
 		return false
 	}
@@ -242,7 +242,7 @@ func (s *session) printReachedPoint(target changelog.Target, base *backupsv1alph
 	s.env.Notef("Reading revision %d of %s, from Backup %s and its change log.\n",
 		point.Revision, moment.Describe(point.Time, s.env.Now()), base.Name)
 
-	recorded, _ := logstate.BaseOf(base)
+	recorded, _ := changelogstate.BaseOf(base)
 	logIsOpen := recorded.Cause == "" // Cause says why the log has ended.
 	if target.Latest && logIsOpen {
 		s.env.Notef("%s\n", awaitingFlush)

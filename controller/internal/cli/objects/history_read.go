@@ -11,7 +11,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects/catalog"
@@ -29,7 +29,7 @@ type historyRun struct {
 
 	// windows are the windows to read, oldest first. Each is read from its first base. They have the same indexes as in
 	// the recorder.
-	windows  []logstate.Window
+	windows  []changelogstate.Window
 	recorder *timeline.Recorder
 	// namedControlPlanes are the control planes that the bases list, those of the newest window first.
 	namedControlPlanes []backupstrategy.ManifestControlPlane
@@ -50,7 +50,7 @@ type historyRun struct {
 
 // newestBaseUpTo returns the name of the window's newest base at or before a revision. If there is none, it returns the
 // name of the first base.
-func newestBaseUpTo(window logstate.Window, revision int64) string {
+func newestBaseUpTo(window changelogstate.Window, revision int64) string {
 	name := window.Bases[0].Backup
 	for _, base := range window.Bases {
 		if base.Revision <= revision {
@@ -62,18 +62,18 @@ func newestBaseUpTo(window logstate.Window, revision int64) string {
 
 // findWindows returns the windows that are needed for the time from --since on. Each starts at its last base before
 // that time, so that no more of the log is read than necessary.
-func (h *historyRun) findWindows(ctx context.Context) ([]logstate.Window, error) {
+func (h *historyRun) findWindows(ctx context.Context) ([]changelogstate.Window, error) {
 	bases, err := h.findBases(ctx)
 	if err != nil {
 		return nil, err
 	}
 	var unknownLogEnd time.Time
-	all := logstate.Windows(bases, unknownLogEnd)
+	all := changelogstate.Windows(bases, unknownLogEnd)
 	if len(all) == 0 {
 		return nil, h.log.NoLog()
 	}
 
-	var needed []logstate.Window
+	var needed []changelogstate.Window
 	for i, window := range all {
 		endedEarlier := !window.End.IsZero() && window.End.Before(h.since)
 		// If --since is in a gap, the window before that gap is needed to see what has changed in it.
@@ -96,7 +96,7 @@ func (h *historyRun) findWindows(ctx context.Context) ([]logstate.Window, error)
 
 // findBases returns the bases that the controller has recorded. It adds the imported Backups that have a signed base
 // record in the bucket.
-func (h *historyRun) findBases(ctx context.Context) ([]logstate.Base, error) {
+func (h *historyRun) findBases(ctx context.Context) ([]changelogstate.Base, error) {
 	bases := h.log.Recorded()
 	for _, backup := range h.log.Imported() {
 		reader, err := h.log.From(ctx, backup)
@@ -106,7 +106,7 @@ func (h *historyRun) findBases(ctx context.Context) ([]logstate.Base, error) {
 		if err != nil {
 			return nil, err
 		}
-		bases = append(bases, logstate.Base{
+		bases = append(bases, changelogstate.Base{
 			Backup:   backup.Name,
 			LogID:    reader.Base().LogID,
 			Revision: reader.Base().Revision,
@@ -152,7 +152,7 @@ func (h *historyRun) withSkipAdvice(err error, index int) error {
 }
 
 // firstBase returns the Backup from which a window is read.
-func (h *historyRun) firstBase(window logstate.Window) *backupsv1alpha1.Backup {
+func (h *historyRun) firstBase(window changelogstate.Window) *backupsv1alpha1.Backup {
 	return h.log.Backup(window.Bases[0].Backup)
 }
 
@@ -165,7 +165,7 @@ func (h *historyRun) findLogEnd(ctx context.Context) {
 		return
 	}
 
-	if logstate.Interrupted(window.Cause) {
+	if changelogstate.Interrupted(window.Cause) {
 		h.lastReader = reader
 		h.logEnd = interruptionPoint(window, reader)
 		return
@@ -180,7 +180,7 @@ func (h *historyRun) findLogEnd(ctx context.Context) {
 
 // interruptionPoint returns the end of an interrupted window. The next part of the log is missing, or has failed its
 // audit. The log itself continues, so reading must stop at this point.
-func interruptionPoint(window logstate.Window, reader *source.Reader) changelog.Point {
+func interruptionPoint(window changelogstate.Window, reader *source.Reader) changelog.Point {
 	return changelog.Point{Revision: max(window.EndRevision, reader.Base().Revision), Time: window.End}
 }
 
@@ -196,7 +196,7 @@ func (h *historyRun) openWindow(ctx context.Context, index int) (*source.Reader,
 	if err != nil {
 		return nil, changelog.Point{}, err
 	}
-	if logstate.Interrupted(window.Cause) {
+	if changelogstate.Interrupted(window.Cause) {
 		return reader, interruptionPoint(window, reader), nil
 	}
 	return reader, changelog.Point{}, nil

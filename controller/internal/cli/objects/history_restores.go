@@ -12,7 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects/catalog"
@@ -121,7 +121,7 @@ func mayMeanResource(word, resource string) bool {
 // unrecordedRestore returns the name of a RestoreJob whose writes the log may not have yet, or "".
 func (h *historyRun) unrecordedRestore(logEnd time.Time) string {
 	const unknownFlushInterval = 0
-	maxLag := logstate.MaxLag(unknownFlushInterval)
+	maxLag := changelogstate.MaxLag(unknownFlushInterval)
 
 	for _, restore := range h.recorder.Restores {
 		if restore.From.After(logEnd) {

@@ -32,7 +32,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet/fleettest"
 )
@@ -156,7 +156,7 @@ func (f *fakeEtcd) backUp() {
 	})
 	require.NoError(f.t, err)
 	base := f.log.Base(name+".db", checksum, f.revision(), f.now())
-	recorded := logstate.Base{LogID: base.LogID, Revision: base.Revision, Start: base.TakenBy, Controller: "cozy-etcd-system"}
+	recorded := changelogstate.Base{LogID: base.LogID, Revision: base.Revision, Start: base.TakenBy, Controller: "cozy-etcd-system"}
 	metav1.SetMetaDataAnnotation(&b.ObjectMeta, backupsv1alpha1.AnnotationChangeLog, recorded.Annotation())
 	f.backups = append(f.backups, b)
 	f.snapshots[name+".db"] = content
@@ -165,10 +165,10 @@ func (f *fakeEtcd) backUp() {
 // gap writes while nothing is recorded.
 func (f *fakeEtcd) gap(writes ...write) {
 	for _, b := range f.backups {
-		if base, _ := logstate.BaseOf(b); base.Cause == "" {
+		if base, _ := changelogstate.BaseOf(b); base.Cause == "" {
 			base.End = f.now()
 			base.EndRevision = f.revision()
-			base.Cause = logstate.CauseCompacted
+			base.Cause = changelogstate.CauseCompacted
 			b.Annotations[backupsv1alpha1.AnnotationChangeLog] = base.Annotation()
 		}
 	}
@@ -190,7 +190,7 @@ func (f *fakeEtcd) run(code int, args string) result {
 	c := fleettest.Builder(tenant).WithInterceptorFuncs(interceptor.Funcs{
 		Get: func(ctx context.Context, c client.WithWatch, key client.ObjectKey, o client.Object, _ ...client.GetOption) error {
 			_, isStrategy := o.(*strategyv1alpha1.Etcd)
-			if isStrategy || f.isTenant && key.Name == logstate.Name("tenant-a", "etcd") {
+			if isStrategy || f.isTenant && key.Name == changelogstate.Name("tenant-a", "etcd") {
 				return apierrors.NewForbidden(schema.GroupResource{}, key.Name, errors.New("denied"))
 			}
 			return c.Get(ctx, key, o)

@@ -19,8 +19,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
@@ -173,11 +173,11 @@ func TestAMirrorThatIsBehindTheHeadIsUsedOnlyOnRequest(t *testing.T) {
 	l.snapshot("base", true)
 	l.write()
 	last := l.write()
-	state, _, err := logstate.Get(ctx, l, "system", "a", "etcd")
+	state, _, err := changelogstate.Get(ctx, l, "system", "a", "etcd")
 	require.NoError(t, err)
-	state, err = logstate.Save(ctx, l, state)
+	state, err = changelogstate.Save(ctx, l, state)
 	require.NoError(t, err)
-	_, err = logstate.SetLogs(ctx, l, l, state, logstate.Logs{Open: &logstate.Log{Head: l.log.Head}})
+	_, err = changelogstate.SetLogs(ctx, l, l, state, changelogstate.Logs{Open: &changelogstate.Log{Head: l.log.Head}})
 	require.NoError(t, err)
 	require.NotContains(t, l.plan(0, options{}), "unverified")
 
@@ -226,7 +226,7 @@ func TestABucketNeedsTheAdministratorsKey(t *testing.T) {
 	require.Contains(t, log, "the end of the log is unverified")
 	require.Regexp(t, "2026-03-01T13:00:00Z .* recovered", log)
 	require.Equal(t, []string{`{"method":"Replace","recoveryRevision":11}`}, l.jobOptions())
-	trusted, err := logstate.TrustedKeys(ctx, l, "system")
+	trusted, err := changelogstate.TrustedKeys(ctx, l, "system")
 	require.NoError(t, err)
 	require.Equal(t, l.log.Keys, trusted)
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/check"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
@@ -221,7 +221,7 @@ func (s *session) loadChangeLogKeys(ctx context.Context) error {
 	if s.FromMirror() {
 		stored, err = s.Inventory.Mirror.SigningKeys(ctx)
 	} else {
-		stored, err = logstate.TrustedKeys(ctx, s.client, s.ControllerNamespace)
+		stored, err = changelogstate.TrustedKeys(ctx, s.client, s.ControllerNamespace)
 	}
 	// If only snapshots are recovered, the keys just serve to say that a log has newer data.
 	needed := !s.Choice.Target.IsZero() || len(s.Choices) > 0

@@ -11,7 +11,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
@@ -25,12 +25,12 @@ func (c *fakeStandby) saveHead(etcd string) {
 		return
 	}
 	ctx := c.t.Context()
-	saved, _, err := logstate.Get(ctx, c, "system", etcd, "etcd")
+	saved, _, err := changelogstate.Get(ctx, c, "system", etcd, "etcd")
 	require.NoError(c.t, err)
-	saved, err = logstate.Save(ctx, c, saved)
+	saved, err = changelogstate.Save(ctx, c, saved)
 	require.NoError(c.t, err)
-	open := &logstate.Log{Head: log.Head, ClusterUID: c.etcds[etcd].lineage}
-	_, err = logstate.SetLogs(ctx, c, c, saved, logstate.Logs{Open: open})
+	open := &changelogstate.Log{Head: log.Head, ClusterUID: c.etcds[etcd].lineage}
+	_, err = changelogstate.SetLogs(ctx, c, c, saved, changelogstate.Logs{Open: open})
 	require.NoError(c.t, err)
 }
 

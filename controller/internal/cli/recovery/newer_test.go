@@ -10,7 +10,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
@@ -19,7 +19,7 @@ import (
 
 // trustOwnKey gives the standby the public key with which production has signed its change logs.
 func (c *fakeStandby) trustOwnKey() {
-	require.NoError(c.t, logstate.Trust(c.t.Context(), c, c, "system", c.signingKeys.PEM()))
+	require.NoError(c.t, changelogstate.Trust(c.t.Context(), c, c, "system", c.signingKeys.PEM()))
 }
 
 // deleteChildUnmirrored deletes a child whose last write only the primary store has, and returns its last state.
@@ -72,7 +72,7 @@ func TestTheGivenSigningKeysAreTrustedAlthoughNoLogIsReplayed(t *testing.T) {
 
 		c.mustRun(0, recoverAllArgs, "--to=snapshot", "--signing-keys="+file)
 
-		trusted, err := logstate.TrustedKeys(t.Context(), c, "system")
+		trusted, err := changelogstate.TrustedKeys(t.Context(), c, "system")
 		require.NoError(t, err)
 		require.Equal(t, c.signingKeys, trusted)
 	})

@@ -16,8 +16,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/follow"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/execution"
@@ -259,7 +259,7 @@ func (s *session) trustSigningKeys(ctx context.Context, _ *execution.Etcd) error
 	if len(s.SigningKeys) == 0 {
 		return nil
 	}
-	if err := logstate.Trust(ctx, s.client, s.client, s.ControllerNamespace, s.SigningKeys.PEM()); err != nil {
+	if err := changelogstate.Trust(ctx, s.client, s.client, s.ControllerNamespace, s.SigningKeys.PEM()); err != nil {
 		return fmt.Errorf("trust the keys of --signing-keys: %w", err)
 	}
 	return nil

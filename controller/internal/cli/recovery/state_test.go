@@ -15,7 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 )
 
@@ -238,10 +238,10 @@ func TestARepeatedRunKeepsTheRestoredMomentAfterAFailedAudit(t *testing.T) {
 	job.Status.Phase = backupsv1alpha1.RestoreJobRunning
 	require.NoError(t, l.Update(t.Context(), job))
 
-	state, _, err := logstate.Get(t.Context(), l, "system", "a", "etcd")
+	state, _, err := changelogstate.Get(t.Context(), l, "system", "a", "etcd")
 	require.NoError(t, err)
-	state.Ledger.Mismatches = []logstate.Mismatch{{LogID: l.log.Head.LogID, From: 10, To: 12, Finding: "1 key differs"}}
-	_, err = logstate.Save(t.Context(), l, state)
+	state.Ledger.Mismatches = []changelogstate.Mismatch{{LogID: l.log.Head.LogID, From: 10, To: 12, Finding: "1 key differs"}}
+	_, err = changelogstate.Save(t.Context(), l, state)
 	require.NoError(t, err)
 
 	// The etcd gets the data of revision 12, so it needs the keys of that time, whatever the audit has found.

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 )
 
@@ -46,8 +46,8 @@ func TestTheRecoveryTargetIsLabelled(t *testing.T) {
 	assert.Contains(t, text, "Recovery target: revision 7")
 }
 
-// Package remedies is in a lower layer than logstate, so it has to repeat the name.
+// Package remedies is in a lower layer than changelogstate, so it has to repeat the name.
 func TestTheRemedyForAnUntrustedLogNamesTheConfigMapOfKeys(t *testing.T) {
 	remedy := remedies.Recovery[backupsv1alpha1.ReasonChangeLogUntrusted]
-	require.Contains(t, remedy.Text, "ConfigMap "+logstate.KeysConfigMap+".")
+	require.Contains(t, remedy.Text, "ConfigMap "+changelogstate.KeysConfigMap+".")
 }

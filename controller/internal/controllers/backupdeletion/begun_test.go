@@ -11,9 +11,9 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 )
 
@@ -50,7 +50,7 @@ func TestABackupIsNotUsableOnceItsDeletionHasBegun(t *testing.T) {
 	require.NoError(t, s.Get(t.Context(), client.ObjectKeyFromObject(b), current))
 	require.False(t, backupsv1alpha1.ToRemove(current))
 	require.False(t, deletionmark.IsUsable(current))
-	require.False(t, logstate.Intact(current), "it offers no restore window")
+	require.False(t, changelogstate.Intact(current), "it offers no restore window")
 	require.Equal(t, "now", current.Annotations[backupsv1alpha1.AnnotationNextProof], "a verification is requested")
 }
 

@@ -13,8 +13,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 )
 
 // pruneTimeout bounds one attempt to delete a base's segments. The next attempt continues where it ended.
@@ -28,7 +28,7 @@ type ChangeLogs interface {
 // siblings lists the metadata of all Backups of the same application, without a cache.
 func (rc *reconcileContext) siblings(ctx context.Context) ([]metav1.PartialObjectMetadata, error) {
 	application := client.ObjectKey{Namespace: rc.backup.Namespace, Name: rc.backup.Spec.ApplicationRef.Name}
-	return logstate.Backups(ctx, rc.Reader, application)
+	return changelogstate.Backups(ctx, rc.Reader, application)
 }
 
 // neededByLog reports why the change log still needs the Backup, as a phrase for a message. It returns "" if the log
@@ -42,7 +42,7 @@ func (rc *reconcileContext) neededByLog(ctx context.Context) (string, error) {
 		return "the change log", nil
 	}
 
-	base, isBase := logstate.BaseOf(rc.backup)
+	base, isBase := changelogstate.BaseOf(rc.backup)
 	if !isBase {
 		return "", nil
 	}
@@ -52,12 +52,12 @@ func (rc *reconcileContext) neededByLog(ctx context.Context) (string, error) {
 	}
 
 	const auditUpTo = "the audit of the change log up to Backup %q"
-	if next, awaits := logstate.AwaitsAudit(rc.backup, siblings, now); awaits {
+	if next, awaits := changelogstate.AwaitsAudit(rc.backup, siblings, now); awaits {
 		return fmt.Sprintf(auditUpTo, next.Backup), nil
 	}
 	// A recent Backup that is not recorded yet may become the next base, and will then be audited against this base.
-	for _, unrecorded := range logstate.Unrecorded(base.LogID, rc.backup.Name, siblings, now) {
-		if logstate.Undecided(&unrecorded, now) {
+	for _, unrecorded := range changelogstate.Unrecorded(base.LogID, rc.backup.Name, siblings, now) {
+		if changelogstate.Undecided(&unrecorded, now) {
 			return fmt.Sprintf(auditUpTo, unrecorded.Name), nil
 		}
 	}
@@ -67,12 +67,12 @@ func (rc *reconcileContext) neededByLog(ctx context.Context) (string, error) {
 // isAboutToBeRecorded reports whether a Backup is recent, may become a base, and has had its revision read. The change
 // log controller may be storing the Backup's base record in S3 right now.
 func isAboutToBeRecorded(backup *backupsv1alpha1.Backup, now time.Time) bool {
-	candidate, isCandidate := logstate.CandidateOf(backup)
+	candidate, isCandidate := changelogstate.CandidateOf(backup)
 	if !isCandidate {
 		return false
 	}
 	revisionRead := candidate.Revision > 0
-	recent := now.Sub(backup.CreationTimestamp.Time) < logstate.Patience
+	recent := now.Sub(backup.CreationTimestamp.Time) < changelogstate.Patience
 	return revisionRead && recent
 }
 
@@ -85,7 +85,7 @@ func (rc *reconcileContext) deleteFromChangeLog(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, pruneTimeout)
 	defer cancel()
 
-	keys, err := logstate.TrustedKeys(ctx, rc.Reader, rc.Namespace)
+	keys, err := changelogstate.TrustedKeys(ctx, rc.Reader, rc.Namespace)
 	if err != nil {
 		return err
 	}
@@ -93,7 +93,7 @@ func (rc *reconcileContext) deleteFromChangeLog(ctx context.Context) error {
 		return nil
 	}
 
-	state, _, err := logstate.Get(ctx, rc.Reader, rc.Namespace, rc.backup.Namespace, rc.backup.Spec.ApplicationRef.Name)
+	state, _, err := changelogstate.Get(ctx, rc.Reader, rc.Namespace, rc.backup.Namespace, rc.backup.Spec.ApplicationRef.Name)
 	if err != nil {
 		return err
 	}
@@ -109,11 +109,11 @@ func (rc *reconcileContext) deleteFromChangeLog(ctx context.Context) error {
 	// RemoveBase keeps the segments that remaining and future bases of the log may need.
 	useOf := func(logID string) changelog.Use {
 		l, known := state.Log(logID)
-		unrecorded := logstate.Unrecorded(logID, rc.backup.Name, siblings, rc.Now())
+		unrecorded := changelogstate.Unrecorded(logID, rc.backup.Name, siblings, rc.Now())
 		return changelog.Use{
 			Open:      known && l.Cause == "",
 			Pending:   len(unrecorded) > 0,
-			KeepAfter: logstate.OldestRemainingBase(logID, rc.backup.Name, siblings).Revision,
+			KeepAfter: changelogstate.OldestRemainingBase(logID, rc.backup.Name, siblings).Revision,
 		}
 	}
 	snapshot := path.Base(rc.source.Key)

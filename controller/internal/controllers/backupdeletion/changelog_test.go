@@ -17,9 +17,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog/changelogtest"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/faults"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/faults/mortallog"
@@ -46,29 +46,29 @@ func newLogged(t *testing.T) *logged {
 	l.log = changelogtest.New(t, dir, changelog.Identity{Namespace: l.namespace, Application: "etcd"}, 1, time.Now())
 	for _, b := range []*backupsv1alpha1.Backup{l.older, l.newer} {
 		base := l.log.Base(path.Base(b.Status.Artifact.URI), b.Status.Artifact.Checksum, l.log.Head.Revision, time.Now().Add(-time.Minute))
-		l.annotate(b, logstate.Base{LogID: base.LogID, Revision: base.Revision, Start: base.TakenBy, Audit: logstate.AuditPassed})
+		l.annotate(b, changelogstate.Base{LogID: base.LogID, Revision: base.Revision, Start: base.TakenBy, Audit: changelogstate.AuditPassed})
 		for range 2 {
 			n := l.log.Head.Revision + 1
 			l.log.Add(changelog.Revision{Number: n, Received: time.Now(), Events: []changelog.Event{changelogtest.Delete("/a")}})
 			l.segments = append(l.segments, l.log.Flush(n, time.Now()))
 		}
 	}
-	require.NoError(t, logstate.Trust(t.Context(), l, l, l.namespace, l.log.Signer.PublicPEM()))
-	l.setLogs(logstate.Logs{Open: &logstate.Log{Head: l.log.Head}})
+	require.NoError(t, changelogstate.Trust(t.Context(), l, l, l.namespace, l.log.Signer.PublicPEM()))
+	l.setLogs(changelogstate.Logs{Open: &changelogstate.Log{Head: l.log.Head}})
 	return l
 }
 
-func (l *logged) setLogs(logs logstate.Logs) {
+func (l *logged) setLogs(logs changelogstate.Logs) {
 	l.Helper()
-	s, _, err := logstate.Get(l.Context(), l, l.namespace, l.namespace, "etcd")
+	s, _, err := changelogstate.Get(l.Context(), l, l.namespace, l.namespace, "etcd")
 	require.NoError(l, err)
-	s, err = logstate.Save(l.Context(), l, s)
+	s, err = changelogstate.Save(l.Context(), l, s)
 	require.NoError(l, err)
-	_, err = logstate.SetLogs(l.Context(), l, l, s, logs)
+	_, err = changelogstate.SetLogs(l.Context(), l, l, s, logs)
 	require.NoError(l, err)
 }
 
-func (l *logged) annotate(b *backupsv1alpha1.Backup, base logstate.Base) {
+func (l *logged) annotate(b *backupsv1alpha1.Backup, base changelogstate.Base) {
 	l.Helper()
 	l.mark(b, map[string]any{backupsv1alpha1.AnnotationChangeLog: base.Annotation()})
 }
@@ -124,7 +124,7 @@ func TestTheLastBaseTakesOnlyAnEndedLogWithIt(t *testing.T) {
 	l.expect(l.segments, 0)
 
 	l = newLogged(t)
-	l.setLogs(logstate.Logs{Ended: []logstate.Log{{Head: l.log.Head, Cause: logstate.CauseCompacted}}})
+	l.setLogs(changelogstate.Logs{Ended: []changelogstate.Log{{Head: l.log.Head, Cause: changelogstate.CauseCompacted}}})
 	for _, b := range []*backupsv1alpha1.Backup{l.older, l.newer} {
 		l.mark(b, map[string]any{backupsv1alpha1.AnnotationRemove: "true", backupsv1alpha1.AnnotationChangeLog: nil}) // as after an import
 		require.NoError(t, l.remove(b, immortal))
@@ -134,7 +134,7 @@ func TestTheLastBaseTakesOnlyAnEndedLogWithIt(t *testing.T) {
 
 func TestABaseKeepsItsSegmentsWhileItsRecordIsNotCopiedYet(t *testing.T) {
 	l := newLogged(t)
-	l.setLogs(logstate.Logs{Ended: []logstate.Log{{Head: l.log.Head, Cause: logstate.CauseDestinationChanged}}})
+	l.setLogs(changelogstate.Logs{Ended: []changelogstate.Log{{Head: l.log.Head, Cause: changelogstate.CauseDestinationChanged}}})
 	newer := l.newer.Status.Artifact
 	snapshot := path.Base(newer.URI)
 	onlyRecord := func(string) changelog.Use { return changelog.Use{Pending: true} }
@@ -155,8 +155,8 @@ func TestABaseStaysWhileItIsNeeded(t *testing.T) {
 			spec := backupsv1alpha1.RestoreJobSpec{BackupRef: corev1.LocalObjectReference{Name: "older"}}
 			l.create(&backupsv1alpha1.RestoreJob{ObjectMeta: l.meta("r"), Spec: spec})
 		},
-		"by the audit":                    func(l *logged) { l.annotate(l.older, logstate.Base{LogID: l.log.Head.LogID, Revision: 1}) },
-		"until the next base is recorded": func(l *logged) { l.annotate(l.newer, logstate.Base{}) },
+		"by the audit":                    func(l *logged) { l.annotate(l.older, changelogstate.Base{LogID: l.log.Head.LogID, Revision: 1}) },
+		"until the next base is recorded": func(l *logged) { l.annotate(l.newer, changelogstate.Base{}) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := newLogged(t)
@@ -171,7 +171,7 @@ func TestABaseStaysWhileItIsNeeded(t *testing.T) {
 
 func TestRetentionsMarkIsCancelledIfTheLogRetainsTheBase(t *testing.T) {
 	l := newLogged(t)
-	l.annotate(l.older, logstate.Base{LogID: l.log.Head.LogID, Revision: 1, Audit: logstate.AuditPassed, Retained: true})
+	l.annotate(l.older, changelogstate.Base{LogID: l.log.Head.LogID, Revision: 1, Audit: changelogstate.AuditPassed, Retained: true})
 	l.mark(l.older, deletionmark.Marked("nightly", "newer"))
 	require.NoError(t, l.remove(l.older, immortal))
 	require.Contains(t, <-l.events.Events, "changeLog.retention needs it")

@@ -14,8 +14,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 )
 
@@ -65,10 +65,10 @@ func (c *logCopier) destination(ctx context.Context) (d destination, err error) 
 		return t.current, nil
 	}
 
-	if d.keys, err = logstate.TrustedKeys(ctx, c.Reader, c.Opener.Namespace); err != nil {
+	if d.keys, err = changelogstate.TrustedKeys(ctx, c.Reader, c.Opener.Namespace); err != nil {
 		return d, err
 	}
-	if d.signer, err = logstate.Signer(ctx, c.Reader, c.Opener.Namespace); err != nil {
+	if d.signer, err = changelogstate.Signer(ctx, c.Reader, c.Opener.Namespace); err != nil {
 		return d, err
 	}
 	maps.Copy(d.keys, d.signer.Keys()) // a new key is trusted only a moment after its creation

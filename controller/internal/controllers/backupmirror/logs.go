@@ -18,8 +18,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
@@ -80,7 +80,7 @@ type part struct {
 }
 
 // partOf returns the part that ends at the revision next. If next is noNextBase, the part runs to the end of the log.
-func partOf(state logstate.State, logID string, next int64) part {
+func partOf(state changelogstate.State, logID string, next int64) part {
 	p := part{goal: next, final: true, interval: maxLogInterval}
 	if next == noNextBase {
 		p.goal = unknownEnd
@@ -105,7 +105,7 @@ func basesByLog(backups []metav1.PartialObjectMetadata, mirrorName string) map[m
 	logs := map[mirror.Log][]base{}
 	for i := range backups {
 		b := &backups[i]
-		hint, isBase := logstate.BaseOf(b)
+		hint, isBase := changelogstate.BaseOf(b)
 		if !isBase || backupsv1alpha1.IsImported(b) {
 			continue
 		}
@@ -143,12 +143,12 @@ func (b base) logWaits() bool { return mirroring.Waiting(b.record.Log.State) }
 
 // isBaseOfOpenLog reports whether a Backup is the base of a log that may still get segments.
 func isBaseOfOpenLog(backup metav1.Object) bool {
-	hint, isBase := logstate.BaseOf(backup)
+	hint, isBase := changelogstate.BaseOf(backup)
 	if !isBase {
 		return false
 	}
 	// Cause says why the log has ended, except that a lagging log is still open.
-	return hint.Cause == "" || hint.Cause == logstate.CauseLagging
+	return hint.Cause == "" || hint.Cause == changelogstate.CauseLagging
 }
 
 // logCopier is one reconcile of the change logs of one namespace in one mirror.
@@ -249,7 +249,7 @@ func (c *logCopier) requeueAt(at time.Time) {
 // copyLog copies the parts of one log, and saves their state on the Backups. It starts with the newest base, which a
 // recovery would use. A part that cannot be copied does not block the other parts.
 func (c *logCopier) copyLog(ctx context.Context, id mirror.Log, bases []base) error {
-	state, _, err := logstate.Get(ctx, c.States, c.Opener.Namespace, id.Namespace, id.Application)
+	state, _, err := changelogstate.Get(ctx, c.States, c.Opener.Namespace, id.Namespace, id.Application)
 	if err != nil {
 		return err
 	}

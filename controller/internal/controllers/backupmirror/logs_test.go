@@ -27,8 +27,8 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
@@ -105,15 +105,15 @@ func (f *logFixture) write(revisions int, cause string) (names []string) {
 		names = append(names, "a/etcd/changelog/"+f.log.Flush(n, f.now))
 	}
 	ctx := f.t.Context()
-	state, _, err := logstate.Get(ctx, f.Client, "system", "a", "etcd")
+	state, _, err := changelogstate.Get(ctx, f.Client, "system", "a", "etcd")
 	require.NoError(f.t, err)
-	state.Assignment = &logstate.Assignment{Lineage: "l", FlushInterval: metav1.Duration{Duration: time.Minute}}
-	state, err = logstate.Save(ctx, f.Client, state)
+	state.Assignment = &changelogstate.Assignment{Lineage: "l", FlushInterval: metav1.Duration{Duration: time.Minute}}
+	state, err = changelogstate.Save(ctx, f.Client, state)
 	require.NoError(f.t, err)
-	if state.Logs.Open = (&logstate.Log{Head: f.log.Head}); cause != "" {
+	if state.Logs.Open = (&changelogstate.Log{Head: f.log.Head}); cause != "" {
 		state.Logs = state.End(cause)
 	}
-	_, err = logstate.SetLogs(ctx, f.Client, f.Client, state, state.Logs)
+	_, err = changelogstate.SetLogs(ctx, f.Client, f.Client, state, state.Logs)
 	require.NoError(f.t, err)
 	return names
 }
@@ -133,7 +133,7 @@ func (f *logFixture) base(name string, edits ...func(*mirror.Origin)) *backupsv1
 	b.UID = types.UID(name)
 	b.CreationTimestamp = metav1.NewTime(f.now)
 	b.Annotations = map[string]string{
-		backupsv1alpha1.AnnotationChangeLog: logstate.Base{LogID: recorded.LogID, Revision: recorded.Revision}.Annotation(),
+		backupsv1alpha1.AnnotationChangeLog: changelogstate.Base{LogID: recorded.LogID, Revision: recorded.Revision}.Annotation(),
 	}
 	require.NoError(f.t, f.Create(ctx, b))
 	origin := mirror.Origin{Namespace: "a", Application: "etcd", UID: name, Checksum: checksum, Created: f.now}
@@ -204,7 +204,7 @@ func TestSegmentsFollowTheirBaseInBatches(t *testing.T) {
 	require.Zero(t, mirroring.HoldUntil(f.current(first)))
 	require.NotZero(t, mirroring.HoldUntil(f.current(second)))
 
-	f.write(1, logstate.CauseSwitchedOff)
+	f.write(1, changelogstate.CauseSwitchedOff)
 	require.Equal(t, "12-14 15-16 17-17 18-18 19-19", f.after(time.Second), "an ended log does not wait for the interval")
 	require.Zero(t, mirroring.HoldUntil(f.current(second)))
 	archive := mirror.Bucket{Store: f.offsite}.ChangeLog(mirroring.RecordOf(first, "m").Stored.Name, []age.Identity{f.key})
@@ -220,7 +220,7 @@ func TestTheEndOfALogIsCopiedFromTheNewAddressOfItsStore(t *testing.T) {
 	first := f.base("first")
 	f.write(3, "")
 	require.Equal(t, "11-13", f.after(0))
-	f.write(2, logstate.CauseDestinationChanged)
+	f.write(2, changelogstate.CauseDestinationChanged)
 
 	const newAddress = "http://new.example"
 	strategy := &strategyv1alpha1.Etcd{}
@@ -338,7 +338,7 @@ func TestThePreviousBaseTakesOverFromADeletedOne(t *testing.T) {
 	f.write(1, "")
 	require.Equal(t, "11-11 12-12", f.after(maxLogInterval))
 	require.NotZero(t, mirroring.HoldUntil(f.current(first)))
-	f.write(1, logstate.CauseSwitchedOff)
+	f.write(1, changelogstate.CauseSwitchedOff)
 	require.Equal(t, "11-11 12-12 13-13", f.after(time.Second))
 	ended := f.current(first)
 	require.Zero(t, mirroring.HoldUntil(ended))

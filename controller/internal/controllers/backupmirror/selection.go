@@ -15,7 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -241,7 +241,7 @@ func logMayFollow(b metav1.Object, record mirroring.Record) bool {
 	copiedWithoutLogState := record.State == mirrorv1alpha1.StateCopied && record.Log.State == ""
 	if copiedWithoutLogState {
 		// A log follows if the Backup is a base.
-		_, isBase := logstate.BaseOf(b)
+		_, isBase := changelogstate.BaseOf(b)
 		return isBase
 	}
 	return mirroring.Waiting(record.Log.State)
@@ -256,7 +256,7 @@ func (r *Reconciler) reselectLog(
 	if !logMayFollow(b, record) {
 		return record.Log, nil
 	}
-	_, isBase := logstate.BaseOf(b)
+	_, isBase := changelogstate.BaseOf(b)
 	isCopiedBase := isBase && record.State == mirrorv1alpha1.StateCopied
 	if !isCopiedBase || m == nil {
 		return mirroring.LogRecord{}, nil

@@ -9,8 +9,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 )
 
 const (
@@ -87,7 +87,7 @@ func (e *observedEtcd) credentialsRefreshDue() bool {
 
 // desiredState returns a copy of the state with the assignment, the Plans and the retention that the settings ask for.
 // If several Plans enable the log, the shortest flush interval and the longest retention apply.
-func (e *observedEtcd) desiredState() logstate.State {
+func (e *observedEtcd) desiredState() changelogstate.State {
 	var planNames []string
 	var flushIntervals []time.Duration
 	var retention time.Duration
@@ -104,7 +104,7 @@ func (e *observedEtcd) desiredState() logstate.State {
 	desired.Ledger.Retention.Duration = retention
 	desired.Assignment = nil
 	if len(planNames) > 0 && e.cluster != nil {
-		desired.Assignment = &logstate.Assignment{
+		desired.Assignment = &changelogstate.Assignment{
 			ClusterUID: string(e.cluster.GetUID()),
 			Lineage:    lineage.OfCluster(e.cluster),
 			// The Plans are sorted so that the first one decides the destination: see agreeOnOneLog.

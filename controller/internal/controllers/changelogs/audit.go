@@ -15,8 +15,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
@@ -46,12 +46,12 @@ var errBasesChanged = errors.New("one of the bases is being deleted")
 type audit struct {
 	*Reconciler
 	key            client.ObjectKey
-	previous, next logstate.Base
+	previous, next changelogstate.Base
 	// started is when the audit last got a worker, or zero.
 	started time.Time
 	// auditedRange is the range of the log that the audit covers, for saving a mismatch. It comes from the annotations
 	// at first, and from the signed base records once findLog has read them.
-	auditedRange logstate.Mismatch
+	auditedRange changelogstate.Mismatch
 }
 
 // comparison is the result of running an audit once.
@@ -86,7 +86,7 @@ func (r *Reconciler) auditNext(ctx context.Context, key client.ObjectKey) (time.
 
 // findDueAudit returns the audit of the oldest base that awaits its audit, or nil.
 func (r *Reconciler) findDueAudit(ctx context.Context, reader client.Reader, key client.ObjectKey) (*audit, error) {
-	backups, err := logstate.Backups(ctx, reader, key)
+	backups, err := changelogstate.Backups(ctx, reader, key)
 	if err != nil {
 		return nil, err
 	}
@@ -94,12 +94,12 @@ func (r *Reconciler) findDueAudit(ctx context.Context, reader client.Reader, key
 	now := r.Now()
 	var oldest *audit
 	for i := range backups {
-		next, awaits := logstate.AwaitsAudit(&backups[i], backups, now)
+		next, awaits := changelogstate.AwaitsAudit(&backups[i], backups, now)
 		if !awaits {
 			continue
 		}
-		previous, _ := logstate.BaseOf(&backups[i])
-		if oldest == nil || logstate.CompareBases(previous, oldest.previous) < 0 {
+		previous, _ := changelogstate.BaseOf(&backups[i])
+		if oldest == nil || changelogstate.CompareBases(previous, oldest.previous) < 0 {
 			oldest = &audit{Reconciler: r, key: key, previous: previous, next: next}
 		}
 	}
@@ -164,7 +164,7 @@ func (a *audit) checkStillDue(ctx context.Context) error {
 
 // compare has a worker run the audit once.
 func (a *audit) compare(ctx context.Context) (comparison, error) {
-	a.auditedRange = logstate.Mismatch{
+	a.auditedRange = changelogstate.Mismatch{
 		LogID: a.previous.LogID,
 		From:  a.previous.Revision,
 		To:    a.next.Revision,
@@ -228,12 +228,12 @@ func (a *audit) beginAttempt(ctx context.Context, interruptions int) error {
 	if err := a.checkStillDue(ctx); err != nil {
 		return err
 	}
-	return a.updatePrevious(ctx, func(base *logstate.Base) { base.AuditAttempts = interruptions })
+	return a.updatePrevious(ctx, func(base *changelogstate.Base) { base.AuditAttempts = interruptions })
 }
 
 // findLog returns the log between the two bases. It relies on their signed records, and not on their annotations.
 func (a *audit) findLog(ctx context.Context, previous, next location.Source) (worker.AuditedLog, error) {
-	keys, err := logstate.TrustedKeys(ctx, a.Reader, a.Namespace)
+	keys, err := changelogstate.TrustedKeys(ctx, a.Reader, a.Namespace)
 	if err != nil {
 		return worker.AuditedLog{}, err
 	}
@@ -279,7 +279,7 @@ func (a *audit) findLog(ctx context.Context, previous, next location.Source) (wo
 
 // pass ends the audit as passed, and clears the alarm of an earlier audit that failed.
 func (a *audit) pass(ctx context.Context) error {
-	err := a.updateLedger(ctx, a.key, func(state *logstate.State) bool {
+	err := a.updateLedger(ctx, a.key, func(state *changelogstate.State) bool {
 		hadFailed := state.Ledger.AuditFailed
 		state.Ledger.AuditFailed = false
 		return hadFailed
@@ -287,7 +287,7 @@ func (a *audit) pass(ctx context.Context) error {
 	if err != nil {
 		return errors.Join(err, a.postpone(ctx))
 	}
-	return a.finish(ctx, logstate.AuditPassed)
+	return a.finish(ctx, changelogstate.AuditPassed)
 }
 
 // fail ends the audit with a mismatch. It saves the mismatch in the ledger first, because restores and the windows of
@@ -305,7 +305,7 @@ func (a *audit) fail(ctx context.Context, result comparison) error {
 	mismatch := a.auditedRange
 	mismatch.Finding = result.finding
 	mismatch.Damaged = result.damaged
-	err = a.updateLedger(ctx, a.key, func(state *logstate.State) bool {
+	err = a.updateLedger(ctx, a.key, func(state *changelogstate.State) bool {
 		state.Ledger.Mismatches = addMismatch(state.Ledger.Mismatches, mismatch)
 		state.Ledger.AuditFailed = true
 		return true
@@ -316,13 +316,13 @@ func (a *audit) fail(ctx context.Context, result comparison) error {
 
 	log.FromContext(ctx).Info("a change log failed its audit",
 		"backup", a.previous.Backup, "next", a.next.Backup, "log", mismatch.LogID)
-	return a.finish(ctx, logstate.AuditMismatch)
+	return a.finish(ctx, changelogstate.AuditMismatch)
 }
 
 // addMismatch appends a mismatch. It removes an earlier mismatch that starts at the same base. If there are then too
 // many, it drops the oldest.
-func addMismatch(mismatches []logstate.Mismatch, added logstate.Mismatch) []logstate.Mismatch {
-	mismatches = slices.DeleteFunc(mismatches, func(m logstate.Mismatch) bool {
+func addMismatch(mismatches []changelogstate.Mismatch, added changelogstate.Mismatch) []changelogstate.Mismatch {
+	mismatches = slices.DeleteFunc(mismatches, func(m changelogstate.Mismatch) bool {
 		return m.LogID == added.LogID && m.From == added.From
 	})
 	mismatches = append(mismatches, added)
@@ -344,13 +344,13 @@ func (a *audit) skip(ctx context.Context, cause error) error {
 	a.Events.Eventf(backup, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonAuditSkipped, "Audit",
 		"%s", statemachine.EventNote(message))
 	log.FromContext(ctx).Error(cause, "skipped the audit of a change log", "backup", a.previous.Backup)
-	return a.finish(ctx, logstate.AuditSkipped)
+	return a.finish(ctx, changelogstate.AuditSkipped)
 }
 
 // finish saves the outcome of the audit.
 func (a *audit) finish(ctx context.Context, outcome string) error {
 	metrics.ChangeLogAudits.WithLabelValues(outcome).Inc()
-	return a.updatePrevious(ctx, func(base *logstate.Base) {
+	return a.updatePrevious(ctx, func(base *changelogstate.Base) {
 		base.Audit = outcome
 		base.AuditAttempts = 0
 	})
@@ -363,18 +363,18 @@ func (a *audit) postpone(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
-	return a.updatePrevious(ctx, func(base *logstate.Base) { base.AuditAttempts = a.previous.AuditAttempts })
+	return a.updatePrevious(ctx, func(base *changelogstate.Base) { base.AuditAttempts = a.previous.AuditAttempts })
 }
 
 // updatePrevious edits the annotation of the previous base. It does nothing if that Backup is gone, or is no longer a
 // base.
-func (a *audit) updatePrevious(ctx context.Context, edit func(*logstate.Base)) error {
+func (a *audit) updatePrevious(ctx context.Context, edit func(*changelogstate.Base)) error {
 	err := retry.RetryOnConflict(retry.DefaultRetry, func() error {
 		metadata := apis.Metadata(backupsv1alpha1.GroupVersion.WithKind("Backup"))
 		if err := a.Reader.Get(ctx, a.previousKey(), metadata); err != nil {
 			return err
 		}
-		base, isBase := logstate.BaseOf(metadata)
+		base, isBase := changelogstate.BaseOf(metadata)
 		if !isBase {
 			return nil
 		}

@@ -15,8 +15,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 )
 
 // recordTimeout bounds the upload of a base record, so that a stalled store does not hold up other etcds for long.
@@ -39,7 +39,7 @@ func (r *Reconciler) MayBeBase(ctx context.Context, backup *backupsv1alpha1.Back
 // verification has read the revision of its snapshot.
 func (r *Reconciler) recordBases(ctx context.Context, e *observedEtcd) error {
 	for i := range e.backups {
-		candidate, isCandidate := logstate.CandidateOf(&e.backups[i])
+		candidate, isCandidate := changelogstate.CandidateOf(&e.backups[i])
 		if !isCandidate || candidate.Revision <= 0 {
 			continue
 		}
@@ -62,7 +62,7 @@ func (r *Reconciler) decideOnCandidate(
 		return client.IgnoreNotFound(err)
 	}
 	metadata.ObjectMeta = backup.ObjectMeta
-	candidate, stillCandidate := logstate.CandidateOf(backup)
+	candidate, stillCandidate := changelogstate.CandidateOf(backup)
 	if !stillCandidate || candidate.Revision == 0 {
 		return nil
 	}
@@ -110,7 +110,7 @@ func (r *Reconciler) decideOnCandidate(
 	}
 
 	hasRetention := e.state.Ledger.Retention.Duration > 0
-	return r.annotate(ctx, metadata, &logstate.Base{
+	return r.annotate(ctx, metadata, &changelogstate.Base{
 		LogID:      l.ID(),
 		Revision:   record.Revision,
 		Digest:     candidate.Digest,
@@ -163,8 +163,8 @@ func headConfirms(head changelog.Head, revision int64, taken time.Time) bool {
 // logOf returns the newest log that a Backup's snapshot can be a base of. An open log may not have reached the
 // snapshot's revision yet. swept has the IDs of the logs that were deleted from the store.
 func logOf(
-	logs []logstate.Log, swept []string, backup *backupsv1alpha1.Backup, source location.Source, revision int64,
-) (logstate.Log, bool) {
+	logs []changelogstate.Log, swept []string, backup *backupsv1alpha1.Backup, source location.Source, revision int64,
+) (changelogstate.Log, bool) {
 	for _, l := range slices.Backward(logs) {
 		if slices.Contains(swept, l.ID()) {
 			continue
@@ -176,7 +176,7 @@ func logOf(
 			return l, true
 		}
 	}
-	return logstate.Log{}, false
+	return changelogstate.Log{}, false
 }
 
 func inSameFolder(a, b location.Source) bool {
@@ -185,7 +185,7 @@ func inSameFolder(a, b location.Source) bool {
 }
 
 // takenAfterStart reports whether a snapshot at a revision was taken after a log had started.
-func takenAfterStart(l logstate.Log, backup *backupsv1alpha1.Backup, revision int64) bool {
+func takenAfterStart(l changelogstate.Log, backup *backupsv1alpha1.Backup, revision int64) bool {
 	switch {
 	case revision > l.Head.Start:
 		// The time is checked too. A snapshot with a higher revision may be older than the log, if the etcd was rolled
@@ -201,7 +201,7 @@ func takenAfterStart(l logstate.Log, backup *backupsv1alpha1.Backup, revision in
 }
 
 // takenBeforeEnd reports whether a log is still open, or has ended after a snapshot at a revision was taken.
-func takenBeforeEnd(l logstate.Log, backup *backupsv1alpha1.Backup, revision int64) bool {
+func takenBeforeEnd(l changelogstate.Log, backup *backupsv1alpha1.Backup, revision int64) bool {
 	// A log that no longer matches the assignment still counts as open, because the writer flushes it before it ends.
 	stillOpen := l.Cause == ""
 	if stillOpen {
@@ -217,7 +217,7 @@ func (r *Reconciler) removeAnnotation(ctx context.Context, metadata *metav1.Part
 
 // annotate sets the change log annotation of a Backup, or removes the annotation if base is nil. It then updates
 // metadata. It returns a conflict if the Backup has changed since metadata was read.
-func (r *Reconciler) annotate(ctx context.Context, metadata *metav1.PartialObjectMetadata, base *logstate.Base) error {
+func (r *Reconciler) annotate(ctx context.Context, metadata *metav1.PartialObjectMetadata, base *changelogstate.Base) error {
 	var value any // In a merge patch, null removes the annotation.
 	if base != nil {
 		value = base.Annotation()

@@ -12,8 +12,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 )
 
 var noon = time.Date(2026, 12, 24, 12, 0, 0, 0, time.UTC)
@@ -25,9 +25,9 @@ func TestSeveralPlansGiveOneLog(t *testing.T) {
 			ChangeLog: backupstrategy.ChangeLog{Enabled: flush > 0, FlushInterval: flush},
 		}
 	}
-	running := &logstate.Assignment{Destination: backupstrategy.Destination{Bucket: "x"}}
+	running := &changelogstate.Assignment{Destination: backupstrategy.Destination{Bucket: "x"}}
 	e := &observedEtcd{
-		cluster: &unstructured.Unstructured{}, state: logstate.State{Assignment: running},
+		cluster: &unstructured.Unstructured{}, state: changelogstate.State{Assignment: running},
 		plans: []planSettings{plan("a", "y", time.Second), plan("b", "x", 0), plan("c", "x", time.Hour), plan("d", "x", time.Minute)},
 	}
 	agreeOnOneLog(e.plans, e.state)
@@ -39,17 +39,17 @@ func TestSeveralPlansGiveOneLog(t *testing.T) {
 }
 
 func TestABackupBelongsOnlyToTheLogOfItsHistory(t *testing.T) {
-	logAt := func(id string, start, revision int64, from, to time.Duration, cause string) logstate.Log {
+	logAt := func(id string, start, revision int64, from, to time.Duration, cause string) changelogstate.Log {
 		in := backupstrategy.Destination{Bucket: "b", Prefix: "p/"}
-		return logstate.Log{ClusterUID: "u", Cause: cause, Destination: in, Head: changelog.Head{
+		return changelogstate.Log{ClusterUID: "u", Cause: cause, Destination: in, Head: changelog.Head{
 			Identity: changelog.Identity{LogID: id, ClusterID: "a1"}, Start: start, Revision: revision,
 			Started: noon.Add(from), Through: noon.Add(to),
 		}}
 	}
 	open := logAt("new", 20, 30, 0, time.Hour, "")
-	s := logstate.State{
-		Assignment: &logstate.Assignment{ClusterUID: "u", Destination: open.Destination},
-		Logs:       logstate.Logs{Open: &open, Ended: []logstate.Log{logAt("old", 10, 20, -time.Hour, 0, logstate.CauseAuthChanged)}},
+	s := changelogstate.State{
+		Assignment: &changelogstate.Assignment{ClusterUID: "u", Destination: open.Destination},
+		Logs:       changelogstate.Logs{Open: &open, Ended: []changelogstate.Log{logAt("old", 10, 20, -time.Hour, 0, changelogstate.CauseAuthChanged)}},
 	}
 	for name, c := range map[string]struct {
 		revision     int64
@@ -90,21 +90,21 @@ func TestABaseWaitsUntilTheWriterHasSeenItsHistory(t *testing.T) {
 }
 
 func TestABaseBeforeAMismatchDoesNotServeTheOpenLog(t *testing.T) {
-	for cause, want := range map[string]bool{"": true, logstate.CauseLagging: true, logstate.CauseAuditMismatch: false} {
+	for cause, want := range map[string]bool{"": true, changelogstate.CauseLagging: true, changelogstate.CauseAuditMismatch: false} {
 		e := &observedEtcd{backups: make([]metav1.PartialObjectMetadata, 1)}
-		e.backups[0].Annotations = map[string]string{backupsv1alpha1.AnnotationChangeLog: logstate.Base{LogID: "l", Cause: cause}.Annotation()}
+		e.backups[0].Annotations = map[string]string{backupsv1alpha1.AnnotationChangeLog: changelogstate.Base{LogID: "l", Cause: cause}.Annotation()}
 		assert.Equal(t, want, e.hasBase("l"), cause)
 	}
 }
 
 func TestAGapEveryMinuteRequestsFewBases(t *testing.T) {
-	var requests []logstate.Request
+	var requests []changelogstate.Request
 	perDay := make([]int, 3)
 	for minute := range len(perDay) * 24 * 60 {
 		now := noon.Add(time.Duration(minute) * time.Minute)
 		id := fmt.Sprint(minute)
 		if !now.Before(nextRequest(requests, id, now)) {
-			requests = append(recentRequests(requests, now), logstate.Request{LogID: id, At: now})
+			requests = append(recentRequests(requests, now), changelogstate.Request{LogID: id, At: now})
 			perDay[minute/(24*60)]++
 		}
 		if minute == freeRequests {
@@ -117,18 +117,18 @@ func TestAGapEveryMinuteRequestsFewBases(t *testing.T) {
 }
 
 func TestWindowOfALogWithoutAHead(t *testing.T) {
-	b := logstate.Base{LogID: "gone", Revision: 5, Start: noon}
-	lost := withWindowEnd(b, logstate.State{}, false)
-	assert.Equal(t, logstate.CauseHeadLost, lost.Cause)
+	b := changelogstate.Base{LogID: "gone", Revision: 5, Start: noon}
+	lost := withWindowEnd(b, changelogstate.State{}, false)
+	assert.Equal(t, changelogstate.CauseHeadLost, lost.Cause)
 	assert.Equal(t, noon, lost.End)
 	b.End = noon.Add(time.Hour)
-	b.Cause = logstate.CauseCompacted
-	assert.Equal(t, b, withWindowEnd(b, logstate.State{}, false), "the end that was recorded earlier stays")
+	b.Cause = changelogstate.CauseCompacted
+	assert.Equal(t, b, withWindowEnd(b, changelogstate.State{}, false), "the end that was recorded earlier stays")
 }
 
 func TestABucketThatBlocksMergingIsReported(t *testing.T) {
-	open := &logstate.Log{}
-	e := &observedEtcd{state: logstate.State{Assignment: &logstate.Assignment{}, Logs: logstate.Logs{Open: open}}}
+	open := &changelogstate.Log{}
+	e := &observedEtcd{state: changelogstate.State{Assignment: &changelogstate.Assignment{}, Logs: changelogstate.Logs{Open: open}}}
 	assert.NotContains(t, e.health(nil).message, "not merged")
 
 	open.MergeBlocked = true

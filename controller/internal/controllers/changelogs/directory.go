@@ -8,13 +8,13 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 )
 
 // atCurrentAddress returns a copy of a log whose destination is where its segments are now. The state has the address
 // at which they were written, and the store may have moved since.
-func (r *Reconciler) atCurrentAddress(ctx context.Context, namespace string, l logstate.Log) (logstate.Log, error) {
+func (r *Reconciler) atCurrentAddress(ctx context.Context, namespace string, l changelogstate.Log) (changelogstate.Log, error) {
 	etcd := client.ObjectKey{Namespace: namespace, Name: l.Head.Application}
 	var err error
 	l.Destination, err = r.Sources.Folder(ctx, etcd, l.Destination)
@@ -22,7 +22,7 @@ func (r *Reconciler) atCurrentAddress(ctx context.Context, namespace string, l l
 }
 
 // openDirectory opens the folder that has the segments and the base records of a log.
-func (r *Reconciler) openDirectory(ctx context.Context, namespace string, l logstate.Log) (changelog.Directory, error) {
+func (r *Reconciler) openDirectory(ctx context.Context, namespace string, l changelogstate.Log) (changelog.Directory, error) {
 	l, err := r.atCurrentAddress(ctx, namespace, l)
 	if err != nil {
 		return nil, err
@@ -34,5 +34,5 @@ func (r *Reconciler) openDirectory(ctx context.Context, namespace string, l logs
 // have a new address that the strategy does not declare yet.
 func mayAwaitMove(refusal error, taken, now time.Time) bool {
 	misplaced := deletionmark.IsMisplacedReason(fault.ReasonOf(refusal, ""))
-	return misplaced && now.Sub(taken) < logstate.Patience
+	return misplaced && now.Sub(taken) < changelogstate.Patience
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
@@ -28,7 +28,7 @@ func (f *fixture) verifyAndCopy(name string) {
 	outcome, err := f.verifier.VerifyInBackground(f.Context(), f.key.Namespace, source, false,
 		verifier.Task{WithDigest: true})
 	require.NoError(f, err)
-	candidate := logstate.Base{Revision: f.revision(), Digest: outcome.Digest}
+	candidate := changelogstate.Base{Revision: f.revision(), Digest: outcome.Digest}
 	backup.Annotations[backupsv1alpha1.AnnotationChangeLog] = candidate.Annotation()
 	require.NoError(f, f.Update(f.Context(), backup))
 
@@ -79,7 +79,7 @@ func TestABackupWithALogAndAMirrorCausesThreeDownloads(t *testing.T) {
 	}
 
 	require.Equal(t, 3, downloadsFor("second", "right", "right"))
-	require.Equal(t, logstate.AuditPassed, f.base("first").Audit)
+	require.Equal(t, changelogstate.AuditPassed, f.base("first").Audit)
 
 	require.Greater(t, downloadsFor("third", "right", "wrong"), 3, "a difference is looked up in the snapshot")
 	require.Contains(t, f.expect(backupsv1alpha1.ReasonChangeLogMismatch), `1 changed keys, starting with "/third"`)

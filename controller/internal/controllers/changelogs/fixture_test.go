@@ -24,8 +24,8 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdserver"
@@ -149,16 +149,16 @@ func (f *fixture) converge() {
 	require.NoError(f, err, "nothing has changed, so nothing is marked")
 }
 
-func (f *fixture) state() logstate.State {
+func (f *fixture) state() changelogstate.State {
 	f.Helper()
-	s, _, err := logstate.Get(f.Context(), f, f.system, f.key.Namespace, f.key.Name)
+	s, _, err := changelogstate.Get(f.Context(), f, f.system, f.key.Namespace, f.key.Name)
 	require.NoError(f, err)
 	return s
 }
 
-func (f *fixture) setLogs(logs logstate.Logs) {
+func (f *fixture) setLogs(logs changelogstate.Logs) {
 	f.Helper()
-	_, err := logstate.SetLogs(f.Context(), f, f, f.state(), logs)
+	_, err := changelogstate.SetLogs(f.Context(), f, f, f.state(), logs)
 	require.NoError(f, err)
 }
 
@@ -173,14 +173,14 @@ func (f *fixture) revision() int64 {
 func (f *fixture) startLog() {
 	f.Helper()
 	s := f.state()
-	dir, err := f.verifier.LogDirectory(f.Context(), f.key.Namespace, logstate.Log{Destination: s.Assignment.Destination}.Source())
+	dir, err := f.verifier.LogDirectory(f.Context(), f.key.Namespace, changelogstate.Log{Destination: s.Assignment.Destination}.Source())
 	require.NoError(f, err)
 	id := changelog.Identity{Namespace: f.key.Namespace, Application: f.key.Name, Lineage: s.Assignment.Lineage, ClusterID: clusterID}
 	f.log = changelogtest.New(f.T, dir, id, f.revision(), time.Now())
-	f.log.Signer, err = logstate.Signer(f.Context(), f, f.system)
+	f.log.Signer, err = changelogstate.Signer(f.Context(), f, f.system)
 	require.NoError(f, err)
-	logs := s.End(logstate.CauseCompacted)
-	logs.Open = &logstate.Log{Head: f.log.Head, ClusterUID: s.Assignment.ClusterUID, Destination: s.Assignment.Destination}
+	logs := s.End(changelogstate.CauseCompacted)
+	logs.Open = &changelogstate.Log{Head: f.log.Head, ClusterUID: s.Assignment.ClusterUID, Destination: s.Assignment.Destination}
 	f.setLogs(logs)
 }
 
@@ -224,16 +224,16 @@ func (f *fixture) backUp(name string) {
 		},
 	})
 	require.NoError(f, err)
-	b.Annotations = map[string]string{backupsv1alpha1.AnnotationChangeLog: logstate.Base{Revision: f.revision()}.Annotation()}
+	b.Annotations = map[string]string{backupsv1alpha1.AnnotationChangeLog: changelogstate.Base{Revision: f.revision()}.Annotation()}
 	require.NoError(f, f.Create(f.Context(), b))
 	require.True(f, f.r.MayBeBase(f.Context(), b))
 }
 
-func (f *fixture) base(name string) logstate.Base {
+func (f *fixture) base(name string) changelogstate.Base {
 	f.Helper()
 	b := &backupsv1alpha1.Backup{ObjectMeta: f.meta(name)}
 	require.NoError(f, f.Get(f.Context(), client.ObjectKeyFromObject(b), b))
-	base, _ := logstate.BaseOf(b)
+	base, _ := changelogstate.BaseOf(b)
 	return base
 }
 

@@ -20,8 +20,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 )
 
 func goldPlan() *backupsv1alpha1.Plan {
@@ -57,10 +57,10 @@ func TestABaseIsNotRequestedWhileManyWaitForASlot(t *testing.T) {
 			builder.WithObjects(job)
 		}
 		r := &Reconciler{Client: builder.Build(), Events: &events.FakeRecorder{}}
-		state, _, err := logstate.Get(t.Context(), r, "system", "a", "etcd")
+		state, _, err := changelogstate.Get(t.Context(), r, "system", "a", "etcd")
 		require.NoError(t, err)
-		state.Assignment = &logstate.Assignment{}
-		state.Logs.Open = &logstate.Log{Head: changelog.Head{Through: noon}}
+		state.Assignment = &changelogstate.Assignment{}
+		state.Logs.Open = &changelogstate.Log{Head: changelog.Head{Through: noon}}
 		e := &observedEtcd{
 			key: client.ObjectKey{Namespace: "a", Name: "etcd"}, now: noon, state: state,
 			plans: []planSettings{{plan: goldPlan(), ChangeLog: backupstrategy.ChangeLog{Enabled: true}}},

@@ -14,7 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 )
 
 const (
@@ -50,14 +50,14 @@ func (r *Reconciler) findHoles(ctx context.Context, req reconcile.Request) (reco
 	if !found {
 		return reconcile.Result{}, nil
 	}
-	backups, err := logstate.Backups(ctx, r.Metadata, key)
+	backups, err := changelogstate.Backups(ctx, r.Metadata, key)
 	if err != nil {
 		return reconcile.Result{}, err
 	}
-	usable := sortedBases(backups, logstate.UsableBase)
+	usable := sortedBases(backups, changelogstate.UsableBase)
 
 	interval := listInterval
-	var holes []logstate.Hole
+	var holes []changelogstate.Hole
 	for _, l := range state.All() {
 		// Only the segments after the oldest usable base are needed.
 		oldest, hasBase := oldestBaseOf(l, usable)
@@ -90,18 +90,18 @@ func (r *Reconciler) findHoles(ctx context.Context, req reconcile.Request) (reco
 }
 
 // oldestBaseOf returns the first base of a log. The bases must be sorted from the oldest to the newest.
-func oldestBaseOf(l logstate.Log, bases []logstate.Base) (logstate.Base, bool) {
+func oldestBaseOf(l changelogstate.Log, bases []changelogstate.Base) (changelogstate.Base, bool) {
 	for _, base := range bases {
 		if base.LogID == l.ID() {
 			return base, true
 		}
 	}
-	return logstate.Base{}, false
+	return changelogstate.Base{}, false
 }
 
 // knownHolesOf returns the holes that the ledger has for a log.
-func knownHolesOf(l logstate.Log, state logstate.State) []logstate.Hole {
-	var holes []logstate.Hole
+func knownHolesOf(l changelogstate.Log, state changelogstate.State) []changelogstate.Hole {
+	var holes []changelogstate.Hole
 	for _, hole := range state.Ledger.Holes {
 		if hole.LogID == l.ID() {
 			holes = append(holes, hole)
@@ -110,8 +110,8 @@ func knownHolesOf(l logstate.Log, state logstate.State) []logstate.Hole {
 	return holes
 }
 
-func (r *Reconciler) saveHoles(ctx context.Context, key client.ObjectKey, holes []logstate.Hole) error {
-	return r.updateLedger(ctx, key, func(state *logstate.State) bool {
+func (r *Reconciler) saveHoles(ctx context.Context, key client.ObjectKey, holes []changelogstate.Hole) error {
+	return r.updateLedger(ctx, key, func(state *changelogstate.State) bool {
 		changed := !slices.Equal(holes, state.Ledger.Holes)
 		state.Ledger.Holes = holes
 		return changed
@@ -121,12 +121,12 @@ func (r *Reconciler) saveHoles(ctx context.Context, key client.ObjectKey, holes 
 // listHoles returns the holes of a log after a revision. Unless listAll is set, it first lists only samples of a long
 // log, and lists the whole log only if a sample lacks segments.
 func (r *Reconciler) listHoles(
-	ctx context.Context, state logstate.State, l logstate.Log, after int64, listAll bool,
-) ([]logstate.Hole, error) {
+	ctx context.Context, state changelogstate.State, l changelogstate.Log, after int64, listAll bool,
+) ([]changelogstate.Hole, error) {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 
-	keys, err := logstate.TrustedKeys(ctx, r.Reader, r.Namespace)
+	keys, err := changelogstate.TrustedKeys(ctx, r.Reader, r.Namespace)
 	if err != nil {
 		return nil, err
 	}
@@ -152,9 +152,9 @@ func (r *Reconciler) listHoles(
 	}
 
 	known := knownHolesOf(l, state)
-	var holes []logstate.Hole
+	var holes []changelogstate.Hole
 	for _, hole := range joinExcessHoles(missing) {
-		holes = append(holes, logstate.Hole{LogID: l.ID(), Hole: hole, Found: firstFound(hole, known, r.Now())})
+		holes = append(holes, changelogstate.Hole{LogID: l.ID(), Hole: hole, Found: firstFound(hole, known, r.Now())})
 	}
 	return holes, nil
 }
@@ -170,7 +170,7 @@ func joinExcessHoles(holes []changelog.Hole) []changelog.Hole {
 
 // firstFound returns when a hole was first noticed. A hole that lies within a known hole is not new. A hole that has
 // grown counts as new.
-func firstFound(hole changelog.Hole, known []logstate.Hole, now time.Time) time.Time {
+func firstFound(hole changelog.Hole, known []changelogstate.Hole, now time.Time) time.Time {
 	for _, earlier := range slices.Backward(known) {
 		if earlier.After <= hole.After && hole.To <= earlier.To {
 			return earlier.Found
@@ -240,16 +240,16 @@ func (r *Reconciler) requestFullListing(ctx context.Context, cause client.Object
 
 // recentHole returns the last hole that is worth an alarm. Such a hole was found within holeAlarm, and lies in the way
 // of a restore from an existing base.
-func (e *observedEtcd) recentHole() (logstate.Hole, bool) {
+func (e *observedEtcd) recentHole() (changelogstate.Hole, bool) {
 	for _, hole := range slices.Backward(e.state.Ledger.Holes) {
 		if e.now.Sub(hole.Found) >= holeAlarm {
 			continue
 		}
-		for _, base := range sortedBases(e.backups, logstate.OfferedBase) {
+		for _, base := range sortedBases(e.backups, changelogstate.OfferedBase) {
 			if base.LogID == hole.LogID && base.Revision < hole.To {
 				return hole, true
 			}
 		}
 	}
-	return logstate.Hole{}, false
+	return changelogstate.Hole{}, false
 }

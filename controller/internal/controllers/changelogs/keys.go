@@ -13,7 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
@@ -63,7 +63,7 @@ func (r *Reconciler) noteKeys(ctx context.Context, req reconcile.Request) (recon
 
 	states := &corev1.ConfigMapList{}
 	// The ConfigMaps are only read, so they need not be copied from the cache.
-	err := r.List(ctx, states, client.InNamespace(r.Namespace), client.HasLabels{logstate.Label},
+	err := r.List(ctx, states, client.InNamespace(r.Namespace), client.HasLabels{changelogstate.Label},
 		client.UnsafeDisableDeepCopy)
 	if err != nil {
 		return reconcile.Result{}, err
@@ -81,7 +81,7 @@ func (r *Reconciler) noteKeys(ctx context.Context, req reconcile.Request) (recon
 
 	var errs []error
 	for i := range states.Items {
-		application := logstate.ApplicationOf(&states.Items[i])
+		application := changelogstate.ApplicationOf(&states.Items[i])
 		usesEtcd := len(kamaji.DataStoresOf(dataStores.Items, application.Namespace, application.Name)) > 0
 		if usesEtcd {
 			errs = append(errs, r.saveKeysChanged(ctx, application, changedAt))
@@ -92,7 +92,7 @@ func (r *Reconciler) noteKeys(ctx context.Context, req reconcile.Request) (recon
 
 // saveKeysChanged sets Ledger.KeysChanged, unless the ledger has a later time already.
 func (r *Reconciler) saveKeysChanged(ctx context.Context, key client.ObjectKey, changedAt time.Time) error {
-	return r.updateLedger(ctx, key, func(state *logstate.State) bool {
+	return r.updateLedger(ctx, key, func(state *changelogstate.State) bool {
 		if !changedAt.After(state.Ledger.KeysChanged) {
 			return false
 		}

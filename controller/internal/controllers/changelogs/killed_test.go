@@ -10,8 +10,8 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/faults"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/faults/mortallog"
 )
@@ -64,7 +64,7 @@ func TestKilledAfterEachWrite(t *testing.T) {
 		step(backupsv1alpha1.ReasonChangeLogMismatch)
 		assert.Len(t, f.stored("bases/"), 2, "killed after write %d", writes)
 		assert.Len(t, f.state().Ledger.Mismatches, 1, "killed after write %d", writes)
-		assert.Equal(t, logstate.AuditMismatch, f.base("first").Audit, "killed after write %d", writes)
+		assert.Equal(t, changelogstate.AuditMismatch, f.base("first").Audit, "killed after write %d", writes)
 		assert.Zero(t, f.base("first").AuditAttempts, "killed after write %d", writes)
 	}
 	require.Greater(t, writes, 8)

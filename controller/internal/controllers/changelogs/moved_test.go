@@ -12,7 +12,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	envs3 "github.com/cozy-etcd/cozy-etcd/tests/env/s3"
 )
 
@@ -46,14 +46,14 @@ func TestALogIsMaintainedAtTheNewAddressOfItsStore(t *testing.T) {
 
 	old.Stop()
 	f.newAddress(nil)
-	f.setLogs(f.state().End(logstate.CauseDestinationChanged))
+	f.setLogs(f.state().End(changelogstate.CauseDestinationChanged))
 	f.converge()
 	require.Empty(t, f.base("unrecorded").LogID, "the move is not declared yet")
 
 	f.newAddress(func(endpoint string) string { return old.Endpoint + "=" + endpoint })
 	f.converge()
 	require.Equal(t, logID, f.base("unrecorded").LogID, "a Backup from before the move becomes a base")
-	require.Equal(t, logstate.AuditPassed, f.base("first").Audit)
+	require.Equal(t, changelogstate.AuditPassed, f.base("first").Audit)
 
 	require.NoError(t, f.env.S3.Delete(t.Context(), f.key.Namespace+"/etcd/changelog/"+lostInTheMove))
 	_, err := f.r.findHoles(t.Context(), reconcile.Request{NamespacedName: f.key})
@@ -85,7 +85,7 @@ func TestAnAuditWaitsUntilAMoveIsDeclared(t *testing.T) {
 	require.Empty(t, f.base("first").Audit)
 	f.newAddress(func(endpoint string) string { return f.env.S3.Endpoint + "=" + endpoint })
 	f.converge()
-	require.Equal(t, logstate.AuditPassed, f.base("first").Audit)
+	require.Equal(t, changelogstate.AuditPassed, f.base("first").Audit)
 }
 
 func TestTheMoveOfAnotherStrategyLeavesALogWhereItIsWritten(t *testing.T) {
@@ -147,7 +147,7 @@ func TestALogIsMaintainedWithTheNewSecretOfItsStrategy(t *testing.T) {
 	require.Equal(t, "rotated", f.state().Assignment.Destination.CredentialsSecretName)
 	require.Empty(t, f.state().Outdated(), "the log has no gap")
 	require.Equal(t, f.log.Head.LogID, f.base("second").LogID)
-	require.Equal(t, logstate.AuditPassed, f.base("first").Audit)
+	require.Equal(t, changelogstate.AuditPassed, f.base("first").Audit)
 	_, err := f.r.findHoles(t.Context(), reconcile.Request{NamespacedName: f.key})
 	require.NoError(t, err)
 	require.Empty(t, f.state().Ledger.Holes)

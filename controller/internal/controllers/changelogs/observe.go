@@ -12,8 +12,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 )
 
 // observedEtcd is what one reconcile knows about an application. The steps of the reconcile keep it up to date with
@@ -21,7 +21,7 @@ import (
 type observedEtcd struct {
 	key   client.ObjectKey
 	now   time.Time
-	state logstate.State
+	state changelogstate.State
 	// hasConfigMap means that the state's ConfigMap existed when the reconcile began.
 	hasConfigMap bool
 	// cluster is nil if the application has no EtcdCluster.
@@ -64,7 +64,7 @@ func (r *Reconciler) observe(ctx context.Context, key client.ObjectKey) (*observ
 	if err != nil {
 		return nil, err
 	}
-	e.backups, err = logstate.Backups(ctx, r.Metadata, key)
+	e.backups, err = changelogstate.Backups(ctx, r.Metadata, key)
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +90,7 @@ func (e *observedEtcd) logConfigured() bool {
 
 // openLog returns the log that is still being written, or nil. A log that no longer matches the assignment does not
 // count, even if the writer has not ended it yet.
-func (e *observedEtcd) openLog() *logstate.Log {
+func (e *observedEtcd) openLog() *changelogstate.Log {
 	if e.state.Outdated() != "" {
 		return nil
 	}
@@ -99,7 +99,7 @@ func (e *observedEtcd) openLog() *logstate.Log {
 
 // lagsAt returns when the open log will count as lagging, unless its head moves. There must be an open log.
 func (e *observedEtcd) lagsAt() time.Time {
-	maxLag := logstate.MaxLag(e.state.Assignment.FlushInterval.Duration)
+	maxLag := changelogstate.MaxLag(e.state.Assignment.FlushInterval.Duration)
 	return e.state.Logs.Open.Head.Through.Add(maxLag)
 }
 
@@ -117,8 +117,8 @@ func (e *observedEtcd) scaledToZero() bool {
 
 // hasBase reports whether a restore can reach the end of a log from one of its bases.
 func (e *observedEtcd) hasBase(logID string) bool {
-	for _, base := range sortedBases(e.backups, logstate.OfferedBase) {
-		if base.LogID == logID && !logstate.Interrupted(base.Cause) {
+	for _, base := range sortedBases(e.backups, changelogstate.OfferedBase) {
+		if base.LogID == logID && !changelogstate.Interrupted(base.Cause) {
 			return true
 		}
 	}
@@ -126,16 +126,16 @@ func (e *observedEtcd) hasBase(logID string) bool {
 }
 
 // sortedBases returns the bases among some Backups, oldest first. baseOf decides which Backups count: it is
-// logstate.BaseOf, logstate.UsableBase or logstate.OfferedBase.
+// changelogstate.BaseOf, changelogstate.UsableBase or changelogstate.OfferedBase.
 func sortedBases(
-	backups []metav1.PartialObjectMetadata, baseOf func(metav1.Object) (logstate.Base, bool),
-) []logstate.Base {
-	var bases []logstate.Base
+	backups []metav1.PartialObjectMetadata, baseOf func(metav1.Object) (changelogstate.Base, bool),
+) []changelogstate.Base {
+	var bases []changelogstate.Base
 	for i := range backups {
 		if base, ok := baseOf(&backups[i]); ok {
 			bases = append(bases, base)
 		}
 	}
-	slices.SortFunc(bases, logstate.CompareBases)
+	slices.SortFunc(bases, changelogstate.CompareBases)
 	return bases
 }

@@ -14,7 +14,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 )
 
 // renderInterval is how long a rendered destination is reused. The template may read the application, which is neither
@@ -169,7 +169,7 @@ func (r *Reconciler) getIfExists(ctx context.Context, name string, into client.O
 // the log's destination to the front.
 //
 // A mistake never ends a log: an invalid Plan keeps the running settings, and a new Plan cannot move the destination.
-func agreeOnOneLog(plans []planSettings, state logstate.State) {
+func agreeOnOneLog(plans []planSettings, state changelogstate.State) {
 	for i := range plans {
 		if plans[i].invalid() {
 			plans[i].keepRunningSettings(state)
@@ -195,7 +195,7 @@ func agreeOnOneLog(plans []planSettings, state logstate.State) {
 }
 
 // keepRunningSettings gives an invalid Plan the settings of the running log, if the Plan has enabled that log so far.
-func (p *planSettings) keepRunningSettings(state logstate.State) {
+func (p *planSettings) keepRunningSettings(state changelogstate.State) {
 	running := state.Assignment
 	if running == nil || !slices.Contains(state.Ledger.Plans, p.plan.Name) {
 		return
@@ -214,7 +214,7 @@ const (
 	rankDisabled
 )
 
-func (p planSettings) rank(running *logstate.Assignment) int {
+func (p planSettings) rank(running *changelogstate.Assignment) int {
 	switch {
 	case !p.Enabled:
 		return rankDisabled

@@ -1,4 +1,4 @@
-// Package changelogs runs the controller's side of change logs. Package logstate defines the terms that it uses, such
+// Package changelogs runs the controller's side of change logs. Package changelogstate defines the terms that it uses, such
 // as head, base, window and ledger.
 //
 // The package has five controllers:

@@ -16,8 +16,8 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
@@ -80,7 +80,7 @@ func TestLifeOfALog(t *testing.T) {
 	assert.Nil(t, f.state().Assignment)
 	assert.Zero(t, metrics.ChangeLogComplete.DeletePartialMatch(prometheus.Labels{"namespace": f.key.Namespace}))
 	assert.NotEmpty(t, f.stored(f.log.Head.LogID), "no writer has ended it")
-	f.setLogs(f.state().End(logstate.CauseSwitchedOff))
+	f.setLogs(f.state().End(changelogstate.CauseSwitchedOff))
 	f.converge()
 	assert.Empty(t, f.stored(f.log.Head.LogID), "it never got a base")
 
@@ -102,7 +102,7 @@ func TestALogWhoseRevisionFellStartsOneNewLineage(t *testing.T) {
 	f.converge()
 	first := f.state().Assignment.Lineage
 	endLog := func(revisionFell bool) {
-		logs := f.state().End(logstate.CauseClusterChanged)
+		logs := f.state().End(changelogstate.CauseClusterChanged)
 		logs.Ended[len(logs.Ended)-1].RevisionFell = revisionFell
 		f.setLogs(logs)
 		f.converge()
@@ -136,7 +136,7 @@ func TestAMissingClassKeepsTheLog(t *testing.T) {
 	require.NoError(t, f.Delete(t.Context(), plan))
 	f.converge()
 	var states corev1.ConfigMapList
-	require.NoError(t, f.List(t.Context(), &states, client.InNamespace(f.system), client.HasLabels{logstate.Label}))
+	require.NoError(t, f.List(t.Context(), &states, client.InNamespace(f.system), client.HasLabels{changelogstate.Label}))
 	assert.Empty(t, states.Items)
 }
 
@@ -150,7 +150,7 @@ func TestAudit(t *testing.T) {
 	}
 	next("second", "right", "right")
 	f.expect(backupsv1alpha1.ReasonChangeLogCurrent)
-	assert.Equal(t, logstate.AuditPassed, f.base("first").Audit)
+	assert.Equal(t, changelogstate.AuditPassed, f.base("first").Audit)
 
 	next("third", "secret", "wrong")
 	message := f.expect(backupsv1alpha1.ReasonChangeLogMismatch)
@@ -160,9 +160,9 @@ func TestAudit(t *testing.T) {
 	first := f.base("first")
 	second := f.base("second")
 	third := f.base("third")
-	assert.Equal(t, logstate.AuditMismatch, second.Audit)
+	assert.Equal(t, changelogstate.AuditMismatch, second.Audit)
 	assert.Equal(t, second.Revision, first.EndRevision)
-	require.ErrorIs(t, f.state().Audited(first.LogID, first.Revision, third.Revision), logstate.ErrMismatch)
+	require.ErrorIs(t, f.state().Audited(first.LogID, first.Revision, third.Revision), changelogstate.ErrMismatch)
 	assert.True(t, metrics.ChangeLogAuditFailed.DeleteLabelValues(f.key.Namespace, "etcd"))
 
 	next("fourth", "right", "right")
@@ -218,7 +218,7 @@ func TestAuditIsRepeatedAfterALostWorkerButNotAfterKills(t *testing.T) {
 	}
 	_, err = f.reconciler(f, f.verifier).auditAndSweep(t.Context(), request)
 	require.NoError(t, err)
-	assert.Equal(t, logstate.AuditSkipped, f.base("first").Audit)
+	assert.Equal(t, changelogstate.AuditSkipped, f.base("first").Audit)
 }
 
 func TestAFailedRequestIsRepeatedAfterAPause(t *testing.T) {

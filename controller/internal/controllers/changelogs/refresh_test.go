@@ -19,7 +19,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 )
 
 // requests returns an etcd with an open log, and a function that reconciles its base and counts the BackupJobs.
@@ -32,14 +32,14 @@ func requests(t *testing.T, objects ...client.Object) (*Reconciler, *observedEtc
 		plans: []planSettings{{plan: goldPlan(), ChangeLog: backupstrategy.ChangeLog{Enabled: true}}},
 	}
 	r := &Reconciler{Client: c, Reader: c, Namespace: "system", Events: &events.FakeRecorder{}, Now: func() time.Time { return e.now }}
-	s, _, err := logstate.Get(t.Context(), c, "system", "a", "etcd")
+	s, _, err := changelogstate.Get(t.Context(), c, "system", "a", "etcd")
 	require.NoError(t, err)
-	s.Assignment = &logstate.Assignment{}
+	s.Assignment = &changelogstate.Assignment{}
 	require.NoError(t, r.saveState(t.Context(), e, s))
-	e.state.Logs.Open = &logstate.Log{Head: changelog.Head{Identity: changelog.Identity{LogID: "open"}, Through: noon.Add(time.Hour)}}
+	e.state.Logs.Open = &changelogstate.Log{Head: changelog.Head{Identity: changelog.Identity{LogID: "open"}, Through: noon.Add(time.Hour)}}
 	return r, e, func() int {
 		logs := e.state.Logs
-		e.state, _, err = logstate.Get(t.Context(), c, "system", "a", "etcd")
+		e.state, _, err = changelogstate.Get(t.Context(), c, "system", "a", "etcd")
 		require.NoError(t, err)
 		e.state.Logs = logs
 		require.NoError(t, r.requestBase(t.Context(), e))
@@ -52,7 +52,7 @@ func requests(t *testing.T, objects ...client.Object) (*Reconciler, *observedEtc
 
 func (e *observedEtcd) addBase(name string, start time.Time) {
 	e.backups = append(e.backups, metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{
-		Name: name, Annotations: map[string]string{backupsv1alpha1.AnnotationChangeLog: logstate.Base{LogID: "open", Start: start}.Annotation()},
+		Name: name, Annotations: map[string]string{backupsv1alpha1.AnnotationChangeLog: changelogstate.Base{LogID: "open", Start: start}.Annotation()},
 	}})
 }
 
@@ -95,16 +95,16 @@ func TestAChangeOfUsersNeedsABaseThatBeganAfterIt(t *testing.T) {
 	e.addBase("slow", noon.Add(time.Minute))
 	e.now = noon.Add(2 * time.Minute)
 	require.Equal(t, 1, jobs())
-	e.state.Logs.Open.AuthChanges = []logstate.Period{{To: noon}}
+	e.state.Logs.Open.AuthChanges = []changelogstate.Period{{To: noon}}
 	require.Equal(t, 2, jobs())
 }
 
 func TestKeysThatNeverStopChangingAreStoredAtALimitedRate(t *testing.T) {
-	var made []logstate.Request
+	var made []changelogstate.Request
 	last := noon
 	for now := noon; now.Before(noon.Add(24 * time.Hour)); now = now.Add(10 * time.Second) {
 		if !now.Before(nextRefresh(made, now, now)) {
-			made = append(made, logstate.Request{At: now})
+			made = append(made, changelogstate.Request{At: now})
 			last = now
 		}
 		require.LessOrEqual(t, now.Sub(last), refreshPause+time.Minute)
@@ -115,14 +115,14 @@ func TestKeysThatNeverStopChangingAreStoredAtALimitedRate(t *testing.T) {
 func TestEachRestoreGetsItsBaseAtOnce(t *testing.T) {
 	r, e, jobs := requests(t)
 	open := e.state.Logs.Open
-	var ended []logstate.Log
+	var ended []changelogstate.Log
 	for i := range 2 * freeRequests {
 		id := fmt.Sprint("restore-", i)
-		ended = append(ended, logstate.Log{ClusterUID: id, Head: changelog.Head{Identity: changelog.Identity{LogID: id}}})
-		e.state.Ledger.Requests = append(e.state.Ledger.Requests, logstate.Request{LogID: id, At: noon})
+		ended = append(ended, changelogstate.Log{ClusterUID: id, Head: changelog.Head{Identity: changelog.Identity{LogID: id}}})
+		e.state.Ledger.Requests = append(e.state.Ledger.Requests, changelogstate.Request{LogID: id, At: noon})
 	}
 	require.NoError(t, r.saveState(t.Context(), e, e.state))
-	e.state.Logs = logstate.Logs{Open: open, Ended: ended}
+	e.state.Logs = changelogstate.Logs{Open: open, Ended: ended}
 	require.Equal(t, 1, jobs())
 }
 
@@ -137,7 +137,7 @@ func TestSegmentsThatVanishAfterTheirAuditShowAsAHole(t *testing.T) {
 	lost := f.flush()
 	root := f.key.Namespace + "/etcd/changelog/"
 	f.expect(backupsv1alpha1.ReasonChangeLogCurrent)
-	require.Equal(t, logstate.AuditPassed, f.base("first").Audit)
+	require.Equal(t, changelogstate.AuditPassed, f.base("first").Audit)
 	list := func() {
 		result, err := f.r.findHoles(t.Context(), reconcile.Request{NamespacedName: f.key})
 		require.NoError(t, err)

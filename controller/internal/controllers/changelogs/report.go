@@ -14,7 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
@@ -34,12 +34,12 @@ type logHealth struct {
 	// While the log is current, message mentions neither the head nor the time. A healthy log then causes no writes to
 	// its Plans.
 	message string
-	windows []logstate.Window
+	windows []changelogstate.Window
 }
 
 // health assesses the log. The message includes the error of the reconcile's steps, unless a write only lost a race.
 func (e *observedEtcd) health(stepsErr error) logHealth {
-	windows := windowsOf(sortedBases(e.backups, logstate.OfferedBase))
+	windows := windowsOf(sortedBases(e.backups, changelogstate.OfferedBase))
 	reason, message := e.diagnose()
 
 	lostRace := apierrors.IsConflict(stepsErr) || apierrors.IsAlreadyExists(stepsErr)
@@ -49,11 +49,11 @@ func (e *observedEtcd) health(stepsErr error) logHealth {
 	if e.baseOutdated {
 		message += ". A new base is due, because a control plane has new keys or etcd's users have changed"
 	}
-	if audited := e.lastAuditedBase(); audited.Audit == logstate.AuditSkipped {
+	if audited := e.lastAuditedBase(); audited.Audit == changelogstate.AuditSkipped {
 		message += fmt.Sprintf(". The last audit was skipped: see the events of Backup %q", audited.Backup)
 	}
 	if e.hasUntrustedBase() {
-		message += ". Some windows are left out, because ConfigMap " + logstate.KeysConfigMap +
+		message += ". Some windows are left out, because ConfigMap " + changelogstate.KeysConfigMap +
 			" has lost the key that signed them. Put that key back, or restore from a mirror"
 	}
 	if open := e.openLog(); open != nil && open.MergeBlocked {
@@ -62,24 +62,24 @@ func (e *observedEtcd) health(stepsErr error) logHealth {
 			"remove its default retention, or grant s3:DeleteObjectVersion"
 	}
 	message += e.describeRetention()
-	message += ". Restorable: " + logstate.Describe(windows)
+	message += ". Restorable: " + changelogstate.Describe(windows)
 
 	return logHealth{reason: reason, message: message, windows: windows}
 }
 
 // lastAuditedBase returns the newest base whose audit has an outcome, or the zero value.
-func (e *observedEtcd) lastAuditedBase() logstate.Base {
-	for _, base := range slices.Backward(sortedBases(e.backups, logstate.BaseOf)) {
+func (e *observedEtcd) lastAuditedBase() changelogstate.Base {
+	for _, base := range slices.Backward(sortedBases(e.backups, changelogstate.BaseOf)) {
 		if base.Audit != "" {
 			return base
 		}
 	}
-	return logstate.Base{}
+	return changelogstate.Base{}
 }
 
 func (e *observedEtcd) hasUntrustedBase() bool {
-	usable := sortedBases(e.backups, logstate.UsableBase)
-	return slices.ContainsFunc(usable, func(base logstate.Base) bool { return base.Untrusted })
+	usable := sortedBases(e.backups, changelogstate.UsableBase)
+	return slices.ContainsFunc(usable, func(base changelogstate.Base) bool { return base.Untrusted })
 }
 
 // diagnose returns the reason and the first sentence of the ChangeLog condition. The first problem that applies wins.
@@ -108,7 +108,7 @@ func (e *observedEtcd) diagnose() (reason, message string) {
 	}
 
 	flushInterval := e.state.Assignment.FlushInterval.Duration
-	maxLag := logstate.MaxLag(flushInterval)
+	maxLag := changelogstate.MaxLag(flushInterval)
 	return backupsv1alpha1.ReasonChangeLogCurrent,
 		fmt.Sprintf("the log is flushed every %s, and is less than %s behind", flushInterval, maxLag)
 }
@@ -122,7 +122,7 @@ func (e *observedEtcd) describeWriter() string {
 }
 
 // describeMissingBase says that the open log has no base, and how far the request for that base has come.
-func (e *observedEtcd) describeMissingBase(l *logstate.Log) string {
+func (e *observedEtcd) describeMissingBase(l *changelogstate.Log) string {
 	message := "the log that started at " + formatTime(l.Head.Started) + " has no base yet"
 	if e.queueFull {
 		return message + ". It is requested when fewer bases of other etcds wait for a snapshot slot"

@@ -12,9 +12,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/cron"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/backoff"
 )
 
@@ -95,10 +95,10 @@ func (r *Reconciler) requestBase(ctx context.Context, e *observedEtcd) error {
 }
 
 // lastRequest returns the newest request in the ledger.
-func (e *observedEtcd) lastRequest() (request logstate.Request, found bool) {
+func (e *observedEtcd) lastRequest() (request changelogstate.Request, found bool) {
 	requests := e.state.Ledger.Requests
 	if len(requests) == 0 {
-		return logstate.Request{}, false
+		return changelogstate.Request{}, false
 	}
 	return requests[len(requests)-1], true
 }
@@ -120,7 +120,7 @@ func (r *Reconciler) newRequest(ctx context.Context, e *observedEtcd, logID stri
 	}
 
 	last, _ := e.lastRequest()
-	request := logstate.Request{
+	request := changelogstate.Request{
 		LogID:   logID,
 		Job:     expiry.NextBaseName(plan.Name, last.Job, e.now),
 		At:      e.now.UTC(),
@@ -166,7 +166,7 @@ func (r *Reconciler) createJob(ctx context.Context, plan *backupsv1alpha1.Plan, 
 
 // lastKeyOrUserChange returns when the keys of a control plane or etcd's users last changed. The log does not record
 // such changes, so only a later base has them.
-func (e *observedEtcd) lastKeyOrUserChange(l *logstate.Log) time.Time {
+func (e *observedEtcd) lastKeyOrUserChange(l *changelogstate.Log) time.Time {
 	keysChanged := e.state.Ledger.KeysChanged
 	if len(l.AuthChanges) == 0 {
 		return keysChanged
@@ -180,8 +180,8 @@ func (e *observedEtcd) lastKeyOrUserChange(l *logstate.Log) time.Time {
 
 // hasBaseBegunAfter reports whether a log has a base whose BackupJob began after a change. It is not enough that the
 // job ended after the change, because a job lists the control planes when it starts.
-func (e *observedEtcd) hasBaseBegunAfter(changed time.Time, l *logstate.Log, jobs []backupsv1alpha1.BackupJob) bool {
-	for _, base := range sortedBases(e.backups, logstate.OfferedBase) {
+func (e *observedEtcd) hasBaseBegunAfter(changed time.Time, l *changelogstate.Log, jobs []backupsv1alpha1.BackupJob) bool {
+	for _, base := range sortedBases(e.backups, changelogstate.OfferedBase) {
 		endedAfterChange := base.LogID == l.ID() && base.Start.After(changed)
 		if endedAfterChange && !jobStartedAtOrBefore(changed, base.Backup, jobs) {
 			return true
@@ -206,10 +206,10 @@ func jobStartedAtOrBefore(t time.Time, backup string, jobs []backupsv1alpha1.Bac
 }
 
 // baseExpected reports whether an existing Backup or BackupJob may still give a log its base.
-func (e *observedEtcd) baseExpected(l *logstate.Log, jobs []backupsv1alpha1.BackupJob) bool {
+func (e *observedEtcd) baseExpected(l *changelogstate.Log, jobs []backupsv1alpha1.BackupJob) bool {
 	for i := range e.backups {
 		backup := &e.backups[i]
-		if logstate.Undecided(backup, e.now) && takenBy(backup).After(l.Head.Started) {
+		if changelogstate.Undecided(backup, e.now) && takenBy(backup).After(l.Head.Started) {
 			return true
 		}
 	}
@@ -274,19 +274,19 @@ func mayWaitForSlot(job *backupsv1alpha1.BackupJob, now time.Time) bool {
 }
 
 // countedFirstBases returns the requests that delay the next request for a first base.
-func (e *observedEtcd) countedFirstBases(open *logstate.Log) []logstate.Request {
-	return slices.DeleteFunc(e.requestsForCluster(open), func(r logstate.Request) bool { return r.Refresh })
+func (e *observedEtcd) countedFirstBases(open *changelogstate.Log) []changelogstate.Request {
+	return slices.DeleteFunc(e.requestsForCluster(open), func(r changelogstate.Request) bool { return r.Refresh })
 }
 
 // countedRefreshes returns the requests that delay the next refresh.
-func (e *observedEtcd) countedRefreshes(open *logstate.Log) []logstate.Request {
-	return slices.DeleteFunc(e.requestsForCluster(open), func(r logstate.Request) bool { return !r.Refresh })
+func (e *observedEtcd) countedRefreshes(open *changelogstate.Log) []changelogstate.Request {
+	return slices.DeleteFunc(e.requestsForCluster(open), func(r changelogstate.Request) bool { return !r.Refresh })
 }
 
 // requestsForCluster returns a copy of the ledger's requests, without the requests for previous EtcdClusters. So a
 // cluster that a restore has created gets its base without a backoff: that log did not end by accident.
-func (e *observedEtcd) requestsForCluster(open *logstate.Log) []logstate.Request {
-	var requests []logstate.Request
+func (e *observedEtcd) requestsForCluster(open *changelogstate.Log) []changelogstate.Request {
+	var requests []changelogstate.Request
 	for _, request := range e.state.Ledger.Requests {
 		l, known := e.state.Log(request.LogID)
 		ofPreviousCluster := known && l.ClusterUID != open.ClusterUID
@@ -299,8 +299,8 @@ func (e *observedEtcd) requestsForCluster(open *logstate.Log) []logstate.Request
 
 // recentRequests returns a copy of the requests that were made within requestMemory. A request that is dated far in the
 // future is left out too.
-func recentRequests(requests []logstate.Request, now time.Time) []logstate.Request {
-	var recent []logstate.Request
+func recentRequests(requests []changelogstate.Request, now time.Time) []changelogstate.Request {
+	var recent []changelogstate.Request
 	for _, request := range requests {
 		if now.Sub(request.At).Abs() < requestMemory {
 			recent = append(recent, request)
@@ -310,7 +310,7 @@ func recentRequests(requests []logstate.Request, now time.Time) []logstate.Reque
 }
 
 // nextRequest returns the earliest time to request the first base of a log. A zero time means at once.
-func nextRequest(requests []logstate.Request, logID string, now time.Time) time.Time {
+func nextRequest(requests []changelogstate.Request, logID string, now time.Time) time.Time {
 	requests = recentRequests(requests, now)
 	if len(requests) == 0 {
 		return time.Time{}
@@ -328,7 +328,7 @@ func nextRequest(requests []logstate.Request, logID string, now time.Time) time.
 }
 
 // nextRefresh returns the earliest time to replace a base that a change has made outdated.
-func nextRefresh(refreshes []logstate.Request, changed, now time.Time) time.Time {
+func nextRefresh(refreshes []changelogstate.Request, changed, now time.Time) time.Time {
 	// If the wait began with the last change, changes that never stop would postpone the base forever. So time is
 	// divided into slots, and the wait ends in the middle of the slot that has the change.
 	const slot = 2 * settleTime

@@ -14,10 +14,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -52,7 +52,7 @@ type retentionState struct {
 
 // baseBackup is a base and its Backup.
 type baseBackup struct {
-	logstate.Base
+	changelogstate.Base
 	backup *backupsv1alpha1.Backup
 }
 
@@ -99,7 +99,7 @@ func (r *Reconciler) usesRetention(ctx context.Context, key client.ObjectKey) (b
 	if err != nil {
 		return false, err
 	}
-	backups, err := logstate.Backups(ctx, r.Metadata, key)
+	backups, err := changelogstate.Backups(ctx, r.Metadata, key)
 	if err != nil {
 		return false, err
 	}
@@ -107,7 +107,7 @@ func (r *Reconciler) usesRetention(ctx context.Context, key client.ObjectKey) (b
 	if state.Ledger.Retention.Duration != 0 {
 		return true, nil
 	}
-	for _, base := range sortedBases(backups, logstate.BaseOf) {
+	for _, base := range sortedBases(backups, changelogstate.BaseOf) {
 		if base.Retained || !base.Expires.IsZero() {
 			return true, nil
 		}
@@ -150,11 +150,11 @@ func newRetentionState(e *observedEtcd, backups []backupsv1alpha1.Backup) *reten
 	}
 
 	for i := range backups {
-		if base, isBase := logstate.BaseOf(&backups[i]); isBase {
+		if base, isBase := changelogstate.BaseOf(&backups[i]); isBase {
 			rs.bases = append(rs.bases, baseBackup{Base: base, backup: &backups[i]})
 		}
 	}
-	slices.SortFunc(rs.bases, func(a, b baseBackup) int { return logstate.CompareBases(a.Base, b.Base) })
+	slices.SortFunc(rs.bases, func(a, b baseBackup) int { return changelogstate.CompareBases(a.Base, b.Base) })
 
 	rs.anchor = rs.findAnchor()
 	return rs
@@ -197,7 +197,7 @@ func (rs *retentionState) canBeAnchor(base baseBackup) bool {
 
 // sound reports whether a base is not about to be deleted, is not known to be damaged, and has not failed its audit.
 func (b baseBackup) sound() bool {
-	return logstate.Intact(b.backup) && b.Audit != logstate.AuditMismatch
+	return changelogstate.Intact(b.backup) && b.Audit != changelogstate.AuditMismatch
 }
 
 // isSharedRun reports whether a Backup was taken for the tenants below the etcd's owner, its descendants.
@@ -289,9 +289,9 @@ func (r *Reconciler) annotateBases(ctx context.Context, rs *retentionState) erro
 }
 
 // desiredAnnotations returns the annotation that each base should have, in the order of rs.bases.
-func (rs *retentionState) desiredAnnotations() []logstate.Base {
+func (rs *retentionState) desiredAnnotations() []changelogstate.Base {
 	startsWindow := rs.firstBasesOfWindows()
-	annotations := make([]logstate.Base, len(rs.bases))
+	annotations := make([]changelogstate.Base, len(rs.bases))
 	for i, base := range rs.bases {
 		annotations[i] = rs.desiredAnnotation(i, startsWindow[base.Backup])
 	}
@@ -301,7 +301,7 @@ func (rs *retentionState) desiredAnnotations() []logstate.Base {
 // firstBasesOfWindows returns the names of the Backups with which a window starts. A window is a period in which any
 // moment can be restored. Expired bases count too, because their expiry may yet be cancelled.
 func (rs *retentionState) firstBasesOfWindows() map[string]bool {
-	var sound []logstate.Base
+	var sound []changelogstate.Base
 	for _, base := range rs.bases {
 		if base.sound() {
 			sound = append(sound, base.Base)
@@ -316,7 +316,7 @@ func (rs *retentionState) firstBasesOfWindows() map[string]bool {
 }
 
 // desiredAnnotation returns the annotation of the base at an index, with Retained and Expires as they should be.
-func (rs *retentionState) desiredAnnotation(index int, startsWindow bool) logstate.Base {
+func (rs *retentionState) desiredAnnotation(index int, startsWindow bool) changelogstate.Base {
 	base := rs.bases[index]
 	annotation := base.Base
 
@@ -358,7 +358,7 @@ func (r *Reconciler) removeBaseAnnotation(ctx context.Context, base *baseBackup)
 }
 
 // annotateBase sets the annotation of a base, or removes the annotation if it is nil. It then updates base.
-func (r *Reconciler) annotateBase(ctx context.Context, base *baseBackup, annotation *logstate.Base) error {
+func (r *Reconciler) annotateBase(ctx context.Context, base *baseBackup, annotation *changelogstate.Base) error {
 	metadata := &metav1.PartialObjectMetadata{ObjectMeta: base.backup.ObjectMeta}
 	if err := r.annotate(ctx, metadata, annotation); err != nil {
 		return err

@@ -21,8 +21,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdserver"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/faults"
@@ -242,14 +242,14 @@ func TestRetentionKilledAfterEachWrite(t *testing.T) {
 func weekOf(edit func(e *observedEtcd, backups []backupsv1alpha1.Backup)) *retentionState {
 	cluster := &unstructured.Unstructured{}
 	cluster.SetUID("u")
-	logAt := func(id, cause string, age time.Duration) logstate.Log {
-		return logstate.Log{Cause: cause, Head: changelog.Head{Identity: changelog.Identity{LogID: id}, Revision: 99, Through: noon.Add(-age)}}
+	logAt := func(id, cause string, age time.Duration) changelogstate.Log {
+		return changelogstate.Log{Cause: cause, Head: changelog.Head{Identity: changelog.Identity{LogID: id}, Revision: 99, Through: noon.Add(-age)}}
 	}
 	e := &observedEtcd{
 		now: noon, cluster: cluster,
 		plans: []planSettings{{plan: goldPlan(), ChangeLog: backupstrategy.ChangeLog{Enabled: true, Retention: 7 * day}}},
-		state: logstate.State{Logs: logstate.Logs{
-			Open: new(logAt("open", "", 0)), Ended: []logstate.Log{logAt("ended", logstate.CauseCompacted, 11*day)},
+		state: changelogstate.State{Logs: changelogstate.Logs{
+			Open: new(logAt("open", "", 0)), Ended: []changelogstate.Log{logAt("ended", changelogstate.CauseCompacted, 11*day)},
 		}},
 	}
 	backups := make([]backupsv1alpha1.Backup, 5)
@@ -260,19 +260,19 @@ func weekOf(edit func(e *observedEtcd, backups []backupsv1alpha1.Backup)) *reten
 		b.Status.Phase = backupsv1alpha1.BackupReady
 		b.Spec.ApplicationRef.Name = "etcd"
 		b.Spec.DriverMetadata = backupstrategy.Facts{ClusterUID: "u"}.Metadata()
-		setBase(b, func(base *logstate.Base) {
+		setBase(b, func(base *changelogstate.Base) {
 			base.LogID = "open"
 			base.Revision = int64(10 + i)
 			base.Start = noon.Add(-time.Duration(days) * day)
 		})
 	}
-	setBase(&backups[0], func(base *logstate.Base) { base.LogID = "ended" })
+	setBase(&backups[0], func(base *changelogstate.Base) { base.LogID = "ended" })
 	edit(e, backups)
 	return newRetentionState(e, backups)
 }
 
-func setBase(b *backupsv1alpha1.Backup, edit func(*logstate.Base)) {
-	base, _ := logstate.BaseOf(b)
+func setBase(b *backupsv1alpha1.Backup, edit func(*changelogstate.Base)) {
+	base, _ := changelogstate.BaseOf(b)
 	edit(&base)
 	metav1.SetMetaDataAnnotation(&b.ObjectMeta, backupsv1alpha1.AnnotationChangeLog, base.Annotation())
 }
@@ -298,12 +298,12 @@ func TestWhichBasesExpire(t *testing.T) {
 		"that base is being deleted":              {"xRRRR", annotated(2, backupsv1alpha1.AnnotationRemove, "true")},
 		"it is damaged":                           {"xRRRR", func(_ *observedEtcd, b backups) { b[2].Status.Phase = backupsv1alpha1.BackupFailed }},
 		"it failed its audit": {"xRRRR", func(_ *observedEtcd, b backups) {
-			setBase(&b[2], func(base *logstate.Base) { base.Audit = logstate.AuditMismatch })
+			setBase(&b[2], func(base *changelogstate.Base) { base.Audit = changelogstate.AuditMismatch })
 		}},
 		"descendants took it": {"xR-RR", func(_ *observedEtcd, b backups) { b[2].Name = shared }},
 		"descendants took the only base after a gap": {"xxRRR", func(_ *observedEtcd, b backups) {
 			b[4].Name = shared
-			setBase(&b[4], func(base *logstate.Base) { base.LogID = "next" })
+			setBase(&b[4], func(base *changelogstate.Base) { base.LogID = "next" })
 		}},
 		"no Backup for a long time": {"xxxxR", func(e *observedEtcd, _ backups) { e.now = noon.Add(100 * day) }},
 		"all are recent":            {"RRRRR", func(e *observedEtcd, _ backups) { e.plans[0].Retention = 30 * day }},
@@ -337,7 +337,7 @@ func TestWhichBasesExpire(t *testing.T) {
 func TestWhichRestoresKeepAnExpiredLog(t *testing.T) {
 	r := weekOf(func(_ *observedEtcd, backups []backupsv1alpha1.Backup) {
 		for i := range 2 {
-			setBase(&backups[i], func(base *logstate.Base) { base.Expires = noon.Add(-time.Minute) })
+			setBase(&backups[i], func(base *changelogstate.Base) { base.Expires = noon.Add(-time.Minute) })
 		}
 	})
 	require.EqualValues(t, 100, r.keptFrom(r.state.Logs.Ended[0], nil), "nothing is kept of the ended log")

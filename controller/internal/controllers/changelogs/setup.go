@@ -15,7 +15,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
@@ -89,7 +89,7 @@ func (r *Reconciler) setupRetention(mgr ctrl.Manager) error {
 
 	b := ctrl.NewControllerManagedBy(mgr).Named("change-log-retention").
 		Watches(&backupsv1alpha1.Plan{}, byEtcd, editedOrReplaced()).
-		Watches(&corev1.ConfigMap{}, byEtcd, filterUpdates(enqueue.Update(logstate.SettingsChanged))).
+		Watches(&corev1.ConfigMap{}, byEtcd, filterUpdates(enqueue.Update(changelogstate.SettingsChanged))).
 		WatchesMetadata(&backupsv1alpha1.Backup{}, byEtcd, filterUpdates(affectsRetention)).
 		Watches(&backupsv1alpha1.BackupClass{}, etcdsWithPlans, specChanged)
 	options := controller.Options{MaxConcurrentReconciles: retentionConcurrency}

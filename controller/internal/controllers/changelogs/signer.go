@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 )
 
 // keyInterval is how often the signing key is read, and recreated if it was deleted.
@@ -32,11 +32,11 @@ func (r *Reconciler) signer(ctx context.Context) (*changelog.Signer, error) {
 		return cache.signer, nil
 	}
 
-	signer, err := logstate.EnsureSigner(ctx, r.Client, r.Reader, r.Namespace)
+	signer, err := changelogstate.EnsureSigner(ctx, r.Client, r.Reader, r.Namespace)
 	if err != nil {
 		return nil, err
 	}
-	trusted, err := logstate.TrustedKeys(ctx, r.Reader, r.Namespace)
+	trusted, err := changelogstate.TrustedKeys(ctx, r.Reader, r.Namespace)
 	if err != nil {
 		return nil, err
 	}

@@ -11,7 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 )
 
@@ -30,9 +30,9 @@ const (
 
 // leftovers is what a sweep has to do for one etcd.
 type leftovers struct {
-	state logstate.State
+	state changelogstate.State
 	// logsToDelete are the logs that no Backup needs, and that will not be continued.
-	logsToDelete []logstate.Log
+	logsToDelete []changelogstate.Log
 	// logsToKeep is the number of the other logs that are still in the store.
 	logsToKeep int
 	// stateUnused means that no Plan and no Backup needs the state.
@@ -66,7 +66,7 @@ func (r *Reconciler) sweep(ctx context.Context, key client.ObjectKey) (requeueAf
 	// An expired state is deleted even if its logs could not be, because the store may never be reachable again.
 	if nothingLeft || left.stateExpired {
 		ctx = actionlog.WithCause(ctx, "no Plan or Backup needs the change log")
-		return 0, logstate.Delete(ctx, r.Client, left.state)
+		return 0, changelogstate.Delete(ctx, r.Client, left.state)
 	}
 
 	switch {
@@ -90,17 +90,17 @@ func (r *Reconciler) findLeftovers(
 	if !found {
 		return leftovers{}, nil
 	}
-	backups, err := logstate.Backups(ctx, backupReader, key)
+	backups, err := changelogstate.Backups(ctx, backupReader, key)
 	if err != nil {
 		return leftovers{}, err
 	}
 	return leftoversOf(state, backups, r.Now()), nil
 }
 
-func leftoversOf(state logstate.State, backups []metav1.PartialObjectMetadata, now time.Time) leftovers {
+func leftoversOf(state changelogstate.State, backups []metav1.PartialObjectMetadata, now time.Time) leftovers {
 	logs := state.All()
-	inUse := func(l logstate.Log) bool { return anyBackupNeeds(l, backups, now) }
-	headIsRecent := func(l logstate.Log) bool { return now.Sub(l.Head.Through) < keepHeads }
+	inUse := func(l changelogstate.Log) bool { return anyBackupNeeds(l, backups, now) }
+	headIsRecent := func(l changelogstate.Log) bool { return now.Sub(l.Head.Through) < keepHeads }
 
 	left := leftovers{state: state}
 	left.stateUnused = len(state.Ledger.Plans) == 0 && !slices.ContainsFunc(logs, inUse)
@@ -123,7 +123,7 @@ func leftoversOf(state logstate.State, backups []metav1.PartialObjectMetadata, n
 }
 
 // anyBackupNeeds reports whether one of the Backups is a base of a log, or may still become a base of that log.
-func anyBackupNeeds(l logstate.Log, backups []metav1.PartialObjectMetadata, now time.Time) bool {
+func anyBackupNeeds(l changelogstate.Log, backups []metav1.PartialObjectMetadata, now time.Time) bool {
 	for i := range backups {
 		if backupNeeds(l, &backups[i], now) {
 			return true
@@ -132,13 +132,13 @@ func anyBackupNeeds(l logstate.Log, backups []metav1.PartialObjectMetadata, now 
 	return false
 }
 
-func backupNeeds(l logstate.Log, backup metav1.Object, now time.Time) bool {
-	if base, isBase := logstate.BaseOf(backup); isBase {
+func backupNeeds(l changelogstate.Log, backup metav1.Object, now time.Time) bool {
+	if base, isBase := changelogstate.BaseOf(backup); isBase {
 		return base.LogID == l.ID()
 	}
 
-	_, isCandidate := logstate.CandidateOf(backup)
-	mayBecomeBase := isCandidate || logstate.Undecided(backup, now)
+	_, isCandidate := changelogstate.CandidateOf(backup)
+	mayBecomeBase := isCandidate || changelogstate.Undecided(backup, now)
 	// A Backup that was created before the log's start or after its end never becomes a base of that log.
 	taken := takenBy(backup)
 	takenDuringLog := taken.After(l.Head.Started) && !taken.After(l.Head.Through)
@@ -148,7 +148,7 @@ func backupNeeds(l logstate.Log, backup metav1.Object, now time.Time) bool {
 // deleteLogs deletes logs from S3, except the logs that still have a base record. It continues after an error, and
 // returns the IDs of the logs that are gone.
 func (r *Reconciler) deleteLogs(
-	ctx context.Context, namespace string, logs []logstate.Log,
+	ctx context.Context, namespace string, logs []changelogstate.Log,
 ) (swept []string, err error) {
 	if len(logs) == 0 {
 		return nil, nil
@@ -157,7 +157,7 @@ func (r *Reconciler) deleteLogs(
 	ctx, cancel := context.WithTimeout(ctx, deletionTimeout)
 	defer cancel()
 
-	keys, err := logstate.TrustedKeys(ctx, r.Reader, r.Namespace)
+	keys, err := changelogstate.TrustedKeys(ctx, r.Reader, r.Namespace)
 	if err != nil {
 		return nil, err
 	}
@@ -179,7 +179,7 @@ func (r *Reconciler) deleteLogs(
 // deleteLog deletes one log from S3, unless the log has a base record. Such a record can outlive its Backup, and an
 // import can bring that Backup back.
 func (r *Reconciler) deleteLog(
-	ctx context.Context, namespace string, keys changelog.Keys, l logstate.Log,
+	ctx context.Context, namespace string, keys changelog.Keys, l changelogstate.Log,
 ) (deleted bool, err error) {
 	dir, err := r.openDirectory(ctx, namespace, l)
 	if err != nil {
@@ -202,13 +202,13 @@ func (r *Reconciler) deleteLog(
 }
 
 // folderOf names the folder of a log in S3, for the action log.
-func folderOf(l logstate.Log) string {
+func folderOf(l changelogstate.Log) string {
 	return actionlog.S3Object(l.Destination.Bucket, l.Destination.Prefix+"changelog/"+l.ID()+"/")
 }
 
 // saveSwept adds the IDs of deleted logs to the ledger. It also drops the IDs of the logs whose heads are gone.
 func (r *Reconciler) saveSwept(ctx context.Context, key client.ObjectKey, swept []string) error {
-	return r.updateLedger(ctx, key, func(state *logstate.State) bool {
+	return r.updateLedger(ctx, key, func(state *changelogstate.State) bool {
 		headIsGone := func(id string) bool { return !hasHead(state, id) }
 		state.Ledger.Swept = append(state.Ledger.Swept, swept...)
 		state.Ledger.Swept = slices.DeleteFunc(state.Ledger.Swept, headIsGone)

@@ -12,8 +12,8 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 )
@@ -75,7 +75,7 @@ func (rs *retentionState) splitBases(logID string, revision int64) (below, other
 
 // keptFrom returns the revision from which a log is kept. That is the lowest revision among the bases whose log must
 // stay. If there is no such base, it is the revision after the head, so that nothing is kept.
-func (rs *retentionState) keptFrom(l logstate.Log, restores []backupsv1alpha1.RestoreJob) int64 {
+func (rs *retentionState) keptFrom(l changelogstate.Log, restores []backupsv1alpha1.RestoreJob) int64 {
 	keptFrom := l.Head.Revision + 1
 	hasExpiredBase := false
 	for i, base := range rs.bases {
@@ -158,12 +158,12 @@ func (rs *retentionState) backupNamed(name string) *backupsv1alpha1.Backup {
 // removes the annotations last. So the next attempt finishes an interrupted deletion, even if the settings have changed
 // in between.
 func (r *Reconciler) trimLog(
-	ctx context.Context, rs *retentionState, l logstate.Log, keptFrom int64, basesToDrop []baseBackup,
+	ctx context.Context, rs *retentionState, l changelogstate.Log, keptFrom int64, basesToDrop []baseBackup,
 ) error {
 	storeCtx, cancel := context.WithTimeout(actionlog.WithCause(ctx, "changeLog.retention"), deletionTimeout)
 	defer cancel()
 
-	keys, err := logstate.TrustedKeys(ctx, r.Reader, r.Namespace)
+	keys, err := changelogstate.TrustedKeys(ctx, r.Reader, r.Namespace)
 	if err != nil {
 		return err
 	}
@@ -230,7 +230,7 @@ func (r *Reconciler) confirmAnchor(ctx context.Context, rs *retentionState, keys
 // saveIntentToTrim notes in the ledger that the bases of a log below a revision have expired for good. It also drops
 // the entries of the logs whose heads are gone.
 func (r *Reconciler) saveIntentToTrim(ctx context.Context, key client.ObjectKey, logID string, revision int64) error {
-	return r.updateLedger(ctx, key, func(state *logstate.State) bool {
+	return r.updateLedger(ctx, key, func(state *changelogstate.State) bool {
 		trimmed := map[string]int64{}
 		maps.Copy(trimmed, state.Ledger.Trimmed)
 		trimmed[logID] = max(trimmed[logID], revision)
@@ -242,7 +242,7 @@ func (r *Reconciler) saveIntentToTrim(ctx context.Context, key client.ObjectKey,
 
 // trimInStore deletes the base records and segments from S3, and logs the deletion.
 func (r *Reconciler) trimInStore(
-	ctx context.Context, namespace string, keys changelog.Keys, l logstate.Log, keptFrom int64,
+	ctx context.Context, namespace string, keys changelog.Keys, l changelogstate.Log, keptFrom int64,
 ) error {
 	dir, err := r.openDirectory(ctx, namespace, l)
 	if err != nil {

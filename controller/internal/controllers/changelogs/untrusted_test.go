@@ -8,7 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 )
 
 func TestAWindowIsNotOfferedWhileItsSigningKeyIsLost(t *testing.T) {
@@ -18,16 +18,16 @@ func TestAWindowIsNotOfferedWhileItsSigningKeyIsLost(t *testing.T) {
 	f.startLog()
 	require.Contains(t, f.expect(backupsv1alpha1.ReasonWaitingForBase), "(Compacted)")
 
-	require.NoError(t, f.Delete(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: f.system, Name: logstate.KeySecret}}))
-	keys := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: f.system, Name: logstate.KeysConfigMap}}
+	require.NoError(t, f.Delete(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: f.system, Name: changelogstate.KeySecret}}))
+	keys := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: f.system, Name: changelogstate.KeysConfigMap}}
 	require.NoError(t, f.Delete(t.Context(), keys))
 	f.r = f.reconciler(f, f.verifier)
 	message := f.expect(backupsv1alpha1.ReasonWaitingForBase)
 	require.Contains(t, message, "Restorable: none")
-	require.Contains(t, message, logstate.KeysConfigMap)
+	require.Contains(t, message, changelogstate.KeysConfigMap)
 	require.Len(t, f.stored("bases/"), 1, "nothing is deleted")
 
-	require.NoError(t, logstate.Trust(t.Context(), f, f, f.system, lost))
+	require.NoError(t, changelogstate.Trust(t.Context(), f, f, f.system, lost))
 	f.ahead = keyInterval
 	require.Contains(t, f.expect(backupsv1alpha1.ReasonWaitingForBase), "(Compacted)")
 }

@@ -13,7 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 )
 
 // requestForEtcd maps any watched object to the application that it belongs to.
@@ -23,7 +23,7 @@ func requestForEtcd(_ context.Context, object client.Object) []reconcile.Request
 	case *backupsv1alpha1.Plan:
 		key = applicationOf(o)
 	case *corev1.ConfigMap:
-		key = logstate.ApplicationOf(o)
+		key = changelogstate.ApplicationOf(o)
 	case *backupsv1alpha1.BackupJob:
 		if o.Spec.PlanRef != nil { // Only the Backups of a Plan become bases.
 			key = client.ObjectKey{Namespace: o.Namespace, Name: o.Spec.ApplicationRef.Name}
@@ -93,14 +93,14 @@ func logEndedOrPlansChanged(e event.UpdateEvent) bool {
 
 // decodeOrEmpty returns the state in a ConfigMap. An invalid state counts as empty here, and the reconciler reports the
 // error.
-func decodeOrEmpty(object client.Object) logstate.State {
+func decodeOrEmpty(object client.Object) changelogstate.State {
 	cm, _ := object.(*corev1.ConfigMap)
-	state, _ := logstate.Decode(cm)
+	state, _ := changelogstate.Decode(cm)
 	return state
 }
 
 // lastEndedLogID returns the ID of the log that has ended last, or "".
-func lastEndedLogID(state logstate.State) string {
+func lastEndedLogID(state changelogstate.State) string {
 	ended := state.Logs.Ended
 	if len(ended) == 0 {
 		return ""
@@ -111,14 +111,14 @@ func lastEndedLogID(state logstate.State) string {
 // affectsAuditOrSweep reports whether a Backup has changed in a way that may make an audit or a sweep due. It ignores
 // the audit's own count of attempts, or else an audit that cannot finish would trigger itself.
 func affectsAuditOrSweep(e event.UpdateEvent) bool {
-	before, _ := logstate.BaseOf(e.ObjectOld)
-	after, _ := logstate.BaseOf(e.ObjectNew)
+	before, _ := changelogstate.BaseOf(e.ObjectOld)
+	after, _ := changelogstate.BaseOf(e.ObjectNew)
 	if before.LogID != after.LogID || before.Audit != after.Audit {
 		return true
 	}
 
-	_, wasCandidate := logstate.CandidateOf(e.ObjectOld)
-	_, isCandidate := logstate.CandidateOf(e.ObjectNew)
+	_, wasCandidate := changelogstate.CandidateOf(e.ObjectOld)
+	_, isCandidate := changelogstate.CandidateOf(e.ObjectNew)
 	if wasCandidate != isCandidate {
 		return true
 	}
@@ -129,8 +129,8 @@ func affectsAuditOrSweep(e event.UpdateEvent) bool {
 
 // affectsRetention reports whether a Backup has changed in a way that affects which bases changeLog.retention needs.
 func affectsRetention(e event.UpdateEvent) bool {
-	before, wasUsable := logstate.UsableBase(e.ObjectOld)
-	after, isUsable := logstate.UsableBase(e.ObjectNew)
+	before, wasUsable := changelogstate.UsableBase(e.ObjectOld)
+	after, isUsable := changelogstate.UsableBase(e.ObjectNew)
 	if wasUsable != isUsable {
 		return true
 	}
@@ -140,6 +140,6 @@ func affectsRetention(e event.UpdateEvent) bool {
 
 	// A failed audit or a missing segment splits a window in two. That matters for the Backups of shared runs, which
 	// are taken for child tenants: such a base is retained only if a window starts with it.
-	involvesInterruption := logstate.Interrupted(before.Cause) || logstate.Interrupted(after.Cause)
+	involvesInterruption := changelogstate.Interrupted(before.Cause) || changelogstate.Interrupted(after.Cause)
 	return before.Cause != after.Cause && involvesInterruption
 }

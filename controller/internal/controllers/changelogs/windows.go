@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 )
 
 // updateWindows writes into the annotation of each base where its window ends, and whether its key is still trusted.
@@ -13,12 +13,12 @@ import (
 //
 // The window of a base is the period that a restore from it can reach.
 func (r *Reconciler) updateWindows(ctx context.Context, e *observedEtcd) error {
-	usable := sortedBases(e.backups, logstate.UsableBase)
+	usable := sortedBases(e.backups, changelogstate.UsableBase)
 
 	var errs []error
 	var keysErr error
 	for i := range e.backups {
-		base, isBase := logstate.BaseOf(&e.backups[i])
+		base, isBase := changelogstate.BaseOf(&e.backups[i])
 		if !isBase {
 			continue
 		}
@@ -45,20 +45,20 @@ func (r *Reconciler) updateWindows(ctx context.Context, e *observedEtcd) error {
 }
 
 // windowsOf joins bases into windows. An open window gets no end, so that the result does not change as the log grows.
-func windowsOf(bases []logstate.Base) []logstate.Window {
+func windowsOf(bases []changelogstate.Base) []changelogstate.Window {
 	var noEnd time.Time
-	return logstate.Windows(bases, noEnd)
+	return changelogstate.Windows(bases, noEnd)
 }
 
 // withWindowEnd returns a copy of a base with the end of its window. The window ends at the first failed audit or hole
 // (a range of missing segments) after the base, or else where the log ends.
-func withWindowEnd(base logstate.Base, state logstate.State, lagging bool) logstate.Base {
+func withWindowEnd(base changelogstate.Base, state changelogstate.State, lagging bool) changelogstate.Base {
 	if mismatch, found := mismatchEndingWindow(base, state); found {
 		return endAtMismatch(base, mismatch)
 	}
 	// The ledger holds only the newest mismatches. If it has dropped the mismatch that ended this window, the window
 	// stays ended.
-	if base.Cause == logstate.CauseAuditMismatch {
+	if base.Cause == changelogstate.CauseAuditMismatch {
 		return base
 	}
 	if hole, found := firstHoleAfter(base, state); found {
@@ -75,7 +75,7 @@ func withWindowEnd(base logstate.Base, state logstate.State, lagging bool) logst
 	case state.Outdated() != "": // The log has to end, but the writer has not ended it yet.
 		return endAt(base, l.Head.Through, l.Head.Revision, state.Outdated())
 	case lagging:
-		return endAt(base, l.Head.Through, l.Head.Revision, logstate.CauseLagging)
+		return endAt(base, l.Head.Through, l.Head.Revision, changelogstate.CauseLagging)
 	default: // The window is open.
 		return withoutEnd(base)
 	}
@@ -83,7 +83,7 @@ func withWindowEnd(base logstate.Base, state logstate.State, lagging bool) logst
 
 // mismatchEndingWindow returns the first failed audit that a restore from a base would meet, unless that restore would
 // meet a hole first.
-func mismatchEndingWindow(base logstate.Base, state logstate.State) (logstate.Mismatch, bool) {
+func mismatchEndingWindow(base changelogstate.Base, state changelogstate.State) (changelogstate.Mismatch, bool) {
 	hole, hasHole := firstHoleAfter(base, state)
 	for _, mismatch := range state.Ledger.Mismatches {
 		affectsBase := mismatch.LogID == base.LogID && mismatch.To > base.Revision
@@ -93,61 +93,61 @@ func mismatchEndingWindow(base logstate.Base, state logstate.State) (logstate.Mi
 			return mismatch, true
 		}
 	}
-	return logstate.Mismatch{}, false
+	return changelogstate.Mismatch{}, false
 }
 
 // firstHoleAfter returns the first hole that a restore from a base would meet.
-func firstHoleAfter(base logstate.Base, state logstate.State) (logstate.Hole, bool) {
+func firstHoleAfter(base changelogstate.Base, state changelogstate.State) (changelogstate.Hole, bool) {
 	for _, hole := range state.Ledger.Holes {
 		if hole.LogID == base.LogID && hole.To > base.Revision {
 			return hole, true
 		}
 	}
-	return logstate.Hole{}, false
+	return changelogstate.Hole{}, false
 }
 
 // endAtMismatch ends the window of a base where a range that failed its audit begins.
-func endAtMismatch(base logstate.Base, mismatch logstate.Mismatch) logstate.Base {
+func endAtMismatch(base changelogstate.Base, mismatch changelogstate.Mismatch) changelogstate.Base {
 	if base.Revision < mismatch.From {
-		return endAt(base, mismatch.Since, mismatch.From, logstate.CauseAuditMismatch)
+		return endAt(base, mismatch.Since, mismatch.From, changelogstate.CauseAuditMismatch)
 	}
 
 	// The log right after this base is wrong, so the base itself has failed the audit, and its window is empty.
-	base.Audit = logstate.AuditMismatch
+	base.Audit = changelogstate.AuditMismatch
 	base.AuditAttempts = 0
-	return endAt(base, base.Start, base.Revision, logstate.CauseAuditMismatch)
+	return endAt(base, base.Start, base.Revision, changelogstate.CauseAuditMismatch)
 }
 
 // endAtHole ends the window of a base where a hole begins. The window is empty if the hole follows the base directly,
 // or if the log is not known to be complete up to any time after the base.
-func endAtHole(base logstate.Base, hole logstate.Hole) logstate.Base {
+func endAtHole(base changelogstate.Base, hole changelogstate.Hole) changelogstate.Base {
 	if hole.After <= base.Revision || hole.Since.Before(base.Start) {
-		return endAt(base, base.Start, base.Revision, logstate.CauseSegmentsMissing)
+		return endAt(base, base.Start, base.Revision, changelogstate.CauseSegmentsMissing)
 	}
-	return endAt(base, hole.Since, hole.After, logstate.CauseSegmentsMissing)
+	return endAt(base, hole.Since, hole.After, changelogstate.CauseSegmentsMissing)
 }
 
 // endWithoutHead ends the window of a base whose log is no longer in the state. Only the annotation is left, so the
 // window ends at the last point that the annotation shows to be restorable.
-func endWithoutHead(base logstate.Base) logstate.Base {
+func endWithoutHead(base changelogstate.Base) changelogstate.Base {
 	switch base.Cause {
 	case "":
-		return endAt(base, base.Start, base.Revision, logstate.CauseHeadLost)
-	case logstate.CauseLagging:
-		return endAt(base, base.End, base.EndRevision, logstate.CauseHeadLost)
+		return endAt(base, base.Start, base.Revision, changelogstate.CauseHeadLost)
+	case changelogstate.CauseLagging:
+		return endAt(base, base.End, base.EndRevision, changelogstate.CauseHeadLost)
 	default: // The window had ended already.
 		return base
 	}
 }
 
-func withoutEnd(base logstate.Base) logstate.Base {
+func withoutEnd(base changelogstate.Base) changelogstate.Base {
 	base.End = time.Time{}
 	base.EndRevision = 0
 	base.Cause = ""
 	return base
 }
 
-func endAt(base logstate.Base, at time.Time, revision int64, cause string) logstate.Base {
+func endAt(base changelogstate.Base, at time.Time, revision int64, cause string) changelogstate.Base {
 	base.End = at.UTC()
 	base.EndRevision = revision
 	base.Cause = cause

@@ -17,7 +17,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/joboptions"
@@ -121,15 +121,15 @@ func (o restoreOptions) recoveryTarget() (changelog.Target, bool) {
 
 // chooseBase returns the name of the source from which the change log reaches a target.
 func chooseBase(app application, target changelog.Target, sources []backupsv1alpha1.Backup) (string, error) {
-	var snapshots []logstate.Snapshot
+	var snapshots []changelogstate.Snapshot
 	for i := range sources {
 		source := &sources[i]
-		snapshot, ok := logstate.SnapshotOf(source)
+		snapshot, ok := changelogstate.SnapshotOf(source)
 		if ok && app.canRestore(source) {
 			snapshots = append(snapshots, snapshot)
 		}
 	}
-	base, err := logstate.ChooseBase(snapshots, target, logstate.Rules{ControlPlaneUID: string(app.controlPlane.UID)})
+	base, err := changelogstate.ChooseBase(snapshots, target, changelogstate.Rules{ControlPlaneUID: string(app.controlPlane.UID)})
 	return base.Backup, err
 }
 

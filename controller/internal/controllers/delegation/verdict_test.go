@@ -21,7 +21,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
@@ -121,7 +121,7 @@ func (f *verdictFixture) snapshot(name string, edits ...func(*backupsv1alpha1.Ba
 }
 
 func asBase(b *backupsv1alpha1.Backup, _ *backupstrategy.ManifestControlPlane) {
-	base := logstate.Base{LogID: "log", Revision: b.Spec.TakenAt.Unix(), Start: b.Spec.TakenAt.Time}
+	base := changelogstate.Base{LogID: "log", Revision: b.Spec.TakenAt.Unix(), Start: b.Spec.TakenAt.Time}
 	b.Annotations = map[string]string{backupsv1alpha1.AnnotationChangeLog: base.Annotation()}
 }
 
@@ -399,7 +399,7 @@ func TestSnapshotFromDuringAMigrationIsNotRestored(t *testing.T) {
 func TestIdleApplicationCausesNoRequest(t *testing.T) {
 	f := newVerdictFixture(t)
 	f.snapshot("base", func(b *backupsv1alpha1.Backup, _ *backupstrategy.ManifestControlPlane) {
-		closed := logstate.Base{LogID: "log", Start: f.now, End: f.now.Add(1500 * time.Millisecond), Cause: "Disabled"}
+		closed := changelogstate.Base{LogID: "log", Start: f.now, End: f.now.Add(1500 * time.Millisecond), Cause: "Disabled"}
 		b.Annotations = map[string]string{backupsv1alpha1.AnnotationChangeLog: closed.Annotation()}
 	})
 	require.Len(t, f.verdict().Status.ChangeLog.Windows, 1)

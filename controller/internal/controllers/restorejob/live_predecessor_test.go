@@ -11,8 +11,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
@@ -64,7 +64,7 @@ func TestTheRemainsOfADeletedControlPlaneAreRefusedWithAnEarlierState(t *testing
 	createEarlierBackup("manual", 2*time.Hour, nil)
 	require.Contains(t, refusal(""), `Backup "manual" of 2027-01-15T06:00:00Z is the last`)
 
-	base := logstate.Base{LogID: "a", Revision: 5, Start: now.Add(-time.Hour)}
+	base := changelogstate.Base{LogID: "a", Revision: 5, Start: now.Add(-time.Hour)}
 	createEarlierBackup("base", time.Hour, map[string]string{backupsv1alpha1.AnnotationChangeLog: base.Annotation()})
 	require.Contains(t, refusal(""), `deleted after 2027-01-15T07:59:59.999Z: restore Backup "base"`)
 	require.Equal(t, 300, in.keys.count(t, "bad"))

@@ -23,7 +23,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
@@ -153,7 +153,7 @@ func (r *Reconciler) jobsAwaitingLog(ctx context.Context, object client.Object) 
 	if !ok {
 		return nil
 	}
-	namespace := logstate.ApplicationOf(logState).Namespace
+	namespace := changelogstate.ApplicationOf(logState).Namespace
 	if namespace == "" {
 		return nil
 	}

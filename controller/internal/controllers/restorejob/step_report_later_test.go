@@ -13,7 +13,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 )
 
@@ -75,16 +75,16 @@ func TestTheReportOfARealRestoreNamesTheRevisionOfTheLaterState(t *testing.T) {
 // setupTenantWithOpenLog creates a tenant whose Backup is the base of a change log that has reached a revision.
 func (f *fixture) setupTenantWithOpenLog(backup *backupsv1alpha1.Backup, job *backupsv1alpha1.RestoreJob, revision int64) {
 	f.t.Helper()
-	base := logstate.Base{LogID: "a", Revision: backupRevision, Start: time.Now().Add(-time.Hour)}
+	base := changelogstate.Base{LogID: "a", Revision: backupRevision, Start: time.Now().Add(-time.Hour)}
 	metav1.SetMetaDataAnnotation(&backup.ObjectMeta, backupsv1alpha1.AnnotationChangeLog, base.Annotation())
 	f.create(newRelease(), backup, job)
 	f.apply(chartCluster(f.ns, true))
 	f.ops.up()
 
-	logs, err := logstate.Save(f.t.Context(), f.admin, f.logState())
+	logs, err := changelogstate.Save(f.t.Context(), f.admin, f.logState())
 	require.NoError(f.t, err)
 	head := changelog.Head{Stored: revision, Through: time.Now()}
 	head.LogID = base.LogID
-	_, err = logstate.SetLogs(f.t.Context(), f.admin, f.admin, logs, logstate.Logs{Open: &logstate.Log{Head: head}})
+	_, err = changelogstate.SetLogs(f.t.Context(), f.admin, f.admin, logs, changelogstate.Logs{Open: &changelogstate.Log{Head: head}})
 	require.NoError(f.t, err)
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
@@ -103,11 +103,11 @@ func TestLatestIsResolvedOnceAndBumpedAboveTheHead(t *testing.T) {
 		return location.LogPoint{Point: point, BaseRevision: 800}, nil
 	})
 	const logged = 5_000_000_000
-	logs, _, err := logstate.Get(t.Context(), f.admin, controllerNamespace, f.ns, "etcd")
+	logs, _, err := changelogstate.Get(t.Context(), f.admin, controllerNamespace, f.ns, "etcd")
 	require.NoError(t, err)
-	logs, err = logstate.Save(t.Context(), f.admin, logs)
+	logs, err = changelogstate.Save(t.Context(), f.admin, logs)
 	require.NoError(t, err)
-	_, err = logstate.SetLogs(t.Context(), f.admin, f.admin, logs, logstate.Logs{Open: &logstate.Log{Head: changelog.Head{Revision: logged}}})
+	_, err = changelogstate.SetLogs(t.Context(), f.admin, f.admin, logs, changelogstate.Logs{Open: &changelogstate.Log{Head: changelog.Head{Revision: logged}}})
 	require.NoError(t, err)
 	f.setupSingleMember("again")
 	f.setOptions("again", map[string]any{"recoveryTime": "latest"})
@@ -155,21 +155,21 @@ func TestOnlyAServingClusterMakesLatestWait(t *testing.T) {
 func (f *fixture) startFakeLog() {
 	ctx := f.t.Context()
 	logs := f.logState()
-	logs.Assignment = &logstate.Assignment{FlushInterval: metav1.Duration{Duration: time.Hour}}
-	_, err := logstate.Save(ctx, f.admin, logs)
+	logs.Assignment = &changelogstate.Assignment{FlushInterval: metav1.Duration{Duration: time.Hour}}
+	_, err := changelogstate.Save(ctx, f.admin, logs)
 	require.NoError(f.t, err)
 	f.moveHead(time.Now().Add(-time.Minute))
 }
 
-func (f *fixture) logState() logstate.State {
-	logs, _, err := logstate.Get(f.t.Context(), f.admin, controllerNamespace, f.ns, "etcd")
+func (f *fixture) logState() changelogstate.State {
+	logs, _, err := changelogstate.Get(f.t.Context(), f.admin, controllerNamespace, f.ns, "etcd")
 	require.NoError(f.t, err)
 	return logs
 }
 
 func (f *fixture) moveHead(through time.Time) {
-	open := &logstate.Log{ClusterUID: string(f.cluster().GetUID()), Head: changelog.Head{Through: through}}
-	_, err := logstate.SetLogs(f.t.Context(), f.admin, f.admin, f.logState(), logstate.Logs{Open: open})
+	open := &changelogstate.Log{ClusterUID: string(f.cluster().GetUID()), Head: changelog.Head{Through: through}}
+	_, err := changelogstate.SetLogs(f.t.Context(), f.admin, f.admin, f.logState(), changelogstate.Logs{Open: open})
 	require.NoError(f.t, err)
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -26,7 +26,7 @@ func (s *fixture) annotateBackup(backup *backupsv1alpha1.Backup, name, value str
 
 func (s *fixture) makeBase(backup *backupsv1alpha1.Backup) *backupsv1alpha1.Backup {
 	s.Helper()
-	s.annotateBackup(backup, backupsv1alpha1.AnnotationChangeLog, logstate.Base{LogID: "l"}.Annotation())
+	s.annotateBackup(backup, backupsv1alpha1.AnnotationChangeLog, changelogstate.Base{LogID: "l"}.Annotation())
 	return backup
 }
 
@@ -92,7 +92,7 @@ func TestABaseThatHoldsTheLogPastTheRetentionIsReported(t *testing.T) {
 			require.Empty(t, s.converge())
 			require.Contains(t, s.logHeld(), want)
 
-			retained := logstate.Base{LogID: "l", Retained: true}
+			retained := changelogstate.Base{LogID: "l", Retained: true}
 			s.annotateBackup(newest, backupsv1alpha1.AnnotationChangeLog, retained.Annotation())
 			require.Empty(t, s.converge())
 			require.Empty(t, s.logHeld(), "changeLog.retention deletes the older log")

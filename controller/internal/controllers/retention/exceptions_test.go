@@ -15,8 +15,8 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 )
 
@@ -68,7 +68,7 @@ func TestEndingTheProtectionOfBasesIsAnnounced(t *testing.T) {
 			})
 			s.backups(2)
 			setRetained := func(retained bool) {
-				base := logstate.Base{LogID: "l", Retained: retained}
+				base := changelogstate.Base{LogID: "l", Retained: retained}
 				s.patch(s.get("b1"), `{"metadata":{"annotations":{%q:%q}}}`,
 					backupsv1alpha1.AnnotationChangeLog, base.Annotation())
 			}

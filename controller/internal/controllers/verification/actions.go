@@ -9,8 +9,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/verificationpolicy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/recovery"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
@@ -101,7 +101,7 @@ func (rc *reconcileContext) checkStored(ctx context.Context) error {
 	candidate := rc.isBaseCandidate(ctx)
 	if candidate {
 		// An empty Base marks the Backup as a candidate. The verification adds the revision.
-		rc.annotations[backupsv1alpha1.AnnotationChangeLog] = logstate.Base{}.Annotation()
+		rc.annotations[backupsv1alpha1.AnnotationChangeLog] = changelogstate.Base{}.Annotation()
 	}
 
 	// A mirror copies only a verified Backup, and a change log needs the snapshot's revision.
@@ -127,7 +127,7 @@ func firstReadDelay(b *backupsv1alpha1.Backup) time.Duration {
 
 // isBaseCandidate reports whether the Backup may become the base of a change log, and is not a base already.
 func (rc *reconcileContext) isBaseCandidate(ctx context.Context) bool {
-	if _, isBase := logstate.BaseOf(rc.backup); isBase {
+	if _, isBase := changelogstate.BaseOf(rc.backup); isBase {
 		return false
 	}
 	return rc.MayBeBase != nil && rc.MayBeBase(ctx, rc.backup)

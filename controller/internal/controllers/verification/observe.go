@@ -13,7 +13,7 @@ import (
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 )
@@ -232,7 +232,7 @@ func awaitsCopy(b *backupsv1alpha1.Backup) bool {
 // awaitsRevision reports whether a Backup may become the base from which a change log is replayed, but lacks the
 // revision of its snapshot. Only a verification reads that revision.
 func awaitsRevision(b *backupsv1alpha1.Backup) bool {
-	base, isCandidate := logstate.CandidateOf(b)
+	base, isCandidate := changelogstate.CandidateOf(b)
 	return isCandidate && base.Revision == 0
 }
 

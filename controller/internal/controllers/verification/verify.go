@@ -11,7 +11,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
@@ -121,7 +121,7 @@ func (rc *reconcileContext) markVerified(outcome verifier.Outcome, began time.Ti
 	if awaitsRevision(rc.backup) {
 		// If the last changes were deletions, a compaction can remove them from the history. The compacted revision is
 		// then higher than that of any entry.
-		base := logstate.Base{Revision: max(facts.Revision, facts.CompactedRevision), Digest: outcome.Digest}
+		base := changelogstate.Base{Revision: max(facts.Revision, facts.CompactedRevision), Digest: outcome.Digest}
 		rc.annotations[backupsv1alpha1.AnnotationChangeLog] = base.Annotation()
 	}
 }

@@ -12,14 +12,14 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 )
 
 // goodAndHalfRestoredBase returns two bases of the open log of newResolverCase. A control plane is half restored in the
 // newer base.
 func goodAndHalfRestoredBase() (good, half *backupsv1alpha1.Backup) {
 	newBase := func(name string, revision int64, age time.Duration) *backupsv1alpha1.Backup {
-		base := logstate.Base{LogID: "b", Revision: revision, Start: now.Add(-age)}
+		base := changelogstate.Base{LogID: "b", Revision: revision, Start: now.Add(-age)}
 		backup := newBackup()
 		backup.Name = name
 		backup.Annotations = map[string]string{backupsv1alpha1.AnnotationChangeLog: base.Annotation()}

@@ -11,9 +11,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
@@ -46,7 +46,7 @@ func (r Resolver) PredecessorAdvice(ctx context.Context) (string, error) {
 	backupAdvice := fmt.Sprintf("Backup %q of %s is the last good one that has it",
 		last.Name, checkpoint.FormatTime(last.Spec.TakenAt.Time))
 	// Only a base has a change log that can be applied to it.
-	if _, isBase := logstate.UsableBase(last); !isBase {
+	if _, isBase := changelogstate.UsableBase(last); !isBase {
 		return backupAdvice, nil
 	}
 
@@ -71,9 +71,9 @@ func (r Resolver) PredecessorAdvice(ctx context.Context) (string, error) {
 func (r Resolver) timeBeforePredecessorDeletion(
 	ctx context.Context, source location.Source, end changelog.Target, lastIntact *backupsv1alpha1.Backup,
 ) (time.Time, error) {
-	var deletions []logstate.Deletion
+	var deletions []changelogstate.Deletion
 	noteDeletion := func(revision changelog.Revision) error {
-		for _, deletion := range logstate.DeletionsIn(revision) {
+		for _, deletion := range changelogstate.DeletionsIn(revision) {
 			if deletion.Schema == r.predecessorSchema() {
 				deletions = append(deletions, deletion)
 			}
@@ -89,15 +89,15 @@ func (r Resolver) timeBeforePredecessorDeletion(
 
 // finalDeletion returns the first deletion after the last intact Backup, or else the last one. Any later deletion is of
 // a replacement that no Backup has, and which may be empty.
-func finalDeletion(deletions []logstate.Deletion, lastIntact *backupsv1alpha1.Backup) logstate.Deletion {
+func finalDeletion(deletions []changelogstate.Deletion, lastIntact *backupsv1alpha1.Backup) changelogstate.Deletion {
 	var takenAt time.Time
-	var base logstate.Base
+	var base changelogstate.Base
 	if lastIntact != nil {
 		takenAt = lastIntact.Spec.TakenAt.Time
-		base, _ = logstate.BaseOf(lastIntact)
+		base, _ = changelogstate.BaseOf(lastIntact)
 	}
 
-	var final logstate.Deletion
+	var final changelogstate.Deletion
 	for _, final = range deletions {
 		if final.Follows(takenAt, base.Revision) {
 			break
@@ -112,7 +112,7 @@ func (r Resolver) predecessorSchema() string {
 
 // lastBackupOfPredecessor returns the newest usable Backup that has all keys of the predecessor, or nil.
 //
-// This is not a task for logstate.ChooseBase, which needs a target. The time of the deletion is not known yet, and the
+// This is not a task for changelogstate.ChooseBase, which needs a target. The time of the deletion is not known yet, and the
 // Backup need not be a base.
 func (r Resolver) lastBackupOfPredecessor(ctx context.Context) (*backupsv1alpha1.Backup, error) {
 	backups, err := r.listBackups(ctx)

@@ -14,9 +14,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -52,15 +52,15 @@ type resolverCase struct {
 }
 
 func newResolverCase() *resolverCase {
-	base := func(name string, b logstate.Base) *backupsv1alpha1.Backup {
+	base := func(name string, b changelogstate.Base) *backupsv1alpha1.Backup {
 		backup := newBackup()
 		backup.Name = name
 		backup.Annotations = map[string]string{backupsv1alpha1.AnnotationChangeLog: b.Annotation()}
 		backup.Spec.TakenAt = metav1.NewTime(b.Start)
 		return backup
 	}
-	log := func(id string, revision int64, through time.Time) logstate.Log {
-		return logstate.Log{Head: changelog.Head{Identity: changelog.Identity{LogID: id}, Revision: revision, Through: through}}
+	log := func(id string, revision int64, through time.Time) changelogstate.Log {
+		return changelogstate.Log{Head: changelog.Head{Identity: changelog.Identity{LogID: id}, Revision: revision, Through: through}}
 	}
 	ended := now.Add(-time.Hour)
 	c := &resolverCase{point: location.LogPoint{Point: changelog.Point{LogID: "a", Revision: 50, Time: ended}, BaseRevision: 10}}
@@ -68,13 +68,13 @@ func newResolverCase() *resolverCase {
 		Clients: Clients{
 			ChangeLogs: fakeChangeLogs(func() (location.LogPoint, error) { return c.point, c.err }),
 			Reader: fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(
-				base("old", logstate.Base{LogID: "a", Revision: 10, Start: ended.Add(-time.Hour), End: ended, EndRevision: 60, Cause: "Compacted"}),
-				base("new", logstate.Base{LogID: "b", Revision: 80, Start: now.Add(-30 * time.Minute)}),
+				base("old", changelogstate.Base{LogID: "a", Revision: 10, Start: ended.Add(-time.Hour), End: ended, EndRevision: 60, Cause: "Compacted"}),
+				base("new", changelogstate.Base{LogID: "b", Revision: 80, Start: now.Add(-30 * time.Minute)}),
 			).Build(),
 		},
 		Checkpoint: checkpoint.Checkpoint{Application: "etcd", Lineage: lineage.Unknown, CreatedAt: metav1.NewTime(now)},
 		BackupName: "old", Target: changelog.Target{Time: ended}, Lock: &lock.Lock{},
-		Logs: logstate.State{Logs: logstate.Logs{Ended: []logstate.Log{log("a", 60, ended)}, Open: new(log("b", 90, now))}},
+		Logs: changelogstate.State{Logs: changelogstate.Logs{Ended: []changelogstate.Log{log("a", 60, ended)}, Open: new(log("b", 90, now))}},
 	}
 	return c
 }
@@ -95,7 +95,9 @@ func TestARefusedTargetNamesWhatIsReachable(t *testing.T) {
 		"in the gap":        {beyond(-45 * time.Minute), unreachable, "07:00:00Z (before a gap: Compacted) and 2027-01-15T07:30:00Z"},
 		"latest of an earlier log": {func(c *resolverCase) { c.Target = changelog.Target{Latest: true} }, unreachable,
 			`a newer one follows it. For the end of this log, set spec.options.recoveryRevision to 50`},
-		"a failed audit": {func(c *resolverCase) { c.Logs.Ledger.Mismatches = []logstate.Mismatch{{LogID: "a", From: 10, To: 55}} },
+		"a failed audit": {func(c *resolverCase) {
+			c.Logs.Ledger.Mismatches = []changelogstate.Mismatch{{LogID: "a", From: 10, To: 55}}
+		},
 			backupsv1alpha1.ReasonChangeLogDamaged, "failed its audit between revisions 10 and 55"},
 	} {
 		r := newResolverCase()
@@ -231,7 +233,7 @@ func TestOnlyAReplaceAcrossAChangeOfUsersWarns(t *testing.T) {
 		r := newResolverCase()
 		r.Checkpoint.Prefix = c.prefix
 		r.Checkpoint.TakenAt = metav1.NewTime(now.Add(-2 * time.Hour))
-		r.Logs.Logs.Ended[0].AuthChanges = []logstate.Period{{From: now.Add(-c.ago), To: now.Add(time.Second - c.ago)}}
+		r.Logs.Logs.Ended[0].AuthChanges = []changelogstate.Period{{From: now.Add(-c.ago), To: now.Add(time.Second - c.ago)}}
 		require.Equal(t, c.warns, strings.Contains(strings.Join(r.warnings(r.point, "", nil), " "), "passwords"), "%+v", c)
 	}
 }

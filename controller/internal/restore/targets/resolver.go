@@ -15,9 +15,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
@@ -31,7 +31,7 @@ type Resolver struct {
 	// BackupName names the Backup whose change log is read.
 	BackupName string
 	Target     changelog.Target
-	Logs       logstate.State
+	Logs       changelogstate.State
 	// Lock lists the periods in which earlier live restores wrote keys.
 	Lock *lock.Lock
 	// Cluster is the running EtcdCluster, or nil.
@@ -161,12 +161,12 @@ func recordedDataStore(backup *backupsv1alpha1.Backup, uid string) string {
 	return ""
 }
 
-// snapshotsOf converts Backups for package logstate. It keeps the usable bases, and the imported Backups that may be
+// snapshotsOf converts Backups for package changelogstate. It keeps the usable bases, and the imported Backups that may be
 // bases.
-func snapshotsOf(backups []backupsv1alpha1.Backup) []logstate.Snapshot {
-	var snapshots []logstate.Snapshot
+func snapshotsOf(backups []backupsv1alpha1.Backup) []changelogstate.Snapshot {
+	var snapshots []changelogstate.Snapshot
 	for i := range backups {
-		if snapshot, ok := logstate.SnapshotOf(&backups[i]); ok {
+		if snapshot, ok := changelogstate.SnapshotOf(&backups[i]); ok {
 			snapshots = append(snapshots, snapshot)
 		}
 	}
@@ -175,8 +175,8 @@ func snapshotsOf(backups []backupsv1alpha1.Backup) []logstate.Snapshot {
 
 // baseRules returns the rules for choosing a base. They name no lineage, because listBackups has already filtered by
 // it.
-func (r Resolver) baseRules() logstate.Rules {
-	rules := logstate.Rules{ControlPlaneUID: r.Checkpoint.ControlPlaneUID}
+func (r Resolver) baseRules() changelogstate.Rules {
+	rules := changelogstate.Rules{ControlPlaneUID: r.Checkpoint.ControlPlaneUID}
 	if open := r.Logs.Logs.Open; open != nil {
 		rules.Through = open.Head.Through
 	}
@@ -184,8 +184,8 @@ func (r Resolver) baseRules() logstate.Rules {
 }
 
 // windowsOf returns the windows of these Backups, oldest first, with the bases from which a restore should start.
-func (r Resolver) windowsOf(backups []backupsv1alpha1.Backup) []logstate.Window {
-	return logstate.WindowsToRestore(snapshotsOf(backups), r.baseRules())
+func (r Resolver) windowsOf(backups []backupsv1alpha1.Backup) []changelogstate.Window {
+	return changelogstate.WindowsToRestore(snapshotsOf(backups), r.baseRules())
 }
 
 // reasonsWithAlternative are the reasons of the refusals that a restore from another Backup may avoid.
@@ -212,7 +212,7 @@ func (r Resolver) withAlternative(ctx context.Context, refusal error) error {
 	// base would need the damaged part too, so the newer base may be the only alternative.
 	rules := r.baseRules()
 	rules.KeepFlawed = reason == backupsv1alpha1.ReasonChangeLogDamaged
-	base, err := logstate.ChooseBase(snapshotsOf(backups), r.Target, rules)
+	base, err := changelogstate.ChooseBase(snapshotsOf(backups), r.Target, rules)
 	if fault.ReasonOf(err, "") == backupsv1alpha1.ReasonChangeLogNotFound {
 		return refusal
 	}
@@ -227,7 +227,7 @@ func (r Resolver) withAlternative(ctx context.Context, refusal error) error {
 
 // avoidsRefusal reports whether a restore from another base would succeed where this restore was refused. It is not
 // enough that the base's window covers the target.
-func (r Resolver) avoidsRefusal(base logstate.Base, refusal error) bool {
+func (r Resolver) avoidsRefusal(base changelogstate.Base, refusal error) bool {
 	// An open window has no end, so it also covers targets that the log will not reach in time.
 	if head := r.headOf(base.LogID); head != nil {
 		timeTooLate := r.Target.Time.After(head.Through.Add(MaxFlushWait))
@@ -272,7 +272,7 @@ func (r Resolver) checkLatest(ctx context.Context, point location.LogPoint) (str
 // checkNotFollowed returns a refusal if the newest window belongs to a later change log than the point. The point is
 // then the end of its own log, but not the latest state. The refusal recommends no other Backup, because the later log
 // may be that of an etcd that has started again from nothing.
-func (r Resolver) checkNotFollowed(newest logstate.Window, point location.LogPoint) error {
+func (r Resolver) checkNotFollowed(newest changelogstate.Window, point location.LogPoint) error {
 	sameLog := newest.LogID == point.LogID
 	startsEarlier := newest.Start.Before(point.Time.Truncate(time.Second))
 	if sameLog || startsEarlier {

@@ -9,10 +9,10 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
@@ -86,7 +86,7 @@ func (r Resolver) mayHaveMissedWrites(age time.Duration) bool {
 	// A cluster without a quorum accepts no writes. But a log that ends long before the restore may have stalled while
 	// etcd was still running.
 	const shortestFlushInterval = 0
-	return age > logstate.MaxLag(shortestFlushInterval)
+	return age > changelogstate.MaxLag(shortestFlushInterval)
 }
 
 // newerBackupNote names the newest usable Backup that was taken after the point, or returns "". It advises no

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/undelete"
 )
 
@@ -40,7 +40,7 @@ func (s *deletionSearch) joinAcrossBases(
 
 	// The report suggests further restores from the candidate's Backup, so that Backup must be older than the whole
 	// deletion. If the deletion began before this period, the candidate switches to the older Backup.
-	base, _ := logstate.BaseOf(p.backup) // Only the period of a base has a deletion.
+	base, _ := changelogstate.BaseOf(p.backup) // Only the period of a base has a deletion.
 	if !joined.IsReachableFrom(base.Revision, base.Start) {
 		return candidateBefore(joined, wider.backup, widerSource), nil
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/selection"
@@ -39,7 +39,7 @@ type fakeSplitLog struct {
 	olderReads int
 }
 
-var splitBases = []logstate.Base{
+var splitBases = []changelogstate.Base{
 	{Backup: "older", LogID: "a", Revision: 5, Start: now.Add(-24 * time.Hour)},
 	{Backup: "newer", LogID: "a", Revision: 12, Start: now},
 }

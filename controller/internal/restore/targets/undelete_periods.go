@@ -6,8 +6,8 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 )
 
 // period is a part of the past that an undelete searches at once: a Backup, and the change log that is read with it.
@@ -41,7 +41,7 @@ func (p period) widened(from, to time.Time) (period, bool) {
 
 // periodsOf returns a period for each usable Backup that was taken no later than until, newest first. A Backup that is
 // not a base gets no period if the change log of another period already covers its state.
-func periodsOf(backups []backupsv1alpha1.Backup, windows []logstate.Window, until time.Time) []period {
+func periodsOf(backups []backupsv1alpha1.Backup, windows []changelogstate.Window, until time.Time) []period {
 	uncovered := map[string]*backupsv1alpha1.Backup{}
 	for i := range backups {
 		backup := &backups[i]
@@ -72,10 +72,10 @@ func periodsOf(backups []backupsv1alpha1.Backup, windows []logstate.Window, unti
 
 // periodsOfWindow returns a period for each base of a window, newest first. It skips a base that is missing from
 // backups. Each period ends where the next newer period starts.
-func periodsOfWindow(window logstate.Window, until time.Time, backups map[string]*backupsv1alpha1.Backup) []period {
+func periodsOfWindow(window changelogstate.Window, until time.Time, backups map[string]*backupsv1alpha1.Backup) []period {
 	end := changelog.Target{Latest: true}
 	// The log of an interrupted window continues, but cannot be read beyond the window's end.
-	if logstate.Interrupted(window.Cause) {
+	if changelogstate.Interrupted(window.Cause) {
 		end = changelog.Target{Revision: window.EndRevision}
 	}
 

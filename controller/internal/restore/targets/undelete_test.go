@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
@@ -18,9 +18,9 @@ func TestTheSearchPrefersALogToTheBackupsInItsWindow(t *testing.T) {
 		b := builder.Backup("a", name).TakenAt(time.Unix(int64(10*i), 0)).Ready().Build()
 		backups = append(backups, *b)
 	}
-	windows := []logstate.Window{
-		{End: time.Unix(5, 0), EndRevision: 7, Cause: logstate.CauseSegmentsMissing, Bases: []logstate.Base{{Backup: "old-base"}}},
-		{End: time.Unix(45, 0), Bases: []logstate.Base{
+	windows := []changelogstate.Window{
+		{End: time.Unix(5, 0), EndRevision: 7, Cause: changelogstate.CauseSegmentsMissing, Bases: []changelogstate.Base{{Backup: "old-base"}}},
+		{End: time.Unix(45, 0), Bases: []changelogstate.Base{
 			{Backup: "base", Revision: 20}, {Backup: "next-base", Revision: 40, Start: time.Unix(41, 0)},
 		}},
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/watch"
 )
 
@@ -61,7 +61,7 @@ func TestABacklogThatKillsAMemberIsNotRequestedFromTheNext(t *testing.T) {
 			r.dials = func() []Dial { return []Dial{first, dialTo(r.etcd.target())} }
 			r.run(&Capture{Heads: r.heads, Access: r, Budget: r.budget})
 
-			logs := r.await("a log is at etcd's revision", func(logs logstate.Logs) bool {
+			logs := r.await("a log is at etcd's revision", func(logs changelogstate.Logs) bool {
 				return logs.Open != nil && logs.Open.Head.Revision >= last
 			})
 			if c.gap {

@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/watch"
 )
 
@@ -23,7 +23,7 @@ const (
 // The log's head says how far the log has been stored, and is kept in the state that the controller reads.
 type buffer struct {
 	// flushed is the log as of the last flush. The head in the state is older if the state could not be written.
-	flushed logstate.Log
+	flushed changelogstate.Log
 	// builder holds the whole revisions that were received after the last flush.
 	builder *changelog.Builder
 	share   budgetShare
@@ -31,7 +31,7 @@ type buffer struct {
 	// revision is the last whole revision that was received, whether or not any of its events are recorded.
 	revision int64
 	// fingerprint has the checksums of that revision's events, if they are known.
-	fingerprint logstate.Fingerprint
+	fingerprint changelogstate.Fingerprint
 	// through is the time up to which the buffer is complete: every revision that happened by then has been received.
 	through time.Time
 
@@ -42,11 +42,11 @@ type buffer struct {
 
 	// partial is the revision whose events are still arriving. Its Number is zero between two revisions.
 	partial            changelog.Revision
-	partialFingerprint logstate.Fingerprint
+	partialFingerprint changelogstate.Fingerprint
 	partialBytes       int64
 }
 
-func newBuffer(open logstate.Log, budget *Budget) *buffer {
+func newBuffer(open changelogstate.Log, budget *Budget) *buffer {
 	return &buffer{
 		flushed:     open,
 		builder:     changelog.NewBuilder(open.Head),
@@ -65,14 +65,14 @@ func (b *buffer) checkContinues(current watch.Position) error {
 	recordedID := b.flushed.Head.ClusterID
 	if currentID := formatClusterID(current); currentID != recordedID {
 		return &gapError{
-			cause:        logstate.CauseClusterChanged,
+			cause:        changelogstate.CauseClusterChanged,
 			detail:       fmt.Sprintf("the cluster ID was %s and is %s", recordedID, currentID),
 			revisionFell: current.Revision < b.revision,
 		}
 	}
 	if current.Revision < b.revision {
 		return &gapError{
-			cause:        logstate.CauseClusterChanged,
+			cause:        changelogstate.CauseClusterChanged,
 			detail:       fmt.Sprintf("the revision went back from %d to %d", b.revision, current.Revision),
 			revisionFell: true,
 		}
@@ -155,7 +155,7 @@ func (b *buffer) noteAuth(auth string, now time.Time) {
 	previous := b.flushed.Auth
 	authInUse := watch.AuthEnabled(previous) || watch.AuthEnabled(auth)
 	if auth != previous && authInUse {
-		b.flushed = b.flushed.WithAuthChange(logstate.Period{From: b.flushed.Head.Through, To: now.UTC()})
+		b.flushed = b.flushed.WithAuthChange(changelogstate.Period{From: b.flushed.Head.Through, To: now.UTC()})
 	}
 	b.flushed.Auth = auth
 }
@@ -192,7 +192,7 @@ func (b *buffer) completePartial(received time.Time, late bool) error {
 
 func (b *buffer) dropPartial() {
 	b.partial = changelog.Revision{}
-	b.partialFingerprint = logstate.Fingerprint{}
+	b.partialFingerprint = changelogstate.Fingerprint{}
 	b.partialBytes = 0
 	b.updateShare()
 }

@@ -2,7 +2,7 @@
 // through interfaces.
 //
 // The package uses these terms, in addition to those of package changelog:
-//   - The state is what the controller and the writer share about one etcd (see package logstate). It holds the
+//   - The state is what the controller and the writer share about one etcd (see package changelogstate). It holds the
 //     assignment, which says what to record and where, and the heads of the logs.
 //   - A flush stores the received revisions as a segment, and then moves the head in the state.
 //   - A probe reads etcd's current revision. Once the watch has delivered that revision, the log is known to be
@@ -30,12 +30,12 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/watch"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/backoff"
 )
 
-// Causes of a gap, in addition to those of package logstate.
+// Causes of a gap, in addition to those of package changelogstate.
 const (
 	// CauseRevisionMissing means that the watch skipped a revision.
 	CauseRevisionMissing = "RevisionMissing"
@@ -58,19 +58,19 @@ const (
 // Heads reads and writes the state of one etcd.
 type Heads interface {
 	// Load returns the current state. It must not read from a cache.
-	Load(ctx context.Context) (logstate.State, error)
-	// SetLogs replaces the logs in the state. It returns logstate.ErrMoved if the stored logs are no longer those of
+	Load(ctx context.Context) (changelogstate.State, error)
+	// SetLogs replaces the logs in the state. It returns changelogstate.ErrMoved if the stored logs are no longer those of
 	// the given state.
-	SetLogs(ctx context.Context, from logstate.State, logs logstate.Logs) (logstate.State, error)
+	SetLogs(ctx context.Context, from changelogstate.State, logs changelogstate.Logs) (changelogstate.State, error)
 }
 
 // Access gives a capture access to etcd and to the store. It reads the credentials again with each call, because they
 // may have been renewed.
 type Access interface {
 	// Members returns a way to connect to each member of the assigned cluster.
-	Members(ctx context.Context, to logstate.Assignment) ([]Dial, error)
+	Members(ctx context.Context, to changelogstate.Assignment) ([]Dial, error)
 	// Store opens the assigned destination.
-	Store(ctx context.Context, to logstate.Assignment) (Store, error)
+	Store(ctx context.Context, to changelogstate.Assignment) (Store, error)
 }
 
 // Store is where segments are written, and the key that signs them.
@@ -85,7 +85,7 @@ type Store struct {
 // Merger merges the segments of logs. Its methods must not block.
 type Merger interface {
 	// Schedule is called when the head has moved past a new segment.
-	Schedule(Store, logstate.Log)
+	Schedule(Store, changelogstate.Log)
 	// Position returns the MergeFrom to save with the next head, or 0.
 	Position(changelog.Identity) int64
 	// Blocked returns the MergeBlocked to save with the next head. If it is not known, the saved value stays.
@@ -120,9 +120,9 @@ type Capture struct {
 	FlushRequests <-chan time.Time
 
 	// state is the state as it was last read or written.
-	state logstate.State
+	state changelogstate.State
 	// assignment is nil until the state is loaded. It is nil again when the capture must start over from the state.
-	assignment *logstate.Assignment
+	assignment *changelogstate.Assignment
 	// log is nil if no log is open.
 	log *buffer
 	// store is zero until the destination has been opened.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 )
 
@@ -48,7 +48,9 @@ func (r *rig) compact(revision int64) {
 func (r *rig) awaitBuffered() {
 	r.t.Helper()
 	// A message that is being handled is counted too, but is in the buffer before the capture does anything else.
-	r.await("a change is buffered", func(logstate.Logs) bool { return r.budget.used.Load() > 0 && r.budget.used.Load() < 2*eventOverhead })
+	r.await("a change is buffered", func(changelogstate.Logs) bool {
+		return r.budget.used.Load() > 0 && r.budget.used.Load() < 2*eventOverhead
+	})
 }
 
 func TestOnlyWhatARestoreWritesIsRecorded(t *testing.T) {
@@ -64,7 +66,7 @@ func TestOnlyWhatARestoreWritesIsRecorded(t *testing.T) {
 	do(clientv3.OpPut("/a/leases/kube-system/scheduler", serverValue))
 	idle := r.awaitHead(do(clientv3.OpPut("/a/events/x", "seen", clientv3.WithLease(lease.ID))))
 	require.Empty(t, r.bucket.Keys(), "an interval with nothing to record stores nothing")
-	r.await("an idle log is complete through a later time", func(l logstate.Logs) bool { return l.Open.Head.Through.After(idle.Head.Through) })
+	r.await("an idle log is complete through a later time", func(l changelogstate.Logs) bool { return l.Open.Head.Through.After(idle.Head.Through) })
 
 	first := do(clientv3.OpPut("/a/pods/x", "1"), clientv3.OpPut("/a/pods/y", "2"))
 	do(clientv3.OpPut("/a/pods/x", "3", clientv3.WithLease(lease.ID)))
@@ -97,7 +99,7 @@ func TestTheLogSurvivesRestartsOfTheWriterTheMemberAndTheStore(t *testing.T) {
 	// The buffer outlasts both etcd's history and the watch.
 	down.Store(true)
 	r.put("/a/4", "while the store is down")
-	problem := r.await("the problem is reported", func(logs logstate.Logs) bool { return strings.Contains(logs.Problem, "store") })
+	problem := r.await("the problem is reported", func(logs changelogstate.Logs) bool { return strings.Contains(logs.Problem, "store") })
 	assert.Equal(t, "store a segment: PUT changelog/"+before.ID()+"/…: the store is unavailable", problem.Problem)
 	r.compact(problem.Open.Head.Revision + 1)
 	r.etcd.restart()
@@ -136,7 +138,7 @@ func TestFlushesBeforeTheIntervalHasPassed(t *testing.T) {
 		r.awaitBuffered()
 		s.Stop()
 		r.requireComplete(last)
-		logs := r.await("the problem is reported", func(logs logstate.Logs) bool { return logs.Problem != "" })
+		logs := r.await("the problem is reported", func(logs changelogstate.Logs) bool { return logs.Problem != "" })
 		assert.Contains(t, logs.Problem, "no member of etcd can be watched")
 	})
 }
@@ -165,9 +167,9 @@ func (m *mortal) Put(ctx context.Context, name string, content []byte) error {
 	return m.write(func() error { return m.Directory.Put(ctx, name, content) })
 }
 
-func (m *mortal) Load(ctx context.Context) (logstate.State, error) { return m.heads.Load(ctx) }
+func (m *mortal) Load(ctx context.Context) (changelogstate.State, error) { return m.heads.Load(ctx) }
 
-func (m *mortal) SetLogs(ctx context.Context, from logstate.State, logs logstate.Logs) (state logstate.State, err error) {
+func (m *mortal) SetLogs(ctx context.Context, from changelogstate.State, logs changelogstate.Logs) (state changelogstate.State, err error) {
 	err = m.write(func() (err error) {
 		state, err = m.heads.SetLogs(ctx, from, logs)
 		return err
@@ -175,7 +177,7 @@ func (m *mortal) SetLogs(ctx context.Context, from logstate.State, logs logstate
 	return state, err
 }
 
-func (m *mortal) Store(ctx context.Context, to logstate.Assignment) (Store, error) {
+func (m *mortal) Store(ctx context.Context, to changelogstate.Assignment) (Store, error) {
 	s, err := m.rig.Store(ctx, to)
 	s.Directory = m
 	return s, err
@@ -192,7 +194,7 @@ func TestKilledAtEachWrite(t *testing.T) {
 				m.left.Store(write)
 				r.put("/a/first", "x")
 				stop := r.run(&Capture{Heads: m, Access: m, Budget: r.budget})
-				r.await("the writer is killed", func(logstate.Logs) bool {
+				r.await("the writer is killed", func(changelogstate.Logs) bool {
 					r.put("/a/busy", fmt.Sprint(len(r.want)))
 					return m.left.Load() <= 0
 				})
@@ -209,7 +211,7 @@ func TestTwoWritersWriteOneLog(t *testing.T) {
 	r := newRig(t, startServer(t), often)
 	stopOld := r.run(&Capture{Heads: r.heads, Access: r, Budget: NewBudget(32 << 20)})
 	r.start()
-	r.await("many segments are stored", func(logstate.Logs) bool {
+	r.await("many segments are stored", func(changelogstate.Logs) bool {
 		r.put("/a/busy", fmt.Sprint(len(r.want)))
 		return len(r.bucket.Keys()) > 30
 	})
@@ -257,7 +259,7 @@ func TestAStalledStoreDelaysNoOtherEtcd(t *testing.T) {
 	stopStalled := stalled.start()
 	stopOther := other.start()
 	other.put("/a/0", random(600<<10))
-	other.await("the store stalls", func(logstate.Logs) bool { return blocked.Load() })
+	other.await("the store stalls", func(changelogstate.Logs) bool { return blocked.Load() })
 	var last int64
 	for range 20 {
 		last = other.put("/a/1", random(200<<10))
@@ -295,7 +297,7 @@ func TestFailsOverAndLogsInAgain(t *testing.T) {
 
 	_, err = r.etcd.AuthEnable(ctx)
 	require.NoError(t, err)
-	r.await("the change is noted", func(logs logstate.Logs) bool { return len(logs.Open.AuthChanges) == 1 })
+	r.await("the change is noted", func(logs changelogstate.Logs) bool { return len(logs.Open.AuthChanges) == 1 })
 
 	target := r.etcd.target()
 	target.User = "root"
@@ -304,10 +306,10 @@ func TestFailsOverAndLogsInAgain(t *testing.T) {
 	require.NoError(t, err)
 	defer func() { _ = passwords.Close() }()
 	require.NoError(t, passwords.Change(ctx, "root", "second"))
-	logs := r.await("the problem is reported", func(logs logstate.Logs) bool { return logs.Problem != "" })
+	logs := r.await("the problem is reported", func(logs changelogstate.Logs) bool { return logs.Problem != "" })
 	assert.NotContains(t, logs.Problem, "first")
 	password.Store("second")
-	logs = r.await("the next change is noted", func(logs logstate.Logs) bool { return len(logs.Open.AuthChanges) == 2 })
+	logs = r.await("the next change is noted", func(logs changelogstate.Logs) bool { return len(logs.Open.AuthChanges) == 2 })
 	assert.Empty(t, logs.Ended)
 	_, crossed := logs.Open.AuthChangeBetween(logs.Open.Head.Started, time.Now())
 	assert.True(t, crossed)
@@ -318,7 +320,7 @@ func TestFailsOverAndLogsInAgain(t *testing.T) {
 func TestAFullEtcdIsStillWatched(t *testing.T) {
 	r := newRig(t, startServer(t, "--quota-backend-bytes=1048576"), often)
 	r.put("/a/1", "x")
-	r.await("etcd is full", func(logstate.Logs) bool {
+	r.await("etcd is full", func(changelogstate.Logs) bool {
 		_, err := r.etcd.Put(t.Context(), "/a/big", random(300<<10))
 		return err != nil
 	})
@@ -349,7 +351,7 @@ func TestNextTickSpreadsNamesOverTheInterval(t *testing.T) {
 type fixedMerger struct {
 	position  int64
 	blocked   bool
-	scheduled chan logstate.Log
+	scheduled chan changelogstate.Log
 }
 
 func (m fixedMerger) Position(changelog.Identity) int64 { return m.position }
@@ -358,17 +360,17 @@ func (m fixedMerger) Blocked(changelog.Identity) (blocked, known bool) {
 	return m.blocked, m.position > 0
 }
 
-func (m fixedMerger) Schedule(_ Store, log logstate.Log) { m.scheduled <- log }
+func (m fixedMerger) Schedule(_ Store, log changelogstate.Log) { m.scheduled <- log }
 
 func TestThePositionOfTheMergerOutlastsTheWriter(t *testing.T) {
 	r := newRig(t, startServer(t), often)
-	first := fixedMerger{position: 2, blocked: true, scheduled: make(chan logstate.Log, 10)}
+	first := fixedMerger{position: 2, blocked: true, scheduled: make(chan changelogstate.Log, 10)}
 	stop := r.run(&Capture{Heads: r.heads, Access: r, Budget: r.budget, Merger: first})
-	r.await("a log is open", func(logs logstate.Logs) bool { return logs.Open != nil })
+	r.await("a log is open", func(logs changelogstate.Logs) bool { return logs.Open != nil })
 	require.EqualValues(t, 2, r.awaitHead(r.put("/a", "1")).MergeFrom)
 	stop()
 
-	next := fixedMerger{scheduled: make(chan logstate.Log, 10)}
+	next := fixedMerger{scheduled: make(chan changelogstate.Log, 10)}
 	r.run(&Capture{Heads: r.heads, Access: r, Budget: r.budget, Merger: next})
 	r.awaitHead(r.put("/a", "2"))
 	scheduled := <-next.scheduled

@@ -10,7 +10,7 @@ import (
 	"github.com/go-logr/logr"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -161,13 +161,13 @@ func (c *Capture) hasSegmentsToMerge() bool {
 
 // setLogs writes the logs into the state, even if the context has ended. If another writer has changed them first, it
 // resets the capture, which then starts over from that writer's head.
-func (c *Capture) setLogs(ctx context.Context, logs logstate.Logs) error {
+func (c *Capture) setLogs(ctx context.Context, logs changelogstate.Logs) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), writeTimeout)
 	defer cancel()
 
 	state, err := c.Heads.SetLogs(ctx, c.state, logs)
 	if err != nil {
-		if errors.Is(err, logstate.ErrMoved) {
+		if errors.Is(err, changelogstate.ErrMoved) {
 			c.reset()
 		}
 		return fmt.Errorf("move the head: %w", err)
@@ -198,7 +198,7 @@ func (c *Capture) shouldReport(problem error, text string) bool {
 		return false
 	}
 	// These errors only make the capture start over from the state.
-	if errors.Is(problem, logstate.ErrMoved) || errors.Is(problem, errReassigned) {
+	if errors.Is(problem, changelogstate.ErrMoved) || errors.Is(problem, errReassigned) {
 		return false
 	}
 

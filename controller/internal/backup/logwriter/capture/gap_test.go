@@ -16,7 +16,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/watch"
 )
 
@@ -37,8 +37,8 @@ func (l lossy) Watch(ctx context.Context, from int64) iter.Seq2[watch.Batch, err
 	}
 }
 
-func (r *rig) reassign(change func(*logstate.Assignment)) {
-	r.heads.edit(func(s *logstate.State) {
+func (r *rig) reassign(change func(*changelogstate.Assignment)) {
+	r.heads.edit(func(s *changelogstate.State) {
 		s.Assignment = new(*s.Assignment)
 		change(s.Assignment)
 	})
@@ -104,7 +104,7 @@ func TestNewUsersAndAnUnfragmentedBacklogAreNoGap(t *testing.T) {
 func TestALogWithTheEarlierFilterEndsOnlyWhenItWouldLoseData(t *testing.T) {
 	r := newRig(t, startServer(t), often)
 	r.start()()
-	r.heads.edit(func(s *logstate.State) {
+	r.heads.edit(func(s *changelogstate.State) {
 		s.Logs.Open = new(*s.Logs.Open)
 		s.Logs.Open.Filter = changelog.FilterByKey
 	})
@@ -112,7 +112,7 @@ func TestALogWithTheEarlierFilterEndsOnlyWhenItWouldLoseData(t *testing.T) {
 	r.awaitHead(r.put("/prod/leases/kube-system/a", serverValue))
 	require.Empty(t, r.heads.get().Logs.Ended)
 	r.put("/dhcp/leases/x", "10.0.0.1")
-	logs := r.await("the next log is open", func(logs logstate.Logs) bool { return len(logs.Ended) > 0 && logs.Open != nil })
+	logs := r.await("the next log is open", func(logs changelogstate.Logs) bool { return len(logs.Ended) > 0 && logs.Open != nil })
 	assert.Equal(t, CauseFilterChanged, logs.Ended[0].Cause)
 
 	r.want = nil
@@ -130,22 +130,22 @@ func TestAGapEndsTheLogAndStartsAnother(t *testing.T) {
 		cause  string
 		happen func(r *rig)
 	}{
-		"compaction": {logstate.CauseCompacted, func(r *rig) {
+		"compaction": {changelogstate.CauseCompacted, func(r *rig) {
 			r.put("/a/lost", "1")
 			r.compact(r.put("/a/lost", "2"))
 		}},
-		"compaction of exactly the next revision": {logstate.CauseCompacted, func(r *rig) { r.compact(r.put("/a/lost", "1")) }},
-		"another cluster ID at a higher revision": {logstate.CauseClusterChanged, func(r *rig) {
+		"compaction of exactly the next revision": {changelogstate.CauseCompacted, func(r *rig) { r.compact(r.put("/a/lost", "1")) }},
+		"another cluster ID at a higher revision": {changelogstate.CauseClusterChanged, func(r *rig) {
 			r.etcd = startServer(r.t, "--initial-cluster-token=other")
 			for r.put("/a/other", "x") <= r.heads.get().Logs.Open.Head.Revision {
 			}
 		}},
-		"another EtcdCluster, which is empty": {logstate.CauseClusterChanged, func(r *rig) {
+		"another EtcdCluster, which is empty": {changelogstate.CauseClusterChanged, func(r *rig) {
 			r.etcd = startServer(r.t)
-			r.reassign(func(a *logstate.Assignment) { a.ClusterUID = "other" })
+			r.reassign(func(a *changelogstate.Assignment) { a.ClusterUID = "other" })
 		}},
-		"another destination": {logstate.CauseDestinationChanged, func(r *rig) {
-			r.reassign(func(a *logstate.Assignment) { a.Destination.Bucket = "other" })
+		"another destination": {changelogstate.CauseDestinationChanged, func(r *rig) {
+			r.reassign(func(a *changelogstate.Assignment) { a.Destination.Bucket = "other" })
 		}},
 		"a hole in the watch, of a key that would be filtered": {CauseRevisionMissing, func(r *rig) {
 			r.put("/a/leases/x", serverValue)
@@ -166,7 +166,7 @@ func TestAGapEndsTheLogAndStartsAnother(t *testing.T) {
 			kept := r.want
 			c.happen(r)
 			r.start()
-			logs := r.await("the next log is open", func(logs logstate.Logs) bool { return len(logs.Ended) > 0 && logs.Open != nil })
+			logs := r.await("the next log is open", func(logs changelogstate.Logs) bool { return len(logs.Ended) > 0 && logs.Open != nil })
 			assert.Equal(t, c.cause, logs.Ended[0].Cause)
 			assert.False(t, logs.Ended[0].RevisionFell)
 			assert.Equal(t, kept, r.recorded(logs.Ended[0]))
@@ -195,16 +195,16 @@ func TestAfterTheRevisionFellTheNextLogWaitsForANewLineage(t *testing.T) {
 			kept := r.want
 			happen(r)
 			stop = r.run(&Capture{Heads: r.heads, Access: r, Budget: r.budget})
-			logs := r.await("the writer has tried to start a log", func(logs logstate.Logs) bool {
+			logs := r.await("the writer has tried to start a log", func(logs changelogstate.Logs) bool {
 				return len(logs.Ended) > 0 && (logs.Open != nil || logs.Problem != "")
 			})
 			require.Nil(t, logs.Open)
-			assert.Equal(t, logstate.CauseClusterChanged, logs.Ended[0].Cause)
+			assert.Equal(t, changelogstate.CauseClusterChanged, logs.Ended[0].Cause)
 			assert.True(t, logs.Ended[0].RevisionFell)
 			assert.Equal(t, kept, r.recorded(logs.Ended[0]))
 
 			stop()
-			r.reassign(func(a *logstate.Assignment) { a.Lineage = "next" })
+			r.reassign(func(a *changelogstate.Assignment) { a.Lineage = "next" })
 			r.start()
 			r.want = nil
 			next := r.awaitHead(r.put("/a/next", "x"))
@@ -228,7 +228,7 @@ func TestALargeRevisionIsRecordedAndAHugeOneIsAGap(t *testing.T) {
 	require.Empty(t, r.heads.get().Logs.Ended)
 
 	huge := r.deleteMany(5)
-	logs := r.await("the next log is open", func(logs logstate.Logs) bool { return len(logs.Ended) > 0 && logs.Open != nil })
+	logs := r.await("the next log is open", func(logs changelogstate.Logs) bool { return len(logs.Ended) > 0 && logs.Open != nil })
 	assert.Equal(t, CauseRevisionTooLarge, logs.Ended[0].Cause)
 	assert.Equal(t, huge-1, logs.Ended[0].Head.Revision)
 
@@ -248,11 +248,11 @@ func TestSwitchingOffEndsTheLogWithAllThatWasReceived(t *testing.T) {
 	stop := r.start()
 	r.put("/a/1", "x")
 	r.awaitBuffered()
-	r.heads.edit(func(s *logstate.State) { s.Assignment = nil })
+	r.heads.edit(func(s *changelogstate.State) { s.Assignment = nil })
 	stop()
 	r.run(&Capture{Heads: r.heads, Access: r, Budget: r.budget})
-	logs := r.await("the log has ended", func(logs logstate.Logs) bool { return logs.Open == nil })
-	assert.Equal(t, logstate.CauseSwitchedOff, logs.Ended[0].Cause)
+	logs := r.await("the log has ended", func(logs changelogstate.Logs) bool { return logs.Open == nil })
+	assert.Equal(t, changelogstate.CauseSwitchedOff, logs.Ended[0].Cause)
 	assert.Equal(t, r.want, r.recorded(logs.Ended[0]))
 }
 
@@ -260,7 +260,7 @@ func TestGapsWithoutEndStartOnlyAFewLogs(t *testing.T) {
 	r := newRig(t, startServer(t), often)
 	r.oversize(1000)
 	r.run(&Capture{Heads: r.heads, Access: r, Budget: r.budget, LogDelay: time.Minute})
-	logs := r.await("the next log is delayed", func(logs logstate.Logs) bool {
+	logs := r.await("the next log is delayed", func(logs changelogstate.Logs) bool {
 		return strings.Contains(logs.Problem, "starts at") || len(logs.Ended) > freeLogs+1
 	})
 	assert.Len(t, logs.Ended, freeLogs+1)
@@ -271,9 +271,9 @@ func TestGapsWithoutEndStartOnlyAFewLogs(t *testing.T) {
 func TestTheDelayOfTheNextLogDoubles(t *testing.T) {
 	now := time.Now()
 	for recent, want := range map[int]time.Duration{4: time.Minute, 5: 2 * time.Minute, 7: 8 * time.Minute, 32: 15 * time.Minute} {
-		ended := []logstate.Log{{Head: changelog.Head{Started: now.Add(-2 * time.Hour)}}}
+		ended := []changelogstate.Log{{Head: changelog.Head{Started: now.Add(-2 * time.Hour)}}}
 		for range recent {
-			ended = append(ended, logstate.Log{Head: changelog.Head{Started: now}})
+			ended = append(ended, changelogstate.Log{Head: changelog.Head{Started: now}})
 		}
 		assert.Equal(t, now.Add(want), nextLogStart(ended, "", time.Minute, now), recent)
 		assert.Zero(t, nextLogStart(ended[:freeLogs+1], "", time.Minute, now))

@@ -20,7 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog/changelogtest"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/watch"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdserver"
@@ -80,7 +80,7 @@ func (s *server) target() etcd.Target {
 // memoryHeads is a fake of the ConfigMap. Like that, it stores JSON and compares only the logs.
 type memoryHeads struct {
 	mu    sync.Mutex
-	state logstate.State
+	state changelogstate.State
 }
 
 func encode(value any) string {
@@ -91,31 +91,33 @@ func encode(value any) string {
 	return string(raw)
 }
 
-func (m *memoryHeads) get() logstate.State {
+func (m *memoryHeads) get() changelogstate.State {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.state
 }
 
 // edit changes the state as another client would. The function must not modify what the state points to.
-func (m *memoryHeads) edit(change func(*logstate.State)) {
+func (m *memoryHeads) edit(change func(*changelogstate.State)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	change(&m.state)
 }
 
-func (m *memoryHeads) Load(ctx context.Context) (logstate.State, error) { return m.get(), ctx.Err() }
+func (m *memoryHeads) Load(ctx context.Context) (changelogstate.State, error) {
+	return m.get(), ctx.Err()
+}
 
-func (m *memoryHeads) SetLogs(ctx context.Context, from logstate.State, logs logstate.Logs) (logstate.State, error) {
+func (m *memoryHeads) SetLogs(ctx context.Context, from changelogstate.State, logs changelogstate.Logs) (changelogstate.State, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if ctx.Err() != nil {
 		return from, ctx.Err()
 	}
 	if encode(from.Logs) != encode(m.state.Logs) {
-		return m.state, logstate.ErrMoved
+		return m.state, changelogstate.ErrMoved
 	}
-	m.state.Logs = logstate.Logs{}
+	m.state.Logs = changelogstate.Logs{}
 	err := json.Unmarshal([]byte(encode(logs)), &m.state.Logs)
 	return m.state, err
 }
@@ -135,9 +137,9 @@ type rig struct {
 }
 
 func newRig(t *testing.T, s *server, interval time.Duration) *rig {
-	r := &rig{t: t, etcd: s, bucket: storetest.NewMemory(), budget: NewBudget(32 << 20), heads: &memoryHeads{state: logstate.State{
+	r := &rig{t: t, etcd: s, bucket: storetest.NewMemory(), budget: NewBudget(32 << 20), heads: &memoryHeads{state: changelogstate.State{
 		Namespace: namespace, Application: "etcd",
-		Assignment: &logstate.Assignment{ClusterUID: "uid", Lineage: "uid", FlushInterval: metav1.Duration{Duration: interval}},
+		Assignment: &changelogstate.Assignment{ClusterUID: "uid", Lineage: "uid", FlushInterval: metav1.Duration{Duration: interval}},
 	}}}
 	r.dir = changelog.In(r.bucket, "")
 	return r
@@ -147,14 +149,14 @@ func dialTo(target etcd.Target) Dial {
 	return func(ctx context.Context) (Member, error) { return watch.Dial(ctx, etcd.Resolver{}, target) }
 }
 
-func (r *rig) Members(context.Context, logstate.Assignment) ([]Dial, error) {
+func (r *rig) Members(context.Context, changelogstate.Assignment) ([]Dial, error) {
 	if r.dials != nil {
 		return r.dials(), nil
 	}
 	return []Dial{dialTo(r.etcd.target())}, nil
 }
 
-func (r *rig) Store(context.Context, logstate.Assignment) (Store, error) {
+func (r *rig) Store(context.Context, changelogstate.Assignment) (Store, error) {
 	return Store{Directory: r.dir, Signer: changelogtest.Signer()}, nil
 }
 
@@ -162,7 +164,7 @@ func (r *rig) Store(context.Context, logstate.Assignment) (Store, error) {
 func (r *rig) start() (stop func()) {
 	r.t.Helper()
 	stop = r.run(&Capture{Heads: r.heads, Access: r, Budget: r.budget})
-	r.await("a log is open", func(logs logstate.Logs) bool { return logs.Open != nil })
+	r.await("a log is open", func(logs changelogstate.Logs) bool { return logs.Open != nil })
 	return stop
 }
 
@@ -178,7 +180,7 @@ func (r *rig) run(c *Capture) (stop func()) {
 	return stop
 }
 
-func (r *rig) await(what string, reached func(logstate.Logs) bool) logstate.Logs {
+func (r *rig) await(what string, reached func(changelogstate.Logs) bool) changelogstate.Logs {
 	r.t.Helper()
 	for end := time.Now().Add(30 * time.Second); ; time.Sleep(2 * time.Millisecond) {
 		logs := r.heads.get().Logs
@@ -190,9 +192,9 @@ func (r *rig) await(what string, reached func(logstate.Logs) bool) logstate.Logs
 }
 
 // awaitHead waits until the open log has reached a revision.
-func (r *rig) awaitHead(revision int64) logstate.Log {
+func (r *rig) awaitHead(revision int64) changelogstate.Log {
 	r.t.Helper()
-	return *r.await(fmt.Sprint("the head is at ", revision), func(logs logstate.Logs) bool {
+	return *r.await(fmt.Sprint("the head is at ", revision), func(logs changelogstate.Logs) bool {
 		return logs.Open != nil && logs.Open.Head.Revision >= revision
 	}).Open
 }
@@ -214,7 +216,7 @@ func describe(revision int64, e changelog.Event) string {
 }
 
 // read passes a whole log to each, as a restore would read it.
-func (r *rig) read(log logstate.Log, each func(changelog.Revision)) {
+func (r *rig) read(log changelogstate.Log, each func(changelog.Revision)) {
 	r.t.Helper()
 	base := changelog.Base{Identity: log.Head.Identity, Revision: log.Head.Start, TakenBy: log.Head.Started}
 	_, err := changelog.Read(r.t.Context(), r.dir, changelogtest.Signer().Keys(), namespace, base, &log.Head, changelog.Target{Latest: true},
@@ -225,7 +227,7 @@ func (r *rig) read(log logstate.Log, each func(changelog.Revision)) {
 	require.NoError(r.t, err)
 }
 
-func (r *rig) recorded(log logstate.Log) (events []string) {
+func (r *rig) recorded(log changelogstate.Log) (events []string) {
 	r.t.Helper()
 	r.read(log, func(revision changelog.Revision) {
 		for _, e := range revision.Events {

@@ -9,7 +9,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 )
 
 // A fingerprint holds checksums of the events of one revision. The head has the fingerprint of the log's last revision.
@@ -24,7 +24,7 @@ const (
 )
 
 // addToFingerprint returns the fingerprint of a revision with one more of its events.
-func addToFingerprint(fingerprint logstate.Fingerprint, event *mvccpb.Event) logstate.Fingerprint {
+func addToFingerprint(fingerprint changelogstate.Fingerprint, event *mvccpb.Event) changelogstate.Fingerprint {
 	kv := event.GetKv()
 	fingerprint.Revision = kv.GetModRevision()
 	if event.GetType() == mvccpb.Event_DELETE {
@@ -42,14 +42,14 @@ func addToFingerprint(fingerprint logstate.Fingerprint, event *mvccpb.Event) log
 
 // readFingerprint returns the fingerprint of a revision, or the zero value if the member does not send the revision
 // promptly.
-func readFingerprint(ctx context.Context, member Member, revision int64) logstate.Fingerprint {
+func readFingerprint(ctx context.Context, member Member, revision int64) changelogstate.Fingerprint {
 	if revision <= emptyEtcdRevision {
-		return logstate.Fingerprint{}
+		return changelogstate.Fingerprint{}
 	}
 	ctx, cancel := context.WithTimeout(ctx, fingerprintTimeout)
 	defer cancel()
 
-	var fingerprint logstate.Fingerprint
+	var fingerprint changelogstate.Fingerprint
 	for batch, err := range member.Watch(ctx, revision) {
 		if err != nil {
 			break
@@ -64,7 +64,7 @@ func readFingerprint(ctx context.Context, member Member, revision int64) logstat
 			return fingerprint
 		}
 	}
-	return logstate.Fingerprint{}
+	return changelogstate.Fingerprint{}
 }
 
 // shouldReplay reports whether a new watch starts at the log's last revision, and not after it.
@@ -102,7 +102,7 @@ func (s *session) finishReplay() error {
 	deletesDiffer := s.replayed.Deletes != 0 && s.replayed.Deletes != recorded.Deletes
 	if putsDiffer || deletesDiffer {
 		return &gapError{
-			cause:        logstate.CauseClusterChanged,
+			cause:        changelogstate.CauseClusterChanged,
 			detail:       fmt.Sprintf("revision %d differs from the one that was recorded", recorded.Revision),
 			revisionFell: true,
 		}

@@ -19,7 +19,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog/changelogtest"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
 
@@ -95,7 +95,7 @@ func (h *history) generate(steps int) {
 	}
 	h.transaction()
 	h.startWriter()
-	h.await("a log is open", func(logs logstate.Logs) bool { return logs.Open != nil })
+	h.await("a log is open", func(logs changelogstate.Logs) bool { return logs.Open != nil })
 	h.takeBase()
 	expiring, err := h.etcd.Grant(h.t.Context(), 2)
 	require.NoError(h.t, err)
@@ -109,7 +109,7 @@ func (h *history) generate(steps int) {
 		deck[h.random.IntN(len(deck))]()
 		h.noteMoment()
 	}
-	h.await("a lease has expired", func(logstate.Logs) bool {
+	h.await("a lease has expired", func(changelogstate.Logs) bool {
 		response, err := h.etcd.Get(h.t.Context(), "/a/expires")
 		require.NoError(h.t, err)
 		return response.Count == 0
@@ -276,7 +276,7 @@ func (h *history) gap() {
 	h.compactAt(h.put("/a/unseen", "2"))
 	h.gaps++
 	h.startWriter()
-	h.await("another log is open", func(logs logstate.Logs) bool { return logs.Open != nil && logs.Open.ID() != ended })
+	h.await("another log is open", func(logs changelogstate.Logs) bool { return logs.Open != nil && logs.Open.ID() != ended })
 	h.takeBase()
 }
 

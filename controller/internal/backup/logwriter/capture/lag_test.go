@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/watch"
 )
 
@@ -48,9 +48,9 @@ type overtaken struct {
 	rejected atomic.Bool
 }
 
-func (o *overtaken) SetLogs(ctx context.Context, from logstate.State, logs logstate.Logs) (logstate.State, error) {
+func (o *overtaken) SetLogs(ctx context.Context, from changelogstate.State, logs changelogstate.Logs) (changelogstate.State, error) {
 	if o.rejected.CompareAndSwap(false, true) {
-		return o.get(), logstate.ErrMoved
+		return o.get(), changelogstate.ErrMoved
 	}
 	return o.memoryHeads.SetLogs(ctx, from, logs)
 }
@@ -101,7 +101,7 @@ type crowded struct {
 	slots chan struct{}
 }
 
-func (c crowded) Store(ctx context.Context, to logstate.Assignment) (Store, error) {
+func (c crowded) Store(ctx context.Context, to changelogstate.Assignment) (Store, error) {
 	s, err := c.rig.Store(ctx, to)
 	s.Uploads = c.slots
 	return s, err
@@ -120,7 +120,7 @@ func TestAnUploadHoldsASlotAndReturnsItAfterAFailure(t *testing.T) {
 	stop := r.run(&Capture{Heads: r.heads, Access: crowded{r, slots}, Budget: r.budget})
 	r.awaitHead(0)
 	last := r.put("/a/1", "x")
-	r.await("an upload has failed", func(logs logstate.Logs) bool { return logs.Problem != "" })
+	r.await("an upload has failed", func(logs changelogstate.Logs) bool { return logs.Problem != "" })
 	down.Store(false)
 	r.requireComplete(last)
 	stop()

@@ -11,7 +11,7 @@ import (
 	"github.com/go-logr/logr"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/watch"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/backoff"
 )
@@ -38,7 +38,7 @@ func (c *Capture) startLog(ctx context.Context, member Member, firstProbe probe)
 		ClusterID:   formatClusterID(firstProbe.Position),
 		LogID:       changelog.NewLogID(),
 	}
-	open := logstate.Log{
+	open := changelogstate.Log{
 		Head:        changelog.NewHead(identity, firstProbe.Revision, firstProbe.startedAt),
 		ClusterUID:  c.assignment.ClusterUID,
 		Destination: c.assignment.Destination,
@@ -91,7 +91,7 @@ func (c *Capture) checkLogMayStart() error {
 //
 // Each new log needs a snapshot to start from, so an etcd whose logs keep ending gets only a few logs an hour. The logs
 // of previous EtcdClusters do not count, because a restore is deliberate.
-func nextLogStart(ended []logstate.Log, clusterUID string, delay time.Duration, now time.Time) time.Time {
+func nextLogStart(ended []changelogstate.Log, clusterUID string, delay time.Duration, now time.Time) time.Time {
 	recentLogs := 0
 	for i := range ended {
 		log := &ended[i]
@@ -109,8 +109,8 @@ func nextLogStart(ended []logstate.Log, clusterUID string, delay time.Duration, 
 }
 
 // newestLog returns the log that has started last. There must be at least one log.
-func newestLog(logs []logstate.Log) logstate.Log {
-	return slices.MaxFunc(logs, func(a, b logstate.Log) int { return a.Head.Started.Compare(b.Head.Started) })
+func newestLog(logs []changelogstate.Log) changelogstate.Log {
+	return slices.MaxFunc(logs, func(a, b changelogstate.Log) int { return a.Head.Started.Compare(b.Head.Started) })
 }
 
 // formatClusterID formats a cluster's ID in hex, as etcd does.

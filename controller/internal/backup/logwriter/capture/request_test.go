@@ -6,17 +6,17 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 )
 
 func TestARequestIsFlushedBeforeTheIntervalHasPassed(t *testing.T) {
 	r := newRig(t, startServer(t), never)
 	requests := make(chan time.Time)
 	r.run(&Capture{Heads: r.heads, Access: r, Budget: r.budget, FlushRequests: requests})
-	r.await("a log is open", func(logs logstate.Logs) bool { return logs.Open != nil })
-	request := func(through time.Time) logstate.Log {
+	r.await("a log is open", func(logs changelogstate.Logs) bool { return logs.Open != nil })
+	request := func(through time.Time) changelogstate.Log {
 		requests <- through
-		reached := func(logs logstate.Logs) bool { return !logs.Open.Head.Through.Before(through) }
+		reached := func(logs changelogstate.Logs) bool { return !logs.Open.Head.Through.Before(through) }
 		return *r.await("the head has reached the request", reached).Open
 	}
 

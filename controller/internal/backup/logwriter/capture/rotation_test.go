@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 )
 
 func TestALogContinuesWithASecretOfAnotherName(t *testing.T) {
@@ -15,7 +15,7 @@ func TestALogContinuesWithASecretOfAnotherName(t *testing.T) {
 	before := r.awaitHead(r.put("/a/before", "x"))
 	stop()
 
-	r.reassign(func(a *logstate.Assignment) { a.Destination.CredentialsSecretName = "rotated" })
+	r.reassign(func(a *changelogstate.Assignment) { a.Destination.CredentialsSecretName = "rotated" })
 	revision := r.put("/a/after", "x")
 	r.start()
 

@@ -9,7 +9,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/watch"
 )
@@ -35,7 +35,7 @@ type session struct {
 	// replaying is set while the watch repeats the log's last revision, to show that etcd still has the same history.
 	// The field replayed has the checksums of the events that have been repeated so far.
 	replaying bool
-	replayed  logstate.Fingerprint
+	replayed  changelogstate.Fingerprint
 
 	// pendingProbe is the probe whose revision has not arrived yet, or nil. A probe is a read of etcd's current
 	// revision. It is confirmed when the watch has delivered that revision.
@@ -184,7 +184,7 @@ func (s *session) onMessage(ctx context.Context, message watchMessage) error {
 func (s *session) onWatchError(ctx context.Context, err error) error {
 	if errors.Is(err, etcd.ErrCompacted) {
 		return &gapError{
-			cause:  logstate.CauseCompacted,
+			cause:  changelogstate.CauseCompacted,
 			detail: fmt.Sprintf("etcd no longer has revision %d", s.log.revision),
 		}
 	}

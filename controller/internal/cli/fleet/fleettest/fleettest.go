@@ -20,7 +20,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
@@ -201,41 +201,41 @@ func (t *Tenant) Log(reason string, lag time.Duration) {
 	earlier := t.Backup.DeepCopy()
 	earlier.Name = "earlier"
 	earlier.Spec.TakenAt.Time = takenAt.AddDate(0, 0, -1)
-	makeBase(earlier, logstate.Base{
+	makeBase(earlier, changelogstate.Base{
 		LogID: "a",
 		Start: earlier.Spec.TakenAt.Time,
 		End:   takenAt.Add(-time.Hour),
-		Cause: logstate.CauseCompacted,
+		Cause: changelogstate.CauseCompacted,
 	})
 	t.Others = append(t.Others, earlier)
 
-	makeBase(t.Backup, logstate.Base{LogID: "b", Start: takenAt, Controller: "system"})
+	makeBase(t.Backup, changelogstate.Base{LogID: "b", Start: takenAt, Controller: "system"})
 	if lag != 0 {
 		t.Others = append(t.Others, Head("system", t.Backup.Namespace, changelog.Head{Through: Now.Add(-lag)}))
 	}
 }
 
 // makeBase replaces the annotations of a Backup with the one that makes it the base of a change log.
-func makeBase(backup *backupsv1alpha1.Backup, base logstate.Base) {
+func makeBase(backup *backupsv1alpha1.Backup, base changelogstate.Base) {
 	backup.Annotations = map[string]string{backupsv1alpha1.AnnotationChangeLog: base.Annotation()}
 }
 
 // Head returns the ConfigMap in a controller's namespace that describes the open change log of a tenant's etcd. Package
-// logstate writes the ConfigMap to a fake cluster, so that it has the real format.
+// changelogstate writes the ConfigMap to a fake cluster, so that it has the real format.
 func Head(controller, namespace string, head changelog.Head) *corev1.ConfigMap {
 	ctx := context.Background()
 	c := Builder().Build()
 
-	state, _, err := logstate.Get(ctx, c, controller, namespace, "etcd")
+	state, _, err := changelogstate.Get(ctx, c, controller, namespace, "etcd")
 	panicOnError(err)
-	state.Assignment = &logstate.Assignment{}
-	state, err = logstate.Save(ctx, c, state)
+	state.Assignment = &changelogstate.Assignment{}
+	state, err = changelogstate.Save(ctx, c, state)
 	panicOnError(err)
-	_, err = logstate.SetLogs(ctx, c, c, state, logstate.Logs{Open: &logstate.Log{Head: head}})
+	_, err = changelogstate.SetLogs(ctx, c, c, state, changelogstate.Logs{Open: &changelogstate.Log{Head: head}})
 	panicOnError(err)
 
 	configMap := &corev1.ConfigMap{}
-	key := client.ObjectKey{Namespace: controller, Name: logstate.Name(namespace, "etcd")}
+	key := client.ObjectKey{Namespace: controller, Name: changelogstate.Name(namespace, "etcd")}
 	panicOnError(c.Get(ctx, key, configMap))
 	return configMap
 }
@@ -249,7 +249,7 @@ func panicOnError(err error) {
 // PublicKeys returns the ConfigMap in a controller's namespace that trusts the key of package changelogtest.
 func PublicKeys(controller string) *corev1.ConfigMap {
 	return &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: controller, Name: logstate.KeysConfigMap},
+		ObjectMeta: metav1.ObjectMeta{Namespace: controller, Name: changelogstate.KeysConfigMap},
 		Data:       map[string]string{"keys.pem": string(changelogtest.Signer().PublicPEM())},
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/bases"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 )
@@ -97,7 +97,7 @@ type Reader struct {
 // From finds the change log that follows a Backup, without downloading the snapshot. It verifies the signed record
 // that makes the Backup a base, and reads the log's head if the user may.
 func (l *Log) From(ctx context.Context, backup *backupsv1alpha1.Backup) (*Reader, error) {
-	recorded, _ := logstate.BaseOf(backup)
+	recorded, _ := changelogstate.BaseOf(backup)
 	controllerNamespace := cmp.Or(l.options.controllerNamespace, recorded.Controller, defaultControllerNamespace)
 	keys, err := l.trustedKeys(ctx, controllerNamespace)
 	if err != nil {
@@ -120,7 +120,7 @@ func (l *Log) From(ctx context.Context, backup *backupsv1alpha1.Backup) (*Reader
 	}
 
 	// If the user may not read the state, it is empty, and the log is read without its head.
-	state, _, err := logstate.Get(ctx, l.Client, controllerNamespace, backup.Namespace, backup.Spec.ApplicationRef.Name)
+	state, _, err := changelogstate.Get(ctx, l.Client, controllerNamespace, backup.Namespace, backup.Spec.ApplicationRef.Name)
 	if err != nil && !apierrors.IsForbidden(err) {
 		return nil, fmt.Errorf("read the head of the change log: %w", err)
 	}
@@ -135,7 +135,7 @@ func (r *Reader) Base() changelog.Base {
 
 // trustedKeys returns the public keys with which the signatures in a change log are checked.
 func (l *Log) trustedKeys(ctx context.Context, controllerNamespace string) (changelog.Keys, error) {
-	keys, err := logstate.TrustedKeys(ctx, l.Client, controllerNamespace)
+	keys, err := changelogstate.TrustedKeys(ctx, l.Client, controllerNamespace)
 	if err != nil {
 		return nil, fmt.Errorf("read the public keys of the change log: %w", err)
 	}
@@ -143,7 +143,7 @@ func (l *Log) trustedKeys(ctx context.Context, controllerNamespace string) (chan
 		return nil, command.Errorf(command.ExitNotFound,
 			"the change log cannot be verified: ConfigMap %s/%s has no public keys. "+
 				"Pass the controller's namespace with --controller-namespace",
-			controllerNamespace, logstate.KeysConfigMap)
+			controllerNamespace, changelogstate.KeysConfigMap)
 	}
 	return keys, nil
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 )
 
 // primaryTimeout bounds the first requests to the primary store, which is often reachable only inside the cluster.
@@ -37,7 +37,7 @@ func (p *Planner) prepareNewerSources(ctx context.Context) error {
 	}
 
 	// The controller reads the primary store with these keys. A new cluster has none that signed the mirror's logs.
-	trusted, err := logstate.TrustedKeys(ctx, p.Reader, p.ControllerNamespace)
+	trusted, err := changelogstate.TrustedKeys(ctx, p.Reader, p.ControllerNamespace)
 	if err != nil {
 		return err
 	}

@@ -6,16 +6,16 @@ import (
 	"slices"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 )
 
-// baseSearch applies logstate.ChooseBase to the snapshots in the source. A signed record in the store confirms each
+// baseSearch applies changelogstate.ChooseBase to the snapshots in the source. A signed record in the store confirms each
 // base. Reading that record takes a request, so the search reads it only for the snapshots that ChooseBase proposes.
 type baseSearch struct {
-	rules logstate.Rules
+	rules changelogstate.Rules
 	// snapshots are the snapshots that are bases, or may be. Each is named by its key.
-	snapshots []logstate.Snapshot
+	snapshots []changelogstate.Snapshot
 	// items has the snapshots in the source, by key.
 	items map[string]*importer.Item
 	// confirmed has the snapshots whose base records were verified, by key.
@@ -26,7 +26,7 @@ type baseSearch struct {
 // and the snapshots that the import refuses.
 func newBaseSearch(all []*importer.Item, newest *importer.Item) *baseSearch {
 	search := &baseSearch{
-		rules: logstate.Rules{
+		rules: changelogstate.Rules{
 			Lineage:        newest.Lineage,
 			TryUnconfirmed: true,
 			// A new cluster has no record of earlier live restores. From an earlier base, the restore would not know
@@ -44,8 +44,8 @@ func newBaseSearch(all []*importer.Item, newest *importer.Item) *baseSearch {
 			continue
 		}
 		search.items[item.Key] = item
-		search.snapshots = append(search.snapshots, logstate.Snapshot{
-			Base:        logstate.Base{Backup: item.Key, Revision: item.Revision(), Start: item.TakenAt},
+		search.snapshots = append(search.snapshots, changelogstate.Snapshot{
+			Base:        changelogstate.Base{Backup: item.Key, Revision: item.Revision(), Start: item.TakenAt},
 			Unconfirmed: true,
 			Lineage:     item.Lineage,
 			State:       item.State(),
@@ -60,7 +60,7 @@ func (b *baseSearch) run(
 	ctx context.Context, target changelog.Target, baseOf func(context.Context, *importer.Item) (logBase, error),
 ) (logBase, error) {
 	for {
-		chosen, err := logstate.ChooseBase(b.snapshots, target, b.rules)
+		chosen, err := changelogstate.ChooseBase(b.snapshots, target, b.rules)
 		if err != nil {
 			// With the rule OrOldest, the choice fails only if no snapshot is left.
 			return logBase{}, errNoBase
@@ -71,7 +71,7 @@ func (b *baseSearch) run(
 		}
 
 		item := b.items[key]
-		b.snapshots = slices.DeleteFunc(b.snapshots, func(s logstate.Snapshot) bool { return s.Backup == key })
+		b.snapshots = slices.DeleteFunc(b.snapshots, func(s changelogstate.Snapshot) bool { return s.Backup == key })
 		base, err := baseOf(ctx, item)
 		if errors.Is(err, changelog.ErrNoLog) {
 			continue
@@ -89,8 +89,8 @@ func (b *baseSearch) confirm(base logBase) {
 	item := base.snapshot
 	record := base.log.Base
 	b.confirmed[item.Key] = base
-	b.snapshots = append(b.snapshots, logstate.Snapshot{
-		Base:    logstate.Base{Backup: item.Key, LogID: record.LogID, Revision: record.Revision, Start: record.TakenBy},
+	b.snapshots = append(b.snapshots, changelogstate.Snapshot{
+		Base:    changelogstate.Base{Backup: item.Key, LogID: record.LogID, Revision: record.Revision, Start: record.TakenBy},
 		Lineage: item.Lineage,
 		State:   item.State(),
 	})

@@ -9,8 +9,8 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 )
 
 var (
@@ -103,7 +103,7 @@ func (s *State) advance(read logReading) error {
 	if read.err != nil {
 		return s.handleUnusableLog(read.err)
 	}
-	if s.request.Target.Latest && logstate.EndsBefore(read.position.Time, read.base.Key, new(s.Snapshot.State())) {
+	if s.request.Target.Latest && changelogstate.EndsBefore(read.position.Time, read.base.Key, new(s.Snapshot.State())) {
 		return s.handleUnusableLog(errLogIsOlder)
 	}
 	s.Snapshot = read.base

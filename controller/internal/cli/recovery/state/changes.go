@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 )
 
 // These etcd keys follow a control plane's schema, which is the prefix of its data in etcd.
@@ -36,12 +36,12 @@ type controlPlaneChange struct {
 
 // loggedDeletion adds the time of the control plane's last write before the deletion, which may be zero.
 type loggedDeletion struct {
-	logstate.Deletion
+	changelogstate.Deletion
 	lastWrite time.Time
 }
 
 // follows reports whether a deletion happened after a snapshot. base is the snapshot that the log is read from.
-func follows(deletion logstate.Deletion, snapshot, base *importer.Item) bool {
+func follows(deletion changelogstate.Deletion, snapshot, base *importer.Item) bool {
 	return snapshot == base || deletion.Follows(snapshot.TakenAt, snapshot.Revision())
 }
 
@@ -85,7 +85,7 @@ func (c controlPlaneChange) outdatesKeysOf(snapshot *importer.Item) bool {
 // addPut takes note of a write to the key that has a path below the schema.
 func (c *controlPlaneChange) addPut(path []byte, event changelog.Event, at time.Time) {
 	switch string(path) {
-	case logstate.SystemNamespaceKey:
+	case changelogstate.SystemNamespaceKey:
 		if isCreation := event.Version == 1; isCreation {
 			c.created = at
 		}
@@ -115,13 +115,13 @@ func (changes changesBySchema) of(schema []byte) *controlPlaneChange {
 
 // addRevision takes note of the next revision in the log.
 func (changes changesBySchema) addRevision(revision changelog.Revision) {
-	for _, deletion := range logstate.DeletionsIn(revision) {
+	for _, deletion := range changelogstate.DeletionsIn(revision) {
 		change := changes.of([]byte(deletion.Schema))
 		logged := loggedDeletion{Deletion: deletion, lastWrite: change.written}
 		*change = controlPlaneChange{deletions: append(change.deletions, logged)}
 	}
 	for _, event := range revision.Events {
-		schema, path := logstate.SplitKey(event.Key)
+		schema, path := changelogstate.SplitKey(event.Key)
 		change := changes.of(schema)
 		change.written = revision.Received
 		if !event.Deleted {

@@ -9,8 +9,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 )
 
 // lastIntact returns the last snapshot with all data of a control plane and its entry there, or nil. If an unfinished
@@ -75,9 +75,9 @@ func (r Reader) advanceToDeletion(ctx context.Context, s *State, cp backupstrate
 	if next != nil {
 		goneBy = next.TakenAt
 	}
-	var found *logstate.Deletion
+	var found *changelogstate.Deletion
 	stop := func(base *importer.Item, revision changelog.Revision) bool {
-		for _, deletion := range logstate.DeletionsIn(revision) {
+		for _, deletion := range changelogstate.DeletionsIn(revision) {
 			if deletion.Schema == cp.DataStoreSchema && follows(deletion, snapshot, base) {
 				found = &deletion
 				return true

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 )
 
 // mirrorPollInterval is the pause between two readings of a mirror that is behind.
@@ -28,13 +28,13 @@ func (e *behindError) Error() string {
 
 // readHeads reads the cluster's record of how far the etcd's change logs have been written.
 func (r Reader) readHeads(ctx context.Context, s *State) (err error) {
-	s.logs, _, err = logstate.Get(ctx, r.Client, r.ControllerNamespace, s.request.Etcd.Namespace, s.request.Etcd.Name)
+	s.logs, _, err = changelogstate.Get(ctx, r.Client, r.ControllerNamespace, s.request.Etcd.Namespace, s.request.Etcd.Name)
 	return err
 }
 
 // logsOfLineage returns the cluster's logs that can continue the state. What an earlier run has restored does not.
-func (s *State) logsOfLineage() []logstate.Log {
-	return slices.DeleteFunc(slices.Clone(s.logs.All()), func(log logstate.Log) bool {
+func (s *State) logsOfLineage() []changelogstate.Log {
+	return slices.DeleteFunc(slices.Clone(s.logs.All()), func(log changelogstate.Log) bool {
 		sameLog := s.Position != nil && s.Position.LogID == log.ID()
 		sameCluster := log.ClusterUID != "" && log.ClusterUID == s.Snapshot.State().ClusterUID
 		if sameLog || sameCluster {
@@ -59,7 +59,7 @@ func (s *State) checkReachesHeads(horizon time.Time) error {
 }
 
 // continuesIn reports whether a log is still written, and its next segments could extend the state.
-func (s *State) continuesIn(log logstate.Log) bool {
+func (s *State) continuesIn(log changelogstate.Log) bool {
 	isOpen := s.request.Running && log.Cause == ""
 	isOtherLog := s.Position != nil && s.Position.LogID != log.ID()
 	return isOpen && !isOtherLog

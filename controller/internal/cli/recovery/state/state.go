@@ -18,8 +18,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
 )
 
@@ -79,7 +79,7 @@ type State struct {
 	// snapshots are the etcd's snapshots, oldest first.
 	snapshots []*importer.Item
 	// logs is this cluster's record of the etcd's change logs. It is empty in a new cluster.
-	logs logstate.State
+	logs changelogstate.State
 	// earlier is what has been read of the request's EarlierJob.
 	earlier earlierRestore
 	// writtenInLog has the empty snapshots to which a change log adds data, or may do so.
@@ -93,7 +93,7 @@ type State struct {
 	// lineageChosen means that --lineage has selected the state's lineage.
 	lineageChosen bool
 	// deletion follows the last state of a control plane in the change log. It is nil for any other state.
-	deletion *logstate.Deletion
+	deletion *changelogstate.Deletion
 
 	// Snapshot is the snapshot to restore.
 	Snapshot *importer.Item

@@ -13,8 +13,8 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
@@ -50,7 +50,7 @@ type Context struct {
 	APIServers *kamaji.Restart
 	Lock       *lock.Lock
 	// ChangeLog is read only until the recovery target is resolved.
-	ChangeLog logstate.State
+	ChangeLog changelogstate.State
 	Safety    safetyObjects
 	Volumes   []corev1.PersistentVolume
 	// DownloadResult is the result of the download check's Pod, or nil while there is none.

@@ -8,7 +8,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
@@ -139,7 +139,7 @@ func requestFlush(ctx context.Context, rc *Context) error {
 	}
 	rc.startWorkerEarly(ctx)
 	through := neededThrough(target, targets.BeganBy(rc.Checkpoint))
-	return logstate.RequestFlush(ctx, rc.Client, rc.ChangeLog, through)
+	return changelogstate.RequestFlush(ctx, rc.Client, rc.ChangeLog, through)
 }
 
 // lookUpDeletedObject looks up the object of an undelete in the running etcd. The lookup may already refuse the

@@ -5,7 +5,7 @@ import (
 
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/targets"
 )
 
@@ -24,7 +24,7 @@ func (r Reviewer) BeforePredecessorsDeletion(ctx context.Context) string {
 
 func (r Reviewer) predecessorAdvice(ctx context.Context) (string, error) {
 	cp := r.Checkpoint
-	logs, _, err := logstate.Get(ctx, r.Reader, r.Checkpoints.Namespace, cp.Job.Namespace, cp.Application)
+	logs, _, err := changelogstate.Get(ctx, r.Reader, r.Checkpoints.Namespace, cp.Job.Namespace, cp.Application)
 	if err != nil {
 		return "", err
 	}

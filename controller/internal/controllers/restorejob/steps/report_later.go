@@ -9,9 +9,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/joboptions"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
@@ -24,7 +24,7 @@ func (rc *Context) laterState(ctx context.Context) (*report.LaterState, error) {
 		return nil, nil
 	}
 
-	logs, hasLog, err := logstate.Get(ctx, rc.Reader, rc.Checkpoints.Namespace, rc.Job.Namespace, cp.Application)
+	logs, hasLog, err := changelogstate.Get(ctx, rc.Reader, rc.Checkpoints.Namespace, rc.Job.Namespace, cp.Application)
 	if err != nil || !hasLog {
 		return nil, err
 	}
@@ -61,14 +61,14 @@ func needsItsOwnState(cp *checkpoint.Checkpoint) bool {
 }
 
 // newestStateOfLineage returns the newest good state of the restored lineage. It is empty if there is none.
-func (rc *Context) newestStateOfLineage(ctx context.Context) (logstate.StoredState, error) {
+func (rc *Context) newestStateOfLineage(ctx context.Context) (changelogstate.StoredState, error) {
 	list := &backupsv1alpha1.BackupList{}
 	if err := rc.Reader.List(ctx, list, client.InNamespace(rc.Job.Namespace)); err != nil {
-		return logstate.StoredState{}, fmt.Errorf("list Backups: %w", err)
+		return changelogstate.StoredState{}, fmt.Errorf("list Backups: %w", err)
 	}
 
 	var states []goodstate.State
-	var bases []logstate.Snapshot
+	var bases []changelogstate.Snapshot
 	for i := range list.Items {
 		backup := &list.Items[i]
 		application := backup.Spec.ApplicationRef
@@ -78,10 +78,10 @@ func (rc *Context) newestStateOfLineage(ctx context.Context) (logstate.StoredSta
 			continue
 		}
 		states = append(states, goodstate.OfBackup(backup))
-		if base, usable := logstate.SnapshotOf(backup); usable {
+		if base, usable := changelogstate.SnapshotOf(backup); usable {
 			bases = append(bases, base)
 		}
 	}
-	newest, _ := logstate.NewestState(states, bases)
+	newest, _ := changelogstate.NewestState(states, bases)
 	return newest, nil
 }

@@ -7,8 +7,8 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/targets"
@@ -60,7 +60,7 @@ func ObserveRecovery(ctx context.Context, rc *Context) error {
 	}
 	rc.State.Recovery.SearchesDeletion = rc.Checkpoint.SearchesDeletion()
 
-	logs, _, err := logstate.Get(ctx, rc.Reader, rc.Checkpoints.Namespace, rc.Job.Namespace, rc.Checkpoint.Application)
+	logs, _, err := changelogstate.Get(ctx, rc.Reader, rc.Checkpoints.Namespace, rc.Job.Namespace, rc.Checkpoint.Application)
 	if err != nil {
 		return err
 	}

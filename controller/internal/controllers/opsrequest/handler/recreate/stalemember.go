@@ -11,8 +11,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 )
 
@@ -70,7 +70,7 @@ func newestStoredState(ctx context.Context, h *handler.Context) (storedState, er
 		return newest, nil
 	}
 
-	logs, _, err := logstate.Get(ctx, h.Reader, h.ControllerNamespace, h.Request.Namespace, h.Cluster.Name)
+	logs, _, err := changelogstate.Get(ctx, h.Reader, h.ControllerNamespace, h.Request.Namespace, h.Cluster.Name)
 	if err != nil {
 		return newest, err
 	}
@@ -83,10 +83,10 @@ func newestStoredState(ctx context.Context, h *handler.Context) (storedState, er
 
 // endOfChangeLog returns the latest state that a change log of the cluster reaches. If no log of the cluster has a
 // base, the result has revision 0.
-func endOfChangeLog(backups []backupsv1alpha1.Backup, logs logstate.State, clusterUID string) storedState {
-	var bases []logstate.Snapshot
+func endOfChangeLog(backups []backupsv1alpha1.Backup, logs changelogstate.State, clusterUID string) storedState {
+	var bases []changelogstate.Snapshot
 	for i := range backups {
-		base, usable := logstate.SnapshotOf(&backups[i])
+		base, usable := changelogstate.SnapshotOf(&backups[i])
 		if !usable {
 			continue
 		}
@@ -96,11 +96,11 @@ func endOfChangeLog(backups []backupsv1alpha1.Backup, logs logstate.State, clust
 	}
 
 	// Every base reaches the target "latest", so an error means that there is no base.
-	base, err := logstate.ChooseBase(bases, changelog.Target{Latest: true}, logstate.Rules{})
+	base, err := changelogstate.ChooseBase(bases, changelog.Target{Latest: true}, changelogstate.Rules{})
 	if err != nil {
 		return storedState{}
 	}
-	end := logstate.StoredState{Backup: base.Backup, Base: &base.Base}
+	end := changelogstate.StoredState{Backup: base.Backup, Base: &base.Base}
 	if target := end.Target(); !target.Latest {
 		return storedState{
 			revision:         target.Revision,

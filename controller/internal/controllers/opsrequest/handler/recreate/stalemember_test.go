@@ -16,8 +16,8 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logstate"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
@@ -37,7 +37,7 @@ func TestRecoveryFromAMemberBehindABackupOrLogIsDenied(t *testing.T) {
 	} {
 		ctx := t.Context()
 		b := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "nightly", Annotations: map[string]string{
-			backupsv1alpha1.AnnotationChangeLog: logstate.Base{LogID: logID, Revision: 1000}.Annotation(),
+			backupsv1alpha1.AnnotationChangeLog: changelogstate.Base{LogID: logID, Revision: 1000}.Annotation(),
 		}}}
 		b.Labels = map[string]string{backupsv1alpha1.LabelDriver: backupsv1alpha1.LabelDriverUs, backupsv1alpha1.LabelProof: "Verified"}
 		b.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: "Etcd", Name: "etcd"}
@@ -45,13 +45,13 @@ func TestRecoveryFromAMemberBehindABackupOrLogIsDenied(t *testing.T) {
 		b.Spec.DriverMetadata = map[string]string{backupsv1alpha1.MetadataRevision: "1000", backupsv1alpha1.MetadataClusterUID: "uid"}
 		b.Status.Phase = backupsv1alpha1.BackupReady
 		objects := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(b).Build()
-		state, _, err := logstate.Get(ctx, objects, "system", "a", "etcd")
+		state, _, err := changelogstate.Get(ctx, objects, "system", "a", "etcd")
 		require.NoError(t, err)
-		state.Assignment = &logstate.Assignment{ClusterUID: "uid"}
-		state, err = logstate.Save(ctx, objects, state)
+		state.Assignment = &changelogstate.Assignment{ClusterUID: "uid"}
+		state, err = changelogstate.Save(ctx, objects, state)
 		require.NoError(t, err)
 		head := changelog.Head{Identity: changelog.Identity{LogID: logID}, Stored: c.log}
-		_, err = logstate.SetLogs(ctx, objects, objects, state, logstate.Logs{Open: &logstate.Log{Head: head, ClusterUID: "uid"}})
+		_, err = changelogstate.SetLogs(ctx, objects, objects, state, changelogstate.Logs{Open: &changelogstate.Log{Head: head, ClusterUID: "uid"}})
 		require.NoError(t, err)
 
 		answer := alone(7)
@@ -77,7 +77,7 @@ func TestTheAdviceForAStaleMemberPassesOverAHalfRestoredBase(t *testing.T) {
 	const logID = "00000000000000aa"
 	newBase := func(name string, revision int64, controlPlanes string) backupsv1alpha1.Backup {
 		takenAt := time.Unix(revision, 0)
-		base := logstate.Base{LogID: logID, Revision: revision, Start: takenAt}
+		base := changelogstate.Base{LogID: logID, Revision: revision, Start: takenAt}
 		return *builder.Backup("a", name).TakenAt(takenAt).Ready().
 			WithAnnotation(backupsv1alpha1.AnnotationChangeLog, base.Annotation()).
 			WithDriverMetadata(backupsv1alpha1.MetadataControlPlanes, controlPlanes).
@@ -87,9 +87,9 @@ func TestTheAdviceForAStaleMemberPassesOverAHalfRestoredBase(t *testing.T) {
 		newBase("good", 1000, `[{"namespace":"a","name":"prod","uid":"1"}]`),
 		newBase("half-restored", 1100, `[{"namespace":"a","name":"prod","uid":"1","halfRestored":true}]`),
 	}
-	var logs logstate.State
+	var logs changelogstate.State
 	head := changelog.Head{Identity: changelog.Identity{LogID: logID}, Stored: 1200}
-	logs.Logs.Open = &logstate.Log{Head: head, ClusterUID: "uid"}
+	logs.Logs.Open = &changelogstate.Log{Head: head, ClusterUID: "uid"}
 
 	end := endOfChangeLog(backups, logs, "uid")
 	require.Equal(t, "good --to latest", end.restoreArguments)

@@ -1,4 +1,4 @@
-// Package logstate holds what the controller, the writer, restores and the plugin share about change logs. That is one
+// Package changelogstate holds what the controller, the writer, restores and the plugin share about change logs. That is one
 // ConfigMap for each logged etcd and the signing keys, all in the controller's namespace, and an annotation on each
 // base.
 //
@@ -12,7 +12,7 @@
 //   - A window is a period in which any moment can be restored. It starts with a base.
 //   - An audit applies the log to one base, and compares the result with the next base.
 //   - The assignment tells the writer what to record, and the ledger is what the controller remembers.
-package logstate
+package changelogstate
 
 import (
 	"errors"

@@ -1,4 +1,4 @@
-package logstate
+package changelogstate
 
 import (
 	"bytes"
