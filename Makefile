@@ -93,7 +93,7 @@ released-programs:
 
 .PHONY: bench
 bench: tools ## Measure overhead, calls, memory, downtime, artifacts (see docs/development/benchmarks.md; by default up to 4 GiB, with 20 GiB of scratch)
-	$(GO) test $(LINK) -run '^$$' -bench . -benchtime 1x -count 1 -timeout 180m ./tests/bench/... ./backupstrategy/... ./controller/internal/backup/logwriter \
+	$(GO) test $(LINK) -run '^$$' -bench . -benchtime 1x -count 1 -timeout 180m ./tests/bench/... ./backupstrategy/... ./controller/internal/backup/changelogwriter \
 		./controller/internal/cli/recovery/... ./controller/internal/restore/keysync
 	$(GO) test $(LINK) -count 1 -v -run 'TestFindingControlPlanesInAFleet/as_many_objects' ./controller/internal/backup/snapshots
 

@@ -54,7 +54,7 @@ func TestMetricsAndAlertsAreDocumented(t *testing.T) {
 	for _, file := range []string{"clusters.go", "collector.go", "controlplanes.go", "jobs.go", "requests.go"} {
 		metrics = append(metrics, sourceStrings(t, "../controller/internal/domain/metrics/state/"+file, `newDesc\("([^"]+)"`)...)
 	}
-	metrics = append(metrics, sourceStrings(t, "../controller/internal/backup/logwriter/merger.go", `gauge\("([^"]+)"`)...)
+	metrics = append(metrics, sourceStrings(t, "../controller/internal/backup/changelogwriter/merger.go", `gauge\("([^"]+)"`)...)
 	assert.ElementsMatch(t, prefixed("cozy_etcd_", metrics), firstColumn(t, "Metric", "reference/metrics.md"))
 	alerts := slices.Compact(sourceStrings(t, "../charts/etcd-controller/files/alerts.yaml", `- alert: (\w+)`))
 	assert.ElementsMatch(t, alerts, sourceStrings(t, "reference/alerts.md", `(?m)^### (\w+)$`), "each alert has a runbook")

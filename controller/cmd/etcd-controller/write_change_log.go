@@ -20,7 +20,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logwriter"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogwriter"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/storeca"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/version"
 )
@@ -35,7 +35,7 @@ const (
 
 // writerOptions are the flags of the subcommand that writes change logs.
 type writerOptions struct {
-	writer         logwriter.Writer
+	writer         changelogwriter.Writer
 	metricsAddress string
 	healthAddress  string
 }

@@ -1,10 +1,10 @@
-// Package logwriter is the process that writes change logs. It runs one capture for each etcd that the controller has
+// Package changelogwriter is the process that writes change logs. It runs one capture for each etcd that the controller has
 // assigned to it, and merges the small segments that the captures store.
 //
 // The controller and the writer share one ConfigMap for each etcd, which is called the state (see package changelogstate).
 // The controller writes an assignment into it. The assignment says what to record and where. The writer adds a head for
 // each log. The head says how far the log has been written.
-package logwriter
+package changelogwriter
 
 import (
 	"context"
@@ -21,7 +21,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logwriter/capture"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogwriter/capture"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 )
 

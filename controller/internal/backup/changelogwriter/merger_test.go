@@ -1,4 +1,4 @@
-package logwriter
+package changelogwriter
 
 import (
 	"context"
@@ -19,7 +19,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logwriter/capture"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogwriter/capture"
 )
 
 // slowBucket delays and counts each request, as the S3 client would send it to a bucket without versions.

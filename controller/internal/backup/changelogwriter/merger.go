@@ -1,4 +1,4 @@
-package logwriter
+package changelogwriter
 
 import (
 	"context"
@@ -11,7 +11,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/logwriter/capture"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogwriter/capture"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/backoff"
 )
 

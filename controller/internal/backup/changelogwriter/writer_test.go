@@ -1,4 +1,4 @@
-package logwriter
+package changelogwriter
 
 import (
 	"context"
