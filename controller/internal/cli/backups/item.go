@@ -12,9 +12,9 @@ import (
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
@@ -47,7 +47,7 @@ type item struct {
 	// CurrentLineage says whether the running cluster has the Backup's lineage. It is nil if there is no cluster.
 	CurrentLineage *bool `json:"currentLineage,omitempty"`
 	// Retention is nil if the user may not read the objects that retention depends on.
-	Retention *expiry.Verdict `json:"retention,omitempty"`
+	Retention *retentionpolicy.Verdict `json:"retention,omitempty"`
 
 	// unreadable is the reason why the controller cannot read the object now, whatever its verification has shown.
 	unreadable string
@@ -79,7 +79,7 @@ func newKubernetesItem(b *backupsv1alpha1.Backup) item {
 		Kubernetes:   b.Spec.ApplicationRef.Name,
 		TakenAt:      b.Spec.TakenAt.UTC(),
 		Verification: b.Labels[backupsv1alpha1.LabelSourceProof],
-		Retention:    &expiry.Verdict{Reason: kept},
+		Retention:    &retentionpolicy.Verdict{Reason: kept},
 	}
 }
 
@@ -95,7 +95,7 @@ func whyUnreadable(b *backupsv1alpha1.Backup) string {
 
 // newEtcdItem describes the Backup of an etcd. The running cluster and the verdicts of retention may be nil.
 func newEtcdItem(
-	b *backupsv1alpha1.Backup, cluster *unstructured.Unstructured, verdicts map[string]expiry.Verdict,
+	b *backupsv1alpha1.Backup, cluster *unstructured.Unstructured, verdicts map[string]retentionpolicy.Verdict,
 ) item {
 	result := item{
 		Namespace:    b.Namespace,
@@ -135,9 +135,9 @@ func typeOf(b *backupsv1alpha1.Backup) string {
 		return "Safety"
 	case backupsv1alpha1.IsImported(b):
 		return "Imported"
-	case expiry.IsRun(b) && expiry.IsBaseName(b.Name):
+	case retentionpolicy.IsRun(b) && retentionpolicy.IsBaseName(b.Name):
 		return "Base"
-	case expiry.IsRun(b), b.Labels[backupsv1alpha1.LabelAutomatic] == "true":
+	case retentionpolicy.IsRun(b), b.Labels[backupsv1alpha1.LabelAutomatic] == "true":
 		return "Scheduled"
 	}
 	return "Manual"

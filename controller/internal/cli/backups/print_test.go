@@ -8,7 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet/fleettest"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 )
@@ -56,7 +56,7 @@ func TestAMisplacedBackupIsNotListedAsRestorable(t *testing.T) {
 			Reason: reason,
 		}}
 
-		expired := map[string]expiry.Verdict{a.Backup.Name: {Expires: fleettest.Now, Reason: "maxAge"}}
+		expired := map[string]retentionpolicy.Verdict{a.Backup.Name: {Expires: fleettest.Now, Reason: "maxAge"}}
 		listed := newEtcdItem(a.Backup, nil, expired)
 
 		require.Equal(t, terminal.Red(reason), listed.verificationCell())

@@ -12,7 +12,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
@@ -76,13 +76,13 @@ func readRetentionInputs(
 // known.
 func (r *retentionInputs) forecast(
 	env *command.Env, etcd client.ObjectKey, backups []backupsv1alpha1.Backup, now time.Time,
-) map[string]expiry.Verdict {
+) map[string]retentionpolicy.Verdict {
 	if !r.complete {
 		return nil
 	}
 
-	forecast := expiry.Forecast{
-		Scope:    expiry.Scope{Cluster: r.clusters[etcd], Plans: r.plans[etcd.Namespace]},
+	forecast := retentionpolicy.Forecast{
+		Scope:    retentionpolicy.Scope{Cluster: r.clusters[etcd], Plans: r.plans[etcd.Namespace]},
 		Restores: r.restores[etcd.Namespace],
 		Policies: map[string]backupstrategy.Retention{},
 		Now:      now,
@@ -106,8 +106,8 @@ func (r *retentionInputs) forecast(
 // has reported on the Plan.
 func (r *retentionInputs) policyOf(plan *backupsv1alpha1.Plan) (backupstrategy.Retention, error) {
 	if r.classes == nil {
-		return expiry.ReportedPolicyOf(plan)
+		return retentionpolicy.ReportedPolicyOf(plan)
 	}
 	class := r.classes[plan.Spec.BackupClassName]
-	return expiry.PolicyOf(plan, &class)
+	return retentionpolicy.PolicyOf(plan, &class)
 }

@@ -16,9 +16,9 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
@@ -194,7 +194,7 @@ func (rc *reconcileContext) whyExempt(ctx context.Context, successor *backupsv1a
 	if backupsv1alpha1.IsImported(rc.backup) {
 		return "it was imported and has not been adopted", nil
 	}
-	if expiry.NeededByLog(rc.backup) {
+	if retentionpolicy.NeededByLog(rc.backup) {
 		return "changeLog.retention needs it as a base", nil
 	}
 

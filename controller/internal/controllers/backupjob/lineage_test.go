@@ -10,8 +10,8 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
@@ -58,7 +58,7 @@ func TestAnEtcdWhoseRevisionWentBackStartsANewLineage(t *testing.T) {
 	second := s.backUp("3-emptied")
 	require.NotEqual(t, lineage.Short(first), lineage.Short(second))
 	require.Equal(t, second, s.backUp("4-still-behind"), "one loss starts one lineage")
-	exemption := expiry.Scope{Cluster: s.runningCluster()}.ExemptionOf(s.backup("2-unchanged"))
+	exemption := retentionpolicy.Scope{Cluster: s.runningCluster()}.ExemptionOf(s.backup("2-unchanged"))
 	require.Equal(t, backupsv1alpha1.ReasonEarlierLineage, exemption.Reason)
 
 	s.startEtcd(0)

@@ -17,7 +17,7 @@ import (
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/cron"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 )
 
@@ -245,7 +245,7 @@ func (r *Reconciler) observeWindow(ctx context.Context, job *backupsv1alpha1.Bac
 		return nil
 	}
 	// The job that takes a base is not a scheduled run, so it does not wait for the window.
-	if expiry.IsBaseName(job.Name) {
+	if retentionpolicy.IsBaseName(job.Name) {
 		return nil
 	}
 	planName := job.Spec.PlanRef.Name

@@ -11,8 +11,8 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -42,8 +42,8 @@ func (r *Reconciler) announceRetention(
 	for name := range spared {
 		inputs = append(inputs, "spared "+name.String())
 	}
-	digest := expiry.Digest(inputs)
-	afterNotice := r.RetentionNow().Add(expiry.NoticePeriod).Truncate(time.Second)
+	digest := retentionpolicy.Digest(inputs)
+	afterNotice := r.RetentionNow().Add(retentionpolicy.NoticePeriod).Truncate(time.Second)
 	if announced.Reason == digest && !announced.LastTransitionTime.After(afterNotice) {
 		return announced.LastTransitionTime.Time, nil
 	}

@@ -15,8 +15,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -61,7 +61,7 @@ func TestAnEditOfAMirrorDeletesCopiesOnlyAfterAnHour(t *testing.T) {
 			require.Equal(t, 2, copiesAfter(0, after))
 			pruned := status.Find(m.Status.Conditions, mirrorv1alpha1.ConditionPruned)
 			require.Contains(t, pruned.Message, "deleted then: 1")
-			require.Equal(t, 2, copiesAfter(expiry.NoticePeriod-time.Second, after))
+			require.Equal(t, 2, copiesAfter(retentionpolicy.NoticePeriod-time.Second, after))
 			require.Equal(t, 1, copiesAfter(time.Second, after))
 		})
 	}

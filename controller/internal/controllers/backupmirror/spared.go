@@ -12,8 +12,8 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
@@ -47,7 +47,7 @@ func (r *Reconciler) keepsItsCopy(ctx context.Context, cached *metav1.PartialObj
 	if backupsv1alpha1.IsImported(cached) {
 		return true, nil
 	}
-	if !expiry.IsPinned(cached) {
+	if !retentionpolicy.IsPinned(cached) {
 		return false, nil
 	}
 

@@ -14,8 +14,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
@@ -92,7 +92,7 @@ func TestAMirrorSparesTheCopyThatAKeptBackupIsReadFrom(t *testing.T) {
 				require.Equal(t, 2, copiesAfter(day))
 			}
 			require.Contains(t, pruned(), "deleted then: 1")
-			require.Equal(t, 2, copiesAfter(expiry.NoticePeriod-time.Second))
+			require.Equal(t, 2, copiesAfter(retentionpolicy.NoticePeriod-time.Second))
 			require.Equal(t, 1, copiesAfter(time.Second))
 		})
 	}

@@ -14,7 +14,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/cron"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/backoff"
 )
 
@@ -122,7 +122,7 @@ func (r *Reconciler) newRequest(ctx context.Context, e *observedEtcd, logID stri
 	last, _ := e.lastRequest()
 	request := changelogstate.Request{
 		LogID:   logID,
-		Job:     expiry.NextBaseName(plan.Name, last.Job, e.now),
+		Job:     retentionpolicy.NextBaseName(plan.Name, last.Job, e.now),
 		At:      e.now.UTC(),
 		Refresh: e.baseOutdated,
 	}
@@ -237,7 +237,7 @@ func (e *observedEtcd) jobGivesBaseSoon(job *backupsv1alpha1.BackupJob) bool {
 		return false
 	default:
 		// A scheduled run that has not started does not count, because it may wait for hours within schedule.window.
-		return job.Status.StartedAt != nil || expiry.IsBaseName(job.Name)
+		return job.Status.StartedAt != nil || retentionpolicy.IsBaseName(job.Name)
 	}
 }
 
@@ -250,7 +250,7 @@ func countQueuedNamespaces(jobs []backupsv1alpha1.BackupJob, class string, now t
 	namespaces := map[string]bool{}
 	for i := range jobs {
 		job := &jobs[i]
-		takesBaseOfClass := job.Spec.BackupClassName == class && expiry.IsBaseName(job.Name)
+		takesBaseOfClass := job.Spec.BackupClassName == class && retentionpolicy.IsBaseName(job.Name)
 		if takesBaseOfClass && mayWaitForSlot(job, now) {
 			namespaces[job.Namespace] = true
 		}

@@ -16,9 +16,9 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -39,7 +39,7 @@ const noAnchor = -1
 type retentionState struct {
 	*observedEtcd
 	// scope tells which Backups are exempt from retention.
-	scope expiry.Scope
+	scope retentionpolicy.Scope
 	// cutoff is the oldest moment that must stay restorable. It is zero if no Plan sets changeLog.retention.
 	cutoff time.Time
 	// allBackups are the Backups of the etcd, whether or not they are bases.
@@ -141,7 +141,7 @@ func (r *Reconciler) observeRetention(ctx context.Context, key client.ObjectKey)
 }
 
 func newRetentionState(e *observedEtcd, backups []backupsv1alpha1.Backup) *retentionState {
-	rs := &retentionState{observedEtcd: e, scope: expiry.Scope{Cluster: e.cluster}, allBackups: backups}
+	rs := &retentionState{observedEtcd: e, scope: retentionpolicy.Scope{Cluster: e.cluster}, allBackups: backups}
 	for _, p := range e.plans {
 		rs.scope.Plans = append(rs.scope.Plans, *p.plan)
 	}
@@ -202,7 +202,7 @@ func (b baseBackup) sound() bool {
 
 // isSharedRun reports whether a Backup was taken for the tenants below the etcd's owner, its descendants.
 func isSharedRun(backup *backupsv1alpha1.Backup) bool {
-	return backup.Spec.PlanRef != nil && expiry.IsSharedRun(backup.Name, backup.Spec.PlanRef.Name)
+	return backup.Spec.PlanRef != nil && retentionpolicy.IsSharedRun(backup.Name, backup.Spec.PlanRef.Name)
 }
 
 // trimmingBegun reports whether the deletion of a base's part of the log has begun. From then on, no change of the
@@ -323,7 +323,7 @@ func (rs *retentionState) desiredAnnotation(index int, startsWindow bool) change
 	// An expired base keeps its log for the notice period, so that a mistake in the setting can be corrected. Retained
 	// is left as it is, so that the Backup stays for that time too.
 	if rs.trimmingBegun(base) || rs.expired(index) {
-		noticeEnds := rs.now.Add(expiry.NoticePeriod)
+		noticeEnds := rs.now.Add(retentionpolicy.NoticePeriod)
 		if annotation.Expires.IsZero() || annotation.Expires.After(noticeEnds) {
 			annotation.Expires = noticeEnds.UTC().Truncate(time.Second)
 		}

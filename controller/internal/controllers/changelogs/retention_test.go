@@ -22,8 +22,8 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdserver"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/faults"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/faults/mortallog"
@@ -98,7 +98,7 @@ func TestRetentionDeletesTheOldLogAndKeepsTheSnapshots(t *testing.T) {
 
 	f.annotatePlan(logRetention, "7d")
 	assert.Contains(t, f.after(0), "changeLog.retention is 1w. Restorable")
-	assert.True(t, expiry.RetainedByLog(f.backup("first")))
+	assert.True(t, retentionpolicy.RetainedByLog(f.backup("first")))
 	result, err := f.r.applyRetention(t.Context(), reconcile.Request{NamespacedName: f.key})
 	require.NoError(t, err)
 	assert.InDelta(t, 4*24, result.RequeueAfter.Hours(), 1, "when the first base passes the cutoff")
@@ -123,7 +123,7 @@ func TestRetentionDeletesTheOldLogAndKeepsTheSnapshots(t *testing.T) {
 
 	f.annotatePlan(logRetention, "1d")
 	f.after(0)
-	f.after(expiry.NoticePeriod - time.Minute)
+	f.after(retentionpolicy.NoticePeriod - time.Minute)
 	require.Equal(t, all, f.stored(""))
 	require.NoError(t, f.read("first"))
 	f.after(time.Minute)
@@ -142,7 +142,7 @@ func TestNoBaseLosesItsProtectionWhileASettingIsInvalid(t *testing.T) {
 	const maxCount = "cozy-etcd.io/retention.maxCount"
 	requireProtected := func() {
 		t.Helper()
-		f.ahead += 2 * expiry.NoticePeriod
+		f.ahead += 2 * retentionpolicy.NoticePeriod
 		f.flush()
 		f.converge()
 		for _, name := range []string{"first", "second"} {
@@ -200,7 +200,7 @@ func TestTheOldLogWaitsForRestoresAndMirrorsAndNeedsASignedBase(t *testing.T) {
 	require.NoError(t, f.read("second"), "the mirror lacks it")
 	f.after(day)
 	require.NoError(t, f.read("second"), "the notice period starts when the wait for the mirror has ended")
-	f.after(expiry.NoticePeriod)
+	f.after(retentionpolicy.NoticePeriod)
 	f.requireOnlyTheThirdBase()
 }
 
@@ -219,7 +219,7 @@ func TestRetentionKilledAfterEachWrite(t *testing.T) {
 		require.NoError(t, err)
 		for range 2 {
 			_, _ = f.reconciler(victim, mortalStore{f.verifier, victim}).applyRetention(t.Context(), request)
-			f.ahead += expiry.NoticePeriod
+			f.ahead += retentionpolicy.NoticePeriod
 		}
 		dead = errors.Is(victim.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: f.meta("alive")}), faults.ErrDead)
 
@@ -232,7 +232,7 @@ func TestRetentionKilledAfterEachWrite(t *testing.T) {
 		}
 		f.annotatePlan(logRetention, "1d")
 		f.after(0)
-		f.after(expiry.NoticePeriod)
+		f.after(retentionpolicy.NoticePeriod)
 		f.requireOnlyTheThirdBase("killed after write %d", writes)
 	}
 	require.Greater(t, writes, 10)
@@ -279,7 +279,7 @@ func setBase(b *backupsv1alpha1.Backup, edit func(*changelogstate.Base)) {
 
 func TestWhichBasesExpire(t *testing.T) {
 	type backups = []backupsv1alpha1.Backup
-	shared := expiry.SharedRunName("nightly", noon)
+	shared := retentionpolicy.SharedRunName("nightly", noon)
 	another := func(retention time.Duration) func(*observedEtcd, backups) {
 		return func(e *observedEtcd, _ backups) {
 			e.plans = append(e.plans, planSettings{plan: goldPlan(), ChangeLog: backupstrategy.ChangeLog{Enabled: true, Retention: retention}})

@@ -14,7 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/cron"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -237,7 +237,7 @@ func (r *backupJobs) sharedRun(
 }
 
 func newSharedRun(plan *backupsv1alpha1.Plan, intervalStart time.Time) *backupsv1alpha1.BackupJob {
-	return cron.NewJob(plan, expiry.SharedRunName(plan.Name, intervalStart))
+	return cron.NewJob(plan, retentionpolicy.SharedRunName(plan.Name, intervalStart))
 }
 
 // isTooOldFor reports whether a shared run began too early to serve a job. A manual job never accepts a run that began

@@ -13,7 +13,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
@@ -134,7 +134,7 @@ func refersToPlan(job *backupsv1alpha1.BackupJob, plan *backupsv1alpha1.Plan) bo
 func blocksNextRun(job *backupsv1alpha1.BackupJob, plan *backupsv1alpha1.Plan) bool {
 	// The job that takes a base does not replace a scheduled run. So the scheduled run is still created, and waits for
 	// the etcd's lock.
-	if expiry.IsBaseName(job.Name) {
+	if retentionpolicy.IsBaseName(job.Name) {
 		return false
 	}
 	unfinished := !job.Status.Phase.Terminal() && job.DeletionTimestamp.IsZero()

@@ -16,9 +16,9 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/inventory"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
@@ -142,7 +142,7 @@ func (c *censusResult) add(backup *backupsv1alpha1.Backup, scope censusScope) {
 	if c.unmanaged[application] == nil {
 		c.unmanaged[application] = unmanagedCounts{}
 	}
-	c.unmanaged[application].add(backup, expiry.Scope{Cluster: cluster, Plans: scope.plans}.ExemptionOf(backup))
+	c.unmanaged[application].add(backup, retentionpolicy.Scope{Cluster: cluster, Plans: scope.plans}.ExemptionOf(backup))
 	c.lacksLineages = c.lacksLineages || lacksLineage(backup, cluster)
 }
 

@@ -17,8 +17,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
@@ -74,7 +74,7 @@ func (rc *reconcileContext) observeExceptions(ctx context.Context, s *Observed, 
 
 	previous := status.Find(rc.plan.Status.Conditions, backupsv1alpha1.ConditionRetentionExceptions)
 	if protectionEnded(previous, s.Exceptions, unprotected) || hasUnannouncedRecovery(previous, s.Exceptions) {
-		s.EffectiveFrom = s.Now.Add(expiry.NoticePeriod)
+		s.EffectiveFrom = s.Now.Add(retentionpolicy.NoticePeriod)
 	}
 	return nil
 }
@@ -97,7 +97,7 @@ func exceptionsMessage(fingerprints []string) string {
 // protectionEnded reports whether an exception that the condition has stored no longer applies. current has the
 // fingerprints of all exceptions, and unprotected those of the Backups that exist without one.
 func protectionEnded(stored metav1.Condition, current []string, unprotected sets.Set[string]) bool {
-	if stored.Reason == "" || stored.Reason == expiry.Digest(current) {
+	if stored.Reason == "" || stored.Reason == retentionpolicy.Digest(current) {
 		return false
 	}
 	_, previous, listed := strings.Cut(stored.Message, fingerprintsLabel)
@@ -120,7 +120,7 @@ func protectionEnded(stored metav1.Condition, current []string, unprotected sets
 
 // hasUnannouncedRecovery reports whether a Backup that a recovery took is missing from the stored fingerprints.
 func hasUnannouncedRecovery(stored metav1.Condition, current []string) bool {
-	if stored.Reason == expiry.Digest(current) {
+	if stored.Reason == retentionpolicy.Digest(current) {
 		return false
 	}
 	_, listed, _ := strings.Cut(stored.Message, fingerprintsLabel)

@@ -16,8 +16,8 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
 )
 
 func (s *fixture) patch(object client.Object, format string, args ...any) {
@@ -34,7 +34,7 @@ func (s *fixture) requireAnHourOfNotice() {
 	require.Equal(s, backupsv1alpha1.ReasonAnnounced, reason)
 	require.Contains(s, message, "1 Backup to delete: b1")
 
-	s.now = s.now.Add(expiry.NoticePeriod - time.Minute)
+	s.now = s.now.Add(retentionpolicy.NoticePeriod - time.Minute)
 	require.Empty(s, s.converge())
 	s.now = s.now.Add(time.Minute)
 	require.Equal(s, []string{"b1"}, s.converge())
@@ -171,7 +171,7 @@ func TestAddingAPinOrDeletingAPinnedBackupDelaysNothing(t *testing.T) {
 	pin("b3")
 	require.Empty(t, s.converge())
 
-	s.now = s.now.Add(expiry.NoticePeriod)
+	s.now = s.now.Add(retentionpolicy.NoticePeriod)
 	pin("b2")
 	require.NoError(t, s.Delete(t.Context(), s.get("b3")))
 	require.Equal(t, []string{"b1"}, s.converge())
@@ -180,7 +180,7 @@ func TestAddingAPinOrDeletingAPinnedBackupDelaysNothing(t *testing.T) {
 func TestAnyChangeOfTooManyExceptionsCountsAsTheEndOfOne(t *testing.T) {
 	many := slices.Repeat([]string{fingerprint(backupPrefix, "b")}, maxFingerprints+1)
 	require.Less(t, len(exceptionsMessage(many[1:])), 32768)
-	stored := metav1.Condition{Reason: expiry.Digest(many), Message: exceptionsMessage(many)}
+	stored := metav1.Condition{Reason: retentionpolicy.Digest(many), Message: exceptionsMessage(many)}
 	require.False(t, protectionEnded(stored, many, nil))
 	require.True(t, protectionEnded(stored, many[1:], nil))
 }

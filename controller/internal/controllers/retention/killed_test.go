@@ -8,7 +8,7 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/faults"
 )
 
@@ -20,7 +20,7 @@ func TestKilledAfterEachWrite(t *testing.T) {
 		s := newFixture(t, map[string]string{"retention.maxCount": "2"})
 		s.backups(5)
 		s.converge()
-		s.now = s.now.Add(expiry.NoticePeriod)
+		s.now = s.now.Add(retentionpolicy.NoticePeriod)
 		victim := s.reconciler()
 		victim.Client = faults.Mortal(platform.Env(t).Client, writes)
 		var err error

@@ -10,7 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
 )
 
 // The literals are what releases f25a9c6 and 730a147 write. Do not update them.
@@ -34,7 +34,7 @@ func TestNoticePeriodOfAnEarlierReleaseIsKept(t *testing.T) {
 	condition.Message = "maxCount=3 from 2026-11-20T04:00:00Z: 2 go: b4, b3"
 	require.NoError(t, s.Status().Update(t.Context(), plan))
 
-	s.now = s.now.Add(expiry.NoticePeriod - time.Minute)
+	s.now = s.now.Add(retentionpolicy.NoticePeriod - time.Minute)
 	require.Empty(t, s.converge())
 	_, message := s.condition()
 	require.Equal(t, "maxCount=3 from 2026-11-20T04:00:00Z: 2 Backups to delete: b4, b3", message)
@@ -94,7 +94,7 @@ func TestTheNoticePeriodDoesNotDependOnMessages(t *testing.T) {
 		conditions[i].Message = "reworded"
 	}
 	s.store(conditions...)
-	s.now = s.now.Add(expiry.NoticePeriod)
+	s.now = s.now.Add(retentionpolicy.NoticePeriod)
 	require.Equal(t, []string{"b3", "b4"}, s.converge())
 
 	s.annotate("cozy-etcd.io/retention.maxCount", "many")

@@ -13,8 +13,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
@@ -30,11 +30,11 @@ type reconcileContext struct {
 	*Reconciler
 	plan *backupsv1alpha1.Plan
 	// scope has the application's cluster and the namespace's Plans, which decide to which Backups the rules apply.
-	scope expiry.Scope
+	scope retentionpolicy.Scope
 	// unmanaged is nil if the Plan has no policy, because unmanaged Backups are then not reported.
 	unmanaged unmanagedCounts
 	// logHolder is the base that keeps the change log for longer than the policy would, or nil.
-	logHolder *expiry.Candidate
+	logHolder *retentionpolicy.Candidate
 
 	// successor is the name of the newest good Backup, which replaces the expired Backups.
 	successor string
@@ -64,7 +64,7 @@ func refOf(object client.Object) objectRef {
 
 // backupInfo has the facts that the policy is evaluated on for one Backup, and what the actions need.
 type backupInfo struct {
-	expiry.Candidate
+	retentionpolicy.Candidate
 	ref objectRef
 	// snapshot is the name of the Backup's EtcdSnapshot. It is empty if the Backup is not usable, so that the
 	// EtcdSnapshot of such a Backup is kept.
@@ -90,7 +90,7 @@ func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (O
 	if err != nil {
 		return s, rc, err
 	}
-	policy, err := expiry.PolicyOf(plan, class)
+	policy, err := retentionpolicy.PolicyOf(plan, class)
 	if err != nil {
 		s.Invalid = err.Error()
 	}
@@ -103,7 +103,7 @@ func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (O
 	}
 	s.Policy = policy.String()
 	s.DryRun = policy.DryRun
-	s.EffectiveFrom = expiry.EffectiveFrom(s.Policy, plan, s.Now)
+	s.EffectiveFrom = retentionpolicy.EffectiveFrom(s.Policy, plan, s.Now)
 
 	if err := rc.observeScope(ctx); err != nil {
 		return s, rc, err
@@ -111,7 +111,7 @@ func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (O
 	s.ClusterGone = rc.scope.Cluster == nil
 	deletesNothing := s.Policy == "" || s.DryRun || s.ClusterGone
 	if wasPaused(plan) && !deletesNothing {
-		s.EffectiveFrom = s.Now.Add(expiry.NoticePeriod)
+		s.EffectiveFrom = s.Now.Add(retentionpolicy.NoticePeriod)
 	}
 
 	if policy.On() {
@@ -208,27 +208,27 @@ func (rc *reconcileContext) observeBackups(ctx context.Context) ([]backupInfo, e
 // it stays until a user deletes that RestoreJob.
 func (rc *reconcileContext) whyUnmanaged(
 	backup *backupsv1alpha1.Backup, restores []backupsv1alpha1.RestoreJob,
-) expiry.Exemption {
+) retentionpolicy.Exemption {
 	if exemption := rc.scope.ExemptionOf(backup); exemption.Reason != "" {
 		return exemption
 	}
-	if job := expiry.FailedRestoreOf(backup, restores); job != "" {
-		return expiry.Exemption{Reason: backupsv1alpha1.ReasonFailedRestore, Subject: job}
+	if job := retentionpolicy.FailedRestoreOf(backup, restores); job != "" {
+		return retentionpolicy.Exemption{Reason: backupsv1alpha1.ReasonFailedRestore, Subject: job}
 	}
-	return expiry.Exemption{}
+	return retentionpolicy.Exemption{}
 }
 
 // evaluate applies the policy as if nothing were marked yet. It then compares the result with the existing marks, to
 // find the marks to set and the marks to remove.
 func (rc *reconcileContext) evaluate(s *Observed, policy backupstrategy.Retention, backups []backupInfo) {
-	candidates := make([]expiry.Candidate, 0, len(backups))
+	candidates := make([]retentionpolicy.Candidate, 0, len(backups))
 	for _, backup := range backups {
 		candidates = append(candidates, backup.Candidate)
 	}
-	result := expiry.Evaluate(policy, rc.plan.Name, candidates, s.Now)
+	result := retentionpolicy.Evaluate(policy, rc.plan.Name, candidates, s.Now)
 	rc.successor = result.Successor
 	s.NextExpiry = result.Next
-	if holder, found := expiry.LogHolder(policy, rc.plan.Name, candidates, s.Now); found {
+	if holder, found := retentionpolicy.LogHolder(policy, rc.plan.Name, candidates, s.Now); found {
 		rc.logHolder = &holder
 	}
 

@@ -1,5 +1,5 @@
 // Package retention finds the Backups that a Plan's retention policy expires, reports them, and marks them for
-// deletion. Package expiry decides which Backups expire, and package backupdeletion deletes the marked Backups. See
+// deletion. Package retentionpolicy decides which Backups expire, and package backupdeletion deletes the marked Backups. See
 // STATES.md.
 //
 // A Backup is "unmanaged" if no retention rule applies to it, for example because it was imported. A second controller,
@@ -25,8 +25,8 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/inventory"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
@@ -109,7 +109,7 @@ func setUnmanagedCondition(conditions status.Conditions, counts unmanagedCounts)
 	conditions.Set(backupsv1alpha1.ConditionUnmanagedBackups, metav1.ConditionTrue, reason, "%s", message)
 }
 
-func setLogHeldCondition(conditions status.Conditions, holder *expiry.Candidate) {
+func setLogHeldCondition(conditions status.Conditions, holder *retentionpolicy.Candidate) {
 	if holder == nil {
 		meta.RemoveStatusCondition(conditions.List, backupsv1alpha1.ConditionChangeLogHeld)
 		return
@@ -131,14 +131,14 @@ func setRetentionCondition(conditions status.Conditions, decision Decision) {
 }
 
 // setPolicyCondition stores the announced policy in the condition's reason, and the time at which the policy takes
-// effect in its lastTransitionTime. expiry.EffectiveFrom reads both back.
+// effect in its lastTransitionTime. retentionpolicy.EffectiveFrom reads both back.
 func setPolicyCondition(conditions status.Conditions, s Observed) {
 	const conditionType = backupsv1alpha1.ConditionRetentionPolicy
 	if s.Policy == "" || s.Invalid != "" {
 		meta.RemoveStatusCondition(conditions.List, conditionType)
 		return
 	}
-	reason := expiry.PolicyReason(s.Policy)
+	reason := retentionpolicy.PolicyReason(s.Policy)
 	conditions.SetAt(s.EffectiveFrom, conditionType, metav1.ConditionTrue, reason, s.announcement())
 }
 
@@ -155,7 +155,7 @@ func setExceptionsCondition(conditions status.Conditions, s Observed) {
 		Type:               conditionType,
 		Status:             metav1.ConditionTrue,
 		ObservedGeneration: conditions.Generation,
-		Reason:             expiry.Digest(s.Exceptions),
+		Reason:             retentionpolicy.Digest(s.Exceptions),
 		Message:            exceptionsMessage(s.Exceptions),
 	})
 }

@@ -22,9 +22,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/inventory"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/jobcache"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
 )
 
 // fixture is a namespace with an etcd, a nightly Plan, and its own BackupClass.
@@ -210,7 +210,7 @@ func TestPolicyIsAnnouncedAnHourBeforeItTakesEffect(t *testing.T) {
 	require.Equal(t, backupsv1alpha1.ReasonAnnounced, reason)
 	require.Equal(t, "maxCount=3 from 2026-11-20T04:00:00Z: 2 Backups to delete: b4, b3", message)
 
-	s.now = s.now.Add(expiry.NoticePeriod)
+	s.now = s.now.Add(retentionpolicy.NoticePeriod)
 	require.Equal(t, []string{"b3", "b4"}, s.converge())
 	b := s.get("b4")
 	require.Equal(t, s.get("b0").Name, b.Annotations[backupsv1alpha1.AnnotationSuccessor])
@@ -236,7 +236,7 @@ func TestDryRunOnlyReports(t *testing.T) {
 	s.backups(5)
 	s.now = s.now.Add(time.Second)
 	require.Empty(t, s.converge())
-	s.now = s.now.Add(2 * expiry.NoticePeriod)
+	s.now = s.now.Add(2 * retentionpolicy.NoticePeriod)
 	require.Empty(t, s.converge())
 	reason, message := s.condition()
 	require.Equal(t, backupsv1alpha1.ReasonWouldRemove, reason)
@@ -258,7 +258,7 @@ func TestExemptBackupsAreNotMarked(t *testing.T) {
 	require.NoError(t, s.Create(t.Context(), &backupsv1alpha1.RestoreJob{
 		ObjectMeta: s.meta("r"), Spec: backupsv1alpha1.RestoreJobSpec{BackupRef: corev1.LocalObjectReference{Name: s.get("b3").Name}},
 	}))
-	s.now = s.now.Add(expiry.NoticePeriod)
+	s.now = s.now.Add(retentionpolicy.NoticePeriod)
 	require.Equal(t, []string{"b1", "b4", "b5", "manual-old"}, s.converge())
 
 	require.NoError(t, s.Delete(t.Context(), &etcdv1alpha2.EtcdCluster{ObjectMeta: s.meta("etcd")}))
@@ -271,7 +271,7 @@ func TestTwoControllersMarkTheSame(t *testing.T) {
 	s := newFixture(t, map[string]string{"retention.maxCount": "2"})
 	s.backups(8)
 	s.converge()
-	s.now = s.now.Add(expiry.NoticePeriod)
+	s.now = s.now.Add(retentionpolicy.NoticePeriod)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -291,7 +291,7 @@ func TestNewBackupTriggersRetention(t *testing.T) {
 	s := newFixture(t, map[string]string{"retention.maxCount": "2"})
 	s.backups(2)
 	s.converge()
-	s.now = s.now.Add(expiry.NoticePeriod)
+	s.now = s.now.Add(retentionpolicy.NoticePeriod)
 	mgr, err := ctrl.NewManager(platform.Env(t).Config, ctrl.Options{
 		Scheme: api.NewScheme(), Metrics: metricsserver.Options{BindAddress: "0"}, Controller: config.Controller{SkipNameValidation: new(true)},
 		Client: jobcache.ClientOptions(),
@@ -340,7 +340,7 @@ func TestSnapshotsAreDeletedOnceTheyHaveABackup(t *testing.T) {
 	}
 	s.converge()
 	require.Equal(t, 3, count(), "not before the policy takes effect")
-	s.now = s.now.Add(expiry.NoticePeriod)
+	s.now = s.now.Add(retentionpolicy.NoticePeriod)
 	s.converge()
 	require.Equal(t, 2, count())
 	require.NoError(t, s.Get(t.Context(), client.ObjectKey{Namespace: s.namespace, Name: "unrecorded"}, &etcdv1alpha2.EtcdSnapshot{}))
@@ -372,7 +372,7 @@ func TestFailedJobsAreDeletedWhenALaterBackupExpires(t *testing.T) {
 		return names
 	}
 	s.converge()
-	s.now = s.now.Add(expiry.NoticePeriod)
+	s.now = s.now.Add(retentionpolicy.NoticePeriod)
 	require.Equal(t, []string{"b2"}, s.converge())
 	require.Len(t, jobs(), 4, "the expired Backup is older than the jobs")
 

@@ -17,8 +17,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
 )
 
@@ -53,7 +53,7 @@ func restored(from string) func(*unstructured.Unstructured) {
 func (s *fixture) enforce() []string {
 	s.Helper()
 	s.converge()
-	s.now = s.now.Add(expiry.NoticePeriod)
+	s.now = s.now.Add(retentionpolicy.NoticePeriod)
 	return s.converge()
 }
 

@@ -8,15 +8,15 @@ import (
 	"time"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // unmanagedCounts counts the Backups to which no retention rule applies, by the reason why they are exempt.
-type unmanagedCounts map[expiry.Exemption]int
+type unmanagedCounts map[retentionpolicy.Exemption]int
 
 // add counts a Backup, unless the rules apply to it, or a user has already decided to keep or delete it.
-func (u unmanagedCounts) add(backup *backupsv1alpha1.Backup, exemption expiry.Exemption) {
+func (u unmanagedCounts) add(backup *backupsv1alpha1.Backup, exemption retentionpolicy.Exemption) {
 	if exemption.Reason == "" {
 		return
 	}
@@ -29,7 +29,7 @@ func (u unmanagedCounts) add(backup *backupsv1alpha1.Backup, exemption expiry.Ex
 
 // describe returns the reason and message of the condition UnmanagedBackups. Both are empty if no Backup was counted.
 func (u unmanagedCounts) describe() (reason, message string) {
-	exemptions := slices.SortedFunc(maps.Keys(u), func(a, b expiry.Exemption) int {
+	exemptions := slices.SortedFunc(maps.Keys(u), func(a, b retentionpolicy.Exemption) int {
 		return strings.Compare(a.Reason+a.Subject, b.Reason+b.Subject)
 	})
 	if len(exemptions) == 0 {
@@ -48,7 +48,7 @@ func (u unmanagedCounts) describe() (reason, message string) {
 }
 
 // explainExemption says why some Backups are unmanaged, and what a user can do about it. The text follows their number.
-func explainExemption(exemption expiry.Exemption) string {
+func explainExemption(exemption retentionpolicy.Exemption) string {
 	switch exemption.Reason {
 	case backupsv1alpha1.ReasonNotAdopted:
 		return fmt.Sprintf("imported (to adopt a Backup, remove its label %s)", backupsv1alpha1.LabelImported)
@@ -66,7 +66,7 @@ func explainExemption(exemption expiry.Exemption) string {
 }
 
 // describeLogHolder returns the message of the condition ChangeLogHeld.
-func describeLogHolder(holder expiry.Candidate) string {
+func describeLogHolder(holder retentionpolicy.Candidate) string {
 	var effect string
 	switch {
 	case holder.MayBeImportedBase:

@@ -15,8 +15,8 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/expiry"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
 )
 
 // debounce merges changes that happen together into one reconcile.
@@ -73,7 +73,7 @@ func backupProtectionChanged(before, after client.Object) bool {
 	if importChanged || pinChanged {
 		return true
 	}
-	if expiry.RetainedByLog(before) != expiry.RetainedByLog(after) {
+	if retentionpolicy.RetainedByLog(before) != retentionpolicy.RetainedByLog(after) {
 		return true
 	}
 	return !mirroring.HoldUntil(before).Equal(mirroring.HoldUntil(after))

@@ -1,4 +1,4 @@
-package expiry
+package retentionpolicy
 
 import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"

@@ -1,4 +1,4 @@
-// Package expiry decides which Backups a retention policy expires, as pure functions. The retention controller acts on
+// Package retentionpolicy decides which Backups a retention policy expires, as pure functions. The retention controller acts on
 // the result, and the plugin shows it.
 //
 // Scope.CandidateOf collects the facts about one Backup, and Evaluate decides from these facts. Forecast combines the
@@ -6,7 +6,7 @@
 //
 // A "good" Backup can replace older Backups. It is usable, and belongs to the lineage of the running cluster. Imports,
 // safety snapshots and Backups with only half-restored control planes are never good.
-package expiry
+package retentionpolicy
 
 import (
 	"cmp"
