@@ -1,7 +1,7 @@
 {{- /*
 Refuses a spec.version that the members cannot move to. The operator creates every new or replacement member with that version, whatever an
 EtcdOpsRequest says. The policy is evaluated once per EtcdMember, against the version that it runs, so an upgrade that has not reached all
-members can be reverted. The rules are those of package specdiff. If the policy cannot be evaluated, the change is admitted.
+members can be reverted. The rules are those of package rolloutdiff. If the policy cannot be evaluated, the change is admitted.
 */ -}}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy

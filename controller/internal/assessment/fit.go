@@ -12,7 +12,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 )
 
 // restoreTargetOf describes the cluster that a restore would create. It returns nil if the version is not known.
@@ -23,7 +23,7 @@ func restoreTargetOf(cluster *etcdv1alpha2.EtcdCluster) *artifact.Target {
 	}
 	return &artifact.Target{
 		Version:     cluster.Spec.Version,
-		QuotaBytes:  specdiff.Quota(cluster.Spec.Options),
+		QuotaBytes:  rolloutdiff.Quota(cluster.Spec.Options),
 		VolumeBytes: cluster.Spec.Storage.Size.Value(),
 		// versionProblems reports a version that the operator cannot restore.
 		OperatorMinors: []string{minor},

@@ -9,7 +9,7 @@ import (
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 )
 
 // setNoMemberReady corrects the health that follows from the cluster's status. The operator does not update that status
@@ -23,7 +23,7 @@ func (e *Etcd) setNoMemberReady() {
 
 // HealthOf returns the health of a cluster according to the operator alone.
 func HealthOf(cluster *etcdv1alpha2.EtcdCluster) protectionv1alpha1.Health {
-	replicas := specdiff.Replicas(cluster.Spec)
+	replicas := rolloutdiff.Replicas(cluster.Spec)
 	ready := int(cluster.Status.ReadyMembers)
 	available := meta.IsStatusConditionTrue(cluster.Status.Conditions, etcdv1alpha2.ConditionAvailable)
 	bootstrapped := cluster.Status.ClusterID != ""

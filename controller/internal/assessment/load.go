@@ -29,7 +29,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/requests"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -257,7 +257,7 @@ func (l *loader) addCluster(cluster *etcdv1alpha2.EtcdCluster) {
 
 	e.lineage = lineage.OfCluster(fields)
 	e.Health = HealthOf(cluster)
-	e.Replicas = specdiff.Replicas(cluster.Spec)
+	e.Replicas = rolloutdiff.Replicas(cluster.Spec)
 	e.ReadyMembers = int(cluster.Status.ReadyMembers)
 	e.Version = cluster.Spec.Version
 	e.affinity = cluster.Spec.Affinity

@@ -5,7 +5,7 @@ import (
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -16,7 +16,7 @@ func (e *Etcd) findRollingUpdate() *opsv1alpha1.EtcdOpsRequest {
 		return nil
 	}
 	for _, request := range e.requests {
-		restarts := request.Spec.Type == opsv1alpha1.Restart || specdiff.Restarts(request.Spec.Type)
+		restarts := request.Spec.Type == opsv1alpha1.Restart || rolloutdiff.Restarts(request.Spec.Type)
 		running := request.Status.StartedAt != nil && !request.Status.Phase.Terminal() && request.Status.CarriedBy == ""
 		if !restarts || !running || status.ReadyReason(request.Status.Conditions) == opsv1alpha1.ReasonMemberNotBack {
 			continue

@@ -3,7 +3,7 @@ package check
 import (
 	"context"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 )
 
 // checkVersions warns about etcds whose spec has a vulnerable version. It never passes, because it knows only one
@@ -11,7 +11,7 @@ import (
 func (c *checker) checkVersions(_ context.Context, r *result) error {
 	etcds, _ := c.etcds() // Other checks report the error.
 	for _, e := range etcds {
-		if fixed := specdiff.SecurityFixFor(e.Version); fixed != "" {
+		if fixed := rolloutdiff.SecurityFixFor(e.Version); fixed != "" {
 			r.warnf("%s/%s: etcd %s has CVE-2026-73500, a denial of service. Set version to %s or a later patch release.",
 				e.Namespace, e.Name, e.Version, fixed)
 		}

@@ -5,7 +5,7 @@ import (
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 )
 
 // Proposal returns what a proposed request says that it would do.
@@ -38,7 +38,7 @@ func ApproveTogether(a, b opsv1alpha1.Type) bool {
 }
 
 // rollsOutEdit reports whether a type of request rolls out an edit of the EtcdCluster. A volume expansion is the only
-// such type that restarts no member, so specdiff.Restarts leaves it out.
+// such type that restarts no member, so rolloutdiff.Restarts leaves it out.
 func rollsOutEdit(requestType opsv1alpha1.Type) bool {
-	return requestType == opsv1alpha1.VolumeExpansion || specdiff.Restarts(requestType)
+	return requestType == opsv1alpha1.VolumeExpansion || rolloutdiff.Restarts(requestType)
 }

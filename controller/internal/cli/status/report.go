@@ -26,7 +26,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
@@ -232,13 +232,13 @@ func (c *collector) readMembers(ctx context.Context, r *report) {
 		if podsErr == nil {
 			objects = objects.WithPodFrom(podList.Items)
 		}
-		r.Members = append(r.Members, newMember(specdiff.Member{Member: objects}, c.now))
+		r.Members = append(r.Members, newMember(rolloutdiff.Member{Member: objects}, c.now))
 	}
 	c.askMembers(ctx, r, rawCluster, cluster)
 }
 
 // newMember describes a member from its EtcdMember and its Pod.
-func newMember(objects specdiff.Member, now time.Time) *member {
+func newMember(objects rolloutdiff.Member, now time.Time) *member {
 	m := &member{
 		Name:       objects.Name,
 		Ready:      objects.Ready(),

@@ -19,7 +19,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet/fleettest"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
@@ -130,7 +130,7 @@ func TestTheMembersAnswersDecide(t *testing.T) {
 }
 
 func TestAMemberWithoutAPodShowsTheRecordedCause(t *testing.T) {
-	objects := specdiff.MemberOf(&etcdv1alpha2.EtcdMember{}, nil)
+	objects := rolloutdiff.MemberOf(&etcdv1alpha2.EtcdMember{}, nil)
 	require.Equal(t, "it has no Pod", newMember(objects, fleettest.Now).Problem)
 
 	objects.Annotations = map[string]string{opsv1alpha1.AnnotationPodMissing: "quota q is used up"}

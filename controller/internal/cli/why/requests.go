@@ -12,7 +12,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 )
 
 // defaultMemberTimeout is the default of spec.timeout in the CRD of EtcdOpsRequests.
@@ -166,7 +166,7 @@ func compareRolloutOrder(a, b *opsv1alpha1.EtcdOpsRequest) int {
 // rolloutRank returns the position of a request's type in a rollout. The types that roll out no edit come last.
 func rolloutRank(request *opsv1alpha1.EtcdOpsRequest) int {
 	// Rank is negative for the types that roll out no edit.
-	rank := specdiff.Rank(request.Spec.Type)
+	rank := rolloutdiff.Rank(request.Spec.Type)
 	if rank < 0 {
 		return math.MaxInt
 	}

@@ -9,8 +9,8 @@ import (
 	autoscalingv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/autoscaling/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/speccheck"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 )
 
@@ -55,13 +55,13 @@ func (rc *reconcileContext) checkNextStep(ctx context.Context) error {
 func (rc *reconcileContext) clusterWith(v values) *etcdv1alpha2.EtcdCluster {
 	grown := rc.cluster.DeepCopy()
 	if v.size > 0 {
-		specdiff.ScalableSize.Set(&grown.Spec, rc.cluster.Spec, v.size)
+		rolloutdiff.ScalableSize.Set(&grown.Spec, rc.cluster.Spec, v.size)
 	}
 	if v.quota > 0 {
-		specdiff.ScalableQuota.Set(&grown.Spec, rc.cluster.Spec, v.quota)
+		rolloutdiff.ScalableQuota.Set(&grown.Spec, rc.cluster.Spec, v.quota)
 	}
 	if v.memory > 0 {
-		specdiff.ScalableMemory.Set(&grown.Spec, rc.cluster.Spec, v.memory)
+		rolloutdiff.ScalableMemory.Set(&grown.Spec, rc.cluster.Spec, v.memory)
 	}
 	return grown
 }

@@ -11,7 +11,7 @@ import (
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -39,7 +39,7 @@ func (rc *reconcileContext) observeRequests(ctx context.Context) error {
 	for i := range list.Items {
 		request := &list.Items[i]
 		inProgress := request.Status.StartedAt != nil && !request.Status.Phase.Terminal()
-		restartsMembers := specdiff.Restarts(request.Spec.Type) || request.Status.RestartsFirst
+		restartsMembers := rolloutdiff.Restarts(request.Spec.Type) || request.Status.RestartsFirst
 		if inProgress && restartsMembers {
 			rc.state.Restarting = true
 		}
@@ -126,7 +126,7 @@ func (rc *reconcileContext) createDefragment(ctx context.Context) error {
 	if rc.latestDefragment != nil {
 		previous = rc.latestDefragment.Name
 	}
-	edit := specdiff.Edit{Type: opsv1alpha1.Defragment, Wanted: previous}
+	edit := rolloutdiff.Edit{Type: opsv1alpha1.Defragment, Wanted: previous}
 	request := edit.Request(rc.cluster)
 	if rc.changesAreAutomatic() {
 		metav1.SetMetaDataAnnotation(&request.ObjectMeta, opsv1alpha1.AnnotationAutoApprove, "true")

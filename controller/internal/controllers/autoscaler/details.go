@@ -8,7 +8,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 )
 
@@ -55,11 +55,11 @@ func (d podDetails) isDown(usages map[string]etcd.Usage) bool {
 
 // readDetails reads the details, bypassing the cache.
 func (rc *reconcileContext) readDetails(ctx context.Context) (details, error) {
-	all, err := specdiff.Members(ctx, rc.Reader, rc.cluster)
+	all, err := rolloutdiff.Members(ctx, rc.Reader, rc.cluster)
 	if err != nil {
 		return details{}, err
 	}
-	active := specdiff.Active(rc.cluster, all[:min(len(all), maxMembers)])
+	active := rolloutdiff.Active(rc.cluster, all[:min(len(all), maxMembers)])
 
 	d := details{readAt: rc.Now()}
 	for _, member := range active {
@@ -73,7 +73,7 @@ func (rc *reconcileContext) readDetails(ctx context.Context) (details, error) {
 		rc.readAlarmAndWAL(ctx, active, &d)
 	}
 	if rc.state.Memory != nil {
-		d.podAutoscaler, err = specdiff.Autoscaler(ctx, rc.Reader, rc.cluster)
+		d.podAutoscaler, err = rolloutdiff.Autoscaler(ctx, rc.Reader, rc.cluster)
 		if err != nil {
 			return details{}, err
 		}
@@ -82,7 +82,7 @@ func (rc *reconcileContext) readDetails(ctx context.Context) (details, error) {
 }
 
 // readVolumes adds the size of the smallest volume to the details, and whether the volumes can be expanded.
-func (rc *reconcileContext) readVolumes(ctx context.Context, active []specdiff.Member, d *details) error {
+func (rc *reconcileContext) readVolumes(ctx context.Context, active []rolloutdiff.Member, d *details) error {
 	if rc.keepsDataInMemory() {
 		d.notExpandable = "the members have no volumes"
 	}
@@ -108,12 +108,12 @@ func (rc *reconcileContext) readVolumes(ctx context.Context, active []specdiff.M
 }
 
 // readAlarmAndWAL asks the members for their alarms and the size of their logs, but only if the answers can matter.
-func (rc *reconcileContext) readAlarmAndWAL(ctx context.Context, active []specdiff.Member, d *details) {
+func (rc *reconcileContext) readAlarmAndWAL(ctx context.Context, active []rolloutdiff.Member, d *details) {
 	if rc.state.Unavailable {
 		return
 	}
 	// An alarm makes every member unready, so a member that serves shows that there is no alarm.
-	_, serving := specdiff.Count(active)
+	_, serving := rolloutdiff.Count(active)
 	mayHaveAlarm := serving == 0
 	// The size of the log matters only for a defragmentation, which is considered only if the database needs space.
 	needsSpace := rc.state.Storage.pressure() != nil
@@ -140,7 +140,7 @@ const etcdContainer = "etcd"
 
 // podDetailsOf returns the memory limit that a member runs with, and its last OOM kill. A member without a Pod has the
 // limit of its spec.
-func podDetailsOf(member specdiff.Member) podDetails {
+func podDetailsOf(member rolloutdiff.Member) podDetails {
 	d := podDetails{
 		name:        member.Name,
 		serving:     member.Serving(),

@@ -17,7 +17,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
@@ -220,7 +220,7 @@ func (rc *reconcileContext) applyUsages(running []etcdv1alpha2.EtcdMember, usage
 		storage.InUse = max(storage.InUse, usage.DBInUse)
 
 		// A member that does not respond is taken to run with the quota in its spec.
-		quota := cmp.Or(usage.Quota, specdiff.Quota(running[i].Spec.Options))
+		quota := cmp.Or(usage.Quota, rolloutdiff.Quota(running[i].Spec.Options))
 		storage.RunningQuota = min(storage.RunningQuota, quota)
 	}
 }
@@ -245,7 +245,7 @@ func (rc *reconcileContext) describeDownMember(pods []podDetails, usages map[str
 			return fmt.Sprintf("member %s is down", pod.name)
 		}
 	}
-	if expected := min(specdiff.Replicas(rc.cluster.Spec), maxMembers); len(pods) < expected {
+	if expected := min(rolloutdiff.Replicas(rc.cluster.Spec), maxMembers); len(pods) < expected {
 		return "a member is missing"
 	}
 	return ""

@@ -17,8 +17,8 @@ import (
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/readable"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/speccheck"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -174,7 +174,7 @@ func (rc *reconcileContext) describeSuspension(restoring bool) string {
 
 	neverStarted := rc.cluster.Status.ClusterID == ""
 	deleting := !rc.cluster.DeletionTimestamp.IsZero()
-	scaledToZero := specdiff.Replicas(rc.cluster.Spec) == 0
+	scaledToZero := rolloutdiff.Replicas(rc.cluster.Spec) == 0
 	if neverStarted || deleting || scaledToZero {
 		return "the etcd is not running"
 	}
@@ -189,7 +189,7 @@ func (rc *reconcileContext) etcdReadiness() (reason, message string) {
 
 // recordedValue returns the autoscaler's value of a field, which is never below the cluster's value. inStatus is the
 // value in the autoscaler's status, or nil if the autoscaler does not own the field yet.
-func (rc *reconcileContext) recordedValue(field specdiff.Scalable, inStatus *resource.Quantity) int64 {
+func (rc *reconcileContext) recordedValue(field rolloutdiff.Scalable, inStatus *resource.Quantity) int64 {
 	live := field.Bytes(rc.cluster.Spec)
 	if inStatus != nil {
 		return max(live, inStatus.Value())
@@ -223,15 +223,15 @@ func (rc *reconcileContext) storageState(spec *autoscalingv1alpha1.StorageSpec) 
 		Step:      int64(spec.Step),
 		MaxSize:   spec.MaxSize.Value(),
 		MaxQuota:  spec.MaxQuota.Value(),
-		Size:      rc.recordedValue(specdiff.ScalableSize, rc.autoscaler.Status.Size),
-		Quota:     rc.recordedValue(specdiff.ScalableQuota, rc.autoscaler.Status.Quota),
+		Size:      rc.recordedValue(rolloutdiff.ScalableSize, rc.autoscaler.Status.Size),
+		Quota:     rc.recordedValue(rolloutdiff.ScalableQuota, rc.autoscaler.Status.Quota),
 	}
 
 	// Recorded values that the Etcd refuses are dropped, because they would block every commit.
 	withRecorded := rc.clusterWith(values{size: storage.Size, quota: storage.Quota})
 	if speccheck.Invalid(withRecorded.Spec, rc.cluster) != "" {
-		storage.Size = specdiff.ScalableSize.Bytes(rc.cluster.Spec)
-		storage.Quota = specdiff.ScalableQuota.Bytes(rc.cluster.Spec)
+		storage.Size = rolloutdiff.ScalableSize.Bytes(rc.cluster.Spec)
+		storage.Quota = rolloutdiff.ScalableQuota.Bytes(rc.cluster.Spec)
 	}
 	return storage
 }
@@ -241,8 +241,8 @@ func (rc *reconcileContext) memoryState(spec *autoscalingv1alpha1.ComputeSpec) *
 		Threshold: int64(spec.Threshold),
 		Step:      int64(spec.Step),
 		Max:       spec.MaxMemory.Value(),
-		Limit:     rc.recordedValue(specdiff.ScalableMemory, rc.autoscaler.Status.Memory),
-		Written:   specdiff.ScalableMemory.Bytes(rc.cluster.Spec),
+		Limit:     rc.recordedValue(rolloutdiff.ScalableMemory, rc.autoscaler.Status.Memory),
+		Written:   rolloutdiff.ScalableMemory.Bytes(rc.cluster.Spec),
 	}
 	if memory.Written == 0 {
 		memory.NotOwned = problem(autoscalingv1alpha1.ReasonNoMemoryLimit,
@@ -301,7 +301,7 @@ func (rc *reconcileContext) observeObstacles() {
 	case rc.keepsDataInMemory():
 		s.CannotRestart = "spec.storage.medium is Memory, so a member that restarts would lose its data. " +
 			"Restore a Backup to an etcd with volumes"
-	case !specdiff.MayRestart(rc.cluster):
+	case !rolloutdiff.MayRestart(rc.cluster):
 		s.CannotRestart = "the only member is unavailable while it restarts or defragments. " +
 			"Commit replicas: 3, or allowDowntime: true"
 	}

@@ -35,7 +35,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
@@ -97,7 +97,7 @@ func specOf(size, quota int64) etcdv1alpha2.EtcdClusterSpec {
 
 func containerOf(spec etcdv1alpha2.EtcdClusterSpec) []corev1.Container {
 	return []corev1.Container{{
-		Name: "etcd", Resources: spec.Resources, Args: []string{fmt.Sprint("--quota-backend-bytes=", specdiff.Quota(spec.Options))},
+		Name: "etcd", Resources: spec.Resources, Args: []string{fmt.Sprint("--quota-backend-bytes=", rolloutdiff.Quota(spec.Options))},
 	}}
 }
 

@@ -14,7 +14,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 )
 
 func TestAnEtcdWithoutPressureCostsNoWritesAndNoLists(t *testing.T) {
@@ -59,7 +59,7 @@ func TestComputeIsRefusedBesideAVerticalPodAutoscaler(t *testing.T) {
 		"metadata": map[string]any{"namespace": "tenant", "name": "vpa"},
 		"spec":     map[string]any{"targetRef": map[string]any{"kind": "EtcdCluster", "name": "etcd"}},
 	}}
-	vpa.SetGroupVersionKind(specdiff.AutoscalerKind)
+	vpa.SetGroupVersionKind(rolloutdiff.AutoscalerKind)
 	p = newFakePlatform(t, vpa)
 	p.usage.Memory = 410 * mi
 	a := p.settle()

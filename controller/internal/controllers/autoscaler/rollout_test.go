@@ -20,7 +20,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/drift"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/gitops"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 )
 
 // rollout runs the autoscaler together with the GitOps and drift controllers. It simulates the requests that they approve.
@@ -83,10 +83,10 @@ func (r *rollout) finish() (a *autoscalingv1alpha1.EtcdAutoscaler) {
 			current = 0
 		}
 	}
-	require.Equal(r, a.Status.Size.Value(), specdiff.ScalableSize.Bytes(r.spec()))
+	require.Equal(r, a.Status.Size.Value(), rolloutdiff.ScalableSize.Bytes(r.spec()))
 	for _, name := range memberNames {
 		m := get(r.fakePlatform, &etcdv1alpha2.EtcdMember{}, name)
-		require.Equal(r, a.Status.Quota.Value(), specdiff.Quota(m.Spec.Options))
+		require.Equal(r, a.Status.Quota.Value(), rolloutdiff.Quota(m.Spec.Options))
 		require.Equal(r, a.Status.Memory.Value(), m.Spec.Resources.Limits.Memory().Value())
 	}
 	return a
@@ -111,7 +111,7 @@ func (r *rollout) simulate(request *opsv1alpha1.EtcdOpsRequest) {
 			r.restartMember(name, etcdv1alpha2.EtcdClusterSpec{Resources: want.Resources, Options: has.Options})
 		case opsv1alpha1.Reconfigure:
 			volume := get(r.fakePlatform, &corev1.PersistentVolumeClaim{}, name).Status.Capacity.Storage().Value()
-			require.LessOrEqual(r, specdiff.Quota(want.Options), volume, "the quota would be denied")
+			require.LessOrEqual(r, rolloutdiff.Quota(want.Options), volume, "the quota would be denied")
 			r.restartMember(name, etcdv1alpha2.EtcdClusterSpec{Resources: has.Resources, Options: want.Options})
 		default:
 			r.usage.DBSize = r.usage.DBInUse
@@ -176,7 +176,7 @@ func TestTheEtcdRollsOutWhateverTheAutoscalerRecords(t *testing.T) {
 				e.Generation = e.Generation + 1
 			}) // is ignored
 			for range 2 {
-				quota := specdiff.Quota(r.spec().Options)
+				quota := rolloutdiff.Quota(r.spec().Options)
 				r.fill(quota / 10 * 9)
 				a := r.finish()
 				require.True(t, a.Status.Quota.Value() > quota || len(a.Shortages()) > 0, "%+v", a.Status)
@@ -243,7 +243,7 @@ func failAtTheLastMember(t *testing.T, usage int64) (*rollout, *opsv1alpha1.Etcd
 func TestMemoryThatTheLastMemberCannotGetIsWithdrawnAndTheQuotaArrives(t *testing.T) {
 	r, failed := failAtTheLastMember(t, 100*mi)
 	require.Equal(t, "5Gi 1696Mi 512Mi", valuesOf(r.finish()))
-	require.True(t, specdiff.SameResources(specOf(0, 0).Resources, r.spec().Resources), "the request is lowered too")
+	require.True(t, rolloutdiff.SameResources(specOf(0, 0).Resources, r.spec().Resources), "the request is lowered too")
 
 	r.reasons = nil
 	r.now = r.now.Add(time.Hour)

@@ -9,7 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 )
 
 func TestTheSchedulePausesAfterAnOOMKill(t *testing.T) {
@@ -20,11 +20,11 @@ func TestTheSchedulePausesAfterAnOOMKill(t *testing.T) {
 		}}}
 	}
 	last := corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{Reason: "OOMKilled", FinishedAt: start}}
-	killed := []specdiff.Member{specdiff.MemberOf(nil, &corev1.Pod{Status: corev1.PodStatus{
+	killed := []rolloutdiff.Member{rolloutdiff.MemberOf(nil, &corev1.Pod{Status: corev1.PodStatus{
 		ContainerStatuses: []corev1.ContainerStatus{{Name: "etcd", LastTerminationState: last}},
 	}})}
 	require.True(t, wouldRunOutOfMemory(ended(opsv1alpha1.ReasonOutOfMemory), killed))
-	restarted := []specdiff.Member{specdiff.MemberOf(nil, &corev1.Pod{})}
+	restarted := []rolloutdiff.Member{rolloutdiff.MemberOf(nil, &corev1.Pod{})}
 	require.False(t, wouldRunOutOfMemory(ended(opsv1alpha1.ReasonOutOfMemory), restarted), "it has a new Pod")
 	require.False(t, wouldRunOutOfMemory(ended(opsv1alpha1.ReasonAllMembersCurrent), killed), "the kill had another cause")
 	require.False(t, wouldRunOutOfMemory(nil, killed), "the request was deleted")

@@ -25,7 +25,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
@@ -166,7 +166,7 @@ func newRequest(cluster *etcdv1alpha2.EtcdCluster, tick time.Time) *opsv1alpha1.
 // wouldRunOutOfMemory reports whether an earlier request got a member OOM-killed, and that member still has the same
 // Pod. With the same Pod it has the same memory, so it would be killed again. The schedule resumes when the member is
 // restarted or the earlier request is deleted.
-func wouldRunOutOfMemory(earlierRequests []opsv1alpha1.EtcdOpsRequest, clusterMembers []specdiff.Member) bool {
+func wouldRunOutOfMemory(earlierRequests []opsv1alpha1.EtcdOpsRequest, clusterMembers []rolloutdiff.Member) bool {
 	for i := range earlierRequests {
 		result := &earlierRequests[i].Status
 		ranOutOfMemory := status.ReadyReason(result.Conditions) == opsv1alpha1.ReasonOutOfMemory
@@ -189,7 +189,7 @@ func (r *Reconciler) needsDefrag(
 	ctx context.Context, rawCluster *unstructured.Unstructured, cluster *etcdv1alpha2.EtcdCluster, policy *policy,
 	earlierRequests []opsv1alpha1.EtcdOpsRequest,
 ) (bool, error) {
-	clusterMembers, err := specdiff.Members(ctx, r.Reader, cluster)
+	clusterMembers, err := rolloutdiff.Members(ctx, r.Reader, cluster)
 	if err != nil {
 		return false, err
 	}

@@ -17,7 +17,7 @@ import (
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -136,7 +136,7 @@ func (r *Reconciler) reportQueued(
 			continue
 		}
 		// A request that a rolling restart already carries keeps its shared slot.
-		if specdiff.CarrierOf(request, existing) != nil {
+		if rolloutdiff.CarrierOf(request, existing) != nil {
 			continue
 		}
 		err := r.setAutoApproved(ctx, request, metav1.ConditionFalse, opsv1alpha1.ReasonWaitingForSlot,
@@ -221,7 +221,7 @@ func (r *Reconciler) clearStaleAutoApproved(
 			continue
 		}
 		reportsDelay := meta.IsStatusConditionFalse(request.Status.Conditions, opsv1alpha1.ConditionAutoApproved)
-		slotUnused := request.SharesSlot() && isUnapproved(request) && specdiff.CarrierOf(request, existing) == nil
+		slotUnused := request.SharesSlot() && isUnapproved(request) && rolloutdiff.CarrierOf(request, existing) == nil
 		if stale := reportsDelay || slotUnused; !stale {
 			continue
 		}
@@ -269,7 +269,7 @@ func (r *Reconciler) versionDelay(
 }
 
 // anyRunsOtherMinor reports whether a member runs a minor version of etcd other than the given one.
-func anyRunsOtherMinor(members []specdiff.Member, minor string) bool {
+func anyRunsOtherMinor(members []rolloutdiff.Member, minor string) bool {
 	for _, member := range members {
 		version := member.RunningVersion()
 		if version != "" && database.MinorOf(version) != minor {

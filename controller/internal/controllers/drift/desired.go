@@ -7,7 +7,7 @@ import (
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 )
 
@@ -21,7 +21,7 @@ type desiredState struct {
 	automatic bool
 	// version is the etcd version in the spec.
 	version string
-	members []specdiff.Member
+	members []rolloutdiff.Member
 	// requests has one entry for each edit that has not reached the members, in rollout order. A request that is still
 	// to be created has no UID.
 	requests []*opsv1alpha1.EtcdOpsRequest
@@ -56,7 +56,7 @@ func (r *Reconciler) desiredStateOf(
 	}
 
 	want.inProgress = requestInProgress(existing)
-	for _, edit := range specdiff.Edits(cluster.Spec, specdiff.Active(cluster, members)) {
+	for _, edit := range rolloutdiff.Edits(cluster.Spec, rolloutdiff.Active(cluster, members)) {
 		if edit.Type == opsv1alpha1.VerticalScaling {
 			want.autoscaler, err = r.autoscalerOf(ctx, cluster, members)
 			if err != nil {
@@ -101,9 +101,9 @@ func requestInProgress(existing []opsv1alpha1.EtcdOpsRequest) *opsv1alpha1.EtcdO
 // autoscalerOf names the VerticalPodAutoscaler that owns the resources of a cluster, or returns "". If there is one,
 // it also starts the watch that notices the autoscaler's removal.
 func (r *Reconciler) autoscalerOf(
-	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, members []specdiff.Member,
+	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, members []rolloutdiff.Member,
 ) (string, error) {
-	name, err := specdiff.ActiveAutoscaler(ctx, r.Reader, cluster, members)
+	name, err := rolloutdiff.ActiveAutoscaler(ctx, r.Reader, cluster, members)
 	if err != nil {
 		return "", err
 	}

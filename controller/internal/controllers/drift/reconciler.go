@@ -20,7 +20,7 @@ import (
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -116,7 +116,7 @@ func (r *Reconciler) reconcile(ctx context.Context, key client.ObjectKey) (time.
 	if err := r.followCorrection(ctx, cluster, want); err != nil {
 		return 0, err
 	}
-	if bootstrapping := cluster.Status.ClusterID == "" && specdiff.Replicas(cluster.Spec) > 0; bootstrapping {
+	if bootstrapping := cluster.Status.ClusterID == "" && rolloutdiff.Replicas(cluster.Spec) > 0; bootstrapping {
 		return 0, nil
 	}
 
@@ -263,7 +263,7 @@ func (r *Reconciler) recheckAfter(cluster *etcdv1alpha2.EtcdCluster, want desire
 
 // untilRetry returns the time that is left until a denied request is retried. It is negative if the retry is overdue.
 func (r *Reconciler) untilRetry(
-	cluster *etcdv1alpha2.EtcdCluster, members []specdiff.Member, denied *opsv1alpha1.EtcdOpsRequest,
+	cluster *etcdv1alpha2.EtcdCluster, members []rolloutdiff.Member, denied *opsv1alpha1.EtcdOpsRequest,
 ) time.Duration {
 	deniedAt := denied.Status.CompletedAt
 	if deniedAt == nil {
@@ -272,7 +272,7 @@ func (r *Reconciler) untilRetry(
 
 	retryAfter := deniedRetry
 	reason := status.ReadyReason(denied.Status.Conditions)
-	if causeIsGone := specdiff.DenialLifted(cluster, members, reason, deniedAt); causeIsGone {
+	if causeIsGone := rolloutdiff.DenialLifted(cluster, members, reason, deniedAt); causeIsGone {
 		retryAfter = liftedRetry
 	}
 	return deniedAt.Add(retryAfter).Sub(r.Now())

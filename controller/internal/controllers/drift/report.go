@@ -14,7 +14,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -51,7 +51,7 @@ func (r *Reconciler) updateClusterConditions(
 		meta.RemoveStatusCondition(&updated.Status.Conditions, ConditionMembersCurrent)
 	}
 
-	if specdiff.MixedMinors(want.members) {
+	if rolloutdiff.MixedMinors(want.members) {
 		conditions.Set(ConditionMixedVersions, metav1.ConditionTrue, ReasonUpgradeIncomplete,
 			"The members run different minor versions. spec.version can be reverted until all of them are upgraded")
 	} else {
@@ -86,7 +86,7 @@ func (want desiredState) membersCurrent(
 	cluster *etcdv1alpha2.EtcdCluster,
 ) (state metav1.ConditionStatus, reason, message string) {
 	// staleTarget is a sentence if the operator still creates members from an earlier spec, and otherwise empty.
-	staleTarget := specdiff.StaleTarget(cluster)
+	staleTarget := rolloutdiff.StaleTarget(cluster)
 	if request := want.awaitedRequest(); request != nil {
 		message = joinSentences(
 			describeRequest(request),
@@ -97,8 +97,8 @@ func (want desiredState) membersCurrent(
 		return metav1.ConditionFalse, string(phaseOf(request)), message
 	}
 
-	desired := specdiff.Replicas(cluster.Spec)
-	present, serving := specdiff.Count(want.members)
+	desired := rolloutdiff.Replicas(cluster.Spec)
+	present, serving := rolloutdiff.Count(want.members)
 	operatorCaughtUp := present == desired && serving == desired && staleTarget == ""
 
 	switch {
@@ -143,7 +143,7 @@ func joinSentences(sentences ...string) string {
 
 // describeUnreadyPods returns a sentence that names the unready Pods of members that the operator still reports as
 // ready, or "" if there are none.
-func describeUnreadyPods(members []specdiff.Member) string {
+func describeUnreadyPods(members []rolloutdiff.Member) string {
 	var names []string
 	for _, member := range members {
 		if member.ReportedReady() && member.PodUnready() {
@@ -157,7 +157,7 @@ func describeUnreadyPods(members []specdiff.Member) string {
 }
 
 // describeEndedPods returns a sentence that names the members' Pods that have ended, or "" if there are none.
-func describeEndedPods(members []specdiff.Member) string {
+func describeEndedPods(members []rolloutdiff.Member) string {
 	var names []string
 	for _, member := range members {
 		if pods.Ended(member.Pod) {
@@ -182,11 +182,11 @@ func unknownPolicyWarning(cluster *etcdv1alpha2.EtcdCluster) string {
 
 // versionWarning returns a warning if a member that is created now could not join the others, or else "". An admission
 // policy normally rejects such a version, but the policy may be missing, or may be newer than the edit.
-func versionWarning(cluster *etcdv1alpha2.EtcdCluster, members []specdiff.Member) string {
-	conflict := specdiff.VersionConflict(members, cluster.Spec.Version)
+func versionWarning(cluster *etcdv1alpha2.EtcdCluster, members []rolloutdiff.Member) string {
+	conflict := rolloutdiff.VersionConflict(members, cluster.Spec.Version)
 	if conflict == "" && cluster.Status.Observed != nil {
 		// The operator creates members from status.observed, which may lag behind the spec.
-		conflict = specdiff.VersionConflict(members, cluster.Status.Observed.Version)
+		conflict = rolloutdiff.VersionConflict(members, cluster.Status.Observed.Version)
 	}
 	if conflict == "" {
 		return ""

@@ -12,7 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -172,7 +172,7 @@ func hasOwnSlot(request *opsv1alpha1.EtcdOpsRequest) bool {
 }
 
 func (want desiredState) canShareRestart(request *opsv1alpha1.EtcdOpsRequest) bool {
-	return specdiff.SharesRestart(request.Spec.Type, want.version, want.members)
+	return rolloutdiff.SharesRestart(request.Spec.Type, want.version, want.members)
 }
 
 // shareSlot allows the approved rolling restart to carry the requests that follow it. If the restart does not carry

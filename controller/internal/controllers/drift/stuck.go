@@ -15,7 +15,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
@@ -49,8 +49,8 @@ func (r *Reconciler) followCorrection(
 		return err
 	}
 
-	for i, m := range slices.SortedFunc(slices.Values(want.members), specdiff.ByAge) {
-		leaves := i >= specdiff.Replicas(cluster.Spec) && cluster.Status.ClusterID != ""
+	for i, m := range slices.SortedFunc(slices.Values(want.members), rolloutdiff.ByAge) {
+		leaves := i >= rolloutdiff.Replicas(cluster.Spec) && cluster.Status.ClusterID != ""
 		// The request that restarts a member follows corrections itself.
 		restarting := m.Annotations[opsv1alpha1.AnnotationUnderWay] != ""
 		if !m.Stuck() || leaves || restarting {
@@ -65,7 +65,7 @@ func (r *Reconciler) followCorrection(
 
 // correctedMember returns a copy of a stuck member, with the spec with which it should try again.
 func (want desiredState) correctedMember(
-	ctx context.Context, checks *preflight.Checks, cluster *etcdv1alpha2.EtcdCluster, m specdiff.Member,
+	ctx context.Context, checks *preflight.Checks, cluster *etcdv1alpha2.EtcdCluster, m rolloutdiff.Member,
 ) (*etcdv1alpha2.EtcdMember, error) {
 	corrected := etcdoperator.WithPlacement(m.EtcdMember, cluster)
 	if m.Joining() {
@@ -95,29 +95,29 @@ func (want desiredState) correctedMember(
 
 // editedWhileDown reports whether the placement was edited during a member's outage. The operator has not adopted such
 // an edit. The revert of such an edit counts too.
-func editedWhileDown(cluster *etcdv1alpha2.EtcdCluster, m specdiff.Member) bool {
+func editedWhileDown(cluster *etcdv1alpha2.EtcdCluster, m rolloutdiff.Member) bool {
 	adopted := cluster.Status.Observed
 	if adopted == nil {
 		return false
 	}
 	downSince := m.ReadyCondition().LastTransitionTime
 	correctedBefore := correctedAt(m).After(downSince.Time)
-	return correctedBefore || !specdiff.SamePlacement(adopted, cluster.Spec)
+	return correctedBefore || !rolloutdiff.SamePlacement(adopted, cluster.Spec)
 }
 
 // canJoinWithVersion reports whether the spec's version fits the other members, and any data on the member's volume.
-func (want desiredState) canJoinWithVersion(joining specdiff.Member) bool {
-	withData := slices.DeleteFunc(slices.Clone(want.members), func(m specdiff.Member) bool {
+func (want desiredState) canJoinWithVersion(joining rolloutdiff.Member) bool {
+	withData := slices.DeleteFunc(slices.Clone(want.members), func(m rolloutdiff.Member) bool {
 		volumeIsEmpty := !m.Crashed() && m.Spec.Restore == nil
 		return m.Name == joining.Name && volumeIsEmpty
 	})
-	return specdiff.VersionConflict(withData, want.version) == ""
+	return rolloutdiff.VersionConflict(withData, want.version) == ""
 }
 
 // correctMember corrects a member's spec, and deletes its Pod so that the operator creates one from that spec. It does
 // nothing if the new Pod would be refused, or could not use the node that the member waits for.
 func (r *Reconciler) correctMember(
-	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, m specdiff.Member, want desiredState,
+	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, m rolloutdiff.Member, want desiredState,
 ) error {
 	checks := &preflight.Checks{Reader: r.Reader, Writer: r.Client, Images: r.Images}
 	next, err := want.correctedMember(ctx, checks, cluster, m)
@@ -154,33 +154,33 @@ func (r *Reconciler) correctMember(
 // podPredatesCorrection reports whether the Pod may lack the member's last correction. That happens if the controller
 // stopped before it deleted the Pod, or if the operator recreated the Pod from its cache. The Pod's fields cannot show
 // it, because admission may change them.
-func podPredatesCorrection(m specdiff.Member) bool {
+func podPredatesCorrection(m rolloutdiff.Member) bool {
 	return m.Pod != nil && !m.Pod.CreationTimestamp.After(correctedAt(m))
 }
 
 // podPredatesRestartedPeer reports whether a corrected learner has waited for a node since before another member got
 // its Pod. That member's previous Pod may have repelled it. The scheduler of Kubernetes 1.34 takes five minutes to
 // notice that such a Pod is gone, but it tries a new Pod at once.
-func (want desiredState) podPredatesRestartedPeer(m specdiff.Member) bool {
+func (want desiredState) podPredatesRestartedPeer(m rolloutdiff.Member) bool {
 	learnerLacksNode := m.NeverStarted() && pods.LacksNode(m.Pod)
 	if !learnerLacksNode || correctedAt(m).IsZero() {
 		return false
 	}
-	return slices.ContainsFunc(want.members, func(peer specdiff.Member) bool {
+	return slices.ContainsFunc(want.members, func(peer rolloutdiff.Member) bool {
 		runs := peer.HasLivePod() && peer.Ready()
 		return runs && !m.Pod.CreationTimestamp.After(peer.Pod.CreationTimestamp.Time)
 	})
 }
 
 // correctedAt returns the time of a member's last correction, or zero.
-func correctedAt(m specdiff.Member) time.Time {
+func correctedAt(m rolloutdiff.Member) time.Time {
 	at, _ := time.Parse(time.RFC3339, m.Annotations[restartedAtAnnotation])
 	return at
 }
 
 // deleteStuckPod deletes a member's Pod, unless that has changed since it was seen stuck, or the volume would be
 // deleted with it.
-func (r *Reconciler) deleteStuckPod(ctx context.Context, m specdiff.Member) error {
+func (r *Reconciler) deleteStuckPod(ctx context.Context, m rolloutdiff.Member) error {
 	if m.Pod == nil || !m.Pod.DeletionTimestamp.IsZero() || pods.HoldsTerminatingClaim(m.Pod, m.Claim) {
 		return nil
 	}

@@ -13,7 +13,7 @@ import (
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 )
 
 var (
@@ -166,16 +166,16 @@ func TestTheOperatorIsNeverMadeToScaleDownPastTheQuorum(t *testing.T) {
 		{name: "no member is stuck", oldestFirst: []member{ready, ready}, replicas: 1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			var members []specdiff.Member
+			var members []rolloutdiff.Member
 			for i, status := range c.oldestFirst {
-				m := specdiff.MemberOf(&etcdv1alpha2.EtcdMember{Status: status}, &corev1.Pod{})
+				m := rolloutdiff.MemberOf(&etcdv1alpha2.EtcdMember{Status: status}, &corev1.Pod{})
 				m.Name = fmt.Sprint(i)
 				if len(status.Conditions) == 0 {
 					m.Pod.Status = noNode
 				}
 				members = append(members, m)
 			}
-			require.Equal(t, c.want, specdiff.OnlyStuckMembersBlock(members, c.replicas))
+			require.Equal(t, c.want, rolloutdiff.OnlyStuckMembersBlock(members, c.replicas))
 		})
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -24,7 +24,7 @@ const deadlineExtension = 10 * time.Minute
 // ignores the spec until all members are ready or status.progressDeadline has passed. Its manual has users end that
 // wait by moving the deadline into the past.
 func (r *Reconciler) expireUnreachableTarget(
-	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, members []specdiff.Member,
+	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, members []rolloutdiff.Member,
 ) error {
 	// If the deadline passes before the first start, the operator abandons the cluster.
 	if cluster.Status.ClusterID == "" {
@@ -34,8 +34,8 @@ func (r *Reconciler) expireUnreachableTarget(
 	if expired := deadline != nil && deadline.Time.Before(r.Now()); expired {
 		return nil
 	}
-	adopted := specdiff.StaleTarget(cluster) == ""
-	if adopted || !specdiff.OnlyStuckMembersBlock(members, specdiff.Replicas(cluster.Spec)) {
+	adopted := rolloutdiff.StaleTarget(cluster) == ""
+	if adopted || !rolloutdiff.OnlyStuckMembersBlock(members, rolloutdiff.Replicas(cluster.Spec)) {
 		return nil
 	}
 
@@ -46,12 +46,12 @@ func (r *Reconciler) expireUnreachableTarget(
 // resumeTarget makes the operator add the remaining members, if the one that it waited for has started only after the
 // deadline. The operator would otherwise wait for an edit of a spec that is already correct.
 func (r *Reconciler) resumeTarget(
-	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, members []specdiff.Member,
+	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, members []rolloutdiff.Member,
 ) error {
 	deadline := cluster.Status.ProgressDeadline
 	progressing := status.Find(cluster.Status.Conditions, etcdv1alpha2.ConditionProgressing)
 	gaveUp := deadline != nil && progressing.Reason == etcdv1alpha2.ReasonDeadlineExceeded
-	if !gaveUp || len(members) >= specdiff.Replicas(cluster.Spec) || specdiff.StaleTarget(cluster) != "" {
+	if !gaveUp || len(members) >= rolloutdiff.Replicas(cluster.Spec) || rolloutdiff.StaleTarget(cluster) != "" {
 		return nil
 	}
 
@@ -72,12 +72,12 @@ func (r *Reconciler) resumeTarget(
 // resumeScaleIn makes the operator remove the surplus members after its deadline. It cannot remove any while the
 // controller is down. All members must be ready, because a scale-in is no repair: it may remove the healthy ones.
 func (r *Reconciler) resumeScaleIn(
-	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, members []specdiff.Member,
+	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, members []rolloutdiff.Member,
 ) error {
 	deadline := cluster.Status.ProgressDeadline
 	expired := deadline != nil && deadline.Time.Before(r.Now())
-	scalesIn := len(members) > specdiff.Replicas(cluster.Spec) && specdiff.StaleTarget(cluster) == ""
-	allReady := !slices.ContainsFunc(members, func(m specdiff.Member) bool { return !m.Ready() })
+	scalesIn := len(members) > rolloutdiff.Replicas(cluster.Spec) && rolloutdiff.StaleTarget(cluster) == ""
+	allReady := !slices.ContainsFunc(members, func(m rolloutdiff.Member) bool { return !m.Ready() })
 	if !expired || !scalesIn || !allReady {
 		return nil
 	}

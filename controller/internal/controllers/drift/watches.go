@@ -21,7 +21,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
@@ -97,7 +97,7 @@ func (r *Reconciler) affectedClusters(_ context.Context, object client.Object) [
 // installed. The reconcile that finds the first autoscaler starts the watch, through r.watchAutoscalers.
 func (r *Reconciler) autoscalerSource(mgr ctrl.Manager) source.Source {
 	return source.Func(func(ctx context.Context, queue workqueue.TypedRateLimitingInterface[reconcile.Request]) error {
-		kind := apis.Metadata(specdiff.AutoscalerKind)
+		kind := apis.Metadata(rolloutdiff.AutoscalerKind)
 		r.watchAutoscalers = sync.OnceValue(func() error {
 			clusters := handler.EnqueueRequestsFromMapFunc(r.clustersInNamespace)
 			watch := source.Kind[client.Object](mgr.GetCache(), kind, clusters, predicate.GenerationChangedPredicate{})

@@ -20,7 +20,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
@@ -83,11 +83,11 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	if !cluster.DeletionTimestamp.IsZero() {
 		return ctrl.Result{}, nil
 	}
-	members, err := specdiff.Members(ctx, r.Reader, cluster)
+	members, err := rolloutdiff.Members(ctx, r.Reader, cluster)
 	if err != nil {
 		return ctrl.Result{}, err
 	}
-	i := slices.IndexFunc(members, func(m specdiff.Member) bool { return metav1.IsControlledBy(pod, m) })
+	i := slices.IndexFunc(members, func(m rolloutdiff.Member) bool { return metav1.IsControlledBy(pod, m) })
 	if i < 0 || !members[i].DeletionTimestamp.IsZero() {
 		return ctrl.Result{}, nil
 	}
@@ -111,7 +111,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 
 // blocker explains why a member's Pod must be kept, or returns an empty string. A member that loses its data with its
 // Pod has to be replaced, which requires a quorum of the other members.
-func blocker(m specdiff.Member, members []specdiff.Member, pod *corev1.Pod) string {
+func blocker(m rolloutdiff.Member, members []rolloutdiff.Member, pod *corev1.Pod) string {
 	inMemory := m.Spec.Storage.Medium == etcdv1alpha2.StorageMediumMemory
 	var loss string
 	switch {
@@ -133,7 +133,7 @@ func blocker(m specdiff.Member, members []specdiff.Member, pod *corev1.Pod) stri
 			voters++
 		}
 	}
-	if _, serving := specdiff.Count(members); serving < quorum.Of(voters) {
+	if _, serving := rolloutdiff.Count(members); serving < quorum.Of(voters) {
 		return fmt.Sprintf("%s, and the member cannot be replaced without a quorum (ready voters: %d of %d)",
 			loss, serving, voters)
 	}

@@ -16,15 +16,15 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
 var now = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
 // objectsOf builds a cluster with one member per phase. The members' status still says Ready, as it does before the operator notices.
-func objectsOf(phases []corev1.PodPhase, edit func(specdiff.Member)) []client.Object {
-	ownedBy := func(m specdiff.Member, name string) metav1.ObjectMeta {
+func objectsOf(phases []corev1.PodPhase, edit func(rolloutdiff.Member)) []client.Object {
+	ownedBy := func(m rolloutdiff.Member, name string) metav1.ObjectMeta {
 		owner := metav1.NewControllerRef(m.EtcdMember, etcdv1alpha2.GroupVersion.WithKind("EtcdMember"))
 		return metav1.ObjectMeta{
 			Namespace:         m.Namespace,
@@ -39,7 +39,7 @@ func objectsOf(phases []corev1.PodPhase, edit func(specdiff.Member)) []client.Ob
 	objects := []client.Object{cluster}
 	for i, phase := range phases {
 		name := fmt.Sprint("etcd-", i)
-		m := specdiff.MemberOf(builder.Member(cluster, name).WithUID(types.UID(name)).Voter().Ready().Build(), nil)
+		m := rolloutdiff.MemberOf(builder.Member(cluster, name).WithUID(types.UID(name)).Voter().Ready().Build(), nil)
 		m.Pod = &corev1.Pod{ObjectMeta: ownedBy(m, m.Name), Status: corev1.PodStatus{Phase: phase}}
 		m.Claim = &corev1.PersistentVolumeClaim{ObjectMeta: ownedBy(m, "data-"+m.Name)}
 		m.Status.PodUID = string(m.Pod.UID)
@@ -53,11 +53,11 @@ func TestEndedPodsAreDeletedUnlessDataWouldBeLost(t *testing.T) {
 	all := []corev1.PodPhase{corev1.PodSucceeded, corev1.PodFailed, corev1.PodFailed}
 	one := []corev1.PodPhase{corev1.PodFailed, corev1.PodRunning, corev1.PodPending, corev1.PodRunning, corev1.PodRunning}
 	two := []corev1.PodPhase{corev1.PodFailed, corev1.PodFailed, corev1.PodRunning}
-	onDisk := func(specdiff.Member) {}
-	inMemory := func(m specdiff.Member) { m.Spec.Storage.Medium = etcdv1alpha2.StorageMediumMemory }
+	onDisk := func(rolloutdiff.Member) {}
+	inMemory := func(m rolloutdiff.Member) { m.Spec.Storage.Medium = etcdv1alpha2.StorageMediumMemory }
 	for name, c := range map[string]struct {
 		phases  []corev1.PodPhase
-		edit    func(specdiff.Member)
+		edit    func(rolloutdiff.Member)
 		left    int
 		event   string
 		recheck bool
@@ -66,13 +66,13 @@ func TestEndedPodsAreDeletedUnlessDataWouldBeLost(t *testing.T) {
 		"one has ended":             {one, onDisk, 4, ReasonEndedPodDeleted, false},
 		"in memory, with quorum":    {one, inMemory, 4, ReasonEndedPodDeleted, false},
 		"in memory, without quorum": {two, inMemory, 3, "ready voters: 1 of 3", true},
-		"in memory, not recorded":   {one, func(m specdiff.Member) { inMemory(m); m.Status.PodUID = "" }, 5, "not recorded", true},
-		"claims being deleted": {all, func(m specdiff.Member) {
+		"in memory, not recorded":   {one, func(m rolloutdiff.Member) { inMemory(m); m.Status.PodUID = "" }, 5, "not recorded", true},
+		"claims being deleted": {all, func(m rolloutdiff.Member) {
 			m.Claim.DeletionTimestamp = &metav1.Time{Time: now}
 			m.Claim.Finalizers = []string{"kubernetes.io/pvc-protection"}
 		}, 3, "data-etcd-0 is being deleted", true},
-		"just created":        {all, func(m specdiff.Member) { m.Pod.CreationTimestamp.Time = now }, 3, "", true},
-		"owned by other kind": {all, func(m specdiff.Member) { m.Pod.OwnerReferences[0].UID = "job" }, 3, "", false},
+		"just created":        {all, func(m rolloutdiff.Member) { m.Pod.CreationTimestamp.Time = now }, 3, "", true},
+		"owned by other kind": {all, func(m rolloutdiff.Member) { m.Pod.OwnerReferences[0].UID = "job" }, 3, "", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			fakeAPI := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(objectsOf(c.phases, c.edit)...).Build()

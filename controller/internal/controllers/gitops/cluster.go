@@ -9,7 +9,7 @@ import (
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -99,7 +99,7 @@ func (rc *reconcileContext) patchCluster(ctx context.Context, changed *unstructu
 
 	// actionlog.Scaled logs a change in the number of members.
 	if replicas, found, _ := unstructured.NestedInt64(changed.Object, "spec", "replicas"); found {
-		previous := specdiff.Replicas(rc.cluster.Spec)
+		previous := rolloutdiff.Replicas(rc.cluster.Spec)
 		actionlog.Scaled(ctx, actionlog.Object("EtcdCluster", changed), previous, int(replicas))
 	}
 	return nil

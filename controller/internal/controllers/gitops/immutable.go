@@ -12,7 +12,7 @@ import (
 
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 )
 
 // immutableField is a field of the EtcdCluster that cannot be updated. Only an EtcdOpsRequest can apply a new value.
@@ -35,7 +35,7 @@ func (rc *reconcileContext) changedImmutableFields() []immutableField {
 
 	var fields []immutableField
 	// OtherRootSecret is not empty if the commit names another Secret for root's password.
-	if specdiff.OtherRootSecret(committed, live) != "" {
+	if rolloutdiff.OtherRootSecret(committed, live) != "" {
 		fields = append(fields, immutableField{path: "spec.auth", request: rc.rotateAuthRequest})
 	}
 
@@ -144,8 +144,8 @@ func (rc *reconcileContext) setNextStep(field fieldRequest) {
 func (rc *reconcileContext) rotateAuthRequest(ctx context.Context) (*opsv1alpha1.EtcdOpsRequest, error) {
 	rc.state.Cluster.RootSecret = rc.cluster.Spec.Auth.RootCredentialsSecretRef.Name
 
-	secretName := specdiff.OtherRootSecret(rc.etcd.Spec, rc.cluster.Spec)
-	secret, samePassword, err := specdiff.ComparePassword(ctx, rc.Reader, rc.cluster, secretName)
+	secretName := rolloutdiff.OtherRootSecret(rc.etcd.Spec, rc.cluster.Spec)
+	secret, samePassword, err := rolloutdiff.ComparePassword(ctx, rc.Reader, rc.cluster, secretName)
 	if err != nil {
 		return nil, err
 	}
@@ -155,7 +155,7 @@ func (rc *reconcileContext) rotateAuthRequest(ctx context.Context) (*opsv1alpha1
 
 	// The request's name is derived from the Secret's resource version, because a hash of the password would reveal
 	// a weak password.
-	edit := specdiff.Edit{
+	edit := rolloutdiff.Edit{
 		Type:   opsv1alpha1.RotateAuth,
 		Wanted: []any{secretName, secret.ResourceVersion, rc.changesPolicy(), rc.etcd.Generation},
 	}

@@ -17,7 +17,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 )
 
 // migrating returns a commit of StorageClass fast for volumes of the default class slow, on a fake API server. classes maps the name of
@@ -35,7 +35,7 @@ func migrating(classes map[string]string) *reconcileContext {
 		Reconciler: &Reconciler{Client: objects.Build(), Now: time.Now},
 		etcd:       &gitopsv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: "etcd", UID: "wrapper"}},
 		cluster:    &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Name: "etcd", UID: "first"}},
-		members:    make([]specdiff.Member, 2),
+		members:    make([]rolloutdiff.Member, 2),
 	}
 	p.members[0].Claim = &corev1.PersistentVolumeClaim{Spec: corev1.PersistentVolumeClaimSpec{StorageClassName: ptr.To("slow")}}
 	p.etcd.Spec.Storage = etcdv1alpha2.StorageSpec{StorageClassName: ptr.To("fast"), Size: resource.MustParse("4Gi")}

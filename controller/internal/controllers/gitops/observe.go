@@ -17,7 +17,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/readable"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -39,7 +39,7 @@ type reconcileContext struct {
 	// desired is the EtcdCluster with the spec to roll out. For an existing cluster, it includes the API server's
 	// defaults. It is nil if the spec was refused.
 	desired *unstructured.Unstructured
-	members []specdiff.Member
+	members []rolloutdiff.Member
 
 	// nextPart is the first part of the spec that is not fully rolled out. A part is a group of fields that are written
 	// together.
@@ -170,7 +170,7 @@ func (rc *reconcileContext) observeCluster(ctx context.Context) error {
 		Deleting:       live.GetDeletionTimestamp() != nil,
 		MetadataSynced: rc.metadataSynced(),
 		Started:        rc.cluster.Status.ClusterID != "",
-		Desired:        specdiff.Replicas(rc.cluster.Spec),
+		Desired:        rolloutdiff.Replicas(rc.cluster.Spec),
 	}
 	for _, condition := range rc.cluster.Status.Conditions {
 		if condition.Reason == etcdv1alpha2.ReasonBootstrapFailed {
@@ -199,8 +199,8 @@ func (rc *reconcileContext) observeDesired(ctx context.Context) error {
 		return err
 	}
 	state := rc.state.Cluster
-	state.Present, state.Ready = specdiff.Count(rc.members)
-	state.StaleTarget = specdiff.StaleTarget(rc.cluster)
+	state.Present, state.Ready = rolloutdiff.Count(rc.members)
+	state.StaleTarget = rolloutdiff.StaleTarget(rc.cluster)
 
 	if err := rc.observeFieldRequests(ctx); err != nil {
 		return err
@@ -238,7 +238,7 @@ func (rc *reconcileContext) observeRequests(ctx context.Context) error {
 	slices.SortFunc(rc.requests, func(a, b opsv1alpha1.EtcdOpsRequest) int {
 		return cmp.Or(
 			a.CreationTimestamp.Compare(b.CreationTimestamp.Time),
-			cmp.Compare(specdiff.Rank(a.Spec.Type), specdiff.Rank(b.Spec.Type)),
+			cmp.Compare(rolloutdiff.Rank(a.Spec.Type), rolloutdiff.Rank(b.Spec.Type)),
 			cmp.Compare(a.Name, b.Name),
 		)
 	})

@@ -14,7 +14,7 @@ import (
 	autoscalingv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/autoscaling/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 )
 
 // +kubebuilder:rbac:groups=autoscaling.cozy-etcd.io,resources=etcdautoscalers,verbs=get;list;watch
@@ -110,7 +110,7 @@ func overrideSpec(
 	// the key of the committed value that was replaced.
 	overriddenBefore := etcd.Overridden(cluster)
 
-	for _, field := range specdiff.Scalables {
+	for _, field := range rolloutdiff.Scalables {
 		claim := claims[field.Name]
 		committedKey := field.Key(etcd.Spec)
 		committedBytes := field.Bytes(etcd.Spec)

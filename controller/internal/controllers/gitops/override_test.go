@@ -13,7 +13,7 @@ import (
 	autoscalingv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/autoscaling/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 )
 
 const grownValues = "8Gi 3072 768Mi/512Mi"
@@ -38,7 +38,7 @@ func autoscaled(t *testing.T) (*fakePlatform, *autoscalingv1alpha1.EtcdAutoscale
 
 func (p *fakePlatform) values() string {
 	s := p.cluster().Spec
-	return fmt.Sprintf("%s %d %s/%s", &s.Storage.Size, specdiff.Quota(s.Options)>>20,
+	return fmt.Sprintf("%s %d %s/%s", &s.Storage.Size, rolloutdiff.Quota(s.Options)>>20,
 		s.Resources.Limits.Memory(), s.Resources.Requests.Memory())
 }
 

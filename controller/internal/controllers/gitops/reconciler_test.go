@@ -14,7 +14,7 @@ import (
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
@@ -102,7 +102,7 @@ func TestScalingUpFromZeroDoesNotWaitForARollout(t *testing.T) {
 func deniedUpdate(t *testing.T, replicas int32, reason string) *fakePlatform {
 	p := running(t, newEtcd(replicas, nil))
 	p.commit(func(e *gitopsv1alpha1.Etcd) { e.Spec.Version = "3.6.16" })
-	request := specdiff.Edit{Type: opsv1alpha1.UpdateVersion, Wanted: "3.6.16"}.Request(p.cluster())
+	request := rolloutdiff.Edit{Type: opsv1alpha1.UpdateVersion, Wanted: "3.6.16"}.Request(p.cluster())
 	require.NoError(t, p.Create(t.Context(), request))
 	request.Status.Phase = opsv1alpha1.Denied
 	request.Status.Conditions = []metav1.Condition{{Type: "Ready", Reason: reason}}

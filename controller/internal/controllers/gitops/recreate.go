@@ -15,7 +15,7 @@ import (
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 )
 
 // migrationRequest returns the StorageMigration request. It returns nil if the spec merely names the default class,
@@ -36,7 +36,7 @@ func (rc *reconcileContext) migrationRequest(ctx context.Context) (*opsv1alpha1.
 }
 
 // volumesHaveClass reports whether the members have at least one volume, and all their volumes have the StorageClass.
-func volumesHaveClass(members []specdiff.Member, class string) bool {
+func volumesHaveClass(members []rolloutdiff.Member, class string) bool {
 	anyVolume := false
 	for _, member := range members {
 		if member.Claim == nil {
@@ -86,7 +86,7 @@ func (rc *reconcileContext) recreationRequest(
 		}
 	}
 
-	edit := specdiff.Edit{Type: spec.Type, Wanted: change}
+	edit := rolloutdiff.Edit{Type: spec.Type, Wanted: change}
 	request := edit.Request(rc.cluster, rc.requests...)
 	if isNew(request) {
 		spec.ClusterRef = request.Spec.ClusterRef

@@ -9,7 +9,7 @@ import (
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -44,7 +44,7 @@ func requestOf(request *opsv1alpha1.EtcdOpsRequest) *Request {
 // requestForEdit returns the state of the request for an edit. An edit is a change of the spec that has not reached
 // every member. If the request does not exist, the result is its recent denial from the status history, or else nil.
 // The result is also nil if a denied request is about to be retried.
-func (rc *reconcileContext) requestForEdit(edit specdiff.Edit) *Request {
+func (rc *reconcileContext) requestForEdit(edit rolloutdiff.Edit) *Request {
 	request := edit.Request(rc.cluster, rc.requests...)
 	if isNew(request) {
 		// The request was either never created, or it was denied and then deleted.
@@ -53,7 +53,7 @@ func (rc *reconcileContext) requestForEdit(edit specdiff.Edit) *Request {
 
 	if request.Status.Phase == opsv1alpha1.Denied {
 		reason := status.ReadyReason(request.Status.Conditions)
-		if specdiff.DenialLifted(rc.cluster, rc.members, reason, request.Status.CompletedAt) {
+		if rolloutdiff.DenialLifted(rc.cluster, rc.members, reason, request.Status.CompletedAt) {
 			// The cause of the denial is gone, so the drift controller is about to recreate the request.
 			return nil
 		}
@@ -112,7 +112,7 @@ func (rc *reconcileContext) recentDenial(name string) *Request {
 		if entry.Name != name || entry.Phase != opsv1alpha1.Denied {
 			continue
 		}
-		causeIsGone := specdiff.DenialLifted(rc.cluster, rc.members, entry.Reason, deniedAt)
+		causeIsGone := rolloutdiff.DenialLifted(rc.cluster, rc.members, entry.Reason, deniedAt)
 		if causeIsGone || rc.denialExpired(deniedAt) {
 			return nil
 		}

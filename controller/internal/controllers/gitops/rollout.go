@@ -14,7 +14,7 @@ import (
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
@@ -85,7 +85,7 @@ func (rc *reconcileContext) resetFailedParts(ctx context.Context) error {
 
 	err := rc.resetPart(failedPart, changed)
 	for _, later := range partsAfter(failedPart) {
-		sharesRestart := specdiff.Restarts(failedPart.requestType) && specdiff.Restarts(later.requestType)
+		sharesRestart := rolloutdiff.Restarts(failedPart.requestType) && rolloutdiff.Restarts(later.requestType)
 		if sharesRestart {
 			err = errors.Join(err, rc.resetPart(later, changed))
 		}

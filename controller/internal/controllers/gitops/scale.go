@@ -3,7 +3,7 @@ package gitops
 import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 )
 
 // scalesByRequest reports whether a change of replicas is made by a HorizontalScaling request. A request scales only
@@ -12,29 +12,29 @@ func (rc *reconcileContext) scalesByRequest(want etcdv1alpha2.EtcdClusterSpec) b
 	if rc.dropsStuckMembers(want) {
 		return false
 	}
-	fromOdd := specdiff.Replicas(rc.cluster.Spec)%2 == 1
-	toOdd := specdiff.Replicas(want)%2 == 1
+	fromOdd := rolloutdiff.Replicas(rc.cluster.Spec)%2 == 1
+	toOdd := rolloutdiff.Replicas(want)%2 == 1
 	return rc.state.Cluster.Started && fromOdd && toOdd
 }
 
 // scalesOutFirst reports whether a rolling restart would be denied now, but allowed with the desired cluster. An
 // example is a commit that scales from one member to three.
 func (rc *reconcileContext) scalesOutFirst(want *etcdv1alpha2.EtcdCluster) bool {
-	return !specdiff.MayRestart(rc.cluster) && specdiff.MayRestart(want)
+	return !rolloutdiff.MayRestart(rc.cluster) && rolloutdiff.MayRestart(want)
 }
 
 // dropsStuckMembers reports whether a commit lowers a number of members that the cluster cannot reach, and keeps the
 // quorum. Such a number is written at once, because every request would wait for the members that cannot start.
 func (rc *reconcileContext) dropsStuckMembers(want etcdv1alpha2.EtcdClusterSpec) bool {
-	replicas := specdiff.Replicas(want)
-	return replicas < specdiff.Replicas(rc.cluster.Spec) && specdiff.OnlyStuckMembersBlock(rc.members, replicas)
+	replicas := rolloutdiff.Replicas(want)
+	return replicas < rolloutdiff.Replicas(rc.cluster.Spec) && rolloutdiff.OnlyStuckMembersBlock(rc.members, replicas)
 }
 
 // scalingRequest returns the existing or new HorizontalScaling request of the current commit. Each commit has its own
 // request, so that a new commit retries a scaling that has failed.
 func (rc *reconcileContext) scalingRequest() *opsv1alpha1.EtcdOpsRequest {
-	replicas := specdiff.Replicas(rc.etcd.Spec)
-	edit := specdiff.Edit{Type: opsv1alpha1.HorizontalScaling, Wanted: []int64{int64(replicas), rc.etcd.Generation}}
+	replicas := rolloutdiff.Replicas(rc.etcd.Spec)
+	edit := rolloutdiff.Edit{Type: opsv1alpha1.HorizontalScaling, Wanted: []int64{int64(replicas), rc.etcd.Generation}}
 	request := edit.Request(rc.cluster, rc.requests...)
 	if isNew(request) {
 		request.Spec.HorizontalScaling = &opsv1alpha1.HorizontalScalingSpec{Replicas: int32(replicas)}
@@ -64,5 +64,5 @@ func (rc *reconcileContext) isSupersededScaling(request *opsv1alpha1.EtcdOpsRequ
 	if request.AwaitsApproval() {
 		return request.Name != rc.scalingRequest().Name
 	}
-	return int(scaling.Replicas) != specdiff.Replicas(rc.etcd.Spec)
+	return int(scaling.Replicas) != rolloutdiff.Replicas(rc.etcd.Spec)
 }

@@ -6,7 +6,7 @@ import (
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 )
 
@@ -18,13 +18,13 @@ func (rc *reconcileContext) sizeRefusal(ctx context.Context) (string, error) {
 	resized.Name = rc.etcd.Name
 
 	// A cluster that is scaled to zero keeps one volume.
-	volumes := max(1, specdiff.Replicas(rc.spec))
+	volumes := max(1, rolloutdiff.Replicas(rc.spec))
 	if rc.cluster != nil {
 		if rc.spec.Storage.Size.Cmp(rc.cluster.Spec.Storage.Size) <= 0 {
 			return "", nil
 		}
 		// The volumes grow before members are removed.
-		volumes = max(volumes, specdiff.Replicas(rc.cluster.Spec))
+		volumes = max(volumes, rolloutdiff.Replicas(rc.cluster.Spec))
 	}
 	resized.Spec.Replicas = new(int32(volumes))
 

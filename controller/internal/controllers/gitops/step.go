@@ -6,7 +6,7 @@ import (
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
@@ -57,9 +57,9 @@ func (rc *reconcileContext) observeStep(ctx context.Context) error {
 }
 
 // observeSharedRestart extends the step by the later parts that are written with it.
-func (rc *reconcileContext) observeSharedRestart(step *Step, want *etcdv1alpha2.EtcdCluster, edits []specdiff.Edit) {
+func (rc *reconcileContext) observeSharedRestart(step *Step, want *etcdv1alpha2.EtcdCluster, edits []rolloutdiff.Edit) {
 	requestFailed := step.Request != nil && step.Request.Failed
-	restartWillRun := specdiff.Restarts(rc.nextPart.requestType) && !requestFailed
+	restartWillRun := rolloutdiff.Restarts(rc.nextPart.requestType) && !requestFailed
 	if !restartWillRun {
 		return
 	}
@@ -82,7 +82,7 @@ func (rc *reconcileContext) observeSharedRestart(step *Step, want *etcdv1alpha2.
 // partsSharingRestart returns the later parts to write together with the next part, so that one rolling restart applies
 // them all. It skips the parts that the EtcdCluster already has. The search ends at the first part that has to be
 // rolled out separately, such as a failed part or a change of replicas.
-func (rc *reconcileContext) partsSharingRestart(want *etcdv1alpha2.EtcdCluster, edits []specdiff.Edit) []part {
+func (rc *reconcileContext) partsSharingRestart(want *etcdv1alpha2.EtcdCluster, edits []rolloutdiff.Edit) []part {
 	var sharing []part
 	for _, p := range partsAfter(*rc.nextPart) {
 		if edit := findEdit(edits, p.requestType); edit != nil {
@@ -96,7 +96,7 @@ func (rc *reconcileContext) partsSharingRestart(want *etcdv1alpha2.EtcdCluster, 
 		}
 
 		waitsForMembers := rc.isUpgrade(p, want) && rc.state.membersUnsettled()
-		if waitsForMembers || !specdiff.SharesRestart(p.requestType, want.Spec.Version, rc.members) {
+		if waitsForMembers || !rolloutdiff.SharesRestart(p.requestType, want.Spec.Version, rc.members) {
 			break
 		}
 		sharing = append(sharing, p)
@@ -121,20 +121,20 @@ func (rc *reconcileContext) isUpgrade(p part, want *etcdv1alpha2.EtcdCluster) bo
 
 // pendingEdits returns the differences between the desired spec and the running members. Each has to be rolled out
 // before a later part is written.
-func (rc *reconcileContext) pendingEdits(want *etcdv1alpha2.EtcdCluster) []specdiff.Edit {
+func (rc *reconcileContext) pendingEdits(want *etcdv1alpha2.EtcdCluster) []rolloutdiff.Edit {
 	if !rc.state.Cluster.Started || rc.dropsStuckMembers(want.Spec) {
 		return nil
 	}
-	edits := specdiff.Edits(want.Spec, specdiff.Active(rc.cluster, rc.members))
+	edits := rolloutdiff.Edits(want.Spec, rolloutdiff.Active(rc.cluster, rc.members))
 	if rc.scalesOutFirst(want) {
 		// A restart would be denied until the members are added, so no restart may hold up the change of replicas.
-		return slices.DeleteFunc(edits, func(e specdiff.Edit) bool { return e.Type != opsv1alpha1.VolumeExpansion })
+		return slices.DeleteFunc(edits, func(e rolloutdiff.Edit) bool { return e.Type != opsv1alpha1.VolumeExpansion })
 	}
 	return edits
 }
 
 // findEdit returns the edit that a type of request rolls out, or nil.
-func findEdit(edits []specdiff.Edit, requestType opsv1alpha1.Type) *specdiff.Edit {
+func findEdit(edits []rolloutdiff.Edit, requestType opsv1alpha1.Type) *rolloutdiff.Edit {
 	for i := range edits {
 		if edits[i].Type == requestType {
 			return &edits[i]
@@ -146,14 +146,14 @@ func findEdit(edits []specdiff.Edit, requestType opsv1alpha1.Type) *specdiff.Edi
 // editToRollOut is like findEdit, but returns nil for resources that a VerticalPodAutoscaler manages, because that
 // autoscaler would undo their rollout.
 func (rc *reconcileContext) editToRollOut(
-	ctx context.Context, requestType opsv1alpha1.Type, edits []specdiff.Edit,
-) (*specdiff.Edit, error) {
+	ctx context.Context, requestType opsv1alpha1.Type, edits []rolloutdiff.Edit,
+) (*rolloutdiff.Edit, error) {
 	edit := findEdit(edits, requestType)
 	if edit == nil || requestType != opsv1alpha1.VerticalScaling {
 		return edit, nil
 	}
 
-	podAutoscaler, err := specdiff.ActiveAutoscaler(ctx, rc.Reader, rc.cluster, rc.members)
+	podAutoscaler, err := rolloutdiff.ActiveAutoscaler(ctx, rc.Reader, rc.cluster, rc.members)
 	if err != nil {
 		return nil, err
 	}
@@ -221,6 +221,6 @@ func (rc *reconcileContext) runningSpec(
 		spec.Version = firstMember.Version
 	}
 
-	differences := specdiff.Edits(spec, rc.members)
+	differences := rolloutdiff.Edits(spec, rc.members)
 	return spec, findEdit(differences, requestType) == nil
 }

@@ -9,7 +9,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 )
 
 func combinedCommit(e *gitopsv1alpha1.Etcd) {
@@ -19,10 +19,10 @@ func combinedCommit(e *gitopsv1alpha1.Etcd) {
 }
 
 // unapplied returns the edits that are on the EtcdCluster, but not on the members.
-func (p *fakePlatform) unapplied() (edits []specdiff.Edit, types []opsv1alpha1.Type) {
-	members, err := specdiff.Members(p.Context(), p, p.cluster())
+func (p *fakePlatform) unapplied() (edits []rolloutdiff.Edit, types []opsv1alpha1.Type) {
+	members, err := rolloutdiff.Members(p.Context(), p, p.cluster())
 	require.NoError(p, err)
-	edits = specdiff.Edits(p.cluster().Spec, members)
+	edits = rolloutdiff.Edits(p.cluster().Spec, members)
 	for _, e := range edits {
 		types = append(types, e.Type)
 	}

@@ -14,7 +14,7 @@ import (
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -81,7 +81,7 @@ func (s *session) checkOperator(context.Context) (obstacle, error) {
 // checkSpecVersion checks the version of future members.
 func (s *session) checkSpecVersion(context.Context) (obstacle, error) {
 	version, _, _ := unstructured.NestedString(s.cluster.Object, "spec", "version")
-	if needed := specdiff.SecurityFixFor(version); needed != "" {
+	if needed := rolloutdiff.SecurityFixFor(version); needed != "" {
 		return lasting("spec.version is %s, which cannot keep control planes apart. "+
 			"Set version to %s or later", version, needed), nil
 	}
@@ -97,7 +97,7 @@ func (s *session) checkMemberVersions(ctx context.Context) (obstacle, error) {
 		if answer.Error != "" {
 			return temporary("member %s does not report its version: %s", s.owned[i].Name, answer.Error), nil
 		}
-		if specdiff.SecurityFixFor(answer.Version) != "" {
+		if rolloutdiff.SecurityFixFor(answer.Version) != "" {
 			return lasting("member %s still runs %s, which cannot keep control planes apart. "+
 				"Approve the rolling update, or wait for it", s.owned[i].Name, answer.Version), nil
 		}

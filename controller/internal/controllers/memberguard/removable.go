@@ -13,7 +13,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 )
 
 // +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdmembers,verbs=patch
@@ -65,7 +65,7 @@ func isNextToScaleIn(m members.Member, cluster *etcdv1alpha2.EtcdCluster, all []
 		return false
 	}
 	newest := slices.MaxFunc(all, func(a, b members.Member) int {
-		return specdiff.ByAge(specdiff.Member{Member: a}, specdiff.Member{Member: b})
+		return rolloutdiff.ByAge(rolloutdiff.Member{Member: a}, rolloutdiff.Member{Member: b})
 	})
 	return m.Name == newest.Name
 }

@@ -10,7 +10,7 @@ import (
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
@@ -79,7 +79,7 @@ func carryJoining(s Observed) Decision {
 // observeCarrier finds the unfinished requests that this request carries, and the request that carries this request.
 func (rc *reconcileContext) observeCarrier() error {
 	s := &rc.state
-	if !specdiff.Restarts(rc.Request.Spec.Type) {
+	if !rolloutdiff.Restarts(rc.Request.Spec.Type) {
 		return nil
 	}
 	// An ended request matters here only as a carrier, because the requests that it carries may still need its result.
@@ -93,13 +93,13 @@ func (rc *reconcileContext) observeCarrier() error {
 
 	for i := range others {
 		other := &others[i]
-		if specdiff.Carries(rc.Request, other) && unfinished(other) {
+		if rolloutdiff.Carries(rc.Request, other) && unfinished(other) {
 			rc.carried = append(rc.carried, other.Spec.Type)
 		}
 	}
 	s.FailureUnreported = rc.Request.Status.Phase == opsv1alpha1.Failed && len(rc.carried) > 0
 
-	carrier := specdiff.CarrierOf(rc.Request, others)
+	carrier := rolloutdiff.CarrierOf(rc.Request, others)
 	if carrier == nil || s.Ended {
 		return nil
 	}
@@ -125,8 +125,8 @@ func (rc *reconcileContext) observeCarrier() error {
 func (rc *reconcileContext) sharesRestart(other opsv1alpha1.Type) bool {
 	version := rc.Cluster.Spec.Version
 	members := rc.SpecMembers()
-	return specdiff.SharesRestart(rc.Request.Spec.Type, version, members) &&
-		specdiff.SharesRestart(other, version, members)
+	return rolloutdiff.SharesRestart(rc.Request.Spec.Type, version, members) &&
+		rolloutdiff.SharesRestart(other, version, members)
 }
 
 // combineHandlers extends the request's handler to the values of the requests that it carries.
@@ -139,9 +139,9 @@ func (rc *reconcileContext) combineHandlers() {
 	// The types may come from a restart record, which is an annotation that other clients can edit. So only the types
 	// that a restart can apply are used.
 	rc.carried = slices.DeleteFunc(slices.Clone(rc.carried), func(t opsv1alpha1.Type) bool {
-		return !specdiff.Restarts(t)
+		return !rolloutdiff.Restarts(t)
 	})
-	if len(rc.carried) == 0 || !specdiff.Restarts(rc.Request.Spec.Type) {
+	if len(rc.carried) == 0 || !rolloutdiff.Restarts(rc.Request.Spec.Type) {
 		return
 	}
 	slices.SortFunc(rc.carried, byRolloutOrder)
@@ -171,7 +171,7 @@ func (rc *reconcileContext) keepChangesOfRestart(record *restartRecord) {
 }
 
 func byRolloutOrder(a, b opsv1alpha1.Type) int {
-	return cmp.Compare(specdiff.Rank(a), specdiff.Rank(b))
+	return cmp.Compare(rolloutdiff.Rank(a), rolloutdiff.Rank(b))
 }
 
 // observeJoining selects the requests that can join this request's rolling restart. Their changes are applied from the
@@ -179,7 +179,7 @@ func byRolloutOrder(a, b opsv1alpha1.Type) int {
 func (rc *reconcileContext) observeJoining() error {
 	s := &rc.state
 	inProgress := s.hasStarted() && !s.Ended
-	if !specdiff.Restarts(rc.Request.Spec.Type) || !inProgress {
+	if !rolloutdiff.Restarts(rc.Request.Spec.Type) || !inProgress {
 		return nil
 	}
 	if betweenMembers := s.restarting() == nil && s.next() != nil; !betweenMembers {
@@ -237,7 +237,7 @@ func (rc *reconcileContext) joinCandidates(others []opsv1alpha1.EtcdOpsRequest) 
 		if !rc.mayCarry(other) {
 			continue
 		}
-		hasCarrier := specdiff.CarrierOf(other, others) != nil
+		hasCarrier := rolloutdiff.CarrierOf(other, others) != nil
 		superseded := supersedingRequest(other, others) != nil
 		if !hasCarrier && !superseded {
 			candidates = append(candidates, other)
@@ -253,7 +253,7 @@ func (rc *reconcileContext) joinCandidates(others []opsv1alpha1.EtcdOpsRequest) 
 // mayCarry reports whether another request is approved, has work left, and fits into this request's rolling restart.
 func (rc *reconcileContext) mayCarry(other *opsv1alpha1.EtcdOpsRequest) bool {
 	typeCovered := other.Spec.Type == rc.Request.Spec.Type || slices.Contains(rc.carried, other.Spec.Type)
-	if typeCovered || specdiff.Carries(rc.Request, other) {
+	if typeCovered || rolloutdiff.Carries(rc.Request, other) {
 		return false
 	}
 

@@ -10,7 +10,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 )
 
 func (fakeConn) AuthEnabled(context.Context) (bool, error) { return false, nil }
@@ -42,7 +42,7 @@ func TestAnIsolatedEtcdKeepsAVersionThatCanIsolate(t *testing.T) {
 				f.edit(func(s *etcdv1alpha2.EtcdClusterSpec) { s.Version = version })
 				cluster := &etcdv1alpha2.EtcdCluster{}
 				cluster.ObjectMeta = metav1.ObjectMeta{Namespace: tenant, Name: "etcd", UID: "cluster"}
-				r := specdiff.Edit{Type: opsv1alpha1.UpdateVersion, Wanted: version}.Request(cluster)
+				r := rolloutdiff.Edit{Type: opsv1alpha1.UpdateVersion, Wanted: version}.Request(cluster)
 				r.UID = "r"
 				r.Spec.Timeout = &metav1.Duration{Duration: requestTimeout}
 				metav1.SetMetaDataAnnotation(&r.ObjectMeta, opsv1alpha1.AnnotationApproved, opsv1alpha1.ChangesAutomatic)

@@ -6,7 +6,7 @@ import (
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 )
 
 // observeLock finds out whether the request holds the lock, or which job it has to wait for.
@@ -51,7 +51,7 @@ func (rc *reconcileContext) lockContenders() ([]lock.Claim, error) {
 	all := append(slices.Clone(others), *rc.Request)
 	for i := range others {
 		other := &others[i]
-		waitsForRequest := predecessor(other, all) != nil || specdiff.Carries(rc.Request, other)
+		waitsForRequest := predecessor(other, all) != nil || rolloutdiff.Carries(rc.Request, other)
 		if !inQueue(other) || waitsForRequest || rc.overtakes(other) {
 			continue
 		}

@@ -16,7 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -218,7 +218,7 @@ func (rc *reconcileContext) observeCluster() error {
 		return err
 	}
 	rc.RawCluster = rawCluster
-	rc.Replicas = specdiff.Replicas(rc.Cluster.Spec)
+	rc.Replicas = rolloutdiff.Replicas(rc.Cluster.Spec)
 	rc.state.Replicas = rc.Replicas
 
 	if opsv1alpha1.DowntimeAllowed(rc.Cluster.Annotations) {

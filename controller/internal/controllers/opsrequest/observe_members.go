@@ -52,7 +52,7 @@ func (rc *reconcileContext) observeMembers() error {
 
 // loadMembers reads the members, together with what this request has recorded about each.
 func (rc *reconcileContext) loadMembers() error {
-	// Unlike specdiff.Members, this also finds out whether admission has changed the resources of a Pod.
+	// Unlike rolloutdiff.Members, this also finds out whether admission has changed the resources of a Pod.
 	members, err := rc.Preflight.Members(rc.ctx, rc.Cluster)
 	if err != nil {
 		return err

@@ -8,7 +8,7 @@ import (
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 )
 
 // otherRequests returns the other requests for the same cluster. They are listed once per reconcile.
@@ -95,7 +95,7 @@ func predecessor(request *opsv1alpha1.EtcdOpsRequest, all []opsv1alpha1.EtcdOpsR
 // precedes reports whether the types of both requests are in the rollout order, and the type of a comes first. The
 // rollout order is volume size, resources, options and version. Other types have the rank -1.
 func precedes(a, b *opsv1alpha1.EtcdOpsRequest) bool {
-	inRolloutOrder := specdiff.Rank(a.Spec.Type) >= 0
+	inRolloutOrder := rolloutdiff.Rank(a.Spec.Type) >= 0
 	return inRolloutOrder && byRolloutOrder(a.Spec.Type, b.Spec.Type) < 0
 }
 

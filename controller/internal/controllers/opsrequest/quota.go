@@ -5,7 +5,7 @@ import (
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 )
 
 // keptQuota records that a rollback left a member with its new quota.
@@ -25,8 +25,8 @@ func (r restartRecord) rollbackValues(dbSize int64) (*handler.Values, *keptQuota
 		return r.Previous, nil
 	}
 
-	previousQuota := specdiff.Quota(r.Previous.Options)
-	newQuota := specdiff.Quota(r.Desired.Options)
+	previousQuota := rolloutdiff.Quota(r.Previous.Options)
+	newQuota := rolloutdiff.Quota(r.Desired.Options)
 	raised := newQuota > previousQuota
 	knownToFit := dbSize > 0 && handler.Fits(dbSize, previousQuota)
 	if !raised || knownToFit {

@@ -11,7 +11,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api/readable"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
@@ -118,8 +118,8 @@ func (rc *reconcileContext) gitRefusal() (*Refusal, error) {
 		return nil, nil
 	}
 
-	edits := specdiff.Edits(*inGit, rc.SpecMembers())
-	sameType := func(edit specdiff.Edit) bool { return edit.Type == rc.Request.Spec.Type }
+	edits := rolloutdiff.Edits(*inGit, rc.SpecMembers())
+	sameType := func(edit rolloutdiff.Edit) bool { return edit.Type == rc.Request.Spec.Type }
 	if !slices.ContainsFunc(edits, sameType) {
 		return nil, nil
 	}
@@ -184,7 +184,7 @@ func (rc *reconcileContext) restartRefusal() (*Refusal, error) {
 // downtimeRefusal denies a request that would make a small cluster unavailable, unless a user has allowed that.
 func (rc *reconcileContext) downtimeRefusal() *Refusal {
 	// The rules take the member down only to repair it. If it starts by other means, a waiting request is denied then.
-	alreadyDown := rc.isRollingUpdate() && specdiff.OnlyMemberIsStuck(rc.SpecMembers())
+	alreadyDown := rc.isRollingUpdate() && rolloutdiff.OnlyMemberIsStuck(rc.SpecMembers())
 	if !rc.state.needsDowntime() || rc.state.DowntimeAllowed || alreadyDown {
 		return nil
 	}

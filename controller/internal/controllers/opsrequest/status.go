@@ -9,7 +9,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -48,7 +48,7 @@ func updateStatus(
 
 	// A Replace must not apply the spec that has failed here. The controller's own requests have that spec in their names.
 	createdByUser := request.Labels[opsv1alpha1.LabelEdited] == ""
-	if d.Verb == statemachine.Fail && createdByUser && specdiff.Restarts(request.Spec.Type) && rc.Cluster != nil {
+	if d.Verb == statemachine.Fail && createdByUser && rolloutdiff.Restarts(request.Spec.Type) && rc.Cluster != nil {
 		request.Status.BlocksGeneration = rc.Cluster.Generation
 	}
 

@@ -8,7 +8,7 @@ import (
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 )
@@ -37,7 +37,7 @@ func (rc *reconcileContext) mayGetNewNode(state *Member) bool {
 	}
 	next := rc.afterRestart(state)
 	moves := !equality.Semantic.DeepEqual(m.Values().Placement, next.Values().Placement)
-	shrinks := specdiff.RaisesRequest(next.Spec.Resources, m.Spec.Resources)
+	shrinks := rolloutdiff.RaisesRequest(next.Spec.Resources, m.Spec.Resources)
 	return moves || shrinks
 }
 

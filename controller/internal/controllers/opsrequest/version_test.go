@@ -9,7 +9,7 @@ import (
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 )
 
 func TestTheApprovalOfAPatchUpgradeDoesNotCoverANewerMinorVersion(t *testing.T) {
@@ -29,7 +29,7 @@ func TestTheApprovalOfAPatchUpgradeDoesNotCoverANewerMinorVersion(t *testing.T) 
 			f.neverStarts = func(pod *corev1.Pod) bool { return c.missing && pod.Annotations["version"] == "3.6.16" }
 			f.edit(func(s *etcdv1alpha2.EtcdClusterSpec) { s.Version = "3.6.16" })
 			cluster := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: tenant, Name: "etcd", UID: "cluster"}}
-			r := specdiff.Edit{Type: opsv1alpha1.UpdateVersion, Wanted: "3.6.16"}.Request(cluster)
+			r := rolloutdiff.Edit{Type: opsv1alpha1.UpdateVersion, Wanted: "3.6.16"}.Request(cluster)
 			r.UID = "r"
 			r.Spec.Timeout = &metav1.Duration{Duration: requestTimeout}
 			metav1.SetMetaDataAnnotation(&r.ObjectMeta, opsv1alpha1.AnnotationApproved, opsv1alpha1.ChangesAutomatic)

@@ -20,7 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
@@ -142,7 +142,7 @@ func (c *checker) checkAndInspect(
 	began := c.now()
 	reader := newSecretsOnce(c.reader)
 
-	if scaledToZero := specdiff.Replicas(cluster.Spec) == 0; scaledToZero {
+	if scaledToZero := rolloutdiff.Replicas(cluster.Spec) == 0; scaledToZero {
 		state.check = nil
 		state.checkDue = began.Add(checkInterval)
 	} else {

@@ -10,7 +10,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 )
 
@@ -32,7 +32,7 @@ func (f *fixture) setupTooLittleMemory(phase opsv1alpha1.Phase) string {
 
 	cluster, err := etcdv1alpha2.ClusterOf(f.cluster())
 	require.NoError(f.t, err)
-	edits := specdiff.Edits(cluster.Spec, []specdiff.Member{specdiff.MemberOf(member, nil)})
+	edits := rolloutdiff.Edits(cluster.Spec, []rolloutdiff.Member{rolloutdiff.MemberOf(member, nil)})
 	require.Len(f.t, edits, 1)
 	request := edits[0].Request(cluster)
 	f.create(request)

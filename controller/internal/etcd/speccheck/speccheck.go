@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 )
 
 // These limits are the same as in charts/etcd.
@@ -46,7 +46,7 @@ func Invalid(spec etcdv1alpha2.EtcdClusterSpec, running *etcdv1alpha2.EtcdCluste
 	// The comparison below is not enough for the quota, because it compares messages. For example, a quota of 8Gi
 	// exceeds a volume of 2Gi. If the volume grows to 4Gi, the message names the new size, and the old problem looks
 	// new. It also looks new if the spec only spells out etcd's default quota.
-	if specdiff.Quota(spec.Options) == specdiff.Quota(running.Spec.Options) {
+	if rolloutdiff.Quota(spec.Options) == rolloutdiff.Quota(running.Spec.Options) {
 		spec.Options = nil
 	}
 
@@ -68,7 +68,7 @@ func Rejected(err error) bool {
 // problems returns one message for each check that the spec fails.
 func problems(spec etcdv1alpha2.EtcdClusterSpec) []string {
 	var found []string
-	if replicas := specdiff.Replicas(spec); !slices.Contains(supportedReplicas, replicas) {
+	if replicas := rolloutdiff.Replicas(spec); !slices.Contains(supportedReplicas, replicas) {
 		found = append(found, fmt.Sprintf("spec.replicas is %d: use 1, 3, 5 or 7, or 0 to stop the cluster", replicas))
 	}
 	if !isSupportedVersion(spec.Version) {

@@ -13,7 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/backoff"
 )
 
@@ -198,7 +198,7 @@ func (c *connection) lowestQuota(ctx context.Context) (int64, error) {
 
 	quota := c.request.QuotaBytes
 	for i := range clusterMembers {
-		quota = min(quota, specdiff.Quota(clusterMembers[i].Spec.Options))
+		quota = min(quota, rolloutdiff.Quota(clusterMembers[i].Spec.Options))
 	}
 	return quota, nil
 }

@@ -17,7 +17,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 )
 
@@ -122,7 +122,7 @@ func (c *Checks) planRecreation(
 // CheckRestart checks that members could be restarted in the given order. The spec of each member must describe its
 // next Pod.
 func (c *Checks) CheckRestart(
-	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, members ...specdiff.Member,
+	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, members ...rolloutdiff.Member,
 ) error {
 	template, err := c.podTemplateOf(ctx, objectsOf(members...).Pods)
 	if err != nil {
@@ -144,10 +144,10 @@ func (c *Checks) CheckRestart(
 func (c *Checks) CheckResources(
 	ctx context.Context,
 	cluster *etcdv1alpha2.EtcdCluster,
-	members []specdiff.Member,
+	members []rolloutdiff.Member,
 	resources corev1.ResourceRequirements,
 ) error {
-	var changed []specdiff.Member
+	var changed []rolloutdiff.Member
 	for _, member := range members {
 		if member.HasResources(resources) {
 			continue
@@ -165,9 +165,9 @@ func (c *Checks) CheckResources(
 func (c *Checks) CheckNewMembers(
 	ctx context.Context,
 	cluster *etcdv1alpha2.EtcdCluster,
-	existing []specdiff.Member,
+	existing []rolloutdiff.Member,
 	n int,
-	leaving ...specdiff.Member,
+	leaving ...rolloutdiff.Member,
 ) error {
 	template, err := c.templateOf(ctx, cluster.Spec.Storage, objectsOf(existing...))
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 )
 
 // +kubebuilder:rbac:groups="",resources=nodes,verbs=get;list
@@ -27,15 +27,15 @@ type memberLayout struct {
 	reader client.Reader
 	nodes  func() ([]corev1.Node, error)
 	// members have their present specs.
-	members map[string]specdiff.Member
+	members map[string]rolloutdiff.Member
 	// placed has the Pods that stay on a node, by the name of their member.
 	placed map[string]*corev1.Pod
 	// model is the Pod of any member, or nil. It has the tolerations and the node selector that admission adds.
 	model *corev1.Pod
 }
 
-func (c *Checks) layoutOf(ctx context.Context, members []specdiff.Member) *memberLayout {
-	layout := &memberLayout{reader: c.Reader, members: map[string]specdiff.Member{}, placed: map[string]*corev1.Pod{}}
+func (c *Checks) layoutOf(ctx context.Context, members []rolloutdiff.Member) *memberLayout {
+	layout := &memberLayout{reader: c.Reader, members: map[string]rolloutdiff.Member{}, placed: map[string]*corev1.Pod{}}
 	layout.nodes = sync.OnceValues(func() ([]corev1.Node, error) {
 		list := &corev1.NodeList{}
 		fromWatchCache := &client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: "0"}}
@@ -68,7 +68,7 @@ func (l *memberLayout) reserve(requests corev1.ResourceList, node string) {
 }
 
 // requestsOf returns the requests of a member's next Pod. Kubernetes defaults a request to its limit.
-func requestsOf(m specdiff.Member) corev1.ResourceList {
+func requestsOf(m rolloutdiff.Member) corev1.ResourceList {
 	requests := corev1.ResourceList{}
 	maps.Copy(requests, m.Spec.Resources.Limits)
 	maps.Copy(requests, m.Spec.Resources.Requests)
@@ -76,19 +76,19 @@ func requestsOf(m specdiff.Member) corev1.ResourceList {
 }
 
 // restart assumes that a running member has got its next Pod on a node. Without a node, it keeps the one that it has.
-func (l *memberLayout) restart(m specdiff.Member, node string) {
+func (l *memberLayout) restart(m rolloutdiff.Member, node string) {
 	if old := l.placed[m.Name]; old != nil {
 		l.place(m, cmp.Or(node, old.Spec.NodeName))
 	}
 }
 
-func (l *memberLayout) place(m specdiff.Member, node string) {
+func (l *memberLayout) place(m rolloutdiff.Member, node string) {
 	pod := l.nextPod(m)
 	pod.Spec.NodeName = node
 	l.placed[m.Name] = pod
 }
 
-func (l *memberLayout) nextPod(m specdiff.Member) *corev1.Pod {
+func (l *memberLayout) nextPod(m rolloutdiff.Member) *corev1.Pod {
 	pod := cmp.Or(m.Pod, l.model, &corev1.Pod{}).DeepCopy()
 	pod.Name = m.Name
 	pod.Spec.Affinity = m.Spec.Affinity
@@ -106,7 +106,7 @@ type placement struct {
 
 // findNode looks for a node for a member's next Pod, and prefers the one that the member has. Even that node may be
 // closed to it, because the scheduler applies the rules only to new Pods, and the nodes may have changed since.
-func (l *memberLayout) findNode(ctx context.Context, m specdiff.Member) (placement, error) {
+func (l *memberLayout) findNode(ctx context.Context, m rolloutdiff.Member) (placement, error) {
 	// Without any Pod, the tolerations are unknown.
 	if l.model == nil {
 		return placement{}, nil
@@ -157,7 +157,7 @@ func staysOnNode(pod *corev1.Pod) bool {
 }
 
 // waitsForANode reports whether an existing node could run a member once it is back.
-func (l *memberLayout) waitsForANode(ctx context.Context, m specdiff.Member) (bool, error) {
+func (l *memberLayout) waitsForANode(ctx context.Context, m rolloutdiff.Member) (bool, error) {
 	candidate, err := l.candidate(ctx, m)
 	if err != nil {
 		return false, err
@@ -186,7 +186,7 @@ func (l *memberLayout) nodesOnceBack(volume *corev1.PersistentVolume) ([]corev1.
 }
 
 // checkKeepsVolume checks that another spec leaves a member a node that reaches its volume, once all nodes are back.
-func (l *memberLayout) checkKeepsVolume(ctx context.Context, current, next specdiff.Member) error {
+func (l *memberLayout) checkKeepsVolume(ctx context.Context, current, next rolloutdiff.Member) error {
 	before, err := l.candidate(ctx, current)
 	if err != nil {
 		return err
@@ -219,14 +219,14 @@ func (l *memberLayout) checkKeepsVolume(ctx context.Context, current, next specd
 	return nil
 }
 
-func requiredNodes(m specdiff.Member) *corev1.NodeSelector {
+func requiredNodes(m rolloutdiff.Member) *corev1.NodeSelector {
 	if m.Spec.Affinity == nil || m.Spec.Affinity.NodeAffinity == nil {
 		return nil
 	}
 	return m.Spec.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution
 }
 
-func (l *memberLayout) candidate(ctx context.Context, m specdiff.Member) (pods.Candidate, error) {
+func (l *memberLayout) candidate(ctx context.Context, m rolloutdiff.Member) (pods.Candidate, error) {
 	candidate := pods.Candidate{Pod: l.nextPod(m)}
 	for _, name := range slices.Sorted(maps.Keys(l.placed)) {
 		if name != m.Name {

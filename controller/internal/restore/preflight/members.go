@@ -6,14 +6,14 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 )
 
 // Members returns a cluster's members. Admission can change the resources of a Pod, so that they differ from the spec
 // of its member or cluster. Members detects that with a dry run, because restarting such a member would change nothing.
-func (c *Checks) Members(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster) ([]specdiff.Member, error) {
-	members, err := specdiff.Members(ctx, c.Reader, cluster)
+func (c *Checks) Members(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster) ([]rolloutdiff.Member, error) {
+	members, err := rolloutdiff.Members(ctx, c.Reader, cluster)
 	if err != nil {
 		return members, err
 	}
@@ -31,7 +31,7 @@ func (c *Checks) Members(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster)
 // from the member's spec. Equivalent is set to the wanted resources if admission would turn them into the resources
 // that the Pod has now.
 func (c *Checks) compareWithAdmitted(
-	ctx context.Context, member *specdiff.Member, wanted corev1.ResourceRequirements,
+	ctx context.Context, member *rolloutdiff.Member, wanted corev1.ResourceRequirements,
 ) error {
 	if !member.HasResources(member.Spec.Resources) {
 		adjusted, err := c.adjustedByAdmission(ctx, *member)
@@ -59,7 +59,7 @@ func (c *Checks) compareWithAdmitted(
 }
 
 // adjustedByAdmission reports whether admission is why the resources of a member's Pod differ from the member's spec.
-func (c *Checks) adjustedByAdmission(ctx context.Context, member specdiff.Member) (bool, error) {
+func (c *Checks) adjustedByAdmission(ctx context.Context, member rolloutdiff.Member) (bool, error) {
 	verdict, err := c.dryRunWithResources(ctx, member, member.Spec.Resources)
 	if err != nil {
 		return false, err
@@ -79,7 +79,7 @@ func (c *Checks) adjustedByAdmission(ctx context.Context, member specdiff.Member
 
 // dryRunWithResources asks what admission would do with a member's next Pod, if its spec had the given resources.
 func (c *Checks) dryRunWithResources(
-	ctx context.Context, member specdiff.Member, resources corev1.ResourceRequirements,
+	ctx context.Context, member rolloutdiff.Member, resources corev1.ResourceRequirements,
 ) (podVerdict, error) {
 	template, err := c.podTemplateOf(ctx, objectsOf(member).Pods)
 	if err != nil {
@@ -94,8 +94,8 @@ func (c *Checks) dryRunWithResources(
 }
 
 // matchesRunningPod reports whether the Pod was admitted with the resources that the member's running Pod has.
-func (v podVerdict) matchesRunningPod(member specdiff.Member) bool {
-	return v.outcome == admitted && member.RunsLike(specdiff.MemberOf(nil, &v.pod))
+func (v podVerdict) matchesRunningPod(member rolloutdiff.Member) bool {
+	return v.outcome == admitted && member.RunsLike(rolloutdiff.MemberOf(nil, &v.pod))
 }
 
 // hasAtLeast reports whether no request or limit of a Pod's etcd container is below the wanted amount.
@@ -124,7 +124,7 @@ func noneBelow(actual, wanted corev1.ResourceList) bool {
 }
 
 // objectsOf returns the Pods and claims that members have.
-func objectsOf(members ...specdiff.Member) Objects {
+func objectsOf(members ...rolloutdiff.Member) Objects {
 	var objects Objects
 	for _, member := range members {
 		if member.Pod != nil {

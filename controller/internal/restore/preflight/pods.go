@@ -15,7 +15,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 )
 
 // +kubebuilder:rbac:groups="",resources=nodes,verbs=list
@@ -23,7 +23,7 @@ import (
 // CheckNodes refuses to replace a cluster that has quorum if not all of its new members could be scheduled.
 // A cluster without quorum is not checked: any member that starts is an improvement.
 func (c *Checks) CheckNodes(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, readyMembers int64) error {
-	replicas := specdiff.Replicas(cluster.Spec)
+	replicas := rolloutdiff.Replicas(cluster.Spec)
 	hasQuorum := int(readyMembers) > replicas/2
 	if !hasQuorum {
 		return nil

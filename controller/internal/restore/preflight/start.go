@@ -8,13 +8,13 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 )
 
 // Successor is a member whose spec describes its next Pod.
 type Successor struct {
-	specdiff.Member
+	rolloutdiff.Member
 	// Crashing means that the member is down already, so it loses nothing if its node is gone.
 	Crashing bool
 	// Corrected means that the member cannot start, and that this spec may change that. It then needs no existing node,
@@ -39,10 +39,10 @@ func moveRemedy(member *etcdv1alpha2.EtcdMember) string {
 // CheckStart checks that members could start with new Pods, in the given order. Each Pod must be admitted, fit the
 // quotas, and have a node that reaches its volume, and that neither its own rules nor those of the other Pods exclude.
 func (c *Checks) CheckStart(
-	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, all []specdiff.Member, successors ...Successor,
+	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, all []rolloutdiff.Member, successors ...Successor,
 ) error {
 	layout := c.layoutOf(ctx, all)
-	var toAdmit []specdiff.Member
+	var toAdmit []rolloutdiff.Member
 	for _, successor := range successors {
 		if err := layout.schedule(ctx, successor); err != nil {
 			return err
@@ -91,7 +91,7 @@ func (l *memberLayout) schedule(ctx context.Context, next Successor) error {
 // CheckRace checks that a restarted member would start even if a waiting member takes its node or its share of a quota
 // first. Neither Kubernetes nor the operator reserves them.
 func (c *Checks) CheckRace(
-	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, all []specdiff.Member, restarted, waiting specdiff.Member,
+	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, all []rolloutdiff.Member, restarted, waiting rolloutdiff.Member,
 ) error {
 	layout := c.layoutOf(ctx, all)
 	if old := layout.placed[restarted.Name]; old != nil {
@@ -111,7 +111,7 @@ func (c *Checks) CheckRace(
 // CheckCorrection checks that another spec would not take away the chance of a stuck member to start. Unlike CheckStart,
 // it does not require that the member could start now: a node may return, or a cluster autoscaler may add one.
 func (c *Checks) CheckCorrection(
-	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, all []specdiff.Member, stuck, corrected specdiff.Member,
+	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, all []rolloutdiff.Member, stuck, corrected rolloutdiff.Member,
 ) error {
 	if nothingToLose := stuck.Pod == nil && stuck.Joining(); nothingToLose {
 		return nil
@@ -131,10 +131,10 @@ func (c *Checks) NeedsPlacement(
 	if etcdoperator.SamePod(member, corrected) {
 		return false, nil
 	}
-	if err := c.CheckRestart(ctx, cluster, specdiff.MemberOf(member, nil)); !IsRefusal(err) {
+	if err := c.CheckRestart(ctx, cluster, rolloutdiff.MemberOf(member, nil)); !IsRefusal(err) {
 		return false, err
 	}
-	err := c.CheckRestart(ctx, cluster, specdiff.MemberOf(corrected, nil))
+	err := c.CheckRestart(ctx, cluster, rolloutdiff.MemberOf(corrected, nil))
 	if IsRefusal(err) {
 		return false, nil
 	}
@@ -143,11 +143,11 @@ func (c *Checks) NeedsPlacement(
 
 // CheckReplacementNode checks that a node could run a new member in the place of one that leaves.
 func (c *Checks) CheckReplacementNode(
-	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, all []specdiff.Member, leaving string,
+	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, all []rolloutdiff.Member, leaving string,
 ) error {
 	layout := c.layoutOf(ctx, all)
 	delete(layout.placed, leaving)
-	found, err := layout.findNode(ctx, specdiff.MemberOf(etcdoperator.NewMember(cluster), nil))
+	found, err := layout.findNode(ctx, rolloutdiff.MemberOf(etcdoperator.NewMember(cluster), nil))
 	if err != nil || found.obstacle == "" {
 		return err
 	}

@@ -16,7 +16,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
@@ -93,7 +93,7 @@ func (c *Checks) checkStaticVolumes(
 		return fmt.Errorf("list PersistentVolumes: %w", err)
 	}
 
-	needed := specdiff.Replicas(cluster.Spec)
+	needed := rolloutdiff.Replicas(cluster.Spec)
 	if len(claims) == 0 {
 		// No data can be lost, and one member is enough to serve.
 		needed = 1

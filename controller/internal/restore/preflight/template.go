@@ -9,7 +9,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 )
 
@@ -128,7 +128,7 @@ func (t memberTemplate) members(member *etcdv1alpha2.EtcdMember, n int) Objects 
 // restoredCluster returns the objects of a cluster that starts from a snapshot.
 func (t memberTemplate) restoredCluster(cluster *etcdv1alpha2.EtcdCluster) Objects {
 	member := etcdoperator.NewMember(cluster)
-	replicas := specdiff.Replicas(cluster.Spec)
+	replicas := rolloutdiff.Replicas(cluster.Spec)
 	objects := t.members(member, replicas)
 	objects.Counts = objectCounts(replicas)
 

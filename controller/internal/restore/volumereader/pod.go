@@ -12,7 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/helperpod"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/podtls"
 )
@@ -44,7 +44,7 @@ func PodName(request *opsv1alpha1.EtcdOpsRequest, member string) string {
 
 // newPod builds the reader of a member, which is the Pod that mounts and serves the member's volume. The reader has
 // none of the member's labels, so no Service, disruption budget or operator selects it.
-func (r *Readers) newPod(request *opsv1alpha1.EtcdOpsRequest, member specdiff.Member) *corev1.Pod {
+func (r *Readers) newPod(request *opsv1alpha1.EtcdOpsRequest, member rolloutdiff.Member) *corev1.Pod {
 	pod := helperpod.New(metav1.ObjectMeta{
 		Namespace: request.Namespace,
 		Name:      PodName(request, member.Name),
@@ -89,7 +89,7 @@ func (r *Readers) newPod(request *opsv1alpha1.EtcdOpsRequest, member specdiff.Me
 }
 
 // dataDirOf returns the path of a member's data directory in its reader.
-func dataDirOf(member specdiff.Member) string {
+func dataDirOf(member rolloutdiff.Member) string {
 	if subPath := member.Annotations[annotationSubPath]; validSubPath.MatchString(subPath) {
 		return path.Join(dataMount, subPath)
 	}

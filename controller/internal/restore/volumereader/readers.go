@@ -17,7 +17,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/helperpod"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/podtls"
@@ -77,7 +77,7 @@ func (r *Readers) Delete(ctx context.Context, pod *corev1.Pod) error {
 // Report describes a member's volume, and first starts a reader if there is none. It returns a waiting error until
 // the reader has finished, and a terminal error if the reader never will.
 func (r *Readers) Report(
-	ctx context.Context, request *opsv1alpha1.EtcdOpsRequest, member specdiff.Member,
+	ctx context.Context, request *opsv1alpha1.EtcdOpsRequest, member rolloutdiff.Member,
 ) (Report, error) {
 	pod, err := r.ensureRunningPod(ctx, request, member)
 	if err != nil {
@@ -101,7 +101,7 @@ func (r *Readers) Report(
 
 // Open begins to copy the database on a member's volume. While no reader runs, it returns the same errors as Report.
 func (r *Readers) Open(
-	ctx context.Context, request *opsv1alpha1.EtcdOpsRequest, member specdiff.Member,
+	ctx context.Context, request *opsv1alpha1.EtcdOpsRequest, member rolloutdiff.Member,
 ) (*Database, error) {
 	pod, err := r.ensureRunningPod(ctx, request, member)
 	if err != nil {
@@ -122,7 +122,7 @@ func (r *Readers) Open(
 // ensureRunningPod returns the reader of a member if it runs. Otherwise it takes the next step towards a running
 // reader, and returns an error that says what is missing.
 func (r *Readers) ensureRunningPod(
-	ctx context.Context, request *opsv1alpha1.EtcdOpsRequest, member specdiff.Member,
+	ctx context.Context, request *opsv1alpha1.EtcdOpsRequest, member rolloutdiff.Member,
 ) (*corev1.Pod, error) {
 	name := PodName(request, member.Name)
 	errStarting := fault.Waitingf(opsv1alpha1.ReasonReadingVolumes, "starting Pod %s", name)

@@ -18,15 +18,15 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/helperpod"
 )
 
 var request = &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "recover", UID: "0123456789"}}
 
-func member() specdiff.Member {
-	m := specdiff.MemberOf(&etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Name: "etcd-a"}}, nil)
+func member() rolloutdiff.Member {
+	m := rolloutdiff.MemberOf(&etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Name: "etcd-a"}}, nil)
 	m.Claim = &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "data-etcd-a"}}
 	return m
 }
@@ -148,7 +148,7 @@ func fakeAdmission(ctx context.Context, c client.WithWatch, o client.Object, opt
 }
 
 // startReader returns the reader that is created for a member under fakeAdmission.
-func startReader(t *testing.T, options Options, m specdiff.Member, existing ...client.Object) corev1.Pod {
+func startReader(t *testing.T, options Options, m rolloutdiff.Member, existing ...client.Object) corev1.Pod {
 	t.Helper()
 	admission := interceptor.Funcs{Create: fakeAdmission}
 	options.Client = fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(existing...).WithInterceptorFuncs(admission).Build()

@@ -13,7 +13,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 )
 
 // fakeCADialer simulates one member that has loaded the previous CA. Package etcd tests the behaviour of a real member.
@@ -31,7 +31,7 @@ func TestOneMemberWithThePreviousCACausesARefusal(t *testing.T) {
 	}}
 	for _, name := range []string{"etcd-a", "etcd-b"} {
 		h.Members = append(h.Members, &Member{
-			Member: specdiff.MemberOf(&etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "tenant"}}, nil),
+			Member: rolloutdiff.MemberOf(&etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "tenant"}}, nil),
 		})
 	}
 	h.Dialer = fakeCADialer{host: h.Members[1].Host()}

@@ -21,7 +21,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
@@ -102,7 +102,7 @@ type Restores interface {
 
 // Member is an EtcdMember with its Pod, its volume and its response to a status call.
 type Member struct {
-	specdiff.Member
+	rolloutdiff.Member
 	// Answer is the response to the status call, or the error of that call. QueryMembers sets it.
 	Answer observed.MemberStatus
 	// Done records that the request has been applied to the member. It is for changes whose result cannot be observed.
@@ -164,9 +164,9 @@ func (h *Context) RequestedMember() (*Member, *Refusal) {
 		h.Request.Spec.Member, strings.Join(names, ", "))
 }
 
-// SpecMembers returns the members without their responses, in the form that package specdiff uses.
-func (h *Context) SpecMembers() []specdiff.Member {
-	var specMembers []specdiff.Member
+// SpecMembers returns the members without their responses, in the form that package rolloutdiff uses.
+func (h *Context) SpecMembers() []rolloutdiff.Member {
+	var specMembers []rolloutdiff.Member
 	for _, m := range h.Members {
 		specMembers = append(specMembers, m.Member)
 	}

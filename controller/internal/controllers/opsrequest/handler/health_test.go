@@ -17,7 +17,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 )
 
 // fakeElection simulates a member that is elected while the call to another one times out.
@@ -49,7 +49,7 @@ func TestAnswersAreNotOlderThanTheWaitForASilentMember(t *testing.T) {
 	h.MemberClient = &members.Connector{Dialer: e, TLS: plaintext}
 	for _, name := range []string{"answers", "silent", "crashed"} {
 		h.Members = append(h.Members, &Member{
-			Member: specdiff.MemberOf(&etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Name: name}}, &corev1.Pod{}),
+			Member: rolloutdiff.MemberOf(&etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Name: name}}, &corev1.Pod{}),
 		})
 	}
 	h.Member("crashed").Pod.Status.ContainerStatuses = []corev1.ContainerStatus{

@@ -7,7 +7,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 )
 
 // NewerMinor reports whether a is a later minor version than b. It is false if either is invalid.
@@ -56,12 +56,12 @@ func (h *Context) checkVersionChange(field, target string) *Refusal {
 
 		// etcd keeps the data in the format of the lowest minor version that runs. So an upgrade can be reverted for as
 		// long as one member has not been upgraded.
-		revertsUpgrade := targetMinorRuns && specdiff.CheckVersionChange(target, running) == ""
+		revertsUpgrade := targetMinorRuns && rolloutdiff.CheckVersionChange(target, running) == ""
 		if revertsUpgrade {
 			continue
 		}
 
-		if why := specdiff.CheckVersionChange(running, target); why != "" {
+		if why := rolloutdiff.CheckVersionChange(running, target); why != "" {
 			return Refuse(opsv1alpha1.ReasonVersionPath,
 				"member %s runs %s, and %s is %s: %s", m.Name, running, field, target, why)
 		}

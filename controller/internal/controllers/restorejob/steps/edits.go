@@ -14,14 +14,14 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // pendingEdit is a part of the live cluster's spec that a member does not run. A Replace gives it to all members at
 // once, without the safeguards of a rolling update.
 type pendingEdit struct {
-	specdiff.Edit
+	rolloutdiff.Edit
 	// member is the spec of such a member.
 	member etcdv1alpha2.EtcdMemberSpec
 }
@@ -68,15 +68,15 @@ func (rc *Context) pendingEdits(ctx context.Context) (*etcdv1alpha2.EtcdCluster,
 	if err != nil {
 		return nil, nil, err
 	}
-	all, err := specdiff.Members(ctx, rc.Reader, cluster)
+	all, err := rolloutdiff.Members(ctx, rc.Reader, cluster)
 	if err != nil {
 		return nil, nil, err
 	}
 
 	var pending []pendingEdit
-	for _, member := range specdiff.Active(cluster, all) {
+	for _, member := range rolloutdiff.Active(cluster, all) {
 		member.Pod = nil // What admission has changed in a Pod is no edit.
-		for _, edit := range specdiff.Edits(cluster.Spec, []specdiff.Member{member}) {
+		for _, edit := range rolloutdiff.Edits(cluster.Spec, []rolloutdiff.Member{member}) {
 			if !slices.ContainsFunc(pending, func(e pendingEdit) bool { return e.Type == edit.Type }) {
 				pending = append(pending, pendingEdit{Edit: edit, member: member.Spec})
 			}
@@ -121,7 +121,7 @@ func (rc *Context) CheckFailedEdits(ctx context.Context) error {
 
 	for _, edit := range pending {
 		request := edit.failedRequest(cluster, requests.Items)
-		if request == nil || !specdiff.Restarts(edit.Type) {
+		if request == nil || !rolloutdiff.Restarts(edit.Type) {
 			continue
 		}
 		path, running := edit.field()

@@ -17,7 +17,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
@@ -119,7 +119,7 @@ func clusterState(cluster *unstructured.Unstructured, job types.UID) *observed.C
 	facts.ReadyMembers, _ = clusterspec.NestedInt(object, "status", "readyMembers")
 	facts.QuotaBytes, _ = clusterspec.NestedInt(object, "spec", "options", "quotaBackendBytes")
 	if facts.QuotaBytes <= 0 {
-		facts.QuotaBytes = specdiff.DefaultQuota
+		facts.QuotaBytes = rolloutdiff.DefaultQuota
 	}
 
 	readClusterConditions(facts, cluster)

@@ -10,7 +10,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -37,7 +37,7 @@ func targetReplicas(h *handler.Context) int {
 // the list stay.
 func oldestFirst(h *handler.Context) []*handler.Member {
 	return slices.SortedFunc(slices.Values(h.Members), func(a, b *handler.Member) int {
-		return specdiff.ByAge(a.Member, b.Member)
+		return rolloutdiff.ByAge(a.Member, b.Member)
 	})
 }
 

@@ -17,7 +17,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
@@ -32,7 +32,7 @@ func scalingContext(from, to int, healthy ...bool) *handler.Context {
 	for i, up := range healthy {
 		m := builder.Member(cluster, fmt.Sprintf("etcd-%c", 'z'-i)).Voter().Ready().Build()
 		m.CreationTimestamp = metav1.Unix(int64(i)*60, 0)
-		one := &handler.Member{Member: specdiff.MemberOf(m, &corev1.Pod{})}
+		one := &handler.Member{Member: rolloutdiff.MemberOf(m, &corev1.Pod{})}
 		one.Answer = observed.MemberStatus{Queried: true, HasLeader: true}
 		if !up {
 			one.Answer = observed.MemberStatus{Queried: true, Error: "it does not answer"}

@@ -16,7 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -221,7 +221,7 @@ func nextPassword(ctx context.Context, h *handler.Context) ([]byte, error) {
 		return nil, err
 	}
 	if inGit != nil {
-		if secretName := specdiff.OtherRootSecret(*inGit, h.Cluster.Spec); secretName != "" {
+		if secretName := rolloutdiff.OtherRootSecret(*inGit, h.Cluster.Spec); secretName != "" {
 			return committedPassword(ctx, h, secretName)
 		}
 	}
@@ -238,7 +238,7 @@ func nextPassword(ctx context.Context, h *handler.Context) ([]byte, error) {
 // committedPassword returns the password in the Secret that the Etcd in Git names. It fails if there is none, or if the
 // cluster already has that password.
 func committedPassword(ctx context.Context, h *handler.Context, secretName string) ([]byte, error) {
-	secret, applied, err := specdiff.ComparePassword(ctx, h.Reader, h.Cluster, secretName)
+	secret, applied, err := rolloutdiff.ComparePassword(ctx, h.Reader, h.Cluster, secretName)
 	if err != nil {
 		return nil, err
 	}

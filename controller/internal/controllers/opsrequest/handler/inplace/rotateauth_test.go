@@ -25,7 +25,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdserver"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
@@ -58,7 +58,7 @@ func etcdWithAuth(t *testing.T, password string) (*handler.Context, func(string)
 		},
 		Cluster: cluster,
 		Members: []*handler.Member{
-			{Member: specdiff.MemberOf(m, &corev1.Pod{}), Answer: observed.MemberStatus{Queried: true, HasLeader: true}},
+			{Member: rolloutdiff.MemberOf(m, &corev1.Pod{}), Answer: observed.MemberStatus{Queried: true, HasLeader: true}},
 		},
 	}
 	return h, func(password string) error { return login(t.Context(), h, password, nil) }

@@ -12,7 +12,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 )
 
 var (
@@ -30,7 +30,7 @@ func recoveryContext(named string, answers ...observed.MemberStatus) *handler.Co
 		m := &etcdv1alpha2.EtcdMember{
 			ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("etcd-", i)}, Status: etcdv1alpha2.EtcdMemberStatus{IsVoter: true},
 		}
-		h.Members = append(h.Members, &handler.Member{Member: specdiff.MemberOf(m, nil), Answer: answer})
+		h.Members = append(h.Members, &handler.Member{Member: rolloutdiff.MemberOf(m, nil), Answer: answer})
 	}
 	return h
 }

@@ -14,7 +14,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 )
 
 // +kubebuilder:rbac:groups=storage.k8s.io,resources=storageclasses,verbs=get;list
@@ -76,7 +76,7 @@ func admitMigration(
 			"all volumes already have StorageClass %q and size %s", className, size.String()), nil
 	}
 
-	if quota := specdiff.Quota(changed.Spec.Options); size.CmpInt64(quota) < 0 {
+	if quota := rolloutdiff.Quota(changed.Spec.Options); size.CmpInt64(quota) < 0 {
 		return handler.Refuse(opsv1alpha1.ReasonQuotaTooLarge,
 			"spec.storageMigration.size is %s, and etcd may grow to %d bytes (quotaBackendBytes): "+
 				"lower that first, or request a larger size",

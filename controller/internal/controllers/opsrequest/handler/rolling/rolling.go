@@ -10,7 +10,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 )
 
 // Restart restarts each member once, with the placement of the EtcdCluster.
@@ -57,7 +57,7 @@ var Reconfigure = handler.Handler{
 // admitQuota refuses a quota that is too small for a member's database. It also refuses to raise the quota beyond the
 // size of a member's volume.
 func admitQuota(_ context.Context, h *handler.Context) (*handler.Refusal, error) {
-	quota := specdiff.Quota(h.Cluster.Spec.Options)
+	quota := rolloutdiff.Quota(h.Cluster.Spec.Options)
 
 	for _, m := range h.Members {
 		reachesQuota := m.Answer.DBSize >= quota
@@ -71,7 +71,7 @@ func admitQuota(_ context.Context, h *handler.Context) (*handler.Refusal, error)
 	}
 
 	for _, m := range h.Members {
-		quotaGrows := specdiff.Quota(m.Spec.Options) < quota
+		quotaGrows := rolloutdiff.Quota(m.Spec.Options) < quota
 		if m.Claim == nil || !quotaGrows {
 			continue
 		}

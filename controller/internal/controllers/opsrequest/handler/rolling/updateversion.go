@@ -13,7 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/specdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 )
 
 // UpdateVersion rolls out spec.version.
@@ -35,8 +35,8 @@ func admitVersion(ctx context.Context, h *handler.Context) (*handler.Refusal, er
 
 // checkIsolation refuses a version that cannot keep control planes apart, if authentication is on.
 func checkIsolation(ctx context.Context, h *handler.Context) (*handler.Refusal, error) {
-	needed := specdiff.SecurityFixFor(h.Cluster.Spec.Version)
-	runsAffectedVersion := func(m *handler.Member) bool { return specdiff.SecurityFixFor(m.Answer.Version) != "" }
+	needed := rolloutdiff.SecurityFixFor(h.Cluster.Spec.Version)
+	runsAffectedVersion := func(m *handler.Member) bool { return rolloutdiff.SecurityFixFor(m.Answer.Version) != "" }
 	voter := slices.IndexFunc(h.Members, func(m *handler.Member) bool { return m.Answer.HasLeader && !m.Answer.Learner })
 	// An unfinished upgrade may be reverted, and so may that of an etcd without a leader, which cannot be asked.
 	if needed == "" || voter < 0 || slices.ContainsFunc(h.Members, runsAffectedVersion) {

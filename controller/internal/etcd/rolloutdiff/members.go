@@ -1,9 +1,9 @@
-// Package specdiff compares an EtcdCluster's spec with what its members run. The two can differ, because the operator
+// Package rolloutdiff compares an EtcdCluster's spec with what its members run. The two can differ, because the operator
 // applies only spec.replicas to a running cluster. It applies all other fields only to members that it creates later.
 //
 // Each difference is an Edit, which an EtcdOpsRequest rolls out. Several requests can share one rolling restart. The
 // request that runs the restart is then the carrier, and it lists the other requests in status.carries.
-package specdiff
+package rolloutdiff
 
 import (
 	"context"

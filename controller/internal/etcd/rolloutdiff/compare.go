@@ -1,4 +1,4 @@
-package specdiff
+package rolloutdiff
 
 import (
 	"maps"
