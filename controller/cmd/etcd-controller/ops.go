@@ -9,7 +9,6 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/autoscaler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/defrag"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/drift"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/endedpods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/gitops"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/memberguard"
@@ -17,6 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/rollout"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/volumereader"
@@ -65,7 +65,7 @@ func (w *wiring) setupOps() {
 		Now:          time.Now,
 		Uninstalling: w.guard.HandBackMessage,
 	})
-	w.add("the drift controller", &drift.Reconciler{
+	w.add("the rollout controller", &rollout.Reconciler{
 		Client:           w.client,
 		Reader:           w.live,
 		Now:              time.Now,

@@ -18,7 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/workerjobs"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/backupjob"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/drift"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/rollout"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
@@ -110,7 +110,7 @@ func (o *options) register(fs *flag.FlagSet) {
 			"certificates are still verified against the original name; repeatable; for port-forwards and tests")
 	fs.IntVar(&o.maxSnapshots, "max-running-snapshots", backupjob.DefaultMaxRunning,
 		"maximum `number` of snapshots in progress, across all namespaces")
-	fs.IntVar(&o.maxChanging, "max-changing-clusters", drift.DefaultMaxChanging,
+	fs.IntVar(&o.maxChanging, "max-changing-clusters", rollout.DefaultMaxChanging,
 		"maximum `number` of clusters that are changed automatically at the same time, at most one per "+
 			"namespace, newest edit first; 0 requires manual approval")
 	fs.BoolVar(&o.deleteEnded, "delete-ended-pods", true,

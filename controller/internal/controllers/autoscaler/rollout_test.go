@@ -18,13 +18,13 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/drift"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/gitops"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/rollout"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 )
 
-// rollout runs the autoscaler together with the GitOps and drift controllers. It simulates the requests that they approve.
-type rollout struct {
+// rolloutFixture runs the autoscaler together with the GitOps and drift controllers. It simulates the requests that they approve.
+type rolloutFixture struct {
 	*fakePlatform
 	others []reconcile.Reconciler
 	// scale replaces the simulation of a VerticalScaling.
@@ -33,17 +33,17 @@ type rollout struct {
 	reasons []string
 }
 
-func newRollout(p *fakePlatform) *rollout {
-	r := &rollout{fakePlatform: p, others: []reconcile.Reconciler{
+func newRollout(p *fakePlatform) *rolloutFixture {
+	r := &rolloutFixture{fakePlatform: p, others: []reconcile.Reconciler{
 		&gitops.Reconciler{Client: p.Client, Reader: p.Client, Locks: p.locks, Events: &events.FakeRecorder{}, Now: p.clock, Autoscalers: true},
-		&drift.Reconciler{Client: p.Client, Reader: p.Client, Now: p.clock, MaxChanging: 1},
+		&rollout.Reconciler{Client: p.Client, Reader: p.Client, Now: p.clock, MaxChanging: 1},
 	}}
 	r.run(2)
 	return r
 }
 
 // run takes a number of turns of half a minute, and returns the autoscaler.
-func (r *rollout) run(turns int) *autoscalingv1alpha1.EtcdAutoscaler {
+func (r *rolloutFixture) run(turns int) *autoscalingv1alpha1.EtcdAutoscaler {
 	r.Helper()
 	for range turns {
 		r.now = r.now.Add(30 * time.Second)
@@ -68,14 +68,14 @@ func (r *rollout) run(turns int) *autoscalingv1alpha1.EtcdAutoscaler {
 	return get(r.fakePlatform, &autoscalingv1alpha1.EtcdAutoscaler{}, "etcd")
 }
 
-func (r *rollout) reason() string { return r.reasons[len(r.reasons)-1] }
+func (r *rolloutFixture) reason() string { return r.reasons[len(r.reasons)-1] }
 
-func (r *rollout) spec() etcdv1alpha2.EtcdClusterSpec {
+func (r *rolloutFixture) spec() etcdv1alpha2.EtcdClusterSpec {
 	return get(r.fakePlatform, &etcdv1alpha2.EtcdCluster{}, "etcd").Spec
 }
 
 // finish runs until the Etcd has been current for two turns, and requires that the members have the autoscaler's values.
-func (r *rollout) finish() (a *autoscalingv1alpha1.EtcdAutoscaler) {
+func (r *rolloutFixture) finish() (a *autoscalingv1alpha1.EtcdAutoscaler) {
 	r.Helper()
 	for turn, current := 0, 0; current < 2; turn++ {
 		require.Less(r, turn, 30, "the Etcd was %v", r.reasons)
@@ -92,7 +92,7 @@ func (r *rollout) finish() (a *autoscalingv1alpha1.EtcdAutoscaler) {
 	return a
 }
 
-func (r *rollout) simulate(request *opsv1alpha1.EtcdOpsRequest) {
+func (r *rolloutFixture) simulate(request *opsv1alpha1.EtcdOpsRequest) {
 	if request.Spec.Type == opsv1alpha1.VerticalScaling && r.scale != nil {
 		r.scale(request)
 		return
@@ -121,7 +121,7 @@ func (r *rollout) simulate(request *opsv1alpha1.EtcdOpsRequest) {
 }
 
 // fill gives the database a size, at a rate that the autoscaler does not see.
-func (r *rollout) fill(bytes int64) {
+func (r *rolloutFixture) fill(bytes int64) {
 	r.usage.DBSize = bytes
 	r.usage.DBInUse = bytes
 	r.restart()
@@ -203,7 +203,7 @@ func TestDeniedMemoryIsRequestedAgainAfterTheCoolDown(t *testing.T) {
 }
 
 // failAtTheLastMember raises the quota and the memory. The last member cannot be scheduled with that memory, and is rolled back.
-func failAtTheLastMember(t *testing.T, usage int64) (*rollout, *opsv1alpha1.EtcdOpsRequest) {
+func failAtTheLastMember(t *testing.T, usage int64) (*rolloutFixture, *opsv1alpha1.EtcdOpsRequest) {
 	r := newRollout(newFakePlatform(t))
 	edit(r.fakePlatform, &autoscalingv1alpha1.EtcdAutoscaler{}, "etcd", func(a *autoscalingv1alpha1.EtcdAutoscaler) {
 		a.Spec.Compute.Threshold = 10

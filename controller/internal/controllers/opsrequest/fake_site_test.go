@@ -23,7 +23,7 @@ import (
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/drift"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/rollout"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 )
@@ -32,7 +32,7 @@ import (
 // requests. Its three nodes are in one zone, and have 4Gi of memory each.
 type fakeSite struct {
 	*fakeCluster
-	drift *drift.Reconciler
+	drift *rollout.Reconciler
 	// maxMemory and memoryQuota are those of the LimitRange and the ResourceQuota, or 0.
 	maxMemory, memoryQuota int64
 	// requiredLabel is the label without which a policy refuses a Pod, or empty.
@@ -69,7 +69,7 @@ func newFakeSite(t *testing.T, policy string) *fakeSite {
 			return c.Delete(ctx, o, opts...)
 		},
 	})
-	s.drift = &drift.Reconciler{Client: c, Reader: c, Now: s.controller.Now, MaxChanging: 1}
+	s.drift = &rollout.Reconciler{Client: c, Reader: c, Now: s.controller.Now, MaxChanging: 1}
 	return s
 }
 

@@ -1,11 +1,11 @@
-// Package drift creates an EtcdOpsRequest for each edit of an EtcdCluster that has not reached the members. It approves
+// Package rollout creates an EtcdOpsRequest for each edit of an EtcdCluster that has not reached the members. It approves
 // the request if the cluster's policy for changes is Automatic. A member that cannot start gets the edit directly.
 //
 // An automatic approval needs a slot. There are Reconciler.MaxChanging slots, and a namespace holds at most one.
 //
 // One rolling restart can apply several edits. The first of their requests is the carrier, which restarts the members.
 // The other requests are carried, and share the carrier's slot.
-package drift
+package rollout
 
 import (
 	"context"
