@@ -52,7 +52,7 @@ func TestFlagsAreDocumented(t *testing.T) {
 func TestMetricsAndAlertsAreDocumented(t *testing.T) {
 	metrics := sourceStrings(t, "../controller/internal/domain/metrics/metrics.go", `(?:gauge\(|counter\(|namespace, Name: )"([^"]+)"`)
 	for _, file := range []string{"clusters.go", "collector.go", "controlplanes.go", "jobs.go", "requests.go"} {
-		metrics = append(metrics, sourceStrings(t, "../controller/internal/domain/metrics/state/"+file, `newDesc\("([^"]+)"`)...)
+		metrics = append(metrics, sourceStrings(t, "../controller/internal/domain/metrics/statemetrics/"+file, `newDesc\("([^"]+)"`)...)
 	}
 	metrics = append(metrics, sourceStrings(t, "../controller/internal/backup/changelogwriter/merger.go", `gauge\("([^"]+)"`)...)
 	assert.ElementsMatch(t, prefixed("cozy_etcd_", metrics), firstColumn(t, "Metric", "reference/metrics.md"))

@@ -4,7 +4,7 @@
 #   by        The labels that identify an alert. All others are dropped, so that a new leader does not start another alert.
 #   evidence  Optional. A query that is empty while the input of expr is missing. A firing alert keeps its state meanwhile, and so
 #             does a pending one that waits ten minutes or more. By default, this is while the controller is not scraped.
-#   warmUp    Optional. Set it if expr needs a metric from outside package metrics/state, which a new leader exports only after a while.
+#   warmUp    Optional. Set it if expr needs a metric from outside package metrics/statemetrics, which a new leader exports only after a while.
 #             The alert then also keeps its state in a leader's first three minutes.
 #   keep      Optional. Label matchers that select which of those alerts keep their state.
 #

@@ -24,7 +24,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/protection"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/unpause"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics/statemetrics"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
@@ -167,7 +167,7 @@ func (w *wiring) setupApplications() *delegation.Controllers {
 // setupReports adds the metrics that are computed from the cache and, if their kind is served, the controller of
 // EtcdProtections.
 func (w *wiring) setupReports(applications *delegation.Controllers) {
-	collector := &state.Collector{
+	collector := &statemetrics.Collector{
 		Cache:       w.mgr.GetCache(),
 		Registry:    ctrlmetrics.Registry,
 		Ops:         w.serves(opsKind),

@@ -1,10 +1,10 @@
-// Package state exports the state of clusters, jobs, Plans, requests, GitOps Etcds and control planes as metrics. They
+// Package statemetrics exports the state of clusters, jobs, Plans, requests, GitOps Etcds and control planes as metrics. They
 // are computed from the cache for each scrape, so they need no API calls, survive a restart, and disappear with their
 // objects.
 //
 // The label for an etcd's name is "application", as in the backup metrics. Monitoring stacks use "cluster" for the
 // Kubernetes cluster.
-package state
+package statemetrics
 
 import (
 	"context"

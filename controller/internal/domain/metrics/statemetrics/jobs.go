@@ -1,4 +1,4 @@
-package state
+package statemetrics
 
 import (
 	"k8s.io/apimachinery/pkg/api/meta"
