@@ -160,7 +160,7 @@ func StoredAs(a backupsv1alpha1.BackupArtifact) string {
 // backupLabels adds two labels to those of the request. One marks the new Backup as not verified yet. The other names
 // its application, unless that name is not a valid label value.
 func backupLabels(r BackupRequest) map[string]string {
-	labels := map[string]string{backupsv1alpha1.LabelProof: backupsv1alpha1.ProofPending}
+	labels := map[string]string{backupsv1alpha1.LabelVerification: backupsv1alpha1.VerificationPending}
 	maps.Copy(labels, r.Labels)
 	if len(validation.IsValidLabelValue(r.ApplicationRef.Name)) == 0 {
 		labels[backupsv1alpha1.LabelApplication] = r.ApplicationRef.Name

@@ -59,7 +59,7 @@ func TestLabelsOfANewBackup(t *testing.T) {
 	backup, err := NewBackup(request)
 	require.NoError(t, err)
 	require.Equal(t, map[string]string{
-		"mine": "yes", backupsv1alpha1.LabelProof: "Pending", backupsv1alpha1.LabelApplication: "etcd",
+		"mine": "yes", backupsv1alpha1.LabelVerification: "Pending", backupsv1alpha1.LabelApplication: "etcd",
 	}, backup.Labels)
 	require.Len(t, request.Labels, 1, "the request's map is not modified")
 	request.ApplicationRef.Name = "an-application-whose-name-is-longer-than-what-a-label-of-kubernetes-holds"

@@ -44,7 +44,7 @@ func TestCheckReportsMisspelledNames(t *testing.T) {
 	expect(check(nil, nil, map[string]string{"cozy-etcd.io/secrets-recipients": ""}, ""), "has no effect on a BackupClass")
 	require.Empty(t, check(map[string]string{"schedule": "daily"}, nil, nil, "{{ .Parameters.schedule }}/"), "a template reads it")
 	require.Empty(t, check(map[string]string{
-		verificationpolicy.ParameterLevel: "Stored", verificationpolicy.ParameterSample: "1", verificationpolicy.ParameterVerifyEvery: "0", verificationpolicy.ParameterDrillEvery: "0",
+		verificationpolicy.ParameterLevel: "Stored", verificationpolicy.ParameterSample: "1", verificationpolicy.ParameterVerifyEvery: "0", verificationpolicy.ParameterTestRestoreEvery: "0",
 	}, nil, nil, ""))
 }
 
@@ -65,9 +65,9 @@ func TestParametersAcceptOtherSpellingsOfValues(t *testing.T) {
 	}, nil)
 	assert.NoError(t, err)
 	assert.Equal(t, Retention{MaxAge: 30 * day, OthersMaxAge: 36 * time.Hour, DryRun: true}, rules)
-	policy, err := verificationpolicy.PolicyOf(map[string]string{verificationpolicy.ParameterVerifyEvery: "2w", verificationpolicy.ParameterDrillEvery: "1d12h"})
+	policy, err := verificationpolicy.PolicyOf(map[string]string{verificationpolicy.ParameterVerifyEvery: "2w", verificationpolicy.ParameterTestRestoreEvery: "1d12h"})
 	assert.NoError(t, err)
-	assert.Equal(t, []time.Duration{14 * day, 36 * time.Hour}, []time.Duration{policy.VerifyEvery, policy.DrillEvery})
+	assert.Equal(t, []time.Duration{14 * day, 36 * time.Hour}, []time.Duration{policy.VerifyEvery, policy.TestRestoreEvery})
 	_, err = ParseRetention(map[string]string{"retention.maxAge": "6M"}, nil)
 	assert.Error(t, err, "months or minutes")
 }

@@ -1,5 +1,5 @@
-// Package verificationpolicy parses the BackupClass parameters for verification ("proof" in released names) and test restores
-// ("drill").
+// Package verificationpolicy parses the BackupClass parameters for verification and test restores. Their names use the
+// words "proof" and "drill".
 package verificationpolicy
 
 import (
@@ -22,8 +22,8 @@ const (
 	ParameterSample = "proof.sample"
 	// ParameterVerifyEvery is the interval at which a Backup is verified again; 0 means never.
 	ParameterVerifyEvery = "proof.verifyEvery"
-	// ParameterDrillEvery is the interval between test restores of an application's newest Backup; 0 means never.
-	ParameterDrillEvery = "proof.drillEvery"
+	// ParameterTestRestoreEvery is the interval between test restores of an application's newest Backup; 0 means never.
+	ParameterTestRestoreEvery = "proof.drillEvery"
 )
 
 const (
@@ -33,14 +33,14 @@ const (
 
 // Policy defines how Backups are verified.
 type Policy struct {
-	Level       string        // a value of the verification label
-	Sample      int           // percentage of Backups to verify
-	VerifyEvery time.Duration // interval between verifications of a Backup; 0 means only once
-	DrillEvery  time.Duration // interval between test restores; 0 means never
+	Level            string        // a value of the verification label
+	Sample           int           // percentage of Backups to verify
+	VerifyEvery      time.Duration // interval between verifications of a Backup; 0 means only once
+	TestRestoreEvery time.Duration // interval between test restores; 0 means never
 }
 
 // levels is in ascending order.
-var levels = []string{backupsv1alpha1.ProofStored, backupsv1alpha1.ProofVerified, backupsv1alpha1.ProofRestorable}
+var levels = []string{backupsv1alpha1.VerificationStored, backupsv1alpha1.VerificationVerified, backupsv1alpha1.VerificationRestorable}
 
 // Wants reports whether the policy's level is at least the given one.
 func (p Policy) Wants(level string) bool {
@@ -49,13 +49,13 @@ func (p Policy) Wants(level string) bool {
 
 // TestRestores reports whether the policy asks for test restores.
 func (p Policy) TestRestores() bool {
-	return p.Wants(backupsv1alpha1.ProofRestorable) && p.DrillEvery > 0
+	return p.Wants(backupsv1alpha1.VerificationRestorable) && p.TestRestoreEvery > 0
 }
 
 // PolicyOf parses the policy. The Policy is usable even with an error: an invalid parameter keeps its default, and the
 // error lists it.
 func PolicyOf(parameters map[string]string) (Policy, error) {
-	p := Policy{Level: backupsv1alpha1.ProofRestorable, Sample: 100, DrillEvery: defaultTestRestoreInterval}
+	p := Policy{Level: backupsv1alpha1.VerificationRestorable, Sample: 100, TestRestoreEvery: defaultTestRestoreInterval}
 	var problems []string
 
 	if text := strings.TrimSpace(parameters[ParameterLevel]); text != "" {
@@ -75,7 +75,7 @@ func PolicyOf(parameters map[string]string) (Policy, error) {
 		}
 	}
 
-	intervals := map[string]*time.Duration{ParameterVerifyEvery: &p.VerifyEvery, ParameterDrillEvery: &p.DrillEvery}
+	intervals := map[string]*time.Duration{ParameterVerifyEvery: &p.VerifyEvery, ParameterTestRestoreEvery: &p.TestRestoreEvery}
 	for name, interval := range intervals {
 		text := strings.TrimSpace(parameters[name])
 		if text == "" {

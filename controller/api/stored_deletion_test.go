@@ -10,5 +10,5 @@ import (
 
 func TestAStoredBackupShowsThatItsDeletionHasBegun(t *testing.T) {
 	backup := readSample[backupsv1alpha1.Backup](t, "format-13/backup-deletion-begun")
-	assert.Equal(t, backupsv1alpha1.ProofDeletionBegun, backup.Labels[backupsv1alpha1.LabelProof])
+	assert.Equal(t, backupsv1alpha1.VerificationDeletionBegun, backup.Labels[backupsv1alpha1.LabelVerification])
 }

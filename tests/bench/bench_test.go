@@ -125,7 +125,7 @@ func reportCalls(b *testing.B, c calls, jobs int, prefix, goal string) {
 func awaitVerification(b *testing.B, t *harness.Tenant, jobs int) {
 	b.Helper()
 	for i := range jobs {
-		require.NoError(b, t.AwaitProof(b.Context(), fmt.Sprintf("job-%04d", i), backupsv1alpha1.ProofStored, time.Minute))
+		require.NoError(b, t.AwaitProof(b.Context(), fmt.Sprintf("job-%04d", i), backupsv1alpha1.VerificationStored, time.Minute))
 	}
 }
 

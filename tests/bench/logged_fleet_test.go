@@ -223,8 +223,8 @@ func (f *loggedFleet) addLog(ctx context.Context, i int) error {
 	backup, err := backupstrategy.NewBackup(backupstrategy.BackupRequest{
 		Name: name.Name, Namespace: name.Namespace, ApplicationRef: plan.Spec.ApplicationRef,
 		PlanRef: &corev1.LocalObjectReference{Name: plan.Name}, Class: "etcd-s3", Strategy: "etcd-s3", Destination: d, Snapshot: "base",
-		TakenAt: metav1.Now(), Labels: map[string]string{backupsv1alpha1.LabelProof: backupsv1alpha1.ProofVerified},
-		Parameters: map[string]string{"proof.level": backupsv1alpha1.ProofVerified},
+		TakenAt: metav1.Now(), Labels: map[string]string{backupsv1alpha1.LabelVerification: backupsv1alpha1.VerificationVerified},
+		Parameters: map[string]string{"proof.level": backupsv1alpha1.VerificationVerified},
 		Facts:      backupstrategy.Facts{Version: "3.6.11", ClusterID: "1", ClusterUID: uid, Lineage: uid},
 		Artifact: backupsv1alpha1.BackupArtifact{
 			URI: d.URI("base"), SizeBytes: int64(len(f.snapshot)), Checksum: fmt.Sprintf("sha256:%x", sha256.Sum256(f.snapshot)),

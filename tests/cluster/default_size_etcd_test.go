@@ -55,7 +55,7 @@ type defaultEtcd struct {
 // provideDefaultEtcd returns the etcd that an earlier run has kept, or builds one.
 func (c *cluster) provideDefaultEtcd(t *testing.T) defaultEtcd {
 	// Without a sample, no verification of a safety snapshot runs beside the next operation.
-	class := c.newClass(t, backupsv1alpha1.ProofRestorable, "")
+	class := c.newClass(t, backupsv1alpha1.VerificationRestorable, "")
 	class.Spec.Strategies[0].Parameters[verificationpolicy.ParameterSample] = "0"
 	require.NoError(t, c.Update(t.Context(), class))
 	d := defaultEtcd{class: class.Name}

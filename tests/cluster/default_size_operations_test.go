@@ -119,14 +119,14 @@ func (r *defaultRun) replaceMember() {
 func (r *defaultRun) testRestore() {
 	const requested = "now"
 	backup := &backupsv1alpha1.Backup{ObjectMeta: r.meta(r.base)}
-	r.patch(backup, fmt.Sprintf(`{"metadata":{"annotations":{%q:%q}}}`, backupsv1alpha1.AnnotationNextProof, requested))
+	r.patch(backup, fmt.Sprintf(`{"metadata":{"annotations":{%q:%q}}}`, backupsv1alpha1.AnnotationNextVerification, requested))
 
 	var result progress
 	r.complete(job{r.base, func(ctx context.Context) (progress, error) {
 		now := &backupsv1alpha1.Backup{}
 		err := r.Get(ctx, r.key(r.base), now)
 		conditions := now.Status.Conditions
-		result = progress{ended: now.Annotations[backupsv1alpha1.AnnotationNextProof] != requested}
+		result = progress{ended: now.Annotations[backupsv1alpha1.AnnotationNextVerification] != requested}
 		result.succeeded = meta.IsStatusConditionTrue(conditions, backupsv1alpha1.ConditionVerified) &&
 			meta.IsStatusConditionTrue(conditions, backupsv1alpha1.ConditionRestorable)
 		for _, condition := range conditions {

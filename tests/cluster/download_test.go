@@ -104,7 +104,7 @@ func testStoreRefusesIfMatch(t *testing.T, c *cluster) {
 	proxy, err := s3.StartProxyOn(address, c.classEntry(t).Parameters["endpoint"])
 	require.NoError(t, err)
 	t.Cleanup(proxy.Stop)
-	class := c.newClass(t, backupsv1alpha1.ProofStored, proxy.Endpoint)
+	class := c.newClass(t, backupsv1alpha1.VerificationStored, proxy.Endpoint)
 	t.Setenv("TEST_CLUSTER_BACKUP_CLASS", class.Name)
 
 	// The operator sends If-Match only for a snapshot above 5 MiB.

@@ -235,6 +235,6 @@ func (tn *tenant) uploadBackup(class *backupsv1alpha1.BackupClass, file *os.File
 		if err := tn.Get(ctx, tn.key(generatedBackup), backup); err != nil {
 			return err
 		}
-		return unless(backup.Labels[backupsv1alpha1.LabelProof] == entry.Parameters[verificationpolicy.ParameterLevel], "%v", backup.Status.Conditions)
+		return unless(backup.Labels[backupsv1alpha1.LabelVerification] == entry.Parameters[verificationpolicy.ParameterLevel], "%v", backup.Status.Conditions)
 	})
 }

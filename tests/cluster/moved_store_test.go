@@ -42,7 +42,7 @@ func TestMovedStore(t *testing.T) {
 	tn.awaitVerdict(isProtected, hasNoProblem)
 
 	backup := &backupsv1alpha1.Backup{ObjectMeta: tn.meta(base)}
-	tn.patch(backup, fmt.Sprintf(annotationPatch, backupsv1alpha1.AnnotationNextProof, "now"))
+	tn.patch(backup, fmt.Sprintf(annotationPatch, backupsv1alpha1.AnnotationNextVerification, "now"))
 	before := meta.FindStatusCondition(backup.Status.Conditions, backupsv1alpha1.ConditionVerified).Message
 	eventually(t, "another verification", func(ctx context.Context) error {
 		if err := tn.Get(ctx, tn.key(base), backup); err != nil {

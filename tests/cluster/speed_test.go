@@ -218,7 +218,7 @@ func (tn *tenant) awaitIdle() {
 
 func (tn *tenant) checkIdle(ctx context.Context) error {
 	backups := &backupsv1alpha1.BackupList{}
-	pending := client.MatchingLabels{backupsv1alpha1.LabelProof: backupsv1alpha1.ProofPending}
+	pending := client.MatchingLabels{backupsv1alpha1.LabelVerification: backupsv1alpha1.VerificationPending}
 	if err := tn.List(ctx, backups, client.InNamespace(tn.namespace), pending); err != nil {
 		return err
 	}

@@ -115,7 +115,7 @@ func (r *speedRun) measureBesideManyObjects(t *testing.T, c *cluster) {
 
 func newUndeleteBench(t *testing.T, c *cluster, rounds int) *undeleteBench {
 	c.needKamaji(t)
-	class := c.newClass(t, backupsv1alpha1.ProofVerified, "")
+	class := c.newClass(t, backupsv1alpha1.VerificationVerified, "")
 	// A volume may be a tmpfs, which counts against the memory limit.
 	tn := c.installLight(t, chartValues{"replicas": 1, "size": "8Gi", "resources": chartValues{"memory": "10Gi"}})
 	prod := tn.startNamedControlPlane("prod")

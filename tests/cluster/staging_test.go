@@ -59,7 +59,7 @@ func restoreThatCannotStart(t *testing.T, refuseRollback *atomic.Bool) (*tenant,
 		forward.ServeHTTP(w, r)
 	})
 
-	class := c.newClass(t, backupsv1alpha1.ProofStored, proxy.endpoint)
+	class := c.newClass(t, backupsv1alpha1.VerificationStored, proxy.endpoint)
 	tn := c.installLight(t, map[string]any{"replicas": 1})
 	tn.put("changed", "before")
 	backup := tn.backUpWithClass(class.Name, nil)

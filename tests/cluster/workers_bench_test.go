@@ -20,7 +20,7 @@ import (
 func TestWorkersBench(t *testing.T) {
 	c := connect(t)
 	proxy := c.startSlowStore(t)
-	class := c.newClass(t, backupsv1alpha1.ProofStored, proxy.endpoint)
+	class := c.newClass(t, backupsv1alpha1.VerificationStored, proxy.endpoint)
 	percent, err := strconv.Atoi(setting("PERCENT", "100"))
 	require.NoError(t, err, "PERCENT")
 

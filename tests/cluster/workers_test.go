@@ -31,7 +31,7 @@ func TestWorkers(t *testing.T) {
 	c := connect(t)
 	t.Run("many-keys", func(t *testing.T) {
 		t.Parallel()
-		tn := c.installWithBackups(t, 1, c.newClass(t, backupsv1alpha1.ProofRestorable, ""), content{600_000, 100}, nil)[0]
+		tn := c.installWithBackups(t, 1, c.newClass(t, backupsv1alpha1.VerificationRestorable, ""), content{600_000, 100}, nil)[0]
 		backup := &backupsv1alpha1.Backup{}
 		require.NoError(t, tn.Get(t.Context(), tn.key(generatedBackup), backup))
 		restorable := meta.FindStatusCondition(backup.Status.Conditions, backupsv1alpha1.ConditionRestorable)
@@ -43,7 +43,7 @@ func TestWorkers(t *testing.T) {
 	})
 	t.Run("dry-run", func(t *testing.T) {
 		t.Parallel()
-		tn := c.installWithBackups(t, 1, c.newClass(t, backupsv1alpha1.ProofStored, ""), mebibytes(4608), map[string]any{"size": "12Gi"})[0]
+		tn := c.installWithBackups(t, 1, c.newClass(t, backupsv1alpha1.VerificationStored, ""), mebibytes(4608), map[string]any{"size": "12Gi"})[0]
 		for _, method := range []string{"Replace", "Live"} {
 			h := tn.watchRestore(map[string]any{"method": method, "dryRun": true})
 			h.mustSucceed()
@@ -54,7 +54,7 @@ func TestWorkers(t *testing.T) {
 	})
 	t.Run("live", func(t *testing.T) {
 		t.Parallel()
-		tn := c.installWithBackups(t, 1, c.newClass(t, backupsv1alpha1.ProofStored, ""), mebibytes(100), nil)[0]
+		tn := c.installWithBackups(t, 1, c.newClass(t, backupsv1alpha1.VerificationStored, ""), mebibytes(100), nil)[0]
 		before := tn.identity()
 		for range 2 { // the second time, the safety snapshots are large too
 			h := tn.watchRestore(map[string]any{"method": "Live"})
@@ -131,7 +131,7 @@ const incidentMebibytes = 64
 
 func (c *cluster) newWorkerIncident(t *testing.T, values map[string]any) *workerIncident {
 	proxy := c.startSlowStore(t)
-	class := c.newClass(t, backupsv1alpha1.ProofStored, proxy.endpoint)
+	class := c.newClass(t, backupsv1alpha1.VerificationStored, proxy.endpoint)
 	return &workerIncident{
 		proxy: proxy, tenant: c.installWithBackups(t, 1, class, mebibytes(incidentMebibytes), values)[0],
 		neighbour: c.installWithBackups(t, 1, class, content{}, values)[0],

@@ -228,7 +228,7 @@ func (d *demo) backUp(ctx context.Context) error {
 }
 
 func (d *demo) status(ctx context.Context) error {
-	if err := d.tenant.AwaitProof(ctx, backupName, backupsv1alpha1.ProofVerified, time.Minute); err != nil {
+	if err := d.tenant.AwaitProof(ctx, backupName, backupsv1alpha1.VerificationVerified, time.Minute); err != nil {
 		return err
 	}
 	if err := d.awaitAssessment(ctx); err != nil {

@@ -41,7 +41,7 @@ func (p *Platform) InstallNamedBackupClass(ctx context.Context, name, endpoint s
 	parameters["bucket"] = p.S3.Bucket
 	parameters["region"] = p.S3.Region
 	// Higher levels are slow, so only their own tests use them.
-	parameters[verificationpolicy.ParameterLevel] = backupsv1alpha1.ProofStored
+	parameters[verificationpolicy.ParameterLevel] = backupsv1alpha1.VerificationStored
 	for _, o := range strategy {
 		o.SetName(name)
 		if err := p.Apply(ctx, o); err != nil {
@@ -132,11 +132,11 @@ func (t *Tenant) BackupJob(ctx context.Context, name string) (*backupsv1alpha1.B
 func (t *Tenant) AwaitProof(ctx context.Context, name, proof string, timeout time.Duration) error {
 	backup := &backupsv1alpha1.Backup{}
 	err := t.Await(ctx, name, backup, timeout, func() bool {
-		return backup.Labels[backupsv1alpha1.LabelProof] == proof
+		return backup.Labels[backupsv1alpha1.LabelVerification] == proof
 	})
 	if err != nil {
 		return fmt.Errorf("the verification level of Backup %s is %q, not %q: %+v: %w",
-			name, backup.Labels[backupsv1alpha1.LabelProof], proof, backup.Status.Conditions, err)
+			name, backup.Labels[backupsv1alpha1.LabelVerification], proof, backup.Status.Conditions, err)
 	}
 	return nil
 }

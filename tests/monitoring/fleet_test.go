@@ -119,8 +119,8 @@ func damageBackup(t *testing.T, tenant *harness.Tenant) {
 	key, ok := tenant.S3.Key(backup.Status.Artifact.URI)
 	require.True(t, ok)
 	require.NoError(t, tenant.S3.Delete(t.Context(), key))
-	annotate(t, tenant, backup, backupsv1alpha1.AnnotationNextProof, "now")
-	require.NoError(t, tenant.AwaitProof(t.Context(), backup.Name, backupsv1alpha1.ProofFailed, timeout))
+	annotate(t, tenant, backup, backupsv1alpha1.AnnotationNextVerification, "now")
+	require.NoError(t, tenant.AwaitProof(t.Context(), backup.Name, backupsv1alpha1.VerificationFailed, timeout))
 }
 
 // abandonControlPlane annotates a control plane as a RestoreJob leaves it whose finalizer is removed.

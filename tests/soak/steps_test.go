@@ -393,7 +393,7 @@ func loseObject(r *run, t *tenant) {
 	if r.rand.IntN(2) == 0 {
 		r.logf("deleting the snapshot of %s", backup.Name)
 		r.must(r.env.DeleteStored(r.ctx, storedKey(backup)))
-		verify := mergePatch(`{"metadata":{"annotations":{%q:"now"}}}`, backupsv1alpha1.AnnotationNextProof)
+		verify := mergePatch(`{"metadata":{"annotations":{%q:"now"}}}`, backupsv1alpha1.AnnotationNextVerification)
 		r.must(client.IgnoreNotFound(t.Client.Patch(r.ctx, &backup, verify)))
 		return
 	}

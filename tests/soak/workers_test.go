@@ -16,7 +16,7 @@ import (
 func killWorkers(r *run, t *tenant) {
 	if backups := r.backups(t); len(backups) > 0 {
 		backup := pick(r.rand, backups)
-		verify := mergePatch(`{"metadata":{"annotations":{%q:"now"}}}`, backupsv1alpha1.AnnotationNextProof)
+		verify := mergePatch(`{"metadata":{"annotations":{%q:"now"}}}`, backupsv1alpha1.AnnotationNextVerification)
 		r.must(client.IgnoreNotFound(t.Client.Patch(r.ctx, &backup, verify)))
 	}
 	period := 5*time.Second + r.upTo(20*time.Second)

@@ -298,7 +298,7 @@ func describeIfUsable(backup *backupsv1alpha1.Backup, cluster *unstructured.Unst
 	described := &protectionv1alpha1.Backup{
 		Name:         backup.Name,
 		TakenAt:      backup.Spec.TakenAt,
-		Verification: backup.Labels[backupsv1alpha1.LabelProof],
+		Verification: backup.Labels[backupsv1alpha1.LabelVerification],
 		StoreError:   storeFailure(backup).Message,
 	}
 	if backup.Status.Artifact != nil {

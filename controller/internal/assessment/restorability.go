@@ -61,7 +61,7 @@ func (r *restorability) add(backup *backupsv1alpha1.Backup, usable *protectionv1
 	if isNewerBackup(usable, r.newest.backup) {
 		r.newest = evidence
 	}
-	checked := usable.Verification != backupsv1alpha1.ProofPending
+	checked := usable.Verification != backupsv1alpha1.VerificationPending
 	if checked && isNewerBackup(usable, r.newestChecked.backup) {
 		r.newestChecked = evidence
 	}

@@ -213,7 +213,7 @@ func DescribeSource(backup *backupsv1alpha1.Backup) SourceBackup {
 	return SourceBackup{
 		UID:          backup.UID,
 		TakenAt:      backup.Spec.TakenAt.Time,
-		Verification: backup.Labels[backupsv1alpha1.LabelProof],
+		Verification: backup.Labels[backupsv1alpha1.LabelVerification],
 		Strategy:     backup.Spec.StrategyRef,
 	}
 }

@@ -81,7 +81,7 @@ func createModelTenant(b *testing.B, c client.Client) []client.Object {
 			},
 		})
 		require.NoError(b, err)
-		metav1.SetMetaDataLabel(&backup.ObjectMeta, backupsv1alpha1.LabelProof, backupsv1alpha1.ProofVerified)
+		metav1.SetMetaDataLabel(&backup.ObjectMeta, backupsv1alpha1.LabelVerification, backupsv1alpha1.VerificationVerified)
 		backup.Status.Conditions = append(backup.Status.Conditions, trueConditions("Stored", "Verified", "KeysSealed")...)
 		require.NoError(b, c.Create(ctx, backup))
 		objects = append(objects, backup)

@@ -37,7 +37,7 @@ func TestImportKilledAtEachWrite(t *testing.T) {
 	require.NoError(t, err)
 	_, err = tenant.AwaitBackup(ctx, "another", time.Minute)
 	require.NoError(t, err)
-	require.NoError(t, tenant.AwaitProof(ctx, "another", backupsv1alpha1.ProofStored, time.Minute))
+	require.NoError(t, tenant.AwaitProof(ctx, "another", backupsv1alpha1.VerificationStored, time.Minute))
 	s.controller.Kill()        // it would verify the imported Backups
 	defer s.deleteBackups(ctx) // or else the next test's journal would have their verification
 

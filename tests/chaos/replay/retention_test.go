@@ -47,17 +47,17 @@ var retention = scenario{
 			require.NoError(s.t, s.tenant.Client.Create(ctx, job))
 			_, err := s.tenant.AwaitBackup(ctx, name, time.Minute)
 			require.NoError(s.t, err)
-			require.NoError(s.t, s.tenant.AwaitProof(ctx, name, backupsv1alpha1.ProofStored, time.Minute))
+			require.NoError(s.t, s.tenant.AwaitProof(ctx, name, backupsv1alpha1.VerificationStored, time.Minute))
 		}
 		require.NoError(s.t, s.awaitRetention(ctx, "1 Backup to delete: "+oldRun))
 	},
 	create: func(ctx context.Context, s *session) error {
 		return errors.Join(s.beginRetention(ctx),
-			s.annotate(ctx, &backupsv1alpha1.Backup{}, "b", backupsv1alpha1.AnnotationNextProof, "now"))
+			s.annotate(ctx, &backupsv1alpha1.Backup{}, "b", backupsv1alpha1.AnnotationNextVerification, "now"))
 	},
 	await: func(ctx context.Context, s *session) error {
 		old := client.ObjectKey{Namespace: s.tenant.Namespace, Name: oldRun}
-		return errors.Join(s.tenant.AwaitProof(ctx, "b", backupsv1alpha1.ProofVerified, 2*time.Minute),
+		return errors.Join(s.tenant.AwaitProof(ctx, "b", backupsv1alpha1.VerificationVerified, 2*time.Minute),
 			wait.PollUntilContextTimeout(ctx, harness.Poll, 2*time.Minute, true, func(ctx context.Context) (bool, error) {
 				return apierrors.IsNotFound(s.tenant.Client.Get(ctx, old, &backupsv1alpha1.Backup{})), nil
 			}), s.awaitRetention(ctx, "no Backups to delete"))

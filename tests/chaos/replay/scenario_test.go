@@ -166,7 +166,7 @@ func awaitBackup(ctx context.Context, s *session) error {
 	if _, err := s.tenant.AwaitBackup(ctx, "b", time.Minute); err != nil {
 		return err
 	}
-	return s.tenant.AwaitProof(ctx, "b", backupsv1alpha1.ProofStored, time.Minute)
+	return s.tenant.AwaitProof(ctx, "b", backupsv1alpha1.VerificationStored, time.Minute)
 }
 
 // disturb creates the job under test and waits for its end. If the controller is killed, it starts another.

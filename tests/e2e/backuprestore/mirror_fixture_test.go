@@ -128,7 +128,7 @@ func (o *offsiteStore) awaitBackup(name, proof, state string) *backupsv1alpha1.B
 	b := &backupsv1alpha1.Backup{}
 	require.EventuallyWithT(o.t, func(c *assert.CollectT) {
 		require.NoError(c, platform.Client.Get(o.t.Context(), client.ObjectKey{Namespace: o.tenant.Namespace, Name: name}, b))
-		assert.Equal(c, proof+" "+state, b.Labels[backupsv1alpha1.LabelProof]+" "+b.Labels[mirrorv1alpha1.LabelMirror],
+		assert.Equal(c, proof+" "+state, b.Labels[backupsv1alpha1.LabelVerification]+" "+b.Labels[mirrorv1alpha1.LabelMirror],
 			"%+v", b.Status.Conditions)
 	}, time.Minute, harness.Poll)
 	require.Equal(o.t, state == mirrorv1alpha1.StateCopied, meta.IsStatusConditionTrue(b.Status.Conditions, mirrorv1alpha1.ConditionMirrored))
@@ -139,7 +139,7 @@ func (o *offsiteStore) backUp(name, state string) {
 	o.t.Helper()
 	_, err := o.tenant.Backup(o.t.Context(), name)
 	require.NoError(o.t, err)
-	o.awaitBackup(name, backupsv1alpha1.ProofVerified, state)
+	o.awaitBackup(name, backupsv1alpha1.VerificationVerified, state)
 }
 
 // sample returns the value of a series of the controller, or -1.

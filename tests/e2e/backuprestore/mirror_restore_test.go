@@ -104,7 +104,7 @@ func TestRestoreFromAMirror(t *testing.T) {
 	want, err := harness.ReadKeys(ctx, c)
 	require.NoError(t, err)
 	primary := backupThroughProxy(t, tenant, "b1")
-	require.NoError(t, tenant.AwaitProof(ctx, "b1", backupsv1alpha1.ProofStored, time.Minute))
+	require.NoError(t, tenant.AwaitProof(ctx, "b1", backupsv1alpha1.VerificationStored, time.Minute))
 	a := artifactsOf(t, tenant)
 	m := newReadOnlyMirror(t, "fallback")
 	annotate := func(name, value string) { a.patch(a.backup(), `{"metadata":{"annotations":{%q:%q}}}`, name, value) }
@@ -137,8 +137,8 @@ func TestRestoreFromAMirror(t *testing.T) {
 
 	t.Log("a corrupt object, and no key or the wrong one")
 	a.put(a.good[:len(a.good)/2])
-	annotate(backupsv1alpha1.AnnotationNextProof, "now")
-	require.NoError(t, tenant.AwaitProof(ctx, "b1", backupsv1alpha1.ProofFailed, time.Minute))
+	annotate(backupsv1alpha1.AnnotationNextVerification, "now")
+	require.NoError(t, tenant.AwaitProof(ctx, "b1", backupsv1alpha1.VerificationFailed, time.Minute))
 	a.requireRefused(backupsv1alpha1.ReasonMirrorKeyRequired, "create secret generic fallback-identity", "was not changed")
 	older, err := age.GenerateX25519Identity()
 	require.NoError(t, err)

@@ -31,9 +31,9 @@ import (
 func (o *offsiteStore) awaitCopy(name string) *backupsv1alpha1.Backup {
 	o.t.Helper()
 	if name == "b1" {
-		return o.awaitBackup(name, backupsv1alpha1.ProofStored, mirrorv1alpha1.StateCopied)
+		return o.awaitBackup(name, backupsv1alpha1.VerificationStored, mirrorv1alpha1.StateCopied)
 	}
-	return o.awaitBackup(name, backupsv1alpha1.ProofVerified, mirrorv1alpha1.StateCopied)
+	return o.awaitBackup(name, backupsv1alpha1.VerificationVerified, mirrorv1alpha1.StateCopied)
 }
 
 func (o *offsiteStore) copyOf(name string) mirror.Stored {
@@ -91,7 +91,7 @@ func TestBackupsAreMirrored(t *testing.T) {
 	require.ErrorContains(t, platform.Client.Create(ctx, wrong), "use the public key")
 	createForTest(t, m)
 	o.awaitCondition("Ready", "False "+backupsv1alpha1.ReasonStoreUntrusted, "caBundle")
-	o.awaitBackup("b1", backupsv1alpha1.ProofStored, mirrorv1alpha1.StatePending)
+	o.awaitBackup("b1", backupsv1alpha1.VerificationStored, mirrorv1alpha1.StatePending)
 	o.backUp("b2", mirrorv1alpha1.StatePending)
 	o.await(func(c *assert.CollectT, m *mirrorv1alpha1.BackupMirror) {
 		assert.Equal(c, new(int32(2)), m.Status.PendingBackups)
@@ -136,7 +136,7 @@ func TestBackupsAreMirrored(t *testing.T) {
 	var document sealing.Secrets
 	require.NoError(t, json.Unmarshal(o.requireReadable("b4", newKey, oldKey).Recovery, &document))
 	require.Len(t, document.ControlPlanes, 1)
-	conditions := o.awaitBackup("b4", backupsv1alpha1.ProofVerified, mirrorv1alpha1.StateCopied).Status.Conditions
+	conditions := o.awaitBackup("b4", backupsv1alpha1.VerificationVerified, mirrorv1alpha1.StateCopied).Status.Conditions
 	require.Contains(t, meta.FindStatusCondition(conditions, mirrorv1alpha1.ConditionMirrored).Message,
 		"lacks the CA and service-account keys of 1 control plane", "the fake Kamaji issues none")
 	require.Equal(t, before+2, verifications())
@@ -156,7 +156,7 @@ func TestBackupsAreMirrored(t *testing.T) {
 	o.backUp("b5", mirrorv1alpha1.StateLimited)
 	require.NoError(t, o.bucket.Check(ctx, first))
 	o.backUp("lost", mirrorv1alpha1.StateLimited)
-	lost, _ := platform.S3.Key(o.awaitBackup("lost", backupsv1alpha1.ProofVerified, mirrorv1alpha1.StateLimited).Status.Artifact.URI)
+	lost, _ := platform.S3.Key(o.awaitBackup("lost", backupsv1alpha1.VerificationVerified, mirrorv1alpha1.StateLimited).Status.Artifact.URI)
 	require.NoError(t, platform.S3.Delete(ctx, lost))
 
 	t.Log("a check finds damage without the key; a copy whose Backup exists is written again")
@@ -181,7 +181,7 @@ func TestBackupsAreMirrored(t *testing.T) {
 	require.NoError(t, o.bucket.Check(ctx, o.copyOf("b2")))
 
 	t.Log("a copy that finds no primary object has the Backup verified")
-	o.awaitBackup("lost", backupsv1alpha1.ProofFailed, "")
+	o.awaitBackup("lost", backupsv1alpha1.VerificationFailed, "")
 
 	t.Log("with the key, the newest copy is test-restored")
 	identity := systemSecret(offsiteName+"-identity", map[string]string{mirrorv1alpha1.IdentityKey: oldKey.String()})
@@ -195,7 +195,7 @@ func TestBackupsAreMirrored(t *testing.T) {
 
 	t.Log("deleting the BackupMirror unlabels the Backups, and keeps the copies")
 	require.NoError(t, platform.Client.Delete(ctx, m))
-	o.awaitBackup("b5", backupsv1alpha1.ProofVerified, "")
+	o.awaitBackup("b5", backupsv1alpha1.VerificationVerified, "")
 	entries, err := o.bucket.List(ctx, tenant.Namespace)
 	require.NoError(t, err)
 	require.Len(t, entries, 5)

@@ -99,13 +99,13 @@ func requireLineageContinues(t *testing.T, p *harness.Platform, one *tenant) {
 		}
 		return names
 	}
-	require.NoError(t, one.on(p).AwaitProof(ctx, "back", backupsv1alpha1.ProofStored, stepTimeout))
+	require.NoError(t, one.on(p).AwaitProof(ctx, "back", backupsv1alpha1.VerificationStored, stepTimeout))
 	require.Equal(t, []string{"last"}, newest())
 	_, err := one.on(p).Backup(ctx, "after")
 	require.NoError(t, err)
 	_, err = one.on(p).AwaitBackup(ctx, "after", stepTimeout)
 	require.NoError(t, err)
-	require.NoError(t, one.on(p).AwaitProof(ctx, "after", backupsv1alpha1.ProofStored, stepTimeout))
+	require.NoError(t, one.on(p).AwaitProof(ctx, "after", backupsv1alpha1.VerificationStored, stepTimeout))
 	require.Equal(t, []string{"after"}, newest())
 }
 

@@ -79,7 +79,7 @@ func (o *tenant) backUp(ctx context.Context, p *harness.Platform) error {
 	if _, err := o.on(p).AwaitBackup(ctx, "last", stepTimeout); err != nil {
 		return err
 	}
-	if err := o.on(p).AwaitProof(ctx, "last", backupsv1alpha1.ProofStored, stepTimeout); err != nil {
+	if err := o.on(p).AwaitProof(ctx, "last", backupsv1alpha1.VerificationStored, stepTimeout); err != nil {
 		return err
 	}
 	backup := &backupsv1alpha1.Backup{ObjectMeta: named(o.name, "last")}

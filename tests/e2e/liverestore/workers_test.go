@@ -55,7 +55,7 @@ func TestTasksRunInWorkerJobs(t *testing.T) {
 	t.Log("a verification with a test restore")
 	class := &backupsv1alpha1.BackupClass{}
 	require.NoError(t, platform.Client.Get(ctx, client.ObjectKey{Name: "etcd-s3"}, class))
-	class.Spec.Strategies[0].Parameters[verificationpolicy.ParameterLevel] = backupsv1alpha1.ProofRestorable
+	class.Spec.Strategies[0].Parameters[verificationpolicy.ParameterLevel] = backupsv1alpha1.VerificationRestorable
 	require.NoError(t, platform.Client.Update(ctx, class))
 	t.Cleanup(func() { require.NoError(t, platform.Client.Delete(context.Background(), class)) })
 	tenant := stage.Tenant(t, platform, "workers", time.Hour, harness.Quick(1))
@@ -63,7 +63,7 @@ func TestTasksRunInWorkerJobs(t *testing.T) {
 	require.NoError(t, harness.Write(ctx, stage.Login(t, tenant), "/registry", "good", 10))
 	_, err = tenant.Backup(ctx, "b")
 	require.NoError(t, err)
-	require.NoError(t, tenant.AwaitProof(ctx, "b", backupsv1alpha1.ProofRestorable, stepTimeout))
+	require.NoError(t, tenant.AwaitProof(ctx, "b", backupsv1alpha1.VerificationRestorable, stepTimeout))
 	requireJob("verification")
 
 	restore := func(name string, options map[string]any, meanwhile func()) {

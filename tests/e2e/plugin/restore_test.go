@@ -117,7 +117,7 @@ func TestRestoreAndBackup(t *testing.T) {
 
 	require.Contains(t, logged(tenantUser(t, namespace), 2, "backup").stderr, "--class")
 	backup := strings.TrimSuffix(logged(tenantUser(t, namespace), 0, "backup", "--wait", "--class", "etcd-s3").stdout, "\n")
-	require.NoError(t, tenant.AwaitProof(ctx, backup, backupsv1alpha1.ProofStored, 2*time.Minute), "stdout is only the Backup's name")
+	require.NoError(t, tenant.AwaitProof(ctx, backup, backupsv1alpha1.VerificationStored, 2*time.Minute), "stdout is only the Backup's name")
 	require.NoError(t, harness.Write(ctx, etcd, "/prod/configmaps", "bad", 30))
 	require.NoError(t, harness.Write(ctx, etcd, "/other/configmaps", "bad", 30))
 	damaged := keys()

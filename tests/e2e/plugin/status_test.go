@@ -111,7 +111,7 @@ func backUpWithRetention(t *testing.T, tenant *harness.Tenant) {
 	stage.Backup(t, tenant, "first")
 	stage.Backup(t, tenant, "second")
 	second := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: "second"}}
-	verifyNow := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:"now"}}}`, backupsv1alpha1.AnnotationNextProof)
+	verifyNow := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:"now"}}}`, backupsv1alpha1.AnnotationNextVerification)
 	require.NoError(t, platform.Client.Patch(t.Context(), second, client.RawPatch(types.MergePatchType, verifyNow)))
 	class := &backupsv1alpha1.BackupClass{}
 	require.NoError(t, platform.Client.Get(t.Context(), client.ObjectKey{Name: "etcd-s3"}, class))

@@ -101,7 +101,7 @@ func Backup(t testing.TB, tenant *harness.Tenant, name string) *backupsv1alpha1.
 	require.NoError(t, err)
 	job, err := tenant.AwaitBackup(t.Context(), name, 2*time.Minute)
 	require.NoError(t, err)
-	require.NoError(t, tenant.AwaitProof(t.Context(), name, backupsv1alpha1.ProofStored, 2*time.Minute),
+	require.NoError(t, tenant.AwaitProof(t.Context(), name, backupsv1alpha1.VerificationStored, 2*time.Minute),
 		"the Backup's manifest was not written")
 	return job
 }

@@ -184,7 +184,7 @@ const (
 	ReasonWaitingForDeletion     = "WaitingForDeletion"
 	ReasonRecreating             = "Recreating"
 	ReasonWaitingForMembers      = "WaitingForMembers"
-	ReasonProving                = "Proving" // the snapshot is being verified
+	ReasonVerifyingSnapshot      = "Proving" // the snapshot is being verified
 	ReasonPreparing              = "Preparing"
 	ReasonVerifying              = "Verifying"
 	ReasonResuming               = "Resuming"

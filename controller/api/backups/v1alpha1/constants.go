@@ -68,29 +68,29 @@ const LabelFinished = "cozy-etcd.io/finished"
 const (
 	// LabelApplication is the name of the application. It is absent if the name is too long for a label.
 	LabelApplication = "cozy-etcd.io/application"
-	// LabelProof is the level of verification that the Backup has passed.
-	LabelProof = "cozy-etcd.io/proof"
+	// LabelVerification is the level of verification that the Backup has passed.
+	LabelVerification = "cozy-etcd.io/proof"
 )
 
-// Values of LabelProof. From Pending to Restorable, each level includes the previous one.
+// Values of LabelVerification. From Pending to Restorable, each level includes the previous one.
 const (
-	// ProofPending means that the object has not been checked yet.
-	ProofPending = "Pending"
-	// ProofStored means that the object exists and has the recorded size.
-	ProofStored = "Stored"
-	// ProofVerified means that the entire object was read, and all hashes and pages are intact.
-	ProofVerified = "Verified"
-	// ProofRestorable means that a test restore started an etcd from the snapshot and found all keys.
-	ProofRestorable = "Restorable"
-	// ProofFailed means that the object was missing or damaged when it was last checked.
-	ProofFailed = "Failed"
-	// ProofDeletionBegun means that the controller has begun to delete the object, and has not verified it since.
-	ProofDeletionBegun = "DeletionBegun"
+	// VerificationPending means that the object has not been checked yet.
+	VerificationPending = "Pending"
+	// VerificationStored means that the object exists and has the recorded size.
+	VerificationStored = "Stored"
+	// VerificationVerified means that the entire object was read, and all hashes and pages are intact.
+	VerificationVerified = "Verified"
+	// VerificationRestorable means that a test restore started an etcd from the snapshot and found all keys.
+	VerificationRestorable = "Restorable"
+	// VerificationFailed means that the object was missing or damaged when it was last checked.
+	VerificationFailed = "Failed"
+	// VerificationDeletionBegun means that the controller has begun to delete the object, and has not verified it since.
+	VerificationDeletionBegun = "DeletionBegun"
 )
 
-// AnnotationNextProof on a Backup is the time of its next verification. A value that is not a time, such as "now",
+// AnnotationNextVerification on a Backup is the time of its next verification. A value that is not a time, such as "now",
 // requests a verification at once.
-const AnnotationNextProof = "cozy-etcd.io/next-proof"
+const AnnotationNextVerification = "cozy-etcd.io/next-proof"
 
 // AnnotationRestorableMinors on a Backup lists the etcd minor versions that the running operator can restore, separated
 // by commas. It is kept current only on an etcd's newest Backup.

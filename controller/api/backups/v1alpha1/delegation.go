@@ -38,8 +38,8 @@ const (
 	// that name may reveal another application on the same etcd.
 	LabelSourceNamespace = "cozy-etcd.io/source-namespace"
 	LabelSourceUID       = "cozy-etcd.io/source-uid"
-	// LabelSourceProof is the LabelProof of the source.
-	LabelSourceProof = "cozy-etcd.io/source-proof"
+	// LabelSourceVerification is the LabelVerification of the source.
+	LabelSourceVerification = "cozy-etcd.io/source-proof"
 	// LabelAutomatic is "true" on a reference that the controller has created without a BackupJob. Newer automatic
 	// references replace it.
 	LabelAutomatic = "cozy-etcd.io/automatic"

@@ -16,7 +16,7 @@ const AnnotationCreatedBy = "cozy-etcd.io/created-by"
 
 // VerificationRequested reports whether a user has requested a verification that has no result yet.
 func VerificationRequested(backup metav1.Object) bool {
-	nextProof, annotated := backup.GetAnnotations()[AnnotationNextProof]
-	_, parseErr := spelling.Clock{}.Time(nextProof)
+	nextVerification, annotated := backup.GetAnnotations()[AnnotationNextVerification]
+	_, parseErr := spelling.Clock{}.Time(nextVerification)
 	return annotated && parseErr != nil
 }

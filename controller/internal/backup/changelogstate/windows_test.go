@@ -41,7 +41,7 @@ func TestStoredAnnotationOpens(t *testing.T) {
 	assert.JSONEq(t, string(raw), b.Annotation())
 	assert.Equal(t, "b", b.Backup)
 
-	backup.Labels = map[string]string{backupsv1alpha1.LabelProof: backupsv1alpha1.ProofFailed}
+	backup.Labels = map[string]string{backupsv1alpha1.LabelVerification: backupsv1alpha1.VerificationFailed}
 	_, usable = UsableBase(backup)
 	assert.False(t, usable)
 

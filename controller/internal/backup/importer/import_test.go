@@ -75,7 +75,7 @@ func TestImportCreatesBackupsOnce(t *testing.T) {
 	require.NoError(t, c.Get(ctx, key, backup))
 	require.Equal(t, backupsv1alpha1.BackupReady, backup.Status.Phase)
 	require.Equal(t, "s3://backups/here/"+namespace+"/etcd/one-1.db", backup.Status.Artifact.URI)
-	require.Equal(t, backupsv1alpha1.ProofPending, backup.Labels[backupsv1alpha1.LabelProof], "it is verified like any other")
+	require.Equal(t, backupsv1alpha1.VerificationPending, backup.Labels[backupsv1alpha1.LabelVerification], "it is verified like any other")
 	require.Equal(t, 2026, backup.Spec.TakenAt.Year(), "the time is that of the data")
 	require.True(t, backupsv1alpha1.IsImported(backup), "no rule may delete it")
 	got, _ = runImport(Importer{})

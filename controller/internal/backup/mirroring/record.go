@@ -164,7 +164,7 @@ func HoldUntil(backup metav1.Object) time.Time {
 // SetCopy prepares a Backup that is imported from a mirror. It records the copy, and takes the Backup out of the
 // verification of the primary store.
 func SetCopy(b *backupsv1alpha1.Backup, mirrorName string, stored mirror.Stored) {
-	delete(b.Labels, backupsv1alpha1.LabelProof)
+	delete(b.Labels, backupsv1alpha1.LabelVerification)
 
 	record := Record{Mirror: mirrorName, State: mirrorv1alpha1.StateCopied, Stored: stored}
 	mirrorExists := func(string) bool { return true }

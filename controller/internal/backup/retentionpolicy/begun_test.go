@@ -29,7 +29,7 @@ func TestRetentionOfABackupWhoseDeletionHasBegun(t *testing.T) {
 		backups := threeNights()
 		oldest := &backups[2]
 		oldest.Annotations = c.annotations
-		oldest.Labels = map[string]string{backupsv1alpha1.LabelProof: backupsv1alpha1.ProofDeletionBegun}
+		oldest.Labels = map[string]string{backupsv1alpha1.LabelVerification: backupsv1alpha1.VerificationDeletionBegun}
 
 		verdict := f.Verdicts(backups)[oldest.Name]
 

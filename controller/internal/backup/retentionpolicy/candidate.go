@@ -135,7 +135,7 @@ func withoutDeletionMark(backup *backupsv1alpha1.Backup) *backupsv1alpha1.Backup
 	delete(unmarked.Annotations, backupsv1alpha1.AnnotationRemove)
 	if deletionmark.DeletionBegun(backup) {
 		unmarked.Labels = maps.Clone(backup.Labels)
-		delete(unmarked.Labels, backupsv1alpha1.LabelProof)
+		delete(unmarked.Labels, backupsv1alpha1.LabelVerification)
 	}
 	return &unmarked
 }

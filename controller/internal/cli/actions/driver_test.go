@@ -30,7 +30,7 @@ func TestRestoreCreatesNoJobForTheBuiltInDriver(t *testing.T) {
 	name := metav1.ObjectMeta{Name: "etcd-takeover-restores.cozy-etcd.io"}
 	policy := &admissionv1.ValidatingAdmissionPolicy{ObjectMeta: name}
 	binding := &admissionv1.ValidatingAdmissionPolicyBinding{ObjectMeta: name}
-	labels := map[string]string{backupsv1alpha1.LabelProof: backupsv1alpha1.ProofStored}
+	labels := map[string]string{backupsv1alpha1.LabelVerification: backupsv1alpha1.VerificationStored}
 	newer := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "newer", Labels: labels}}
 	for what, c := range map[string]struct {
 		objects                  []client.Object

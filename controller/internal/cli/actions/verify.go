@@ -61,7 +61,7 @@ func (s *session) verify(ctx context.Context, ref kinds.Ref) error {
 	}
 
 	// The first check of a new Backup schedules its verification, which would overwrite the request.
-	hadFirstCheck := func(state kinds.State) bool { return state.Phase != backupsv1alpha1.ProofPending }
+	hadFirstCheck := func(state kinds.State) bool { return state.Phase != backupsv1alpha1.VerificationPending }
 	backup, err = s.awaitVerification(ctx, backup, hadFirstCheck)
 	if err != nil {
 		return err
@@ -72,7 +72,7 @@ func (s *session) verify(ctx context.Context, ref kinds.Ref) error {
 	const randomLength = 5
 	requested := backup.DeepCopyObject().(*backupsv1alpha1.Backup)
 	request := "now-" + rand.String(randomLength)
-	metav1.SetMetaDataAnnotation(&requested.ObjectMeta, backupsv1alpha1.AnnotationNextProof, request)
+	metav1.SetMetaDataAnnotation(&requested.ObjectMeta, backupsv1alpha1.AnnotationNextVerification, request)
 	if err := s.client.Patch(ctx, requested, client.MergeFrom(backup)); err != nil {
 		return fmt.Errorf("request a test restore of %s: %w", ref, err)
 	}
@@ -89,7 +89,7 @@ func (s *session) verify(ctx context.Context, ref kinds.Ref) error {
 func whyNoTestRestore(backup *backupsv1alpha1.Backup) string {
 	// An invalid parameter keeps its default, as it does for the controller.
 	policy, _ := verificationpolicy.PolicyOf(verificationpolicy.ParametersOf(backup))
-	failedVerification := backup.Labels[backupsv1alpha1.LabelProof] == backupsv1alpha1.ProofFailed
+	failedVerification := backup.Labels[backupsv1alpha1.LabelVerification] == backupsv1alpha1.VerificationFailed
 
 	switch {
 	case !backupstrategy.HoldsSnapshot(backup):
@@ -105,7 +105,7 @@ func whyNoTestRestore(backup *backupsv1alpha1.Backup) string {
 	case !policy.TestRestores():
 		return fmt.Sprintf("it was taken with the class parameters %s=%s and %s=%s. "+
 			"Set the level Restorable and an interval above 0 in the BackupClass, and take a new backup",
-			verificationpolicy.ParameterLevel, policy.Level, verificationpolicy.ParameterDrillEvery, policy.DrillEvery)
+			verificationpolicy.ParameterLevel, policy.Level, verificationpolicy.ParameterTestRestoreEvery, policy.TestRestoreEvery)
 	}
 	return ""
 }

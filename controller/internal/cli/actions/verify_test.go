@@ -28,7 +28,7 @@ func setCondition(b *backupsv1alpha1.Backup, kind string, status metav1.Conditio
 // testedBackup returns a Backup that has passed an earlier test restore.
 func testedBackup() *backupsv1alpha1.Backup {
 	b := &backupsv1alpha1.Backup{ObjectMeta: named("b")}
-	b.Labels = map[string]string{backupsv1alpha1.LabelProof: backupsv1alpha1.ProofRestorable}
+	b.Labels = map[string]string{backupsv1alpha1.LabelVerification: backupsv1alpha1.VerificationRestorable}
 	b.Spec.ApplicationRef = etcd("etcd")
 	b.Spec.StrategyRef = backupstrategy.StrategyRef("s")
 	b.Status.Phase = backupsv1alpha1.BackupReady
@@ -49,12 +49,12 @@ func withVerifier(b *backupsv1alpha1.Backup, answer func(*backupsv1alpha1.Backup
 			switch {
 			case !isBackup:
 				return nil
-			case next.Labels[backupsv1alpha1.LabelProof] == backupsv1alpha1.ProofPending:
-				next.Labels[backupsv1alpha1.LabelProof] = backupsv1alpha1.ProofStored
-			case next.Annotations[backupsv1alpha1.AnnotationNextProof] != "":
+			case next.Labels[backupsv1alpha1.LabelVerification] == backupsv1alpha1.VerificationPending:
+				next.Labels[backupsv1alpha1.LabelVerification] = backupsv1alpha1.VerificationStored
+			case next.Annotations[backupsv1alpha1.AnnotationNextVerification] != "":
 				answer(next)
 			}
-			delete(next.Annotations, backupsv1alpha1.AnnotationNextProof)
+			delete(next.Annotations, backupsv1alpha1.AnnotationNextVerification)
 			return c.Update(ctx, next)
 		},
 	})

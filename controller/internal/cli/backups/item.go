@@ -78,7 +78,7 @@ func newKubernetesItem(b *backupsv1alpha1.Backup) item {
 		SafetyFor:    backupstrategy.SafetyFor(b),
 		Kubernetes:   b.Spec.ApplicationRef.Name,
 		TakenAt:      b.Spec.TakenAt.UTC(),
-		Verification: b.Labels[backupsv1alpha1.LabelSourceProof],
+		Verification: b.Labels[backupsv1alpha1.LabelSourceVerification],
 		Retention:    &retentionpolicy.Verdict{Reason: kept},
 	}
 }
@@ -144,10 +144,10 @@ func typeOf(b *backupsv1alpha1.Backup) string {
 }
 
 func verificationOf(b *backupsv1alpha1.Backup) string {
-	label := b.Labels[backupsv1alpha1.LabelProof]
+	label := b.Labels[backupsv1alpha1.LabelVerification]
 	switch {
 	case b.Status.Phase == backupsv1alpha1.BackupFailed:
-		return backupsv1alpha1.ProofFailed
+		return backupsv1alpha1.VerificationFailed
 	case b.Status.Phase == "":
 		return incomplete
 	case label != "":
@@ -156,7 +156,7 @@ func verificationOf(b *backupsv1alpha1.Backup) string {
 		// Only objects in the primary store are verified.
 		return "None"
 	}
-	return backupsv1alpha1.ProofPending
+	return backupsv1alpha1.VerificationPending
 }
 
 // changeLogBaseOf describes a Backup that is a usable base. It returns nil for any other Backup, including a base that

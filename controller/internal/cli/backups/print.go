@@ -78,17 +78,17 @@ func (i item) sizeCell() any {
 
 func (i item) verificationCell() any {
 	switch {
-	case i.Verification == backupsv1alpha1.ProofFailed, i.Verification == incomplete:
+	case i.Verification == backupsv1alpha1.VerificationFailed, i.Verification == incomplete:
 		return terminal.Red(i.Verification)
 	case i.unreadable != "":
 		return terminal.Red(i.unreadable)
 	case i.HalfRestored:
 		return terminal.Yellow(i.Verification + ", has a half-restored control plane")
-	case i.Verification == backupsv1alpha1.ProofVerified, i.Verification == backupsv1alpha1.ProofRestorable:
+	case i.Verification == backupsv1alpha1.VerificationVerified, i.Verification == backupsv1alpha1.VerificationRestorable:
 		return terminal.Green(i.Verification)
 	}
 	// The Backup of a Kubernetes application has no verification until the etcd's Backup has one.
-	return cmp.Or(i.Verification, backupsv1alpha1.ProofPending)
+	return cmp.Or(i.Verification, backupsv1alpha1.VerificationPending)
 }
 
 func (i item) changeLogCell() any {

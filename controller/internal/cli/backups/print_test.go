@@ -68,8 +68,8 @@ func TestAMisplacedBackupIsNotListedAsRestorable(t *testing.T) {
 func TestABackupShowsItsVerificationOnlyIfItCanBeRead(t *testing.T) {
 	for reason, want := range map[string]any{
 		backupsv1alpha1.ReasonCredentialsRejected: terminal.Red(backupsv1alpha1.ReasonCredentialsRejected),
-		backupsv1alpha1.ReasonObjectNotFound:      terminal.Green(backupsv1alpha1.ProofVerified), // a mirror has a copy
-		backupsv1alpha1.ReasonObjectChanged:       terminal.Green(backupsv1alpha1.ProofVerified),
+		backupsv1alpha1.ReasonObjectNotFound:      terminal.Green(backupsv1alpha1.VerificationVerified), // a mirror has a copy
+		backupsv1alpha1.ReasonObjectChanged:       terminal.Green(backupsv1alpha1.VerificationVerified),
 	} {
 		backup := fleettest.NewTenant("a").Backup
 		backup.Status.Conditions = []metav1.Condition{{

@@ -47,10 +47,10 @@ func RestoreDriver(ctx context.Context, r client.Reader, backup *backupsv1alpha1
 }
 
 // requireSignOfController returns an error unless the Backups in a tenant's namespace show that the etcd-controller is
-// installed. Only that controller sets LabelProof, which has the result of a Backup's verification. And only that
+// installed. Only that controller sets LabelVerification, which has the result of a Backup's verification. And only that
 // controller creates references, which are the Backups of Kubernetes applications.
 func requireSignOfController(ctx context.Context, r client.Reader, backup *backupsv1alpha1.Backup) error {
-	if backup.Labels[backupsv1alpha1.LabelProof] != "" || backupstrategy.IsReference(backup) {
+	if backup.Labels[backupsv1alpha1.LabelVerification] != "" || backupstrategy.IsReference(backup) {
 		return nil
 	}
 
@@ -58,7 +58,7 @@ func requireSignOfController(ctx context.Context, r client.Reader, backup *backu
 	// the label on any Backup in the namespace counts.
 	labeled := &backupsv1alpha1.BackupList{}
 	err := r.List(ctx, labeled,
-		client.InNamespace(backup.Namespace), client.HasLabels{backupsv1alpha1.LabelProof}, client.Limit(1))
+		client.InNamespace(backup.Namespace), client.HasLabels{backupsv1alpha1.LabelVerification}, client.Limit(1))
 	if err != nil {
 		return err
 	}
@@ -69,7 +69,7 @@ func requireSignOfController(ctx context.Context, r client.Reader, backup *backu
 	return command.Errorf(command.ExitFailed,
 		"no Backup here has the label %s, so the etcd-controller may not be installed. %s. "+
 			"Take a backup first, or ask an administrator to run '%s check'",
-		backupsv1alpha1.LabelProof, driverRisk, command.Name)
+		backupsv1alpha1.LabelVerification, driverRisk, command.Name)
 }
 
 // builtInDriverUnblocked reports whether the built-in driver is running, and no policy keeps it from RestoreJobs.

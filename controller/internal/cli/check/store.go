@@ -118,7 +118,7 @@ func wasFoundInStore(backup *protectionv1alpha1.Backup) bool {
 	if backup == nil {
 		return false
 	}
-	checked := backup.Verification != "" && backup.Verification != backupsv1alpha1.ProofPending
+	checked := backup.Verification != "" && backup.Verification != backupsv1alpha1.VerificationPending
 	return checked && backup.StoreError == ""
 }
 

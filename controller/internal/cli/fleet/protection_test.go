@@ -43,7 +43,7 @@ func addBackup(a tenant, name, lineage string, age time.Duration) *backupsv1alph
 
 func addUncheckedBackup(a tenant) {
 	b := addBackup(a, "unchecked", "running", time.Second)
-	b.Labels[backupsv1alpha1.LabelProof] = backupsv1alpha1.ProofPending
+	b.Labels[backupsv1alpha1.LabelVerification] = backupsv1alpha1.VerificationPending
 	b.Status.Conditions = nil
 }
 

@@ -36,7 +36,7 @@ func phaseOf(o client.Object, state kinds.State) string {
 	case *opsv1alpha1.EtcdOpsRequest:
 		return requestPhase(o, state)
 	case *backupsv1alpha1.Backup:
-		if state.Phase == backupsv1alpha1.ProofPending {
+		if state.Phase == backupsv1alpha1.VerificationPending {
 			return "Waiting for the Backup's first check"
 		}
 		return "Verifying the snapshot, and starting an etcd from it"
@@ -63,7 +63,7 @@ var backupPhases = map[string]string{
 var restorePhases = map[string]string{
 	backupsv1alpha1.ReasonWaitingForChangeLog:   "Waiting for the change log",
 	backupsv1alpha1.ReasonReadingChangeLog:      "Finding the state to restore",
-	backupsv1alpha1.ReasonProving:               "Verifying the snapshot",
+	backupsv1alpha1.ReasonVerifyingSnapshot:     "Verifying the snapshot",
 	backupsv1alpha1.ReasonReporting:             "Verifying the snapshot",
 	backupsv1alpha1.ReasonPreparing:             "Preparing the data",
 	backupsv1alpha1.ReasonWaitingForQuorum:      phaseWaitingForQuorum,
@@ -98,7 +98,7 @@ func restorePhase(state kinds.State, conditions []metav1.Condition) string {
 	}
 
 	// The safety snapshot is verified like the restored snapshot, with the same reason. Earlier versions staged it too.
-	worksOnSnapshot := state.Reason == backupsv1alpha1.ReasonProving || state.Reason == backupsv1alpha1.ReasonPreparing
+	worksOnSnapshot := state.Reason == backupsv1alpha1.ReasonVerifyingSnapshot || state.Reason == backupsv1alpha1.ReasonPreparing
 	safetyCopied := kinds.Condition(conditions, backupsv1alpha1.ConditionSafetyCopied)
 	if worksOnSnapshot && safetyCopied.Reason == backupsv1alpha1.ReasonSnapshotRunning {
 		return phaseSafetySnapshot

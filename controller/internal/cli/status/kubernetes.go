@@ -123,7 +123,7 @@ func newestReference(
 	return &protectionv1alpha1.ApplicationBackup{
 		Name:         newest.Name,
 		TakenAt:      newest.Spec.TakenAt,
-		Verification: newest.Labels[backupsv1alpha1.LabelSourceProof],
+		Verification: newest.Labels[backupsv1alpha1.LabelSourceVerification],
 	}, nil
 }
 

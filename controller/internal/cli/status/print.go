@@ -65,7 +65,7 @@ func (r *report) printSummary(t *terminal.Terminal, now time.Time) {
 		}
 		table.Row("Last test restore:", formatTestRestore(r.LastTestRestore, now))
 		if r.Mirror != nil {
-			table.Row("Off-site copy:", formatOffsiteCopy(r.Mirror, now))
+			table.Row("Off-site copy:", formatMirrorCopy(r.Mirror, now))
 		}
 		if r.ChangeLog != nil {
 			table.Row("Change log:", formatChangeLog(r.ChangeLog, now))
@@ -169,7 +169,7 @@ func formatTimeAndAge(t, now time.Time) string {
 	return fmt.Sprintf("%s (%s ago)", t.UTC().Format(time.RFC3339), terminal.Age(now, t))
 }
 
-func formatOffsiteCopy(mirror *protectionv1alpha1.Mirror, now time.Time) string {
+func formatMirrorCopy(mirror *protectionv1alpha1.Mirror, now time.Time) string {
 	line := "none"
 	if newest := mirror.NewestCopy; newest != nil {
 		line = fmt.Sprintf("%s, %s ago", newest.Name, terminal.Age(now, newest.TakenAt.Time))

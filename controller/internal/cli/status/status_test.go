@@ -173,7 +173,7 @@ func TestTheFleetShowsTheLagOnlyWithAMirror(t *testing.T) {
 
 func TestAnUnreadableBackupIsNotShownAsRestorable(t *testing.T) {
 	backup := &protectionv1alpha1.Backup{Name: "old", TakenAt: metav1.NewTime(fleettest.Now)}
-	backup.Verification = backupsv1alpha1.ProofRestorable
+	backup.Verification = backupsv1alpha1.VerificationRestorable
 	require.Regexp(t, ", Restorable$", formatBackup(backup, fleettest.Now))
 
 	backup.StoreError = "the endpoint differs"

@@ -70,7 +70,7 @@ func (w *walker) describeVerification(f *Finding, backup *backupsv1alpha1.Backup
 			continue
 		}
 		f.setRetry("The controller verifies the Backup again later. An administrator can request that now:",
-			w.Hints.Kubectl("annotate", "--overwrite", "bkp/"+backup.Name, backupsv1alpha1.AnnotationNextProof+"=now"))
+			w.Hints.Kubectl("annotate", "--overwrite", "bkp/"+backup.Name, backupsv1alpha1.AnnotationNextVerification+"=now"))
 	}
 }
 

@@ -117,13 +117,13 @@ func (rc *reconcileContext) recordStop(ctx context.Context) error {
 func (rc *reconcileContext) requireVerification(
 	ctx context.Context, backup *backupsv1alpha1.Backup, request string,
 ) error {
-	if backup.Labels[backupsv1alpha1.LabelProof] == backupsv1alpha1.ProofFailed || mirroring.OnlyInMirror(backup) {
+	if backup.Labels[backupsv1alpha1.LabelVerification] == backupsv1alpha1.VerificationFailed || mirroring.OnlyInMirror(backup) {
 		return nil
 	}
 
 	begun := backup.DeepCopy()
-	metav1.SetMetaDataLabel(&begun.ObjectMeta, backupsv1alpha1.LabelProof, backupsv1alpha1.ProofDeletionBegun)
-	metav1.SetMetaDataAnnotation(&begun.ObjectMeta, backupsv1alpha1.AnnotationNextProof, request)
+	metav1.SetMetaDataLabel(&begun.ObjectMeta, backupsv1alpha1.LabelVerification, backupsv1alpha1.VerificationDeletionBegun)
+	metav1.SetMetaDataAnnotation(&begun.ObjectMeta, backupsv1alpha1.AnnotationNextVerification, request)
 	patch := client.MergeFromWithOptions(backup, client.MergeFromWithOptimisticLock{})
 	if err := rc.Patch(ctx, begun, patch); client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("record the deletion on Backup %q: %w", begun.Name, err)

@@ -51,7 +51,7 @@ func TestABackupIsNotUsableOnceItsDeletionHasBegun(t *testing.T) {
 	require.False(t, backupsv1alpha1.ToRemove(current))
 	require.False(t, deletionmark.IsUsable(current))
 	require.False(t, changelogstate.Intact(current), "it offers no restore window")
-	require.Equal(t, "now", current.Annotations[backupsv1alpha1.AnnotationNextProof], "a verification is requested")
+	require.Equal(t, "now", current.Annotations[backupsv1alpha1.AnnotationNextVerification], "a verification is requested")
 }
 
 func TestAPinStopsADeletionThatHasBegun(t *testing.T) {
@@ -76,14 +76,14 @@ func TestAPinStopsADeletionThatHasBegun(t *testing.T) {
 func TestAFailedBackupStaysFailedWhenItsDeletionBegins(t *testing.T) {
 	s := newFixture(t)
 	b := s.stored("old")
-	b.Labels[backupsv1alpha1.LabelProof] = backupsv1alpha1.ProofFailed
+	b.Labels[backupsv1alpha1.LabelVerification] = backupsv1alpha1.VerificationFailed
 	require.NoError(t, s.Update(t.Context(), b))
 	s.mark(b, manualMark)
 
 	require.ErrorIs(t, s.reconcileThen(b, func() error { return errKilled }), errKilled)
 
 	require.False(t, s.gone(b))
-	require.Equal(t, backupsv1alpha1.ProofFailed, b.Labels[backupsv1alpha1.LabelProof])
+	require.Equal(t, backupsv1alpha1.VerificationFailed, b.Labels[backupsv1alpha1.LabelVerification])
 }
 
 // removeFunc is a store whose deletion is a function.
@@ -117,9 +117,9 @@ func TestAVerificationDuringADeletionDoesNotCount(t *testing.T) {
 		level  string
 		result error
 	}{
-		"it has passed":                    {level: backupsv1alpha1.ProofRestorable},
-		"it has passed, and DELETE failed": {backupsv1alpha1.ProofRestorable, errKilled},
-		"it still runs":                    {level: backupsv1alpha1.ProofDeletionBegun},
+		"it has passed":                    {level: backupsv1alpha1.VerificationRestorable},
+		"it has passed, and DELETE failed": {backupsv1alpha1.VerificationRestorable, errKilled},
+		"it still runs":                    {level: backupsv1alpha1.VerificationDeletionBegun},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newFixture(t)
@@ -129,15 +129,15 @@ func TestAVerificationDuringADeletionDoesNotCount(t *testing.T) {
 			_ = s.reconcileThen(b, func() error {
 				s.mark(b, map[string]any{backupsv1alpha1.AnnotationRemove: "false"})
 				require.False(t, s.gone(b))
-				b.Labels[backupsv1alpha1.LabelProof] = c.level
+				b.Labels[backupsv1alpha1.LabelVerification] = c.level
 				require.NoError(t, s.Update(t.Context(), b))
 				return c.result
 			})
-			earlierRequest := b.Annotations[backupsv1alpha1.AnnotationNextProof]
+			earlierRequest := b.Annotations[backupsv1alpha1.AnnotationNextVerification]
 
 			require.False(t, s.gone(b))
 			require.True(t, deletionmark.DeletionBegun(b))
-			require.NotContains(t, []string{"", earlierRequest}, b.Annotations[backupsv1alpha1.AnnotationNextProof])
+			require.NotContains(t, []string{"", earlierRequest}, b.Annotations[backupsv1alpha1.AnnotationNextVerification])
 		})
 	}
 }

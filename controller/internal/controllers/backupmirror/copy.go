@@ -36,7 +36,7 @@ const (
 	unknownSize = 8 << 30
 	// lineageWait is how long a copy waits at most for the lineage of its Backup.
 	lineageWait = 2 * time.Minute
-	// verifyNow is a value of AnnotationNextProof that requests a verification.
+	// verifyNow is a value of AnnotationNextVerification that requests a verification.
 	verifyNow = "now"
 	// notDownloaded stands for the checksum of a download that has not been made yet.
 	notDownloaded = ""
@@ -127,7 +127,7 @@ func (c *copier) handleCopyError(ctx context.Context, err error) error {
 	if snapshotinfo.IsDamage(err) && !isStoreError(err) {
 		// Only the verification controller marks a Backup as failed.
 		patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%q}}}`,
-			backupsv1alpha1.AnnotationNextProof, verifyNow)
+			backupsv1alpha1.AnnotationNextVerification, verifyNow)
 		patchErr := c.Patch(ctx, c.backup, client.RawPatch(types.MergePatchType, patch))
 		return errors.Join(err, client.IgnoreNotFound(patchErr))
 	}

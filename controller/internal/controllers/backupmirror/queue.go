@@ -83,15 +83,15 @@ func queueOf(backups []metav1.PartialObjectMetadata, mirrorName string) *queue {
 
 // awaitsVerification reports whether a Backup still waits for its first verification, or for a requested verification.
 func awaitsVerification(b metav1.Object) bool {
-	// The label says how far the Backup is verified. ProofStored means that only the snapshot's existence and size were
+	// The label says how far the Backup is verified. VerificationStored means that only the snapshot's existence and size were
 	// checked.
-	level := b.GetLabels()[backupsv1alpha1.LabelProof]
-	next := b.GetAnnotations()[backupsv1alpha1.AnnotationNextProof]
-	firstIsScheduled := level == backupsv1alpha1.ProofStored && next != ""
+	level := b.GetLabels()[backupsv1alpha1.LabelVerification]
+	next := b.GetAnnotations()[backupsv1alpha1.AnnotationNextVerification]
+	firstIsScheduled := level == backupsv1alpha1.VerificationStored && next != ""
 	// Any value that is not a time requests a verification.
 	_, parseErr := spelling.Clock{}.Time(next)
 	requested := next != "" && parseErr != nil
-	return level == backupsv1alpha1.ProofPending || firstIsScheduled || requested
+	return level == backupsv1alpha1.VerificationPending || firstIsScheduled || requested
 }
 
 // add counts a Backup in the backlog of its application. In a namespace that is not behind, the lag is zero, so it is

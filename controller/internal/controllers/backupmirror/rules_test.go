@@ -150,8 +150,8 @@ func TestACopyWaitsForAnyRequestedVerification(t *testing.T) {
 	waits := map[string]bool{"now": true, "Now": true, "true": true, "": false, "2026-11-21T03:00:00Z": false}
 	for next, want := range waits {
 		backup := &metav1.ObjectMeta{
-			Labels:      map[string]string{backupsv1alpha1.LabelProof: backupsv1alpha1.ProofVerified},
-			Annotations: map[string]string{backupsv1alpha1.AnnotationNextProof: next},
+			Labels:      map[string]string{backupsv1alpha1.LabelVerification: backupsv1alpha1.VerificationVerified},
+			Annotations: map[string]string{backupsv1alpha1.AnnotationNextVerification: next},
 		}
 		require.Equal(t, want, awaitsVerification(backup), next)
 	}

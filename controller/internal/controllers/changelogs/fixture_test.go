@@ -217,7 +217,7 @@ func (f *fixture) backUp(name string) {
 	b, err := backupstrategy.NewBackup(backupstrategy.BackupRequest{
 		Name: name, Namespace: f.key.Namespace, ApplicationRef: corev1.TypedLocalObjectReference{Kind: "Etcd", Name: "etcd"},
 		PlanRef: &corev1.LocalObjectReference{Name: "nightly"}, Strategy: f.key.Namespace, Destination: d, Snapshot: name, TakenAt: metav1.Now(),
-		Labels: map[string]string{backupsv1alpha1.LabelProof: backupsv1alpha1.ProofVerified},
+		Labels: map[string]string{backupsv1alpha1.LabelVerification: backupsv1alpha1.VerificationVerified},
 		Facts:  backupstrategy.Facts{ClusterID: "0" + clusterID, ClusterUID: a.ClusterUID},
 		Artifact: backupsv1alpha1.BackupArtifact{
 			URI: d.URI(name), SizeBytes: int64(len(content)), Checksum: fmt.Sprintf("sha256:%x", sha256.Sum256(content)),

@@ -123,7 +123,7 @@ func affectsAuditOrSweep(e event.UpdateEvent) bool {
 		return true
 	}
 
-	const verification = backupsv1alpha1.LabelProof
+	const verification = backupsv1alpha1.LabelVerification
 	return e.ObjectOld.GetLabels()[verification] != e.ObjectNew.GetLabels()[verification]
 }
 

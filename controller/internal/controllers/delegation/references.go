@@ -89,11 +89,11 @@ func findSourceOf(reference client.Object, sources []backupsv1alpha1.Backup) *ba
 // setVerification labels a reference with the verification level of its source, and sets its phase to match. The
 // labels and their constants call a verification a proof.
 func setVerification(reference *backupsv1alpha1.Backup, level string) {
-	metav1.SetMetaDataLabel(&reference.ObjectMeta, backupsv1alpha1.LabelSourceProof, level)
+	metav1.SetMetaDataLabel(&reference.ObjectMeta, backupsv1alpha1.LabelSourceVerification, level)
 	switch level {
-	case backupsv1alpha1.ProofFailed:
+	case backupsv1alpha1.VerificationFailed:
 		reference.Status.Phase = backupsv1alpha1.BackupFailed
-	case backupsv1alpha1.ProofDeletionBegun:
+	case backupsv1alpha1.VerificationDeletionBegun:
 		reference.Status.Phase = backupsv1alpha1.BackupPending
 	default:
 		reference.Status.Phase = backupsv1alpha1.BackupReady
@@ -117,7 +117,7 @@ func (c *Controllers) reconcileReferences(ctx context.Context, req reconcile.Req
 	}
 	levels := map[types.UID]string{}
 	for i := range sources {
-		levels[sources[i].UID] = sources[i].Labels[backupsv1alpha1.LabelProof]
+		levels[sources[i].UID] = sources[i].Labels[backupsv1alpha1.LabelVerification]
 	}
 
 	var errs []error
@@ -127,7 +127,7 @@ func (c *Controllers) reconcileReferences(ctx context.Context, req reconcile.Req
 		// A reference that is marked for deletion is deleted alone. The mark is never passed on to the source.
 		if !sourceExists || backupsv1alpha1.ToRemove(reference) {
 			errs = append(errs, c.deleteReference(ctx, reference))
-		} else if level != reference.Labels[backupsv1alpha1.LabelSourceProof] {
+		} else if level != reference.Labels[backupsv1alpha1.LabelSourceVerification] {
 			errs = append(errs, c.updateVerification(ctx, reference, level))
 		}
 	}

@@ -11,9 +11,9 @@ import (
 func TestAReferenceIsNotReadyWhileItsSourceMayBeDeleted(t *testing.T) {
 	reference := &backupsv1alpha1.Backup{}
 
-	setVerification(reference, backupsv1alpha1.ProofDeletionBegun)
+	setVerification(reference, backupsv1alpha1.VerificationDeletionBegun)
 	require.Equal(t, backupsv1alpha1.BackupPending, reference.Status.Phase)
 
-	setVerification(reference, backupsv1alpha1.ProofVerified)
+	setVerification(reference, backupsv1alpha1.VerificationVerified)
 	require.Equal(t, backupsv1alpha1.BackupReady, reference.Status.Phase)
 }

@@ -118,7 +118,7 @@ func describeReferences(references []cachedReference) []assessment.Reference {
 		described = append(described, assessment.Reference{
 			Name:         reference.Name,
 			Source:       sourceUID(&reference),
-			Verification: reference.Labels[backupsv1alpha1.LabelSourceProof],
+			Verification: reference.Labels[backupsv1alpha1.LabelSourceVerification],
 		})
 	}
 	return described

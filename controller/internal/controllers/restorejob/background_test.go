@@ -183,7 +183,7 @@ func TestWaitingTimeSurvivesAControllerRestart(t *testing.T) {
 			w := &steps.Context{Tools: &r.Tools, Job: job, Checkpoint: cp}
 			observeCheckpoint(w)
 			require.Equal(t, total, w.State.Checkpoint.Waited)
-			require.Contains(t, r.backgroundNote(w, steps.Decision{Reason: backupsv1alpha1.ReasonProving}),
+			require.Contains(t, r.backgroundNote(w, steps.Decision{Reason: backupsv1alpha1.ReasonVerifyingSnapshot}),
 				"does not count against the deadline")
 			require.NoError(t, steps.RecordWaitRules[0].Then(w.State).Action.Do(w, t.Context()))
 			observeCheckpoint(w)

@@ -27,7 +27,7 @@ import (
 func TestRestoreTriesABackupThatFailedVerificationButNotItsTestRestore(t *testing.T) {
 	b := &backupsv1alpha1.Backup{Status: backupsv1alpha1.BackupStatus{Phase: backupsv1alpha1.BackupFailed}}
 	require.False(t, retryable(b), "it failed for another reason")
-	b.Labels = map[string]string{backupsv1alpha1.LabelProof: backupsv1alpha1.ProofFailed}
+	b.Labels = map[string]string{backupsv1alpha1.LabelVerification: backupsv1alpha1.VerificationFailed}
 	require.True(t, retryable(b))
 	b.Status.Conditions = []metav1.Condition{{Type: backupsv1alpha1.ConditionRestorable, Reason: backupsv1alpha1.ReasonBootstrapFailed}}
 	require.False(t, retryable(b))

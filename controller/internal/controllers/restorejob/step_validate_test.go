@@ -145,12 +145,12 @@ func TestABackupWhoseDeletionHasBegunIsRefusedUntilItIsVerified(t *testing.T) {
 	f := newFixture(t)
 	f.setupSingleMember("begun")
 	backup := f.backup("good")
-	backup.Labels = map[string]string{backupsv1alpha1.LabelProof: backupsv1alpha1.ProofDeletionBegun}
+	backup.Labels = map[string]string{backupsv1alpha1.LabelVerification: backupsv1alpha1.VerificationDeletionBegun}
 	require.NoError(t, f.admin.Update(t.Context(), backup))
 
 	require.Contains(t, f.requireRefused("begun", backupsv1alpha1.ReasonBackupNotReady), "deletion")
 
-	backup.Labels[backupsv1alpha1.LabelProof] = backupsv1alpha1.ProofVerified
+	backup.Labels[backupsv1alpha1.LabelVerification] = backupsv1alpha1.VerificationVerified
 	require.NoError(t, f.admin.Update(t.Context(), backup))
 	f.create(newJob("verified"))
 	require.Equal(t, phaseSucceeded, f.finish("verified").Status.Phase)

@@ -42,14 +42,14 @@ type reconcileContext struct {
 	interrupted int
 	// condition is the type of the condition that is being checked. An error of the action is reported on it.
 	condition string
-	// observedNextProof is the value of AnnotationNextProof, the time of the next verification, that the rules saw.
-	observedNextProof string
+	// observedNextVerification is the value of AnnotationNextVerification, the time of the next verification, that the rules saw.
+	observedNextVerification string
 
 	// The following fields are written with the next status patch.
 	conditionUpdates []metav1.Condition
 	// testRestoredAt is when this reconcile has tried a test restore. It is zero if there was none.
 	testRestoredAt time.Time
-	// level is the new value of LabelProof, which says how far the Backup is verified. "" leaves the label as it is.
+	// level is the new value of LabelVerification, which says how far the Backup is verified. "" leaves the label as it is.
 	level string
 	// annotations has the annotations to set. An annotation with an empty value is removed.
 	annotations map[string]string
@@ -66,15 +66,15 @@ var never time.Time
 // schedule sets the time of the next verification, which may be never.
 func (rc *reconcileContext) schedule(at time.Time) {
 	if at.IsZero() {
-		rc.annotations[backupsv1alpha1.AnnotationNextProof] = ""
+		rc.annotations[backupsv1alpha1.AnnotationNextVerification] = ""
 		return
 	}
-	rc.annotations[backupsv1alpha1.AnnotationNextProof] = formatTime(at)
+	rc.annotations[backupsv1alpha1.AnnotationNextVerification] = formatTime(at)
 }
 
 // alreadyFailed reports whether the Backup had failed verification before this reconcile.
 func (rc *reconcileContext) alreadyFailed() bool {
-	return levelOf(rc.backup) == backupsv1alpha1.ProofFailed
+	return levelOf(rc.backup) == backupsv1alpha1.VerificationFailed
 }
 
 func (rc *reconcileContext) reportLocation(context.Context) error {
@@ -95,7 +95,7 @@ func (rc *reconcileContext) checkStored(ctx context.Context) error {
 	if err := rc.checkObjectAndManifest(ctx); err != nil {
 		return err
 	}
-	rc.level = backupsv1alpha1.ProofStored
+	rc.level = backupsv1alpha1.VerificationStored
 	rc.recordMinors(ctx)
 
 	candidate := rc.isBaseCandidate(ctx)
@@ -106,7 +106,7 @@ func (rc *reconcileContext) checkStored(ctx context.Context) error {
 
 	// A mirror copies only a verified Backup, and a change log needs the snapshot's revision.
 	neededByOthers := awaitsCopy(rc.backup) || candidate
-	if rc.policy.Wants(backupsv1alpha1.ProofVerified) || neededByOthers {
+	if rc.policy.Wants(backupsv1alpha1.VerificationVerified) || neededByOthers {
 		rc.schedule(rc.Now().Add(firstReadDelay(rc.backup)))
 	}
 	return nil

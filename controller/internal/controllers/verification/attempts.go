@@ -86,8 +86,8 @@ func resultStillApplies(old, current *backupsv1alpha1.Backup) bool {
 		return false
 	}
 	// A deletion that was stopped makes a new request, because it may have deleted the object after this read.
-	const request = backupsv1alpha1.AnnotationNextProof
-	if levelOf(current) == backupsv1alpha1.ProofDeletionBegun && current.Annotations[request] != old.Annotations[request] {
+	const request = backupsv1alpha1.AnnotationNextVerification
+	if levelOf(current) == backupsv1alpha1.VerificationDeletionBegun && current.Annotations[request] != old.Annotations[request] {
 		return false
 	}
 	sameVerdict := current.Status.Phase == old.Status.Phase && levelOf(current) == levelOf(old)
@@ -111,7 +111,7 @@ func (rc *reconcileContext) abandon(context.Context) error {
 			"The Backup is unchanged. "+
 			"If the controller ran out of memory, raise resources.limits.memory of its chart. "+
 			"Then annotate the Backup with %s=now",
-		rc.interrupted, backupsv1alpha1.AnnotationNextProof)
+		rc.interrupted, backupsv1alpha1.AnnotationNextVerification)
 	rc.setCondition(rc.condition, metav1.ConditionUnknown, backupsv1alpha1.ReasonVerificationInterrupted, message)
 	rc.schedule(never)
 	return nil

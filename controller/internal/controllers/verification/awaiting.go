@@ -57,7 +57,7 @@ func countAwaiting(all []backupSummary, now time.Time) map[types.NamespacedName]
 // awaitsFirstVerification reports whether the Backup has not had its first check, or is due to be read for the first
 // time.
 func (b *backupSummary) awaitsFirstVerification(now time.Time) bool {
-	if b.level == backupsv1alpha1.ProofPending {
+	if b.level == backupsv1alpha1.VerificationPending {
 		return true
 	}
 	due := b.scheduled && !b.dueAt.After(now)

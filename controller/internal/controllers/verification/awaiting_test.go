@@ -16,14 +16,14 @@ func TestBackupsAwaitVerificationUntilANewerOneIsVerified(t *testing.T) {
 	backup := func(level string, created int64) backupSummary {
 		return backupSummary{application: etcd, level: level, created: time.Unix(created, 0), scheduled: true, dueAt: now}
 	}
-	unchecked := backup(backupsv1alpha1.ProofPending, 20)
-	due := backup(backupsv1alpha1.ProofStored, 30)
-	notSampled := backup(backupsv1alpha1.ProofStored, 40)
+	unchecked := backup(backupsv1alpha1.VerificationPending, 20)
+	due := backup(backupsv1alpha1.VerificationStored, 30)
+	notSampled := backup(backupsv1alpha1.VerificationStored, 40)
 	notSampled.scheduled = false
-	imported := backup(backupsv1alpha1.ProofPending, 50)
+	imported := backup(backupsv1alpha1.VerificationPending, 50)
 	imported.imported = true
-	all := []backupSummary{backup(backupsv1alpha1.ProofVerified, 10), unchecked, due, notSampled, imported}
+	all := []backupSummary{backup(backupsv1alpha1.VerificationVerified, 10), unchecked, due, notSampled, imported}
 
 	assert.Equal(t, map[types.NamespacedName]int{etcd: 2}, countAwaiting(all, now))
-	assert.Empty(t, countAwaiting(append(all, backup(backupsv1alpha1.ProofRestorable, 60)), now))
+	assert.Empty(t, countAwaiting(append(all, backup(backupsv1alpha1.VerificationRestorable, 60)), now))
 }

@@ -61,7 +61,7 @@ func (r *Reconciler) backfillNext(ctx context.Context) (time.Duration, error) {
 // labelAsNew gives a Backup the labels of a new Backup, which starts its first check.
 func (r *Reconciler) labelAsNew(ctx context.Context, b *backupsv1alpha1.Backup) error {
 	before := b.DeepCopy()
-	metav1.SetMetaDataLabel(&b.ObjectMeta, backupsv1alpha1.LabelProof, backupsv1alpha1.ProofPending)
+	metav1.SetMetaDataLabel(&b.ObjectMeta, backupsv1alpha1.LabelVerification, backupsv1alpha1.VerificationPending)
 	if application := b.Spec.ApplicationRef.Name; len(validation.IsValidLabelValue(application)) == 0 {
 		metav1.SetMetaDataLabel(&b.ObjectMeta, backupsv1alpha1.LabelApplication, application)
 	}

@@ -21,7 +21,7 @@ func TestBackfillPicksTheNewestBackup(t *testing.T) {
 		}
 		o.Labels = map[string]string{backupsv1alpha1.LabelBackupJobNamespace: namespace}
 		if proof != "" {
-			o.Labels[backupsv1alpha1.LabelProof] = proof
+			o.Labels[backupsv1alpha1.LabelVerification] = proof
 		}
 		return o
 	}
@@ -30,7 +30,7 @@ func TestBackfillPicksTheNewestBackup(t *testing.T) {
 	foreign.Labels = nil
 	marked.Annotations = map[string]string{backupsv1alpha1.AnnotationRemove: "true"}
 	all := []metav1.PartialObjectMetadata{
-		made("a", "a-old", "", time.Hour), made("a", "a-new", backupsv1alpha1.ProofPending, time.Minute),
+		made("a", "a-old", "", time.Hour), made("a", "a-new", backupsv1alpha1.VerificationPending, time.Minute),
 		made("b", "b-old", "", 2*time.Hour), made("b", "b-new", "", time.Hour), foreign, marked,
 	}
 	l := &backfill{skipped: map[types.UID]bool{"gone": true}}
@@ -44,7 +44,7 @@ func TestBackfillPicksTheNewestBackup(t *testing.T) {
 // After an upgrade, the Backup that a tenant would restore today is verified automatically.
 func TestBackfillVerifiesAnUnlabelledBackup(t *testing.T) {
 	w := newFixture(t)
-	b := w.backup("b", map[string]string{verificationpolicy.ParameterLevel: backupsv1alpha1.ProofStored})
+	b := w.backup("b", map[string]string{verificationpolicy.ParameterLevel: backupsv1alpha1.VerificationStored})
 	b.Labels = map[string]string{backupsv1alpha1.LabelBackupJobNamespace: w.namespace}
 	require.NoError(t, w.r.Reader.(client.Client).Update(t.Context(), b))
 	result, err := w.r.verifyNext(t.Context(), reconcile.Request{})
@@ -52,10 +52,10 @@ func TestBackfillVerifiesAnUnlabelledBackup(t *testing.T) {
 	require.Equal(t, backfillInterval, result.RequeueAfter)
 	w.read(b)
 	require.Equal(t, map[string]string{
-		backupsv1alpha1.LabelBackupJobNamespace: w.namespace, backupsv1alpha1.LabelProof: backupsv1alpha1.ProofPending,
+		backupsv1alpha1.LabelBackupJobNamespace: w.namespace, backupsv1alpha1.LabelVerification: backupsv1alpha1.VerificationPending,
 		backupsv1alpha1.LabelApplication: "etcd",
 	}, b.Labels)
 	_, err = w.reconcile(b)
 	require.NoError(t, err)
-	w.requireState(b, backupsv1alpha1.ProofStored, "Ready", map[string]string{"Ready": good, "Stored": good})
+	w.requireState(b, backupsv1alpha1.VerificationStored, "Ready", map[string]string{"Ready": good, "Stored": good})
 }

@@ -16,16 +16,16 @@ func TestOnlyAVerificationRevivesABackupWhoseDeletionHasBegun(t *testing.T) {
 		err   error
 		level string
 	}{
-		"the snapshot is intact":    {level: backupsv1alpha1.ProofVerified},
-		"the snapshot is gone":      {store.Failed("GET", store.ErrNotFound, ""), backupsv1alpha1.ProofFailed},
-		"the store does not answer": {store.Failed("GET", store.ErrUnavailable, ""), backupsv1alpha1.ProofDeletionBegun},
+		"the snapshot is intact":    {level: backupsv1alpha1.VerificationVerified},
+		"the snapshot is gone":      {store.Failed("GET", store.ErrNotFound, ""), backupsv1alpha1.VerificationFailed},
+		"the store does not answer": {store.Failed("GET", store.ErrUnavailable, ""), backupsv1alpha1.VerificationDeletionBegun},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newFixture(t)
 			b := w.stored("b")
-			b.Labels[backupsv1alpha1.LabelProof] = backupsv1alpha1.ProofDeletionBegun
+			b.Labels[backupsv1alpha1.LabelVerification] = backupsv1alpha1.VerificationDeletionBegun
 			require.NoError(t, w.r.Update(t.Context(), b))
-			w.annotate(b, backupsv1alpha1.AnnotationNextProof, "now")
+			w.annotate(b, backupsv1alpha1.AnnotationNextVerification, "now")
 			w.verifyErr = c.err
 
 			w.dequeue(b)
@@ -39,16 +39,16 @@ func TestOnlyAVerificationRevivesABackupWhoseDeletionHasBegun(t *testing.T) {
 func TestAVerificationThatADeletionOverlapsIsRepeated(t *testing.T) {
 	w := newFixture(t)
 	b := w.stored("b")
-	b.Labels[backupsv1alpha1.LabelProof] = backupsv1alpha1.ProofDeletionBegun
+	b.Labels[backupsv1alpha1.LabelVerification] = backupsv1alpha1.VerificationDeletionBegun
 	require.NoError(t, w.r.Update(t.Context(), b))
-	w.annotate(b, backupsv1alpha1.AnnotationNextProof, "now")
-	w.reading = func() { w.annotate(b, backupsv1alpha1.AnnotationNextProof, "now-17") }
+	w.annotate(b, backupsv1alpha1.AnnotationNextVerification, "now")
+	w.reading = func() { w.annotate(b, backupsv1alpha1.AnnotationNextVerification, "now-17") }
 
 	w.dequeue(b)
-	require.Equal(t, backupsv1alpha1.ProofDeletionBegun, levelOf(b))
+	require.Equal(t, backupsv1alpha1.VerificationDeletionBegun, levelOf(b))
 
 	w.reading = nil
 	w.now = w.now.Add(time.Minute)
 	w.dequeue(b)
-	require.Equal(t, backupsv1alpha1.ProofVerified, levelOf(b))
+	require.Equal(t, backupsv1alpha1.VerificationVerified, levelOf(b))
 }

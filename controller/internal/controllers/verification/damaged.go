@@ -15,7 +15,7 @@ type damagedGauge struct {
 func (g *damagedGauge) update(all []backupSummary) {
 	counts := map[types.NamespacedName]int{}
 	for i := range all {
-		if all[i].level == backupsv1alpha1.ProofFailed {
+		if all[i].level == backupsv1alpha1.VerificationFailed {
 			counts[all[i].application]++
 		}
 	}

@@ -50,10 +50,10 @@ func (r *Reconciler) setupQueues(mgr ctrl.Manager) error {
 // queueRequestsFor returns the requests for verifyNext that a change of a Backup causes.
 func queueRequestsFor(_ context.Context, backup client.Object) []reconcile.Request {
 	level := levelOf(backup)
-	annotated := backup.GetAnnotations()[backupsv1alpha1.AnnotationNextProof] != ""
-	scheduled := annotated || level == backupsv1alpha1.ProofFailed
+	annotated := backup.GetAnnotations()[backupsv1alpha1.AnnotationNextVerification] != ""
+	scheduled := annotated || level == backupsv1alpha1.VerificationFailed
 	// A pending Backup is not in the queue yet, but counts in the metric of Backups that await their verification.
-	if scheduled || level == backupsv1alpha1.ProofPending {
+	if scheduled || level == backupsv1alpha1.VerificationPending {
 		return []reconcile.Request{namespaceRequest(backup.GetNamespace())}
 	}
 	if predatesVerification(backup) {

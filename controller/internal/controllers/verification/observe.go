@@ -25,7 +25,7 @@ type Observed struct {
 	EtcdStrategy bool   // the Etcd strategy created the Backup
 	Deleting     bool   // the Backup is being deleted or marked for deletion
 	Ready        bool   // the Backup's phase is Ready
-	Level        string // how far the Backup is verified; the value of LabelProof
+	Level        string // how far the Backup is verified; the value of LabelVerification
 	AwaitsCopy   bool   // a mirror selects the Backup, and has no copy of it yet
 	// AwaitsRevision means that the Backup may become the base of a change log, and its snapshot has not been read yet.
 	AwaitsRevision bool
@@ -63,9 +63,9 @@ func (s Observed) retryInterval() time.Duration {
 	return min(max(age/4, minRetry), maxRetry)
 }
 
-func (s Observed) pending() bool { return s.Level == backupsv1alpha1.ProofPending }
+func (s Observed) pending() bool { return s.Level == backupsv1alpha1.VerificationPending }
 
-func (s Observed) failed() bool { return s.Level == backupsv1alpha1.ProofFailed }
+func (s Observed) failed() bool { return s.Level == backupsv1alpha1.VerificationFailed }
 
 // usable reports whether the Backup is complete enough to be verified. A Backup that failed verification qualifies,
 // because its object may have been repaired since.
@@ -85,7 +85,7 @@ func (s Observed) needsVerification() bool {
 	}
 
 	// A Backup is copied to a mirror only after its verification.
-	unverified := s.Level == backupsv1alpha1.ProofStored
+	unverified := s.Level == backupsv1alpha1.VerificationStored
 	if s.AwaitsCopy && unverified {
 		return true
 	}
@@ -122,11 +122,11 @@ func (r *Reconciler) observe(
 	b.Generation = 0
 
 	rc := &reconcileContext{
-		Reconciler:        r,
-		backup:            b,
-		condition:         backupsv1alpha1.ConditionStored,
-		observedNextProof: b.Annotations[backupsv1alpha1.AnnotationNextProof],
-		annotations:       map[string]string{},
+		Reconciler:               r,
+		backup:                   b,
+		condition:                backupsv1alpha1.ConditionStored,
+		observedNextVerification: b.Annotations[backupsv1alpha1.AnnotationNextVerification],
+		annotations:              map[string]string{},
 	}
 	s := Observed{
 		Now:            r.Now(),
@@ -145,7 +145,7 @@ func (r *Reconciler) observe(
 
 	// The error is ignored, because a condition of the strategy reports invalid parameters.
 	rc.policy, _ = verificationpolicy.PolicyOf(verificationpolicy.ParametersOf(b))
-	s.VerifyEnabled = rc.policy.Wants(backupsv1alpha1.ProofVerified)
+	s.VerifyEnabled = rc.policy.Wants(backupsv1alpha1.VerificationVerified)
 	s.TestRestoreEnabled = rc.policy.TestRestores()
 	s.VerifyEvery = rc.policy.VerifyEvery
 
@@ -179,8 +179,8 @@ func (r *Reconciler) observeDequeued(
 
 	// The queue works from the cache, which may be stale. So the Backup itself has to show that it is due.
 	// If the annotation is missing or is not a time, dueAt is the zero time, which has always passed.
-	nextProof, annotated := b.Annotations[backupsv1alpha1.AnnotationNextProof]
-	dueAt, parseErr := spelling.Clock{}.Time(nextProof)
+	nextVerification, annotated := b.Annotations[backupsv1alpha1.AnnotationNextVerification]
+	dueAt, parseErr := spelling.Clock{}.Time(nextVerification)
 	scheduled := annotated || s.failed()
 	s.Dequeued = scheduled && !dueAt.After(s.Now)
 	s.Requested = parseErr != nil || s.failed()
@@ -202,7 +202,9 @@ func stableHash(text string) int64 {
 }
 
 // levelOf returns how far a Backup has been verified, as its label says. It is "" if the Backup has no such label.
-func levelOf(backup metav1.Object) string { return backup.GetLabels()[backupsv1alpha1.LabelProof] }
+func levelOf(backup metav1.Object) string {
+	return backup.GetLabels()[backupsv1alpha1.LabelVerification]
+}
 
 // deleting reports whether a Backup is being deleted or marked for deletion.
 func deleting(backup metav1.Object) bool {

@@ -190,7 +190,7 @@ func probeTargets(all []metav1.PartialObjectMetadata) []backupSummary {
 			continue
 		}
 		// The other two controllers repeat their own checks of new and failed Backups.
-		if summary.level == backupsv1alpha1.ProofPending || summary.level == backupsv1alpha1.ProofFailed {
+		if summary.level == backupsv1alpha1.VerificationPending || summary.level == backupsv1alpha1.VerificationFailed {
 			continue
 		}
 		// A Backup that was imported from a mirror need not have an object in the primary store.

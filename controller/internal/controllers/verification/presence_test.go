@@ -109,7 +109,7 @@ func (f *fakeBucket) createPlan(of *backupsv1alpha1.Backup) {
 }
 
 func (f *fakeBucket) level(name string) string {
-	return f.backups[name].Labels[backupsv1alpha1.LabelProof]
+	return f.backups[name].Labels[backupsv1alpha1.LabelVerification]
 }
 
 func TestProbesOfPresentObjectsWriteNothing(t *testing.T) {
@@ -227,7 +227,7 @@ func TestAMissingObjectIsLookedForShortlyBeforeRetentionMayDeleteItsBackup(t *te
 	failedAt := meta.FindStatusCondition(b.Status.Conditions, backupsv1alpha1.ConditionReady).LastTransitionTime.Time
 	f.now = failedAt.Add(13 * time.Hour)
 	f.dequeue(b)
-	next, err := time.Parse(time.RFC3339, b.Annotations[backupsv1alpha1.AnnotationNextProof])
+	next, err := time.Parse(time.RFC3339, b.Annotations[backupsv1alpha1.AnnotationNextVerification])
 	require.NoError(t, err)
 	require.WithinRange(t, next, failedAt.Add(22*time.Hour), failedAt.Add(24*time.Hour))
 }

@@ -22,7 +22,7 @@ type backupSummary struct {
 	key         client.ObjectKey
 	application client.ObjectKey
 	created     time.Time
-	level       string // how far the Backup is verified; the value of LabelProof
+	level       string // how far the Backup is verified; the value of LabelVerification
 	imported    bool
 	// scheduled means that a verification is due at dueAt.
 	scheduled bool
@@ -34,8 +34,8 @@ type backupSummary struct {
 // summarize returns the summary of a Backup, and whether that Backup is subject to verification.
 func summarize(backup *metav1.PartialObjectMetadata) (summary backupSummary, tracked bool) {
 	level := levelOf(backup)
-	nextProof, annotated := backup.Annotations[backupsv1alpha1.AnnotationNextProof]
-	dueAt, _ := spelling.Clock{}.Time(nextProof)
+	nextVerification, annotated := backup.Annotations[backupsv1alpha1.AnnotationNextVerification]
+	dueAt, _ := spelling.Clock{}.Time(nextVerification)
 	application := client.ObjectKey{Namespace: backup.Namespace, Name: backup.Labels[backupsv1alpha1.LabelApplication]}
 
 	summary = backupSummary{
@@ -46,7 +46,7 @@ func summarize(backup *metav1.PartialObjectMetadata) (summary backupSummary, tra
 		level:       level,
 		imported:    backupsv1alpha1.IsImported(backup),
 		// A failed Backup may lack the annotation, because earlier releases did not check such a Backup again.
-		scheduled: annotated || level == backupsv1alpha1.ProofFailed,
+		scheduled: annotated || level == backupsv1alpha1.VerificationFailed,
 		dueAt:     dueAt,
 		requested: backupsv1alpha1.VerificationRequested(backup),
 	}
@@ -60,11 +60,11 @@ func summarize(backup *metav1.PartialObjectMetadata) (summary backupSummary, tra
 }
 
 // unverified reports whether the object of the Backup was found, but its snapshot has not been read.
-func (b *backupSummary) unverified() bool { return b.level == backupsv1alpha1.ProofStored }
+func (b *backupSummary) unverified() bool { return b.level == backupsv1alpha1.VerificationStored }
 
 // verified reports whether the snapshot was read and found intact.
 func (b *backupSummary) verified() bool {
-	return b.level == backupsv1alpha1.ProofVerified || b.level == backupsv1alpha1.ProofRestorable
+	return b.level == backupsv1alpha1.VerificationVerified || b.level == backupsv1alpha1.VerificationRestorable
 }
 
 // good reports whether the Backup has passed its first check, and has not failed since.
@@ -101,7 +101,7 @@ func nextInQueue(
 	for i := range all {
 		backup := &all[i]
 		// A pending Backup joins the queue only after its first check.
-		if !backup.scheduled || backup.level == backupsv1alpha1.ProofPending {
+		if !backup.scheduled || backup.level == backupsv1alpha1.VerificationPending {
 			continue
 		}
 
@@ -158,7 +158,7 @@ func compareWithSiblings(all []backupSummary, uid types.UID) (newest bool, testR
 		if sibling.good() && sibling.created.After(self.created) {
 			newest = false
 		}
-		if sibling.level == backupsv1alpha1.ProofRestorable && sibling.dueAt.After(testRestoreDue) {
+		if sibling.level == backupsv1alpha1.VerificationRestorable && sibling.dueAt.After(testRestoreDue) {
 			testRestoreDue = sibling.dueAt
 		}
 	}

@@ -51,7 +51,7 @@ func TestBackupRecoversWhenItsObjectReappears(t *testing.T) {
 	w.dequeue(b)
 	w.requireState(b, "Verified", "Ready", verified)
 	require.Contains(t, w.companions, backupstrategy.ManifestSuffix, "it was not written while the object was missing")
-	require.NotContains(t, b.Annotations, backupsv1alpha1.AnnotationNextProof)
+	require.NotContains(t, b.Annotations, backupsv1alpha1.AnnotationNextVerification)
 }
 
 func TestFailedBackupIsRecheckedWithBackOff(t *testing.T) {
@@ -69,7 +69,7 @@ func TestFailedBackupIsRecheckedWithBackOff(t *testing.T) {
 			var pauses []time.Duration
 			for len(pauses) < 60 {
 				w.dequeue(b)
-				next, err := time.Parse(time.RFC3339, b.Annotations[backupsv1alpha1.AnnotationNextProof])
+				next, err := time.Parse(time.RFC3339, b.Annotations[backupsv1alpha1.AnnotationNextVerification])
 				require.NoError(t, err)
 				pauses = append(pauses, next.Sub(w.now))
 				if w.now = next; pauses[len(pauses)-1] == c.longest {
@@ -130,7 +130,7 @@ func TestVerificationThatKillsTheControllerIsAbandoned(t *testing.T) {
 	w.requireState(b, "Stored", "Ready", map[string]string{"Ready": good, "Stored": good, "Verified": "Unknown VerificationInterrupted"})
 	require.Contains(t, meta.FindStatusCondition(b.Status.Conditions, "Verified").Message, "cozy-etcd.io/next-proof=now")
 
-	w.annotate(b, backupsv1alpha1.AnnotationNextProof, "now")
+	w.annotate(b, backupsv1alpha1.AnnotationNextVerification, "now")
 	w.killDuringVerification()
 	w.dequeue(b)
 	w.requireState(b, "Verified", "Ready", verified)
@@ -163,14 +163,14 @@ func TestUnrelatedEditsKeepTheResult(t *testing.T) {
 		w.read(b)
 		meta.SetStatusCondition(&b.Status.Conditions, metav1.Condition{Type: "Mirrored", Status: "False", Reason: "CopyPending"})
 		require.NoError(t, w.r.Update(t.Context(), b))
-		w.annotate(b, backupsv1alpha1.AnnotationNextProof, "now")
+		w.annotate(b, backupsv1alpha1.AnnotationNextVerification, "now")
 	}
 	w.dequeue(b)
 	w.requireState(b, "Verified", "Ready", map[string]string{
 		"Ready": good, "Stored": good, "Verified": "True Succeeded", "Mirrored": "False CopyPending",
 	})
 	require.Equal(t, "while it waits", b.Annotations["example.org/edited"])
-	require.Equal(t, "now", b.Annotations[backupsv1alpha1.AnnotationNextProof], "the request may concern a later state of the object")
+	require.Equal(t, "now", b.Annotations[backupsv1alpha1.AnnotationNextVerification], "the request may concern a later state of the object")
 }
 
 func TestEditsThatMayChangeTheResultDiscardIt(t *testing.T) {

@@ -166,7 +166,7 @@ func (r *Reconciler) setupFirstChecks(mgr ctrl.Manager) error {
 }
 
 func awaitsFirstCheck(backup client.Object) bool {
-	return levelOf(backup) == backupsv1alpha1.ProofPending && backup.GetDeletionTimestamp().IsZero()
+	return levelOf(backup) == backupsv1alpha1.VerificationPending && backup.GetDeletionTimestamp().IsZero()
 }
 
 func awaitsProbe(backup client.Object) bool {

@@ -154,7 +154,7 @@ func (w *fixture) read(b *backupsv1alpha1.Backup) {
 
 func (w *fixture) requireState(b *backupsv1alpha1.Backup, label string, phase backupsv1alpha1.BackupPhase, conditions map[string]string) {
 	w.t.Helper()
-	require.Equal(w.t, label, b.Labels[backupsv1alpha1.LabelProof])
+	require.Equal(w.t, label, b.Labels[backupsv1alpha1.LabelVerification])
 	require.Equal(w.t, phase, b.Status.Phase)
 	got := map[string]string{}
 	for _, c := range b.Status.Conditions {
@@ -174,12 +174,12 @@ func TestATestRestoreThatLostItsWorkerIsRepeatedSoon(t *testing.T) {
 	require.NoError(t, err)
 	w.testErr = fault.Transientf(backupsv1alpha1.ReasonWorkerUnavailable, "its Pod was evicted")
 	w.dequeue(b)
-	require.Equal(t, "Verified", b.Labels[backupsv1alpha1.LabelProof])
+	require.Equal(t, "Verified", b.Labels[backupsv1alpha1.LabelVerification])
 
 	w.now = w.now.Add(workerRetry)
 	w.testErr = nil
 	w.dequeue(b)
-	require.Equal(t, "Restorable", b.Labels[backupsv1alpha1.LabelProof])
+	require.Equal(t, "Restorable", b.Labels[backupsv1alpha1.LabelVerification])
 }
 
 func TestATestRestoreThatKeepsLackingAWorkerBacksOff(t *testing.T) {
@@ -193,7 +193,7 @@ func TestATestRestoreThatKeepsLackingAWorkerBacksOff(t *testing.T) {
 	since := meta.FindStatusCondition(b.Status.Conditions, backupsv1alpha1.ConditionRestorable).LastTransitionTime
 	w.now = since.Add(2 * time.Hour)
 	w.dequeue(b)
-	require.Equal(t, formatTime(w.now.Add(2*time.Hour)), b.Annotations[backupsv1alpha1.AnnotationNextProof])
+	require.Equal(t, formatTime(w.now.Add(2*time.Hour)), b.Annotations[backupsv1alpha1.AnnotationNextVerification])
 }
 
 func TestARequestedTestRestoreOfAnOlderBackupIsRetriedUntilItGetsAWorker(t *testing.T) {
@@ -203,23 +203,23 @@ func TestARequestedTestRestoreOfAnOlderBackupIsRetriedUntilItGetsAWorker(t *test
 	require.NoError(t, err)
 	w.r.Backups = fakeNewerBackup{Reader: w.r.Backups}
 	w.dequeue(older)
-	require.Equal(t, "Verified", older.Labels[backupsv1alpha1.LabelProof], "only the newest gets a test restore")
+	require.Equal(t, "Verified", older.Labels[backupsv1alpha1.LabelVerification], "only the newest gets a test restore")
 
-	request := `{"metadata":{"annotations":{"` + backupsv1alpha1.AnnotationNextProof + `":"now"}}}`
+	request := `{"metadata":{"annotations":{"` + backupsv1alpha1.AnnotationNextVerification + `":"now"}}}`
 	require.NoError(t, w.r.Patch(t.Context(), older, client.RawPatch(types.MergePatchType, []byte(request))))
 	w.testErr = fault.Transientf(backupsv1alpha1.ReasonWorkerUnavailable, "its Pod is refused")
 	for range 2 {
 		w.now = w.now.Add(workerRetry)
 		w.dequeue(older)
-		require.Equal(t, "Verified", older.Labels[backupsv1alpha1.LabelProof])
+		require.Equal(t, "Verified", older.Labels[backupsv1alpha1.LabelVerification])
 	}
 
 	w.testErr = nil
 	w.now = w.now.Add(time.Hour)
 	w.dequeue(older)
-	require.Equal(t, "Restorable", older.Labels[backupsv1alpha1.LabelProof])
+	require.Equal(t, "Restorable", older.Labels[backupsv1alpha1.LabelVerification])
 	require.NotContains(t, older.Annotations, backupsv1alpha1.AnnotationTestRestorePending)
-	require.NotContains(t, older.Annotations, backupsv1alpha1.AnnotationNextProof)
+	require.NotContains(t, older.Annotations, backupsv1alpha1.AnnotationNextVerification)
 }
 
 // fakeNewerBackup adds a verified Backup to the metadata of Backups. It is an hour newer than the first one.
@@ -234,7 +234,7 @@ func (f fakeNewerBackup) List(ctx context.Context, list client.ObjectList, optio
 	newer.Name = "newer"
 	newer.UID = "newer"
 	newer.CreationTimestamp.Time = newer.CreationTimestamp.Add(time.Hour)
-	newer.Labels[backupsv1alpha1.LabelProof] = backupsv1alpha1.ProofVerified
+	newer.Labels[backupsv1alpha1.LabelVerification] = backupsv1alpha1.VerificationVerified
 	newer.Annotations = nil
 	backups.Items = append(backups.Items, *newer)
 	return nil
@@ -273,7 +273,7 @@ func TestBackupIsVerified(t *testing.T) {
 	w.requireState(b, "Verified", "Ready", map[string]string{"Ready": good, "Stored": good, "Verified": "True Succeeded"})
 	require.Equal(t, ready.LastTransitionTime, meta.FindStatusCondition(b.Status.Conditions, "Ready").LastTransitionTime,
 		"its time is that of the backup")
-	require.NotContains(t, b.Annotations, backupsv1alpha1.AnnotationNextProof)
+	require.NotContains(t, b.Annotations, backupsv1alpha1.AnnotationNextVerification)
 	w.now = w.now.Add(time.Minute)
 	require.Equal(t, maxRetry, w.dequeue(b).RequeueAfter, "nothing is left to do")
 }
@@ -310,7 +310,7 @@ func TestDamagedBackupIsRetakenOnce(t *testing.T) {
 	// A user has repaired the first one, and requests a verification.
 	w.verifyErr = nil
 	w.now = w.now.Add(time.Minute)
-	asked := client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"annotations":{"`+backupsv1alpha1.AnnotationNextProof+`":"now"}}}`))
+	asked := client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"annotations":{"`+backupsv1alpha1.AnnotationNextVerification+`":"now"}}}`))
 	require.NoError(t, w.r.Patch(t.Context(), b, asked))
 	w.dequeue(b)
 	w.requireState(b, "Verified", "Ready", map[string]string{"Ready": good, "Stored": good, "Verified": "True Succeeded"})

@@ -18,7 +18,7 @@ func fresh(edits ...func(*Observed)) Observed {
 		CreatedAt:    now.Add(-time.Second),
 		EtcdStrategy: true,
 		Ready:        true,
-		Level:        backupsv1alpha1.ProofPending,
+		Level:        backupsv1alpha1.VerificationPending,
 	}
 	for _, edit := range edits {
 		edit(&s)
@@ -29,7 +29,7 @@ func fresh(edits ...func(*Observed)) Observed {
 // due is a Backup that was dequeued for its first verification.
 func due(edits ...func(*Observed)) Observed {
 	s := fresh()
-	s.Level = backupsv1alpha1.ProofStored
+	s.Level = backupsv1alpha1.VerificationStored
 	s.Dequeued = true
 	s.VerifyEnabled = true
 	s.TestRestoreEnabled = true
@@ -76,7 +76,7 @@ func TestDecide(t *testing.T) {
 			name: "location unknown, damaged",
 			observed: due(func(s *Observed) {
 				s.LocationProblem = &observed.Problem{Reason: "DestinationMismatch", Message: "x"}
-				s.Level = backupsv1alpha1.ProofFailed
+				s.Level = backupsv1alpha1.VerificationFailed
 			}),
 			rule: "LocationUnknown",
 		},
@@ -89,7 +89,7 @@ func TestDecide(t *testing.T) {
 		{
 			name: "probed",
 			observed: fresh(func(s *Observed) {
-				s.Level = backupsv1alpha1.ProofStored
+				s.Level = backupsv1alpha1.VerificationStored
 				s.Probed = true
 			}),
 			rule:   "RecordProbe",
@@ -97,7 +97,7 @@ func TestDecide(t *testing.T) {
 		},
 		{
 			name:     "up to date",
-			observed: fresh(func(s *Observed) { s.Level = backupsv1alpha1.ProofStored }),
+			observed: fresh(func(s *Observed) { s.Level = backupsv1alpha1.VerificationStored }),
 			rule:     "UpToDate",
 		},
 		{
@@ -158,7 +158,7 @@ func TestDecide(t *testing.T) {
 			name: "verified once",
 			observed: due(func(s *Observed) {
 				s.Newest = false
-				s.Level = backupsv1alpha1.ProofVerified
+				s.Level = backupsv1alpha1.VerificationVerified
 			}),
 			rule:   "Unschedule",
 			action: "Unschedule",
@@ -167,7 +167,7 @@ func TestDecide(t *testing.T) {
 			name: "verified again",
 			observed: due(func(s *Observed) {
 				s.Newest = false
-				s.Level = backupsv1alpha1.ProofVerified
+				s.Level = backupsv1alpha1.VerificationVerified
 				s.VerifyEvery = time.Hour
 			}),
 			rule:   "Verify",
@@ -177,7 +177,7 @@ func TestDecide(t *testing.T) {
 			name: "requested",
 			observed: due(func(s *Observed) {
 				s.Newest = false
-				s.Level = backupsv1alpha1.ProofVerified
+				s.Level = backupsv1alpha1.VerificationVerified
 				s.Requested = true
 			}),
 			rule:   "TestRestore",
@@ -188,7 +188,7 @@ func TestDecide(t *testing.T) {
 			observed: due(func(s *Observed) {
 				s.Ready = false
 				s.Newest = false
-				s.Level = backupsv1alpha1.ProofFailed
+				s.Level = backupsv1alpha1.VerificationFailed
 				s.Requested = true
 			}),
 			rule:   "TestRestore",

@@ -31,7 +31,7 @@ func (rc *reconcileContext) decideAfterError(s Observed, err error) Decision {
 
 	onlyManifest := errors.As(err, new(*manifestError))
 	if snapshotinfo.IsDamage(err) && !onlyManifest {
-		rc.level = backupsv1alpha1.ProofFailed
+		rc.level = backupsv1alpha1.VerificationFailed
 		rc.failConditions(reason, err)
 		rc.schedule(s.Now.Add(rc.recheckAfter(s.Now, reason)))
 		return decide.Fail(reason, "%v", err).WithAction(action{Name: "Retake", Do: (*reconcileContext).retake})
@@ -142,13 +142,13 @@ func updateStatus(
 		}
 	}
 	if rc.level != "" {
-		metav1.SetMetaDataLabel(&b.ObjectMeta, backupsv1alpha1.LabelProof, rc.level)
+		metav1.SetMetaDataLabel(&b.ObjectMeta, backupsv1alpha1.LabelVerification, rc.level)
 	}
 
 	// A user's request that arrived during the verification must not be overwritten.
-	requestedMeanwhile := b.Annotations[backupsv1alpha1.AnnotationNextProof] != rc.observedNextProof
+	requestedMeanwhile := b.Annotations[backupsv1alpha1.AnnotationNextVerification] != rc.observedNextVerification
 	if requestedMeanwhile {
-		delete(rc.annotations, backupsv1alpha1.AnnotationNextProof)
+		delete(rc.annotations, backupsv1alpha1.AnnotationNextVerification)
 	}
 	for name, value := range rc.annotations {
 		if value == "" {

@@ -62,7 +62,7 @@ func TestSnapshotBecomesRestorableAndLaterDamageIsFound(t *testing.T) {
 	b := w.backup("b", nil)
 	_, err = w.reconcile(b)
 	require.NoError(t, err)
-	require.Equal(t, backupsv1alpha1.ProofStored, b.Labels[backupsv1alpha1.LabelProof], "%+v", b.Status.Conditions)
+	require.Equal(t, backupsv1alpha1.VerificationStored, b.Labels[backupsv1alpha1.LabelVerification], "%+v", b.Status.Conditions)
 	text, err := server.Get(ctx, key+backupstrategy.ManifestSuffix)
 	require.NoError(t, err)
 	m, err := backupstrategy.ParseManifest(text)
@@ -71,7 +71,7 @@ func TestSnapshotBecomesRestorableAndLaterDamageIsFound(t *testing.T) {
 	imported := w.backup("imported", nil)
 	_, err = w.reconcile(imported)
 	require.NoError(t, err)
-	require.Equal(t, backupsv1alpha1.ProofStored, imported.Labels[backupsv1alpha1.LabelProof])
+	require.Equal(t, backupsv1alpha1.VerificationStored, imported.Labels[backupsv1alpha1.LabelVerification])
 	again, err := server.Get(ctx, key+backupstrategy.ManifestSuffix)
 	require.NoError(t, err)
 	require.Equal(t, string(text), string(again), "the first manifest is never overwritten")
@@ -83,7 +83,7 @@ func TestSnapshotBecomesRestorableAndLaterDamageIsFound(t *testing.T) {
 	})
 	t.Log(meta.FindStatusCondition(b.Status.Conditions, "Verified").Message, "\n",
 		meta.FindStatusCondition(b.Status.Conditions, "Restorable").Message)
-	require.Equal(t, formatTime(w.now.Add(24*time.Hour)), b.Annotations[backupsv1alpha1.AnnotationNextProof])
+	require.Equal(t, formatTime(w.now.Add(24*time.Hour)), b.Annotations[backupsv1alpha1.AnnotationNextVerification])
 
 	content[len(content)/2] ^= 1
 	require.NoError(t, server.Put(ctx, key, content, nil))

@@ -114,9 +114,9 @@ func (rc *reconcileContext) markVerified(outcome verifier.Outcome, began time.Ti
 	rc.setCondition(backupsv1alpha1.ConditionStored, metav1.ConditionTrue,
 		backupsv1alpha1.ReasonSnapshotStored, storedMessage)
 	rc.setCondition(backupsv1alpha1.ConditionVerified, metav1.ConditionTrue, backupsv1alpha1.ReasonSucceeded, message)
-	metrics.BackupVerifications.WithLabelValues(backupsv1alpha1.ProofVerified).Inc()
+	metrics.BackupVerifications.WithLabelValues(backupsv1alpha1.VerificationVerified).Inc()
 
-	rc.level = backupsv1alpha1.ProofVerified
+	rc.level = backupsv1alpha1.VerificationVerified
 	rc.annotations[backupsv1alpha1.AnnotationDataBytes] = snapshotinfo.DataSizesAnnotation(facts)
 	if awaitsRevision(rc.backup) {
 		// If the last changes were deletions, a compaction can remove them from the history. The compacted revision is
@@ -139,8 +139,8 @@ func (rc *reconcileContext) recordTestRestore(outcome verifier.Outcome, began ti
 	message := fmt.Sprintf("etcd %s started from the snapshot at %s and has %s at revision %d, hash %d",
 		result.Version, formatTime(began), text.Count(result.Keys, "key"), result.Revision, result.Hash)
 	rc.setCondition(backupsv1alpha1.ConditionRestorable, metav1.ConditionTrue, backupsv1alpha1.ReasonSucceeded, message)
-	metrics.BackupVerifications.WithLabelValues(backupsv1alpha1.ProofRestorable).Inc()
-	rc.level = backupsv1alpha1.ProofRestorable
+	metrics.BackupVerifications.WithLabelValues(backupsv1alpha1.VerificationRestorable).Inc()
+	rc.level = backupsv1alpha1.VerificationRestorable
 }
 
 func formatTime(at time.Time) string { return at.UTC().Format(time.RFC3339) }
@@ -157,8 +157,8 @@ func (rc *reconcileContext) nextVerification(now time.Time, testRestored bool) t
 		return next
 	}
 
-	// DrillEvery is the interval between test restores. A sibling is another Backup of the same application.
-	nextTestRestore := now.Add(rc.policy.DrillEvery)
+	// TestRestoreEvery is the interval between test restores. A sibling is another Backup of the same application.
+	nextTestRestore := now.Add(rc.policy.TestRestoreEvery)
 	coveredBySibling := !testRestored && rc.testRestoreDue.After(now)
 	if coveredBySibling {
 		nextTestRestore = rc.testRestoreDue

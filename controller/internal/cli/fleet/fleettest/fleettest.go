@@ -74,7 +74,7 @@ func NewTenant(namespace string) *Tenant {
 			Conditions: True(backupsv1alpha1.ConditionVerified),
 		},
 	}
-	backup.Labels = map[string]string{backupsv1alpha1.LabelProof: backupsv1alpha1.ProofVerified}
+	backup.Labels = map[string]string{backupsv1alpha1.LabelVerification: backupsv1alpha1.VerificationVerified}
 
 	return &Tenant{Cluster: cluster, Plan: plan, Backup: backup}
 }

@@ -158,7 +158,7 @@ type Backup struct {
 
 // Usable reports whether a restore may read the Backup.
 func (b *Backup) Usable() bool {
-	if b.Verification == backupsv1alpha1.ProofDeletionBegun {
+	if b.Verification == backupsv1alpha1.VerificationDeletionBegun {
 		return false
 	}
 	return b.Phase == backupsv1alpha1.BackupReady || b.Retryable

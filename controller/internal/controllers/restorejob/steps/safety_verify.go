@@ -20,7 +20,7 @@ var VerifySafetyRules = BackgroundRules(
 	"AwaitSafetyVerification", "VerifySafety",
 	NeedsSafety,
 	WithSafetyAdvice(verifySafety),
-	backupsv1alpha1.ReasonProving,
+	backupsv1alpha1.ReasonVerifyingSnapshot,
 	func(s state.Observed) string {
 		return fmt.Sprintf("fetching and verifying the safety snapshot, Backup %q", s.Safety.Backup)
 	},

@@ -136,11 +136,11 @@ func decideStart(s state.Observed) Decision {
 // verificationNote mentions a Backup that has not passed a test restore.
 func verificationNote(label string) string {
 	switch label {
-	case backupsv1alpha1.ProofRestorable:
+	case backupsv1alpha1.VerificationRestorable:
 		return ""
-	case backupsv1alpha1.ProofFailed:
+	case backupsv1alpha1.VerificationFailed:
 		return "; the Backup failed its last verification, which is repeated now"
-	case backupsv1alpha1.ProofVerified:
+	case backupsv1alpha1.VerificationVerified:
 		return "; the Backup was verified, but has had no test restore"
 	}
 	return "; the Backup has not been verified yet, which is done now"

@@ -207,17 +207,17 @@ func versionUnsupported(s state.Observed) bool {
 }
 
 func refuseUnreadyBackup(s state.Observed) Decision {
-	if s.Request.Backup.Verification == backupsv1alpha1.ProofFailed {
+	if s.Request.Backup.Verification == backupsv1alpha1.VerificationFailed {
 		return Decide.Fail(backupsv1alpha1.ReasonBackupNotReady,
 			"Backup %q failed its test restore: see its condition Restorable. Nothing was changed. "+
 				"Choose another Backup, or repeat the test restore by annotating it with cozy-etcd.io/next-proof=now",
 			s.Request.BackupName)
 	}
-	if s.Request.Backup.Verification == backupsv1alpha1.ProofDeletionBegun {
+	if s.Request.Backup.Verification == backupsv1alpha1.VerificationDeletionBegun {
 		return Decide.Fail(backupsv1alpha1.ReasonBackupNotReady,
 			"the deletion of Backup %q had begun, so its snapshot may be gone. Nothing was changed. "+
 				"Restore it once it has been verified again, which its label %s shows, or choose another Backup",
-			s.Request.BackupName, backupsv1alpha1.LabelProof)
+			s.Request.BackupName, backupsv1alpha1.LabelVerification)
 	}
 	if s.Request.Backup.Phase == "" {
 		return Decide.Fail(backupsv1alpha1.ReasonBackupNotReady,

@@ -32,7 +32,7 @@ var RecordWaitRules = []Rule{
 		Name: "RecordWait",
 		When: func(s state.Observed) bool { return s.Checkpoint.UnsavedWait >= MinRecordedWait },
 		Then: func(state.Observed) Decision {
-			return Persist("RecordWait", recordWait, backupsv1alpha1.ReasonProving,
+			return Persist("RecordWait", recordWait, backupsv1alpha1.ReasonVerifyingSnapshot,
 				"recording how long the restore has waited for a worker")
 		},
 	},
@@ -43,7 +43,7 @@ var VerifyRules = BackgroundRules(
 	"AwaitVerification", "VerifySnapshot",
 	func(s state.Observed) bool { return !s.Gates.Verified },
 	verifySnapshot,
-	backupsv1alpha1.ReasonProving,
+	backupsv1alpha1.ReasonVerifyingSnapshot,
 	func(state.Observed) string { return verifyingMessage },
 )
 

@@ -39,7 +39,7 @@ func TestRecoveryFromAMemberBehindABackupOrLogIsDenied(t *testing.T) {
 		b := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "nightly", Annotations: map[string]string{
 			backupsv1alpha1.AnnotationChangeLog: changelogstate.Base{LogID: logID, Revision: 1000}.Annotation(),
 		}}}
-		b.Labels = map[string]string{backupsv1alpha1.LabelDriver: backupsv1alpha1.LabelDriverUs, backupsv1alpha1.LabelProof: "Verified"}
+		b.Labels = map[string]string{backupsv1alpha1.LabelDriver: backupsv1alpha1.LabelDriverUs, backupsv1alpha1.LabelVerification: "Verified"}
 		b.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: "Etcd", Name: "etcd"}
 		b.Spec.StrategyRef = backupstrategy.StrategyRef("s3")
 		b.Spec.DriverMetadata = map[string]string{backupsv1alpha1.MetadataRevision: "1000", backupsv1alpha1.MetadataClusterUID: "uid"}
