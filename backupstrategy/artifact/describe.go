@@ -14,7 +14,7 @@ type Description struct {
 	Checksum  string `json:"checksum"`
 	// Trailed means that the file ends with etcd's own sha256, and that it is correct.
 	Trailed bool `json:"trailed"`
-	Facts
+	database.Facts
 }
 
 // Describe verifies a snapshot as a restore does: its checksums, and then every page and entry. Temporary files go to
@@ -25,7 +25,7 @@ func Describe(ctx context.Context, f *os.File, r Record, spillDir string) (Descr
 		return Description{}, err
 	}
 
-	facts, err := database.InspectFile(ctx, f, Options{DatabaseBytes: sums.DatabaseSize(), SpillDir: spillDir})
+	facts, err := database.InspectFile(ctx, f, database.Options{DatabaseBytes: sums.DatabaseSize(), SpillDir: spillDir})
 	if err != nil {
 		return Description{}, err
 	}

@@ -9,6 +9,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 )
 
 // bump is added to the revision of the staged snapshot. It exceeds any revision that the clients here have seen.
@@ -21,11 +23,11 @@ func (l *fixture) stageSnapshot(ctx context.Context, s *savedSnapshot) (key stri
 		return "", err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	scratch, err := artifact.NewScratch(dir, 0, 1)
+	folder, err := scratch.New(dir, 0, 1)
 	if err != nil {
 		return "", err
 	}
-	w, err := scratch.Open(ctx, 0)
+	w, err := folder.Open(ctx, 0)
 	if err != nil {
 		return "", err
 	}
@@ -41,7 +43,7 @@ func (l *fixture) stageSnapshot(ctx context.Context, s *savedSnapshot) (key stri
 	if file.Sums, err = artifact.HashFile(ctx, file.Path); err != nil {
 		return "", err
 	}
-	facts, err := file.Inspect(ctx, artifact.Options{})
+	facts, err := file.Inspect(ctx, database.Options{})
 	if err != nil {
 		return "", err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
@@ -54,7 +55,7 @@ func (s *target) testRestore(t *testing.T) {
 
 	workspace := newWorkspace(t)
 	file := s.fetch(t, key, snapshot, workspace)
-	facts, err := file.Inspect(ctx, artifact.Options{})
+	facts, err := file.Inspect(ctx, database.Options{})
 	require.NoError(t, err)
 	tools := artifact.Tools{Dir: filepath.Dir(snapshots.Tool(t, "etcdutl-"+snapshots.V36))}
 	options := artifact.PrepareOptions{Workspace: workspace, Tools: tools, Bump: 1}

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdserver"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
@@ -70,11 +71,11 @@ func restore(t *testing.T, version, snapshot string, log Log) (*etcdserver.Serve
 	ctx := t.Context()
 	tools := artifact.Tools{Dir: filepath.Dir(snapshots.Tool(t, "etcdutl-"+version))}
 	base, w := inWorkspace(t, snapshot, 0)
-	before, err := base.Inspect(ctx, artifact.Options{})
+	before, err := base.Inspect(ctx, database.Options{})
 	require.NoError(t, err)
 	file, result, err := Apply(ctx, base, log, w)
 	require.NoError(t, err)
-	facts, err := file.Inspect(ctx, artifact.Options{})
+	facts, err := file.Inspect(ctx, database.Options{})
 	require.NoError(t, err)
 	require.True(t, facts.Auth.Enabled)
 	require.Equal(t, before.Auth, facts.Auth)

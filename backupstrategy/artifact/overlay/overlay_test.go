@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -58,7 +59,7 @@ func TestResultHasTheLastRevisionOfEachKey(t *testing.T) {
 			path, result := write(t, fakeSnapshot(t, tc.base...), tc.log, Options{})
 			require.Equal(t, tc.want, entries(t, path))
 			require.Equal(t, tc.leasedKeys, result.LeasedKeys)
-			facts, err := artifact.Inspect(t.Context(), path, artifact.Options{})
+			facts, err := database.Inspect(t.Context(), path, database.Options{})
 			require.NoError(t, err)
 			require.Equal(t, result.Point.Revision, facts.Revision)
 			require.Equal(t, result.Point.Revision, facts.CompactedRevision)
@@ -73,9 +74,9 @@ func TestLeasesAndNoSpaceAlarmsAreDropped(t *testing.T) {
 	base := fakeSnapshot(t, alarm(etcdserverpb.AlarmType_NOSPACE), alarm(etcdserverpb.AlarmType_CORRUPT),
 		row{"lease", []byte("00000001"), nil}, row{"lease", []byte("00000002"), nil})
 	path, result := write(t, base, fakeLog(1), Options{})
-	facts, err := artifact.Inspect(t.Context(), path, artifact.Options{})
+	facts, err := database.Inspect(t.Context(), path, database.Options{})
 	require.NoError(t, err)
-	require.Equal(t, []artifact.Alarm{{MemberID: "1", Type: artifact.AlarmCorrupt}}, facts.Alarms)
+	require.Equal(t, []database.Alarm{{MemberID: "1", Type: database.AlarmCorrupt}}, facts.Alarms)
 	require.Zero(t, facts.Leases)
 	require.EqualValues(t, 2, result.Leases)
 }
@@ -137,9 +138,9 @@ func TestScratchSpaceDoesNotGrowWithTheLog(t *testing.T) {
 }
 
 // inWorkspace copies a snapshot into a workspace as Fetch does.
-func inWorkspace(t *testing.T, path string, limit int64) (artifact.File, *artifact.Workspace) {
+func inWorkspace(t *testing.T, path string, limit int64) (artifact.File, *scratch.Workspace) {
 	t.Helper()
-	folder, err := artifact.NewScratch(t.TempDir(), limit, 1)
+	folder, err := scratch.New(t.TempDir(), limit, 1)
 	require.NoError(t, err)
 	w, err := folder.Open(t.Context(), 0)
 	require.NoError(t, err)

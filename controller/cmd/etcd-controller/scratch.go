@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
@@ -16,12 +17,12 @@ import (
 // newVerifier opens the scratch directory and deletes the files that a previous process left there.
 func (w *wiring) newVerifier() (*verifier.Verifier, error) {
 	// The scratch directory allows any number of users, because the queue limits the workers.
-	scratch, err := artifact.NewScratch(w.scratchDir, w.scratchLimit, math.MaxInt)
+	folder, err := scratch.New(w.scratchDir, w.scratchLimit, math.MaxInt)
 	if err != nil {
 		return nil, fmt.Errorf("--scratch-dir: %w", err)
 	}
 	queue, err := w.newQueue(worker.Environment{
-		Scratch:           scratch,
+		Scratch:           folder,
 		Tools:             artifact.Tools{Dir: cmp.Or(w.etcdutlDir, etcdutlDir())},
 		TestRestoreMemory: childMemory(),
 	})

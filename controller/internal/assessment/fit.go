@@ -61,7 +61,7 @@ func (e *Etcd) fitProblems() []problem {
 // specProblems compares the newest Backup with the cluster's version, quota and volume size.
 func (e *Etcd) specProblems() []problem {
 	target := *e.restoreTarget
-	facts := artifact.Facts{StorageVersion: e.backups.restorability.newest.etcdVersion}
+	facts := database.Facts{StorageVersion: e.backups.restorability.newest.etcdVersion}
 	// If the Backup records no version, a restore reads it from the snapshot.
 	target.AllowMinor = facts.Minor() == ""
 	if artifact.Fit(facts, e.MinRestoreBytes(), target) == nil {

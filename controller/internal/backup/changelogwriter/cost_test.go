@@ -17,7 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog/changelogtest"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
@@ -142,7 +142,7 @@ func (t *costedTenant) operations() []operation {
 
 func newCostedTenant(b *testing.B, primary, offsiteStore s3.Config) *costedTenant {
 	snapshot, revision := snapshotOfAbout100MB(b)
-	scratch, err := artifact.NewScratch(b.TempDir(), 0, math.MaxInt)
+	folder, err := scratch.New(b.TempDir(), 0, math.MaxInt)
 	require.NoError(b, err)
 	secret := &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Namespace: costNamespace, Name: "keys"},
@@ -154,7 +154,7 @@ func newCostedTenant(b *testing.B, primary, offsiteStore s3.Config) *costedTenan
 	t := &costedTenant{ctx: b.Context(), snapshot: snapshot, primary: primary}
 	t.verifier = &verifier.Verifier{
 		Reader:  fake.NewClientBuilder().WithObjects(secret).Build(),
-		Workers: worker.NewQueue(worker.Options{Local: worker.Environment{Scratch: scratch}}),
+		Workers: worker.NewQueue(worker.Options{Local: worker.Environment{Scratch: folder}}),
 	}
 	t.source.S3Object = backupstrategy.S3Object{
 		Endpoint:              primary.Endpoint,

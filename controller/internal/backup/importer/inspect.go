@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
@@ -140,7 +140,7 @@ func namesAreValid(m backupstrategy.Manifest) bool {
 // addresses in the snapshot.
 func (inv *Inventory) readContent(ctx context.Context, item *Item, snapshot string) error {
 	// Peek reads only a few pages of the snapshot, and does not verify it.
-	facts, err := artifact.Peek(ctx, store.At(ctx, inv.Bucket, item.Key), item.SizeBytes)
+	facts, err := database.Peek(ctx, store.At(ctx, inv.Bucket, item.Key), item.SizeBytes)
 	if err != nil {
 		return err
 	}

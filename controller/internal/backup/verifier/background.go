@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -111,7 +112,7 @@ func backgroundNeeds(namespace, purpose string, size int64, testRestore bool) wo
 
 // Outcome is the result of a verification that passed. The test restore may still have failed.
 type Outcome struct {
-	Facts          artifact.Facts
+	Facts          database.Facts
 	TestRestore    worker.TestRestoreResult
 	TestRestoreErr error
 	// Digest is a hash of the snapshot's keys, for the audit of a change log. It is empty if it was not computed.

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
@@ -147,7 +147,7 @@ const allKeys = ""
 // rootPrefixOf returns the /ROOT/ that a prefix begins with, or else allKeys. The facts of a snapshot describe whole
 // roots, so a restore reads no less than that.
 func rootPrefixOf(prefix string) string {
-	root := artifact.Root([]byte(prefix))
+	root := database.Root([]byte(prefix))
 	if root == "" {
 		return allKeys
 	}

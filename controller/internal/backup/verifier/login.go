@@ -11,7 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/util/cert"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
@@ -40,7 +40,7 @@ type Login struct {
 // checkLogin checks that the operator can log in to a cluster with the snapshot's users. A restore also restores the
 // users, so the cluster's current password has to match the password in the snapshot.
 func (v *Verifier) checkLogin(
-	ctx context.Context, namespace string, auth artifact.Auth, login Login,
+	ctx context.Context, namespace string, auth database.Auth, login Login,
 	checkPassword func(user, password string) error,
 ) error {
 	if login.SkipCheck || !auth.Enabled {
@@ -65,7 +65,7 @@ func (v *Verifier) checkLogin(
 
 // checkCertificateUser checks that the operator can manage the restored cluster without a password. etcd takes the user
 // from the common name of the client certificate, and changes of membership need the role root.
-func (v *Verifier) checkCertificateUser(ctx context.Context, namespace string, auth artifact.Auth, login Login) error {
+func (v *Verifier) checkCertificateUser(ctx context.Context, namespace string, auth database.Auth, login Login) error {
 	rootUsers := text.Truncate(strings.Join(auth.RootUsers, ", "), maxRootUsersBytes)
 	advice := "the snapshot has authentication enabled, so the operator needs a client certificate " +
 		"whose common name is a user with the role root there (" + rootUsers + ")"

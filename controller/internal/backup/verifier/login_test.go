@@ -10,7 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 )
@@ -18,7 +18,7 @@ import (
 // The operator needs this Secret to log in. The restored member does not.
 func TestMissingRootPasswordSecretIsReported(t *testing.T) {
 	v := &Verifier{Reader: fake.NewClientBuilder().Build()}
-	err := v.checkLogin(t.Context(), "tenant", artifact.Auth{Enabled: true}, Login{SecretName: "login", OwnCertificate: true}, nil)
+	err := v.checkLogin(t.Context(), "tenant", database.Auth{Enabled: true}, Login{SecretName: "login", OwnCertificate: true}, nil)
 	require.ErrorContains(t, err, `Secret "login" was not found in this namespace: spec.auth of the EtcdCluster refers to it; `+
 		"create it with the root password from the time of the snapshot")
 	require.Equal(t, backupsv1alpha1.ReasonCredentialsSecretInvalid, fault.ReasonOf(err, ""))
@@ -50,7 +50,7 @@ func TestWithoutSpecAuthTheCertificateMustNameAUserWithTheRoleRoot(t *testing.T)
 		{"the requested user lacks the role", requested, []string{"root"}, `it has "etcd-operator-client"`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			auth := artifact.Auth{Enabled: true, Users: []string{"root", user, "etcd-operator-client"}, RootUsers: c.rootUsers}
+			auth := database.Auth{Enabled: true, Users: []string{"root", user, "etcd-operator-client"}, RootUsers: c.rootUsers}
 			err := v.checkLogin(t.Context(), "tenant", auth, c.login, nil)
 			if c.wantErr == "" {
 				require.NoError(t, err)
@@ -73,10 +73,10 @@ func TestOperatorCertificateMustBeForRoot(t *testing.T) {
 		ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "login"}, Data: map[string][]byte{corev1.BasicAuthPasswordKey: []byte("p")},
 	}
 	v := &Verifier{Reader: fake.NewClientBuilder().WithObjects(root, secret("other", "operator")).Build()}
-	on := artifact.Auth{Enabled: true}
+	on := database.Auth{Enabled: true}
 	for _, c := range []struct {
 		name    string
-		auth    artifact.Auth
+		auth    database.Auth
 		login   Login
 		wantErr string
 	}{
@@ -85,7 +85,7 @@ func TestOperatorCertificateMustBeForRoot(t *testing.T) {
 			"another common name", on, Login{SecretName: "login", CertificateSecretName: "other"}, `the certificate in Secret "other" has "operator`,
 		},
 		{"a cert-manager certificate is not checked", on, Login{SecretName: "login", OwnCertificate: true}, `no user "root"`},
-		{"auth off in the snapshot", artifact.Auth{}, Login{SecretName: "login"}, ""},
+		{"auth off in the snapshot", database.Auth{}, Login{SecretName: "login"}, ""},
 		{"a login that is known to work", on, Login{SkipCheck: true}, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
@@ -15,7 +15,7 @@ import (
 // OpenSnapshot is a verified snapshot whose keys stay in the controller's scratch directory until it is closed.
 type OpenSnapshot struct {
 	Verified snapshotinfo.Verified
-	Facts    artifact.Facts
+	Facts    database.Facts
 	// Keys are the keys below the requested prefix.
 	Keys *keyspace.Snapshot
 
@@ -118,8 +118,8 @@ func (v *Verifier) downloadAndOpen(
 
 // estimateBytesBelow estimates the size of the keys below a prefix. The facts have a size for each root, which is the
 // first path segment of a key. If the prefix has no root, or the facts do not list all roots, all keys are counted.
-func estimateBytesBelow(prefix string, facts artifact.Facts) int64 {
-	root := artifact.Root([]byte(prefix))
+func estimateBytesBelow(prefix string, facts database.Facts) int64 {
+	root := database.Root([]byte(prefix))
 	if root == "" || facts.MoreRoots {
 		return facts.Keys.Bytes
 	}

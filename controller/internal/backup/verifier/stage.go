@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
@@ -41,7 +42,7 @@ func (v *Verifier) Stage(
 	result, err := w.Do(ctx, worker.Prepare{
 		Bump:  plan.Bump,
 		Minor: verified.Minor,
-		Facts: artifact.Facts{
+		Facts: database.Facts{
 			DatabaseBytes: verified.DatabaseBytes,
 			InUseBytes:    verified.InUseBytes,
 			Revision:      verified.Revision,

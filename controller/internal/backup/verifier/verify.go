@@ -5,7 +5,7 @@ import (
 	"context"
 	"iter"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
@@ -28,22 +28,22 @@ type Keys func(ctx context.Context, from, to []byte) iter.Seq2[keyspace.Entry, e
 
 // Review is called after the verification, and can read the snapshot's keys until it returns. It passes each key of the
 // running etcd to addLiveKey, in any order.
-type Review func(facts artifact.Facts, snapshot Keys, addLiveKey func(key []byte))
+type Review func(facts database.Facts, snapshot Keys, addLiveKey func(key []byte))
 
 // Examine does what Verify does, and also returns all facts of the snapshot. The worker keeps the verified snapshot for
 // Stage. If review is not nil, the facts also say how the snapshot differs from the keys that review has added.
 func (v *Verifier) Examine(
 	ctx context.Context, restore Restore, source location.Source, login Login, review Review,
-) (snapshotinfo.Verified, artifact.Facts, error) {
+) (snapshotinfo.Verified, database.Facts, error) {
 	w, err := v.workerWithSnapshot(ctx, restore, source, allKeys)
 	if err != nil {
-		return snapshotinfo.Verified{}, artifact.Facts{}, err
+		return snapshotinfo.Verified{}, database.Facts{}, err
 	}
 	defer v.Workers.Keep(ctx, restore.ForQueue(), w)
 
 	inspected, err := w.Do(ctx, worker.Inspect{ToStage: true, ToCompare: review != nil})
 	if err != nil {
-		return snapshotinfo.Verified{}, artifact.Facts{}, err
+		return snapshotinfo.Verified{}, database.Facts{}, err
 	}
 
 	// Only the worker has the password hashes of the snapshot.
@@ -52,13 +52,13 @@ func (v *Verifier) Examine(
 		return err
 	}
 	if err := v.checkLogin(ctx, restore.Namespace, inspected.Facts.Auth, login, checkPassword); err != nil {
-		return snapshotinfo.Verified{}, artifact.Facts{}, err
+		return snapshotinfo.Verified{}, database.Facts{}, err
 	}
 
 	if review != nil {
 		inspected.Facts.Difference, err = runReview(ctx, w, inspected.Facts, review)
 		if err != nil {
-			return snapshotinfo.Verified{}, artifact.Facts{}, err
+			return snapshotinfo.Verified{}, database.Facts{}, err
 		}
 	}
 
@@ -70,8 +70,8 @@ func (v *Verifier) Examine(
 // runReview calls a Review, and returns how the snapshot differs from the live keys. A Review may ignore errors, so
 // runReview also returns a failure of the worker.
 func runReview(
-	ctx context.Context, w *worker.Worker, facts artifact.Facts, review Review,
-) (*artifact.Difference, error) {
+	ctx context.Context, w *worker.Worker, facts database.Facts, review Review,
+) (*database.Difference, error) {
 	live := &worker.LiveKeys{Worker: w}
 	snapshot := func(reviewCtx context.Context, from, to []byte) iter.Seq2[keyspace.Entry, error] {
 		return func(yield func(keyspace.Entry, error) bool) {
@@ -91,7 +91,7 @@ func runReview(
 	return live.Difference(ctx)
 }
 
-func verifiedOf(size int64, checksum string, facts artifact.Facts) snapshotinfo.Verified {
+func verifiedOf(size int64, checksum string, facts database.Facts) snapshotinfo.Verified {
 	return snapshotinfo.Verified{
 		SizeBytes:     size,
 		Checksum:      checksum,
@@ -107,9 +107,9 @@ func verifiedOf(size int64, checksum string, facts artifact.Facts) snapshotinfo.
 }
 
 // corruptMember returns the ID of the first member with a CORRUPT alarm, or "" if there is no such alarm.
-func corruptMember(alarms []artifact.Alarm) string {
+func corruptMember(alarms []database.Alarm) string {
 	for _, alarm := range alarms {
-		if alarm.Type == artifact.AlarmCorrupt {
+		if alarm.Type == database.AlarmCorrupt {
 			return alarm.MemberID
 		}
 	}

@@ -25,6 +25,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
@@ -107,7 +108,7 @@ func (l *fakeLauncher) Launch(_ context.Context, needs worker.Needs) (worker.Pro
 
 func environment(t *testing.T) worker.Environment {
 	t.Helper()
-	folder, err := artifact.NewScratch(t.TempDir(), 0, math.MaxInt)
+	folder, err := scratch.New(t.TempDir(), 0, math.MaxInt)
 	require.NoError(t, err)
 	return worker.Environment{Scratch: folder, Tools: artifact.Tools{Dir: tools(t)}}
 }
@@ -185,7 +186,7 @@ func TestARestoreDownloadsItsSnapshotOnce(t *testing.T) {
 		t.Run("Replace "+name, func(t *testing.T) {
 			f := newFixture(t, content, launcher)
 			ctx := t.Context()
-			review := func(_ artifact.Facts, keys Keys, addLiveKey func([]byte)) {
+			review := func(_ database.Facts, keys Keys, addLiveKey func([]byte)) {
 				for i := 10; i < 10*keyCount; i++ {
 					addLiveKey([]byte(keyOf(i)))
 				}
@@ -237,7 +238,7 @@ func TestAKilledWorkerCostsOneAttempt(t *testing.T) {
 	require.NoError(t, err)
 	require.EqualValues(t, 2, f.downloads.Load())
 
-	_, _, err = f.Examine(ctx, tenantRestore, f.source, Login{}, func(_ artifact.Facts, keys Keys, _ func([]byte)) {
+	_, _, err = f.Examine(ctx, tenantRestore, f.source, Login{}, func(_ database.Facts, keys Keys, _ func([]byte)) {
 		for range keys(ctx, nil, nil) {
 			_ = launcher.launched[1].Close()
 		}
@@ -247,7 +248,7 @@ func TestAKilledWorkerCostsOneAttempt(t *testing.T) {
 
 func TestKeysAreStillComparedAfterTheReviewHasRunOutOfTime(t *testing.T) {
 	f := newFixture(t, snapshot(t), &fakeLauncher{t: t})
-	review := func(_ artifact.Facts, keys Keys, addLiveKey func([]byte)) {
+	review := func(_ database.Facts, keys Keys, addLiveKey func([]byte)) {
 		reviewCtx, endReview := context.WithCancel(t.Context())
 		defer endReview()
 		var readErr error
@@ -376,7 +377,7 @@ func TestVerificationDoesNotDependOnTheWorkerOfTheTestRestore(t *testing.T) {
 
 	t.Log("the controller has no space, so a smaller Job verifies the snapshot")
 	var err error
-	f.Workers.Local.Scratch, err = artifact.NewScratch(t.TempDir(), 1, math.MaxInt)
+	f.Workers.Local.Scratch, err = scratch.New(t.TempDir(), 1, math.MaxInt)
 	require.NoError(t, err)
 	requireOnlyVerified()
 	require.Len(t, launcher.launched, 1)

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"context"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 )
 
 // LiveKeys sends the keys of a running etcd to a worker, which compares them with its snapshot. The worker must have
@@ -33,7 +33,7 @@ func (l *LiveKeys) Add(ctx context.Context, key []byte) {
 }
 
 // Difference ends the list, and returns how the snapshot differs from it.
-func (l *LiveKeys) Difference(ctx context.Context) (*artifact.Difference, error) {
+func (l *LiveKeys) Difference(ctx context.Context) (*database.Difference, error) {
 	if l.Failure != nil {
 		return nil, l.Failure
 	}

@@ -47,7 +47,7 @@ type session struct {
 	snapshot     artifact.File
 	snapshotName string
 	// Inspect sets facts.
-	facts artifact.Facts
+	facts database.Facts
 	// Inspect opens comparison, and addLiveKeys fills it.
 	comparison database.Comparison
 	// readKeys opens keys, which are the snapshot's keys below keysPrefix.
@@ -65,7 +65,7 @@ func (s *session) removeSnapshot() error {
 	s.comparison.Close()
 
 	s.snapshot = artifact.File{}
-	s.facts = artifact.Facts{}
+	s.facts = database.Facts{}
 	s.keys = nil
 	return scratch.Failed(os.RemoveAll(s.space.Path(scratch.SnapshotName)))
 }

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/overlay"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
@@ -44,9 +45,9 @@ func init() {
 type Result struct {
 	// Inspect sets Sums and Facts.
 	Sums  artifact.Sums
-	Facts artifact.Facts
+	Facts database.Facts
 	// The last addLiveKeys sets Difference.
-	Difference artifact.Difference
+	Difference database.Difference
 	// Digest sets Digest.
 	Digest string
 	// RunTestRestore sets TestRestore.
@@ -134,7 +135,7 @@ func (t Inspect) run(ctx context.Context, s *session, result *Result) error {
 	}
 
 	s.comparison.Close()
-	var options artifact.Options
+	var options database.Options
 	if t.ToCompare {
 		options.Comparison = &s.comparison
 	}
@@ -198,7 +199,7 @@ func (t RunTestRestore) run(ctx context.Context, s *session, result *Result) err
 // Prepare replaces the snapshot with its staged copy, from which a restored cluster starts.
 type Prepare struct {
 	// Facts must describe the worker's snapshot.
-	Facts artifact.Facts
+	Facts database.Facts
 	// Bump is added to the snapshot's revision.
 	Bump int64
 	// Minor is the etcd minor version, such as 3.6.

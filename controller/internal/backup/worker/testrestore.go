@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
@@ -47,7 +49,7 @@ type TestRestoreResult struct {
 // Run starts an etcd from a verified snapshot, and compares what that etcd reports with the facts of the file. An error
 // with the reason DataMismatch or BootstrapFailed means that the snapshot itself is damaged.
 func (t TestRestore) Run(
-	ctx context.Context, space *artifact.Workspace, file artifact.File, facts artifact.Facts,
+	ctx context.Context, space *scratch.Workspace, file artifact.File, facts database.Facts,
 ) (TestRestoreResult, error) {
 	if err := t.checkMemory(ctx, file); err != nil {
 		return TestRestoreResult{}, err
@@ -96,7 +98,7 @@ func etcdTimeout(snapshotBytes int64) time.Duration {
 }
 
 // checkAgainstFile returns an error if etcd reports other data than the inspection found in the snapshot file.
-func checkAgainstFile(reported TestRestoreResult, facts artifact.Facts) error {
+func checkAgainstFile(reported TestRestoreResult, facts database.Facts) error {
 	if reported.Keys == facts.Keys.Keys && reported.Revision == facts.Revision {
 		return nil
 	}

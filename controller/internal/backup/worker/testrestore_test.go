@@ -9,6 +9,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
@@ -18,9 +20,9 @@ import (
 )
 
 // load fetches and inspects a snapshot, as a verification does.
-func load(t *testing.T, path string) (*artifact.Workspace, artifact.File, artifact.Facts) {
+func load(t *testing.T, path string) (*scratch.Workspace, artifact.File, database.Facts) {
 	t.Helper()
-	folder, err := artifact.NewScratch(t.TempDir(), 0, 1)
+	folder, err := scratch.New(t.TempDir(), 0, 1)
 	require.NoError(t, err)
 	w, err := folder.Open(t.Context(), 0)
 	require.NoError(t, err)
@@ -29,7 +31,7 @@ func load(t *testing.T, path string) (*artifact.Workspace, artifact.File, artifa
 	require.NoError(t, m.Put(t.Context(), "s.db", storetest.Content(snapshots.ReadFile(t, path))))
 	file, err := artifact.Fetch(t.Context(), m, "s.db", artifact.Record{}, w)
 	require.NoError(t, err)
-	facts, err := artifact.Inspect(t.Context(), file.Path, artifact.Options{DatabaseBytes: file.Sums.DatabaseSize()})
+	facts, err := database.Inspect(t.Context(), file.Path, database.Options{DatabaseBytes: file.Sums.DatabaseSize()})
 	require.NoError(t, err)
 	return w, file, facts
 }

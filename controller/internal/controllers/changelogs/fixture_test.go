@@ -18,7 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog/changelogtest"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -77,9 +77,9 @@ func newFixture(t *testing.T, server *etcdserver.Server) *fixture {
 		T: t, WithWatch: e.Client, env: e, etcd: server, key: client.ObjectKey{Namespace: platform.Namespace(t), Name: "etcd"},
 		system: platform.Namespace(t),
 	}
-	scratch, err := artifact.NewScratch(t.TempDir(), scratchLimit, 1)
+	folder, err := scratch.New(t.TempDir(), scratchLimit, 1)
 	require.NoError(t, err)
-	f.verifier = &verifier.Verifier{Reader: f, Workers: worker.NewQueue(worker.Options{Local: worker.Environment{Scratch: scratch}})}
+	f.verifier = &verifier.Verifier{Reader: f, Workers: worker.NewQueue(worker.Options{Local: worker.Environment{Scratch: folder}})}
 	f.r = f.reconciler(f, f.verifier)
 	strategy := &strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: f.key.Namespace}}
 	strategy.Spec.Template.Destination.S3 = &strategyv1alpha1.EtcdS3{

@@ -13,7 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
@@ -111,14 +111,14 @@ func TestDeadlineMessageNamesTheTimeSpentWaiting(t *testing.T) {
 // A step waits for scratch space for longer than its time limit. The clock is simulated.
 func TestWaitingForScratchSpaceDoesNotCountAgainstAStep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		scratch, err := artifact.NewScratch(t.TempDir(), 0, 1)
+		folder, err := scratch.New(t.TempDir(), 0, 1)
 		require.NoError(t, err)
-		other, err := scratch.Open(t.Context(), 0)
+		other, err := folder.Open(t.Context(), 0)
 		require.NoError(t, err)
 		b := NewBackground()
 		job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{UID: "1"}}
 		step := func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
-			w, err := scratch.Open(ctx, 0)
+			w, err := folder.Open(ctx, 0)
 			if err != nil {
 				return nil, err
 			}
@@ -157,9 +157,9 @@ func TestWaitingForScratchSpaceDoesNotCountAgainstAStep(t *testing.T) {
 // The next controller reads the waiting time from the checkpoint, and continues counting from there.
 func TestWaitingTimeSurvivesAControllerRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		scratch, err := artifact.NewScratch(t.TempDir(), 0, 1)
+		folder, err := scratch.New(t.TempDir(), 0, 1)
 		require.NoError(t, err)
-		other, err := scratch.Open(t.Context(), 0)
+		other, err := folder.Open(t.Context(), 0)
 		require.NoError(t, err)
 		job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "j", UID: "1"}}
 		objects := fake.NewClientBuilder().Build()
@@ -171,7 +171,7 @@ func TestWaitingTimeSurvivesAControllerRestart(t *testing.T) {
 			r := &Reconciler{Tools: Tools{Checkpoints: checkpoints, Background: NewBackground()}}
 			r.Background.Begin(t.Context(), job, actionVerifySnapshot, time.Hour,
 				func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
-					w, err := scratch.Open(ctx, 0)
+					w, err := folder.Open(ctx, 0)
 					if err == nil {
 						err = w.Close()
 					}

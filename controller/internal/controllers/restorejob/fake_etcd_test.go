@@ -15,7 +15,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
@@ -216,7 +216,7 @@ type realEtcd struct {
 func (k *realEtcd) Open(
 	ctx context.Context, _ verifier.Restore, _ location.Source, prefix string,
 ) (*verifier.OpenSnapshot, error) {
-	facts, err := artifact.Inspect(ctx, k.snapshot, artifact.Options{})
+	facts, err := database.Inspect(ctx, k.snapshot, database.Options{})
 	if err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -79,14 +80,14 @@ func (f *fixture) RestoreMethod(ctx context.Context, backup *backupsv1alpha1.Bac
 // Examine implements Artifacts.
 func (f *fixture) Examine(
 	ctx context.Context, restore verifier.Restore, source location.Source, login verifier.Login, review verifier.Review,
-) (snapshotinfo.Verified, artifact.Facts, error) {
+) (snapshotinfo.Verified, database.Facts, error) {
 	p, err := f.Verify(ctx, restore, source, login)
 	facts := f.facts
-	facts.Difference = &artifact.Difference{}
+	facts.Difference = &database.Difference{}
 	vanish := &facts.Difference.Vanish
 	// This snapshot has no objects to review.
-	review(artifact.Facts{}, nil, func(key []byte) {
-		prefix := artifact.Prefix(key)
+	review(database.Facts{}, nil, func(key []byte) {
+		prefix := database.Prefix(key)
 		if facts.Prefixes[prefix].Keys == 0 {
 			if vanish.Prefixes == nil {
 				vanish.Prefixes = map[string]int64{}

@@ -25,7 +25,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
@@ -61,7 +61,7 @@ type fixture struct {
 	storeHook func(verb string) error
 	revisions sync.Map
 	verified  snapshotinfo.Verified
-	facts     artifact.Facts
+	facts     database.Facts
 	liveKeys  []string     // of every live member
 	listError error        // ends the listing of liveKeys
 	listed    atomic.Int64 // counts the keys that were listed

@@ -23,7 +23,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
@@ -244,5 +244,5 @@ func claimedByThisController(job *backupsv1alpha1.RestoreJob) bool {
 
 // NewBackground returns the runner for the long steps of restores.
 func NewBackground() *statemachine.Background[*checkpoint.Checkpoint] {
-	return statemachine.NewBackground[*checkpoint.Checkpoint](artifact.OnWaiting)
+	return statemachine.NewBackground[*checkpoint.Checkpoint](scratch.OnWaiting)
 }

@@ -20,7 +20,6 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -51,10 +50,10 @@ func newReviewFixture(t *testing.T) *reviewFixture {
 // Examine implements Artifacts on the real snapshot.
 func (r *reviewFixture) Examine(
 	ctx context.Context, _ verifier.Restore, _ location.Source, _ verifier.Login, review verifier.Review,
-) (snapshotinfo.Verified, artifact.Facts, error) {
+) (snapshotinfo.Verified, database.Facts, error) {
 	comparison := &database.Comparison{}
 	defer comparison.Close()
-	facts, err := artifact.Inspect(ctx, r.keys.snapshot, artifact.Options{Comparison: comparison})
+	facts, err := database.Inspect(ctx, r.keys.snapshot, database.Options{Comparison: comparison})
 	keys, openErr := keyspace.Open(ctx, r.keys.snapshot, keyspace.Options{})
 	if err := errors.Join(err, openErr); err != nil {
 		return r.verified, facts, err

@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
@@ -37,9 +37,9 @@ func (f *fixture) setupDryRun(job string) {
 	f.apply(chartCluster(f.ns, true))
 	f.ops.up()
 	f.liveKeys = []string{"/registry/pods/a/new1", "/registry/pods/a/new2", "/late/configmaps/x", "/kept/configmaps/x"}
-	f.facts = artifact.Facts{
-		Keys: artifact.Count{Keys: 7, Bytes: 70}, Roots: map[string]int64{"kept": 3, "dropped": 4}, Kubernetes: []string{"dropped", "kept"},
-		Prefixes: map[string]artifact.Count{"/kept/configmaps": {Keys: 3}, "/dropped/secrets": {Keys: 4}},
+	f.facts = database.Facts{
+		Keys: database.Count{Keys: 7, Bytes: 70}, Roots: map[string]int64{"kept": 3, "dropped": 4}, Kubernetes: []string{"dropped", "kept"},
+		Prefixes: map[string]database.Count{"/kept/configmaps": {Keys: 3}, "/dropped/secrets": {Keys: 4}},
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/verificationpolicy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -80,7 +80,7 @@ func (w *fixture) VerifyInBackground(ctx context.Context, _ string, _ location.S
 	if w.reading != nil {
 		w.reading()
 	}
-	outcome := verifier.Outcome{Facts: artifact.Facts{Revision: 7}, TestRestoreErr: w.testErr}
+	outcome := verifier.Outcome{Facts: database.Facts{Revision: 7}, TestRestoreErr: w.testErr}
 	if t.WithDigest {
 		outcome.Digest = "abc"
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
@@ -44,7 +45,7 @@ func TestSnapshotBecomesRestorableAndLaterDamageIsFound(t *testing.T) {
 	content := snapshots.ReadFile(t, snapshots.Take(t, snapshots.V36, snapshots.Plain))
 	const key = "a/etcd/s.db"
 	require.NoError(t, server.Put(ctx, key, content, nil))
-	folder, err := artifact.NewScratch(t.TempDir(), 0, 1)
+	folder, err := scratch.New(t.TempDir(), 0, 1)
 	require.NoError(t, err)
 	tools := artifact.Tools{Dir: filepath.Dir(snapshots.Tool(t, "etcdutl-"+snapshots.V36))}
 	objects := &verifier.Verifier{Reader: w.r.Reader, Workers: worker.NewQueue(worker.Options{

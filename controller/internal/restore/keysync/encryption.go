@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 )
 
@@ -28,7 +27,7 @@ func (s *Syncer) noteEncryptionKey(diff *Diff, key, value []byte) {
 }
 
 // withWrittenEncryptionKeys returns the facts with only the encryption keys of the values that a Diff writes.
-func (s *Syncer) withWrittenEncryptionKeys(facts artifact.Facts, diff *Diff) artifact.Facts {
+func (s *Syncer) withWrittenEncryptionKeys(facts database.Facts, diff *Diff) database.Facts {
 	root, _, _ := strings.Cut(strings.TrimPrefix(string(s.prefix), "/"), "/")
 	facts.Encryption = map[string][]database.EncryptionKey{root: diff.encryptionKeys}
 	return facts

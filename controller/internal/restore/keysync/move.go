@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -31,7 +30,7 @@ var republishedConfigMaps = []string{
 
 // move presents the snapshot and its facts as if the snapshot had only one control plane, below the Syncer's prefix.
 // The snapshot must have been opened with fromPrefix.
-func (s *Syncer) move(facts *artifact.Facts, fromPrefix string) {
+func (s *Syncer) move(facts *database.Facts, fromPrefix string) {
 	s.moved = true
 	s.snapshot.MoveTo(string(s.prefix))
 

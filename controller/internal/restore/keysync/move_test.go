@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -31,7 +31,7 @@ func TestWhatADyingAPIServerWritesIsNoControlPlane(t *testing.T) {
 	put("/kubeadm/configmaps/kube-system/kubeadm-config")
 	for prefix, whole := range map[string]bool{"/deleted/": false, "/bare/": true, "/kubeadm/": true} {
 		syncer := New(nil, openBelow(t, s, prefix), "/successor/")
-		syncer.move(&artifact.Facts{}, prefix)
+		syncer.move(&database.Facts{}, prefix)
 		require.Equal(t, whole, syncer.snapshotRefusal == nil, prefix)
 	}
 }
@@ -47,7 +47,7 @@ func TestKeysAreWrittenBelowANewPrefix(t *testing.T) {
 	}
 	from := func(prefix string) *Syncer {
 		syncer := New(dial(t, s), openBelow(t, s, prefix), "/successor/")
-		syncer.move(&artifact.Facts{}, prefix)
+		syncer.move(&database.Facts{}, prefix)
 		return syncer
 	}
 	require.Equal(t, backupsv1alpha1.ReasonPrefixNotFound, from("/older/").snapshotRefusal.Reason, "it is not a whole cluster")

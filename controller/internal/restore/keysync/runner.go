@@ -12,7 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
@@ -63,7 +63,7 @@ type Request struct {
 	// ScaledDown are the prefixes of the control planes that are scaled to zero. No other API server may be running.
 	ScaledDown []string
 	// Exceptions is called with the facts of the opened snapshot. The function may be nil.
-	Exceptions func(context.Context, artifact.Facts) (Exceptions, error)
+	Exceptions func(context.Context, database.Facts) (Exceptions, error)
 	// Resumed is true if an earlier attempt may have written keys. The restore must then not give up.
 	Resumed bool
 }
@@ -85,7 +85,7 @@ func (req Request) snapshotPrefix() string {
 type Preview struct {
 	Verified snapshotinfo.Verified
 	// Facts describe the snapshot. For a partial restore, they have only the encryption keys of the values to write.
-	Facts artifact.Facts
+	Facts database.Facts
 	// Scope counts the changes. If the restore is refused, it also has the reason and the message.
 	Scope checkpoint.Scope
 	// Warnings are about the result of the restore.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -42,7 +42,7 @@ type limits struct {
 	prefix       string
 	snapshotKeys int
 	// snapshotAlarms are the alarms that etcd had when the snapshot was taken.
-	snapshotAlarms []artifact.Alarm
+	snapshotAlarms []database.Alarm
 
 	// databaseBytes, inUseBytes and quotaBytes describe the running etcd.
 	databaseBytes int64
@@ -124,7 +124,7 @@ func (l limits) checkSnapshot() *checkpoint.Refusal {
 	}
 
 	for _, alarm := range l.snapshotAlarms {
-		if alarm.Type == artifact.AlarmCorrupt {
+		if alarm.Type == database.AlarmCorrupt {
 			return refuse(backupsv1alpha1.ReasonCorruptAlarm,
 				"the snapshot was taken under a CORRUPT alarm of member %s; choose a Backup from before the alarm",
 				alarm.MemberID)

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
@@ -36,7 +36,7 @@ func TestLimitsRefuseALiveRestore(t *testing.T) {
 		{"within all limits", diffOf("pods", 3), generous, ""},
 		{"nothing in the snapshot", diffOf("pods", 3), with(func(l *limits) { l.snapshotKeys = 0 }), backupsv1alpha1.ReasonPrefixNotFound},
 		{"a corrupt member", diffOf("pods", 3), with(func(l *limits) {
-			l.snapshotAlarms = []artifact.Alarm{{MemberID: "a", Type: artifact.AlarmCorrupt}}
+			l.snapshotAlarms = []database.Alarm{{MemberID: "a", Type: database.AlarmCorrupt}}
 		}), backupsv1alpha1.ReasonCorruptAlarm},
 		{"near the quota", diffOf("pods", 3), filled(838_500, 838_500), backupsv1alpha1.ReasonQuotaTooSmall},
 		{"a large file that is mostly free", diffOf("pods", 3), filled(900_000, 10_000), ""},

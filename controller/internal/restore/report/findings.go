@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -23,7 +23,7 @@ const (
 )
 
 // NewFindings reduces the facts of a snapshot to what the report needs.
-func NewFindings(facts artifact.Facts, live Live) *checkpoint.Findings {
+func NewFindings(facts database.Facts, live Live) *checkpoint.Findings {
 	findings := &checkpoint.Findings{
 		DatabaseBytes: facts.Keys.Bytes,
 		LiveMember:    live.Member,
@@ -54,7 +54,7 @@ func NewFindings(facts artifact.Facts, live Live) *checkpoint.Findings {
 
 // countByLargestPrefixes lists the prefixes with the most keys. The keys of the other prefixes, and the keys without a
 // prefix, count as unlisted.
-func countByLargestPrefixes(change artifact.Change) *checkpoint.KeyCounts {
+func countByLargestPrefixes(change database.Change) *checkpoint.KeyCounts {
 	counts := &checkpoint.KeyCounts{Keys: change.Keys}
 	for prefix, keys := range change.Prefixes {
 		if prefix == "" {

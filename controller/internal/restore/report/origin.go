@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
@@ -115,7 +115,7 @@ func (s Survey) checkForPredecessor(plane controlPlane) *checkpoint.Refusal {
 
 // checkEncryptionAllowsMove refuses the option fromPrefix for values that cannot be decrypted below another prefix. The
 // providers aesgcm and kms authenticate the etcd key together with the value.
-func (s Survey) checkEncryptionAllowsMove(facts artifact.Facts) *checkpoint.Refusal {
+func (s Survey) checkEncryptionAllowsMove(facts database.Facts) *checkpoint.Refusal {
 	fromPrefix := s.cp.FromPrefix
 	if fromPrefix == "" {
 		return nil

@@ -11,7 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -71,9 +71,9 @@ func TestControlPlanesAreClassified(t *testing.T) {
 }
 
 func TestFindingsAreBounded(t *testing.T) {
-	facts := artifact.Facts{
-		Roots: map[string]int64{}, Difference: &artifact.Difference{
-			Vanish: artifact.Change{Prefixes: map[string]int64{"": 5, "/bin\x00\xff/x": 9}},
+	facts := database.Facts{
+		Roots: map[string]int64{}, Difference: &database.Difference{
+			Vanish: database.Change{Prefixes: map[string]int64{"": 5, "/bin\x00\xff/x": 9}},
 		},
 	}
 	for i := range 1200 {

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
@@ -59,7 +58,7 @@ func (s Survey) writesAnyRoot() bool {
 }
 
 // Review decides what the restore may touch, and what to warn about.
-func (s Survey) Review(facts artifact.Facts) checkpoint.Review {
+func (s Survey) Review(facts database.Facts) checkpoint.Review {
 	review := checkpoint.Review{
 		Refusal:         cmp.Or(s.Refusal(), s.checkEncryptionAllowsMove(facts)),
 		Skipped:         s.skippedPrefixes,
@@ -149,7 +148,7 @@ func (s Survey) warnAboutTokens(review *checkpoint.Review) {
 }
 
 // reviewNodes lists the Nodes that the method Replace removes and recreates.
-func (s Survey) reviewNodes(review *checkpoint.Review, facts artifact.Facts) {
+func (s Survey) reviewNodes(review *checkpoint.Review, facts database.Facts) {
 	if s.findings.LiveError != "" {
 		s.warnAboutUnknownNodes(review)
 		return

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -17,12 +17,12 @@ import (
 // fixture is a Backup of control plane a/kube and of the prefix /app, and the current state of a/kube.
 type fixture struct {
 	cp    checkpoint.Checkpoint
-	facts artifact.Facts
+	facts database.Facts
 	now   []kamajiv1alpha1.TenantControlPlane
 }
 
 func newFixture(prefix string, changes ...func(*fixture)) *fixture {
-	s := &fixture{facts: artifact.Facts{Roots: map[string]int64{"a_kube": 9, "app": 1}, Kubernetes: []string{"a_kube"}}}
+	s := &fixture{facts: database.Facts{Roots: map[string]int64{"a_kube": 9, "app": 1}, Kubernetes: []string{"a_kube"}}}
 	s.cp.Prefix = prefix
 	s.cp.TakenAt = metav1.NewTime(taken)
 	s.cp.Origin = checkpoint.Origin{

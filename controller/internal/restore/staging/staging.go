@@ -19,7 +19,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -48,7 +48,7 @@ type Artifacts interface {
 	Examine(
 		ctx context.Context, restore verifier.Restore, source location.Source, login verifier.Login,
 		review verifier.Review,
-	) (snapshotinfo.Verified, artifact.Facts, error)
+	) (snapshotinfo.Verified, database.Facts, error)
 	// Stage creates and uploads the planned staged snapshot. owner is the RestoreJob's UID.
 	Stage(
 		ctx context.Context, restore verifier.Restore, owner string, source location.Source,

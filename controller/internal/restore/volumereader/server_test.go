@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/podtls"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
@@ -129,11 +130,11 @@ func TestOnlyACopyOfAnUnchangedDatabaseIsAccepted(t *testing.T) {
 		connect := serve(t, reader, controller, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			d.serveDatabase(interrupted{w, sync.OnceFunc(change)}, r)
 		}))
-		database, err := connect(controller, reader).openDatabase(t.Context())
+		db, err := connect(controller, reader).openDatabase(t.Context())
 		require.NoError(t, err)
-		defer func() { _ = database.Close() }()
+		defer func() { _ = db.Close() }()
 		var copied bytes.Buffer
-		err = database.WriteSnapshot(&copied)
+		err = db.WriteSnapshot(&copied)
 		return copied.Bytes(), err
 	}
 
@@ -144,7 +145,7 @@ func TestOnlyACopyOfAnUnchangedDatabaseIsAccepted(t *testing.T) {
 	sums, err := artifact.HashFile(t.Context(), file)
 	require.NoError(t, err)
 	require.NoError(t, sums.Check(artifact.Record{}))
-	facts, err := artifact.Inspect(t.Context(), file, artifact.Options{})
+	facts, err := database.Inspect(t.Context(), file, database.Options{})
 	require.NoError(t, err)
 	require.EqualValues(t, 9, facts.Revision)
 	require.Less(t, len(snapshot), 1<<20, "the space that etcd has allocated in advance is left out")

@@ -17,6 +17,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog/changelogtest"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
@@ -292,7 +293,7 @@ func (h *history) takeBase() {
 	path := snapshots.Of(h.t, h.etcd.Server)
 	sums, err := artifact.HashFile(ctx, path)
 	require.NoError(h.t, err)
-	facts, err := artifact.Inspect(ctx, path, artifact.Options{})
+	facts, err := database.Inspect(ctx, path, database.Options{})
 	require.NoError(h.t, err)
 	h.bases = append(h.bases, takenBase{path: path, Base: changelog.Base{
 		Identity: h.head().Identity, Checksum: sums.Checksum(), Revision: max(facts.Revision, facts.CompactedRevision), TakenBy: time.Now(),

@@ -15,7 +15,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/overlay"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog/changelogtest"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
@@ -149,12 +151,12 @@ func (h *history) checkInEtcd() {
 	ctx := h.t.Context()
 	base := h.bases[0]
 	file, point := h.restore(base, changelog.Target{Latest: true})
-	folder, err := artifact.NewScratch(t.TempDir(), 0, 1)
+	folder, err := scratch.New(t.TempDir(), 0, 1)
 	require.NoError(t, err)
 	w, err := folder.Open(ctx, 0)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = w.Close() })
-	facts, err := file.Inspect(ctx, artifact.Options{})
+	facts, err := file.Inspect(ctx, database.Options{})
 	require.NoError(t, err)
 	tools := artifact.Tools{Dir: filepath.Dir(snapshots.Tool(t, "etcdutl-"+h.version))}
 	staged, err := artifact.Prepare(ctx, file, facts, artifact.PrepareOptions{Workspace: w, Tools: tools, Bump: bump})

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
@@ -185,7 +185,7 @@ func syncRequest(rc *steps.Context) keysync.Request {
 	}
 	if findings := cp.Findings; findings != nil {
 		// The verification has already decided on the exceptions.
-		request.Exceptions = func(context.Context, artifact.Facts) (keysync.Exceptions, error) {
+		request.Exceptions = func(context.Context, database.Facts) (keysync.Exceptions, error) {
 			return keysync.Exceptions{Skipped: findings.Skipped, Recreated: findings.Recreated}, nil
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
@@ -173,16 +174,16 @@ func checkFit(cp *checkpoint.Checkpoint, minors []string) (*observed.Problem, er
 	}
 
 	verified := cp.Verified
-	facts := artifact.Facts{
+	facts := database.Facts{
 		InUseBytes:     verified.InUseBytes,
 		StorageVersion: verified.Minor,
-		Auth:           artifact.Auth{Enabled: verified.AuthEnabled},
+		Auth:           database.Auth{Enabled: verified.AuthEnabled},
 	}
 	// The alarm CORRUPT counts only if a live cluster would be replaced. Without a cluster, corrupt data are better
 	// than none.
 	replacesLiveCluster := cp.PreviousUID != ""
 	if verified.CorruptMember != "" && replacesLiveCluster {
-		facts.Alarms = []artifact.Alarm{{MemberID: verified.CorruptMember, Type: artifact.AlarmCorrupt}}
+		facts.Alarms = []database.Alarm{{MemberID: verified.CorruptMember, Type: database.AlarmCorrupt}}
 	}
 
 	if err := artifact.Fit(facts, stagedSize(verified), target); err != nil {

@@ -51,7 +51,7 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 		defer listing.close()
 
 		var objectReview checkpoint.Review
-		review := func(facts artifact.Facts, snapshot verifier.Keys, addLiveKey func([]byte)) {
+		review := func(facts database.Facts, snapshot verifier.Keys, addLiveKey func([]byte)) {
 			pass := &keysync.ReplacePass{Count: func(key []byte) {
 				listing.Live.Keys++
 				addLiveKey(key)

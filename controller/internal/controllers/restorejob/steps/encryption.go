@@ -7,7 +7,6 @@ import (
 
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
@@ -20,7 +19,7 @@ import (
 // it is in the control plane's EncryptionConfiguration. If the configuration cannot be read, a key is known if a value
 // in the running etcd is encrypted with it. member names the etcd member to read these values from.
 func (r Reviewer) checkEncryption(
-	ctx context.Context, survey report.Survey, facts artifact.Facts, member string,
+	ctx context.Context, survey report.Survey, facts database.Facts, member string,
 ) report.Encryption {
 	ctx, cancel := context.WithTimeout(ctx, ListTimeout)
 	defer cancel()

@@ -8,7 +8,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
@@ -83,7 +83,7 @@ func (rc *Context) NewReviewer() Reviewer {
 
 // Exceptions returns the control planes that a live restore skips, and those that were recreated since the backup. Only
 // a restore of all control planes skips any, such as one that is migrating to another DataStore.
-func (r Reviewer) Exceptions(ctx context.Context, facts artifact.Facts) (keysync.Exceptions, error) {
+func (r Reviewer) Exceptions(ctx context.Context, facts database.Facts) (keysync.Exceptions, error) {
 	// The live keys are compared later. The survey needs only the snapshot's part of the findings.
 	var noLiveKeys report.Live
 	snapshotFindings := report.NewFindings(facts, noLiveKeys)
@@ -97,7 +97,7 @@ func (r Reviewer) Exceptions(ctx context.Context, facts artifact.Facts) (keysync
 
 // Review checks the control planes and their encryption keys against the snapshot, and adds its warnings and any
 // refusal to the findings.
-func (r Reviewer) Review(ctx context.Context, facts artifact.Facts, found *checkpoint.Findings) error {
+func (r Reviewer) Review(ctx context.Context, facts database.Facts, found *checkpoint.Findings) error {
 	survey, err := report.ReadSurvey(ctx, r.Finder(), &r.Checkpoint, found)
 	if err != nil {
 		if r.Checkpoint.Live() {

@@ -9,8 +9,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
@@ -185,7 +185,7 @@ func limitScratchWait(ctx context.Context, limit time.Duration) (limited context
 
 	// The callback is called with true when a wait begins, and with false when that wait ends.
 	var timer *time.Timer
-	limited = artifact.OnWaiting(ctx, func(waiting bool) {
+	limited = scratch.OnWaiting(ctx, func(waiting bool) {
 		if waiting {
 			timer = time.AfterFunc(limit, giveUp)
 		} else {
