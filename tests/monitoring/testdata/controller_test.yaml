@@ -7,7 +7,7 @@ tests:
     input_series:
       - {series: cozy_etcd_leader_since_timestamp_seconds, values: '-3600x400'} # it started before the test
       - {series: 'leader_election_master_status{name="etcd-controller.cozy-etcd.io", job="ours", instance="a"}', values: '1x80'}
-      - {series: 'controller_runtime_reconcile_errors_total{controller="drift", job="ours", instance="a"}', values: '0+1x40 40x40'}
+      - {series: 'controller_runtime_reconcile_errors_total{controller="rollout", job="ours", instance="a"}', values: '0+1x40 40x40'}
       - {series: 'controller_runtime_reconcile_errors_total{controller="added-later", job="ours", instance="a"}', values: '0+1x40 40x40'}
       - {series: 'controller_runtime_reconcile_errors_total{controller="one-burst", job="ours", instance="a"}', values: '0 0 9x78'}
       - {series: 'controller_runtime_reconcile_errors_total{controller="plan", job="ours", instance="a"}', values: '0x80'}
@@ -20,9 +20,9 @@ tests:
       - alertname: EtcdControllerErrors
         eval_time: 35m
         exp_alerts:
-          - exp_labels: {severity: warning, controller: drift, service: cozy-etcd, exported_instance: drift}
+          - exp_labels: {severity: warning, controller: rollout, service: cozy-etcd, exported_instance: rollout}
             exp_annotations:
-              summary: Reconciles of the etcd-controller's drift controller have been failing for 30 minutes
+              summary: Reconciles of the etcd-controller's rollout controller have been failing for 30 minutes
               runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdcontrollererrors
           - exp_labels: {severity: warning, controller: added-later, service: cozy-etcd, exported_instance: added-later}
             exp_annotations:

@@ -36,7 +36,7 @@ func (r *Reconciler) setupCopies(mgr ctrl.Manager) error {
 	})
 	enqueueJob := &handler.TypedEnqueueRequestForObject[*metav1.PartialObjectMetadata]{}
 	b := ctrl.NewControllerManagedBy(mgr).
-		Named("shelf-copies").
+		Named("jobcache-copies").
 		WatchesRawSource(source.Kind(labelledJobs, apis.Metadata(jobKind), enqueueJob, isCopy))
 	return ratelimit.Complete(b, controller.Options{}, reconcile.Func(r.unlabelCopy), r.Wrap)
 }

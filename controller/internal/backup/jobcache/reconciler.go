@@ -37,7 +37,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	finishedJobs := builder.WithPredicates(predicate.NewPredicateFuncs(isOurFinishedJob))
 	snapshotEvents := builder.WithPredicates(predicate.Funcs{DeleteFunc: deletesUnfinishedSnapshot})
 	b := ctrl.NewControllerManagedBy(mgr).
-		Named("shelf").
+		Named("jobcache").
 		For(&backupsv1alpha1.BackupJob{}, finishedJobs).
 		Owns(&etcdv1alpha2.EtcdSnapshot{}, snapshotEvents)
 	return errors.Join(

@@ -46,7 +46,7 @@ func (t *Tracker) SetupWithManager(mgr ctrl.Manager) error {
 	usageChanged := builder.WithPredicates(predicate.Funcs{UpdateFunc: scaledToOrFromZero})
 
 	b := ctrl.NewControllerManagedBy(mgr).
-		Named("ages").
+		Named("lastbackup").
 		WatchesMetadata(&corev1.Namespace{}, refreshNamespace, builder.WithPredicates(deleted)).
 		WatchesMetadata(&backupsv1alpha1.Backup{}, refreshNamespace, builder.WithPredicates(deletedOrImported)).
 		Watches(etcdv1alpha2.WholeCluster(), &handler.EnqueueRequestForObject{}, usageChanged).

@@ -28,7 +28,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/shared"
 )
 
-var controlPlane = shared.ControlPlane{Name: "ages"}
+var controlPlane = shared.ControlPlane{Name: "lastbackup"}
 
 func TestMain(m *testing.M) {
 	code := m.Run()

@@ -119,7 +119,7 @@ func (rc *reconcileContext) defragmentThatKilled(pods []podDetails) string {
 }
 
 // createDefragment creates a Defragment request. Its name is derived from the name of the previous request, so that a
-// repeated reconcile creates no second request. If the Etcd's changes are automatic, the drift controller approves the
+// repeated reconcile creates no second request. If the Etcd's changes are automatic, the rollout controller approves the
 // request. Otherwise a user has to.
 func (rc *reconcileContext) createDefragment(ctx context.Context) error {
 	previous := ""

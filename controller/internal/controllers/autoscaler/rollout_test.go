@@ -23,7 +23,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 )
 
-// rolloutFixture runs the autoscaler together with the GitOps and drift controllers. It simulates the requests that they approve.
+// rolloutFixture runs the autoscaler together with the GitOps and rollout controllers. It simulates the requests that they approve.
 type rolloutFixture struct {
 	*fakePlatform
 	others []reconcile.Reconciler

@@ -8,7 +8,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/shared"
 )
 
-var platform = shared.ControlPlane{Name: "removal", S3: true}
+var platform = shared.ControlPlane{Name: "backupdeletion", S3: true}
 
 func TestMain(m *testing.M) {
 	tabletest.Flip(Table)

@@ -136,7 +136,7 @@ func (r *Reconciler) emitEvent(backup, _ *backupsv1alpha1.Backup, rc *reconcileC
 
 // SetupWithManager watches marked Backups by their metadata.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
-	const name = "removal"
+	const name = "backupdeletion"
 	marked := predicate.NewPredicateFuncs(awaitsDeletion)
 	marked.DeleteFunc = func(e event.DeleteEvent) bool {
 		r.logIfObjectStays(mgr.GetLogger().WithValues("controller", name), e.Object)

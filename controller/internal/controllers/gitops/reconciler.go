@@ -2,7 +2,7 @@
 // running members. A change to an Etcd is called a commit.
 //
 // The spec is divided into parts, which are written to the EtcdCluster in a fixed order. A part is written only when
-// the members have the parts before it, or can get them in the same restart. The drift controller creates the
+// the members have the parts before it, or can get them in the same restart. The rollout controller creates the
 // EtcdOpsRequests that roll a written part out to the members. This controller creates only the requests for the number
 // of members and for immutable fields.
 //

@@ -18,7 +18,7 @@ func isNew(request *opsv1alpha1.EtcdOpsRequest) bool {
 	return request.UID == ""
 }
 
-// autoApprove marks a request as authorized by the commit. The drift controller then approves it like any automatic
+// autoApprove marks a request as authorized by the commit. The rollout controller then approves it like any automatic
 // change, when its limit on simultaneous changes allows that.
 func autoApprove(request *opsv1alpha1.EtcdOpsRequest) {
 	metav1.SetMetaDataAnnotation(&request.ObjectMeta, opsv1alpha1.AnnotationAutoApprove, "true")
@@ -54,7 +54,7 @@ func (rc *reconcileContext) requestForEdit(edit rolloutdiff.Edit) *Request {
 	if request.Status.Phase == opsv1alpha1.Denied {
 		reason := status.ReadyReason(request.Status.Conditions)
 		if rolloutdiff.DenialLifted(rc.cluster, rc.members, reason, request.Status.CompletedAt) {
-			// The cause of the denial is gone, so the drift controller is about to recreate the request.
+			// The cause of the denial is gone, so the rollout controller is about to recreate the request.
 			return nil
 		}
 	}

@@ -55,7 +55,7 @@ func deleteObsoleteRequest(s Observed) Decision {
 		"deleting EtcdOpsRequest %q, which is obsolete", s.Cluster.Obsolete).WithoutStatus()
 }
 
-// recordFailure saves the failure in the status history before the rollback. After the rollback, the drift controller
+// recordFailure saves the failure in the status history before the rollback. After the rollback, the rollout controller
 // deletes a denied request. Without the entry in the history, this controller would then write and request the same
 // value again.
 func recordFailure(s Observed) Decision {

@@ -28,11 +28,11 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 )
 
-// fakeSite adds a fake scheduler and fake admission to a fakeCluster, and runs the real drift controller beside the
+// fakeSite adds a fake scheduler and fake admission to a fakeCluster, and runs the real rollout controller beside the
 // requests. Its three nodes are in one zone, and have 4Gi of memory each.
 type fakeSite struct {
 	*fakeCluster
-	drift *rollout.Reconciler
+	rollouts *rollout.Reconciler
 	// maxMemory and memoryQuota are those of the LimitRange and the ResourceQuota, or 0.
 	maxMemory, memoryQuota int64
 	// requiredLabel is the label without which a policy refuses a Pod, or empty.
@@ -69,7 +69,7 @@ func newFakeSite(t *testing.T, policy string) *fakeSite {
 			return c.Delete(ctx, o, opts...)
 		},
 	})
-	s.drift = &rollout.Reconciler{Client: c, Reader: c, Now: s.controller.Now, MaxChanging: 1}
+	s.rollouts = &rollout.Reconciler{Client: c, Reader: c, Now: s.controller.Now, MaxChanging: 1}
 	return s
 }
 
@@ -243,7 +243,7 @@ func (s *fakeSite) stepSite() {
 		}
 		s.must(s.store.Status().Update(s.Context(), c))
 	}
-	_, err := s.drift.Reconcile(s.Context(), ctrl.Request{NamespacedName: etcdKey})
+	_, err := s.rollouts.Reconcile(s.Context(), ctrl.Request{NamespacedName: etcdKey})
 	s.must(err)
 	for _, r := range s.requests() {
 		_, err := s.controller.Reconcile(s.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(&r)})

@@ -32,7 +32,7 @@ import (
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	clusterByLabel := enqueue.Named(enqueue.Label(etcdv1alpha2.LabelCluster))
 	affectedClusters := handler.EnqueueRequestsFromMapFunc(r.affectedClusters)
-	b := ctrl.NewControllerManagedBy(mgr).Named("drift").
+	b := ctrl.NewControllerManagedBy(mgr).Named("rollout").
 		For(etcdv1alpha2.WholeCluster(), builder.WithPredicates(clusterChanged)).
 		Watches(&etcdv1alpha2.EtcdMember{}, clusterByLabel, builder.WithPredicates(memberChanged)).
 		WatchesMetadata(&corev1.Pod{}, clusterByLabel).

@@ -58,7 +58,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		return nil
 	}
 
-	b := ctrl.NewControllerManagedBy(mgr).Named("departure").
+	b := ctrl.NewControllerManagedBy(mgr).Named("uninstaller").
 		For(fluxv2.WholeRelease(), builder.WithPredicates(predicate.NewPredicateFuncs(deletedWhileHeld)))
 	return ratelimit.Complete(b, controller.Options{}, r, r.Wrap)
 }

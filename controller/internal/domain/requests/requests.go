@@ -13,7 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
 )
 
-// ConditionMembersCurrent is the condition in which the drift controller reports whether the members run with the spec.
+// ConditionMembersCurrent is the condition in which the rollout controller reports whether the members run with the spec.
 const ConditionMembersCurrent = "MembersCurrent"
 
 type request = opsv1alpha1.EtcdOpsRequest
