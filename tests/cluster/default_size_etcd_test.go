@@ -7,14 +7,17 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/util/retry"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -39,7 +42,7 @@ const (
 	keptEtcdRecord = "default-size"
 )
 
-// defaultEtcd has the chart's defaults, a control plane, and 1 GB of custom resources of the kind Report.
+// defaultEtcd has the chart's defaults, six control planes, and 1 GB of custom resources of the kind Report.
 type defaultEtcd struct {
 	*tenant
 	plane         controlPlane
@@ -101,12 +104,14 @@ func (d *defaultEtcd) build(t *testing.T, c *cluster) {
 		"resources":    chartValues{"cpu": "2000m", "memory": "4Gi"},
 		"changes":      opsv1alpha1.ChangesOff,
 	})
-	d.plane = d.startControlPlaneWithProbes(controlPlaneName, lenientStartupProbe)
+	d.plane = d.startControlPlaneWithProbes(controlPlaneName, exampleProbes)
 	empty := d.backUpWithClass(d.class, nil)
 	d.mustSucceed(empty)
 	d.emptyBackup = empty.name
 	d.schema = d.plane.schema()
 
+	d.logStep("adding the neighbors")
+	d.addNeighbors()
 	d.logStep("writing %d objects", reportCount)
 	d.writeReports()
 	d.logStep("waiting for the control plane")
@@ -139,6 +144,33 @@ func (d *defaultEtcd) build(t *testing.T, c *cluster) {
 			pod.Name, pod.Spec.Containers[0].Resources.Limits.Memory(), formatMemory(d.status(pod.Name).DbSize))
 	}
 	d.logStep("RESULT the etcd was built in %s", formatSeconds(time.Since(started)))
+}
+
+// addNeighbors creates control planes that are scaled to zero. Each gets a copy of the first one's objects, as if its
+// API server had run.
+func (d *defaultEtcd) addNeighbors() {
+	d.plane.awaitAPIServers(1)
+	own := "/" + d.schema
+	var objects []*mvccpb.KeyValue
+	d.onPodAddress(func(ctx context.Context, etcd *clientv3.Client) error {
+		got, err := etcd.Get(ctx, own+"/", clientv3.WithPrefix())
+		if err == nil {
+			objects = slices.DeleteFunc(got.Kvs, func(object *mvccpb.KeyValue) bool { return object.Lease != 0 })
+		}
+		return err
+	})
+
+	for owner := 1; owner < reportOwners; owner++ {
+		prefix := fmt.Sprint(neighborPrefix, owner)
+		name := strings.TrimPrefix(prefix, "/")
+		object := d.newControlPlane(name, exampleProbes)
+		require.NoError(d.t, unstructured.SetNestedField(object.Object, name, "spec", "dataStoreSchema"))
+		require.NoError(d.t, unstructured.SetNestedField(object.Object, int64(0), "spec", "controlPlane", "deployment", "replicas"))
+		require.Equal(d.t, name, d.createControlPlane(object).schema())
+		d.putAll(len(objects), func(i int) (key, value string) {
+			return prefix + strings.TrimPrefix(string(objects[i].Key), own), string(objects[i].Value)
+		})
+	}
 }
 
 func (tn *tenant) logStep(format string, args ...any) {

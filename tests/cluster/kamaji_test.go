@@ -48,6 +48,8 @@ spec:
 const (
 	lenientStartupProbe = "startup: {failureThreshold: 30, timeoutSeconds: 10}"
 	lenientProbes       = lenientStartupProbe + ", liveness: {timeoutSeconds: 10}, readiness: {timeoutSeconds: 10}"
+	// exampleProbes are those of the manual's TenantControlPlanes.
+	exampleProbes = "startup: {periodSeconds: 1, failureThreshold: 120}, readiness: {periodSeconds: 1, failureThreshold: 30}"
 )
 
 var apiServerLabels = client.MatchingLabels{"kamaji.clastix.io/name": controlPlaneName}
@@ -77,14 +79,23 @@ func (tn *tenant) startNamedControlPlane(name string) controlPlane {
 
 func (tn *tenant) startControlPlaneWithProbes(name, probes string) controlPlane {
 	tn.t.Helper()
+	return tn.createControlPlane(tn.newControlPlane(name, probes))
+}
+
+func (tn *tenant) newControlPlane(name, probes string) *unstructured.Unstructured {
 	object := &unstructured.Unstructured{}
 	require.NoError(tn.t, yaml.Unmarshal(fmt.Appendf(nil, controlPlaneManifest, name, tn.namespace,
 		setting("KUBERNETES_VERSION", "v1.34.3"), cmp.Or(tn.dataStore, tn.namespace), probes), object))
+	return object
+}
+
+func (tn *tenant) createControlPlane(object *unstructured.Unstructured) controlPlane {
+	tn.t.Helper()
 	// Kamaji's webhook refuses a control plane until it has seen the DataStore.
 	eventually(tn.t, "the control plane to be accepted", func(ctx context.Context) error {
 		return client.IgnoreAlreadyExists(tn.Create(ctx, object))
 	})
-	return controlPlane{tn, name}
+	return controlPlane{tn, object.GetName()}
 }
 
 // schema waits until Kamaji has reported the control plane's key prefix.

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -22,19 +23,14 @@ func (r *speedRun) measureGigabyte(t *testing.T, c *cluster) {
 	if r.selects("1gb-undelete") {
 		r.compareUndeletes(etcd, subject)
 	}
-	if r.selects("1gb-live") {
-		live := defaultOperation{name: "live-restore", run: (*defaultRun).restoreLive}
-		r.measureOperation(etcd, live, "Live restore on "+subject)
-	}
 	if r.selects("1gb-defragment") {
-		defragment := defaultOperation{name: "defragment", run: (*defaultRun).defragment, maintenance: true}
-		r.measureOperation(etcd, defragment, "Defragmentation of "+subject)
+		r.measureDefragmentation(etcd, "Defragmentation of "+subject)
 	}
 	if r.selects("1gb-backup") {
 		r.compareBackups(etcd, subject)
 	}
-	if r.selects("1gb-replace") {
-		withLongPatience(func() { r.compareReplaces(etcd, subject) })
+	if slices.ContainsFunc(gigabyteRestoreLines, r.selects) {
+		withLongPatience(func() { r.compareRestores(etcd, subject) })
 	}
 }
 
@@ -57,12 +53,10 @@ func (r *speedRun) compareUndeletes(etcd defaultEtcd, subject string) {
 	b.freeDiskSpace(etcd.keptBackups()...)
 }
 
-func (r *speedRun) measureOperation(etcd defaultEtcd, op defaultOperation, title string) {
+func (r *speedRun) measureDefragmentation(etcd defaultEtcd, title string) {
+	op := defaultOperation{name: "defragment", run: (*defaultRun).defragment, maintenance: true}
 	total := speedLine{title: title}
-	pause := speedLine{title: title + ": the longest pause of writes"}
-	if op.maintenance {
-		pause.goal = maintenancePauseGoal
-	}
+	pause := speedLine{title: title + ": the longest pause of writes", goal: maintenancePauseGoal}
 	for range r.rounds {
 		run := newDefaultRun(etcd.t, etcd)
 		run.awaitUsable()
@@ -97,41 +91,4 @@ func (d *defaultEtcd) addBackupRound(line *speedLine) {
 	line.rounds = append(line.rounds, round)
 	logLastRound(d.t, *line)
 	d.freeDiskSpace(d.keptBackups()...)
-}
-
-// compareReplaces gives the controller the last turn, because Cozystack's driver takes the etcd's revision back.
-func (r *speedRun) compareReplaces(etcd defaultEtcd, subject string) {
-	b := &replaceBench{
-		tenant:        etcd.tenant,
-		plane:         etcd.plane,
-		backup:        etcd.base,
-		keptBackups:   etcd.keptBackups(),
-		neighborKeys:  reportCount - reportCount/reportOwners,
-		apiServers:    1,
-		watchers:      1,
-		writeInterval: defaultWriteInterval,
-	}
-	ours := newReplaceLine("Replace of " + subject)
-	cozystack := newReplaceLine("Cozystack's driver, " + subject)
-	backup := speedLine{title: "Cozystack's driver, " + subject + ": BackupJob before the restore"}
-	both := speedLine{title: "Cozystack's driver, " + subject + ": BackupJob plus restore"}
-
-	for round := range r.rounds {
-		if driver := setting("COZYSTACK_DRIVER", ""); driver != "" {
-			b.withCozystackDriver(driver, func() {
-				b.withApplication(func() { etcd.addBackupRound(&backup) })
-				b.addRound(cozystack, map[string]any{})
-			})
-			both.add(backup.rounds[round].total + cozystack.total.rounds[round].total)
-			logLastRound(b.t, both)
-		}
-		b.addRound(ours, map[string]any{"method": "Replace"})
-	}
-
-	ours.total.goal = both.median() * 14 / 10
-	ours.apiDown.goal = cozystack.apiDown.median()
-	r.report(b.t, backup, both)
-	r.report(b.t, cozystack.parts()...)
-	r.report(b.t, ours.parts()...)
-	etcd.checkReports()
 }

@@ -28,9 +28,11 @@ const (
 
 var (
 	replaceLines  = []string{"replace", "replace-no-safety", "replace-two-servers"}
-	gigabyteLines = []string{"1gb-undelete", "1gb-live", "1gb-defragment", "1gb-backup", "1gb-replace"}
+	gigabyteLines = append([]string{"1gb-undelete", "1gb-defragment", "1gb-backup"}, gigabyteRestoreLines...)
 	undeleteLines = []string{"small", "log", "base", "large", "own"}
 	liveLines     = []string{"live", "partial"}
+
+	gigabyteRestoreLines = []string{"1gb-replace", "1gb-live", "1gb-plugin", "1gb-live-all"}
 )
 
 // TestSpeed prints how long restores and undeletes take. It asserts only that the data came back.
