@@ -12,6 +12,10 @@ spec:
     service: {serviceType: ClusterIP}
     deployment:
       replicas: 1
+      # Kamaji's default period of ten seconds makes each start, and so the outage of each restore, several seconds longer.
+      probes:
+        startup: {periodSeconds: 1, failureThreshold: 120}
+        readiness: {periodSeconds: 1, failureThreshold: 30}
       # These three fields turn the encryption on.
       extraArgs:
         apiServer:
