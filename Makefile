@@ -162,7 +162,7 @@ generate: ## Generate deepcopy, CRDs, RBAC, chart schema and tables
 
 .PHONY: docs
 docs: SITE_DIR ?= $(BIN)/site
-docs: ## Build the manual as a site in bin/site/html (needs Python and npm: see docs/development/site.md)
+docs: ## Build the manual as a site in bin/site/html (needs Python and npm: see docs/CONTRIBUTING.md)
 	@hack/site/build.sh $(SITE_DIR)
 
 .PHONY: tools

@@ -25,7 +25,7 @@ var apiDirs = []string{
 }
 
 func TestReasonsAndConditionsAreDocumented(t *testing.T) {
-	for prefix, page := range map[string]string{"Reason": "reference/reasons.md", "Condition": "reference/conditions.md"} {
+	for prefix, page := range map[string]string{"Reason": "reference/reasons.md", "Condition": "reference/etcd-protection.md"} {
 		documented := firstColumn(t, prefix, page)
 		for name, value := range constants(t, prefix, apiDirs...) {
 			assert.True(t, slices.Contains(documented, value), "%s has no row for %s", page, name)
@@ -41,12 +41,12 @@ func TestReasonsAndConditionsAreDocumented(t *testing.T) {
 func TestFlagsAreDocumented(t *testing.T) {
 	const flag = `fs\.\w*(?:Var\(&[\w.]+, |Func\()"([^"]+)"`
 	controller := prefixed("--", sourceStrings(t, "../controller/cmd/etcd-controller/options.go", flag))
-	assert.ElementsMatch(t, append(controller, "--kubeconfig"), firstColumn(t, "Flag", "reference/cli.md"))
+	assert.ElementsMatch(t, append(controller, "--kubeconfig"), firstColumn(t, "Flag", "reference/settings.md"))
 	importer := prefixed("--", sourceStrings(t, "../controller/internal/backup/importer/command.go", flag))
 	importer = append(importer, prefixed("--", sourceStrings(t, "../controller/internal/backup/importer/source.go", flag))...)
-	assert.ElementsMatch(t, importer, firstColumn(t, "Import flag", "reference/cli.md"))
+	assert.ElementsMatch(t, importer, firstColumn(t, "Import flag", "reference/settings.md"))
 	writer := prefixed("--", sourceStrings(t, "../controller/cmd/etcd-controller/write_change_log.go", flag))
-	assert.ElementsMatch(t, writer, firstColumn(t, "Writer flag", "reference/cli.md"))
+	assert.ElementsMatch(t, writer, firstColumn(t, "Writer flag", "reference/settings.md"))
 }
 
 func TestMetricsAndAlertsAreDocumented(t *testing.T) {
@@ -73,7 +73,7 @@ func TestRestoreOptionsAreDocumented(t *testing.T) {
 func TestLabelsAnnotationsAndParametersAreDocumented(t *testing.T) {
 	names := slices.Compact(slices.Sorted(slices.Values(firstColumn(t, "Name", "reference/labels-annotations.md"))))
 	assert.ElementsMatch(t, knownNames(t, "userAnnotations|otherNames"), names)
-	assert.ElementsMatch(t, knownNames(t, "planParameters|classParameters"), firstColumn(t, "Parameter", "reference/class-parameters.md"))
+	assert.ElementsMatch(t, knownNames(t, "planParameters|classParameters"), firstColumn(t, "Parameter", "reference/settings.md"))
 }
 
 // knownNames returns the entries of those lists in the spelling package whose names match the pattern.

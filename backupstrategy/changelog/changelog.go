@@ -1,6 +1,6 @@
 // Package changelog writes, verifies and reads the change log of an etcd. The log holds the revisions between the
 // etcd's snapshots, so that a restore can rebuild the state at a chosen time. The format is described in
-// docs/reference/change-log-format.md.
+// docs/reference/stored-formats.md.
 //
 // The package uses these terms:
 //   - A log is one unbroken run of revisions. After a gap, the writer starts another log with a new ID.

@@ -71,7 +71,9 @@ func TestCopyOfARealSnapshot(t *testing.T) {
 		} {
 			require.NoError(t, os.WriteFile(filepath.Join(dir, name), content, 0o600))
 		}
-		commands := regexp.MustCompile("(?s)```sh\n(.*?)```").FindSubmatch(snapshots.ReadFile(t, "../../docs/reference/mirror-format.md"))
+		page := snapshots.ReadFile(t, "../../docs/reference/stored-formats.md")
+		commands := regexp.MustCompile("(?s)# Restore a copy without cozy-etcd\n.*?```sh\n(.*?)```").FindSubmatch(page)
+		require.NotNil(t, commands, "the manual has no commands that restore a copy")
 		shell := exec.CommandContext(ctx, "bash", "-ec", string(commands[1]))
 		shell.Dir = dir
 		shell.Env = append(os.Environ(), "PATH="+bin+string(os.PathListSeparator)+os.Getenv("PATH"))

@@ -104,7 +104,7 @@ extraVolumes: []
 extraVolumeMounts: []
 
 # @section Workers
-# The [Jobs](../../docs/concepts/workers.md) that verify, test-restore, stage and copy large snapshots. They share the controller's image, CPU resources and Pod settings, except for its scheduling.
+# The [Jobs](../../docs/concepts/architecture.md#workers) that verify, test-restore, stage and copy large snapshots. They share the controller's image, CPU resources and Pod settings, except for its scheduling.
 workers:
   # Run them. If disabled, the controller handles large snapshots itself, one at a time.
   # @schema {"type": ["boolean", "string", "null"], "pattern": "^([Tt]rue|TRUE|[Ff]alse|FALSE|[Yy]es|[Nn]o|[Oo]n|[Oo]ff)$"}
@@ -240,7 +240,7 @@ backupClass:
   # Name of the Etcd strategy. The default is Cozystack's, with the platform's bucket.
   # @schema {"pattern": "^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$", "maxLength": 253}
   strategy: cozy-default-etcd
-  # [Parameters](../../docs/reference/class-parameters.md) for both kinds, such as `retention.maxAge: 14d`. Values need no quotes.
+  # [Parameters](../../docs/reference/settings.md#backupclass-parameters) for both kinds, such as `retention.maxAge: 14d`. Values need no quotes.
   # @type map
   # @schema {"additionalProperties": {"type": ["string", "number", "boolean", "null"]}}
   parameters: {}

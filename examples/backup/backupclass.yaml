@@ -19,7 +19,7 @@ spec:
         endpoint: http://s3.object-store.svc:8333
         bucket: etcd-backups
         region: us-east-1
-        # Optional, see docs/reference/class-parameters.md. Without a retention rule, no Backup is deleted.
+        # Optional, see docs/reference/settings.md. Without a retention rule, no Backup is deleted.
         # retention.maxCount: "14"
         # schedule.window: 2h
         # The default method of RestoreJobs.

@@ -147,7 +147,7 @@ func (q stateQuestion) outcomeWith(c *fakeStandby, flags []string) string {
 	return "refused"
 }
 
-// The section "Questions" of docs/reference/recover.md has the same table.
+// The section "Questions" of docs/reference/recover.md summarizes this table.
 func TestWhichFlagsAnswerWhichQuestions(t *testing.T) {
 	for flags, outcomes := range map[string]string{
 		//                           newer  unreadable empty  deleted recreated last-writes rehearsed

@@ -7,7 +7,7 @@ import (
 )
 
 // The command asks before it recovers a state that may lack data, unless the user has chosen that state. This file says
-// what counts as such a choice for each question. The section "Questions" of docs/reference/recover.md has a table.
+// what counts as such a choice for each question. TestWhichFlagsAnswerWhichQuestions has them all in one table.
 
 // givesUpNewerData reports whether the user wants one exact state, whatever is newer: that of a time, of a Backup
 // without its log, or of an earlier run.
