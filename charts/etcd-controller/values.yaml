@@ -136,7 +136,7 @@ workers:
   affinity: {}
 
 # @section Change log writer
-# The Deployments that record etcd's changes for [point-in-time restores](../../docs/reference/change-log-rules.md#the-writer). They share the controller's image, store and Pod settings, except for its resources and Pod affinities.
+# The Deployments that record etcd's changes for [point-in-time restores](../../docs/guides/change-log.md#the-writer). They share the controller's image, store and Pod settings, except for its resources and Pod affinities.
 changeLogWriter:
   # Create them. A writer is idle until a Plan enables its change log.
   # @schema {"type": ["boolean", "string", "null"], "pattern": "^([Tt]rue|TRUE|[Ff]alse|FALSE|[Yy]es|[Nn]o|[Oo]n|[Oo]ff)$"}

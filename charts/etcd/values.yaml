@@ -180,7 +180,7 @@ gitops:
 
 # @section Autoscaling
 # An EtcdAutoscaler, which raises `size`, `quotaBackendBytes` and `resources.memory` as needed, and never lowers them. Changes to those
-# values are then ignored. See docs/guides/autoscaling.md.
+# values are then ignored. See docs/guides/gitops.md#autoscaling.
 autoscaling:
   # Create the EtcdAutoscaler. It requires `gitops.enabled`.
   enabled: false

@@ -1,4 +1,4 @@
-# The control plane of docs/getting-started.md, with its Secrets encrypted at rest.
+# A control plane on the DataStore tenant-a, with its Secrets encrypted at rest.
 # First create the Secret encryption-keys in its namespace: see docs/guides/encrypt-secrets.md.
 apiVersion: kamaji.clastix.io/v1alpha1
 kind: TenantControlPlane

@@ -3,11 +3,8 @@ site_name: cozy-etcd
 site_url: !ENV [SITE_URL, "https://cozy-etcd.github.io/cozy-etcd/"]
 repo_url: !ENV [SOURCE_URL, "https://github.com/cozy-etcd/cozy-etcd"]
 docs_dir: ../../docs
-# The two pages only forward readers from paths that the values of released charts name.
 exclude_docs: |
   *.go
-  /gitops.md
-  /reference/change-log-writer.md
 hooks: [hooks.py]
 
 strict: true

@@ -16,7 +16,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
-// These steps follow the guide recover-one-tenant.md.
+// These steps follow "Recover one tenant" in disaster-recovery.md.
 
 func (r *cozyRecovery) deleteTenant(parent *tenant, name string) {
 	r.Recovery.Deletions++

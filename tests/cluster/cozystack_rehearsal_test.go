@@ -15,8 +15,8 @@ import (
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 )
 
-// These steps follow the guides rehearse-a-recovery.md, disaster-recovery.md and point-in-time.md. They need only one
-// cluster at a time, because the rehearsal reads an earlier state of the mirror.
+// These steps follow the guide disaster-recovery.md, from the rehearsal to a time before the disaster. They need
+// only one cluster at a time, because the rehearsal reads an earlier state of the mirror.
 
 // stagingName is the name of the rehearsal's class, strategy and bucket.
 const stagingName = "scratch"

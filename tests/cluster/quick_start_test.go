@@ -1,8 +1,13 @@
 package cluster
 
 import (
+	"context"
+	"net"
+	"net/url"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -10,6 +15,12 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 )
 
 // checkout is the root of the repository, where the reader pastes the commands.
@@ -22,30 +33,71 @@ make() { command make --dry-run "$@"; }
 helm() { command helm "${@/#"oci://$REGISTRY/"/./}"; }
 `
 
-// TestQuickStart runs the commands of docs/quick-start.md with the real kubectl, helm and plugin. The page gets a
-// namespace, a strategy and a BackupClass of its own, which share one name.
+// recoverObjects continues the page. It deletes objects of three kinds and recreates them from a Backup:
+// their content must be the same.
+const recoverObjects = `
+tenant apply -f "tests/cluster/testdata/crd.yaml"
+tenant wait crd/widgets.example.com --for=condition=Established
+tenant apply -f "tests/cluster/testdata/objects.yaml"
+objects=(configmap/web deployment/web widget/web)
+content() { tenant -n shop get "${objects[@]}" -o jsonpath='{range .items[*]}{.kind} {.metadata.labels} {.data} {.spec}{"\n"}{end}'; }
+content > "$TMPDIR"/before
+backup=$(kubectl cozy-etcd backup -n quick-start --wait)
+tenant -n shop delete "${objects[@]}"
+remaining=$(tenant -n shop get "${objects[@]}" --ignore-not-found -o name)
+test -z "$remaining"
+kubectl cozy-etcd get "$backup" -n quick-start "${objects[@]}" -N shop | tenant apply -f -
+content > "$TMPDIR"/after
+`
+
+// TestQuickStart runs the commands of docs/quick-start.md with the real kubectl, helm and plugin, and compares their
+// output with the page. The page gets a namespace, a strategy and a BackupClass of its own, which share one name.
+// Without Kamaji, the test ends where the page tells the reader to.
 func TestQuickStart(t *testing.T) {
 	c := connect(t)
 	needPrograms(t, "bash", "kubectl", "helm", "make", "go")
 	if setting("CREDENTIALS", "") == "" {
 		t.Skip("needs CREDENTIALS")
 	}
+	tn := c.newTenant(t)
+	tn.removeAtEndWithClass(tn.namespace)
+	page, lastPart, found := strings.Cut(readPage(t, "docs/quick-start.md"), "\n## Add a control plane\n")
+	require.True(t, found)
+	if tn.hasKamaji() {
+		page += lastPart + "```sh" + recoverObjects + "```\n"
+	}
 
-	t.Run("page", func(t *testing.T) {
-		tn := c.newTenant(t)
-		tn.removeAtEndWithClass(tn.namespace)
-		page := readPage(t, "docs/quick-start.md")
+	tmp := t.TempDir()
+	output := tn.paste(strings.ReplaceAll(page, "quick-start", tn.namespace), tmp)
 
-		output := tn.paste(strings.ReplaceAll(page, "quick-start", tn.namespace))
-		for _, block := range codeBlocks(t, page, "text") {
-			assert.Contains(t, output, block)
+	printed := withoutNumbers(strings.ReplaceAll(output, tn.namespace, "quick-start"))
+	for _, block := range codeBlocks(t, page, "text") {
+		for part := range strings.SplitSeq(block, "…\n") {
+			assert.Contains(t, printed, withoutNumbers(part))
 		}
-	})
+	}
+	if setting("CHARTS", "") != "" {
+		assert.Contains(t, tn.controller().Spec.Template.Spec.Containers[0].Image, registry(t)+"/etcd-controller@sha256:",
+			"the release's values must not override the chart's image")
+	}
+	if tn.hasKamaji() {
+		requireRecoveredObjects(t, tmp)
+	}
+}
+
+// requireRecoveredObjects compares the two files that recoverObjects has written to dir.
+func requireRecoveredObjects(t *testing.T, dir string) {
+	before, err := os.ReadFile(filepath.Join(dir, "before"))
+	require.NoError(t, err)
+	after, err := os.ReadFile(filepath.Join(dir, "after"))
+	require.NoError(t, err)
+	require.Regexp(t, `^ConfigMap .*"greeting".*\nDeployment .*"containers".*\nWidget .*"sizes".*\n$`, string(before))
+	require.Equal(t, string(before), string(after))
 }
 
 // paste runs the shell blocks of a page in the checkout, and returns their output. It replaces the first block, in
-// which the reader sets variables.
-func (tn *tenant) paste(page string) string {
+// which the reader sets variables. The commands create their temporary files in tmp.
+func (tn *tenant) paste(page, tmp string) string {
 	t := tn.t
 	blocks := codeBlocks(t, page, "sh")
 	prelude := withoutRegistry
@@ -68,7 +120,7 @@ func (tn *tenant) paste(page string) string {
 	modules, err := exec.CommandContext(t.Context(), "go", "env", "GOMODCACHE").Output()
 	require.NoError(t, err)
 	variables = append(variables, "GOPATH="+t.TempDir(), "GOBIN=", "GOMODCACHE="+strings.TrimSpace(string(modules)))
-	variables = append(variables, "KUBECONFIG="+explicitKubeconfig(t), "AWS_SESSION_TOKEN=")
+	variables = append(variables, "KUBECONFIG="+explicitKubeconfig(t), "AWS_SESSION_TOKEN=", "TMPDIR="+tmp)
 	// The reader's shell has none of the flags with which the Makefile compiles tests.
 	variables = append(variables, "GOFLAGS=", "MAKEFLAGS=")
 
@@ -90,4 +142,67 @@ func (tn *tenant) nodeArchitectures() (architectures []string) {
 	}
 	slices.Sort(architectures)
 	return slices.Compact(architectures)
+}
+
+// storeVariables takes the store from the parameters of the suite's BackupClass, and its credentials from CREDENTIALS.
+func (tn *tenant) storeVariables() []string {
+	class := &backupsv1alpha1.BackupClass{}
+	require.NoError(tn.t, tn.Get(tn.t.Context(), types.NamespacedName{Name: setting("BACKUP_CLASS", "etcd-s3")}, class))
+	store := class.Spec.Strategies[0].Parameters
+	credentials := tn.credentials()
+	return []string{
+		"S3_ENDPOINT=" + store["endpoint"], "S3_BUCKET=" + store["bucket"], "S3_REGION=" + store["region"],
+		"AWS_ACCESS_KEY_ID=" + string(credentials.Data["AWS_ACCESS_KEY_ID"]),
+		"AWS_SECRET_ACCESS_KEY=" + string(credentials.Data["AWS_SECRET_ACCESS_KEY"]),
+	}
+}
+
+// removeAtEndWithClass removes the tenant when the test ends, and then the BackupClass and the strategy of that name.
+func (tn *tenant) removeAtEndWithClass(class string) {
+	tn.t.Cleanup(func() {
+		name := metav1.ObjectMeta{Name: class}
+		for _, object := range []client.Object{&backupsv1alpha1.BackupClass{ObjectMeta: name}, &strategyv1alpha1.Etcd{ObjectMeta: name}} {
+			require.NoError(tn.t, client.IgnoreNotFound(tn.Delete(context.Background(), object)))
+		}
+	})
+	tn.t.Cleanup(tn.remove) // first, because deleting the Backups needs their strategy
+}
+
+// registry returns the REGISTRY that "make push" was given.
+func registry(t *testing.T) string {
+	charts := setting("CHARTS", "")
+	match := regexp.MustCompile(`^oci://(.+)/charts/?$`).FindStringSubmatch(charts)
+	require.NotNil(t, match, "CHARTS=%s: write oci://REGISTRY/charts", charts)
+	return match[1]
+}
+
+// helmForRegistry returns shell code that makes Helm use plain HTTP on loopback, as "make push" does.
+func helmForRegistry(t *testing.T) string {
+	address, err := url.Parse("oci://" + registry(t))
+	require.NoError(t, err)
+	if host := address.Hostname(); host != "localhost" && !net.ParseIP(host).IsLoopback() {
+		return ""
+	}
+	return `helm() { command helm "$@" --plain-http; }` + "\n"
+}
+
+// readPage returns a file of the checkout.
+func readPage(t *testing.T, path string) string {
+	page, err := os.ReadFile(filepath.Join(checkout, path))
+	require.NoError(t, err)
+	return string(page)
+}
+
+// codeBlocks returns the page's blocks in one language.
+func codeBlocks(t *testing.T, page, language string) (blocks []string) {
+	for _, match := range regexp.MustCompile("(?ms)^```"+language+"\n(.*?)^```").FindAllStringSubmatch(page, -1) {
+		blocks = append(blocks, match[1])
+	}
+	require.NotEmpty(t, blocks)
+	return blocks
+}
+
+// withoutNumbers removes what differs between runs: words that contain digits, and the width of columns.
+func withoutNumbers(text string) string {
+	return strings.Join(strings.Fields(regexp.MustCompile(`\S*\d\S*`).ReplaceAllString(text, "")), " ")
 }

@@ -13,8 +13,7 @@ CLUSTER_SETTINGS += ROTATE_KEY PREVIOUS_CLASS
 
 # ROW=NAME runs the tests of CLUSTER_TEST_NAME. Any other ROW is a row of TestMatrix.
 CLUSTER_TEST_main := TestMainJob
-CLUSTER_TEST_quick-start := TestQuickStart/$(OPERATION)
-CLUSTER_TEST_getting-started := TestGettingStarted
+CLUSTER_TEST_quick-start := TestQuickStart
 CLUSTER_TEST_controller-upgrade := TestControllerUpgrade
 CLUSTER_TEST_etcd-upgrade := TestEtcdUpgrade
 CLUSTER_TEST_isolation := TestIsolation

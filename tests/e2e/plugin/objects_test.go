@@ -148,7 +148,7 @@ func TestObjectsOfARealControlPlane(t *testing.T) {
 	}
 
 	t.Run("replace reverts objects as the manual says", func(t *testing.T) {
-		guide, err := os.ReadFile(filepath.Join(platform.Root, "docs", "guides", "recover-objects.md"))
+		guide, err := os.ReadFile(filepath.Join(platform.Root, "docs", "guides", "undelete.md"))
 		require.NoError(t, err)
 		require.Regexp(t, `cozy-etcd get .* deploy/web .* replace -f -`, string(guide))
 		web := &appsv1.Deployment{}

@@ -22,7 +22,7 @@ const (
 	PlatformBucket       = Base + "docs/guides/cozystack.md#use-the-platforms-bucket-instead"
 	PreviousPolicies     = Base + "docs/reference/version-notes.md#policies-of-earlier-versions"
 	QuorumLost           = Base + "docs/guides/incidents.md#quorum-lost"
-	PrepareBucket        = Base + "docs/guides/prepare-for-a-disaster.md#without-a-mirror"
+	PrepareBucket        = Base + "docs/guides/disaster-recovery.md#without-a-mirror"
 	Reasons              = Base + "docs/reference/reasons.md"
 	ReleaseUnsafe        = Base + "docs/guides/troubleshooting.md#releaseunsafe"
 	RenewCAs             = Base + "charts/etcd/README.md#renew-the-cas"
