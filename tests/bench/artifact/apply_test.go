@@ -21,7 +21,7 @@ import (
 	"go.etcd.io/bbolt"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	product "github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/overlay"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog/changelogtest"
@@ -48,7 +48,7 @@ func BenchmarkApply(b *testing.B) {
 		return fill(db, applyBaseBytes*percent/100, 0)
 	})
 	require.NoError(b, err)
-	facts, err := product.Inspect(b.Context(), path, product.Options{})
+	facts, err := database.Inspect(b.Context(), path, database.Options{})
 	require.NoError(b, err)
 	for _, shape := range []string{"updates", "new-keys"} {
 		b.Run(shape, func(b *testing.B) {
@@ -121,7 +121,7 @@ func replay(b *testing.B, base string, log overlay.Log, result string) (took, cp
 	require.NoError(b, err)
 	all, err := etcd.Get(ctx, "", clientv3.WithFromKey(), clientv3.WithCountOnly())
 	require.NoError(b, err)
-	facts, err := product.Inspect(ctx, result, product.Options{})
+	facts, err := database.Inspect(ctx, result, database.Options{})
 	require.NoError(b, err)
 	require.Equal(b, []int64{all.Header.Revision, all.Count}, []int64{facts.Revision, facts.Keys.Keys})
 	return took, cpu

@@ -17,6 +17,8 @@ import (
 	"go.etcd.io/bbolt"
 
 	product "github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 	"github.com/cozy-etcd/cozy-etcd/tests/bench/memory"
 )
 
@@ -79,12 +81,12 @@ func measure(b *testing.B, size int64, freePercent int) {
 	require.NoError(b, err)
 	var sum, hash, inspect, restore, prepare stage
 	var sums product.Sums
-	var facts product.Facts
+	var facts database.Facts
 	b.ResetTimer()
 	for range rounds(b) {
 		sum.measure(b, func() error { return exec.CommandContext(ctx, "sha256sum", path).Run() })
 		hash.measure(b, func() (err error) { sums, err = product.HashFile(ctx, path); return err })
-		inspect.measure(b, func() (err error) { facts, err = product.Inspect(ctx, path, product.Options{}); return err })
+		inspect.measure(b, func() (err error) { facts, err = database.Inspect(ctx, path, database.Options{}); return err })
 		restore.measure(b, func() error { return plainRestore(ctx, bin, dir, path) })
 		prepare.measure(b, func() error { return stageSnapshot(ctx, bin, dir, product.File{Path: path, Sums: sums}, facts) })
 	}
@@ -124,12 +126,12 @@ func plainRestore(ctx context.Context, bin, dir, path string) error {
 	return exec.CommandContext(ctx, filepath.Join(bin, "etcdutl-3.6.18"), "snapshot", "restore", path, "--data-dir", data).Run()
 }
 
-func stageSnapshot(ctx context.Context, bin, dir string, f product.File, facts product.Facts) error {
-	scratch, err := product.NewScratch(filepath.Join(dir, "scratch"), 0, 1)
+func stageSnapshot(ctx context.Context, bin, dir string, f product.File, facts database.Facts) error {
+	folder, err := scratch.New(filepath.Join(dir, "scratch"), 0, 1)
 	if err != nil {
 		return err
 	}
-	w, err := scratch.Open(ctx, 0)
+	w, err := folder.Open(ctx, 0)
 	if err != nil {
 		return err
 	}
