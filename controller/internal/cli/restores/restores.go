@@ -142,6 +142,8 @@ func describe(options checkpoint.Options, restored command.Target) string {
 	switch {
 	case restored.Kubernetes != "":
 		subject = "Kubernetes " + restored.Kubernetes
+	case options.ControlPlane != "":
+		subject = "control plane " + options.ControlPlane
 	case options.Live() && !options.AllControlPlanes():
 		subject = options.Subject()
 	}
