@@ -6,6 +6,10 @@ apiVersion: strategy.backups.cozystack.io/v1alpha1
 kind: Etcd
 metadata:
   name: etcd-s3
+  # With this annotation, each Backup also stores the control planes' CA and service-account keys, encrypted. Without it, `check` warns that
+  # they are missing. See docs/guides/disaster-recovery.md#without-a-mirror.
+  # annotations:
+  #   cozy-etcd.io/secrets-recipients: AGE_PUBLIC_KEY
 spec:
   template:
     destination:
