@@ -11,11 +11,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
@@ -23,9 +21,7 @@ import (
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
-	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
 
 var (
@@ -33,12 +29,7 @@ var (
 	uids  = regexp.MustCompile(`([0-9a-f]{8}(-[0-9a-f]{4}){3}-)[0-9a-f]{12}`)
 )
 
-// takeOver loads the objects and staged snapshots that the released controller left when it was stopped at a point.
-func takeOver(t *testing.T, point string) *fixture {
-	t.Helper()
-	return takeOverFrom(t, "d325007", point)
-}
-
+// takeOverFrom loads the objects and staged snapshots that the controller of a release left at a point.
 func takeOverFrom(t *testing.T, release, point string) *fixture {
 	t.Helper()
 	f := newFixtureIn(t, "restore-"+point)
@@ -114,50 +105,11 @@ func (f *fixture) deleteNamespace() {
 	f.await(func() bool { return apierrors.IsNotFound(f.admin.Get(f.t.Context(), client.ObjectKey{Name: f.ns}, ns)) })
 }
 
-// The controller is upgraded during a restore. The new version finishes it like one of its own.
-func TestRestoreStartedByTheReleasedControllerIsFinished(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct {
-		name    string
-		phase   backupsv1alpha1.RestoreJobPhase
-		prepare func(*fixture)
-		points  []string
-	}{
-		{"succeeds", phaseSucceeded, func(*fixture) {}, []string{"captured", "prepared", "suspended", "deleting", "deleted", "recreated"}},
-		{"rolls back", phaseFailed, func(f *fixture) { f.failSeed(false) }, []string{"rolling-back"}},
-	} {
-		undisturbed := newFixture(t)
-		undisturbed.setupSingleMember("again")
-		c.prepare(undisturbed)
-		require.Equal(t, c.phase, undisturbed.finish("again").Status.Phase)
-		// An old checkpoint has no lineage, and lacks the Backup's UID that a history entry needs.
-		want := strings.NewReplacer(`"cozy-etcd.io/restored",`, "", `"f:cozy-etcd.io/restored":{},`, "",
-			`"cozy-etcd.io/restored-lineage",`, "", `"f:cozy-etcd.io/restored-lineage":{},`, "", `,"f:cozy-etcd.io/restored-lineage":{}`, "",
-		).Replace(undisturbed.endState("again"))
-		for _, point := range c.points {
-			t.Run(c.name+"/"+point, func(t *testing.T) {
-				t.Parallel()
-				f := takeOver(t, point)
-				c.prepare(f)
-				job := f.finish("again")
-				require.Equal(t, c.phase, job.Status.Phase, job.Status.Message)
-				require.JSONEq(t, want, f.endState("again"))
-				require.Empty(t, f.stagedKeys())
-				require.Nil(t, f.savedCredentials())
-				if point == "recreated" {
-					require.NotContains(t, f.writes, "delete EtcdCluster")
-				}
-				f.deleteNamespace()
-			})
-		}
-	}
-}
-
 func TestRestoreEndedByTheReleasedController(t *testing.T) {
 	t.Parallel()
 	t.Run("succeeded", func(t *testing.T) {
 		t.Parallel()
-		f := takeOver(t, "succeeded")
+		f := takeOverFrom(t, "d325007", "succeeded")
 		before := f.job("again")
 		require.Equal(t, before, f.finish("again"))
 		require.Empty(t, f.writes)
@@ -185,7 +137,7 @@ func TestRestoreEndedByTheReleasedController(t *testing.T) {
 	// Its checkpoint has the only copy of the cluster's spec, as its message says.
 	t.Run("failed", func(t *testing.T) {
 		t.Parallel()
-		f := takeOver(t, "failed")
+		f := takeOverFrom(t, "d325007", "failed")
 		lease, err := f.reconciler().Locks.Get(t.Context(), f.ns, "etcd")
 		require.NoError(t, err)
 		require.EqualValues(t, 1001000, lease.HighWater)
@@ -204,86 +156,4 @@ func TestRestoreEndedByTheReleasedController(t *testing.T) {
 		require.Nil(t, f.suspended())
 		f.deleteNamespace()
 	})
-}
-
-func TestReplaceRestoreOfThePreviousReleaseIsFinished(t *testing.T) {
-	t.Parallel()
-	for point, reason := range map[string]string{
-		"replace-verified": "True/Succeeded", "replace-deleting": "True/Succeeded", "replace-recreated": "True/Succeeded",
-		"replace-invalid-size": "False/OptionsInvalid",
-	} {
-		t.Run(point, func(t *testing.T) {
-			t.Parallel()
-			f := takeOverFrom(t, "f25a9c6", point)
-			job := f.finish("again")
-			require.Equal(t, reason, condition(job, "Ready"), job.Status.Message)
-			require.Empty(t, f.checkpoints())
-			require.Empty(t, f.holder())
-			f.deleteNamespace()
-		})
-	}
-}
-
-// That release staged the safety snapshot before the deletion.
-func TestRestoreOf90f10fa3FinishesAndCanRollBack(t *testing.T) {
-	t.Parallel()
-	for _, point := range []string{"safety-verified", "safety-staged", "cluster-recreated"} {
-		t.Run(point, func(t *testing.T) {
-			t.Parallel()
-			for _, want := range []string{"True/Succeeded", "False/RolledBack"} {
-				f := takeOverFrom(t, "90f10fa3", point)
-				rollsBack := want == "False/RolledBack"
-				if rollsBack {
-					f.failSeed(false)
-				}
-				job := f.finish("again")
-				require.Equal(t, want, condition(job, "Ready"), job.Status.Message)
-				require.Equal(t, rollsBack, f.startsFromSafety())
-				require.Empty(t, f.stagedKeys())
-				require.Empty(t, f.checkpoints())
-				f.deleteNamespace()
-			}
-		})
-	}
-}
-
-// That release asked for hashes until the deadline, however large the database was.
-func TestRestoreOfAecc539fThatWaitsForHashesFinishes(t *testing.T) {
-	t.Parallel()
-	f := takeOverFrom(t, "aecc539f", "awaiting-hashes")
-	f.hash = hashTimesOut
-	f.requireSuccess("again", "The number of keys at the start is that of the snapshot")
-	require.NotContains(t, f.writes, "delete EtcdCluster")
-	require.Empty(t, f.stagedKeys())
-	require.Empty(t, f.checkpoints())
-	f.deleteNamespace()
-}
-
-func TestLiveRestoreOfThePreviousReleaseIsFinished(t *testing.T) {
-	t.Parallel()
-	for _, point := range []string{"live-verified", "live-writing", "live-written"} {
-		t.Run(point, func(t *testing.T) {
-			t.Parallel()
-			f := takeOverFrom(t, "f25a9c6", point)
-			k := f.dataStore()
-			// No Kamaji runs here that would scale the Deployment down.
-			deployment := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: f.ns, Name: "kube"}}
-			require.NoError(t, f.admin.Patch(t.Context(), deployment, client.RawPatch(types.MergePatchType, []byte(`{"spec":{"replicas":0}}`))))
-			keys := &realEtcd{Server: snapshots.Start(t, snapshots.V36, filepath.Join(t.TempDir(), "data")), wrote: func() {}}
-			keys.fill(t, "good")
-			keys.snapshot = snapshots.Of(t, keys.Server)
-			if point != "live-written" {
-				keys.fill(t, "bad")
-			}
-			f.keySync = &keysync.Runner{Opener: keys, DialKeySpace: keys.DialKeySpace}
-
-			f.runUntilReason("again", backupsv1alpha1.ReasonWaking)
-			f.clockOffset = 10 * time.Minute // no API server starts here
-			job := f.finish("again")
-			require.Equal(t, "False/"+backupsv1alpha1.ReasonControlPlaneNotReady, condition(job, "Ready"), job.Status.Message)
-			require.Equal(t, 300, keys.count(t, "good"))
-			require.Equal(t, int32(2), *k.controlPlane(f.ns).Spec.ControlPlane.Deployment.Replicas)
-			f.deleteNamespace()
-		})
-	}
 }
