@@ -28,8 +28,11 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
-// FormatVersion is the version of the stored format. A checkpoint of an unknown version is refused.
-const FormatVersion = 1
+// Checkpoints are written with FormatVersion, and read from oldestFormatVersion on. Any other version is refused.
+const (
+	FormatVersion       = 3
+	oldestFormatVersion = 1
+)
 
 // Step is an intent, saved before the change that it announces.
 type Step string

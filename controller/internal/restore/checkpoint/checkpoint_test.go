@@ -99,7 +99,7 @@ func TestModifiedCheckpointIsRefused(t *testing.T) {
 		cm.Data[documentKey] = strings.Replace(cm.Data[documentKey], `"sha256": "`, `"sha256": "0`, 1)
 	}), "the ConfigMap was modified")
 	require.ErrorContains(t, edit(func(cm *corev1.ConfigMap) {
-		cm.Data[documentKey] = strings.Replace(cm.Data[documentKey], `"formatVersion": 1`, `"formatVersion": 4`, 1)
+		cm.Data[documentKey] = strings.Replace(cm.Data[documentKey], `"formatVersion": 3`, `"formatVersion": 4`, 1)
 	}), "format version 4")
 	require.Error(t, edit(func(cm *corev1.ConfigMap) { cm.BinaryData[clusterKey] = []byte("x") }))
 	require.Error(t, edit(func(cm *corev1.ConfigMap) { delete(cm.Data, documentKey) }))

@@ -33,26 +33,6 @@ const (
 	AnnotationApplication = "cozy-etcd.io/application"
 )
 
-// These versions mark a checkpoint that earlier releases must refuse after a downgrade. Such a release would ignore
-// some of the options, and write more than was asked for.
-const (
-	// formatVersionNarrowed is for partial restores and for restores with a recovery target.
-	formatVersionNarrowed = 2
-	// formatVersionSelfService is for undeletes and for the options ControlPlaneUID and FromPrefix.
-	formatVersionSelfService = 3
-)
-
-// formatVersion returns the lowest version of the format that has all options of the checkpoint.
-func (cp *Checkpoint) formatVersion() int {
-	switch {
-	case cp.Undeletes(), cp.ControlPlaneUID != "", cp.FromPrefix != "":
-		return formatVersionSelfService
-	case cp.Partial(), cp.HasRecoveryTarget():
-		return formatVersionNarrowed
-	}
-	return FormatVersion
-}
-
 // SetCluster stores the captured EtcdCluster and its digest.
 func (cp *Checkpoint) SetCluster(object map[string]any) error {
 	raw, err := json.Marshal(object)
@@ -107,9 +87,9 @@ func decode(cm *corev1.ConfigMap) (*Checkpoint, error) {
 	if err := json.Unmarshal([]byte(cm.Data[documentKey]), cp); err != nil {
 		return nil, fmt.Errorf("checkpoint %s: data[%q]: %w", cm.Name, documentKey, err)
 	}
-	if cp.FormatVersion < FormatVersion || cp.FormatVersion > formatVersionSelfService {
+	if cp.FormatVersion < oldestFormatVersion || cp.FormatVersion > FormatVersion {
 		return nil, fmt.Errorf("checkpoint %s: format version %d, but this controller supports only %d to %d: "+
-			"run the version that wrote it", cm.Name, cp.FormatVersion, FormatVersion, formatVersionSelfService)
+			"run the version that wrote it", cm.Name, cp.FormatVersion, oldestFormatVersion, FormatVersion)
 	}
 
 	cluster, err := decompress(cm.BinaryData[clusterKey])

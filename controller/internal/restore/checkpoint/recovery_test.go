@@ -8,18 +8,18 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The sample is record.json as the first release with change logs wrote it. Earlier releases would ignore the target and restore the
-// Backup alone, so it has a format version that they refuse.
+// The sample is a record.json of format 2. Saving it changes only its format version.
 func TestAPinnedTargetIsReadAndWrittenUnchanged(t *testing.T) {
 	stored, err := os.ReadFile("testdata/recovery.json")
 	require.NoError(t, err)
 	cp := &Checkpoint{}
 	require.NoError(t, json.Unmarshal(stored, cp))
-	cp.FormatVersion = 0
 	s := newStore()
 	require.NoError(t, s.Save(t.Context(), cp))
 	read, err := s.Get(t.Context(), "u1")
 	require.NoError(t, err)
+	require.Equal(t, FormatVersion, read.FormatVersion)
+	read.FormatVersion = 2
 	written, err := json.Marshal(read)
 	require.NoError(t, err)
 	require.JSONEq(t, string(stored), string(written))

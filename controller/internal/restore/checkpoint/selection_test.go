@@ -22,16 +22,6 @@ func TestAStoredPartialRestoreKeepsItsSelection(t *testing.T) {
 	}, cp.Findings.Scope.Needs)
 }
 
-func TestEarlierReleasesRefuseTheCheckpointOfAPartialRestore(t *testing.T) {
-	s := newStore()
-	cp := sample(t, "u1")
-	cp.AddOnly = true
-	require.NoError(t, s.Save(t.Context(), cp))
-	got, err := s.Get(t.Context(), "u1")
-	require.NoError(t, err)
-	require.NotEqual(t, 1, got.FormatVersion)
-}
-
 func TestAStoredUndeleteKeepsWhatItFound(t *testing.T) {
 	record, err := os.ReadFile("testdata/undelete-record.json")
 	require.NoError(t, err)
@@ -42,7 +32,6 @@ func TestAStoredUndeleteKeepsWhatItFound(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, `{"undelete":"configmaps/shop/settings"}`, cp.Part())
 	require.True(t, cp.AwaitsFlush && !cp.SearchesDeletion())
-	require.Equal(t, 3, cp.formatVersion(), "earlier releases would add all missing objects")
 }
 
 func TestAStoredCheckpointKeepsWhoseDataAreRestored(t *testing.T) {
@@ -55,6 +44,5 @@ func TestAStoredCheckpointKeepsWhoseDataAreRestored(t *testing.T) {
 		cp, err := decode(cm)
 		require.NoError(t, err)
 		require.Equal(t, want, [2]string{cp.FromPrefix, cp.ControlPlaneUID})
-		require.Equal(t, 3, cp.formatVersion(), "earlier releases would ignore the option")
 	}
 }

@@ -47,7 +47,7 @@ func (s *Store) Get(ctx context.Context, job types.UID) (*Checkpoint, error) {
 // Save creates the checkpoint, or updates it with an optimistic lock. If the stored checkpoint has changed meanwhile,
 // Save writes nothing and returns ErrChanged, with the class Conflict.
 func (s *Store) Save(ctx context.Context, cp *Checkpoint) error {
-	cp.FormatVersion = cp.formatVersion()
+	cp.FormatVersion = FormatVersion
 	cm, err := cp.encode(s.Namespace)
 	if err != nil {
 		return fmt.Errorf("encode the restore's checkpoint: %w", err)
