@@ -64,13 +64,13 @@ type Checkpoint struct {
 	// Application is the name of the application and of its EtcdCluster, in the job's namespace.
 	Application string      `json:"application"`
 	CreatedAt   metav1.Time `json:"createdAt"`
-	// BeganAt is CreatedAt with its fraction of a second. It is zero in checkpoints of earlier releases.
+	// BeganAt is CreatedAt with its fraction of a second.
 	BeganAt metav1.MicroTime `json:"beganAt,omitzero"`
 
 	Options
 	LiveState
 
-	// BackupUID identifies the restored Backup. It is empty in checkpoints of earlier releases.
+	// BackupUID identifies the restored Backup. A stored checkpoint may lack it.
 	BackupUID types.UID `json:"backupUID,omitempty"`
 	// FoundBackup is the Backup that an undelete has chosen in place of the one that the job names. If it is set,
 	// Source and the fields that describe the snapshot refer to FoundBackup.
@@ -79,7 +79,7 @@ type Checkpoint struct {
 	// change log after the log's next flush.
 	AwaitsFlush bool `json:"awaitsFlush,omitempty"`
 	// Lineage is the lineage of the restored Backup. PreviousLineage is the lineage of the replaced cluster, which a
-	// rollback continues. Both are empty in checkpoints of earlier releases.
+	// rollback continues. A stored checkpoint may lack both.
 	Lineage         string `json:"lineage,omitempty"`
 	PreviousLineage string `json:"previousLineage,omitempty"`
 	// Source is the object in S3 that is restored.
@@ -97,7 +97,7 @@ type Checkpoint struct {
 	EtcdVersion string `json:"etcdVersion,omitempty"`
 	// TakenAt is the Backup's spec.takenAt.
 	TakenAt metav1.Time `json:"takenAt,omitzero"`
-	// Origin describes the control planes at the time of the backup. It is empty in checkpoints of earlier releases.
+	// Origin describes the control planes at the time of the backup. A stored checkpoint may lack it.
 	Origin Origin `json:"origin,omitzero"`
 	// HighWater is the highest revision that the previous restore or the change log knew of, or 0.
 	HighWater int64 `json:"highWater,omitempty"`
@@ -105,7 +105,7 @@ type Checkpoint struct {
 	Verified *snapshotinfo.Verified `json:"proof,omitempty"`
 	// Staged is the staged snapshot that the cluster starts from. It is nil until it is planned.
 	Staged *snapshotinfo.StagedSnapshot `json:"prepared,omitempty"`
-	// DownloadCheck is empty in checkpoints of earlier releases, and of live restores.
+	// DownloadCheck is empty in a live restore, and until the check has begun.
 	DownloadCheck DownloadCheck `json:"downloadCheck,omitzero"`
 	// Obstacles are those that a dry run had found when it began its download check.
 	Obstacles []observed.Obstacle `json:"obstacles,omitempty"`

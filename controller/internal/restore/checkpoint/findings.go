@@ -84,8 +84,8 @@ type OriginControlPlane struct {
 	HalfRestored bool   `json:"halfRestored,omitempty"`
 }
 
-// Review is the result of comparing a snapshot with the control planes that exist now. It is empty in checkpoints of
-// earlier releases.
+// Review is the result of comparing a snapshot with the control planes that exist now. A stored checkpoint may
+// lack it.
 type Review struct {
 	// Refusal is set if the snapshot must not be restored.
 	Refusal *Refusal `json:"refusal,omitempty"`

@@ -27,10 +27,10 @@ type SafetySnapshot struct {
 	Source location.Source `json:"source"`
 	// Verified is the result of verifying Source. It is nil until verification has passed.
 	Verified *snapshotinfo.Verified `json:"proof,omitempty"`
-	// Staged is the staged snapshot for a rollback. It is planned once the restored cluster has failed. Earlier
-	// releases stored it before the deletion.
+	// Staged is the staged snapshot for a rollback. It is planned once the restored cluster has failed. A stored
+	// checkpoint may have it without a rollback, and the cleanup must still find it.
 	Staged *snapshotinfo.StagedSnapshot `json:"prepared,omitempty"`
-	// ReadyAt is when the snapshot was verified. It is nil until then, and in checkpoints of earlier releases.
+	// ReadyAt is when the snapshot was verified. It is nil until then, and a stored checkpoint may lack it.
 	ReadyAt *metav1.Time `json:"readyAt,omitempty"`
 	// Retakes counts the earlier snapshots that were outdated by the time the cluster could be deleted.
 	Retakes int `json:"renewed,omitempty"`

@@ -72,7 +72,7 @@ func newResolverCase() *resolverCase {
 				base("new", changelogstate.Base{LogID: "b", Revision: 80, Start: now.Add(-30 * time.Minute)}),
 			).Build(),
 		},
-		Checkpoint: checkpoint.Checkpoint{Application: "etcd", Lineage: lineage.Unknown, CreatedAt: metav1.NewTime(now)},
+		Checkpoint: checkpoint.Checkpoint{Application: "etcd", Lineage: lineage.Unknown, BeganAt: metav1.NewMicroTime(now)},
 		BackupName: "old", Target: changelog.Target{Time: ended}, Lock: &lock.Lock{},
 		Logs: changelogstate.State{Logs: changelogstate.Logs{Ended: []changelogstate.Log{log("a", 60, ended)}, Open: new(log("b", 90, now))}},
 	}
@@ -163,7 +163,7 @@ func TestAResolvedTargetSaysWhatMayBeMissing(t *testing.T) {
 		"its head is not recorded":                   {latestOf("imported"), unverified},
 		"but it reached revision 90":                 {latestOf("b"), unverified},
 		"before this restore began":                  {latestOf("b"), func(c *resolverCase) { c.Serving = true }},
-		"ends at 2027-01-15T07:50:00Z, 10m1s before": {latestOf("b"), func(c *resolverCase) { c.point.Time = now.Add(-10 * time.Minute) }},
+		"ends at 2027-01-15T07:50:00Z, 10m0s before": {latestOf("b"), func(c *resolverCase) { c.point.Time = now.Add(-10 * time.Minute) }},
 		"After a gap, etcd was still running": {latestOf("b"), func(c *resolverCase) {
 			c.Logs.Logs.Open.Head.Identity = changelog.Identity{LogID: "without a base", Lineage: c.Checkpoint.Lineage}
 		}},

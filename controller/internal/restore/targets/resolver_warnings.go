@@ -32,7 +32,7 @@ func (r Resolver) warnings(point location.LogPoint, newerNote string, halfRestor
 		warnings = append(warnings, r.unverifiedEndWarning(point))
 	}
 
-	age := BeganBy(&r.Checkpoint).Sub(point.Time)
+	age := r.Checkpoint.BeganAt.Sub(point.Time)
 	mayBeOutdated := newerNote != "" || r.mayHaveMissedWrites(age)
 	if r.Target.Latest && mayBeOutdated {
 		warnings = append(warnings, fmt.Sprintf(

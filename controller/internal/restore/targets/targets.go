@@ -46,13 +46,3 @@ type ChangeLogs interface {
 		heads verifier.Heads, each func(changelog.Revision) error,
 	) (location.LogPoint, error)
 }
-
-// BeganBy returns when the restore began. The result is never too early, so that it covers every write before the
-// restore.
-func BeganBy(cp *checkpoint.Checkpoint) time.Time {
-	if !cp.BeganAt.IsZero() {
-		return cp.BeganAt.Time
-	}
-	// The checkpoints of earlier releases store only whole seconds, so the time is rounded up.
-	return cp.CreatedAt.Truncate(time.Second).Add(time.Second)
-}

@@ -96,7 +96,7 @@ func TestSafetySnapshotIsOutdatedOnlyAfterAWait(t *testing.T) {
 	require.True(t, safetyOutdated(s, 901, now.Add(MaxSafetyAge+time.Second)))
 	require.False(t, safetyOutdated(s, 900, now.Add(time.Hour)), "nothing was written")
 	s.ReadyAt = nil
-	require.True(t, safetyOutdated(s, 901, now), "an older controller recorded no time")
+	require.True(t, safetyOutdated(s, 901, now), "the age is unknown")
 	require.False(t, safetyOutdated(nil, 901, now))
 	require.False(t, safetyOutdated(&checkpoint.SafetySnapshot{Skipped: "no quorum"}, 901, now))
 }

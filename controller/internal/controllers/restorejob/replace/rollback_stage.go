@@ -61,10 +61,6 @@ func planRollback(ctx context.Context, rc *steps.Context) error {
 	safety := cp.Safety
 
 	key := artifact.PreparedKey(safety.Source.Key, string(rc.Job.UID))
-	if safety.Staged != nil {
-		// Earlier releases staged before the deletion. Their copy may be outdated, and is overwritten.
-		key = safety.Staged.Key
-	}
 	revision := max(cp.Staged.Revision, safety.Verified.Revision) + RollbackDistance
 	safety.Staged = &snapshotinfo.StagedSnapshot{Key: key, Bump: revision - safety.Verified.Revision}
 

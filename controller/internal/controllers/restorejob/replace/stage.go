@@ -190,19 +190,17 @@ func safetyOutdated(safety *checkpoint.SafetySnapshot, liveRevision int64, now t
 		return false
 	}
 	lacksWrites := liveRevision > safety.Verified.Revision
-	// Earlier releases did not save the time, so the age of their snapshots is unknown.
+	// A stored checkpoint may lack the time. The age is then unknown.
 	tooOld := safety.ReadyAt == nil || now.After(safety.ReadyAt.Add(MaxSafetyAge))
 	return lacksWrites && tooOld
 }
 
 // retakeSafety plans another safety snapshot. The Backup of the previous safety snapshot stays.
 func retakeSafety(ctx context.Context, rc *steps.Context) error {
-	previous := rc.Checkpoint.Safety
-	retakes := previous.Retakes + 1
+	retakes := rc.Checkpoint.Safety.Retakes + 1
 	return rc.PlanSafetySnapshot(ctx, &checkpoint.SafetySnapshot{
 		Retakes:  retakes,
 		Snapshot: steps.RetakeName(rc.Job, retakes),
-		Staged:   previous.Staged, // The cleanup must still find a copy that an earlier release has staged.
 	})
 }
 

@@ -69,7 +69,7 @@ func observeFlush(rc *Context) error {
 		limit = min(limit, interval+searchMargin)
 	}
 
-	began := targets.BeganBy(cp)
+	began := cp.BeganAt.Time
 	recovery := &rc.State.Recovery
 	recovery.FlushBy = flushDeadline(target, *head, interval, began, limit)
 	recovery.FlushRequested = rc.ChangeLog.FlushRequest.Equal(neededThrough(target, began))
@@ -138,7 +138,7 @@ func requestFlush(ctx context.Context, rc *Context) error {
 		return err
 	}
 	rc.startWorkerEarly(ctx)
-	through := neededThrough(target, targets.BeganBy(rc.Checkpoint))
+	through := neededThrough(target, rc.Checkpoint.BeganAt.Time)
 	return changelogstate.RequestFlush(ctx, rc.Client, rc.ChangeLog, through)
 }
 
@@ -163,7 +163,7 @@ func lookUpDeletedObject(ctx context.Context, rc *Context) error {
 // that case the wrapper adds a note to the search's refusal, or a warning to its result.
 func (rc *Context) warnIfUnflushed(search backgroundWork) backgroundWork {
 	head := rc.runningHead()
-	lacksLastChanges := head != nil && head.Through.Before(targets.BeganBy(rc.Checkpoint))
+	lacksLastChanges := head != nil && head.Through.Before(rc.Checkpoint.BeganAt.Time)
 	if !lacksLastChanges {
 		return search
 	}
