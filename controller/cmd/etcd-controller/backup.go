@@ -18,6 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/retention"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/strategy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/verification"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // setupBackups adds the BackupJob controller and its supporting controllers.
@@ -39,7 +40,6 @@ func (w *wiring) setupBackups() {
 		MaxRunning:         w.maxSnapshots,
 		QueueLimit:         w.queueLimit,
 		Concurrency:        w.concurrency,
-		Wrap:               w.guard.Wrap,
 		Leases:             w.leases,
 		Locks:              w.cachedLocks(),
 		Cancelled:          cancelled,
@@ -47,37 +47,35 @@ func (w *wiring) setupBackups() {
 	if w.serves(kamajiKind) {
 		jobs.Kamaji = w.kamaji
 	}
-	w.add("BackupJobs", jobs)
-	w.add("the cleanup of cancelled snapshots", &backupjob.OrphanCleaner{
+	w.add("BackupJobs", w.guard.Wrap, jobs)
+	w.add("the cleanup of cancelled snapshots", w.guard.Wrap, &backupjob.OrphanCleaner{
 		Client:  w.client,
 		Records: cancelled,
 		Events:  w.events,
 		Reader:  w.live,
 		Sources: w.sources,
 		Now:     time.Now,
-		Wrap:    w.guard.Wrap,
 		Store:   &verifier.Verifier{Reader: w.live, Credentials: w.copier, CABundle: w.storeCA.PEM()},
 	})
 	if w.trust != nil {
-		w.add("the copies of the CA bundle", &cabundle.Reconciler{Clusters: w.mgr.GetCache(), Trust: w.trust})
+		w.add("the copies of the CA bundle", deps.Unguarded, &cabundle.Reconciler{Clusters: w.mgr.GetCache(), Trust: w.trust})
 	}
-	w.add("the strategy controller", &strategy.Reconciler{Client: w.client, Wrap: w.guard.Wrap})
-	w.add("the finalizer cleanup", &finalizers.Reconciler{Client: w.client, Wrap: w.guard.WrapExclusive})
-	w.add("the misspelling warnings", &misspelling.Reconciler{Client: w.client, Events: w.events, Now: time.Now})
-	w.add("the cache eviction of completed BackupJobs",
-		&jobcache.Reconciler{Client: w.client, Reader: w.live, Now: time.Now, Wrap: w.guard.Wrap})
+	w.add("the strategy controller", w.guard.Wrap, &strategy.Reconciler{Client: w.client})
+	w.add("the finalizer cleanup", w.guard.WrapExclusive, &finalizers.Reconciler{Client: w.client})
+	w.add("the misspelling warnings", deps.Unguarded, &misspelling.Reconciler{Client: w.client, Events: w.events, Now: time.Now})
+	w.add("the cache eviction of completed BackupJobs", w.guard.Wrap,
+		&jobcache.Reconciler{Client: w.client, Reader: w.live, Now: time.Now})
 }
 
 // setupPlans adds the Plan controller, unless Plans are left to Cozystack's backup-controller.
 func (w *wiring) setupPlans() {
 	if w.plans {
-		w.add("Plans", &plan.Reconciler{
+		w.add("Plans", w.guard.Wrap, &plan.Reconciler{
 			Client:      w.client,
 			Reader:      w.live,
 			Events:      w.mgr.GetEventRecorder("plan"),
 			Now:         time.Now,
 			Concurrency: w.concurrency,
-			Wrap:        w.guard.Wrap,
 		})
 	}
 }
@@ -87,23 +85,21 @@ var retentionNow = time.Now
 
 // setupRetention adds the controllers that mark old Backups for deletion and delete them.
 func (w *wiring) setupRetention() {
-	w.add("retention", &retention.Reconciler{
+	w.add("retention", w.guard.Wrap, &retention.Reconciler{
 		Client:    w.client,
 		Reader:    w.live,
 		Events:    w.events,
 		Now:       retentionNow,
 		Inventory: w.backups,
-		Wrap:      w.guard.Wrap,
 		Mirrors:   w.serves(mirrorKind),
 	})
 	objects := &verifier.Verifier{Reader: w.live, Credentials: w.copier, CABundle: w.storeCA.PEM()}
-	w.add("the deletion of Backups", &backupdeletion.Reconciler{
+	w.add("the deletion of Backups", w.guard.Wrap, &backupdeletion.Reconciler{
 		Client:     w.client,
 		Reader:     w.live,
 		Metadata:   w.mgr.GetCache(),
 		Events:     w.events,
 		Now:        time.Now,
-		Wrap:       w.guard.Wrap,
 		Sources:    w.sources,
 		Objects:    objects,
 		ChangeLogs: objects,
@@ -129,7 +125,6 @@ func (w *wiring) setupVerification() {
 		Events:       w.events,
 		Now:          time.Now,
 		Concurrency:  w.concurrency,
-		Wrap:         w.guard.Wrap,
 		Kamaji:       w.serves(kamajiKind),
 		RetentionNow: retentionNow,
 	}
@@ -143,7 +138,6 @@ func (w *wiring) setupVerification() {
 		Events:             w.events,
 		Now:                time.Now,
 		Concurrency:        w.concurrency,
-		Wrap:               w.guard.Wrap,
 		MayBeBase:          logs.MayBeBase,
 		RestorableMinors:   w.operator.RestorableMinors,
 		RefreshCredentials: w.copier.Refresh,
@@ -162,15 +156,14 @@ func (w *wiring) setupVerification() {
 			Verifier:     w.verifier,
 			Now:          time.Now,
 			RetentionNow: retentionNow,
-			Wrap:         w.guard.Wrap,
 			States:       w.client,
 			Sources:      w.sources,
 			Logs:         w.verifier.LogArchive,
 		}
 		verifications.SelectMirrors = mirrors.Select
-		w.add("BackupMirrors", mirrors)
+		w.add("BackupMirrors", w.guard.Wrap, mirrors)
 	}
 
-	w.add("change logs", logs)
-	w.add("the verification of Backups", verifications)
+	w.add("change logs", w.guard.Wrap, logs)
+	w.add("the verification of Backups", w.guard.Wrap, verifications)
 }

@@ -20,14 +20,15 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/volumereader"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // setupOps adds the member guard and the deletion of ended member Pods. If the API server serves EtcdOpsRequests, it
 // also adds the controllers that run or create such requests, and the retries of missing member Pods.
 func (w *wiring) setupOps() {
-	w.add("the member guard", &memberguard.Reconciler{Client: w.client, Reader: w.live, Now: time.Now})
+	w.add("the member guard", deps.Unguarded, &memberguard.Reconciler{Client: w.client, Reader: w.live, Now: time.Now})
 	if w.deleteEnded {
-		w.add("the deletion of ended Pods", &endedpods.Reconciler{
+		w.add("the deletion of ended Pods", deps.Unguarded, &endedpods.Reconciler{
 			Client: w.client,
 			Reader: w.live,
 			Events: w.events,
@@ -41,7 +42,7 @@ func (w *wiring) setupOps() {
 	readers, err := w.volumeReaders()
 	w.collect(err)
 	checks := &preflight.Checks{Reader: w.live, Writer: w.client, Images: w.operator.Images}
-	w.add("EtcdOpsRequests", &opsrequest.Reconciler{
+	w.add("EtcdOpsRequests", deps.Unguarded, &opsrequest.Reconciler{
 		Dependencies: handler.Dependencies{
 			Client:              w.client,
 			Reader:              w.live,
@@ -65,7 +66,7 @@ func (w *wiring) setupOps() {
 		Now:          time.Now,
 		Uninstalling: w.guard.HandBackMessage,
 	})
-	w.add("the rollout controller", &rollout.Reconciler{
+	w.add("the rollout controller", deps.Unguarded, &rollout.Reconciler{
 		Client:           w.client,
 		Reader:           w.live,
 		Now:              time.Now,
@@ -73,14 +74,14 @@ func (w *wiring) setupOps() {
 		RestorableMinors: w.restorableMinors,
 		Images:           w.operator.Images,
 	})
-	w.add("scheduled defragmentation", &defrag.Reconciler{
+	w.add("scheduled defragmentation", deps.Unguarded, &defrag.Reconciler{
 		Client:       w.client,
 		Reader:       w.live,
 		MemberClient: w.connector(),
 		Events:       w.events,
 		Now:          time.Now,
 	})
-	w.add("the retries of missing Pods", &missingpods.Reconciler{Client: w.client, Checks: checks, Now: time.Now})
+	w.add("the retries of missing Pods", deps.Unguarded, &missingpods.Reconciler{Client: w.client, Checks: checks, Now: time.Now})
 }
 
 // setupGitOps adds the controllers of GitOps Etcds and of their autoscalers. Each needs its own kind to be served, and
@@ -90,7 +91,7 @@ func (w *wiring) setupGitOps() {
 		return
 	}
 	autoscalers := w.serves(autoscalerKind)
-	w.add("Etcds", &gitops.Reconciler{
+	w.add("Etcds", deps.Unguarded, &gitops.Reconciler{
 		Client:      w.client,
 		Reader:      w.live,
 		Events:      w.events,
@@ -99,7 +100,7 @@ func (w *wiring) setupGitOps() {
 		Autoscalers: autoscalers,
 	})
 	if autoscalers {
-		w.add("EtcdAutoscalers", &autoscaler.Reconciler{
+		w.add("EtcdAutoscalers", deps.Unguarded, &autoscaler.Reconciler{
 			Client:  w.client,
 			Reader:  w.live,
 			Members: w.connector(),

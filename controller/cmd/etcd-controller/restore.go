@@ -16,6 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/staging"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/volumes"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -70,7 +71,6 @@ func (w *wiring) setupRestores() {
 	restores := &restorejob.Reconciler{
 		Tools:       w.restoreTools(),
 		Leases:      w.leases,
-		Wrap:        w.guard.Wrap,
 		Concurrency: restoreConcurrencyFactor * w.concurrency,
 	}
 	releases := &uninstaller.Reconciler{
@@ -78,30 +78,27 @@ func (w *wiring) setupRestores() {
 		Reader:   w.live,
 		Events:   restores.Events,
 		Now:      time.Now,
-		Wrap:     w.guard.Wrap,
 		Finished: restorejob.Finished,
 	}
 	orphans := &checkpoint.Sweeper{Store: restores.Checkpoints, Jobs: w.live}
 	retained := &volumes.Sweeper{Client: w.client, Reader: w.live, Now: time.Now}
 
-	w.add("RestoreJobs", restores)
-	w.add("the fence controller", &lock.FenceReconciler{
+	w.add("RestoreJobs", w.guard.Wrap, restores)
+	w.add("the fence controller", w.guard.Wrap, &lock.FenceReconciler{
 		Store:  w.liveLocks(),
 		Leases: w.leases,
 		Events: w.events,
-		Wrap:   w.guard.Wrap,
 	})
-	w.add("the copies of fences", &fences.Reconciler{
+	w.add("the copies of fences", deps.Unguarded, &fences.Reconciler{
 		Client:    w.client,
 		Reader:    w.live,
 		Leases:    w.leases,
 		Namespace: w.namespace,
 	})
-	w.add("the uninstall of suspended HelmReleases", releases)
-	w.add("the detachment of restored members from their snapshots", &seeds.Reconciler{
+	w.add("the uninstall of suspended HelmReleases", w.guard.Wrap, releases)
+	w.add("the detachment of restored members from their snapshots", w.guard.Wrap, &seeds.Reconciler{
 		Client: w.client,
 		Reader: w.live,
-		Wrap:   w.guard.Wrap,
 	})
 	w.collect(
 		w.mgr.Add(statemachine.Every(checkpoint.SweepInterval, "look for checkpoints without a RestoreJob",

@@ -30,6 +30,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // wiring adds controllers to a manager. It holds what the controllers share, and collects the errors.
@@ -115,8 +116,8 @@ func (w *wiring) setup(watches *watchHealth) (err error) {
 		apis:    w.mgr.GetCache(),
 		every:   kindsRecheck,
 	}
-	w.add("the guard", w.guard)
 	w.collect(
+		w.guard.SetupWithManager(w.mgr),
 		w.mgr.Add(kinds),
 		w.mgr.AddReadyzCheck("stock-driver", w.guard.Check),
 		w.mgr.AddReadyzCheck("kinds", kindsServed(mapper)),
@@ -145,14 +146,13 @@ func (w *wiring) setupApplications() *delegation.Controllers {
 		Metadata:   w.mgr.GetCache(),
 		Events:     w.events,
 		Now:        time.Now,
-		Wrap:       w.guard.Wrap,
 		EachBackup: w.backups.Each,
 		Verdicts:   w.serves(protectionKind) && w.serves(kubernetesProtectionKind),
 		Namespace:  w.namespace,
 	}
-	w.add("the jobs of Kubernetes applications", applications)
-	w.add("the deletion of paused control planes", &unpause.Reconciler{Client: w.client, Reader: w.live})
-	w.add("the isolation of control planes", &isolation.Reconciler{
+	w.add("the jobs of Kubernetes applications", w.guard.Wrap, applications)
+	w.add("the deletion of paused control planes", deps.Unguarded, &unpause.Reconciler{Client: w.client, Reader: w.live})
+	w.add("the isolation of control planes", deps.Unguarded, &isolation.Reconciler{
 		Client:      w.client,
 		Finder:      &kamaji.Finder{Reader: w.live, Index: w.kamaji},
 		Members:     w.connector(),
@@ -198,12 +198,18 @@ func (w *wiring) setupReports(applications *delegation.Controllers) {
 	if applications != nil && applications.Verdicts {
 		protections.OutdatedApplications = applications.OutdatedVerdicts
 	}
-	w.add("EtcdProtections", protections)
+	w.add("EtcdProtections", deps.Unguarded, protections)
 }
 
-// add registers a controller with the manager.
-func (w *wiring) add(name string, c interface{ SetupWithManager(ctrl.Manager) error }) {
-	if err := c.SetupWithManager(w.mgr); err != nil {
+// controllers is a reconciler, or several that belong together.
+type controllers interface {
+	SetupWithManager(ctrl.Manager, deps.Guard) error
+}
+
+// add registers controllers with the manager. The guard says how they run beside Cozystack's built-in driver:
+// w.guard.Wrap, w.guard.WrapExclusive or deps.Unguarded.
+func (w *wiring) add(name string, guard deps.Guard, c controllers) {
+	if err := c.SetupWithManager(w.mgr, guard); err != nil {
 		w.collect(fmt.Errorf("set up %s: %w", name, err))
 	}
 }

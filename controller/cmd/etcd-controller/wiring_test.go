@@ -14,6 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/memberguard"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/seeds"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // The process does not restart when a required kind is installed, so a controller that is left out would never run.
@@ -29,7 +30,7 @@ func TestControllersOfMembersAreAddedBeforeTheOperatorsCRDsExist(t *testing.T) {
 	require.NoError(t, err)
 
 	counted := &counting{Manager: mgr}
-	require.NoError(t, (&memberguard.Reconciler{}).SetupWithManager(counted))
-	require.NoError(t, (&seeds.Reconciler{}).SetupWithManager(counted))
+	require.NoError(t, (&memberguard.Reconciler{}).SetupWithManager(counted, deps.Unguarded))
+	require.NoError(t, (&seeds.Reconciler{}).SetupWithManager(counted, deps.Unguarded))
 	require.Equal(t, 2, counted.added)
 }

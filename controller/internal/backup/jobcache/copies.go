@@ -18,13 +18,14 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
 // setupCopies adds the controller that removes LabelFinished from copies. A copy is a BackupJob that a user has created
 // from the manifest of a finished job. The copy inherits the label, which hides it from the manager's cache, so it
 // would never run.
-func (r *Reconciler) setupCopies(mgr ctrl.Manager) error {
+func (r *Reconciler) setupCopies(mgr ctrl.Manager, guard deps.Guard) error {
 	labelledJobs, err := addLabelledJobsCache(mgr)
 	if err != nil {
 		return fmt.Errorf("set up the cache of finished BackupJobs: %w", err)
@@ -38,7 +39,7 @@ func (r *Reconciler) setupCopies(mgr ctrl.Manager) error {
 	b := ctrl.NewControllerManagedBy(mgr).
 		Named("jobcache-copies").
 		WatchesRawSource(source.Kind(labelledJobs, apis.Metadata(jobKind), enqueueJob, isCopy))
-	return ratelimit.Complete(b, controller.Options{}, reconcile.Func(r.unlabelCopy), r.Wrap)
+	return ratelimit.Complete(b, controller.Options{}, reconcile.Func(r.unlabelCopy), guard)
 }
 
 func (r *Reconciler) unlabelCopy(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {

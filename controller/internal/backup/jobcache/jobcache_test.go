@@ -25,6 +25,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/shared"
 )
 
@@ -169,7 +170,7 @@ func TestCacheExcludesFinishedJobs(t *testing.T) {
 	require.True(t, apierrors.IsNotFound(c.Get(t.Context(), snapshotOf(old), &etcdv1alpha2.EtcdSnapshot{})))
 
 	require.NoError(t, backfill.SetupWithManager(mgr))
-	require.NoError(t, (&Reconciler{Client: c, Reader: mgr.GetAPIReader(), Now: time.Now}).SetupWithManager(mgr))
+	require.NoError(t, (&Reconciler{Client: c, Reader: mgr.GetAPIReader(), Now: time.Now}).SetupWithManager(mgr, deps.Unguarded))
 	require.Eventually(t, func() bool { return s.labelled(old) == "true true" && s.labelled(failed) == "true true" },
 		time.Minute, 50*time.Millisecond)
 

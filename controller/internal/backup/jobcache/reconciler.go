@@ -13,11 +13,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
-	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
@@ -28,12 +28,10 @@ type Reconciler struct {
 	// Reader reads from the API server.
 	Reader client.Reader
 	Now    func() time.Time
-	// Wrap is optional middleware around the reconciler.
-	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 }
 
 // SetupWithManager watches finished BackupJobs and their snapshots. It also adds the controller for copies of jobs.
-func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
 	finishedJobs := builder.WithPredicates(predicate.NewPredicateFuncs(isOurFinishedJob))
 	snapshotEvents := builder.WithPredicates(predicate.Funcs{DeleteFunc: deletesUnfinishedSnapshot})
 	b := ctrl.NewControllerManagedBy(mgr).
@@ -41,8 +39,8 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		For(&backupsv1alpha1.BackupJob{}, finishedJobs).
 		Owns(&etcdv1alpha2.EtcdSnapshot{}, snapshotEvents)
 	return errors.Join(
-		ratelimit.Complete(b, controller.Options{}, r, r.Wrap),
-		r.setupCopies(mgr),
+		ratelimit.Complete(b, controller.Options{}, r, guard),
+		r.setupCopies(mgr, guard),
 	)
 }
 

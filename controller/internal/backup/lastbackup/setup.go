@@ -22,6 +22,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/inventory"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
@@ -54,7 +55,7 @@ func (t *Tracker) SetupWithManager(mgr ctrl.Manager) error {
 	if t.Flux {
 		b = b.Watches(fluxv2.WholeRelease(), &handler.EnqueueRequestForObject{}, usageChanged)
 	}
-	return ratelimit.Complete(b, controller.Options{}, reconcile.Func(t.handleRequest))
+	return ratelimit.Complete(b, controller.Options{}, reconcile.Func(t.handleRequest), deps.Unguarded)
 }
 
 // handleRequest handles three kinds of requests:

@@ -28,6 +28,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
@@ -119,7 +120,7 @@ func (r *Reconciler) initOperation() {
 }
 
 // SetupWithManager watches autoscalers and their etcds. It uses only informers that other controllers need too.
-func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
 	byName := r.autoscalersOf(client.Object.GetName)
 	byLabel := func(label string) handler.EventHandler { return r.autoscalersOf(enqueue.Label(label)) }
 	// Only the oldest autoscaler of an Etcd applies, so a change to one autoscaler concerns the others too.
@@ -136,7 +137,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		Watches(&opsv1alpha1.EtcdOpsRequest{}, byLabel(opsv1alpha1.LabelEdited)).
 		WatchesMetadata(&corev1.Pod{}, byLabel(etcdv1alpha2.LabelCluster)).
 		WatchesMetadata(&corev1.PersistentVolumeClaim{}, byLabel(etcdv1alpha2.LabelCluster))
-	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: concurrency}, r)
+	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: concurrency}, r, guard)
 }
 
 // etcdOfAutoscaler returns the name of the Etcd that an autoscaler refers to.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 func TestAMarkedBackupThatIsDeletedBeforeItsSnapshotIsLogged(t *testing.T) {
@@ -30,7 +31,7 @@ func TestAMarkedBackupThatIsDeletedBeforeItsSnapshotIsLogged(t *testing.T) {
 		Controller: config.Controller{SkipNameValidation: new(true)},
 	})
 	require.NoError(t, err)
-	require.NoError(t, s.reconciler(s, nil).SetupWithManager(mgr))
+	require.NoError(t, s.reconciler(s, nil).SetupWithManager(mgr, deps.Unguarded))
 	ctx, stop := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- mgr.Start(ctx) }()

@@ -20,12 +20,12 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
-	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -62,8 +62,6 @@ type Reconciler struct {
 	Namespace string
 	Events    events.EventRecorder
 	Now       func() time.Time
-	// Wrap is optional middleware around the reconciler.
-	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 
 	// removed has the UIDs of the Backups whose objects were deleted, until the Backups are gone too.
 	removed sync.Map
@@ -135,7 +133,7 @@ func (r *Reconciler) emitEvent(backup, _ *backupsv1alpha1.Backup, rc *reconcileC
 }
 
 // SetupWithManager watches marked Backups by their metadata.
-func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
 	const name = "backupdeletion"
 	marked := predicate.NewPredicateFuncs(awaitsDeletion)
 	marked.DeleteFunc = func(e event.DeleteEvent) bool {
@@ -144,7 +142,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	}
 	b := ctrl.NewControllerManagedBy(mgr).Named(name).
 		For(&backupsv1alpha1.Backup{}, builder.OnlyMetadata, builder.WithPredicates(marked))
-	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: concurrency}, r, r.Wrap)
+	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: concurrency}, r, guard)
 }
 
 // logIfObjectStays logs a marked Backup that is gone although its object was not deleted. An event would be deleted

@@ -32,6 +32,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/jobcache"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/s3"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
@@ -399,7 +400,7 @@ func TestMarkTriggersDeletion(t *testing.T) {
 		Sources: location.Resolver{Client: mgr.GetClient(), Reader: mgr.GetAPIReader()},
 		Objects: &verifier.Verifier{Reader: mgr.GetAPIReader()}, Events: s.events, Now: time.Now,
 	}
-	require.NoError(t, r.SetupWithManager(mgr))
+	require.NoError(t, r.SetupWithManager(mgr, deps.Unguarded))
 	ctx, stop := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- mgr.Start(ctx) }()

@@ -33,6 +33,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/recordkind"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -75,18 +76,16 @@ type OrphanCleaner struct {
 	Store   OrphanStore
 	Events  events.EventRecorder
 	Now     func() time.Time
-	// Wrap is optional middleware around the reconcilers.
-	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 }
 
 // SetupWithManager watches EtcdSnapshots and the ConfigMaps with the records.
-func (c *OrphanCleaner) SetupWithManager(mgr ctrl.Manager) error {
-	return errors.Join(c.watchAbandoned(mgr), c.watchRecords(mgr))
+func (c *OrphanCleaner) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
+	return errors.Join(c.watchAbandoned(mgr, guard), c.watchRecords(mgr, guard))
 }
 
 // watchRecords adds the controller that deletes the objects. It needs a cache of its own, because the manager's cache
 // selects other ConfigMaps.
-func (c *OrphanCleaner) watchRecords(mgr ctrl.Manager) error {
+func (c *OrphanCleaner) watchRecords(mgr ctrl.Manager, guard deps.Guard) error {
 	records, err := cluster.New(mgr.GetConfig(), func(o *cluster.Options) {
 		o.Scheme = mgr.GetScheme()
 		o.HTTPClient = mgr.GetHTTPClient()
@@ -108,7 +107,7 @@ func (c *OrphanCleaner) watchRecords(mgr ctrl.Manager) error {
 	var configMap client.Object = &corev1.ConfigMap{}
 	b := ctrl.NewControllerManagedBy(mgr).Named("cancelled-snapshots").
 		WatchesRawSource(source.Kind(records.GetCache(), configMap, &handler.EnqueueRequestForObject{}, created))
-	return ratelimit.Complete(b, controller.Options{}, c, c.Wrap)
+	return ratelimit.Complete(b, controller.Options{}, c, guard)
 }
 
 // Reconcile works on the records of one tenant namespace. The request names their ConfigMap.

@@ -15,14 +15,15 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
 // watchAbandoned adds the controller for the EtcdSnapshots of deleted jobs.
-func (c *OrphanCleaner) watchAbandoned(mgr ctrl.Manager) error {
+func (c *OrphanCleaner) watchAbandoned(mgr ctrl.Manager, guard deps.Guard) error {
 	b := ctrl.NewControllerManagedBy(mgr).Named("abandoned-snapshots").
 		For(&etcdv1alpha2.EtcdSnapshot{}, builder.WithPredicates(predicate.NewPredicateFuncs(isAbandoned)))
-	return ratelimit.Complete(b, controller.Options{}, reconcile.Func(c.reconcileAbandoned), c.Wrap)
+	return ratelimit.Complete(b, controller.Options{}, reconcile.Func(c.reconcileAbandoned), guard)
 }
 
 // isAbandoned reports whether an EtcdSnapshot has outlived its BackupJob. The garbage collector has then removed the

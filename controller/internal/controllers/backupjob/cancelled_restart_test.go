@@ -29,6 +29,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/jobcache"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // cancellation is a running job whose snapshot has been uploaded, although the operator has not reported that yet.
@@ -72,7 +73,7 @@ func (c *cancellation) startCleaner(ahead time.Duration) (stop func()) {
 		Controller: config.Controller{SkipNameValidation: new(true)},
 	})
 	require.NoError(c, err)
-	require.NoError(c, c.cleaner(mgr.GetClient(), ahead).SetupWithManager(mgr))
+	require.NoError(c, c.cleaner(mgr.GetClient(), ahead).SetupWithManager(mgr, deps.Unguarded))
 
 	ctx, cancel := context.WithCancel(c.Context())
 	done := make(chan error, 1)

@@ -55,7 +55,7 @@ func (s *fixture) manager(edits ...func(*Reconciler)) (ctrl.Manager, *Reconciler
 			Now: time.Now},
 		Client: mgr.GetClient(), APIReader: mgr.GetAPIReader(), Backups: mgr.GetCache(), Events: mgr.GetEventRecorder("etcd-controller"),
 		Etcd: healthyEtcd{}, Store: s, Now: time.Now, Concurrency: 2,
-		MaxRunning: 1 + s.running(), Wrap: withoutTimers, Cancelled: s.r.Cancelled,
+		MaxRunning: 1 + s.running(), Cancelled: s.r.Cancelled,
 	}
 	for _, edit := range edits {
 		edit(r)
@@ -64,7 +64,7 @@ func (s *fixture) manager(edits ...func(*Reconciler)) (ctrl.Manager, *Reconciler
 	stream, err := inventory.NewStream(platform(s.T).Config)
 	require.NoError(s, err)
 	r.Inventory = &inventory.Inventory{Metadata: mgr.GetCache(), Each: stream.Each}
-	require.NoError(s, r.SetupWithManager(mgr))
+	require.NoError(s, r.SetupWithManager(mgr, withoutTimers))
 	return mgr, r
 }
 
@@ -81,11 +81,7 @@ func (s *fixture) run(mgr ctrl.Manager) {
 func TestWatchesTriggerReconciles(t *testing.T) {
 	s := newFixture(t)
 	ctx := t.Context()
-	wrapped := false
-	mgr, r := s.manager(func(r *Reconciler) {
-		r.Wrap = func(inner reconcile.Reconciler) reconcile.Reconciler { wrapped = true; return withoutTimers(inner) }
-	})
-	require.True(t, wrapped)
+	mgr, r := s.manager()
 	require.True(t, r.flux)
 	require.False(t, r.apps)
 	// Delete them before the caches are filled, or the job might still find them.

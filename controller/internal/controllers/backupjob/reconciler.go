@@ -16,7 +16,6 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -78,8 +77,6 @@ type Reconciler struct {
 	Concurrency int
 	// Inventory provides the Backups for the metrics of the last backups, and for updateLineage.
 	Inventory *inventory.Inventory
-	// Wrap is optional middleware around the reconciler.
-	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 
 	slots       slots
 	lastBackups lastbackup.Tracker

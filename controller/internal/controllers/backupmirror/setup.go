@@ -24,6 +24,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
@@ -60,8 +61,6 @@ type Reconciler struct {
 	Now     func() time.Time
 	// RetentionNow is the clock by which copies expire.
 	RetentionNow func() time.Time
-	// Wrap is middleware around each reconciler.
-	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 
 	trackers trackers
 	// listings holds a *listing for each mirror's name. Only the maintenance controller uses it.
@@ -107,7 +106,7 @@ func requestFor(namespace, mirrorName string) reconcile.Request {
 
 // SetupWithManager adds five controllers. They are separate so that none waits for another: for example, a slow copy
 // does not delay a mirror's status.
-func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
 	edited := builder.WithPredicates(predicate.GenerationChangedPredicate{})
 	relabeled := builder.WithPredicates(predicate.LabelChangedPredicate{})
 	allNamespaces := func(client.Object) string { return "" }
@@ -148,11 +147,11 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	copyOptions := controller.Options{MaxConcurrentReconciles: copiesAtOnce}
 	logOptions := controller.Options{MaxConcurrentReconciles: logWorkers}
 	return errors.Join(
-		ratelimit.Complete(selection, options, reconcile.Func(selectBackup), r.Wrap),
-		ratelimit.Complete(reporting, options, r, r.Wrap),
-		ratelimit.Complete(copying, copyOptions, reconcile.Func(r.copyNext), r.Wrap),
-		ratelimit.Complete(maintenance, options, reconcile.Func(r.maintain), r.Wrap),
-		ratelimit.Complete(logs, logOptions, reconcile.Func(r.copyLogs), r.Wrap),
+		ratelimit.Complete(selection, options, reconcile.Func(selectBackup), guard),
+		ratelimit.Complete(reporting, options, r, guard),
+		ratelimit.Complete(copying, copyOptions, reconcile.Func(r.copyNext), guard),
+		ratelimit.Complete(maintenance, options, reconcile.Func(r.maintain), guard),
+		ratelimit.Complete(logs, logOptions, reconcile.Func(r.copyLogs), guard),
 	)
 }
 

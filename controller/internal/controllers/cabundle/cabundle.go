@@ -23,6 +23,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/storeca"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
@@ -40,7 +41,7 @@ type Reconciler struct {
 
 // SetupWithManager watches new EtcdClusters, and the metadata of the ConfigMaps. The ConfigMaps have a separate cache,
 // which selects them by name.
-func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
 	configMaps, err := cluster.New(mgr.GetConfig(), func(o *cluster.Options) {
 		o.Scheme = mgr.GetScheme()
 		o.HTTPClient = mgr.GetHTTPClient()
@@ -62,7 +63,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	b := ctrl.NewControllerManagedBy(mgr).Named("cabundle").
 		Watches(etcdv1alpha2.WholeCluster(), toConfigMap, builder.WithPredicates(recreated)).
 		WatchesRawSource(source.Kind[client.Object](configMaps.GetCache(), configMap, toConfigMap))
-	return ratelimit.Complete(b, controller.Options{}, r)
+	return ratelimit.Complete(b, controller.Options{}, r, guard)
 }
 
 // Reconcile creates or repairs the ConfigMap, if the namespace has an EtcdCluster.

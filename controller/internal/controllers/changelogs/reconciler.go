@@ -68,8 +68,6 @@ type Reconciler struct {
 	Concurrency  int
 	// Kamaji means that the API server serves TenantControlPlanes.
 	Kamaji bool
-	// Wrap is optional middleware around each reconciler.
-	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 
 	// memories maps the key of an application to its *etcdMemory.
 	memories sync.Map

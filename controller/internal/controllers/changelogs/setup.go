@@ -16,6 +16,7 @@ import (
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
@@ -31,16 +32,21 @@ const (
 )
 
 // SetupWithManager adds the controllers of this package. The manager's cache must select the state ConfigMaps.
-func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
 	if r.Kamaji {
-		if err := r.setupKeys(mgr); err != nil {
+		if err := r.setupKeys(mgr, guard); err != nil {
 			return err
 		}
 	}
-	return errors.Join(r.setupSegments(mgr), r.setupRetention(mgr), r.setupMain(mgr), r.setupAudit(mgr))
+	return errors.Join(
+		r.setupSegments(mgr, guard),
+		r.setupRetention(mgr, guard),
+		r.setupMain(mgr, guard),
+		r.setupAudit(mgr, guard),
+	)
 }
 
-func (r *Reconciler) setupMain(mgr ctrl.Manager) error {
+func (r *Reconciler) setupMain(mgr ctrl.Manager, guard deps.Guard) error {
 	byEtcd := handler.EnqueueRequestsFromMapFunc(requestForEtcd)
 	etcdsWithPlans := handler.EnqueueRequestsFromMapFunc(r.etcdsWithPlans)
 	specChanged := builder.WithPredicates(predicate.GenerationChangedPredicate{})
@@ -55,20 +61,20 @@ func (r *Reconciler) setupMain(mgr ctrl.Manager) error {
 		Watches(&backupsv1alpha1.BackupClass{}, etcdsWithPlans, specChanged).
 		Watches(&strategyv1alpha1.Etcd{}, etcdsWithPlans, specChanged)
 	options := controller.Options{MaxConcurrentReconciles: max(r.Concurrency, 1)}
-	return ratelimit.Complete(b, options, r, r.Wrap)
+	return ratelimit.Complete(b, options, r, guard)
 }
 
-func (r *Reconciler) setupAudit(mgr ctrl.Manager) error {
+func (r *Reconciler) setupAudit(mgr ctrl.Manager, guard deps.Guard) error {
 	byEtcd := handler.EnqueueRequestsFromMapFunc(requestForEtcd)
 
 	b := ctrl.NewControllerManagedBy(mgr).Named("change-log-audit").
 		Watches(&corev1.ConfigMap{}, byEtcd, filterUpdates(logEndedOrPlansChanged)).
 		WatchesMetadata(&backupsv1alpha1.Backup{}, byEtcd, filterUpdates(affectsAuditOrSweep))
 	options := controller.Options{MaxConcurrentReconciles: auditConcurrency}
-	return ratelimit.Complete(b, options, reconcile.Func(r.auditAndSweep), r.Wrap)
+	return ratelimit.Complete(b, options, reconcile.Func(r.auditAndSweep), guard)
 }
 
-func (r *Reconciler) setupSegments(mgr ctrl.Manager) error {
+func (r *Reconciler) setupSegments(mgr ctrl.Manager, guard deps.Guard) error {
 	byEtcd := handler.EnqueueRequestsFromMapFunc(requestForEtcd)
 	fullListing := handler.EnqueueRequestsFromMapFunc(r.requestFullListing)
 	restoreEndedOrDeleted := builder.WithPredicates(enqueue.OnUpdateOrDelete(enqueue.Update(restoreEnded)))
@@ -79,10 +85,10 @@ func (r *Reconciler) setupSegments(mgr ctrl.Manager) error {
 		Watches(&backupsv1alpha1.RestoreJob{}, fullListing, restoreEndedOrDeleted).
 		Watches(&strategyv1alpha1.Etcd{}, fullListing, movedOrDeleted)
 	options := controller.Options{MaxConcurrentReconciles: segmentsConcurrency}
-	return ratelimit.Complete(b, options, reconcile.Func(r.findHoles), r.Wrap)
+	return ratelimit.Complete(b, options, reconcile.Func(r.findHoles), guard)
 }
 
-func (r *Reconciler) setupRetention(mgr ctrl.Manager) error {
+func (r *Reconciler) setupRetention(mgr ctrl.Manager, guard deps.Guard) error {
 	byEtcd := handler.EnqueueRequestsFromMapFunc(requestForEtcd)
 	etcdsWithPlans := handler.EnqueueRequestsFromMapFunc(r.etcdsWithPlans)
 	specChanged := builder.WithPredicates(predicate.GenerationChangedPredicate{})
@@ -93,12 +99,12 @@ func (r *Reconciler) setupRetention(mgr ctrl.Manager) error {
 		WatchesMetadata(&backupsv1alpha1.Backup{}, byEtcd, filterUpdates(affectsRetention)).
 		Watches(&backupsv1alpha1.BackupClass{}, etcdsWithPlans, specChanged)
 	options := controller.Options{MaxConcurrentReconciles: retentionConcurrency}
-	return ratelimit.Complete(b, options, reconcile.Func(r.applyRetention), r.Wrap)
+	return ratelimit.Complete(b, options, reconcile.Func(r.applyRetention), guard)
 }
 
-func (r *Reconciler) setupKeys(mgr ctrl.Manager) error {
+func (r *Reconciler) setupKeys(mgr ctrl.Manager, guard deps.Guard) error {
 	b := ctrl.NewControllerManagedBy(mgr).Named("change-log-keys").
 		For(&kamajiv1alpha1.TenantControlPlane{}, filterUpdates(keysChanged))
 	options := controller.Options{MaxConcurrentReconciles: keysConcurrency}
-	return ratelimit.Complete(b, options, reconcile.Func(r.noteKeys), r.Wrap)
+	return ratelimit.Complete(b, options, reconcile.Func(r.noteKeys), guard)
 }

@@ -27,6 +27,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -56,11 +57,11 @@ const (
 
 // SetupWithManager watches the annotations of EtcdClusters. One worker is enough, because a check takes only a few
 // calls.
-func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
 	b := ctrl.NewControllerManagedBy(mgr).
 		Named("defrag").
 		For(etcdv1alpha2.WholeCluster(), builder.WithPredicates(predicate.AnnotationChangedPredicate{}))
-	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: 1}, r)
+	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: 1}, r, guard)
 }
 
 // Reconcile checks a cluster's members if a tick is due, and requeues the cluster for the next tick.

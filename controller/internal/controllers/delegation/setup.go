@@ -32,6 +32,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
@@ -45,8 +46,6 @@ type Controllers struct {
 	Metadata client.Reader
 	Events   events.EventRecorder
 	Now      func() time.Time
-	// Wrap is optional middleware around the reconcilers.
-	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 	// EachBackup lists the Backups of a namespace from the API server.
 	EachBackup func(ctx context.Context, namespace string, visit func(*backupsv1alpha1.Backup)) error
 	// Verdicts is true if the API server serves EtcdProtections and KubernetesProtections.
@@ -58,39 +57,39 @@ type Controllers struct {
 }
 
 // SetupWithManager adds the controllers. Each has one worker, so the limits for descendants need no lock.
-func (c *Controllers) SetupWithManager(mgr ctrl.Manager) error {
+func (c *Controllers) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
 	return errors.Join(
-		c.setupPlans(mgr),
-		c.setupBackupJobs(mgr),
-		c.setupRestoreJobs(mgr),
-		c.setupReferences(mgr),
-		c.setupApplications(mgr),
+		c.setupPlans(mgr, guard),
+		c.setupBackupJobs(mgr, guard),
+		c.setupRestoreJobs(mgr, guard),
+		c.setupReferences(mgr, guard),
+		c.setupApplications(mgr, guard),
 	)
 }
 
-func (c *Controllers) setupPlans(mgr ctrl.Manager) error {
+func (c *Controllers) setupPlans(mgr ctrl.Manager, guard deps.Guard) error {
 	affectedPlans := handler.EnqueueRequestsFromMapFunc(c.plansAffectedBy)
 	b := newBuilder(mgr, "plan").
 		Watches(&backupsv1alpha1.Plan{}, affectedPlans).
 		Watches(&backupsv1alpha1.BackupClass{}, affectedPlans).
 		Watches(&kamajiv1alpha1.TenantControlPlane{}, affectedPlans)
-	return c.addController(b, reconcile.Func(c.reconcilePlan))
+	return addController(b, reconcile.Func(c.reconcilePlan), guard)
 }
 
-func (c *Controllers) setupBackupJobs(mgr ctrl.Manager) error {
+func (c *Controllers) setupBackupJobs(mgr ctrl.Manager, guard deps.Guard) error {
 	b := newBuilder(mgr, "backupjob").
 		For(&backupsv1alpha1.BackupJob{}).
 		Watches(&backupsv1alpha1.BackupClass{}, handler.EnqueueRequestsFromMapFunc(c.backupJobsOfClass))
-	return c.addController(b, newBackupJobs(c))
+	return addController(b, newBackupJobs(c), guard)
 }
 
-func (c *Controllers) setupRestoreJobs(mgr ctrl.Manager) error {
+func (c *Controllers) setupRestoreJobs(mgr ctrl.Manager, guard deps.Guard) error {
 	b := newBuilder(mgr, "restorejob").
 		Watches(&backupsv1alpha1.RestoreJob{}, handler.EnqueueRequestsFromMapFunc(c.relatedRestoreJobs))
-	return c.addController(b, newRestoreJobs(c))
+	return addController(b, newRestoreJobs(c), guard)
 }
 
-func (c *Controllers) setupReferences(mgr ctrl.Manager) error {
+func (c *Controllers) setupReferences(mgr ctrl.Manager, guard deps.Guard) error {
 	// A source adds the index, because sources start only on the leader, and all at once. With an index that was added
 	// earlier, the manager would read all Backups before it even began the leader election and filled the other caches.
 	addIndex := func(ctx context.Context, _ workqueue.TypedRateLimitingInterface[reconcile.Request]) error {
@@ -99,18 +98,18 @@ func (c *Controllers) setupReferences(mgr ctrl.Manager) error {
 	b := newBuilder(mgr, "backup").
 		WatchesRawSource(source.Func(addIndex)).
 		WatchesMetadata(apis.Metadata(backupKind), handler.EnqueueRequestsFromMapFunc(etcdNamespaceOf))
-	return c.addController(b, reconcile.Func(c.reconcileReferences))
+	return addController(b, reconcile.Func(c.reconcileReferences), guard)
 }
 
-func (c *Controllers) setupApplications(mgr ctrl.Manager) error {
+func (c *Controllers) setupApplications(mgr ctrl.Manager, guard deps.Guard) error {
 	b := c.watchApplications(newBuilder(mgr, "application"))
-	return c.addController(b, reconcile.Func(c.reconcileApplication))
+	return addController(b, reconcile.Func(c.reconcileApplication), guard)
 }
 
 func newBuilder(mgr ctrl.Manager, name string) *builder.Builder {
 	return ctrl.NewControllerManagedBy(mgr).Named("kubernetes-" + name)
 }
 
-func (c *Controllers) addController(b *builder.Builder, r reconcile.Reconciler) error {
-	return ratelimit.Complete(b, controller.Options{}, r, c.Wrap)
+func addController(b *builder.Builder, r reconcile.Reconciler, guard deps.Guard) error {
+	return ratelimit.Complete(b, controller.Options{}, r, guard)
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
@@ -49,10 +50,10 @@ type Reconciler struct {
 }
 
 // SetupWithManager watches the metadata of member Pods. A change of phase shows there as a new resource version.
-func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
 	b := ctrl.NewControllerManagedBy(mgr).Named("endedpods").
 		For(&corev1.Pod{}, builder.OnlyMetadata, builder.WithPredicates(predicate.NewPredicateFuncs(isMemberPod)))
-	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: 2}, r)
+	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: 2}, r, guard)
 }
 
 func isMemberPod(pod client.Object) bool {

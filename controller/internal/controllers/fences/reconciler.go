@@ -19,6 +19,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/fence"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
@@ -36,7 +37,7 @@ type Reconciler struct {
 
 // SetupWithManager starts the watches, and the deletion of the previous policies. The handlers get both versions of an
 // updated object, so they also notice a fence that was removed.
-func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
 	if err := mgr.Add(manager.RunnableFunc(r.finishUpgrade)); err != nil {
 		return err
 	}
@@ -44,7 +45,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	b := ctrl.NewControllerManagedBy(mgr).Named("fences").
 		WatchesRawSource(leases).
 		WatchesMetadata(&corev1.Namespace{}, handler.EnqueueRequestsFromMapFunc(namespaceIfAnnotated))
-	return ratelimit.Complete(b, controller.Options{}, r)
+	return ratelimit.Complete(b, controller.Options{}, r, guard)
 }
 
 func namespaceOfFence(_ context.Context, lease *coordinationv1.Lease) []ctrl.Request {

@@ -19,16 +19,16 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backups;restorejobs,verbs=get;list;watch;patch
 
-// Reconciler removes Cozystack's finalizers from terminating objects of the Etcd strategy. Wrap must suspend it while
-// the built-in driver is running.
+// Reconciler removes Cozystack's finalizers from terminating objects of the Etcd strategy. Its guard must suspend it
+// while the built-in driver is running.
 type Reconciler struct {
 	client.Client
-	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 }
 
 // isBlocked reports whether an object is being deleted, and has a finalizer of Cozystack's built-in driver.
@@ -41,16 +41,16 @@ func isCozystackFinalizer(f string) bool {
 }
 
 // SetupWithManager starts one controller for each of the two kinds.
-func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
 	deleted := builder.WithPredicates(predicate.NewPredicateFuncs(isBlocked))
 	backups := ctrl.NewControllerManagedBy(mgr).Named("backup").
 		For(&backupsv1alpha1.Backup{}, builder.OnlyMetadata, deleted)
-	if err := ratelimit.Complete(backups, controller.Options{}, reconcile.Func(r.reconcileBackup), r.Wrap); err != nil {
+	if err := ratelimit.Complete(backups, controller.Options{}, reconcile.Func(r.reconcileBackup), guard); err != nil {
 		return err
 	}
 	restores := ctrl.NewControllerManagedBy(mgr).Named("restorejob-finalizers").
 		For(&backupsv1alpha1.RestoreJob{}, deleted)
-	return ratelimit.Complete(restores, controller.Options{}, reconcile.Func(r.reconcileRestoreJob), r.Wrap)
+	return ratelimit.Complete(restores, controller.Options{}, reconcile.Func(r.reconcileRestoreJob), guard)
 }
 
 func (r *Reconciler) reconcileBackup(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {

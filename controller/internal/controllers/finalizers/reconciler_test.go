@@ -15,7 +15,6 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
-	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
@@ -24,6 +23,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/jobcache"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/finalizers"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/strategy"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/shared"
@@ -54,11 +54,10 @@ func run(m *testing.M) int {
 	if err != nil {
 		panic(err)
 	}
-	same := func(r reconcile.Reconciler) reconcile.Reconciler { return r }
-	if err := (&finalizers.Reconciler{Client: mgr.GetClient(), Wrap: same}).SetupWithManager(mgr); err != nil {
+	if err := (&finalizers.Reconciler{Client: mgr.GetClient()}).SetupWithManager(mgr, deps.Unguarded); err != nil {
 		panic(err)
 	}
-	if err := (&strategy.Reconciler{Client: mgr.GetClient(), Wrap: same}).SetupWithManager(mgr); err != nil {
+	if err := (&strategy.Reconciler{Client: mgr.GetClient()}).SetupWithManager(mgr, deps.Unguarded); err != nil {
 		panic(err)
 	}
 	go func() { _ = mgr.Start(ctx) }()

@@ -30,6 +30,7 @@ import (
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
@@ -130,7 +131,7 @@ func (r *Reconciler) emitEvent(_, after *gitopsv1alpha1.Etcd, _ *reconcileContex
 const concurrency = 4
 
 // SetupWithManager watches Etcds and their clusters, members, requests and autoscalers.
-func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
 	edited := predicate.Or(
 		predicate.GenerationChangedPredicate{},
 		predicate.AnnotationChangedPredicate{},
@@ -145,5 +146,5 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		etcdName := func(a *autoscalingv1alpha1.EtcdAutoscaler) string { return a.Spec.EtcdRef.Name }
 		b = b.Watches(&autoscalingv1alpha1.EtcdAutoscaler{}, enqueue.Named(etcdName))
 	}
-	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: concurrency}, r)
+	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: concurrency}, r, guard)
 }

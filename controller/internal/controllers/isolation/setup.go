@@ -19,6 +19,7 @@ import (
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
@@ -26,7 +27,7 @@ import (
 const workers = 4
 
 // SetupWithManager watches EtcdClusters with their members, control planes and EtcdProtections.
-func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
 	// A source adds the indexes, because sources start only on the leader.
 	addIndexes := func(ctx context.Context, _ workqueue.TypedRateLimitingInterface[ctrl.Request]) error {
 		return errors.Join(r.Finder.Index.Add(ctx, kamaji.ByEtcdNamespace), r.Finder.Index.Add(ctx, kamaji.ByDataStore))
@@ -40,7 +41,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		b.Watches(&protectionv1alpha1.EtcdProtection{}, &handler.EnqueueRequestForObject{},
 			builder.WithPredicates(predicate.Funcs{UpdateFunc: isolationChanged}))
 	}
-	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: workers}, r)
+	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: workers}, r, guard)
 }
 
 // clustersOf returns the EtcdClusters that a control plane uses.

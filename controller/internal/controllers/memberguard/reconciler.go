@@ -24,6 +24,7 @@ import (
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -43,13 +44,13 @@ type Reconciler struct {
 
 // SetupWithManager starts the watches. A change of readyMembers triggers nothing: while the operator counts
 // differently, the two would overwrite each other without a pause.
-func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
 	targetChanges := predicate.Funcs{UpdateFunc: enqueue.Update(targetChanged)}
 	b := ctrl.NewControllerManagedBy(mgr).Named("memberguard").
 		For(etcdv1alpha2.WholeCluster(), builder.WithPredicates(targetChanges)).
 		Watches(&etcdv1alpha2.EtcdMember{}, enqueue.Named(enqueue.Label(etcdv1alpha2.LabelCluster))).
 		Watches(&corev1.Pod{}, enqueue.Named(clusterOfMemberPod), builder.OnlyMetadata)
-	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: 4}, r)
+	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: 4}, r, guard)
 }
 
 func targetChanged(before, after *unstructured.Unstructured) bool {

@@ -23,6 +23,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
@@ -43,11 +44,11 @@ type Reconciler struct {
 }
 
 // SetupWithManager watches members and the metadata of their Pods. It ignores its own annotation.
-func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
 	b := ctrl.NewControllerManagedBy(mgr).Named("missingpods").
 		For(&etcdv1alpha2.EtcdMember{}, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
 		Owns(&corev1.Pod{}, builder.OnlyMetadata)
-	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: 2}, r)
+	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: 2}, r, guard)
 }
 
 // Reconcile updates the annotation of one member.

@@ -22,6 +22,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -32,7 +33,7 @@ const repeatEvery = 30 * time.Minute
 // watchAnnotations watches the kinds that users annotate. It watches each kind in the form that is already cached:
 // typed, unstructured or metadata. Strategies and BackupClasses are left out, because the strategy's Ready condition
 // reports their mistakes.
-func (r *Reconciler) watchAnnotations(mgr ctrl.Manager) error {
+func (r *Reconciler) watchAnnotations(mgr ctrl.Manager, guard deps.Guard) error {
 	misspelled := predicate.NewPredicateFuncs(func(o client.Object) bool {
 		return len(spelling.Annotations(o.GetAnnotations())) > 0
 	})
@@ -59,7 +60,7 @@ func (r *Reconciler) watchAnnotations(mgr ctrl.Manager) error {
 		}
 		b := ctrl.NewControllerManagedBy(mgr).Named("annotations-"+strings.ToLower(kind.Kind)).
 			For(empty, builder.WithPredicates(misspelled))
-		if err := ratelimit.Complete(b, controller.Options{}, r.checkAnnotations(mgr.GetCache(), empty)); err != nil {
+		if err := ratelimit.Complete(b, controller.Options{}, r.checkAnnotations(mgr.GetCache(), empty), guard); err != nil {
 			return fmt.Errorf("watch the annotations of %s: %w", kind.Kind, err)
 		}
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
@@ -29,7 +30,7 @@ func TestMisspelledAnnotationGetsAnEvent(t *testing.T) {
 	})
 	require.NoError(t, err)
 	recorder := events.NewFakeRecorder(100)
-	require.NoError(t, (&Reconciler{Client: mgr.GetClient(), Events: recorder, Now: time.Now}).SetupWithManager(mgr))
+	require.NoError(t, (&Reconciler{Client: mgr.GetClient(), Events: recorder, Now: time.Now}).SetupWithManager(mgr, deps.Unguarded))
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error)
 	go func() { ended <- mgr.Start(ctx) }()

@@ -23,6 +23,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
@@ -42,7 +43,7 @@ type Reconciler struct {
 }
 
 // SetupWithManager starts the controllers that check application references and annotation names.
-func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
 	misnamed := predicate.NewPredicateFuncs(func(o client.Object) bool {
 		switch o := o.(type) {
 		case *backupsv1alpha1.BackupJob:
@@ -57,9 +58,9 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	plans := ctrl.NewControllerManagedBy(mgr).Named("misnamed-plan").
 		For(&backupsv1alpha1.Plan{}, builder.WithPredicates(misnamed, predicate.GenerationChangedPredicate{}))
 	return errors.Join(
-		ratelimit.Complete(jobs, controller.Options{}, reconcile.Func(r.reconcileBackupJob)),
-		ratelimit.Complete(plans, controller.Options{}, reconcile.Func(r.reconcilePlan)),
-		r.watchAnnotations(mgr),
+		ratelimit.Complete(jobs, controller.Options{}, reconcile.Func(r.reconcileBackupJob), guard),
+		ratelimit.Complete(plans, controller.Options{}, reconcile.Func(r.reconcilePlan), guard),
+		r.watchAnnotations(mgr, guard),
 	)
 }
 

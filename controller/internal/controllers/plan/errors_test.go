@@ -26,6 +26,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
@@ -329,7 +330,7 @@ func TestPlansRunConcurrently(t *testing.T) {
 		},
 	})
 	s.r.operation.Client = s.r.Client
-	require.NoError(t, s.r.SetupWithManager(mgr))
+	require.NoError(t, s.r.SetupWithManager(mgr, deps.Unguarded))
 	done := make(chan error, 1)
 	go func() { done <- mgr.Start(ctx) }()
 	t.Cleanup(func() { stop(); <-done })

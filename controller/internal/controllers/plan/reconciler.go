@@ -12,7 +12,6 @@ import (
 	"k8s.io/client-go/tools/events"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
@@ -29,8 +28,6 @@ type Reconciler struct {
 	// Concurrency is how many Plans are reconciled at once. Thousands of Plans can be due in the same minute, and a
 	// run that is five minutes late is missed.
 	Concurrency int
-	// Wrap is optional middleware around the reconciler.
-	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 
 	// flux is true if the API server serves HelmReleases.
 	flux bool

@@ -25,6 +25,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/cron"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/jobcache"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
@@ -340,7 +341,7 @@ func TestWatches(t *testing.T) {
 	})
 	require.NoError(t, err)
 	r := &Reconciler{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now}
-	require.NoError(t, r.SetupWithManager(mgr))
+	require.NoError(t, r.SetupWithManager(mgr, deps.Unguarded))
 	ctx, stop := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- mgr.Start(ctx) }()

@@ -16,6 +16,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -23,7 +24,7 @@ import (
 
 // SetupWithManager watches Plans, and the creation and deletion of applications. Timers cover the ticks. Jobs need no
 // watch, because their state matters only at a tick.
-func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
 	r.flux = !apis.Missing(mgr.GetRESTMapper(), fluxv2.GroupVersion.WithKind("HelmRelease"))
 
 	delegationChanged := enqueue.OnUpdateOrDelete(enqueue.Update(delegatedReasonChanged))
@@ -41,7 +42,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	if r.flux {
 		b = b.Watches(fluxv2.WholeRelease(), plansOfApplication, createdOrDeleted)
 	}
-	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: max(r.Concurrency, 1)}, r, r.Wrap)
+	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: max(r.Concurrency, 1)}, r, guard)
 }
 
 // delegatedReasonChanged reports whether package delegation has changed the reason of a Plan's Delegated condition.

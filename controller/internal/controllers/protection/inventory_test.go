@@ -26,6 +26,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/shared"
 )
@@ -80,9 +81,9 @@ func TestAStartListsTheBackupsOnce(t *testing.T) {
 	}
 	ages := &lastbackup.Tracker{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Inventory: backups, Now: time.Now}
 	census := &retention.Reconciler{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Inventory: backups}
-	require.NoError(t, protections.SetupWithManager(mgr))
+	require.NoError(t, protections.SetupWithManager(mgr, deps.Unguarded))
 	require.NoError(t, ages.SetupWithManager(mgr))
-	require.NoError(t, census.SetupWithManager(mgr))
+	require.NoError(t, census.SetupWithManager(mgr, deps.Unguarded))
 
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)

@@ -29,6 +29,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet/fleettest"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/shared"
 )
 
@@ -73,7 +74,7 @@ func (rec *recorder) start(t *testing.T, config *rest.Config) (stop func()) {
 	r := &Reconciler{Writer: mgr.GetClient(), Cache: mgr.GetCache(), Namespace: "default", Now: time.Now}
 	r.Inventory = &inventory.Inventory{Metadata: mgr.GetCache(), Each: backups.Each}
 	r.Kamaji = &kamaji.Index{Cache: mgr.GetCache()}
-	require.NoError(t, r.SetupWithManager(mgr))
+	require.NoError(t, r.SetupWithManager(mgr, deps.Unguarded))
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- mgr.Start(ctx) }()

@@ -35,6 +35,7 @@ import (
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/inventory"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
@@ -55,7 +56,7 @@ const (
 type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
 
 // SetupWithManager adds the controller, the health checks and the renewal of the Lease.
-func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
 	r.unservedKinds = map[string]error{}
 	r.pending = map[string]time.Time{}
 	r.backups = inventory.NewView(r.Inventory, r.collectBackups)
@@ -87,8 +88,8 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	r.checker = r.newChecker(notify)
 
 	return errors.Join(
-		ratelimit.Complete(b, controller.Options{ReconciliationTimeout: reconcileTimeout}, r),
-		r.checker.setupWithManager(mgr),
+		ratelimit.Complete(b, controller.Options{ReconciliationTimeout: reconcileTimeout}, r, guard),
+		r.checker.setupWithManager(mgr, guard),
 		mgr.Add(manager.RunnableFunc(r.renewLease)),
 	)
 }
@@ -169,7 +170,7 @@ func (r *Reconciler) newChecker(notify func(namespace string)) *checker {
 }
 
 // setupWithManager adds the controller that makes the health checks, and the removal of old results.
-func (c *checker) setupWithManager(mgr ctrl.Manager) error {
+func (c *checker) setupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
 	byCluster := handler.Funcs{
 		CreateFunc: func(_ context.Context, e event.CreateEvent, q queue) { enqueueClusterOf(e.Object, q) },
 		UpdateFunc: func(_ context.Context, e event.UpdateEvent, q queue) { enqueueClusterOf(e.ObjectNew, q) },
@@ -186,7 +187,7 @@ func (c *checker) setupWithManager(mgr ctrl.Manager) error {
 		wait.Until(c.dropOldResults, renewInterval, ctx.Done())
 		return nil
 	}
-	return errors.Join(ratelimit.Complete(b, options, c), mgr.Add(manager.RunnableFunc(dropOldResults)))
+	return errors.Join(ratelimit.Complete(b, options, c, guard), mgr.Add(manager.RunnableFunc(dropOldResults)))
 }
 
 // enqueueClusterOf enqueues the cluster of a member, a Pod or a claim, after podChangeDelay.

@@ -29,6 +29,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/fences"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine/tabletest"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/kube"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
@@ -113,7 +114,7 @@ func startFences(ctx context.Context) error {
 		return err
 	}
 	copier := &fences.Reconciler{Client: testEnv.client, Reader: testEnv.client, Leases: mgr.GetCache()}
-	if err := copier.SetupWithManager(mgr); err != nil {
+	if err := copier.SetupWithManager(mgr, deps.Unguarded); err != nil {
 		return err
 	}
 	go func() { utilruntime.Must(mgr.Start(ctx)) }()

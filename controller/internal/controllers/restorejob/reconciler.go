@@ -20,7 +20,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
-	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
@@ -47,8 +46,6 @@ type Reconciler struct {
 	Tools
 	// Leases is an optional cache whose Lease events requeue waiting jobs.
 	Leases cache.Cache
-	// Wrap optionally wraps every reconcile, to guard against Cozystack's built-in driver.
-	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 	// Concurrency is the number of concurrent reconciles. The default is 1.
 	Concurrency int
 

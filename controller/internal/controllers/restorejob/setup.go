@@ -26,6 +26,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
@@ -73,7 +74,7 @@ func CacheSelectors() map[client.Object]cache.ByObject {
 
 // SetupWithManager starts the watches. It skips kinds that are not served, such as Flux's in a cluster without Flux.
 // The state of each change log is in a ConfigMap, and the manager's cache must include these ConfigMaps.
-func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
 	jobsInNamespace := handler.EnqueueRequestsFromMapFunc(r.unfinishedJobsIn)
 	b := ctrl.NewControllerManagedBy(mgr).
 		Named("restorejob").
@@ -107,7 +108,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	if err := mgr.Add(manager.RunnableFunc(r.RecordShutdown)); err != nil {
 		return err
 	}
-	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: max(1, r.Concurrency)}, r, r.Wrap)
+	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: max(1, r.Concurrency)}, r, guard)
 }
 
 // restoreJobEnded selects the events that unblock the next RestoreJob.

@@ -93,8 +93,7 @@ func TestRestoreInAManagerWithTheGeneratedRole(t *testing.T) {
 	r.Reader = mgr.GetAPIReader()
 	r.Events = mgr.GetEventRecorder("etcd-controller")
 	r.Checkpoints = &checkpoint.Store{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Namespace: controllerNamespace}
-	r.Wrap = withoutFallbackRequeue
-	require.NoError(t, r.SetupWithManager(mgr))
+	require.NoError(t, r.SetupWithManager(mgr, withoutFallbackRequeue))
 	ended := make(chan error, 1)
 	go func() { ended <- mgr.Start(t.Context()) }()
 

@@ -21,11 +21,12 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
 // setupCensus adds the controller that reviews each namespace's Backups, whether or not the namespace has a Plan.
-func (r *Reconciler) setupCensus(mgr ctrl.Manager) error {
+func (r *Reconciler) setupCensus(mgr ctrl.Manager, guard deps.Guard) error {
 	r.censuses = inventory.NewView(r.Inventory, r.beginCensus)
 
 	b := ctrl.NewControllerManagedBy(mgr).Named("backup-census")
@@ -35,7 +36,7 @@ func (r *Reconciler) setupCensus(mgr ctrl.Manager) error {
 	reconcileNamespace := func(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 		return ctrl.Result{}, r.census(ctx, req.Namespace)
 	}
-	return ratelimit.Complete(b, controller.Options{}, reconcile.Func(reconcileNamespace), r.Wrap)
+	return ratelimit.Complete(b, controller.Options{}, reconcile.Func(reconcileNamespace), guard)
 }
 
 // requestForNamespace returns a request that has only the namespace of an object, and no name.

@@ -27,6 +27,7 @@ import (
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/inventory"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
@@ -44,8 +45,6 @@ type Reconciler struct {
 	Now       func() time.Time
 	// Mirrors means that the API server serves BackupMirrors.
 	Mirrors bool
-	// Wrap is optional middleware around the reconciler.
-	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 
 	censuses *inventory.View[*censusResult]
 
@@ -180,7 +179,7 @@ func (r *Reconciler) emitEvent(plan, _ *backupsv1alpha1.Plan, _ *reconcileContex
 
 // SetupWithManager watches Plans, BackupClasses, BackupMirrors, RestoreJobs, EtcdClusters and the metadata of Backups
 // and namespaces. It also starts the census.
-func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
 	specChanged := predicate.GenerationChangedPredicate{}
 	edited := predicate.Or(specChanged, predicate.AnnotationChangedPredicate{})
 	allPlans := handler.EnqueueRequestsFromMapFunc(r.allPlans)
@@ -198,10 +197,10 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		b.WatchesMetadata(&corev1.Namespace{}, handler.EnqueueRequestsFromMapFunc(r.plansInNamespaceObject),
 			builder.WithPredicates(predicate.LabelChangedPredicate{}))
 	}
-	if err := ratelimit.Complete(b, controller.Options{}, r, r.Wrap); err != nil {
+	if err := ratelimit.Complete(b, controller.Options{}, r, guard); err != nil {
 		return err
 	}
-	return r.setupCensus(mgr)
+	return r.setupCensus(mgr, guard)
 }
 
 // allPlans returns a request for every Plan.

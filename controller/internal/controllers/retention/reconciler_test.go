@@ -25,6 +25,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/inventory"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/jobcache"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // fixture is a namespace with an etcd, a nightly Plan, and its own BackupClass.
@@ -300,7 +301,7 @@ func TestNewBackupTriggersRetention(t *testing.T) {
 	r := s.reconciler()
 	r.Client = mgr.GetClient()
 	r.Reader = mgr.GetAPIReader()
-	require.NoError(t, r.SetupWithManager(mgr))
+	require.NoError(t, r.SetupWithManager(mgr, deps.Unguarded))
 	ctx, stop := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- mgr.Start(ctx) }()

@@ -23,13 +23,14 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
 // SetupWithManager watches EtcdClusters and their members, Pods, requests and autoscalers. The controller has a single
 // worker, so that no two reconciles hand out the same slot.
-func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
 	clusterByLabel := enqueue.Named(enqueue.Label(etcdv1alpha2.LabelCluster))
 	affectedClusters := handler.EnqueueRequestsFromMapFunc(r.affectedClusters)
 	b := ctrl.NewControllerManagedBy(mgr).Named("rollout").
@@ -38,7 +39,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 		WatchesMetadata(&corev1.Pod{}, clusterByLabel).
 		Watches(&opsv1alpha1.EtcdOpsRequest{}, affectedClusters, builder.WithPredicates(requestChanged)).
 		WatchesRawSource(r.autoscalerSource(mgr))
-	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: 1}, r)
+	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: 1}, r, guard)
 }
 
 // valuesChanged returns a predicate that accepts an update only if it changes one of the selected values.

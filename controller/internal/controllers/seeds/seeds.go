@@ -19,11 +19,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
-	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
@@ -42,18 +42,16 @@ const recheck = 30 * time.Second
 type Reconciler struct {
 	Client client.Client
 	Reader client.Reader // uncached
-	// Wrap optionally wraps every reconcile.
-	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 }
 
 // SetupWithManager starts the watches.
-func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
 	memberMatters := enqueue.Update(func(_, m *etcdv1alpha2.EtcdMember) bool { return bootstrappedSeed(m) })
 	podTerminates := enqueue.Update(func(_, pod client.Object) bool { return !pod.GetDeletionTimestamp().IsZero() })
 	b := ctrl.NewControllerManagedBy(mgr).Named("seed").
 		For(&etcdv1alpha2.EtcdMember{}, builder.WithPredicates(predicate.Funcs{UpdateFunc: memberMatters})).
 		Owns(&corev1.Pod{}, builder.OnlyMetadata, builder.WithPredicates(predicate.Funcs{UpdateFunc: podTerminates}))
-	return ratelimit.Complete(b, controller.Options{}, r, r.Wrap)
+	return ratelimit.Complete(b, controller.Options{}, r, guard)
 }
 
 // bootstrappedSeed reports whether a member that started from a snapshot is a ready voter. Until then it may need the

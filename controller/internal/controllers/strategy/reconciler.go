@@ -20,6 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
@@ -29,8 +30,6 @@ import (
 // Reconciler maintains the conditions of Etcd strategies. Jobs do not read them, but render the templates themselves.
 type Reconciler struct {
 	client.Client
-	// Wrap is optional middleware around the reconciler.
-	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 
 	// written tracks the resource versions that this process wrote.
 	written status.WriteTracker
@@ -96,7 +95,7 @@ func setKeysSealed(strategy *strategyv1alpha1.Etcd, conditions status.Conditions
 }
 
 // SetupWithManager watches strategies and classes.
-func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
 	everyStrategy := handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, _ client.Object) []reconcile.Request {
 		return enqueue.All(ctx, r, &strategyv1alpha1.EtcdList{})
 	})
@@ -105,5 +104,5 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 	b := ctrl.NewControllerManagedBy(mgr).Named("strategy").
 		For(&strategyv1alpha1.Etcd{}, edited).
 		Watches(&backupsv1alpha1.BackupClass{}, everyStrategy, edited)
-	return ratelimit.Complete(b, controller.Options{}, r, r.Wrap)
+	return ratelimit.Complete(b, controller.Options{}, r, guard)
 }

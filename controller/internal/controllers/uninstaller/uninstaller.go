@@ -17,7 +17,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
-	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
@@ -26,6 +25,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -44,12 +44,10 @@ type Reconciler struct {
 	Now    func() time.Time
 	// Finished reports whether a RestoreJob needs no more reconciles.
 	Finished func(*backupsv1alpha1.RestoreJob) bool
-	// Wrap optionally wraps every reconcile.
-	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 }
 
 // SetupWithManager starts the watch, if the API server serves HelmReleases.
-func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
 	served, err := apis.Served(mgr.GetClient(), fluxv2.WholeRelease())
 	if err != nil {
 		return err
@@ -60,7 +58,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
 
 	b := ctrl.NewControllerManagedBy(mgr).Named("uninstaller").
 		For(fluxv2.WholeRelease(), builder.WithPredicates(predicate.NewPredicateFuncs(deletedWhileHeld)))
-	return ratelimit.Complete(b, controller.Options{}, r, r.Wrap)
+	return ratelimit.Complete(b, controller.Options{}, r, guard)
 }
 
 // deletedWhileHeld reports whether a release is being deleted and has the finalizer of a current or past restore.

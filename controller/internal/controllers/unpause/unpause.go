@@ -24,6 +24,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
@@ -37,11 +38,11 @@ type Reconciler struct {
 }
 
 // SetupWithManager starts the watch.
-func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
 	b := ctrl.NewControllerManagedBy(mgr).Named("unpause").
 		For(&kamajiv1alpha1.TenantControlPlane{},
 			builder.WithPredicates(predicate.NewPredicateFuncs(deletedWhilePaused)))
-	return ratelimit.Complete(b, controller.Options{}, r)
+	return ratelimit.Complete(b, controller.Options{}, r, guard)
 }
 
 func deletedWhilePaused(o client.Object) bool {

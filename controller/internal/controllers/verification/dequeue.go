@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
@@ -39,12 +40,12 @@ type queueState struct {
 }
 
 // setupQueues adds the controller that downloads snapshots. Its requests name only a namespace.
-func (r *Reconciler) setupQueues(mgr ctrl.Manager) error {
+func (r *Reconciler) setupQueues(mgr ctrl.Manager, guard deps.Guard) error {
 	b := ctrl.NewControllerManagedBy(mgr).
 		Named("verify-turns").
 		WatchesMetadata(&backupsv1alpha1.Backup{}, handler.EnqueueRequestsFromMapFunc(queueRequestsFor))
 	options := controller.Options{MaxConcurrentReconciles: namespacesAtOnce}
-	return ratelimit.Complete(b, options, reconcile.Func(r.verifyNext), r.Wrap)
+	return ratelimit.Complete(b, options, reconcile.Func(r.verifyNext), guard)
 }
 
 // queueRequestsFor returns the requests for verifyNext that a change of a Backup causes.

@@ -25,6 +25,7 @@ import (
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -61,7 +62,7 @@ type probeState struct {
 }
 
 // setupProbes adds the controller that looks for the objects of existing Backups. Its requests name only a namespace.
-func (r *Reconciler) setupProbes(mgr ctrl.Manager) error {
+func (r *Reconciler) setupProbes(mgr ctrl.Manager, guard deps.Guard) error {
 	enqueue := handler.EnqueueRequestsFromMapFunc(func(_ context.Context, backup client.Object) []reconcile.Request {
 		return []reconcile.Request{namespaceRequest(backup.GetNamespace())}
 	})
@@ -84,7 +85,7 @@ func (r *Reconciler) setupProbes(mgr ctrl.Manager) error {
 		Watches(&strategyv1alpha1.Etcd{}, probeAll, edited).
 		Watches(&backupsv1alpha1.BackupClass{}, probeAll, edited)
 	options := controller.Options{MaxConcurrentReconciles: probesAtOnce}
-	return ratelimit.Complete(b, options, reconcile.Func(r.probeNamespace), r.Wrap)
+	return ratelimit.Complete(b, options, reconcile.Func(r.probeNamespace), guard)
 }
 
 // locationsMayHaveChanged reports whether an update of a strategy or a BackupClass may affect where Backups are read.

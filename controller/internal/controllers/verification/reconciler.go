@@ -26,7 +26,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
-	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -34,6 +33,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -90,8 +90,6 @@ type Reconciler struct {
 	Now              func() time.Time
 	// Concurrency is how many new Backups get their first check at once.
 	Concurrency int
-	// Wrap, if set, wraps each reconciler.
-	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 
 	queueStates sync.Map // *queueState by namespace
 	probeStates sync.Map // *probeState by namespace
@@ -152,17 +150,17 @@ func (r *Reconciler) newOperation(observe observeFunc) operation {
 
 // SetupWithManager adds three controllers that watch the metadata of Backups. The first checks new Backups, the second
 // downloads and verifies snapshots, and the third probes whether their objects still exist.
-func (r *Reconciler) SetupWithManager(mgr ctrl.Manager) error {
-	return errors.Join(r.setupFirstChecks(mgr), r.setupQueues(mgr), r.setupProbes(mgr))
+func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
+	return errors.Join(r.setupFirstChecks(mgr, guard), r.setupQueues(mgr, guard), r.setupProbes(mgr, guard))
 }
 
-func (r *Reconciler) setupFirstChecks(mgr ctrl.Manager) error {
+func (r *Reconciler) setupFirstChecks(mgr ctrl.Manager, guard deps.Guard) error {
 	due := predicate.Or(predicate.NewPredicateFuncs(awaitsFirstCheck), predicate.NewPredicateFuncs(awaitsProbe))
 	b := ctrl.NewControllerManagedBy(mgr).
 		Named("verify").
 		For(&backupsv1alpha1.Backup{}, builder.OnlyMetadata, builder.WithPredicates(due))
 	options := controller.Options{MaxConcurrentReconciles: max(r.Concurrency, 1)}
-	return ratelimit.Complete(b, options, r, r.Wrap)
+	return ratelimit.Complete(b, options, r, guard)
 }
 
 func awaitsFirstCheck(backup client.Object) bool {

@@ -22,6 +22,7 @@ import (
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
@@ -35,12 +36,10 @@ type FenceReconciler struct {
 	Store  *Store // must read Leases uncached
 	Leases cache.Cache
 	Events events.EventRecorder
-	// Wrap optionally wraps the reconciler.
-	Wrap func(reconcile.Reconciler) reconcile.Reconciler
 }
 
 // SetupWithManager watches the locks and, if Flux is installed, HelmReleases. Without Flux, no fence names a release.
-func (r *FenceReconciler) SetupWithManager(mgr ctrl.Manager) error {
+func (r *FenceReconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
 	toLease := &handler.TypedEnqueueRequestForObject[*coordinationv1.Lease]{}
 	b := ctrl.NewControllerManagedBy(mgr).Named("fence").
 		WatchesRawSource(source.Kind(r.Leases, &coordinationv1.Lease{}, toLease))
@@ -51,7 +50,7 @@ func (r *FenceReconciler) SetupWithManager(mgr ctrl.Manager) error {
 	if hasFlux {
 		b = b.Watches(fluxv2.WholeRelease(), handler.EnqueueRequestsFromMapFunc(r.fencesOf))
 	}
-	return ratelimit.Complete(b, controller.Options{}, r, r.Wrap)
+	return ratelimit.Complete(b, controller.Options{}, r, guard)
 }
 
 // fencesOf returns the fenced locks in a release's namespace.

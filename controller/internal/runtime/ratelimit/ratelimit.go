@@ -10,6 +10,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 const (
@@ -26,19 +28,10 @@ func NewLimiter[T comparable]() workqueue.TypedRateLimiter[T] {
 }
 
 // Complete builds a controller that waits out the backoff after a failed reconcile, even if events arrive meanwhile.
-// Middleware that is not nil wraps the reconciler.
-func Complete(
-	b *builder.Builder, options controller.Options, inner reconcile.Reconciler,
-	middleware ...func(reconcile.Reconciler) reconcile.Reconciler,
-) error {
-	for _, wrap := range middleware {
-		if wrap != nil {
-			inner = wrap(inner)
-		}
-	}
+func Complete(b *builder.Builder, options controller.Options, r reconcile.Reconciler, guard deps.Guard) error {
 	limiter := newBackoff(time.Now)
 	options.RateLimiter = limiter
-	return b.WithOptions(options).Complete(limiter.enforce(inner))
+	return b.WithOptions(options).Complete(limiter.enforce(guard(r)))
 }
 
 // backoff enforces the retry delays of one controller. The work queue alone does not, because every event enqueues its
