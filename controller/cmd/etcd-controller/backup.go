@@ -23,16 +23,12 @@ import (
 
 // setupBackups adds the BackupJob controller and its supporting controllers.
 func (w *wiring) setupBackups() {
-	cancelled := backupjob.CancelledRecords{Client: w.client, Reader: w.live, Namespace: w.namespace}
+	cancelled := backupjob.CancelledRecords{Client: w.Client, Reader: w.Uncached, Namespace: w.namespace}
 	jobs := &backupjob.Reconciler{
-		Client:             w.client,
-		APIReader:          w.live,
-		Backups:            w.mgr.GetCache(),
+		Common:             deps.FromManager(w.mgr, "backupjob"),
 		Inventory:          w.backups,
-		Events:             w.mgr.GetEventRecorder("backupjob"),
-		Now:                time.Now,
 		Etcd:               w.dialer,
-		Store:              &verifier.Verifier{Reader: w.live, CABundle: w.storeCA.PEM()},
+		Store:              &verifier.Verifier{Reader: w.Uncached, CABundle: w.storeCA.PEM()},
 		Credentials:        w.copier,
 		StoreCA:            w.trust,
 		RepairCertificates: w.fixCertificates,
@@ -49,32 +45,25 @@ func (w *wiring) setupBackups() {
 	}
 	w.add("BackupJobs", w.guard.Wrap, jobs)
 	w.add("the cleanup of cancelled snapshots", w.guard.Wrap, &backupjob.OrphanCleaner{
-		Client:  w.client,
+		Common:  w.Common,
 		Records: cancelled,
-		Events:  w.events,
-		Reader:  w.live,
 		Sources: w.sources,
-		Now:     time.Now,
-		Store:   &verifier.Verifier{Reader: w.live, Credentials: w.copier, CABundle: w.storeCA.PEM()},
+		Store:   &verifier.Verifier{Reader: w.Uncached, Credentials: w.copier, CABundle: w.storeCA.PEM()},
 	})
 	if w.trust != nil {
-		w.add("the copies of the CA bundle", deps.Unguarded, &cabundle.Reconciler{Clusters: w.mgr.GetCache(), Trust: w.trust})
+		w.add("the copies of the CA bundle", deps.Unguarded, &cabundle.Reconciler{Common: w.Common, Trust: w.trust})
 	}
-	w.add("the strategy controller", w.guard.Wrap, &strategy.Reconciler{Client: w.client})
-	w.add("the finalizer cleanup", w.guard.WrapExclusive, &finalizers.Reconciler{Client: w.client})
-	w.add("the misspelling warnings", deps.Unguarded, &misspelling.Reconciler{Client: w.client, Events: w.events, Now: time.Now})
-	w.add("the cache eviction of completed BackupJobs", w.guard.Wrap,
-		&jobcache.Reconciler{Client: w.client, Reader: w.live, Now: time.Now})
+	w.add("the strategy controller", w.guard.Wrap, &strategy.Reconciler{Common: w.Common})
+	w.add("the finalizer cleanup", w.guard.WrapExclusive, &finalizers.Reconciler{Common: w.Common})
+	w.add("the misspelling warnings", deps.Unguarded, &misspelling.Reconciler{Common: w.Common})
+	w.add("the cache eviction of completed BackupJobs", w.guard.Wrap, &jobcache.Reconciler{Common: w.Common})
 }
 
 // setupPlans adds the Plan controller, unless Plans are left to Cozystack's backup-controller.
 func (w *wiring) setupPlans() {
 	if w.plans {
 		w.add("Plans", w.guard.Wrap, &plan.Reconciler{
-			Client:      w.client,
-			Reader:      w.live,
-			Events:      w.mgr.GetEventRecorder("plan"),
-			Now:         time.Now,
+			Common:      deps.FromManager(w.mgr, "plan"),
 			Concurrency: w.concurrency,
 		})
 	}
@@ -85,21 +74,16 @@ var retentionNow = time.Now
 
 // setupRetention adds the controllers that mark old Backups for deletion and delete them.
 func (w *wiring) setupRetention() {
+	onRetentionClock := w.Common
+	onRetentionClock.Now = retentionNow
 	w.add("retention", w.guard.Wrap, &retention.Reconciler{
-		Client:    w.client,
-		Reader:    w.live,
-		Events:    w.events,
-		Now:       retentionNow,
+		Common:    onRetentionClock,
 		Inventory: w.backups,
 		Mirrors:   w.serves(mirrorKind),
 	})
-	objects := &verifier.Verifier{Reader: w.live, Credentials: w.copier, CABundle: w.storeCA.PEM()}
+	objects := &verifier.Verifier{Reader: w.Uncached, Credentials: w.copier, CABundle: w.storeCA.PEM()}
 	w.add("the deletion of Backups", w.guard.Wrap, &backupdeletion.Reconciler{
-		Client:     w.client,
-		Reader:     w.live,
-		Metadata:   w.mgr.GetCache(),
-		Events:     w.events,
-		Now:        time.Now,
+		Common:     w.Common,
 		Sources:    w.sources,
 		Objects:    objects,
 		ChangeLogs: objects,
@@ -112,31 +96,23 @@ func (w *wiring) setupRetention() {
 func (w *wiring) setupVerification() {
 	// This copy of the verifier caches Secrets. A verification that fails on a stale Secret is retried.
 	cached := *w.verifier
-	cached.Reader = &credentials.RecentReader{Reader: w.live, Now: time.Now}
+	cached.Reader = &credentials.RecentReader{Reader: w.Uncached, Now: time.Now}
 
 	logs := &changelogs.Reconciler{
-		Client:       w.client,
-		Reader:       w.live,
-		Metadata:     w.mgr.GetCache(),
+		Common:       w.Common,
 		Namespace:    w.namespace,
 		Sources:      w.sources,
 		Store:        w.verifier,
 		Credentials:  w.copier,
-		Events:       w.events,
-		Now:          time.Now,
 		Concurrency:  w.concurrency,
 		Kamaji:       w.serves(kamajiKind),
 		RetentionNow: retentionNow,
 	}
 	verifications := &verification.Reconciler{
-		Client:             w.client,
-		Reader:             w.live,
-		Backups:            w.mgr.GetCache(),
+		Common:             w.Common,
 		Sources:            w.sources,
 		Objects:            &cached,
 		Verifier:           &cached,
-		Events:             w.events,
-		Now:                time.Now,
 		Concurrency:        w.concurrency,
 		MayBeBase:          logs.MayBeBase,
 		RestorableMinors:   w.operator.RestorableMinors,
@@ -149,14 +125,10 @@ func (w *wiring) setupVerification() {
 
 	if w.serves(mirrorKind) {
 		mirrors := &backupmirror.Reconciler{
-			Client:       w.client,
-			Reader:       w.live,
-			Metadata:     w.mgr.GetCache(),
-			Opener:       mirroring.Opener{Reader: w.live, Namespace: w.namespace},
+			Common:       w.Common,
+			Opener:       mirroring.Opener{Reader: w.Uncached, Namespace: w.namespace},
 			Verifier:     w.verifier,
-			Now:          time.Now,
 			RetentionNow: retentionNow,
-			States:       w.client,
 			Sources:      w.sources,
 			Logs:         w.verifier.LogArchive,
 		}

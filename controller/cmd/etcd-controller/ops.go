@@ -26,14 +26,9 @@ import (
 // setupOps adds the member guard and the deletion of ended member Pods. If the API server serves EtcdOpsRequests, it
 // also adds the controllers that run or create such requests, and the retries of missing member Pods.
 func (w *wiring) setupOps() {
-	w.add("the member guard", deps.Unguarded, &memberguard.Reconciler{Client: w.client, Reader: w.live, Now: time.Now})
+	w.add("the member guard", deps.Unguarded, &memberguard.Reconciler{Common: w.Common})
 	if w.deleteEnded {
-		w.add("the deletion of ended Pods", deps.Unguarded, &endedpods.Reconciler{
-			Client: w.client,
-			Reader: w.live,
-			Events: w.events,
-			Now:    time.Now,
-		})
+		w.add("the deletion of ended Pods", deps.Unguarded, &endedpods.Reconciler{Common: w.Common})
 	}
 	if !w.serves(opsKind) {
 		return
@@ -41,11 +36,10 @@ func (w *wiring) setupOps() {
 
 	readers, err := w.volumeReaders()
 	w.collect(err)
-	checks := &preflight.Checks{Reader: w.live, Writer: w.client, Images: w.operator.Images}
+	checks := &preflight.Checks{Reader: w.Uncached, Writer: w.Client, Images: w.operator.Images}
 	w.add("EtcdOpsRequests", deps.Unguarded, &opsrequest.Reconciler{
 		Dependencies: handler.Dependencies{
-			Client:              w.client,
-			Reader:              w.live,
+			Common:              w.Common,
 			Dialer:              w.dialer,
 			MemberClient:        w.connector(),
 			Preflight:           checks,
@@ -60,28 +54,21 @@ func (w *wiring) setupOps() {
 				Guard:    w.guard.Blocked,
 			},
 		},
-		Locks:        w.liveLocks(),
+		Locks:        w.uncachedLocks(),
 		Leases:       w.leases,
-		Events:       w.events,
-		Now:          time.Now,
 		Uninstalling: w.guard.HandBackMessage,
 	})
 	w.add("the rollout controller", deps.Unguarded, &rollout.Reconciler{
-		Client:           w.client,
-		Reader:           w.live,
-		Now:              time.Now,
+		Common:           w.Common,
 		MaxChanging:      w.maxChanging,
 		RestorableMinors: w.restorableMinors,
 		Images:           w.operator.Images,
 	})
 	w.add("scheduled defragmentation", deps.Unguarded, &defrag.Reconciler{
-		Client:       w.client,
-		Reader:       w.live,
+		Common:       w.Common,
 		MemberClient: w.connector(),
-		Events:       w.events,
-		Now:          time.Now,
 	})
-	w.add("the retries of missing Pods", deps.Unguarded, &missingpods.Reconciler{Client: w.client, Checks: checks, Now: time.Now})
+	w.add("the retries of missing Pods", deps.Unguarded, &missingpods.Reconciler{Common: w.Common, Checks: checks})
 }
 
 // setupGitOps adds the controllers of GitOps Etcds and of their autoscalers. Each needs its own kind to be served, and
@@ -92,28 +79,22 @@ func (w *wiring) setupGitOps() {
 	}
 	autoscalers := w.serves(autoscalerKind)
 	w.add("Etcds", deps.Unguarded, &gitops.Reconciler{
-		Client:      w.client,
-		Reader:      w.live,
-		Events:      w.events,
-		Now:         time.Now,
-		Locks:       w.liveLocks(),
+		Common:      w.Common,
+		Locks:       w.uncachedLocks(),
 		Autoscalers: autoscalers,
 	})
 	if autoscalers {
 		w.add("EtcdAutoscalers", deps.Unguarded, &autoscaler.Reconciler{
-			Client:  w.client,
-			Reader:  w.live,
+			Common:  w.Common,
 			Members: w.connector(),
 			Usage:   w.dialer.Usage,
-			Events:  w.events,
-			Now:     time.Now,
 			Locks:   w.cachedLocks(),
 		})
 	}
 }
 
 func (w *wiring) connector() *members.Connector {
-	return &members.Connector{Reader: w.live, Dialer: w.dialer, TLS: members.FromSecrets(w.live)}
+	return &members.Connector{Reader: w.Uncached, Dialer: w.dialer, TLS: members.FromSecrets(w.Uncached)}
 }
 
 // restorableMinors returns the etcd minor versions that the operator can restore and for which this image has an
@@ -135,8 +116,8 @@ func (w *wiring) volumeReaders() (*volumereader.Readers, error) {
 		return nil, nil
 	}
 	return volumereader.New(volumereader.Options{
-		Client:      w.client,
-		Reader:      w.live,
+		Client:      w.Client,
+		Reader:      w.Uncached,
 		Resolve:     w.resolve,
 		Now:         time.Now,
 		Image:       image,

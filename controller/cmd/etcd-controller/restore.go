@@ -24,10 +24,11 @@ import (
 func (w *wiring) restoreTools() restorejob.Tools {
 	background := restorejob.NewBackground()
 	background.OnStop = w.verifier.Workers.Forget
+	strict := w.Common
+	strict.Uncached = deps.Uncached{Reader: members.StrictReader{Reader: w.Uncached}}
 	return restorejob.Tools{
-		Client:             w.client,
-		Reader:             members.StrictReader{Reader: w.live},
-		Checkpoints:        &checkpoint.Store{Client: w.client, Reader: w.live, Namespace: w.namespace},
+		Common:             strict,
+		Checkpoints:        &checkpoint.Store{Client: w.Client, Reader: w.Uncached, Namespace: w.namespace},
 		Sources:            w.sources,
 		Artifacts:          w.verifier,
 		ChangeLogs:         w.verifier,
@@ -35,15 +36,13 @@ func (w *wiring) restoreTools() restorejob.Tools {
 		Background:         background,
 		Dialer:             w.dialer,
 		KeySync:            &keysync.Runner{Opener: w.verifier, DialKeySpace: w.dialer.DialKeySpace},
-		TLS:                members.FromSecrets(w.live),
-		Events:             w.events,
-		Now:                time.Now,
+		TLS:                members.FromSecrets(w.Uncached),
 		RestoreMinors:      w.operator.RestorableMinors,
 		OperatorRuns:       w.operator.CheckAvailable,
 		OperatorImages:     w.operator.Images,
 		StoreCA:            w.trust,
 		Downloads:          w.downloadChecker(),
-		Locks:              w.liveLocks(),
+		Locks:              w.uncachedLocks(),
 		QueueLimit:         w.queueLimit,
 		MissingFence:       w.missingFence,
 		RepairCertificates: w.fixCertificates,
@@ -54,8 +53,8 @@ func (w *wiring) restoreTools() restorejob.Tools {
 // admission policy would refuse the Pod. Each restore then warns that the check did not run.
 func (w *wiring) downloadChecker() *downloadcheck.Checker {
 	return &downloadcheck.Checker{
-		Client:         w.client,
-		Reader:         w.live,
+		Client:         w.Client,
+		Reader:         w.Uncached,
 		Image:          os.Getenv("DOWNLOAD_CHECK_IMAGE"),
 		PullSecrets:    strings.Fields(os.Getenv("READER_PULL_SECRETS")),
 		OperatorImages: w.operator.Images,
@@ -73,33 +72,23 @@ func (w *wiring) setupRestores() {
 		Leases:      w.leases,
 		Concurrency: restoreConcurrencyFactor * w.concurrency,
 	}
-	releases := &uninstaller.Reconciler{
-		Client:   w.client,
-		Reader:   w.live,
-		Events:   restores.Events,
-		Now:      time.Now,
-		Finished: restorejob.Finished,
-	}
-	orphans := &checkpoint.Sweeper{Store: restores.Checkpoints, Jobs: w.live}
-	retained := &volumes.Sweeper{Client: w.client, Reader: w.live, Now: time.Now}
+	releases := &uninstaller.Reconciler{Common: w.Common, Finished: restorejob.Finished}
+	orphans := &checkpoint.Sweeper{Store: restores.Checkpoints, Jobs: w.Uncached}
+	retained := &volumes.Sweeper{Client: w.Client, Reader: w.Uncached, Now: time.Now}
 
 	w.add("RestoreJobs", w.guard.Wrap, restores)
 	w.add("the fence controller", w.guard.Wrap, &lock.FenceReconciler{
-		Store:  w.liveLocks(),
+		Common: w.Common,
+		Store:  w.uncachedLocks(),
 		Leases: w.leases,
-		Events: w.events,
 	})
 	w.add("the copies of fences", deps.Unguarded, &fences.Reconciler{
-		Client:    w.client,
-		Reader:    w.live,
+		Common:    w.Common,
 		Leases:    w.leases,
 		Namespace: w.namespace,
 	})
 	w.add("the uninstall of suspended HelmReleases", w.guard.Wrap, releases)
-	w.add("the detachment of restored members from their snapshots", w.guard.Wrap, &seeds.Reconciler{
-		Client: w.client,
-		Reader: w.live,
-	})
+	w.add("the detachment of restored members from their snapshots", w.guard.Wrap, &seeds.Reconciler{Common: w.Common})
 	w.collect(
 		w.mgr.Add(statemachine.Every(checkpoint.SweepInterval, "look for checkpoints without a RestoreJob",
 			orphans.Sweep)),

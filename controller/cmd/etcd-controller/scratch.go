@@ -30,10 +30,10 @@ func (w *wiring) newVerifier() (*verifier.Verifier, error) {
 		return nil, err
 	}
 	return &verifier.Verifier{
-		Reader:      w.live,
+		Reader:      w.Uncached,
 		Workers:     queue,
 		CABundle:    w.storeCA.PEM(),
-		Mirrors:     mirroring.Opener{Reader: w.live, Namespace: w.namespace},
+		Mirrors:     mirroring.Opener{Reader: w.Uncached, Namespace: w.namespace},
 		Namespace:   w.namespace,
 		Credentials: w.copier,
 	}, nil

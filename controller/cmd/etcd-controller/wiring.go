@@ -7,10 +7,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/metadata"
-	"k8s.io/client-go/tools/events"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 	ctrlmetrics "sigs.k8s.io/controller-runtime/pkg/metrics"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
@@ -36,12 +34,10 @@ import (
 // wiring adds controllers to a manager. It holds what the controllers share, and collects the errors.
 type wiring struct {
 	options
+	deps.Common
 	mgr ctrl.Manager
 	err error
 
-	client  client.Client // reads from the manager's cache
-	live    client.Reader // uncached
-	events  events.EventRecorder
 	dialer  etcd.NetDialer
 	sources location.Resolver
 	// copier copies the Secrets of --credentials-source and --dedicated-credentials-source, if those are set.
@@ -59,35 +55,38 @@ type wiring struct {
 }
 
 func newWiring(mgr ctrl.Manager, o options) *wiring {
-	c := mgr.GetClient()
-	live := mgr.GetAPIReader()
-	recorder := mgr.GetEventRecorder("etcd-controller")
+	common := deps.FromManager(mgr, "etcd-controller")
+	c := common.Client
+	uncached := common.Uncached
 
 	w := &wiring{
 		options: o,
 		mgr:     mgr,
-		client:  c,
-		live:    live,
-		events:  recorder,
+		Common:  common,
 		dialer:  etcd.NetDialer{Resolve: o.resolve},
-		sources: location.Resolver{Client: c, Reader: live},
-		copier:  &credentials.Copier{Client: c, Reader: live, Source: o.credentials, DedicatedSource: o.dedicatedSource},
+		sources: location.Resolver{Client: c, Reader: uncached},
+		copier: &credentials.Copier{
+			Client:          c,
+			Reader:          uncached,
+			Source:          o.credentials,
+			DedicatedSource: o.dedicatedSource,
+		},
 		operator: etcdoperator.Capabilities{
-			Reader:        live,
+			Reader:        uncached,
 			Deployment:    o.operatorDeployment,
 			Mapper:        mgr.GetRESTMapper(),
 			DefaultMinors: spelling.List(o.restoreMinors),
 		},
 		guard: &cozystack.Guard{
 			Client:              c,
-			Events:              recorder,
+			Events:              common.Events,
 			Now:                 time.Now,
 			DriverNamespace:     o.builtInDriver,
 			ControllerNamespace: o.namespace,
 		},
 	}
 	if o.storeCA != nil {
-		w.trust = &storeca.Trust{Client: c, Reader: live, Bundle: o.storeCA, Namespace: o.namespace}
+		w.trust = &storeca.Trust{Client: c, Reader: uncached, Bundle: o.storeCA, Namespace: o.namespace}
 	}
 	return w
 }
@@ -141,24 +140,19 @@ func (w *wiring) setupApplications() *delegation.Controllers {
 		return nil
 	}
 	applications := &delegation.Controllers{
-		Client:     w.client,
-		Reader:     w.live,
-		Metadata:   w.mgr.GetCache(),
-		Events:     w.events,
-		Now:        time.Now,
+		Common:     w.Common,
 		EachBackup: w.backups.Each,
 		Verdicts:   w.serves(protectionKind) && w.serves(kubernetesProtectionKind),
 		Namespace:  w.namespace,
 	}
 	w.add("the jobs of Kubernetes applications", w.guard.Wrap, applications)
-	w.add("the deletion of paused control planes", deps.Unguarded, &unpause.Reconciler{Client: w.client, Reader: w.live})
+	w.add("the deletion of paused control planes", deps.Unguarded, &unpause.Reconciler{Common: w.Common})
 	w.add("the isolation of control planes", deps.Unguarded, &isolation.Reconciler{
-		Client:      w.client,
-		Finder:      &kamaji.Finder{Reader: w.live, Index: w.kamaji},
+		Common:      w.Common,
+		Finder:      &kamaji.Finder{Reader: w.Uncached, Index: w.kamaji},
 		Members:     w.connector(),
 		Dial:        w.dialer.DialAuth,
-		Locks:       w.liveLocks(),
-		Events:      w.events,
+		Locks:       w.uncachedLocks(),
 		Protections: w.serves(protectionKind),
 	})
 	return applications
@@ -186,14 +180,11 @@ func (w *wiring) setupReports(applications *delegation.Controllers) {
 	}
 
 	protections := &protection.Reconciler{
-		Writer:    w.client,
-		Cache:     w.mgr.GetCache(),
-		Reader:    w.live,
+		Common:    w.Common,
 		Kamaji:    w.kamaji,
 		Probe:     w.dialer.Probe,
 		Inventory: w.backups,
 		Namespace: w.namespace,
-		Now:       time.Now,
 	}
 	if applications != nil && applications.Verdicts {
 		protections.OutdatedApplications = applications.OutdatedVerdicts
@@ -221,12 +212,12 @@ func (w *wiring) serves(kind schema.GroupVersionKind) bool {
 	return !apis.Missing(w.mgr.GetRESTMapper(), kind)
 }
 
-// liveLocks returns a store that reads locks and their holders from the API server.
-func (w *wiring) liveLocks() *lock.Store {
-	return &lock.Store{Client: w.client, Leases: w.live, Live: w.live, Now: time.Now}
+// uncachedLocks returns a store that reads locks and their holders from the API server.
+func (w *wiring) uncachedLocks() *lock.Store {
+	return &lock.Store{Client: w.Client, Leases: w.Uncached, Uncached: w.Uncached, Now: time.Now}
 }
 
 // cachedLocks returns a store that prefers the caches.
 func (w *wiring) cachedLocks() *lock.Store {
-	return &lock.Store{Client: w.client, Leases: w.leases, Live: w.live, Cached: w.client, Now: time.Now}
+	return &lock.Store{Client: w.Client, Leases: w.leases, Uncached: w.Uncached, Cached: w.Client, Now: time.Now}
 }

@@ -48,8 +48,8 @@ func (w *wiring) newLauncher(text string) (*workerjobs.Launcher, error) {
 		return nil, fmt.Errorf("%s is not a Pod template for workers: %w", templateVariable, err)
 	}
 	o := workerjobs.Options{
-		Client:     w.client,
-		Reader:     w.live,
+		Client:     w.Client,
+		Reader:     w.Uncached,
 		Namespace:  w.namespace,
 		Template:   template,
 		Resolve:    w.resolve,

@@ -86,7 +86,11 @@ func (s *fixture) labelled(job *backupsv1alpha1.BackupJob) string {
 }
 
 func (s *fixture) reconcile(c client.Client, job *backupsv1alpha1.BackupJob) (ctrl.Result, error) {
-	r := &Reconciler{Client: c, Reader: s, Now: func() time.Time { return s.now }}
+	r := &Reconciler{Common: deps.Common{
+		Client:   c,
+		Uncached: deps.Uncached{Reader: s},
+		Now:      func() time.Time { return s.now },
+	}}
 	return r.Reconcile(s.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(job)})
 }
 
@@ -170,7 +174,11 @@ func TestCacheExcludesFinishedJobs(t *testing.T) {
 	require.True(t, apierrors.IsNotFound(c.Get(t.Context(), snapshotOf(old), &etcdv1alpha2.EtcdSnapshot{})))
 
 	require.NoError(t, backfill.SetupWithManager(mgr))
-	require.NoError(t, (&Reconciler{Client: c, Reader: mgr.GetAPIReader(), Now: time.Now}).SetupWithManager(mgr, deps.Unguarded))
+	require.NoError(t, (&Reconciler{Common: deps.Common{
+		Client:   c,
+		Uncached: deps.Uncached{Reader: mgr.GetAPIReader()},
+		Now:      time.Now,
+	}}).SetupWithManager(mgr, deps.Unguarded))
 	require.Eventually(t, func() bool { return s.labelled(old) == "true true" && s.labelled(failed) == "true true" },
 		time.Minute, 50*time.Millisecond)
 

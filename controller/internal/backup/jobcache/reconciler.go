@@ -3,7 +3,6 @@ package jobcache
 import (
 	"context"
 	"errors"
-	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -23,11 +22,7 @@ import (
 
 // Reconciler labels the jobs that finish while the controller is running.
 type Reconciler struct {
-	// Client reads from the cache.
-	client.Client
-	// Reader reads from the API server.
-	Reader client.Reader
-	Now    func() time.Time
+	deps.Common
 }
 
 // SetupWithManager watches finished BackupJobs and their snapshots. It also adds the controller for copies of jobs.
@@ -92,7 +87,7 @@ func (r *Reconciler) excludeFromCache(ctx context.Context, job *backupsv1alpha1.
 	err := r.Get(ctx, snapshotOf(job), snapshot)
 	if apierrors.IsNotFound(err) {
 		// The snapshot may exist, and only be excluded from the cache.
-		err = r.Reader.Get(ctx, snapshotOf(job), snapshot)
+		err = r.Uncached.Get(ctx, snapshotOf(job), snapshot)
 	}
 	if client.IgnoreNotFound(err) != nil {
 		return err

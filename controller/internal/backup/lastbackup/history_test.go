@@ -17,6 +17,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/inventory"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps/depstest"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
@@ -39,7 +40,7 @@ func newSizes(t *testing.T) *sizes {
 		}
 		return err
 	}
-	s.tracker = &Tracker{Client: c, Reader: c, Inventory: &inventory.Inventory{Metadata: c, Each: each}, Now: time.Now}
+	s.tracker = &Tracker{Common: depstest.New(c, nil, time.Now), Inventory: &inventory.Inventory{Metadata: c, Each: each}}
 	s.tracker.listings = inventory.NewView(s.tracker.Inventory, s.tracker.startLoad)
 	return s
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/inventory"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // +kubebuilder:rbac:groups="",resources=namespaces,verbs=get;list;watch
@@ -24,13 +25,9 @@ import (
 // Tracker records the last backups of each application, and exports them for the applications that are in use. The
 // zero value supports only the method Succeeded.
 type Tracker struct {
-	// Client reads from a cache.
-	client.Client
-	// Reader reads from the API server.
-	Reader client.Reader
+	deps.Common
 	// Inventory lists the Backups.
 	Inventory *inventory.Inventory
-	Now       func() time.Time
 	// Flux is true if the API server serves HelmReleases.
 	Flux bool
 
@@ -202,7 +199,7 @@ func (t *Tracker) forgetApplicationsWithoutBackups(
 // refresh updates the metrics of a namespace after Backups were deleted or imported, or the namespace was deleted.
 func (t *Tracker) refresh(ctx context.Context, namespace string) error {
 	// If the namespace is deleted or terminating, this drops its counters.
-	metrics.ForgetTenant(ctx, t.Reader, namespace)
+	metrics.ForgetTenant(ctx, t.Uncached, namespace)
 	listed, err := t.listings.Read(ctx, namespace)
 	if err != nil {
 		return err

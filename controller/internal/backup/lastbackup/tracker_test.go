@@ -24,6 +24,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/inventory"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/jobcache"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/shared"
 )
@@ -59,8 +60,12 @@ func newFixture(t *testing.T) *fixture {
 	stream, err := inventory.NewStream(e.Config)
 	require.NoError(t, err)
 	s.tracker = &Tracker{
-		Inventory: &inventory.Inventory{Metadata: mgr.GetCache(), Each: stream.Each},
-		Client:    mgr.GetClient(), Reader: mgr.GetAPIReader(), Now: func() time.Time { return time.Now().Add(72 * time.Hour) }, Flux: true,
+		Common: deps.Common{
+			Client:   mgr.GetClient(),
+			Uncached: deps.Uncached{Reader: mgr.GetAPIReader()},
+			Now:      func() time.Time { return time.Now().Add(72 * time.Hour) },
+		},
+		Inventory: &inventory.Inventory{Metadata: mgr.GetCache(), Each: stream.Each}, Flux: true,
 	}
 	require.NoError(t, s.tracker.SetupWithManager(mgr))
 	ctx, stop := context.WithCancel(t.Context())

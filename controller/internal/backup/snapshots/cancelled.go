@@ -14,6 +14,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // CancelGrace is how long the Pod of a cancelled snapshot may still finish its upload. It allows for the garbage
@@ -34,7 +35,7 @@ func (m Manager) MayUpload(ctx context.Context, namespace, snapshot string) (boo
 //
 // Nothing counts as an orphan once the namespace is being deleted. Kubernetes then deletes the Backups, but their
 // objects must stay in the store.
-func IsOrphan(ctx context.Context, reader client.Reader, namespace, key string) (bool, error) {
+func IsOrphan(ctx context.Context, reader deps.Uncached, namespace, key string) (bool, error) {
 	var backups backupsv1alpha1.BackupList
 	if err := reader.List(ctx, &backups, client.InNamespace(namespace)); err != nil {
 		return false, fmt.Errorf("list Backups: %w", err)

@@ -23,6 +23,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/podtls"
 	"github.com/cozy-etcd/cozy-etcd/tests/chart"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/shared"
@@ -102,14 +103,14 @@ func newFixture(t *testing.T, values string) *fixture {
 	f.controller, err = client.NewWithWatch(config, client.Options{})
 	require.NoError(t, err)
 	l.Client = f.controller
-	l.Reader = interceptor.NewClient(f.controller, interceptor.Funcs{
+	l.Reader = deps.Uncached{Reader: interceptor.NewClient(f.controller, interceptor.Funcs{
 		List: func(ctx context.Context, c client.WithWatch, list client.ObjectList, options ...client.ListOption) error {
 			if _, ok := list.(*corev1.PodList); ok {
 				f.polls.Add(1)
 			}
 			return c.List(ctx, list, options...)
 		},
-	})
+	})}
 	l.Now = func() time.Time { return time.Now().Add(time.Duration(f.ahead.Load())) }
 	require.Eventually(t, func() bool { return l.checkPolicy(t.Context(), l.newJob(needs)) == nil }, patience, tick)
 	return f

@@ -27,6 +27,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/podtls"
 )
 
@@ -47,7 +48,7 @@ const (
 // Options configure a Launcher.
 type Options struct {
 	Client    client.Client
-	Reader    client.Reader // uncached
+	Reader    deps.Uncached
 	Namespace string
 	Template  corev1.PodTemplateSpec // from ParseTemplate
 	// BackgroundPriorityClass replaces the template's PriorityClass for background tasks. Pods of this class never

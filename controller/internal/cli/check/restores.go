@@ -37,6 +37,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadresult"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
@@ -127,7 +128,7 @@ func (c *checker) newRestoreChecks(ctx context.Context, controlPlanesOf controlP
 		preflight:       &preflight.Checks{Reader: dryRuns, Writer: dryRuns, Images: knownImages},
 		downloads: &downloadcheck.Checker{
 			Client:         dryRuns,
-			Reader:         dryRuns,
+			Reader:         deps.Uncached{Reader: dryRuns},
 			Image:          environmentOf(controller, "DOWNLOAD_CHECK_IMAGE"),
 			PullSecrets:    strings.Fields(environmentOf(controller, "READER_PULL_SECRETS")),
 			OperatorImages: knownImages,

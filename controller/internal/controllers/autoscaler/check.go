@@ -105,7 +105,7 @@ func (rc *reconcileContext) specRefusal(
 func (rc *reconcileContext) namespaceRefusal(
 	ctx context.Context, grown *etcdv1alpha2.EtcdCluster, resource corev1.ResourceName,
 ) (*observed.Problem, error) {
-	checks := &preflight.Checks{Reader: rc.Reader}
+	checks := &preflight.Checks{Reader: rc.Uncached}
 	limits, err := checks.LimitsOf(ctx, rc.cluster.Namespace)
 	if err != nil {
 		return nil, err

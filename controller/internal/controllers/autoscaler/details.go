@@ -55,7 +55,7 @@ func (d podDetails) isDown(usages map[string]etcd.Usage) bool {
 
 // readDetails reads the details, bypassing the cache.
 func (rc *reconcileContext) readDetails(ctx context.Context) (details, error) {
-	all, err := rolloutdiff.Members(ctx, rc.Reader, rc.cluster)
+	all, err := rolloutdiff.Members(ctx, rc.Uncached, rc.cluster)
 	if err != nil {
 		return details{}, err
 	}
@@ -73,7 +73,7 @@ func (rc *reconcileContext) readDetails(ctx context.Context) (details, error) {
 		rc.readAlarmAndWAL(ctx, active, &d)
 	}
 	if rc.state.Memory != nil {
-		d.podAutoscaler, err = rolloutdiff.Autoscaler(ctx, rc.Reader, rc.cluster)
+		d.podAutoscaler, err = rolloutdiff.Autoscaler(ctx, rc.Uncached, rc.cluster)
 		if err != nil {
 			return details{}, err
 		}
@@ -97,7 +97,7 @@ func (rc *reconcileContext) readVolumes(ctx context.Context, active []rolloutdif
 		}
 
 		if d.notExpandable == "" {
-			why, err := preflight.NotExpandable(ctx, rc.Reader, member.Claim)
+			why, err := preflight.NotExpandable(ctx, rc.Uncached, member.Claim)
 			if err != nil {
 				return err
 			}

@@ -36,6 +36,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
@@ -129,7 +130,7 @@ func newFakePlatformWith(t *testing.T, spec etcdv1alpha2.EtcdClusterSpec, volume
 	p.Client = fake.NewClientBuilder().WithScheme(scheme).WithObjectTracker(tracker).WithObjects(objects...).
 		WithStatusSubresource(&autoscalingv1alpha1.EtcdAutoscaler{}, &gitopsv1alpha1.Etcd{}, cluster, &opsv1alpha1.EtcdOpsRequest{}).
 		WithInterceptorFuncs(interceptor.Funcs{Create: p.create, Patch: p.admit}).Build()
-	p.locks = &lock.Store{Client: p.Client, Leases: p.Client, Live: p.Client, Now: p.clock}
+	p.locks = &lock.Store{Client: p.Client, Leases: p.Client, Uncached: deps.Uncached{Reader: p.Client}, Now: p.clock}
 	p.restart()
 	return p
 }
@@ -177,7 +178,13 @@ func (p *fakePlatform) restart() {
 	})
 	plaintext := func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return nil, nil }
 	p.reconciler = &Reconciler{
-		Client: p.Client, Reader: live, Events: &events.FakeRecorder{}, Now: p.clock, Usage: p.metrics, Locks: p.locks,
+		Common: deps.Common{
+			Client:   p.Client,
+			Uncached: deps.Uncached{Reader: live},
+			Events:   &events.FakeRecorder{},
+			Now:      p.clock,
+		},
+		Usage: p.metrics, Locks: p.locks,
 		Members: &members.Connector{Reader: live, Dialer: noStatus{}, TLS: plaintext},
 	}
 }

@@ -12,7 +12,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/tools/events"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -47,16 +46,12 @@ const (
 
 // Reconciler reconciles EtcdAutoscalers.
 type Reconciler struct {
-	Client client.Client
-	// Reader bypasses the cache.
-	Reader  client.Reader
+	deps.Common
 	Members *members.Connector
 	// Locks reads from the cache.
 	Locks *lock.Store
 	// Usage reads the metrics of a member.
-	Usage  func(context.Context, etcd.Target) (etcd.Usage, error)
-	Events events.EventRecorder
-	Now    func() time.Time
+	Usage func(context.Context, etcd.Target) (etcd.Usage, error)
 
 	initOnce  sync.Once
 	operation statemachine.Operation[*autoscalingv1alpha1.EtcdAutoscaler, Observed, *reconcileContext, effects]

@@ -21,6 +21,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/gitops"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/rollout"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps/depstest"
 )
 
 // rolloutFixture runs the autoscaler together with the GitOps and rollout controllers. It simulates the requests that they approve.
@@ -35,8 +36,8 @@ type rolloutFixture struct {
 
 func newRollout(p *fakePlatform) *rolloutFixture {
 	r := &rolloutFixture{fakePlatform: p, others: []reconcile.Reconciler{
-		&gitops.Reconciler{Client: p.Client, Reader: p.Client, Locks: p.locks, Events: &events.FakeRecorder{}, Now: p.clock, Autoscalers: true},
-		&rollout.Reconciler{Client: p.Client, Reader: p.Client, Now: p.clock, MaxChanging: 1},
+		&gitops.Reconciler{Common: depstest.New(p.Client, &events.FakeRecorder{}, p.clock), Locks: p.locks, Autoscalers: true},
+		&rollout.Reconciler{Common: depstest.New(p.Client, nil, p.clock), MaxChanging: 1},
 	}}
 	r.run(2)
 	return r

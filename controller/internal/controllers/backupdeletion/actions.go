@@ -80,7 +80,8 @@ func (rc *reconcileContext) whileMarked(ctx context.Context, step func(context.C
 // checkStillMarked returns a conflict if the Backup has lost its mark, or no longer exists.
 func (rc *reconcileContext) checkStillMarked(ctx context.Context) error {
 	current := &backupsv1alpha1.Backup{}
-	if err := rc.Reader.Get(ctx, client.ObjectKeyFromObject(rc.backup), current); client.IgnoreNotFound(err) != nil {
+	err := rc.Uncached.Get(ctx, client.ObjectKeyFromObject(rc.backup), current)
+	if client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("read Backup %q: %w", rc.backup.Name, err)
 	}
 	if current.UID != rc.backup.UID || !backupsv1alpha1.ToRemove(current) {
@@ -102,7 +103,7 @@ func (rc *reconcileContext) recordBegin(ctx context.Context) error {
 func (rc *reconcileContext) recordStop(ctx context.Context) error {
 	return retry.RetryOnConflict(retry.DefaultRetry, func() error {
 		current := &backupsv1alpha1.Backup{}
-		if err := rc.Reader.Get(ctx, client.ObjectKeyFromObject(rc.backup), current); client.IgnoreNotFound(err) != nil {
+		if err := rc.Uncached.Get(ctx, client.ObjectKeyFromObject(rc.backup), current); client.IgnoreNotFound(err) != nil {
 			return fmt.Errorf("read Backup %q: %w", rc.backup.Name, err)
 		}
 		if current.UID != rc.backup.UID || backupsv1alpha1.ToRemove(current) {
@@ -165,7 +166,7 @@ func (rc *reconcileContext) deleteBackup(ctx context.Context) error {
 // EtcdSnapshot.
 func (rc *reconcileContext) deleteBackupJob(ctx context.Context) error {
 	job := &backupsv1alpha1.BackupJob{}
-	err := rc.Reader.Get(ctx, client.ObjectKeyFromObject(rc.backup), job)
+	err := rc.Uncached.Get(ctx, client.ObjectKeyFromObject(rc.backup), job)
 	if apierrors.IsNotFound(err) {
 		return nil
 	}
@@ -195,7 +196,7 @@ func (rc *reconcileContext) deleteSafetySnapshot(ctx context.Context) error {
 	}
 
 	snapshot := &etcdv1alpha2.EtcdSnapshot{}
-	err := rc.Reader.Get(ctx, client.ObjectKey{Namespace: rc.backup.Namespace, Name: name}, snapshot)
+	err := rc.Uncached.Get(ctx, client.ObjectKey{Namespace: rc.backup.Namespace, Name: name}, snapshot)
 	if apierrors.IsNotFound(err) {
 		return nil
 	}

@@ -28,7 +28,7 @@ type ChangeLogs interface {
 // siblings lists the metadata of all Backups of the same application, without a cache.
 func (rc *reconcileContext) siblings(ctx context.Context) ([]metav1.PartialObjectMetadata, error) {
 	application := client.ObjectKey{Namespace: rc.backup.Namespace, Name: rc.backup.Spec.ApplicationRef.Name}
-	return changelogstate.Backups(ctx, rc.Reader, application)
+	return changelogstate.Backups(ctx, rc.Uncached, application)
 }
 
 // neededByLog reports why the change log still needs the Backup, as a phrase for a message. It returns "" if the log
@@ -85,7 +85,7 @@ func (rc *reconcileContext) deleteFromChangeLog(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, pruneTimeout)
 	defer cancel()
 
-	keys, err := changelogstate.TrustedKeys(ctx, rc.Reader, rc.Namespace)
+	keys, err := changelogstate.TrustedKeys(ctx, rc.Uncached, rc.Namespace)
 	if err != nil {
 		return err
 	}
@@ -93,7 +93,8 @@ func (rc *reconcileContext) deleteFromChangeLog(ctx context.Context) error {
 		return nil
 	}
 
-	state, _, err := changelogstate.Get(ctx, rc.Reader, rc.Namespace, rc.backup.Namespace, rc.backup.Spec.ApplicationRef.Name)
+	application := rc.backup.Spec.ApplicationRef.Name
+	state, _, err := changelogstate.Get(ctx, rc.Uncached, rc.Namespace, rc.backup.Namespace, application)
 	if err != nil {
 		return err
 	}

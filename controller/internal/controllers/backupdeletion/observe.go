@@ -51,7 +51,7 @@ func (r *Reconciler) observe(ctx context.Context, backup *backupsv1alpha1.Backup
 	}
 
 	namespace := &corev1.Namespace{}
-	if err := r.Reader.Get(ctx, types.NamespacedName{Name: backup.Namespace}, namespace); err != nil {
+	if err := r.Uncached.Get(ctx, types.NamespacedName{Name: backup.Namespace}, namespace); err != nil {
 		return s, rc, fmt.Errorf("read Namespace %q: %w", backup.Namespace, err)
 	}
 	if !namespace.DeletionTimestamp.IsZero() {
@@ -71,7 +71,7 @@ func (r *Reconciler) observe(ctx context.Context, backup *backupsv1alpha1.Backup
 		return s, rc, err
 	}
 
-	rc.cluster, err = lineage.RunningCluster(ctx, r.Reader, backup.Namespace, backup.Spec.ApplicationRef.Name)
+	rc.cluster, err = lineage.RunningCluster(ctx, r.Uncached, backup.Namespace, backup.Spec.ApplicationRef.Name)
 	if err != nil {
 		return s, rc, err
 	}
@@ -99,7 +99,7 @@ func (rc *reconcileContext) readSuccessor(ctx context.Context) (*backupsv1alpha1
 		return nil, nil
 	}
 	successor := &backupsv1alpha1.Backup{}
-	err := rc.Reader.Get(ctx, types.NamespacedName{Namespace: rc.backup.Namespace, Name: name}, successor)
+	err := rc.Uncached.Get(ctx, types.NamespacedName{Namespace: rc.backup.Namespace, Name: name}, successor)
 	if apierrors.IsNotFound(err) {
 		return nil, nil
 	}
@@ -133,7 +133,7 @@ func (rc *reconcileContext) locate(ctx context.Context) error {
 // change log. It returns "" if nothing does.
 func (rc *reconcileContext) neededBy(ctx context.Context) (string, error) {
 	var jobs backupsv1alpha1.RestoreJobList
-	if err := rc.Reader.List(ctx, &jobs, client.InNamespace(rc.backup.Namespace)); err != nil {
+	if err := rc.Uncached.List(ctx, &jobs, client.InNamespace(rc.backup.Namespace)); err != nil {
 		return "", fmt.Errorf("list RestoreJobs: %w", err)
 	}
 	for i := range jobs.Items {
@@ -205,7 +205,7 @@ func (rc *reconcileContext) whyExempt(ctx context.Context, successor *backupsv1a
 	}
 
 	var plans backupsv1alpha1.PlanList
-	if err := rc.Reader.List(ctx, &plans, client.InNamespace(rc.backup.Namespace)); err != nil {
+	if err := rc.Uncached.List(ctx, &plans, client.InNamespace(rc.backup.Namespace)); err != nil {
 		return "", fmt.Errorf("list Plans: %w", err)
 	}
 	if lineage.Released(plans.Items, rc.backup.Spec.ApplicationRef.Name, ownLineage) {
@@ -219,7 +219,7 @@ func (rc *reconcileContext) whyExempt(ctx context.Context, successor *backupsv1a
 // created such a Backup manually.
 func (rc *reconcileContext) otherBackupOfObject(ctx context.Context) (string, error) {
 	kind := backupsv1alpha1.GroupVersion.WithKind("Backup")
-	backups, err := apis.CachedMetadata(ctx, rc.Metadata, kind, client.InNamespace(rc.backup.Namespace))
+	backups, err := apis.CachedMetadata(ctx, rc.Cached, kind, client.InNamespace(rc.backup.Namespace))
 	if err != nil {
 		return "", err
 	}
@@ -236,7 +236,7 @@ func (rc *reconcileContext) otherBackupOfObject(ctx context.Context) (string, er
 		}
 
 		other := &backupsv1alpha1.Backup{}
-		err := rc.Reader.Get(ctx, client.ObjectKeyFromObject(metadata), other)
+		err := rc.Uncached.Get(ctx, client.ObjectKeyFromObject(metadata), other)
 		if apierrors.IsNotFound(err) {
 			continue
 		}

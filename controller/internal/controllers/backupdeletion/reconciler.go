@@ -8,12 +8,10 @@ import (
 	"context"
 	"fmt"
 	"sync"
-	"time"
 
 	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/tools/events"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -49,19 +47,13 @@ type Objects interface {
 
 // Reconciler deletes marked Backups.
 type Reconciler struct {
-	client.Client // reads from a cache, except for Backups
-	// Reader reads from the API server.
-	Reader client.Reader
-	// Metadata is a cache of Backup metadata.
-	Metadata client.Reader
-	Sources  Sources
-	Objects  Objects
+	deps.Common
+	Sources Sources
+	Objects Objects
 	// ChangeLogs is optional. If it is set, a Backup's base record and segments are deleted with the Backup.
 	ChangeLogs ChangeLogs
 	// Namespace is the controller's namespace, which has the keys and the state of the change logs.
 	Namespace string
-	Events    events.EventRecorder
-	Now       func() time.Time
 
 	// removed has the UIDs of the Backups whose objects were deleted, until the Backups are gone too.
 	removed sync.Map

@@ -139,7 +139,14 @@ func (s *fixture) reconciler(c client.WithWatch, objects Objects) *Reconciler {
 		objects = &verifier.Verifier{Reader: s}
 	}
 	return &Reconciler{
-		Client: c, Reader: s, Metadata: s, Sources: location.Resolver{Client: s, Reader: s}, Objects: objects, Events: s.events, Now: time.Now,
+		Common: deps.Common{
+			Client:   c,
+			Uncached: deps.Uncached{Reader: s},
+			Cached:   deps.Cached{Reader: s},
+			Events:   s.events,
+			Now:      time.Now,
+		},
+		Sources: location.Resolver{Client: s, Reader: s}, Objects: objects,
 	}
 }
 
@@ -396,9 +403,15 @@ func TestMarkTriggersDeletion(t *testing.T) {
 	})
 	require.NoError(t, err)
 	r := &Reconciler{
-		Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Metadata: mgr.GetCache(),
+		Common: deps.Common{
+			Client:   mgr.GetClient(),
+			Uncached: deps.Uncached{Reader: mgr.GetAPIReader()},
+			Cached:   deps.Cached{Reader: mgr.GetCache()},
+			Events:   s.events,
+			Now:      time.Now,
+		},
 		Sources: location.Resolver{Client: mgr.GetClient(), Reader: mgr.GetAPIReader()},
-		Objects: &verifier.Verifier{Reader: mgr.GetAPIReader()}, Events: s.events, Now: time.Now,
+		Objects: &verifier.Verifier{Reader: mgr.GetAPIReader()},
 	}
 	require.NoError(t, r.SetupWithManager(mgr, deps.Unguarded))
 	ctx, stop := context.WithCancel(t.Context())

@@ -22,6 +22,8 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/jobcache"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps/depstest"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -120,8 +122,8 @@ func TestTheCallsOfABackupJob(t *testing.T) {
 	require.NoError(t, err)
 	through := cached{counted, s.Client}
 	s.r = s.reconciler(through)
-	s.r.APIReader = counted
-	s.r.Locks.Live = counted
+	s.r.Uncached = deps.Uncached{Reader: counted}
+	s.r.Locks.Uncached = s.r.Uncached
 	s.r.Locks.Cached = s.Client
 	s.r.Credentials = &credentials.Copier{Client: through, Reader: counted, Source: source}
 	finish := func(j *backupsv1alpha1.BackupJob) {
@@ -135,7 +137,7 @@ func TestTheCallsOfABackupJob(t *testing.T) {
 		s.requireSucceeded(j)
 		require.Contains(t, <-s.recorder.Events, backupsv1alpha1.ReasonSucceeded)
 		require.Empty(t, s.recorder.Events)
-		over := jobcache.Reconciler{Client: through, Reader: through, Now: func() time.Time { return s.now.Add(time.Hour) }}
+		over := jobcache.Reconciler{Common: depstest.New(through, nil, func() time.Time { return s.now.Add(time.Hour) })}
 		_, err := over.Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(j)})
 		require.NoError(t, err)
 	}

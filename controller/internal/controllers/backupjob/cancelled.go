@@ -10,7 +10,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/client-go/tools/events"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -67,15 +66,10 @@ type OrphanStore interface {
 // The object can be a complete snapshot, and the only one of its etcd or of a control plane. So it stays until a newer
 // Backup has all of its control planes.
 type OrphanCleaner struct {
-	// Client reads from the cache.
-	Client client.Client
-	// Reader reads from the API server.
-	Reader  client.Reader
+	deps.Common
 	Records CancelledRecords
 	Sources location.Resolver
 	Store   OrphanStore
-	Events  events.EventRecorder
-	Now     func() time.Time
 }
 
 // SetupWithManager watches EtcdSnapshots and the ConfigMaps with the records.
@@ -216,7 +210,7 @@ func (c *OrphanCleaner) findOrphan(ctx context.Context, record cancelledSnapshot
 	}
 	object := location.Snapshot(request.Destination, record.Name)
 
-	unreferenced, err := snapshots.IsOrphan(ctx, c.Reader, record.Namespace, object.Key)
+	unreferenced, err := snapshots.IsOrphan(ctx, c.Uncached, record.Namespace, object.Key)
 	if err != nil {
 		return nil, err
 	}
@@ -249,7 +243,7 @@ func (c *OrphanCleaner) findOrphan(ctx context.Context, record cancelledSnapshot
 // errMayUpload while the snapshot is about to be deleted, or it or its Pod has not ended.
 func (c *OrphanCleaner) completeSnapshotRemains(ctx context.Context, key client.ObjectKey) (bool, error) {
 	snapshot := &etcdv1alpha2.EtcdSnapshot{}
-	err := c.Reader.Get(ctx, key, snapshot)
+	err := c.Uncached.Get(ctx, key, snapshot)
 	if client.IgnoreNotFound(err) != nil {
 		return false, err
 	}
@@ -265,7 +259,7 @@ func (c *OrphanCleaner) completeSnapshotRemains(ctx context.Context, key client.
 		}
 	}
 
-	mayUpload, err := snapshots.Manager{Reader: c.Reader}.MayUpload(ctx, key.Namespace, key.Name)
+	mayUpload, err := snapshots.Manager{Reader: c.Uncached}.MayUpload(ctx, key.Namespace, key.Name)
 	if err != nil {
 		return false, err
 	}
@@ -278,7 +272,7 @@ func (c *OrphanCleaner) completeSnapshotRemains(ctx context.Context, key client.
 // hasNewerBackup reports whether the snapshot's EtcdCluster has a usable Backup that was taken after the job had ended,
 // and that has all control planes of the snapshot.
 func (c *OrphanCleaner) hasNewerBackup(ctx context.Context, record cancelledSnapshot) (bool, error) {
-	running, err := lineage.RunningCluster(ctx, c.Reader, record.Namespace, record.Application)
+	running, err := lineage.RunningCluster(ctx, c.Uncached, record.Namespace, record.Application)
 	if err != nil {
 		return false, err
 	}
@@ -289,7 +283,7 @@ func (c *OrphanCleaner) hasNewerBackup(ctx context.Context, record cancelledSnap
 
 	var backups backupsv1alpha1.BackupList
 	ofApplication := client.MatchingLabels{backupsv1alpha1.LabelApplication: record.Application}
-	if err := c.Reader.List(ctx, &backups, client.InNamespace(record.Namespace), ofApplication); err != nil {
+	if err := c.Uncached.List(ctx, &backups, client.InNamespace(record.Namespace), ofApplication); err != nil {
 		return false, fmt.Errorf("list Backups: %w", err)
 	}
 	for i := range backups.Items {

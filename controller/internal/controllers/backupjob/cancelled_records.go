@@ -20,6 +20,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/recordkind"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // +kubebuilder:rbac:groups="",resources=configmaps,namespace=system,verbs=get;list;watch;create;update;delete
@@ -75,8 +76,7 @@ func (s cancelledSnapshot) isCoveredBy(backup *backupsv1alpha1.Backup) bool {
 // snapshots has one ConfigMap, in which the keys are the names of the snapshots.
 type CancelledRecords struct {
 	Client client.Client
-	// Reader reads from the API server.
-	Reader client.Reader
+	Reader deps.Uncached
 	// Namespace is the controller's namespace, which has the ConfigMaps.
 	Namespace string
 }

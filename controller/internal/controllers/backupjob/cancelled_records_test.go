@@ -9,6 +9,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/yaml"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // Later releases must read the sample, which no test generates.
@@ -19,7 +21,7 @@ func TestStoredCancelledSnapshotsKeepAllFields(t *testing.T) {
 	require.NoError(t, yaml.UnmarshalStrict(sample, stored))
 
 	reader := fake.NewClientBuilder().WithObjects(stored).Build()
-	records, err := CancelledRecords{Reader: reader, Namespace: stored.Namespace}.list(t.Context(), "tenant-a")
+	records, err := CancelledRecords{Reader: deps.Uncached{Reader: reader}, Namespace: stored.Namespace}.list(t.Context(), "tenant-a")
 	require.NoError(t, err)
 	want := cancelledSnapshot{
 		Namespace:     "tenant-a",
@@ -35,7 +37,7 @@ func TestStoredCancelledSnapshotsKeepAllFields(t *testing.T) {
 
 	// The controller watches only the ConfigMaps with the labels that it writes.
 	empty := fake.NewClientBuilder().Build()
-	rewritten := CancelledRecords{Client: empty, Reader: empty, Namespace: stored.Namespace}
+	rewritten := CancelledRecords{Client: empty, Reader: deps.Uncached{Reader: empty}, Namespace: stored.Namespace}
 	require.NoError(t, rewritten.add(t.Context(), want))
 	written, err := rewritten.read(t.Context(), "tenant-a")
 	require.NoError(t, err)

@@ -30,6 +30,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps/depstest"
 )
 
 // cancellation is a running job whose snapshot has been uploaded, although the operator has not reported that yet.
@@ -53,13 +54,15 @@ func newCancellation(t *testing.T) *cancellation {
 func (c *cancellation) cleaner(through client.Client, ahead time.Duration) *OrphanCleaner {
 	now := c.now.Add(ahead)
 	return &OrphanCleaner{
-		Client:  through,
-		Reader:  c.Client,
-		Records: CancelledRecords{Client: through, Reader: c.Client, Namespace: c.r.Cancelled.Namespace},
+		Common: deps.Common{
+			Client:   through,
+			Uncached: deps.Uncached{Reader: c.Client},
+			Events:   &events.FakeRecorder{},
+			Now:      func() time.Time { return now },
+		},
+		Records: CancelledRecords{Client: through, Reader: deps.Uncached{Reader: c.Client}, Namespace: c.r.Cancelled.Namespace},
 		Sources: location.Resolver{Client: c.Client, Reader: c.Client},
 		Store:   c.bucket,
-		Events:  &events.FakeRecorder{},
-		Now:     func() time.Time { return now },
 	}
 }
 
@@ -223,7 +226,7 @@ func TestACancelledSnapshotIsRecordedBeforeItIsDeleted(t *testing.T) {
 func (c *cancellation) labelFinished() {
 	c.Helper()
 	later := func() time.Time { return c.now.Add(time.Hour) }
-	labeller := jobcache.Reconciler{Client: c.Client, Reader: c.Client, Now: later}
+	labeller := jobcache.Reconciler{Common: depstest.New(c.Client, nil, later)}
 	_, err := labeller.Reconcile(c.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(c.running)})
 	require.NoError(c, err)
 }

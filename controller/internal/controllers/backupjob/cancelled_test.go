@@ -23,6 +23,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
@@ -163,12 +164,14 @@ func TestTheObjectOfACancelledSnapshotIsDeletedOnlyIfANewerBackupExists(t *testi
 			}
 			recorder := events.NewFakeRecorder(2)
 			cleaner := &OrphanCleaner{
-				Reader:  fakeAPI,
-				Records: CancelledRecords{Client: fakeAPI, Reader: fakeAPI, Namespace: "system"},
+				Common: deps.Common{
+					Uncached: deps.Uncached{Reader: fakeAPI},
+					Events:   recorder,
+					Now:      func() time.Time { return now.Add(snapshots.CancelGrace) },
+				},
+				Records: CancelledRecords{Client: fakeAPI, Reader: deps.Uncached{Reader: fakeAPI}, Namespace: "system"},
 				Sources: location.Resolver{Client: fakeAPI, Reader: fakeAPI},
 				Store:   bucket,
-				Events:  recorder,
-				Now:     func() time.Time { return now.Add(snapshots.CancelGrace) },
 			}
 			require.NoError(t, cleaner.Records.add(t.Context(), cancelledSnapshot{
 				Namespace:     "a",

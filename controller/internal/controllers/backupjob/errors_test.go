@@ -18,6 +18,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -32,14 +33,14 @@ func (s *fixture) reconcileWithError(j *backupsv1alpha1.BackupJob) {
 // Read errors are reported and retried until the deadline. A single error at the deadline does not fail the job.
 func TestReadErrorsFailTheJobAtTheDeadline(t *testing.T) {
 	s := newFixture(t)
-	s.r.APIReader = interceptor.NewClient(platform(t).Client, interceptor.Funcs{
+	s.r.Uncached = deps.Uncached{Reader: interceptor.NewClient(platform(t).Client, interceptor.Funcs{
 		Get: func(ctx context.Context, c client.WithWatch, key client.ObjectKey, o client.Object, opts ...client.GetOption) error {
 			if _, ok := o.(*corev1.Secret); ok {
 				return errors.New("no route to the API server")
 			}
 			return c.Get(ctx, key, o, opts...)
 		},
-	})
+	})}
 	j := s.job("nightly")
 	s.reconcile(j)
 	late := s.now.Add(DefaultDeadline)
@@ -146,14 +147,14 @@ func TestAJobThatLeavesTheCacheCostsNothing(t *testing.T) {
 	j := s.job("nightly")
 	s.drive(j, nil)
 	require.NoError(t, s.Delete(t.Context(), j))
-	s.r.APIReader = interceptor.NewClient(platform(t).Client, interceptor.Funcs{
+	s.r.Uncached = deps.Uncached{Reader: interceptor.NewClient(platform(t).Client, interceptor.Funcs{
 		Get: func(context.Context, client.WithWatch, client.ObjectKey, client.Object, ...client.GetOption) error {
 			return errors.New("asked")
 		},
 		List: func(context.Context, client.WithWatch, client.ObjectList, ...client.ListOption) error {
 			return errors.New("asked")
 		},
-	})
+	})}
 	_, err := s.r.Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(j)})
 	require.NoError(t, err)
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // staleCache serves each Get and List one request late, and rejects the first status writes with a conflict.
@@ -312,12 +313,12 @@ func TestCallsOfARun(t *testing.T) {
 	m := &killSwitch{}
 	reads := 0
 	s.r = s.reconciler(interceptor.NewClient(platform(t).Client, m.funcs()))
-	s.r.APIReader = interceptor.NewClient(platform(t).Client, interceptor.Funcs{
+	s.r.Uncached = deps.Uncached{Reader: interceptor.NewClient(platform(t).Client, interceptor.Funcs{
 		Get: func(ctx context.Context, c client.WithWatch, key client.ObjectKey, o client.Object, opts ...client.GetOption) error {
 			reads++
 			return c.Get(ctx, key, o, opts...)
 		},
-	})
+	})}
 	j := s.job("nightly")
 	s.converge(j)
 	o := s.snapshot(j)

@@ -25,6 +25,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
@@ -81,9 +82,16 @@ func (s *fixture) reconciler(c client.Client) *Reconciler {
 	stream, err := inventory.NewStream(platform(s.T).Config)
 	require.NoError(s, err)
 	return &Reconciler{
-		Client: c, APIReader: platform(s.T).Client, Backups: c, Events: s.recorder, Etcd: healthyEtcd{}, Store: s, Now: now,
-		Locks:     &lock.Store{Client: c, Leases: c, Live: platform(s.T).Client, Now: now},
-		Cancelled: CancelledRecords{Client: c, Reader: platform(s.T).Client, Namespace: metav1.NamespaceDefault},
+		Common: deps.Common{
+			Client:   c,
+			Uncached: deps.Uncached{Reader: platform(s.T).Client},
+			Cached:   deps.Cached{Reader: c},
+			Events:   s.recorder,
+			Now:      now,
+		},
+		Etcd: healthyEtcd{}, Store: s,
+		Locks:     &lock.Store{Client: c, Leases: c, Uncached: deps.Uncached{Reader: platform(s.T).Client}, Now: now},
+		Cancelled: CancelledRecords{Client: c, Reader: deps.Uncached{Reader: platform(s.T).Client}, Namespace: metav1.NamespaceDefault},
 		revisions: inventory.NewView(&inventory.Inventory{Metadata: s.Client, Each: stream.Each}, collectRevisions),
 	}
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/inventory"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/jobcache"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
@@ -51,12 +52,12 @@ func (s *fixture) manager(edits ...func(*Reconciler)) (ctrl.Manager, *Reconciler
 	leases, err := lock.NewCache(mgr, nil)
 	require.NoError(s, err)
 	r := &Reconciler{
-		Leases: leases, Locks: &lock.Store{Client: mgr.GetClient(), Leases: leases, Live: mgr.GetAPIReader(), Cached: mgr.GetClient(),
-			Now: time.Now},
-		Client: mgr.GetClient(), APIReader: mgr.GetAPIReader(), Backups: mgr.GetCache(), Events: mgr.GetEventRecorder("etcd-controller"),
-		Etcd: healthyEtcd{}, Store: s, Now: time.Now, Concurrency: 2,
+		Common: deps.FromManager(mgr, "etcd-controller"),
+		Leases: leases,
+		Etcd:   healthyEtcd{}, Store: s, Concurrency: 2,
 		MaxRunning: 1 + s.running(), Cancelled: s.r.Cancelled,
 	}
+	r.Locks = &lock.Store{Client: r.Client, Leases: leases, Uncached: r.Uncached, Cached: r.Client, Now: time.Now}
 	for _, edit := range edits {
 		edit(r)
 	}
@@ -64,7 +65,13 @@ func (s *fixture) manager(edits ...func(*Reconciler)) (ctrl.Manager, *Reconciler
 	stream, err := inventory.NewStream(platform(s.T).Config)
 	require.NoError(s, err)
 	r.Inventory = &inventory.Inventory{Metadata: mgr.GetCache(), Each: stream.Each}
-	require.NoError(s, r.SetupWithManager(mgr, withoutTimers))
+	guarded := false
+	guard := func(inner reconcile.Reconciler) reconcile.Reconciler {
+		guarded = true
+		return withoutTimers(inner)
+	}
+	require.NoError(s, r.SetupWithManager(mgr, guard))
+	require.True(s, guarded)
 	return mgr, r
 }
 

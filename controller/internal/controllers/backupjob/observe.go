@@ -61,7 +61,7 @@ func (r *Reconciler) observe(ctx context.Context, job *backupsv1alpha1.BackupJob
 			Snapshot: SnapshotFacts{Name: backupstrategy.SnapshotName(job)},
 			Backup:   BackupFacts{Name: job.Name},
 		},
-		secrets: r.secretCache.NewReader(r.APIReader, job.CreationTimestamp.Time, now),
+		secrets: r.secretCache.NewReader(r.Uncached, job.CreationTimestamp.Time, now),
 	}
 
 	// No further fact can affect the decision about an ignored or succeeded job. A failed job is still observed,

@@ -66,7 +66,7 @@ func (r *Reconciler) getApplication(
 	if o.cluster != nil && location.NeedsOnlyNames(o.strategy) {
 		return nil, nil
 	}
-	applications := location.Applications{Cached: r.Client, Reader: r.APIReader, Apps: r.apps, Flux: r.flux}
+	applications := location.Applications{Cached: r.Client, Reader: r.Uncached, Apps: r.apps, Flux: r.flux}
 	return applications.Get(ctx, job.Spec.ApplicationRef, key)
 }
 
@@ -144,7 +144,7 @@ func (r *Reconciler) observeOutage(ctx context.Context, o *observation) error {
 
 	var list corev1.PodList
 	ofCluster := client.MatchingLabels{etcdv1alpha2.LabelCluster: o.cluster.Name}
-	if err := r.APIReader.List(ctx, &list, client.InNamespace(o.cluster.Namespace), ofCluster); err != nil {
+	if err := r.Uncached.List(ctx, &list, client.InNamespace(o.cluster.Namespace), ofCluster); err != nil {
 		return fmt.Errorf("list the Pods of EtcdCluster %q: %w", o.cluster.Name, err)
 	}
 	for i := range list.Items {

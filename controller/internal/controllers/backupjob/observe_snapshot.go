@@ -39,7 +39,7 @@ func (r *Reconciler) observeSnapshot(ctx context.Context, job *backupsv1alpha1.B
 	// confirmed with the API server.
 	mustExist := facts.Requested && jobIsRunning
 	if apierrors.IsNotFound(err) && mustExist {
-		err = r.APIReader.Get(ctx, key, snapshot)
+		err = r.Uncached.Get(ctx, key, snapshot)
 	}
 	if err != nil {
 		return wrapUnlessNotFound(err, "read EtcdSnapshot %s", key)
@@ -133,11 +133,11 @@ func (r *Reconciler) observeBackup(ctx context.Context, job *backupsv1alpha1.Bac
 // getBackup reads a Backup. It checks the metadata cache first, so that a missing Backup costs no API call.
 func (r *Reconciler) getBackup(ctx context.Context, key client.ObjectKey) (*backupsv1alpha1.Backup, error) {
 	metadata := apis.Metadata(backupsv1alpha1.GroupVersion.WithKind("Backup"))
-	if err := r.Backups.Get(ctx, key, metadata); err != nil {
+	if err := r.Cached.Get(ctx, key, metadata); err != nil {
 		return nil, err
 	}
 	backup := &backupsv1alpha1.Backup{}
-	if err := r.APIReader.Get(ctx, key, backup); err != nil {
+	if err := r.Uncached.Get(ctx, key, backup); err != nil {
 		return nil, err
 	}
 	return backup, nil

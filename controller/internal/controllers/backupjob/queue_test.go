@@ -26,6 +26,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -210,15 +211,15 @@ func testLostCreateResponse(t *testing.T, readable bool) {
 	s := newFixture(t)
 	j := s.job("nightly")
 	s.reconcile(j)
-	api := s.r.APIReader
-	s.r.APIReader = interceptor.NewClient(platform(t).Client, interceptor.Funcs{
+	api := s.r.Uncached
+	s.r.Uncached = deps.Uncached{Reader: interceptor.NewClient(platform(t).Client, interceptor.Funcs{
 		Get: func(ctx context.Context, c client.WithWatch, key client.ObjectKey, o client.Object, opts ...client.GetOption) error {
 			if _, ok := o.(*etcdv1alpha2.EtcdSnapshot); ok && !readable {
 				return errors.New("connection refused")
 			}
 			return c.Get(ctx, key, o, opts...)
 		},
-	})
+	})}
 	s.r.Client = interceptor.NewClient(platform(t).Client, interceptor.Funcs{
 		Create: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.CreateOption) error {
 			err := c.Create(ctx, o, opts...)
@@ -231,7 +232,7 @@ func testLostCreateResponse(t *testing.T, readable bool) {
 	_, _ = s.r.Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(j)})
 	require.NotEmpty(t, s.snapshot(j).Name)
 	require.Equal(t, "nightly", s.holder())
-	s.r.APIReader = api
+	s.r.Uncached = api
 	s.converge(j)
 	s.requireWaiting(j, backupsv1alpha1.ReasonSnapshotRunning, "")
 }

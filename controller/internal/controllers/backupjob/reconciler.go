@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/tools/events"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -28,6 +27,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -42,14 +42,8 @@ const (
 
 // Reconciler runs BackupJobs. If Deadline or MaxRunning is 0, its default applies.
 type Reconciler struct {
-	// Client reads from a cache, which also holds unstructured objects.
-	client.Client
-	// APIReader reads Secrets, and objects that must not be stale.
-	APIReader client.Reader
-	// Backups is a cache of Backup metadata.
-	Backups client.Reader
-	Events  events.EventRecorder
-	Etcd    etcd.Dialer
+	deps.Common
+	Etcd etcd.Dialer
 	// Kamaji finds the control planes of an etcd without listing all of them. It may be nil.
 	Kamaji *kamaji.Index
 	// Credentials copies the platform's S3 credentials to the namespaces of jobs. It may be nil.
@@ -66,7 +60,6 @@ type Reconciler struct {
 	Locks *lock.Store
 	// Leases, if set, is watched for released locks.
 	Leases cache.Cache
-	Now    func() time.Time
 	// Deadline is how long a job may take, counted from its startedAt.
 	Deadline time.Duration
 	// MaxRunning limits concurrent snapshots, over all namespaces.

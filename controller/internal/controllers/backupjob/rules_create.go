@@ -268,7 +268,7 @@ func (rc *reconcileContext) handleSubmitError(ctx context.Context, key client.Ob
 // ownsSnapshot asks the API server whether the snapshot exists and is controlled by the job.
 func (rc *reconcileContext) ownsSnapshot(ctx context.Context, key client.ObjectKey) (bool, error) {
 	snapshot := &etcdv1alpha2.EtcdSnapshot{}
-	if err := rc.APIReader.Get(ctx, key, snapshot); err != nil {
+	if err := rc.Uncached.Get(ctx, key, snapshot); err != nil {
 		return false, wrapUnlessNotFound(err, "look for EtcdSnapshot %s", key)
 	}
 	return metav1.IsControlledBy(snapshot, rc.job), nil

@@ -58,10 +58,8 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error 
 	}
 
 	r.revisions = inventory.NewView(r.Inventory, collectRevisions)
-	r.lastBackups.Client = r.Client
-	r.lastBackups.Reader = r.APIReader
+	r.lastBackups.Common = r.Common
 	r.lastBackups.Inventory = r.Inventory
-	r.lastBackups.Now = r.Now
 	r.lastBackups.Flux = r.flux
 	if err := r.lastBackups.SetupWithManager(mgr); err != nil {
 		return err

@@ -138,9 +138,9 @@ func (c *copier) handleCopyError(ctx context.Context, err error) error {
 // recipient that has been removed. The checksum is that of the download, or notDownloaded.
 func (c *copier) admitted(ctx context.Context, checksum string) (ok bool, err error) {
 	m := &mirrorv1alpha1.BackupMirror{}
-	mirrorErr := c.Reader.Get(ctx, client.ObjectKey{Name: c.name}, m)
+	mirrorErr := c.Uncached.Get(ctx, client.ObjectKey{Name: c.name}, m)
 	b := &backupsv1alpha1.Backup{}
-	backupErr := c.Reader.Get(ctx, c.key, b)
+	backupErr := c.Uncached.Get(ctx, c.key, b)
 	if err := cmp.Or(mirrorErr, backupErr); err != nil {
 		return false, client.IgnoreNotFound(err)
 	}
@@ -170,7 +170,7 @@ func (c *copier) awaitsLineage(ctx context.Context, b *backupsv1alpha1.Backup) (
 	if lineage.OfBackup(b, nil) != lineage.Unknown || waited > lineageWait {
 		return false, nil
 	}
-	cluster, err := lineage.RunningCluster(ctx, c.Reader, b.Namespace, b.Spec.ApplicationRef.Name)
+	cluster, err := lineage.RunningCluster(ctx, c.Uncached, b.Namespace, b.Spec.ApplicationRef.Name)
 	return lineage.OfBackup(b, cluster) != lineage.Unknown, err
 }
 
@@ -230,12 +230,12 @@ func (c *copier) prepare(ctx context.Context, snapshot snapshotinfo.Verified) (*
 
 	// The copy includes the CA and service-account keys of the control planes. They are read from the cluster, because
 	// tenants can write the sealed keys in the primary store.
-	keys, err := recovery.Build(ctx, c.Reader, c.backup)
+	keys, err := recovery.Build(ctx, c.Uncached, c.backup)
 	if err != nil {
 		return nil, mirror.Request{}, err
 	}
 	etcd := client.ObjectKey{Namespace: c.backup.Namespace, Name: c.backup.Spec.ApplicationRef.Name}
-	extended, err := tenancy.Extend(ctx, c.Reader, etcd, keys.Document)
+	extended, err := tenancy.Extend(ctx, c.Uncached, etcd, keys.Document)
 	if err != nil {
 		return nil, mirror.Request{}, err
 	}

@@ -16,6 +16,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps/depstest"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
@@ -26,7 +27,7 @@ func newCopier(t *testing.T) *copier {
 	b := builder.Backup("a", "b").WithAnnotation(mirrorv1alpha1.AnnotationCopies, copies).Ready().Build()
 	m := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "m", UID: "uid", Generation: 3}}
 	fakeAPI := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(b, m).Build()
-	r := &Reconciler{Client: fakeAPI, Reader: fakeAPI, Metadata: fakeAPI, Now: func() time.Time { return now }}
+	r := &Reconciler{Common: depstest.New(fakeAPI, nil, func() time.Time { return now })}
 	return &copier{Reconciler: r, tracker: r.trackers.of(m), name: "m", key: client.ObjectKeyFromObject(b), mirror: m, backup: b}
 }
 

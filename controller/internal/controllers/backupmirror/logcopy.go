@@ -65,10 +65,10 @@ func (c *logCopier) destination(ctx context.Context) (d destination, err error) 
 		return t.current, nil
 	}
 
-	if d.keys, err = changelogstate.TrustedKeys(ctx, c.Reader, c.Opener.Namespace); err != nil {
+	if d.keys, err = changelogstate.TrustedKeys(ctx, c.Uncached, c.Opener.Namespace); err != nil {
 		return d, err
 	}
-	if d.signer, err = changelogstate.Signer(ctx, c.Reader, c.Opener.Namespace); err != nil {
+	if d.signer, err = changelogstate.Signer(ctx, c.Uncached, c.Opener.Namespace); err != nil {
 		return d, err
 	}
 	maps.Copy(d.keys, d.signer.Keys()) // a new key is trusted only a moment after its creation
@@ -167,7 +167,7 @@ func (c *logCopier) copyNow(
 // a tenant cannot attach a log to another copy.
 func (c *logCopier) copyBase(ctx context.Context, to destination, id mirror.Log, claimed base, s *baseState) error {
 	b := &backupsv1alpha1.Backup{}
-	if err := c.Reader.Get(ctx, client.ObjectKeyFromObject(claimed.backup), b); err != nil {
+	if err := c.Uncached.Get(ctx, client.ObjectKeyFromObject(claimed.backup), b); err != nil {
 		return err
 	}
 	if _, selected, err := c.selects(ctx, c.mirror, b); !selected {

@@ -215,7 +215,7 @@ func (r *Reconciler) observeLogs(
 	if !covered {
 		return nil, nil, nil
 	}
-	backups, err := apis.CachedMetadata(ctx, r.Metadata, backupKind, client.InNamespace(request.Namespace))
+	backups, err := apis.CachedMetadata(ctx, r.Cached, backupKind, client.InNamespace(request.Namespace))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -249,7 +249,7 @@ func (c *logCopier) requeueAt(at time.Time) {
 // copyLog copies the parts of one log, and saves their state on the Backups. It starts with the newest base, which a
 // recovery would use. A part that cannot be copied does not block the other parts.
 func (c *logCopier) copyLog(ctx context.Context, id mirror.Log, bases []base) error {
-	state, _, err := changelogstate.Get(ctx, c.States, c.Opener.Namespace, id.Namespace, id.Application)
+	state, _, err := changelogstate.Get(ctx, c.Client, c.Opener.Namespace, id.Namespace, id.Application)
 	if err != nil {
 		return err
 	}

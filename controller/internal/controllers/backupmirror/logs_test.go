@@ -31,6 +31,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps/depstest"
 )
 
 // logFixture has a fake API server, both stores in memory, and a clock that the test moves. The log starts after revision 10.
@@ -81,8 +82,9 @@ func newLogFixture(t *testing.T) *logFixture {
 // restart replaces the reconciler by one that remembers nothing.
 func (f *logFixture) restart(c client.Client) {
 	f.Reconciler = &Reconciler{
-		Client: c, Reader: c, Metadata: c, States: c, Sources: location.Resolver{Client: c, Reader: c},
-		Opener: mirroring.Opener{Namespace: "system"}, Now: func() time.Time { return f.now },
+		Common:  depstest.New(c, nil, func() time.Time { return f.now }),
+		Sources: location.Resolver{Client: c, Reader: c},
+		Opener:  mirroring.Opener{Namespace: "system"},
 		Logs: func(_ context.Context, _ string, source location.Source) (changelog.Archive, error) {
 			return changelog.Beside(f.primary, source.Key), nil
 		},
@@ -174,7 +176,7 @@ func (f *logFixture) after(d time.Duration) string {
 }
 
 func (f *logFixture) laggingSince() time.Time {
-	backups, err := apis.CachedMetadata(f.t.Context(), f.Metadata, backupKind)
+	backups, err := apis.CachedMetadata(f.t.Context(), f.Cached, backupKind)
 	require.NoError(f.t, err)
 	return queueOf(backups, "m").laggingSince()
 }

@@ -82,7 +82,7 @@ func (l *listing) add(written []mirror.Entry) {
 // because it deletes.
 func (r *Reconciler) maintain(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
 	m := &mirrorv1alpha1.BackupMirror{}
-	err := r.Reader.Get(ctx, request.NamespacedName, m)
+	err := r.Uncached.Get(ctx, request.NamespacedName, m)
 	if apierrors.IsNotFound(err) {
 		r.listings.Delete(request.Name)
 		return reconcile.Result{}, nil
@@ -355,7 +355,7 @@ func (r *Reconciler) reportListing(
 func (r *Reconciler) correctRecords(
 	ctx context.Context, m *mirrorv1alpha1.BackupMirror, open *mirroring.Mirror, entries []mirror.Entry,
 ) error {
-	backups, err := apis.CachedMetadata(ctx, r.Metadata, backupKind, client.HasLabels{mirrorv1alpha1.LabelMirror})
+	backups, err := apis.CachedMetadata(ctx, r.Cached, backupKind, client.HasLabels{mirrorv1alpha1.LabelMirror})
 	if err != nil {
 		return err
 	}

@@ -22,6 +22,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps/depstest"
 )
 
 // requestsForOneCopy counts the requests that a new copy causes in a mirror that has one copy for each tenant.
@@ -44,7 +45,7 @@ func requestsForOneCopy(t *testing.T, tenants int) int64 {
 		WithStatusSubresource(m).WithObjects(m, backup).Build()
 	clock := now
 	readClock := func() time.Time { return clock }
-	r := &Reconciler{Client: fakeAPI, Reader: fakeAPI, Metadata: fakeAPI, Now: readClock, RetentionNow: readClock}
+	r := &Reconciler{Common: depstest.New(fakeAPI, nil, readClock), RetentionNow: readClock}
 	_, err := r.currentListing(ctx, m, open)
 	require.NoError(t, err)
 
@@ -93,7 +94,7 @@ func TestANewCopyIsCountedAfterAFailedStatusWrite(t *testing.T) {
 	m := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "m"}}
 	fakeAPI := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithStatusSubresource(m).WithObjects(m).Build()
 	readClock := func() time.Time { return now }
-	r := &Reconciler{Client: fakeAPI, Reader: fakeAPI, Metadata: fakeAPI, Now: readClock, RetentionNow: readClock}
+	r := &Reconciler{Common: depstest.New(fakeAPI, nil, readClock), RetentionNow: readClock}
 	_, err := r.currentListing(ctx, m, open)
 	require.NoError(t, err)
 

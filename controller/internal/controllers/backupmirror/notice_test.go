@@ -17,6 +17,7 @@ import (
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps/depstest"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -47,7 +48,7 @@ func TestAnEditOfAMirrorDeletesCopiesOnlyAfterAnHour(t *testing.T) {
 			// Each listing is made by a new controller, which knows only the status.
 			copiesAfter := func(d time.Duration, settings mirroring.Settings) int {
 				clock = clock.Add(d)
-				r := &Reconciler{Client: fakeAPI, Reader: fakeAPI, Metadata: fakeAPI, Now: readClock}
+				r := &Reconciler{Common: depstest.New(fakeAPI, nil, readClock)}
 				r.RetentionNow = readClock
 				l, err := r.currentListing(t.Context(), m, &mirroring.Mirror{Bucket: bucket, Settings: settings})
 				require.NoError(t, err)

@@ -71,7 +71,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, request reconcile.Request) (
 		t.probed(err, r.Now())
 	}
 
-	backups, err := apis.CachedMetadata(ctx, r.Metadata, backupKind)
+	backups, err := apis.CachedMetadata(ctx, r.Cached, backupKind)
 	if err != nil {
 		return reconcile.Result{}, err
 	}
@@ -187,7 +187,7 @@ func (r *Reconciler) updateStatus(
 ) error {
 	return client.IgnoreNotFound(retry.RetryOnConflict(retry.DefaultBackoff, func() error {
 		before := &mirrorv1alpha1.BackupMirror{}
-		if err := r.Reader.Get(ctx, client.ObjectKeyFromObject(m), before); err != nil {
+		if err := r.Uncached.Get(ctx, client.ObjectKeyFromObject(m), before); err != nil {
 			return err
 		}
 		if before.UID != m.UID {

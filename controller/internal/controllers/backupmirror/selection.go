@@ -30,7 +30,7 @@ import (
 // If the records need no change, Select reads only the cache.
 func (r *Reconciler) Select(ctx context.Context, key client.ObjectKey) error {
 	b := apis.Metadata(backupKind)
-	if err := r.Metadata.Get(ctx, key, b); err != nil {
+	if err := r.Cached.Get(ctx, key, b); err != nil {
 		return client.IgnoreNotFound(err)
 	}
 	settled, err := r.settled(ctx, b)
@@ -141,7 +141,7 @@ func (r *Reconciler) updateRecords(
 ) error {
 	return client.IgnoreNotFound(retry.RetryOnConflict(retry.DefaultBackoff, func() error {
 		before := &backupsv1alpha1.Backup{}
-		err := r.Reader.Get(ctx, client.ObjectKey{Namespace: backup.GetNamespace(), Name: backup.GetName()}, before)
+		err := r.Uncached.Get(ctx, client.ObjectKey{Namespace: backup.GetNamespace(), Name: backup.GetName()}, before)
 		if err != nil {
 			return err
 		}
@@ -343,7 +343,7 @@ func (r *Reconciler) covers(
 		return selection, true, nil
 	}
 	namespace := apis.Metadata(namespaceKind)
-	if err := r.Metadata.Get(ctx, client.ObjectKey{Name: name}, namespace); err != nil {
+	if err := r.Cached.Get(ctx, client.ObjectKey{Name: name}, namespace); err != nil {
 		return selection, false, client.IgnoreNotFound(err) // the watch of namespaces catches up
 	}
 	return selection, selection.Namespaces.Matches(labels.Set(namespace.Labels)), nil

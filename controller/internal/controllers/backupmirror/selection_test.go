@@ -16,6 +16,8 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps/depstest"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
@@ -30,7 +32,11 @@ func TestSelection(t *testing.T) {
 	}}
 	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "a", Labels: map[string]string{"tier": "1"}}}
 	fakeCache := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(class, namespace).Build()
-	r := &Reconciler{Client: fakeCache, Metadata: fakeCache, Now: func() time.Time { return now }}
+	r := &Reconciler{Common: deps.Common{
+		Client: fakeCache,
+		Cached: deps.Cached{Reader: fakeCache},
+		Now:    func() time.Time { return now },
+	}}
 	tier := func(value string) spec {
 		return spec{NamespaceSelector: &metav1.LabelSelector{MatchLabels: map[string]string{"tier": value}}}
 	}
@@ -91,7 +97,7 @@ func TestABackupKeepsACopyThatCannotBeWrittenAgain(t *testing.T) {
 		mirroring.SetRecords(b, []mirroring.Record{copied}, func(string) bool { return true })
 		m := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "m"}}
 		fakeAPI := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(b, m).Build()
-		r := &Reconciler{Client: fakeAPI, Reader: fakeAPI, Metadata: fakeAPI, Now: func() time.Time { return now }}
+		r := &Reconciler{Common: depstest.New(fakeAPI, nil, func() time.Time { return now })}
 		key := client.ObjectKeyFromObject(b)
 
 		require.NoError(t, r.setRecord(t.Context(), b, mirroring.Record{Mirror: "m", State: state}))

@@ -45,20 +45,12 @@ const (
 
 // Reconciler copies Backups to BackupMirrors, and maintains the copies.
 type Reconciler struct {
-	// Client reads BackupMirrors and BackupClasses from the cache.
-	client.Client
-	// Reader reads from the API server.
-	Reader client.Reader
-	// Metadata is a cache of the metadata of Backups and namespaces.
-	Metadata client.Reader
+	deps.Common
 	Opener   mirroring.Opener
 	Verifier *verifier.Verifier
-	// States is a cache of the change logs' heads, which say how far each log reaches.
-	States client.Reader
 	// Sources and Logs find snapshots and segments in the primary store.
 	Sources location.Resolver
 	Logs    Logs
-	Now     func() time.Time
 	// RetentionNow is the clock by which copies expire.
 	RetentionNow func() time.Time
 
@@ -174,7 +166,7 @@ func (r *Reconciler) requestIfUnsettled(ctx context.Context, b client.Object) []
 func (r *Reconciler) backupsIn(namespace func(client.Object) string) handler.EventHandler {
 	return handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, o client.Object) []reconcile.Request {
 		unsettled := func(b client.Object) bool { return r.needsSelection(ctx, b) }
-		return enqueue.Matching(ctx, r.Metadata, apis.MetadataList(backupKind), unsettled, client.InNamespace(namespace(o)))
+		return enqueue.Matching(ctx, r.Cached, apis.MetadataList(backupKind), unsettled, client.InNamespace(namespace(o)))
 	})
 }
 

@@ -10,11 +10,12 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 func TestOnlyBackupsWhoseRecordsMayChangeAreEnqueued(t *testing.T) {
 	fakeCache := fake.NewClientBuilder().WithScheme(api.NewScheme()).Build()
-	r := &Reconciler{Client: fakeCache, Metadata: fakeCache}
+	r := &Reconciler{Common: deps.Common{Client: fakeCache, Cached: deps.Cached{Reader: fakeCache}}}
 	b := &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "nightly"}}
 	require.Empty(t, r.requestIfUnsettled(t.Context(), b), "there is no mirror")
 

@@ -19,7 +19,7 @@ import (
 
 // sparedCopies returns the copies that a mirror's retention must not delete, because a Backup depends on them.
 func (r *Reconciler) sparedCopies(ctx context.Context, mirrorName string) (sets.Set[mirror.Name], error) {
-	backups, err := apis.CachedMetadata(ctx, r.Metadata, backupKind)
+	backups, err := apis.CachedMetadata(ctx, r.Cached, backupKind)
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +53,7 @@ func (r *Reconciler) keepsItsCopy(ctx context.Context, cached *metav1.PartialObj
 
 	backup := &backupsv1alpha1.Backup{}
 	key := client.ObjectKeyFromObject(cached)
-	if err := r.Reader.Get(ctx, key, backup); err != nil {
+	if err := r.Uncached.Get(ctx, key, backup); err != nil {
 		return false, fmt.Errorf("read Backup %s: %w", key, err)
 	}
 	stored := meta.IsStatusConditionTrue(backup.Status.Conditions, backupsv1alpha1.ConditionStored)

@@ -16,6 +16,7 @@ import (
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps/depstest"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
@@ -72,7 +73,7 @@ func TestAMirrorSparesTheCopyThatAKeptBackupIsReadFrom(t *testing.T) {
 			// Each listing is made by a new controller, which knows only the status.
 			copiesAfter := func(d time.Duration) int {
 				clock = clock.Add(d)
-				r := &Reconciler{Client: fakeAPI, Reader: fakeAPI, Metadata: fakeAPI, Now: readClock}
+				r := &Reconciler{Common: depstest.New(fakeAPI, nil, readClock)}
 				r.RetentionNow = readClock
 				l, err := r.currentListing(ctx, m, open)
 				require.NoError(t, err)

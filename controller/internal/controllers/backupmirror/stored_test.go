@@ -12,6 +12,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps/depstest"
 )
 
 func TestAStoredNoticePeriodDoesNotStartAgain(t *testing.T) {
@@ -25,7 +26,7 @@ func TestAStoredNoticePeriodDoesNotStartAgain(t *testing.T) {
 	announced := time.Date(2026, time.November, 17, 3, 0, 0, 0, time.UTC)
 	aDayLater := func() time.Time { return announced.Add(day) }
 	fakeAPI := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithStatusSubresource(m).WithObjects(m).Build()
-	r := &Reconciler{Client: fakeAPI, Reader: fakeAPI, Now: aDayLater, RetentionNow: aDayLater}
+	r := &Reconciler{Common: depstest.New(fakeAPI, nil, aDayLater), RetentionNow: aDayLater}
 
 	effectiveFrom, err := r.announceRetention(t.Context(), m, settings, nil)
 	require.NoError(t, err)

@@ -35,8 +35,8 @@ const policyRecheck = time.Minute
 
 // Reconciler writes the ConfigMap of one namespace.
 type Reconciler struct {
-	Clusters client.Reader // cached
-	Trust    *storeca.Trust
+	deps.Common
+	Trust *storeca.Trust
 }
 
 // SetupWithManager watches new EtcdClusters, and the metadata of the ConfigMaps. The ConfigMaps have a separate cache,
@@ -69,7 +69,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error 
 // Reconcile creates or repairs the ConfigMap, if the namespace has an EtcdCluster.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	clusters := apis.UnstructuredList(etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))
-	if err := r.Clusters.List(ctx, clusters, client.InNamespace(req.Namespace)); err != nil {
+	if err := r.Cached.List(ctx, clusters, client.InNamespace(req.Namespace)); err != nil {
 		return ctrl.Result{}, err
 	}
 	if len(clusters.Items) == 0 {

@@ -65,7 +65,7 @@ type comparison struct {
 // auditNext runs at most one audit of an etcd. It returns when to try again, or 0. Saving the outcome triggers another
 // reconcile, which runs the next audit.
 func (r *Reconciler) auditNext(ctx context.Context, key client.ObjectKey) (time.Duration, error) {
-	cached, err := r.findDueAudit(ctx, r.Metadata, key)
+	cached, err := r.findDueAudit(ctx, r.Cached, key)
 	if err != nil {
 		return 0, err
 	}
@@ -74,7 +74,7 @@ func (r *Reconciler) auditNext(ctx context.Context, key client.ObjectKey) (time.
 	}
 
 	// The cache may be behind, and an audit is expensive, so the API server decides.
-	due, err := r.findDueAudit(ctx, r.Reader, key)
+	due, err := r.findDueAudit(ctx, r.Uncached, key)
 	if err != nil {
 		return 0, err
 	}
@@ -149,7 +149,7 @@ func (a *audit) handleError(ctx context.Context, err error) (time.Duration, erro
 
 // checkStillDue returns errBasesChanged if no audit is due any more, or if the due audit is for other bases.
 func (a *audit) checkStillDue(ctx context.Context) error {
-	due, err := a.findDueAudit(ctx, a.Reader, a.key)
+	due, err := a.findDueAudit(ctx, a.Uncached, a.key)
 	if err != nil {
 		return err
 	}
@@ -214,7 +214,7 @@ func (a *audit) timeUsedUp() bool {
 // locateSnapshot returns the object of the named Backup.
 func (a *audit) locateSnapshot(ctx context.Context, name string) (location.Source, error) {
 	backup := &backupsv1alpha1.Backup{}
-	if err := a.Reader.Get(ctx, client.ObjectKey{Namespace: a.key.Namespace, Name: name}, backup); err != nil {
+	if err := a.Uncached.Get(ctx, client.ObjectKey{Namespace: a.key.Namespace, Name: name}, backup); err != nil {
 		return location.Source{}, fmt.Errorf("read Backup %q: %w", name, err)
 	}
 	return a.Sources.Source(ctx, backup)
@@ -233,7 +233,7 @@ func (a *audit) beginAttempt(ctx context.Context, interruptions int) error {
 
 // findLog returns the log between the two bases. It relies on their signed records, and not on their annotations.
 func (a *audit) findLog(ctx context.Context, previous, next location.Source) (worker.AuditedLog, error) {
-	keys, err := changelogstate.TrustedKeys(ctx, a.Reader, a.Namespace)
+	keys, err := changelogstate.TrustedKeys(ctx, a.Uncached, a.Namespace)
 	if err != nil {
 		return worker.AuditedLog{}, err
 	}
@@ -258,7 +258,7 @@ func (a *audit) findLog(ctx context.Context, previous, next location.Source) (wo
 	a.auditedRange.From = from.Revision
 	a.auditedRange.To = to.Revision
 
-	state, _, err := a.readState(ctx, a.Reader, a.key)
+	state, _, err := a.readState(ctx, a.Uncached, a.key)
 	if err != nil {
 		return worker.AuditedLog{}, err
 	}
@@ -335,7 +335,7 @@ func addMismatch(mismatches []changelogstate.Mismatch, added changelogstate.Mism
 // skip gives up on the audit, and says why in an event on the previous base.
 func (a *audit) skip(ctx context.Context, cause error) error {
 	backup := &backupsv1alpha1.Backup{}
-	if err := a.Reader.Get(ctx, a.previousKey(), backup); err != nil {
+	if err := a.Uncached.Get(ctx, a.previousKey(), backup); err != nil {
 		return client.IgnoreNotFound(err)
 	}
 
@@ -371,7 +371,7 @@ func (a *audit) postpone(ctx context.Context) error {
 func (a *audit) updatePrevious(ctx context.Context, edit func(*changelogstate.Base)) error {
 	err := retry.RetryOnConflict(retry.DefaultRetry, func() error {
 		metadata := apis.Metadata(backupsv1alpha1.GroupVersion.WithKind("Backup"))
-		if err := a.Reader.Get(ctx, a.previousKey(), metadata); err != nil {
+		if err := a.Uncached.Get(ctx, a.previousKey(), metadata); err != nil {
 			return err
 		}
 		base, isBase := changelogstate.BaseOf(metadata)

@@ -58,7 +58,7 @@ func (r *Reconciler) decideOnCandidate(
 ) error {
 	// The cache has only the metadata, and may be behind.
 	backup := &backupsv1alpha1.Backup{}
-	if err := r.Reader.Get(ctx, client.ObjectKeyFromObject(metadata), backup); err != nil {
+	if err := r.Uncached.Get(ctx, client.ObjectKeyFromObject(metadata), backup); err != nil {
 		return client.IgnoreNotFound(err)
 	}
 	metadata.ObjectMeta = backup.ObjectMeta

@@ -28,6 +28,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdserver"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/faults"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/shared"
@@ -114,8 +115,14 @@ func (f *fixture) meta(name string) metav1.ObjectMeta {
 func (f *fixture) reconciler(c client.Client, store Store) *Reconciler {
 	now := func() time.Time { return time.Now().Add(f.ahead) }
 	return &Reconciler{
-		Client: c, Reader: f, Metadata: f, Namespace: f.system, Sources: location.Resolver{Client: f, Reader: f}, Store: store,
-		Events: &events.FakeRecorder{}, Now: now, RetentionNow: now,
+		Common: deps.Common{
+			Client:   c,
+			Uncached: deps.Uncached{Reader: f},
+			Cached:   deps.Cached{Reader: f},
+			Events:   &events.FakeRecorder{},
+			Now:      now,
+		},
+		Namespace: f.system, Sources: location.Resolver{Client: f, Reader: f}, Store: store, RetentionNow: now,
 	}
 }
 

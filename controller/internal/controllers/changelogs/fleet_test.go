@@ -22,6 +22,7 @@ import (
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 func goldPlan() *backupsv1alpha1.Plan {
@@ -56,7 +57,7 @@ func TestABaseIsNotRequestedWhileManyWaitForASlot(t *testing.T) {
 			job.Status.Conditions = []metav1.Condition{{Type: backupsv1alpha1.ConditionReady, Reason: c.reason}}
 			builder.WithObjects(job)
 		}
-		r := &Reconciler{Client: builder.Build(), Events: &events.FakeRecorder{}}
+		r := &Reconciler{Common: deps.Common{Client: builder.Build(), Events: &events.FakeRecorder{}}}
 		state, _, err := changelogstate.Get(t.Context(), r, "system", "a", "etcd")
 		require.NoError(t, err)
 		state.Assignment = &changelogstate.Assignment{}
@@ -85,7 +86,7 @@ func TestTheDestinationOutlastsAnOutageOfTheApplicationsAPI(t *testing.T) {
 		Application: backupsv1alpha1.ApplicationSelector{Kind: "Etcd"}, StrategyRef: backupstrategy.StrategyRef("gold"),
 	}}
 	c := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(strategy, class).Build()
-	r := &Reconciler{Client: c, Sources: location.Resolver{Client: c, Reader: c}}
+	r := &Reconciler{Common: deps.Common{Client: c}, Sources: location.Resolver{Client: c, Reader: c}}
 	e := &observedEtcd{now: noon, memory: newEtcdMemory()}
 	before, err := r.settingsOf(t.Context(), e, goldPlan())
 	require.NoError(t, err)

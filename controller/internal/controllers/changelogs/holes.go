@@ -50,7 +50,7 @@ func (r *Reconciler) findHoles(ctx context.Context, req reconcile.Request) (reco
 	if !found {
 		return reconcile.Result{}, nil
 	}
-	backups, err := changelogstate.Backups(ctx, r.Metadata, key)
+	backups, err := changelogstate.Backups(ctx, r.Cached, key)
 	if err != nil {
 		return reconcile.Result{}, err
 	}
@@ -126,7 +126,7 @@ func (r *Reconciler) listHoles(
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 
-	keys, err := changelogstate.TrustedKeys(ctx, r.Reader, r.Namespace)
+	keys, err := changelogstate.TrustedKeys(ctx, r.Uncached, r.Namespace)
 	if err != nil {
 		return nil, err
 	}

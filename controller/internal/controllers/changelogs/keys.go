@@ -74,7 +74,7 @@ func (r *Reconciler) noteKeys(ctx context.Context, req reconcile.Request) (recon
 
 	dataStores := &kamajiv1alpha1.DataStoreList{}
 	if name := controlPlane.Status.Storage.DataStoreName; name != "" {
-		if err := r.Reader.List(ctx, dataStores, client.MatchingFields{"metadata.name": name}); err != nil {
+		if err := r.Uncached.List(ctx, dataStores, client.MatchingFields{"metadata.name": name}); err != nil {
 			return reconcile.Result{}, fmt.Errorf("read DataStore %q: %w", name, err)
 		}
 	}

@@ -64,7 +64,7 @@ func (r *Reconciler) observe(ctx context.Context, key client.ObjectKey) (*observ
 	if err != nil {
 		return nil, err
 	}
-	e.backups, err = changelogstate.Backups(ctx, r.Metadata, key)
+	e.backups, err = changelogstate.Backups(ctx, r.Cached, key)
 	if err != nil {
 		return nil, err
 	}

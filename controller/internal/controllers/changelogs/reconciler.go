@@ -20,8 +20,6 @@ import (
 	"sync"
 	"time"
 
-	"k8s.io/client-go/tools/events"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
@@ -31,6 +29,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // recheck is the requeue interval for an etcd whose log is not current, or whose writer fails. Any other etcd is
@@ -51,18 +50,12 @@ type Store interface {
 
 // Reconciler reconciles the change log of one etcd. Its requests name the application.
 type Reconciler struct {
-	client.Client // reads from a cache, except for Backups
-	// Reader reads from the API server.
-	Reader client.Reader
-	// Metadata is a cache of Backup metadata.
-	Metadata client.Reader
+	deps.Common
 	// Namespace is the controller's own namespace.
 	Namespace   string
 	Sources     location.Resolver
 	Store       Store
 	Credentials *credentials.Copier
-	Events      events.EventRecorder
-	Now         func() time.Time
 	// RetentionNow is the clock by which bases expire.
 	RetentionNow func() time.Time
 	Concurrency  int

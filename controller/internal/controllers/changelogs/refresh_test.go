@@ -20,6 +20,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps/depstest"
 )
 
 // requests returns an etcd with an open log, and a function that reconciles its base and counts the BackupJobs.
@@ -31,7 +32,7 @@ func requests(t *testing.T, objects ...client.Object) (*Reconciler, *observedEtc
 		key: client.ObjectKey{Namespace: "a", Name: "etcd"}, now: noon,
 		plans: []planSettings{{plan: goldPlan(), ChangeLog: backupstrategy.ChangeLog{Enabled: true}}},
 	}
-	r := &Reconciler{Client: c, Reader: c, Namespace: "system", Events: &events.FakeRecorder{}, Now: func() time.Time { return e.now }}
+	r := &Reconciler{Common: depstest.New(c, &events.FakeRecorder{}, func() time.Time { return e.now }), Namespace: "system"}
 	s, _, err := changelogstate.Get(t.Context(), c, "system", "a", "etcd")
 	require.NoError(t, err)
 	s.Assignment = &changelogstate.Assignment{}

@@ -99,7 +99,7 @@ func (r *Reconciler) usesRetention(ctx context.Context, key client.ObjectKey) (b
 	if err != nil {
 		return false, err
 	}
-	backups, err := changelogstate.Backups(ctx, r.Metadata, key)
+	backups, err := changelogstate.Backups(ctx, r.Cached, key)
 	if err != nil {
 		return false, err
 	}
@@ -120,11 +120,11 @@ func (r *Reconciler) observeRetention(ctx context.Context, key client.ObjectKey)
 	e := &observedEtcd{key: key, now: r.RetentionNow(), memory: newEtcdMemory()}
 
 	var err error
-	e.state, e.hasConfigMap, err = r.readState(ctx, r.Reader, key)
+	e.state, e.hasConfigMap, err = r.readState(ctx, r.Uncached, key)
 	if err != nil {
 		return nil, err
 	}
-	e.cluster, err = lineage.RunningCluster(ctx, r.Reader, key.Namespace, key.Name)
+	e.cluster, err = lineage.RunningCluster(ctx, r.Uncached, key.Namespace, key.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -134,7 +134,7 @@ func (r *Reconciler) observeRetention(ctx context.Context, key client.ObjectKey)
 
 	var backups backupsv1alpha1.BackupList
 	ofApplication := client.MatchingLabels{backupsv1alpha1.LabelApplication: key.Name}
-	if err := r.Reader.List(ctx, &backups, client.InNamespace(key.Namespace), ofApplication); err != nil {
+	if err := r.Uncached.List(ctx, &backups, client.InNamespace(key.Namespace), ofApplication); err != nil {
 		return nil, fmt.Errorf("list the Backups of %s: %w", key, err)
 	}
 	return newRetentionState(e, backups.Items), nil

@@ -32,11 +32,11 @@ func (r *Reconciler) signer(ctx context.Context) (*changelog.Signer, error) {
 		return cache.signer, nil
 	}
 
-	signer, err := changelogstate.EnsureSigner(ctx, r.Client, r.Reader, r.Namespace)
+	signer, err := changelogstate.EnsureSigner(ctx, r.Client, r.Uncached, r.Namespace)
 	if err != nil {
 		return nil, err
 	}
-	trusted, err := changelogstate.TrustedKeys(ctx, r.Reader, r.Namespace)
+	trusted, err := changelogstate.TrustedKeys(ctx, r.Uncached, r.Namespace)
 	if err != nil {
 		return nil, err
 	}

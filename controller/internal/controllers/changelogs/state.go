@@ -32,7 +32,7 @@ func (r *Reconciler) updateLedger(
 	ctx context.Context, key client.ObjectKey, edit func(*changelogstate.State) (changed bool),
 ) error {
 	return retry.RetryOnConflict(retry.DefaultRetry, func() error {
-		state, found, err := r.readState(ctx, r.Reader, key)
+		state, found, err := r.readState(ctx, r.Uncached, key)
 		if err != nil {
 			return err
 		}

@@ -46,7 +46,7 @@ type leftovers struct {
 //
 // The state is the etcd's ConfigMap. It has the head of each log, which says how far that log was written.
 func (r *Reconciler) sweep(ctx context.Context, key client.ObjectKey) (requeueAfter time.Duration, err error) {
-	cached, err := r.findLeftovers(ctx, r.Client, r.Metadata, key)
+	cached, err := r.findLeftovers(ctx, r.Client, r.Cached, key)
 	if err != nil {
 		return 0, err
 	}
@@ -55,7 +55,7 @@ func (r *Reconciler) sweep(ctx context.Context, key client.ObjectKey) (requeueAf
 	}
 
 	// The caches may be behind, so the API server decides what is deleted.
-	left, err := r.findLeftovers(ctx, r.Reader, r.Reader, key)
+	left, err := r.findLeftovers(ctx, r.Uncached, r.Uncached, key)
 	if err != nil {
 		return 0, err
 	}
@@ -157,7 +157,7 @@ func (r *Reconciler) deleteLogs(
 	ctx, cancel := context.WithTimeout(ctx, deletionTimeout)
 	defer cancel()
 
-	keys, err := changelogstate.TrustedKeys(ctx, r.Reader, r.Namespace)
+	keys, err := changelogstate.TrustedKeys(ctx, r.Uncached, r.Namespace)
 	if err != nil {
 		return nil, err
 	}

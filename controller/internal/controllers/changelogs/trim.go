@@ -35,7 +35,7 @@ func (r *Reconciler) trim(ctx context.Context, rs *retentionState) (waiting bool
 	}
 
 	var restores backupsv1alpha1.RestoreJobList
-	if err := r.Reader.List(ctx, &restores, client.InNamespace(rs.key.Namespace)); err != nil {
+	if err := r.Uncached.List(ctx, &restores, client.InNamespace(rs.key.Namespace)); err != nil {
 		return false, fmt.Errorf("list RestoreJobs: %w", err)
 	}
 
@@ -163,7 +163,7 @@ func (r *Reconciler) trimLog(
 	storeCtx, cancel := context.WithTimeout(actionlog.WithCause(ctx, "changeLog.retention"), deletionTimeout)
 	defer cancel()
 
-	keys, err := changelogstate.TrustedKeys(ctx, r.Reader, r.Namespace)
+	keys, err := changelogstate.TrustedKeys(ctx, r.Uncached, r.Namespace)
 	if err != nil {
 		return err
 	}

@@ -14,7 +14,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/tools/events"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -35,12 +34,8 @@ import (
 
 // Reconciler creates a Defragment request at each tick, for each cluster that needs a defragmentation.
 type Reconciler struct {
-	Client client.Client
-	// Reader bypasses the cache.
-	Reader       client.Reader
+	deps.Common
 	MemberClient *members.Connector
-	Events       events.EventRecorder
-	Now          func() time.Time
 
 	// lastTick holds the last tick for which each cluster was checked. It needs no mutex, because the controller has
 	// one worker.
@@ -115,7 +110,7 @@ func (r *Reconciler) createRequestIfNeeded(
 
 	existing := &opsv1alpha1.EtcdOpsRequestList{}
 	scheduledForCluster := client.MatchingLabels{labelScheduled: cluster.Name}
-	if err := r.Reader.List(ctx, existing, client.InNamespace(cluster.Namespace), scheduledForCluster); err != nil {
+	if err := r.Uncached.List(ctx, existing, client.InNamespace(cluster.Namespace), scheduledForCluster); err != nil {
 		return fmt.Errorf("list EtcdOpsRequests: %w", err)
 	}
 
@@ -190,7 +185,7 @@ func (r *Reconciler) needsDefrag(
 	ctx context.Context, rawCluster *unstructured.Unstructured, cluster *etcdv1alpha2.EtcdCluster, policy *policy,
 	earlierRequests []opsv1alpha1.EtcdOpsRequest,
 ) (bool, error) {
-	clusterMembers, err := rolloutdiff.Members(ctx, r.Reader, cluster)
+	clusterMembers, err := rolloutdiff.Members(ctx, r.Uncached, cluster)
 	if err != nil {
 		return false, err
 	}

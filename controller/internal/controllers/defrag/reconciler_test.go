@@ -21,6 +21,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps/depstest"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
@@ -119,8 +120,8 @@ func TestOneRequestForATick(t *testing.T) {
 	plain := func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return nil, nil }
 	start := func() *Reconciler {
 		return &Reconciler{
-			Client: api, Reader: api, MemberClient: &members.Connector{Reader: api, Dialer: etcds, TLS: plain}, Events: events.NewFakeRecorder(1),
-			Now: func() time.Time { return now },
+			Common:       depstest.New(api, events.NewFakeRecorder(1), func() time.Time { return now }),
+			MemberClient: &members.Connector{Reader: api, Dialer: etcds, TLS: plain},
 		}
 	}
 	r := start()

@@ -111,7 +111,7 @@ func (c *Controllers) resolveApplication(ctx context.Context, namespace, name st
 // ancestorOf returns the namespace whose etcd a tenant inherits, or "".
 func (c *Controllers) ancestorOf(ctx context.Context, namespace string) (string, error) {
 	tenant := apis.Metadata(namespaceKind)
-	err := c.Metadata.Get(ctx, client.ObjectKey{Name: namespace}, tenant)
+	err := c.Cached.Get(ctx, client.ObjectKey{Name: namespace}, tenant)
 	return tenant.Labels[cozystack.LabelNamespaceEtcd], err
 }
 
@@ -186,7 +186,7 @@ func (c *Controllers) classUsesEtcdStrategy(ctx context.Context, class string) b
 // and the DataStore of the application's control plane. The application never gets access to any other Backup.
 func (c *Controllers) listSources(ctx context.Context, app application) ([]backupsv1alpha1.Backup, error) {
 	list := &backupsv1alpha1.BackupList{}
-	if err := c.Reader.List(ctx, list, client.InNamespace(app.etcd.Namespace)); err != nil {
+	if err := c.Uncached.List(ctx, list, client.InNamespace(app.etcd.Namespace)); err != nil {
 		return nil, fmt.Errorf("list Backups: %w", err)
 	}
 	sources := slices.DeleteFunc(list.Items, func(b backupsv1alpha1.Backup) bool {

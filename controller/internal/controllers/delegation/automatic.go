@@ -35,7 +35,7 @@ type cachedReference = metav1.PartialObjectMetadata
 // referencesOf returns the references that the application's control plane owns. It omits references that are about to
 // be deleted.
 func (c *Controllers) referencesOf(ctx context.Context, app application) ([]cachedReference, error) {
-	all, err := apis.CachedMetadata(ctx, c.Metadata, backupKind,
+	all, err := apis.CachedMetadata(ctx, c.Cached, backupKind,
 		client.InNamespace(app.Namespace), client.HasLabels{backupsv1alpha1.LabelSourceUID})
 	if err != nil {
 		return nil, err
@@ -161,7 +161,7 @@ func (c *Controllers) deleteOldAutomaticReferences(
 		return err
 	}
 	// The cache may lack a new RestoreJob, so the API server has to confirm the result before anything is deleted.
-	unneeded, err = withoutNeededReferences(ctx, c.Reader, app.Namespace, unneeded)
+	unneeded, err = withoutNeededReferences(ctx, c.Uncached, app.Namespace, unneeded)
 	if err != nil {
 		return err
 	}
@@ -255,7 +255,7 @@ func (c *Controllers) deleteReferencesLeftBehind(
 	}
 
 	current := &kamajiv1alpha1.TenantControlPlane{}
-	if err := c.Reader.Get(ctx, client.ObjectKeyFromObject(app.controlPlane), current); err != nil {
+	if err := c.Uncached.Get(ctx, client.ObjectKeyFromObject(app.controlPlane), current); err != nil {
 		return client.IgnoreNotFound(err)
 	}
 	recreated := current.UID != app.controlPlane.UID

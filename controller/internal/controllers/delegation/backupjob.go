@@ -184,7 +184,7 @@ func (r *backupJobs) deleteEarlierFailures(ctx context.Context, job *backupsv1al
 		return nil
 	}
 	list := &backupsv1alpha1.BackupJobList{}
-	if err := r.Reader.List(ctx, list, client.InNamespace(job.Namespace)); err != nil {
+	if err := r.Uncached.List(ctx, list, client.InNamespace(job.Namespace)); err != nil {
 		return err
 	}
 

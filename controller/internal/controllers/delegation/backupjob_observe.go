@@ -84,7 +84,7 @@ func (r *backupJobs) observe(ctx context.Context, job *backupsv1alpha1.BackupJob
 	}
 
 	existing := apis.Metadata(backupKind)
-	s.backupExists = r.Metadata.Get(ctx, client.ObjectKeyFromObject(job), existing) == nil
+	s.backupExists = r.Cached.Get(ctx, client.ObjectKeyFromObject(job), existing) == nil
 	if s.backupExists {
 		s.backupOwned = requestedBy(existing, job)
 		return s, rc, nil

@@ -20,6 +20,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -84,14 +85,14 @@ func TestErrorsNeverEndARestoreThatMayHaveADelegate(t *testing.T) {
 			prepare(f)
 			f.now = f.now.Add(pastQueueLimit)
 
-			f.Metadata = fakeFailingReader{}
+			f.Cached = deps.Cached{Reader: fakeFailingReader{}}
 			for range 3 {
 				require.ErrorIs(t, f.tryReconcile(t.Context(), job), errAPI)
 				require.Equal(t, backupsv1alpha1.ReasonRetrying, reasonOf(job))
 				require.NotContains(t, fmt.Sprint(job.Status), "neighbor")
 			}
 
-			f.Metadata = f.Client
+			f.Cached = deps.Cached{Reader: f.Client}
 			f.endWriting()
 			f.reconcile(job)
 			require.Equal(t, backupsv1alpha1.RestoreJobSucceeded, job.Status.Phase)
@@ -166,14 +167,14 @@ func TestErrorsDoNotEndABackupWhoseDelegateRuns(t *testing.T) {
 	job := f.runningBackup()
 	f.now = f.now.Add(pastQueueLimit)
 
-	f.Metadata = fakeFailingReader{}
+	f.Cached = deps.Cached{Reader: fakeFailingReader{}}
 	for range 3 {
 		require.ErrorIs(t, f.tryReconcile(t.Context(), job), errAPI)
 		require.Equal(t, backupsv1alpha1.BackupJobRunning, job.Status.Phase)
 		require.NotContains(t, fmt.Sprint(job.Status), "neighbor")
 	}
 
-	f.Metadata = f.Client
+	f.Cached = deps.Cached{Reader: f.Client}
 	f.completeBackup()
 	f.reconcile(job)
 	require.Equal(t, backupsv1alpha1.BackupJobSucceeded, job.Status.Phase)
@@ -209,7 +210,7 @@ func (f *fixture) reconcileAndLog(job client.Object) string {
 func TestTheLogHasTheErrorThatEndedABackup(t *testing.T) {
 	f := newFixture(t)
 	job := f.run("prod", "c")
-	f.Metadata = fakeFailingReader{}
+	f.Cached = deps.Cached{Reader: fakeFailingReader{}}
 	require.ErrorIs(t, f.tryReconcile(t.Context(), job), errAPI)
 	f.now = f.now.Add(pastQueueLimit)
 
@@ -222,9 +223,9 @@ func TestTheLogHasTheErrorThatEndedABackup(t *testing.T) {
 func TestTheLogHasTheErrorThatEndedARestore(t *testing.T) {
 	f := newFixture(t)
 	job := f.restoreWithoutDelegate()
-	f.Reader = interceptor.NewClient(f.Client.(client.WithWatch), interceptor.Funcs{
+	f.Uncached = deps.Uncached{Reader: interceptor.NewClient(f.Client.(client.WithWatch), interceptor.Funcs{
 		List: func(context.Context, client.WithWatch, client.ObjectList, ...client.ListOption) error { return errAPI },
-	})
+	})}
 
 	require.Contains(t, f.reconcileAndLog(job), errAPI.Error())
 	require.Equal(t, backupsv1alpha1.ReasonQueueLimitExceeded, reasonOf(job))

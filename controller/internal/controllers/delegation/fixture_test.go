@@ -23,6 +23,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps/depstest"
 )
 
 // fixture is a fake API server, on which the application prod of the namespace child runs on the shared etcd of parent. Its Backup
@@ -52,7 +53,7 @@ func newFixture(t *testing.T) *fixture {
 	tracker := clienttesting.NewObjectTracker(scheme, serializer.NewCodecFactory(scheme).UniversalDecoder()) // managed fields are slow
 	c := fake.NewClientBuilder().WithScheme(scheme).WithObjectTracker(tracker).WithInterceptorFuncs(interceptor.Funcs{Create: f.stamp}).
 		WithStatusSubresource(&backupsv1alpha1.BackupJob{}, &backupsv1alpha1.RestoreJob{}).Build()
-	f.Controllers = &Controllers{Client: c, Reader: c, Metadata: c, Events: &events.FakeRecorder{}, Now: func() time.Time { return f.now }}
+	f.Controllers = &Controllers{Common: depstest.New(c, &events.FakeRecorder{}, func() time.Time { return f.now })}
 	f.apply(`{apiVersion: v1, kind: Namespace, metadata: {name: child, labels: {namespace.cozystack.io/etcd: parent}}}`,
 		`{apiVersion: kamaji.clastix.io/v1alpha1, kind: DataStore, metadata: {name: parent},
 		spec: {driver: etcd, endpoints: ["etcd.parent.svc:2379"]}}`,

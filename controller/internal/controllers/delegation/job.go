@@ -101,7 +101,7 @@ func (c *Controllers) getConfirmingMiss(
 ) (found bool, err error) {
 	err = c.Get(ctx, key, into)
 	if apierrors.IsNotFound(err) {
-		err = c.Reader.Get(ctx, key, into)
+		err = c.Uncached.Get(ctx, key, into)
 	}
 	if err != nil {
 		return false, client.IgnoreNotFound(err)

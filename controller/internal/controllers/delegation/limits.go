@@ -84,7 +84,7 @@ func (r *restoreJobs) countSafetySnapshots(ctx context.Context, etcd client.Obje
 		takenByDelegate := backupsv1alpha1.IsDelegateName(backup.Labels[backupsv1alpha1.LabelRestoreJobName])
 		return takenByDelegate && r.Now().Sub(backup.CreationTimestamp.Time) < period
 	}
-	taken := enqueue.Matching(ctx, r.Metadata, apis.MetadataList(backupKind), counts,
+	taken := enqueue.Matching(ctx, r.Cached, apis.MetadataList(backupKind), counts,
 		client.InNamespace(etcd.Namespace), client.MatchingLabels{backupsv1alpha1.LabelApplication: etcd.Name})
 	return len(taken)
 }
@@ -107,7 +107,7 @@ func (r *restoreJobs) isBusy(ctx context.Context, etcd client.ObjectKey) (bool, 
 		return true, nil
 	}
 
-	restores, err := lock.RestoreClaims(ctx, r.Reader, etcd.Namespace, etcd.Name)
+	restores, err := lock.RestoreClaims(ctx, r.Uncached, etcd.Namespace, etcd.Name)
 	if err != nil {
 		return false, err
 	}

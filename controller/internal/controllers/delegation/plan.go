@@ -67,7 +67,7 @@ func (c *Controllers) sharedWith(ctx context.Context, plan *backupsv1alpha1.Plan
 	}
 	inheritsEtcd := client.MatchingLabels{cozystack.LabelNamespaceEtcd: plan.Namespace}
 	var namespaces []string
-	for _, namespace := range enqueue.All(ctx, c.Metadata, apis.MetadataList(namespaceKind), inheritsEtcd) {
+	for _, namespace := range enqueue.All(ctx, c.Cached, apis.MetadataList(namespaceKind), inheritsEtcd) {
 		if namespace.Name != plan.Namespace {
 			namespaces = append(namespaces, namespace.Name)
 		}

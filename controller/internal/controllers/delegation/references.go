@@ -105,13 +105,13 @@ func setVerification(reference *backupsv1alpha1.Backup, level string) {
 // deletion. It reads only caches, unless a reference has to change.
 func (c *Controllers) reconcileReferences(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
 	toNamespace := client.MatchingFields{bySourceNamespace: req.Namespace}
-	references, err := apis.CachedMetadata(ctx, c.Metadata, backupKind, toNamespace)
+	references, err := apis.CachedMetadata(ctx, c.Cached, backupKind, toNamespace)
 	if err != nil {
 		return reconcile.Result{}, err
 	}
 	// The sources must be listed after the references. One watch delivers both in order, and a source is older than
 	// its reference. So a source that is missing from this later list has been deleted.
-	sources, err := apis.CachedMetadata(ctx, c.Metadata, backupKind, client.InNamespace(req.Namespace))
+	sources, err := apis.CachedMetadata(ctx, c.Cached, backupKind, client.InNamespace(req.Namespace))
 	if err != nil {
 		return reconcile.Result{}, err
 	}
@@ -175,7 +175,7 @@ func (c *Controllers) deleteReference(ctx context.Context, cached client.Object)
 // being deleted. It also returns nil if the Backup is labelled as a reference but is not one.
 func (c *Controllers) readReference(ctx context.Context, cached client.Object) (*backupsv1alpha1.Backup, error) {
 	backup := &backupsv1alpha1.Backup{}
-	if err := c.Reader.Get(ctx, client.ObjectKeyFromObject(cached), backup); err != nil {
+	if err := c.Uncached.Get(ctx, client.ObjectKeyFromObject(cached), backup); err != nil {
 		return nil, client.IgnoreNotFound(err)
 	}
 	recreated := backup.UID != cached.GetUID()

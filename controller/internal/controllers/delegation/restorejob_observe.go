@@ -249,7 +249,7 @@ func (r *restoreJobs) delegateOfJob(
 		delegate := &backupsv1alpha1.RestoreJob{}
 		err := r.Get(ctx, key, delegate)
 		if apierrors.IsNotFound(err) && endsWithoutDelegate {
-			err = r.Reader.Get(ctx, key, delegate)
+			err = r.Uncached.Get(ctx, key, delegate)
 		}
 		if apierrors.IsNotFound(err) {
 			continue
@@ -276,13 +276,13 @@ func (r *restoreJobs) referenceOf(
 
 	// The cached labels identify the Backup of an etcd, which saves a request to the API server.
 	cached := apis.Metadata(backupKind)
-	isCached := r.Metadata.Get(ctx, key, cached) == nil
+	isCached := r.Cached.Get(ctx, key, cached) == nil
 	if isCached && !hasSourceNamespace(cached) {
 		return nil, nil
 	}
 
 	backup := &backupsv1alpha1.Backup{}
-	if err := r.Reader.Get(ctx, key, backup); err != nil {
+	if err := r.Uncached.Get(ctx, key, backup); err != nil {
 		return nil, client.IgnoreNotFound(err)
 	}
 	if !backupstrategy.IsReference(backup) {

@@ -146,7 +146,7 @@ func (rc *restoreContext) copyBackups(ctx context.Context, app application) erro
 
 	// The restored reference may have expired by now. Its metadata then stays empty, and matches no source.
 	restored := apis.Metadata(backupKind)
-	_ = rc.Metadata.Get(ctx, client.ObjectKey{Namespace: app.Namespace, Name: rc.job.Spec.BackupRef.Name}, restored)
+	_ = rc.Cached.Get(ctx, client.ObjectKey{Namespace: app.Namespace, Name: rc.job.Spec.BackupRef.Name}, restored)
 	if source := findSourceOf(restored, sources); source != nil {
 		rc.view.referenceNames[source.Name] = restored.Name
 	}
@@ -168,7 +168,7 @@ func (rc *restoreContext) copyBackups(ctx context.Context, app application) erro
 func (r *restoreJobs) copyReport(ctx context.Context, view delegateView, app application) error {
 	configMap := &corev1.ConfigMap{}
 	key := client.ObjectKey{Namespace: view.delegate.Namespace, Name: report.ConfigMapName(view.delegate.Name)}
-	if err := r.Reader.Get(ctx, key, configMap); err != nil {
+	if err := r.Uncached.Get(ctx, key, configMap); err != nil {
 		return client.IgnoreNotFound(err)
 	}
 	if !metav1.IsControlledBy(configMap, view.delegate) {

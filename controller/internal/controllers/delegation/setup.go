@@ -17,13 +17,10 @@ package delegation
 import (
 	"context"
 	"errors"
-	"time"
 
-	"k8s.io/client-go/tools/events"
 	"k8s.io/client-go/util/workqueue"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
@@ -38,14 +35,7 @@ import (
 
 // Controllers holds what the controllers of this package share.
 type Controllers struct {
-	// Client reads from the cache, except for Backups.
-	client.Client
-	// Reader reads from the API server.
-	Reader client.Reader
-	// Metadata is a cache of the metadata of Backups and Namespaces.
-	Metadata client.Reader
-	Events   events.EventRecorder
-	Now      func() time.Time
+	deps.Common
 	// EachBackup lists the Backups of a namespace from the API server.
 	EachBackup func(ctx context.Context, namespace string, visit func(*backupsv1alpha1.Backup)) error
 	// Verdicts is true if the API server serves EtcdProtections and KubernetesProtections.

@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 func TestAFinalPhaseFromAnotherClientDoesNotEndARestore(t *testing.T) {
@@ -69,11 +70,11 @@ func TestAnErrorOfTheCleanupLeavesTheDelegatesStatusAlone(t *testing.T) {
 	require.NoError(t, f.Delete(t.Context(), f.restore("r", "{}")))
 	delegate := &f.delegates()[0]
 
-	f.Reader = fakeFailingReader{}
+	f.Uncached = deps.Uncached{Reader: fakeFailingReader{}}
 	require.ErrorIs(t, f.tryReconcile(t.Context(), delegate), errAPI)
 	require.Empty(t, delegate.Status)
 
-	f.Reader = f.Client
+	f.Uncached = deps.Uncached{Reader: f.Client}
 	f.intercept(interceptor.Funcs{
 		Delete: func(context.Context, client.WithWatch, client.Object, ...client.DeleteOption) error { return errAPI },
 	})
@@ -85,7 +86,7 @@ func TestARunFailsEvenIfEarlierFailuresCannotBeDeleted(t *testing.T) {
 	f := newFixture(t)
 	job := f.run("prod", "c")
 	require.NoError(t, f.DeleteAllOf(t.Context(), &backupsv1alpha1.Plan{}, client.InNamespace("parent")))
-	f.Reader = fakeFailingReader{}
+	f.Uncached = deps.Uncached{Reader: fakeFailingReader{}}
 	require.Contains(t, f.reconcileAndLog(job), errAPI.Error())
 	require.Equal(t, backupsv1alpha1.BackupJobFailed, job.Status.Phase)
 }

@@ -22,6 +22,7 @@ import (
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
@@ -51,7 +52,7 @@ func newVerdictFixture(t *testing.T) *verdictFixture {
 			return f.request(func() error { return c.Patch(ctx, o, p) })
 		},
 	})
-	f.Reader = interceptor.NewClient(direct, interceptor.Funcs{
+	f.Uncached = deps.Uncached{Reader: interceptor.NewClient(direct, interceptor.Funcs{
 		Get: func(ctx context.Context, c client.WithWatch, key client.ObjectKey, o client.Object, _ ...client.GetOption) error {
 			f.requests++
 			return c.Get(ctx, key, o)
@@ -60,10 +61,10 @@ func newVerdictFixture(t *testing.T) *verdictFixture {
 			f.requests++
 			return c.List(ctx, list, options...)
 		},
-	})
+	})}
 	f.EachBackup = func(ctx context.Context, namespace string, visit func(*backupsv1alpha1.Backup)) error {
 		list := &backupsv1alpha1.BackupList{}
-		err := f.Reader.List(ctx, list, client.InNamespace(namespace))
+		err := f.Uncached.List(ctx, list, client.InNamespace(namespace))
 		for i := range list.Items {
 			visit(&list.Items[i])
 		}

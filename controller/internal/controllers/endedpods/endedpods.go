@@ -10,7 +10,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/tools/events"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -43,10 +42,7 @@ const (
 
 // Reconciler deletes ended member Pods.
 type Reconciler struct {
-	Client client.Client
-	Reader client.Reader // uncached
-	Events events.EventRecorder
-	Now    func() time.Time
+	deps.Common
 }
 
 // SetupWithManager watches the metadata of member Pods. A change of phase shows there as a new resource version.
@@ -65,7 +61,7 @@ func isMemberPod(pod client.Object) bool {
 // replace.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	pod := &corev1.Pod{}
-	if err := r.Reader.Get(ctx, req.NamespacedName, pod); err != nil {
+	if err := r.Uncached.Get(ctx, req.NamespacedName, pod); err != nil {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
 	clusterName := pod.Labels[etcdv1alpha2.LabelCluster]
@@ -78,13 +74,13 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	}
 
 	cluster := &etcdv1alpha2.EtcdCluster{}
-	if err := r.Reader.Get(ctx, client.ObjectKey{Namespace: pod.Namespace, Name: clusterName}, cluster); err != nil {
+	if err := r.Uncached.Get(ctx, client.ObjectKey{Namespace: pod.Namespace, Name: clusterName}, cluster); err != nil {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
 	if !cluster.DeletionTimestamp.IsZero() {
 		return ctrl.Result{}, nil
 	}
-	members, err := rolloutdiff.Members(ctx, r.Reader, cluster)
+	members, err := rolloutdiff.Members(ctx, r.Uncached, cluster)
 	if err != nil {
 		return ctrl.Result{}, err
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps/depstest"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
@@ -77,7 +78,7 @@ func TestEndedPodsAreDeletedUnlessDataWouldBeLost(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			fakeAPI := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(objectsOf(c.phases, c.edit)...).Build()
 			recorder := events.NewFakeRecorder(10)
-			r := &Reconciler{Client: fakeAPI, Reader: fakeAPI, Events: recorder, Now: func() time.Time { return now }}
+			r := &Reconciler{Common: depstest.New(fakeAPI, recorder, func() time.Time { return now })}
 			recheck := false
 			for i := range c.phases {
 				result, err := r.Reconcile(t.Context(), ctrl.Request{

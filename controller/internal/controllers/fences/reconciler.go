@@ -25,8 +25,7 @@ import (
 
 // Reconciler reconciles the Namespaces that have a fence, or have had one.
 type Reconciler struct {
-	Client client.Client
-	Reader client.Reader // uncached
+	deps.Common
 	Leases cache.Cache
 	// Namespace is the controller's own.
 	Namespace string
@@ -68,5 +67,5 @@ func namespaceIfAnnotated(_ context.Context, namespace client.Object) []ctrl.Req
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	r.annotating.Lock()
 	defer r.annotating.Unlock()
-	return ctrl.Result{}, fence.Sync(ctx, r.Reader, r.Client, req.Name)
+	return ctrl.Result{}, fence.Sync(ctx, r.Uncached, r.Client, req.Name)
 }

@@ -75,7 +75,7 @@ func (r *Reconciler) findPreviousPolicies(ctx context.Context) ([]client.Object,
 	for _, name := range previousPolicies {
 		for _, kind := range []string{"ValidatingAdmissionPolicyBinding", "ValidatingAdmissionPolicy"} {
 			object := apis.Metadata(admissionv1.SchemeGroupVersion.WithKind(kind))
-			err := r.Reader.Get(ctx, client.ObjectKey{Name: name}, object)
+			err := r.Uncached.Get(ctx, client.ObjectKey{Name: name}, object)
 			if apierrors.IsNotFound(err) {
 				continue
 			}
@@ -96,12 +96,12 @@ func (r *Reconciler) confirmFence(ctx context.Context) error {
 	r.annotating.Lock()
 	defer r.annotating.Unlock()
 
-	leases, err := fence.Leases(ctx, r.Reader, metav1.NamespaceAll)
+	leases, err := fence.Leases(ctx, r.Uncached, metav1.NamespaceAll)
 	if err != nil {
 		return err
 	}
 	for _, lease := range leases {
-		if err := fence.Sync(ctx, r.Reader, r.Client, lease.Namespace); err != nil {
+		if err := fence.Sync(ctx, r.Uncached, r.Client, lease.Namespace); err != nil {
 			return err
 		}
 	}

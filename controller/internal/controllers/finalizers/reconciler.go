@@ -28,7 +28,7 @@ import (
 // Reconciler removes Cozystack's finalizers from terminating objects of the Etcd strategy. Its guard must suspend it
 // while the built-in driver is running.
 type Reconciler struct {
-	client.Client
+	deps.Common
 }
 
 // isBlocked reports whether an object is being deleted, and has a finalizer of Cozystack's built-in driver.

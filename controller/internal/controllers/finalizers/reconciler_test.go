@@ -54,10 +54,10 @@ func run(m *testing.M) int {
 	if err != nil {
 		panic(err)
 	}
-	if err := (&finalizers.Reconciler{Client: mgr.GetClient()}).SetupWithManager(mgr, deps.Unguarded); err != nil {
+	if err := (&finalizers.Reconciler{Common: deps.FromManager(mgr, "etcd-controller")}).SetupWithManager(mgr, deps.Unguarded); err != nil {
 		panic(err)
 	}
-	if err := (&strategy.Reconciler{Client: mgr.GetClient()}).SetupWithManager(mgr, deps.Unguarded); err != nil {
+	if err := (&strategy.Reconciler{Common: deps.FromManager(mgr, "etcd-controller")}).SetupWithManager(mgr, deps.Unguarded); err != nil {
 		panic(err)
 	}
 	go func() { _ = mgr.Start(ctx) }()

@@ -110,7 +110,7 @@ func (rc *reconcileContext) observeControlPlanes(ctx context.Context) error {
 	}
 
 	// A Kamaji DataStore points to an etcd, and lists the control planes that keep their data there.
-	finder := &kamaji.Finder{Reader: rc.Reader}
+	finder := &kamaji.Finder{Reader: rc.Uncached}
 	stores, err := finder.DataStores(ctx, rc.etcd.Namespace, rc.etcd.Name)
 	if err != nil {
 		return err

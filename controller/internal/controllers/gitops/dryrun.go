@@ -63,7 +63,7 @@ func (rc *reconcileContext) dryRunSpec(ctx context.Context) error {
 // readRawSpec reads the Etcd's spec again in unstructured form, so that it has exactly the fields that are stored.
 func (rc *reconcileContext) readRawSpec(ctx context.Context) (map[string]any, error) {
 	raw := apis.Unstructured(gitopsv1alpha1.GroupVersion.WithKind("Etcd"))
-	if err := rc.Reader.Get(ctx, client.ObjectKeyFromObject(rc.etcd), raw); err != nil {
+	if err := rc.Uncached.Get(ctx, client.ObjectKeyFromObject(rc.etcd), raw); err != nil {
 		return nil, fmt.Errorf("read Etcd %q: %w", rc.etcd.Name, err)
 	}
 	if raw.GetGeneration() != rc.etcd.Generation {

@@ -145,7 +145,7 @@ func (rc *reconcileContext) rotateAuthRequest(ctx context.Context) (*opsv1alpha1
 	rc.state.Cluster.RootSecret = rc.cluster.Spec.Auth.RootCredentialsSecretRef.Name
 
 	secretName := rolloutdiff.OtherRootSecret(rc.etcd.Spec, rc.cluster.Spec)
-	secret, samePassword, err := rolloutdiff.ComparePassword(ctx, rc.Reader, rc.cluster, secretName)
+	secret, samePassword, err := rolloutdiff.ComparePassword(ctx, rc.Uncached, rc.cluster, secretName)
 	if err != nil {
 		return nil, err
 	}

@@ -18,6 +18,7 @@ import (
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // migrating returns a commit of StorageClass fast for volumes of the default class slow, on a fake API server. classes maps the name of
@@ -32,7 +33,7 @@ func migrating(classes map[string]string) *reconcileContext {
 		objects.WithObjects(class)
 	}
 	p := &reconcileContext{
-		Reconciler: &Reconciler{Client: objects.Build(), Now: time.Now},
+		Reconciler: &Reconciler{Common: deps.Common{Client: objects.Build(), Now: time.Now}},
 		etcd:       &gitopsv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: "etcd", UID: "wrapper"}},
 		cluster:    &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Name: "etcd", UID: "first"}},
 		members:    make([]rolloutdiff.Member, 2),
@@ -105,7 +106,7 @@ func TestMigrationRequestLifecycle(t *testing.T) {
 
 func TestRevertedPasswordIsNotRotatedAgainAutomatically(t *testing.T) {
 	p := migrating(nil)
-	p.Reader = p.Client
+	p.Uncached = deps.Uncached{Reader: p.Client}
 	p.cluster.Spec = p.etcd.Spec
 	for name, spec := range map[string]*etcdv1alpha2.EtcdClusterSpec{"first": &p.cluster.Spec, "second": &p.etcd.Spec} {
 		spec.Auth = &etcdv1alpha2.AuthSpec{Enabled: true, RootCredentialsSecretRef: &corev1.LocalObjectReference{Name: name}}

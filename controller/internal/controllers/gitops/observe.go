@@ -120,7 +120,7 @@ func (rc *reconcileContext) observeRestore(ctx context.Context) error {
 		rc.state.Restore = fmt.Sprintf("%s is restoring this etcd", etcdLock.Holder)
 		job := &backupsv1alpha1.RestoreJob{}
 		jobKey := client.ObjectKey{Namespace: etcdLock.Namespace, Name: etcdLock.Holder.Name}
-		if err := rc.Reader.Get(ctx, jobKey, job); err != nil {
+		if err := rc.Uncached.Get(ctx, jobKey, job); err != nil {
 			return client.IgnoreNotFound(err)
 		}
 		rc.state.RestoreAwaitsFlux = rc.awaitsFlux(job)
@@ -148,7 +148,7 @@ func (rc *reconcileContext) awaitsFlux(job *backupsv1alpha1.RestoreJob) bool {
 
 // observeCluster reads the EtcdCluster, if there is one, and the overrides that apply to it.
 func (rc *reconcileContext) observeCluster(ctx context.Context) error {
-	live, err := lineage.RunningCluster(ctx, rc.Reader, rc.etcd.Namespace, rc.etcd.Name)
+	live, err := lineage.RunningCluster(ctx, rc.Uncached, rc.etcd.Namespace, rc.etcd.Name)
 	if err != nil {
 		return err
 	}
@@ -192,7 +192,7 @@ func (rc *reconcileContext) observeDesired(ctx context.Context) error {
 	}
 
 	// Members uses the writer only for dry runs, which show whether admission changes the resources of a Pod.
-	checks := &preflight.Checks{Reader: rc.Reader, Writer: rc.Client}
+	checks := &preflight.Checks{Reader: rc.Uncached, Writer: rc.Client}
 	var err error
 	rc.members, err = checks.Members(ctx, rc.cluster)
 	if err != nil {

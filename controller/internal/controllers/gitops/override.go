@@ -86,7 +86,7 @@ func (rc *reconcileContext) findAutoscaler(ctx context.Context) (*autoscalingv1a
 	if cached == nil {
 		return nil, nil
 	}
-	return rc.readAutoscaler(ctx, rc.Reader)
+	return rc.readAutoscaler(ctx, rc.Uncached)
 }
 
 func (rc *reconcileContext) readAutoscaler(

@@ -23,6 +23,8 @@ import (
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps/depstest"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
@@ -47,7 +49,8 @@ func newFakePlatform(t *testing.T, objects ...client.Object) *fakePlatform {
 			},
 		}).Build()
 	return &fakePlatform{t, c, &Reconciler{
-		Client: c, Reader: c, Events: &events.FakeRecorder{}, Now: time.Now, Locks: &lock.Store{Client: c, Leases: c, Live: c, Now: time.Now},
+		Common:      depstest.New(c, &events.FakeRecorder{}, time.Now),
+		Locks:       &lock.Store{Client: c, Leases: c, Uncached: deps.Uncached{Reader: c}, Now: time.Now},
 		Autoscalers: true,
 	}}
 }

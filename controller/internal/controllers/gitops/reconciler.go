@@ -13,11 +13,9 @@ package gitops
 
 import (
 	"context"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/client-go/tools/events"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -44,13 +42,9 @@ import (
 
 // Reconciler reconciles Etcds.
 type Reconciler struct {
-	Client client.Client
-	// Reader bypasses the cache.
-	Reader client.Reader
-	// Locks must bypass the cache too.
-	Locks  *lock.Store
-	Events events.EventRecorder
-	Now    func() time.Time
+	deps.Common
+	// Locks must bypass the cache.
+	Locks *lock.Store
 	// Autoscalers reports whether EtcdAutoscalers are served.
 	Autoscalers bool
 }
@@ -72,7 +66,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 			return statemachine.Status{Conditions: &etcd.Status.Conditions}
 		},
 		Hooks: statemachine.Hooks[*gitopsv1alpha1.Etcd, Observed, *reconcileContext, effects]{
-			APIReader:        r.Reader,
+			Uncached:         &r.Uncached,
 			UpdateStatus:     updateStatus,
 			AfterStatusPatch: r.emitEvent,
 		},
@@ -95,7 +89,7 @@ func (r *Reconciler) releaseCluster(ctx context.Context, key client.ObjectKey) e
 		return nil
 	}
 
-	err := r.Reader.Get(ctx, key, &gitopsv1alpha1.Etcd{})
+	err := r.Uncached.Get(ctx, key, &gitopsv1alpha1.Etcd{})
 	if err == nil {
 		// The cache was stale, and the Etcd exists.
 		return nil

@@ -53,13 +53,13 @@ func (rc *reconcileContext) releaseContainsCluster(ctx context.Context) (bool, e
 	if rc.state.InUse != "" {
 		reach = reachWhileInUse
 	}
-	revisions, err := helm.CurrentRevisions(ctx, rc.Reader, release, start, reach)
+	revisions, err := helm.CurrentRevisions(ctx, rc.Uncached, release, start, reach)
 	if err != nil {
 		return false, err
 	}
 
 	for _, revision := range revisions {
-		manifest, err := helm.Manifest(ctx, rc.Reader, release, revision)
+		manifest, err := helm.Manifest(ctx, rc.Uncached, release, revision)
 		if err != nil {
 			return false, err
 		}
@@ -78,7 +78,7 @@ func (rc *reconcileContext) locateRelease(ctx context.Context) (release client.O
 	release.Namespace = cmp.Or(rc.etcd.Annotations[helm.AnnotationReleaseNamespace], rc.etcd.Namespace)
 
 	object := fluxv2.WholeRelease()
-	err = rc.Reader.Get(ctx, flux.ReleaseOf(rc.etcd), object)
+	err = rc.Uncached.Get(ctx, flux.ReleaseOf(rc.etcd), object)
 	if apierrors.IsNotFound(err) || meta.IsNoMatchError(err) {
 		return release, 1, nil
 	}

@@ -17,6 +17,7 @@ import (
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/helm"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // Manifests of a release.
@@ -158,7 +159,7 @@ func TestDeletionWaitsWhileTheReleaseCannotBeRead(t *testing.T) {
 		end        func(*fakePlatform)
 		kept       bool
 	}{
-		"the error ends": {"sh.helm.release", func(p *fakePlatform) { p.reconciler.Reader = p.Client }, false},
+		"the error ends": {"sh.helm.release", func(p *fakePlatform) { p.reconciler.Uncached = deps.Uncached{Reader: p.Client} }, false},
 		"the policy is Keep": {"tenant-app", func(p *fakePlatform) {
 			p.commit(annotate(gitopsv1alpha1.AnnotationDeletionPolicy, "Keep"))
 		}, true},
@@ -171,7 +172,7 @@ func TestDeletionWaitsWhileTheReleaseCannotBeRead(t *testing.T) {
 			p.commit(func(e *gitopsv1alpha1.Etcd) {
 				e.Labels = map[string]string{fluxv2.LabelNamespace: "tenant", fluxv2.LabelName: "tenant-app"}
 			})
-			p.reconciler.Reader = failingReader{p.Client, c.unreadable}
+			p.reconciler.Uncached = deps.Uncached{Reader: failingReader{p.Client, c.unreadable}}
 			ready := p.deleteEtcd()
 			require.True(t, p.hasCluster())
 			require.Regexp(t, "request timed out.*deletion-policy=Keep.*allow-deletion=true", ready.Message)

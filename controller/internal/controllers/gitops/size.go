@@ -28,7 +28,7 @@ func (rc *reconcileContext) sizeRefusal(ctx context.Context) (string, error) {
 	}
 	resized.Spec.Replicas = new(int32(volumes))
 
-	checks := &preflight.Checks{Reader: rc.Reader}
+	checks := &preflight.Checks{Reader: rc.Uncached}
 	refusal, err := checks.SizeRefusal(ctx, resized)
 	if err != nil || refusal == "" {
 		return "", err

@@ -153,7 +153,7 @@ func (rc *reconcileContext) editToRollOut(
 		return edit, nil
 	}
 
-	podAutoscaler, err := rolloutdiff.ActiveAutoscaler(ctx, rc.Reader, rc.cluster, rc.members)
+	podAutoscaler, err := rolloutdiff.ActiveAutoscaler(ctx, rc.Uncached, rc.cluster, rc.members)
 	if err != nil {
 		return nil, err
 	}

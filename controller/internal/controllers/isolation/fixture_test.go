@@ -31,6 +31,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdserver"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
@@ -91,12 +92,11 @@ func newFixture(t *testing.T, runningVersion string) *fixture {
 	dialer := etcd.NetDialer{}
 	require.NoError(t, dialer.Resolve.Set("*="+f.server.TLSAddress))
 	f.reconciler = &Reconciler{
-		Client:      f.api,
+		Common:      deps.Common{Client: f.api, Events: f.events},
 		Finder:      &kamaji.Finder{Reader: f.api},
 		Members:     &members.Connector{Reader: f.api, Dialer: dialer, TLS: members.FromSecrets(f.api)},
 		Dial:        dialer.DialAuth,
-		Locks:       &lock.Store{Client: f.api, Leases: f.api, Live: f.api, Now: time.Now},
-		Events:      f.events,
+		Locks:       &lock.Store{Client: f.api, Leases: f.api, Uncached: deps.Uncached{Reader: f.api}, Now: time.Now},
 		Protections: true,
 	}
 	return f

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"time"
 
-	"k8s.io/client-go/tools/events"
 	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -25,6 +24,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // Nothing watches the users in etcd.
@@ -37,14 +37,13 @@ const (
 
 // Reconciler enables the authentication of shared etcds.
 type Reconciler struct {
-	Client client.Client
+	deps.Common
 	// Finder has an uncached reader.
 	Finder  *kamaji.Finder
 	Members *members.Connector
 	Dial    func(etcd.Target) (etcd.Auth, error)
 	// Locks reads from the API server.
-	Locks  *lock.Store
-	Events events.EventRecorder
+	Locks *lock.Store
 	// Protections means that the API server serves EtcdProtections.
 	Protections bool
 }

@@ -37,9 +37,7 @@ const recheck = 10 * time.Second
 
 // Reconciler reconciles all EtcdClusters. It takes no lock, and does not call etcd.
 type Reconciler struct {
-	Client client.Client
-	Reader client.Reader // uncached
-	Now    func() time.Time
+	deps.Common
 }
 
 // SetupWithManager starts the watches. A change of readyMembers triggers nothing: while the operator counts
@@ -69,13 +67,13 @@ func clusterOfMemberPod(pod client.Object) string {
 // Reconcile reads the cluster before its members, so that the patch fails if the status is newer than the count.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	cluster := &etcdv1alpha2.EtcdCluster{}
-	if err := r.Reader.Get(ctx, req.NamespacedName, cluster); err != nil {
+	if err := r.Uncached.Get(ctx, req.NamespacedName, cluster); err != nil {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
 	if !cluster.DeletionTimestamp.IsZero() {
 		return ctrl.Result{}, nil
 	}
-	all, err := members.List(ctx, r.Reader, cluster)
+	all, err := members.List(ctx, r.Uncached, cluster)
 	if err != nil {
 		return ctrl.Result{}, err
 	}

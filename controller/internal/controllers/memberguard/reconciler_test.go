@@ -19,6 +19,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps/depstest"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
@@ -77,7 +79,7 @@ func newAPI(status etcdv1alpha2.EtcdClusterStatus, states ...state) client.WithW
 }
 
 func newReconciler(c client.Client) *Reconciler {
-	return &Reconciler{Client: c, Reader: c, Now: func() time.Time { return now }}
+	return &Reconciler{Common: depstest.New(c, nil, func() time.Time { return now })}
 }
 
 func clusterIn(t *testing.T, c client.Client) *etcdv1alpha2.EtcdCluster {
@@ -119,14 +121,14 @@ func TestReadyMembersIsLoweredAndNeverRaised(t *testing.T) {
 func TestNewerStatusIsNotOverwritten(t *testing.T) {
 	fakeAPI := newAPI(etcdv1alpha2.EtcdClusterStatus{ReadyMembers: 3}, healthy, healthy, crashing)
 	r := newReconciler(fakeAPI)
-	r.Reader = interceptor.NewClient(fakeAPI, interceptor.Funcs{
+	r.Uncached = deps.Uncached{Reader: interceptor.NewClient(fakeAPI, interceptor.Funcs{
 		List: func(ctx context.Context, c client.WithWatch, list client.ObjectList, options ...client.ListOption) error {
 			cluster := clusterIn(t, c)
 			cluster.Status.ReadyMembers = 1
 			require.NoError(t, c.Status().Update(ctx, cluster))
 			return c.List(ctx, list, options...)
 		},
-	})
+	})}
 	_, err := r.Reconcile(t.Context(), request)
 	require.True(t, apierrors.IsConflict(err), "%v", err)
 	require.EqualValues(t, 1, clusterIn(t, fakeAPI).Status.ReadyMembers)

@@ -36,9 +36,8 @@ const nothingToExplain = ""
 
 // Reconciler annotates members that have no Pod.
 type Reconciler struct {
-	Client client.Client
+	deps.Common
 	Checks *preflight.Checks
-	Now    func() time.Time
 
 	missingSince sync.Map // when each member was first seen without a Pod
 }

@@ -19,6 +19,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // fakeLabelPolicy answers dry runs, and refuses objects without the label team.
@@ -44,7 +45,7 @@ func TestARestartIsAdvisedOnceItWouldLetTheMemberStart(t *testing.T) {
 			cluster.Spec.AdditionalMetadata = &etcdv1alpha2.AdditionalMetadata{Labels: map[string]string{label: "a"}}
 			c := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(cluster, member, claim).
 				WithInterceptorFuncs(interceptor.Funcs{Create: fakeLabelPolicy}).Build()
-			r := &Reconciler{Client: c, Checks: &preflight.Checks{Reader: c, Writer: c}}
+			r := &Reconciler{Common: deps.Common{Client: c}, Checks: &preflight.Checks{Reader: c, Writer: c}}
 
 			require.NoError(t, r.explain(t.Context(), member, time.Minute))
 

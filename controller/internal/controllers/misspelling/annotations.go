@@ -60,7 +60,8 @@ func (r *Reconciler) watchAnnotations(mgr ctrl.Manager, guard deps.Guard) error 
 		}
 		b := ctrl.NewControllerManagedBy(mgr).Named("annotations-"+strings.ToLower(kind.Kind)).
 			For(empty, builder.WithPredicates(misspelled))
-		if err := ratelimit.Complete(b, controller.Options{}, r.checkAnnotations(mgr.GetCache(), empty), guard); err != nil {
+		check := r.checkAnnotations(mgr.GetCache(), empty)
+		if err := ratelimit.Complete(b, controller.Options{}, check, guard); err != nil {
 			return fmt.Errorf("watch the annotations of %s: %w", kind.Kind, err)
 		}
 	}

@@ -30,7 +30,8 @@ func TestMisspelledAnnotationGetsAnEvent(t *testing.T) {
 	})
 	require.NoError(t, err)
 	recorder := events.NewFakeRecorder(100)
-	require.NoError(t, (&Reconciler{Client: mgr.GetClient(), Events: recorder, Now: time.Now}).SetupWithManager(mgr, deps.Unguarded))
+	r := &Reconciler{Common: deps.Common{Client: mgr.GetClient(), Events: recorder, Now: time.Now}}
+	require.NoError(t, r.SetupWithManager(mgr, deps.Unguarded))
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error)
 	go func() { ended <- mgr.Start(ctx) }()

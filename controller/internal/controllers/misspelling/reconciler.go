@@ -12,7 +12,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/tools/events"
 	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
@@ -37,9 +36,7 @@ const recent = time.Hour
 
 // Reconciler checks BackupJobs and Plans, whichever controller runs them.
 type Reconciler struct {
-	client.Client
-	Events events.EventRecorder
-	Now    func() time.Time
+	deps.Common
 }
 
 // SetupWithManager starts the controllers that check application references and annotation names.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/shared"
 )
 
@@ -34,7 +35,11 @@ func TestWrongApplicationKindIsReported(t *testing.T) {
 	ctx := t.Context()
 	recorder := events.NewFakeRecorder(10)
 	now := time.Now().Truncate(time.Second)
-	r := &Reconciler{Client: c, Events: recorder, Now: func() time.Time { return now }}
+	r := &Reconciler{Common: deps.Common{
+		Client: c,
+		Events: recorder,
+		Now:    func() time.Time { return now },
+	}}
 	entry := func(kind string) backupsv1alpha1.BackupClassStrategy {
 		return backupsv1alpha1.BackupClassStrategy{
 			StrategyRef: backupstrategy.StrategyRef("s"), Application: backupsv1alpha1.ApplicationSelector{Kind: kind},

@@ -226,7 +226,7 @@ func (rc *reconcileContext) checkObservedReplacement(m *handler.Member) error {
 // operatorDefragBlocker explains that the operator is running an EtcdDefrag of the cluster, or returns nil.
 func (rc *reconcileContext) operatorDefragBlocker() (*Refusal, error) {
 	list := apis.UnstructuredList(etcdv1alpha2.GroupVersion.WithKind("EtcdDefrag"))
-	err := rc.Reader.List(rc.ctx, list, client.InNamespace(rc.Cluster.Namespace))
+	err := rc.Uncached.List(rc.ctx, list, client.InNamespace(rc.Cluster.Namespace))
 	// Only newer operators have the kind EtcdDefrag. If the list cannot be read for that reason or for lack of
 	// permission, the check is skipped.
 	kindMissing := meta.IsNoMatchError(err) || apierrors.IsNotFound(err)

@@ -39,6 +39,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps/depstest"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
@@ -135,8 +137,11 @@ func (f *fakeCluster) restart() {
 		return nil, nil
 	}}
 	f.controller = &Reconciler{
-		Dependencies: handler.Dependencies{Client: c, Reader: c, MemberClient: connector, Dialer: f, Preflight: &preflight.Checks{Reader: c}},
-		Locks:        &lock.Store{Client: c, Leases: c, Live: c, Now: now}, Events: &events.FakeRecorder{}, Now: now,
+		Dependencies: handler.Dependencies{
+			Common:       depstest.New(c, &events.FakeRecorder{}, now),
+			MemberClient: connector, Dialer: f, Preflight: &preflight.Checks{Reader: c},
+		},
+		Locks: &lock.Store{Client: c, Leases: c, Uncached: deps.Uncached{Reader: c}, Now: now},
 	}
 	f.controller.Operator.Reader = c
 }

@@ -26,6 +26,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/rollout"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps/depstest"
 )
 
 // fakeSite adds a fake scheduler and fake admission to a fakeCluster, and runs the real rollout controller beside the
@@ -69,7 +70,7 @@ func newFakeSite(t *testing.T, policy string) *fakeSite {
 			return c.Delete(ctx, o, opts...)
 		},
 	})
-	s.rollouts = &rollout.Reconciler{Client: c, Reader: c, Now: s.controller.Now, MaxChanging: 1}
+	s.rollouts = &rollout.Reconciler{Common: depstest.New(c, nil, s.controller.Now), MaxChanging: 1}
 	return s
 }
 

@@ -29,7 +29,8 @@ func TestOnlyOldSucceededRestoreJobsOfRequestsAreDeleted(t *testing.T) {
 		edit(job)
 		fakeCluster.WithObjects(job)
 	}
-	r := &Reconciler{Now: func() time.Time { return today }}
+	r := &Reconciler{}
+	r.Now = func() time.Time { return today }
 	r.Client = fakeCluster.Build()
 	require.NoError(t, r.deleteOldRestoreJobs(t.Context()))
 

@@ -17,6 +17,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 const (
@@ -318,11 +319,11 @@ func TestRequestsWaitForTheOperatorsDefragmentation(t *testing.T) {
 
 func TestARequestWhoseClusterCannotBeReadEnds(t *testing.T) {
 	f := newFakeCluster(t, 3)
-	f.controller.Reader = interceptor.NewClient(f.store, interceptor.Funcs{
+	f.controller.Uncached = deps.Uncached{Reader: interceptor.NewClient(f.store, interceptor.Funcs{
 		List: func(context.Context, client.WithWatch, client.ObjectList, ...client.ListOption) error {
 			return errors.New("list is broken")
 		},
-	})
+	})}
 	require.Contains(t, f.expect("NotInTime", opsv1alpha1.Restart), "list is broken")
 }
 

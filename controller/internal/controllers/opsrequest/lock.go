@@ -31,7 +31,7 @@ func (rc *reconcileContext) observeLock() error {
 // to wait for an earlier step of the rollout. It also leaves out the requests that share this request's rolling
 // restart.
 func (rc *reconcileContext) lockContenders() ([]lock.Claim, error) {
-	claims, err := lock.RestoreClaims(rc.ctx, rc.Reader, rc.Request.Namespace, rc.Request.Spec.ClusterRef.Name)
+	claims, err := lock.RestoreClaims(rc.ctx, rc.Uncached, rc.Request.Namespace, rc.Request.Spec.ClusterRef.Name)
 	if err != nil {
 		return nil, err
 	}

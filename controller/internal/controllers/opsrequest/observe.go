@@ -204,7 +204,7 @@ func (rc *reconcileContext) observeAdmission() error {
 // observeCluster reads the EtcdCluster. It leaves rc.Cluster nil if there is none.
 func (rc *reconcileContext) observeCluster() error {
 	name := rc.Request.Spec.ClusterRef.Name
-	rawCluster, err := lineage.RunningCluster(rc.ctx, rc.Reader, rc.Request.Namespace, name)
+	rawCluster, err := lineage.RunningCluster(rc.ctx, rc.Uncached, rc.Request.Namespace, name)
 	if err != nil {
 		return err
 	}
@@ -245,7 +245,7 @@ func (rc *reconcileContext) observeRestore() error {
 
 	name := backupstrategy.SnapshotName(rc.Request)
 	job := &backupsv1alpha1.RestoreJob{}
-	err := rc.Reader.Get(rc.ctx, types.NamespacedName{Namespace: rc.Request.Namespace, Name: name}, job)
+	err := rc.Uncached.Get(rc.ctx, types.NamespacedName{Namespace: rc.Request.Namespace, Name: name}, job)
 	if apierrors.IsNotFound(err) {
 		// If the status names a job, that job has existed.
 		if recordedName := rc.Request.Status.RestoreJob; recordedName != "" {

@@ -18,7 +18,7 @@ func (rc *reconcileContext) otherRequests() ([]opsv1alpha1.EtcdOpsRequest, error
 	}
 
 	list := &opsv1alpha1.EtcdOpsRequestList{}
-	if err := rc.Reader.List(rc.ctx, list, client.InNamespace(rc.Request.Namespace)); err != nil {
+	if err := rc.Uncached.List(rc.ctx, list, client.InNamespace(rc.Request.Namespace)); err != nil {
 		return nil, fmt.Errorf("list EtcdOpsRequests: %w", err)
 	}
 	rc.others = slices.DeleteFunc(list.Items, func(request opsv1alpha1.EtcdOpsRequest) bool {

@@ -18,7 +18,6 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
-	"k8s.io/client-go/tools/events"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
@@ -57,8 +56,6 @@ type Reconciler struct {
 	Locks *lock.Store
 	// Leases is watched, so that a change of a lock requeues the waiting requests. It may be nil.
 	Leases cache.Cache
-	Events events.EventRecorder
-	Now    func() time.Time
 	// Uninstalling returns why the controller must not start new work, or an empty string.
 	Uninstalling func(context.Context) string
 }
@@ -73,7 +70,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 		New:     func() *opsv1alpha1.EtcdOpsRequest { return &opsv1alpha1.EtcdOpsRequest{} },
 		Status:  statusOf,
 		Hooks: statemachine.Hooks[*opsv1alpha1.EtcdOpsRequest, Observed, *reconcileContext, effects]{
-			APIReader:        r.Reader,
+			Uncached:         &r.Uncached,
 			Skip:             cleanedUp,
 			Ended:            func(s Observed) bool { return s.Ended },
 			OnActionError:    onActionError,

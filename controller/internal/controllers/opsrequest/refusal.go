@@ -175,7 +175,7 @@ func (rc *reconcileContext) restartRefusal() (*Refusal, error) {
 	}
 
 	// A running member has its Secrets in memory, but a restarted member reads them again.
-	if err := etcd.CheckMemberSecrets(rc.ctx, rc.Reader, rc.Cluster, rc.Now); err != nil {
+	if err := etcd.CheckMemberSecrets(rc.ctx, rc.Uncached, rc.Cluster, rc.Now); err != nil {
 		return handler.RefuseIfTerminal(err, opsv1alpha1.ReasonMemberNotBack, handler.NoPrefix)
 	}
 	return rc.CheckCA(rc.ctx)

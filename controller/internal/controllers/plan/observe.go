@@ -176,7 +176,7 @@ func (r *Reconciler) observeRuns(ctx context.Context, plan *backupsv1alpha1.Plan
 func (r *Reconciler) listJobs(ctx context.Context, namespace string, s *Observed) ([]backupsv1alpha1.BackupJob, error) {
 	var reader client.Reader = r.Client
 	if !s.Missed.IsZero() {
-		reader = r.Reader
+		reader = r.Uncached
 	}
 	var list backupsv1alpha1.BackupJobList
 	if err := reader.List(ctx, &list, client.InNamespace(namespace)); err != nil {
@@ -188,7 +188,7 @@ func (r *Reconciler) listJobs(ctx context.Context, namespace string, s *Observed
 		return list.Items, nil
 	}
 	var job backupsv1alpha1.BackupJob
-	err := r.Reader.Get(ctx, client.ObjectKey{Namespace: namespace, Name: s.Job}, &job)
+	err := r.Uncached.Get(ctx, client.ObjectKey{Namespace: namespace, Name: s.Job}, &job)
 	if apierrors.IsNotFound(err) {
 		return list.Items, nil
 	}

@@ -9,22 +9,17 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/tools/events"
 	ctrl "sigs.k8s.io/controller-runtime"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 // Reconciler creates the BackupJobs of Plans.
 type Reconciler struct {
-	client.Client
-	// Reader reads from the API server, because finished BackupJobs are not cached.
-	Reader client.Reader
-	Events events.EventRecorder
-	Now    func() time.Time
+	deps.Common
 	// Concurrency is how many Plans are reconciled at once. Thousands of Plans can be due in the same minute, and a
 	// run that is five minutes late is missed.
 	Concurrency int

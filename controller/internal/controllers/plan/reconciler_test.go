@@ -26,6 +26,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/jobcache"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps/depstest"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
@@ -51,7 +52,7 @@ func newFixture(t *testing.T) *fixture {
 }
 
 func (s *fixture) reconciler() *Reconciler {
-	return &Reconciler{Client: s.Client, Reader: s.Client, Events: s.events, Now: func() time.Time { return s.now }}
+	return &Reconciler{Common: depstest.New(s.Client, s.events, func() time.Time { return s.now })}
 }
 
 // newPlan creates a Plan and sets the clock to its creation, because earlier ticks are not run.
@@ -340,7 +341,7 @@ func TestWatches(t *testing.T) {
 		Controller: config.Controller{SkipNameValidation: ptr.To(true)},
 	})
 	require.NoError(t, err)
-	r := &Reconciler{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Events: mgr.GetEventRecorder("etcd-controller"), Now: time.Now}
+	r := &Reconciler{Common: deps.FromManager(mgr, "etcd-controller")}
 	require.NoError(t, r.SetupWithManager(mgr, deps.Unguarded))
 	ctx, stop := context.WithCancel(t.Context())
 	done := make(chan error, 1)

@@ -77,7 +77,7 @@ func (r *Reconciler) listCached(
 	if err := r.unservedKinds[fmt.Sprintf("%T", list)]; err != nil {
 		return nil, err
 	}
-	if err := r.Cache.List(ctx, list, opts...); err != nil {
+	if err := r.Cached.List(ctx, list, opts...); err != nil {
 		return nil, err
 	}
 	return meta.ExtractList(list)

@@ -38,7 +38,7 @@ func (r *Reconciler) namespacesOf(ctx context.Context, object client.Object) []s
 	case *kamajiv1alpha1.TenantControlPlane:
 		// A missing DataStore can be ignored. If it appears later, it has its own event.
 		store := &kamajiv1alpha1.DataStore{}
-		_ = r.Cache.Get(ctx, client.ObjectKey{Name: assessment.DataStoreOf(object)}, store)
+		_ = r.Cached.Get(ctx, client.ObjectKey{Name: assessment.DataStoreOf(object)}, store)
 		return kamaji.NamespacesOf(store)
 	case *mirrorv1alpha1.BackupMirror:
 		return r.namespacesWithReadOnlyMirror(ctx)
@@ -52,7 +52,7 @@ func (r *Reconciler) namespacesOf(ctx context.Context, object client.Object) []s
 func (r *Reconciler) namespacesWithReadOnlyMirror(ctx context.Context) []string {
 	list := &protectionv1alpha1.EtcdProtectionList{}
 	// The cache fails only while it starts or stops, and every namespace is assessed after a start.
-	_ = r.Cache.List(ctx, list, client.UnsafeDisableDeepCopy)
+	_ = r.Cached.List(ctx, list, client.UnsafeDisableDeepCopy)
 
 	var namespaces []string
 	for i := range list.Items {

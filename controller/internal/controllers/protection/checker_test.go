@@ -28,6 +28,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet/fleettest"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
@@ -65,7 +66,7 @@ func newCheckedFixture(t *testing.T, others ...client.Object) *checkedFixture {
 		f.pods = append(f.pods, pod)
 	}
 	f.fixture = newFixture(t, a)
-	f.r.Reader = f.Client
+	f.r.Uncached = deps.Uncached{Reader: f.Client}
 	f.r.Probe = func(_ context.Context, target etcd.Target) etcd.ProbeResult {
 		f.mu.Lock()
 		defer f.mu.Unlock()

@@ -70,17 +70,14 @@ func TestAStartListsTheBackupsOnce(t *testing.T) {
 	backups := &inventory.Inventory{Metadata: mgr.GetCache(), Each: stream.Each}
 
 	protections := &Reconciler{
-		Writer:    mgr.GetClient(),
-		Cache:     mgr.GetCache(),
-		Reader:    mgr.GetAPIReader(),
+		Common:    deps.FromManager(mgr, "etcd-controller"),
 		Kamaji:    &kamaji.Index{Cache: mgr.GetCache()},
 		Inventory: backups,
 		Probe:     func(context.Context, etcd.Target) etcd.ProbeResult { return etcd.ProbeResult{} },
 		Namespace: "default",
-		Now:       time.Now,
 	}
-	ages := &lastbackup.Tracker{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Inventory: backups, Now: time.Now}
-	census := &retention.Reconciler{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Inventory: backups}
+	ages := &lastbackup.Tracker{Common: deps.FromManager(mgr, "etcd-controller"), Inventory: backups}
+	census := &retention.Reconciler{Common: deps.FromManager(mgr, "etcd-controller"), Inventory: backups}
 	require.NoError(t, protections.SetupWithManager(mgr, deps.Unguarded))
 	require.NoError(t, ages.SetupWithManager(mgr))
 	require.NoError(t, census.SetupWithManager(mgr, deps.Unguarded))

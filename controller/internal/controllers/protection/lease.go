@@ -83,7 +83,7 @@ func (r *Reconciler) writeLease(ctx context.Context, spec *coordinationac.LeaseS
 	if err := r.markOutdatedNamespaces(ctx, lease); err != nil {
 		return err
 	}
-	return r.Writer.Apply(ctx, lease, client.FieldOwner(protectionv1alpha1.LeaseName), client.ForceOwnership)
+	return r.Client.Apply(ctx, lease, client.FieldOwner(protectionv1alpha1.LeaseName), client.ForceOwnership)
 }
 
 // markOutdatedNamespaces annotates the Lease with the namespaces whose last reconcile has failed. Tenants must not
@@ -97,7 +97,7 @@ func (r *Reconciler) markOutdatedNamespaces(ctx context.Context, lease *coordina
 	var uids []string
 	for _, namespace := range failed {
 		var list protectionv1alpha1.EtcdProtectionList
-		if err := r.Cache.List(ctx, &list, client.InNamespace(namespace), client.Limit(1)); err != nil {
+		if err := r.Cached.List(ctx, &list, client.InNamespace(namespace), client.Limit(1)); err != nil {
 			return err
 		}
 		if len(list.Items) > 0 {

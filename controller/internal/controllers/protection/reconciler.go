@@ -23,6 +23,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/inventory"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // +kubebuilder:rbac:groups=protection.cozy-etcd.io,resources=etcdprotections,verbs=get;list;watch;create;patch;delete
@@ -30,12 +31,9 @@ import (
 // Reconciler reconciles all EtcdProtections of a namespace at once, because Backups and RestoreJobs do not name their
 // etcd in their metadata.
 type Reconciler struct {
-	Writer client.Writer
-	Cache  client.Reader
-	// Kamaji adds the indexes of DataStores and control planes to Cache.
+	deps.Common
+	// Kamaji adds the indexes of DataStores and control planes to the cache.
 	Kamaji *kamaji.Index
-	// Reader bypasses the cache. The health checks read Pods and Secrets through it.
-	Reader client.Reader
 	// Probe makes one new connection to a member.
 	Probe func(context.Context, etcd.Target) etcd.ProbeResult
 	// Inventory summarizes the Backups, because only their metadata is cached.
@@ -45,7 +43,6 @@ type Reconciler struct {
 	OutdatedApplications func(ctx context.Context, outdatedEtcds []string) ([]string, error)
 	// Namespace is the controller's own namespace.
 	Namespace string
-	Now       func() time.Time
 
 	// unservedKinds has the discovery error of each optional kind that the API server does not serve. The key is the Go
 	// type of the kind's list.
@@ -110,7 +107,7 @@ func (r *Reconciler) assessAndStore(ctx context.Context, namespace string, now t
 	}
 
 	var list protectionv1alpha1.EtcdProtectionList
-	if err := r.Cache.List(ctx, &list, client.InNamespace(namespace)); err != nil {
+	if err := r.Cached.List(ctx, &list, client.InNamespace(namespace)); err != nil {
 		return nil, fmt.Errorf("list EtcdProtections: %w", err)
 	}
 	existing := map[string]*protectionv1alpha1.EtcdProtection{}

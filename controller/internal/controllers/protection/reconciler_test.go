@@ -33,6 +33,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet/fleettest"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // fixture reconciles namespace "a" in a fake cluster.
@@ -52,23 +53,27 @@ func newFixture(t *testing.T, a *fleettest.Tenant) *fixture {
 		WithIndex(&kamajiv1alpha1.TenantControlPlane{}, kamaji.ByDataStore.Name, kamaji.ByDataStore.Values).Build()
 	f.Client = c
 	f.r = &Reconciler{
-		Cache: c, Namespace: "system", Now: func() time.Time { return f.now },
-		Writer: interceptor.NewClient(c, interceptor.Funcs{
-			Create: func(ctx context.Context, c client.WithWatch, o client.Object, _ ...client.CreateOption) error {
-				if f.refusal != nil && o.GetNamespace() == "a" {
-					return f.refusal
-				}
-				o.SetUID(uuid.NewUUID())
-				return c.Create(ctx, o)
-			},
-			Patch: func(ctx context.Context, c client.WithWatch, o client.Object, p client.Patch, _ ...client.PatchOption) error {
-				if f.refusal != nil && o.GetNamespace() == "a" {
-					return f.refusal
-				}
-				return c.Patch(ctx, o, p)
-			},
-		}),
-		pending: map[string]time.Time{}, failed: sets.New[string](),
+		Common: deps.Common{
+			Client: interceptor.NewClient(c, interceptor.Funcs{
+				Create: func(ctx context.Context, c client.WithWatch, o client.Object, _ ...client.CreateOption) error {
+					if f.refusal != nil && o.GetNamespace() == "a" {
+						return f.refusal
+					}
+					o.SetUID(uuid.NewUUID())
+					return c.Create(ctx, o)
+				},
+				Patch: func(ctx context.Context, c client.WithWatch, o client.Object, p client.Patch, _ ...client.PatchOption) error {
+					if f.refusal != nil && o.GetNamespace() == "a" {
+						return f.refusal
+					}
+					return c.Patch(ctx, o, p)
+				},
+			}),
+			Cached: deps.Cached{Reader: c},
+			Now:    func() time.Time { return f.now },
+		},
+		Namespace: "system",
+		pending:   map[string]time.Time{}, failed: sets.New[string](),
 	}
 	eachBackup := func(ctx context.Context, namespace string, visit func(*backupsv1alpha1.Backup)) error {
 		f.backupLists++
@@ -218,7 +223,7 @@ func TestATenantCannotMakeItLargeOrInvalid(t *testing.T) {
 
 func TestAClusterWithAnInvalidFieldIsStillAssessed(t *testing.T) {
 	f := newFixture(t, fleettest.NewTenant("a"))
-	f.r.Cache = interceptor.NewClient(f.Client.(client.WithWatch), interceptor.Funcs{
+	f.r.Cached = deps.Cached{Reader: interceptor.NewClient(f.Client.(client.WithWatch), interceptor.Funcs{
 		List: func(ctx context.Context, c client.WithWatch, list client.ObjectList, opts ...client.ListOption) error {
 			err := c.List(ctx, list, opts...)
 			if clusters, ok := list.(*unstructured.UnstructuredList); ok {
@@ -226,7 +231,7 @@ func TestAClusterWithAnInvalidFieldIsStillAssessed(t *testing.T) {
 			}
 			return err
 		},
-	})
+	})}
 	p, _ := f.reconcile()
 	require.Equal(t, []any{protectionv1alpha1.Healthy, protectionv1alpha1.Protected}, []any{p.Status.Health, p.Status.Protection})
 }
@@ -289,7 +294,7 @@ func TestAFailedWriteAffectsOnlyItsNamespace(t *testing.T) {
 
 func TestAChangeDuringAReconcileHoldsTheLeaseBack(t *testing.T) {
 	now := time.Unix(1000, 0)
-	r := &Reconciler{Now: func() time.Time { return now }, pending: map[string]time.Time{}}
+	r := &Reconciler{Common: deps.Common{Now: func() time.Time { return now }}, pending: map[string]time.Time{}}
 	q := workqueue.NewTypedRateLimitingQueue(workqueue.DefaultTypedControllerRateLimiter[reconcile.Request]())
 	defer q.ShutDown()
 	plan := &backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Namespace: "a"}}

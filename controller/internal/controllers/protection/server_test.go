@@ -71,7 +71,7 @@ func (rec *recorder) start(t *testing.T, config *rest.Config) (stop func()) {
 	require.NoError(t, err)
 	backups, err := inventory.NewStream(config)
 	require.NoError(t, err)
-	r := &Reconciler{Writer: mgr.GetClient(), Cache: mgr.GetCache(), Namespace: "default", Now: time.Now}
+	r := &Reconciler{Common: deps.FromManager(mgr, "etcd-controller"), Namespace: "default"}
 	r.Inventory = &inventory.Inventory{Metadata: mgr.GetCache(), Each: backups.Each}
 	r.Kamaji = &kamaji.Index{Cache: mgr.GetCache()}
 	require.NoError(t, r.SetupWithManager(mgr, deps.Unguarded))

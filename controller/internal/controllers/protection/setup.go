@@ -157,9 +157,9 @@ func (r *Reconciler) newResultsSource() (_ source.Source, notify func(namespace 
 
 func (r *Reconciler) newChecker(notify func(namespace string)) *checker {
 	return &checker{
-		cache:         r.Cache,
-		reader:        newLimitedReader(r.Reader),
-		dryRuns:       r.Writer,
+		cache:         r.Cached,
+		reader:        newLimitedReader(r.Uncached),
+		dryRuns:       r.Client,
 		preparing:     semaphore.NewWeighted(maxPreparing),
 		probe:         r.Probe,
 		now:           r.Now,

@@ -62,7 +62,7 @@ func (r *Reconciler) storeProtections(
 		if createdByUser := protection.Status.Health == ""; createdByUser {
 			continue
 		}
-		errs = append(errs, client.IgnoreNotFound(r.Writer.Delete(ctx, protection, actionlog.Quiet)))
+		errs = append(errs, client.IgnoreNotFound(r.Client.Delete(ctx, protection, actionlog.Quiet)))
 	}
 	return errors.Join(errs...)
 }
@@ -90,9 +90,9 @@ func (r *Reconciler) writeProtection(
 	var err error
 	switch {
 	case stored == nil:
-		err = r.Writer.Create(ctx, desired)
+		err = r.Client.Create(ctx, desired)
 	case !sameJSON(stored.Status, desired.Status):
-		err = r.Writer.Patch(ctx, desired, client.MergeFromWithOptions(stored, client.MergeFromWithOptimisticLock{}))
+		err = r.Client.Patch(ctx, desired, client.MergeFromWithOptions(stored, client.MergeFromWithOptimisticLock{}))
 	}
 
 	cacheIsBehind := apierrors.IsAlreadyExists(err) || apierrors.IsConflict(err) || apierrors.IsNotFound(err)

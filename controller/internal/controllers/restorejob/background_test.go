@@ -20,6 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // Each attempt downloads the whole object into scratch space that all tenants share. The status keeps showing the store's error.
@@ -163,7 +164,7 @@ func TestWaitingTimeSurvivesAControllerRestart(t *testing.T) {
 		require.NoError(t, err)
 		job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "j", UID: "1"}}
 		objects := fake.NewClientBuilder().Build()
-		checkpoints := &checkpoint.Store{Client: objects, Reader: objects, Namespace: controllerNamespace}
+		checkpoints := &checkpoint.Store{Client: objects, Reader: deps.Uncached{Reader: objects}, Namespace: controllerNamespace}
 		cp := &checkpoint.Checkpoint{Job: checkpoint.Job{UID: job.UID}, Options: checkpoint.Options{TimeoutSeconds: 1800}}
 		require.NoError(t, cp.SetCluster(map[string]any{}))
 		require.NoError(t, checkpoints.Save(t.Context(), cp))

@@ -18,6 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -306,7 +307,7 @@ func TestDeadlineAndDeletionApplyWhenTheStateCannotBeRead(t *testing.T) {
 			}
 			for range 12 {
 				r := f.reconciler()
-				r.Reader = unreadableCluster{f.admin}
+				r.Uncached = deps.Uncached{Reader: unreadableCluster{f.admin}}
 				_, _ = r.Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(job)})
 			}
 			ended, err := f.reconciler().Locks.Ended(t.Context(), f.ns, lock.RestoreClaim(job))

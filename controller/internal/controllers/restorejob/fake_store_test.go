@@ -21,6 +21,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // Source implements Sources.
@@ -184,7 +185,7 @@ func (r namespaceReader) List(ctx context.Context, list client.ObjectList, opts 
 func (f *fixture) sweepStaged() {
 	f.t.Helper()
 	c := f.reconciler().Staging()
-	c.Checkpoints.Reader = namespaceReader{f.admin, f.ns}
+	c.Checkpoints.Reader = deps.Uncached{Reader: namespaceReader{f.admin, f.ns}}
 	require.NoError(f.t, c.Sweep(f.t.Context()))
 }
 

@@ -37,6 +37,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/targets"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 	"github.com/cozy-etcd/cozy-etcd/tests/crash/points"
@@ -173,21 +174,23 @@ func (f *fixture) reconciler() *Reconciler {
 	c := f.interceptedClient()
 	r := countingReader{f}
 	return &Reconciler{Tools: Tools{
-		Client:        c,
-		Reader:        r,
-		Checkpoints:   &checkpoint.Store{Client: c, Reader: r, Namespace: controllerNamespace},
+		Common: deps.Common{
+			Client:   c,
+			Uncached: deps.Uncached{Reader: r},
+			Events:   f.events,
+			Now:      func() time.Time { return time.Now().Add(f.clockOffset) },
+		},
+		Checkpoints:   &checkpoint.Store{Client: c, Reader: deps.Uncached{Reader: r}, Namespace: controllerNamespace},
 		Sources:       f,
 		Dialer:        f,
-		Events:        f.events,
 		Artifacts:     f,
 		ChangeLogs:    f.changeLogs,
 		Background:    f.background,
 		KeySync:       f.keySync,
 		MissingFence:  f.missingFence,
 		Downloads:     f.downloadChecker(c),
-		Locks:         &lock.Store{Client: c, Leases: r, Live: r, Now: time.Now},
+		Locks:         &lock.Store{Client: c, Leases: r, Uncached: deps.Uncached{Reader: r}, Now: time.Now},
 		TLS:           func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return nil, nil },
-		Now:           func() time.Time { return time.Now().Add(f.clockOffset) },
 		RestoreMinors: func(context.Context) ([]string, error) { return []string{"3.6"}, nil },
 		OperatorRuns:  func(context.Context) error { return f.operatorRuns },
 
@@ -361,7 +364,7 @@ func (f *fixture) helmRelease() *unstructured.Unstructured {
 }
 
 func (f *fixture) checkpoints() []*checkpoint.Checkpoint {
-	s := &checkpoint.Store{Reader: f.admin, Namespace: controllerNamespace}
+	s := &checkpoint.Store{Reader: deps.Uncached{Reader: f.admin}, Namespace: controllerNamespace}
 	list, err := s.List(f.t.Context(), client.MatchingLabels{checkpoint.LabelNamespace: f.ns})
 	require.NoError(f.t, err)
 	return list

@@ -30,6 +30,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/fences"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps/depstest"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine/tabletest"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/kube"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
@@ -113,7 +114,7 @@ func startFences(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	copier := &fences.Reconciler{Client: testEnv.client, Reader: testEnv.client, Leases: mgr.GetCache()}
+	copier := &fences.Reconciler{Common: depstest.New(testEnv.client, nil, nil), Leases: mgr.GetCache()}
 	if err := copier.SetupWithManager(mgr, deps.Unguarded); err != nil {
 		return err
 	}

@@ -140,7 +140,7 @@ func observeNamespace(ctx context.Context, rc *steps.Context) error {
 	}
 
 	namespace := apis.Metadata(corev1.SchemeGroupVersion.WithKind("Namespace"))
-	if err := rc.Reader.Get(ctx, types.NamespacedName{Name: rc.Job.Namespace}, namespace); err != nil {
+	if err := rc.Uncached.Get(ctx, types.NamespacedName{Name: rc.Job.Namespace}, namespace); err != nil {
 		return fmt.Errorf("read the namespace: %w", err)
 	}
 	rc.State.Namespace = state.Namespace{Name: rc.Job.Namespace, Terminating: !namespace.DeletionTimestamp.IsZero()}
@@ -209,11 +209,11 @@ func observeLock(ctx context.Context, rc *steps.Context) error {
 	}
 
 	listQueue := func() ([]lock.Claim, error) {
-		restores, err := lock.RestoreClaims(ctx, rc.Reader, rc.Job.Namespace, application)
+		restores, err := lock.RestoreClaims(ctx, rc.Uncached, rc.Job.Namespace, application)
 		if err != nil {
 			return nil, err
 		}
-		requests, err := lock.StartedRequestClaims(ctx, rc.Reader, rc.Job.Namespace, application)
+		requests, err := lock.StartedRequestClaims(ctx, rc.Uncached, rc.Job.Namespace, application)
 		return append(restores, requests...), err
 	}
 	verdict, err := rc.Locks.Evaluate(ctx, current, lock.RestoreClaim(rc.Job), listQueue)

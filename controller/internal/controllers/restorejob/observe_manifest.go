@@ -34,7 +34,7 @@ func findDeployedRelease(ctx context.Context, rc *steps.Context) (deployedReleas
 	release := deployedRelease{name: rc.Application(), namespace: rc.Job.Namespace, storageNamespace: rc.Job.Namespace}
 	if rc.Release == nil {
 		var err error
-		release.revision, err = helm.DeployedRevision(ctx, rc.Reader, rc.Key(release.name))
+		release.revision, err = helm.DeployedRevision(ctx, rc.Uncached, rc.Key(release.name))
 		return release, err
 	}
 
@@ -63,7 +63,7 @@ func readDeployedRelease(ctx context.Context, rc *steps.Context) (deployedReleas
 
 	secret := &corev1.Secret{}
 	name := helm.SecretName(release.name, release.revision)
-	err = rc.Reader.Get(ctx, rc.Key(name), secret)
+	err = rc.Uncached.Get(ctx, rc.Key(name), secret)
 	if apierrors.IsNotFound(err) {
 		return release, nil
 	}
@@ -92,7 +92,7 @@ func decodeClusterFromSecret(secret *corev1.Secret, application string) (map[str
 func settingsWarning(ctx context.Context, rc *steps.Context, release deployedRelease, cluster map[string]any) string {
 	// In GitOps mode, the Etcd applies its settings after the restore. A failed read only causes a needless warning.
 	etcd := apis.Metadata(gitopsv1alpha1.GroupVersion.WithKind("Etcd"))
-	if err := rc.Reader.Get(ctx, rc.Key(rc.Application()), etcd); err == nil {
+	if err := rc.Uncached.Get(ctx, rc.Key(rc.Application()), etcd); err == nil {
 		return ""
 	}
 

@@ -42,7 +42,7 @@ func observeRelease(ctx context.Context, rc *steps.Context) error {
 	}
 
 	object := fluxv2.WholeRelease()
-	err := rc.Reader.Get(ctx, rc.Key(name), object)
+	err := rc.Uncached.Get(ctx, rc.Key(name), object)
 	if provesReleaseAbsent(err, rc.Checkpoint) {
 		return nil
 	}
@@ -85,7 +85,7 @@ func mustAwaitHelm(ctx context.Context, rc *steps.Context) (bool, error) {
 	if votes, err := rc.CountVoters(ctx); err != nil || !votes.CanServe() {
 		return false, err
 	}
-	queued, err := lock.HasQueuedRequest(ctx, rc.Reader, rc.Job.Namespace, rc.Application())
+	queued, err := lock.HasQueuedRequest(ctx, rc.Uncached, rc.Job.Namespace, rc.Application())
 	return !queued, err
 }
 
@@ -99,7 +99,7 @@ func actionMayUninstall(ctx context.Context, rc *steps.Context) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	status, err := helm.RevisionStatus(ctx, rc.Reader, rc.Key(release.name), release.revision)
+	status, err := helm.RevisionStatus(ctx, rc.Uncached, rc.Key(release.name), release.revision)
 	return status != helm.StatusDeployed, err
 }
 
@@ -129,7 +129,7 @@ func releaseName(rc *steps.Context) (name, foreignRelease string) {
 func foreignReleaseIsHarmless(ctx context.Context, rc *steps.Context, foreignRelease string) (bool, error) {
 	namespace, name, _ := strings.Cut(foreignRelease, "/")
 	object := fluxv2.WholeRelease()
-	err := rc.Reader.Get(ctx, types.NamespacedName{Namespace: namespace, Name: name}, object)
+	err := rc.Uncached.Get(ctx, types.NamespacedName{Namespace: namespace, Name: name}, object)
 	if apierrors.IsNotFound(err) || meta.IsNoMatchError(err) {
 		return false, nil
 	}

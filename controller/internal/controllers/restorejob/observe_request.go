@@ -76,7 +76,7 @@ func observeBackup(ctx context.Context, rc *steps.Context) error {
 	}
 
 	backup := &backupsv1alpha1.Backup{}
-	err := rc.Reader.Get(ctx, rc.Key(name), backup)
+	err := rc.Uncached.Get(ctx, rc.Key(name), backup)
 	if apierrors.IsNotFound(err) {
 		return nil
 	}

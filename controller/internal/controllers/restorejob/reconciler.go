@@ -76,13 +76,13 @@ func (r *Reconciler) buildOperation() {
 		New:     func() *backupsv1alpha1.RestoreJob { return &backupsv1alpha1.RestoreJob{} },
 		Status:  statusFields,
 		Hooks: restoreHooks{
-			APIReader:    r.Reader,
+			Uncached:     &r.Uncached,
 			Skip:         Finished,
 			Ended:        state.Terminal,
 			Deadline:     deadlineOnceStarted,
 			RetryForever: true,
 			OnDeleted: func(ctx context.Context, job types.NamespacedName) {
-				metrics.ForgetTenant(ctx, r.Reader, job.Namespace)
+				metrics.ForgetTenant(ctx, r.Uncached, job.Namespace)
 			},
 
 			BeforeAction:  r.refreshBeforePatch,
@@ -204,7 +204,7 @@ func (r *Reconciler) isForOtherKind(ctx context.Context, key types.NamespacedNam
 
 	if name := job.Spec.BackupRef.Name; backupsv1alpha1.PossibleName(name) {
 		backup := &backupsv1alpha1.Backup{}
-		err := r.Reader.Get(ctx, types.NamespacedName{Namespace: job.Namespace, Name: name}, backup)
+		err := r.Uncached.Get(ctx, types.NamespacedName{Namespace: job.Namespace, Name: name}, backup)
 		if err == nil {
 			return isOtherKind(backup.Spec.ApplicationRef), nil
 		}

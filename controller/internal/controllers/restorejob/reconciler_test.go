@@ -20,6 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 func TestRestoreInPlace(t *testing.T) {
@@ -250,7 +251,7 @@ func (f *fixture) deleteCheckpointMidRestore(job string) {
 	f.setupTenant(job)
 	f.patchCluster(`{"metadata":{"finalizers":["tests/hold"]}}`)
 	f.runUntilReason(job, backupsv1alpha1.ReasonWaitingForDeletion)
-	store := &checkpoint.Store{Client: f.admin, Reader: f.admin, Namespace: controllerNamespace}
+	store := &checkpoint.Store{Client: f.admin, Reader: deps.Uncached{Reader: f.admin}, Namespace: controllerNamespace}
 	require.NoError(f.t, store.Delete(f.t.Context(), checkpoint.Name(f.job(job).UID)))
 	_, err := f.reconcileOnce(job)
 	require.NoError(f.t, err)

@@ -22,6 +22,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadcheck"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadresult"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/tests/crash/points"
 )
@@ -53,7 +54,7 @@ func (f *fixture) downloadChecker(c client.WithWatch) *downloadcheck.Checker {
 		Delete: f.downloads.delete,
 		Get:    f.getAfterPodHasRun,
 	})
-	return &downloadcheck.Checker{Client: simulated, Reader: simulated, Image: f.downloads.image}
+	return &downloadcheck.Checker{Client: simulated, Reader: deps.Uncached{Reader: simulated}, Image: f.downloads.image}
 }
 
 func (d *fakeDownloads) create(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.CreateOption) error {

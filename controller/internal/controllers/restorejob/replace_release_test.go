@@ -21,6 +21,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 func TestSuspensionByAnAdministratorIsNeverLifted(t *testing.T) {
@@ -147,14 +148,14 @@ func TestStaleFluxConditionDoesNotBlockARestore(t *testing.T) {
 // reconcileWithoutReleaseKind runs one reconcile while the API server does not serve HelmReleases.
 func (f *fixture) reconcileWithoutReleaseKind(job string, missing error) error {
 	r := f.reconciler()
-	r.Reader = interceptor.NewClient(f.admin, interceptor.Funcs{
+	r.Uncached = deps.Uncached{Reader: interceptor.NewClient(f.admin, interceptor.Funcs{
 		Get: func(ctx context.Context, c client.WithWatch, key client.ObjectKey, o client.Object, opts ...client.GetOption) error {
 			if o.GetObjectKind().GroupVersionKind().Kind == "HelmRelease" {
 				return missing
 			}
 			return c.Get(ctx, key, o, opts...)
 		},
-	})
+	})}
 	_, err := r.Reconcile(f.t.Context(), ctrl.Request{NamespacedName: client.ObjectKey{Namespace: f.ns, Name: job}})
 	return err
 }

@@ -16,6 +16,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/volumes"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // bind gives each claim of the namespace a volume, as a provisioner does.
@@ -70,7 +71,7 @@ func (r volumeReader) List(ctx context.Context, list client.ObjectList, opts ...
 func (f *fixture) sweepVolumes(late time.Duration) {
 	f.t.Helper()
 	now := func() time.Time { return time.Now().Add(late) }
-	s := &volumes.Sweeper{Client: f.admin, Reader: volumeReader{f.admin, f.ns}, Now: now}
+	s := &volumes.Sweeper{Client: f.admin, Reader: deps.Uncached{Reader: volumeReader{f.admin, f.ns}}, Now: now}
 	require.NoError(f.t, s.Sweep(f.t.Context()))
 }
 

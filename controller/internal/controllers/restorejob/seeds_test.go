@@ -14,6 +14,8 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/seeds"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps/depstest"
 )
 
 // A restored member's snapshot reference is removed only once it has its own data. With neither, its next Pod would start an empty cluster.
@@ -42,7 +44,10 @@ func TestSeedCleanerRemovesTheSnapshotReference(t *testing.T) {
 	}
 	cleaned := func() bool {
 		t.Helper()
-		cleaner := &seeds.Reconciler{Client: f.interceptedClient(), Reader: f.admin}
+		cleaner := &seeds.Reconciler{Common: deps.Common{
+			Client:   f.interceptedClient(),
+			Uncached: deps.Uncached{Reader: f.admin},
+		}}
 		_, err := cleaner.Reconcile(t.Context(), ctrl.Request{NamespacedName: name})
 		require.NoError(t, err)
 		require.NoError(t, f.admin.Get(t.Context(), name, m))
@@ -107,7 +112,7 @@ func TestSecretOfARestoredPodCannotBeDeleted(t *testing.T) {
 	seed.ObjectMeta = metav1.ObjectMeta{Name: pod.Name}
 	f.create(secret("creds"), secret("free"), seed, pod)
 	reconcile := func() {
-		cleaner := &seeds.Reconciler{Client: f.admin, Reader: f.admin}
+		cleaner := &seeds.Reconciler{Common: depstest.New(f.admin, nil, nil)}
 		_, err := cleaner.Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(seed)})
 		require.NoError(t, err)
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/jobcache"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 const controllerUser = "etcd-controller"
@@ -90,9 +91,9 @@ func TestRestoreInAManagerWithTheGeneratedRole(t *testing.T) {
 	require.NoError(t, err)
 	r := f.reconciler()
 	r.Client = mgr.GetClient()
-	r.Reader = mgr.GetAPIReader()
+	r.Uncached = deps.Uncached{Reader: mgr.GetAPIReader()}
 	r.Events = mgr.GetEventRecorder("etcd-controller")
-	r.Checkpoints = &checkpoint.Store{Client: mgr.GetClient(), Reader: mgr.GetAPIReader(), Namespace: controllerNamespace}
+	r.Checkpoints = &checkpoint.Store{Client: mgr.GetClient(), Reader: r.Uncached, Namespace: controllerNamespace}
 	require.NoError(t, r.SetupWithManager(mgr, withoutFallbackRequeue))
 	ended := make(chan error, 1)
 	go func() { ended <- mgr.Start(t.Context()) }()

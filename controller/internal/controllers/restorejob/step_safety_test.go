@@ -22,6 +22,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 func TestSafetySnapshotIsARestorableBackup(t *testing.T) {
@@ -415,7 +416,7 @@ func TestSafetySnapshotOfAnEarlierAttemptIsRefused(t *testing.T) {
 	f.setupTenant("again")
 	before := f.cluster().GetUID()
 	f.run("again", func(*backupsv1alpha1.RestoreJob) bool { return len(f.snapshots()) == 1 })
-	store := &checkpoint.Store{Client: f.admin, Reader: f.admin, Namespace: controllerNamespace}
+	store := &checkpoint.Store{Client: f.admin, Reader: deps.Uncached{Reader: f.admin}, Namespace: controllerNamespace}
 	require.NoError(t, store.Delete(t.Context(), checkpoint.Name(f.job("again").UID)))
 	job := f.finish("again")
 	require.Equal(t, "False/"+backupsv1alpha1.ReasonSafetySnapshotFailed, condition(job, "Ready"), job.Status.Message)

@@ -12,6 +12,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/uninstaller"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps/depstest"
 )
 
 // createDeletedSuspendedRelease creates a release as a failed restore leaves it, and deletes it.
@@ -41,9 +42,9 @@ func (f *fixture) setReleaseHistory(snapshots ...fluxv2.Snapshot) {
 
 func (f *fixture) reconcileUninstaller() time.Duration {
 	f.t.Helper()
-	d := &uninstaller.Reconciler{Finished: Finished, Client: f.admin, Reader: f.admin, Events: f.events, Now: func() time.Time {
+	d := &uninstaller.Reconciler{Common: depstest.New(f.admin, f.events, func() time.Time {
 		return time.Now().Add(f.clockOffset)
-	}}
+	}), Finished: Finished}
 	res, err := d.Reconcile(f.t.Context(), ctrl.Request{NamespacedName: client.ObjectKey{Namespace: f.ns, Name: "etcd"}})
 	require.NoError(f.t, err)
 	return res.RequeueAfter

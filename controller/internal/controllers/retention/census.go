@@ -62,7 +62,7 @@ func (r *Reconciler) census(ctx context.Context, namespace string) error {
 	}
 
 	if result.lacksLineages {
-		err := eachBackup(ctx, r.Reader, namespace, func(backup *backupsv1alpha1.Backup) error {
+		err := eachBackup(ctx, r.Uncached, namespace, func(backup *backupsv1alpha1.Backup) error {
 			return r.recordLineage(ctx, backup, scope.clusters[backup.Spec.ApplicationRef.Name])
 		})
 		if err != nil {
@@ -175,7 +175,7 @@ func (r *Reconciler) recordLineage(
 	}
 
 	// The annotation is permanent, so it must not come from a cluster that has been replaced meanwhile.
-	cluster, err := lineage.RunningCluster(ctx, r.Reader, backup.Namespace, backup.Spec.ApplicationRef.Name)
+	cluster, err := lineage.RunningCluster(ctx, r.Uncached, backup.Namespace, backup.Spec.ApplicationRef.Name)
 	if err != nil {
 		return err
 	}

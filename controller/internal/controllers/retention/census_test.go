@@ -10,6 +10,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // fakeClusterReads answers every read of EtcdClusters with the same one, and counts the reads.
@@ -37,7 +38,7 @@ func (f *fakeClusterReads) List(ctx context.Context, list client.ObjectList, opt
 
 func (s *fixture) freezeCluster() *fakeClusterReads {
 	s.Helper()
-	cluster, err := lineage.RunningCluster(s.Context(), s.r.Reader, s.namespace, s.plan.Spec.ApplicationRef.Name)
+	cluster, err := lineage.RunningCluster(s.Context(), s.r.Uncached, s.namespace, s.plan.Spec.ApplicationRef.Name)
 	require.NoError(s, err)
 	return &fakeClusterReads{Client: s.r.Client, cluster: cluster}
 }
@@ -46,7 +47,7 @@ func TestTheCensusReadsClustersFromTheCache(t *testing.T) {
 	s := newFixture(t, keepOne)
 	s.backups(2)
 	uncached := s.freezeCluster()
-	s.r.Reader = uncached
+	s.r.Uncached = deps.Uncached{Reader: uncached}
 	require.NoError(t, s.r.census(t.Context(), s.namespace))
 	require.Zero(t, uncached.count)
 }

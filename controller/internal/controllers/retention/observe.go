@@ -16,6 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -165,7 +166,7 @@ func (rc *reconcileContext) observeScope(ctx context.Context) error {
 	}
 	rc.scope.Plans = plans.Items
 
-	cluster, err := lineage.RunningCluster(ctx, rc.Reader, rc.plan.Namespace, rc.plan.Spec.ApplicationRef.Name)
+	cluster, err := lineage.RunningCluster(ctx, rc.Uncached, rc.plan.Namespace, rc.plan.Spec.ApplicationRef.Name)
 	if err != nil {
 		return err
 	}
@@ -177,12 +178,12 @@ func (rc *reconcileContext) observeScope(ctx context.Context) error {
 // the unmanaged Backups.
 func (rc *reconcileContext) observeBackups(ctx context.Context) ([]backupInfo, error) {
 	var restores backupsv1alpha1.RestoreJobList
-	if err := rc.Reader.List(ctx, &restores, client.InNamespace(rc.plan.Namespace)); err != nil {
+	if err := rc.Uncached.List(ctx, &restores, client.InNamespace(rc.plan.Namespace)); err != nil {
 		return nil, fmt.Errorf("list RestoreJobs: %w", err)
 	}
 
 	var backups []backupInfo
-	err := eachBackup(ctx, rc.Reader, rc.plan.Namespace, func(backup *backupsv1alpha1.Backup) error {
+	err := eachBackup(ctx, rc.Uncached, rc.plan.Namespace, func(backup *backupsv1alpha1.Backup) error {
 		if backup.Spec.ApplicationRef.Name != rc.plan.Spec.ApplicationRef.Name {
 			return nil
 		}
@@ -265,7 +266,7 @@ func (rc *reconcileContext) observeSnapshots(ctx context.Context, backups []back
 
 	snapshots := apis.MetadataList(etcdv1alpha2.GroupVersion.WithKind("EtcdSnapshot"))
 	finished := client.HasLabels{backupsv1alpha1.LabelFinished}
-	err := rc.Reader.List(ctx, snapshots, client.InNamespace(rc.plan.Namespace), finished)
+	err := rc.Uncached.List(ctx, snapshots, client.InNamespace(rc.plan.Namespace), finished)
 	if client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("list EtcdSnapshots: %w", err)
 	}
@@ -294,7 +295,7 @@ func (rc *reconcileContext) observeFailedJobs(ctx context.Context, backups []bac
 
 	jobs := apis.MetadataList(backupsv1alpha1.GroupVersion.WithKind("BackupJob"))
 	finished := client.HasLabels{backupsv1alpha1.LabelFinished}
-	if err := rc.Reader.List(ctx, jobs, client.InNamespace(rc.plan.Namespace), finished); err != nil {
+	if err := rc.Uncached.List(ctx, jobs, client.InNamespace(rc.plan.Namespace), finished); err != nil {
 		return fmt.Errorf("list BackupJobs: %w", err)
 	}
 
@@ -312,7 +313,7 @@ func (rc *reconcileContext) observeFailedJobs(ctx context.Context, backups []bac
 
 // eachBackup visits the Backups of etcd applications in a namespace. It lists them one page at a time.
 func eachBackup(
-	ctx context.Context, reader client.Reader, namespace string, visit func(*backupsv1alpha1.Backup) error,
+	ctx context.Context, reader deps.Uncached, namespace string, visit func(*backupsv1alpha1.Backup) error,
 ) error {
 	nextPage := ""
 	for {

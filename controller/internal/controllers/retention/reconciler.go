@@ -9,12 +9,10 @@ package retention
 import (
 	"context"
 	"sync"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/tools/events"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -36,13 +34,9 @@ import (
 
 // Reconciler marks expired Backups for deletion.
 type Reconciler struct {
-	client.Client // reads from a cache, except for Backups
-	// Reader reads from the API server, because a mark leads to a deletion.
-	Reader client.Reader
+	deps.Common
 	// Inventory serves only the census, which marks nothing.
 	Inventory *inventory.Inventory
-	Events    events.EventRecorder
-	Now       func() time.Time
 	// Mirrors means that the API server serves BackupMirrors.
 	Mirrors bool
 

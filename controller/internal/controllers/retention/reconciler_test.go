@@ -26,6 +26,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/jobcache"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps/depstest"
 )
 
 // fixture is a namespace with an etcd, a nightly Plan, and its own BackupClass.
@@ -62,7 +63,7 @@ func newFixture(t *testing.T, rules map[string]string) *fixture {
 }
 
 func (s *fixture) reconciler() *Reconciler {
-	r := &Reconciler{Client: s, Reader: s, Events: events.NewFakeRecorder(100), Now: func() time.Time { return s.now }}
+	r := &Reconciler{Common: depstest.New(s, events.NewFakeRecorder(100), func() time.Time { return s.now })}
 	stream, err := inventory.NewStream(platform.Env(s.T).Config)
 	require.NoError(s, err)
 	r.Inventory = &inventory.Inventory{Metadata: s, Each: stream.Each}
@@ -300,7 +301,7 @@ func TestNewBackupTriggersRetention(t *testing.T) {
 	require.NoError(t, err)
 	r := s.reconciler()
 	r.Client = mgr.GetClient()
-	r.Reader = mgr.GetAPIReader()
+	r.Uncached = deps.Uncached{Reader: mgr.GetAPIReader()}
 	require.NoError(t, r.SetupWithManager(mgr, deps.Unguarded))
 	ctx, stop := context.WithCancel(t.Context())
 	done := make(chan error, 1)

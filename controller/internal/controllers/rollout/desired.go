@@ -37,7 +37,7 @@ func (r *Reconciler) desiredStateOf(
 	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, existing []opsv1alpha1.EtcdOpsRequest,
 ) (desiredState, error) {
 	// Members uses the writer only for dry runs, which show whether admission changes the resources of a Pod.
-	checks := &preflight.Checks{Reader: r.Reader, Writer: r.Client}
+	checks := &preflight.Checks{Reader: r.Uncached, Writer: r.Client}
 	members, err := checks.Members(ctx, cluster)
 	if err != nil {
 		return desiredState{}, err
@@ -103,7 +103,7 @@ func requestInProgress(existing []opsv1alpha1.EtcdOpsRequest) *opsv1alpha1.EtcdO
 func (r *Reconciler) autoscalerOf(
 	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, members []rolloutdiff.Member,
 ) (string, error) {
-	name, err := rolloutdiff.ActiveAutoscaler(ctx, r.Reader, cluster, members)
+	name, err := rolloutdiff.ActiveAutoscaler(ctx, r.Uncached, cluster, members)
 	if err != nil {
 		return "", err
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -34,10 +35,7 @@ import (
 
 // Reconciler keeps one request for each edit that has not reached the members.
 type Reconciler struct {
-	Client client.Client
-	// Reader bypasses the cache.
-	Reader client.Reader
-	Now    func() time.Time
+	deps.Common
 	// MaxChanging limits how many clusters are changed automatically at a time. When the controller is first
 	// installed, many clusters may have old edits that were never rolled out.
 	MaxChanging int
@@ -93,7 +91,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 // reconcile returns the time until the cluster has to be checked again, or zero if only an event can change anything.
 func (r *Reconciler) reconcile(ctx context.Context, key client.ObjectKey) (time.Duration, error) {
 	rawCluster := etcdv1alpha2.WholeCluster()
-	if err := r.Reader.Get(ctx, key, rawCluster); err != nil {
+	if err := r.Uncached.Get(ctx, key, rawCluster); err != nil {
 		return 0, err
 	}
 	cluster, err := etcdv1alpha2.ClusterOf(rawCluster)
@@ -170,7 +168,7 @@ func (r *Reconciler) reconcile(ctx context.Context, key client.ObjectKey) (time.
 func (r *Reconciler) listRequests(ctx context.Context, cluster client.ObjectKey) ([]opsv1alpha1.EtcdOpsRequest, error) {
 	list := &opsv1alpha1.EtcdOpsRequestList{}
 	labels := client.MatchingLabels{opsv1alpha1.LabelEdited: cluster.Name}
-	if err := r.Reader.List(ctx, list, client.InNamespace(cluster.Namespace), labels); err != nil {
+	if err := r.Uncached.List(ctx, list, client.InNamespace(cluster.Namespace), labels); err != nil {
 		return nil, fmt.Errorf("list EtcdOpsRequests: %w", err)
 	}
 	return list.Items, nil

@@ -25,6 +25,7 @@ import (
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps/depstest"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
@@ -79,7 +80,7 @@ func newPlatform(t *testing.T) *platform {
 			return c.Delete(ctx, o, opts...)
 		},
 	}).Build()
-	p.Reconciler = &Reconciler{Client: p.Client, Reader: p.Client, Now: func() time.Time { return p.now }, MaxChanging: DefaultMaxChanging}
+	p.Reconciler = &Reconciler{Common: depstest.New(p.Client, nil, func() time.Time { return p.now }), MaxChanging: DefaultMaxChanging}
 	return p
 }
 

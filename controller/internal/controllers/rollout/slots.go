@@ -29,7 +29,7 @@ func (r *Reconciler) slotDelay(
 	}
 
 	// The cache may miss the latest approval. So if the cache lets the request go ahead, the API server is asked too.
-	for _, reader := range []client.Reader{r.Client, r.Reader} {
+	for _, reader := range []client.Reader{r.Client, r.Uncached} {
 		wait, err := r.slotDelayFrom(ctx, reader, cluster, request)
 		if wait != nil || err != nil {
 			return wait, err

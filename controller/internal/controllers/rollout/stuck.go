@@ -119,7 +119,7 @@ func (want desiredState) canJoinWithVersion(joining rolloutdiff.Member) bool {
 func (r *Reconciler) correctMember(
 	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, m rolloutdiff.Member, want desiredState,
 ) error {
-	checks := &preflight.Checks{Reader: r.Reader, Writer: r.Client, Images: r.Images}
+	checks := &preflight.Checks{Reader: r.Uncached, Writer: r.Client, Images: r.Images}
 	next, err := want.correctedMember(ctx, checks, cluster, m)
 	if err != nil {
 		return err

@@ -40,8 +40,7 @@ const recheck = 30 * time.Second
 // Reconciler reconciles EtcdMembers. It reads nothing from the RestoreJob or its saved state, so it also covers past
 // restores.
 type Reconciler struct {
-	Client client.Client
-	Reader client.Reader // uncached
+	deps.Common
 }
 
 // SetupWithManager starts the watches.
@@ -72,7 +71,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	}
 
 	m := &etcdv1alpha2.EtcdMember{}
-	if err := r.Reader.Get(ctx, req.NamespacedName, m); err != nil {
+	if err := r.Uncached.Get(ctx, req.NamespacedName, m); err != nil {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
 	if m.Spec.Restore == nil {
@@ -83,7 +82,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	}
 
 	cluster := &etcdv1alpha2.EtcdCluster{}
-	if err := r.Reader.Get(ctx, clusterOf(m), cluster); err != nil {
+	if err := r.Uncached.Get(ctx, clusterOf(m), cluster); err != nil {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
 	inCurrentCluster := metav1.IsControlledBy(m, cluster) && cluster.DeletionTimestamp.IsZero()
@@ -119,7 +118,7 @@ func (r *Reconciler) wasRestored(ctx context.Context, member types.NamespacedNam
 // so that the Secret is protected throughout.
 func (r *Reconciler) detach(ctx context.Context, m *etcdv1alpha2.EtcdMember) error {
 	pod := &corev1.Pod{}
-	if err := r.Reader.Get(ctx, client.ObjectKeyFromObject(m), pod); client.IgnoreNotFound(err) != nil {
+	if err := r.Uncached.Get(ctx, client.ObjectKeyFromObject(m), pod); client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("read the Pod of EtcdMember %s: %w", m.Name, err)
 	}
 	secret := restoreSecretOf(pod)

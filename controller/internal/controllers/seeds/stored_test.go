@@ -11,6 +11,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps/depstest"
 )
 
 func TestAStoredMemberReleasesItsSecretOnceItsPodIsGone(t *testing.T) {
@@ -22,7 +23,7 @@ func TestAStoredMemberReleasesItsSecretOnceItsPodIsGone(t *testing.T) {
 	cluster := fake.NewClientBuilder().WithScheme(api.NewScheme()).Build()
 	require.NoError(t, cluster.Create(t.Context(), member))
 
-	r := &Reconciler{Client: cluster, Reader: cluster}
+	r := &Reconciler{Common: depstest.New(cluster, nil, nil)}
 	require.NoError(t, r.detach(t.Context(), member))
 
 	detached := &etcdv1alpha2.EtcdMember{}

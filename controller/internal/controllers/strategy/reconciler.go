@@ -29,7 +29,7 @@ import (
 
 // Reconciler maintains the conditions of Etcd strategies. Jobs do not read them, but render the templates themselves.
 type Reconciler struct {
-	client.Client
+	deps.Common
 
 	// written tracks the resource versions that this process wrote.
 	written status.WriteTracker

@@ -16,6 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -48,7 +49,7 @@ func TestStaleStrategyIsRequeued(t *testing.T) {
 				return c.Get(ctx, key, o, opts...)
 			},
 		})
-	r := &Reconciler{Client: c}
+	r := &Reconciler{Common: deps.Common{Client: c}}
 	reconcile := func(bucket string) ctrl.Result {
 		t.Helper()
 		class.Spec.Strategies[0].Parameters = map[string]string{bucket: "backups"}
@@ -70,7 +71,7 @@ func TestStaleStrategyIsRequeued(t *testing.T) {
 
 	cached = before
 	require.Equal(t, statemachine.AfterConflict, reconcile("bucket").RequeueAfter)
-	r = &Reconciler{Client: c} // as after a restart: it does not know what was written
+	r = &Reconciler{Common: deps.Common{Client: c}} // as after a restart: it does not know what was written
 	require.Equal(t, statemachine.AfterConflict, reconcile("bukket").RequeueAfter, "a conflict")
 	cached = nil
 	require.Zero(t, reconcile("bucket"))

@@ -14,6 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 func TestStrategyShowsWhetherKeysAreSealed(t *testing.T) {
@@ -26,7 +27,8 @@ func TestStrategyShowsWhetherKeysAreSealed(t *testing.T) {
 	} {
 		s := &strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: "s", Annotations: annotations}}
 		c := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(s).WithStatusSubresource(s).Build()
-		_, err := (&Reconciler{Client: c}).Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(s)})
+		r := &Reconciler{Common: deps.Common{Client: c}}
+		_, err := r.Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(s)})
 		require.NoError(t, err)
 		require.NoError(t, c.Get(t.Context(), client.ObjectKeyFromObject(s), s))
 		got := meta.FindStatusCondition(s.Status.Conditions, "KeysSealed")

@@ -10,7 +10,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/client-go/tools/events"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -38,10 +37,7 @@ const (
 
 // Reconciler reconciles HelmReleases that are being deleted.
 type Reconciler struct {
-	Client client.Client
-	Reader client.Reader // uncached
-	Events events.EventRecorder
-	Now    func() time.Time
+	deps.Common
 	// Finished reports whether a RestoreJob needs no more reconciles.
 	Finished func(*backupsv1alpha1.RestoreJob) bool
 }
@@ -78,7 +74,7 @@ func (r *Reconciler) heldByRunningJob(ctx context.Context, release client.Object
 		return false, nil
 	}
 	jobs := &backupsv1alpha1.RestoreJobList{}
-	if err := r.Reader.List(ctx, jobs, client.InNamespace(release.GetNamespace())); err != nil {
+	if err := r.Uncached.List(ctx, jobs, client.InNamespace(release.GetNamespace())); err != nil {
 		return false, fmt.Errorf("list RestoreJobs: %w", err)
 	}
 	for i := range jobs.Items {
@@ -92,7 +88,7 @@ func (r *Reconciler) heldByRunningJob(ctx context.Context, release client.Object
 // Reconcile takes the next step of a release's uninstall, once no RestoreJob handles the release any more.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	object := fluxv2.WholeRelease()
-	if err := r.Reader.Get(ctx, req.NamespacedName, object); err != nil {
+	if err := r.Uncached.Get(ctx, req.NamespacedName, object); err != nil {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
 	if !deletedWhileHeld(object) {

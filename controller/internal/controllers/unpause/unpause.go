@@ -33,8 +33,7 @@ const recheckOperation = 5 * time.Second
 
 // Reconciler reconciles TenantControlPlanes that are being deleted.
 type Reconciler struct {
-	Client client.Client
-	Reader client.Reader // uncached
+	deps.Common
 }
 
 // SetupWithManager starts the watch.
@@ -72,7 +71,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 // that sets its replicas. If a job has suspended that owner too, unpause resumes it.
 func (r *Reconciler) unpause(ctx context.Context, name string) error {
 	// The scaler acts for no job, so its Job matches no UID. RestoredAll lets it undo what any job has left.
-	scaler := kamaji.Scaler{Client: r.Client, Reader: r.Reader, Job: "none", RestoredAll: true}
+	scaler := kamaji.Scaler{Client: r.Client, Reader: r.Uncached, Job: "none", RestoredAll: true}
 	controlPlane, err := scaler.Get(ctx, name)
 	if err != nil {
 		return err
@@ -113,7 +112,7 @@ func (r *Reconciler) hasOperation(ctx context.Context, controlPlane *kamajiv1alp
 	}
 
 	restores := &backupsv1alpha1.RestoreJobList{}
-	if err := r.Reader.List(ctx, restores, client.InNamespace(namespace)); err != nil {
+	if err := r.Uncached.List(ctx, restores, client.InNamespace(namespace)); err != nil {
 		return false, fmt.Errorf("list RestoreJobs: %w", err)
 	}
 	for i := range restores.Items {
@@ -123,7 +122,7 @@ func (r *Reconciler) hasOperation(ctx context.Context, controlPlane *kamajiv1alp
 	}
 
 	requests := &opsv1alpha1.EtcdOpsRequestList{}
-	if err := r.Reader.List(ctx, requests, client.InNamespace(namespace)); err != nil && !meta.IsNoMatchError(err) {
+	if err := r.Uncached.List(ctx, requests, client.InNamespace(namespace)); err != nil && !meta.IsNoMatchError(err) {
 		return false, fmt.Errorf("list EtcdOpsRequests: %w", err)
 	}
 	// The annotation has the UID of the operation that has scaled the control plane to zero.

@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps/depstest"
 )
 
 const (
@@ -67,7 +68,7 @@ func TestThePauseIsLiftedFromADeletedControlPlane(t *testing.T) {
 			}
 
 			key := client.ObjectKeyFromObject(controlPlane)
-			result, err := (&Reconciler{Client: fakeAPI, Reader: fakeAPI}).Reconcile(t.Context(), ctrl.Request{NamespacedName: key})
+			result, err := (&Reconciler{Common: depstest.New(fakeAPI, nil, nil)}).Reconcile(t.Context(), ctrl.Request{NamespacedName: key})
 			require.NoError(t, err)
 			require.Equal(t, c.operation != "" && !c.lifted, result.RequeueAfter > 0)
 

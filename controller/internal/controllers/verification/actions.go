@@ -186,7 +186,7 @@ type manifestError struct{ error }
 func (e *manifestError) Unwrap() error { return e.error }
 
 func (rc *reconcileContext) writeManifestAndKeys(ctx context.Context) error {
-	controlPlanes, err := recovery.ControlPlanesOf(ctx, rc.Reader, rc.backup)
+	controlPlanes, err := recovery.ControlPlanesOf(ctx, rc.Uncached, rc.backup)
 	if err != nil {
 		return err
 	}

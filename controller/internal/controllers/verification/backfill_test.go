@@ -46,7 +46,7 @@ func TestBackfillVerifiesAnUnlabelledBackup(t *testing.T) {
 	w := newFixture(t)
 	b := w.backup("b", map[string]string{verificationpolicy.ParameterLevel: backupsv1alpha1.VerificationStored})
 	b.Labels = map[string]string{backupsv1alpha1.LabelBackupJobNamespace: w.namespace}
-	require.NoError(t, w.r.Reader.(client.Client).Update(t.Context(), b))
+	require.NoError(t, w.r.Uncached.Reader.(client.Client).Update(t.Context(), b))
 	result, err := w.r.verifyNext(t.Context(), reconcile.Request{})
 	require.NoError(t, err)
 	require.Equal(t, backfillInterval, result.RequeueAfter)

@@ -21,6 +21,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // fakeBucket has one object for each Backup, under its name. It also fakes the order in which the Backups were created, because
@@ -64,12 +65,12 @@ func newFakeBucket(t *testing.T, names ...string) *fakeBucket {
 	t.Helper()
 	w := newFixture(t)
 	f := &fakeBucket{
-		fixture: w, Reader: w.r.Backups, minors: []string{"3.6"},
+		fixture: w, Reader: w.r.Cached, minors: []string{"3.6"},
 		backups: map[string]*backupsv1alpha1.Backup{}, order: map[string]int{}, errs: map[string]error{}, heads: map[string]int{},
 	}
 	w.r.Sources = f
 	w.r.Objects = f
-	w.r.Backups = f
+	w.r.Cached = deps.Cached{Reader: f}
 	w.r.RestorableMinors = func(context.Context) ([]string, error) { return f.minors, nil }
 	for i, name := range names {
 		f.order[name] = i

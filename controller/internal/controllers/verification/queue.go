@@ -74,7 +74,7 @@ func (b *backupSummary) good() bool { return b.unverified() || b.verified() }
 func (r *Reconciler) listMetadata(
 	ctx context.Context, options ...client.ListOption,
 ) ([]metav1.PartialObjectMetadata, error) {
-	return apis.CachedMetadata(ctx, r.Backups, backupsv1alpha1.GroupVersion.WithKind("Backup"), options...)
+	return apis.CachedMetadata(ctx, r.Cached, backupsv1alpha1.GroupVersion.WithKind("Backup"), options...)
 }
 
 // listSummaries returns the Backups of a namespace that are subject to verification.

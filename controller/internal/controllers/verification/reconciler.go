@@ -18,9 +18,7 @@ import (
 	"context"
 	"errors"
 	"sync"
-	"time"
 
-	"k8s.io/client-go/tools/events"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -65,10 +63,7 @@ type Verifier interface {
 
 // Reconciler verifies Backups.
 type Reconciler struct {
-	client.Client // reads Backups from the API server
-	Reader        client.Reader
-	// Backups reads the metadata of Backups from the cache.
-	Backups  client.Reader
+	deps.Common
 	Sources  Sources
 	Objects  Objects
 	Verifier Verifier
@@ -86,8 +81,6 @@ type Reconciler struct {
 	NewestBackups func(ctx context.Context, namespace string) ([]string, error)
 	// RestorableMinors, if set, returns the etcd minor versions that the running operator can restore.
 	RestorableMinors func(context.Context) ([]string, error)
-	Events           events.EventRecorder
-	Now              func() time.Time
 	// Concurrency is how many new Backups get their first check at once.
 	Concurrency int
 

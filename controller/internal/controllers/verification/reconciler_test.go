@@ -26,6 +26,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // fixture fakes the object store and the workers. The API server is real.
@@ -107,8 +108,14 @@ func newFixture(t *testing.T) *fixture {
 		},
 	})
 	w.r = &Reconciler{
-		Client: c, Reader: e.Client, Backups: e.Client, Sources: w, Objects: w, Verifier: w, Events: events.NewFakeRecorder(100),
-		Now: func() time.Time { return w.now },
+		Common: deps.Common{
+			Client:   c,
+			Uncached: deps.Uncached{Reader: e.Client},
+			Cached:   deps.Cached{Reader: e.Client},
+			Events:   events.NewFakeRecorder(100),
+			Now:      func() time.Time { return w.now },
+		},
+		Sources: w, Objects: w, Verifier: w,
 	}
 	return w
 }
@@ -122,7 +129,7 @@ func (w *fixture) backup(name string, parameters map[string]string) *backupsv1al
 		TakenAt: metav1.NewTime(w.now),
 	})
 	require.NoError(w.t, err)
-	require.NoError(w.t, w.r.Reader.(client.Client).Create(w.t.Context(), b))
+	require.NoError(w.t, w.r.Uncached.Reader.(client.Client).Create(w.t.Context(), b))
 	return b
 }
 
@@ -148,7 +155,7 @@ func (w *fixture) request() reconcile.Request {
 func (w *fixture) read(b *backupsv1alpha1.Backup) {
 	w.t.Helper()
 	current := &backupsv1alpha1.Backup{}
-	require.NoError(w.t, w.r.Reader.Get(w.t.Context(), client.ObjectKeyFromObject(b), current))
+	require.NoError(w.t, w.r.Uncached.Get(w.t.Context(), client.ObjectKeyFromObject(b), current))
 	*b = *current
 }
 
@@ -201,7 +208,7 @@ func TestARequestedTestRestoreOfAnOlderBackupIsRetriedUntilItGetsAWorker(t *test
 	older := w.backup("older", map[string]string{verificationpolicy.ParameterLevel: "Restorable"})
 	_, err := w.reconcile(older)
 	require.NoError(t, err)
-	w.r.Backups = fakeNewerBackup{Reader: w.r.Backups}
+	w.r.Cached = deps.Cached{Reader: fakeNewerBackup{Reader: w.r.Cached}}
 	w.dequeue(older)
 	require.Equal(t, "Verified", older.Labels[backupsv1alpha1.LabelVerification], "only the newest gets a test restore")
 

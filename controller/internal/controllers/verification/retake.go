@@ -42,7 +42,7 @@ func (rc *reconcileContext) retake(ctx context.Context) error {
 
 	plan := &backupsv1alpha1.Plan{}
 	planKey := client.ObjectKey{Namespace: b.Namespace, Name: b.Spec.PlanRef.Name}
-	if err := rc.Reader.Get(ctx, planKey, plan); err != nil {
+	if err := rc.Uncached.Get(ctx, planKey, plan); err != nil {
 		return client.IgnoreNotFound(err)
 	}
 

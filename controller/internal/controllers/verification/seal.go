@@ -38,7 +38,7 @@ func (rc *reconcileContext) sealKeys(ctx context.Context) error {
 		return rc.findSealedKeys(ctx, backupsv1alpha1.ReasonNoRecipients, message)
 	}
 
-	built, err := recovery.Build(ctx, rc.Reader, rc.backup)
+	built, err := recovery.Build(ctx, rc.Uncached, rc.backup)
 	if err != nil {
 		return err
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/s3"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
@@ -48,16 +49,22 @@ func TestSnapshotBecomesRestorableAndLaterDamageIsFound(t *testing.T) {
 	folder, err := scratch.New(t.TempDir(), 0, 1)
 	require.NoError(t, err)
 	tools := artifact.Tools{Dir: filepath.Dir(snapshots.Tool(t, "etcdutl-"+snapshots.V36))}
-	objects := &verifier.Verifier{Reader: w.r.Reader, Workers: worker.NewQueue(worker.Options{
+	objects := &verifier.Verifier{Reader: w.r.Uncached, Workers: worker.NewQueue(worker.Options{
 		Local: worker.Environment{Scratch: folder, Tools: tools},
 	})}
 	r := &Reconciler{
-		Client: w.r.Client, Reader: w.r.Reader, Backups: w.r.Reader, Objects: objects, Verifier: objects,
+		Common: deps.Common{
+			Client:   w.r.Client,
+			Uncached: w.r.Uncached,
+			Cached:   deps.Cached{Reader: w.r.Uncached},
+			Events:   events.NewFakeRecorder(10),
+			Now:      func() time.Time { return w.now },
+		},
+		Objects: objects, Verifier: objects,
 		Sources: fixedSource{S3Object: backupstrategy.S3Object{
 			Endpoint: server.Endpoint, Bucket: server.Bucket, Key: key, Region: server.Region, ForcePathStyle: true, CredentialsSecretName: "keys",
 			SizeBytes: int64(len(content)),
 		}},
-		Events: events.NewFakeRecorder(10), Now: func() time.Time { return w.now },
 	}
 	w.r = r
 	b := w.backup("b", nil)
@@ -76,7 +83,7 @@ func TestSnapshotBecomesRestorableAndLaterDamageIsFound(t *testing.T) {
 	again, err := server.Get(ctx, key+backupstrategy.ManifestSuffix)
 	require.NoError(t, err)
 	require.Equal(t, string(text), string(again), "the first manifest is never overwritten")
-	require.NoError(t, w.r.Reader.(client.Client).Delete(ctx, imported))
+	require.NoError(t, w.r.Uncached.Reader.(client.Client).Delete(ctx, imported))
 
 	w.dequeue(b)
 	w.requireState(b, "Restorable", "Ready", map[string]string{

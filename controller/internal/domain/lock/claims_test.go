@@ -23,7 +23,7 @@ func TestRunningRestoreKeepsItsClaimDespiteAFinalPhase(t *testing.T) {
 	held := []string{backupsv1alpha1.RestoreFinalizer}
 	s := newStore(backup, job("running", held, metav1.ConditionTrue), job("ended", held, metav1.ConditionFalse),
 		job("waited", nil, metav1.ConditionTrue))
-	claims, err := RestoreClaims(t.Context(), s.Live, "tenant", "etcd")
+	claims, err := RestoreClaims(t.Context(), s.Uncached, "tenant", "etcd")
 	require.NoError(t, err)
 	require.Len(t, claims, 1)
 	require.Equal(t, "running", claims[0].Name)

@@ -9,7 +9,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/tools/events"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -33,9 +32,9 @@ import (
 // the fence must go, because a new installation is meant to start empty. A fence that names no release can only be
 // removed manually.
 type FenceReconciler struct {
+	deps.Common
 	Store  *Store // must read Leases uncached
 	Leases cache.Cache
-	Events events.EventRecorder
 }
 
 // SetupWithManager watches the locks and, if Flux is installed, HelmReleases. Without Flux, no fence names a release.
@@ -111,7 +110,7 @@ func (r *FenceReconciler) removeFence(ctx context.Context, namespace, applicatio
 	}
 
 	release := apis.Metadata(fluxv2.GroupVersion.WithKind("HelmRelease"))
-	err = r.Store.Live.Get(ctx, types.NamespacedName{Namespace: namespace, Name: name}, release)
+	err = r.Store.Uncached.Get(ctx, types.NamespacedName{Namespace: namespace, Name: name}, release)
 	if err != nil && !apierrors.IsNotFound(err) {
 		return "", fmt.Errorf("check whether HelmRelease %s/%s still exists: %w", namespace, name, err)
 	}

@@ -20,13 +20,14 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // newStore uses a fake client, because only resource versions matter here. The controllers' tests use a real API server.
 func newStore(objects ...client.Object) *Store {
 	c := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(objects...).
 		WithStatusSubresource(&backupsv1alpha1.RestoreJob{}).Build()
-	return &Store{Client: c, Leases: c, Live: c, Now: func() time.Time { return noon }}
+	return &Store{Client: c, Leases: c, Uncached: deps.Uncached{Reader: c}, Now: func() time.Time { return noon }}
 }
 
 func read(t *testing.T, s *Store) *Lock {

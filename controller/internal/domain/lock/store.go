@@ -19,6 +19,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // +kubebuilder:rbac:groups=coordination.k8s.io,resources=leases,verbs=get;list;watch;create;update
@@ -32,9 +33,9 @@ type Store struct {
 	Client client.Client // writes
 	// Leases reads the Leases. It may be a cache, because a write based on a stale version fails.
 	Leases client.Reader
-	// Live is an uncached reader, used to check whether a holder has ended.
-	Live client.Reader
-	// Cached is optional. If it contains the holder, Live is not read. A stale answer is safe: an ended job never
+	// Uncached checks whether a holder has ended.
+	Uncached deps.Uncached
+	// Cached is optional. If it contains the holder, Uncached is not read. A stale answer is safe: an ended job never
 	// resumes, and a watch reports a later end.
 	Cached client.Reader
 	Now    func() time.Time
@@ -87,7 +88,7 @@ func (s *Store) Save(ctx context.Context, l *Lock) error {
 // see such a Lease.
 func (s *Store) restoreLabel(ctx context.Context, hidden *coordinationv1.Lease) error {
 	lease := &coordinationv1.Lease{}
-	if err := s.Live.Get(ctx, client.ObjectKeyFromObject(hidden), lease); err != nil {
+	if err := s.Uncached.Get(ctx, client.ObjectKeyFromObject(hidden), lease); err != nil {
 		return client.IgnoreNotFound(err)
 	}
 	if lease.Labels[Label] == LabelValue {
@@ -184,7 +185,7 @@ func (s *Store) Ended(ctx context.Context, namespace string, holder Claim) (bool
 		}
 	}
 
-	err := s.Live.Get(ctx, key, object)
+	err := s.Uncached.Get(ctx, key, object)
 	if apierrors.IsNotFound(err) {
 		return true, nil
 	}

@@ -17,12 +17,13 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // A fake client is enough: ConfigMaps have no schema, and only the resource version matters.
 func newStore() *Store {
 	c := fake.NewClientBuilder().WithScheme(clientgoscheme.Scheme).Build()
-	return &Store{Client: c, Reader: c, Namespace: "cozy-etcd"}
+	return &Store{Client: c, Reader: deps.Uncached{Reader: c}, Namespace: "cozy-etcd"}
 }
 
 func sample(t *testing.T, uid types.UID) *Checkpoint {

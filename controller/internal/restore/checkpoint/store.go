@@ -15,6 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/recordkind"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // +kubebuilder:rbac:groups="",resources=configmaps,namespace=system,verbs=get;list;create;update;delete
@@ -22,8 +23,7 @@ import (
 // Store reads and writes checkpoints. Reads are uncached, because a stale checkpoint could repeat a step.
 type Store struct {
 	Client client.Client
-	// Reader must bypass the cache.
-	Reader client.Reader
+	Reader deps.Uncached
 	// Namespace is the controller's own namespace.
 	Namespace string
 }

@@ -12,6 +12,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/recordkind"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // SweepInterval is long, because an orphaned checkpoint is harmless and only needs to be noticed.
@@ -21,8 +22,8 @@ const SweepInterval = time.Hour
 // only copy of a cluster's spec.
 type Sweeper struct {
 	Store *Store
-	// Jobs reads RestoreJobs, and must bypass the cache.
-	Jobs client.Reader
+	// Jobs reads RestoreJobs.
+	Jobs deps.Uncached
 }
 
 // Sweep logs and counts the orphaned checkpoints.

@@ -30,6 +30,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadresult"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/helperpod"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -46,7 +47,7 @@ const (
 // Checker runs download checks.
 type Checker struct {
 	Client client.Client
-	Reader client.Reader // uncached
+	Reader deps.Uncached
 	// Image is the controller's image. It is empty if the chart is older than the check. Such a chart would refuse the
 	// check's Pod.
 	Image string

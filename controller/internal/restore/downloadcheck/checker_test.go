@@ -18,6 +18,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadresult"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/helperpod"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 func newTarget() Target {
@@ -51,7 +52,7 @@ func TestThePodHasTheNetworkLabelsOfAMemberButNotItsIdentity(t *testing.T) {
 
 func TestNoPodIsCreatedWithoutTheAdmissionPolicy(t *testing.T) {
 	fakeClient := fake.NewClientBuilder().Build()
-	checker := &Checker{Client: fakeClient, Reader: fakeClient, Image: "controller"}
+	checker := &Checker{Client: fakeClient, Reader: deps.Uncached{Reader: fakeClient}, Image: "controller"}
 
 	result, err := checker.Start(t.Context(), newTarget())
 	require.NoError(t, err)
@@ -101,7 +102,7 @@ func fakeAdmission(ctx context.Context, c client.WithWatch, o client.Object, opt
 func newChecker(existing ...client.Object) *Checker {
 	admission := interceptor.Funcs{Create: fakeAdmission}
 	fakeClient := fake.NewClientBuilder().WithObjects(existing...).WithInterceptorFuncs(admission).Build()
-	return &Checker{Client: fakeClient, Reader: fakeClient, Image: "controller"}
+	return &Checker{Client: fakeClient, Reader: deps.Uncached{Reader: fakeClient}, Image: "controller"}
 }
 
 func startPod(t *testing.T, checker *Checker) *corev1.Pod {

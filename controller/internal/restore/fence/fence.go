@@ -23,6 +23,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // +kubebuilder:rbac:groups="",resources=namespaces,verbs=get;list;watch;patch
@@ -37,8 +38,8 @@ const AnnotationPrefix = "fence.cozy-etcd.io/"
 // Refused reports whether an error is a denial by the fence.
 func Refused(err error) bool { return cozystack.DeniedByPolicy(err, Policy) }
 
-// Sync makes the annotations of a Namespace match the fences on its Leases. The reader must be uncached.
-func Sync(ctx context.Context, reader client.Reader, writer client.Writer, name string) error {
+// Sync makes the annotations of a Namespace match the fences on its Leases.
+func Sync(ctx context.Context, reader deps.Uncached, writer client.Writer, name string) error {
 	namespace := namespaceNamed(name)
 	if err := reader.Get(ctx, client.ObjectKey{Name: name}, namespace); err != nil {
 		return client.IgnoreNotFound(err)

@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 func TestAStoredFenceStaysAsLongAsItsLease(t *testing.T) {
@@ -31,7 +32,7 @@ func TestAStoredFenceStaysAsLongAsItsLease(t *testing.T) {
 	}
 	cluster := fake.NewClientBuilder().WithObjects(stored.DeepCopy(), lease).Build()
 	annotationsAfterSync := func() map[string]string {
-		require.NoError(t, Sync(t.Context(), cluster, cluster, stored.Name))
+		require.NoError(t, Sync(t.Context(), deps.Uncached{Reader: cluster}, cluster, stored.Name))
 		synced := &corev1.Namespace{}
 		require.NoError(t, cluster.Get(t.Context(), client.ObjectKeyFromObject(stored), synced))
 		return synced.Annotations

@@ -14,6 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // Policy names the ValidatingAdmissionPolicy that confines the Pods that the controller creates. The permission to
@@ -48,8 +49,8 @@ func IsRejection(err error) bool {
 	return apierrors.IsForbidden(err) || apierrors.IsInvalid(err) || apierrors.IsBadRequest(err)
 }
 
-// Find returns the Pod with this name, or nil. The reader must be uncached: the cache has only the operator's Pods.
-func Find(ctx context.Context, reader client.Reader, namespace, name string) (*corev1.Pod, error) {
+// Find returns the Pod with this name, or nil. The cache would not find it, because it has only the operator's Pods.
+func Find(ctx context.Context, reader deps.Uncached, namespace, name string) (*corev1.Pod, error) {
 	pod := &corev1.Pod{}
 	err := reader.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, pod)
 	if apierrors.IsNotFound(err) {

@@ -16,6 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // fakeSafetyStore has one object.
@@ -54,7 +55,7 @@ func TestASafetySnapshotWithoutABackupOutlivesItsCluster(t *testing.T) {
 			}
 			bucket := &fakeSafetyStore{}
 			recorder := events.NewFakeRecorder(1)
-			cleaner := &Cleaner{Reader: builder.Build(), Artifacts: bucket, Events: recorder}
+			cleaner := &Cleaner{Reader: deps.Uncached{Reader: builder.Build()}, Artifacts: bucket, Events: recorder}
 
 			cp := &checkpoint.Checkpoint{Job: checkpoint.Job{Namespace: "a", Name: "again"}, Application: "etcd"}
 			cp.Safety = &checkpoint.SafetySnapshot{ClusterUID: "same"}

@@ -34,6 +34,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -85,9 +86,8 @@ const SweepInterval = 5 * time.Minute
 // remain. The Cleaner finds them in the checkpoints, and never lists the bucket.
 type Cleaner struct {
 	Checkpoints *checkpoint.Store
-	// Reader must bypass the cache.
-	Reader    client.Reader
-	Artifacts Artifacts
+	Reader      deps.Uncached
+	Artifacts   Artifacts
 	// Background runs the uploads of staged snapshots.
 	Background *statemachine.Background[*checkpoint.Checkpoint]
 	// Finished reports whether a RestoreJob has ended and completed its cleanup.

@@ -20,6 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/helperpod"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/podtls"
 )
 
@@ -34,9 +35,9 @@ const (
 // Options configure Readers.
 type Options struct {
 	Client      client.Client
-	Reader      client.Reader // uncached
-	Image       string        // the controller's image
-	PullSecrets []string      // the names of the controller's image pull Secrets
+	Reader      deps.Uncached
+	Image       string   // the controller's image
+	PullSecrets []string // the names of the controller's image pull Secrets
 	Resolve     etcd.Resolver
 	Now         func() time.Time
 }

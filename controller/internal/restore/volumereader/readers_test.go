@@ -21,6 +21,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/helperpod"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 var request = &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "recover", UID: "0123456789"}}
@@ -122,7 +123,7 @@ func TestAReaderThatDoesNotRun(t *testing.T) {
 			builder.WithObjects(pod)
 		}
 		r.Client = builder.Build()
-		r.Reader = r.Client
+		r.Reader = deps.Uncached{Reader: r.Client}
 		_, err := r.Report(t.Context(), request, member())
 		require.ErrorContains(t, err, c.message, name)
 		require.Equal(t, c.class, fault.ClassOf(err), name)
@@ -152,7 +153,7 @@ func startReader(t *testing.T, options Options, m rolloutdiff.Member, existing .
 	t.Helper()
 	admission := interceptor.Funcs{Create: fakeAdmission}
 	options.Client = fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(existing...).WithInterceptorFuncs(admission).Build()
-	options.Reader = options.Client
+	options.Reader = deps.Uncached{Reader: options.Client}
 	options.Image = "controller"
 	r := &Readers{Options: options, identity: key(t)}
 
@@ -185,7 +186,7 @@ func TestARefusedLabelOnTheMemberEndsTheWaitForItsReader(t *testing.T) {
 	}
 	c := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(m.EtcdMember).
 		WithInterceptorFuncs(interceptor.Funcs{Patch: refuse}).Build()
-	r := &Readers{Options: Options{Client: c, Reader: c}, identity: key(t)}
+	r := &Readers{Options: Options{Client: c, Reader: deps.Uncached{Reader: c}}, identity: key(t)}
 
 	_, err := r.Report(t.Context(), request, m)
 

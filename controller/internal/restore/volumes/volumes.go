@@ -20,6 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -108,7 +109,7 @@ const SweepInterval = 5 * time.Minute
 // it needs neither the RestoreJob nor its checkpoint.
 type Sweeper struct {
 	Client client.Client
-	Reader client.Reader // uncached
+	Reader deps.Uncached
 	Now    func() time.Time
 }
 

@@ -13,10 +13,11 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog/actiontest"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 func TestVolumeSweeperReportsErrors(t *testing.T) {
-	s := &Sweeper{Reader: brokenReader{}, Now: time.Now}
+	s := &Sweeper{Reader: deps.Uncached{Reader: brokenReader{}}, Now: time.Now}
 	require.ErrorContains(t, s.Sweep(t.Context()), "list retained PersistentVolumes")
 }
 
@@ -36,7 +37,7 @@ func TestReleaseOfAnExpiredVolumeIsLogged(t *testing.T) {
 	}
 	c := fake.NewClientBuilder().WithObjects(volume("deleted", "Delete"), volume("retained", "Retain")).Build()
 	ctx, logged := actiontest.Capture(t)
-	s := &Sweeper{Client: c, Reader: c, Now: func() time.Time { return time.Date(2020, 1, 2, 0, 0, 0, 0, time.UTC) }}
+	s := &Sweeper{Client: c, Reader: deps.Uncached{Reader: c}, Now: func() time.Time { return time.Date(2020, 1, 2, 0, 0, 0, 0, time.UTC) }}
 	require.NoError(t, s.Sweep(ctx))
 	require.Equal(t, []string{"ReleaseVolume PersistentVolume deleted"}, logged.Actions)
 	require.Equal(t, []string{"the RestoreJob with UID job retained it until 2020-01-01T00:00:00Z"}, logged.Causes)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -34,15 +35,15 @@ type Operation[O client.Object, S, P, X any] struct {
 	Hooks[O, S, P, X]
 
 	// written detects a stale cache. It is the only state that is kept between reconciles. An Operation with an
-	// APIReader does not use it.
+	// uncached reader does not use it.
 	written status.WriteTracker
 }
 
 // Hooks customize an Operation. All of them are optional.
 type Hooks[O client.Object, S, P, X any] struct {
-	// APIReader is an uncached reader. If it is set, the object is read again before Observe. Also, a status patch is
-	// retried after a conflict, provided that the other write has left the status unchanged.
-	APIReader client.Reader
+	// Uncached, if set, reads the object again before Observe. Also, a status patch is then retried after
+	// a conflict, provided that the other write has left the status unchanged.
+	Uncached *deps.Uncached
 	// Skip reports whether the cached object needs no reconcile. It saves all API calls for objects that have finished.
 	Skip func(O) bool
 	// OnDeleted is called when the object no longer exists.
@@ -114,15 +115,15 @@ func (o *Operation[O, S, P, X]) Reconcile(ctx context.Context, req ctrl.Request)
 		return ctrl.Result{}, fmt.Errorf("read %T %s: %w", object, req, err)
 	}
 
-	if o.APIReader == nil && o.written.IsStale(object) {
+	if o.Uncached == nil && o.written.IsStale(object) {
 		return ctrl.Result{RequeueAfter: AfterConflict}, nil
 	}
 	if o.Skip != nil && o.Skip(object) {
 		return ctrl.Result{}, nil
 	}
 
-	if o.APIReader != nil {
-		if err := o.APIReader.Get(ctx, req.NamespacedName, object); err != nil {
+	if o.Uncached != nil {
+		if err := o.Uncached.Get(ctx, req.NamespacedName, object); err != nil {
 			return ctrl.Result{}, client.IgnoreNotFound(err)
 		}
 	}

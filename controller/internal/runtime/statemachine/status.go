@@ -82,7 +82,7 @@ func (o *Operation[O, S, P, X]) finish(
 			return ctrl.Result{}, err
 		}
 
-		if changed && o.APIReader == nil {
+		if changed && o.Uncached == nil {
 			o.written.Record(after)
 		}
 		if o.AfterStatusPatch != nil {
@@ -100,16 +100,16 @@ func (o *Operation[O, S, P, X]) ended(object O, s S) bool {
 }
 
 // patchStatus saves the status and reports whether it changed. After a conflict it retries once, so that a tool that
-// keeps updating an annotation cannot block the operation. The retry needs an APIReader. It happens only if the
+// keeps updating an annotation cannot block the operation. The retry needs an uncached reader. It happens only if the
 // object's UID, deletion time and status are unchanged.
 func (o *Operation[O, S, P, X]) patchStatus(ctx context.Context, before, after O) (bool, error) {
 	changed, err := status.Patch(ctx, o.Client, before, after)
-	if !apierrors.IsConflict(err) || o.APIReader == nil {
+	if !apierrors.IsConflict(err) || o.Uncached == nil {
 		return changed, err
 	}
 
 	current := o.New()
-	if err := o.APIReader.Get(ctx, client.ObjectKeyFromObject(before), current); err != nil {
+	if err := o.Uncached.Get(ctx, client.ObjectKeyFromObject(before), current); err != nil {
 		return false, err
 	}
 	sameObject := current.GetUID() == before.GetUID()

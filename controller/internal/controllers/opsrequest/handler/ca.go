@@ -30,7 +30,7 @@ func (h *Context) CheckCA(ctx context.Context) (*Refusal, error) {
 
 // checkMemberTrustsCA connects to a member with the current certificates, once as a peer and once as a client.
 func (h *Context) checkMemberTrustsCA(ctx context.Context, m *Member, clientTLS *tls.Config) *Refusal {
-	peerTarget, err := etcd.PeerTarget(ctx, h.Reader, h.Cluster, m.Host())
+	peerTarget, err := etcd.PeerTarget(ctx, h.Uncached, h.Cluster, m.Host())
 	if err != nil {
 		return nil // etcd.CheckMemberSecrets reports invalid Secrets.
 	}

@@ -26,6 +26,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/volumereader"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // FieldOwner is the field manager of the changes that requests make.
@@ -53,9 +54,7 @@ type Context struct {
 
 // Dependencies are the clients and services that handlers use.
 type Dependencies struct {
-	Client client.Client
-	// Reader bypasses the cache.
-	Reader       client.Reader
+	deps.Common
 	MemberClient *members.Connector
 	Dialer       etcd.Dialer
 	// Preflight finds out in dry runs whether the writes that follow a disruption would be admitted.
@@ -124,7 +123,7 @@ func (h *Context) GitSpec(ctx context.Context) (*etcdv1alpha2.EtcdClusterSpec, e
 	}
 
 	inGit := &gitopsv1alpha1.Etcd{}
-	err := h.Reader.Get(ctx, client.ObjectKeyFromObject(h.Cluster), inGit)
+	err := h.Uncached.Get(ctx, client.ObjectKeyFromObject(h.Cluster), inGit)
 	if meta.IsNoMatchError(err) {
 		return nil, nil
 	}

@@ -12,7 +12,7 @@ import (
 
 // Scaler returns a scaler that scales control planes down and up on behalf of the request.
 func (h *Context) Scaler() kamaji.Scaler {
-	return kamaji.Scaler{Client: h.Client, Reader: h.Reader, Job: h.Request.UID, CanReplace: h.canReplaceAPIServer}
+	return kamaji.Scaler{Client: h.Client, Reader: h.Uncached, Job: h.Request.UID, CanReplace: h.canReplaceAPIServer}
 }
 
 func (h *Context) canReplaceAPIServer(ctx context.Context, controlPlane *kamaji.ControlPlane) bool {
@@ -22,7 +22,7 @@ func (h *Context) canReplaceAPIServer(ctx context.Context, controlPlane *kamaji.
 // LoadControlPlanes reads the control planes that store their data in this etcd, and sets h.ControlPlanes. If some
 // cannot be read, it keeps the others and also returns an error.
 func (h *Context) LoadControlPlanes(ctx context.Context) error {
-	finder := &kamaji.Finder{Reader: h.Reader}
+	finder := &kamaji.Finder{Reader: h.Uncached}
 	_, found, err := finder.ControlPlanes(ctx, h.Request.Namespace, h.Request.Spec.ClusterRef.Name)
 	if err != nil {
 		return err

@@ -57,7 +57,7 @@ func pastRestarts(ctx context.Context, rc *steps.Context) ([]report.PastRestore,
 	for i := range jobs {
 		job := &jobs[i]
 		configMap := &corev1.ConfigMap{}
-		err := rc.Reader.Get(ctx, rc.Key(report.ConfigMapName(job.Name)), configMap)
+		err := rc.Uncached.Get(ctx, rc.Key(report.ConfigMapName(job.Name)), configMap)
 		if apierrors.IsNotFound(err) {
 			continue
 		}
@@ -74,7 +74,7 @@ func pastRestarts(ctx context.Context, rc *steps.Context) ([]report.PastRestore,
 // latestLiveRestores returns the latest successful live restores in the job's namespace, newest first.
 func latestLiveRestores(ctx context.Context, rc *steps.Context) ([]backupsv1alpha1.RestoreJob, error) {
 	list := &backupsv1alpha1.RestoreJobList{}
-	if err := rc.Reader.List(ctx, list, client.InNamespace(rc.Job.Namespace)); err != nil {
+	if err := rc.Uncached.List(ctx, list, client.InNamespace(rc.Job.Namespace)); err != nil {
 		return nil, fmt.Errorf("list RestoreJobs: %w", err)
 	}
 

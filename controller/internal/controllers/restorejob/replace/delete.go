@@ -406,7 +406,7 @@ func ObserveLeftovers(ctx context.Context, rc *steps.Context) error {
 		return nil
 	}
 	cluster := client.ObjectKey{Namespace: rc.Job.Namespace, Name: rc.Application()}
-	leftovers, err := cozystack.Leftovers(ctx, rc.Reader, cluster)
+	leftovers, err := cozystack.Leftovers(ctx, rc.Uncached, cluster)
 	if err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ func handOverAPIServer(ctx context.Context, rc *steps.Context) error {
 	}
 	deployment := &appsv1.Deployment{}
 	key := client.ObjectKey{Namespace: server.Namespace, Name: server.ControlPlane}
-	if err := rc.Reader.Get(ctx, key, deployment); err != nil {
+	if err := rc.Uncached.Get(ctx, key, deployment); err != nil {
 		return fmt.Errorf("read Deployment %s: %w", key, err)
 	}
 
@@ -82,7 +82,7 @@ func podControlledBy(
 	ctx context.Context, rc *steps.Context, server *kamaji.APIServerPod, kind string,
 ) (*corev1.Pod, error) {
 	pod := &corev1.Pod{}
-	if err := rc.Reader.Get(ctx, client.ObjectKey{Namespace: server.Namespace, Name: server.Name}, pod); err != nil {
+	if err := rc.Uncached.Get(ctx, client.ObjectKey{Namespace: server.Namespace, Name: server.Name}, pod); err != nil {
 		return nil, client.IgnoreNotFound(err)
 	}
 	gone := pod.UID != server.UID || !pod.DeletionTimestamp.IsZero()

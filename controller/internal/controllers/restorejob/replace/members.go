@@ -32,7 +32,7 @@ func ObserveMembers(ctx context.Context, rc *steps.Context) error {
 	if !inProgress || !rc.State.Ours() {
 		return nil
 	}
-	owned, err := members.Of(ctx, rc.Reader, rc.Cluster)
+	owned, err := members.Of(ctx, rc.Uncached, rc.Cluster)
 	if err != nil {
 		return err
 	}
@@ -256,7 +256,7 @@ func readAsClients(ctx context.Context, rc *steps.Context, member etcd.Target) e
 	}
 
 	for i := range stores {
-		target, err := etcd.WithDataStoreLogin(ctx, rc.Reader, &stores[i], member)
+		target, err := etcd.WithDataStoreLogin(ctx, rc.Uncached, &stores[i], member)
 		if err != nil {
 			return err
 		}

@@ -69,7 +69,7 @@ func canKeepVolumes(ctx context.Context, rc *steps.Context) bool {
 // addPastRestores adds the downtimes of the application's earlier successful restores to the report.
 func addPastRestores(ctx context.Context, rc *steps.Context, out *report.Report) error {
 	jobs := &backupsv1alpha1.RestoreJobList{}
-	if err := rc.Reader.List(ctx, jobs, client.InNamespace(rc.Job.Namespace)); err != nil {
+	if err := rc.Uncached.List(ctx, jobs, client.InNamespace(rc.Job.Namespace)); err != nil {
 		return fmt.Errorf("list RestoreJobs: %w", err)
 	}
 
@@ -117,7 +117,7 @@ func restoredApplication(
 	ctx context.Context, rc *steps.Context, job *backupsv1alpha1.RestoreJob, application string,
 ) (bool, error) {
 	backup := &backupsv1alpha1.Backup{}
-	err := rc.Reader.Get(ctx, types.NamespacedName{Namespace: job.Namespace, Name: job.Spec.BackupRef.Name}, backup)
+	err := rc.Uncached.Get(ctx, types.NamespacedName{Namespace: job.Namespace, Name: job.Spec.BackupRef.Name}, backup)
 	if err != nil {
 		return false, client.IgnoreNotFound(err)
 	}

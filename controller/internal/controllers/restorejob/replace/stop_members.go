@@ -30,7 +30,7 @@ func memberPodsToStop(ctx context.Context, rc *steps.Context) ([]*corev1.Pod, er
 		return nil, nil
 	}
 
-	owned, err := members.Of(ctx, rc.Reader, rc.Cluster)
+	owned, err := members.Of(ctx, rc.Uncached, rc.Cluster)
 	if err != nil {
 		return nil, err
 	}

@@ -77,7 +77,7 @@ func ObserveVolumes(ctx context.Context, rc *steps.Context) error {
 			progress.Kept = append(progress.Kept, listed.Name)
 			continue
 		}
-		pv, err := volumes.Bound(ctx, rc.Reader, listed.Name, listed.ClaimUID)
+		pv, err := volumes.Bound(ctx, rc.Uncached, listed.Name, listed.ClaimUID)
 		if err != nil {
 			return err
 		}
@@ -131,7 +131,7 @@ func memberVolumes(ctx context.Context, rc *steps.Context) ([]checkpoint.Volume,
 		if !controlledByMember(claim) || claim.Spec.VolumeName == "" {
 			continue
 		}
-		pv, err := volumes.Bound(ctx, rc.Reader, claim.Spec.VolumeName, claim.UID)
+		pv, err := volumes.Bound(ctx, rc.Uncached, claim.Spec.VolumeName, claim.UID)
 		if err != nil {
 			return nil, err
 		}

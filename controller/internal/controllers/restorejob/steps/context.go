@@ -127,7 +127,7 @@ func (rc *Context) Key(name string) types.NamespacedName {
 
 // ListOfCluster lists the objects that have the label of the application's EtcdCluster.
 func (rc *Context) ListOfCluster(ctx context.Context, list client.ObjectList) error {
-	return rc.Reader.List(ctx, list, client.InNamespace(rc.Job.Namespace),
+	return rc.Uncached.List(ctx, list, client.InNamespace(rc.Job.Namespace),
 		client.MatchingLabels{etcdv1alpha2.LabelCluster: rc.Application()})
 }
 

@@ -226,7 +226,7 @@ func decideControlPlaneNotReady(s state.Observed) Decision {
 func (rc *Context) scaler() kamaji.Scaler {
 	return kamaji.Scaler{
 		Client:      rc.Client,
-		Reader:      rc.Reader,
+		Reader:      rc.Uncached,
 		Job:         rc.Job.UID,
 		RestoredAll: rc.Checkpoint.Written != nil || Replaced(rc.Checkpoint),
 		Part:        rc.Checkpoint.Part(),

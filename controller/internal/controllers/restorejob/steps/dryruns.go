@@ -11,7 +11,7 @@ import (
 
 // Preflight returns the checks that precede a scale-down or a deletion. Their warnings become events of the job.
 func (rc *Context) Preflight() *preflight.Checks {
-	checks := &preflight.Checks{Reader: rc.Reader, Writer: rc.Client, Images: rc.OperatorImages}
+	checks := &preflight.Checks{Reader: rc.Uncached, Writer: rc.Client, Images: rc.OperatorImages}
 	// The job of a precheck is only a placeholder. The real job gets the same warnings later.
 	if jobExists := !rc.Job.CreationTimestamp.IsZero(); jobExists {
 		checks.Warn = func(message string) {
@@ -24,7 +24,7 @@ func (rc *Context) Preflight() *preflight.Checks {
 // ClusterPreflight is Preflight without the dry runs, if they are turned off or the EtcdCluster does not exist.
 func (rc *Context) ClusterPreflight() *preflight.Checks {
 	if rc.Cluster == nil {
-		return &preflight.Checks{Reader: rc.Reader}
+		return &preflight.Checks{Reader: rc.Uncached}
 	}
 	if rc.Checkpoint.SkipAdmissionChecks {
 		return rc.Preflight().WithoutDryRuns()

@@ -68,7 +68,7 @@ func (rc *Context) pendingEdits(ctx context.Context) (*etcdv1alpha2.EtcdCluster,
 	if err != nil {
 		return nil, nil, err
 	}
-	all, err := rolloutdiff.Members(ctx, rc.Reader, cluster)
+	all, err := rolloutdiff.Members(ctx, rc.Uncached, cluster)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -114,7 +114,7 @@ func (rc *Context) CheckFailedEdits(ctx context.Context) error {
 	}
 
 	requests := &opsv1alpha1.EtcdOpsRequestList{}
-	err = rc.Reader.List(ctx, requests, client.InNamespace(cluster.Namespace))
+	err = rc.Uncached.List(ctx, requests, client.InNamespace(cluster.Namespace))
 	if kindMissing := meta.IsNoMatchError(err) || apierrors.IsNotFound(err); err != nil && !kindMissing {
 		return fmt.Errorf("list EtcdOpsRequests: %w", err)
 	}

@@ -79,7 +79,7 @@ func Finished(job *backupsv1alpha1.RestoreJob) bool {
 
 // ObserveCluster reads the application's EtcdCluster, if it exists.
 func ObserveCluster(ctx context.Context, rc *Context) error {
-	cluster, err := lineage.RunningCluster(ctx, rc.Reader, rc.Job.Namespace, rc.Application())
+	cluster, err := lineage.RunningCluster(ctx, rc.Uncached, rc.Job.Namespace, rc.Application())
 	if err != nil {
 		return err
 	}

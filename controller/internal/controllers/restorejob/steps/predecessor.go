@@ -24,7 +24,7 @@ func (r Reviewer) BeforePredecessorsDeletion(ctx context.Context) string {
 
 func (r Reviewer) predecessorAdvice(ctx context.Context) (string, error) {
 	cp := r.Checkpoint
-	logs, _, err := changelogstate.Get(ctx, r.Reader, r.Checkpoints.Namespace, cp.Job.Namespace, cp.Application)
+	logs, _, err := changelogstate.Get(ctx, r.Uncached, r.Checkpoints.Namespace, cp.Job.Namespace, cp.Application)
 	if err != nil {
 		return "", err
 	}

@@ -74,7 +74,7 @@ func ObserveReport(ctx context.Context, rc *Context) error {
 	}
 
 	configMap := apis.Metadata(corev1.SchemeGroupVersion.WithKind("ConfigMap"))
-	err := rc.Reader.Get(ctx, rc.Key(report.ConfigMapName(rc.Job.Name)), configMap)
+	err := rc.Uncached.Get(ctx, rc.Key(report.ConfigMapName(rc.Job.Name)), configMap)
 	if apierrors.IsNotFound(err) {
 		return nil
 	}
@@ -200,7 +200,7 @@ func lostControlPlanesNote(controlPlanes report.ControlPlanes) string {
 // Checkpoint.ReportError. The caller must save the checkpoint.
 func (rc *Context) UpdateReport(ctx context.Context, annotations map[string]string, change func(*report.Report)) error {
 	configMap := &corev1.ConfigMap{}
-	if err := rc.Reader.Get(ctx, rc.Key(report.ConfigMapName(rc.Job.Name)), configMap); err != nil {
+	if err := rc.Uncached.Get(ctx, rc.Key(report.ConfigMapName(rc.Job.Name)), configMap); err != nil {
 		return client.IgnoreNotFound(err)
 	}
 	if !metav1.IsControlledBy(configMap, rc.Job) {

@@ -24,7 +24,7 @@ func (rc *Context) laterState(ctx context.Context) (*report.LaterState, error) {
 		return nil, nil
 	}
 
-	logs, hasLog, err := changelogstate.Get(ctx, rc.Reader, rc.Checkpoints.Namespace, rc.Job.Namespace, cp.Application)
+	logs, hasLog, err := changelogstate.Get(ctx, rc.Uncached, rc.Checkpoints.Namespace, rc.Job.Namespace, cp.Application)
 	if err != nil || !hasLog {
 		return nil, err
 	}
@@ -63,7 +63,7 @@ func needsItsOwnState(cp *checkpoint.Checkpoint) bool {
 // newestStateOfLineage returns the newest good state of the restored lineage. It is empty if there is none.
 func (rc *Context) newestStateOfLineage(ctx context.Context) (changelogstate.StoredState, error) {
 	list := &backupsv1alpha1.BackupList{}
-	if err := rc.Reader.List(ctx, list, client.InNamespace(rc.Job.Namespace)); err != nil {
+	if err := rc.Uncached.List(ctx, list, client.InNamespace(rc.Job.Namespace)); err != nil {
 		return changelogstate.StoredState{}, fmt.Errorf("list Backups: %w", err)
 	}
 

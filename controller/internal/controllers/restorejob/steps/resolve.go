@@ -60,7 +60,7 @@ func ObserveRecovery(ctx context.Context, rc *Context) error {
 	}
 	rc.State.Recovery.SearchesDeletion = rc.Checkpoint.SearchesDeletion()
 
-	logs, _, err := changelogstate.Get(ctx, rc.Reader, rc.Checkpoints.Namespace, rc.Job.Namespace, rc.Checkpoint.Application)
+	logs, _, err := changelogstate.Get(ctx, rc.Uncached, rc.Checkpoints.Namespace, rc.Job.Namespace, rc.Checkpoint.Application)
 	if err != nil {
 		return err
 	}

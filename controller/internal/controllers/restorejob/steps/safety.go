@@ -200,7 +200,7 @@ func (rc *Context) PlanSafetySnapshot(ctx context.Context, safety *checkpoint.Sa
 // otherwise the name of the EtcdSnapshot.
 func (rc *Context) safetyBackupName(ctx context.Context, safety *checkpoint.SafetySnapshot) (string, error) {
 	existing := apis.Metadata(backupsv1alpha1.GroupVersion.WithKind("Backup"))
-	err := rc.Reader.Get(ctx, client.ObjectKeyFromObject(rc.Job), existing)
+	err := rc.Uncached.Get(ctx, client.ObjectKeyFromObject(rc.Job), existing)
 
 	// A restore that scales control planes down takes a second, final snapshot once they have stopped. Only that
 	// snapshot has every write, so it gets the job's name. The first snapshot ignores the result of the read.
@@ -235,7 +235,7 @@ func sourceBeside(restored location.Source, snapshotName string) location.Source
 // was deleted, so it may lack later writes.
 func (rc *Context) checkSnapshotNameFree(ctx context.Context, name string) error {
 	existing := apis.Metadata(etcdv1alpha2.GroupVersion.WithKind("EtcdSnapshot"))
-	err := rc.Reader.Get(ctx, rc.Key(name), existing)
+	err := rc.Uncached.Get(ctx, rc.Key(name), existing)
 	if apierrors.IsNotFound(err) {
 		return nil
 	}

@@ -147,7 +147,7 @@ func (rc *Context) needsQuorum() bool {
 
 // CountVoters counts the ready voters of the existing cluster, from the status of its EtcdMembers.
 func (rc *Context) CountVoters(ctx context.Context) (quorum.Verdict, error) {
-	clusterMembers, err := members.Of(ctx, rc.Reader, rc.Cluster)
+	clusterMembers, err := members.Of(ctx, rc.Uncached, rc.Cluster)
 	if err != nil {
 		return quorum.Verdict{}, err
 	}
@@ -169,7 +169,7 @@ func (rc *Context) withClaimIfPodMissing(ctx context.Context, member members.Mem
 		return member, nil
 	}
 	claim := &corev1.PersistentVolumeClaim{}
-	err := rc.Reader.Get(ctx, rc.Key(member.Status.PVCName), claim)
+	err := rc.Uncached.Get(ctx, rc.Key(member.Status.PVCName), claim)
 	if err == nil {
 		member.Claim = claim
 	} else if !apierrors.IsNotFound(err) {
@@ -183,7 +183,7 @@ func (rc *Context) withClaimIfPodMissing(ctx context.Context, member members.Mem
 func (rc *Context) observeSafetySnapshot(ctx context.Context) error {
 	facts := &rc.State.Safety
 	snapshot := &etcdv1alpha2.EtcdSnapshot{}
-	err := rc.Reader.Get(ctx, rc.Key(facts.Name), snapshot)
+	err := rc.Uncached.Get(ctx, rc.Key(facts.Name), snapshot)
 	if apierrors.IsNotFound(err) {
 		return nil
 	}
@@ -231,7 +231,7 @@ func (rc *Context) observeLateOutage(ctx context.Context) error {
 func (rc *Context) observeSafetyBackup(ctx context.Context) error {
 	facts := &rc.State.Safety
 	backup := &backupsv1alpha1.Backup{}
-	err := rc.Reader.Get(ctx, rc.Key(facts.Backup), backup)
+	err := rc.Uncached.Get(ctx, rc.Key(facts.Backup), backup)
 	if apierrors.IsNotFound(err) {
 		return nil
 	}

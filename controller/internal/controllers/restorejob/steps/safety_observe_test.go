@@ -13,6 +13,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
@@ -27,7 +28,8 @@ func TestAMemberWithoutPodAndClaimIsNotCountedAsReady(t *testing.T) {
 	member.Annotations = map[string]string{opsv1alpha1.AnnotationPodMissing: "it is refused"}
 	member.Status.PVCName = claim.Name
 	server := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(member, claim).Build()
-	rc := &Context{Tools: &Tools{Reader: server}, Job: &backupsv1alpha1.RestoreJob{}, Cluster: cluster}
+	tools := &Tools{Common: deps.Common{Uncached: deps.Uncached{Reader: server}}}
+	rc := &Context{Tools: tools, Job: &backupsv1alpha1.RestoreJob{}, Cluster: cluster}
 
 	votes, err := rc.CountVoters(t.Context())
 	require.NoError(t, err)

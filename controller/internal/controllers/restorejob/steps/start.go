@@ -263,7 +263,7 @@ func (rc *Context) recordPreviousCluster(ctx context.Context, cp *checkpoint.Che
 func (rc *Context) runningSettings(
 	ctx context.Context, cluster *unstructured.Unstructured,
 ) (*checkpoint.MemberConfig, error) {
-	clusterMembers, err := members.Of(ctx, rc.Reader, cluster)
+	clusterMembers, err := members.Of(ctx, rc.Uncached, cluster)
 	if err != nil {
 		return nil, err
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
@@ -78,7 +79,9 @@ func TestRollbackDropsResourcesThatALimitRangeForbids(t *testing.T) {
 		limits.Spec.Limits = []corev1.LimitRangeItem{
 			{Type: corev1.LimitTypeContainer, Max: memory(most), Default: memory(most)},
 		}
-		tools := &Tools{Reader: fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(member.DeepCopy(), limits).Build()}
+		tools := &Tools{Common: deps.Common{
+			Uncached: deps.Uncached{Reader: fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(member.DeepCopy(), limits).Build()},
+		}}
 		ran, err := (&Context{Job: &backupsv1alpha1.RestoreJob{}, Tools: tools}).runningSettings(t.Context(), cluster)
 		require.NoError(t, err)
 		require.Equal(t, "3.6.11", ran.Version)

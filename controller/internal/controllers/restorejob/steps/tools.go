@@ -4,9 +4,6 @@ import (
 	"context"
 	"time"
 
-	"k8s.io/client-go/tools/events"
-	"sigs.k8s.io/controller-runtime/pkg/client"
-
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
@@ -23,6 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/staging"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/targets"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -37,12 +35,10 @@ type Sources interface {
 
 // Tools are the dependencies of a restore.
 type Tools struct {
-	Client client.Client
-	// Reader bypasses the cache.
-	Reader      client.Reader
+	deps.Common
 	Checkpoints *checkpoint.Store
 	Sources     Sources
-	// Locks bypasses the cache too.
+	// Locks bypasses the cache.
 	Locks *lock.Store
 
 	// QueueLimit is how long a job waits for the lock. The default is 24 hours.
@@ -67,8 +63,6 @@ type Tools struct {
 	// KeySync writes the keys of live restores.
 	KeySync *keysync.Runner
 	TLS     members.TLSConfig
-	Events  events.EventRecorder
-	Now     func() time.Time
 
 	// RestoreMinors returns the etcd minor versions that the running operator can restore, such as 3.6.
 	RestoreMinors func(context.Context) ([]string, error)
@@ -80,17 +74,17 @@ type Tools struct {
 
 // Members returns the client for the members of an etcd.
 func (t *Tools) Members() *members.Connector {
-	return &members.Connector{Reader: t.Reader, Dialer: t.Dialer, TLS: t.TLS}
+	return &members.Connector{Reader: t.Uncached, Dialer: t.Dialer, TLS: t.TLS}
 }
 
 // Finder returns the finder of Kamaji's control planes.
-func (t *Tools) Finder() *kamaji.Finder { return &kamaji.Finder{Reader: t.Reader} }
+func (t *Tools) Finder() *kamaji.Finder { return &kamaji.Finder{Reader: t.Uncached} }
 
 // Staging returns the manager of staged snapshots and their credentials.
 func (t *Tools) Staging() *staging.Cleaner {
 	return &staging.Cleaner{
 		Checkpoints: t.Checkpoints,
-		Reader:      t.Reader,
+		Reader:      t.Uncached,
 		Artifacts:   t.Artifacts,
 		Background:  t.Background,
 		Finished:    Finished,
@@ -102,7 +96,7 @@ func (t *Tools) Staging() *staging.Cleaner {
 // targetClients returns what the search for a recovery target reads from.
 func (t *Tools) targetClients(restore verifier.Restore) targets.Clients {
 	return targets.Clients{
-		Reader:     t.Reader,
+		Reader:     t.Uncached,
 		ChangeLogs: t.ChangeLogs,
 		Restore:    restore,
 		SourceOf:   t.SourceOf,
@@ -115,7 +109,7 @@ func (t *Tools) targetClients(restore verifier.Restore) targets.Clients {
 func (t *Tools) snapshotManager() snapshots.Manager {
 	return snapshots.Manager{
 		Client:             t.Client,
-		Reader:             t.Reader,
+		Reader:             t.Uncached,
 		Etcd:               t.Dialer,
 		Store:              t.Artifacts,
 		StoreCA:            t.StoreCA,

@@ -18,6 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
@@ -99,13 +100,13 @@ func TestAnEtcdInGitIsScaledThere(t *testing.T) {
 	h.Cluster = &etcdv1alpha2.EtcdCluster{ObjectMeta: name}
 	h.Cluster.Annotations = map[string]string{gitopsv1alpha1.AnnotationWrapper: ""}
 
-	h.Reader = fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(inGit).Build()
+	h.Uncached = deps.Uncached{Reader: fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(inGit).Build()}
 	refusal, err := admitScaling(t.Context(), h)
 	require.NoError(t, err)
 	require.Equal(t, opsv1alpha1.ReasonFollowsGit, refusal.Reason)
 	require.Contains(t, refusal.Message, "says 5: commit spec.replicas there")
 
-	h.Reader = fake.NewClientBuilder().WithScheme(api.NewScheme()).Build()
+	h.Uncached = deps.Uncached{Reader: fake.NewClientBuilder().WithScheme(api.NewScheme()).Build()}
 	refusal, err = admitScaling(t.Context(), h)
 	require.NoError(t, err)
 	require.Nil(t, refusal)

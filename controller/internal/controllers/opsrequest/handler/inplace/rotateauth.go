@@ -197,7 +197,7 @@ func login(
 func readRootSecret(ctx context.Context, h *handler.Context) (*corev1.Secret, error) {
 	secret := &corev1.Secret{}
 	name := h.Cluster.Spec.Auth.RootCredentialsSecretRef.Name
-	if err := h.Reader.Get(ctx, client.ObjectKey{Namespace: h.Request.Namespace, Name: name}, secret); err != nil {
+	if err := h.Uncached.Get(ctx, client.ObjectKey{Namespace: h.Request.Namespace, Name: name}, secret); err != nil {
 		return nil, fmt.Errorf("spec.auth.rootCredentialsSecretRef: read Secret %q: %w", name, err)
 	}
 	if secret.Data == nil {
@@ -238,7 +238,7 @@ func nextPassword(ctx context.Context, h *handler.Context) ([]byte, error) {
 // committedPassword returns the password in the Secret that the Etcd in Git names. It fails if there is none, or if the
 // cluster already has that password.
 func committedPassword(ctx context.Context, h *handler.Context, secretName string) ([]byte, error) {
-	secret, applied, err := rolloutdiff.ComparePassword(ctx, h.Reader, h.Cluster, secretName)
+	secret, applied, err := rolloutdiff.ComparePassword(ctx, h.Uncached, h.Cluster, secretName)
 	if err != nil {
 		return nil, err
 	}

@@ -26,6 +26,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdserver"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
@@ -83,9 +84,9 @@ func TestARotationIsNeverLost(t *testing.T) {
 			return died
 		},
 	}).Build()
-	h.Reader = h.Client
+	h.Uncached = deps.Uncached{Reader: h.Client}
 	now := func() map[string][]byte {
-		require.NoError(t, h.Reader.Get(t.Context(), client.ObjectKeyFromObject(secret), secret))
+		require.NoError(t, h.Uncached.Get(t.Context(), client.ObjectKeyFromObject(secret), secret))
 		return secret.Data
 	}
 	for i, c := range []struct {

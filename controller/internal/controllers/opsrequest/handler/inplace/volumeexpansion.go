@@ -148,7 +148,7 @@ func admitExpansion(ctx context.Context, h *handler.Context) (*handler.Refusal, 
 					"replace the member to get a smaller one", m.Name, requested.String(), size.String())
 		case requested.Cmp(size) < 0:
 			anyGrows = true
-			why, err := preflight.NotExpandable(ctx, h.Reader, m.Claim)
+			why, err := preflight.NotExpandable(ctx, h.Uncached, m.Claim)
 			if err != nil {
 				return nil, err
 			}

@@ -51,7 +51,7 @@ func backupRequest(ctx context.Context, h *handler.Context) (backupstrategy.Back
 func ensureBackup(ctx context.Context, h *handler.Context, member *handler.Member) (takenNow bool, err error) {
 	name := backupstrategy.SnapshotName(h.Request)
 	backup := &backupsv1alpha1.Backup{}
-	err = h.Reader.Get(ctx, client.ObjectKey{Namespace: h.Request.Namespace, Name: name}, backup)
+	err = h.Uncached.Get(ctx, client.ObjectKey{Namespace: h.Request.Namespace, Name: name}, backup)
 	if apierrors.IsNotFound(err) {
 		return true, takeBackup(ctx, h, member, name)
 	}
@@ -183,7 +183,7 @@ func takeBackup(ctx context.Context, h *handler.Context, member *handler.Member,
 		return fmt.Errorf("upload a snapshot of member %s to %s: %w", member.Name, destination, err)
 	}
 
-	manager := snapshots.Manager{Client: h.Client, Reader: h.Reader}
+	manager := snapshots.Manager{Client: h.Client, Reader: h.Uncached}
 	request.Facts, err = backupFacts(ctx, h, &manager, source.etcdVersion, verified.Revision)
 	if err != nil {
 		return err

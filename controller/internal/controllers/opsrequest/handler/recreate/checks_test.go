@@ -18,6 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps/depstest"
 )
 
 // fakeRestores reports a fixed reason why no restore can begin.
@@ -32,7 +33,7 @@ func startedRequest(t *testing.T, blocked string) *handler.Context {
 	t.Helper()
 	objects := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(controlPlane("kube", 2, "")).Build()
 	h := &handler.Context{
-		Dependencies: handler.Dependencies{Client: objects, Reader: objects, Restores: fakeRestores{blocked: blocked}},
+		Dependencies: handler.Dependencies{Common: depstest.New(objects, nil, nil), Restores: fakeRestores{blocked: blocked}},
 		Request:      &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "move", UID: "0123456789"}},
 		Now:          time.Now(), Timeout: time.Minute,
 	}
@@ -60,13 +61,13 @@ func TestNothingIsStoppedOrCreatedWhileTheBuiltInDriverCouldTakeTheRestore(t *te
 	require.Equal(t, fault.Waiting, fault.ClassOf(createRestoreJob(t.Context(), h, map[string]any{})))
 	h.Now = h.Now.Add(h.Timeout)
 	require.Equal(t, fault.Terminal, fault.ClassOf(createRestoreJob(t.Context(), h, map[string]any{})))
-	require.Empty(t, restoreJobs(t, h.Reader))
+	require.Empty(t, restoreJobs(t, h.Uncached))
 }
 
 func TestTheRestoreJobOfARequestIsNotHeldBackByAnUninstall(t *testing.T) {
 	h := startedRequest(t, "")
 	require.NoError(t, createRestoreJob(t.Context(), h, map[string]any{}))
-	require.Equal(t, cozystack.ThisController, cozystack.RestoreJobOwner(&restoreJobs(t, h.Reader)[0]))
+	require.Equal(t, cozystack.ThisController, cozystack.RestoreJobOwner(&restoreJobs(t, h.Uncached)[0]))
 }
 
 func TestTheWaitForScratchSpaceEndsWhileControlPlanesAreDown(t *testing.T) {

@@ -48,7 +48,7 @@ func admitTLS(ctx context.Context, h *handler.Context, changed *etcdv1alpha2.Etc
 				"and name its Secret in client.serverSecretRef and peer.secretRef"), nil
 	}
 
-	if err := etcd.CheckMemberSecrets(ctx, h.Reader, changed, h.Now); err != nil {
+	if err := etcd.CheckMemberSecrets(ctx, h.Uncached, changed, h.Now); err != nil {
 		return handler.RefuseIfTerminal(err, backupsv1alpha1.ReasonMemberSecretInvalid, handler.NoPrefix)
 	}
 	return checkClients(ctx, h, changed)
@@ -72,11 +72,11 @@ func refuseUnchangedTLS(ctx context.Context, h *handler.Context) (*handler.Refus
 func checkClients(
 	ctx context.Context, h *handler.Context, changed *etcdv1alpha2.EtcdCluster,
 ) (*handler.Refusal, error) {
-	access, err := etcd.LoadClientTLS(ctx, h.Reader, changed)
+	access, err := etcd.LoadClientTLS(ctx, h.Uncached, changed)
 	if err != nil {
 		return nil, err
 	}
-	finder := &kamaji.Finder{Reader: h.Reader}
+	finder := &kamaji.Finder{Reader: h.Uncached}
 	dataStores, err := finder.DataStores(ctx, changed.Namespace, changed.Name)
 	if err != nil {
 		return nil, err
@@ -104,7 +104,7 @@ func checkClients(
 	for i := range dataStores {
 		dataStore := &dataStores[i]
 		var noAddress etcd.Target // No connection is made. Only the DataStore's certificates are needed.
-		login, err := etcd.WithDataStoreLogin(ctx, h.Reader, dataStore, noAddress)
+		login, err := etcd.WithDataStoreLogin(ctx, h.Uncached, dataStore, noAddress)
 		if err != nil {
 			return nil, err
 		}

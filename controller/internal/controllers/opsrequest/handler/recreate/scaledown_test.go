@@ -17,6 +17,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps/depstest"
 )
 
 func controlPlane(name string, replicas int32, scaledDownFor types.UID) *kamajiv1alpha1.TenantControlPlane {
@@ -40,7 +41,7 @@ func TestWhichControlPlanesAreScaledDownAndUp(t *testing.T) {
 			objects := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(controlPlane("kube", 2, ""),
 				controlPlane("other", 0, c.other)).Build()
 			h := &handler.Context{
-				Dependencies: handler.Dependencies{Client: objects, Reader: objects}, Request: &opsv1alpha1.EtcdOpsRequest{
+				Dependencies: handler.Dependencies{Common: depstest.New(objects, nil, nil)}, Request: &opsv1alpha1.EtcdOpsRequest{
 					ObjectMeta: metav1.ObjectMeta{UID: "request"},
 				},
 			}

@@ -53,7 +53,7 @@ func refuseStaleMember(ctx context.Context, h *handler.Context, m *handler.Membe
 // recent. Without a good Backup, it returns revision 0.
 func newestStoredState(ctx context.Context, h *handler.Context) (storedState, error) {
 	list := &backupsv1alpha1.BackupList{}
-	if err := h.Reader.List(ctx, list, client.InNamespace(h.Request.Namespace)); err != nil {
+	if err := h.Uncached.List(ctx, list, client.InNamespace(h.Request.Namespace)); err != nil {
 		return storedState{}, fmt.Errorf("list Backups: %w", err)
 	}
 	backups := list.Items
@@ -70,7 +70,7 @@ func newestStoredState(ctx context.Context, h *handler.Context) (storedState, er
 		return newest, nil
 	}
 
-	logs, _, err := changelogstate.Get(ctx, h.Reader, h.ControllerNamespace, h.Request.Namespace, h.Cluster.Name)
+	logs, _, err := changelogstate.Get(ctx, h.Uncached, h.ControllerNamespace, h.Request.Namespace, h.Cluster.Name)
 	if err != nil {
 		return newest, err
 	}

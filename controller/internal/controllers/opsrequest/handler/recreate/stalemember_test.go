@@ -18,6 +18,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
@@ -57,7 +58,7 @@ func TestRecoveryFromAMemberBehindABackupOrLogIsDenied(t *testing.T) {
 		answer := alone(7)
 		answer.Revision = c.member
 		h := recoveryContext("", dead, answer, dead)
-		h.Reader = objects
+		h.Uncached = deps.Uncached{Reader: objects}
 		h.ControllerNamespace = "system"
 		h.Locations = location.Resolver{Client: objects, Reader: objects}
 		h.Request.Namespace = "a"

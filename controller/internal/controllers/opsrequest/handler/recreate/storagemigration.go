@@ -60,7 +60,7 @@ func admitMigration(
 	ctx context.Context, h *handler.Context, changed *etcdv1alpha2.EtcdCluster,
 ) (*handler.Refusal, error) {
 	className := *changed.Spec.Storage.StorageClassName
-	err := h.Reader.Get(ctx, client.ObjectKey{Name: className}, &storagev1.StorageClass{})
+	err := h.Uncached.Get(ctx, client.ObjectKey{Name: className}, &storagev1.StorageClass{})
 	if apierrors.IsNotFound(err) {
 		return refuseUnknownClass(ctx, h, className)
 	}
@@ -88,7 +88,7 @@ func admitMigration(
 // refuseUnknownClass returns a refusal that lists the StorageClasses that do exist.
 func refuseUnknownClass(ctx context.Context, h *handler.Context, className string) (*handler.Refusal, error) {
 	classes := &storagev1.StorageClassList{}
-	if err := h.Reader.List(ctx, classes); err != nil {
+	if err := h.Uncached.List(ctx, classes); err != nil {
 		return nil, fmt.Errorf("list StorageClasses: %w", err)
 	}
 
