@@ -28,7 +28,7 @@ func (w *wiring) setupBackups() {
 		Common:             deps.FromManager(w.mgr, "backupjob"),
 		Inventory:          w.backups,
 		Etcd:               w.dialer,
-		Store:              &verifier.Verifier{Reader: w.Uncached, CABundle: w.storeCA.PEM()},
+		Store:              &verifier.Objects{Reader: w.Uncached, CABundle: w.storeCA.PEM()},
 		Credentials:        w.copier,
 		StoreCA:            w.trust,
 		RepairCertificates: w.fixCertificates,
@@ -48,7 +48,7 @@ func (w *wiring) setupBackups() {
 		Common:  w.Common,
 		Records: cancelled,
 		Sources: w.sources,
-		Store:   &verifier.Verifier{Reader: w.Uncached, Credentials: w.copier, CABundle: w.storeCA.PEM()},
+		Store:   &w.verifier.Objects,
 	})
 	if w.trust != nil {
 		w.add("the copies of the CA bundle", deps.Unguarded, &cabundle.Reconciler{Common: w.Common, Trust: w.trust})
@@ -81,7 +81,7 @@ func (w *wiring) setupRetention() {
 		Inventory: w.backups,
 		Mirrors:   w.serves(mirrorKind),
 	})
-	objects := &verifier.Verifier{Reader: w.Uncached, Credentials: w.copier, CABundle: w.storeCA.PEM()}
+	objects := &w.verifier.Objects
 	w.add("the deletion of Backups", w.guard.Wrap, &backupdeletion.Reconciler{
 		Common:     w.Common,
 		Sources:    w.sources,

@@ -30,12 +30,10 @@ func (w *wiring) newVerifier() (*verifier.Verifier, error) {
 		return nil, err
 	}
 	return &verifier.Verifier{
-		Reader:      w.Uncached,
-		Workers:     queue,
-		CABundle:    w.storeCA.PEM(),
-		Mirrors:     mirroring.Opener{Reader: w.Uncached, Namespace: w.namespace},
-		Namespace:   w.namespace,
-		Credentials: w.copier,
+		Objects:   verifier.Objects{Reader: w.Uncached, CABundle: w.storeCA.PEM(), Credentials: w.copier},
+		Workers:   queue,
+		Mirrors:   mirroring.Opener{Reader: w.Uncached, Namespace: w.namespace},
+		Namespace: w.namespace,
 	}, nil
 }
 

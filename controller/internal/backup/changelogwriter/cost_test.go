@@ -153,7 +153,7 @@ func newCostedTenant(b *testing.B, primary, offsiteStore s3.Config) *costedTenan
 	}
 	t := &costedTenant{ctx: b.Context(), snapshot: snapshot, primary: primary}
 	t.verifier = &verifier.Verifier{
-		Reader:  fake.NewClientBuilder().WithObjects(secret).Build(),
+		Objects: verifier.Objects{Reader: fake.NewClientBuilder().WithObjects(secret).Build()},
 		Workers: worker.NewQueue(worker.Options{Local: worker.Environment{Scratch: folder}}),
 	}
 	t.source.S3Object = backupstrategy.S3Object{

@@ -82,10 +82,10 @@ func readToTarget(
 }
 
 // LogDirectory opens the change logs beside a snapshot, to record or delete a base.
-func (v *Verifier) LogDirectory(
+func (o *Objects) LogDirectory(
 	ctx context.Context, namespace string, source location.Source,
 ) (changelog.Directory, error) {
-	bucket, err := v.openStoreWithFreshCredentials(ctx, namespace, source)
+	bucket, err := o.openStoreWithFreshCredentials(ctx, namespace, source)
 	if err != nil {
 		return nil, err
 	}
@@ -93,10 +93,10 @@ func (v *Verifier) LogDirectory(
 }
 
 // LogArchive opens the change logs beside a snapshot in the primary store, for reading.
-func (v *Verifier) LogArchive(
+func (o *Objects) LogArchive(
 	ctx context.Context, namespace string, source location.Source,
 ) (changelog.Archive, error) {
-	object, err := v.primaryObject(ctx, namespace, source)
+	object, err := o.primaryObject(ctx, namespace, source)
 	if err != nil {
 		return nil, err
 	}

@@ -62,7 +62,12 @@ func verifierWithMirror(t *testing.T, key *age.X25519Identity) (*Verifier, locat
 	require.NoError(t, err)
 	source.Copies = []location.Copy{{Mirror: "offsite", Name: name}}
 	mirrors := mirroring.Opener{Reader: c, Namespace: "system"}
-	return &Verifier{Reader: c, Workers: worker.NewQueue(worker.Options{}), Namespace: "system", Mirrors: mirrors}, source
+	return &Verifier{
+		Objects:   Objects{Reader: c},
+		Workers:   worker.NewQueue(worker.Options{}),
+		Namespace: "system",
+		Mirrors:   mirrors,
+	}, source
 }
 
 // writeLog writes a log with a base at revision 10 and a segment for each of 11 to 13. The mirror lacks the last one.

@@ -17,7 +17,7 @@ import (
 
 // The operator needs this Secret to log in. The restored member does not.
 func TestMissingRootPasswordSecretIsReported(t *testing.T) {
-	v := &Verifier{Reader: fake.NewClientBuilder().Build()}
+	v := &Verifier{Objects: Objects{Reader: fake.NewClientBuilder().Build()}}
 	err := v.checkLogin(t.Context(), "tenant", database.Auth{Enabled: true}, Login{SecretName: "login", OwnCertificate: true}, nil)
 	require.ErrorContains(t, err, `Secret "login" was not found in this namespace: spec.auth of the EtcdCluster refers to it; `+
 		"create it with the root password from the time of the snapshot")
@@ -30,9 +30,9 @@ func TestWithoutSpecAuthTheCertificateMustNameAUserWithTheRoleRoot(t *testing.T)
 	chain, err := cert.ParseCertsPEM(pem)
 	require.NoError(t, err)
 	user := chain[0].Subject.CommonName
-	v := &Verifier{Reader: fake.NewClientBuilder().WithObjects(&corev1.Secret{
+	v := &Verifier{Objects: Objects{Reader: fake.NewClientBuilder().WithObjects(&corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "client"}, Data: map[string][]byte{corev1.TLSCertKey: pem},
-	}).Build()}
+	}).Build()}}
 	fromSecret := Login{CertificateSecretName: "client"}
 	requested := Login{OwnCertificate: true, RequestedName: "etcd-operator-client"}
 
@@ -72,7 +72,7 @@ func TestOperatorCertificateMustBeForRoot(t *testing.T) {
 	root := &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "login"}, Data: map[string][]byte{corev1.BasicAuthPasswordKey: []byte("p")},
 	}
-	v := &Verifier{Reader: fake.NewClientBuilder().WithObjects(root, secret("other", "operator")).Build()}
+	v := &Verifier{Objects: Objects{Reader: fake.NewClientBuilder().WithObjects(root, secret("other", "operator")).Build()}}
 	on := database.Auth{Enabled: true}
 	for _, c := range []struct {
 		name    string

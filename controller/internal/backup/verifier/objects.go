@@ -16,10 +16,10 @@ import (
 
 // CheckExists checks that an object exists and has the expected size. It uses the same credentials as the first member
 // of a restored cluster.
-func (v *Verifier) CheckExists(
+func (o *Objects) CheckExists(
 	ctx context.Context, namespace string, source location.Source, expected snapshotinfo.StagedSnapshot,
 ) error {
-	bucket, err := v.openStore(ctx, namespace, source)
+	bucket, err := o.openStore(ctx, namespace, source)
 	if err != nil {
 		return err
 	}
@@ -29,10 +29,10 @@ func (v *Verifier) CheckExists(
 
 // CheckReadable is like CheckExists, but also reads the object's last byte. A store that keeps its metadata apart from
 // its data, as SeaweedFS does, still answers HEAD after it has lost the data.
-func (v *Verifier) CheckReadable(
+func (o *Objects) CheckReadable(
 	ctx context.Context, namespace string, source location.Source, expected snapshotinfo.StagedSnapshot,
 ) error {
-	bucket, err := v.openStore(ctx, namespace, source)
+	bucket, err := o.openStore(ctx, namespace, source)
 	if err != nil {
 		return err
 	}
@@ -76,10 +76,10 @@ func checkSize(ctx context.Context, bucket store.Reader, expected snapshotinfo.S
 // PutIfAbsent writes an object whose key is the source's key plus the suffix. It never overwrites an object. The
 // existing object dates from when the snapshot was taken, and a cluster that has only imported the snapshot would
 // replace it with less information.
-func (v *Verifier) PutIfAbsent(
+func (o *Objects) PutIfAbsent(
 	ctx context.Context, namespace string, source location.Source, suffix string, text []byte,
 ) error {
-	bucket, err := v.openStore(ctx, namespace, source)
+	bucket, err := o.openStore(ctx, namespace, source)
 	if err != nil {
 		return err
 	}
@@ -95,8 +95,8 @@ func (v *Verifier) PutIfAbsent(
 }
 
 // Exists reports whether the store has an object whose key is the source's key plus the suffix.
-func (v *Verifier) Exists(ctx context.Context, namespace string, source location.Source, suffix string) (bool, error) {
-	bucket, err := v.openStore(ctx, namespace, source)
+func (o *Objects) Exists(ctx context.Context, namespace string, source location.Source, suffix string) (bool, error) {
+	bucket, err := o.openStore(ctx, namespace, source)
 	if err != nil {
 		return false, err
 	}
@@ -116,8 +116,8 @@ func objectExists(ctx context.Context, bucket *s3.Store, key string) (bool, erro
 
 // CheckWritable checks that the object store would accept an object at the source's key. That key must be unused.
 // Only a restore may call it for a namespace without an etcd, because that namespace then gets the credentials.
-func (v *Verifier) CheckWritable(ctx context.Context, namespace string, source location.Source) error {
-	object, err := v.primaryObjectForRestore(ctx, namespace, source)
+func (o *Objects) CheckWritable(ctx context.Context, namespace string, source location.Source) error {
+	object, err := o.primaryObjectForRestore(ctx, namespace, source)
 	if err != nil {
 		return err
 	}
@@ -130,8 +130,8 @@ func (v *Verifier) CheckWritable(ctx context.Context, namespace string, source l
 }
 
 // CheckOperatorCanWrite is CheckWritable for an upload as the operator's snapshot Job makes it.
-func (v *Verifier) CheckOperatorCanWrite(ctx context.Context, namespace string, source location.Source) error {
-	bucket, err := v.openStoreWithFreshCredentials(ctx, namespace, source)
+func (o *Objects) CheckOperatorCanWrite(ctx context.Context, namespace string, source location.Source) error {
+	bucket, err := o.openStoreWithFreshCredentials(ctx, namespace, source)
 	if err != nil {
 		return err
 	}
@@ -140,8 +140,8 @@ func (v *Verifier) CheckOperatorCanWrite(ctx context.Context, namespace string, 
 
 // Remove permanently deletes a Backup's object, all its versions and its accompanying files. Missing objects are not an
 // error. If only hidden versions remain, everything else is deleted and the error is a store.HiddenError.
-func (v *Verifier) Remove(ctx context.Context, namespace string, source location.Source) error {
-	bucket, err := v.openStoreWithFreshCredentials(ctx, namespace, source)
+func (o *Objects) Remove(ctx context.Context, namespace string, source location.Source) error {
+	bucket, err := o.openStoreWithFreshCredentials(ctx, namespace, source)
 	if err != nil {
 		return err
 	}

@@ -19,12 +19,12 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/s3"
 )
 
-// verifierOf returns a Verifier for a fake store, and the location of an object in that store.
-func verifierOf(t *testing.T, fakeStore http.Handler) (*Verifier, location.Source) {
+// objectsOf returns the Objects of a fake store, and the location of an object in that store.
+func objectsOf(t *testing.T, fakeStore http.Handler) (*Objects, location.Source) {
 	t.Helper()
 	front := httptest.NewServer(fakeStore)
 	t.Cleanup(front.Close)
-	v := &Verifier{Reader: fake.NewClientBuilder().WithObjects(&corev1.Secret{
+	v := &Objects{Reader: fake.NewClientBuilder().WithObjects(&corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "creds"},
 		Data:       map[string][]byte{etcdv1alpha2.AccessKeyIDKey: []byte("a"), etcdv1alpha2.SecretAccessKeyKey: []byte("s")},
 	}).Build()}
@@ -35,7 +35,7 @@ func verifierOf(t *testing.T, fakeStore http.Handler) (*Verifier, location.Sourc
 
 func TestOnlyTheOperatorCannotWriteToABucketThatRequiresChecksums(t *testing.T) {
 	bucket := &s3.Versioned{}
-	v, source := verifierOf(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	v, source := objectsOf(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPut && r.Header.Get("Content-Md5") == "" {
 			http.Error(w, "<Error><Code>InvalidRequest</Code></Error>", http.StatusBadRequest)
 			return
@@ -50,7 +50,7 @@ func TestOnlyTheOperatorCannotWriteToABucketThatRequiresChecksums(t *testing.T) 
 // A staged snapshot holds all data of a tenant, so a versioned bucket must not keep old versions of it.
 func TestDiscardDeletesAllVersions(t *testing.T) {
 	bucket := &s3.Versioned{}
-	v, source := verifierOf(t, bucket)
+	v, source := objectsOf(t, bucket)
 	to, err := v.openStore(t.Context(), "tenant", source)
 	require.NoError(t, err)
 	key := artifact.PreparedKey(source.Key, "u")

@@ -72,12 +72,12 @@ func (v *Verifier) Stage(
 
 // Discard deletes a staged snapshot and all its versions. owner is the UID of a RestoreJob, and Discard refuses a key
 // that was not staged for that job.
-func (v *Verifier) Discard(ctx context.Context, namespace, owner string, source location.Source, key string) error {
+func (o *Objects) Discard(ctx context.Context, namespace, owner string, source location.Source, key string) error {
 	stagedFor, isStaged := artifact.PreparedFor(key)
 	if !isStaged || stagedFor != owner {
 		return fmt.Errorf("%s is not a staged snapshot of RestoreJob %s", key, owner)
 	}
-	bucket, err := v.openStore(ctx, namespace, source)
+	bucket, err := o.openStore(ctx, namespace, source)
 	if err != nil {
 		return err
 	}

@@ -22,8 +22,8 @@ func (v *Verifier) ProbeWorker(ctx context.Context, namespace string, source loc
 }
 
 // PutTestObject stores an object of zeros with the source's key and size. That key must be unused.
-func (v *Verifier) PutTestObject(ctx context.Context, namespace string, source location.Source) error {
-	bucket, err := v.openStore(ctx, namespace, source)
+func (o *Objects) PutTestObject(ctx context.Context, namespace string, source location.Source) error {
+	bucket, err := o.openStore(ctx, namespace, source)
 	if err != nil {
 		return err
 	}
@@ -32,8 +32,8 @@ func (v *Verifier) PutTestObject(ctx context.Context, namespace string, source l
 }
 
 // DeleteTestObject deletes the object of PutTestObject. It is no error if the bucket keeps a hidden version.
-func (v *Verifier) DeleteTestObject(ctx context.Context, namespace string, source location.Source) error {
-	bucket, err := v.openStore(ctx, namespace, source)
+func (o *Objects) DeleteTestObject(ctx context.Context, namespace string, source location.Source) error {
+	bucket, err := o.openStore(ctx, namespace, source)
 	if err != nil {
 		return err
 	}

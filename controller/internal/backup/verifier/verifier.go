@@ -39,15 +39,21 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
 
-// Verifier reads and writes snapshots. Only the methods that download a snapshot need Workers.
-type Verifier struct {
-	Reader  client.Reader // uncached, for Secrets
-	Workers *worker.Queue
+// Objects makes requests to the primary store. It downloads no snapshot, so it needs no worker.
+type Objects struct {
+	// Reader reads Secrets, which the manager does not cache.
+	Reader client.Reader
 	// Credentials, if set, copies the shared S3 credentials into the tenant's namespace. The first member of a
 	// restored cluster needs them there too.
 	Credentials *credentials.Copier
 	// CABundle has the primary store's private CAs in PEM.
 	CABundle []byte
+}
+
+// Verifier has workers read and write snapshots.
+type Verifier struct {
+	Objects
+	Workers *worker.Queue
 	// Mirrors opens the mirrors that a restore falls back on.
 	Mirrors mirroring.Opener
 	// Namespace is the controller's namespace, which has the keys that verify change logs.
@@ -55,18 +61,18 @@ type Verifier struct {
 }
 
 // openStoreWithFreshCredentials is openStore, but first updates the namespace's copy of the credentials.
-func (v *Verifier) openStoreWithFreshCredentials(
+func (o *Objects) openStoreWithFreshCredentials(
 	ctx context.Context, namespace string, source location.Source,
 ) (*s3.Store, error) {
-	if err := v.Credentials.Refresh(ctx, namespace, source.Folder()); err != nil {
+	if err := o.Credentials.Refresh(ctx, namespace, source.Folder()); err != nil {
 		return nil, err
 	}
-	return v.openStore(ctx, namespace, source)
+	return o.openStore(ctx, namespace, source)
 }
 
 // openStore returns a client for the bucket of the primary object.
-func (v *Verifier) openStore(ctx context.Context, namespace string, source location.Source) (*s3.Store, error) {
-	object, err := v.primaryObject(ctx, namespace, source)
+func (o *Objects) openStore(ctx context.Context, namespace string, source location.Source) (*s3.Store, error) {
+	object, err := o.primaryObject(ctx, namespace, source)
 	if err != nil {
 		return nil, err
 	}
@@ -75,23 +81,23 @@ func (v *Verifier) openStore(ctx context.Context, namespace string, source locat
 
 // primaryObjectForRestore is primaryObject, but first updates the namespace's copy of the credentials. Only a restore
 // may call it, because it gives the credentials even to a namespace without an etcd.
-func (v *Verifier) primaryObjectForRestore(
+func (o *Objects) primaryObjectForRestore(
 	ctx context.Context, namespace string, source location.Source,
 ) (worker.Object, error) {
-	if err := v.Credentials.RefreshForRestore(ctx, namespace, source.Folder()); err != nil {
+	if err := o.Credentials.RefreshForRestore(ctx, namespace, source.Folder()); err != nil {
 		return worker.Object{}, err
 	}
-	return v.primaryObject(ctx, namespace, source)
+	return o.primaryObject(ctx, namespace, source)
 }
 
 // primaryObject describes the primary object for a worker, with the credentials from the namespace's Secret.
-func (v *Verifier) primaryObject(ctx context.Context, namespace string, source location.Source) (worker.Object, error) {
+func (o *Objects) primaryObject(ctx context.Context, namespace string, source location.Source) (worker.Object, error) {
 	advice := "create it again: it is needed to read and delete backups, and by the first member of a restored cluster"
 	if source.CredentialsSecretName == credentials.DedicatedSecretName {
 		advice = "the controller creates it if the chart value controller.dedicatedCredentialsSource is set, " +
 			"and the namespace has an etcd or restores one"
 	}
-	secret, err := v.readSecret(ctx, namespace, source.CredentialsSecretName, advice)
+	secret, err := o.readSecret(ctx, namespace, source.CredentialsSecretName, advice)
 	if err != nil {
 		return worker.Object{}, err
 	}
@@ -102,7 +108,7 @@ func (v *Verifier) primaryObject(ctx context.Context, namespace string, source l
 
 	config := location.StoreConfig(source.Folder(), secret.Data, credentials.Describe(secret))
 	return worker.Object{
-		Bucket:    worker.Bucket{Config: config, CABundle: v.CABundle},
+		Bucket:    worker.Bucket{Config: config, CABundle: o.CABundle},
 		Key:       source.Key,
 		SizeBytes: source.SizeBytes,
 		Checksum:  source.Checksum,
@@ -111,11 +117,11 @@ func (v *Verifier) primaryObject(ctx context.Context, namespace string, source l
 
 // sizeOf returns the size of a snapshot, and asks the store if the Backup records no size. If that request fails,
 // sizeOf returns 0 and leaves it to the download to report the cause.
-func (v *Verifier) sizeOf(ctx context.Context, namespace string, source location.Source) int64 {
+func (o *Objects) sizeOf(ctx context.Context, namespace string, source location.Source) int64 {
 	if source.SizeBytes > 0 {
 		return source.SizeBytes
 	}
-	bucket, err := v.openStoreWithFreshCredentials(ctx, namespace, source)
+	bucket, err := o.openStoreWithFreshCredentials(ctx, namespace, source)
 	if err != nil {
 		return 0
 	}
@@ -124,9 +130,9 @@ func (v *Verifier) sizeOf(ctx context.Context, namespace string, source location
 }
 
 // readSecret reads a Secret. If the Secret does not exist, the error is terminal and ends with the advice.
-func (v *Verifier) readSecret(ctx context.Context, namespace, name, advice string) (*corev1.Secret, error) {
+func (o *Objects) readSecret(ctx context.Context, namespace, name, advice string) (*corev1.Secret, error) {
 	secret := &corev1.Secret{}
-	err := v.Reader.Get(ctx, types.NamespacedName{Namespace: namespace, Name: name}, secret)
+	err := o.Reader.Get(ctx, types.NamespacedName{Namespace: namespace, Name: name}, secret)
 	if apierrors.IsNotFound(err) {
 		return nil, fault.Terminalf(backupsv1alpha1.ReasonCredentialsSecretInvalid,
 			"Secret %q was not found in this namespace: %s", name, advice)

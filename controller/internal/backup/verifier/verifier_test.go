@@ -21,11 +21,11 @@ import (
 // The administrator's Secret is missing, so each error shows whether a copy was attempted.
 func TestWithoutAnEtcdOnlyARestoreCopiesDedicatedCredentials(t *testing.T) {
 	emptyCluster := fake.NewClientBuilder().WithScheme(api.NewScheme()).Build()
-	v := &Verifier{Reader: emptyCluster, Credentials: &credentials.Copier{
+	v := &Verifier{Objects: Objects{Reader: emptyCluster, Credentials: &credentials.Copier{
 		Client:          emptyCluster,
 		Reader:          emptyCluster,
 		DedicatedSource: types.NamespacedName{Namespace: "system", Name: "bucket"},
-	}}
+	}}}
 	var source location.Source
 	source.CredentialsSecretName = credentials.DedicatedSecretName
 
@@ -56,7 +56,7 @@ func TestARejectedCopyOfCredentialsNamesItsSource(t *testing.T) {
 			ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: name, Labels: labels},
 			Data:       map[string][]byte{"AWS_ACCESS_KEY_ID": []byte("id"), "AWS_SECRET_ACCESS_KEY": []byte("wrong")},
 		}
-		v := &Verifier{Reader: fake.NewClientBuilder().WithObjects(secret).Build()}
+		v := &Objects{Reader: fake.NewClientBuilder().WithObjects(secret).Build()}
 		err := v.CheckExists(t.Context(), "tenant", source, snapshotinfo.StagedSnapshot{Key: "x.db"})
 		require.ErrorContains(t, err, name)
 		return err.Error()

@@ -153,7 +153,7 @@ func newFixture(t *testing.T, content []byte, launcher worker.Launcher) *fixture
 	otherKeys := keys.DeepCopy()
 	otherKeys.Namespace = "other"
 	f.Verifier = &Verifier{
-		Reader:  fake.NewClientBuilder().WithObjects(keys, otherKeys).Build(),
+		Objects: Objects{Reader: fake.NewClientBuilder().WithObjects(keys, otherKeys).Build()},
 		Workers: worker.NewQueue(worker.Options{Local: environment(t), Launcher: launcher, SmallBytes: -1}),
 	}
 	t.Cleanup(func() { f.Workers.Forget("uid") })

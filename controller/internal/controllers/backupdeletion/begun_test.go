@@ -31,7 +31,7 @@ func (r removeThen) Remove(ctx context.Context, namespace string, source locatio
 }
 
 func (s *fixture) reconcileThen(b *backupsv1alpha1.Backup, then func() error) error {
-	objects := removeThen{Objects: &verifier.Verifier{Reader: s}, then: then}
+	objects := removeThen{Objects: &verifier.Objects{Reader: s}, then: then}
 	_, err := s.reconciler(s, objects).Reconcile(s.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(b)})
 	return err
 }

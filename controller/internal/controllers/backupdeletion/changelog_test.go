@@ -41,7 +41,7 @@ func newLogged(t *testing.T) *logged {
 	l.newer = l.stored("newer")
 	source, err := location.Resolver{Client: l, Reader: l}.Source(t.Context(), l.older)
 	require.NoError(t, err)
-	dir, err := (&verifier.Verifier{Reader: l}).LogDirectory(t.Context(), l.namespace, source)
+	dir, err := (&verifier.Objects{Reader: l}).LogDirectory(t.Context(), l.namespace, source)
 	require.NoError(t, err)
 	l.log = changelogtest.New(t, dir, changelog.Identity{Namespace: l.namespace, Application: "etcd"}, 1, time.Now())
 	for _, b := range []*backupsv1alpha1.Backup{l.older, l.newer} {

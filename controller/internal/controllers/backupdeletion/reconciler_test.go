@@ -136,7 +136,7 @@ func (s *fixture) keys(prefix string) []string {
 
 func (s *fixture) reconciler(c client.WithWatch, objects Objects) *Reconciler {
 	if objects == nil {
-		objects = &verifier.Verifier{Reader: s}
+		objects = &verifier.Objects{Reader: s}
 	}
 	return &Reconciler{
 		Common: deps.Common{
@@ -235,7 +235,7 @@ func TestKilledAfterEachChange(t *testing.T) {
 	for after := 1; after <= 4; after++ {
 		b := s.stored(fmt.Sprint("old-", after))
 		s.mark(b, manualMark)
-		k := &killer{Objects: &verifier.Verifier{Reader: s}, after: after}
+		k := &killer{Objects: &verifier.Objects{Reader: s}, after: after}
 		_, err := s.reconciler(k.client(s), k).Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(b)})
 		if after < 4 {
 			require.ErrorIs(t, err, errKilled)
@@ -411,7 +411,7 @@ func TestMarkTriggersDeletion(t *testing.T) {
 			Now:      time.Now,
 		},
 		Sources: location.Resolver{Client: mgr.GetClient(), Reader: mgr.GetAPIReader()},
-		Objects: &verifier.Verifier{Reader: mgr.GetAPIReader()},
+		Objects: &verifier.Objects{Reader: mgr.GetAPIReader()},
 	}
 	require.NoError(t, r.SetupWithManager(mgr, deps.Unguarded))
 	ctx, stop := context.WithCancel(t.Context())

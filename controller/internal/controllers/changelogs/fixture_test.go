@@ -80,7 +80,10 @@ func newFixture(t *testing.T, server *etcdserver.Server) *fixture {
 	}
 	folder, err := scratch.New(t.TempDir(), scratchLimit, 1)
 	require.NoError(t, err)
-	f.verifier = &verifier.Verifier{Reader: f, Workers: worker.NewQueue(worker.Options{Local: worker.Environment{Scratch: folder}})}
+	f.verifier = &verifier.Verifier{
+		Objects: verifier.Objects{Reader: f},
+		Workers: worker.NewQueue(worker.Options{Local: worker.Environment{Scratch: folder}}),
+	}
 	f.r = f.reconciler(f, f.verifier)
 	strategy := &strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: f.key.Namespace}}
 	strategy.Spec.Template.Destination.S3 = &strategyv1alpha1.EtcdS3{

@@ -66,7 +66,7 @@ func TestAProbeNoticesAStoreThatHasOnlyTheMetadata(t *testing.T) {
 			source := location.Source{S3Object: backupstrategy.S3Object{
 				Endpoint: server.URL, Bucket: "b", Key: "x.db", ForcePathStyle: true, CredentialsSecretName: "s3",
 			}}
-			r := &Reconciler{Objects: &verifier.Verifier{Reader: credentials}}
+			r := &Reconciler{Objects: &verifier.Objects{Reader: credentials}}
 
 			err := r.lookForObject(t.Context(), r.Objects, "a", source)
 			assert.Equal(t, test.want, findingOf(err), "%v", err)
@@ -87,7 +87,7 @@ func TestTheFirstCheckCopiesMissingCredentials(t *testing.T) {
 			Data:       map[string][]byte{"AWS_ACCESS_KEY_ID": []byte("id"), "AWS_SECRET_ACCESS_KEY": []byte("secret")},
 		})
 	}
-	objects := &verifier.Verifier{Reader: secrets}
+	objects := &verifier.Objects{Reader: secrets}
 	rc := &reconcileContext{
 		Reconciler: &Reconciler{Objects: objects, UncachedObjects: objects, RefreshCredentials: fakeRefresh},
 		backup:     &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: "a"}},

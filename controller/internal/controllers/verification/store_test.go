@@ -49,9 +49,12 @@ func TestSnapshotBecomesRestorableAndLaterDamageIsFound(t *testing.T) {
 	folder, err := scratch.New(t.TempDir(), 0, 1)
 	require.NoError(t, err)
 	tools := artifact.Tools{Dir: filepath.Dir(snapshots.Tool(t, "etcdutl-"+snapshots.V36))}
-	objects := &verifier.Verifier{Reader: w.r.Uncached, Workers: worker.NewQueue(worker.Options{
-		Local: worker.Environment{Scratch: folder, Tools: tools},
-	})}
+	objects := &verifier.Verifier{
+		Objects: verifier.Objects{Reader: w.r.Uncached},
+		Workers: worker.NewQueue(worker.Options{
+			Local: worker.Environment{Scratch: folder, Tools: tools},
+		}),
+	}
 	r := &Reconciler{
 		Common: deps.Common{
 			Client:   w.r.Client,
