@@ -9,10 +9,8 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/autoscaler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/defrag"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/endedpods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/gitops"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/memberguard"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/missingpods"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/memberhealth"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob"
@@ -26,9 +24,9 @@ import (
 // setupOps adds the member guard and the deletion of ended member Pods. If the API server serves EtcdOpsRequests, it
 // also adds the controllers that run or create such requests, and the retries of missing member Pods.
 func (w *wiring) setupOps() {
-	w.add("the member guard", deps.Unguarded, &memberguard.Reconciler{Common: w.Common})
+	w.add("the member guard", deps.Unguarded, &memberhealth.MemberGuard{Common: w.Common})
 	if w.deleteEnded {
-		w.add("the deletion of ended Pods", deps.Unguarded, &endedpods.Reconciler{Common: w.Common})
+		w.add("the deletion of ended Pods", deps.Unguarded, &memberhealth.EndedPods{Common: w.Common})
 	}
 	if !w.serves(opsKind) {
 		return
@@ -68,7 +66,7 @@ func (w *wiring) setupOps() {
 		Common:       w.Common,
 		MemberClient: w.connector(),
 	})
-	w.add("the retries of missing Pods", deps.Unguarded, &missingpods.Reconciler{Common: w.Common, Checks: checks})
+	w.add("the retries of missing Pods", deps.Unguarded, &memberhealth.MissingPods{Common: w.Common, Checks: checks})
 }
 
 // setupGitOps adds the controllers of GitOps Etcds and of their autoscalers. Each needs its own kind to be served, and

@@ -12,7 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/config"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/memberguard"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/memberhealth"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/seeds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
@@ -30,7 +30,7 @@ func TestControllersOfMembersAreAddedBeforeTheOperatorsCRDsExist(t *testing.T) {
 	require.NoError(t, err)
 
 	counted := &counting{Manager: mgr}
-	require.NoError(t, (&memberguard.Reconciler{}).SetupWithManager(counted, deps.Unguarded))
+	require.NoError(t, (&memberhealth.MemberGuard{}).SetupWithManager(counted, deps.Unguarded))
 	require.NoError(t, (&seeds.Reconciler{}).SetupWithManager(counted, deps.Unguarded))
 	require.Equal(t, 2, counted.added)
 }

@@ -119,7 +119,7 @@ func (s *fakeSite) pods() []*corev1.Pod {
 	return all
 }
 
-// refuses is admission. It also does the work of package missingpods.
+// refuses is admission. It also does the work of memberhealth.MissingPods.
 func (s *fakeSite) refuses(m *etcdv1alpha2.EtcdMember) bool {
 	memory := m.Spec.Resources.Limits.Memory().Value()
 	exceedsRange := s.maxMemory > 0 && memory > s.maxMemory

@@ -28,7 +28,7 @@ func (h *Context) Problem(m *Member) string {
 	case !m.DeletionTimestamp.IsZero():
 		return "it is being deleted"
 	case m.Pod == nil:
-		// The controller in package missingpods records the cause. Until then, the result is exactly NoPod.
+		// memberhealth.MissingPods records the cause. Until then, the result is exactly NoPod.
 		cause := m.Annotations[opsv1alpha1.AnnotationPodMissing]
 		return strings.TrimSuffix(NoPod+": "+cause, ": ")
 	case m.StuckReason != "":

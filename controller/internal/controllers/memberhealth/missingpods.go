@@ -1,7 +1,4 @@
-// Package missingpods records on an EtcdMember why it has no Pod. The operator retries a refused Pod with a backoff of
-// up to 16 minutes, but it retries at once when the EtcdMember changes. The annotation changes when the cause is gone,
-// so it also triggers that retry.
-package missingpods
+package memberhealth
 
 import (
 	"context"
@@ -27,15 +24,17 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
-// recheck is how long a Pod may be missing before the first check, and the interval between checks. Quotas and policies
-// have no watch.
-const recheck = 5 * time.Second
+// recheckMissingPod is how long a Pod may be missing before the first check, and the interval between checks.
+// Quotas and policies have no watch.
+const recheckMissingPod = 5 * time.Second
 
 // nothingToExplain stands for an absent annotation.
 const nothingToExplain = ""
 
-// Reconciler annotates members that have no Pod.
-type Reconciler struct {
+// MissingPods records on an EtcdMember why it has no Pod. The operator retries a refused Pod with a backoff of up to 16
+// minutes, but it retries at once when the EtcdMember changes. The annotation changes when the cause is gone, so it
+// also triggers that retry.
+type MissingPods struct {
 	deps.Common
 	Checks *preflight.Checks
 
@@ -43,7 +42,7 @@ type Reconciler struct {
 }
 
 // SetupWithManager watches members and the metadata of their Pods. It ignores its own annotation.
-func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
+func (r *MissingPods) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
 	b := ctrl.NewControllerManagedBy(mgr).Named("missingpods").
 		For(&etcdv1alpha2.EtcdMember{}, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
 		Owns(&corev1.Pod{}, builder.OnlyMetadata)
@@ -51,7 +50,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error 
 }
 
 // Reconcile updates the annotation of one member.
-func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
+func (r *MissingPods) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	m := &etcdv1alpha2.EtcdMember{}
 	if err := r.Client.Get(ctx, req.NamespacedName, m); err != nil {
 		r.missingSince.Delete(req)
@@ -72,16 +71,16 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 
 	first, _ := r.missingSince.LoadOrStore(req, r.Now())
 	since, _ := first.(time.Time)
-	if missingFor := r.Now().Sub(since); missingFor >= recheck {
+	if missingFor := r.Now().Sub(since); missingFor >= recheckMissingPod {
 		if err := r.explain(ctx, m, missingFor); err != nil {
 			return ctrl.Result{}, err
 		}
 	}
-	return ctrl.Result{RequeueAfter: recheck}, nil
+	return ctrl.Result{RequeueAfter: recheckMissingPod}, nil
 }
 
 // explain finds out why a member's Pod is missing, and records that in the annotation.
-func (r *Reconciler) explain(ctx context.Context, m *etcdv1alpha2.EtcdMember, missingFor time.Duration) error {
+func (r *MissingPods) explain(ctx context.Context, m *etcdv1alpha2.EtcdMember, missingFor time.Duration) error {
 	cluster := &etcdv1alpha2.EtcdCluster{}
 	key := client.ObjectKey{Namespace: m.Namespace, Name: m.Spec.ClusterName}
 	if err := r.Checks.Reader.Get(ctx, key, cluster); err != nil {
@@ -103,7 +102,7 @@ func (r *Reconciler) explain(ctx context.Context, m *etcdv1alpha2.EtcdMember, mi
 }
 
 // causeOf returns why a member's Pod is missing and what lets it start, or "" if no cause is known.
-func (r *Reconciler) causeOf(
+func (r *MissingPods) causeOf(
 	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, m *etcdv1alpha2.EtcdMember,
 ) (string, error) {
 	checks := r.Checks.For(cluster.Annotations)
@@ -123,7 +122,7 @@ func (r *Reconciler) causeOf(
 }
 
 // annotate sets the annotation, or removes it if why is nothingToExplain.
-func (r *Reconciler) annotate(ctx context.Context, m *etcdv1alpha2.EtcdMember, why string) error {
+func (r *MissingPods) annotate(ctx context.Context, m *etcdv1alpha2.EtcdMember, why string) error {
 	if m.Annotations[opsv1alpha1.AnnotationPodMissing] == why {
 		return nil
 	}

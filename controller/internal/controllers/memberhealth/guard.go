@@ -1,11 +1,6 @@
-// Package memberguard keeps the operator from deleting the members of an etcd that has no quorum.
-//
-// The operator deletes a crashing member, and so its volume, if the EtcdCluster's status.readyMembers shows a quorum.
-// But it does not update that field while etcd does not answer, so this controller lowers it.
-//
-// That comes too late if the Pods have restarted before, or if the controller is down. So the chart's policy
-// etcd-member-deletion also refuses the deletion until this controller has annotated the member as removable.
-package memberguard
+// Package memberhealth has the controllers that keep the members of an EtcdCluster running where the operator would
+// leave them down, or would delete them.
+package memberhealth
 
 import (
 	"context"
@@ -14,7 +9,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
@@ -32,17 +26,24 @@ import (
 
 // +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdclusters/status,verbs=patch
 
-// recheck is the interval at which a cluster with an unready Pod is checked again.
-const recheck = 10 * time.Second
+// recheckUnreadyPod is the interval at which a cluster with an unready Pod is checked again.
+const recheckUnreadyPod = 10 * time.Second
 
-// Reconciler reconciles all EtcdClusters. It takes no lock, and does not call etcd.
-type Reconciler struct {
+// MemberGuard keeps the operator from deleting the members of an etcd that has no quorum. It takes no lock, and does
+// not call etcd.
+//
+// The operator deletes a crashing member, and so its volume, if the EtcdCluster's status.readyMembers shows a quorum.
+// But it does not update that field while etcd does not answer, so this controller lowers it.
+//
+// That comes too late if the Pods have restarted before, or if the controller is down. So the chart's policy
+// etcd-member-deletion also refuses the deletion until this controller has annotated the member as removable.
+type MemberGuard struct {
 	deps.Common
 }
 
 // SetupWithManager starts the watches. A change of readyMembers triggers nothing: while the operator counts
 // differently, the two would overwrite each other without a pause.
-func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
+func (r *MemberGuard) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
 	targetChanges := predicate.Funcs{UpdateFunc: enqueue.Update(targetChanged)}
 	b := ctrl.NewControllerManagedBy(mgr).Named("memberguard").
 		For(etcdv1alpha2.WholeCluster(), builder.WithPredicates(targetChanges)).
@@ -58,14 +59,14 @@ func targetChanged(before, after *unstructured.Unstructured) bool {
 }
 
 func clusterOfMemberPod(pod client.Object) string {
-	if owner := metav1.GetControllerOf(pod); owner == nil || owner.Kind != "EtcdMember" {
+	if !isMemberPod(pod) {
 		return ""
 	}
 	return pod.GetLabels()[etcdv1alpha2.LabelCluster]
 }
 
 // Reconcile reads the cluster before its members, so that the patch fails if the status is newer than the count.
-func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
+func (r *MemberGuard) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	cluster := &etcdv1alpha2.EtcdCluster{}
 	if err := r.Uncached.Get(ctx, req.NamespacedName, cluster); err != nil {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
@@ -82,13 +83,13 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 		return ctrl.Result{}, err
 	}
 	if slices.ContainsFunc(all, members.Member.PodUnready) {
-		return ctrl.Result{RequeueAfter: recheck}, nil
+		return ctrl.Result{RequeueAfter: recheckUnreadyPod}, nil
 	}
 	return ctrl.Result{}, nil
 }
 
 // lowerReadyMembers never raises the field. The operator does that once etcd answers, and no member is joining.
-func (r *Reconciler) lowerReadyMembers(
+func (r *MemberGuard) lowerReadyMembers(
 	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, all []members.Member,
 ) error {
 	lowered := cluster.DeepCopy()

@@ -1,4 +1,4 @@
-package memberguard
+package memberhealth
 
 import (
 	"testing"
@@ -61,7 +61,7 @@ func TestOnlyAnUnwantedMemberBesideAQuorumIsRemovable(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			target := &etcdv1alpha2.ObservedSpec{Replicas: c.replicas}
 			fakeAPI := newAPI(etcdv1alpha2.EtcdClusterStatus{Observed: target}, c.states...)
-			_, err := newReconciler(fakeAPI).Reconcile(t.Context(), request)
+			_, err := newMemberGuard(fakeAPI).Reconcile(t.Context(), request)
 			require.NoError(t, err)
 
 			list := &etcdv1alpha2.EtcdMemberList{}

@@ -1,4 +1,4 @@
-package endedpods
+package memberhealth
 
 import (
 	"fmt"
@@ -20,8 +20,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps/depstest"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
-
-var now = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
 // objectsOf builds a cluster with one member per phase. The members' status still says Ready, as it does before the operator notices.
 func objectsOf(phases []corev1.PodPhase, edit func(rolloutdiff.Member)) []client.Object {
@@ -78,7 +76,7 @@ func TestEndedPodsAreDeletedUnlessDataWouldBeLost(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			fakeAPI := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(objectsOf(c.phases, c.edit)...).Build()
 			recorder := events.NewFakeRecorder(10)
-			r := &Reconciler{Common: depstest.New(fakeAPI, recorder, func() time.Time { return now })}
+			r := &EndedPods{Common: depstest.New(fakeAPI, recorder, func() time.Time { return now })}
 			recheck := false
 			for i := range c.phases {
 				result, err := r.Reconcile(t.Context(), ctrl.Request{

@@ -1,6 +1,4 @@
-// Package endedpods deletes member Pods that have ended. A Pod ends after a graceful node shutdown or an eviction by
-// the kubelet. The operator only recreates a Pod that is gone, so the member would otherwise stay down.
-package endedpods
+package memberhealth
 
 import (
 	"context"
@@ -36,17 +34,18 @@ const (
 const (
 	// minAge limits the rate of deletions when a kubelet rejects every new Pod.
 	minAge = 10 * time.Second
-	// recheck is the interval at which a Pod that has to be kept is checked again.
-	recheck = 30 * time.Second
+	// recheckKeptPod is the interval at which a Pod that has to be kept is checked again.
+	recheckKeptPod = 30 * time.Second
 )
 
-// Reconciler deletes ended member Pods.
-type Reconciler struct {
+// EndedPods deletes member Pods that have ended. A Pod ends after a graceful node shutdown or an eviction by the
+// kubelet. The operator only recreates a Pod that is gone, so the member would otherwise stay down.
+type EndedPods struct {
 	deps.Common
 }
 
 // SetupWithManager watches the metadata of member Pods. A change of phase shows there as a new resource version.
-func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
+func (r *EndedPods) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
 	b := ctrl.NewControllerManagedBy(mgr).Named("endedpods").
 		For(&corev1.Pod{}, builder.OnlyMetadata, builder.WithPredicates(predicate.NewPredicateFuncs(isMemberPod)))
 	return ratelimit.Complete(b, controller.Options{MaxConcurrentReconciles: 2}, r, guard)
@@ -59,7 +58,7 @@ func isMemberPod(pod client.Object) bool {
 
 // Reconcile deletes a member's Pod that has ended, unless the member would lose data that the other members cannot
 // replace.
-func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
+func (r *EndedPods) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	pod := &corev1.Pod{}
 	if err := r.Uncached.Get(ctx, req.NamespacedName, pod); err != nil {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
@@ -92,7 +91,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	if why := blocker(members[i], members, pod); why != "" {
 		r.Events.Eventf(cluster, pod, corev1.EventTypeWarning, ReasonEndedPodKept, "DeletePod",
 			"Pod %s has ended (%s) and was not deleted: %s", pod.Name, pod.Status.Phase, why)
-		return ctrl.Result{RequeueAfter: recheck}, nil
+		return ctrl.Result{RequeueAfter: recheckKeptPod}, nil
 	}
 
 	cause := fmt.Sprintf("the Pod has ended (%s), and the operator does not restart it", pod.Status.Phase)

@@ -1,4 +1,4 @@
-package memberguard
+package memberhealth
 
 import (
 	"context"
@@ -29,7 +29,7 @@ const (
 
 // annotateRemovable annotates the members that the operator is about to delete, if the others have a quorum. No other
 // member keeps the annotation, because it would be out of date in an outage that begins while the controller is down.
-func (r *Reconciler) annotateRemovable(
+func (r *MemberGuard) annotateRemovable(
 	ctx context.Context, cluster *etcdv1alpha2.EtcdCluster, all []members.Member,
 ) error {
 	settled := !slices.ContainsFunc(all, r.readinessJustChanged)
@@ -43,7 +43,7 @@ func (r *Reconciler) annotateRemovable(
 	return nil
 }
 
-func (r *Reconciler) readinessJustChanged(m members.Member) bool {
+func (r *MemberGuard) readinessJustChanged(m members.Member) bool {
 	return m.Pod != nil && slices.ContainsFunc(m.Pod.Status.Conditions, func(c corev1.PodCondition) bool {
 		return c.Type == corev1.PodReady && r.Now().Sub(c.LastTransitionTime.Time) < settleTime
 	})
@@ -79,7 +79,7 @@ func hasQuorumWithout(leaving members.Member, all []members.Member) bool {
 	return countReady(voters) >= quorum.Of(len(voters))
 }
 
-func (r *Reconciler) setRemovable(ctx context.Context, m *etcdv1alpha2.EtcdMember, removable bool) error {
+func (r *MemberGuard) setRemovable(ctx context.Context, m *etcdv1alpha2.EtcdMember, removable bool) error {
 	if metav1.HasAnnotation(m.ObjectMeta, annotationRemovable) == removable || !m.DeletionTimestamp.IsZero() {
 		return nil
 	}

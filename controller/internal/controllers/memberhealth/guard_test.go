@@ -1,4 +1,4 @@
-package memberguard
+package memberhealth
 
 import (
 	"context"
@@ -78,8 +78,8 @@ func newAPI(status etcdv1alpha2.EtcdClusterStatus, states ...state) client.WithW
 	return b.Build()
 }
 
-func newReconciler(c client.Client) *Reconciler {
-	return &Reconciler{Common: depstest.New(c, nil, func() time.Time { return now })}
+func newMemberGuard(c client.Client) *MemberGuard {
+	return &MemberGuard{Common: depstest.New(c, nil, func() time.Time { return now })}
 }
 
 func clusterIn(t *testing.T, c client.Client) *etcdv1alpha2.EtcdCluster {
@@ -108,7 +108,7 @@ func TestReadyMembersIsLoweredAndNeverRaised(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			fakeAPI := newAPI(etcdv1alpha2.EtcdClusterStatus{ReadyMembers: c.reported}, c.states...)
 			before := clusterIn(t, fakeAPI)
-			result, err := newReconciler(fakeAPI).Reconcile(t.Context(), request)
+			result, err := newMemberGuard(fakeAPI).Reconcile(t.Context(), request)
 			require.NoError(t, err)
 			after := clusterIn(t, fakeAPI)
 			require.Equal(t, c.want, after.Status.ReadyMembers)
@@ -120,7 +120,7 @@ func TestReadyMembersIsLoweredAndNeverRaised(t *testing.T) {
 
 func TestNewerStatusIsNotOverwritten(t *testing.T) {
 	fakeAPI := newAPI(etcdv1alpha2.EtcdClusterStatus{ReadyMembers: 3}, healthy, healthy, crashing)
-	r := newReconciler(fakeAPI)
+	r := newMemberGuard(fakeAPI)
 	r.Uncached = deps.Uncached{Reader: interceptor.NewClient(fakeAPI, interceptor.Funcs{
 		List: func(ctx context.Context, c client.WithWatch, list client.ObjectList, options ...client.ListOption) error {
 			cluster := clusterIn(t, c)
