@@ -18,7 +18,7 @@ import (
 // logFailures are the reasons, besides primaryFailures, for which a mirror's change log can stand in for the primary
 // change log. The values describe the cause for users.
 var logFailures = map[string]string{
-	backupsv1alpha1.ReasonChangeLogNotFound:         "is missing",
+	backupsv1alpha1.ReasonChangeLogNotFound:         causeMissing,
 	backupsv1alpha1.ReasonChangeLogDamaged:          "is damaged",
 	backupsv1alpha1.ReasonChangeLogUntrusted:        "has an unknown signature",
 	backupsv1alpha1.ReasonRecoveryTargetUnreachable: "does not reach the target",
@@ -214,6 +214,9 @@ func (v *Verifier) fallBackOnMirroredLogs(
 			restore.Fallbacks.LogNote = fmt.Sprintf(
 				"the change log comes from BackupMirror %q, because the primary one %s (%s)",
 				c.Mirror, cause, reason)
+			if cause == causeMissing {
+				restore.Fallbacks.MissingNote = restore.Fallbacks.LogNote
+			}
 		}
 		return nil
 	}

@@ -16,11 +16,13 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
 
+const causeMissing = "is missing"
+
 // primaryFailures are the reasons for which a copy in a BackupMirror can stand in for the primary object. The primary
 // object is the snapshot in the store of the Backup's strategy. The values describe the cause for users.
 var primaryFailures = map[string]string{
-	backupsv1alpha1.ReasonObjectNotFound: "is missing",
-	backupsv1alpha1.ReasonBucketNotFound: "is missing",
+	backupsv1alpha1.ReasonObjectNotFound: causeMissing,
+	backupsv1alpha1.ReasonBucketNotFound: causeMissing,
 
 	backupsv1alpha1.ReasonArtifactSizeMismatch:     "is corrupt",
 	backupsv1alpha1.ReasonArtifactTruncated:        "is corrupt",
@@ -74,6 +76,9 @@ func (v *Verifier) fetchPrimaryOrCopy(
 		restore.Fallbacks.SnapshotNote = fmt.Sprintf(
 			"the snapshot comes from BackupMirror %q, because the primary object %s (%s)",
 			used.Mirror, cause, reason)
+		if cause == causeMissing {
+			restore.Fallbacks.MissingNote = restore.Fallbacks.SnapshotNote
+		}
 	}
 	return nil
 }

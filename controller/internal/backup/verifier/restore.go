@@ -24,6 +24,8 @@ type Fallbacks struct {
 	SnapshotNote string
 	// LogNote is the value for LogPoint.FromMirror.
 	LogNote string
+	// MissingNote repeats one of these notes if its cause is that the primary store lacks the data.
+	MissingNote string
 }
 
 // Any reports whether anything was read from a mirror.

@@ -52,6 +52,7 @@ const (
 	actionRemoveFinalizer       = "RemoveFinalizer"
 	actionReport                = "Report"
 	actionReportAPIServers      = "ReportAPIServers"
+	actionReportResult          = "ReportResult"
 	actionRequestSafety         = "RequestSafety"
 	actionResetFieldOwners      = "ResetFieldOwners"
 	actionResetProgressDeadline = "ResetProgressDeadline"

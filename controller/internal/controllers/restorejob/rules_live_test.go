@@ -462,7 +462,7 @@ func liveCases() []decideCase {
 				running(s)
 				s.Checkpoint.DowntimeSeconds = 9
 			}),
-			rule: "Succeeded", verb: statemachine.Succeed, reason: backupsv1alpha1.ReasonSucceeded,
+			rule: "Succeeded", verb: statemachine.Succeed, action: actionReportResult, reason: backupsv1alpha1.ReasonSucceeded,
 		},
 		{
 			name: "the wait for API servers times out",

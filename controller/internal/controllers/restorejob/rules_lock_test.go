@@ -248,7 +248,7 @@ func lockCases() []decideCase {
 		{
 			name:     "another restore's fence is not removed",
 			observed: with(settled, lockNotHeld),
-			rule:     "Succeeded", verb: statemachine.Succeed,
+			rule:     "Succeeded", verb: statemachine.Succeed, action: actionReportResult,
 		},
 	}
 }

@@ -179,7 +179,7 @@ func finalCases() []decideCase {
 		{
 			name:     "everything is done",
 			observed: resumed,
-			rule:     "Succeeded", verb: statemachine.Succeed, reason: backupsv1alpha1.ReasonSucceeded,
+			rule:     "Succeeded", verb: statemachine.Succeed, action: actionReportResult, reason: backupsv1alpha1.ReasonSucceeded,
 		},
 		{
 			name: "without a release",
@@ -187,7 +187,7 @@ func finalCases() []decideCase {
 				s.Release = nil
 				s.Checkpoint.HasRelease = false
 			}),
-			rule: "Succeeded", verb: statemachine.Succeed,
+			rule: "Succeeded", verb: statemachine.Succeed, action: actionReportResult,
 		},
 		{
 			name: "the outcome is a failure",

@@ -234,7 +234,7 @@ func apiServerCases() []decideCase {
 				s.APIServers = state.APIServers{}
 				s.Checkpoint.SkipAPIServerRestart = true
 			}),
-			rule: "Succeeded", verb: statemachine.Succeed,
+			rule: "Succeeded", verb: statemachine.Succeed, action: actionReportResult,
 		},
 		{
 			name: "the job is deleted during the restart",
@@ -242,7 +242,7 @@ func apiServerCases() []decideCase {
 				s.APIServers.Next = "a/b"
 				s.Job.Deleting = true
 			}),
-			rule: "Succeeded", verb: statemachine.Succeed,
+			rule: "Succeeded", verb: statemachine.Succeed, action: actionReportResult,
 		},
 		{
 			name: "a dry run restarts no API servers",
@@ -250,7 +250,7 @@ func apiServerCases() []decideCase {
 				s.Checkpoint.Outcome = &goodOutcome
 				s.Lock.Fence = false
 			}),
-			rule: "Succeeded", verb: statemachine.Succeed,
+			rule: "Succeeded", verb: statemachine.Succeed, action: actionReportResult,
 		},
 		{
 			name: "a dry run keeps the older checkpoint",

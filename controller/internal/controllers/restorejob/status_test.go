@@ -36,9 +36,9 @@ func TestFinishedJobClaimsNothingThatCanChange(t *testing.T) {
 // The Pod that read the snapshot needs its credentials until it is replaced, so the final message names them.
 func TestSuccessNamesTheSecretInUse(t *testing.T) {
 	s := healthyCluster()
-	require.NotContains(t, Decide(s).Detail.Message, "Keep Secret")
+	require.Empty(t, Decide(s).Detail.KeepSecret)
 	s.Members[1].Credentials = "creds"
-	require.Contains(t, Decide(s).Detail.Message, `Keep Secret "creds" until the Pod of member m2 is replaced`)
+	require.Contains(t, Decide(s).Detail.KeepSecret, `Keep Secret "creds" until the Pod of member m2 is replaced`)
 }
 
 func TestMessagesDoNotCallAMissingClusterUnchanged(t *testing.T) {

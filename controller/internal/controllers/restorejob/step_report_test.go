@@ -51,7 +51,8 @@ func (f *fixture) requireOnlyDryRunWrites(before string) {
 			continue // the application's lock, which is released
 		}
 		require.Contains(f.t, []string{
-			"patch status RestoreJob", "patch RestoreJob", "create ConfigMap", "update ConfigMap", "delete ConfigMap",
+			"patch status RestoreJob", "patch RestoreJob", "create ConfigMap", "update ConfigMap", "patch ConfigMap",
+			"delete ConfigMap",
 		}, w)
 	}
 	f.stored.Range(func(key, _ any) bool { f.t.Fatalf("%s is in the store", key); return false })

@@ -18,6 +18,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -124,7 +126,13 @@ func TestLatestIsResolvedOnceAndBumpedAboveTheHead(t *testing.T) {
 	require.Equal(t, int64(1), reads.Load())
 	require.Equal(t, "True/TargetRounded", condition(job, backupsv1alpha1.ConditionRecoveryTarget))
 	require.Contains(t, job.Status.Message, "Recovery target: 2027-01-15T08:00:00Z, revision 900")
-	_, cm := f.report("again")
+	stored, cm := f.report("again")
+	message := report.Sentences(stored.Result)
+	for _, note := range stored.Notes {
+		message += ". Warning: " + note.Text
+	}
+	require.Equal(t, job.Status.Message, message)
+	require.Equal(t, checkpoint.CodeRecoveryTarget, stored.Result[len(stored.Result)-1].Code)
 	require.Contains(t, cm.Data["report.txt"], "Target:    2027-01-15T08:00:00Z, revision 900 (requested: latest)")
 	require.Contains(t, cm.Data["report.txt"], "keys with an etcd lease")
 }

@@ -88,6 +88,8 @@ type Checkpoint struct {
 	Revision int64 `json:"revision,omitempty"`
 	// RecoveryWarnings are the warnings about the recovery target. They are saved together with Source.Log.
 	RecoveryWarnings []string `json:"recoveryWarnings,omitempty"`
+	// Notes have the codes and the Backups of the RecoveryWarnings, and of the warning about a mirror.
+	Notes []Note `json:"notes,omitempty"`
 	// Remainder is the part of the deletion that an undelete does not bring back, according to the change log.
 	Remainder Remainder `json:"remainder,omitzero"`
 	// SearchRefusal is set if the search in the change log has refused an undelete during a dry run. The dry run then
@@ -214,6 +216,8 @@ type Outcome struct {
 	Succeeded bool   `json:"succeeded"`
 	Reason    string `json:"reason"`
 	Message   string `json:"message"`
+	// KeepSecret is a sentence that names a Secret which the restored cluster still needs.
+	KeepSecret string `json:"keepSecret,omitempty"`
 	// Resume is true if the HelmRelease is to be resumed.
 	Resume bool `json:"resume"`
 	// Serving is set only with the reason Incomplete. It is true if a quorum answered, and the clients could read.

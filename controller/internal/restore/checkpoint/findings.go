@@ -91,6 +91,8 @@ type Review struct {
 	Refusal *Refusal `json:"refusal,omitempty"`
 	// Warnings are complete sentences for the report and the RestoreJob's message.
 	Warnings []string `json:"warnings,omitempty"`
+	// Notes have the codes of some of the Warnings.
+	Notes []Note `json:"notes,omitempty"`
 
 	// Skipped are the prefixes, with both slashes, that a live restore of all control planes leaves unchanged.
 	Skipped []string `json:"skipped,omitempty"`

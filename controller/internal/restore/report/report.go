@@ -76,6 +76,11 @@ type Report struct {
 	NoSafetySnapshot *NoSafetySnapshot `json:"noSafetySnapshot,omitempty"`
 	// APIServerRestart is absent until the restart has begun.
 	APIServerRestart *RestartSummary `json:"consumers,omitempty"`
+
+	// Result has the sentences of the job's final message, up to its warnings. It is absent until the job succeeds.
+	Result []checkpoint.Note `json:"result,omitempty"`
+	// Notes are the warnings of that message. Unlike Warnings, they include those that arise while keys are written.
+	Notes []checkpoint.Note `json:"notes,omitempty"`
 }
 
 // Snapshot is what would be restored.

@@ -68,8 +68,7 @@ func (s Survey) Review(facts database.Facts) checkpoint.Review {
 
 	if review.Refusal == nil {
 		review.Warnings = s.skipWarnings()
-		warnAbout(&review, s.namesWhere(getsDataOfPredecessor),
-			"the data and Secrets of a predecessor are restored into %s (recreated since the backup)")
+		s.warnAboutPredecessors(&review)
 	}
 	warnAbout(&review, s.namesWhere(servesWithoutData),
 		"%s has been serving without its data. Kubelets that reached it have stopped their Pods, "+
@@ -92,6 +91,18 @@ func warnAbout(review *checkpoint.Review, names Names, format string) {
 	if names.Count > 0 {
 		review.Warnings = append(review.Warnings, fmt.Sprintf(format, names.Join(maxMessageNames)))
 	}
+}
+
+// warnAboutPredecessors names the control planes that get the data of a predecessor.
+func (s Survey) warnAboutPredecessors(review *checkpoint.Review) {
+	names := s.namesWhere(getsDataOfPredecessor)
+	if names.Count == 0 {
+		return
+	}
+	warning := fmt.Sprintf("the data and Secrets of a predecessor are restored into %s (recreated since the backup)",
+		names.Join(maxMessageNames))
+	review.Warnings = append(review.Warnings, warning)
+	review.Notes = append(review.Notes, checkpoint.Note{Code: checkpoint.CodePredecessorRestored, Text: warning})
 }
 
 func getsDataOfPredecessor(s Survey, plane controlPlane) bool {

@@ -315,3 +315,12 @@ func formatTime(t time.Time) string {
 func formatSeconds(seconds int64) string {
 	return duration.HumanDuration(time.Duration(seconds) * time.Second)
 }
+
+// Sentences joins the parts of a result.
+func Sentences(result []checkpoint.Note) string {
+	var texts []string
+	for _, note := range result {
+		texts = append(texts, note.Text)
+	}
+	return strings.Join(texts, ". ")
+}

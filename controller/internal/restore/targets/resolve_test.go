@@ -199,6 +199,9 @@ func TestAResolvedTargetSaysWhatMayBeMissing(t *testing.T) {
 		apply(&r.Checkpoint)
 		require.Len(t, r.Checkpoint.RecoveryWarnings, 1, want)
 		require.Contains(t, r.Checkpoint.RecoveryWarnings[0], want)
+		note := r.Checkpoint.WarningNotes()[0]
+		require.Equal(t, strings.Contains(want, "lease"), note.Code == checkpoint.CodeLeasedKeysDropped, want)
+		require.Equal(t, strings.Contains(want, `Backup "`), len(note.Backups) == 1, want)
 		require.Len(t, r.Checkpoint.HalfRestored, len(r.Lock.Writes), want)
 	}
 }
@@ -219,9 +222,9 @@ func TestARecoveredControlPlaneIsNotReportedAsDeleted(t *testing.T) {
 	r.Reader = fake.NewClientBuilder().WithScheme(api.NewScheme()).
 		WithObjects(backup("old", 3*time.Hour), backup("new", 2*time.Hour)).Build()
 
-	warnings, err := r.lostControlPlaneWarnings(t.Context(), r.point)
+	backups, err := r.listBackups(t.Context())
 	require.NoError(t, err)
-	require.Empty(t, warnings)
+	require.Empty(t, r.lostControlPlaneWarnings(backups, r.point))
 }
 
 func TestOnlyAReplaceAcrossAChangeOfUsersWarns(t *testing.T) {

@@ -47,11 +47,11 @@ func (r Resolver) Resolve(ctx context.Context) (Update, error) {
 	if err != nil {
 		return nil, r.withAlternative(ctx, err)
 	}
-	newerNote, err := r.checkLatest(ctx, point)
+	backups, err := r.listBackups(ctx)
 	if err != nil {
 		return nil, err
 	}
-	lostWarnings, err := r.lostControlPlaneWarnings(ctx, point)
+	newerNote, err := r.checkLatest(backups, point)
 	if err != nil {
 		return nil, err
 	}
@@ -61,10 +61,11 @@ func (r Resolver) Resolve(ctx context.Context) (Update, error) {
 	}
 
 	return func(cp *checkpoint.Checkpoint) {
-		warnings := append(r.warnings(point, newerNote, halfRestored), lostWarnings...)
+		warnings := append(r.warnings(point, newerNote, halfRestored), r.lostControlPlaneWarnings(backups, point)...)
 		cp.Source.Log = &point
 		cp.Revision = point.Revision
 		cp.RecoveryWarnings = warnings
+		r.addNotes(cp, backups)
 		cp.HalfRestored = slices.Concat(cp.HalfRestored, halfRestored)
 
 		// HighWater is the highest revision that clients may have seen. It includes the revisions after the target.
@@ -247,15 +248,11 @@ func (r Resolver) avoidsRefusal(base changelogstate.Base, refusal error) bool {
 
 // checkLatest applies only to the target "latest". It refuses the restore if a later change log has a newer state.
 // Otherwise it returns a note if a Backup or another log is newer than the point, and "" if nothing is.
-func (r Resolver) checkLatest(ctx context.Context, point location.LogPoint) (string, error) {
+func (r Resolver) checkLatest(backups []backupsv1alpha1.Backup, point location.LogPoint) (string, error) {
 	if !r.Target.Latest {
 		return "", nil
 	}
 
-	backups, err := r.listBackups(ctx)
-	if err != nil {
-		return "", err
-	}
 	if windows := r.windowsOf(backups); len(windows) > 0 {
 		newestWindow := windows[len(windows)-1]
 		if err := r.checkNotFollowed(newestWindow, point); err != nil {

@@ -61,8 +61,25 @@ func (r Resolver) warnings(point location.LogPoint, newerNote string, halfRestor
 				"They changed between %s and %s: repeat that change afterwards, or restore from a later Backup",
 			r.BackupName, checkpoint.FormatTime(change.From), checkpoint.FormatTime(change.To)))
 	}
-	return append(warnings,
-		"keys with an etcd lease, such as Events, are dropped, because the change log does not record them")
+	return append(warnings, leasedKeysWarning)
+}
+
+const leasedKeysWarning = "keys with an etcd lease, such as Events, are dropped, " +
+	"because the change log does not record them"
+
+// addNotes saves the code of each warning about the recovery target, and which of the Backups it names.
+func (r Resolver) addNotes(cp *checkpoint.Checkpoint, backups []backupsv1alpha1.Backup) {
+	names := []string{r.BackupName}
+	for i := range backups {
+		names = append(names, backups[i].Name)
+	}
+	for _, warning := range cp.RecoveryWarnings {
+		code := checkpoint.CodeWarning
+		if warning == leasedKeysWarning {
+			code = checkpoint.CodeLeasedKeysDropped
+		}
+		cp.AddNote(checkpoint.NewNote(code, warning, names...))
+	}
 }
 
 // unverifiedEndWarning says that the change log may be incomplete, and by how much if the head shows that.
@@ -127,12 +144,8 @@ func (r Resolver) newerLogNote(point location.LogPoint) string {
 
 // lostControlPlaneWarnings warns if a control plane to restore was deleted or moved before the point. It finds that out
 // from the Backups, and returns at most one warning.
-func (r Resolver) lostControlPlaneWarnings(ctx context.Context, point location.LogPoint) ([]string, error) {
-	backups, err := r.listBackups(ctx)
-	if err != nil {
-		return nil, err
-	}
-	backups = slices.DeleteFunc(backups, func(backup backupsv1alpha1.Backup) bool {
+func (r Resolver) lostControlPlaneWarnings(backups []backupsv1alpha1.Backup, point location.LogPoint) []string {
+	backups = slices.DeleteFunc(slices.Clone(backups), func(backup backupsv1alpha1.Backup) bool {
 		return backup.Spec.TakenAt.After(point.Time)
 	})
 
@@ -144,9 +157,9 @@ func (r Resolver) lostControlPlaneWarnings(ctx context.Context, point location.L
 		warning := fmt.Sprintf("control plane %s was deleted or moved after Backup %q of %s. "+
 			"For the data that it had then, restore that Backup, or a time before the deletion",
 			lost.ControlPlane, lost.Last.Name, checkpoint.FormatTime(lost.Last.Time))
-		return []string{warning}, nil
+		return []string{warning}
 	}
-	return nil, nil
+	return nil
 }
 
 // halfRestoredAtTarget names the control planes that are half restored in the state that the target stands for. A

@@ -35,7 +35,7 @@ type deletionSearch struct {
 	// searched counts the snapshots that were downloaded.
 	searched int
 	// unreadLogWarning names the last change log that could not be searched, or is empty.
-	unreadLogWarning string
+	unreadLogWarning checkpoint.Note
 	// emptied is set only if the object is a Namespace that still exists, but has lost some of its objects. It is the
 	// state before the latest such loss.
 	emptied *candidate
@@ -60,7 +60,7 @@ type searchResult struct {
 	cluster *unstructured.Unstructured
 	// pinRevision pins the candidate's revision as the recovery target. It is nil if the Backup itself is restored.
 	pinRevision      Update
-	unreadLogWarning string
+	unreadLogWarning checkpoint.Note
 	// assessment says what the undelete does not bring back.
 	assessment undelete.Assessment
 }
@@ -74,8 +74,9 @@ func (r *searchResult) applyTo(cp *checkpoint.Checkpoint) {
 		r.pinRevision(cp)
 	}
 
-	if r.unreadLogWarning != "" {
-		cp.RecoveryWarnings = append(cp.RecoveryWarnings, r.unreadLogWarning)
+	if r.unreadLogWarning.Text != "" {
+		cp.RecoveryWarnings = append(cp.RecoveryWarnings, r.unreadLogWarning.Text)
+		cp.AddNote(r.unreadLogWarning)
 	}
 	if r.deletion == nil {
 		cp.RecoveryWarnings = append(cp.RecoveryWarnings, fmt.Sprintf(
@@ -156,8 +157,8 @@ func (s *deletionSearch) limitAdvice(nextBackup string) string {
 
 // notFoundError returns the refusal of a search that has found no state since the given time.
 func (s *deletionSearch) notFoundError(since time.Time, advice string) error {
-	if s.unreadLogWarning != "" {
-		advice += ". Note that " + s.unreadLogWarning
+	if s.unreadLogWarning.Text != "" {
+		advice += ". Note that " + s.unreadLogWarning.Text
 	}
 
 	// Only a Namespace can exist here. LookUp has refused any other object that exists.
@@ -244,11 +245,12 @@ func (s *deletionSearch) candidatesIn(ctx context.Context, p period, source loca
 	history := s.object.History(p.start)
 	end, err := s.readLog(ctx, source, p.end, history.Add)
 	if isUnusableLog(err) {
-		s.unreadLogWarning = fmt.Sprintf("the change log of Backup %q was not searched", p.backup.Name)
+		warning := fmt.Sprintf("the change log of Backup %q was not searched", p.backup.Name)
 		// The cause may describe the store. A tenant that restores its own Kubernetes application must not see that.
 		if s.Checkpoint.ControlPlaneUID == "" {
-			s.unreadLogWarning += ": " + status.Brief(err.Error())
+			warning += ": " + status.Brief(err.Error())
 		}
+		s.unreadLogWarning = checkpoint.NewNote(checkpoint.CodeWarning, warning, p.backup.Name)
 		return []candidate{backupItself}, nil
 	}
 	if err != nil {

@@ -90,8 +90,9 @@ func decideSucceeded(s state.Observed) steps.Decision {
 		Succeeded: true,
 		Reason:    backupsv1alpha1.ReasonSucceeded,
 		Resume:    true,
-		Message: fmt.Sprintf("%s the restored data at revision %d%s%s%s",
-			membersHoldPhrase(s), s.Revision(), keyCountNote(s), hashNote(s), keepSecretNote(s)),
+		Message: fmt.Sprintf("%s the restored data at revision %d%s%s",
+			membersHoldPhrase(s), s.Revision(), keyCountNote(s), hashNote(s)),
+		KeepSecret: keepSecretNote(s),
 	})
 }
 
@@ -296,7 +297,7 @@ func mismatchNote(s state.Observed) string {
 func keepSecretNote(s state.Observed) string {
 	for _, member := range s.Members {
 		if member.Credentials != "" {
-			return fmt.Sprintf(". Keep Secret %q until the Pod of member %s is replaced: "+
+			return fmt.Sprintf("Keep Secret %q until the Pod of member %s is replaced: "+
 				"that Pod read the snapshot, and needs the Secret to start again on its node",
 				member.Credentials, member.Name)
 		}

@@ -276,6 +276,9 @@ func recordingFallback(work backgroundWork, fallbacks *verifier.Fallbacks) backg
 		return func(cp *checkpoint.Checkpoint) {
 			apply(cp)
 			recordMirrorNotes(cp, fallbacks.SnapshotNote, fallbacks.LogNote)
+			if fallbacks.MissingNote != "" {
+				cp.AddNote(checkpoint.Note{Code: checkpoint.CodePrimaryMissing, Text: fallbacks.MissingNote})
+			}
 		}, nil
 	}
 }

@@ -10,7 +10,9 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 )
 
 // HistoryRules add a successful restore to the EtcdCluster's history.
@@ -59,15 +61,25 @@ var ResultRules = []Rule{
 }
 
 func decideSucceeded(s state.Observed) Decision {
-	message := s.Checkpoint.Outcome.Message + aftermathNote(s)
-	if target := s.Checkpoint.Target; target != "" {
-		message += ". Recovery target: " + target
-	}
-	message += s.Checkpoint.WarningsNote()
+	result := resultOf(s)
+	message := report.Sentences(result) + s.Checkpoint.WarningsNote()
 	if note := s.Checkpoint.FromMirror; note != "" {
 		message += ". Warning: " + note
 	}
-	return Decide.Succeed(s.Checkpoint.Outcome.Reason, "%s", message)
+	return Decide.Succeed(s.Checkpoint.Outcome.Reason, "%s", message).WithAction(reportResult(result))
+}
+
+// resultOf returns the sentences of a successful job's final message, up to its warnings.
+func resultOf(s state.Observed) []checkpoint.Note {
+	outcome := s.Checkpoint.Outcome
+	result := []checkpoint.Note{{Code: checkpoint.CodeOutcome, Text: outcome.Message + aftermathNote(s)}}
+	if outcome.KeepSecret != "" {
+		result = append(result, checkpoint.Note{Code: checkpoint.CodeKeepSecret, Text: outcome.KeepSecret})
+	}
+	if target := s.Checkpoint.Target; target != "" {
+		result = append(result, checkpoint.Note{Code: checkpoint.CodeRecoveryTarget, Text: "Recovery target: " + target})
+	}
+	return result
 }
 
 // RecordOutcome saves how the restore ends. The rules of the phase "outcome recorded" then carry it out.

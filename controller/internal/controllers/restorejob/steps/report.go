@@ -9,12 +9,15 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -193,6 +196,22 @@ func lostControlPlanesNote(controlPlanes report.ControlPlanes) string {
 	}
 	return fmt.Sprintf("; %s %s not in the snapshot and %[2]s empty after the restore: %s",
 		text.Count(lost.Count, "TenantControlPlane"), text.Form(lost.Count, "is", "are"), lost.Join(maxLostNames))
+}
+
+// reportResult adds the final message to the report. An error does not hold up the end of the job, because the status
+// has the same message as text.
+func reportResult(result []checkpoint.Note) statemachine.Action[*Context] {
+	update := func(rc *Context, ctx context.Context) error {
+		err := rc.UpdateReport(ctx, nil, func(content *report.Report) {
+			content.Result = result
+			content.Notes = rc.Checkpoint.WarningNotes()
+		})
+		if err != nil {
+			log.FromContext(ctx).Error(err, "cannot add the result to the report")
+		}
+		return nil
+	}
+	return statemachine.Action[*Context]{Name: "ReportResult", Do: update}
 }
 
 // UpdateReport changes a part of the report and annotates its ConfigMap, if the job has a report. A report is not worth

@@ -49,6 +49,7 @@ func (rc *Context) buildReport(ctx context.Context) (report.Report, error) {
 		Created:       found.Created,
 		ControlPlanes: rc.reportControlPlanes(ctx),
 		Warnings:      cp.Warnings(),
+		Notes:         cp.WarningNotes(),
 		Nodes: report.Nodes{
 			Removed:   report.Names(found.RemovedNodes),
 			Returning: report.Names(found.ReturningNodes),
