@@ -129,7 +129,7 @@ func silentIfInterrupted(cause error) error {
 }
 
 func (s *session) printSuccess(ctx context.Context, operation client.Object) {
-	message, newWarnings := s.withoutRepetitions(kinds.StateOf(operation).Message)
+	message, newWarnings := s.withoutRepetitions(follow.ReadResult(ctx, s.client, operation))
 	s.say("%s %s: %s\n", kinds.RefOf(operation), terminal.Green("succeeded"), message)
 	s.printWarnings(newWarnings)
 

@@ -39,6 +39,7 @@ func TestTheLastLineOfAnUndeleteSaysThatStepsRemain(t *testing.T) {
 	s := session{
 		Env:       &command.Env{Terminal: terminal.New(strings.NewReader(""), io.Discard, io.Discard)},
 		say:       func(format string, args ...any) { fmt.Fprintf(&stdout, format, args...) },
+		client:    fakeCluster(),
 		nextSteps: []hint.Step{{Text: "Restore the rest."}},
 	}
 	job := &backupsv1alpha1.RestoreJob{ObjectMeta: named("r")}

@@ -29,6 +29,8 @@ type scriptedRestore struct {
 	findings   report.Report
 	message    string
 	redirected bool
+	// dryRunRevision, if set, is the recovery target in the report of the dry run.
+	dryRunRevision int64
 	// answer is typed at the prompt of a terminal. If it is empty, the restore is confirmed.
 	answer string
 }
@@ -46,8 +48,19 @@ func plainUndelete() scriptedRestore {
 			Recovery:      &report.Recovery{Time: beforeDeletion, Revision: 77},
 			Scope:         scope,
 			Compatibility: report.Compatibility{Compatible: true},
+			Result: []checkpoint.Note{
+				{Code: checkpoint.CodeOutcome, Text: "it is back"},
+				{Code: checkpoint.CodeRecoveryTarget, Text: "Recovery target: 2026-11-19T14:01:58.5Z, revision 77"},
+			},
 		},
 		message: "it is back. Recovery target: 2026-11-19T14:01:58.5Z, revision 77",
+	}
+}
+
+func (s *scriptedRestore) endWithWarnings(warnings ...string) {
+	for _, warning := range warnings {
+		s.message += ". Warning: " + warning
+		s.findings.Notes = append(s.findings.Notes, checkpoint.Note{Code: checkpoint.CodeWarning, Text: warning})
 	}
 }
 
@@ -60,9 +73,6 @@ func (s scriptedRestore) run(t *testing.T, args string) string {
 
 func (s scriptedRestore) runForExit(t *testing.T, args string) (output string, code int) {
 	t.Helper()
-	data, err := s.findings.Data()
-	require.NoError(t, err)
-
 	endAtOnce := func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.CreateOption) error {
 		job := o.(*backupsv1alpha1.RestoreJob)
 		job.Status.Phase = backupsv1alpha1.RestoreJobSucceeded
@@ -72,6 +82,12 @@ func (s scriptedRestore) runForExit(t *testing.T, args string) (output string, c
 			job.Status.Message = checks.Message
 			job.Status.Conditions = []metav1.Condition{{Type: "Ready", Reason: checks.Reason}}
 		}
+		findings := s.findings
+		if s.dryRunRevision > 0 && strings.Contains(string(job.Spec.Options.Raw), "dryRun") {
+			findings.Recovery = &report.Recovery{Revision: s.dryRunRevision}
+		}
+		data, err := findings.Data()
+		require.NoError(t, err)
 		stored := &corev1.ConfigMap{ObjectMeta: named(report.ConfigMapName(job.Name)), Data: data}
 		require.NoError(t, c.Create(ctx, stored, opts...))
 		return c.Create(ctx, job, opts...)
@@ -134,7 +150,7 @@ func TestFlagsAndRedirectionShowTheFullReport(t *testing.T) {
 func TestATerminalShowsEachWarningOnce(t *testing.T) {
 	restore := plainUndelete()
 	restore.findings.Warnings = []string{"a disk is gone"}
-	restore.message += ". Warning: a disk is gone. Warning: an address has changed"
+	restore.endWithWarnings("a disk is gone", "an address has changed")
 
 	beforePrompt, afterPrompt, _ := strings.Cut(restore.run(t, undeleteShop), "to continue:")
 
@@ -147,7 +163,7 @@ func TestRedirectedOutputShowsEachWarningOnce(t *testing.T) {
 	restore := plainUndelete()
 	restore.redirected = true
 	restore.findings.Warnings = []string{"a disk is gone"}
-	restore.message += ". Warning: a disk is gone. Warning: an address has changed"
+	restore.endWithWarnings("a disk is gone", "an address has changed")
 
 	output := restore.run(t, undeleteShop)
 
@@ -180,9 +196,22 @@ func TestOnlyTimesToCopyKeepTheirFraction(t *testing.T) {
 
 func TestTheResultNamesATargetThatDiffersFromTheSummary(t *testing.T) {
 	restore := plainUndelete()
-	restore.findings.Recovery.Revision = 7
+	restore.dryRunRevision = 7
 
 	require.Contains(t, restore.run(t, undeleteShop), "Recovery target: 2026-11-19 14:01:58 UTC, revision 77")
+}
+
+func TestThePlainMessageIsPrintedUnlessTheReportHasTheJobsResult(t *testing.T) {
+	for name, result := range map[string][]checkpoint.Note{
+		"an earlier release": nil,
+		"an earlier job":     {{Code: checkpoint.CodeOutcome, Text: "something else is back"}},
+	} {
+		restore := plainUndelete()
+		restore.endWithWarnings("a disk is gone")
+		restore.findings.Result = result
+
+		require.Contains(t, restore.run(t, undeleteShop), "revision 77. Warning: a disk is gone\n", name)
+	}
 }
 
 func TestTheSummaryOfAnUndeleteAnnouncesAPause(t *testing.T) {

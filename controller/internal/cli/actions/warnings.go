@@ -38,17 +38,21 @@ func warningsOf(findings *report.Report) []string {
 	return warnings
 }
 
-// withoutRepetitions splits the final message of a restore into its result and its warnings. It leaves out the
-// warnings that a report has already shown. A summary also leaves out the recovery target that it has shown.
-func (s *session) withoutRepetitions(message string) (result string, newWarnings []string) {
+// withoutRepetitions returns the text and the warnings of a result. It leaves out the warnings that a report has
+// already shown. A summary also leaves out the recovery target that it has shown.
+func (s *session) withoutRepetitions(result follow.Result) (message string, newWarnings []string) {
+	for _, warning := range result.Warnings {
+		if !slices.Contains(s.shown.Warnings, warning.Text) {
+			newWarnings = append(newWarnings, warning.Text)
+		}
+	}
+	if !s.brief {
+		return result.Text(), newWarnings
+	}
+
 	var shownRevision int64
 	if s.shown.Recovery != nil {
 		shownRevision = s.shown.Recovery.Revision
 	}
-	result, warnings := follow.SplitWarnings(message)
-	if s.brief {
-		result = follow.ShortenResult(result, shownRevision)
-	}
-	wasShown := func(warning string) bool { return slices.Contains(s.shown.Warnings, warning) }
-	return result, slices.DeleteFunc(warnings, wasShown)
+	return result.Summary(shownRevision), newWarnings
 }

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -25,6 +26,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 )
 
 // platform adds a read-only mirror and a fake of Cozystack's API to the fixture. No control plane starts there.
@@ -361,16 +364,34 @@ func TestATerminalShowsTheTimeTheLossAndEachWarningOnce(t *testing.T) {
 	require.Contains(t, planOnScreen(options{Details: true}), "lineage")
 }
 
+// succeedWith makes each RestoreJob succeed with a report.
+func (p *platform) succeedWith(findings report.Report) {
+	data, err := findings.Data()
+	require.NoError(p.t, err)
+	p.onRestore = func(job *backupsv1alpha1.RestoreJob) {
+		job.Name = cmp.Or(job.Name, job.GenerateName+"1")
+		job.Status.Phase = backupsv1alpha1.RestoreJobSucceeded
+		job.Status.Message = report.Sentences(findings.Result)
+		name := metav1.ObjectMeta{Namespace: job.Namespace, Name: report.ConfigMapName(job.Name)}
+		require.NoError(p.t, p.Create(p.t.Context(), &corev1.ConfigMap{ObjectMeta: name, Data: data}))
+	}
+}
+
 func TestAFullRecoveryShowsEachWarningOfARestoreOnItsOwnLine(t *testing.T) {
 	p := newPlatform(t)
 	p.storePlain("a", 1)
-	p.onRestore = func(job *backupsv1alpha1.RestoreJob) {
-		job.Status.Phase = backupsv1alpha1.RestoreJobSucceeded
-		job.Status.Message = `restored. Keep Secret "keys" until the Pod of member etcd-0 is replaced: it needs it` +
-			`. Warning: the snapshot comes from BackupMirror "offsite", because the primary object is missing (Gone)` +
-			". Warning: keys with an etcd lease, such as Events, are dropped" +
-			". Warning: a disk is gone. Warning: it began at 2026-03-01T13:00:00.123456789Z"
-	}
+	p.succeedWith(report.Report{
+		Result: []checkpoint.Note{
+			{Code: checkpoint.CodeOutcome, Text: "restored"},
+			{Code: checkpoint.CodeKeepSecret, Text: "a Secret is needed"},
+		},
+		Notes: []checkpoint.Note{
+			{Code: checkpoint.CodePrimaryMissing, Text: "a mirror was read"},
+			{Code: checkpoint.CodeLeasedKeysDropped, Text: "Events are dropped"},
+			{Code: checkpoint.CodeWarning, Text: "a disk is gone"},
+			{Code: "OfALaterRelease", Text: "it began at 2026-03-01T13:00:00.123456789Z"},
+		},
+	})
 
 	output := p.recoverAll(0, options{})
 

@@ -152,7 +152,7 @@ func (s *session) followJob(ctx context.Context, t *execution.Etcd, job *backups
 		return fmt.Errorf("%s failed (%s): %s. Find the cause with: %s",
 			ref, progress.Reason, strings.TrimSuffix(progress.Message, "."), s.Hints(t.EtcdPlan).Plugin("why", ref.Arg()))
 	}
-	s.printer.PrintJobResult(t, progress.Message)
+	s.printer.PrintJobResult(t, follow.ReadResult(ctx, s.client, ended))
 	return nil
 }
 

@@ -11,6 +11,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 )
 
 func TestAControlPlaneReturnsToItsOwnRunningEtcd(t *testing.T) {
@@ -161,11 +163,13 @@ func TestAChildThatOnceHadItsOwnEtcdHasOneRow(t *testing.T) {
 func TestAReturnDoesNotWarnOfAPredecessorsSecrets(t *testing.T) {
 	p := newPlatform(t)
 	p.storePlain("a", 1)
-	p.onRestore = func(job *backupsv1alpha1.RestoreJob) {
-		job.Status.Phase = backupsv1alpha1.RestoreJobSucceeded
-		job.Status.Message = "restored. Warning: the data and Secrets of a predecessor are restored into a/prod " +
-			"(recreated since the backup). Warning: a disk is gone"
-	}
+	p.succeedWith(report.Report{
+		Result: []checkpoint.Note{{Code: checkpoint.CodeOutcome, Text: "restored"}},
+		Notes: []checkpoint.Note{
+			{Code: checkpoint.CodePredecessorRestored, Text: "a/prod gets the Secrets of a predecessor"},
+			{Code: checkpoint.CodeWarning, Text: "a disk is gone"},
+		},
+	})
 
 	require.Contains(t, p.recoverAll(0, options{Details: true}), "restored. Warning: a disk is gone")
 }

@@ -1,12 +1,11 @@
 package report
 
 import (
-	"regexp"
-
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/follow"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/execution"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
 // Printer prints the progress of a run.
@@ -29,34 +28,29 @@ func (p Printer) Brief() bool {
 }
 
 // PrintJobResult prints the final message of a RestoreJob. In a summary, each warning gets its own line.
-func (p Printer) PrintJobResult(t *execution.Etcd, message string) {
-	message = predecessorWarning.ReplaceAllString(message, "")
+func (p Printer) PrintJobResult(t *execution.Etcd, result follow.Result) {
+	// The controller takes each control plane that returns for a new one, because it has a new UID.
+	result = result.Without(checkpoint.CodePredecessorRestored)
 	if !p.Brief() {
+		message := result.Text()
+		for _, warning := range result.Warnings {
+			message += ". Warning: " + warning.Text
+		}
 		p.Reportf(t, "%s", message)
 		return
 	}
 
+	// A summary leaves out what a policy ensures, what a disaster implies, and what the plan has shown.
+	result = result.Without(checkpoint.CodeKeepSecret)
+	if p.Full {
+		result = result.Without(checkpoint.CodeLeasedKeysDropped, checkpoint.CodePrimaryMissing)
+	}
 	var plannedRevision int64
 	if t.Position != nil {
 		plannedRevision = t.Position.Recorded
 	}
-	result, warnings := follow.SplitWarnings(keepSecretNote.ReplaceAllString(message, ""))
-	p.Reportf(t, "%s", follow.ShortenResult(result, plannedRevision))
-	for _, warning := range warnings {
-		if p.Full && impliedWarning.MatchString(warning) {
-			continue
-		}
-		p.Reportf(t, "%s %s", terminal.Yellow("Warning:"), follow.ShortenTimes(warning))
+	p.Reportf(t, "%s", result.Summary(plannedRevision))
+	for _, warning := range result.Warnings {
+		p.Reportf(t, "%s %s", terminal.Yellow("Warning:"), follow.ShortenTimes(warning.Text))
 	}
 }
-
-// A summary leaves out the parts of a restore's message that a disaster implies, that the plan has shown, or that a
-// policy ensures. Text that these do not match is printed as it is, and no decision depends on them.
-var (
-	keepSecretNote = regexp.MustCompile(`\. Keep Secret "[^"]*" until [^.]*`)
-	impliedWarning = regexp.MustCompile(`^keys with an etcd lease[^.]*$|` +
-		`^the (snapshot|change log) comes from BackupMirror "[^"]*", because the primary \w+ is missing \(\w+\)$`)
-)
-
-// The controller takes each control plane that returns for a new one, because it has a new UID.
-var predecessorWarning = regexp.MustCompile(`\. Warning: the data and Secrets of a predecessor [^(]*\([^)]*\)`)

@@ -1,0 +1,67 @@
+package follow
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
+)
+
+// Result is the final message of an operation, in parts.
+type Result struct {
+	Parts    []checkpoint.Note
+	Warnings []checkpoint.Note
+	// revision is that of the recovery target, or 0.
+	revision int64
+}
+
+// ReadResult returns the result of an operation that has ended. Only the report of a successful restore has the parts.
+// Without them, the plain message is the only part.
+func ReadResult(ctx context.Context, c client.Reader, operation client.Object) Result {
+	state := kinds.StateOf(operation)
+	plain := Result{Parts: []checkpoint.Note{{Code: checkpoint.CodeOutcome, Text: state.Message}}}
+	job, isRestore := operation.(*backupsv1alpha1.RestoreJob)
+	if !isRestore || !state.Succeeded {
+		return plain
+	}
+	stored, _, err := report.Read(ctx, c, job)
+	if err != nil || len(stored.Result) == 0 {
+		return plain
+	}
+	// An earlier job of the same name may have left its report.
+	if !strings.HasPrefix(state.Message, stored.Result[0].Text) {
+		return plain
+	}
+
+	result := Result{Parts: stored.Result, Warnings: stored.Notes}
+	if stored.Recovery != nil {
+		result.revision = stored.Recovery.Revision
+	}
+	return result
+}
+
+// Without leaves out the parts and the warnings that have one of the codes.
+func (r Result) Without(codes ...string) Result {
+	hasCode := func(note checkpoint.Note) bool { return slices.Contains(codes, note.Code) }
+	r.Parts = slices.DeleteFunc(slices.Clone(r.Parts), hasCode)
+	r.Warnings = slices.DeleteFunc(slices.Clone(r.Warnings), hasCode)
+	return r
+}
+
+// Text returns the result without its warnings.
+func (r Result) Text() string { return report.Sentences(r.Parts) }
+
+// Summary is like Text, with shorter times. It leaves out the recovery target if that has shownRevision, which the user
+// has seen before the restore.
+func (r Result) Summary(shownRevision int64) string {
+	if r.revision == shownRevision {
+		r = r.Without(checkpoint.CodeRecoveryTarget)
+	}
+	return ShortenTimes(r.Text())
+}
