@@ -106,7 +106,7 @@ func (rc *restoreContext) observeDelegate(ctx context.Context, s *restoreState) 
 		return err
 	}
 	if delegate != nil {
-		rc.view = delegateView{job: rc.job, delegate: delegate, referenceNames: map[string]string{}}
+		rc.view = newDelegateView(rc.job, delegate)
 		s.delegate = restoreDelegateStateOf(rc.view)
 		return nil
 	}

@@ -11,6 +11,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -106,6 +108,40 @@ func TestMessagesRevealNoNeighbor(t *testing.T) {
 		require.Contains(t, job.Status.Message, c.want)
 		require.NotContains(t, fmt.Sprint(job.Status), "neighbor")
 	}
+}
+
+func TestNamesOfBackupsAreHiddenInAnyWording(t *testing.T) {
+	f := newFixture(t)
+	job := f.restore("r", "{}")
+	f.source("neighbor-listed", "prod", "")
+	f.source("then", "prod", "")
+	const message = "try 'of-neighbor', then neighbor-listed, then neighbor-deleted."
+	note := checkpoint.Note{Code: checkpoint.CodeWarning, Text: message, Backups: []string{"neighbor-deleted"}}
+	data, err := report.Report{
+		Scope:    &report.Scope{},
+		Warnings: []string{message},
+		Notes:    []checkpoint.Note{note},
+	}.Data()
+	require.NoError(t, err)
+	delegate := &f.delegates()[0]
+	owner := metav1.NewControllerRef(delegate, backupsv1alpha1.GroupVersion.WithKind("RestoreJob"))
+	stored := &corev1.ConfigMap{Data: data, ObjectMeta: metav1.ObjectMeta{
+		Namespace: "parent", Name: report.ConfigMapName(delegate.Name), OwnerReferences: []metav1.OwnerReference{*owner},
+	}}
+	require.NoError(t, f.Create(t.Context(), stored))
+	// The fake client applies only to objects that exist.
+	f.apply(`{apiVersion: protection.cozy-etcd.io/v1alpha1, kind: EtcdRestoreReport, metadata: {namespace: child, name: r}}`)
+
+	f.fail(backupsv1alpha1.ReasonNotDeleted, message)
+	f.reconcile(job)
+
+	const want = "try 'mine', then (hidden), then (hidden)."
+	require.Equal(t, want, job.Status.Message)
+	published, text, err := report.Read(t.Context(), f, job)
+	require.NoError(t, err)
+	require.Equal(t, []checkpoint.Note{{Code: note.Code, Text: want, Backups: []string{"mine"}}}, published.Notes)
+	require.Equal(t, []string{want}, published.Warnings)
+	require.NotContains(t, text, "neighbor")
 }
 
 func TestADescendantSeesWhatItsJobIsDoing(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"path"
+	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -144,6 +145,10 @@ func (rc *restoreContext) copyBackups(ctx context.Context, app application) erro
 		return err
 	}
 
+	for i := range sources {
+		rc.view.hide(sources[i].Name)
+	}
+
 	// The restored reference may have expired by now. Its metadata then stays empty, and matches no source.
 	restored := apis.Metadata(backupKind)
 	_ = rc.Cached.Get(ctx, client.ObjectKey{Namespace: app.Namespace, Name: rc.job.Spec.BackupRef.Name}, restored)
@@ -179,6 +184,11 @@ func (r *restoreJobs) copyReport(ctx context.Context, view delegateView, app app
 		return nil
 	}
 
+	// The report also knows the Backups that were deleted since.
+	view.hide(full.Backup)
+	for _, note := range slices.Concat(full.Result, full.Notes) {
+		view.hide(note.Backups...)
+	}
 	data, err := view.filterReport(full, app).Data()
 	if err != nil {
 		return err

@@ -1,14 +1,19 @@
 package delegation
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"regexp"
+	"slices"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/joboptions"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 )
@@ -61,9 +66,24 @@ var descendantSummaries = map[string]string{
 type delegateView struct {
 	job      *backupsv1alpha1.RestoreJob
 	delegate *backupsv1alpha1.RestoreJob
-	// referenceNames maps the names of the etcd's Backups to the names of the application's references. The etcd's
-	// names must not be shown, because they may contain the name of another application.
+	// referenceNames maps the names of the etcd's Backups to the names of the application's references, or to "". The
+	// etcd's names must not be shown, because they may contain the name of another application.
 	referenceNames map[string]string
+}
+
+func newDelegateView(job, delegate *backupsv1alpha1.RestoreJob) delegateView {
+	view := delegateView{job: job, delegate: delegate, referenceNames: map[string]string{}}
+	view.hide(delegate.Spec.BackupRef.Name)
+	return view
+}
+
+// hide adds Backups of the etcd to those whose names are replaced.
+func (v delegateView) hide(backups ...string) {
+	for _, name := range backups {
+		if _, known := v.referenceNames[name]; !known {
+			v.referenceNames[name] = ""
+		}
+	}
 }
 
 // onOwnEtcd reports whether the job and its delegate belong to the same tenant.
@@ -71,18 +91,42 @@ func (v delegateView) onOwnEtcd() bool {
 	return v.job.Namespace == v.delegate.Namespace
 }
 
-var backupMention = regexp.MustCompile(`Backup "([^"]*)"`)
+var backupMention = regexp.MustCompile(`Backup "[^"]*"|` + checkpoint.ObjectName.String())
 
-// renameBackups replaces each Backup that a message names with the application's reference to it. A Backup without a
-// known reference is left unnamed.
+// renameBackups replaces the name of each Backup that the view knows, whatever the words around it. As a second
+// safeguard, it also replaces any other name that a message calls a Backup.
 func (v delegateView) renameBackups(message string) string {
 	return backupMention.ReplaceAllStringFunc(message, func(mention string) string {
-		sourceName := backupMention.FindStringSubmatch(mention)[1]
-		if name := v.referenceNames[sourceName]; name != "" {
+		quoted, calledBackup := strings.CutPrefix(mention, "Backup ")
+		if !calledBackup {
+			return v.renameWord(mention)
+		}
+		if name := v.referenceNames[strings.Trim(quoted, `"`)]; name != "" {
 			return fmt.Sprintf("Backup %q", name)
 		}
 		return "the etcd's Backup"
 	})
+}
+
+// renameWord returns the replacement for a word of a message, which is the word itself unless it names a Backup.
+func (v delegateView) renameWord(word string) string {
+	reference, isBackup := v.referenceNames[word]
+	// Each name that is derived from an application has a hyphen. A name without one may be an ordinary word. The
+	// delegate's name, which its safety Backup shares, is no secret.
+	if !isBackup || !strings.Contains(word, "-") || word == v.delegate.Name {
+		return word
+	}
+	return cmp.Or(reference, "(hidden)")
+}
+
+// filterNotes returns notes that name only the application's references.
+func (v delegateView) filterNotes(notes []checkpoint.Note) []checkpoint.Note {
+	references := slices.Collect(maps.Values(v.referenceNames))
+	var filtered []checkpoint.Note
+	for _, note := range notes {
+		filtered = append(filtered, checkpoint.NewNote(note.Code, v.renameBackups(note.Text), references...))
+	}
+	return filtered
 }
 
 // resultMessage returns what the application may see of a message about the delegate's outcome.
@@ -123,6 +167,8 @@ func (v delegateView) filterReport(full report.Report, app application) report.R
 		Scope:            full.Scope,
 		Snapshot:         report.Snapshot{TakenAt: full.Snapshot.TakenAt},
 		Compatibility:    report.Compatibility{Compatible: true},
+		Result:           v.filterNotes(full.Result),
+		Notes:            v.filterNotes(full.Notes),
 	}
 	// The reason and the message of a refusal reach the application only through Compatibility, which is filtered.
 	filtered.Scope.Reason = ""
