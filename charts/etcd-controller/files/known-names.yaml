@@ -85,6 +85,7 @@ annotations:
 - restored-by
 - restored-lineage
 - restorejob
+- retention-exceptions
 - retention.daily
 - retention.dryRun
 - retention.maxAge

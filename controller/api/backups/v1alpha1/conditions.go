@@ -71,6 +71,10 @@ const (
 	ConditionRetentionExceptions = "RetentionExceptions"
 )
 
+// AnnotationRetentionExceptions on a Plan has a fingerprint of each setting that ConditionRetentionExceptions covers.
+// Only the controller writes it, and it is not copied to other Plans.
+const AnnotationRetentionExceptions = "cozy-etcd.io/retention-exceptions"
+
 // Reasons related to retention and the deletion of Backups.
 const (
 	ReasonRetentionInvalid = "RetentionInvalid"

@@ -183,6 +183,7 @@ func (c *collector) addPlans(ctx context.Context, n *Namespace) error {
 			continue
 		}
 		maps.DeleteFunc(live.Annotations, func(name, _ string) bool { return !strings.HasPrefix(name, spelling.Prefix) })
+		delete(live.Annotations, backupsv1alpha1.AnnotationRetentionExceptions)
 		plan := Plan{Name: live.Name, Annotations: live.Annotations, Spec: live.Spec}
 
 		ref := plan.Spec.ApplicationRef

@@ -58,7 +58,8 @@ func TestTheDocumentHasItsStoredForm(t *testing.T) {
 		release("tenant-root", "tenant-a", KindTenant, "etcd: true"),
 		release("tenant-a", "tenant-dev", KindTenant, "host: dev.example"),
 		release("tenant-a-dev", "kubernetes-nodes-prod-gpu", KindPool, "cluster: prod"),
-		plan("Etcd", "name: nightly, annotations: {cozy-etcd.io/retention.maxAge: 7d, note: dropped}"),
+		plan("Etcd", "name: nightly, annotations: {cozy-etcd.io/retention.maxAge: 7d, note: dropped, "+
+			"cozy-etcd.io/retention-exceptions: b092e81c8}"),
 	}
 	beyondItsShare := strings.Repeat("x", maxBytes*3/4)
 	notStored := []string{

@@ -218,10 +218,14 @@ func (c *Controllers) applyPlanDelegate(
 	before := delegate.DeepCopy()
 	delegate.Spec = plan.Spec
 	delegate.Spec.ApplicationRef = etcd
-	delegate.Annotations = maps.Clone(plan.Annotations)
-	maps.DeleteFunc(delegate.Annotations, func(name, _ string) bool {
-		return !strings.HasPrefix(name, spelling.Prefix)
-	})
+	// Retention keeps its own state in one of the delegate's annotations.
+	const ofRetention = backupsv1alpha1.AnnotationRetentionExceptions
+	maps.DeleteFunc(delegate.Annotations, func(name, _ string) bool { return name != ofRetention })
+	for name, value := range plan.Annotations {
+		if strings.HasPrefix(name, spelling.Prefix) && name != ofRetention {
+			metav1.SetMetaDataAnnotation(&delegate.ObjectMeta, name, value)
+		}
+	}
 
 	if !exists {
 		delegate.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(plan, planKind)}

@@ -42,13 +42,21 @@ func TestEditsReachTheDelegateAfterTheApplicationIsDeleted(t *testing.T) {
 	plan.Annotations = map[string]string{sharing: "true"}
 	require.NoError(t, f.delegatePlan(ctx, plan))
 
+	const ofRetention = backupsv1alpha1.AnnotationRetentionExceptions
+	delegate, err := f.delegateOfPlan(ctx, "parent", "own")
+	require.NoError(t, err)
+	delegate.Annotations[ofRetention] = "b092e81c8"
+	require.NoError(t, f.Update(ctx, delegate))
+	plan.Annotations[ofRetention] = "copied"
+
 	require.NoError(t, f.DeleteAllOf(ctx, &kamajiv1alpha1.TenantControlPlane{}, client.InNamespace("parent")))
 	plan.Spec.BackupClassName = "unshared"
 	plan.Annotations[sharing] = "false"
 	require.NoError(t, f.delegatePlan(ctx, plan))
 
-	delegate, err := f.delegateOfPlan(ctx, "parent", "own")
+	delegate, err = f.delegateOfPlan(ctx, "parent", "own")
 	require.NoError(t, err)
+	require.Equal(t, "b092e81c8", delegate.Annotations[ofRetention])
 	require.Equal(t, "unshared", delegate.Spec.BackupClassName)
 	require.Equal(t, "false", delegate.Annotations[sharing])
 	require.Equal(t, applicationRef("Etcd", "etcd"), delegate.Spec.ApplicationRef)

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -33,10 +32,6 @@ const (
 	// recoveryPrefix is for a Backup that a recovery took. Earlier releases kept these Backups as manual ones, and
 	// stored no fingerprint. So the exception has ended when the fingerprint first appears.
 	recoveryPrefix = "r"
-	// fingerprintsLabel precedes the fingerprints in the condition's message.
-	fingerprintsLabel = "; fingerprints: "
-	// maxFingerprints fit into the 32768 bytes that the API server allows for a message.
-	maxFingerprints = 3000
 )
 
 // observeExceptions starts the notice period again if an exception has ended. An exception is a setting that keeps
@@ -72,8 +67,12 @@ func (rc *reconcileContext) observeExceptions(ctx context.Context, s *Observed, 
 	}
 	slices.Sort(s.Exceptions)
 
-	previous := status.Find(rc.plan.Status.Conditions, backupsv1alpha1.ConditionRetentionExceptions)
-	if protectionEnded(previous, s.Exceptions, unprotected) || hasUnannouncedRecovery(previous, s.Exceptions) {
+	announced := announcedExceptionsOf(rc.plan)
+	if s.Policy != "" {
+		rc.fingerprints = announced.annotationWith(s.Exceptions)
+	}
+	s.FingerprintsUnsaved = rc.fingerprints != rc.plan.Annotations[backupsv1alpha1.AnnotationRetentionExceptions]
+	if protectionEnded(announced, s.Exceptions, unprotected) || hasUnannouncedRecovery(announced, s.Exceptions) {
 		s.EffectiveFrom = s.Now.Add(retentionpolicy.NoticePeriod)
 	}
 	return nil
@@ -85,28 +84,18 @@ func fingerprint(prefix, exception string) string {
 	return fmt.Sprintf("%s%x", prefix, sum[:4])
 }
 
-// exceptionsMessage returns the message of the condition RetentionExceptions, which stores the fingerprints.
-func exceptionsMessage(fingerprints []string) string {
-	const meaning = "after an exception to the rules ends, nothing is deleted for an hour"
-	if len(fingerprints) > maxFingerprints {
-		return meaning
-	}
-	return meaning + fingerprintsLabel + strings.Join(fingerprints, " ")
-}
-
-// protectionEnded reports whether an exception that the condition has stored no longer applies. current has the
+// protectionEnded reports whether an announced exception no longer applies. current has the
 // fingerprints of all exceptions, and unprotected those of the Backups that exist without one.
-func protectionEnded(stored metav1.Condition, current []string, unprotected sets.Set[string]) bool {
-	if stored.Reason == "" || stored.Reason == retentionpolicy.Digest(current) {
+func protectionEnded(announced announcedExceptions, current []string, unprotected sets.Set[string]) bool {
+	if announced.digest == "" || announced.digest == retentionpolicy.Digest(current) {
 		return false
 	}
-	_, previous, listed := strings.Cut(stored.Message, fingerprintsLabel)
-	if !listed {
+	if len(announced.fingerprints) == 0 {
 		// Without the fingerprints, any change may be the end of an exception.
 		return true
 	}
 
-	for exception := range strings.FieldsSeq(previous) {
+	for _, exception := range announced.fingerprints {
 		// A Backup that no longer exists has lost no protection.
 		if unprotected.Has(exception) {
 			return true
@@ -119,14 +108,12 @@ func protectionEnded(stored metav1.Condition, current []string, unprotected sets
 }
 
 // hasUnannouncedRecovery reports whether a Backup that a recovery took is missing from the stored fingerprints.
-func hasUnannouncedRecovery(stored metav1.Condition, current []string) bool {
-	if stored.Reason == retentionpolicy.Digest(current) {
+func hasUnannouncedRecovery(announced announcedExceptions, current []string) bool {
+	if announced.digest == retentionpolicy.Digest(current) {
 		return false
 	}
-	_, listed, _ := strings.Cut(stored.Message, fingerprintsLabel)
-	previous := strings.Fields(listed)
 	return slices.ContainsFunc(current, func(exception string) bool {
-		return strings.HasPrefix(exception, recoveryPrefix) && !slices.Contains(previous, exception)
+		return strings.HasPrefix(exception, recoveryPrefix) && !slices.Contains(announced.fingerprints, exception)
 	})
 }
 

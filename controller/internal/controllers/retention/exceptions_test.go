@@ -179,8 +179,26 @@ func TestAddingAPinOrDeletingAPinnedBackupDelaysNothing(t *testing.T) {
 
 func TestAnyChangeOfTooManyExceptionsCountsAsTheEndOfOne(t *testing.T) {
 	many := slices.Repeat([]string{fingerprint(backupPrefix, "b")}, maxFingerprints+1)
-	require.Less(t, len(exceptionsMessage(many[1:])), 32768)
-	stored := metav1.Condition{Reason: retentionpolicy.Digest(many), Message: exceptionsMessage(many)}
+	require.NotEmpty(t, announcedExceptions{}.annotationWith(many[1:]))
+	require.Empty(t, announcedExceptions{}.annotationWith(many))
+	stored := announcedExceptions{digest: retentionpolicy.Digest(many)}
 	require.False(t, protectionEnded(stored, many, nil))
 	require.True(t, protectionEnded(stored, many[1:], nil))
+}
+
+func TestAnEditedAnnotationDoesNotHideTheEndOfAnException(t *testing.T) {
+	s := newFixture(t, keepOne)
+	s.backups(3)
+	s.patch(s.get("b2"), `{"metadata":{"annotations":{%q:"false"}}}`, backupsv1alpha1.AnnotationRemove)
+	require.Empty(t, s.converge())
+	s.now = s.now.Add(retentionpolicy.NoticePeriod)
+
+	s.patch(s.plan, `{"metadata":{"annotations":{%q:"b00000000"}}}`, backupsv1alpha1.AnnotationRetentionExceptions)
+	s.patch(s.get("b2"), `{"metadata":{"annotations":null}}`)
+	require.Empty(t, s.converge())
+
+	s.now = s.now.Add(retentionpolicy.NoticePeriod)
+	require.Equal(t, []string{"b1", "b2"}, s.converge())
+	require.NoError(t, s.Get(t.Context(), client.ObjectKeyFromObject(s.plan), s.plan))
+	require.Empty(t, s.plan.Annotations)
 }

@@ -36,6 +36,8 @@ type reconcileContext struct {
 	unmanaged unmanagedCounts
 	// logHolder is the base that keeps the change log for longer than the policy would, or nil.
 	logHolder *retentionpolicy.Candidate
+	// fingerprints is the value that the Plan's annotation with its exceptions should have.
+	fingerprints string
 
 	// successor is the name of the newest good Backup, which replaces the expired Backups.
 	successor string

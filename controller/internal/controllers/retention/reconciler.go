@@ -135,7 +135,7 @@ func setPolicyCondition(conditions status.Conditions, s Observed) {
 	conditions.SetAt(s.EffectiveFrom, conditionType, metav1.ConditionTrue, reason, s.announcement())
 }
 
-// setExceptionsCondition stores the exceptions with which the policy was announced. An exception is a
+// setExceptionsCondition stores a digest of the exceptions with which the policy was announced. An exception is a
 // setting that keeps Backups from the rules, such as a pin.
 func setExceptionsCondition(conditions status.Conditions, s Observed) {
 	const conditionType = backupsv1alpha1.ConditionRetentionExceptions
@@ -143,14 +143,8 @@ func setExceptionsCondition(conditions status.Conditions, s Observed) {
 		meta.RemoveStatusCondition(conditions.List, conditionType)
 		return
 	}
-	// conditions.Set would truncate the fingerprints.
-	meta.SetStatusCondition(conditions.List, metav1.Condition{
-		Type:               conditionType,
-		Status:             metav1.ConditionTrue,
-		ObservedGeneration: conditions.Generation,
-		Reason:             retentionpolicy.Digest(s.Exceptions),
-		Message:            exceptionsMessage(s.Exceptions),
-	})
+	conditions.Set(conditionType, metav1.ConditionTrue, retentionpolicy.Digest(s.Exceptions),
+		"after an exception to the rules ends, nothing is deleted for an hour")
 }
 
 // emitEvent reports expired Backups and an invalid policy in an event, if the Plan's status has changed.

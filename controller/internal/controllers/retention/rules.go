@@ -28,6 +28,8 @@ type Observed struct {
 	Reported string
 	// Exceptions has a fingerprint of each setting, pin and exemption that keeps Backups from the policy.
 	Exceptions []string
+	// FingerprintsUnsaved means that the Plan's annotation with the fingerprints is outdated.
+	FingerprintsUnsaved bool
 	// EffectiveFrom is when the policy takes effect.
 	EffectiveFrom time.Time
 	// Expired has the names of the expired Backups, oldest first.
@@ -73,6 +75,7 @@ var Table = statemachine.Table[Observed, *reconcileContext, Effect]{
 		statemachine.On("OtherKind", func(s Observed) bool { return !s.Supported }, ignore),
 		statemachine.On("Unmark", func(s Observed) bool { return s.StaleMarks > 0 }, cancelDeletions),
 		statemachine.On("Invalid", func(s Observed) bool { return s.Invalid != "" }, reportInvalidPolicy),
+		statemachine.On("SaveFingerprints", func(s Observed) bool { return s.FingerprintsUnsaved }, updateAnnotation),
 		statemachine.On("Off", Observed.policyWasRemoved, dropCondition),
 		statemachine.On("NoPolicy", func(s Observed) bool { return s.Policy == "" }, ignore),
 	}},
@@ -113,6 +116,11 @@ func cancelDeletions(Observed) Decision {
 
 func reportInvalidPolicy(s Observed) Decision {
 	return decide.Fail(backupsv1alpha1.ReasonRetentionInvalid, "nothing is deleted: %s", s.Invalid).With(Pending)
+}
+
+func updateAnnotation(Observed) Decision {
+	save := action{Name: "SaveFingerprints", Do: (*reconcileContext).saveFingerprints}
+	return decide.Do(save, "", "").WithoutStatus()
 }
 
 func dropCondition(Observed) Decision { return decide.Succeed("", "").With(Drop) }

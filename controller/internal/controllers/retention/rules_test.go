@@ -113,6 +113,14 @@ func TestDecide(t *testing.T) {
 			requeueAfter: resync,
 		},
 		{
+			name:         "the annotation lacks the fingerprints",
+			observed:     inEffect(func(s *Observed) { s.FingerprintsUnsaved = true }),
+			rule:         "SaveFingerprints",
+			verb:         statemachine.Do,
+			effect:       Keep,
+			requeueAfter: statemachine.Immediately,
+		},
+		{
 			name:         "the notice period has not ended",
 			observed:     inEffect(func(s *Observed) { s.EffectiveFrom = now.Add(time.Minute) }),
 			rule:         "Announce",

@@ -8,7 +8,6 @@ import (
 	"sigs.k8s.io/yaml"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 func TestStoredExceptionsRestartTheNoticePeriodOnlyWhenOneEnds(t *testing.T) {
@@ -46,10 +45,23 @@ func TestTheStoredBackupOfARecoveryIsNotAnnouncedAgain(t *testing.T) {
 	require.NoError(t, err)
 	plan := &backupsv1alpha1.Plan{}
 	require.NoError(t, yaml.UnmarshalStrict(raw, plan))
-	stored := status.Find(plan.Status.Conditions, backupsv1alpha1.ConditionRetentionExceptions)
+	stored := announcedExceptionsOf(plan)
 
 	announced := fingerprint(recoveryPrefix, "recovered-x7k2p")
 	another := fingerprint(recoveryPrefix, "recovered-b9q4m")
 	require.False(t, hasUnannouncedRecovery(stored, []string{announced}))
 	require.True(t, hasUnannouncedRecovery(stored, []string{announced, another}))
+}
+
+func TestTheStoredAnnotationHasTheFingerprintsOfTheStatus(t *testing.T) {
+	raw, err := os.ReadFile("../../../api/testdata/format-13/plan-retention-exceptions.yaml")
+	require.NoError(t, err)
+	plan := &backupsv1alpha1.Plan{}
+	require.NoError(t, yaml.UnmarshalStrict(raw, plan))
+
+	pin := fingerprint(backupPrefix, "nightly-29913299")
+	current := []string{pin, fingerprint(recoveryPrefix, "recovered-x7k2p")}
+	announced := announcedExceptionsOf(plan)
+	require.Equal(t, []string{pin}, announced.fingerprints)
+	require.Equal(t, plan.Annotations[backupsv1alpha1.AnnotationRetentionExceptions], announced.annotationWith(current))
 }
