@@ -12,3 +12,11 @@ func TestAStoredBackupShowsThatItsDeletionHasBegun(t *testing.T) {
 	backup := readSample[backupsv1alpha1.Backup](t, "format-13/backup-deletion-begun")
 	assert.Equal(t, backupsv1alpha1.VerificationDeletionBegun, backup.Labels[backupsv1alpha1.LabelVerification])
 }
+
+func TestAStoredResourceVersionRequestsAVerification(t *testing.T) {
+	backup := readSample[backupsv1alpha1.Backup](t, "format-13/backup-verification-requested")
+	verification := backupsv1alpha1.VerificationOf(backup)
+	assert.True(t, verification.Requested())
+	assert.True(t, verification.Scheduled())
+	assert.Zero(t, verification.DueAt())
+}

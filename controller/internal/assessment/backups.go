@@ -298,7 +298,7 @@ func describeIfUsable(backup *backupsv1alpha1.Backup, cluster *unstructured.Unst
 	described := &protectionv1alpha1.Backup{
 		Name:         backup.Name,
 		TakenAt:      backup.Spec.TakenAt,
-		Verification: backup.Labels[backupsv1alpha1.LabelVerification],
+		Verification: backupsv1alpha1.VerificationOf(backup).Level,
 		StoreError:   storeFailure(backup).Message,
 	}
 	if backup.Status.Artifact != nil {

@@ -213,7 +213,7 @@ func DescribeSource(backup *backupsv1alpha1.Backup) SourceBackup {
 	return SourceBackup{
 		UID:          backup.UID,
 		TakenAt:      backup.Spec.TakenAt.Time,
-		Verification: backup.Labels[backupsv1alpha1.LabelVerification],
+		Verification: backupsv1alpha1.VerificationOf(backup).Level,
 		Strategy:     backup.Spec.StrategyRef,
 	}
 }

@@ -132,7 +132,7 @@ func Intact(backup metav1.Object) bool {
 }
 
 func failedVerification(backup metav1.Object) bool {
-	return backup.GetLabels()[backupsv1alpha1.LabelVerification] == backupsv1alpha1.VerificationFailed
+	return backupsv1alpha1.VerificationOf(backup).Failed()
 }
 
 // Undecided reports whether a recent Backup may still become a base. Either it is a candidate, or it awaits its first
@@ -145,7 +145,7 @@ func Undecided(backup metav1.Object, now time.Time) bool {
 	if _, isCandidate := CandidateOf(backup); isCandidate {
 		return true
 	}
-	awaitsVerification := backup.GetLabels()[backupsv1alpha1.LabelVerification] == backupsv1alpha1.VerificationPending
+	awaitsVerification := backupsv1alpha1.VerificationOf(backup).Pending()
 	return awaitsVerification && !backupsv1alpha1.IsImported(backup)
 }
 

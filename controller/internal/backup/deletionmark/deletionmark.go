@@ -76,7 +76,7 @@ func IsUsable(backup *backupsv1alpha1.Backup) bool {
 // DeletionBegun reports whether a Backup's snapshot may have been deleted. That outlasts the mark, and only a
 // verification ends it.
 func DeletionBegun(backup metav1.Object) bool {
-	return backup.GetLabels()[backupsv1alpha1.LabelVerification] == backupsv1alpha1.VerificationDeletionBegun
+	return backupsv1alpha1.VerificationOf(backup).DeletionBegun()
 }
 
 // IsMisplaced reports whether a Backup's strategy cannot locate it, so that every restore of it is refused.

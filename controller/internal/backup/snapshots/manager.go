@@ -131,7 +131,7 @@ func (m Manager) completeStatus(ctx context.Context, wanted *backupsv1alpha1.Bac
 	if existing.Status.Phase == backupsv1alpha1.BackupReady {
 		return nil
 	}
-	if existing.Labels[backupsv1alpha1.LabelVerification] == backupsv1alpha1.VerificationFailed {
+	if backupsv1alpha1.VerificationOf(existing).Failed() {
 		return fault.Terminalf(backupsv1alpha1.ReasonArtifactInvalid,
 			"Backup %q failed verification right after it was stored: see its conditions, and create another BackupJob",
 			existing.Name)

@@ -89,7 +89,7 @@ func (s *session) verify(ctx context.Context, ref kinds.Ref) error {
 func whyNoTestRestore(backup *backupsv1alpha1.Backup) string {
 	// An invalid parameter keeps its default, as it does for the controller.
 	policy, _ := verificationpolicy.PolicyOf(verificationpolicy.ParametersOf(backup))
-	failedVerification := backup.Labels[backupsv1alpha1.LabelVerification] == backupsv1alpha1.VerificationFailed
+	failedVerification := backupsv1alpha1.VerificationOf(backup).Failed()
 
 	switch {
 	case !backupstrategy.HoldsSnapshot(backup):

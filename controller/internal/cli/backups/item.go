@@ -144,7 +144,7 @@ func typeOf(b *backupsv1alpha1.Backup) string {
 }
 
 func verificationOf(b *backupsv1alpha1.Backup) string {
-	label := b.Labels[backupsv1alpha1.LabelVerification]
+	label := backupsv1alpha1.VerificationOf(b).Level
 	switch {
 	case b.Status.Phase == backupsv1alpha1.BackupFailed:
 		return backupsv1alpha1.VerificationFailed

@@ -91,11 +91,11 @@ func stateOfRestoreJob(job *backupsv1alpha1.RestoreJob) State {
 
 // stateOfVerification describes the checks that a Backup waits for: its first check, and a requested verification.
 func stateOfVerification(backup *backupsv1alpha1.Backup) State {
-	level := backup.Labels[backupsv1alpha1.LabelVerification]
+	verification := backupsv1alpha1.VerificationOf(backup)
 	state := State{
-		Phase:     level,
+		Phase:     verification.Level,
 		Message:   "waiting for the controller's result",
-		Ended:     level != backupsv1alpha1.VerificationPending && !backupsv1alpha1.VerificationRequested(backup),
+		Ended:     !verification.Pending() && !verification.Requested(),
 		Succeeded: meta.IsStatusConditionTrue(backup.Status.Conditions, backupsv1alpha1.ConditionRestorable),
 	}
 

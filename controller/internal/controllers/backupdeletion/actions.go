@@ -118,7 +118,7 @@ func (rc *reconcileContext) recordStop(ctx context.Context) error {
 func (rc *reconcileContext) requireVerification(
 	ctx context.Context, backup *backupsv1alpha1.Backup, request string,
 ) error {
-	if backup.Labels[backupsv1alpha1.LabelVerification] == backupsv1alpha1.VerificationFailed || mirroring.OnlyInMirror(backup) {
+	if backupsv1alpha1.VerificationOf(backup).Failed() || mirroring.OnlyInMirror(backup) {
 		return nil
 	}
 

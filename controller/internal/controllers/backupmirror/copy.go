@@ -147,7 +147,7 @@ func (c *copier) admitted(ctx context.Context, checksum string) (ok bool, err er
 
 	replaced := c.backup != nil && c.backup.UID != b.UID
 	waiting := mirroring.Waiting(mirroring.RecordOf(b, c.name).State)
-	if replaced || !waiting || awaitsVerification(b) {
+	if replaced || !waiting || backupsv1alpha1.VerificationOf(b).Awaited() {
 		return false, nil
 	}
 	if waits, err := c.awaitsLineage(ctx, b); waits || err != nil {

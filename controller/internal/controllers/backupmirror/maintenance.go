@@ -388,7 +388,7 @@ func (r *Reconciler) correctRecords(
 			}
 			corrected.State = mirrorv1alpha1.StatePending
 		}
-		if b.Labels[backupsv1alpha1.LabelVerification] == backupsv1alpha1.VerificationFailed {
+		if backupsv1alpha1.VerificationOf(b).Failed() {
 			continue // nothing can replace the copy, so a restore should still try its recorded versions
 		}
 		if err := r.setRecord(ctx, b, corrected); err != nil {

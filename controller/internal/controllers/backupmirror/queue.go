@@ -10,7 +10,6 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 )
 
@@ -56,7 +55,7 @@ func queueOf(backups []metav1.PartialObjectMetadata, mirrorName string) *queue {
 				key:        client.ObjectKeyFromObject(b),
 				created:    b.CreationTimestamp.Time,
 				limited:    state == mirrorv1alpha1.StateLimited,
-				unverified: awaitsVerification(b),
+				unverified: backupsv1alpha1.VerificationOf(b).Awaited(),
 			})
 		}
 	}
@@ -79,19 +78,6 @@ func queueOf(backups []metav1.PartialObjectMetadata, mirrorName string) *queue {
 		)
 	})
 	return q
-}
-
-// awaitsVerification reports whether a Backup still waits for its first verification, or for a requested verification.
-func awaitsVerification(b metav1.Object) bool {
-	// The label says how far the Backup is verified. VerificationStored means that only the snapshot's existence and size were
-	// checked.
-	level := b.GetLabels()[backupsv1alpha1.LabelVerification]
-	next := b.GetAnnotations()[backupsv1alpha1.AnnotationNextVerification]
-	firstIsScheduled := level == backupsv1alpha1.VerificationStored && next != ""
-	// Any value that is not a time requests a verification.
-	_, parseErr := spelling.Clock{}.Time(next)
-	requested := next != "" && parseErr != nil
-	return level == backupsv1alpha1.VerificationPending || firstIsScheduled || requested
 }
 
 // add counts a Backup in the backlog of its application. In a namespace that is not behind, the lag is zero, so it is

@@ -153,6 +153,6 @@ func TestACopyWaitsForAnyRequestedVerification(t *testing.T) {
 			Labels:      map[string]string{backupsv1alpha1.LabelVerification: backupsv1alpha1.VerificationVerified},
 			Annotations: map[string]string{backupsv1alpha1.AnnotationNextVerification: next},
 		}
-		require.Equal(t, want, awaitsVerification(backup), next)
+		require.Equal(t, want, backupsv1alpha1.VerificationOf(backup).Awaited(), next)
 	}
 }

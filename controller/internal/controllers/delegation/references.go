@@ -117,7 +117,7 @@ func (c *Controllers) reconcileReferences(ctx context.Context, req reconcile.Req
 	}
 	levels := map[types.UID]string{}
 	for i := range sources {
-		levels[sources[i].UID] = sources[i].Labels[backupsv1alpha1.LabelVerification]
+		levels[sources[i].UID] = backupsv1alpha1.VerificationOf(&sources[i]).Level
 	}
 
 	var errs []error

@@ -90,7 +90,7 @@ func observeBackup(ctx context.Context, rc *steps.Context) error {
 		Phase:        backup.Status.Phase,
 		Application:  applicationName(backup.Spec.ApplicationRef),
 		Etcd:         backupstrategy.IsEtcdApplication(backup.Spec.ApplicationRef),
-		Verification: backup.Labels[backupsv1alpha1.LabelVerification],
+		Verification: backupsv1alpha1.VerificationOf(backup).Level,
 		Retryable:    retryable(backup),
 	}
 	return nil
@@ -100,7 +100,7 @@ func observeBackup(ctx context.Context, rc *steps.Context) error {
 // the snapshot again. The exception is a failed test restore, which a restore does not repeat.
 func retryable(backup *backupsv1alpha1.Backup) bool {
 	failedVerification := backup.Status.Phase == backupsv1alpha1.BackupFailed &&
-		backup.Labels[backupsv1alpha1.LabelVerification] == backupsv1alpha1.VerificationFailed
+		backupsv1alpha1.VerificationOf(backup).Failed()
 	if !failedVerification {
 		return false
 	}

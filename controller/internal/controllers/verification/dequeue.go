@@ -50,11 +50,9 @@ func (r *Reconciler) setupQueues(mgr ctrl.Manager, guard deps.Guard) error {
 
 // queueRequestsFor returns the requests for verifyNext that a change of a Backup causes.
 func queueRequestsFor(_ context.Context, backup client.Object) []reconcile.Request {
-	level := levelOf(backup)
-	annotated := backup.GetAnnotations()[backupsv1alpha1.AnnotationNextVerification] != ""
-	scheduled := annotated || level == backupsv1alpha1.VerificationFailed
+	verification := backupsv1alpha1.VerificationOf(backup)
 	// A pending Backup is not in the queue yet, but counts in the metric of Backups that await their verification.
-	if scheduled || level == backupsv1alpha1.VerificationPending {
+	if verification.Scheduled() || verification.Pending() {
 		return []reconcile.Request{namespaceRequest(backup.GetNamespace())}
 	}
 	if predatesVerification(backup) {

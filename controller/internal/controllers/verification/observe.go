@@ -11,7 +11,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/verificationpolicy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
@@ -178,15 +177,12 @@ func (r *Reconciler) observeDequeued(
 	s.Sampled = inSample(b, rc.policy.Sample)
 
 	// The queue works from the cache, which may be stale. So the Backup itself has to show that it is due.
-	// If the annotation is missing or is not a time, dueAt is the zero time, which has always passed.
-	nextVerification, annotated := b.Annotations[backupsv1alpha1.AnnotationNextVerification]
-	dueAt, parseErr := spelling.Clock{}.Time(nextVerification)
-	scheduled := annotated || s.failed()
-	s.Dequeued = scheduled && !dueAt.After(s.Now)
-	s.Requested = parseErr != nil || s.failed()
+	verification := backupsv1alpha1.VerificationOf(b)
+	s.Dequeued = verification.Scheduled() && !verification.DueAt().After(s.Now)
+	s.Requested = verification.DueAt().IsZero() || s.failed()
 	s.TestRestorePending = b.Annotations[backupsv1alpha1.AnnotationTestRestorePending] != ""
 	rc.requested = s.Requested || s.TestRestorePending
-	return s, rc, nil //nolint:nilerr // an annotation that is not a time, such as "now", requests a verification
+	return s, rc, nil
 }
 
 // inSample reports whether a Backup is in a sample of the given percentage. The answer for a Backup never changes.
@@ -203,7 +199,7 @@ func stableHash(text string) int64 {
 
 // levelOf returns how far a Backup has been verified, as its label says. It is "" if the Backup has no such label.
 func levelOf(backup metav1.Object) string {
-	return backup.GetLabels()[backupsv1alpha1.LabelVerification]
+	return backupsv1alpha1.VerificationOf(backup).Level
 }
 
 // deleting reports whether a Backup is being deleted or marked for deletion.

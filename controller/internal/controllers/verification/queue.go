@@ -10,7 +10,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
@@ -33,9 +32,7 @@ type backupSummary struct {
 
 // summarize returns the summary of a Backup, and whether that Backup is subject to verification.
 func summarize(backup *metav1.PartialObjectMetadata) (summary backupSummary, tracked bool) {
-	level := levelOf(backup)
-	nextVerification, annotated := backup.Annotations[backupsv1alpha1.AnnotationNextVerification]
-	dueAt, _ := spelling.Clock{}.Time(nextVerification)
+	verification := backupsv1alpha1.VerificationOf(backup)
 	application := client.ObjectKey{Namespace: backup.Namespace, Name: backup.Labels[backupsv1alpha1.LabelApplication]}
 
 	summary = backupSummary{
@@ -43,15 +40,14 @@ func summarize(backup *metav1.PartialObjectMetadata) (summary backupSummary, tra
 		key:         client.ObjectKeyFromObject(backup),
 		application: application,
 		created:     backup.CreationTimestamp.Time,
-		level:       level,
+		level:       verification.Level,
 		imported:    backupsv1alpha1.IsImported(backup),
-		// A failed Backup may lack the annotation, because earlier releases did not check such a Backup again.
-		scheduled: annotated || level == backupsv1alpha1.VerificationFailed,
-		dueAt:     dueAt,
-		requested: backupsv1alpha1.VerificationRequested(backup),
+		scheduled:   verification.Scheduled(),
+		dueAt:       verification.DueAt(),
+		requested:   verification.Requested(),
 	}
 
-	markedForVerification := level != "" || annotated
+	markedForVerification := summary.level != "" || summary.scheduled
 	if !markedForVerification || deleting(backup) {
 		return summary, false
 	}
