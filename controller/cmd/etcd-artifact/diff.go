@@ -2,14 +2,15 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
-	"strings"
 	"text/tabwriter"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // diff prints what would change if the snapshot in the file thenPath were restored over the one in nowPath.
@@ -73,9 +74,10 @@ func splitPrefix(key []byte, prefix string) (string, []byte) {
 
 func printTable(out io.Writer, t *keyspace.Tally) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	cell := func(s string) string { return cmp.Or(text.Escape(s), "-") }
 	row := func(prefix, resource, namespace string, c keyspace.Counts) {
 		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%d\n",
-			printable(prefix), printable(resource), printable(namespace), c.Vanish, c.Appear, c.Change)
+			cell(prefix), cell(resource), cell(namespace), c.Vanish, c.Appear, c.Change)
 	}
 	fmt.Fprintln(w, "PREFIX\tRESOURCE\tNAMESPACE\tVANISH\tAPPEAR\tCHANGE")
 	for _, g := range t.Groups() {
@@ -86,12 +88,4 @@ func printTable(out io.Writer, t *keyspace.Tally) error {
 	}
 	row("", "all", "", t.Counts)
 	return w.Flush()
-}
-
-// printable escapes control characters, so that keys cannot affect the terminal.
-func printable(s string) string {
-	if s == "" {
-		return "-"
-	}
-	return strings.Trim(fmt.Sprintf("%+q", s), `"`)
 }

@@ -8,7 +8,6 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -88,7 +87,7 @@ func (r Report) printSnapshots(out io.Writer) error {
 	for _, item := range r.Items {
 		_, _ = fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n",
 			cmp.Or(item.Namespace, "?"),
-			cmp.Or(item.Backup, printable(item.Key)),
+			cmp.Or(item.Backup, text.Escape(item.Key)),
 			item.TakenAt.Format(time.RFC3339),
 			text.Size(item.SizeBytes),
 			cmp.Or(item.EtcdVersion, "?"),
@@ -130,7 +129,7 @@ const maxSkippedKeys = 5
 func (r Report) printSkipped(out io.Writer) {
 	byReason := map[string][]string{}
 	for _, skip := range r.Skipped {
-		byReason[skip.Reason] = append(byReason[skip.Reason], printable(skip.Key))
+		byReason[skip.Reason] = append(byReason[skip.Reason], text.Escape(skip.Key))
 	}
 
 	for _, reason := range slices.Sorted(maps.Keys(byReason)) {
@@ -142,14 +141,6 @@ func (r Report) printSkipped(out io.Writer) {
 			_, _ = fmt.Fprintf(out, "  and %d more, listed by --json\n", more)
 		}
 	}
-}
-
-// printable quotes a key from the bucket if it could disturb the table or the terminal.
-func printable(key string) string {
-	if hasUnsafeChars(key) {
-		return strconv.Quote(key)
-	}
-	return key
 }
 
 // printSecrets prints the outcomes of the control planes' keys, or a hint if there are keys that were not decrypted.

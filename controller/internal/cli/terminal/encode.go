@@ -11,6 +11,8 @@ import (
 
 	yamlv3 "go.yaml.in/yaml/v3"
 	"sigs.k8s.io/yaml"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // JSON prints v to stdout. Control characters become JSON escapes, so the output is safe on a terminal and decodes to
@@ -41,7 +43,7 @@ func encodeJSON(v any) (string, error) {
 	if err := encoder.Encode(v); err != nil {
 		return "", fmt.Errorf("encode as JSON: %w", err)
 	}
-	return escape(b.String(), isUnsafeInLines, jsonEscape), nil
+	return text.EscapeFunc(b.String(), isUnsafeInLines, jsonEscape), nil
 }
 
 // jsonEscape returns the escape of a rune in JSON. A rune above U+FFFF takes two escapes.
@@ -76,7 +78,7 @@ func EncodeYAML(v any) (string, error) {
 
 	// The encoder does not escape the characters that override the direction of text. yamlNode has put them in double
 	// quotes, where an escape has the same meaning.
-	return escape(b.String(), isUnsafeInLines, yamlEscape), nil
+	return text.EscapeFunc(b.String(), isUnsafeInLines, yamlEscape), nil
 }
 
 // toJSONValue converts a value to the maps, lists and scalars of its JSON form. Numbers keep all their digits.

@@ -2,10 +2,10 @@ package terminal
 
 import (
 	"fmt"
-	"strconv"
-	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // isUnsafe reports whether a rune can move the cursor, start an escape sequence, or hide or reorder text.
@@ -27,30 +27,7 @@ func isUnsafeInLines(r rune) bool {
 
 // sanitize writes the selected runes and invalid UTF-8 as Go escapes, such as \x1b and \u202e.
 func sanitize(s string, selected func(rune) bool) string {
-	return escape(s, selected, func(r rune) string { return strings.Trim(strconv.QuoteRuneToASCII(r), "'") })
-}
-
-// escape replaces each selected rune with the result of escapeRune, and each byte that is not UTF-8 with \xNN.
-func escape(s string, selected func(rune) bool, escapeRune func(rune) string) string {
-	if utf8.ValidString(s) && !strings.ContainsFunc(s, selected) {
-		return s
-	}
-
-	var b strings.Builder
-	for s != "" {
-		r, size := utf8.DecodeRuneInString(s)
-		isInvalidByte := r == utf8.RuneError && size == 1
-		switch {
-		case isInvalidByte:
-			fmt.Fprintf(&b, `\x%02x`, s[0])
-		case selected(r):
-			b.WriteString(escapeRune(r))
-		default:
-			b.WriteString(s[:size])
-		}
-		s = s[size:]
-	}
-	return b.String()
+	return text.EscapeFunc(s, selected, text.GoEscape)
 }
 
 // OneLine escapes the control characters of a text, including its line breaks.

@@ -10,6 +10,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // This file restores the keys of a deleted control plane, the predecessor, into a new control plane, its successor.
@@ -67,7 +68,7 @@ func refuseRemains(prefix string) *checkpoint.Refusal {
 	return refuse(backupsv1alpha1.ReasonPrefixNotFound,
 		"the keys below %s are only what the deletion of a control plane has left. "+
 			"Choose a Backup or a time before that",
-		printable(prefix))
+		text.Escape(prefix))
 }
 
 // hasWholeControlPlane reports whether the snapshot has more than the remains of a control plane. It looks for an

@@ -12,6 +12,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/selection"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // This file connects the Syncer with package selection, which limits a partial restore and inspects every restore.
@@ -139,7 +140,7 @@ func (s *Syncer) mergeFindings(
 ) {
 	where := ""
 	if s.allPrefixes {
-		where = "below " + printable(prefix) + ", "
+		where = "below " + text.Escape(prefix) + ", "
 	}
 
 	if found.Incomplete && found.Refusal == nil && !allowVolumeDeletion {

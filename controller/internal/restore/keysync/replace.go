@@ -9,6 +9,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/selection"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // ReplacePass reads each live key once for the method Replace. Inspect reads the control planes with their values, and
@@ -47,7 +48,7 @@ func (p *ReplacePass) Inspect(
 			err = inspect(prefix, space != nil)
 		}
 		if err != nil {
-			unchecked = append(unchecked, printable(prefix))
+			unchecked = append(unchecked, text.Escape(prefix))
 			// The snapshot alone still shows some risks. The first error is the one to report.
 			_ = inspect(prefix, false)
 		}

@@ -3,12 +3,12 @@ package keysync
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 const (
@@ -79,9 +79,9 @@ func scopeOf(diff *Diff, l limits) checkpoint.Scope {
 			continue
 		}
 		scope.Groups = append(scope.Groups, checkpoint.Group{
-			Prefix:    printable(group.Prefix),
-			Resource:  printable(group.Resource),
-			Namespace: printable(group.Namespace),
+			Prefix:    text.Escape(group.Prefix),
+			Resource:  text.Escape(group.Resource),
+			Namespace: text.Escape(group.Namespace),
 			Deleted:   group.Vanish,
 			Created:   group.Appear,
 			Updated:   group.Change,
@@ -188,7 +188,7 @@ func (l limits) checkAPIServersCanStop(diff *Diff) *checkpoint.Refusal {
 			return refuse(backupsv1alpha1.ReasonPauseNeeded,
 				"an API server that Kamaji does not manage uses the keys below %s and cannot be scaled to zero: "+
 					"its address is below %s. Stop it until the restore has ended; that key expires 15 seconds later",
-				printable(prefix), printable(prefix+masterLeases))
+				text.Escape(prefix), text.Escape(prefix+masterLeases))
 		}
 	}
 	return nil
@@ -196,9 +196,4 @@ func (l limits) checkAPIServersCanStop(diff *Diff) *checkpoint.Refusal {
 
 func refuse(reason, format string, args ...any) *checkpoint.Refusal {
 	return &checkpoint.Refusal{Reason: reason, Message: fmt.Sprintf(format, args...)}
-}
-
-// printable escapes the non-ASCII bytes and the control characters in a part of a key.
-func printable(s string) string {
-	return strings.Trim(fmt.Sprintf("%+q", s), `"`)
 }

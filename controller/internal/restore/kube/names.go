@@ -12,14 +12,13 @@ const maxJoinedNames = 5
 
 // Printable escapes and truncates text that comes from a tenant's keys and values.
 func Printable(s string) string {
-	quoted := fmt.Sprintf("%+q", s[:min(len(s), MaxKey)])
-	withoutQuotes := quoted[1 : len(quoted)-1]
-	return text.Truncate(withoutQuotes, MaxText+len("…"))
+	return text.Truncate(text.Escape(s[:min(len(s), MaxKey)]), MaxText+len("…"))
 }
 
-// IsPrintable reports whether a message can show a text unchanged. That is true for every valid name in Kubernetes.
+// IsPrintable reports whether a message can show a text unchanged, even in quotes. That is true for every valid name
+// in Kubernetes.
 func IsPrintable(s string) bool {
-	return Printable(s) == s
+	return Printable(s) == s && !strings.ContainsAny(s, `"\`)
 }
 
 // JoinNames joins the first few names for a message, and counts the others.

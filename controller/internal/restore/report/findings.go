@@ -4,9 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strconv"
-	"strings"
-	"unicode"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -80,13 +77,5 @@ func countByLargestPrefixes(change database.Change) *checkpoint.KeyCounts {
 
 // printable escapes and truncates a part of a key, which may hold any bytes.
 func printable(s string) string {
-	if strings.ContainsFunc(s, needsEscape) {
-		s = strings.Trim(strconv.QuoteToASCII(s), `"`)
-	}
-	return text.Truncate(s, maxName+len("…"))
-}
-
-// needsEscape reports whether a character is unprintable, or stands for bytes that are not valid UTF-8.
-func needsEscape(r rune) bool {
-	return r == unicode.ReplacementChar || !unicode.IsPrint(r)
+	return text.Truncate(text.Escape(s), maxName+len("…"))
 }
