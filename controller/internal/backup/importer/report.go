@@ -138,7 +138,7 @@ func (r Report) printSkipped(out io.Writer) {
 		_, _ = fmt.Fprintf(out, "\nSkipped %s (%s):\n  %s\n",
 			text.Count(len(keys), "object"), reason, strings.Join(shown, "\n  "))
 		if more := len(keys) - len(shown); more > 0 {
-			_, _ = fmt.Fprintf(out, "  and %d more, listed by --json\n", more)
+			_, _ = fmt.Fprintf(out, "  %s, listed by --json\n", text.More(more))
 		}
 	}
 }

@@ -5,7 +5,6 @@ package check
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -20,6 +19,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 const (
@@ -173,7 +173,7 @@ func printResults(t *terminal.Terminal, results []result) {
 func detailLines(r result) []string {
 	findings := slices.Concat(r.Failures, r.Warnings)
 	if hidden := len(findings) - maxFindings; hidden > 0 {
-		findings = append(findings[:maxFindings], fmt.Sprintf("… and %d more; -o yaml shows all", hidden))
+		findings = append(findings[:maxFindings], "… "+text.More(hidden)+"; -o yaml shows all")
 	}
 	if r.Summary == "" && len(findings) > 0 {
 		return findings

@@ -10,6 +10,7 @@ import (
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // printAll prints the table of "status -A", with one row per etcd, and then the first problem of each etcd,
@@ -54,7 +55,7 @@ func printAll(t *terminal.Terminal, etcds []*fleet.Etcd, now time.Time) {
 
 	terminal.PrintProblems(t.Printf, firstRows(problems))
 	if len(problems) > maxRows {
-		t.Printf("… and %d more\n", len(problems)-maxRows)
+		t.Printf("… %s\n", text.More(len(problems)-maxRows))
 	}
 	printIsolationWarnings(t, etcds)
 }

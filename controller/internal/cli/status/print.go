@@ -332,6 +332,6 @@ func firstRows[T any](rows []T) []T {
 // printOmittedRows says how many rows a table has left out, if any.
 func printOmittedRows(t *terminal.Terminal, totalRows int) {
 	if totalRows > maxRows {
-		t.Printf("… and %d more; -o yaml shows all\n", totalRows-maxRows)
+		t.Printf("… %s; -o yaml shows all\n", text.More(totalRows-maxRows))
 	}
 }

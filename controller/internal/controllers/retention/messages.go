@@ -2,7 +2,6 @@ package retention
 
 import (
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
@@ -45,10 +44,5 @@ func shortList(names []string) string {
 		listed = append(listed, name)
 		size += len(name)
 	}
-
-	list := strings.Join(listed, ", ")
-	if omitted := len(names) - len(listed); omitted > 0 {
-		list += fmt.Sprintf(" and %d more", omitted)
-	}
-	return list
+	return text.SomeOf(listed, len(names))
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	batchv1 "k8s.io/api/batch/v1"
@@ -19,6 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/backoff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // LabelHandBack is set on the chart's hook Job, which runs before an uninstall or before etcd jobs return to the
@@ -87,10 +87,8 @@ func (h HandBack) poll(ctx context.Context) string {
 		return fmt.Sprintf("cannot determine whether jobs are in progress: %v", err)
 	case len(jobs) == 0:
 		return ""
-	case len(jobs) > maxListed:
-		return fmt.Sprintf("waiting for %s, and %d more", strings.Join(jobs[:maxListed], ", "), len(jobs)-maxListed)
 	}
-	return "waiting for " + strings.Join(jobs, ", ")
+	return "waiting for " + text.Some(jobs, maxListed)
 }
 
 // maxListed is the number of jobs that one message names.

@@ -1,7 +1,6 @@
 package kube
 
 import (
-	"fmt"
 	"strings"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
@@ -27,12 +26,7 @@ func JoinNames(names []string) string {
 	for i := range listed {
 		listed[i] = Printable(names[i])
 	}
-
-	joined := strings.Join(listed, ", ")
-	if len(names) > maxJoinedNames {
-		return fmt.Sprintf("%s and %d more", joined, len(names)-maxJoinedNames)
-	}
-	return joined
+	return text.SomeOf(listed, len(names))
 }
 
 // Describe names the object of a key for messages. The key is relative to its control plane's prefix.

@@ -11,13 +11,12 @@ package report
 import (
 	"crypto/sha256"
 	"encoding/hex"
-	"fmt"
-	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // FormatVersion is the version of the format of report.json.
@@ -169,12 +168,7 @@ func (n *Names) Add(name string) {
 
 // Join returns at most limit names, and the number of the others.
 func (n Names) Join(limit int) string {
-	listed := firstItems(n.Names, limit)
-	joined := strings.Join(listed, ", ")
-	if n.Count > len(listed) {
-		return fmt.Sprintf("%s and %d more", joined, n.Count-len(listed))
-	}
-	return joined
+	return text.SomeOf(firstItems(n.Names, limit), n.Count)
 }
 
 // firstItems returns at most limit items from the start of a list.

@@ -209,7 +209,7 @@ func adviseRetain(subject string, doomed []doomedVolume) *checkpoint.Refusal {
 	count := len(doomed)
 	more := ""
 	if count > len(names) {
-		more = fmt.Sprintf(", and %d more, which the next attempt names", count-len(names))
+		more = ", " + text.More(count-len(names)) + ", which the next attempt names"
 	}
 
 	return refuse(backupsv1alpha1.ReasonVolumeAtRisk,

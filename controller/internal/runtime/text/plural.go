@@ -1,4 +1,4 @@
-// Package text formats counts and shortens strings for messages.
+// Package text formats counts, lists and times for messages, and escapes and shortens strings.
 package text
 
 import "fmt"

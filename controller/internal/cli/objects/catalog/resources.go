@@ -1,13 +1,12 @@
 package catalog
 
 import (
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // Resolve returns the query with a Resource in each term. It looks up custom types among the CRDs and the keys of the
@@ -58,8 +57,5 @@ func resolveType(word string, controlPlanes []ControlPlane) (string, error) {
 // List joins the first few names for a message.
 func List(names []string) string {
 	const limit = 10
-	if len(names) > limit {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:limit], ", "), len(names)-limit)
-	}
-	return strings.Join(names, ", ")
+	return text.Some(names, limit)
 }
