@@ -11,6 +11,8 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	toolscache "k8s.io/client-go/tools/cache"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 const (
@@ -92,7 +94,7 @@ func (w *watchHealth) check(*http.Request) error {
 		case f.resolved(r, now):
 			delete(w.failing, r)
 		case f.last.Sub(f.since) >= w.gracePeriod:
-			errs = append(errs, fmt.Errorf("since %s: %w", f.since.UTC().Format(time.RFC3339), f.err))
+			errs = append(errs, fmt.Errorf("since %s: %w", text.Time(f.since), f.err))
 		}
 	}
 	return errors.Join(errs...)

@@ -10,6 +10,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/requests"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 type problem = protectionv1alpha1.Problem
@@ -123,7 +124,7 @@ func (e *Etcd) stuckRequestProblems() []problem {
 			continue
 		}
 		what := fmt.Sprintf("EtcdOpsRequest %s has made no progress since %s",
-			request.Name, since.UTC().Format(time.RFC3339))
+			request.Name, text.Time(since))
 		found = append(found, requestProblem(request, protectionv1alpha1.ProblemRequestStuck, what))
 	}
 	return found

@@ -9,7 +9,6 @@ import (
 	"net"
 	"sync"
 	"syscall"
-	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -19,6 +18,8 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // ProbeOutcome is how far a new client got with a member.
@@ -186,8 +187,8 @@ func explainConnectionError(err error) ProbeResult {
 	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
 		return certificateRefused(fmt.Sprintf("certificate %q is valid only from %s to %s",
 			invalid.Cert.Subject.CommonName,
-			invalid.Cert.NotBefore.UTC().Format(time.RFC3339),
-			invalid.Cert.NotAfter.UTC().Format(time.RFC3339)))
+			text.Time(invalid.Cert.NotBefore),
+			text.Time(invalid.Cert.NotAfter)))
 	}
 	if _, ok := errors.AsType[x509.HostnameError](err); ok {
 		return certificateRefused("the server certificate is not valid for the member's name")

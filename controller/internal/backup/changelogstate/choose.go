@@ -9,6 +9,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // Rules has the points in which the callers of ChooseBase differ on purpose.
@@ -68,7 +69,7 @@ func ChooseBase(snapshots []Snapshot, target changelog.Target, rules Rules) (Sna
 	case len(windows) == 0:
 		return Snapshot{}, fault.Terminalf(backupsv1alpha1.ReasonRecoveryTargetUnreachable,
 			"%s is before the oldest Backup. The nearest reachable time is about %s, when Backup %s was taken",
-			target, formatTime(oldest.Start), oldest.Backup)
+			target, text.Time(oldest.Start), oldest.Backup)
 	}
 	return Snapshot{}, fault.Terminalf(backupsv1alpha1.ReasonRecoveryTargetUnreachable,
 		"%s is outside the restorable windows. %s", target, describeNearest(windows, target))
@@ -208,10 +209,10 @@ func describeNearest(windows []Window, target changelog.Target) string {
 	var times []string
 	if next > 0 {
 		previous := windows[next-1]
-		times = append(times, fmt.Sprintf("%s (before a gap: %s)", formatTime(previous.End), previous.Cause))
+		times = append(times, fmt.Sprintf("%s (before a gap: %s)", text.Time(previous.End), previous.Cause))
 	}
 	if next < len(windows) {
-		times = append(times, formatTime(windows[next].Start))
+		times = append(times, text.Time(windows[next].Start))
 	}
 	return "Nearest reachable: " + strings.Join(times, " and ")
 }

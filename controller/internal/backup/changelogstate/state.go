@@ -24,6 +24,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // The causes for which a log, or the window of a base, ends. These values are stored. The writer has further causes of
@@ -177,7 +178,7 @@ func (s State) Audited(logID string, base, target int64) error {
 		if overlaps {
 			return fmt.Errorf(
 				"%w between revisions %d and %d: %s. Choose a target before %s, or a later Backup as the base",
-				ErrMismatch, mismatch.From, mismatch.To, mismatch.Finding, formatTime(mismatch.Since))
+				ErrMismatch, mismatch.From, mismatch.To, mismatch.Finding, text.Time(mismatch.Since))
 		}
 	}
 	return nil
@@ -199,5 +200,3 @@ func MaxLag(flushInterval time.Duration) time.Duration {
 	moveInterval := max(flushInterval, idleInterval)
 	return 2*moveInterval + uploadTime
 }
-
-func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }

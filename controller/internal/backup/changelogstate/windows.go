@@ -74,11 +74,11 @@ func Interrupted(cause string) bool {
 func (w Window) String() string {
 	switch {
 	case w.Cause != "":
-		return fmt.Sprintf("%s to %s (%s)", formatTime(w.Start), formatTime(w.End), w.Cause)
+		return fmt.Sprintf("%s to %s (%s)", text.Time(w.Start), text.Time(w.End), w.Cause)
 	case w.End.IsZero():
-		return formatTime(w.Start) + " to now"
+		return text.Time(w.Start) + " to now"
 	default:
-		return formatTime(w.Start) + " to " + formatTime(w.End)
+		return text.Time(w.Start) + " to " + text.Time(w.End)
 	}
 }
 
@@ -90,7 +90,7 @@ func Describe(windows []Window) string {
 
 	var parts []string
 	if omitted := len(windows) - maxDescribed; omitted > 0 {
-		parts = append(parts, text.Count(omitted, "older window")+" from "+formatTime(windows[0].Start))
+		parts = append(parts, text.Count(omitted, "older window")+" from "+text.Time(windows[0].Start))
 		windows = windows[omitted:]
 	}
 	for i, window := range windows {

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"text/tabwriter"
-	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -88,7 +87,7 @@ func (r Report) printSnapshots(out io.Writer) error {
 		_, _ = fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n",
 			cmp.Or(item.Namespace, "?"),
 			cmp.Or(item.Backup, text.Escape(item.Key)),
-			item.TakenAt.Format(time.RFC3339),
+			text.Time(item.TakenAt),
 			text.Size(item.SizeBytes),
 			cmp.Or(item.EtcdVersion, "?"),
 			lineage.Short(item.Lineage),

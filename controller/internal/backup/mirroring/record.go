@@ -279,14 +279,14 @@ func (r Record) describeWait() string {
 			"After a second kill, it waits for an edit of the BackupMirror"
 	}
 	if heldByRetention := r.HoldUntil.After(r.Since); heldByRetention {
-		message += ". Retention keeps the Backup for it until " + r.HoldUntil.UTC().Format(time.RFC3339)
+		message += ". Retention keeps the Backup for it until " + text.Time(r.HoldUntil)
 	}
 	return message
 }
 
 // describe returns the sentences about the change log that follow the description of a copy, or "".
 func (l LogRecord) describe() string {
-	since := l.Since.UTC().Format(time.RFC3339)
+	since := text.Time(l.Since)
 	switch {
 	case l.State == "":
 		return ""

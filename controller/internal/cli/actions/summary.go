@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/follow"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/restoreflags"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -86,7 +85,7 @@ func (r *restoration) summarizeMoment(findings *report.Report) string {
 
 // describeTime returns a time to the second, with its age.
 func (s *session) describeTime(t time.Time) string {
-	return fmt.Sprintf("%s (%s ago)", t.UTC().Format(follow.SecondsLayout), terminal.Age(s.Now(), t))
+	return fmt.Sprintf("%s (%s ago)", text.ReadableTime(t), terminal.Age(s.Now(), t))
 }
 
 // printObjectChanges prints what a live restore creates, updates and deletes.

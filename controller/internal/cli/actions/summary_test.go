@@ -18,6 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet/fleettest"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 const undeleteShop = "undelete ns/shop --control-plane prod --name r"
@@ -122,7 +123,7 @@ func TestATerminalAdvisesAgainstAnIncompleteUndelete(t *testing.T) {
 	restore.findings.Scope.Incomplete = true
 	restore.findings.Scope.Suggestions = []checkpoint.Suggestion{{
 		Selection: checkpoint.Selection{Undelete: checkpoint.Object{Type: "namespaces", Name: "shop"}},
-		Moment:    checkpoint.Moment{RecoveryTime: checkpoint.FormatTime(beforeDeletion)},
+		Moment:    checkpoint.Moment{RecoveryTime: text.ExactTime(beforeDeletion)},
 	}}
 
 	beforePrompt, _, _ := strings.Cut(restore.run(t, undeleteShop), "to continue:")
@@ -184,7 +185,7 @@ func TestAnUndeleteThatNeedsAPauseIsRepeatedWithOneMoreFlag(t *testing.T) {
 }
 
 func TestOnlyTimesToCopyKeepTheirFraction(t *testing.T) {
-	option := checkpoint.Moment{RecoveryTime: checkpoint.FormatTime(beforeDeletion)}.Option()
+	option := checkpoint.Moment{RecoveryTime: text.ExactTime(beforeDeletion)}.Option()
 	restore := plainUndelete()
 	restore.findings.Warnings = []string{"it began at 2026-11-19T14:02:00.9Z", "use " + option}
 

@@ -17,6 +17,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/restoreflags"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // The target is the time or revision in the change log that a restore goes back to. A delegated restore is the restore
@@ -45,7 +46,7 @@ func resolveTarget(options restoreflags.Options, now time.Time) (changelog.Targe
 	if target.Latest {
 		options[restoreflags.RecoveryTime] = moment.Latest
 	} else {
-		options[restoreflags.RecoveryTime] = moment.Format(target.Time)
+		options[restoreflags.RecoveryTime] = text.ExactTime(target.Time)
 	}
 	return target, nil
 }
@@ -125,7 +126,7 @@ func (r *restoration) printTarget() {
 	}
 	r.say("Target: %s\n", terminal.Bold(r.describeTarget()))
 	if !r.delegated() {
-		r.say("Base:   Backup %s of %s\n\n", r.backup.Name, moment.Format(r.backup.Spec.TakenAt.Time))
+		r.say("Base:   Backup %s of %s\n\n", r.backup.Name, text.ExactTime(r.backup.Spec.TakenAt.Time))
 	}
 }
 

@@ -34,7 +34,7 @@ func printTable(t *terminal.Terminal, items []item, namespace string, now time.T
 			cmp.Or(i.Kubernetes, "-"),
 			i.Name,
 			i.typeCell(),
-			i.TakenAt.Format(time.RFC3339),
+			text.Time(i.TakenAt),
 			terminal.Age(now, i.TakenAt),
 			i.sizeCell(),
 			i.verificationCell(),
@@ -100,7 +100,7 @@ func (i item) changeLogCell() any {
 	case i.Base.End.IsZero():
 		return "base"
 	}
-	return "base until " + i.Base.End.Format(time.RFC3339)
+	return "base until " + text.Time(i.Base.End)
 }
 
 func (i item) lineageCell() any {

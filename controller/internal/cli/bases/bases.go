@@ -24,7 +24,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
@@ -238,7 +237,7 @@ func (s *Set) describeCandidate(b *backupsv1alpha1.Backup) string {
 		sizeBytes = b.Status.Artifact.SizeBytes
 	}
 	controlPlanes, _ := backupstrategy.ControlPlanesOf(b)
-	return fmt.Sprintf("%s, Backup %s of %s, %s, %s", name, b.Name, moment.Format(b.Spec.TakenAt.Time),
+	return fmt.Sprintf("%s, Backup %s of %s, %s, %s", name, b.Name, text.ExactTime(b.Spec.TakenAt.Time),
 		text.Size(sizeBytes), text.Count(len(controlPlanes), "control plane"))
 }
 
@@ -260,5 +259,5 @@ func (s *Set) checkNewest(base *backupsv1alpha1.Backup, suggest func(backup stri
 	}
 	return command.Errorf(command.ExitNotFound, "the change log ends at %s (%s), but Backup %s of %s is newer. "+
 		"Use that Backup without a target. For the end of the log, run: %s",
-		moment.Format(recorded.End), recorded.Cause, newest.Name, moment.Format(newest.Time), suggest(base.Name))
+		text.ExactTime(recorded.End), recorded.Cause, newest.Name, text.ExactTime(newest.Time), suggest(base.Name))
 }

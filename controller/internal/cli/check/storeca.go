@@ -90,7 +90,7 @@ func (c *checker) checkCABundle(ctx context.Context, r *result, controller *apps
 		}
 		if expiry.Before(c.now.Add(caExpiryWarningPeriod)) {
 			r.warnf("CA %q is valid until %s. Replace it in store.caBundle of the chart etcd-controller.",
-				certificate.Subject, expiry.UTC().Format(time.DateOnly))
+				certificate.Subject, text.Date(expiry))
 		}
 	}
 	if valid == 0 {

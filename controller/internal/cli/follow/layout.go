@@ -6,10 +6,8 @@ import (
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/restoreflags"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
-
-// SecondsLayout is the form of the times in a summary.
-const SecondsLayout = time.DateTime + " UTC"
 
 var timeMention = regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+Z`)
 
@@ -21,7 +19,7 @@ func ShortenTimes(message string) string {
 	}
 	return timeMention.ReplaceAllStringFunc(message, func(mention string) string {
 		if parsed, err := time.Parse(time.RFC3339Nano, mention); err == nil {
-			return parsed.Format(SecondsLayout)
+			return text.ReadableTime(parsed)
 		}
 		return mention
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // Latest is the word for the end of the change log.
@@ -43,7 +44,7 @@ func ParseTime(s string, now time.Time) (time.Time, error) {
 	}
 	if t.After(now.Add(clockSkew)) {
 		return time.Time{}, fmt.Errorf("%q is in the future: that is %s, and it is now %s",
-			s, Format(t), Format(now.Truncate(time.Second)))
+			s, text.ExactTime(t), text.ExactTime(now.Truncate(time.Second)))
 	}
 	if t.Unix() <= 0 {
 		return time.Time{}, fmt.Errorf("%q is before any Backup", s)
@@ -51,15 +52,12 @@ func ParseTime(s string, now time.Time) (time.Time, error) {
 	return t, nil
 }
 
-// Format returns a time in RFC 3339 and UTC, with all its digits.
-func Format(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
-
 // Describe returns a time in UTC and with its age. It adds the time in the zone of now, unless that is the same as UTC.
 func Describe(t, now time.Time) string {
 	age := terminal.Age(now, t)
 	local := t.In(now.Location())
 	if _, offset := local.Zone(); offset == 0 {
-		return fmt.Sprintf("%s (UTC, %s ago)", Format(t), age)
+		return fmt.Sprintf("%s (UTC, %s ago)", text.ExactTime(t), age)
 	}
-	return fmt.Sprintf("%s (UTC; %s local time, %s ago)", Format(t), local.Format(time.DateTime+" -07:00"), age)
+	return fmt.Sprintf("%s (UTC; %s local time, %s ago)", text.ExactTime(t), local.Format(time.DateTime+" -07:00"), age)
 }

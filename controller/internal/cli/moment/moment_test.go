@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // now is 14:12:00.5 UTC, for a user in Tokyo.
@@ -25,7 +27,7 @@ func TestSpellingsOfOneTime(t *testing.T) {
 		}
 		target, err := Parse(s, now)
 		if assert.NoError(t, err) {
-			assert.Equal(t, want, Format(target.Time), s)
+			assert.Equal(t, want, text.ExactTime(target.Time), s)
 		}
 	}
 	target, err := Parse("Latest", now)
@@ -49,7 +51,7 @@ func TestNothingIsGuessed(t *testing.T) {
 
 func TestAPrintedTimeParsesToItself(t *testing.T) {
 	exact := now.Add(-time.Hour + 123)
-	parsed, err := ParseTime(Format(exact), now)
+	parsed, err := ParseTime(text.ExactTime(exact), now)
 	require.NoError(t, err)
 	require.True(t, parsed.Equal(exact))
 	require.Equal(t, "2026-12-24T13:12:00.500000123Z (UTC; 2026-12-24 22:12:00 +09:00 local time, 59m ago)", Describe(exact, now))

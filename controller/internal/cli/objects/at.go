@@ -17,6 +17,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects/source"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 const atHelp = `
@@ -46,7 +47,7 @@ func (in input) String() string {
 	case in.target.Latest:
 		return moment.Latest
 	case in.isMoment():
-		return moment.Format(in.target.Time)
+		return text.ExactTime(in.target.Time)
 	}
 	return in.arg
 }

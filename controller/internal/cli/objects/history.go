@@ -16,6 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects/timeline"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/selection"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 func historyCommand(env *command.Env) *cobra.Command {
@@ -264,7 +265,7 @@ func (h *historyRun) suggestRestore(object catalog.Object, history timeline.Hist
 		restore.Backup = newestBaseUpTo(h.windows[before.Window], before.Revision)
 		args = append(args, restore.Backup, "--to-revision", fmt.Sprint(restore.Revision))
 	} else {
-		args = append(args, "--to", moment.Format(before.Time))
+		args = append(args, "--to", text.ExactTime(before.Time))
 	}
 
 	controlPlane := h.controlPlaneAt(object.Prefix)
@@ -281,16 +282,16 @@ func (h *historyRun) suggestRestore(object catalog.Object, history timeline.Hist
 }
 
 // whatToRestore returns the narrowest restore that undoes the deletion, in words and as flags.
-func whatToRestore(object catalog.Object, history timeline.History) (text string, flags []string) {
+func whatToRestore(object catalog.Object, history timeline.History) (what string, flags []string) {
 	if history.Deletion.WithNamespace {
-		text = fmt.Sprintf(
+		what = fmt.Sprintf(
 			"It was deleted with its namespace, which began at %s. To restore namespace %s as it was before:",
-			moment.Format(history.Deletion.Began.Time), object.Namespace)
-		return text, []string{"--only-namespace", object.Namespace}
+			text.ExactTime(history.Deletion.Began.Time), object.Namespace)
+		return what, []string{"--only-namespace", object.Namespace}
 	}
 	if object.Resource == "namespaces" {
-		text = "To restore the namespace as it was before its deletion began:"
-		return text, []string{"--only-namespace", object.Name}
+		what = "To restore the namespace as it was before its deletion began:"
+		return what, []string{"--only-namespace", object.Name}
 	}
 
 	flags = []string{"--only-resource", object.Resource}
@@ -300,9 +301,9 @@ func whatToRestore(object catalog.Object, history timeline.History) (text string
 		others += " in its namespace"
 	}
 	if history.Exists {
-		text = "It exists now. To restore it and all other " + others + " as they were before its deletion began:"
-		return text, flags
+		what = "It exists now. To restore it and all other " + others + " as they were before its deletion began:"
+		return what, flags
 	}
-	text = "To recreate it, and any other missing " + others + ", as of before its deletion began:"
-	return text, append(flags, "--add-only")
+	what = "To recreate it, and any other missing " + others + ", as of before its deletion began:"
+	return what, append(flags, "--add-only")
 }

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects/catalog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects/timeline"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // findObject returns the object that the query means, and reads the bases that its history needs.
@@ -266,7 +266,7 @@ func (h *historyRun) objectNotFoundError(query catalog.Query) error {
 		}
 	}
 
-	where := "the change log or its bases since " + moment.Format(h.recorder.Windows[0].Start)
+	where := "the change log or its bases since " + text.ExactTime(h.recorder.Windows[0].Start)
 	return notFoundError(query, catalog.Term{Resource: cmp.Or(term.Resource, term.Type), Name: term.Name}, where)
 }
 

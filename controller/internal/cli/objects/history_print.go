@@ -166,7 +166,7 @@ func (h *historyRun) printRows(result objectHistory, minWidths ...int) {
 		printed.title = titleOf(result)
 		printed.table = h.env.Table("TIME", "REVISION", "EVENT", "DETAILS")
 		printed.table.Reserve(minWidths...)
-		from := moment.Format(result.From.Truncate(time.Second))
+		from := text.ExactTime(result.From.Truncate(time.Second))
 		through := moment.Describe(result.Through.Truncate(time.Second), h.env.Now())
 		h.env.Printf("%s, from %s to %s\n\n", printed.title, from, through)
 	}
@@ -219,7 +219,7 @@ func (h *historyRun) printRest(result objectHistory) {
 }
 
 func rowOf(entry timeline.Entry) historyRow {
-	row := historyRow{time: moment.Format(entry.Time), revision: "-", event: entry.Type, details: detailsOf(entry)}
+	row := historyRow{time: text.ExactTime(entry.Time), revision: "-", event: entry.Type, details: detailsOf(entry)}
 	if entry.Revision > 0 {
 		row.revision = fmt.Sprint(entry.Revision)
 	}
@@ -248,7 +248,7 @@ func detailsOf(entry timeline.Entry) string {
 	switch {
 	case entry.Type == timeline.Gap:
 		cause := cmp.Or(entry.Cause, "cause unknown")
-		parts = append(parts, fmt.Sprintf("nothing was recorded since %s (%s)", moment.Format(entry.NotBefore), cause))
+		parts = append(parts, fmt.Sprintf("nothing was recorded since %s (%s)", text.ExactTime(entry.NotBefore), cause))
 	case entry.Type == timeline.Terminating:
 		parts = append(parts, "got its deletionTimestamp")
 	case len(entry.Fields) > 0:
@@ -259,7 +259,7 @@ func detailsOf(entry timeline.Entry) string {
 	case entry.Uncertain && entry.NotBefore.IsZero():
 		parts = append(parts, "at some earlier time")
 	case entry.Uncertain:
-		parts = append(parts, "at some time after "+moment.Format(entry.NotBefore))
+		parts = append(parts, "at some time after "+text.ExactTime(entry.NotBefore))
 	}
 
 	if entry.RestoreJob != "" {

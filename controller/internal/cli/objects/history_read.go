@@ -13,10 +13,10 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects/catalog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects/source"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects/timeline"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // historyRun is one run of the command history. It first reads the change log, window by window. A window is a period
@@ -89,7 +89,7 @@ func (h *historyRun) findWindows(ctx context.Context) ([]changelogstate.Window, 
 	}
 	if len(needed) == 0 {
 		return nil, command.Errorf(command.ExitNotFound,
-			"the change log ends at %s, before --since", moment.Format(all[len(all)-1].End))
+			"the change log ends at %s, before --since", text.ExactTime(all[len(all)-1].End))
 	}
 	return needed, nil
 }
@@ -148,7 +148,7 @@ func (h *historyRun) withSkipAdvice(err error, index int) error {
 	if index == len(h.windows)-1 {
 		return err
 	}
-	return fmt.Errorf("%w\nTo skip this part of the log, add --since %s", err, moment.Format(h.windows[index+1].Start))
+	return fmt.Errorf("%w\nTo skip this part of the log, add --since %s", err, text.ExactTime(h.windows[index+1].Start))
 }
 
 // firstBase returns the Backup from which a window is read.

@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 	corev1 "k8s.io/api/core/v1"
@@ -18,6 +17,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/joboptions"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // item is one restore. Its JSON form is the output of "restores -o json".
@@ -81,7 +81,7 @@ func run(ctx context.Context, env *command.Env, target command.Target, output co
 	}
 	table := env.Table("NAME", "CREATED", "WHAT", "FROM", "RESULT", "REQUESTED BY")
 	for _, i := range items {
-		created := i.CreatedAt.UTC().Format(time.RFC3339)
+		created := text.Time(i.CreatedAt.Time)
 		table.Row(i.Name, created, i.What, i.fromCell(), i.resultCell(), cmp.Or(i.RequestedBy, "-"))
 	}
 	table.Print()

@@ -7,7 +7,6 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -65,7 +64,7 @@ func printWindows(t *terminal.Terminal, log *protectionv1alpha1.ChangeLog, now t
 	for i, window := range windows {
 		end := "now"
 		if !window.End.IsZero() {
-			end = moment.Format(window.End.Truncate(time.Second))
+			end = text.ExactTime(window.End.Truncate(time.Second))
 		}
 
 		afterwards := emptyCell
@@ -77,7 +76,7 @@ func printWindows(t *terminal.Terminal, log *protectionv1alpha1.ChangeLog, now t
 			afterwards = fmt.Sprintf("nothing for %s (%s)", terminal.Age(now, window.End.Time), window.Cause)
 		}
 
-		table.Row(moment.Format(window.Start.Time), end, window.Bases, afterwards)
+		table.Row(text.ExactTime(window.Start.Time), end, window.Bases, afterwards)
 	}
 	table.Print()
 	printOmittedRows(t, len(log.Windows))

@@ -17,6 +17,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // application is the status of a Kubernetes application. Its JSON form is the output of "status -o json".
@@ -174,7 +175,7 @@ func (a *application) printSummary(t *terminal.Terminal, now time.Time) {
 	}
 	if !a.NextRun.IsZero() {
 		remaining := terminal.Duration(a.NextRun.Sub(now))
-		table.Row("Next run:", fmt.Sprintf("in %s (%s)", remaining, a.NextRun.UTC().Format(time.RFC3339)))
+		table.Row("Next run:", fmt.Sprintf("in %s (%s)", remaining, text.Time(a.NextRun.Time)))
 	}
 	table.Print()
 }

@@ -166,7 +166,7 @@ func formatTestRestore(test *protectionv1alpha1.TestRestore, now time.Time) stri
 }
 
 func formatTimeAndAge(t, now time.Time) string {
-	return fmt.Sprintf("%s (%s ago)", t.UTC().Format(time.RFC3339), terminal.Age(now, t))
+	return fmt.Sprintf("%s (%s ago)", text.Time(t), terminal.Age(now, t))
 }
 
 func formatMirrorCopy(mirror *protectionv1alpha1.Mirror, now time.Time) string {
@@ -187,7 +187,7 @@ func formatNextRun(run *protectionv1alpha1.Run, now time.Time) string {
 	if run == nil {
 		return "none"
 	}
-	return fmt.Sprintf("in %s (%s, Plan %s)", formatTimeUntil(run, now), run.Time.UTC().Format(time.RFC3339), run.Plan)
+	return fmt.Sprintf("in %s (%s, Plan %s)", formatTimeUntil(run, now), text.Time(run.Time.Time), run.Plan)
 }
 
 func (r *report) printMembers(t *terminal.Terminal) {

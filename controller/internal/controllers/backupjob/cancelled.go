@@ -35,6 +35,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 const (
@@ -302,7 +303,7 @@ func (c *OrphanCleaner) reportKept(ctx context.Context, record cancelledSnapshot
 	if record.Reported {
 		return nil
 	}
-	lastAttempt := record.CancelledAt.Add(orphanPatience).UTC().Format(time.RFC3339)
+	lastAttempt := text.Time(record.CancelledAt.Add(orphanPatience))
 	c.warn(record, fmt.Sprintf("the cancelled snapshot %s has no Backup. Its object is kept until the same "+
 		"EtcdCluster has a newer Backup with all of the snapshot's control planes. "+
 		"If there is none by %s, the object stays: delete it when you no longer need it", uri, lastAttempt))

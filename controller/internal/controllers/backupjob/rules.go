@@ -5,6 +5,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 const (
@@ -129,7 +130,7 @@ func releaseSnapshot(s Observed) Decision {
 
 func awaitWindow(s Observed) Decision {
 	return decide.Wait(s.Job.NotBefore.Sub(s.Now), backupsv1alpha1.ReasonWaitingForWindow,
-		"scheduled runs are spread over a window: this one starts at %s", s.Job.NotBefore.UTC().Format(time.RFC3339))
+		"scheduled runs are spread over a window: this one starts at %s", text.Time(s.Job.NotBefore))
 }
 
 func queueLimitExceeded(s Observed) Decision {

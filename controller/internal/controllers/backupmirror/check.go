@@ -366,6 +366,6 @@ func reportDamage(s *mirrorv1alpha1.BackupMirrorStatus, c status.Conditions, cau
 	default:
 		c.Set(condition, metav1.ConditionTrue, backupsv1alpha1.ReasonSucceeded,
 			"no copy is known to be damaged. The last check ended at %s",
-			s.Check.CompletedAt.UTC().Format(time.RFC3339))
+			text.Time(s.Check.CompletedAt.Time))
 	}
 }

@@ -29,6 +29,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 const (
@@ -341,7 +342,7 @@ func (r *Reconciler) reportListing(
 			toDelete := l.withoutSpared(expired(entries, s.DamagedCopies, open.Retention, l.announcedFor))
 			c.Set(mirrorv1alpha1.ConditionPruned, metav1.ConditionTrue, backupsv1alpha1.ReasonAnnounced,
 				"nothing is deleted before %s. Copies older than %s that are deleted then: %d%s",
-				l.announcedFor.UTC().Format(time.RFC3339), maxAgeOf(m), len(toDelete), l.describeSpared())
+				text.Time(l.announcedFor), maxAgeOf(m), len(toDelete), l.describeSpared())
 		default:
 			c.Set(mirrorv1alpha1.ConditionPruned, metav1.ConditionTrue, backupsv1alpha1.ReasonSucceeded,
 				"copies older than %s are deleted, except the newest good ones of each lineage%s",

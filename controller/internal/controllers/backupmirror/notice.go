@@ -14,6 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // announceRetention returns when a mirror's retention takes effect, and saves that time in the status. A notice period
@@ -48,7 +49,7 @@ func (r *Reconciler) announceRetention(
 		return announced.LastTransitionTime.Time, nil
 	}
 
-	message := fmt.Sprintf("maxAge=%s from %s", maxAgeOf(m), afterNotice.UTC().Format(time.RFC3339))
+	message := fmt.Sprintf("maxAge=%s from %s", maxAgeOf(m), text.Time(afterNotice))
 	return afterNotice, r.updateStatus(ctx, m, func(_ *mirrorv1alpha1.BackupMirrorStatus, c status.Conditions) {
 		c.SetAt(afterNotice, conditionType, metav1.ConditionTrue, digest, message)
 	})

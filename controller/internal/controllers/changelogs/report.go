@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/prometheus/common/model"
 	corev1 "k8s.io/api/core/v1"
@@ -17,6 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=plans/status,verbs=patch
@@ -98,7 +98,7 @@ func (e *observedEtcd) diagnose() (reason, message string) {
 		return backupsv1alpha1.ReasonChangeLogStarting, "no log is open yet. " + e.describeWriter()
 	case e.lagging():
 		return backupsv1alpha1.ReasonChangeLogLagging,
-			fmt.Sprintf("changes since %s are not stored yet. %s", formatTime(l.Head.Through), e.describeWriter())
+			fmt.Sprintf("changes since %s are not stored yet. %s", text.Time(l.Head.Through), e.describeWriter())
 	case !e.hasBase(l.ID()):
 		return backupsv1alpha1.ReasonWaitingForBase, e.describeMissingBase(l)
 	}
@@ -123,7 +123,7 @@ func (e *observedEtcd) describeWriter() string {
 
 // describeMissingBase says that the open log has no base, and how far the request for that base has come.
 func (e *observedEtcd) describeMissingBase(l *changelogstate.Log) string {
-	message := "the log that started at " + formatTime(l.Head.Started) + " has no base yet"
+	message := "the log that started at " + text.Time(l.Head.Started) + " has no base yet"
 	if e.queueFull {
 		return message + ". It is requested when fewer bases of other etcds wait for a snapshot slot"
 	}
@@ -135,7 +135,7 @@ func (e *observedEtcd) describeMissingBase(l *changelogstate.Log) string {
 			"If it has succeeded and its Backup was deleted by mistake, 'kubectl cozy-etcd import' recreates that", last.Job)
 	}
 	if next := nextRequest(e.countedFirstBases(l), l.ID(), e.now); next.After(e.now) {
-		return message + ". After repeated gaps, the next one is requested at " + formatTime(next)
+		return message + ". After repeated gaps, the next one is requested at " + text.Time(next)
 	}
 	return message
 }
@@ -152,7 +152,7 @@ func (e *observedEtcd) describeDamage() string {
 	if ledger.AuditFailed && len(ledger.Mismatches) > 0 {
 		last := ledger.Mismatches[len(ledger.Mismatches)-1]
 		return fmt.Sprintf("the log failed its audit between revisions %d and %d, after %s: %s",
-			last.From, last.To, formatTime(last.Since), last.Finding)
+			last.From, last.To, text.Time(last.Since), last.Finding)
 	}
 	return ""
 }
@@ -169,8 +169,6 @@ func (e *observedEtcd) describeRetention() string {
 	}
 	return message
 }
-
-func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
 // reportOnPlans sets the ChangeLog condition of each Plan. It leaves the other conditions alone, so it works whichever
 // controller schedules the Plan.

@@ -16,6 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/cron"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/backoff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // A log without a base gets a request for its first base. These constants set the backoff of such requests, so that a
@@ -138,7 +139,7 @@ func (r *Reconciler) newRequest(ctx context.Context, e *observedEtcd, logID stri
 		previous := ended[len(ended)-1]
 		r.Events.Eventf(plan, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonChangeLogGap, "ChangeLog",
 			"The change log ended at %s (%s). BackupJob %q takes the base of the next one",
-			formatTime(previous.Head.Through), previous.Cause, request.Job)
+			text.Time(previous.Head.Through), previous.Cause, request.Job)
 	}
 	return r.createJob(ctx, plan, request.Job)
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdserver"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/faults"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/faults/mortallog"
@@ -104,7 +105,7 @@ func TestRetentionDeletesTheOldLogAndKeepsTheSnapshots(t *testing.T) {
 	assert.InDelta(t, 4*24, result.RequeueAfter.Hours(), 1, "when the first base passes the cutoff")
 
 	f.annotatePlan(logRetention, "1d")
-	assert.Contains(t, f.after(0), "Restorable: "+formatTime(f.base("third").Start)+" to now")
+	assert.Contains(t, f.after(0), "Restorable: "+text.Time(f.base("third").Start)+" to now")
 	assert.NotZero(t, f.base("first").Expires)
 	f.annotatePlan(logRetention, "1y")
 	f.after(2 * time.Hour)

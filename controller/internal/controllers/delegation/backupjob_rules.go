@@ -2,7 +2,6 @@ package delegation
 
 import (
 	"cmp"
-	"time"
 
 	"k8s.io/apimachinery/pkg/util/duration"
 
@@ -10,6 +9,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 type (
@@ -114,7 +114,7 @@ func backupQueueLimitExceeded(blocker string) backupDecision {
 func awaitNextInterval(s backupState) backupDecision {
 	wait := decideBackup.Wait(s.notBefore.Sub(s.now), backupsv1alpha1.ReasonRateLimited,
 		"the descendants of %s share one snapshot in %s. The next is at %s",
-		s.ancestor, duration.HumanDuration(s.snapshotInterval), s.notBefore.UTC().Format(time.RFC3339))
+		s.ancestor, duration.HumanDuration(s.snapshotInterval), text.Time(s.notBefore))
 	return s.untilQueueLimit(wait)
 }
 

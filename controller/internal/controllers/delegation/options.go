@@ -21,6 +21,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/joboptions"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // restoreOptions are the fields of a RestoreJob's spec.options.
@@ -53,7 +54,7 @@ func optionsOf(job *backupsv1alpha1.RestoreJob) (restoreOptions, error) {
 	recoveryTime := options.text(joboptions.RecoveryTime)
 	clock := spelling.Clock{Now: job.CreationTimestamp.Time}
 	if absolute, err := clock.Time(recoveryTime); err == nil {
-		options[joboptions.RecoveryTime] = checkpoint.FormatTime(absolute)
+		options[joboptions.RecoveryTime] = text.ExactTime(absolute)
 	} else if strings.EqualFold(recoveryTime, checkpoint.RecoveryLatest) {
 		options[joboptions.RecoveryTime] = checkpoint.RecoveryLatest
 	}

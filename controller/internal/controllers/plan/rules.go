@@ -13,6 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/cron"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // Observed is the state of one Plan.
@@ -161,7 +162,7 @@ func startRun(s Observed) Decision {
 
 func recordMissed(s Observed) Decision {
 	d := recordTick(s, backupsv1alpha1.ReasonRunMissed,
-		"the run of %s could not be started in time and is not retried", formatTime(s.Missed))
+		"the run of %s could not be started in time and is not retried", text.Time(s.Missed))
 	if s.LastError != "" {
 		d.Detail.Message += ": " + s.LastError
 	}
@@ -184,13 +185,9 @@ func awaitNextTick(s Observed) Decision {
 
 // announce reports the Plan as ready, with the time of its next run.
 func announce(next time.Time, requeueAfter time.Duration) Decision {
-	return decide.Succeed(backupsv1alpha1.ReasonScheduled, "next run at %s", formatTime(next)).
+	return decide.Succeed(backupsv1alpha1.ReasonScheduled, "next run at %s", text.Time(next)).
 		Requeue(requeueAfter).
 		With(Run{Next: next})
-}
-
-func formatTime(t time.Time) string {
-	return t.UTC().Format(time.RFC3339)
 }
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backupjobs,verbs=create

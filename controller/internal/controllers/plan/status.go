@@ -14,6 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=plans/status,verbs=patch
@@ -69,7 +70,7 @@ func setLastRun(d Decision, conditions status.Conditions) {
 	if run.Reason == backupsv1alpha1.ReasonScheduled {
 		outcome = metav1.ConditionTrue
 	}
-	message := formatTime(run.Tick) + " " + run.Message
+	message := text.Time(run.Tick) + " " + run.Message
 	conditions.SetAt(run.Tick, backupsv1alpha1.ConditionLastRun, outcome, run.Reason, message)
 }
 
@@ -87,7 +88,7 @@ func recordScheduleRestart(s Observed, d Decision, conditions status.Conditions)
 		return
 	}
 	conditions.SetAt(s.Now, backupsv1alpha1.ConditionScheduleApplied, metav1.ConditionTrue,
-		backupsv1alpha1.ReasonScheduled, "the schedule applies from "+formatTime(s.Now))
+		backupsv1alpha1.ReasonScheduled, "the schedule applies from "+text.Time(s.Now))
 
 	lastDue := cron.LastDueRun(*conditions.List)
 	// The tick of this decision was due too, unless it is skipped because the etcd is scaled to zero.
@@ -96,7 +97,7 @@ func recordScheduleRestart(s Observed, d Decision, conditions status.Conditions)
 	}
 	if !lastDue.IsZero() {
 		conditions.SetAt(lastDue, backupsv1alpha1.ConditionEarlierRun, metav1.ConditionTrue,
-			backupsv1alpha1.ReasonScheduled, "before then, the last run was due at "+formatTime(lastDue))
+			backupsv1alpha1.ReasonScheduled, "before then, the last run was due at "+text.Time(lastDue))
 	}
 }
 
@@ -124,7 +125,7 @@ func (r *Reconciler) emitEventsAndMetrics(
 	// Any other outcome of a tick means that its run was skipped, missed or refused.
 	if !run.Tick.IsZero() {
 		metrics.PlanRunsSkipped.WithLabelValues(before.Namespace, before.Name, run.Reason).Inc()
-		r.warn(before, run.Reason, fmt.Sprintf("%s: %s", formatTime(run.Tick), run.Message))
+		r.warn(before, run.Reason, fmt.Sprintf("%s: %s", text.Time(run.Tick), run.Message))
 		return
 	}
 

@@ -2,7 +2,6 @@ package retention
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -16,7 +15,7 @@ const (
 
 // announcement returns the policy, and when it takes effect.
 func (s Observed) announcement() string {
-	return s.Policy + " from " + s.EffectiveFrom.UTC().Format(time.RFC3339)
+	return s.Policy + " from " + text.Time(s.EffectiveFrom)
 }
 
 // message returns the message of the Retention condition: the policy, followed by the expired Backups.

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
@@ -78,5 +77,5 @@ func describeLogHolder(holder retentionpolicy.Candidate) string {
 	}
 	return fmt.Sprintf("Backup %s %s the change log from %s on, past the Plan's retention. "+
 		"To free the space, set changeLog.retention, or annotate the Backup with %s=true",
-		holder.Name, effect, holder.TakenAt.UTC().Format(time.DateOnly), backupsv1alpha1.AnnotationRemove)
+		holder.Name, effect, text.Date(holder.TakenAt), backupsv1alpha1.AnnotationRemove)
 }

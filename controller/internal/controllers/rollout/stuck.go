@@ -20,6 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdmembers,verbs=patch
@@ -133,7 +134,7 @@ func (r *Reconciler) correctMember(
 
 	corrected := m
 	corrected.EtcdMember = next
-	metav1.SetMetaDataAnnotation(&corrected.ObjectMeta, restartedAtAnnotation, r.Now().UTC().Format(time.RFC3339))
+	metav1.SetMetaDataAnnotation(&corrected.ObjectMeta, restartedAtAnnotation, text.Time(r.Now()))
 	err = checks.CheckCorrection(ctx, cluster, want.members, m, corrected)
 	if preflight.CannotStart(err) && fault.ClassOf(err) == fault.Terminal {
 		log.FromContext(ctx).Info("a member that cannot start keeps its values", "member", m.Name, "cause", err.Error())

@@ -27,6 +27,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // Requeue intervals.
@@ -144,7 +145,7 @@ func (r *Reconciler) resume(ctx context.Context, object *unstructured.Unstructur
 	// In a merge patch, nil removes the field.
 	annotations := map[string]any{
 		backupsv1alpha1.AnnotationSuspendedBy:    nil,
-		backupsv1alpha1.AnnotationUninstallSince: r.Now().UTC().Format(time.RFC3339),
+		backupsv1alpha1.AnnotationUninstallSince: text.Time(r.Now()),
 	}
 	patch := map[string]any{
 		"metadata": map[string]any{"annotations": annotations},

@@ -15,6 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 const storedMessage = "the object exists and has the recorded size"
@@ -69,7 +70,7 @@ func (rc *reconcileContext) schedule(at time.Time) {
 		rc.annotations[backupsv1alpha1.AnnotationNextVerification] = ""
 		return
 	}
-	rc.annotations[backupsv1alpha1.AnnotationNextVerification] = formatTime(at)
+	rc.annotations[backupsv1alpha1.AnnotationNextVerification] = text.Time(at)
 }
 
 // alreadyFailed reports whether the Backup had failed verification before this reconcile.

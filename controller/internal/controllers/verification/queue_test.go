@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 var now = time.Date(2026, 1, 2, 2, 0, 0, 0, time.UTC)
@@ -26,8 +27,8 @@ func backup(uid, proof string, age time.Duration, next string) backupSummary {
 }
 
 func TestQueueOrder(t *testing.T) {
-	past := formatTime(now.Add(-time.Hour))
-	future := formatTime(now.Add(time.Minute))
+	past := text.Time(now.Add(-time.Hour))
+	future := text.Time(now.Add(time.Minute))
 	all := []backupSummary{
 		backup("never", "Verified", time.Hour, ""), backup("pending", "Pending", 0, past), backup("later", "Verified", time.Hour, future),
 		backup("old", "Restorable", 48*time.Hour, past), backup("first", "Stored", time.Hour, past), backup("newer", "Stored", time.Minute, past),
@@ -48,7 +49,7 @@ func TestQueueOrder(t *testing.T) {
 }
 
 func TestCompareWithSiblings(t *testing.T) {
-	future := formatTime(now.Add(time.Hour))
+	future := text.Time(now.Add(time.Hour))
 	all := []backupSummary{
 		backup("old", "Restorable", 24*time.Hour, future), backup("good", "Verified", time.Hour, ""), backup("bad", "Failed", time.Minute, ""),
 		backup("new", "Pending", time.Second, ""),

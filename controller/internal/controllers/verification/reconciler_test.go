@@ -27,6 +27,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // fixture fakes the object store and the workers. The API server is real.
@@ -200,7 +201,7 @@ func TestATestRestoreThatKeepsLackingAWorkerBacksOff(t *testing.T) {
 	since := meta.FindStatusCondition(b.Status.Conditions, backupsv1alpha1.ConditionRestorable).LastTransitionTime
 	w.now = since.Add(2 * time.Hour)
 	w.dequeue(b)
-	require.Equal(t, formatTime(w.now.Add(2*time.Hour)), b.Annotations[backupsv1alpha1.AnnotationNextVerification])
+	require.Equal(t, text.Time(w.now.Add(2*time.Hour)), b.Annotations[backupsv1alpha1.AnnotationNextVerification])
 }
 
 func TestARequestedTestRestoreOfAnOlderBackupIsRetriedUntilItGetsAWorker(t *testing.T) {

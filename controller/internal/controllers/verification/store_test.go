@@ -21,6 +21,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/s3"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
@@ -74,9 +75,9 @@ func TestSnapshotBecomesRestorableAndLaterDamageIsFound(t *testing.T) {
 	_, err = w.reconcile(b)
 	require.NoError(t, err)
 	require.Equal(t, backupsv1alpha1.VerificationStored, b.Labels[backupsv1alpha1.LabelVerification], "%+v", b.Status.Conditions)
-	text, err := server.Get(ctx, key+backupstrategy.ManifestSuffix)
+	manifest, err := server.Get(ctx, key+backupstrategy.ManifestSuffix)
 	require.NoError(t, err)
-	m, err := backupstrategy.ParseManifest(text)
+	m, err := backupstrategy.ParseManifest(manifest)
 	require.NoError(t, err)
 	require.Equal(t, "b", m.Name)
 	imported := w.backup("imported", nil)
@@ -85,7 +86,7 @@ func TestSnapshotBecomesRestorableAndLaterDamageIsFound(t *testing.T) {
 	require.Equal(t, backupsv1alpha1.VerificationStored, imported.Labels[backupsv1alpha1.LabelVerification])
 	again, err := server.Get(ctx, key+backupstrategy.ManifestSuffix)
 	require.NoError(t, err)
-	require.Equal(t, string(text), string(again), "the first manifest is never overwritten")
+	require.Equal(t, string(manifest), string(again), "the first manifest is never overwritten")
 	require.NoError(t, w.r.Uncached.Reader.(client.Client).Delete(ctx, imported))
 
 	w.dequeue(b)
@@ -94,7 +95,7 @@ func TestSnapshotBecomesRestorableAndLaterDamageIsFound(t *testing.T) {
 	})
 	t.Log(meta.FindStatusCondition(b.Status.Conditions, "Verified").Message, "\n",
 		meta.FindStatusCondition(b.Status.Conditions, "Restorable").Message)
-	require.Equal(t, formatTime(w.now.Add(24*time.Hour)), b.Annotations[backupsv1alpha1.AnnotationNextVerification])
+	require.Equal(t, text.Time(w.now.Add(24*time.Hour)), b.Annotations[backupsv1alpha1.AnnotationNextVerification])
 
 	content[len(content)/2] ^= 1
 	require.NoError(t, server.Put(ctx, key, content, nil))

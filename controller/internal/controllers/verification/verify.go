@@ -110,7 +110,7 @@ func (rc *reconcileContext) markVerified(outcome verifier.Outcome, began time.Ti
 	facts := outcome.Facts
 	message := fmt.Sprintf(
 		"verified at %s: the sha256, etcd's own hash and all pages are intact; etcd %s, revision %d, %s",
-		formatTime(began), facts.Minor(), facts.Revision, text.Count(facts.Keys.Keys, "key"))
+		text.Time(began), facts.Minor(), facts.Revision, text.Count(facts.Keys.Keys, "key"))
 	rc.setCondition(backupsv1alpha1.ConditionStored, metav1.ConditionTrue,
 		backupsv1alpha1.ReasonSnapshotStored, storedMessage)
 	rc.setCondition(backupsv1alpha1.ConditionVerified, metav1.ConditionTrue, backupsv1alpha1.ReasonSucceeded, message)
@@ -137,13 +137,11 @@ func (rc *reconcileContext) recordTestRestore(outcome verifier.Outcome, began ti
 
 	result := outcome.TestRestore
 	message := fmt.Sprintf("etcd %s started from the snapshot at %s and has %s at revision %d, hash %d",
-		result.Version, formatTime(began), text.Count(result.Keys, "key"), result.Revision, result.Hash)
+		result.Version, text.Time(began), text.Count(result.Keys, "key"), result.Revision, result.Hash)
 	rc.setCondition(backupsv1alpha1.ConditionRestorable, metav1.ConditionTrue, backupsv1alpha1.ReasonSucceeded, message)
 	metrics.BackupVerifications.WithLabelValues(backupsv1alpha1.VerificationRestorable).Inc()
 	rc.level = backupsv1alpha1.VerificationRestorable
 }
-
-func formatTime(at time.Time) string { return at.UTC().Format(time.RFC3339) }
 
 // nextVerification returns when the Backup is verified again. For the newest Backup, that may be earlier because a test
 // restore is due. The zero time means never.

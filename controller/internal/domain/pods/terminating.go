@@ -9,6 +9,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // +kubebuilder:rbac:groups="",resources=nodes,verbs=get
@@ -26,7 +28,7 @@ const (
 func StuckTerminating(ctx context.Context, reader client.Reader, pod *corev1.Pod, now time.Time) (string, error) {
 	if terminationOverdue(pod, now) {
 		return fmt.Sprintf("it should have terminated at %s on node %q",
-			pod.DeletionTimestamp.UTC().Format(time.RFC3339), pod.Spec.NodeName), nil
+			text.Time(pod.DeletionTimestamp.Time), pod.Spec.NodeName), nil
 	}
 	if pod.Spec.NodeName == "" || Ended(pod) {
 		return "", nil // such a Pod is deleted without involving a node

@@ -170,5 +170,3 @@ func (insp *inspection) report(reason, message string) {
 		Message: message,
 	})
 }
-
-func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }

@@ -18,6 +18,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/testca"
 )
 
@@ -124,7 +125,7 @@ func TestACertificateIsOverdueAnHourAfterItsRenewalTime(t *testing.T) {
 	require.Regexp(t, "^CertificateOverdue: .*Secret server was due for renewal at 2026-03-02T00:00:00Z, and expires .*No Certificate renews it.*\n$",
 		f.after(2*time.Minute))
 
-	status := map[string]any{"notAfter": formatTime(installed.Add(90 * day)), "renewalTime": formatTime(installed.Add(89 * day))}
+	status := map[string]any{"notAfter": text.Time(installed.Add(90 * day)), "renewalTime": text.Time(installed.Add(89 * day))}
 	f.certManagerObject("Certificate", "server", "status", status)
 	require.Empty(t, f.after(day), "the Certificate has a short renewBefore")
 	require.Regexp(t, "and expired at .*kubectl -n a describe certificate server", f.after(30*day))

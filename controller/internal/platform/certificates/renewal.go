@@ -6,6 +6,7 @@ import (
 	"time"
 
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // renewalGrace is how long cert-manager may take for a renewal. A short-lived certificate gets a quarter of its
@@ -39,7 +40,7 @@ func (insp *inspection) checkRenewal(ctx context.Context, s *secret) error {
 	}
 	insp.report(protectionv1alpha1.ProblemCertificateOverdue,
 		fmt.Sprintf("The certificate in Secret %s was due for renewal at %s, and %s at %s. %s",
-			s.Name, formatTime(due), state, formatTime(expiry), remedy))
+			s.Name, text.Time(due), state, text.Time(expiry), remedy))
 	return nil
 }
 
@@ -49,7 +50,7 @@ func (insp *inspection) checkRenewal(ctx context.Context, s *secret) error {
 func renewalTime(s *secret, certificate map[string]any) time.Time {
 	from := s.certificate.NotBefore
 	until := s.certificate.NotAfter
-	if stringField(certificate, "status", "notAfter") == formatTime(until) {
+	if stringField(certificate, "status", "notAfter") == text.Time(until) {
 		if due, err := time.Parse(time.RFC3339, stringField(certificate, "status", "renewalTime")); err == nil {
 			return due
 		}

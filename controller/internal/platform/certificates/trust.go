@@ -13,6 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // firstIssuance tells a Secret's first CA certificate from a renewed one. A CA certificate counts as the first if it
@@ -76,12 +77,12 @@ func (insp *inspection) checkCA(ctx context.Context, leaf *secret) error {
 		insp.report(protectionv1alpha1.ProblemOldCATrusted, fmt.Sprintf(
 			"The CA in Secret %s was renewed, but members load the previous one from Secret %s. It expires at %s. "+
 				"Renew the leaf certificates, and then restart the members. %s",
-			issuer.Name, leaf.Name, formatTime(leaf.ca.NotAfter), procedure))
+			issuer.Name, leaf.Name, text.Time(leaf.ca.NotAfter), procedure))
 	case memberIsOutdated:
 		insp.report(protectionv1alpha1.ProblemOldCATrusted, fmt.Sprintf(
 			"The CA was renewed, and a member started before Secret %s was reissued at %s, so it may still "+
 				"trust the previous CA certificate. Restart the members before that expires. %s",
-			leaf.Name, formatTime(trusted.Since.Time), procedure))
+			leaf.Name, text.Time(trusted.Since.Time), procedure))
 	}
 
 	wasRenewed := secretIsOutdated || !trusted.Since.IsZero()
@@ -173,7 +174,7 @@ func (insp *inspection) checkAPIServers(
 	if insp.outlasts(newestExpiry, s.ca.NotAfter) {
 		insp.report(protectionv1alpha1.ProblemOldCATrusted, fmt.Sprintf(
 			"Kamaji has not given the renewed CA certificate to %s. The previous one expires at %s. %s",
-			name, formatTime(s.ca.NotAfter), procedure))
+			name, text.Time(s.ca.NotAfter), procedure))
 		return nil
 	}
 

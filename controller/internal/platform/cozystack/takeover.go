@@ -15,6 +15,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backupjobs;backups,verbs=create
@@ -70,7 +71,7 @@ func (g *Guard) probePolicy(ctx context.Context) string {
 // probeJob returns why the built-in driver could start this unclaimed job, or "" if the API server prevents that. The
 // policies may not see the job or its Backup yet, so probeJob tries the built-in driver's next write in a dry run.
 func (g *Guard) probeJob(ctx context.Context, job client.Object) string {
-	now := g.Now().UTC().Format(time.RFC3339)
+	now := text.Time(g.Now())
 	started := client.RawPatch(types.MergePatchType, []byte(`{"status":{"startedAt":"`+now+`"}}`))
 
 	var err error

@@ -34,10 +34,6 @@ func (cp *Checkpoint) DataAt() time.Time {
 	return cp.TakenAt.Time
 }
 
-// FormatTime formats the time of a recovery target for messages. It keeps the fraction of a second, so that a user can
-// pass the result as recoveryTime.
-func FormatTime(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
-
 // Warnings returns the warnings about the recovery target. Once there are Findings, it adds the warnings of the review,
 // of the spec and of the download check.
 func (cp *Checkpoint) Warnings() []string {

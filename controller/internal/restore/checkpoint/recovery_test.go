@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // The sample is a record.json of format 2. Saving it changes only its format version.
@@ -23,7 +25,7 @@ func TestAPinnedTargetIsReadAndWrittenUnchanged(t *testing.T) {
 	written, err := json.Marshal(read)
 	require.NoError(t, err)
 	require.JSONEq(t, string(stored), string(written))
-	require.Equal(t, "2026-12-24T14:02:00.25Z", FormatTime(read.DataAt()))
+	require.Equal(t, "2026-12-24T14:02:00.25Z", text.ExactTime(read.DataAt()))
 }
 
 func TestTheStoredSizeOfAChangeLogIsRead(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // Fields are the fields of spec.options, without validation.
@@ -56,10 +57,10 @@ func (o Option) normalize(value any, created time.Time) any {
 	case o.Type == List:
 		return normalizeList(value)
 	case o.Name == RecoveryTime:
-		text, _ := value.(string)
+		written, _ := value.(string)
 		clock := spelling.Clock{Now: created}
-		if absolute, err := clock.Time(text); err == nil {
-			return checkpoint.FormatTime(absolute)
+		if absolute, err := clock.Time(written); err == nil {
+			return text.ExactTime(absolute)
 		}
 	}
 	return value

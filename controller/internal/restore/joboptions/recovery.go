@@ -9,6 +9,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 const (
@@ -42,7 +43,7 @@ func decodeRecoveryTime(o *decodedOptions, value json.RawMessage) error {
 		return invalidValue(value, "a time after the Backup was taken")
 	}
 
-	o.RecoveryTime = checkpoint.FormatTime(target)
+	o.RecoveryTime = text.ExactTime(target)
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // Recovery is the point of the change log that is restored.
@@ -69,7 +70,7 @@ func (r Report) writeRecovery(line linePrinter) {
 	}
 	// The time has the same form as in the plugin's prompt and in the job's message.
 	line("Target:    %s, revision %d%s; the change log is applied to the Backup's revision %d",
-		checkpoint.FormatTime(recovery.Time), recovery.Revision, requested, recovery.BaseRevision)
+		text.ExactTime(recovery.Time), recovery.Revision, requested, recovery.BaseRevision)
 }
 
 func (r Report) writeLaterState(line linePrinter) {
@@ -77,7 +78,8 @@ func (r Report) writeLaterState(line linePrinter) {
 	if later == nil {
 		return
 	}
-	line("Later:     the change log has later changes, up to %s, revision %d", formatTime(later.Time), later.Revision)
+	line("Later:     the change log has later changes, up to %s, revision %d",
+		text.ReadableTime(later.Time), later.Revision)
 }
 
 // entryAtTarget returns the Backup's entry for a control plane, corrected for what happened between the Backup and the

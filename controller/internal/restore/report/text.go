@@ -13,8 +13,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-const timeLayout = "2006-01-02 15:04:05 UTC"
-
 // maxDocumentBytes limits each of the two documents, because a ConfigMap is limited to 1 MiB.
 const maxDocumentBytes = 480 << 10
 
@@ -126,7 +124,7 @@ func (r Report) writeTitle(line linePrinter) {
 	}
 
 	line("%s of %s/%s%s (RestoreJob %s), written %s",
-		operation, r.Namespace, r.Application, fromBackup, r.RestoreJob, formatTime(r.WrittenAt.Time))
+		operation, r.Namespace, r.Application, fromBackup, r.RestoreJob, text.ReadableTime(r.WrittenAt.Time))
 }
 
 func (r Report) writeSnapshot(line linePrinter) {
@@ -134,7 +132,7 @@ func (r Report) writeSnapshot(line linePrinter) {
 
 	taken := "at an unknown time"
 	if !snapshot.TakenAt.IsZero() {
-		taken = formatTime(snapshot.TakenAt.Time)
+		taken = text.ReadableTime(snapshot.TakenAt.Time)
 	}
 	if r.Recovery != nil {
 		taken += " and brought up to the target"
@@ -306,10 +304,6 @@ func (r Report) writeRestart(line linePrinter) {
 	if restart.Omitted > 0 {
 		line("  not restarted, beyond the limit: %d", restart.Omitted)
 	}
-}
-
-func formatTime(t time.Time) string {
-	return t.UTC().Format(timeLayout)
 }
 
 func formatSeconds(seconds int64) string {

@@ -11,6 +11,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // checkTerminatingDefinitions refuses to resume the deletion of a CRD, which would delete all current objects of its
@@ -21,7 +22,7 @@ func (insp *inspection) checkTerminatingDefinitions() *checkpoint.Refusal {
 			return refuse(backupsv1alpha1.ReasonVolumeAtRisk,
 				"CustomResourceDefinition %s is being deleted in the snapshot, so Kubernetes would delete all "+
 					"objects of that type, and the claims that they own. Restore a time or Backup before %s",
-				kube.Printable(definition.Name), formatTimestamp(definition.on[after].DeletedAt))
+				kube.Printable(definition.Name), text.Time(definition.on[after].DeletedAt))
 		}
 	}
 	return nil

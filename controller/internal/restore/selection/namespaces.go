@@ -8,6 +8,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // checkNamespaces refuses a partial restore into a namespace that is being deleted, either in the snapshot or now. It
@@ -49,7 +50,7 @@ func checkSnapshotNamespace(name string, namespace *kube.Object) *checkpoint.Ref
 	return refuse(backupsv1alpha1.ReasonNamespaceTerminating,
 		"namespace %s is Terminating in the snapshot: it was deleted at %s, and its objects may be gone already. "+
 			"The last good time is %s. Set spec.options.recoveryTime to that, or choose an earlier Backup",
-		kube.Printable(name), formatTimestamp(namespace.DeletedAt), formatTimestamp(lastGoodTime))
+		kube.Printable(name), text.Time(namespace.DeletedAt), text.Time(lastGoodTime))
 }
 
 // checkLiveNamespace refuses a namespace that is being deleted now.
@@ -64,7 +65,7 @@ func checkLiveNamespace(name string, namespace *kube.Object) *checkpoint.Refusal
 	return refuse(backupsv1alpha1.ReasonNamespaceTerminating,
 		"namespace %s is Terminating now, since %s, so Kubernetes would delete what is restored into it. "+
 			"Wait until it is gone; its status.conditions say what it waits for",
-		kube.Printable(name), formatTimestamp(namespace.DeletedAt))
+		kube.Printable(name), text.Time(namespace.DeletedAt))
 }
 
 func refuseUnreadableNamespace(name string) *checkpoint.Refusal {

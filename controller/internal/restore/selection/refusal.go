@@ -2,7 +2,6 @@ package selection
 
 import (
 	"fmt"
-	"time"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -27,9 +26,4 @@ func RefuseUnchecked(cause string) *checkpoint.Refusal {
 	return refuse(backupsv1alpha1.ReasonSelectionUnchecked,
 		"%s. Kubernetes may then delete disks, which no safety snapshot brings back. "+
 			"To accept that risk, set spec.options.allowVolumeDeletion", cause)
-}
-
-// formatTimestamp formats a time as Kubernetes shows a deletionTimestamp.
-func formatTimestamp(t time.Time) string {
-	return t.UTC().Format(time.RFC3339)
 }

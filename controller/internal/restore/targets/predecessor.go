@@ -14,7 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // PredecessorAdvice names the last state that has the predecessor: the deleted control plane in the option fromPrefix.
@@ -34,7 +34,7 @@ func (r Resolver) PredecessorAdvice(ctx context.Context) (string, error) {
 			return "", err
 		}
 		if !before.IsZero() {
-			return "It was deleted after " + checkpoint.FormatTime(before) +
+			return "It was deleted after " + text.ExactTime(before) +
 				": set spec.options.recoveryTime to that", nil
 		}
 	}
@@ -44,7 +44,7 @@ func (r Resolver) PredecessorAdvice(ctx context.Context) (string, error) {
 		return "", nil
 	}
 	backupAdvice := fmt.Sprintf("Backup %q of %s is the last good one that has it",
-		last.Name, checkpoint.FormatTime(last.Spec.TakenAt.Time))
+		last.Name, text.ExactTime(last.Spec.TakenAt.Time))
 	// Only a base has a change log that can be applied to it.
 	if _, isBase := changelogstate.UsableBase(last); !isBase {
 		return backupAdvice, nil
@@ -63,7 +63,7 @@ func (r Resolver) PredecessorAdvice(ctx context.Context) (string, error) {
 		return backupAdvice, nil
 	}
 	return fmt.Sprintf("It was deleted after %s: restore Backup %q with that as spec.options.recoveryTime",
-		checkpoint.FormatTime(before), last.Name), nil
+		text.ExactTime(before), last.Name), nil
 }
 
 // timeBeforePredecessorDeletion reads the change log from a Backup's source up to end. It returns a time just before

@@ -20,6 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // Resolver resolves the recovery target of one restore. It may run in the background, so give it copies.
@@ -280,5 +281,5 @@ func (r Resolver) checkNotFollowed(newest changelogstate.Window, point location.
 		"the change log of Backup %q ends at %s, and a newer one follows it. "+
 			"For the end of this log, set spec.options.recoveryRevision to %d. "+
 			"The newer log lacks these data if etcd has lost them in between. If it has not, choose a later Backup",
-		r.BackupName, checkpoint.FormatTime(point.Time), point.Revision)
+		r.BackupName, text.ExactTime(point.Time), point.Revision)
 }

@@ -15,13 +15,14 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // warnings returns how the restored data may differ from what the user expects. newerNote is the result of checkLatest,
 // and halfRestored the result of halfRestoredAtTarget.
 func (r Resolver) warnings(point location.LogPoint, newerNote string, halfRestored []string) []string {
 	var warnings []string
-	at := checkpoint.FormatTime(point.Time)
+	at := text.ExactTime(point.Time)
 
 	if point.Uncertain {
 		warnings = append(warnings, fmt.Sprintf(
@@ -59,7 +60,7 @@ func (r Resolver) warnings(point location.LogPoint, newerNote string, halfRestor
 			"etcd's users, passwords and roles return to those of Backup %q, "+
 				"because the change log does not record them. "+
 				"They changed between %s and %s: repeat that change afterwards, or restore from a later Backup",
-			r.BackupName, checkpoint.FormatTime(change.From), checkpoint.FormatTime(change.To)))
+			r.BackupName, text.ExactTime(change.From), text.ExactTime(change.To)))
 	}
 	return append(warnings, leasedKeysWarning)
 }
@@ -88,10 +89,10 @@ func (r Resolver) unverifiedEndWarning(point location.LogPoint) string {
 	if head == nil {
 		return fmt.Sprintf("the end of the change log is unverified, "+
 			"because its head is not recorded in this cluster. Segments after %s may be missing",
-			checkpoint.FormatTime(point.Time))
+			text.ExactTime(point.Time))
 	}
 	return fmt.Sprintf("the change log can be read only up to revision %d, but it reached revision %d at %s. "+
-		"The later changes are not restored", point.Revision, head.Revision, checkpoint.FormatTime(head.Through))
+		"The later changes are not restored", point.Revision, head.Revision, text.ExactTime(head.Through))
 }
 
 // mayHaveMissedWrites reports whether etcd may have accepted writes after the end of the change log. age is how long
@@ -125,7 +126,7 @@ func (r Resolver) newerBackupNote(backups []backupsv1alpha1.Backup, point locati
 		return ""
 	}
 	return fmt.Sprintf(". Backup %q of %s was taken later, but may have older data",
-		newest.Name, checkpoint.FormatTime(newestTime))
+		newest.Name, text.ExactTime(newestTime))
 }
 
 // newerLogNote says that another change log of the same lineage continues after the point, or returns "".
@@ -136,7 +137,7 @@ func (r Resolver) newerLogNote(point location.LogPoint) string {
 		otherLogOfLineage := head.LogID != point.LogID && head.Lineage == r.Checkpoint.Lineage
 		if otherLogOfLineage && head.Through.After(point.Time) {
 			note = fmt.Sprintf(". After a gap, etcd was still running at %s, with revision %d",
-				checkpoint.FormatTime(head.Through), head.Revision)
+				text.ExactTime(head.Through), head.Revision)
 		}
 	}
 	return note
@@ -156,7 +157,7 @@ func (r Resolver) lostControlPlaneWarnings(backups []backupsv1alpha1.Backup, poi
 		}
 		warning := fmt.Sprintf("control plane %s was deleted or moved after Backup %q of %s. "+
 			"For the data that it had then, restore that Backup, or a time before the deletion",
-			lost.ControlPlane, lost.Last.Name, checkpoint.FormatTime(lost.Last.Time))
+			lost.ControlPlane, lost.Last.Name, text.ExactTime(lost.Last.Time))
 		return []string{warning}
 	}
 	return nil

@@ -81,7 +81,7 @@ func (r *searchResult) applyTo(cp *checkpoint.Checkpoint) {
 	if r.deletion == nil {
 		cp.RecoveryWarnings = append(cp.RecoveryWarnings, fmt.Sprintf(
 			"no change log has the deletion, so changes between %s and the deletion are not restored",
-			checkpoint.FormatTime(cp.DataAt())))
+			text.ExactTime(cp.DataAt())))
 	}
 
 	cp.Remainder = r.assessment.Remainder
@@ -166,11 +166,11 @@ func (s *deletionSearch) notFoundError(since time.Time, advice string) error {
 		return fault.Terminalf(backupsv1alpha1.ReasonNotDeleted,
 			"%s exists, and no deletion of it is recorded since %s. For what a Backup has and it lacks, "+
 				"use 'kubectl cozy-etcd restore BACKUP --add-only --only-namespace %s'%s",
-			s.Checkpoint.Undelete, checkpoint.FormatTime(since), s.Checkpoint.Undelete.Name, advice)
+			s.Checkpoint.Undelete, text.ExactTime(since), s.Checkpoint.Undelete.Name, advice)
 	}
 	return fault.Terminalf(backupsv1alpha1.ReasonSelectionNotFound,
 		"no Backup or change log since %s has %s in %s. Check its name and namespace%s",
-		checkpoint.FormatTime(since), s.Checkpoint.Undelete, s.Checkpoint.Subject(), advice)
+		text.ExactTime(since), s.Checkpoint.Undelete, s.Checkpoint.Subject(), advice)
 }
 
 // searchPeriod returns the state before the deletion, or nil if that state is not in this period.

@@ -8,6 +8,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/selection"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // This file compares a Deletion with what its undelete brings back. The members of a Deletion are the objects that it
@@ -101,7 +102,7 @@ func (d *Deletion) Assess(snapshot kube.Snapshot, presence selection.Presence) (
 		a.Warnings = append(a.Warnings, fmt.Sprintf(
 			"the deletion of %s was already undone, so only what is still missing is created, "+
 				"as it was before that deletion",
-			checkpoint.FormatTime(d.anchor.deletionBegan.time)))
+			text.ExactTime(d.anchor.deletionBegan.time)))
 	}
 	return a, nil
 }
@@ -129,7 +130,7 @@ func (d *Deletion) Refuse() Assessment {
 	message := fmt.Sprintf(
 		"namespace %s exists, but a deletion that began at %s took %s. "+
 			"To bring back what the namespace had before, use %s",
-		kube.Printable(d.target.Wanted.Name), checkpoint.FormatTime(d.first.deletionBegan.time),
+		kube.Printable(d.target.Wanted.Name), text.ExactTime(d.first.deletionBegan.time),
 		kube.JoinNames(d.memberNames()), a.Remainder.Before.Option())
 	a.Refusal = &checkpoint.Refusal{Reason: backupsv1alpha1.ReasonNotDeleted, Message: message}
 	return a
@@ -145,7 +146,7 @@ func (d *Deletion) PreferAsLater(earlier Assessment) Assessment {
 	warning := fmt.Sprintf(
 		"this is the state of an earlier namespace of that name. A later deletion, which began at %s, took %s. "+
 			"To undo that one instead, use %s",
-		checkpoint.FormatTime(d.first.deletionBegan.time), kube.JoinNames(d.memberNames()),
+		text.ExactTime(d.first.deletionBegan.time), kube.JoinNames(d.memberNames()),
 		later.Remainder.Before.Option())
 	if before := earlier.Remainder.Before; before != (checkpoint.Moment{}) {
 		warning += ". For all of the earlier namespace, use " + before.Option()

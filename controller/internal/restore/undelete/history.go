@@ -8,6 +8,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/selection"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // Search looks for the deletion of one object, in one or more parts of a change log.
@@ -206,7 +207,7 @@ func (i instant) happened() bool {
 // separate this revision from the previous one. Otherwise it is a revision.
 func (i instant) momentBefore() checkpoint.Moment {
 	if i.separableByTime {
-		return checkpoint.Moment{RecoveryTime: checkpoint.FormatTime(i.time.Add(-time.Nanosecond))}
+		return checkpoint.Moment{RecoveryTime: text.ExactTime(i.time.Add(-time.Nanosecond))}
 	}
 	return checkpoint.Moment{RecoveryRevision: i.revision - 1}
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // OriginalReclaimPolicy returns the reclaim policy that a volume had before any restore retained it. The current policy
@@ -58,7 +59,7 @@ func Bound(
 func SetRetained(pv *corev1.PersistentVolume, job types.UID, until time.Time) {
 	priorPolicy := OriginalReclaimPolicy(pv)
 	metav1.SetMetaDataLabel(&pv.ObjectMeta, backupsv1alpha1.LabelKeptBy, string(job))
-	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, backupsv1alpha1.AnnotationKeptUntil, until.UTC().Format(time.RFC3339))
+	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, backupsv1alpha1.AnnotationKeptUntil, text.Time(until))
 	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, backupsv1alpha1.AnnotationPriorPolicy, priorPolicy)
 	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, backupsv1alpha1.AnnotationKeptClaim, string(pv.Spec.ClaimRef.UID))
 	pv.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimRetain
@@ -137,7 +138,7 @@ func (s *Sweeper) Sweep(ctx context.Context) error {
 		}
 
 		cause := fmt.Sprintf("the RestoreJob with UID %s retained it until %s",
-			pv.Labels[backupsv1alpha1.LabelKeptBy], expiry.Format(time.RFC3339))
+			pv.Labels[backupsv1alpha1.LabelKeptBy], text.Time(expiry))
 		err = Release(actionlog.WithCause(ctx, cause), s.Client, pv)
 		// After a conflict, the next sweep tries again with the current volume.
 		if err != nil && fault.ClassOf(err) != fault.Conflict {

@@ -14,6 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/watch"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/backoff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 const (
@@ -82,7 +83,7 @@ func (c *Capture) checkLogMayStart() error {
 	startAt := nextLogStart(ended, c.assignment.ClusterUID, c.LogDelay, time.Now())
 	if time.Now().Before(startAt) {
 		return fmt.Errorf("the log has ended more than %d times within an hour, last with %s; "+
-			"the next one starts at %s", freeLogs, newestLog(ended).Cause, startAt.UTC().Format(time.RFC3339))
+			"the next one starts at %s", freeLogs, newestLog(ended).Cause, text.Time(startAt))
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // Values of --to and --state, besides a time.
@@ -154,10 +155,10 @@ func (s *State) OptionFor(c *Record, purpose Purpose) Option {
 func choiceAt(earliest, latest time.Time) Choice {
 	for _, precision := range []time.Duration{time.Second, time.Millisecond} {
 		if rounded := latest.Truncate(precision); !rounded.Before(earliest) {
-			return Choice{To: moment.Format(rounded)}
+			return Choice{To: text.ExactTime(rounded)}
 		}
 	}
-	return Choice{To: moment.Format(latest)}
+	return Choice{To: text.ExactTime(latest)}
 }
 
 // asChoice returns the choice that names this very state.

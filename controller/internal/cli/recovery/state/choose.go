@@ -184,10 +184,10 @@ func describeRefusedAfter(snapshots []*importer.Item, after time.Time) string {
 
 // DescribeSnapshot returns the facts by which a user recognizes a snapshot.
 func DescribeSnapshot(snapshot *importer.Item) string {
-	return fmt.Sprintf("lineage %s, Backup %s of %s UTC, %s, %s",
+	return fmt.Sprintf("lineage %s, Backup %s of %s, %s, %s",
 		lineage.Short(snapshot.Lineage),
 		snapshot.Backup,
-		snapshot.TakenAt.UTC().Format(time.DateTime),
+		text.ReadableTime(snapshot.TakenAt),
 		text.Size(snapshot.SizeBytes),
 		text.Count(len(snapshot.ControlPlanes), "control plane"),
 	)

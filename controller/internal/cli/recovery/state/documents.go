@@ -11,7 +11,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // nearbySnapshots is how many snapshots on each side of the recovered state are searched for a control plane's keys.
@@ -194,7 +194,7 @@ func (r Reader) documentWithKeys(
 
 		// The log neither confirms nor contradicts these keys.
 		s.Warnf("the keys and spec of control plane %s are those stored with Backup %s of %s, "+
-			"and may differ from those of this state", name, snapshot.Backup, moment.Format(snapshot.TakenAt))
+			"and may differ from those of this state", name, snapshot.Backup, text.ExactTime(snapshot.TakenAt))
 		return document, nil
 	}
 

@@ -11,7 +11,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // dyingTime is how long an API server may continue to write after its control plane is gone.
@@ -111,7 +111,7 @@ func (s *State) collectRecords() {
 		complete := snapshotOfState(until, fallback.Last)
 		s.Warnf("control plane %s is half restored in this state. Its last complete state is Backup %s of %s: "+
 			"import that afterwards, and restore only this control plane",
-			fallback.ControlPlane, complete.Backup, moment.Format(complete.TakenAt))
+			fallback.ControlPlane, complete.Backup, text.ExactTime(complete.TakenAt))
 	}
 }
 

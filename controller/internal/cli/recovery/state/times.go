@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // RecoveredTime returns the time of the recovered state.
@@ -43,5 +43,5 @@ func Later(a, b time.Time) time.Time {
 
 // FormatSecond formats a time from the change log without its fraction of a second.
 func FormatSecond(at time.Time) string {
-	return moment.Format(at.Truncate(time.Second))
+	return text.ExactTime(at.Truncate(time.Second))
 }

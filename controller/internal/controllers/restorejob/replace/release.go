@@ -13,6 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // recheckUninstall is the requeue interval while Flux uninstalls a deleted release.
@@ -254,7 +255,7 @@ func leaveSuspended(ctx context.Context, rc *steps.Context) error {
 func resumeForUninstall(ctx context.Context, rc *steps.Context) error {
 	annotations := map[string]any{
 		backupsv1alpha1.AnnotationSuspendedBy:    nil,
-		backupsv1alpha1.AnnotationUninstallSince: rc.Now().UTC().Format(time.RFC3339),
+		backupsv1alpha1.AnnotationUninstallSince: text.Time(rc.Now()),
 	}
 	patch := map[string]any{"metadata": map[string]any{"annotations": annotations}}
 	if rc.State.Release.SuspendedByJob {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // HistoryRules add a successful restore to the EtcdCluster's history.
@@ -143,7 +143,7 @@ func keepCheckpoint(ctx context.Context, rc *Context) error {
 func DecideExtendDeadline(s state.Observed) Decision {
 	d := Persist("ExtendDeadline", extendDeadline, backupsv1alpha1.ReasonProgressing,
 		"the deadline passed while no controller was running: it is extended until %s",
-		s.GraceUntil().UTC().Format(time.RFC3339))
+		text.Time(s.GraceUntil()))
 	return d.With(Detail{Retry: RetryForever})
 }
 
@@ -189,7 +189,7 @@ func aftermathNote(s state.Observed) string {
 	}
 	if kept := s.Volumes.Kept; len(kept) > 0 {
 		note += fmt.Sprintf(". The old volumes are kept until %s: %s",
-			s.Volumes.Until.UTC().Format(time.RFC3339), strings.Join(kept, ", "))
+			text.Time(s.Volumes.Until), strings.Join(kept, ", "))
 	}
 	return note + fenceNote(s)
 }

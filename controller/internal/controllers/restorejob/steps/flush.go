@@ -13,6 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/targets"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // The writer of a change log collects changes, and uploads them in batches. Such an upload is a flush. After each flush
@@ -46,7 +47,7 @@ func decideAwaitFlush(s state.Observed) Decision {
 	timeLeft := s.Recovery.FlushBy.Sub(s.Now)
 	return Decide.Wait(min(Recheck, timeLeft), backupsv1alpha1.ReasonWaitingForChangeLog,
 		"the change log does not reach the recovery target yet: waiting for its next flush, until %s",
-		s.Recovery.FlushBy.UTC().Format(time.RFC3339))
+		text.Time(s.Recovery.FlushBy))
 }
 
 // observeFlush finds out whether, and until when, the restore waits for a flush.
@@ -169,7 +170,7 @@ func (rc *Context) warnIfUnflushed(search backgroundWork) backgroundWork {
 	}
 
 	unflushed := fmt.Sprintf("the change log ends at %s, because its writer did not flush in time",
-		checkpoint.FormatTime(head.Through))
+		text.ExactTime(head.Through))
 	warning := unflushed + ". If the object returned and was deleted again since, this is its earlier state"
 
 	return func(ctx context.Context) (checkpointUpdate, error) {

@@ -12,6 +12,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/targets"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // ResolveRules turn the recovery target into a point of the change log, and pin that point in the checkpoint. All later
@@ -88,7 +89,7 @@ func DescribeTarget(point *location.LogPoint) string {
 	if point == nil {
 		return ""
 	}
-	return fmt.Sprintf("%s, revision %d", checkpoint.FormatTime(point.Time), point.Revision)
+	return fmt.Sprintf("%s, revision %d", text.ExactTime(point.Time), point.Revision)
 }
 
 // resolveTarget starts to resolve the recovery target in the background, or saves the result. An undelete without a

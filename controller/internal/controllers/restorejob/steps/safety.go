@@ -24,6 +24,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/staging"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // +kubebuilder:rbac:groups=etcd-operator.cozystack.io,resources=etcdsnapshots,verbs=get;list;watch;create;delete
@@ -119,7 +120,7 @@ func quorumDeadline(s state.Observed) time.Time {
 func decideAwaitQuorum(s state.Observed) Decision {
 	deadline := quorumDeadline(s)
 	return Decide.Wait(min(Recheck, deadline.Sub(s.Now)), backupsv1alpha1.ReasonWaitingForQuorum,
-		"no safety snapshot can be taken: %s; waiting until %s", describeVotes(s), deadline.UTC().Format(time.RFC3339))
+		"no safety snapshot can be taken: %s; waiting until %s", describeVotes(s), text.Time(deadline))
 }
 
 // decideSkipSafety handles a cluster that is missing or has no quorum. A live restore aborts, since it could not write

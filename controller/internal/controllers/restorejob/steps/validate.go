@@ -2,12 +2,12 @@ package steps
 
 import (
 	"strings"
-	"time"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // ValidateRules refuse a job before it has changed anything but its own status and finalizer, so there is nothing to
@@ -110,7 +110,7 @@ var ValidateRules = []Rule{
 			return Decide.Fail(backupsv1alpha1.ReasonAlreadyRestored,
 				"a RestoreJob of this name restored Backup %q already, at %s, and later writes would be lost: "+
 					"nothing was changed. To restore it again, create a RestoreJob with another name",
-				s.Request.BackupName, s.Request.RestoredAt.UTC().Format(time.RFC3339))
+				s.Request.BackupName, text.Time(s.Request.RestoredAt))
 		},
 	},
 	// Once the cluster is gone, the restore starts over and captures the spec from another source.
