@@ -91,8 +91,20 @@ func validateCommon(d Destination) (Destination, error) {
 	return d, nil
 }
 
+// FieldError says which field of a destination is invalid, and why.
+type FieldError struct {
+	// Name is the field's path below s3.
+	Name string
+	Err  error
+}
+
+func (e *FieldError) Error() string { return e.Name + ": " + e.Err.Error() }
+
+func (e *FieldError) Unwrap() error { return e.Err }
+
 func invalidField(name string, err error) error {
-	return fault.Terminalf(backupsv1alpha1.ReasonDestinationInvalid, "%s%s: %w", fieldPath, name, err)
+	invalid := &FieldError{Name: name, Err: err}
+	return fault.Terminalf(backupsv1alpha1.ReasonDestinationInvalid, "%s%w", fieldPath, invalid)
 }
 
 // checkPlainText rejects the traces of a failed template, and characters that no field may contain.

@@ -2,7 +2,6 @@
 package cron
 
 import (
-	"errors"
 	"fmt"
 	"hash/fnv"
 	"strings"
@@ -40,11 +39,16 @@ func Parse(s backupsv1alpha1.PlanSchedule) (Schedule, error) {
 		return Schedule{}, fmt.Errorf("spec.schedule.type: %q is not supported: use %q",
 			s.Type, backupsv1alpha1.PlanScheduleCron)
 	}
-	zone, expression, err := splitZone(strings.TrimSpace(s.Cron))
+	return ParseField("spec.schedule.cron", s.Cron)
+}
+
+// ParseField parses a cron expression, with or without a time zone. field says in errors where the user wrote it.
+func ParseField(field, value string) (Schedule, error) {
+	zone, expression, err := splitZone(field, strings.TrimSpace(value))
 	if err != nil {
 		return Schedule{}, err
 	}
-	ticks, err := parseExpression(expression)
+	ticks, err := parseExpression(field, expression)
 	if err != nil {
 		return Schedule{}, err
 	}
@@ -53,7 +57,7 @@ func Parse(s backupsv1alpha1.PlanSchedule) (Schedule, error) {
 
 // splitZone splits the time zone off an expression such as "CRON_TZ=Europe/Berlin 30 2 * * *". The zone is nil if the
 // expression names none.
-func splitZone(expression string) (*time.Location, string, error) {
+func splitZone(field, expression string) (*time.Location, string, error) {
 	// Both CRON_TZ= and TZ= are accepted.
 	afterPrefix, hasZone := strings.CutPrefix(strings.TrimPrefix(expression, "CRON_"), "TZ=")
 	if !hasZone {
@@ -62,8 +66,8 @@ func splitZone(expression string) (*time.Location, string, error) {
 	name, rest, _ := strings.Cut(afterPrefix, " ")
 	zone, found := loadZone(name)
 	if !found {
-		return nil, "", fmt.Errorf("spec.schedule.cron: %q is not a time zone: "+
-			"put one such as CRON_TZ=Europe/Berlin before the five fields, or omit it for UTC", name)
+		return nil, "", fmt.Errorf("%s: %q is not a time zone: "+
+			"put one such as CRON_TZ=Europe/Berlin before the five fields, or omit it for UTC", field, name)
 	}
 	return zone, strings.TrimSpace(rest), nil
 }
@@ -79,16 +83,16 @@ func loadZone(name string) (*time.Location, bool) {
 }
 
 // parseExpression parses a cron expression that has no time zone.
-func parseExpression(expression string) (cron.Schedule, error) {
+func parseExpression(field, expression string) (cron.Schedule, error) {
 	fields := strings.Fields(expression)
 	switch {
 	case expression == "":
-		return nil, errors.New("spec.schedule.cron is empty: use five fields, such as \"30 2 * * *\"")
+		return nil, fmt.Errorf("%s is empty: use five fields, such as \"30 2 * * *\"", field)
 	case strings.HasPrefix(expression, "@every"):
-		return nil, fmt.Errorf("spec.schedule.cron: %q depends on when the controller was started: "+
-			"use five fields, such as \"0 */6 * * *\"", expression)
+		return nil, fmt.Errorf("%s: %q depends on when the controller was started: "+
+			"use five fields, such as \"0 */6 * * *\"", field, expression)
 	case len(fields) == fieldCountWithSeconds:
-		return nil, fmt.Errorf("spec.schedule.cron: %q has six fields: omit the seconds", expression)
+		return nil, fmt.Errorf("%s: %q has six fields: omit the seconds", field, expression)
 	}
 
 	ticks, err := parser.Parse(expression)
@@ -98,13 +102,13 @@ func parseExpression(expression string) (cron.Schedule, error) {
 		if len(fields) == fieldCount && strings.Contains(fields[dayOfWeekField], "7") {
 			advice = ": use 0 or SUN for Sunday"
 		}
-		return nil, fmt.Errorf("spec.schedule.cron: %q: %w%s", expression, err, advice)
+		return nil, fmt.Errorf("%s: %q: %w%s", field, expression, err, advice)
 	}
 
 	// The search starts in a leap year, so that it finds every date that exists.
 	leapYear := time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 	if ticks.Next(leapYear).IsZero() {
-		return nil, fmt.Errorf("spec.schedule.cron: %q never matches a date", expression)
+		return nil, fmt.Errorf("%s: %q never matches a date", field, expression)
 	}
 	return ticks, nil
 }

@@ -148,9 +148,11 @@ func (s *Settings) parseDestination(spec *mirrorv1alpha1.BackupMirrorSpec) error
 		ForcePathStyle:        to.ForcePathStyle,
 		CredentialsSecretName: to.CredentialsSecretRef.Name,
 	})
+	if invalid, isField := errors.AsType[*backupstrategy.FieldError](err); isField {
+		return fmt.Errorf("spec.destination.s3.%w", invalid)
+	}
 	if err != nil {
-		// The message has the field's path in a strategy, where the destination is below spec.template.
-		return errors.New(strings.Replace(err.Error(), "spec.template.", "spec.", 1))
+		return err
 	}
 	s.Destination = destination
 

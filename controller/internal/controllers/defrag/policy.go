@@ -2,7 +2,6 @@ package defrag
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -11,7 +10,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/types"
 
-	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/cron"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
@@ -41,11 +39,9 @@ func policyOf(annotations map[string]string) (*policy, error) {
 		return nil, nil
 	}
 
-	schedule, err := cron.Parse(backupsv1alpha1.PlanSchedule{Cron: expression})
+	schedule, err := cron.ParseField("annotation "+gitopsv1alpha1.AnnotationDefragment, expression)
 	if err != nil {
-		// The parser names the field of a Plan, but here the schedule comes from an annotation.
-		source := "annotation " + gitopsv1alpha1.AnnotationDefragment
-		return nil, errors.New(strings.ReplaceAll(err.Error(), "spec.schedule.cron", source))
+		return nil, err
 	}
 
 	minFree := annotations[gitopsv1alpha1.AnnotationDefragmentFree]
