@@ -26,6 +26,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/helm"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/poll"
 )
 
 // patience limits each wait. It detects hangs and is not a performance goal.
@@ -126,17 +127,14 @@ func (c *cluster) serves(t *testing.T, group, kind string) bool {
 // eventually repeats an attempt until it succeeds, and fails the test with its last error.
 func eventually(t *testing.T, what string, attempt func(context.Context) error) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(time.Second) {
+	poll.Until(t, func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-		err := attempt(ctx)
-		cancel()
-		if err == nil {
-			return
+		defer cancel()
+		if err := attempt(ctx); err != nil {
+			return fmt.Errorf("waiting for %s: %w", what, err)
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("waited %s for %s: %v", patience, what, err)
-		}
-	}
+		return nil
+	}, patience, time.Second)
 }
 
 // unless returns an error with the message if the condition is false.

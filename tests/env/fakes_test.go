@@ -17,6 +17,7 @@ import (
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/helmcontroller"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/poll"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
 )
 
@@ -33,9 +34,9 @@ func TestHelmReleaseInstallsAUsableDataStore(t *testing.T) {
 			require.NoError(t, e.Namespace(t.Context(), name))
 			began := time.Now()
 			hr := tenantRelease(t, e, name, serverSide)
-			eventually(t, func() error { return releaseReady(t.Context(), e, hr) })
+			poll.Until(t, func() error { return releaseReady(t.Context(), e, hr) }, 90*time.Second, 100*time.Millisecond)
 			t.Logf("Helm was done after %s", time.Since(began).Round(10*time.Millisecond))
-			eventually(t, func() error { return e.readThroughDataStore(t.Context(), name) })
+			poll.Until(t, func() error { return e.readThroughDataStore(t.Context(), name) }, 90*time.Second, 100*time.Millisecond)
 			t.Logf("the DataStore's client got through after %s", time.Since(began).Round(10*time.Millisecond))
 			controlPlane(t, e, name)
 			requireStable(t, e, name)
@@ -101,7 +102,7 @@ func controlPlane(t *testing.T, e *Env, ns string) {
 	}
 	require.NoError(t, e.Client.Create(t.Context(), tcp))
 	ds := &kamajiv1alpha1.DataStore{}
-	eventually(t, func() error {
+	poll.Until(t, func() error {
 		if err := e.Client.Get(t.Context(), types.NamespacedName{Name: ns}, ds); err != nil {
 			return err
 		}
@@ -109,7 +110,7 @@ func controlPlane(t *testing.T, e *Env, ns string) {
 			return fmt.Errorf("DataStore is used by %v; %s", ds.Status.UsedBy, e.Kamaji.TenantError(ns, "kube"))
 		}
 		return nil
-	})
+	}, 90*time.Second, 100*time.Millisecond)
 	require.True(t, ds.Status.Ready)
 }
 
@@ -135,14 +136,4 @@ func pause(t *testing.T, d time.Duration) {
 		t.Fatal(t.Context().Err())
 	case <-time.After(d):
 	}
-}
-
-func eventually(t *testing.T, check func() error) {
-	t.Helper()
-	var err error
-	deadline := time.Now().Add(90 * time.Second)
-	for err = check(); err != nil && time.Now().Before(deadline); err = check() {
-		pause(t, 100*time.Millisecond)
-	}
-	require.NoError(t, err)
 }

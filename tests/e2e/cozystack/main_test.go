@@ -80,15 +80,15 @@ func install(t *testing.T, e *cozystack.Platform) *harness.Tenant {
 	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: tenant.Namespace}}
 	require.NoError(t, e.Client.Patch(ctx, namespace, merge(`{"metadata":{"labels":{"cozy-etcd.io/tenant-chart":"enabled"}}}`)))
 	hr := &fluxv2.HelmRelease{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: harness.ReleaseName}}
-	eventually(t, func() bool { // a new policy takes effect after a short delay
+	require.Eventually(t, func() bool { // a new policy takes effect after a short delay
 		touch := merge(`{"metadata":{"annotations":{"reconcile.fluxcd.io/requestedAt":"` + time.Now().String() + `"}}}`)
 		return e.Client.Patch(ctx, hr, touch) == nil && hr.Spec.ChartRef.Name == "cozy-etcd-tenant"
-	})
-	eventually(t, func() bool {
+	}, time.Minute, harness.Poll)
+	require.Eventually(t, func() bool {
 		err := e.Client.Get(ctx, client.ObjectKeyFromObject(hr), hr)
 		return err == nil && hr.Status.ObservedGeneration == hr.Generation &&
 			meta.IsStatusConditionTrue(hr.Status.Conditions, fluxv2.ConditionReady)
-	})
+	}, time.Minute, harness.Poll)
 	require.NoError(t, e.Client.Get(ctx, client.ObjectKeyFromObject(defragmentation), defragmentation))
 	autoscaler := &metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{APIVersion: "autoscaling.k8s.io/v1", Kind: "VerticalPodAutoscaler"}}
 	require.NoError(t, e.Client.Get(ctx, client.ObjectKeyFromObject(hr), autoscaler), "new members keep their memory")
@@ -188,11 +188,11 @@ func restoreRemediation(t *testing.T, tenant *harness.Tenant) {
 	require.NoError(t, tenant.Client.Patch(ctx, namespace, removeLabel))
 
 	// Admission sees the namespace's labels after a short delay.
-	eventually(t, func() bool {
+	require.Eventually(t, func() bool {
 		hr := &fluxv2.HelmRelease{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: harness.ReleaseName}}
 		err := tenant.Client.Patch(ctx, hr, merge(`{"spec":{"upgrade":{"strategy":null}}}`))
 		return err == nil && hr.Spec.Upgrade.Strategy == nil
-	})
+	}, time.Minute, harness.Poll)
 }
 
 // requireSurvivesHelmRollback makes the next upgrade fail. Without the policy, Cozystack's remediation rolls back to
@@ -226,9 +226,4 @@ func servicesOf(t *testing.T, tenant *harness.Tenant) []string {
 
 func merge(patch string) client.Patch {
 	return client.RawPatch(types.MergePatchType, []byte(patch))
-}
-
-func eventually(t *testing.T, condition func() bool) {
-	t.Helper()
-	require.Eventually(t, condition, time.Minute, harness.Poll)
 }

@@ -50,11 +50,11 @@ func installPackage(t *testing.T, e *cozystack.Platform) {
 	for _, o := range plain {
 		require.NoError(t, e.Client.Apply(ctx, client.ApplyConfigurationFromUnstructured(o), client.FieldOwner("kubectl")))
 	}
-	eventually(t, func() bool {
+	require.Eventually(t, func() bool {
 		hr := &fluxv2.HelmRelease{}
 		err := e.Client.Get(ctx, client.ObjectKeyFromObject(release), hr)
 		return err == nil && meta.IsStatusConditionTrue(hr.Status.Conditions, fluxv2.ConditionReady)
-	})
+	}, time.Minute, harness.Poll)
 	class := &backupsv1alpha1.BackupClass{}
 	require.NoError(t, e.Client.Get(ctx, client.ObjectKey{Name: packageClass}, class))
 	for _, kind := range []string{"Etcd", "Kubernetes"} {
@@ -109,8 +109,8 @@ func requireBuiltInDriverServes(t *testing.T, e *cozystack.Platform) {
 	job.Spec.BackupClassName = packageClass
 	job.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: "Etcd", Name: "etcd"}
 	require.NoError(t, e.Client.Create(t.Context(), job))
-	eventually(t, func() bool {
+	require.Eventually(t, func() bool {
 		return e.Client.Get(t.Context(), client.ObjectKeyFromObject(job), job) == nil && job.Status.StartedAt != nil
-	})
+	}, time.Minute, harness.Poll)
 	require.NoError(t, e.Client.Delete(t.Context(), job))
 }

@@ -75,7 +75,7 @@ func testUpgrade(t *testing.T, commit string) {
 	c := install(t, chartOf(t, commit), values)
 	awaitReadyz(t, startOtherServer(t, c.Env), unready)
 	lease := c.leaveFence()
-	c.eventually(func() bool { return c.checkFenced() == nil })
+	require.Eventually(c.t, func() bool { return c.checkFenced() == nil }, 2*time.Minute, harness.Poll)
 	stopProbing := c.probeFence()
 
 	t.Log("The chart is upgraded twice while no controller runs")
@@ -91,7 +91,9 @@ func testUpgrade(t *testing.T, commit string) {
 	platform, err := harness.PrepareInstalled(t.Context(), c.Env)
 	require.NoError(t, err)
 	controller := stage.Controller(t, platform)
-	c.eventually(func() bool { return strings.Contains(controller.LogTail(1<<20), "did not refuse a dry run") })
+	require.Eventually(c.t, func() bool {
+		return strings.Contains(controller.LogTail(1<<20), "did not refuse a dry run")
+	}, 2*time.Minute, harness.Poll)
 	require.Equal(t, previous, c.policiesOutsideTheRelease())
 
 	t.Log("It finishes the upgrade once the new fence works")
@@ -105,9 +107,11 @@ func testUpgrade(t *testing.T, commit string) {
 
 	t.Log("A lost annotation returns, and deleting the Lease lifts the fence")
 	c.annotate(tenant, `{"fence.cozy-etcd.io/etcd": null, "owner": "team"}`)
-	c.eventually(func() bool { return c.annotationsOf(tenant)["fence.cozy-etcd.io/etcd"] == "failed http://s3/b/k" })
+	require.Eventually(c.t, func() bool {
+		return c.annotationsOf(tenant)["fence.cozy-etcd.io/etcd"] == "failed http://s3/b/k"
+	}, 2*time.Minute, harness.Poll)
 	require.NoError(t, c.Client.Delete(t.Context(), lease))
-	c.eventually(func() bool { return c.createEmpty(tenant) == nil })
+	require.Eventually(c.t, func() bool { return c.createEmpty(tenant) == nil }, 2*time.Minute, harness.Poll)
 	require.Equal(t, map[string]string{"owner": "team"}, c.annotationsOf(tenant))
 }
 
@@ -137,11 +141,6 @@ func chartOf(t *testing.T, commit string) string {
 	output, err := unpack.CombinedOutput()
 	require.NoError(t, err, "this test needs a clone with full history: %s", output)
 	return filepath.Join(dir, chartPath)
-}
-
-func (c cluster) eventually(condition func() bool) {
-	c.t.Helper()
-	require.Eventually(c.t, condition, 2*time.Minute, harness.Poll)
 }
 
 // leaveFence creates the Lease that a failed restore of any release leaves.
@@ -204,9 +203,9 @@ func (c cluster) probeFence() (stop func() error) {
 // disableNewFence waits until the API server enforces the new fence, and then until it no longer does.
 func (c cluster) disableNewFence() {
 	c.annotate(metav1.NamespaceDefault, `{"fence.cozy-etcd.io/etcd": "job source"}`)
-	c.eventually(func() bool { return c.createEmpty(metav1.NamespaceDefault) != nil })
+	require.Eventually(c.t, func() bool { return c.createEmpty(metav1.NamespaceDefault) != nil }, 2*time.Minute, harness.Poll)
 	c.setFenceAction(admissionv1.Audit)
-	c.eventually(func() bool { return c.createEmpty(metav1.NamespaceDefault) == nil })
+	require.Eventually(c.t, func() bool { return c.createEmpty(metav1.NamespaceDefault) == nil }, 2*time.Minute, harness.Poll)
 }
 
 func (c cluster) setFenceAction(action admissionv1.ValidationAction) {

@@ -130,7 +130,7 @@ func (s site) delete(m manifest, policy metav1.DeletionPropagation) {
 }
 
 func (s site) awaitGone(m manifest) {
-	eventually(s.t, s.url(m)+" is gone", func() bool { return apierrors.IsNotFound(s.get(m)) })
+	require.Eventually(s.t, func() bool { return apierrors.IsNotFound(s.get(m)) }, stepTimeout, harness.Poll, s.url(m)+" is gone")
 }
 
 // createAndExpect creates an object in the middle of an accident. It has to return like those from before.

@@ -250,10 +250,10 @@ func TestThePrintedCommandsUndoOrdinaryAccidents(t *testing.T) {
 	merge(&backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Namespace: owner.Namespace, Name: "continuous"}},
 		`{"metadata":{"annotations":{"cozy-etcd.io/descendants.enabled":"true"}}}`)
 	log.awaitBackup("a base", isBase)
-	eventually(t, "the application has a Backup", func() bool {
+	require.Eventually(t, func() bool {
 		list := &backupsv1alpha1.BackupList{}
 		return platform.Client.List(ctx, list, client.InNamespace(child.Namespace)) == nil && len(list.Items) > 0
-	})
+	}, stepTimeout, harness.Poll, "the application has a Backup")
 	asOwner := pluginRunnerOf(t, owner)
 	asChild := pluginRunnerOf(t, child)
 

@@ -78,12 +78,15 @@ func TestOneNamespaceIsRestoredAlone(t *testing.T) {
 		[]byte(`{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}`), metav1.PatchOptions{})
 	require.NoError(t, err)
 	require.NoError(t, core.Namespaces().Delete(ctx, "shop", metav1.DeleteOptions{}))
-	eventually(t, "the namespace and the newer disk are gone", func() bool {
+	require.Eventually(t, func() bool {
 		_, err := core.Namespaces().Get(ctx, "shop", metav1.GetOptions{})
 		_, diskErr := os.Stat(filepath.Join(disks, "newer"))
 		return apierrors.IsNotFound(err) && os.IsNotExist(diskErr)
-	})
-	eventually(t, "another Service has the IP", func() bool { _, err := p.expose("default", "newer", webIP); return err == nil })
+	}, stepTimeout, harness.Poll, "the namespace and the newer disk are gone")
+	require.Eventually(t, func() bool {
+		_, err := p.expose("default", "newer", webIP)
+		return err == nil
+	}, stepTimeout, harness.Poll, "another Service has the IP")
 	require.NoError(t, p.put(ctx, "edited", "now"))
 	require.NoError(t, p.put(ctx, "added", "now"))
 	require.NoError(t, core.ConfigMaps("default").Delete(ctx, "lost", metav1.DeleteOptions{}))
@@ -92,10 +95,10 @@ func TestOneNamespaceIsRestoredAlone(t *testing.T) {
 		"onlyNamespaces": "default", "onlyResources": "cm", "addOnly": true, "pauseControlPlane": false, "safetySnapshot": false,
 	})
 	require.Equal(t, backupsv1alpha1.ReasonSucceeded, ready.Reason)
-	eventually(t, "the API server has the ConfigMap", func() bool {
+	require.Eventually(t, func() bool {
 		_, err := core.ConfigMaps("default").Get(ctx, "lost", metav1.GetOptions{})
 		return err == nil
-	})
+	}, stepTimeout, harness.Poll, "the API server has the ConfigMap")
 
 	require.Equal(t, backupsv1alpha1.ReasonSucceeded, restore("shop", map[string]any{"onlyNamespaces": "shop"}).Reason)
 	report := reportOf(t, tenant, "shop")
@@ -103,15 +106,15 @@ func TestOneNamespaceIsRestoredAlone(t *testing.T) {
 	require.Regexp(t, "Present +PersistentVolume kept, for persistentvolumeclaims shop/kept", report)
 	require.Regexp(t, "1 create +0 update +ipaddresses", report)
 	require.NotContains(t, report, "Owner")
-	eventually(t, "the API server runs again", func() bool {
+	require.Eventually(t, func() bool {
 		downtimes, running := p.observedDowntimes()
 		return running && len(downtimes) == 1
-	})
-	eventually(t, "the volume is bound again", func() bool { return p.bound("kept") })
-	eventually(t, "the free IP is allocated again", func() bool {
+	}, stepTimeout, harness.Poll, "the API server runs again")
+	require.Eventually(t, func() bool { return p.bound("kept") }, stepTimeout, harness.Poll, "the volume is bound again")
+	require.Eventually(t, func() bool {
 		address, err := p.client.NetworkingV1().IPAddresses().Get(ctx, dbIP, metav1.GetOptions{})
 		return err == nil && address.Spec.ParentRef.Name == "db"
-	})
+	}, stepTimeout, harness.Poll, "the free IP is allocated again")
 	require.Equal(t, pods, p.podsOf("web"))
 	require.DirExists(t, filepath.Join(disks, "kept"))
 	require.Equal(t, []string{"now", "now", "then"}, []string{valueOf("edited"), valueOf("added"), valueOf("lost")})

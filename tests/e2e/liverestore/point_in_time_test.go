@@ -65,13 +65,13 @@ func (l logged) flushOnlyOnRequest() {
 	plan := &backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: "continuous"}}
 	patch := []byte(`{"metadata":{"annotations":{"cozy-etcd.io/changeLog.flushInterval":"1h"}}}`)
 	require.NoError(l.t, l.Client.Patch(l.t.Context(), plan, client.RawPatch(types.MergePatchType, patch)))
-	eventually(l.t, "the flush interval is assigned", func() bool {
+	require.Eventually(l.t, func() bool {
 		states := &corev1.ConfigMapList{}
 		err := l.Client.List(l.t.Context(), states, client.InNamespace(harness.SystemNamespace), client.HasLabels{"cozy-etcd.io/change-log"})
 		return err == nil && slices.ContainsFunc(states.Items, func(cm corev1.ConfigMap) bool {
 			return cm.Data["namespace"] == l.Namespace && strings.Contains(cm.Data["assignment"], `"1h0m0s"`)
 		})
-	})
+	}, stepTimeout, harness.Poll, "the flush interval is assigned")
 }
 
 // write returns the revision of its last put.
@@ -90,7 +90,7 @@ func (l logged) keys() harness.Keys {
 
 // awaitBackup waits for a Backup of the Plan that matches.
 func (l logged) awaitBackup(what string, matches func(backupsv1alpha1.Backup) bool) (name string) {
-	eventually(l.t, what, func() bool {
+	require.Eventually(l.t, func() bool {
 		list := &backupsv1alpha1.BackupList{}
 		if l.Client.List(l.t.Context(), list, client.InNamespace(l.Namespace)) != nil {
 			return false
@@ -100,7 +100,7 @@ func (l logged) awaitBackup(what string, matches func(backupsv1alpha1.Backup) bo
 			name = list.Items[i].Name
 		}
 		return i >= 0
-	})
+	}, stepTimeout, harness.Poll, what)
 	return name
 }
 
@@ -117,7 +117,7 @@ func isBase(b backupsv1alpha1.Backup) bool {
 // awaitLogged waits until a head has reached a revision.
 func (l logged) awaitLogged(revision int64) {
 	type log struct{ Head changelog.Head }
-	eventually(l.t, fmt.Sprintf("revision %d is logged", revision), func() bool {
+	require.Eventually(l.t, func() bool {
 		states := &corev1.ConfigMapList{}
 		err := l.Client.List(l.t.Context(), states, client.InNamespace(harness.SystemNamespace), client.HasLabels{"cozy-etcd.io/change-log"})
 		return err == nil && slices.ContainsFunc(states.Items, func(cm corev1.ConfigMap) bool {
@@ -128,7 +128,7 @@ func (l logged) awaitLogged(revision int64) {
 			return cm.Data["namespace"] == l.Namespace && json.Unmarshal([]byte(cm.Data["logs"]), &logs) == nil &&
 				slices.ContainsFunc(append(logs.Ended, logs.Open), func(g log) bool { return g.Head.Revision >= revision })
 		})
-	})
+	}, stepTimeout, harness.Poll, fmt.Sprintf("revision %d is logged", revision))
 }
 
 // restore runs a RestoreJob that must end with the reason, and returns its message.
@@ -159,10 +159,10 @@ func (l logged) deleteCluster() {
 	allow := client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"annotations":{"cozy-etcd.io/allow-deletion":"true"}}}`))
 	require.NoError(l.t, l.Client.Patch(l.t.Context(), cluster, allow))
 	require.NoError(l.t, l.Client.Delete(l.t.Context(), cluster, client.PropagationPolicy("Foreground")))
-	eventually(l.t, "the cluster is gone", func() bool {
+	require.Eventually(l.t, func() bool {
 		_, err := l.Cluster(l.t.Context())
 		return apierrors.IsNotFound(err)
-	})
+	}, stepTimeout, harness.Poll, "the cluster is gone")
 }
 
 func TestPointInTimeRestores(t *testing.T) {

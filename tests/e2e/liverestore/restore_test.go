@@ -28,11 +28,6 @@ import (
 
 const stepTimeout = 3 * time.Minute
 
-func eventually(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	require.Eventually(t, done, stepTimeout, harness.Poll, what)
-}
-
 // volume creates a bound volume whose disk is deleted with its claim.
 func (p *controlPlane) volume(name, disk string) {
 	ctx := p.t.Context()
@@ -52,7 +47,7 @@ func (p *controlPlane) volume(name, disk string) {
 	}}
 	_, err = p.client.CoreV1().PersistentVolumeClaims(p.workloads).Create(ctx, claim, metav1.CreateOptions{})
 	require.NoError(p.t, err)
-	eventually(p.t, "the claim is bound", func() bool { return p.bound(name) })
+	require.Eventually(p.t, func() bool { return p.bound(name) }, stepTimeout, harness.Poll, "the claim is bound")
 }
 
 func (p *controlPlane) bound(name string) bool {
@@ -76,7 +71,7 @@ func (p *controlPlane) deploy(name string) {
 	}}
 	_, err := p.client.AppsV1().Deployments(p.workloads).Create(p.t.Context(), d, metav1.CreateOptions{})
 	require.NoError(p.t, err)
-	eventually(p.t, "the Deployment has its Pods", func() bool { return len(p.podsOf(name)) == 2 })
+	require.Eventually(p.t, func() bool { return len(p.podsOf(name)) == 2 }, stepTimeout, harness.Poll, "the Deployment has its Pods")
 }
 
 func (p *controlPlane) podsOf(app string) (uids []string) {
@@ -198,13 +193,13 @@ func TestOneControlPlaneIsRestoredAlone(t *testing.T) {
 		[]byte(`{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}`), metav1.PatchOptions{})
 	require.NoError(t, err)
 	require.NoError(t, a.client.CoreV1().PersistentVolumeClaims("default").Delete(ctx, "kept", metav1.DeleteOptions{}))
-	eventually(t, "the volume is released", func() bool {
+	require.Eventually(t, func() bool {
 		pv, err := a.client.CoreV1().PersistentVolumes().Get(ctx, "kept", metav1.GetOptions{})
 		return err == nil && pv.Status.Phase == corev1.VolumeReleased
-	})
+	}, stepTimeout, harness.Poll, "the volume is released")
 	require.NoError(t, a.client.CoreV1().PersistentVolumes().Delete(ctx, "kept", metav1.DeleteOptions{}))
 	require.NoError(t, a.client.AppsV1().Deployments("default").Delete(ctx, "web", metav1.DeleteOptions{}))
-	eventually(t, "the Pods are gone", func() bool { return len(a.podsOf("web")) == 0 })
+	require.Eventually(t, func() bool { return len(a.podsOf("web")) == 0 }, stepTimeout, harness.Poll, "the Pods are gone")
 	a.deploy("later")
 	for i := range 20 {
 		require.NoError(t, a.put(ctx, fmt.Sprintf("good-%d", i), "bad"))
@@ -249,25 +244,28 @@ func TestOneControlPlaneIsRestoredAlone(t *testing.T) {
 	after, err := tenant.Cluster(ctx)
 	require.NoError(t, err)
 	require.Equal(t, before.UID, after.UID, "the cluster was not recreated")
-	eventually(t, "the control plane is scaled up", func() bool { _, running := a.observedDowntimes(); return running })
+	require.Eventually(t, func() bool {
+		_, running := a.observedDowntimes()
+		return running
+	}, stepTimeout, harness.Poll, "the control plane is scaled up")
 	downtimes, _ := a.observedDowntimes()
 	require.Len(t, downtimes, 1)
 	t.Logf("API server downtime: %s", downtimes[0])
-	eventually(t, "the informer has exactly the restored set", func() bool {
+	require.Eventually(t, func() bool {
 		all, err := lister.List(labels.Everything())
 		return err == nil && len(all) == 50 && !slices.ContainsFunc(all, func(o *corev1.ConfigMap) bool { return o.Data["v"] != "good" })
-	})
+	}, stepTimeout, harness.Poll, "the informer has exactly the restored set")
 	require.Equal(t, pods, a.podsOf("web"), "the Pods have their original UIDs")
 	require.Empty(t, a.podsOf("later"))
-	eventually(t, "the volume is bound again", func() bool { return a.bound("kept") })
+	require.Eventually(t, func() bool { return a.bound("kept") }, stepTimeout, harness.Poll, "the volume is bound again")
 
 	// Control case: this environment does delete the disk of a volume that loses its claim.
 	a.volume("probe", filepath.Join(disks, "probe"))
 	require.NoError(t, a.client.CoreV1().PersistentVolumeClaims("default").Delete(ctx, "probe", metav1.DeleteOptions{}))
-	eventually(t, "the disk of the probe is deleted", func() bool {
+	require.Eventually(t, func() bool {
 		_, err := os.Stat(filepath.Join(disks, "probe"))
 		return os.IsNotExist(err)
-	})
+	}, stepTimeout, harness.Poll, "the disk of the probe is deleted")
 	require.DirExists(t, disk, "the disk of the restored volume survives")
 	require.True(t, a.bound("kept"))
 	owner := a.owner()
@@ -280,7 +278,9 @@ func TestOneControlPlaneIsRestoredAlone(t *testing.T) {
 	require.NoError(t, err)
 	_, err = tenant.AwaitRestore(ctx, "undo", stepTimeout)
 	require.NoError(t, err)
-	eventually(t, "the state from before is back", func() bool { return len(a.podsOf("later")) == 2 && len(a.podsOf("web")) == 0 })
+	require.Eventually(t, func() bool {
+		return len(a.podsOf("later")) == 2 && len(a.podsOf("web")) == 0
+	}, stepTimeout, harness.Poll, "the state from before is back")
 	undone, err := a.client.CoreV1().ConfigMaps("default").List(ctx, metav1.ListOptions{})
 	require.NoError(t, err)
 	var kept []string
@@ -296,11 +296,11 @@ func TestOneControlPlaneIsRestoredAlone(t *testing.T) {
 	job, err = tenant.AwaitRestore(ctx, "all", stepTimeout)
 	require.NoError(t, err)
 	t.Log(job.Status.Message)
-	eventually(t, "both have the state of the backup", func() bool {
+	require.Eventually(t, func() bool {
 		of, err := b.client.CoreV1().ConfigMaps("default").List(ctx, metav1.ListOptions{})
 		return err == nil && !slices.ContainsFunc(of.Items, func(o corev1.ConfigMap) bool { return strings.HasPrefix(o.Name, "load-") }) &&
 			slices.Equal(pods, a.podsOf("web"))
-	})
+	}, stepTimeout, harness.Poll, "both have the state of the backup")
 	downtimes, _ = b.observedDowntimes()
 	require.Len(t, downtimes, 1)
 	after, err = tenant.Cluster(ctx)

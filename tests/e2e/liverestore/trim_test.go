@@ -46,10 +46,10 @@ func TestTheOldestMomentOfATrimmedLogIsRestored(t *testing.T) {
 
 	// A new mirror copies the log at once, and afterwards only at intervals.
 	offsite := l.startMirror()
-	eventually(t, "the mirror has the log", func() bool {
+	require.Eventually(t, func() bool {
 		copied := l.segmentsIn(offsite.Store, "")
 		return mentionsRevision(copied, beforeSecond) && mentionsRevision(copied, last)
-	})
+	}, stepTimeout, harness.Poll, "the mirror has the log")
 	primary := "example/" + l.Namespace + "/"
 	segments := l.segmentsIn(l.S3, primary)
 	copiedSegments := l.segmentsIn(offsite.Store, "")
@@ -57,10 +57,10 @@ func TestTheOldestMomentOfATrimmedLogIsRestored(t *testing.T) {
 	t.Log("the first base expires, and an hour later its log is deleted")
 	passTime := func(ahead time.Duration, what string, done func() bool) {
 		require.NoError(t, platform.SetRetentionClock(ahead))
-		eventually(t, what, func() bool {
+		require.Eventually(t, func() bool {
 			l.patch(plan, `{"metadata":{"annotations":{"example.org/reconcile":"%d"}}}`, time.Now().Unix())
 			return done()
-		})
+		}, stepTimeout, harness.Poll, what)
 	}
 	passTime(2*day, "it has expired", func() bool { return strings.Contains(l.baseAnnotation(first), `"expires"`) })
 	require.Subset(t, l.segmentsIn(l.S3, primary), segments)
@@ -70,9 +70,9 @@ func TestTheOldestMomentOfATrimmedLogIsRestored(t *testing.T) {
 	t.Log("the mirror deletes its copy of that log")
 	require.NoError(t, platform.SetRetentionClock(11*day))
 	l.patch(offsite.BackupMirror, `{"spec":{"dailyLimit":1000}}`)
-	eventually(t, "the mirror is trimmed", func() bool {
+	require.Eventually(t, func() bool {
 		return !slices.Contains(l.segmentsIn(offsite.Store, ""), copiedSegments[0])
-	})
+	}, stepTimeout, harness.Poll, "the mirror is trimmed")
 
 	oldest := l.oldestMomentShown(plan)
 	restoreBothEnds := func(from string) (message string) {

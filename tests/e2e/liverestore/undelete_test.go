@@ -105,10 +105,10 @@ func TestATenantUndeletesBesideRunningControllers(t *testing.T) {
 	orphan := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "orphan", OwnerReferences: []metav1.OwnerReference{owner}}}
 	_, err = configMaps.Create(ctx, orphan, metav1.CreateOptions{})
 	require.NoError(t, err)
-	eventually(t, "the orphan is deleted", func() bool {
+	require.Eventually(t, func() bool {
 		_, err := configMaps.Get(ctx, "orphan", metav1.GetOptions{})
 		return apierrors.IsNotFound(err)
-	})
+	}, stepTimeout, harness.Poll, "the orphan is deleted")
 	output = plugin(0, confirm, "undelete cm/orphan")
 	require.Regexp(t, `\nwarning: 1 object was deleted again \(configmaps default/orphan\).*\n$`, output)
 	require.NotContains(t, output, "is back")

@@ -82,7 +82,7 @@ func TestTasksRunInWorkerJobs(t *testing.T) {
 	restore("live", map[string]any{"controlPlane": tenant.Namespace + "/kube"}, func() {})
 
 	t.Log("a Replace whose worker is killed during the download")
-	eventually(t, "no worker is left", func() bool { return len(workerPods(t, tenant)) == 0 })
+	require.Eventually(t, func() bool { return len(workerPods(t, tenant)) == 0 }, stepTimeout, harness.Poll, "no worker is left")
 	var downloads atomic.Bool
 	release := store.Inject(s3.Fault{Drip: time.Second, Match: func(r *http.Request) bool {
 		snapshot := r.Method == http.MethodGet && strings.Contains(r.URL.Path, "/workers/") && strings.HasSuffix(r.URL.Path, ".db")
@@ -91,7 +91,7 @@ func TestTasksRunInWorkerJobs(t *testing.T) {
 	}})
 	defer release()
 	restore("replace", nil, func() {
-		eventually(t, "the download has begun", downloads.Load)
+		require.Eventually(t, downloads.Load, stepTimeout, harness.Poll, "the download has begun")
 		for _, pod := range workerPods(t, tenant) {
 			require.NoError(t, platform.Operator.KillWorker(pod.Namespace, pod.Name))
 		}
@@ -106,10 +106,10 @@ func TestTasksRunInWorkerJobs(t *testing.T) {
 	t.Log("the other restore succeeds without a Job")
 	_, err = blocked.AwaitRestore(ctx, "r", stepTimeout)
 	require.NoError(t, err)
-	eventually(t, "no Job is left", func() bool {
+	require.Eventually(t, func() bool {
 		jobs := &batchv1.JobList{}
 		return platform.Client.List(ctx, jobs, client.InNamespace(harness.SystemNamespace)) == nil && len(jobs.Items) == 0
-	})
+	}, stepTimeout, harness.Poll, "no Job is left")
 }
 
 func workerPods(t *testing.T, tenant *harness.Tenant) []corev1.Pod {

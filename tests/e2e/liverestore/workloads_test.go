@@ -87,7 +87,7 @@ func TestWorkloadControllersDoNoHarmAfterARestore(t *testing.T) {
 		Template:                             corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: idlePod},
 		PersistentVolumeClaimRetentionPolicy: &appsv1.StatefulSetPersistentVolumeClaimRetentionPolicy{WhenScaled: "Delete"},
 	}}, metav1.CreateOptions{}))
-	eventually(t, "the StatefulSet has its Pod", func() bool { return len(p.podsOf("db")) == 1 })
+	require.Eventually(t, func() bool { return len(p.podsOf("db")) == 1 }, stepTimeout, harness.Poll, "the StatefulSet has its Pod")
 	p.scheduleDue("daily")
 	must(tenant.Backup(ctx, "b"))
 	must(tenant.AwaitBackup(ctx, "b", stepTimeout))
@@ -96,11 +96,11 @@ func TestWorkloadControllersDoNoHarmAfterARestore(t *testing.T) {
 	require.NoError(t, core.ResourceQuotas(p.workloads).Delete(ctx, quota.Name, metav1.DeleteOptions{}))
 	require.NoError(t, core.Pods(p.workloads).DeleteCollection(ctx, metav1.DeleteOptions{}, metav1.ListOptions{LabelSelector: "app=web"}))
 	var live []string
-	eventually(t, "the Pods are replaced, and the CronJob has run", func() bool {
+	require.Eventually(t, func() bool {
 		live = p.podsOf("web")
 		replaced := len(live) == 2 && !slices.Contains(live, dead[0]) && !slices.Contains(live, dead[1])
 		return replaced && len(p.jobsOf("daily")) == 1
-	})
+	}, stepTimeout, harness.Poll, "the Pods are replaced, and the CronJob has run")
 	runs := p.jobsOf("daily")
 	disks, err := os.MkdirTemp("/tmp", "live-disks-") // the PersistentVolume controller deletes host paths only below /tmp
 	require.NoError(t, err)
@@ -110,15 +110,17 @@ func TestWorkloadControllersDoNoHarmAfterARestore(t *testing.T) {
 
 	require.Equal(t, backupsv1alpha1.ReasonVolumeAtRisk, restore("ordinals", "sts"))
 	require.Equal(t, backupsv1alpha1.ReasonSucceeded, restore("workloads", "pods,cronjobs,jobs"))
-	eventually(t, "the API server runs again", func() bool {
+	require.Eventually(t, func() bool {
 		downtimes, running := p.observedDowntimes()
 		_, err := core.Namespaces().Get(ctx, p.workloads, metav1.GetOptions{})
 		return running && len(downtimes) == 1 && err == nil
-	})
+	}, stepTimeout, harness.Poll, "the API server runs again")
 	// A controller queues all existing objects at startup, so it reaches these after the restored ones.
 	p.deploy("probe")
 	p.scheduleDue("probe-run")
-	eventually(t, "the CronJob controller has reacted", func() bool { return len(p.jobsOf("probe-run")) == 1 })
+	require.Eventually(t, func() bool {
+		return len(p.jobsOf("probe-run")) == 1
+	}, stepTimeout, harness.Poll, "the CronJob controller has reacted")
 	require.Equal(t, live, p.podsOf("web"))
 	require.Equal(t, runs, p.jobsOf("daily"))
 	require.True(t, p.bound("data-db-0"))

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -45,13 +46,13 @@ func raiseCPURequests(t *testing.T) {
 		require.NoError(t, platform.Client.Create(t.Context(), u))
 		t.Cleanup(func() { _ = platform.Client.Delete(context.Background(), u) })
 	}
-	eventually(t, func(c *assert.CollectT) {
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "raised"}}
 		pod.Spec.Containers = []corev1.Container{{Name: "c", Image: "c"}}
 		pod.Spec.Containers[0].Resources.Requests = corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("1m")}
 		require.NoError(c, platform.Client.Create(t.Context(), pod, client.DryRunAll))
 		require.Equal(c, "250m", pod.Spec.Containers[0].Resources.Requests.Cpu().String())
-	})
+	}, 2*time.Minute, harness.Poll)
 }
 
 // Admission raises the CPU requests, and a quota covers the memory limits. No quota controller runs, so the test writes the usage.
@@ -64,11 +65,11 @@ func TestMembersAreEvictedOnlyIfTheirSuccessorsAreAdmitted(t *testing.T) {
 	tenant := newTenant(t, "ops-admission", 3, values)
 	ctx := t.Context()
 	in := client.InNamespace(tenant.Namespace)
-	eventually(t, func(c *assert.CollectT) {
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		cluster, err := tenant.Cluster(ctx)
 		require.NoError(c, err)
 		require.True(c, meta.IsStatusConditionTrue(cluster.Status.Conditions, "MembersCurrent"), "%+v", cluster.Status.Conditions)
-	})
+	}, 2*time.Minute, harness.Poll)
 	requests := &opsv1alpha1.EtcdOpsRequestList{}
 	require.NoError(t, tenant.Client.List(ctx, requests, in))
 	require.Empty(t, requests.Items, "admission would give the same Pods again")
@@ -80,11 +81,11 @@ func TestMembersAreEvictedOnlyIfTheirSuccessorsAreAdmitted(t *testing.T) {
 		require.NoError(t, tenant.Client.Status().Patch(ctx, quota, client.RawPatch("application/merge-patch+json", []byte(patch))))
 	}
 	awaitMessage := func(part string, pods int) {
-		eventually(t, func(c *assert.CollectT) {
+		require.EventuallyWithT(t, func(c *assert.CollectT) {
 			require.NoError(c, tenant.Client.List(ctx, requests, in))
 			require.Len(c, requests.Items, 1)
 			require.Contains(c, requests.Items[0].Status.Message, part)
-		})
+		}, 2*time.Minute, harness.Poll)
 		list := &corev1.PodList{}
 		require.NoError(t, tenant.Client.List(ctx, list, in))
 		require.Len(t, list.Items, pods)
@@ -106,10 +107,10 @@ func TestMembersAreEvictedOnlyIfTheirSuccessorsAreAdmitted(t *testing.T) {
 	// The members have no init container, so the quota needs no LimitRange.
 	values["resources"] = map[string]any{"cpu": "1", "memory": "600Mi"}
 	require.NoError(t, tenant.SetValues(ctx, values))
-	eventually(t, func(c *assert.CollectT) {
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		require.NoError(c, tenant.Client.List(ctx, requests, in))
 		require.Len(c, requests.Items, 2)
-	})
+	}, 2*time.Minute, harness.Poll)
 	for i := range requests.Items {
 		await(t, tenant, &requests.Items[i], opsv1alpha1.Successful)
 	}

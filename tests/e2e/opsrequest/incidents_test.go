@@ -61,11 +61,11 @@ func largerQuotaClearsNoSpace(t *testing.T, replicas int) {
 
 	values["quotaBackendBytes"] = "256Mi"
 	require.NoError(t, tenant.SetValues(t.Context(), values))
-	eventually(t, func(t *assert.CollectT) {
+	require.EventuallyWithT(t, func(t *assert.CollectT) {
 		for _, pod := range memberPods(t, tenant) {
 			require.Contains(t, pod.Spec.Containers[0].Command, fmt.Sprintf("--quota-backend-bytes=%d", 256<<20), describeRequests(tenant))
 		}
-	})
+	}, 2*time.Minute, harness.Poll)
 	awaitWritable(t, tenant, c, replicas)
 }
 
@@ -140,17 +140,17 @@ func endedPodsAreDeleted(t *testing.T) {
 		require.NoError(t, platform.Operator.EndPod(tenant.Namespace, ended[i].Name, phase))
 	}
 
-	eventually(t, func(t *assert.CollectT) {
+	require.EventuallyWithT(t, func(t *assert.CollectT) {
 		for i, pod := range memberPods(t, tenant) {
 			require.NotEqual(t, ended[i].UID, pod.UID, "Pod %s is still %s", pod.Name, pod.Status.Phase)
 		}
-	})
+	}, 2*time.Minute, harness.Poll)
 	awaitReady(t, tenant, 3)
-	eventually(t, func(collect *assert.CollectT) {
+	require.EventuallyWithT(t, func(collect *assert.CollectT) {
 		got, err := harness.ReadKeys(t.Context(), c)
 		require.NoError(collect, err)
 		require.Empty(collect, want.Diff(got))
-	})
+	}, 2*time.Minute, harness.Poll)
 	require.Equal(t, members, memberUIDs(t, tenant), "no member lost its volume")
 }
 
@@ -167,13 +167,13 @@ func pinnedMemberIsNotEvicted(t *testing.T) {
 
 	r := request(t, tenant, opsv1alpha1.Restart)
 	now := &corev1.Pod{}
-	eventually(t, func(collect *assert.CollectT) {
+	require.EventuallyWithT(t, func(collect *assert.CollectT) {
 		require.NoError(collect, tenant.Client.Get(t.Context(), client.ObjectKeyFromObject(r), r))
 		require.NoError(collect, tenant.Client.Get(t.Context(), client.ObjectKeyFromObject(&pinned), now))
 		if now.UID == pinned.UID {
 			require.Contains(collect, r.Status.Message, pinned.Spec.NodeName)
 		}
-	})
+	}, 2*time.Minute, harness.Poll)
 	require.Equal(t, pinned.UID, now.UID, "the member was evicted, and is %s", now.Status.Phase)
 	require.True(t, now.DeletionTimestamp.IsZero())
 	require.False(t, r.Status.Phase.Terminal(), r.Status.Message)
@@ -213,50 +213,45 @@ func corruptMemberIsReplaced(t *testing.T) {
 	awaitWritable(t, tenant, c, 3)
 }
 
-func eventually(t *testing.T, check func(*assert.CollectT)) {
-	t.Helper()
-	require.EventuallyWithT(t, check, 2*time.Minute, harness.Poll)
-}
-
 func awaitEnd(t *testing.T, tenant *harness.Tenant, r *opsv1alpha1.EtcdOpsRequest) {
 	t.Helper()
-	eventually(t, func(collect *assert.CollectT) {
+	require.EventuallyWithT(t, func(collect *assert.CollectT) {
 		require.NoError(collect, tenant.Client.Get(t.Context(), client.ObjectKeyFromObject(r), r))
 		require.True(collect, r.Status.Phase.Terminal(), "%s: %s", r.Status.Phase, r.Status.Message)
-	})
+	}, 2*time.Minute, harness.Poll)
 }
 
 // awaitEvictionsRefused waits for what an alarm does on a real cluster: no Pod is ready, and the disruption budget allows no eviction.
 func awaitEvictionsRefused(t *testing.T, tenant *harness.Tenant) {
 	t.Helper()
-	eventually(t, func(collect *assert.CollectT) {
+	require.EventuallyWithT(t, func(collect *assert.CollectT) {
 		for _, pod := range memberPods(collect, tenant) {
 			require.False(collect, node.PodReady(&pod), pod.Name)
 			dryRun := &policyv1.Eviction{DeleteOptions: &metav1.DeleteOptions{DryRun: []string{metav1.DryRunAll}}}
 			err := tenant.Client.SubResource("eviction").Create(t.Context(), &pod, dryRun)
 			require.True(collect, apierrors.IsTooManyRequests(err), "eviction of %s: %v", pod.Name, err)
 		}
-	})
+	}, 2*time.Minute, harness.Poll)
 }
 
 func awaitReady(t *testing.T, tenant *harness.Tenant, replicas int) {
 	t.Helper()
-	eventually(t, func(t *assert.CollectT) {
+	require.EventuallyWithT(t, func(t *assert.CollectT) {
 		ready := slices.DeleteFunc(memberPods(t, tenant), func(pod corev1.Pod) bool { return !node.PodReady(&pod) })
 		require.Equal(t, replicas, len(ready), "ready Pods; %s", describeRequests(tenant))
-	})
+	}, 2*time.Minute, harness.Poll)
 }
 
 // awaitWritable waits until all Pods are ready, which needs all alarms cleared, and a write succeeds.
 func awaitWritable(t *testing.T, tenant *harness.Tenant, c *clientv3.Client, replicas int) {
 	t.Helper()
 	awaitReady(t, tenant, replicas)
-	eventually(t, func(collect *assert.CollectT) {
+	require.EventuallyWithT(t, func(collect *assert.CollectT) {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
 		_, err := c.Put(ctx, "/after", "v")
 		require.NoError(collect, err)
-	})
+	}, 2*time.Minute, harness.Poll)
 }
 
 // memberPods returns the Pod of each member, by name. It fails while one is missing.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -47,11 +48,11 @@ func labelEveryKind(t *testing.T, label string) {
 		require.NoError(t, platform.Apply(t.Context(), o))
 		t.Cleanup(func() { require.NoError(t, client.IgnoreNotFound(platform.Client.Delete(context.Background(), o))) })
 	}
-	eventually(t, func(c *assert.CollectT) {
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "probe"}}
 		require.NoError(c, platform.Client.Create(t.Context(), namespace, client.DryRunAll))
 		require.Contains(c, namespace.Labels, label)
-	})
+	}, 2*time.Minute, harness.Poll)
 }
 
 // requireLabeled requires that each resource has an object with the label.

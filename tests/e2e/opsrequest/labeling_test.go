@@ -110,7 +110,7 @@ func (l labeledTenant) restoreFromTheChangeLog() {
 	plan := stage.Plan(t, l.Client, etcd, "Etcd", "etcd-s3", "changeLog.enabled=true")
 
 	var base string
-	eventually(t, func(c *assert.CollectT) {
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		backups := &backupsv1alpha1.BackupList{}
 		require.NoError(c, l.Client.List(t.Context(), backups, client.InNamespace(l.Namespace)))
 		for _, backup := range backups.Items {
@@ -121,7 +121,7 @@ func (l labeledTenant) restoreFromTheChangeLog() {
 			}
 		}
 		require.NotEmpty(c, base)
-	})
+	}, 2*time.Minute, harness.Poll)
 	revision := l.put(shopNoteKey, "good-in-the-log")
 	l.restore("point-in-time", base, ofShop("recoveryRevision", revision), controlPlanes)
 	l.requireNote("good-in-the-log")

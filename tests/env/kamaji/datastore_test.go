@@ -9,15 +9,16 @@ import (
 
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/poll"
 )
 
 func TestUnusedDataStoreKeepsItsFinalizerWhereSecretsAreNotWatched(t *testing.T) {
 	s := start(t, kamaji.Unwatching)
 	s.secrets(t)
 	ds := s.dataStore(t)
-	eventually(t, readiness(t, ds, true))
+	poll.Until(t, readiness(t, ds, true), waitTimeout, pollInterval)
 	require.NoError(t, cl.Delete(t.Context(), ds))
-	eventually(t, func() error {
+	poll.Until(t, func() error {
 		if err := cl.Get(t.Context(), client.ObjectKeyFromObject(ds), ds); err != nil {
 			return err
 		}
@@ -25,6 +26,6 @@ func TestUnusedDataStoreKeepsItsFinalizerWhereSecretsAreNotWatched(t *testing.T)
 			return errors.New("the deletion has not been reconciled")
 		}
 		return nil
-	})
+	}, waitTimeout, pollInterval)
 	require.Contains(t, ds.Finalizers, kamajiv1alpha1.DataStoreFinalizer)
 }

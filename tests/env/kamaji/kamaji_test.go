@@ -22,6 +22,7 @@ import (
 
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/poll"
 )
 
 func readiness(t *testing.T, ds *kamajiv1alpha1.DataStore, want bool) func() error {
@@ -40,7 +41,7 @@ func readiness(t *testing.T, ds *kamajiv1alpha1.DataStore, want bool) func() err
 func TestDataStoreIsReadyOnceItsSecretsExistEvenIfTheyAreEmpty(t *testing.T) {
 	s := start(t, kamaji.Current)
 	ds := s.dataStore(t)
-	eventually(t, readiness(t, ds, false))
+	poll.Until(t, readiness(t, ds, false), waitTimeout, pollInterval)
 	c := meta.FindStatusCondition(ds.Status.Conditions, kamajiv1alpha1.ConditionDataStoreValidation)
 	require.NotNil(t, c)
 	require.Contains(t, c.Message, "etcd-ca-tls")
@@ -49,7 +50,7 @@ func TestDataStoreIsReadyOnceItsSecretsExistEvenIfTheyAreEmpty(t *testing.T) {
 	tlsSecret(t, s.ns, "etcd-ca-tls", nil, nil)
 	emptySecret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: "etcd-client-tls"}}
 	require.NoError(t, cl.Create(t.Context(), emptySecret))
-	eventually(t, readiness(t, ds, true))
+	poll.Until(t, readiness(t, ds, true), waitTimeout, pollInterval)
 	_, err := kamaji.ClientFromDataStore(t.Context(), cl, ds.Name, s.resolve)
 	require.ErrorContains(t, err, "CA certificate", "the DataStore is ready but unusable while the Secrets are empty")
 }
@@ -57,14 +58,14 @@ func TestDataStoreIsReadyOnceItsSecretsExistEvenIfTheyAreEmpty(t *testing.T) {
 func TestDataStoreBeforeItsSecretsWaitsForAChangeWhereSecretsAreNotWatched(t *testing.T) {
 	s := start(t, kamaji.Unwatching)
 	ds := s.dataStore(t)
-	eventually(t, readiness(t, ds, false))
+	poll.Until(t, readiness(t, ds, false), waitTimeout, pollInterval)
 	s.secrets(t)
 	for range 10 {
 		time.Sleep(100 * time.Millisecond)
 		require.NoError(t, readiness(t, ds, false)())
 	}
 	require.NoError(t, cl.Patch(t.Context(), ds, touch))
-	eventually(t, readiness(t, ds, true))
+	poll.Until(t, readiness(t, ds, true), waitTimeout, pollInterval)
 }
 
 // touch changes an object without changing its spec.
@@ -72,13 +73,13 @@ var touch = client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"annotati
 
 func TestOlderVersionRefusesDataStoreWithoutItsSecrets(t *testing.T) {
 	s := start(t, kamaji.Older)
-	eventually(t, func() error { // the API server takes a moment to learn of the webhook
+	poll.Until(t, func() error { // the API server takes a moment to learn of the webhook
 		err := cl.Create(t.Context(), s.newDataStore(), client.DryRunAll)
 		if err == nil || !strings.Contains(err.Error(), "etcd-ca-tls") {
 			return fmt.Errorf("it is not refused for its Secrets: %v", err) //nolint:errorlint // nil is possible
 		}
 		return nil
-	})
+	}, waitTimeout, pollInterval)
 	s.secrets(t)
 	s.dataStore(t)
 }
@@ -162,12 +163,12 @@ func TestUsedDataStoreIsHeldUntilItsTenantIsGone(t *testing.T) {
 	s.secrets(t)
 	ds := s.dataStore(t)
 	tcp := s.tenant(t, "kube-a")
-	eventually(t, func() error {
+	poll.Until(t, func() error {
 		if err := cl.Get(t.Context(), client.ObjectKeyFromObject(ds), ds); err != nil || len(ds.Status.UsedBy) != 1 {
 			return fmt.Errorf("usedBy %v: %w", ds.Status.UsedBy, err)
 		}
 		return nil
-	})
+	}, waitTimeout, pollInterval)
 	require.Equal(t, []string{s.ns + "/kube-a"}, ds.Status.UsedBy)
 	c, err := kamaji.ClientFromDataStore(t.Context(), cl, s.ns, s.resolve)
 	require.NoError(t, err)
@@ -176,7 +177,7 @@ func TestUsedDataStoreIsHeldUntilItsTenantIsGone(t *testing.T) {
 	require.NoError(t, err)
 
 	require.NoError(t, cl.Delete(t.Context(), ds))
-	eventually(t, func() error {
+	poll.Until(t, func() error {
 		if err := cl.Get(t.Context(), client.ObjectKeyFromObject(ds), ds); err != nil {
 			return err
 		}
@@ -184,10 +185,10 @@ func TestUsedDataStoreIsHeldUntilItsTenantIsGone(t *testing.T) {
 			return errors.New("no condition reports that the deletion is blocked")
 		}
 		return nil
-	})
+	}, waitTimeout, pollInterval)
 	require.NoError(t, cl.Delete(t.Context(), tcp))
-	eventually(t, gone(t, tcp))
-	eventually(t, gone(t, ds))
+	poll.Until(t, gone(t, tcp), waitTimeout, pollInterval)
+	poll.Until(t, gone(t, ds), waitTimeout, pollInterval)
 	got, err := c.Get(t.Context(), "/", clientv3.WithPrefix(), clientv3.WithCountOnly())
 	require.NoError(t, err)
 	require.Zero(t, got.Count)
@@ -211,25 +212,25 @@ func TestEvictedAPIServerComesBackAndARestartAnnotationDoesNotLast(t *testing.T)
 	s.secrets(t)
 	s.dataStore(t)
 	s.tenant(t, "kube-a")
-	eventually(t, s.runningPods(t, "kube-a"))
+	poll.Until(t, s.runningPods(t, "kube-a"), waitTimeout, pollInterval)
 	before := s.pods(t, "kube-a")
 	eviction := &policyv1.Eviction{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: before[0].Name}}
 	require.NoError(t, cl.SubResource("eviction").Create(t.Context(), &before[0], eviction))
-	eventually(t, func() error {
+	poll.Until(t, func() error {
 		for _, p := range s.pods(t, "kube-a") {
 			if p.UID == before[0].UID {
 				return errors.New("the evicted Pod is still there")
 			}
 		}
 		return s.runningPods(t, "kube-a")()
-	})
+	}, waitTimeout, pollInterval)
 
 	d := &appsv1.Deployment{}
 	require.NoError(t, cl.Get(t.Context(), key(s.ns, "kube-a"), d))
 	patched := d.DeepCopy()
 	patched.Spec.Template.Annotations["kubectl.kubernetes.io/restartedAt"] = "now"
 	require.NoError(t, cl.Patch(t.Context(), patched, client.MergeFrom(d)))
-	eventually(t, func() error {
+	poll.Until(t, func() error {
 		if err := cl.Get(t.Context(), key(s.ns, "kube-a"), d); err != nil {
 			return err
 		}
@@ -237,7 +238,7 @@ func TestEvictedAPIServerComesBackAndARestartAnnotationDoesNotLast(t *testing.T)
 			return errors.New("the annotation is still there")
 		}
 		return nil
-	})
+	}, waitTimeout, pollInterval)
 }
 
 func TestRenewedCAReissuesCertificatesAndOnlyCurrentVersionsRestartPods(t *testing.T) {
@@ -247,14 +248,14 @@ func TestRenewedCAReissuesCertificatesAndOnlyCurrentVersionsRestartPods(t *testi
 			s.secrets(t)
 			s.dataStore(t)
 			tcp := s.tenant(t, "kube-a")
-			eventually(t, s.runningPods(t, "kube-a"))
+			poll.Until(t, s.runningPods(t, "kube-a"), waitTimeout, pollInterval)
 			was := tcp.Status.Storage.Certificate.Checksum
 
 			s.renew(t)
 			if mode == kamaji.Older {
 				require.NoError(t, cl.Patch(t.Context(), tcp, touch), "it does not watch Secrets")
 			}
-			eventually(t, func() error {
+			poll.Until(t, func() error {
 				if err := cl.Get(t.Context(), client.ObjectKeyFromObject(tcp), tcp); err != nil {
 					return err
 				}
@@ -262,9 +263,9 @@ func TestRenewedCAReissuesCertificatesAndOnlyCurrentVersionsRestartPods(t *testi
 					return fmt.Errorf("not reissued: %s", s.fake.TenantError(s.ns, "kube-a"))
 				}
 				return nil
-			})
+			}, waitTimeout, pollInterval)
 			if mode == kamaji.Current {
-				eventually(t, s.allOn(t, tcp.Status.Storage.Certificate.Checksum))
+				poll.Until(t, s.allOn(t, tcp.Status.Storage.Certificate.Checksum), waitTimeout, pollInterval)
 			} else {
 				tick := time.NewTicker(100 * time.Millisecond)
 				defer tick.Stop()

@@ -23,6 +23,7 @@ import (
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/kube"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/poll"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/ports"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/process"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
@@ -217,7 +218,7 @@ func (s *fixture) tenant(t *testing.T, name string) *kamajiv1alpha1.TenantContro
 	}
 	require.NoError(t, cl.Create(t.Context(), tcp))
 	t.Cleanup(func() { drop(tcp.DeepCopy()) })
-	eventually(t, func() error {
+	poll.Until(t, func() error {
 		if err := cl.Get(t.Context(), client.ObjectKeyFromObject(tcp), tcp); err != nil {
 			return err
 		}
@@ -225,7 +226,7 @@ func (s *fixture) tenant(t *testing.T, name string) *kamajiv1alpha1.TenantContro
 			return fmt.Errorf("status.storage is empty: %s", s.fake.TenantError(s.ns, name))
 		}
 		return nil
-	})
+	}, waitTimeout, pollInterval)
 	return tcp
 }
 
@@ -236,16 +237,10 @@ func drop(obj client.Object) {
 		client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"finalizers":null}}`)))
 }
 
-func eventually(t *testing.T, check func() error) {
-	t.Helper()
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	err := check()
-	for end := time.Now().Add(time.Minute); err != nil && time.Now().Before(end); err = check() {
-		<-tick.C
-	}
-	require.NoError(t, err)
-}
+const (
+	waitTimeout  = time.Minute
+	pollInterval = 50 * time.Millisecond
+)
 
 func (s *fixture) pods(t *testing.T, tenant string) []corev1.Pod {
 	t.Helper()

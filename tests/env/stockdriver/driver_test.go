@@ -52,7 +52,7 @@ func TestServesEveryKindOfItsClass(t *testing.T) {
 			},
 		}
 		require.NoError(t, e.Client.Create(ctx, job))
-		eventually(t, e, job, func() bool { return job.Status.Phase.Terminal() })
+		awaitObject(t, e, job, func() bool { return job.Status.Phase.Terminal() })
 		require.Equal(t, phase, job.Status.Phase, "%s: %s", kind, job.Status.Message)
 	}
 	restores(t, e, d)
@@ -83,7 +83,7 @@ func restores(t *testing.T, e *env.Env, d *stockdriver.Driver) {
 	require.NoError(t, e.Client.Get(ctx, client.ObjectKeyFromObject(release), release))
 	require.True(t, release.Spec.Suspend)
 	unblock()
-	eventually(t, e, job, func() bool { return job.Status.Phase.Terminal() })
+	awaitObject(t, e, job, func() bool { return job.Status.Phase.Terminal() })
 	require.Equal(t, backupsv1alpha1.RestoreJobSucceeded, job.Status.Phase, job.Status.Message)
 	require.NoError(t, e.Client.Get(ctx, client.ObjectKeyFromObject(cluster), cluster))
 	require.NotEqual(t, before, cluster.UID)
@@ -150,14 +150,14 @@ func platform(t *testing.T, e *env.Env) {
 		require.NoError(t, e.Client.Create(ctx, o))
 	}
 	cluster := &etcdv1alpha2.EtcdCluster{ObjectMeta: named("etcd")}
-	eventually(t, e, cluster, func() bool {
+	awaitObject(t, e, cluster, func() bool {
 		return meta.IsStatusConditionTrue(cluster.Status.Conditions, etcdv1alpha2.ConditionAvailable)
 	})
 }
 
 func named(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: ns, Name: name} }
 
-func eventually(t *testing.T, e *env.Env, o client.Object, so func() bool) {
+func awaitObject(t *testing.T, e *env.Env, o client.Object, so func() bool) {
 	t.Helper()
 	key := types.NamespacedName{Namespace: o.GetNamespace(), Name: o.GetName()}
 	require.Eventually(t, func() bool {

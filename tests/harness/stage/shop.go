@@ -1,7 +1,6 @@
 package stage
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -9,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -18,6 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
+	"github.com/cozy-etcd/cozy-etcd/tests/env/poll"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
@@ -62,12 +61,7 @@ var shopObjects = [][2]string{
 	{shopCore + "pods"},
 }
 
-func (s Shop) eventually(check func(context.Context) error) {
-	s.T.Helper()
-	require.EventuallyWithT(s.T, func(t *assert.CollectT) {
-		assert.NoError(t, check(s.T.Context()))
-	}, 3*time.Minute, harness.Poll)
-}
+const shopTimeout = 3 * time.Minute
 
 // Create creates the objects, and waits for the controllers.
 func (s Shop) Create() {
@@ -77,17 +71,18 @@ func (s Shop) Create() {
 		}
 		body, err := yaml.YAMLToJSON([]byte(strings.ReplaceAll(o[1], "\t", " ")))
 		require.NoError(s.T, err)
-		s.eventually(func(ctx context.Context) error {
+		poll.Until(s.T, func() error {
 			request := s.Discovery().RESTClient().Post().AbsPath(o[0]).SetHeader("Content-Type", "application/json")
-			return client.IgnoreAlreadyExists(request.Body(body).Do(ctx).Error())
-		})
+			return client.IgnoreAlreadyExists(request.Body(body).Do(s.T.Context()).Error())
+		}, shopTimeout, harness.Poll)
 	}
 	s.AwaitReady()
 }
 
 // AwaitReady waits until the Pods exist, the token is issued, and the claim and its volume are bound.
 func (s Shop) AwaitReady() {
-	s.eventually(func(ctx context.Context) error {
+	ctx := s.T.Context()
+	poll.Until(s.T, func() error {
 		core := s.CoreV1()
 		pods, podsErr := core.Pods("shop").List(ctx, metav1.ListOptions{})
 		token, tokenErr := core.Secrets("shop").Get(ctx, "robot", metav1.GetOptions{})
@@ -103,7 +98,7 @@ func (s Shop) AwaitReady() {
 				len(pods.Items), len(token.Data), claim.Status.Phase, volume.Status.Phase)
 		}
 		return nil
-	})
+	}, shopTimeout, harness.Poll)
 }
 
 // UIDs returns those of all objects in the collections, by URL.
@@ -124,12 +119,12 @@ func (s Shop) UIDs() map[string]string {
 // Delete deletes the namespace, and waits until it is gone.
 func (s Shop) Delete() {
 	require.NoError(s.T, s.CoreV1().Namespaces().Delete(s.T.Context(), "shop", metav1.DeleteOptions{}))
-	s.eventually(func(ctx context.Context) error {
-		if _, err := s.CoreV1().Namespaces().Get(ctx, "shop", metav1.GetOptions{}); !apierrors.IsNotFound(err) {
+	poll.Until(s.T, func() error {
+		if _, err := s.CoreV1().Namespaces().Get(s.T.Context(), "shop", metav1.GetOptions{}); !apierrors.IsNotFound(err) {
 			return errors.Join(errors.New("the namespace still exists"), err)
 		}
 		return nil
-	})
+	}, shopTimeout, harness.Poll)
 }
 
 // Addresses are the cluster IP and the node port of a Service.

@@ -109,15 +109,10 @@ func (c *cancellation) storeNewerBackup() {
 func (c *cancellation) deleteJob(propagation metav1.DeletionPropagation) {
 	c.Helper()
 	require.NoError(c, c.Delete(c.Context(), c.running, client.PropagationPolicy(propagation)))
-	c.eventually("the job is gone, and controls no snapshot", func() bool {
+	require.Eventually(c, func() bool {
 		err := c.Get(c.Context(), client.ObjectKeyFromObject(c.running), &backupsv1alpha1.BackupJob{})
 		return apierrors.IsNotFound(err) && metav1.GetControllerOf(c.snapshot(c.running)) == nil
-	})
-}
-
-func (c *cancellation) eventually(what string, condition func() bool) {
-	c.Helper()
-	require.Eventually(c, condition, time.Minute, 20*time.Millisecond, what)
+	}, time.Minute, 20*time.Millisecond, "the job is gone, and controls no snapshot")
 }
 
 func (c *cancellation) snapshotIsGone() bool { return c.snapshot(c.running).Name == "" }
@@ -138,9 +133,9 @@ func (c *cancellation) requireCleanupAfterRestart() {
 
 	c.startCleaner(time.Hour)
 	configMap := client.ObjectKey{Namespace: c.r.Cancelled.Namespace, Name: recordPrefix + c.namespace}
-	c.eventually("the ConfigMap is deleted", func() bool {
+	require.Eventually(c, func() bool {
 		return apierrors.IsNotFound(c.Get(c.Context(), configMap, &corev1.ConfigMap{}))
-	})
+	}, time.Minute, 20*time.Millisecond, "the ConfigMap is deleted")
 	require.False(c, c.bucket.has(c.key))
 }
 
@@ -148,7 +143,7 @@ func TestTheObjectOfADeletedJobIsDeletedAfterARestart(t *testing.T) {
 	c := newCancellation(t)
 	stop := c.startCleaner(0)
 	c.deleteJob(metav1.DeletePropagationBackground)
-	c.eventually("the snapshot is cancelled", c.snapshotIsGone)
+	require.Eventually(c, c.snapshotIsGone, time.Minute, 20*time.Millisecond, "the snapshot is cancelled")
 	stop()
 	c.requireCleanupAfterRestart()
 }
@@ -164,7 +159,7 @@ func TestAJobThatIsDeletedWhileNoControllerRunsLeavesNoObject(t *testing.T) {
 			c.complete(c.snapshot(c.running))
 
 			stop := c.startCleaner(0)
-			c.eventually("the snapshot is deleted", c.snapshotIsGone)
+			require.Eventually(c, c.snapshotIsGone, time.Minute, 20*time.Millisecond, "the snapshot is deleted")
 			stop()
 			c.requireCleanupAfterRestart()
 		})
@@ -261,7 +256,7 @@ func TestDeletingANewBackupAndItsJobKeepsTheObject(t *testing.T) {
 	require.NoError(t, c.Delete(t.Context(), c.backup(c.running.Name)))
 	c.deleteJob(metav1.DeletePropagationBackground)
 	stop := c.startCleaner(0)
-	c.eventually("the snapshot is deleted", c.snapshotIsGone)
+	require.Eventually(c, c.snapshotIsGone, time.Minute, 20*time.Millisecond, "the snapshot is deleted")
 	stop()
 
 	c.storeNewerBackup()
@@ -357,7 +352,9 @@ func TestAWarningNamesASnapshotThatCompletesAfterItsJobHasFailed(t *testing.T) {
 func TestTheLastSnapshotOfADeletedClusterIsKeptAndNamed(t *testing.T) {
 	c := newCancellation(t)
 	require.NoError(t, c.Delete(t.Context(), c.getCluster()))
-	c.eventually("the cluster holds no snapshot", func() bool { return !snapshots.IsHeld(c.snapshot(c.running)) })
+	require.Eventually(c, func() bool {
+		return !snapshots.IsHeld(c.snapshot(c.running))
+	}, time.Minute, 20*time.Millisecond, "the cluster holds no snapshot")
 	c.setPhase(c.snapshot(c.running), etcdv1alpha2.SnapshotFailed, "ClusterNotFound", "EtcdCluster not found")
 	c.converge(c.running)
 
@@ -442,10 +439,10 @@ func TestAHeldSnapshotStaysWithItsJobIfTheClusterIsDeleted(t *testing.T) {
 			c.complete(c.snapshot(c.running))
 			cluster := c.getCluster()
 			require.NoError(t, c.Delete(t.Context(), cluster, client.PropagationPolicy(propagation)))
-			c.eventually("the cluster is gone, and holds no snapshot", func() bool {
+			require.Eventually(c, func() bool {
 				err := c.Get(t.Context(), client.ObjectKeyFromObject(cluster), &etcdv1alpha2.EtcdCluster{})
 				return apierrors.IsNotFound(err) && !snapshots.IsHeld(c.snapshot(c.running))
-			})
+			}, time.Minute, 20*time.Millisecond, "the cluster is gone, and holds no snapshot")
 			c.converge(c.running)
 			c.requireSucceeded(c.running)
 		})

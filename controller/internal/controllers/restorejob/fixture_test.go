@@ -3,6 +3,7 @@ package restorejob
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net/http"
 	"reflect"
@@ -41,6 +42,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 	"github.com/cozy-etcd/cozy-etcd/tests/crash/points"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/poll"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
 )
 
@@ -164,10 +166,13 @@ const testTimeout = 4 * time.Minute
 // await waits for an asynchronous change, such as garbage collection, a namespace deletion or a default ServiceAccount.
 func (f *fixture) await(done func() bool) {
 	f.t.Helper()
-	for deadline := time.Now().Add(testTimeout); !done(); time.Sleep(pollInterval) {
+	poll.Until(f.t, func() error {
+		if done() {
+			return nil
+		}
 		f.reads.stop() // a hook may wait during a run
-		require.True(f.t, time.Now().Before(deadline), "timed out waiting for the condition")
-	}
+		return errors.New("the condition is not met")
+	}, testTimeout, pollInterval)
 }
 
 func (f *fixture) reconciler() *Reconciler {

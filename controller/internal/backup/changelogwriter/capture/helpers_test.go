@@ -24,6 +24,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/watch"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdserver"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/poll"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
 
@@ -180,15 +181,15 @@ func (r *rig) run(c *Capture) (stop func()) {
 	return stop
 }
 
-func (r *rig) await(what string, reached func(changelogstate.Logs) bool) changelogstate.Logs {
+func (r *rig) await(what string, reached func(changelogstate.Logs) bool) (logs changelogstate.Logs) {
 	r.t.Helper()
-	for end := time.Now().Add(30 * time.Second); ; time.Sleep(2 * time.Millisecond) {
-		logs := r.heads.get().Logs
-		if reached(logs) {
-			return logs
+	poll.Until(r.t, func() error {
+		if logs = r.heads.get().Logs; !reached(logs) {
+			return fmt.Errorf("waiting until %s: %s", what, encode(logs))
 		}
-		require.True(r.t, time.Now().Before(end), "waiting until %s: %s", what, encode(logs))
-	}
+		return nil
+	}, 30*time.Second, 2*time.Millisecond)
+	return logs
 }
 
 // awaitHead waits until the open log has reached a revision.
