@@ -193,7 +193,7 @@ func TestACancelledSnapshotIsRecordedBeforeItIsDeleted(t *testing.T) {
 		c := newCancellation(t)
 		c.deleteJob(metav1.DeletePropagationBackground)
 		request := ctrl.Request{NamespacedName: client.ObjectKeyFromObject(c.snapshot(c.running))}
-		killed := interceptor.NewClient(platform(t).Client, (&killSwitch{dieAt: 1}).funcs())
+		killed := (&killSwitch{dieAt: 1}).wrap(platform(t).Client)
 		_, err := c.cleaner(killed, 0).reconcileAbandoned(t.Context(), request)
 		require.ErrorIs(t, err, errKilled)
 
@@ -206,7 +206,7 @@ func TestACancelledSnapshotIsRecordedBeforeItIsDeleted(t *testing.T) {
 		c := newCancellation(t)
 		c.now = c.now.Add(DefaultDeadline)
 		c.reconcile(c.running)
-		killed := interceptor.NewClient(platform(t).Client, (&killSwitch{dieAt: 1}).funcs())
+		killed := (&killSwitch{dieAt: 1}).wrap(platform(t).Client)
 		request := ctrl.Request{NamespacedName: client.ObjectKeyFromObject(c.running)}
 		_, err := c.reconciler(killed).Reconcile(t.Context(), request)
 		require.ErrorIs(t, err, errKilled)

@@ -21,6 +21,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/faults"
 )
 
 // staleCache serves each Get and List one request late, and rejects the first status writes with a conflict.
@@ -177,11 +178,11 @@ func (m *killSwitch) dead() bool {
 	return m.dieAt > 0 && m.writes >= m.dieAt
 }
 
-func (m *killSwitch) write(do func() error) error {
+func (m *killSwitch) write(_ faults.Write, send func() error) error {
 	if m.dead() {
 		return errKilled
 	}
-	err := do()
+	err := send()
 	m.mu.Lock()
 	m.writes++
 	m.mu.Unlock()
@@ -191,33 +192,15 @@ func (m *killSwitch) write(do func() error) error {
 	return err
 }
 
-func (m *killSwitch) funcs() interceptor.Funcs {
-	return interceptor.Funcs{
+func (m *killSwitch) wrap(c client.WithWatch) client.WithWatch {
+	return interceptor.NewClient(faults.InterceptWrites(c, m.write), interceptor.Funcs{
 		Get: func(ctx context.Context, c client.WithWatch, key client.ObjectKey, o client.Object, opts ...client.GetOption) error {
 			if m.dead() {
 				return errKilled
 			}
 			return c.Get(ctx, key, o, opts...)
 		},
-		Create: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.CreateOption) error {
-			return m.write(func() error { return c.Create(ctx, o, opts...) })
-		},
-		Update: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.UpdateOption) error {
-			return m.write(func() error { return c.Update(ctx, o, opts...) })
-		},
-		Patch: func(
-			ctx context.Context, c client.WithWatch, o client.Object, patch client.Patch, opts ...client.PatchOption,
-		) error {
-			return m.write(func() error { return c.Patch(ctx, o, patch, opts...) })
-		},
-		Delete: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.DeleteOption) error {
-			return m.write(func() error { return c.Delete(ctx, o, opts...) })
-		},
-		SubResourcePatch: func(ctx context.Context, c client.Client, sub string, o client.Object, patch client.Patch,
-			opts ...client.SubResourcePatchOption) error {
-			return m.write(func() error { return c.SubResource(sub).Patch(ctx, o, patch, opts...) })
-		},
-	}
+	})
 }
 
 // outcome is the state that must be the same wherever a job was interrupted.
@@ -252,7 +235,7 @@ func (s *fixture) outcome(j *backupsv1alpha1.BackupJob) outcome {
 func TestBackupDisturbedAtEachWrite(t *testing.T) {
 	s := newFixture(t)
 	quiet := &killSwitch{}
-	s.r = s.reconciler(interceptor.NewClient(platform(t).Client, quiet.funcs()))
+	s.r = s.reconciler(quiet.wrap(platform(t).Client))
 	j := s.job("nightly")
 	s.drive(j, nil)
 	s.converge(j)
@@ -265,7 +248,7 @@ func TestBackupDisturbedAtEachWrite(t *testing.T) {
 	for n := 1; n <= total; n++ {
 		s := newFixture(t)
 		m := &killSwitch{dieAt: n}
-		s.r = s.reconciler(interceptor.NewClient(platform(t).Client, m.funcs()))
+		s.r = s.reconciler(m.wrap(platform(t).Client))
 		j := s.job("nightly")
 		s.drive(j, func(int) {
 			if m.dead() {
@@ -312,7 +295,7 @@ func TestCallsOfARun(t *testing.T) {
 	s := newFixture(t)
 	m := &killSwitch{}
 	reads := 0
-	s.r = s.reconciler(interceptor.NewClient(platform(t).Client, m.funcs()))
+	s.r = s.reconciler(m.wrap(platform(t).Client))
 	s.r.Uncached = deps.Uncached{Reader: interceptor.NewClient(platform(t).Client, interceptor.Funcs{
 		Get: func(ctx context.Context, c client.WithWatch, key client.ObjectKey, o client.Object, opts ...client.GetOption) error {
 			reads++

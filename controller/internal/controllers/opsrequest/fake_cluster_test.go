@@ -42,6 +42,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps/depstest"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/faults"
 )
 
 const (
@@ -131,7 +132,7 @@ func limits(memory string) corev1.ResourceRequirements {
 // restart starts a new controller without any state in memory.
 func (f *fakeCluster) restart() {
 	f.dead = false
-	c := interceptor.NewClient(f.store, f.interceptors())
+	c := f.interceptedClient()
 	now := func() time.Time { return f.now }
 	connector := &members.Connector{Reader: c, Dialer: f, TLS: func(context.Context, *unstructured.Unstructured) (*tls.Config, error) {
 		return nil, nil
@@ -146,67 +147,50 @@ func (f *fakeCluster) restart() {
 	f.controller.Operator.Reader = c
 }
 
-// interceptors count the controller's writes, and fail every call once it is killed. The kill comes between a write and its response.
-func (f *fakeCluster) interceptors() interceptor.Funcs {
-	write := func(err error) error {
-		if err != nil {
-			return err
-		}
-		f.writes++
-		f.afterWrite(f.writes)
-		if f.dead = f.writes == f.killAt; f.dead {
-			return errKilled
-		}
-		return nil
-	}
-	alive := func(do func() error) error {
-		if f.dead {
-			return errKilled
-		}
-		return do()
-	}
-	return interceptor.Funcs{
+// interceptedClient counts the controller's writes, and fails every call once the controller is killed.
+func (f *fakeCluster) interceptedClient() client.WithWatch {
+	return interceptor.NewClient(faults.InterceptWrites(f.store, f.write), interceptor.Funcs{
 		Get: func(ctx context.Context, c client.WithWatch, key client.ObjectKey, o client.Object, opts ...client.GetOption) error {
-			return alive(func() error { return c.Get(ctx, key, o, opts...) })
+			if f.dead {
+				return errKilled
+			}
+			return c.Get(ctx, key, o, opts...)
 		},
 		List: func(ctx context.Context, c client.WithWatch, list client.ObjectList, opts ...client.ListOption) error {
-			return alive(func() error { return c.List(ctx, list, opts...) })
+			if f.dead {
+				return errKilled
+			}
+			return c.List(ctx, list, opts...)
 		},
-		Create: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.CreateOption) error {
-			return alive(func() error { return write(c.Create(ctx, o, opts...)) })
-		},
-		Update: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.UpdateOption) error {
-			return alive(func() error { return write(c.Update(ctx, o, opts...)) })
-		},
-		Patch: func(ctx context.Context, c client.WithWatch, o client.Object, patch client.Patch, opts ...client.PatchOption) error {
-			return alive(func() error { return write(c.Patch(ctx, o, patch, opts...)) })
-		},
-		Delete: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.DeleteOption) error {
-			return alive(func() error {
-				if err := f.protects(o); err != nil {
-					return err
-				}
-				f.requireSafeToDisrupt(o)
-				return write(c.Delete(ctx, o, opts...))
-			})
-		},
-		SubResourceCreate: func(ctx context.Context, c client.Client, name string, o, sub client.Object,
-			opts ...client.SubResourceCreateOption) error {
-			return alive(func() error {
-				err := cmp.Or(f.evictionError, f.budget(o.GetName()))
-				dryRun := len(new(client.SubResourceCreateOptions).ApplyOptions(opts).DryRun) > 0
-				if err != nil || dryRun {
-					return err
-				}
-				f.requireSafeToDisrupt(o)
-				return write(c.SubResource(name).Create(ctx, o, sub, opts...))
-			})
-		},
-		SubResourcePatch: func(ctx context.Context, c client.Client, name string, o client.Object, patch client.Patch,
-			opts ...client.SubResourcePatchOption) error {
-			return alive(func() error { return write(c.SubResource(name).Patch(ctx, o, patch, opts...)) })
-		},
+	})
+}
+
+// write admits a write of the controller. The kill comes between the write and its response.
+func (f *fakeCluster) write(w faults.Write, send func() error) error {
+	switch {
+	case f.dead:
+		return errKilled
+	case w.Verb == "delete":
+		if err := f.protects(w.Object); err != nil {
+			return err
+		}
+		f.requireSafeToDisrupt(w.Object)
+	case w.Subresource == "eviction":
+		if err := cmp.Or(f.evictionError, f.budget(w.Object.GetName())); err != nil || w.DryRun {
+			return err
+		}
+		f.requireSafeToDisrupt(w.Object)
 	}
+
+	if err := send(); err != nil {
+		return err
+	}
+	f.writes++
+	f.afterWrite(f.writes)
+	if f.dead = f.writes == f.killAt; f.dead {
+		return errKilled
+	}
+	return nil
 }
 
 // requireSafeToDisrupt fails the test if the controller takes down the leader or a member that the quorum needs.

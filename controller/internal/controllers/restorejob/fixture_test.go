@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"reflect"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -23,7 +22,6 @@ import (
 	"k8s.io/client-go/tools/events"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
@@ -42,6 +40,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 	"github.com/cozy-etcd/cozy-etcd/tests/crash/points"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/faults"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/poll"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
 )
@@ -205,55 +204,19 @@ func (f *fixture) reconciler() *Reconciler {
 
 // interceptedClient records the controller's writes, and can fail them or kill the controller after one.
 func (f *fixture) interceptedClient() client.WithWatch {
-	return interceptor.NewClient(f.admin, interceptor.Funcs{
-		Create: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.CreateOption) error {
-			options := client.CreateOptions{}
-			options.ApplyOptions(opts)
-			if _, isPod := o.(*corev1.Pod); isPod && len(options.DryRun) > 0 { // part of each observation, like a read
-				return c.Create(ctx, o, opts...)
-			}
-			verb := "create"
-			if len(options.DryRun) > 0 {
-				verb = "dry-run"
-			}
-			return f.write(verb, o, func() error { return c.Create(ctx, o, opts...) })
-		},
-		Update: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.UpdateOption) error {
-			return f.write("update", o, func() error { return c.Update(ctx, o, opts...) })
-		},
-		Patch: func(
-			ctx context.Context, c client.WithWatch, o client.Object, p client.Patch, opts ...client.PatchOption,
-		) error {
-			if slices.Contains(opts, client.PatchOption(client.DryRunAll)) {
-				return c.Patch(ctx, o, p, opts...)
-			}
-			return f.write("patch", o, func() error { return c.Patch(ctx, o, p, opts...) })
-		},
-		Delete: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.DeleteOption) error {
-			if slices.Contains(opts, client.DeleteOption(client.DryRunAll)) {
-				return c.Delete(ctx, o, opts...)
-			}
-			return f.write("delete", o, func() error { return c.Delete(ctx, o, opts...) })
-		},
-		SubResourceCreate: func(
-			ctx context.Context,
-			c client.Client,
-			sub string,
-			o, s client.Object,
-			opts ...client.SubResourceCreateOption,
-		) error {
-			return f.write(sub, o, func() error { return c.SubResource(sub).Create(ctx, o, s, opts...) })
-		},
-		SubResourcePatch: func(
-			ctx context.Context,
-			c client.Client,
-			sub string,
-			o client.Object,
-			p client.Patch,
-			opts ...client.SubResourcePatchOption,
-		) error {
-			return f.write("patch "+sub, o, func() error { return c.SubResource(sub).Patch(ctx, o, p, opts...) })
-		},
+	return faults.InterceptWrites(f.admin, func(w faults.Write, send func() error) error {
+		_, isPod := w.Object.(*corev1.Pod)
+		switch {
+		case w.Subresource != "" && w.Verb == "create":
+			return f.write(w.Subresource, w.Object, send)
+		case w.Subresource != "":
+			return f.write(w.Verb+" "+w.Subresource, w.Object, send)
+		case !w.DryRun:
+			return f.write(w.Verb, w.Object, send)
+		case w.Verb == "create" && !isPod:
+			return f.write("dry-run", w.Object, send)
+		}
+		return send() // part of each observation, like a read
 	})
 }
 
