@@ -43,61 +43,72 @@ func SameValue(then, now Entry) (bool, error) {
 // restored.
 func Compare(then, now iter.Seq2[Entry, error], same Same) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
-		thenCursor := newCursor(then)
-		nowCursor := newCursor(now)
-		defer thenCursor.stop()
-		defer nowCursor.stop()
-
-		for {
-			change, differs, more, err := compareNext(thenCursor, nowCursor, same)
+		for change, err := range Join(then, now) {
+			skipped := change.Then.Leased || change.Now.Leased
+			if err == nil && !skipped && change.Verdict == Changes {
+				skipped, err = same(change.Then, change.Now)
+			}
 			if err != nil {
 				yield(Change{}, err)
 				return
 			}
-			if !more {
-				return
-			}
-			if differs && !yield(change, nil) {
+			if !skipped && !yield(change, nil) {
 				return
 			}
 		}
 	}
 }
 
-// compareNext consumes the lowest key of the two sets. The change is meaningful only if differs is true. When both sets
-// are exhausted, more is false.
-func compareNext(then, now *cursor[Entry], same Same) (change Change, differs, more bool, err error) {
+// Join yields every key of two sorted sets once, with its entries. A key of both sets has the verdict Changes, even if
+// its entries are equal. An error ends the sequence.
+func Join(then, now iter.Seq2[Entry, error]) iter.Seq2[Change, error] {
+	return func(yield func(Change, error) bool) {
+		thenCursor := newCursor(then)
+		nowCursor := newCursor(now)
+		defer thenCursor.stop()
+		defer nowCursor.stop()
+
+		for {
+			change, more, err := joinNext(thenCursor, nowCursor)
+			if err != nil {
+				yield(Change{}, err)
+				return
+			}
+			if !more || !yield(change, nil) {
+				return
+			}
+		}
+	}
+}
+
+// joinNext consumes the lowest key of the two sets. When both sets are exhausted, more is false.
+func joinNext(then, now *cursor[Entry]) (change Change, more bool, err error) {
 	desired, err := then.head()
 	if err != nil {
-		return Change{}, false, false, err
+		return Change{}, false, err
 	}
 
 	current, err := now.head()
 	if err != nil {
-		return Change{}, false, false, err
+		return Change{}, false, err
 	}
 	if desired == nil && current == nil {
-		return Change{}, false, false, nil
+		return Change{}, false, nil
 	}
 
 	order := compareHeads(desired, current)
 	if order < 0 {
 		then.take()
-		return Change{Verdict: Appears, Key: desired.Key, Then: *desired}, !desired.Leased, true, nil
+		return Change{Verdict: Appears, Key: desired.Key, Then: *desired}, true, nil
 	}
 	if order > 0 {
 		now.take()
-		return Change{Verdict: Vanishes, Key: current.Key, Now: *current}, !current.Leased, true, nil
+		return Change{Verdict: Vanishes, Key: current.Key, Now: *current}, true, nil
 	}
 
 	then.take()
 	now.take()
-	if desired.Leased || current.Leased {
-		return Change{}, false, true, nil
-	}
-
-	equal, err := same(*desired, *current)
-	return Change{Verdict: Changes, Key: desired.Key, Then: *desired, Now: *current}, !equal, true, err
+	return Change{Verdict: Changes, Key: desired.Key, Then: *desired, Now: *current}, true, nil
 }
 
 // compareHeads orders two entries by key. Nil is the end of a set, and comes after every key.

@@ -30,6 +30,8 @@ type Entry struct {
 	Revision int64
 	// Value reads the key's value.
 	Value func() ([]byte, error)
+	// AsInSnapshot is true for a key of a running etcd that is known to have the snapshot's value. Its Revision is 0.
+	AsInSnapshot bool
 }
 
 // Options configures Open.
@@ -163,6 +165,14 @@ func (s *Snapshot) moved(key []byte) []byte {
 		return key
 	}
 	return slices.Concat(s.movedPrefix, key[len(s.prefix):])
+}
+
+// Middle returns a key that divides the keys into about equal halves. It returns nil if there are only a few keys.
+func (s *Snapshot) Middle() []byte {
+	if len(s.index) < 2 {
+		return nil
+	}
+	return s.moved(s.index[len(s.index)/2].key)
 }
 
 // Range yields the keys with from ≤ key < to in order. An empty bound is open.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"os"
 	"strings"
 	"time"
@@ -10,7 +11,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/seeds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/uninstaller"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/watch"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/downloadcheck"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
@@ -26,6 +29,10 @@ func (w *wiring) restoreTools() restorejob.Tools {
 	background.OnStop = w.verifier.Workers.Forget
 	strict := w.Common
 	strict.Uncached = deps.Uncached{Reader: members.StrictReader{Reader: w.Uncached}}
+	dialWatch := func(ctx context.Context, target etcd.Target) (*watch.Member, error) {
+		return watch.Dial(ctx, w.dialer.Resolve, target)
+	}
+	keySync := &keysync.Runner{Opener: w.verifier, DialKeySpace: w.dialer.DialKeySpace, DialWatch: dialWatch}
 	return restorejob.Tools{
 		Common:             strict,
 		Checkpoints:        &checkpoint.Store{Client: w.Client, Reader: w.Uncached, Namespace: w.namespace},
@@ -35,8 +42,8 @@ func (w *wiring) restoreTools() restorejob.Tools {
 		StartWorker:        w.verifier.Workers.StartEarly,
 		Background:         background,
 		Dialer:             w.dialer,
-		KeySync:            &keysync.Runner{Opener: w.verifier, DialKeySpace: w.dialer.DialKeySpace},
 		TLS:                members.FromSecrets(w.Uncached),
+		KeySync:            keySync,
 		RestoreMinors:      w.operator.RestorableMinors,
 		OperatorRuns:       w.operator.CheckAvailable,
 		OperatorImages:     w.operator.Images,

@@ -69,3 +69,30 @@ func TestOnlyTheNextUndeleteOfATenantReusesItsDryRun(t *testing.T) {
 		})
 	}
 }
+
+type countingCloser struct{ closed int }
+
+func (c *countingCloser) Close() error {
+	c.closed++
+	return nil
+}
+
+func TestAnAttachedValueIsKeptAndClosedWithTheKeys(t *testing.T) {
+	f := newFixture(t, snapshot(t), &fakeLauncher{t: t})
+	restore := Restore{JobUID: "job", Namespace: "tenant"}
+	value := &countingCloser{}
+
+	opened, err := f.Open(t.Context(), restore, f.source, "/tenant/")
+	require.NoError(t, err)
+	opened.Attached = value
+	require.NoError(t, opened.Close())
+
+	opened, err = f.Open(t.Context(), restore, f.source, "/tenant/")
+	require.NoError(t, err)
+	require.Same(t, value, opened.Attached)
+	require.NoError(t, opened.Close())
+	require.Zero(t, value.closed)
+
+	f.Workers.Forget(restore.JobUID)
+	require.Equal(t, 1, value.closed)
+}

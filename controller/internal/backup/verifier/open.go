@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
@@ -18,13 +19,21 @@ type OpenSnapshot struct {
 	Facts    database.Facts
 	// Keys are the keys below the requested prefix.
 	Keys *keyspace.Snapshot
+	// Attached is nil, or a value of the caller that belongs to the keys. It is kept and closed with them.
+	Attached io.Closer
 
 	// Release closes the keys, or keeps them for the restore's next Open.
 	Release func() error
 }
 
 // Close ends the use of the snapshot.
-func (o *OpenSnapshot) Close() error { return o.Release() }
+func (o *OpenSnapshot) Close() error {
+	err := o.Release()
+	if o.Attached != nil {
+		err = errors.Join(err, o.Attached.Close())
+	}
+	return err
+}
 
 // keptSnapshot is an OpenSnapshot that a restore keeps between its steps. Unlike the copy that Open returns, it closes
 // the keys on Close.
@@ -56,6 +65,8 @@ func (v *Verifier) Open(
 	// The caller gets a copy whose Close leaves the keys open for the restore's next step.
 	borrowed := kept.OpenSnapshot
 	borrowed.Release = func() error {
+		kept.Attached = borrowed.Attached
+		borrowed.Attached = nil
 		v.Workers.KeepKeys(ctx, restore.ForQueue(), kept)
 		return nil
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/watch"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
@@ -52,7 +53,7 @@ func newIncident(t *testing.T) *incident {
 	in.fakeKamaji = f.setupLive()
 	in.beforeTx = func(string) error { return nil }
 	in.controlPlaneNS, _ = in.createKube("a", 2)
-	f.keySync = &keysync.Runner{Opener: in, DialKeySpace: in.DialKeySpace}
+	f.keySync = &keysync.Runner{Opener: in, DialKeySpace: in.DialKeySpace, DialWatch: in.DialWatch}
 	return in
 }
 
@@ -83,6 +84,12 @@ func (in *incident) DialKeySpace(target etcd.Target) (etcd.KeySpace, error) {
 	}
 	space, err := etcd.NetDialer{}.DialKeySpace(etcd.Target{Host: "127.0.0.1", Port: p.(proxy).port})
 	return interceptedSpace{space, func() error { return in.beforeTx(target.Host) }}, err
+}
+
+// DialWatch connects through the proxy that DialKeySpace has started.
+func (in *incident) DialWatch(ctx context.Context, target etcd.Target) (*watch.Member, error) {
+	p, _ := in.proxies.Load(target.Host)
+	return watch.Dial(ctx, etcd.Resolver{}, etcd.Target{Host: "127.0.0.1", Port: p.(proxy).port})
 }
 
 func forward(ctx context.Context, listener net.Listener, to string) {
@@ -177,39 +184,16 @@ func TestEndedAPIServerPodsDoNotHoldUpALiveRestore(t *testing.T) {
 	in.succeed()
 }
 
-func TestTheWriteRereadsEqualKeysOnlyIfAnAPIServerHasRunSinceTheRecheck(t *testing.T) {
+func TestAKeyThatIsWrittenAfterTheRecheckIsRestored(t *testing.T) {
 	t.Parallel()
-	for apiServerRuns, wantUnread := range map[bool]int{true: 0, false: 1} {
-		t.Run(fmt.Sprint(apiServerRuns), func(t *testing.T) {
-			t.Parallel()
-			in := newIncident(t)
-			in.keys.fill(t, "good")
-			in.put("configmaps/ns/000", "bad")
+	in := newIncident(t)
+	in.keys.fill(t, "good")
+	in.put("configmaps/ns/000", "bad")
 
-			in.start(noSafety)
-			in.run("r", func(j *backupsv1alpha1.RestoreJob) bool { return in.keySync.Progress(j.UID).Rechecked })
-			in.put("configmaps/ns/150", "late")
-			if apiServerRuns {
-				in.runAPIServerForOneReconcile()
-			}
-
-			job := in.end()
-			require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
-			require.Zero(t, in.keys.count(t, "bad"))
-			require.Equal(t, wantUnread, in.keys.count(t, "late"))
-		})
-	}
-}
-
-func (in *incident) runAPIServerForOneReconcile() {
-	in.startAPIServer()
-	_, err := in.reconcileOnce("r")
-	require.NoError(in.t, err)
-	for _, pod := range in.pods(in.controlPlaneNS + "/kube") {
-		pod.Status.Phase = corev1.PodSucceeded
-		pod.Status.Conditions = nil
-		require.NoError(in.t, in.admin.Status().Update(in.t.Context(), &pod))
-	}
+	in.start(noSafety)
+	in.run("r", func(j *backupsv1alpha1.RestoreJob) bool { return in.keySync.Progress(j.UID).Rechecked })
+	in.put("configmaps/ns/150", "late")
+	in.succeed()
 }
 
 func TestAFailedLiveRestoreReportsItsDowntime(t *testing.T) {

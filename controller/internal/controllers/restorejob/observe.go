@@ -66,7 +66,6 @@ func (r *Reconciler) observe(ctx context.Context, job *backupsv1alpha1.RestoreJo
 		replace.ObserveFence,
 		observeSnapshots,
 		steps.ObserveControlPlanes,
-		live.NoteAPIServers,
 		steps.ObserveScaleDownRefusal,
 	)
 	if err != nil {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 )
 
 const (
@@ -38,22 +37,14 @@ func (diff *Diff) addRunning(prefix string) {
 	}
 }
 
-// Compare reads all keys of both sides, and returns their difference. It remembers which keys were equal, so that Write
-// has to compare only the keys that are modified in between.
+// Compare returns the difference between all keys of both sides.
 func (s *Syncer) Compare(ctx context.Context) (*Diff, error) {
 	diff := &Diff{}
-	s.comparedAt = 0
 	s.missingUIDs = map[string]bool{}
 
-	live := s.observedLiveEntries(ctx, prefixSpan(s.prefix), func(kv etcd.KeyValue) {
-		// Write compares a key again only if it was modified after the revision of this first read.
-		if s.comparedAt == 0 {
-			s.comparedAt = kv.ReadRevision
-		}
-		s.noteRunningAPIServer(diff, kv.Key)
-	})
-
-	for change, err := range s.changes(s.snapshotEntries(prefixSpan(s.prefix)), live, s.compareAndRemember) {
+	all := prefixSpan(s.prefix)
+	live := observing(s.liveEntries(ctx, all), func(key []byte) { s.noteRunningAPIServer(diff, key) })
+	for change, err := range s.changes(s.snapshotEntries(all), live) {
 		if err != nil {
 			return nil, err
 		}
@@ -107,41 +98,11 @@ func clipKey(key []byte) []byte {
 	return key[:min(len(key), maxName)]
 }
 
-// compareAndRemember compares the two values of a key, and stores the result for compareUnlessRemembered.
-func (s *Syncer) compareAndRemember(inSnapshot, live keyspace.Entry) (equal bool, err error) {
-	equal, err = keyspace.SameValue(inSnapshot, live)
-	s.equalKeys.set(inSnapshot.Number, equal)
-	return equal, err
-}
-
-// compareUnlessRemembered compares the two values of a key. It reuses the result of Compare if the live key has not
-// been modified since.
-func (s *Syncer) compareUnlessRemembered(inSnapshot, live keyspace.Entry) (equal bool, err error) {
-	if live.Revision <= s.comparedAt {
-		return s.equalKeys.has(inSnapshot.Number), nil
+// sameValue compares the two values of a key. It reads neither if the live value is known to be the snapshot's.
+func (s *Syncer) sameValue(inSnapshot, live keyspace.Entry) (equal bool, err error) {
+	_, adjusted := s.adjustedValues[string(inSnapshot.Key)]
+	if live.AsInSnapshot && !adjusted {
+		return true, nil
 	}
 	return keyspace.SameValue(inSnapshot, live)
-}
-
-const bitsPerWord = 64
-
-// bitset is a set of small numbers that takes one bit for each.
-type bitset []uint64
-
-func newBitset(size int) bitset {
-	return make(bitset, size/bitsPerWord+1)
-}
-
-func (b bitset) has(number int) bool {
-	bit := uint64(1) << (number % bitsPerWord)
-	return b[number/bitsPerWord]&bit != 0
-}
-
-func (b bitset) set(number int, value bool) {
-	bit := uint64(1) << (number % bitsPerWord)
-	if value {
-		b[number/bitsPerWord] |= bit
-	} else {
-		b[number/bitsPerWord] &^= bit
-	}
 }

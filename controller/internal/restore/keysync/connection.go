@@ -133,15 +133,21 @@ func (c *connection) dial(ctx context.Context) error {
 func (r *Runner) Dial(
 	ctx context.Context, via *members.Connector, cluster *unstructured.Unstructured, host string,
 ) (etcd.KeySpace, error) {
-	config, err := via.TLS(ctx, cluster)
-	if err != nil {
-		return nil, err
-	}
-	target, err := via.AsRoot(ctx, cluster, members.MemberTarget(host, config))
+	target, err := rootTarget(ctx, via, cluster, host)
 	if err != nil {
 		return nil, err
 	}
 	return r.DialKeySpace(target)
+}
+
+func rootTarget(
+	ctx context.Context, via *members.Connector, cluster *unstructured.Unstructured, host string,
+) (etcd.Target, error) {
+	config, err := via.TLS(ctx, cluster)
+	if err != nil {
+		return etcd.Target{}, err
+	}
+	return via.AsRoot(ctx, cluster, members.MemberTarget(host, config))
 }
 
 // chooseHost returns the usable member with the highest score. It returns false if no member is usable.

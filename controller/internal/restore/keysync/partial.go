@@ -1,7 +1,6 @@
 package keysync
 
 import (
-	"cmp"
 	"context"
 	"iter"
 	"maps"
@@ -122,16 +121,6 @@ func (c *connection) inspect(ctx context.Context, s *Syncer) (selection.Findings
 		}
 	}
 	return all, nil
-}
-
-func (s *Syncer) inspectControlPlane(ctx context.Context, prefix string) (selection.Findings, error) {
-	keys := prefixSpan([]byte(prefix))
-	filter := cmp.Or(s.filter, selection.Whole(prefix))
-	if s.skipList.covers(prefix) {
-		return s.inspectAndList(ctx, filter, keys)
-	}
-	writes := func(change keyspace.Change) bool { return !s.leavesUnchanged(change) }
-	return filter.InspectRelated(s.snapshot, s.liveKeys(ctx), writes)
 }
 
 // mergeFindings adds the findings of one control plane to all. The first refusal wins.

@@ -1,8 +1,6 @@
 package keysync
 
 import (
-	"sync/atomic"
-
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -36,8 +34,6 @@ type task struct {
 	// StartWriting closes writeRequested, and Recheck closes recheckRequested.
 	writeRequested   chan struct{}
 	recheckRequested chan struct{}
-	// sawAPIServer is set by NoteAPIServer.
-	sawAPIServer atomic.Bool
 }
 
 // update changes the task's Progress under the lock, and then announces the change.
@@ -119,15 +115,6 @@ func (r *Runner) Recheck(job types.UID) {
 	if t := r.loadedTask(job); t != nil && !t.Rechecking {
 		t.Rechecking = true
 		close(t.recheckRequested)
-	}
-}
-
-// NoteAPIServer tells a job's Run that an API server may have run since Recheck. The write then reads all keys again.
-func (r *Runner) NoteAPIServer(job types.UID) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if t := r.loadedTask(job); t != nil {
-		t.sawAPIServer.Store(true)
 	}
 }
 

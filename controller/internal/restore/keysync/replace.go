@@ -34,7 +34,7 @@ func (p *ReplacePass) Inspect(
 		keys := prefixSpan([]byte(prefix))
 		live := noEntries
 		if withLiveKeys {
-			live = s.readLive(ctx, keys, p.startSpan(keys.from))
+			live = observing(readEtcd(ctx, s.space, keys), p.startSpan(keys.from))
 		}
 		found, err := selection.InspectReplace(prefix, snapshot(ctx, keys.from, keys.to), live)
 		if err == nil {
@@ -60,12 +60,12 @@ func (p *ReplacePass) Inspect(
 func noEntries(func(keyspace.Entry, error) bool) {}
 
 // startSpan adds an empty span to p.counted. It returns a function that counts the next key, and extends that span.
-func (p *ReplacePass) startSpan(from []byte) func(etcd.KeyValue) {
+func (p *ReplacePass) startSpan(from []byte) func(key []byte) {
 	i := len(p.counted)
 	p.counted = append(p.counted, span{from: from, to: from})
-	return func(kv etcd.KeyValue) {
-		p.Count(kv.Key)
-		p.counted[i].to = singleKeySpan(kv.Key).to
+	return func(key []byte) {
+		p.Count(key)
+		p.counted[i].to = singleKeySpan(key).to
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -19,6 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/watch"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 )
@@ -34,9 +36,14 @@ type Opener interface {
 type Runner struct {
 	Opener       Opener
 	DialKeySpace func(etcd.Target) (etcd.KeySpace, error)
+	// DialWatch may be nil. Each comparison then reads etcd.
+	DialWatch func(context.Context, etcd.Target) (*watch.Member, error)
 	// UnavailableTimeout is how long etcd may be unavailable before a restore that has written nothing fails.
 	// The default is 30 seconds.
 	UnavailableTimeout time.Duration
+
+	// allViewsBytes is the memory of the views of all jobs.
+	allViewsBytes atomic.Int64
 
 	mu sync.Mutex
 	// tasks has the calls of Run that are in progress, by the UID of their job.
@@ -145,9 +152,6 @@ func (c *connection) restore(
 	if err != nil {
 		return nil, err
 	}
-	if t.sawAPIServer.Load() {
-		s.skipList = nil
-	}
 
 	written, err := c.write(ctx, s)
 	if err != nil {
@@ -236,6 +240,9 @@ func (c *connection) preview(
 	ctx context.Context, space etcd.KeySpace, opened *verifier.OpenSnapshot, s *Syncer,
 ) (*Preview, error) {
 	s.space = space
+	if err := c.attachView(ctx, opened, s); err != nil {
+		return nil, err
+	}
 	findings, err := c.inspect(ctx, s)
 	if err != nil {
 		return nil, err
@@ -310,13 +317,12 @@ func (c *connection) awaitStart(ctx context.Context, t *task, s *Syncer) (warnin
 }
 
 // recheck inspects the restore again, and returns the warnings of that inspection. If the API servers keep running, it
-// also lists the objects to write. Otherwise it lists what the write can skip.
+// also lists the objects to write.
 func (c *connection) recheck(ctx context.Context, t *task, s *Syncer) ([]string, error) {
 	var warnings []string
 	var planned *checkpoint.PlannedWrites
 	err := c.retry(ctx, c.isFirstAttempt, func(space etcd.KeySpace) error {
 		s.space = space
-		s.skipList = newSkipList(c.request)
 		findings, err := c.inspect(ctx, s)
 		// inspect returns its findings so far even with an error. A refusal among them ends the restore, so it is
 		// checked first.

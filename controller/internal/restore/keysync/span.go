@@ -12,6 +12,10 @@ type span struct {
 	to   []byte
 }
 
+func (s span) contains(key []byte) bool {
+	return bytes.Compare(s.from, key) <= 0 && bytes.Compare(key, s.to) < 0
+}
+
 // without returns the parts of a span that are outside the holes. The holes must be in order, and must not overlap.
 func (s span) without(holes []span) []span {
 	first := sort.Search(len(holes), func(i int) bool { return bytes.Compare(holes[i].to, s.from) > 0 })

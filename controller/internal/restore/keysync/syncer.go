@@ -1,11 +1,12 @@
 // Package keysync restores the keys below a prefix of a running etcd from a snapshot, by writing only what differs.
 //
 //	s := New(space, snapshot, prefix)
-//	diff, err := s.Compare(...)  // reads all keys once, while clients may still be running
-//	counts, err := s.Write(...)  // compares only the keys modified since then, and writes
+//	diff, err := s.Compare(...)  // while clients may still be running
+//	counts, err := s.Write(...)  // compares again, and writes
 //
 // Both calls are idempotent. A Runner makes these calls for a RestoreJob: it opens the snapshot, connects to a member,
-// runs the checks of package selection, and retries while etcd is unavailable.
+// runs the checks of package selection, and retries while etcd is unavailable. It reads the live keys only once, into a
+// liveView.
 //
 // A root is the first path segment of a key, so the keys of one control plane have the prefix /ROOT/. A predecessor is
 // a deleted control plane, and its successor is the control plane that was created in its place.
@@ -29,6 +30,8 @@ type Syncer struct {
 	space    etcd.KeySpace
 	snapshot *keyspace.Snapshot
 	prefix   []byte
+	// view replaces the reads of etcd while it is open. It may be nil.
+	view *liveView
 
 	// allPrefixes is true if all control planes are restored.
 	allPrefixes bool
@@ -51,11 +54,6 @@ type Syncer struct {
 	withheldKeys   map[string]bool
 	adjustedValues map[string][]byte
 
-	// equalKeys has the numbers of the snapshot's keys that had the same live value at the revision comparedAt.
-	equalKeys  bitset
-	comparedAt int64
-	// skipList is set by the recheck, for the first attempt to write. It may be nil.
-	skipList *skipList
 	// lastPrefix and lastPrefixIsNew cache the result of isNewPrefix. Keys arrive in order, so one entry is enough.
 	lastPrefix      []byte
 	lastPrefixIsNew bool
@@ -80,16 +78,13 @@ func New(space etcd.KeySpace, snapshot *keyspace.Snapshot, prefix string) *Synce
 		snapshot:    snapshot,
 		prefix:      []byte(prefix),
 		allPrefixes: prefix == checkpoint.RootPrefix,
-		equalKeys:   newBitset(snapshot.Keys),
 	}
 }
 
 // changes yields the differences that a restore writes.
-func (s *Syncer) changes(
-	snapshot, live iter.Seq2[keyspace.Entry, error], same keyspace.Same,
-) iter.Seq2[keyspace.Change, error] {
+func (s *Syncer) changes(snapshot, live iter.Seq2[keyspace.Entry, error]) iter.Seq2[keyspace.Change, error] {
 	return func(yield func(keyspace.Change, error) bool) {
-		for change, err := range keyspace.Compare(s.withAdjustedValues(snapshot), live, same) {
+		for change, err := range keyspace.Compare(s.withAdjustedValues(snapshot), live, s.sameValue) {
 			if err != nil {
 				yield(change, err)
 				return
@@ -205,34 +200,50 @@ func (s *Syncer) snapshotEntries(keys span) iter.Seq2[keyspace.Entry, error] {
 
 // liveEntries yields the live keys of a span that are related to the selection.
 func (s *Syncer) liveEntries(ctx context.Context, keys span) iter.Seq2[keyspace.Entry, error] {
-	return s.observedLiveEntries(ctx, keys, func(etcd.KeyValue) {})
+	return s.filter.Related(s.liveKeys(ctx), keys.from, keys.to)
 }
 
-// observedLiveEntries is liveEntries, but first passes each key to observe.
-func (s *Syncer) observedLiveEntries(
-	ctx context.Context, keys span, observe func(etcd.KeyValue),
-) iter.Seq2[keyspace.Entry, error] {
-	all := func(from, to []byte) iter.Seq2[keyspace.Entry, error] {
-		return s.readLive(ctx, span{from: from, to: to}, observe)
+// liveKeys presents the running etcd as a kube.Snapshot.
+type liveKeys func(from, to []byte) iter.Seq2[keyspace.Entry, error]
+
+// Range implements kube.Snapshot.
+func (l liveKeys) Range(from, to []byte) iter.Seq2[keyspace.Entry, error] {
+	return l(from, to)
+}
+
+// liveKeys returns all live keys, from the view if it is open.
+func (s *Syncer) liveKeys(ctx context.Context) liveKeys {
+	return func(from, to []byte) iter.Seq2[keyspace.Entry, error] {
+		keys := span{from: from, to: to}
+		if entries := s.view.entries(ctx, keys); entries != nil {
+			return entries
+		}
+		return readEtcd(ctx, s.space, keys)
 	}
-	return s.filter.Related(liveKeys(all), keys.from, keys.to)
 }
 
-// readLive yields all live keys of a span, and first passes each key to observe.
-func (s *Syncer) readLive(
-	ctx context.Context, keys span, observe func(etcd.KeyValue),
-) iter.Seq2[keyspace.Entry, error] {
+// readEtcd yields all live keys of a span.
+func readEtcd(ctx context.Context, space etcd.KeySpace, keys span) iter.Seq2[keyspace.Entry, error] {
 	return func(yield func(keyspace.Entry, error) bool) {
-		for kv, err := range s.space.Range(ctx, keys.from, keys.to) {
-			if err == nil {
-				observe(kv)
+		for kv, err := range space.Range(ctx, keys.from, keys.to) {
+			if !yield(entryOf(kv), err) {
+				return
 			}
+		}
+	}
+}
 
-			entry := keyspace.Entry{
-				Key:      kv.Key,
-				Leased:   kv.Leased,
-				Revision: kv.Revision,
-				Value:    func() ([]byte, error) { return kv.Value, nil },
+func entryOf(kv etcd.KeyValue) keyspace.Entry {
+	value := func() ([]byte, error) { return kv.Value, nil }
+	return keyspace.Entry{Key: kv.Key, Leased: kv.Leased, Revision: kv.Revision, Value: value}
+}
+
+// observing yields entries, and first passes the key of each to observe.
+func observing(entries iter.Seq2[keyspace.Entry, error], observe func(key []byte)) iter.Seq2[keyspace.Entry, error] {
+	return func(yield func(keyspace.Entry, error) bool) {
+		for entry, err := range entries {
+			if err == nil {
+				observe(entry.Key)
 			}
 			if !yield(entry, err) {
 				return

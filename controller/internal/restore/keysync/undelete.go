@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"iter"
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
@@ -22,20 +21,6 @@ const cacheDelay = 500 * time.Millisecond
 
 // maxAllocations limits the attempts to allocate the addresses of one Service. After that, the whole write is retried.
 const maxAllocations = 5
-
-// liveKeys presents the running etcd as a kube.Snapshot.
-type liveKeys func(from, to []byte) iter.Seq2[keyspace.Entry, error]
-
-// Range implements kube.Snapshot.
-func (l liveKeys) Range(from, to []byte) iter.Seq2[keyspace.Entry, error] {
-	return l(from, to)
-}
-
-func (s *Syncer) liveKeys(ctx context.Context) liveKeys {
-	return func(from, to []byte) iter.Seq2[keyspace.Entry, error] {
-		return s.readLive(ctx, span{from: from, to: to}, func(etcd.KeyValue) {})
-	}
-}
 
 // LookUp looks up the object of an undelete in the running etcd. The request needs no source.
 func (r *Runner) LookUp(ctx context.Context, req Request) (*selection.Deleted, error) {

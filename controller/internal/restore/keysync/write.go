@@ -36,30 +36,12 @@ func (s *Syncer) Write(ctx context.Context, keepRunning bool) (keyspace.Counts, 
 
 // changesIn yields the differences that the restore writes in a span.
 func (s *Syncer) changesIn(ctx context.Context, keys span) iter.Seq2[keyspace.Change, error] {
-	return s.changes(s.snapshotEntries(keys), s.liveEntries(ctx, keys), s.compareUnlessRemembered)
+	return s.changes(s.snapshotEntries(keys), s.liveEntries(ctx, keys))
 }
 
 // writeInBatches writes all differences while no API server runs.
 func (s *Syncer) writeInBatches(ctx context.Context, b *batch) error {
-	skipped, err := s.takeSkippedSpans(ctx)
-	if err != nil {
-		return err
-	}
-
 	for _, keys := range spansInWriteOrder(s.prefix) {
-		if err := s.addChanges(ctx, b, keys.without(skipped)); err != nil {
-			return err
-		}
-		if err := b.flush(ctx); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// addChanges adds the differences in some spans to a batch.
-func (s *Syncer) addChanges(ctx context.Context, b *batch, spans []span) error {
-	for _, keys := range spans {
 		for change, err := range s.changesIn(ctx, keys) {
 			if err != nil {
 				return err
@@ -67,6 +49,9 @@ func (s *Syncer) addChanges(ctx context.Context, b *batch, spans []span) error {
 			if err := b.add(ctx, change); err != nil {
 				return err
 			}
+		}
+		if err := b.flush(ctx); err != nil {
+			return err
 		}
 	}
 	return nil

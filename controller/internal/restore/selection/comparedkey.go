@@ -93,7 +93,9 @@ func (insp *inspection) readKey(change keyspace.Change, restored bool) error {
 		}
 		c.on[before] = kube.Decode(c.Resource, liveValue)
 	}
-	if existsInSnapshot {
+	if change.Now.AsInSnapshot {
+		snapshotValue = liveValue
+	} else if existsInSnapshot {
 		snapshotValue, err = change.Then.Value()
 		if err != nil {
 			return err

@@ -142,17 +142,10 @@ func (f *Filter) inspect(
 ) (Findings, error) {
 	insp := newInspection(f)
 
-	// The checks also need the keys that do not differ, so Compare must yield every key.
-	neverSame := func(_, _ keyspace.Entry) (bool, error) { return false, nil }
-	for change, err := range keyspace.Compare(snapshot, live, neverSame) {
+	for change, err := range f.InspectedKeys(snapshot, live) {
 		if err != nil {
 			return Findings{}, err
 		}
-		// The runtime state of API servers is not data, and is never restored.
-		if keyspace.OfServers(f.relativeKey(change.Key)) {
-			continue
-		}
-
 		if err := insp.readKey(change, writes(change)); err != nil {
 			return Findings{}, err
 		}
@@ -165,6 +158,20 @@ func (f *Filter) inspect(
 	insp.markOpaqueObjectsUnknown()
 	insp.markObjectsOfTerminatingDefinitions()
 	return insp.conclude(), nil
+}
+
+// InspectedKeys yields the keys that an inspection reads. The checks also need the keys that do not differ.
+func (f *Filter) InspectedKeys(snapshot, live iter.Seq2[keyspace.Entry, error]) iter.Seq2[keyspace.Change, error] {
+	neverSame := func(_, _ keyspace.Entry) (bool, error) { return false, nil }
+	return func(yield func(keyspace.Change, error) bool) {
+		for change, err := range keyspace.Compare(snapshot, live, neverSame) {
+			// The runtime state of API servers is not data, and is never restored.
+			isRuntimeState := err == nil && keyspace.OfServers(f.relativeKey(change.Key))
+			if !isRuntimeState && !yield(change, err) {
+				return
+			}
+		}
+	}
 }
 
 // uncheckedFindings are the findings for a control plane that exceeds the memory limit. A whole restore gets only a

@@ -201,15 +201,6 @@ func startRecheck(_ context.Context, rc *steps.Context) error {
 	return nil
 }
 
-// NoteAPIServers tells the background work if a control plane has not stayed stopped since the recheck began. It runs
-// with the observers, because it must not depend on which rule decides.
-func NoteAPIServers(_ context.Context, rc *steps.Context) error {
-	if rc.State.Live.Rechecking && !steps.AllStopped(rc.State) {
-		rc.KeySync.NoteAPIServer(rc.Job.UID)
-	}
-	return nil
-}
-
 // beginWrite saves the intent to write, with the objects that the last check has planned to write.
 func beginWrite(ctx context.Context, rc *steps.Context) error {
 	progress := rc.KeySync.Progress(rc.Job.UID)
