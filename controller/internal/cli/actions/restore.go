@@ -245,6 +245,7 @@ func (r *restoration) confirmAndStart(ctx context.Context) error {
 		r.printSuggestionsBeforeUndelete(findings)
 	}
 	if !r.yes {
+		r.offerRestoreWithoutPause(findings)
 		if err := r.confirm(ctx, "the cluster's name", r.clusterName()); err != nil {
 			return err
 		}

@@ -1,6 +1,7 @@
 package actions
 
 import (
+	"maps"
 	"slices"
 	"strconv"
 
@@ -109,6 +110,24 @@ func (r *restoration) printSuggestionsBeforeUndelete(findings *report.Report) {
 		title = titleAtPrompt
 	}
 	r.printSteps(title, steps)
+}
+
+// offerRestoreWithoutPause prints the command that restores without downtime, if the dry run has found that it would be
+// accepted, and the user has not decided on the pause. findings may be nil.
+func (r *restoration) offerRestoreWithoutPause(findings *report.Report) {
+	pausesNeedlessly := isLiveRestore(findings) && findings.Scope.PauseOptional && !findings.Scope.KeepsRunning
+	if !pausesNeedlessly || r.jobOptions[restoreflags.PauseControlPlane] != nil {
+		return
+	}
+
+	options := maps.Clone(r.jobOptions)
+	options[restoreflags.PauseControlPlane] = false
+	// The options came from flags, so flags can express them.
+	flags, _ := options.Flags()
+	r.printSteps("This restore can also run without downtime. For that, press Enter to cancel it.", []hint.Step{{
+		Text:    "Running controllers then see a half-restored state for seconds, and may overwrite restored objects:",
+		Command: r.hints.Plugin(slices.Concat([]string{"restore", r.backup.Name}, flags)...),
+	}})
 }
 
 // printSteps prints steps under a title to stderr. Without steps, it prints nothing.

@@ -235,6 +235,27 @@ func TestTheFirstEstimateOfADowntimeIncludesTheShutdown(t *testing.T) {
 	require.Contains(t, restore.run(t, "restore earlier --control-plane prod"), "Downtime:  about 26s\n")
 }
 
+func TestThePromptOffersARestoreWithoutDowntimeIfItWouldBeAccepted(t *testing.T) {
+	const args = "restore earlier --control-plane prod --only-namespace shop"
+	const offer = "can also run without downtime"
+	restore := plainUndelete()
+	restore.findings.Scope.KeepsRunning = false
+	require.NotContains(t, restore.run(t, args), offer)
+
+	restore.findings.Scope.PauseOptional = true
+	for _, restore.redirected = range []bool{false, true} {
+		require.Contains(t, restore.run(t, args), offer+`. For that, press Enter to cancel it.
+  Running controllers then see a half-restored state for seconds, and may overwrite restored objects:
+    kubectl cozy-etcd restore earlier --control-plane=prod --only-namespace=shop --pause-control-plane=false -n ns
+Type the cluster's name`)
+	}
+	require.NotContains(t, restore.run(t, args+" --yes"), offer)
+	require.NotContains(t, restore.run(t, args+" --pause-control-plane"), offer)
+
+	restore.findings.Scope.KeepsRunning = true
+	require.NotContains(t, restore.run(t, args), offer, "the control plane is at zero already")
+}
+
 func TestTheSummaryOfALiveRestoreNamesWhatIsDeleted(t *testing.T) {
 	restore := plainUndelete()
 	restore.findings.Scope.Deleted = 3

@@ -265,6 +265,7 @@ func (c *connection) preview(
 		inUseBytes:        c.health.inUseBytes,
 		quotaBytes:        quota,
 		keepRunning:       req.KeepRunning,
+		needsPause:        s.allPrefixes || s.moved,
 		undelete:          req.Selection.Undeletes(),
 		scaledDown:        req.ScaledDown,
 		inspectionRefusal: findings.Refusal,
@@ -276,6 +277,7 @@ func (c *connection) preview(
 	if reason, message := c.health.alarm(); reason != "" {
 		scope.Reason = reason
 		scope.Message = message
+		scope.PauseOptional = false
 	}
 
 	facts := opened.Facts

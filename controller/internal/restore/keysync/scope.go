@@ -51,6 +51,8 @@ type limits struct {
 
 	// keepRunning is true if API servers run during the restore.
 	keepRunning bool
+	// needsPause is true if the job's other options rule out keepRunning.
+	needsPause bool
 	// undelete is true for an undelete, which has its own checks for running API servers.
 	undelete bool
 	// scaledDown are the prefixes of the control planes that are scaled to zero for the restore.
@@ -91,7 +93,10 @@ func scopeOf(diff *Diff, l limits) checkpoint.Scope {
 	if refusal := l.check(diff); refusal != nil {
 		scope.Reason = refusal.Reason
 		scope.Message = refusal.Message
+		return scope
 	}
+	mayKeepRunning := !l.keepRunning && !l.needsPause && !l.undelete
+	scope.PauseOptional = mayKeepRunning && l.checkSafeWhileRunning(diff) == nil
 	return scope
 }
 

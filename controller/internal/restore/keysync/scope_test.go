@@ -11,14 +11,33 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 )
 
-func TestLimitsRefuseALiveRestore(t *testing.T) {
-	diffOf := func(resource string, n int) *Diff {
-		f := &Diff{Bytes: int64(n)}
-		for range n {
-			f.Add("", []byte(resource+"/ns/a"), keyspace.Changes)
-		}
-		return f
+func diffOf(resource string, n int) *Diff {
+	f := &Diff{Bytes: int64(n)}
+	for range n {
+		f.Add("", []byte(resource+"/ns/a"), keyspace.Changes)
 	}
+	return f
+}
+
+func TestThePauseIsOptionalOnlyIfTheRestoreWouldBeAcceptedWithoutIt(t *testing.T) {
+	paused := limits{prefix: "/a/", snapshotKeys: 9, quotaBytes: 1 << 30}
+	require.True(t, scopeOf(diffOf("configmaps", 1000), paused).PauseOptional)
+	require.False(t, scopeOf(diffOf("configmaps", 1001), paused).PauseOptional)
+	require.False(t, scopeOf(diffOf("namespaces", 1), paused).PauseOptional)
+
+	for name, change := range map[string]func(*limits){
+		"refused":            func(l *limits) { l.quotaBytes = 1 },
+		"not paused":         func(l *limits) { l.keepRunning = true },
+		"all control planes": func(l *limits) { l.needsPause = true },
+		"an undelete":        func(l *limits) { l.undelete = true },
+	} {
+		l := paused
+		change(&l)
+		require.False(t, scopeOf(diffOf("configmaps", 1), l).PauseOptional, name)
+	}
+}
+
+func TestLimitsRefuseALiveRestore(t *testing.T) {
 	generous := limits{prefix: "/a/", snapshotKeys: 9, databaseBytes: 100, quotaBytes: 1 << 20}
 	with := func(change func(*limits)) limits { l := generous; change(&l); return l }
 	filled := func(file, inUse int64) limits {
