@@ -34,6 +34,12 @@ type Entry struct {
 	AsInSnapshot bool
 }
 
+// RangeFunc presents sorted keys from another source like those of a Snapshot.
+type RangeFunc func(from, to []byte) iter.Seq2[Entry, error]
+
+// Range yields the keys with from ≤ key < to in order.
+func (f RangeFunc) Range(from, to []byte) iter.Seq2[Entry, error] { return f(from, to) }
+
 // Options configures Open.
 type Options struct {
 	// DatabaseBytes is the size without the trailing sha256; 0 derives it from the file's size.

@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"k8s.io/apimachinery/pkg/util/uuid"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
 
@@ -56,7 +58,7 @@ func TestOnlyTheNextUndeleteOfATenantReusesItsDryRun(t *testing.T) {
 				if j.fromMirror {
 					restore.Fallbacks = &Fallbacks{SnapshotNote: "from a mirror"}
 				}
-				opened, err := f.Open(t.Context(), restore, f.source, j.prefix)
+				opened, err := f.Open(t.Context(), restore, f.source, j.prefix, nil)
 				require.NoError(t, err)
 				requireKeys(t, opened.Keys.Range([]byte(keyOf(0)), nil), 0, keyCount)
 				require.NoError(t, opened.Close())
@@ -82,12 +84,12 @@ func TestAnAttachedValueIsKeptAndClosedWithTheKeys(t *testing.T) {
 	restore := Restore{JobUID: "job", Namespace: "tenant"}
 	value := &countingCloser{}
 
-	opened, err := f.Open(t.Context(), restore, f.source, "/tenant/")
+	opened, err := f.Open(t.Context(), restore, f.source, "/tenant/", nil)
 	require.NoError(t, err)
 	opened.Attached = value
 	require.NoError(t, opened.Close())
 
-	opened, err = f.Open(t.Context(), restore, f.source, "/tenant/")
+	opened, err = f.Open(t.Context(), restore, f.source, "/tenant/", nil)
 	require.NoError(t, err)
 	require.Same(t, value, opened.Attached)
 	require.NoError(t, opened.Close())
@@ -95,4 +97,27 @@ func TestAnAttachedValueIsKeptAndClosedWithTheKeys(t *testing.T) {
 
 	f.Workers.Forget(restore.JobUID)
 	require.Equal(t, 1, value.closed)
+}
+
+func TestOneWorkerPrechecksSeveralSnapshotsAndDownloadsEachOnce(t *testing.T) {
+	launcher := &fakeLauncher{t: t}
+	f := newFixture(t, snapshot(t), launcher)
+	restore := Restore{JobUID: "job", Namespace: "tenant"}
+	defer f.Workers.Forget(restore.JobUID)
+	open := func(verdict error) (*OpenSnapshot, error) {
+		return f.Open(t.Context(), restore, f.source, "/tenant/", func(keys keyspace.RangeFunc) error {
+			requireKeys(t, keys.Range([]byte(keyOf(7)), []byte(keyOf(8))), 7, 8)
+			return verdict
+		})
+	}
+
+	_, err := open(assert.AnError)
+	require.ErrorIs(t, err, assert.AnError)
+
+	opened, err := open(nil)
+	require.NoError(t, err)
+	requireKeys(t, opened.Keys.Range([]byte(keyOf(0)), nil), 0, keyCount)
+	require.NoError(t, opened.Close())
+	require.Len(t, launcher.launched, 1)
+	require.EqualValues(t, 2, f.downloads.Load())
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
@@ -46,17 +47,22 @@ type keptSnapshot struct {
 // CanBeInherited implements worker.Inheritable.
 func (k *keptSnapshot) CanBeInherited() bool { return k.inheritable }
 
+// Precheck can read a few keys of a snapshot whose checksums are verified, before its pages are checked and its keys
+// are copied. Its error ends Open, and saves that work.
+type Precheck func(keyspace.RangeFunc) error
+
 // Open verifies a snapshot as Verify does, but without the login check, and makes the keys below a prefix readable.
-// Reading them needs no worker. If the restore has opened the same keys before, Open reuses them.
+// Reading them needs no worker. If the restore has opened the same keys before, Open reuses them. Otherwise it
+// calls precheck, which may be nil.
 //
 // If a change log is applied, the facts count only the keys in the root of the prefix.
 func (v *Verifier) Open(
-	ctx context.Context, restore Restore, source location.Source, prefix string,
+	ctx context.Context, restore Restore, source location.Source, prefix string, precheck Precheck,
 ) (*OpenSnapshot, error) {
 	kept := v.takeKeptSnapshot(restore, identityOfKeys(source, prefix))
 	if kept == nil {
 		var err error
-		kept, err = v.downloadAndOpen(ctx, restore, source, prefix)
+		kept, err = v.downloadAndOpen(ctx, restore, source, prefix, precheck)
 		if err != nil {
 			return nil, err
 		}
@@ -97,11 +103,18 @@ func (v *Verifier) takeKeptSnapshot(restore Restore, identity string) *keptSnaps
 }
 
 func (v *Verifier) downloadAndOpen(
-	ctx context.Context, restore Restore, source location.Source, prefix string,
+	ctx context.Context, restore Restore, source location.Source, prefix string, precheck Precheck,
 ) (*keptSnapshot, error) {
 	w, err := v.workerWithSnapshot(ctx, restore, source, prefix)
 	if err != nil {
 		return nil, err
+	}
+	if precheck != nil {
+		keys := func(from, to []byte) iter.Seq2[keyspace.Entry, error] { return w.Range(ctx, prefix, from, to) }
+		if err := precheck(keys); err != nil {
+			v.Workers.Keep(ctx, restore.ForQueue(), w)
+			return nil, err
+		}
 	}
 	inspected, err := w.Do(ctx, worker.Inspect{})
 	if err != nil {

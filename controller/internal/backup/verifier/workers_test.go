@@ -203,14 +203,14 @@ func TestARestoreDownloadsItsSnapshotOnce(t *testing.T) {
 			f := newFixture(t, content, launcher)
 			ctx := t.Context()
 			for range 2 {
-				opened, err := f.Open(ctx, tenantRestore, f.source, "/tenant/")
+				opened, err := f.Open(ctx, tenantRestore, f.source, "/tenant/", nil)
 				require.NoError(t, err)
 				require.Equal(t, keyCount, opened.Keys.Keys)
 				requireKeys(t, opened.Keys.Range([]byte(keyOf(1500)), nil), 1500, keyCount)
 				require.NoError(t, opened.Close())
 			}
 			require.EqualValues(t, 1, f.downloads.Load())
-			opened, err := f.Open(ctx, tenantRestore, f.source, "/other/")
+			opened, err := f.Open(ctx, tenantRestore, f.source, "/other/", nil)
 			require.NoError(t, err)
 			require.Equal(t, 1, opened.Keys.Keys)
 			require.NoError(t, opened.Close())

@@ -60,7 +60,7 @@ func TestFailedBackgroundStepIsRetriedWithBackoff(t *testing.T) {
 type hangingOpener struct{ started chan struct{} }
 
 func (e hangingOpener) Open(
-	ctx context.Context, _ verifier.Restore, _ location.Source, _ string,
+	ctx context.Context, _ verifier.Restore, _ location.Source, _ string, _ verifier.Precheck,
 ) (*verifier.OpenSnapshot, error) {
 	e.started <- struct{}{}
 	<-ctx.Done()

@@ -214,7 +214,7 @@ type realEtcd struct {
 
 // Open opens the snapshot for a keysync.Runner.
 func (k *realEtcd) Open(
-	ctx context.Context, _ verifier.Restore, _ location.Source, prefix string,
+	ctx context.Context, _ verifier.Restore, _ location.Source, prefix string, _ verifier.Precheck,
 ) (*verifier.OpenSnapshot, error) {
 	facts, err := database.Inspect(ctx, k.snapshot, database.Options{})
 	if err != nil {

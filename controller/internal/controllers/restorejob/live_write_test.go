@@ -58,10 +58,10 @@ func newIncident(t *testing.T) *incident {
 }
 
 func (in *incident) Open(
-	ctx context.Context, restore verifier.Restore, source location.Source, prefix string,
+	ctx context.Context, restore verifier.Restore, source location.Source, prefix string, precheck verifier.Precheck,
 ) (*verifier.OpenSnapshot, error) {
 	in.opens.Add(1)
-	return in.keys.Open(ctx, restore, source, prefix)
+	return in.keys.Open(ctx, restore, source, prefix, precheck)
 }
 
 // proxy simulates one member until it is stopped.

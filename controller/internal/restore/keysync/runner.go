@@ -29,6 +29,7 @@ import (
 type Opener interface {
 	Open(
 		ctx context.Context, restore verifier.Restore, source location.Source, prefix string,
+		precheck verifier.Precheck,
 	) (*verifier.OpenSnapshot, error)
 }
 
@@ -176,7 +177,7 @@ func (c *connection) withSnapshot(ctx context.Context, do func(*verifier.OpenSna
 	c.close()
 	c.host = ""
 
-	opened, err := c.runner.Opener.Open(ctx, req.Restore, req.Source, req.snapshotPrefix())
+	opened, err := c.runner.Opener.Open(ctx, req.Restore, req.Source, req.snapshotPrefix(), nil)
 	if err != nil {
 		return err
 	}

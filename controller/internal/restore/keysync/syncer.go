@@ -203,16 +203,8 @@ func (s *Syncer) liveEntries(ctx context.Context, keys span) iter.Seq2[keyspace.
 	return s.filter.Related(s.liveKeys(ctx), keys.from, keys.to)
 }
 
-// liveKeys presents the running etcd as a kube.Snapshot.
-type liveKeys func(from, to []byte) iter.Seq2[keyspace.Entry, error]
-
-// Range implements kube.Snapshot.
-func (l liveKeys) Range(from, to []byte) iter.Seq2[keyspace.Entry, error] {
-	return l(from, to)
-}
-
 // liveKeys returns all live keys, from the view if it is open.
-func (s *Syncer) liveKeys(ctx context.Context) liveKeys {
+func (s *Syncer) liveKeys(ctx context.Context) keyspace.RangeFunc {
 	return func(from, to []byte) iter.Seq2[keyspace.Entry, error] {
 		keys := span{from: from, to: to}
 		if entries := s.view.entries(ctx, keys); entries != nil {

@@ -8,12 +8,14 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/selection"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/undelete"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -23,6 +25,8 @@ import (
 // maxSearched limits how many snapshots one undelete downloads. The undelete holds the application's lock during the
 // search.
 const maxSearched = 30
+
+var errNotBeforeDeletion = errors.New("the state does not precede a deletion of the object")
 
 // deletionSearch finds the state that an undelete restores. It goes back from the job's Backup, period by period, to
 // the last state in which the object existed and was not being deleted. A period is a Backup and the part of the change
@@ -194,13 +198,11 @@ func (s *deletionSearch) searchPeriod(ctx context.Context, p period) (*searchRes
 		trial := s.Checkpoint
 		result.applyTo(&trial)
 		presence, assessment, err := s.examine(ctx, trial.Source, c)
+		if errors.Is(err, errNotBeforeDeletion) {
+			continue
+		}
 		if err != nil {
 			return nil, fmt.Errorf("search Backup %q: %w", c.backup.Name, err)
-		}
-		// Current means that the object in this state still exists now, with the same UID.
-		neverDeleted := presence.Current && c.deletion == nil
-		if !presence.Intact || neverDeleted {
-			continue
 		}
 
 		if s.emptied != nil {
@@ -318,24 +320,43 @@ func (s *deletionSearch) resultFor(ctx context.Context, c candidate) (*searchRes
 	return result, nil
 }
 
-// examine downloads the state of a candidate, and looks for the object in it. If the object is intact there and the
-// candidate has a deletion, examine also assesses what an undelete would not bring back.
+// examine downloads the state of a candidate, and looks for the object in it. It returns errNotBeforeDeletion if the
+// search has to continue. If the candidate has a deletion, examine also assesses what an undelete would not bring back.
 func (s *deletionSearch) examine(
 	ctx context.Context, source location.Source, c candidate,
 ) (presence selection.Presence, assessment undelete.Assessment, err error) {
+	// Only the chosen state has to be checked and copied. Open reports a snapshot that cannot be read.
+	precheck := func(keys keyspace.RangeFunc) error {
+		if _, err := s.findIn(keys, c); errors.Is(err, errNotBeforeDeletion) {
+			return err
+		}
+		return nil
+	}
+
 	s.searched++
-	snapshot, err := s.KeySync.Opener.Open(ctx, s.Restore, source, s.Checkpoint.Prefix)
+	snapshot, err := s.KeySync.Opener.Open(ctx, s.Restore, source, s.Checkpoint.Prefix, precheck)
 	if err != nil {
 		return presence, assessment, err
 	}
 	defer func() { err = errors.Join(err, snapshot.Close()) }()
 
-	presence, err = s.object.In(snapshot.Keys)
-	if err != nil {
-		return presence, assessment, err
-	}
-	if presence.Intact && c.deletion != nil {
+	presence, err = s.findIn(snapshot.Keys, c)
+	if err == nil && c.deletion != nil {
 		assessment, err = c.deletion.Assess(snapshot.Keys, presence)
 	}
 	return presence, assessment, err
+}
+
+// findIn looks for the object in the keys of a candidate. It returns errNotBeforeDeletion if the search has to continue.
+func (s *deletionSearch) findIn(keys kube.Snapshot, c candidate) (selection.Presence, error) {
+	presence, err := s.object.In(keys)
+	if err != nil {
+		return presence, err
+	}
+	// Current means that the object in this state still exists now, with the same UID.
+	neverDeleted := presence.Current && c.deletion == nil
+	if !presence.Intact || neverDeleted {
+		return presence, errNotBeforeDeletion
+	}
+	return presence, nil
 }
