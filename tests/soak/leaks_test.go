@@ -55,7 +55,7 @@ func (r *run) leakedJobs(t *tenant, backups []backupsv1alpha1.Backup) error {
 			return fmt.Errorf("BackupJob %s/%s is %s, and has no Backup", t.Namespace, j.Name, j.Status.Phase)
 		}
 	}
-	for i := range snapshots.Items { // a live restore has two
+	for i := range snapshots.Items { // a restore may have several
 		s := &snapshots.Items[i]
 		if !slices.ContainsFunc(jobs.Items, func(j backupsv1alpha1.BackupJob) bool { return metav1.IsControlledBy(s, &j) }) &&
 			!slices.ContainsFunc(restores.Items, func(j backupsv1alpha1.RestoreJob) bool { return metav1.IsControlledBy(s, &j) }) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -17,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
@@ -163,6 +165,37 @@ func (l logged) deleteCluster() {
 		_, err := l.Cluster(l.t.Context())
 		return apierrors.IsNotFound(err)
 	}, stepTimeout, harness.Poll, "the cluster is gone")
+}
+
+// A neighbor writes throughout, so the revision that the result names is from the same second as the restore's first write.
+func TestTheRevisionInTheResultUndoesALiveRestore(t *testing.T) {
+	stage.Parallel(t, platform)
+	tenant := stage.Tenant(t, platform, "undone", time.Hour, harness.Quick(1))
+	stage.ControlPlane(t, tenant, "kube", "app")
+	require.NoError(t, harness.Write(t.Context(), stage.Login(t, tenant), "/app", "base", 10))
+	l := startLog(t, tenant)
+	base := l.awaitBackup("the Backup is a base", isBase)
+	l.write("/app", "later", 20)
+	want := l.keys()
+
+	ctx, stopNeighbor := context.WithCancel(t.Context())
+	defer stopNeighbor()
+	var neighbor sync.WaitGroup
+	neighbor.Go(func() {
+		wait.UntilWithContext(ctx, func(ctx context.Context) { _, _ = l.etcd.Put(ctx, "/neighbor/key", "busy") }, 10*time.Millisecond)
+	})
+	message := l.restore("restore", base, backupsv1alpha1.ReasonSucceeded, map[string]any{"controlPlane": "kube"})
+	stopNeighbor()
+	neighbor.Wait()
+	want["/neighbor/key"] = "busy"
+	require.NotEmpty(t, want.Diff(l.keys()))
+
+	named := regexp.MustCompile(`restore revision (\d+) of the change log`).FindStringSubmatch(message)
+	require.NotNil(t, named)
+	message = l.restore("undo", base, backupsv1alpha1.ReasonSucceeded,
+		map[string]any{"controlPlane": "kube", "recoveryRevision": json.Number(named[1]), "safetySnapshot": false})
+	require.NotContains(t, strings.ToLower(message), "half restored")
+	require.Empty(t, want.Diff(l.keys()))
 }
 
 func TestPointInTimeRestores(t *testing.T) {

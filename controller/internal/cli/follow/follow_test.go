@@ -77,10 +77,12 @@ func followWith(t *testing.T, server *fakeServer, timeout time.Duration) (last c
 
 func TestEachPhaseIsPrintedWithItsTime(t *testing.T) {
 	safety := metav1.Condition{Type: "SafetyCopied", Reason: "SnapshotRunning"}
+	reported := metav1.Condition{Type: "Reported", Reason: "Reported"}
 	serving := metav1.Condition{Type: "Serving", Status: metav1.ConditionTrue}
 	_, output, err := followWith(t, &fakeServer{answers: []any{
-		restore("Capturing"), restore("Proving"), restore("Retrying"), restore("Reporting"), restore("SnapshotRunning", safety),
-		restore("Proving", safety), restore("WaitingForDeletion"), restore("WaitingForMembers"), restore("WaitingForMembers", serving),
+		restore("Capturing"), restore("Proving", safety), restore("Retrying"), restore("Reporting"), restore("SnapshotRunning", safety),
+		restore("Proving", safety, reported), restore("WaitingForDeletion"),
+		restore("WaitingForMembers"), restore("WaitingForMembers", serving),
 		restore("WaitingForMembers", metav1.Condition{Type: "RolledBack", Reason: "RollingBack"}), restore("Succeeded"),
 	}}, 0)
 	require.NoError(t, err)

@@ -97,10 +97,11 @@ func restorePhase(state kinds.State, conditions []metav1.Condition) string {
 		return "Rolling back"
 	}
 
-	// The safety snapshot is verified like the restored snapshot, with the same reason. Earlier versions staged it too.
-	worksOnSnapshot := state.Reason == backupsv1alpha1.ReasonVerifyingSnapshot || state.Reason == backupsv1alpha1.ReasonPreparing
+	// The safety snapshot is verified like the restored snapshot and with the same reason, but after the report.
+	reported := kinds.Condition(conditions, backupsv1alpha1.ConditionReported)
+	verifiesAgain := state.Reason == backupsv1alpha1.ReasonVerifyingSnapshot && reported.Reason != ""
 	safetyCopied := kinds.Condition(conditions, backupsv1alpha1.ConditionSafetyCopied)
-	if worksOnSnapshot && safetyCopied.Reason == backupsv1alpha1.ReasonSnapshotRunning {
+	if verifiesAgain && safetyCopied.Reason == backupsv1alpha1.ReasonSnapshotRunning {
 		return phaseSafetySnapshot
 	}
 

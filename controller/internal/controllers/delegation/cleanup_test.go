@@ -96,6 +96,22 @@ func TestTheSafetyBackupArrivesWithoutTheJob(t *testing.T) {
 	require.NotEmpty(t, f.safetyReference())
 }
 
+func TestTheApplicationGetsTheNewestSafetyBackupThatStays(t *testing.T) {
+	delegate := &backupsv1alpha1.RestoreJob{}
+	delegate.Name = "delegate"
+	sources := make([]backupsv1alpha1.Backup, 2)
+	for i, name := range []string{"delegate-0123abcd", "delegate"} {
+		sources[i].Name = name
+		sources[i].Labels = map[string]string{backupsv1alpha1.LabelRestoreJobName: delegate.Name}
+	}
+	require.Equal(t, "delegate-0123abcd", safetyBackupOf(delegate, sources).Name)
+
+	for i := range sources {
+		sources[i].Annotations = map[string]string{backupsv1alpha1.AnnotationRemove: "true"}
+	}
+	require.Nil(t, safetyBackupOf(delegate, sources))
+}
+
 func TestTheOwnerCannotWithholdTheResult(t *testing.T) {
 	for name, interfere := range map[string]func(*fixture) error{
 		"the delegate is deleted": func(f *fixture) error { return f.Delete(f.t.Context(), &f.delegates()[0]) },

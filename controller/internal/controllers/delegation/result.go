@@ -106,25 +106,14 @@ func ignoreRefusal(err error) error {
 	return err
 }
 
-// safetyBackupOf returns the Backup of a delegate's safety snapshot, or nil. The sources are sorted newest first.
+// safetyBackupOf returns the Backup of a delegate's newest safety snapshot, or nil. The sources are sorted newest
+// first. A restore that has failed early has marked its safety snapshots for deletion.
 func safetyBackupOf(delegate *backupsv1alpha1.RestoreJob, sources []backupsv1alpha1.Backup) *backupsv1alpha1.Backup {
-	var newest *backupsv1alpha1.Backup
-	for i := range sources {
-		source := &sources[i]
+	return findBackup(sources, func(source *backupsv1alpha1.Backup) bool {
 		ofEarlierDelegate := source.CreationTimestamp.Before(&delegate.CreationTimestamp)
 		takenForThisName := backupstrategy.SafetyFor(source) == delegate.Name
-		if !takenForThisName || ofEarlierDelegate {
-			continue
-		}
-		// A restore can take two safety snapshots. The final one has the delegate's name, and holds every write.
-		if source.Name == delegate.Name {
-			return source
-		}
-		if newest == nil {
-			newest = source
-		}
-	}
-	return newest
+		return takenForThisName && !ofEarlierDelegate && !backupsv1alpha1.ToRemove(source)
+	})
 }
 
 // copyObjectsPresent copies the delegate's ObjectsPresent condition. Its message names the objects that were deleted

@@ -111,6 +111,8 @@ func setSafetyCondition(s state.Observed, c status.Conditions) {
 	}
 
 	switch {
+	case safety.Discarded:
+		meta.RemoveStatusCondition(c.List, condition)
 	case safety.Skipped != "":
 		c.Set(condition, metav1.ConditionFalse, backupsv1alpha1.ReasonSafetySnapshotSkipped,
 			"there is no safety snapshot: %s", safety.Skipped)

@@ -253,7 +253,7 @@ func (f *fixture) reconcileOnce(job string) (res ctrl.Result, err error) {
 			if _, ok := r.(killed); !ok {
 				panic(r)
 			}
-			f.background = NewBackground()
+			f.kill(job)
 			res = ctrl.Result{RequeueAfter: statemachine.Immediately}
 			err = nil
 		}
@@ -261,6 +261,14 @@ func (f *fixture) reconcileOnce(job string) (res ctrl.Result, err error) {
 	return f.reconciler().Reconcile(f.t.Context(), ctrl.Request{
 		NamespacedName: client.ObjectKey{Namespace: f.ns, Name: job},
 	})
+}
+
+// kill ends the background work of a job, as the end of the controller's process would.
+func (f *fixture) kill(name string) {
+	if job := f.job(name); job != nil {
+		f.background.Stop(job.UID)
+	}
+	f.background = NewBackground()
 }
 
 // run reconciles a job until the condition holds, and steps the operator whenever the controller waits.

@@ -12,7 +12,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
 
@@ -35,13 +34,9 @@ func (in *incident) put(key, value string) {
 func TestASelectionIsCheckedAgainOnceTheControlPlaneHasStopped(t *testing.T) {
 	t.Parallel()
 	in := newPartialIncident(t)
-	in.ops.snapshot = func() etcdv1alpha2.EtcdSnapshotPhase {
-		if in.replicas() == 0 { // stands for the last write before the API servers stopped
-			in.put("namespaces/ns", `{"metadata":{"uid":"1","deletionTimestamp":"2026-12-24T14:02:30Z"}}`)
-		}
-		return etcdv1alpha2.SnapshotComplete
-	}
 	in.start(`"onlyNamespaces":["ns"]`)
+	in.runUntilLoaded()
+	in.put("namespaces/ns", `{"metadata":{"uid":"1","deletionTimestamp":"2026-12-24T14:02:30Z"}}`)
 	job := in.end()
 	require.Equal(t, "False/"+backupsv1alpha1.ReasonNamespaceTerminating, condition(job, "Ready"), job.Status.Message)
 	require.Contains(t, job.Status.Message, "scaled to zero and back up")

@@ -45,7 +45,12 @@ type incident struct {
 
 func newIncident(t *testing.T) *incident {
 	t.Helper()
-	f := newFixture(t)
+	return newFixture(t).newIncident()
+}
+
+func (f *fixture) newIncident() *incident {
+	t := f.t
+	t.Helper()
 	in := &incident{keys: &realEtcd{Server: snapshots.Start(t, snapshots.V36, filepath.Join(t.TempDir(), "data"))}}
 	in.keys.fill(t, "good")
 	in.keys.snapshot = snapshots.Of(t, in.keys.Server)
@@ -275,40 +280,6 @@ func TestReplicasThatAreSetBackStartNoAPIServerAndNameTheirManager(t *testing.T)
 	require.Contains(t, job.Status.Message, `field manager "argocd-controller"`)
 }
 
-func TestTheUndoBackupIsTakenAfterTheControlPlaneHasStopped(t *testing.T) {
-	t.Parallel()
-	in := newIncident(t)
-	var replicas []int32
-	in.ops.snapshot = func() etcdv1alpha2.EtcdSnapshotPhase {
-		replicas = append(replicas, in.replicas())
-		require.Equal(t, 300, in.keys.count(t, "bad"))
-		return etcdv1alpha2.SnapshotComplete
-	}
-	in.start(`"safetySnapshot":true`)
-	job := in.succeed()
-	require.Equal(t, []int32{2, 0}, replicas, "one snapshot before any downtime, and one with every write")
-	require.Equal(t, "True/"+backupsv1alpha1.ReasonSafetySnapshotStored, condition(job, backupsv1alpha1.ConditionSafetyCopied))
-	undo := &backupsv1alpha1.Backup{}
-	require.NoError(t, in.admin.Get(t.Context(), client.ObjectKeyFromObject(job), undo))
-	require.NotContains(t, undo.Status.Artifact.URI, string(job.UID)[:8], "the job's name is not that of the first snapshot")
-}
-
-func TestAFailedFinalSafetySnapshotScalesTheControlPlaneBackUp(t *testing.T) {
-	t.Parallel()
-	in := newIncident(t)
-	in.ops.snapshot = func() etcdv1alpha2.EtcdSnapshotPhase {
-		if in.replicas() == 0 {
-			return etcdv1alpha2.SnapshotFailed
-		}
-		return etcdv1alpha2.SnapshotComplete
-	}
-	in.start(`"safetySnapshot":true`)
-	job := in.end()
-	require.Equal(t, "False/"+backupsv1alpha1.ReasonSafetySnapshotFailed, condition(job, "Ready"))
-	require.Contains(t, job.Status.Message, "downtime")
-	require.Equal(t, 300, in.keys.count(t, "bad"))
-}
-
 func TestALiveRestoreThatCannotSucceedIsRefusedBeforeAnyDowntime(t *testing.T) {
 	t.Parallel()
 	alarm := func(text string) func(*incident) {
@@ -339,7 +310,7 @@ func TestALiveRestoreThatCannotSucceedIsRefusedBeforeAnyDowntime(t *testing.T) {
 			t.Parallel()
 			in := newIncident(t)
 			c.prepare(in)
-			in.start(`"safetySnapshot":true`)
+			in.start(withSafety)
 			job := in.finish("r")
 			require.Equal(t, "False/"+c.reason, condition(job, "Ready"), job.Status.Message)
 			require.Regexp(t, c.wantMessage, job.Status.Message)

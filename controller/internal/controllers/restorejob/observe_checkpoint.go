@@ -84,6 +84,7 @@ func checkpointState(cp *checkpoint.Checkpoint) *state.Checkpoint {
 		DowntimeSeconds: cp.DowntimeSeconds,
 		WritesPlanned:   cp.PlannedWrites != nil,
 		ReadBack:        cp.ReadBack,
+		UndoRevision:    cp.UndoRevision,
 
 		Outcome:       cp.Outcome,
 		UninstallNote: cp.UninstallLeftovers,

@@ -23,9 +23,9 @@ var Table = statemachine.Table[state.Observed, *steps.Context, steps.Detail]{
 
 	// 4. The status reports the outcome only after everything that users can see is back in order.
 	{Name: "outcome recorded", When: state.Decided, Rules: slices.Concat(
-		steps.ScaleUpRules, live.DowntimeRules, replace.FinalizeClusterRules, steps.HistoryRules,
-		replace.ReleaseVolumesRules, steps.KeepCheckpointRules, replace.ResumeRules, replace.RemoveFenceRules,
-		replace.APIServerRules, steps.ResultRules,
+		steps.ScaleUpRules, live.DowntimeRules, steps.DiscardSafetyRules, replace.FinalizeClusterRules,
+		steps.HistoryRules, replace.ReleaseVolumesRules, steps.KeepCheckpointRules, replace.ResumeRules,
+		replace.RemoveFenceRules, replace.APIServerRules, steps.ResultRules,
 	)},
 
 	// 1. Validate the job, take the lock and capture the cluster.
@@ -37,14 +37,14 @@ var Table = statemachine.Table[state.Observed, *steps.Context, steps.Detail]{
 	// and checks that a new member can download from the store.
 	{Name: "before any data change", When: state.Reversible, Rules: slices.Concat(
 		live.DowntimeLimitRules, steps.AbortRules, steps.RecaptureRules, steps.RecordWaitRules,
-		steps.ResolveRules, steps.VerifyRules, replace.CheckDownloadRules, steps.ReportRules, replace.StageRules,
-		steps.SafetyRules, steps.VerifySafetyRules, replace.AwaitDownloadRules,
+		steps.ResolveRules, steps.EarlySafetyRules, steps.VerifyRules, replace.CheckDownloadRules, steps.ReportRules,
+		replace.StageRules, steps.SafetyRules, steps.VerifySafetyRules, replace.AwaitDownloadRules,
 	)},
 
 	// 3, for Live. Stop the control planes and write the keys.
 	{Name: "method Live", When: liveInProgress, Rules: slices.Concat(
-		live.ReadBackRules, live.LoadRules, live.ScaleDownRules, live.FinalSafetyRules, live.RecheckRules,
-		live.WriteRules,
+		live.ReadBackRules, live.RetakeSafetyRules, live.LoadRules, live.ScaleDownRules, live.RecheckRules,
+		live.FinalSafetyRules, live.WriteRules,
 	)},
 
 	// 3, for Replace. Keep Flux from creating an empty cluster, then delete the cluster and recreate it.

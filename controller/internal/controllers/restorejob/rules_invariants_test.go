@@ -163,7 +163,7 @@ func mutateControlPlane(rng *rand.Rand, s *state.Observed) {
 	flip(rng, &controlPlane.WantsServers, &controlPlane.Paused, &controlPlane.ScaledDownByJob, &controlPlane.OwnerSuspended,
 		&controlPlane.OwnerSuspendedByJob)
 	if s.Checkpoint.Live() {
-		flip(rng, &s.Live.Loaded, &s.Live.Writing, &s.Live.FinalSafety, &s.Checkpoint.WriteIntended, &s.Checkpoint.ScaleDownIntended)
+		flip(rng, &s.Live.Loaded, &s.Live.Writing, &s.Safety.Final, &s.Checkpoint.WriteIntended, &s.Checkpoint.ScaleDownIntended)
 	}
 	controlPlane.Servers = rng.IntN(2)
 	if rng.IntN(4) == 0 {
@@ -179,8 +179,13 @@ func violatedLiveInvariant(s state.Observed, d steps.Decision) string {
 		if !steps.AllStopped(s) || !scaledDown || !mayChangeData(s) {
 			return "nothing is written before all preconditions hold"
 		}
-		if s.Checkpoint.ScalesDown() && !s.Safety.Off && !s.Live.FinalSafety {
-			return "nothing is written before the final safety snapshot"
+		if s.Live.CriticalRevision > s.Safety.Revision && !s.Safety.Off && !s.Safety.Final {
+			return "no volume, claim or namespace is overwritten that the safety snapshot lacks"
+		}
+	case "DiscardSafety":
+		changed := s.Checkpoint.ScaleDownIntended || s.Checkpoint.WriteIntended
+		if changed || !s.Bootstrapped() || !s.Quorum.CanServe() || s.Cluster.UID != s.Safety.ClusterUID {
+			return "a safety snapshot is discarded only if its cluster serves, and was not changed"
 		}
 	case actionWrite:
 		if !steps.AllStopped(s) || !s.Checkpoint.WriteIntended || !s.Bootstrapped() {

@@ -1,6 +1,8 @@
 package restorejob
 
 import (
+	"maps"
+	"slices"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -8,7 +10,9 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/live"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -33,7 +37,29 @@ func readyToWrite() state.Observed {
 	}
 	s.Live.ControlPlanes[0].Paused = true
 	s.Live.ControlPlanes[0].OwnPause = true
-	s.Live.FinalSafety = true
+	s.Safety = state.Safety{
+		Decided: true, ClusterUID: "old", Exists: true, Complete: true, Stored: true, Verified: true, Revision: 50, CompletedAt: now,
+	}
+	return s
+}
+
+// verifyingLive returns a live restore that has resolved its target, and has done nothing else.
+func verifyingLive() state.Observed {
+	s := readyToWrite()
+	s.Checkpoint.ScaleDownIntended = false
+	s.Working = false
+	s.Live = state.Live{}
+	s.Gates = state.Gates{Staged: true}
+	s.Safety = state.Safety{}
+	s.Quorum = quorum.Verdict{Voters: 3, ReadyVoters: 3, Needed: 2}
+	return s
+}
+
+// refusedLive returns a live restore that was refused after it had requested its safety snapshot.
+func refusedLive() state.Observed {
+	s := verifyingLive()
+	s.Safety = state.Safety{Decided: true, ClusterUID: "old", Exists: true}
+	s.Checkpoint.Outcome = &state.Outcome{Resume: true, Reason: backupsv1alpha1.ReasonQuotaTooSmall, Message: "refused"}
 	return s
 }
 
@@ -60,7 +86,6 @@ func writeFinished() state.Observed {
 func liveCases() []decideCase {
 	running := func(s *state.Observed) {
 		s.Live.ControlPlanes = []observed.ControlPlane{{Name: "a/kube", WantsServers: true, Servers: 1, Ready: 1}}
-		s.Live.FinalSafety = false
 	}
 	released := func(s *state.Observed) {
 		s.Live.ControlPlanes[0].OwnerSuspended = false
@@ -109,6 +134,7 @@ func liveCases() []decideCase {
 			name: "no quorum to write to",
 			observed: with(readyToWrite(), func(s *state.Observed) {
 				s.Gates.SafetyCopied = false
+				s.Safety = state.Safety{}
 				s.Quorum.Needed = 2
 				s.Now = now.Add(time.Minute)
 			}),
@@ -187,12 +213,9 @@ func liveCases() []decideCase {
 			rule:     "ScaleDown", verb: statemachine.Do, action: actionScaleDown,
 		},
 		{
-			name: "an API server is still running",
-			observed: with(readyToWrite(), func(s *state.Observed) {
-				s.Live.ControlPlanes[0].Servers = 1
-				s.Live.FinalSafety = false
-			}),
-			rule: "AwaitScaleDown", verb: statemachine.Wait,
+			name:     "an API server is still running",
+			observed: with(readyToWrite(), func(s *state.Observed) { s.Live.ControlPlanes[0].Servers = 1 }),
+			rule:     "AwaitScaleDown", verb: statemachine.Wait,
 		},
 		{
 			name:     "scaled to zero",
@@ -375,21 +398,6 @@ func liveCases() []decideCase {
 			rule: "AwaitWrite", verb: statemachine.Wait,
 		},
 		{
-			name: "the control plane has stopped",
-			observed: with(readyToWrite(), func(s *state.Observed) {
-				s.Live.FinalSafety = false
-				s.Safety.Off = false
-			}),
-			rule: "PlanFinalSafety", verb: statemachine.Persist, action: "PlanFinalSafety",
-		},
-		{
-			name: "after the final snapshot",
-			observed: with(readyToWrite(), func(s *state.Observed) {
-				s.Live.ControlPlanes[0].Deployed = 1
-			}),
-			rule: "StartedAgain", verb: statemachine.Persist, action: actionRecordOutcome,
-		},
-		{
 			name: "the final snapshot hangs",
 			observed: with(readyToWrite(), func(s *state.Observed) {
 				s.Gates.SafetyCopied = false
@@ -484,4 +492,120 @@ func liveCases() []decideCase {
 			rule: "AwaitScaleUp", verb: statemachine.Wait,
 		},
 	}
+}
+
+func liveSafetyCases() []decideCase {
+	tooLate := now.Add(steps.MaxSafetyAge + time.Second)
+	delayed := with(readyToWrite(), func(s *state.Observed) {
+		s.Checkpoint.ScaleDownIntended = false
+		s.Now = tooLate
+	})
+	newVolume := with(readyToWrite(), func(s *state.Observed) { s.Live.CriticalRevision = s.Safety.Revision + 1 })
+	startedAgain := with(readyToWrite(), func(s *state.Observed) { s.Live.ControlPlanes[0].Deployed = 1 })
+
+	cases := []decideCase{
+		{
+			name:     "before the verification",
+			observed: verifyingLive(),
+			rule:     "PlanSafetyEarly", verb: statemachine.Persist, action: actionPlanSafety,
+		},
+		{
+			name:     "it is planned",
+			observed: with(verifyingLive(), func(s *state.Observed) { s.Safety.Decided = true }),
+			rule:     "RequestSafetyEarly", verb: statemachine.Do, action: actionRequestSafety,
+		},
+		{
+			name:     "the operator takes the safety snapshot",
+			observed: with(verifyingLive(), func(s *state.Observed) { s.Safety = state.Safety{Decided: true, Exists: true} }),
+			rule:     "VerifySnapshot", verb: statemachine.Do, action: actionVerifySnapshot,
+		},
+		{
+			name:     "a dry run takes no safety snapshot",
+			observed: with(verifyingLive(), func(s *state.Observed) { s.Checkpoint.DryRun = true }),
+			rule:     "VerifySnapshot", verb: statemachine.Do, action: actionVerifySnapshot,
+		},
+		{
+			name:     "no early safety snapshot without a quorum",
+			observed: with(verifyingLive(), func(s *state.Observed) { s.Quorum.ReadyVoters = 1 }),
+			rule:     "VerifySnapshot", verb: statemachine.Do, action: actionVerifySnapshot,
+		},
+		{
+			name:     "the job was delayed",
+			observed: delayed,
+			rule:     "RetakeSafety", verb: statemachine.Persist, action: "RetakeSafety",
+		},
+		{
+			name:     "one retake at most",
+			observed: with(delayed, func(s *state.Observed) { s.Safety.Retaken = true }),
+			rule:     "BeginScaleDown", verb: statemachine.Persist, action: actionBeginScaleDown,
+		},
+		{
+			name:     "no retake during the downtime",
+			observed: with(readyToWrite(), func(s *state.Observed) { s.Now = tooLate }),
+			rule:     "BeginWrite", verb: statemachine.Persist, action: actionBeginWrite,
+		},
+		{
+			name:     "a volume is newer than the safety snapshot",
+			observed: newVolume,
+			rule:     "PlanFinalSafety", verb: statemachine.Persist, action: "PlanFinalSafety",
+		},
+		{
+			name:     "the safety snapshot has the newest volume",
+			observed: with(newVolume, func(s *state.Observed) { s.Safety.Revision = s.Live.CriticalRevision }),
+			rule:     "BeginWrite", verb: statemachine.Persist, action: actionBeginWrite,
+		},
+		{
+			name:     "the final snapshot is stored",
+			observed: with(newVolume, func(s *state.Observed) { s.Safety.Final = true }),
+			rule:     "BeginWrite", verb: statemachine.Persist, action: actionBeginWrite,
+		},
+		{
+			name:     "a new volume without safety snapshots",
+			observed: with(newVolume, func(s *state.Observed) { s.Safety = state.Safety{Off: true} }),
+			rule:     "BeginWrite", verb: statemachine.Persist, action: actionBeginWrite,
+		},
+		{
+			name:     "after the last check began",
+			observed: with(startedAgain, func(s *state.Observed) { s.Live.Rechecking = true }),
+			rule:     "StartedAgain", verb: statemachine.Persist, action: actionRecordOutcome,
+		},
+		{
+			name:     "after the final snapshot",
+			observed: with(startedAgain, func(s *state.Observed) { s.Safety.Final = true }),
+			rule:     "StartedAgain", verb: statemachine.Persist, action: actionRecordOutcome,
+		},
+		{
+			name:     "the job was refused",
+			observed: refusedLive(),
+			rule:     "DiscardSafety", verb: statemachine.Do, action: "DiscardSafety",
+		},
+		{
+			name: "a discarded snapshot is complete",
+			observed: with(finishedJob(phaseFailed, state.Outcome{}), func(s *state.Observed) {
+				s.Safety = state.Safety{Exists: true, Complete: true, Orphaned: true, Discarded: true}
+			}),
+			rule: "CancelSafety", verb: statemachine.Do, action: actionCancelSafety,
+		},
+	}
+
+	keepers := map[string]func(*state.Observed){
+		"it was discarded before":        func(s *state.Observed) { s.Safety.Discarded = true },
+		"the cluster is gone":            func(s *state.Observed) { s.Cluster = nil },
+		"the cluster was replaced":       func(s *state.Observed) { s.Cluster.UID = "new" },
+		"the cluster has no quorum":      func(s *state.Observed) { s.Quorum.ReadyVoters = 1 },
+		"the namespace is being deleted": func(s *state.Observed) { s.Namespace.Terminating = true },
+		"a control plane was stopped":    func(s *state.Observed) { s.Checkpoint.ScaleDownIntended = true },
+		"a key may be written":           func(s *state.Observed) { s.Checkpoint.WriteIntended = true },
+		"the members do not answer": func(s *state.Observed) {
+			s.Checkpoint.Outcome = &state.Outcome{Resume: true, Reason: backupsv1alpha1.ReasonNotRunning, Message: "no quorum"}
+		},
+	}
+	for _, name := range slices.Sorted(maps.Keys(keepers)) {
+		cases = append(cases, decideCase{
+			name:     "no safety snapshot is discarded if " + name,
+			observed: with(refusedLive(), keepers[name]),
+			rule:     "Failed", verb: statemachine.Fail,
+		})
+	}
+	return cases
 }

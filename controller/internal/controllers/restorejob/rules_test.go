@@ -151,7 +151,7 @@ func decideCases() []decideCase {
 	return slices.Concat(finalCases(), releaseCleanupCases(), waitingCases(), lostCheckpointCases(), untouchedCases(), lockCases(),
 		reversibleCases(), safetyCases(), volumeCases(), deletedCases(), expiredIntentCases(), lateRefusalCases(), rollbackCases(),
 		memberCases(), reportCases(), alarmCases(), apiServerCases(), phaseOverwrittenCases(), alreadyRunCases(), historyCases(), liveCases(),
-		recoveryCases(), downloadCases())
+		liveSafetyCases(), recoveryCases(), downloadCases())
 }
 
 func TestDecide(t *testing.T) {

@@ -389,7 +389,7 @@ func TestSafetySnapshotIsRetakenAfterWaitingForFlux(t *testing.T) {
 			f.runUntilReason("again", backupsv1alpha1.ReasonSuspending)
 			require.Len(t, f.snapshots(), 1)
 			first := f.snapshots()[0].Name
-			f.clockOffset = 2 * replace.MaxSafetyAge
+			f.clockOffset = 2 * steps.MaxSafetyAge
 			f.setReleaseReconciling(false)
 			job := f.finish("again")
 			require.Equal(t, "True/RolledBack", condition(job, "RolledBack"), job.Status.Message)

@@ -19,6 +19,8 @@ type LiveWrite struct {
 	// ControlPlane is namespace/name, or empty for all control planes.
 	ControlPlane string      `json:"controlPlane,omitempty"`
 	From         metav1.Time `json:"from"`
+	// After is a revision from before the first write, or 0. It is exact, while From may be a second early.
+	After int64 `json:"after,omitempty"`
 	// Until is zero if the write did not finish.
 	Until metav1.Time `json:"until,omitzero"`
 	// Part is a digest of the selection of a partial restore, or empty for a full restore. A partial restore completes
@@ -36,15 +38,15 @@ func (l *Lock) RecordWrite(w LiveWrite) {
 	l.Writes = l.Writes[max(0, len(l.Writes)-maxLiveWrites):]
 }
 
-// HalfWritten reports whether a control plane was half restored at the time at. Only the live restores that began
-// between since and at count. It relies on l.Writes being oldest first, because a later restore can complete an earlier
-// one.
-func (l *Lock) HalfWritten(controlPlane string, since, at time.Time) bool {
+// HalfWritten reports whether a control plane was half restored at the time at, when etcd had the given revision. Only
+// the live restores that began between since and then count. It relies on l.Writes being oldest first, because a later
+// restore can complete an earlier one.
+func (l *Lock) HalfWritten(controlPlane string, since, at time.Time, revision int64) bool {
 	halfRestored := false
 	// unfinishedPart is the Part that all unfinished writes share. If it is empty, only a full restore completes them.
 	unfinishedPart := ""
 	for _, w := range l.Writes {
-		inPeriod := !w.From.Time.Before(since) && !w.From.After(at)
+		inPeriod := !w.From.Time.Before(since) && !w.From.After(at) && revision > w.After
 		coversControlPlane := w.ControlPlane == "" || w.ControlPlane == controlPlane
 		if !inPeriod || !coversControlPlane {
 			continue

@@ -47,8 +47,17 @@ func TestWhenAControlPlaneWasHalfWritten(t *testing.T) {
 		{"the same selection does", "t/a", "00:00:00", "17:30:00", false},
 		{"unless more was unfinished", "t/a", "00:00:00", "20:30:00", true},
 	} {
-		require.Equal(t, c.half, l.HalfWritten(c.controlPlane, clock(c.since), clock(c.at)), c.name)
+		require.Equal(t, c.half, l.HalfWritten(c.controlPlane, clock(c.since), clock(c.at), 1), c.name)
 	}
+}
+
+func TestTheRevisionBeforeAWriteIsNotHalfWritten(t *testing.T) {
+	began := metav1.Unix(100, 0)
+	l := &Lock{Writes: []LiveWrite{{From: began, After: 7}}}
+	sameSecond := began.Add(time.Second / 2)
+
+	require.False(t, l.HalfWritten("t/a", time.Time{}, sameSecond, 7))
+	require.True(t, l.HalfWritten("t/a", time.Time{}, sameSecond, 8))
 }
 
 func TestOnlyTheLatestWritesAreKept(t *testing.T) {

@@ -25,6 +25,8 @@ type LiveState struct {
 	// were read again.
 	PlannedWrites *PlannedWrites `json:"plannedWrites,omitempty"`
 	ReadBack      *ReadBack      `json:"readBack,omitempty"`
+	// UndoRevision is etcd's revision just before the first write, if a change log records it. Otherwise it is 0.
+	UndoRevision int64 `json:"undoRevision,omitempty"`
 }
 
 // Attempt records the start of a long step, so that the next controller knows if its predecessor died during the step.

@@ -32,11 +32,17 @@ type SafetySnapshot struct {
 	Staged *snapshotinfo.StagedSnapshot `json:"prepared,omitempty"`
 	// ReadyAt is when the snapshot was verified. It is nil until then, and a stored checkpoint may lack it.
 	ReadyAt *metav1.Time `json:"readyAt,omitempty"`
-	// Retakes counts the earlier snapshots that were outdated by the time the cluster could be deleted.
+	// TakenAt and CompletedAt are when the operator began and completed the snapshot. They are set together with
+	// Verified, but a stored checkpoint may lack them.
+	TakenAt     metav1.Time `json:"takenAt,omitzero"`
+	CompletedAt metav1.Time `json:"completedAt,omitzero"`
+	// Retakes counts the earlier snapshots that were outdated by the time the data could be changed.
 	Retakes int `json:"renewed,omitempty"`
-	// Final marks the snapshot that a live restore takes after its control planes have stopped. It is verified later,
+	// Final marks a snapshot that a live restore takes after its control planes have stopped. It is verified later,
 	// like any Backup.
 	Final bool `json:"final,omitempty"`
+	// Discarded means that a live restore has failed before it stopped or wrote anything, and keeps no safety snapshot.
+	Discarded bool `json:"discarded,omitempty"`
 	// Orphan is set if the restore has ended before the snapshot got its Backup. It holds the S3 key of Source, so that
 	// the cleanup of staged snapshots deletes that object too.
 	Orphan *snapshotinfo.StagedSnapshot `json:"orphan,omitempty"`

@@ -19,6 +19,8 @@ type Progress struct {
 	Rechecked bool
 	// PlannedWrites is what that check has found to write beside running API servers, or nil.
 	PlannedWrites *checkpoint.PlannedWrites
+	// Revisions are those that the check has read.
+	Revisions Revisions
 	// LastError is the last error that was retried, or is being retried.
 	LastError string
 }
@@ -57,10 +59,11 @@ func (t *task) markLoaded() {
 	})
 }
 
-func (t *task) markRechecked(planned *checkpoint.PlannedWrites) {
+func (t *task) markRechecked(planned *checkpoint.PlannedWrites, revisions Revisions) {
 	t.update(func() {
 		t.Rechecked = true
 		t.PlannedWrites = planned
+		t.Revisions = revisions
 		t.LastError = ""
 	})
 }

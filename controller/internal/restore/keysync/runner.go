@@ -324,6 +324,7 @@ func (c *connection) awaitStart(ctx context.Context, t *task, s *Syncer) (warnin
 func (c *connection) recheck(ctx context.Context, t *task, s *Syncer) ([]string, error) {
 	var warnings []string
 	var planned *checkpoint.PlannedWrites
+	var revisions Revisions
 	err := c.retry(ctx, c.isFirstAttempt, func(space etcd.KeySpace) error {
 		s.space = space
 		findings, err := c.inspect(ctx, s)
@@ -337,17 +338,19 @@ func (c *connection) recheck(ctx context.Context, t *task, s *Syncer) ([]string,
 		}
 
 		warnings = findings.Warnings
-		if !c.request.KeepRunning {
-			return nil
+		if c.request.KeepRunning {
+			if planned, err = s.planWrites(ctx); err != nil {
+				return err
+			}
 		}
-		planned, err = s.planWrites(ctx)
+		revisions, err = s.readRevisions(ctx, c.request.ScaledDown)
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
 
-	t.markRechecked(planned)
+	t.markRechecked(planned, revisions)
 	return warnings, nil
 }
 

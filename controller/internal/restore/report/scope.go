@@ -157,17 +157,17 @@ func (s *Scope) writeGroups(line linePrinter) {
 func (s *Scope) describeDowntime(restarts Downtime) string {
 	switch {
 	case s.DowntimeSeconds > 0:
-		return fmt.Sprintf("%s, including %dms for the snapshot and the write",
+		return fmt.Sprintf("%s, including %dms for the restore itself",
 			formatSeconds(s.DowntimeSeconds), s.StoppedMilliseconds)
 	case s.KeepsRunning:
 		return "none, because no API server is stopped"
 	case restarts.Restores > 0:
-		return fmt.Sprintf("about %s, maximum %s, plus any safety snapshot, from the API server restarts of %s",
+		return fmt.Sprintf("about %s, maximum %s, from the API server restarts of %s",
 			formatSeconds(s.WriteSeconds+restarts.MedianSeconds),
 			formatSeconds(s.WriteSeconds+restarts.MaxSeconds),
 			text.Count(restarts.Restores, "earlier restore"))
 	case s.StartupSeconds > 0:
-		return fmt.Sprintf("about %s plus any safety snapshot, because the running API servers took %s to start",
+		return fmt.Sprintf("about %s, because the running API servers took %s to start",
 			formatSeconds(ShutdownSeconds+s.WriteSeconds+s.StartupSeconds), formatSeconds(s.StartupSeconds))
 	}
 	return "unknown, because no restart of the API servers has been measured; the write takes about " +

@@ -205,7 +205,7 @@ func (r Resolver) halfRestoredAt(ctx context.Context, point location.LogPoint) (
 
 	// A restore of all control planes is recorded without a name, so the names come from Kamaji.
 	const allControlPlanes = ""
-	if r.Lock.HalfWritten(allControlPlanes, since, at) {
+	if r.Lock.HalfWritten(allControlPlanes, since, at, point.Revision) {
 		finder := &kamaji.Finder{Reader: r.Reader}
 		_, controlPlanes, err := finder.ControlPlanes(ctx, r.Checkpoint.Job.Namespace, r.Checkpoint.Application)
 		if err != nil {
@@ -225,7 +225,7 @@ func (r Resolver) halfRestoredAt(ctx context.Context, point location.LogPoint) (
 	slices.Sort(names)
 	var halfRestored []string
 	for _, name := range slices.Compact(names) {
-		if r.Lock.HalfWritten(name, since, at) {
+		if r.Lock.HalfWritten(name, since, at, point.Revision) {
 			halfRestored = append(halfRestored, name)
 		}
 	}

@@ -108,5 +108,6 @@ func observeProgress(rc *steps.Context) {
 	rc.State.Live.Writing = progress.Writing
 	rc.State.Live.Rechecking = progress.Rechecking
 	rc.State.Live.Rechecked = progress.Rechecked
+	rc.State.Live.CriticalRevision = progress.Revisions.Critical
 	rc.State.Live.LastError = progress.LastError
 }

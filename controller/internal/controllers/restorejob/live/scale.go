@@ -70,27 +70,13 @@ var DowntimeLimitRules = []steps.Rule{
 	},
 	{
 		Name: "StartedAgain",
-		When: func(s state.Observed) bool { return s.Live.FinalSafety && anyHasAPIServers(s) },
+		When: func(s state.Observed) bool { return safetyCountsOnStop(s) && anyHasAPIServers(s) },
 		Then: func(s state.Observed) steps.Decision {
 			return steps.AbortWith(backupsv1alpha1.ReasonSleepRefused,
-				"an API server of %s was started again during the safety snapshot, which may lack its writes. "+
+				"an API server of %s was started again, and the safety snapshot may lack its changes to volumes. "+
 					"Suspend what scales it or removes kamaji.clastix.io/paused, then create a new RestoreJob. "+
 					"No key was written",
 				s.Checkpoint.Subject())
-		},
-	},
-}
-
-// FinalSafetyRules plan a second safety snapshot once the control planes have stopped. steps.SafetyRules then take it.
-// The first safety snapshot was taken and verified before any downtime, to prove that snapshots work. Only the second
-// has every acknowledged write.
-var FinalSafetyRules = []steps.Rule{
-	{
-		Name: "PlanFinalSafety",
-		When: needsFinalSafety,
-		Then: func(s state.Observed) steps.Decision {
-			return steps.Persist("PlanFinalSafety", planFinalSafety, backupsv1alpha1.ReasonSnapshotRunning,
-				"taking a safety snapshot now that the API servers of %s have stopped", s.Checkpoint.Subject())
 		},
 	},
 }
@@ -206,16 +192,6 @@ func later(a, b time.Time) time.Time {
 	return a
 }
 
-// needsFinalSafety reports whether the safety snapshot of the stopped control planes has yet to be planned.
-func needsFinalSafety(s state.Observed) bool {
-	wanted := s.Checkpoint.ScalesDown() && !s.Safety.Off
-	planned := s.Live.FinalSafety
-	if !wanted || planned {
-		return false
-	}
-	return !s.Checkpoint.WriteIntended
-}
-
 // stoppedTimeUnrecorded reports whether the API servers had stopped, and the checkpoint does not say for how long yet.
 func stoppedTimeUnrecorded(s state.Observed) bool {
 	hadStopped := steps.WasScaledDown(s) && !s.Checkpoint.StoppedAt.IsZero()
@@ -253,16 +229,6 @@ func beginScaleDown(ctx context.Context, rc *steps.Context) error {
 	}
 	rc.Checkpoint.SetIntent(checkpoint.StepScaleDown, rc.Now())
 	return rc.SaveCheckpoint(ctx)
-}
-
-func planFinalSafety(ctx context.Context, rc *steps.Context) error {
-	setStoppedAt(rc)
-	retakes := rc.Checkpoint.Safety.Retakes + 1
-	return rc.PlanSafetySnapshot(ctx, &checkpoint.SafetySnapshot{
-		Final:    true,
-		Retakes:  retakes,
-		Snapshot: steps.RetakeName(rc.Job, retakes),
-	})
 }
 
 // setStoppedAt notes that all API servers have stopped by now, unless the checkpoint already has that time. The caller

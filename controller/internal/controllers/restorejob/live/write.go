@@ -209,6 +209,9 @@ func beginWrite(ctx context.Context, rc *steps.Context) error {
 	}
 
 	rc.Checkpoint.PlannedWrites = progress.PlannedWrites
+	if changeLogRuns(ctx, rc) {
+		rc.Checkpoint.UndoRevision = progress.Revisions.Current
+	}
 	rc.Checkpoint.SetIntent(checkpoint.StepWrite, rc.Now())
 	setStoppedAt(rc)
 	return rc.SaveCheckpoint(ctx)

@@ -18,6 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -92,8 +93,8 @@ func TestSafetySnapshotIsOutdatedOnlyAfterAWait(t *testing.T) {
 	s := &checkpoint.SafetySnapshot{
 		Verified: &snapshotinfo.Verified{Revision: 900}, Staged: &snapshotinfo.StagedSnapshot{Revision: 5000}, ReadyAt: &at,
 	}
-	require.False(t, safetyOutdated(s, 901, now.Add(MaxSafetyAge)))
-	require.True(t, safetyOutdated(s, 901, now.Add(MaxSafetyAge+time.Second)))
+	require.False(t, safetyOutdated(s, 901, now.Add(steps.MaxSafetyAge)))
+	require.True(t, safetyOutdated(s, 901, now.Add(steps.MaxSafetyAge+time.Second)))
 	require.False(t, safetyOutdated(s, 900, now.Add(time.Hour)), "nothing was written")
 	s.ReadyAt = nil
 	require.True(t, safetyOutdated(s, 901, now), "the age is unknown")

@@ -18,15 +18,10 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/staging"
 )
 
-const (
-	// SafeRevisionDistance keeps the revision from going backwards. Just before the deletion, the running cluster must
-	// be at least this many revisions below the staged snapshot. It is half of the margin that the staging adds to the
-	// live revision.
-	SafeRevisionDistance = 500_000
-	// MaxSafetyAge is how old a safety snapshot may be at the deletion, if etcd was written to since. The age counts
-	// from the end of its verification. Otherwise the snapshot of a large, busy cluster would always be too old.
-	MaxSafetyAge = 2 * time.Minute
-)
+// SafeRevisionDistance keeps the revision from going backwards. Just before the deletion, the running cluster must be
+// at least this many revisions below the staged snapshot. It is half of the margin that the staging adds to the live
+// revision.
+const SafeRevisionDistance = 500_000
 
 // StageRules store a copy of the snapshot with a revision above any that clients have seen. The new cluster starts from
 // that copy, which is called the staged snapshot.
@@ -179,29 +174,21 @@ func replanIfOutdated(ctx context.Context, rc *steps.Context) (bool, error) {
 		return true, rc.SaveCheckpoint(ctx)
 	}
 	if quorum && safetyOutdated(cp.Safety, liveRevision, rc.Now()) {
-		return true, retakeSafety(ctx, rc)
+		return true, rc.PlanSafetySnapshot(ctx, &checkpoint.SafetySnapshot{})
 	}
 	return false, nil
 }
 
-// safetyOutdated reports whether a safety snapshot is older than MaxSafetyAge and lacks writes.
+// safetyOutdated reports whether a safety snapshot is older than steps.MaxSafetyAge and lacks writes. The age counts
+// from the end of its verification. Otherwise the snapshot of a large, busy cluster would always be too old.
 func safetyOutdated(safety *checkpoint.SafetySnapshot, liveRevision int64, now time.Time) bool {
 	if !safety.Ready() {
 		return false
 	}
 	lacksWrites := liveRevision > safety.Verified.Revision
 	// A stored checkpoint may lack the time. The age is then unknown.
-	tooOld := safety.ReadyAt == nil || now.After(safety.ReadyAt.Add(MaxSafetyAge))
+	tooOld := safety.ReadyAt == nil || now.After(safety.ReadyAt.Add(steps.MaxSafetyAge))
 	return lacksWrites && tooOld
-}
-
-// retakeSafety plans another safety snapshot. The Backup of the previous safety snapshot stays.
-func retakeSafety(ctx context.Context, rc *steps.Context) error {
-	retakes := rc.Checkpoint.Safety.Retakes + 1
-	return rc.PlanSafetySnapshot(ctx, &checkpoint.SafetySnapshot{
-		Retakes:  retakes,
-		Snapshot: steps.RetakeName(rc.Job, retakes),
-	})
 }
 
 // confirmSnapshots checks that the staged snapshot and the safety snapshot are still readable. A lifecycle rule or a

@@ -241,6 +241,8 @@ type Checkpoint struct {
 	WritesPlanned bool
 	// ReadBack is the result of reading them again, or nil until then.
 	ReadBack *checkpoint.ReadBack
+	// UndoRevision is the revision of the change log just before the first write, or 0.
+	UndoRevision int64
 
 	// Outcome is nil until it is decided how the restore ends.
 	Outcome *Outcome
@@ -363,12 +365,13 @@ type Live struct {
 	Rechecking bool
 	// Rechecked reports that this check has passed.
 	Rechecked bool
+	// CriticalRevision is the highest revision of the volumes, claims and namespaces that the write deletes or changes,
+	// as that check has found them.
+	CriticalRevision int64
 	// ControlPlanes are the existing control planes whose keys are restored.
 	ControlPlanes []observed.ControlPlane
 	// LastError is the etcd error that is being retried.
 	LastError string
-	// FinalSafety reports that the safety snapshot of the stopped control planes is planned or taken.
-	FinalSafety bool
 	// ScaledBy is a field manager that has set the replicas of a control plane back.
 	ScaledBy string
 	// HalfInBackup names the control planes that are half restored in the Backup, which has only some of their keys.
@@ -383,6 +386,8 @@ type Safety struct {
 	Decided bool
 	// Skipped says why no safety snapshot is taken.
 	Skipped string
+	// ClusterUID identifies the cluster of the snapshot.
+	ClusterUID string
 	// Name is the name of the EtcdSnapshot.
 	Name string
 	// Backup is the name of the Backup that records the snapshot.
@@ -408,6 +413,17 @@ type Safety struct {
 	Verified bool
 	// Staged reports that the copy for a rollback is stored.
 	Staged bool
+
+	// Revision, TakenAt and CompletedAt describe a snapshot that the restore has verified.
+	Revision    int64
+	TakenAt     time.Time
+	CompletedAt time.Time
+	// Retaken reports that the snapshot replaces an earlier one.
+	Retaken bool
+	// Final reports that the snapshot was requested after the control planes had stopped.
+	Final bool
+	// Discarded reports that the restore has failed, and has given up its safety snapshots.
+	Discarded bool
 }
 
 // SafetyCopied reports whether a safety snapshot is verified, or is omitted for a reason that still holds.

@@ -30,7 +30,9 @@ var FinishedRules = []Rule{
 var CleanupRules = []Rule{
 	{
 		Name: "CancelSafety",
-		When: func(s state.Observed) bool { return state.Decided(s) && safetyInProgress(s) },
+		When: func(s state.Observed) bool {
+			return state.Decided(s) && (safetyInProgress(s) || discardedWithoutBackup(s))
+		},
 		Then: func(s state.Observed) Decision {
 			return Do("CancelSafety", cancelSafety, backupsv1alpha1.ReasonAborted,
 				"the safety snapshot %q is no longer needed", s.Safety.Name)

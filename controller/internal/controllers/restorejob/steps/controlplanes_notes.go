@@ -59,7 +59,7 @@ func recordedDowntimeNote(cp *state.Checkpoint) string {
 	}
 	if cp.StoppedFor > 0 {
 		return fmt.Sprintf("; the API servers of %s were back after %ds, "+
-			"including %.1fs for the snapshot and the write", cp.Subject(), cp.DowntimeSeconds, cp.StoppedFor.Seconds())
+			"including %.1fs for the restore itself", cp.Subject(), cp.DowntimeSeconds, cp.StoppedFor.Seconds())
 	}
 	return fmt.Sprintf("; the API servers of %s were back after %ds", cp.Subject(), cp.DowntimeSeconds)
 }

@@ -23,7 +23,6 @@ func ObserveControlPlanes(ctx context.Context, rc *Context) error {
 	}
 
 	facts := &rc.State.Live
-	facts.FinalSafety = cp.Safety != nil && cp.Safety.Final
 	facts.ScaledBy = cp.ScaledBy
 	facts.HalfInBackup = cp.HalfRestored
 

@@ -60,7 +60,7 @@ func (rc *Context) CheckAPIServer(ctx context.Context, name string) error {
 }
 
 // ObserveScaleDownRefusal runs CheckScaleDown before the report is written, so that a dry run shows the refusal, and a
-// refused restore takes no safety snapshot. The actions that stop control planes repeat the check.
+// refused restore ends early. The actions that stop control planes repeat the check.
 func ObserveScaleDownRefusal(ctx context.Context, rc *Context) error {
 	s := rc.State
 	if !state.Reversible(s) || !s.Gates.Verified {

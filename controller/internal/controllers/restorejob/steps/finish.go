@@ -177,10 +177,11 @@ func FenceUnneeded(s state.Observed) bool {
 	return s.Namespace.Terminating || s.ReleaseDeleted() || resumesOntoCluster(s)
 }
 
-// aftermathNote returns the end of the final message. It says what happened to the control planes. It also names what
-// is left behind: a suspended HelmRelease, an unfinished uninstall, the old volumes or the fence.
+// aftermathNote returns the end of the final message. It says what happened to the control planes, and how to undo a
+// live restore. It also names what is left behind: a suspended HelmRelease, an unfinished uninstall, the old volumes or
+// the fence.
 func aftermathNote(s state.Observed) string {
-	note := controlPlanesNote(s)
+	note := controlPlanesNote(s) + undoNote(s)
 	if staysSuspendedDespiteOutcome(s) {
 		note += SuspendedNote(s) + ": create a new RestoreJob"
 	}
@@ -192,6 +193,27 @@ func aftermathNote(s state.Observed) string {
 			text.Time(s.Volumes.Until), strings.Join(kept, ", "))
 	}
 	return note + fenceNote(s)
+}
+
+// undoNote names the newest safety snapshot of a live restore that has written keys, and says which writes it lacks.
+func undoNote(s state.Observed) string {
+	if !s.Checkpoint.WriteIntended || !s.Safety.Verified {
+		return ""
+	}
+	note := fmt.Sprintf(". The safety snapshot, Backup %q, ", s.Safety.Backup)
+	if s.Safety.Final {
+		return note + "has every write from before the API servers stopped"
+	}
+
+	takenAt := "it was taken"
+	if !s.Safety.TakenAt.IsZero() {
+		takenAt = text.Time(s.Safety.TakenAt)
+	}
+	note += "lacks the writes since " + takenAt
+	if revision := s.Checkpoint.UndoRevision; revision > 0 {
+		note += fmt.Sprintf("; to undo the restore exactly, restore revision %d of the change log", revision)
+	}
+	return note
 }
 
 // staysSuspendedDespiteOutcome reports whether the outcome was to resume the HelmRelease, but it stays suspended

@@ -32,6 +32,27 @@ import (
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backups/status,verbs=patch
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=restorejobs/finalizers,verbs=update
 
+// MaxSafetyAge is how old a safety snapshot may be when the restore begins to stop clients or to change data.
+const MaxSafetyAge = 2 * time.Minute
+
+// EarlySafetyRules request the safety snapshot of a live restore, so that the operator takes it while the Backup is
+// verified. SafetyRules continue from there, and also handle a failure or a missing quorum.
+var EarlySafetyRules = []Rule{
+	{
+		Name: "PlanSafetyEarly",
+		When: func(s state.Observed) bool { return takesSafetyEarly(s) && safetyUndecided(s) && canTakeSnapshot(s) },
+		Then: decidePlanSafety,
+	},
+	{
+		Name: "RequestSafetyEarly",
+		When: func(s state.Observed) bool {
+			planned := s.Safety.Decided && s.Safety.Problem == ""
+			return takesSafetyEarly(s) && planned && safetyUnrequested(s)
+		},
+		Then: decideRequestSafety,
+	},
+}
+
 // SafetyRules take a snapshot of the live cluster, if it has a quorum, and store it as a Backup.
 var SafetyRules = []Rule{
 	{
@@ -44,14 +65,7 @@ var SafetyRules = []Rule{
 		When: func(s state.Observed) bool { return safetyUndecided(s) && !canTakeSnapshot(s) },
 		Then: decideSkipSafety,
 	},
-	{
-		Name: "PlanSafety",
-		When: safetyUndecided,
-		Then: func(state.Observed) Decision {
-			return Persist("PlanSafety", planSafety, backupsv1alpha1.ReasonSnapshotRunning,
-				"taking a safety snapshot of the live cluster")
-		},
-	},
+	{Name: "PlanSafety", When: safetyUndecided, Then: decidePlanSafety},
 	{
 		Name: "SafetyFailed",
 		When: func(s state.Observed) bool { return NeedsSafety(s) && s.Safety.Problem != "" },
@@ -61,14 +75,7 @@ var SafetyRules = []Rule{
 				s.Safety.Problem, safetyAdvice, capitalize(UnchangedNote(s)))
 		},
 	},
-	{
-		Name: "RequestSafety",
-		When: func(s state.Observed) bool { return needsSafetyBackup(s) && !s.Safety.Exists },
-		Then: func(s state.Observed) Decision {
-			return Do("RequestSafety", WithSafetyAdvice(requestSafety), backupsv1alpha1.ReasonSnapshotRunning,
-				"asking the operator for the safety snapshot %q", s.Safety.Name)
-		},
-	},
+	{Name: "RequestSafety", When: safetyUnrequested, Then: decideRequestSafety},
 	{
 		Name: "AwaitSafety",
 		When: func(s state.Observed) bool { return needsSafetyBackup(s) && !s.Safety.Complete },
@@ -92,6 +99,14 @@ func safetyUndecided(s state.Observed) bool { return NeedsSafety(s) && !s.Safety
 
 // needsSafetyBackup reports whether a safety snapshot is needed, and has no Ready Backup yet.
 func needsSafetyBackup(s state.Observed) bool { return NeedsSafety(s) && !s.Safety.Stored }
+
+func safetyUnrequested(s state.Observed) bool { return needsSafetyBackup(s) && !s.Safety.Exists }
+
+// takesSafetyEarly reports whether a live restore has yet to verify its Backup. A Replace takes its safety snapshot
+// last, because its staging takes long, and the snapshot would lack the writes of that time.
+func takesSafetyEarly(s state.Observed) bool {
+	return !usesReplace(s) && !s.Checkpoint.DryRun && !s.Gates.Verified
+}
 
 func canTakeSnapshot(s state.Observed) bool { return s.Cluster != nil && s.Quorum.CanServe() }
 
@@ -133,6 +148,16 @@ func decideSkipSafety(s state.Observed) Decision {
 		"there is no safety snapshot: %s", SafetySkipReason(s))
 }
 
+func decidePlanSafety(state.Observed) Decision {
+	return Persist("PlanSafety", planSafety, backupsv1alpha1.ReasonSnapshotRunning,
+		"taking a safety snapshot of the live cluster")
+}
+
+func decideRequestSafety(s state.Observed) Decision {
+	return Do("RequestSafety", WithSafetyAdvice(requestSafety), backupsv1alpha1.ReasonSnapshotRunning,
+		"asking the operator for the safety snapshot %q", s.Safety.Name)
+}
+
 func decideAwaitSafety(s state.Observed) Decision {
 	detail := ""
 	if s.Safety.Detail != "" {
@@ -163,21 +188,29 @@ func planSafety(ctx context.Context, rc *Context) error {
 			return err
 		}
 	}
-	return rc.PlanSafetySnapshot(ctx, &checkpoint.SafetySnapshot{Snapshot: backupstrategy.SnapshotName(rc.Job)})
+	return rc.PlanSafetySnapshot(ctx, &checkpoint.SafetySnapshot{})
 }
 
-// RetakeName returns the name of a safety snapshot that replaces an earlier snapshot of the same job. It has the form
-// of the first snapshot's name, but is derived from a different UID for each retake.
-func RetakeName(job metav1.Object, retakes int) string {
+// safetySnapshotName returns the name of a job's safety snapshot after a number of retakes. A retake has a name of the
+// same form as the first snapshot, which is derived from a different UID.
+func safetySnapshotName(job metav1.Object, retakes int) string {
+	if retakes == 0 {
+		return backupstrategy.SnapshotName(job)
+	}
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s/%d", job.GetUID(), retakes))
 	uid := types.UID(hex.EncodeToString(sum[:]))
 	return backupstrategy.SnapshotName(&metav1.ObjectMeta{Name: job.GetName(), UID: uid})
 }
 
-// PlanSafetySnapshot records the names of the EtcdSnapshot and the Backup before either is created. The caller sets the
-// name of the EtcdSnapshot. PlanSafetySnapshot first checks that this name is free, and that the store does not deny
-// the upload.
+// PlanSafetySnapshot records the names of the EtcdSnapshot and the Backup before either is created. It first checks
+// that the snapshot's name is free, and that the store does not deny the upload. The Backup of an earlier safety
+// snapshot stays.
 func (rc *Context) PlanSafetySnapshot(ctx context.Context, safety *checkpoint.SafetySnapshot) error {
+	if previous := rc.Checkpoint.Safety; previous.Wanted() {
+		safety.Retakes = previous.Retakes + 1
+	}
+	safety.Snapshot = safetySnapshotName(rc.Job, safety.Retakes)
+
 	backupName, err := rc.safetyBackupName(ctx, safety)
 	if err != nil {
 		return err
@@ -202,14 +235,6 @@ func (rc *Context) PlanSafetySnapshot(ctx context.Context, safety *checkpoint.Sa
 func (rc *Context) safetyBackupName(ctx context.Context, safety *checkpoint.SafetySnapshot) (string, error) {
 	existing := apis.Metadata(backupsv1alpha1.GroupVersion.WithKind("Backup"))
 	err := rc.Uncached.Get(ctx, client.ObjectKeyFromObject(rc.Job), existing)
-
-	// A restore that scales control planes down takes a second, final snapshot once they have stopped. Only that
-	// snapshot has every write, so it gets the job's name. The first snapshot ignores the result of the read.
-	reservedForFinal := rc.Checkpoint.ScalesDown() && !safety.Final
-	if reservedForFinal {
-		return safety.Snapshot, nil
-	}
-
 	if apierrors.IsNotFound(err) {
 		return rc.Job.Name, nil
 	}

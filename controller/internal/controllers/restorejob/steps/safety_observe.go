@@ -75,8 +75,12 @@ func (rc *Context) observeDecidedSafety(ctx context.Context) error {
 func SafetyFromCheckpoint(facts *state.Safety, saved *checkpoint.SafetySnapshot) {
 	facts.Decided = true
 	facts.Skipped = saved.Skipped
+	facts.ClusterUID = string(saved.ClusterUID)
 	facts.Name = saved.Snapshot
 	facts.Backup = saved.Backup
+	facts.Retaken = saved.Retakes > 0
+	facts.Final = saved.Final
+	facts.Discarded = saved.Discarded
 	facts.Staged = saved.Staged.Stored()
 	if saved.Staged.Pending() {
 		facts.Key = saved.Staged.Key
@@ -88,6 +92,11 @@ func SafetyFromCheckpoint(facts *state.Safety, saved *checkpoint.SafetySnapshot)
 	facts.Exists = verified
 	facts.Complete = verified
 	facts.Stored = verified
+	if verified {
+		facts.Revision = saved.Verified.Revision
+		facts.TakenAt = saved.TakenAt.Time
+		facts.CompletedAt = saved.CompletedAt.Time
+	}
 }
 
 // revalidateSafety checks that the saved decision about the safety snapshot still fits the cluster.
@@ -127,10 +136,13 @@ func ObserveQuorum(ctx context.Context, rc *Context) error {
 
 // needsQuorum reports whether a rule depends on the quorum of the live cluster. That is the case while the recovery
 // target is unresolved, and again when the restore decides whether to take a safety snapshot. It stays the case after a
-// skip, because the quorum may come back.
+// skip, because the quorum may come back. A restore that has failed early needs it to discard its safety snapshot.
 func (rc *Context) needsQuorum() bool {
-	if rc.Cluster == nil || !state.Reversible(rc.State) {
+	if rc.Cluster == nil {
 		return false
+	}
+	if !state.Reversible(rc.State) {
+		return failedEarly(rc.State) && !state.Terminal(rc.State)
 	}
 	if rc.State.Recovery.Unresolved {
 		return true
@@ -142,7 +154,7 @@ func (rc *Context) needsQuorum() bool {
 	}
 	skippedForNow := cp.Safety != nil
 	safetyIsNext := rc.State.Gates.Verified && rc.State.Gates.Staged
-	return skippedForNow || safetyIsNext
+	return skippedForNow || safetyIsNext || takesSafetyEarly(rc.State)
 }
 
 // CountVoters counts the ready voters of the existing cluster, from the status of its EtcdMembers.

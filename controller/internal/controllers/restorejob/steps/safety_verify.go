@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
@@ -32,7 +33,8 @@ func verifySafety(ctx context.Context, rc *Context) error {
 	clusterVersion := rc.EtcdVersion()
 	canRollBack := usesReplace(rc.State)
 
-	uploaded := rc.Safety.Backup.Status.Artifact
+	backup := rc.Safety.Backup
+	uploaded := backup.Status.Artifact
 	source := rc.Checkpoint.Safety.Source
 	source.SizeBytes = uploaded.SizeBytes
 	source.Checksum = uploaded.Checksum
@@ -61,9 +63,19 @@ func verifySafety(ctx context.Context, rc *Context) error {
 		return func(cp *checkpoint.Checkpoint) {
 			cp.Safety.Source = source
 			cp.Safety.Verified = &verified
+			cp.Safety.TakenAt = backup.Spec.TakenAt
+			cp.Safety.CompletedAt = completionOf(backup)
 			cp.Safety.ReadyAt = new(metav1.NewTime(rc.Now()))
 		}, nil
 	})
+}
+
+// completionOf returns when the operator completed a Backup's snapshot. The Backup may have been created much later.
+func completionOf(backup *backupsv1alpha1.Backup) metav1.Time {
+	if ready := meta.FindStatusCondition(backup.Status.Conditions, backupsv1alpha1.ConditionReady); ready != nil {
+		return ready.LastTransitionTime
+	}
+	return backup.Spec.TakenAt
 }
 
 // EtcdVersion returns the version of the captured cluster.

@@ -57,7 +57,7 @@ func liveWriteOf(cp *checkpoint.Checkpoint) (lock.LiveWrite, bool) {
 		return lock.LiveWrite{}, false
 	}
 
-	write := lock.LiveWrite{ControlPlane: cp.ControlPlane, From: cp.Steps[checkpoint.StepWrite]}
+	write := lock.LiveWrite{ControlPlane: cp.ControlPlane, From: cp.Steps[checkpoint.StepWrite], After: cp.UndoRevision}
 	if cp.Written != nil {
 		write.Until = cp.Written.At
 	}

@@ -1,0 +1,99 @@
+package steps
+
+import (
+	"context"
+	"fmt"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
+)
+
+// +kubebuilder:rbac:groups=backups.cozystack.io,resources=backups,verbs=list
+
+// DiscardSafetyRules give up the safety snapshots of a live restore that has failed before it stopped or wrote
+// anything. Otherwise each refusal would leave a Backup. The rules precede the final status, which must not name such a
+// Backup. CleanupRules then delete a snapshot that has no Backup.
+var DiscardSafetyRules = []Rule{
+	{
+		Name: "DiscardSafety",
+		When: func(s state.Observed) bool {
+			return failedEarly(s) && s.Safety.Decided && !s.Safety.Discarded && clusterKeepsItsData(s)
+		},
+		Then: func(state.Observed) Decision {
+			return Do("DiscardSafety", discardSafety, backupsv1alpha1.ReasonAborted,
+				"the safety snapshot is not needed, because nothing was changed")
+		},
+	},
+}
+
+// failedEarly reports whether a live restore has failed before it stopped a control plane or wrote a key.
+func failedEarly(s state.Observed) bool {
+	if !state.Decided(s) || s.Checkpoint.Outcome.Succeeded || usesReplace(s) {
+		return false
+	}
+	return !s.Checkpoint.ScaleDownIntended && !s.Checkpoint.WriteIntended
+}
+
+// clusterKeepsItsData reports whether the cluster of the safety snapshot serves, and is to stay. If not, that snapshot
+// may be the last copy of the data.
+func clusterKeepsItsData(s state.Observed) bool {
+	if !s.Bootstrapped() || s.ClusterUnwanted() || s.Cluster.UID != s.Safety.ClusterUID {
+		return false
+	}
+	// The members may count as ready for a while after they have stopped answering.
+	foundUnavailable := s.Checkpoint.Outcome.Reason == backupsv1alpha1.ReasonNotRunning
+	return s.Quorum.CanServe() && !foundUnavailable
+}
+
+// discardedWithoutBackup reports whether a discarded safety snapshot is complete, and has no Backup whose deletion
+// would delete it too. Its deletion waits for the release of the lock, which a refused deletion must not hold up.
+func discardedWithoutBackup(s state.Observed) bool {
+	return s.Safety.Discarded && s.Safety.Orphaned && s.Safety.Complete && !s.Lock.Mine
+}
+
+// discardSafety marks the Backups of the job's safety snapshots for deletion. If that is refused, they stay, so that
+// the job can end.
+func discardSafety(ctx context.Context, rc *Context) error {
+	backups := &backupsv1alpha1.BackupList{}
+	ofJob := client.MatchingLabels(backupstrategy.OwnerLabels(rc.Job))
+	if err := rc.Uncached.List(ctx, backups, client.InNamespace(rc.Job.Namespace), ofJob); err != nil {
+		return fmt.Errorf("list Backups: %w", err)
+	}
+
+	mark := map[string]any{backupsv1alpha1.AnnotationRemove: "true"}
+	for i := range backups.Items {
+		backup := &backups.Items[i]
+		// The annotation is this mark from an earlier attempt, or a user's decision.
+		_, annotated := backup.Annotations[backupsv1alpha1.AnnotationRemove]
+		if annotated || !rc.holdsSafetySnapshot(backup) {
+			continue
+		}
+		err := deletionmark.Patch(ctx, rc.Client, client.ObjectKeyFromObject(backup), backup.ResourceVersion, mark)
+		if isPermanent(err) {
+			rc.Warn(backupsv1alpha1.ReasonSafetySnapshotStored, "%s",
+				statemachine.EventNote("the safety snapshot is not needed, but stays: "+err.Error()))
+		} else if err != nil {
+			return err
+		}
+	}
+
+	rc.Checkpoint.Safety.Discarded = true
+	return rc.SaveCheckpoint(ctx)
+}
+
+// holdsSafetySnapshot reports whether a Backup is of one of this job's safety snapshots. Its labels do not show that,
+// because an earlier job may have had the same name.
+func (rc *Context) holdsSafetySnapshot(backup *backupsv1alpha1.Backup) bool {
+	for retakes := range rc.Checkpoint.Safety.Retakes + 1 {
+		if snapshots.IsBackupOf(backup, safetySnapshotName(rc.Job, retakes)) {
+			return true
+		}
+	}
+	return false
+}
