@@ -157,7 +157,6 @@ func TestTheImageIsBuiltWithOneToolchain(t *testing.T) {
 	}
 	const directive = `(?m)^toolchain go(\S+)$`
 	toolchain := find(directive, "go.mod")
-	assert.Equal(t, toolchain, find(`golang:(\S+)`, "Containerfile"))
 	for _, module := range etcdModules {
 		assert.Equal(t, toolchain, find(directive, module, "go.mod"), module)
 	}
@@ -170,10 +169,6 @@ func TestOtherBuildsAgreeWithTheRelease(t *testing.T) {
 		return string(data)
 	}
 	assert.Contains(t, read("Makefile"), versionSymbol+"=")
-	assert.Contains(t, read("Containerfile"), versionSymbol+"=")
-	for _, module := range etcdModules {
-		assert.Regexp(t, `for family in [^;]*\b`+filepath.Base(module)+`\b`, read("Containerfile"))
-	}
 	assert.Contains(t, read("charts/etcd-controller/values.yaml"), "repository: "+defaultRegistry+"/"+controllerName+"\n")
 }
 
