@@ -65,7 +65,7 @@ func New(dir string, limit int64, parallel int) (*Folder, error) {
 // Open waits for a slot and for need bytes of space, and then creates a workspace.
 func (f *Folder) Open(ctx context.Context, need int64) (*Workspace, error) {
 	for {
-		w, changed, err := f.tryOpen(need, nil)
+		w, changed, err := f.tryOpen(need)
 		mustWait := changed != nil
 		if !mustWait {
 			return w, err
@@ -77,9 +77,8 @@ func (f *Folder) Open(ctx context.Context, need int64) (*Workspace, error) {
 }
 
 // tryOpen creates a workspace without waiting. If it fails only because other workspaces hold the slots or the space,
-// it returns a channel together with the error. The channel is closed when another try may succeed. The cancel function
-// is nil except for Borrow.
-func (f *Folder) tryOpen(need int64, cancel *context.CancelFunc) (*Workspace, <-chan struct{}, error) {
+// it returns a channel together with the error. The channel is closed when another try may succeed.
+func (f *Folder) tryOpen(need int64) (*Workspace, <-chan struct{}, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	active := 0
@@ -94,17 +93,13 @@ func (f *Folder) tryOpen(need int64, cancel *context.CancelFunc) (*Workspace, <-
 		err = errNoSlot
 	}
 	if errors.Is(err, errNoSlot) || errors.Is(err, errInUse) {
-		borrowing := cancel != nil
-		if !borrowing {
-			f.cancelBorrowers(err)
-		}
 		return nil, f.changed, err
 	}
 	if err != nil {
 		return nil, nil, err
 	}
 
-	w := &Workspace{folder: f, need: need, active: true, cancel: cancel}
+	w := &Workspace{folder: f, need: need, active: true}
 	if err := w.create(); err != nil {
 		return nil, nil, Failed(err)
 	}
@@ -118,7 +113,6 @@ type Workspace struct {
 	Dir    string
 	folder *Folder
 	lock   *os.File
-	cancel *context.CancelFunc // nil unless borrowed; a pointer keeps the type comparable
 
 	// The Folder's lock guards these fields.
 	active bool  // whether the workspace holds a slot
@@ -201,9 +195,6 @@ func (w *Workspace) Close() error {
 	_ = w.lock.Close()
 	w.lock = nil
 	w.folder.releaseAndWake(func() { delete(w.folder.open, w) })
-	if w.cancel != nil {
-		(*w.cancel)()
-	}
 	return err
 }
 
