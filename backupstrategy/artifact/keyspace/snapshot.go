@@ -7,11 +7,9 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"iter"
 	"os"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"sort"
 
@@ -48,26 +46,9 @@ type Options struct {
 	SpillDir string
 	// Prefix selects the keys to include.
 	Prefix string
-	// Keep is nil, or a func(key []byte) bool that selects among the keys under Prefix. It is called for every
-	// revision, and the key is valid only during the call. The field is an interface so that Options is comparable.
-	// Comparing two Options that both have a function panics.
-	Keep any
-}
-
-// keep returns the function in Keep, or nil.
-func (o Options) keep() (keep func(key []byte) bool, err error) {
-	if o.Keep == nil {
-		return nil, nil
-	}
-
-	// Unlike a type assertion, reflection also accepts a named function type.
-	to := reflect.ValueOf(&keep).Elem()
-	if !reflect.TypeOf(o.Keep).AssignableTo(to.Type()) {
-		return nil, fmt.Errorf("keyspace.Options.Keep is a %T, and must be a %T", o.Keep, keep)
-	}
-
-	to.Set(reflect.ValueOf(o.Keep))
-	return keep, nil
+	// Keep, if not nil, selects among the keys under Prefix. It is called for every revision, and the key is valid only
+	// during the call.
+	Keep func(key []byte) bool
 }
 
 // Snapshot is a sorted view of the live keys of a database file.
@@ -109,10 +90,6 @@ func Open(ctx context.Context, path string, o Options) (*Snapshot, error) {
 
 // Read is Open for a file that the caller keeps open until it has closed the Snapshot.
 func Read(ctx context.Context, f *os.File, o Options) (*Snapshot, error) {
-	keep, err := o.keep()
-	if err != nil {
-		return nil, err
-	}
 	if o.SpillDir == "" {
 		o.SpillDir = filepath.Dir(f.Name())
 	}
@@ -120,11 +97,11 @@ func Read(ctx context.Context, f *os.File, o Options) (*Snapshot, error) {
 	keys := &sorter{dir: o.SpillDir, limit: sorterLimit, last: map[string]row{}}
 	defer keys.close()
 	prefix := []byte(o.Prefix)
-	err = database.RevisionsOfFile(ctx, f, o.DatabaseBytes, func(r database.Revision) error {
+	err := database.RevisionsOfFile(ctx, f, o.DatabaseBytes, func(r database.Revision) error {
 		if !bytes.HasPrefix(r.Key, prefix) {
 			return nil
 		}
-		if keep != nil && !keep(r.Key) {
+		if o.Keep != nil && !o.Keep(r.Key) {
 			return nil
 		}
 		return keys.add(r)
