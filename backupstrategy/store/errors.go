@@ -1,7 +1,6 @@
 package store
 
 import (
-	"context"
 	"errors"
 	"fmt"
 
@@ -63,24 +62,4 @@ func Failed(what string, sentinel error, detail string) error {
 	}
 	kind := faultBySentinel[sentinel]
 	return &fault.Error{Class: kind.class, Reason: kind.reason, Err: err}
-}
-
-// CheckListBucket checks that the credentials can detect a missing key. Without s3:ListBucket, S3 returns 403 instead
-// of 404. That fails the operator's snapshot Job, which checks its key before it writes. absentKey should not exist,
-// but it is no error if it does.
-//
-// Deprecated: The controller no longer calls it. It checks a store with a test write instead.
-func CheckListBucket(ctx context.Context, r Reader, absentKey string) error {
-	_, err := r.Head(ctx, absentKey)
-	switch {
-	case errors.Is(err, ErrMissingKeyDenied):
-		return fault.Terminalf(backupsv1alpha1.ReasonListBucketForbidden, "%w; %s", err, MissingKeyDeniedAdvice)
-	case errors.Is(err, ErrNotFound):
-		return nil
-	case errors.Is(err, ErrForbidden):
-		return fault.Terminalf(backupsv1alpha1.ReasonListBucketForbidden,
-			"the credentials cannot check whether %q exists, so snapshots would fail: "+
-				"grant s3:ListBucket on the bucket: %w", absentKey, err)
-	}
-	return err
 }

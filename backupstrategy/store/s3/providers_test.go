@@ -14,8 +14,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
-	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	envs3 "github.com/cozy-etcd/cozy-etcd/tests/env/s3"
 )
 
@@ -84,9 +82,8 @@ func TestAListingDecidesWhetherADeniedKeyExists(t *testing.T) {
 	_, err = s.Get(ctx, "absent", store.Range{})
 	require.ErrorIs(t, err, store.ErrNotFound)
 
-	err = store.CheckListBucket(ctx, s, "absent") //nolint:staticcheck // released, so still tested
-	require.Equal(t, backupsv1alpha1.ReasonListBucketForbidden, fault.ReasonOf(err, ""), "the operator does not list")
-	require.ErrorContains(t, err, "a bucket of its own")
+	_, err = s.Head(ctx, "absent")
+	require.ErrorIs(t, err, store.ErrMissingKeyDenied, "the operator does not list")
 
 	_, err = s.Head(ctx, "present")
 	require.ErrorIs(t, err, store.ErrForbidden)

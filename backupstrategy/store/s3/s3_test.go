@@ -151,7 +151,8 @@ func TestCredentialsWithoutListBucket(t *testing.T) {
 	c.Endpoint = proxy.Endpoint
 	s := s3.New(c)
 	require.NoError(t, s.Put(t.Context(), "there", storetest.Content([]byte("x"))))
-	require.NoError(t, store.CheckListBucket(t.Context(), s, "absent")) //nolint:staticcheck // released, so still tested
+	_, err = s.Head(t.Context(), "absent")
+	require.ErrorIs(t, err, store.ErrNotFound)
 	proxy.ForbidListBucket(true)
 
 	_, err = s.Head(t.Context(), "there")
@@ -159,8 +160,6 @@ func TestCredentialsWithoutListBucket(t *testing.T) {
 	_, err = s.Head(t.Context(), "absent")
 	require.ErrorIs(t, err, store.ErrForbidden)
 	require.ErrorContains(t, err, "s3:ListBucket")
-	err = store.CheckListBucket(t.Context(), s, "absent") //nolint:staticcheck // released, so still tested
-	require.Equal(t, backupsv1alpha1.ReasonListBucketForbidden, fault.ReasonOf(err, ""))
 }
 
 func TestOutagesAreRetriedAFewTimes(t *testing.T) { forEachProtocol(t, testOutagesAreRetriedAFewTimes) }

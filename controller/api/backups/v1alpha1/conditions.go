@@ -159,7 +159,6 @@ const (
 	ReasonSnapshotStored  = "SnapshotStored"
 	ReasonArtifactInvalid = "ArtifactInvalid"
 	ReasonBackupExists    = "BackupExists"
-	ReasonBackupCreated   = "BackupCreated"
 	// ReasonManifestMissing means that the snapshot is stored, but not all of its accompanying files could be written.
 	ReasonManifestMissing = "ManifestMissing"
 )

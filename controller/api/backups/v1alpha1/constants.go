@@ -130,11 +130,8 @@ const (
 	CozystackVeleroCleanupFinalizer = "backups.cozystack.io/cleanup-velero"
 )
 
-// Leases that Cozystack's backup controllers hold while they are running.
-const (
-	CozystackCoreLease     = "core.backups.cozystack.io"
-	CozystackStrategyLease = "strategy.backups.cozystack.io"
-)
+// CozystackStrategyLease is the Lease that Cozystack's built-in driver holds while it is running.
+const CozystackStrategyLease = "strategy.backups.cozystack.io"
 
 // Keys of Backup.spec.driverMetadata that Cozystack's Etcd strategy writes and reads.
 const (

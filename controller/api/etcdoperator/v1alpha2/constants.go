@@ -50,7 +50,6 @@ const (
 	ReasonBootstrapFailed           = "BootstrapFailed"
 	ReasonDeadlineExceeded          = "DeadlineExceeded"
 	ReasonAuthRequiredNotConfigured = "AuthRequiredNotConfigured"
-	ReasonAuthCredentialsRejected   = "AuthCredentialsRejected"
 )
 
 // Reasons of Progressing.

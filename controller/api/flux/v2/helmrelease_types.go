@@ -161,11 +161,8 @@ type ChartRef struct {
 	Namespace string `json:"namespace,omitempty"`
 }
 
-// Strategies of a failed action.
-const (
-	StrategyRemediateOnFailure = "RemediateOnFailure"
-	StrategyRetryOnFailure     = "RetryOnFailure"
-)
+// StrategyRetryOnFailure is the strategy that retries a failed action, instead of remediating it.
+const StrategyRetryOnFailure = "RetryOnFailure"
 
 // HealthCheck holds CEL expressions for the objects of a kind.
 type HealthCheck struct {

@@ -38,11 +38,6 @@ const AnnotationSkipPodDryRun = "cozy-etcd.io/skip-pod-dry-run"
 // AnnotationRotatedBy on the Secret of spec.auth is the UID of the request that set its password.
 const AnnotationRotatedBy = "cozy-etcd.io/rotated-by"
 
-// AwaitsWord reports whether the request is waiting for approval.
-//
-// Deprecated: Use AwaitsApproval.
-func (r *EtcdOpsRequest) AwaitsWord() bool { return r.AwaitsApproval() }
-
 // AwaitsApproval reports whether the request is waiting for approval. Requests that were created for an edit need
 // approval, and so do requests that recreate the cluster.
 func (r *EtcdOpsRequest) AwaitsApproval() bool {
