@@ -127,7 +127,7 @@ func (f *fixture) ranges() string {
 }
 
 func (f *fixture) merge() (int, error) {
-	return changelog.Merge(f.t.Context(), f.Dir, f.Signer, f.Keys, f.Head)
+	return changelogtest.Merge(f.t.Context(), f.Dir, f.Signer, f.Keys, f.Head)
 }
 
 var errKilled = errors.New("killed")

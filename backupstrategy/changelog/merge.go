@@ -2,11 +2,7 @@ package changelog
 
 import (
 	"cmp"
-	"context"
-	"errors"
 	"slices"
-
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 )
 
 // smallSegmentBytes is the size below which a segment is merged with its neighbours.
@@ -25,35 +21,6 @@ func (p part) hasRedundant() bool { return len(p.redundant) > 0 }
 
 // follows reports whether no revision is missing between the previous part and this part.
 func (p part) follows(previous part) bool { return p.from <= previous.to+1 }
-
-// Merge replaces runs of small segments up to the head with larger segments, and deletes the segments that another
-// segment contains. It returns the number of segments that it deleted.
-//
-// It takes all steps of a Merger from the beginning of the log, with one request at a time. It skips a damaged run,
-// merges the others, and then reports the damage. If the bucket would only hide a replaced segment behind a delete
-// marker, Merge stops without an error.
-func Merge(ctx context.Context, d Directory, s *Signer, keys Keys, h Head) (removed int, err error) {
-	const oneRequestAtATime = 1
-	// A run has at most FullBytes, and a step reserves at most half of the Merger's memory.
-	merger := NewMerger(2*FullBytes, oneRequestAtATime)
-	progress := Progress{More: true}
-	var firstDamage error
-
-	for progress.More {
-		progress, err = merger.Step(ctx, d, s, keys, h, progress)
-		if err == nil {
-			continue
-		}
-		if !progress.Skipped {
-			return progress.Removed, err
-		}
-		// A segment that is gone is not damage: another Merge, or RemoveBase, has deleted it first.
-		if !errors.Is(err, store.ErrNotFound) {
-			firstDamage = cmp.Or(firstDamage, err)
-		}
-	}
-	return progress.Removed, firstDamage
-}
 
 // groupIntoParts sorts segments, and returns the segments that no other segment contains. Of two segments with the same
 // range it keeps the one with the lower name, so that two concurrent merges never delete both.

@@ -101,7 +101,7 @@ func TestALeftoverPartDoesNotHideTheMergedSegment(t *testing.T) {
 	f := newLog(t)
 	part := segmentsOf(t, f.Dir, f.Keys)[1]
 	content := f.get(part.Name)
-	_, err := changelog.Merge(t.Context(), f.Dir, f.Signer, f.Keys, f.Head)
+	_, err := changelogtest.Merge(t.Context(), f.Dir, f.Signer, f.Keys, f.Head)
 	require.NoError(t, err)
 	f.put(part.Name, content)
 	require.Equal(t, "11-40 21-30", f.ranges())

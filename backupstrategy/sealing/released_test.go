@@ -15,12 +15,12 @@ func TestOpensKeysSealedByEarlierRelease(t *testing.T) {
 	require.NoError(t, err)
 	sealed, err := os.ReadFile("testdata/f25a9c6/snapshot.db.secrets")
 	require.NoError(t, err)
-	secrets, err := Open(sealed, identities)
+	opened, err := OpenDocument(sealed, identities)
 	require.NoError(t, err)
 	require.Equal(t, []Secret{{
 		Namespace: "tenant-a", Name: "kube-ca", ControlPlane: "kube", Labels: map[string]string{"kamaji.clastix.io/name": "kube"},
 		Data: map[string][]byte{"ca.crt": []byte("certificate"), "ca.key": []byte("key")},
-	}}, secrets)
+	}}, opened.Items)
 }
 
 // The sample is encrypted to the key of the earlier release's sample.

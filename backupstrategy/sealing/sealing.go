@@ -78,11 +78,6 @@ func Identities(file io.Reader) ([]age.Identity, error) {
 	return identities, nil
 }
 
-// Seal encrypts a document with only these Secrets to all of the recipients.
-func Seal(items []Secret, to []age.Recipient) ([]byte, error) {
-	return SealDocument(Secrets{Items: items}, to)
-}
-
 // SealDocument encrypts a document to all of the recipients.
 func SealDocument(document Secrets, to []age.Recipient) ([]byte, error) {
 	document.Kind = Kind
@@ -104,12 +99,6 @@ func encryptJSON(out io.Writer, document Secrets, to []age.Recipient) error {
 		return err
 	}
 	return w.Close()
-}
-
-// Open returns only the Secrets of a sealed document. See OpenDocument.
-func Open(sealed []byte, identities []age.Identity) ([]Secret, error) {
-	document, err := OpenDocument(sealed, identities)
-	return document.Items, err
 }
 
 // OpenDocument decrypts a sealed document. It does not authenticate it: anyone with a public key can create one.

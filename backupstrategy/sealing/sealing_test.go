@@ -21,20 +21,20 @@ func TestOnlyRecipientsCanDecrypt(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, to, 2)
 	items := []Secret{{Namespace: "a", Name: "kube-ca", ControlPlane: "kube", Data: map[string][]byte{"ca.key": []byte("hush")}}}
-	sealed, err := Seal(items, to)
+	sealed, err := SealDocument(Secrets{Items: items}, to)
 	require.NoError(t, err)
 	require.NotContains(t, string(sealed), "hush")
 	for _, pair := range pairs[:2] {
 		identities, err := Identities(strings.NewReader("# a comment\n" + pair.String() + "\n"))
 		require.NoError(t, err)
-		got, err := Open(sealed, identities)
+		got, err := OpenDocument(sealed, identities)
 		require.NoError(t, err)
-		require.Equal(t, items, got)
+		require.Equal(t, items, got.Items)
 	}
-	_, err = Open(sealed, []age.Identity{pairs[2]})
+	_, err = OpenDocument(sealed, []age.Identity{pairs[2]})
 	require.ErrorContains(t, err, "another key")
 	sealed[len(sealed)-1] ^= 1
-	_, err = Open(sealed, []age.Identity{pairs[0]})
+	_, err = OpenDocument(sealed, []age.Identity{pairs[0]})
 	require.ErrorContains(t, err, "damaged")
 }
 

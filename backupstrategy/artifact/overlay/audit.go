@@ -66,14 +66,10 @@ func (d *Difference) add(c keyspace.Change) {
 //
 // A log does not record two kinds of keys, so Audit does not compare their values. These are keys with a lease, and the
 // runtime state of API servers. o.Filter recognizes the second kind.
-func Audit(ctx context.Context, previous, next *os.File, log Log, o Options) (Difference, error) {
-	const noDigest = ""
-	return AuditWithDigest(ctx, previous, noDigest, func() (*os.File, error) { return next, nil }, log, o)
-}
-
-// AuditWithDigest is like Audit, but does not need the next base if the result has that base's Digest. Otherwise, or if
-// nextDigest is empty, it calls openNext and compares all keys. The caller closes the file that openNext returns.
-func AuditWithDigest(
+//
+// Audit does not need the next base if the result has that base's Digest. Otherwise, or if nextDigest is empty, it calls
+// openNext and compares all keys. The caller closes the file that openNext returns.
+func Audit(
 	ctx context.Context, previous *os.File, nextDigest string, openNext func() (*os.File, error), log Log, o Options,
 ) (Difference, error) {
 	if o.SpillDir == "" {

@@ -1,6 +1,7 @@
 package overlay
 
 import (
+	"os"
 	"strings"
 	"testing"
 
@@ -29,7 +30,7 @@ func TestAudit(t *testing.T) {
 		"another revision":        {fakeLog(8, a, b, at(7, put("c", "1"))), Difference{Changed: 1, Examples: []string{`"c"`}}},
 	}
 	for name, tc := range cases {
-		got, err := Audit(t.Context(), previous, next, tc.log, Options{SpillDir: t.TempDir()})
+		got, err := auditAllKeys(t, previous, next, tc.log, Options{SpillDir: t.TempDir()})
 		require.NoError(t, err, name)
 		require.Equal(t, tc.want, got, name)
 		require.Equal(t, tc.want.Examples == nil, got.Equal(), name)
@@ -41,7 +42,7 @@ func TestDifferenceIsShortAndHasNoValues(t *testing.T) {
 	for i := range 50 {
 		rows = append(rows, stored(int64(2+i), 0, "\n"+strings.Repeat("\xff", 500+i), "password", 0))
 	}
-	d, err := Audit(t.Context(), fakeSnapshot(t), fakeSnapshot(t, rows...), fakeLog(51), Options{})
+	d, err := auditAllKeys(t, fakeSnapshot(t), fakeSnapshot(t, rows...), fakeLog(51), Options{})
 	require.NoError(t, err)
 	require.Contains(t, d.String(), `50 missing, 0 extra and 0 changed keys, starting with "\n\xff`)
 	require.Less(t, len(d.String()), 600)
@@ -56,8 +57,12 @@ func TestAuditUsesTheFilterThatWroteTheLog(t *testing.T) {
 	for filter, want := range map[changelog.FilterVersion][]string{
 		changelog.FilterByKey: nil, changelog.FilterByValue: {`"/dhcp/leases/new"`, `"/dhcp/leases/old"`},
 	} {
-		got, err := Audit(t.Context(), previous, next, fakeLog(7), Options{SpillDir: t.TempDir(), Filter: filter})
+		got, err := auditAllKeys(t, previous, next, fakeLog(7), Options{SpillDir: t.TempDir(), Filter: filter})
 		require.NoError(t, err)
 		require.Equal(t, want, got.Examples)
 	}
+}
+
+func auditAllKeys(t *testing.T, previous, next *os.File, log Log, o Options) (Difference, error) {
+	return Audit(t.Context(), previous, "", func() (*os.File, error) { return next, nil }, log, o)
 }

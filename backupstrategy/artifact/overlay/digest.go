@@ -16,7 +16,7 @@ import (
 // base, Audit finds no difference between the two, with either filter. Different digests prove nothing, because a log
 // does not record the creation of a Lease, for example.
 //
-// Digests are stored. A change of the hashed data only makes AuditWithDigest read the next base.
+// Digests are stored. A change of the hashed data only makes Audit read the next base.
 func Digest(ctx context.Context, snapshot *os.File, spillDir string) (string, error) {
 	keys, err := keyspace.Read(ctx, snapshot, keyspace.Options{SpillDir: spillDir})
 	if err != nil {

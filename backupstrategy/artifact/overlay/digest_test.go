@@ -46,7 +46,7 @@ func TestADigestSavesReadingTheNextBaseAndHidesNoDifference(t *testing.T) {
 			return next, nil
 		}
 		options := Options{SpillDir: t.TempDir(), Filter: changelog.FilterByValue}
-		got, err := AuditWithDigest(t.Context(), previous, digest, openNext, c.log, options)
+		got, err := Audit(t.Context(), previous, digest, openNext, c.log, options)
 		require.NoError(t, err, name)
 		require.Equal(t, c.readsNext, readNext, name)
 		require.Equal(t, c.equal, got.Equal(), name)

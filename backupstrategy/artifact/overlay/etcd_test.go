@@ -73,7 +73,7 @@ func restore(t *testing.T, version, snapshot string, log Log) (*etcdserver.Serve
 	base, w := inWorkspace(t, snapshot, 0)
 	before, err := base.Inspect(ctx, database.Options{})
 	require.NoError(t, err)
-	file, result, err := Apply(ctx, base, log, w)
+	file, result, err := Apply(ctx, "", base, log, w)
 	require.NoError(t, err)
 	facts, err := file.Inspect(ctx, database.Options{})
 	require.NoError(t, err)

@@ -57,13 +57,8 @@ type Result struct {
 }
 
 // Apply replaces a verified base in a workspace with the state at the log's target. If it fails, the base is unchanged.
-func Apply(ctx context.Context, base artifact.File, log Log, w *scratch.Workspace) (artifact.File, Result, error) {
-	const allKeys = ""
-	return ApplyBelow(ctx, allKeys, base, log, w)
-}
-
-// ApplyBelow is like Apply, but its result has only the keys below a prefix.
-func ApplyBelow(
+// The result has only the keys below the prefix.
+func Apply(
 	ctx context.Context, prefix string, base artifact.File, log Log, w *scratch.Workspace,
 ) (artifact.File, Result, error) {
 	in, err := os.Open(base.Path)

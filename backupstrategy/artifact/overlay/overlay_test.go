@@ -162,7 +162,7 @@ func TestFailedApplyLeavesOnlyTheBase(t *testing.T) {
 	}
 	fail := func(ctx context.Context, log Log, limit int64) error {
 		base, w := inWorkspace(t, fakeSnapshot(t, stored(2, 0, "a", "1", 0)).Name(), limit)
-		_, _, failure := Apply(ctx, base, log, w)
+		_, _, failure := Apply(ctx, "", base, log, w)
 		sums, err := artifact.HashFile(t.Context(), base.Path)
 		require.NoError(t, err)
 		require.Equal(t, base.Sums, sums)

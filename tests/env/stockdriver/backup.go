@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
+	utiljson "k8s.io/apimachinery/pkg/util/json"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
@@ -126,9 +127,12 @@ func (d *Driver) destination(
 	if err := d.client.Get(ctx, key, release); err != nil {
 		return none, failure{err}
 	}
-	values, err := backupstrategy.Values(release.Spec.Values)
-	if err != nil {
-		return none, failure{err}
+	// Integers must stay integers: 1000000 does not become 1e+06.
+	var values map[string]any
+	if raw := release.Spec.Values; raw != nil {
+		if err := utiljson.Unmarshal(raw.Raw, &values); err != nil {
+			return none, failure{err}
+		}
 	}
 
 	destination, err := backupstrategy.Render(strategy.Spec.Template,

@@ -84,7 +84,8 @@ func TestALogOfAnEarlierReleaseOpensAndPassesItsAudit(t *testing.T) {
 		return changelog.Read(ctx, dir, keys, first.Namespace, base, &l.Head, changelog.Target{Revision: to.Revision}, each)
 	}
 	for filter, equal := range map[changelog.FilterVersion]bool{l.Filter: true, changelog.FilterByValue: false} {
-		d, err := overlay.Audit(ctx, sampleSnapshot(t, "first"), sampleSnapshot(t, "second"), log, overlay.Options{Filter: filter})
+		openSecond := func() (*os.File, error) { return sampleSnapshot(t, "second"), nil }
+		d, err := overlay.Audit(ctx, sampleSnapshot(t, "first"), "", openSecond, log, overlay.Options{Filter: filter})
 		require.NoError(t, err)
 		require.Equal(t, equal, d.Equal(), d.String())
 	}

@@ -31,8 +31,8 @@ func TestKilledAfterEachWrite(t *testing.T) {
 		for _, name := range []string{"one", "two"} {
 			key := fmt.Sprintf("here/%s/etcd/%s-1.db", namespace, name)
 			stored(t, m, key, namespace, name, backupstrategy.ManifestControlPlane{Namespace: namespace, Name: "kube"})
-			sealed, err := sealing.Seal([]sealing.Secret{{Namespace: namespace, Name: "kube-ca", ControlPlane: "kube",
-				Data: map[string][]byte{"ca.key": []byte("x")}}}, []age.Recipient{pair.Recipient()})
+			secret := sealing.Secret{Namespace: namespace, Name: "kube-ca", ControlPlane: "kube", Data: map[string][]byte{"ca.key": []byte("x")}}
+			sealed, err := sealing.SealDocument(sealing.Secrets{Items: []sealing.Secret{secret}}, []age.Recipient{pair.Recipient()})
 			require.NoError(t, err)
 			require.NoError(t, m.Put(ctx, key+backupstrategy.SecretsSuffix, storetest.Content(sealed)))
 		}

@@ -66,7 +66,7 @@ func (b *fakeBucket) sealed(folder, namespace, name, lineage string) string {
 		Lineage: lineage, ControlPlanes: backupstrategy.EncodeControlPlanes(controlPlanes),
 	})
 	secret := sealing.Secret{Namespace: "a", Name: "kube-ca", ControlPlane: "kube", Data: map[string][]byte{"ca.key": []byte(name)}}
-	text, err := sealing.Seal([]sealing.Secret{secret}, []age.Recipient{b.identity.Recipient()})
+	text, err := sealing.SealDocument(sealing.Secrets{Items: []sealing.Secret{secret}}, []age.Recipient{b.identity.Recipient()})
 	require.NoError(b, err)
 	b.put(key+backupstrategy.SecretsSuffix, text)
 	return key

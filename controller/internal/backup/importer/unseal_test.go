@@ -30,7 +30,7 @@ func TestControlPlaneKeysAreImported(t *testing.T) {
 		}
 	}
 	seal := func(key string, to age.Recipient, secrets ...sealing.Secret) {
-		text, err := sealing.Seal(secrets, []age.Recipient{to})
+		text, err := sealing.SealDocument(sealing.Secrets{Items: secrets}, []age.Recipient{to})
 		require.NoError(t, err)
 		require.NoError(t, m.Put(ctx, key+backupstrategy.SecretsSuffix, storetest.Content(text)))
 	}

@@ -111,7 +111,7 @@ type ApplyLog struct {
 }
 
 func (t ApplyLog) run(ctx context.Context, s *session, _ *Result) error {
-	atTarget, _, err := overlay.ApplyBelow(ctx, t.Prefix, s.snapshot, t.Log.Revisions(ctx), s.space)
+	atTarget, _, err := overlay.Apply(ctx, t.Prefix, s.snapshot, t.Log.Revisions(ctx), s.space)
 	if err != nil {
 		return err
 	}
@@ -301,7 +301,7 @@ func (t Audit) run(ctx context.Context, s *session, result *Result) error {
 	}
 	downloadNext := func() (*os.File, error) { return next, t.Next.downloadTo(ctx, next) }
 	options := overlay.Options{SpillDir: s.space.Dir, Reserve: s.space.Need, Filter: t.Filter}
-	difference, err := overlay.AuditWithDigest(ctx, previous, t.NextDigest, downloadNext, t.Log.Revisions(ctx), options)
+	difference, err := overlay.Audit(ctx, previous, t.NextDigest, downloadNext, t.Log.Revisions(ctx), options)
 	if err != nil {
 		return err
 	}

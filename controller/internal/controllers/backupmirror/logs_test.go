@@ -313,7 +313,7 @@ func TestTheMirrorKeepsALogThatThePrimaryStoreHasTrimmed(t *testing.T) {
 	delete(first.Annotations, backupsv1alpha1.AnnotationChangeLog)
 	require.NoError(t, f.Update(ctx, first))
 	f.write(3, "")
-	removed, err := changelog.Merge(ctx, f.log.Dir, f.log.Signer, f.log.Keys, f.log.Head)
+	removed, err := changelogtest.Merge(ctx, f.log.Dir, f.log.Signer, f.log.Keys, f.log.Head)
 	require.NoError(t, err)
 	require.Equal(t, 4, removed, "the next revision is now in a segment that begins earlier")
 	f.restart(f.Client)

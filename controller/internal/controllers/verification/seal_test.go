@@ -84,8 +84,9 @@ func TestBackupShowsWhetherKeysAreSealed(t *testing.T) {
 
 	w.now = w.now.Add(time.Hour)
 	w.requireKeys(w.stored("sealed"), "True Sealed")
-	secrets, err := sealing.Open(w.companions[backupstrategy.SecretsSuffix], []age.Identity{identity})
+	document, err := sealing.OpenDocument(w.companions[backupstrategy.SecretsSuffix], []age.Identity{identity})
 	require.NoError(t, err)
+	secrets := document.Items
 	require.Equal(t, []sealing.Secret{
 		{Namespace: w.namespace, Name: "kube-ca", ControlPlane: "kube", Data: map[string][]byte{"key": []byte("ca")}},
 		{Namespace: w.namespace, Name: "kube-sa", ControlPlane: "kube", Data: map[string][]byte{"key": []byte("sa")}},
@@ -98,8 +99,9 @@ func TestMissingSecretAffectsOnlyItsControlPlane(t *testing.T) {
 	w.controlPlane("broken", "ca")
 	w.controlPlane("complete", "ca", "sa")
 	b := w.stored("b")
-	secrets, err := sealing.Open(w.companions[backupstrategy.SecretsSuffix], []age.Identity{identity})
+	document, err := sealing.OpenDocument(w.companions[backupstrategy.SecretsSuffix], []age.Identity{identity})
 	require.NoError(t, err)
+	secrets := document.Items
 	require.Len(t, secrets, 2, "half of the keys of a control plane would look like all of them")
 	require.Equal(t, []string{"complete-ca", "complete-sa"}, []string{secrets[0].Name, secrets[1].Name})
 	require.Contains(t, w.requireKeys(b, "False KeysMissing"), `Secret "broken-sa"`)

@@ -283,7 +283,7 @@ func (h *history) gap() {
 
 func (h *history) merge() {
 	signer := changelogtest.Signer()
-	removed, err := changelog.Merge(h.t.Context(), h.dir, signer, signer.Keys(), h.head())
+	removed, err := changelogtest.Merge(h.t.Context(), h.dir, signer, signer.Keys(), h.head())
 	require.NoError(h.t, err)
 	h.merged += removed
 }

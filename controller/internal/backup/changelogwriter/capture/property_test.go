@@ -137,7 +137,8 @@ func (h *history) checkAudits() {
 	for i, next := range h.bases[1:] {
 		if previous := h.bases[i]; previous.LogID == next.LogID {
 			log := h.logTo(previous, changelog.Target{Revision: next.Revision})
-			difference, err := overlay.Audit(h.t.Context(), h.open(previous), h.open(next), log, overlay.Options{Filter: changelog.FilterByValue})
+			openNext := func() (*os.File, error) { return h.open(next), nil }
+			difference, err := overlay.Audit(h.t.Context(), h.open(previous), "", openNext, log, overlay.Options{Filter: changelog.FilterByValue})
 			require.NoError(h.t, err)
 			require.True(h.t, difference.Equal(), "between revisions %d and %d: %s", previous.Revision, next.Revision, difference)
 		}
