@@ -11,10 +11,7 @@ import (
 	admissionv1 "k8s.io/api/admissionregistration/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/wait"
-	"k8s.io/client-go/kubernetes"
-	builtin "k8s.io/client-go/kubernetes/scheme"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -116,40 +113,4 @@ func (r *fencedRestore) watchFence() (stop func()) {
 		r.t.Logf("RESULT the fence of %s refused %d of %d dry runs", r.namespace, refused, refused+len(gaps))
 		require.Empty(r.t, gaps, "the fence did not refuse these dry runs")
 	}
-}
-
-// awaitNoBuiltInParameters waits until the earlier release's policies with a built-in paramKind are gone, and their
-// bindings too. They fail the readiness check of other API servers.
-func (tn *tenant) awaitNoBuiltInParameters() {
-	admission := kubernetes.NewForConfigOrDie(tn.config).AdmissionregistrationV1()
-	eventually(tn.t, "the earlier policies to be removed", func(ctx context.Context) error {
-		policies, err := admission.ValidatingAdmissionPolicies().List(ctx, metav1.ListOptions{})
-		if err != nil {
-			return err
-		}
-		bindings, err := admission.ValidatingAdmissionPolicyBindings().List(ctx, metav1.ListOptions{})
-		if err != nil {
-			return err
-		}
-
-		exists := map[string]bool{}
-		for _, policy := range policies.Items {
-			exists[policy.Name] = true
-			if isOurPolicy(policy.Name) && isBuiltIn(policy.Spec.ParamKind) {
-				return fmt.Errorf("policy %s has the paramKind %s", policy.Name, policy.Spec.ParamKind.Kind)
-			}
-		}
-		for _, binding := range bindings.Items {
-			if isOurPolicy(binding.Spec.PolicyName) && !exists[binding.Spec.PolicyName] {
-				return fmt.Errorf("binding %s has no policy", binding.Name)
-			}
-		}
-		return nil
-	})
-}
-
-func isOurPolicy(name string) bool { return strings.HasSuffix(name, ".cozy-etcd.io") }
-
-func isBuiltIn(kind *admissionv1.ParamKind) bool {
-	return kind != nil && builtin.Scheme.Recognizes(schema.FromAPIVersionAndKind(kind.APIVersion, kind.Kind))
 }

@@ -72,7 +72,6 @@ func TestControllerUpgrade(t *testing.T) {
 	undisturbed := tn.identity()
 	tn.upgradeController("--set-string", "image.tag="+newTag)
 	require.NotEqual(t, earlierImage, tn.controllerImage())
-	tn.awaitNoBuiltInParameters()
 	_, err := tn.helm.Upgrade(t.Context(), tn.namespace, release, chart, tn.values)
 	require.NoError(t, err)
 	plane.put("changed", "after the upgrade")

@@ -110,20 +110,6 @@ rules:
   verbs:
   - get
 - apiGroups:
-  - admissionregistration.k8s.io
-  resourceNames:
-  - etcd-restore-fence-previous.cozy-etcd.io
-  - etcd-restore-leases.cozy-etcd.io
-  - etcd-restore-pods-previous.cozy-etcd.io
-  - etcd-restore-pods.cozy-etcd.io
-  - etcd-volume-reader-claims.cozy-etcd.io
-  resources:
-  - validatingadmissionpolicies
-  - validatingadmissionpolicybindings
-  verbs:
-  - delete
-  - get
-- apiGroups:
   - apiregistration.k8s.io
   resources:
   - apiservices

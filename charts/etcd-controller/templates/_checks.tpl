@@ -109,6 +109,10 @@ controller running. image.packagedDigest distinguishes that from a digest that t
 {{- if and $policy (ne $owner (printf "%s/%s" .Release.Namespace .Release.Name)) -}}
   {{- fail (printf "the controller is already installed (its admission policy belongs to %s), and one release serves all tenants; uninstall that release first, or do not install this one" $owner) -}}
 {{- end -}}
+{{- /* Such a fence reads Leases. Replacing it would lift every fence until the new controller runs. */ -}}
+{{- if dig "spec" "paramKind" "" ($policy | default dict) -}}
+  {{- fail "the installed controller is of commit 5bdaa0c1 or earlier, and a direct upgrade could let an empty etcd be created during a restore; upgrade to commit 7053cf8a first, as CHANGELOG.md describes" -}}
+{{- end -}}
 {{- $guard := "etcd-in-use.cozy-etcd.io" -}}
 {{- if not (include "etcd-controller.free" (list "ValidatingAdmissionPolicy" $guard .)) -}}
   {{- fail (printf "an earlier release left an admission policy that this one also installs; delete it: kubectl delete validatingadmissionpolicy,validatingadmissionpolicybinding %s" $guard) -}}

@@ -1,6 +1,6 @@
 {{- /*
-The policy has no paramKind, so the API server ignores paramRef. An upgrade or a rollback briefly pairs this binding with the policy
-of an earlier version. Without paramRef, that policy would refuse every EtcdCluster as Invalid, which ends a running restore.
+The policy has no paramKind, so the API server ignores paramRef. Installed bindings have it, and it stays so that an upgrade
+does not change the binding of an active fence.
 */ -}}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -89,11 +89,7 @@ func (w *wiring) setupRestores() {
 		Store:  w.uncachedLocks(),
 		Leases: w.leases,
 	})
-	w.add("the copies of fences", deps.Unguarded, &fences.Reconciler{
-		Common:    w.Common,
-		Leases:    w.leases,
-		Namespace: w.namespace,
-	})
+	w.add("the copies of fences", deps.Unguarded, &fences.Reconciler{Common: w.Common, Leases: w.leases})
 	w.add("the uninstall of suspended HelmReleases", w.guard.Wrap, releases)
 	w.add("the detachment of restored members from their snapshots", w.guard.Wrap, &seeds.Reconciler{Common: w.Common})
 	w.collect(

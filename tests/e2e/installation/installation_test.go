@@ -2,7 +2,6 @@
 package installation
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -11,9 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	admissionv1 "k8s.io/api/admissionregistration/v1"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -56,62 +53,35 @@ func TestAnotherAPIServerStaysReady(t *testing.T) {
 	awaitReadyz(t, startOtherServer(t, c.Env), ready)
 }
 
-// The first and the last release whose fence reads Leases are tested, or the commits in UPGRADE_FROM.
-func TestAnUpgradeKeepsTheFenceAndDeletesThePreviousPolicies(t *testing.T) {
-	commits := strings.Fields(os.Getenv("UPGRADE_FROM"))
-	if len(commits) == 0 {
-		commits = []string{"d325007", "5bdaa0c1"}
-	}
-	for _, commit := range commits {
-		t.Run(commit, func(t *testing.T) { testUpgrade(t, commit) })
-	}
+// The fence of 5bdaa0c1 reads Leases.
+func TestTheChartRefusesADirectUpgradeFromAFenceThatReadsLeases(t *testing.T) {
+	c := install(t, chartOf(t, "5bdaa0c1"), withoutCRDs)
+	awaitReadyz(t, startOtherServer(t, c.Env), unready)
+	c.leaveFence()
+
+	require.ErrorContains(t, c.upgrade(currentChart), "upgrade to commit 7053cf8a first")
+	require.Eventually(t, func() bool { return c.checkFenced() == nil }, 2*time.Minute, harness.Poll)
+
+	t.Log("The upgrade through that commit is admitted")
+	require.NoError(t, c.upgrade(chartOf(t, "7053cf8a")))
+	require.NoError(t, c.upgrade(currentChart))
 }
 
-func testUpgrade(t *testing.T, commit string) {
-	values := withoutCRDs
-	if commit == "d325007" { // has no crds.ops
-		values = map[string]any{"crds": map[string]any{"install": false}}
-	}
-	c := install(t, chartOf(t, commit), values)
-	awaitReadyz(t, startOtherServer(t, c.Env), unready)
+func TestALostAnnotationReturnsAndDeletingTheLeaseLiftsTheFence(t *testing.T) {
+	c := install(t, currentChart, withoutCRDs)
 	lease := c.leaveFence()
-	require.Eventually(c.t, func() bool { return c.checkFenced() == nil }, 2*time.Minute, harness.Poll)
-	stopProbing := c.probeFence()
-
-	t.Log("The chart is upgraded twice while no controller runs")
-	for range 2 {
-		_, err := c.Helm.Upgrade(t.Context(), harness.SystemNamespace, release, currentChart, withoutCRDs)
-		require.NoError(t, err)
-	}
-	previous := c.policiesOutsideTheRelease()
-	require.NotEmpty(t, previous)
-
-	t.Log("The controller deletes nothing while the new fence does not work")
-	c.disableNewFence()
 	platform, err := harness.PrepareInstalled(t.Context(), c.Env)
 	require.NoError(t, err)
-	controller := stage.Controller(t, platform)
-	require.Eventually(c.t, func() bool {
-		return strings.Contains(controller.LogTail(1<<20), "did not refuse a dry run")
-	}, 2*time.Minute, harness.Poll)
-	require.Equal(t, previous, c.policiesOutsideTheRelease())
+	stage.Controller(t, platform)
+	require.Eventually(t, func() bool { return c.checkFenced() == nil }, 2*time.Minute, harness.Poll)
 
-	t.Log("It finishes the upgrade once the new fence works")
-	c.setFenceAction(admissionv1.Deny)
-	require.EventuallyWithT(t, func(t *assert.CollectT) {
-		require.Empty(t, c.policiesOutsideTheRelease())
-		require.Empty(t, c.annotationsOf(harness.SystemNamespace))
-	}, 2*time.Minute, harness.Poll)
-	awaitReadyz(t, startOtherServer(t, c.Env), ready)
-	require.NoError(t, stopProbing())
-
-	t.Log("A lost annotation returns, and deleting the Lease lifts the fence")
 	c.annotate(tenant, `{"fence.cozy-etcd.io/etcd": null, "owner": "team"}`)
-	require.Eventually(c.t, func() bool {
+	require.Eventually(t, func() bool {
 		return c.annotationsOf(tenant)["fence.cozy-etcd.io/etcd"] == "failed http://s3/b/k"
 	}, 2*time.Minute, harness.Poll)
+
 	require.NoError(t, c.Client.Delete(t.Context(), lease))
-	require.Eventually(c.t, func() bool { return c.createEmpty(tenant) == nil }, 2*time.Minute, harness.Poll)
+	require.Eventually(t, func() bool { return c.createEmpty(tenant) == nil }, 2*time.Minute, harness.Poll)
 	require.Equal(t, map[string]string{"owner": "team"}, c.annotationsOf(tenant))
 }
 
@@ -131,6 +101,11 @@ func install(t *testing.T, chartDir string, values map[string]any) cluster {
 	_, err = e.Helm.Install(t.Context(), harness.SystemNamespace, release, chartDir, values)
 	require.NoError(t, err)
 	return cluster{e, t}
+}
+
+func (c cluster) upgrade(chartDir string) error {
+	_, err := c.Helm.Upgrade(c.t.Context(), harness.SystemNamespace, release, chartDir, withoutCRDs)
+	return err
 }
 
 // chartOf unpacks the chart of a commit.
@@ -183,36 +158,6 @@ func (c cluster) checkFenced() error {
 	return c.create(tenant, map[string]any{"restore": map[string]any{"source": map[string]any{"s3": s3}}})
 }
 
-// probeFence checks the fence in the background. The returned function stops that, and returns the first failure.
-func (c cluster) probeFence() (stop func() error) {
-	ctx, cancel := context.WithCancel(c.t.Context())
-	result := make(chan error, 1)
-	go func() {
-		var err error
-		for ; err == nil && ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
-			err = c.checkFenced()
-		}
-		result <- err
-	}()
-	return func() error {
-		cancel()
-		return <-result
-	}
-}
-
-// disableNewFence waits until the API server enforces the new fence, and then until it no longer does.
-func (c cluster) disableNewFence() {
-	c.annotate(metav1.NamespaceDefault, `{"fence.cozy-etcd.io/etcd": "job source"}`)
-	require.Eventually(c.t, func() bool { return c.createEmpty(metav1.NamespaceDefault) != nil }, 2*time.Minute, harness.Poll)
-	c.setFenceAction(admissionv1.Audit)
-	require.Eventually(c.t, func() bool { return c.createEmpty(metav1.NamespaceDefault) == nil }, 2*time.Minute, harness.Poll)
-}
-
-func (c cluster) setFenceAction(action admissionv1.ValidationAction) {
-	binding := &admissionv1.ValidatingAdmissionPolicyBinding{ObjectMeta: metav1.ObjectMeta{Name: fencePolicy}}
-	c.patch(binding, fmt.Sprintf(`{"spec": {"validationActions": [%q]}}`, action))
-}
-
 func (c cluster) annotate(namespace, annotations string) {
 	c.patch(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}, `{"metadata": {"annotations": `+annotations+`}}`)
 }
@@ -225,22 +170,4 @@ func (c cluster) annotationsOf(name string) map[string]string {
 	namespace := &corev1.Namespace{}
 	require.NoError(c.t, c.Client.Get(c.t.Context(), client.ObjectKey{Name: name}, namespace))
 	return namespace.Annotations
-}
-
-// policiesOutsideTheRelease returns the policies and bindings that the release's manifest does not have.
-func (c cluster) policiesOutsideTheRelease() []string {
-	installed, err := c.Helm.Get(harness.SystemNamespace, release)
-	require.NoError(c.t, err)
-	var found []string
-	for _, kind := range []string{"ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding"} {
-		list := &metav1.PartialObjectMetadataList{}
-		list.SetGroupVersionKind(admissionv1.SchemeGroupVersion.WithKind(kind + "List"))
-		require.NoError(c.t, c.Client.List(c.t.Context(), list))
-		for _, object := range list.Items {
-			if !strings.Contains(installed.Manifest, "name: "+object.Name) {
-				found = append(found, kind+"/"+object.Name)
-			}
-		}
-	}
-	return found
 }

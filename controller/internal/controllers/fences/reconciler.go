@@ -1,11 +1,9 @@
-// Package fences keeps the copy of each fence on its Namespace current. After an upgrade, it deletes the admission
-// policies of earlier versions.
+// Package fences keeps the copy of each fence on its Namespace current.
 package fences
 
 import (
 	"context"
 	"strings"
-	"sync"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -14,7 +12,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
-	"sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
@@ -27,19 +24,11 @@ import (
 type Reconciler struct {
 	deps.Common
 	Leases cache.Cache
-	// Namespace is the controller's own.
-	Namespace string
-
-	// annotating keeps a reconcile from removing the fence that confirmFence is testing.
-	annotating sync.Mutex
 }
 
-// SetupWithManager starts the watches, and the deletion of the previous policies. The handlers get both versions of an
-// updated object, so they also notice a fence that was removed.
+// SetupWithManager starts the watches. The handlers get both versions of an updated object, so they also notice a fence
+// that was removed.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
-	if err := mgr.Add(manager.RunnableFunc(r.finishUpgrade)); err != nil {
-		return err
-	}
 	leases := source.Kind(r.Leases, &coordinationv1.Lease{}, handler.TypedEnqueueRequestsFromMapFunc(namespaceOfFence))
 	b := ctrl.NewControllerManagedBy(mgr).Named("fences").
 		WatchesRawSource(leases).
@@ -65,7 +54,5 @@ func namespaceIfAnnotated(_ context.Context, namespace client.Object) []ctrl.Req
 
 // Reconcile sets, repairs and removes the fences of one Namespace.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
-	r.annotating.Lock()
-	defer r.annotating.Unlock()
 	return ctrl.Result{}, fence.Sync(ctx, r.Uncached, r.Client, req.Name)
 }

@@ -44,7 +44,7 @@ func Sync(ctx context.Context, reader deps.Uncached, writer client.Writer, name 
 	if err := reader.Get(ctx, client.ObjectKey{Name: name}, namespace); err != nil {
 		return client.IgnoreNotFound(err)
 	}
-	leases, err := Leases(ctx, reader, name)
+	leases, err := leasesWithFence(ctx, reader, name)
 	if err != nil {
 		return err
 	}
@@ -68,8 +68,7 @@ func Sync(ctx context.Context, reader deps.Uncached, writer client.Writer, name 
 	return nil
 }
 
-// Leases returns the Leases with a fence in one namespace, or in all.
-func Leases(ctx context.Context, reader client.Reader, namespace string) ([]coordinationv1.Lease, error) {
+func leasesWithFence(ctx context.Context, reader client.Reader, namespace string) ([]coordinationv1.Lease, error) {
 	leases := &coordinationv1.LeaseList{}
 	fenced := client.MatchingLabels{lock.LabelFence: lock.LabelFenceValue}
 	if err := reader.List(ctx, leases, client.InNamespace(namespace), fenced); err != nil {
