@@ -160,11 +160,8 @@ func TestEachFaultIsFound(t *testing.T) {
 			i.policies["etcd-in-use"].Name = ""
 			i.missingKind = "DataStore"
 		}},
-		{"Policies", warning, "aggregated API servers unready: etcd-restore-fence", func(i in) {
-			i.policies["etcd-restore-fence"].Spec.ParamKind = &admissionv1.ParamKind{APIVersion: "coordination.k8s.io/v1", Kind: "Lease"}
-		}},
-		{"Policies", warning, "members all crash", func(i in) { i.policies["etcd-member-deletion"].Name = "" }},
-		{"Policies", warning, "any HelmRelease", func(i in) { i.policies["etcd-controller-writes"].Name = "" }},
+		{"Policies", failed, "deletion.cozy-etcd.io is missing", func(i in) { i.policies["etcd-member-deletion"].Name = "" }},
+		{"Policies", passed, "are installed", func(i in) { i.policies["etcd-worker"].Name = "" }},
 		{"Policies", failed, "no binding with the action Deny", func(i in) { i.bindings["etcd-in-use"].Spec.ValidationActions[0] = "Warn" }},
 		{"Policies", failed, "takeover.enabled=true", func(i in) {
 			lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "cozy", Name: backupsv1alpha1.CozystackStrategyLease}}
@@ -174,20 +171,14 @@ func TestEachFaultIsFound(t *testing.T) {
 		}},
 		{"Policies", failed, "image to other/c:v1", func(i in) { i.rewriteImages("other/c:v1") }},
 		{"Policies", passed, "are installed and bound", func(i in) { i.rewriteImages("listed/c:v1") }},
-		{"Policies", passed, "are installed", func(i in) { i.policies["etcd-restore-options"].Name = "" }}, // an earlier chart
-		{"Policies", failed, "options.cozy-etcd.io is missing", func(i in) { i.takeOver("true").policies["etcd-restore-options"].Name = "" }},
+		{"Policies", failed, "options.cozy-etcd.io is missing", func(i in) { i.policies["etcd-restore-options"].Name = "" }},
 		{"RBAC", failed, "may not create pods/eviction", func(i in) { i.denied = "pods" }},
 		{"RBAC", failed, "may not create etcdprotections", func(i in) { i.denied = "etcdprotections" }},
 		{"RBAC", failed, "may not create kubernetesprotections", func(i in) { i.denied = "kubernetesprotections" }},
 		{"RBAC", passed, "has all", func(i in) {
-			i.denied = "kubernetesprotections"
-			i.missingKind = "KubernetesProtection"
-		}},
-		{"RBAC", passed, "has all", func(i in) {
 			i.denied = "etcdprotections"
 			i.missingKind = "EtcdProtection"
 		}},
-		{"RBAC", passed, "has all", func(i in) { i.denied = "etcdclusters/finalizers" }}, // an earlier chart
 		{"RBAC", skipped, "needs the controller's Deployment", func(i in) { i.controller.Name = "" }},
 		{"Store", failed, "No BackupClass", func(i in) { i.class.Name = "" }},
 		{"Store", failed, "not an existing Etcd strategy", func(i in) { i.strategy.Name = "" }},

@@ -9,14 +9,10 @@ import (
 	"strings"
 
 	admissionv1 "k8s.io/api/admissionregistration/v1"
-	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/client-go/kubernetes/scheme"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/fence"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/volumereader"
 )
 
@@ -45,67 +41,18 @@ var policies = map[string]admissionv1.ValidationAction{
 	"etcd-restore-options":       admissionv1.Deny,
 }
 
-// riskWithout describes the policies that earlier charts lack, and without which everything still works.
-var riskWithout = map[string]string{
-	"etcd-controller-writes": "the controller may change any HelmRelease",
-	"etcd-member-deletion":   "the operator may delete the volumes of an etcd whose members all crash",
-}
-
 // isTakeoverPolicy reports whether a policy is one of those that keep other backup drivers away from the jobs of etcds.
 func isTakeoverPolicy(shortName string) bool {
 	return strings.HasPrefix(shortName, "etcd-takeover")
-}
-
-// policyMayBeMissing reports whether a sound installation can lack a policy. takeoverNeeded means that Cozystack's
-// built-in driver is running. currentChart means that the installed chart is known to be recent enough to have the
-// policies etcd-takeover-classes and etcd-restore-options.
-func policyMayBeMissing(shortName string, takeoverNeeded, currentChart bool) bool {
-	if isTakeoverPolicy(shortName) && !takeoverNeeded {
-		return true
-	}
-	switch shortName {
-	case "etcd-spelling", "etcd-worker":
-		// Earlier charts lack etcd-spelling. The policy etcd-worker is missing if the workers are disabled.
-		return true
-	case "etcd-takeover-classes", "etcd-restore-options":
-		return !currentChart
-	default:
-		return false
-	}
-}
-
-// isOutdated reports whether a policy is one of ours with a built-in paramKind, as only earlier versions have them.
-func isOutdated(policy *admissionv1.ValidatingAdmissionPolicy) bool {
-	kind := policy.Spec.ParamKind
-	if kind == nil || !strings.HasSuffix(policy.Name, policySuffix) {
-		return false
-	}
-	return scheme.Scheme.Recognizes(schema.FromAPIVersionAndKind(kind.APIVersion, kind.Kind))
-}
-
-// fenceReadsNamespaces reports whether the fence is known to be that of a current chart.
-func (c *checker) fenceReadsNamespaces(ctx context.Context) bool {
-	policy := &admissionv1.ValidatingAdmissionPolicy{}
-	err := c.Get(ctx, client.ObjectKey{Name: fence.Policy}, policy) // The check Policies reports the error.
-	return err == nil && !isOutdated(policy)
 }
 
 // checkPolicies checks that the chart's admission policies exist, and are bound with the right action. It also checks
 // that the policy for volume readers allows their image.
 func (c *checker) checkPolicies(ctx context.Context, r *result) error {
 	exists := map[string]bool{}
-	currentChart := false
-	var outdated []string
 	addPolicy := func(policy *admissionv1.ValidatingAdmissionPolicy) {
 		exists[policy.Name] = true
-		if isOutdated(policy) {
-			outdated = append(outdated, policy.Name)
-		}
-		switch policy.Name {
-		case takeoverPolicy:
-			// The only sign of a recent chart is that this policy has a condition.
-			currentChart = takeoverCondition(policy) != ""
-		case "etcd-volume-reader" + policySuffix:
+		if policy.Name == "etcd-volume-reader"+policySuffix {
 			c.checkReaderImage(ctx, r, policy)
 		}
 	}
@@ -121,24 +68,16 @@ func (c *checker) checkPolicies(ctx context.Context, r *result) error {
 		return err
 	}
 
-	if len(outdated) > 0 {
-		r.warnf("These policies of an earlier version can make aggregated API servers unready: %s. See %s",
-			strings.Join(outdated, ", "), manual.PreviousPolicies)
-	}
 	unneeded := map[string]bool{
-		"etcd-in-use":                c.isKindMissing(&kamajiv1alpha1.DataStore{}),
-		"etcd-volume-reader-members": exists["etcd-volume-reader-claims"+policySuffix],
+		"etcd-in-use": c.isKindMissing(&kamajiv1alpha1.DataStore{}),
+		"etcd-worker": true, // The chart omits it if the workers are disabled.
 	}
 
 	checked := 0
 	for _, shortName := range slices.Sorted(maps.Keys(policies)) {
 		name := shortName + policySuffix
-		optional := unneeded[shortName] || policyMayBeMissing(shortName, takeoverNeeded, currentChart)
+		optional := unneeded[shortName] || (isTakeoverPolicy(shortName) && !takeoverNeeded)
 		if !exists[name] && optional {
-			continue
-		}
-		if risk := riskWithout[shortName]; !exists[name] && risk != "" {
-			r.warnf("ValidatingAdmissionPolicy %s is missing, so %s. %s.", name, risk, upgradeChart)
 			continue
 		}
 		checked++
@@ -186,7 +125,6 @@ func variableOf(policy *admissionv1.ValidatingAdmissionPolicy, name string) stri
 // recovery. It creates such a Pod in a dry run in each etcd's namespace. The check fails if admission rewrites the
 // image to one that the policy does not allow.
 func (c *checker) checkReaderImage(ctx context.Context, r *result, policy *admissionv1.ValidatingAdmissionPolicy) {
-	// The policy of an earlier chart has no list of images.
 	var allowedImages []string
 	if err := json.Unmarshal([]byte(variableOf(policy, "images")), &allowedImages); err != nil {
 		return

@@ -41,7 +41,7 @@ func (c *checker) checkRBAC(ctx context.Context, r *result) error {
 	if err != nil {
 		return err
 	}
-	required = c.withoutUnneededPermissions(ctx, required)
+	required = c.withoutUnneededPermissions(required)
 
 	allowed, err := c.reviewPermissions(ctx, namespace, account, required)
 	if err != nil {
@@ -99,30 +99,15 @@ func permissionsOf(rule rbacv1.PolicyRule, namespace string) []permission {
 	return all
 }
 
-// withoutUnneededPermissions drops the permissions of features whose kind is not installed. For example, an earlier
-// release has no EtcdProtections, so its controller does not need to watch DataStores.
-func (c *checker) withoutUnneededPermissions(ctx context.Context, permissions []permission) []permission {
-	// Earlier charts lack this permission, and only an optional admission plugin requires it.
-	permissions = slices.DeleteFunc(permissions, func(p permission) bool {
-		return p.Resource == "etcdclusters" && p.Subresource == "finalizers"
+// withoutUnneededPermissions drops the permissions that only EtcdProtections need, if that kind is not installed.
+func (c *checker) withoutUnneededPermissions(permissions []permission) []permission {
+	if !c.isKindMissing(&protectionv1alpha1.EtcdProtection{}) {
+		return permissions
+	}
+	return slices.DeleteFunc(permissions, func(p permission) bool {
+		watchesDataStores := p.Resource == "datastores" && p.Verb == "watch"
+		return p.Group == protectionv1alpha1.Group || watchesDataStores
 	})
-	if !c.fenceReadsNamespaces(ctx) {
-		permissions = slices.DeleteFunc(permissions, func(p permission) bool {
-			return p.Resource == "namespaces" && p.Verb == "patch"
-		})
-	}
-	if c.isKindMissing(&protectionv1alpha1.EtcdProtection{}) {
-		permissions = slices.DeleteFunc(permissions, func(p permission) bool {
-			watchesDataStores := p.Resource == "datastores" && p.Verb == "watch"
-			return p.Group == protectionv1alpha1.Group || watchesDataStores
-		})
-	}
-	if c.isKindMissing(&protectionv1alpha1.KubernetesProtection{}) {
-		permissions = slices.DeleteFunc(permissions, func(p permission) bool {
-			return p.Resource == "kubernetesprotections"
-		})
-	}
-	return permissions
 }
 
 // isKindMissing reports whether the API server is known not to serve an object's kind.

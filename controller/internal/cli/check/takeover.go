@@ -19,7 +19,7 @@ import (
 
 const (
 	takeoverPolicy = "etcd-takeover" + policySuffix
-	// builtInAccount is the ServiceAccount of Cozystack's built-in driver. Earlier charts block only this account.
+	// builtInAccount is the ServiceAccount of Cozystack's built-in driver.
 	builtInAccount = "backupstrategy-controller"
 )
 
@@ -28,8 +28,8 @@ const (
 type takeoverState int
 
 const (
-	// takeoverBuiltInAtMost means that the policies are missing, or are those of an earlier chart. At most
-	// builtInAccount is blocked then.
+	// takeoverBuiltInAtMost means that the policies are missing, or lack the variable takenOver. At most builtInAccount
+	// is blocked then.
 	takeoverBuiltInAtMost takeoverState = iota
 	// takeoverPending means that the policies have no effect yet, because the controller has never been ready.
 	takeoverPending
@@ -37,19 +37,13 @@ const (
 	takeoverActive
 )
 
-// takeoverCondition returns the expression that activates the policy etcd-takeover. It returns "" for the policy of an
-// earlier chart.
-func takeoverCondition(policy *admissionv1.ValidatingAdmissionPolicy) string {
-	return variableOf(policy, "takenOver")
-}
-
 // readTakeoverState returns the state of the takeover. namespace is the controller's namespace.
 func readTakeoverState(ctx context.Context, reader client.Reader, namespace string) (takeoverState, error) {
 	policy := &admissionv1.ValidatingAdmissionPolicy{}
 	if err := reader.Get(ctx, client.ObjectKey{Name: takeoverPolicy}, policy); err != nil {
 		return takeoverBuiltInAtMost, client.IgnoreNotFound(err)
 	}
-	switch takeoverCondition(policy) {
+	switch variableOf(policy, "takenOver") {
 	case "":
 		return takeoverBuiltInAtMost, nil
 	case "true":

@@ -20,7 +20,6 @@ const (
 	FenceMissing         = Base + "docs/guides/troubleshooting.md#fencemissing"
 	FreshCozystack       = Base + "docs/guides/cozystack.md#what-a-fresh-cozystack-lacks"
 	PlatformBucket       = Base + "docs/guides/cozystack.md#use-the-platforms-bucket-instead"
-	PreviousPolicies     = Base + "docs/reference/version-notes.md#policies-of-earlier-versions"
 	QuorumLost           = Base + "docs/guides/incidents.md#quorum-lost"
 	PrepareBucket        = Base + "docs/guides/disaster-recovery.md#without-a-mirror"
 	Reasons              = Base + "docs/reference/reasons.md"
