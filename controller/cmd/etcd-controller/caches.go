@@ -115,6 +115,14 @@ func (c *cacheSync) Start(ctx context.Context) error {
 	return nil
 }
 
+// checkSynced differs from check in that it also fails before the caches begin to sync.
+func (c *cacheSync) checkSynced(*http.Request) error {
+	if !c.synced.Load() {
+		return errors.New("the caches have not synced")
+	}
+	return nil
+}
+
 // check is the readiness check.
 func (c *cacheSync) check(*http.Request) error {
 	if c.syncing.Load() {

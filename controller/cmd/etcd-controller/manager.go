@@ -70,12 +70,10 @@ func newManager(config *rest.Config, o options) (ctrl.Manager, error) {
 	// The takeover keeps Cozystack's built-in driver from starting etcd jobs. The takeover begins once this controller
 	// is ready.
 	takeover := &cozystack.Activator{
-		Client:      mgr.GetClient(),
-		Reader:      mgr.GetAPIReader(),
-		Namespace:   o.namespace,
-		Leading:     caches.synced.Load,
-		LeaderLease: leaderElectionID,
-		Ready:       []healthz.Checker{watches.check, memory.check, caches.check, kindsServed(mgr.GetRESTMapper())},
+		Client:    mgr.GetClient(),
+		Reader:    mgr.GetAPIReader(),
+		Namespace: o.namespace,
+		Ready:     []healthz.Checker{watches.check, memory.check, caches.checkSynced, kindsServed(mgr.GetRESTMapper())},
 	}
 	return mgr, errors.Join(
 		mgr.AddHealthzCheck("ping", healthz.Ping),

@@ -2,13 +2,10 @@ package cozystack
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
-	coordinationv1 "k8s.io/api/coordination/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	metav1apply "k8s.io/client-go/applyconfigurations/meta/v1"
 	rbacv1apply "k8s.io/client-go/applyconfigurations/rbac/v1"
@@ -41,20 +38,12 @@ type Activator struct {
 	Client    client.Client
 	Reader    client.Reader // uncached
 	Namespace string
-	// Ready has all readiness checks except the Guard's, which waits for the takeover. They are called without a
-	// request.
+	// Ready has the conditions for the activation. They are called without a request. The Guard's readiness check is
+	// not among them, because it waits for the takeover.
 	Ready []healthz.Checker
-	// Leading reports whether this replica leads, and its caches have synced.
-	Leading func() bool
-	// LeaderLease names the Lease of the leader election.
-	LeaderLease string
 }
 
-// NeedLeaderElection implements manager.LeaderElectionRunnable. In a rolling update, a new Pod must become ready before
-// it can lead.
-func (*Activator) NeedLeaderElection() bool { return false }
-
-// Start implements manager.Runnable.
+// Start implements manager.Runnable. It runs only in the leader, because a standby is ready even if no leader works.
 func (a *Activator) Start(ctx context.Context) error {
 	wait := readinessInterval
 	for backoff.Sleep(ctx, wait) {
@@ -62,15 +51,10 @@ func (a *Activator) Start(ctx context.Context) error {
 			continue
 		}
 
-		err := a.activate(ctx)
-		switch {
-		case errors.Is(err, errStandby):
-			wait = readinessInterval
-		case err != nil && ctx.Err() == nil:
+		wait = activationInterval
+		if err := a.activate(ctx); err != nil && ctx.Err() == nil {
 			log.FromContext(ctx).Error(err, "cannot activate the takeover policies")
 			wait = requeueInterval
-		default:
-			wait = activationInterval
 		}
 	}
 	return nil
@@ -84,9 +68,6 @@ func (a *Activator) isReady() bool {
 	}
 	return true
 }
-
-// errStandby means that this replica must leave the activation to the leader.
-var errStandby = errors.New("only the leader takes over")
 
 // activate creates the RoleBinding that switches the takeover policies on, unless the Role already owns it.
 func (a *Activator) activate(ctx context.Context) error {
@@ -103,9 +84,6 @@ func (a *Activator) activate(ctx context.Context) error {
 	if metav1.IsControlledBy(binding, role) {
 		return nil
 	}
-	if err := a.checkMayActivate(ctx, role); err != nil {
-		return err
-	}
 
 	// The subject is a group, because the name of the controller's ServiceAccount depends on the name of the release.
 	// The permission that the binding grants has no other use.
@@ -120,30 +98,5 @@ func (a *Activator) activate(ctx context.Context) error {
 		return fmt.Errorf("apply RoleBinding %s: %w", key, err)
 	}
 	log.FromContext(ctx).Info("activated the takeover policies: no other driver can start etcd jobs")
-	return nil
-}
-
-// checkMayActivate returns errStandby if this replica must leave the activation to the leader.
-//
-// A standby is ready even if no leader ever works, so its readiness proves little. It activates the policies only in an
-// upgrade, where an earlier version may be the leader. In an upgrade, the leader's Lease is older than the Role.
-func (a *Activator) checkMayActivate(ctx context.Context, role *rbacv1.Role) error {
-	if a.Leading() {
-		return nil
-	}
-
-	lease := &coordinationv1.Lease{}
-	err := a.Reader.Get(ctx, client.ObjectKey{Namespace: a.Namespace, Name: a.LeaderLease}, lease)
-	if apierrors.IsNotFound(err) {
-		return errStandby
-	}
-	if err != nil {
-		return err
-	}
-
-	isUpgrade := lease.CreationTimestamp.Before(&role.CreationTimestamp)
-	if !isUpgrade {
-		return errStandby
-	}
 	return nil
 }

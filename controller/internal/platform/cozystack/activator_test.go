@@ -8,12 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 	admissionv1 "k8s.io/api/admissionregistration/v1"
-	coordinationv1 "k8s.io/api/coordination/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/cozy-etcd/cozy-etcd/tests/env/helm"
 )
@@ -78,15 +75,30 @@ func TestTheTakeoverLastsFromReadinessUntilTheUninstall(t *testing.T) {
 	n.expect("not found", func() error { return n.admin.Get(ctx, key, &rbacv1.RoleBinding{}) }, "the next install must wait again")
 }
 
-func TestAStandbyTakesOverOnlyInAnUpgrade(t *testing.T) {
-	created := func(name string, at int64) metav1.ObjectMeta {
-		return metav1.ObjectMeta{Namespace: "system", Name: name, CreationTimestamp: metav1.Unix(at, 0)}
+// The new Pod of such an upgrade is not ready before the takeover, so the running leader must activate it.
+func TestTheRunningLeaderActivatesATakeoverThatAnUpgradeEnables(t *testing.T) {
+	e := controlPlane.Env(t)
+	ctx := t.Context()
+	n := &tenant{T: t, namespace: controlPlane.Namespace(t), admin: e.Client, builtIn: clientFor(t, driver)}
+	valuesWith := func(takeover bool) map[string]any {
+		return map[string]any{"crds": withoutCRDs["crds"], "takeover": map[string]any{"enabled": takeover}}
 	}
-	for firstElection, want := range map[int64]error{1: nil, 2: errStandby, 3: errStandby} {
-		c := fake.NewClientBuilder().WithObjects(&rbacv1.Role{ObjectMeta: created(TakeoverRole, 2)},
-			&coordinationv1.Lease{ObjectMeta: created("leader", firstElection)}).Build()
-		a := &Activator{Client: c, Reader: c, Namespace: "system", LeaderLease: "leader", Leading: func() bool { return false }}
-		require.ErrorIs(t, a.activate(t.Context()), want)
-		require.Equal(t, want == nil, c.Get(t.Context(), client.ObjectKey{Namespace: "system", Name: TakeoverRole}, &rbacv1.RoleBinding{}) == nil)
-	}
+	releases, err := helm.New(e.Config)
+	require.NoError(t, err)
+	_, err = releases.Install(ctx, n.namespace, "etcd-controller", chartDir(t), valuesWith(false))
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = releases.Uninstall(n.namespace, "etcd-controller") })
+	startJob := n.start(n.builtIn, n.jobOfClass("Etcd", n.class("Etcd", "Etcd")))
+
+	readiness := make(chan error)
+	leader := n.activator()
+	leader.Ready = append(leader.Ready, func(*http.Request) error { return <-readiness })
+	go func() { _ = leader.Start(ctx) }()
+	readiness <- nil // the leader looks for the Role, and finds none
+	close(readiness)
+	n.expect("", startJob, "while the takeover is disabled")
+
+	_, err = releases.Upgrade(ctx, n.namespace, "etcd-controller", chartDir(t), valuesWith(true))
+	require.NoError(t, err)
+	n.expect(reserved, startJob, "after the upgrade")
 }

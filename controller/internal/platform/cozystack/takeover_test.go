@@ -100,7 +100,7 @@ func (n *tenant) activator() *Activator {
 	config.Impersonate.UserName = n.controller()
 	c, err := client.New(config, client.Options{Scheme: api.NewScheme()})
 	require.NoError(n, err)
-	return &Activator{Client: c, Reader: c, Namespace: n.namespace, Leading: func() bool { return true }}
+	return &Activator{Client: c, Reader: c, Namespace: n.namespace}
 }
 
 func (n *tenant) activate() {
