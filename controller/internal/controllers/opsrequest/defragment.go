@@ -35,7 +35,7 @@ func (rc *reconcileContext) observeDefragmentation() error {
 	if s.hasStarted() {
 		if stored := rc.Request.Status; !stored.RestartsFirst {
 			s.NoRestartCause = cmp.Or(stored.NoRestartCause,
-				"an earlier version of the controller began the request, or its CRD is outdated")
+				"the CRD of EtcdOpsRequest is outdated")
 		}
 		return nil
 	}

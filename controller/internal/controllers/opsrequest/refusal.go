@@ -18,8 +18,7 @@ import (
 // Refusal explains why a request cannot proceed.
 type Refusal = handler.Refusal
 
-// invalidSpec refuses an invalid value that the CRD of an earlier release accepted. Such a value must not be treated as
-// unset.
+// invalidSpec refuses an invalid value that an outdated CRD has accepted. Such a value must not be treated as unset.
 func invalidSpec(request *opsv1alpha1.EtcdOpsRequest) *Refusal {
 	problem := specProblem(request)
 	if problem == "" {
@@ -38,7 +37,7 @@ func specProblem(request *opsv1alpha1.EtcdOpsRequest) string {
 	return ""
 }
 
-// invalidClusterRef refuses a name that no EtcdCluster can have. The CRD of an earlier release accepted such names.
+// invalidClusterRef refuses a name that no EtcdCluster can have. The CRD accepts some, such as "a..b".
 func invalidClusterRef(request *opsv1alpha1.EtcdOpsRequest) *Refusal {
 	name := request.Spec.ClusterRef.Name
 	if violations := validation.IsDNS1123Subdomain(name); len(violations) == 0 {

@@ -36,14 +36,8 @@ func takeOver(t *testing.T, name string) *fakeCluster {
 	return f
 }
 
-func TestRequestsOfAnEarlierReleaseAreFinished(t *testing.T) {
+func TestRequestsOfTheLastReleaseAreFinished(t *testing.T) {
 	for name, phase := range map[string]opsv1alpha1.Phase{
-		"f25a9c6/restart":        opsv1alpha1.Successful,
-		"f25a9c6/reconfigure":    opsv1alpha1.Successful,
-		"f25a9c6/update-version": opsv1alpha1.Successful,
-		"f25a9c6/defragment":     opsv1alpha1.Successful,
-		"f25a9c6/replace-member": opsv1alpha1.Successful,
-		"f25a9c6/rollback":       opsv1alpha1.Failed,
 		// The first member has just been stopped. In the rollback, it was stopped again, to get its old memory back.
 		"7053cf8a/update-version": opsv1alpha1.Successful,
 		"7053cf8a/replace-member": opsv1alpha1.Successful,
@@ -60,16 +54,4 @@ func TestRequestsOfAnEarlierReleaseAreFinished(t *testing.T) {
 			}
 		})
 	}
-}
-
-// The cluster has changes: Automatic, and the first of its members was being defragmented.
-func TestADefragmentationOfAecc539fFinishesInPlace(t *testing.T) {
-	f := takeOver(t, "aecc539f/defragment")
-	f.addNodes()
-	f.fill(largeFile, largeData)
-	f.database(affected).busyUntil = f.now.Add(10 * time.Second)
-
-	require.Contains(t, f.requirePhases(opsv1alpha1.Successful), "an earlier version of the controller")
-
-	require.Equal(t, []string{"defragment etcd-02", "defragment etcd-03"}, f.history)
 }
