@@ -27,7 +27,6 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/requests"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -367,7 +366,7 @@ func (l *loader) addRequest(request *opsv1alpha1.EtcdOpsRequest) {
 	}
 
 	e := l.ensureEtcd(key.Namespace, key.Name)
-	summary := legacy.Proposal(request.Status).Summary
+	summary := request.ShownProposal().Summary
 	phase := string(request.ShownPhase())
 	operation := newOperation("EtcdOpsRequest", request, string(request.Spec.Type), phase, summary)
 	if request.NeedsUserApproval() {

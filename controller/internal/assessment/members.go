@@ -12,7 +12,6 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
@@ -81,7 +80,7 @@ func (e *Etcd) adviseOnMembers(p *problem) {
 	switch request := e.requestCausingOutage(); {
 	case request != nil:
 		p.Message += fmt.Sprintf(" EtcdOpsRequest %s is restarting member %s, which the quorum needs.",
-			request.Name, legacy.Restarting(request.Status))
+			request.Name, request.Status.Restarting)
 		p.Command = []string{"why", "etcdops/" + request.Name}
 	case advice.Restore && e.disrupted:
 		// The operation explains the outage.
@@ -112,7 +111,7 @@ func (e *Etcd) requestCausingOutage() *opsv1alpha1.EtcdOpsRequest {
 		return nil
 	}
 	for _, request := range e.requests {
-		if !request.Status.Phase.Terminal() && legacy.Restarting(request.Status) != "" {
+		if !request.Status.Phase.Terminal() && request.Status.Restarting != "" {
 			return request
 		}
 	}

@@ -77,3 +77,11 @@ func ChangesPolicy(value string) string {
 	}
 	return value
 }
+
+// ShownProposal returns status.proposal. If the request proposes nothing, the summary is its message.
+func (r *EtcdOpsRequest) ShownProposal() Proposal {
+	if r.Status.Proposal == nil {
+		return Proposal{Summary: r.Status.Message}
+	}
+	return *r.Status.Proposal
+}

@@ -3,6 +3,8 @@ package v1alpha1
 import (
 	"strings"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 )
 
@@ -126,3 +128,9 @@ const (
 	ReasonOperatorUnavailable = "OperatorUnavailable" // nothing would recreate a member's Pod
 	ReasonNeverStarted        = "NeverStarted"        // the cluster has no data to migrate
 )
+
+// BlocksRollout reports whether a failed or denied request stops the current rollout of its cluster. current is the
+// cluster's condition MembersCurrent, which describes that rollout.
+func (r *EtcdOpsRequest) BlocksRollout(current *metav1.Condition) bool {
+	return r.Status.BlocksGeneration == current.ObservedGeneration && current.Reason == string(r.Status.Phase)
+}

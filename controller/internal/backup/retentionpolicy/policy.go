@@ -10,7 +10,6 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
 )
 
 // NoticePeriod is how long a new policy is announced before it takes effect, so that a mistake can be corrected.
@@ -37,7 +36,7 @@ func ReportedPolicyOf(plan *backupsv1alpha1.Plan) (backupstrategy.Retention, err
 	}
 
 	// The rules are in the format of PolicyReason, such as "maxCount:3,daily:7".
-	rules, _ := legacy.RetentionPolicy(plan.Status.Conditions)
+	rules, _ := readAnnouncement(plan.Status.Conditions)
 	for rule := range strings.SplitSeq(rules, ",") {
 		if name, value, found := strings.Cut(rule, ":"); found {
 			parameters["retention."+name] = value
@@ -51,7 +50,7 @@ func ReportedPolicyOf(plan *backupsv1alpha1.Plan) (backupstrategy.Retention, err
 // have announced an earlier time for the same policy.
 func EffectiveFrom(policy string, plan *backupsv1alpha1.Plan, now time.Time) time.Time {
 	afterNotice := now.Add(NoticePeriod)
-	announcedPolicy, announcedTime := legacy.RetentionPolicy(plan.Status.Conditions)
+	announcedPolicy, announcedTime := readAnnouncement(plan.Status.Conditions)
 	if announcedPolicy == PolicyReason(policy) && announcedTime.Before(afterNotice) {
 		return announcedTime
 	}

@@ -134,8 +134,10 @@ func proposed(requestType opsv1alpha1.Type, reason, message string) *opsv1alpha1
 }
 
 func recovery(member, others string) *opsv1alpha1.EtcdOpsRequest {
-	return proposed(opsv1alpha1.RecoverFromQuorumLoss, opsv1alpha1.ReasonProposed,
+	r := proposed(opsv1alpha1.RecoverFromQuorumLoss, opsv1alpha1.ReasonProposed,
 		"would recreate the cluster from member "+member+", the most up to date, at revision 7 (raft index 9); "+others)
+	r.Status.Proposal = &opsv1alpha1.Proposal{Summary: r.Status.Message, Member: member, Revision: 7}
+	return r
 }
 
 func current(t *testing.T, c client.Client) *opsv1alpha1.EtcdOpsRequest {

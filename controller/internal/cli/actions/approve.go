@@ -21,7 +21,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
 )
 
 // approval is one run of the approve command.
@@ -232,7 +231,7 @@ func (a *approval) waitSilently(
 func (a *approval) printProposal(request *opsv1alpha1.EtcdOpsRequest) error {
 	spec := request.Spec
 	a.Notef("%s: %s of %s\n  %s\n",
-		kinds.RefOf(request), terminal.Bold(string(spec.Type)), clusterOf(request), kinds.Proposal(request))
+		kinds.RefOf(request), terminal.Bold(string(spec.Type)), clusterOf(request), request.ShownProposal().Summary)
 
 	var change any
 	switch {
@@ -263,7 +262,7 @@ func recreatesCluster(r *opsv1alpha1.EtcdOpsRequest) bool {
 func (a *approval) confirmRequest(ctx context.Context, request *opsv1alpha1.EtcdOpsRequest) error {
 	if request.Spec.Type == opsv1alpha1.RecoverFromQuorumLoss {
 		// The proposal in the request's status names the most up-to-date member.
-		return a.confirmSurvivor(ctx, legacy.Proposal(request.Status).Member)
+		return a.confirmSurvivor(ctx, request.ShownProposal().Member)
 	}
 	if a.member != "" {
 		return command.Errorf(command.ExitUsage,
@@ -305,7 +304,7 @@ func (a *approval) confirmSurvivor(ctx context.Context, survivor string) error {
 // text can change while the effect stays the same. The summary of a quorum recovery quotes the errors of the lost
 // members. The summary of a request that recreates the cluster gives an estimate.
 func effectOf(request *opsv1alpha1.EtcdOpsRequest) opsv1alpha1.Proposal {
-	proposal := legacy.Proposal(request.Status)
+	proposal := request.ShownProposal()
 	if request.Spec.Type == opsv1alpha1.RecoverFromQuorumLoss || recreatesCluster(request) {
 		proposal.Summary = ""
 	}
@@ -365,7 +364,7 @@ func withApproval(r *opsv1alpha1.EtcdOpsRequest) *opsv1alpha1.EtcdOpsRequest {
 	approved := r.DeepCopy()
 	switch {
 	case r.Spec.Type == opsv1alpha1.RecoverFromQuorumLoss:
-		approved.Spec.Member = legacy.Proposal(r.Status).Member
+		approved.Spec.Member = r.ShownProposal().Member
 	case recreatesCluster(r):
 		approved.Spec.Confirm = clusterOf(r)
 	default:

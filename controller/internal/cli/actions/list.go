@@ -98,7 +98,7 @@ func (s *session) printRequestTable(requests []*opsv1alpha1.EtcdOpsRequest, allN
 			coloredPhase(request.ShownPhase()),
 			cmp.Or(request.Status.Done, "-"),
 			terminal.Age(s.Now(), request.CreationTimestamp.Time),
-			text.Truncate(kinds.Proposal(request), messageWidth),
+			text.Truncate(request.ShownProposal().Summary, messageWidth),
 		)
 	}
 	table.KeepColumnIf("NAMESPACE", allNamespaces)

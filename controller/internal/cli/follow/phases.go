@@ -7,7 +7,6 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
 )
 
 // These are the phases that the code refers to by name. A phase is only a text for users, and is not stored.
@@ -148,7 +147,7 @@ func requestPhase(request *opsv1alpha1.EtcdOpsRequest, state kinds.State) string
 func mainPhase(request *opsv1alpha1.EtcdOpsRequest) string {
 	switch request.Spec.Type {
 	case opsv1alpha1.Restart, opsv1alpha1.VerticalScaling, opsv1alpha1.Reconfigure, opsv1alpha1.UpdateVersion:
-		if member := legacy.Restarting(request.Status); member != "" {
+		if member := request.Status.Restarting; member != "" {
 			return "Restarting " + member
 		}
 		return ""

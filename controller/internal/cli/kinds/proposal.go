@@ -4,14 +4,8 @@ import (
 	"slices"
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 )
-
-// Proposal returns what a proposed request says that it would do.
-func Proposal(r *opsv1alpha1.EtcdOpsRequest) string {
-	return legacy.Proposal(r.Status).Summary
-}
 
 // Approvable reports whether a request waits for approval and would not be denied.
 func Approvable(r *opsv1alpha1.EtcdOpsRequest) bool {

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
@@ -27,7 +26,7 @@ func (r *report) listProblems() {
 	membersShouldRun := r.Health != protectionv1alpha1.Restoring && r.Health != protectionv1alpha1.ScaledToZero
 	for _, m := range r.Members {
 		switch {
-		case r.RollingUpdate != nil && m.Name == legacy.Restarting(r.RollingUpdate.Status):
+		case r.RollingUpdate != nil && m.Name == r.RollingUpdate.Status.Restarting:
 			// The problem of the rolling update covers this member.
 		case m.Problem != "" && membersShouldRun:
 			r.problemf("Member %s: %s", m.Name, m.Problem)

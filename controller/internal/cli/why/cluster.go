@@ -19,7 +19,6 @@ import (
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/requests"
@@ -166,8 +165,7 @@ func (w *walker) explainOutdatedMembers(ctx context.Context, cluster *etcdv1alph
 		if string(phase) != membersCurrent.Reason {
 			return false
 		}
-		// Blocks reports whether the request has failed, and thereby stops the rollout.
-		return isUnfinishedRollout(request) || legacy.Blocks(request, &membersCurrent)
+		return isUnfinishedRollout(request) || request.BlocksRollout(&membersCurrent)
 	})
 }
 

@@ -44,7 +44,7 @@ func (w *walker) describeRequest(ctx context.Context, f *Finding, request *opsv1
 	switch {
 	case request.Queued():
 		f.State = string(request.ShownPhase())
-		f.Message = kinds.Proposal(request)
+		f.Message = request.ShownProposal().Summary
 	case waitsForApproval:
 		w.describeProposal(f, request)
 	case phase == opsv1alpha1.Skipped:
@@ -99,7 +99,7 @@ func (w *walker) explainSupersedingRequest(ctx context.Context, skipped *opsv1al
 func (w *walker) describeProposal(f *Finding, request *opsv1alpha1.EtcdOpsRequest) {
 	f.Problem = true
 	f.retry = nil
-	f.Message = kinds.Proposal(request)
+	f.Message = request.ShownProposal().Summary
 	if kinds.Approvable(request) {
 		f.advise("The request waits for approval:", w.Hints.Plugin("ops", "approve", request.Name))
 	}

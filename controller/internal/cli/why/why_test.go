@@ -411,6 +411,7 @@ func TestCausesAndRemedies(t *testing.T) {
 				`EtcdOpsRequest o {metadata: {labels: {cozy-etcd.io/edited-cluster: etcd}}, ` +
 					`spec: {clusterRef: {name: etcd}, type: StorageMigration}, status: {phase: Proposed, ` +
 					`message: "would recreate. Stop writers, then confirm with: kubectl -n ns patch", ` +
+					`proposal: {summary: "would recreate. Stop writers"}, ` +
 					`conditions: [` + ready("WaitingForApproval", "") + `]}}`,
 			}},
 			arg: "etcd/etcd", chain: "Etcd/etcd EtcdOpsRequest/o", has: []string{"Stop writers\n", "kubectl cozy-etcd ops approve o -n ns"},

@@ -14,7 +14,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -53,9 +52,9 @@ func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (O
 		return s, err
 	}
 
-	// Earlier releases kept the times of runs in messages. Convert these conditions on a copy of the Plan.
+	// The conditions are converted on a copy of the Plan.
 	plan = plan.DeepCopy()
-	plan.Status.Conditions = legacy.Runs(plan.Status.Conditions)
+	plan.Status.Conditions = withRunTimes(plan.Status.Conditions)
 	if ready := status.Find(plan.Status.Conditions, status.Ready); ready.Reason == backupsv1alpha1.ReasonRetrying {
 		s.LastError = ready.Message
 	}

@@ -10,7 +10,6 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/cron"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -39,8 +38,7 @@ func onActionError(s Observed, _ *reconcileContext, d Decision, err error) (Deci
 // updateStatus records the handled tick in the LastRun condition, and the next tick in NextRun. It also records when
 // the schedule has restarted.
 func updateStatus(_ *backupsv1alpha1.Plan, s Observed, _ *reconcileContext, d Decision, conditions status.Conditions) {
-	// Earlier releases kept the times of runs in messages. Convert those conditions first.
-	*conditions.List = legacy.Runs(*conditions.List)
+	*conditions.List = withRunTimes(*conditions.List)
 	recordScheduleRestart(s, d, conditions)
 	setNextRun(d, conditions)
 	setLastRun(d, conditions)

@@ -10,7 +10,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
 )
 
 // ConditionMembersCurrent is the condition in which the rollout controller reports whether the members run with the spec.
@@ -76,7 +75,7 @@ func unresolved(r *request, retried bool, current *metav1.Condition) bool {
 	}
 	// Even an old request may still block the rollout. If a user reverts an edit and then makes it again, the edit
 	// reuses its old request.
-	if legacy.Blocks(r, current) {
+	if r.BlocksRollout(current) {
 		return true
 	}
 	failedBeforeEdit := r.Status.CompletedAt.Before(&current.LastTransitionTime)

@@ -41,11 +41,14 @@ func cluster(conditions ...metav1.Condition) *etcdv1alpha2.EtcdCluster {
 	return c
 }
 
-// notCurrent returns a cluster whose members have differed from its spec since the given time.
-func notCurrent(since int64, message string) *etcdv1alpha2.EtcdCluster {
-	return cluster(metav1.Condition{Type: "Available", Status: metav1.ConditionTrue},
-		metav1.Condition{Type: "MembersCurrent", Status: metav1.ConditionFalse, LastTransitionTime: *at(since), Message: message})
+// notCurrent returns a cluster whose members have differed from generation 2 of its spec since the given time.
+func notCurrent(since int64, reason string) *etcdv1alpha2.EtcdCluster {
+	return cluster(metav1.Condition{Type: "Available", Status: metav1.ConditionTrue}, metav1.Condition{
+		Type: "MembersCurrent", Status: metav1.ConditionFalse, LastTransitionTime: *at(since), Reason: reason, ObservedGeneration: 2,
+	})
 }
+
+func blocking(r *opsv1alpha1.EtcdOpsRequest) { r.Status.BlocksGeneration = 2 }
 
 // upgrade returns a request that, as far as its phase says, started a second after its creation and ended a second later.
 func upgrade(name string, created int64, phase opsv1alpha1.Phase, edits ...func(*request)) *request {
@@ -145,15 +148,15 @@ func TestAFailureIsReportedUntilItIsResolved(t *testing.T) {
 		reported bool
 	}{
 		"an edit":                       {objects{notCurrent(10, ""), upgrade("up", 10, failed, forEdit)}, true},
-		"a denied edit":                 {objects{notCurrent(13, `EtcdOpsRequest "up"`), upgrade("up", 10, denied, forEdit)}, true},
+		"a denied edit":                 {objects{notCurrent(13, "Denied"), upgrade("up", 10, denied, forEdit, blocking)}, true},
 		"a reverted edit":               {objects{current, upgrade("up", 10, failed, forEdit)}, false},
-		"a later, unrelated problem":    {objects{notCurrent(50, "Members: 2 ready"), upgrade("up", 10, failed, forEdit)}, false},
+		"a later, unrelated problem":    {objects{notCurrent(50, "WaitingForMember"), upgrade("up", 10, failed, forEdit)}, false},
 		"the changes policy is now Off": {objects{cluster(), upgrade("up", 10, failed, forEdit)}, false},
 		"a corrected edit": {
 			objects{notCurrent(10, ""), upgrade("up", 10, failed, forEdit), upgrade("next", 20, opsv1alpha1.Progressing, forEdit)}, false,
 		},
 		"the same edit again": {
-			objects{notCurrent(50, `EtcdOpsRequest "up"`), upgrade("up", 10, failed, forEdit), upgrade("next", 20, successful, forEdit)}, true,
+			objects{notCurrent(50, "Failed"), upgrade("up", 10, failed, forEdit, blocking), upgrade("next", 20, successful, forEdit)}, true,
 		},
 		"a user's request":              {objects{current, upgrade("up", 10, failed)}, true},
 		"a user's denied request":       {objects{current, upgrade("up", 10, denied)}, false},

@@ -8,7 +8,6 @@ import (
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/legacy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
@@ -132,8 +131,7 @@ func stillReady(m *handler.Member) bool {
 func adviceWithoutSurvivor(h *handler.Context) string {
 	volumesWithData := countMembers(h, func(m *handler.Member) bool {
 		volume := knownVolume(h, m)
-		// EmptyVolume also understands the entries that earlier releases wrote.
-		knownEmpty := volume != nil && legacy.EmptyVolume(volume)
+		knownEmpty := volume != nil && volume.Empty
 		volumeMayHaveData := hasVolume(m) && !knownEmpty
 		return volumeMayHaveData || claimTerminating(m)
 	})
