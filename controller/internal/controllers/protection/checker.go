@@ -277,8 +277,6 @@ func (c *checker) dropOldResults() {
 type checkResults struct {
 	check        *protectionv1alpha1.HealthCheck
 	certificates protectionv1alpha1.Certificates
-	// awaitsFirstRound means that the controller has just started, and has no result for the etcd yet.
-	awaitsFirstRound bool
 }
 
 // evidence returns the results in the form from which package assessment derives the etcd's health.
@@ -292,14 +290,8 @@ func (c *checker) resultsOf(key client.ObjectKey, stored *protectionv1alpha1.Etc
 	defer c.mu.Unlock()
 	c.noteFirstUse()
 
-	inFirstRound := c.now().Sub(c.startedAt) < maxCheckAge
 	if state, found := c.states[key]; found {
-		neverChecked := state.checkedAt.IsZero()
-		return checkResults{
-			check:            state.check,
-			certificates:     state.certificates,
-			awaitsFirstRound: inFirstRound && neverChecked,
-		}
+		return checkResults{check: state.check, certificates: state.certificates}
 	}
 	if stored == nil {
 		return checkResults{}
@@ -307,8 +299,8 @@ func (c *checker) resultsOf(key client.ObjectKey, stored *protectionv1alpha1.Etc
 
 	// The checker has not seen the cluster yet, or there is no cluster. The stored CAs outlive a cluster, because the
 	// Secrets do. The stored check counts only during the first round.
-	results := checkResults{certificates: stored.Status.Certificates, awaitsFirstRound: inFirstRound}
-	if inFirstRound {
+	results := checkResults{certificates: stored.Status.Certificates}
+	if inFirstRound := c.now().Sub(c.startedAt) < maxCheckAge; inFirstRound {
 		results.check = stored.Status.Check
 	}
 	return results

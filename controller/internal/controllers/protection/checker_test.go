@@ -203,25 +203,17 @@ func TestAnAlarmIsNamed(t *testing.T) {
 }
 
 func TestAStoredVerdictStandsForOneRoundAfterARestart(t *testing.T) {
-	for name, fromEarlierRelease := range map[string]bool{"with its check": false, "from an earlier release": true} {
-		t.Run(name, func(t *testing.T) {
-			f := newCheckedFixture(t)
-			f.after(0)
-			before, _ := f.reconcile()
-			if fromEarlierRelease {
-				before.Status.Check = nil
-				require.NoError(t, f.Update(t.Context(), before))
-			}
-			f.answer = refused
-			f.now = f.now.Add(time.Hour)
-			f.restart()
-			require.Equal(t, healthy, f.verdict())
-			require.Equal(t, healthy, f.after(0), "one attempt has failed")
-			after, _ := f.reconcile()
-			require.Equal(t, before.ResourceVersion, after.ResourceVersion)
-			require.Equal(t, "Unavailable False Unavailable", f.after(confirmDelay))
-		})
-	}
+	f := newCheckedFixture(t)
+	f.after(0)
+	before, _ := f.reconcile()
+	f.answer = refused
+	f.now = f.now.Add(time.Hour)
+	f.restart()
+	require.Equal(t, healthy, f.verdict())
+	require.Equal(t, healthy, f.after(0), "one attempt has failed")
+	after, _ := f.reconcile()
+	require.Equal(t, before.ResourceVersion, after.ResourceVersion)
+	require.Equal(t, "Unavailable False Unavailable", f.after(confirmDelay))
 }
 
 func TestTheFirstRoundIsSpread(t *testing.T) {

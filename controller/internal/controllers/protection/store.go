@@ -51,9 +51,7 @@ func (r *Reconciler) storeProtections(
 		}
 		stored := existing[name]
 		delete(existing, name)
-		if !keepsStoredVerdict(stored, assessed, results[name]) {
-			errs = append(errs, r.writeProtection(ctx, stored, assessed, results[name]))
-		}
+		errs = append(errs, r.writeProtection(ctx, stored, assessed, results[name]))
 	}
 
 	// The remaining EtcdProtections have no etcd.
@@ -65,20 +63,6 @@ func (r *Reconciler) storeProtections(
 		errs = append(errs, client.IgnoreNotFound(r.Client.Delete(ctx, protection, actionlog.Quiet)))
 	}
 	return errors.Join(errs...)
-}
-
-// keepsStoredVerdict reports whether an EtcdProtection keeps its stored verdict (status.health) until the etcd's first
-// check. Earlier releases stored no check with their verdict, and an upgrade must not make every etcd unready for a
-// minute.
-func keepsStoredVerdict(
-	stored *protectionv1alpha1.EtcdProtection, assessed *assessment.Etcd, results checkResults,
-) bool {
-	if stored == nil || stored.Status.Check != nil {
-		return false
-	}
-	hasVerdict := stored.Status.Health != "" && stored.Status.Health != protectionv1alpha1.HealthUnknown
-	unknownUntilFirstCheck := results.awaitsFirstRound && assessed.Health == protectionv1alpha1.HealthUnknown
-	return hasVerdict && unknownUntilFirstCheck
 }
 
 // writeProtection creates an EtcdProtection if stored is nil, and otherwise patches it if it differs.
