@@ -2,9 +2,8 @@ package v1alpha1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// AnnotationOutdatedKubernetes is set on the Lease by a controller that maintains KubernetesProtections. It lists the
-// UIDs of the outdated KubernetesProtections, separated by spaces. If the annotation is missing, all of them count as
-// outdated: earlier releases renew the Lease too, but do not maintain them.
+// AnnotationOutdatedKubernetes on the controller's Lease lists the UIDs of the KubernetesProtections that it cannot
+// update, separated by spaces.
 const AnnotationOutdatedKubernetes = Group + "/outdated-kubernetes"
 
 // ProblemMigrating means that Kamaji is moving the control plane to another DataStore.

@@ -72,12 +72,7 @@ func (s Source) whyNotCurrent(ctx context.Context, stored *protectionv1alpha1.Ku
 		return "", err
 	}
 
-	// This annotation lists the KubernetesProtections that the controller cannot update. Earlier releases renew the
-	// Lease too, but do not set the annotation.
-	outdatedUIDs, maintained := lease.Annotations[protectionv1alpha1.AnnotationOutdatedKubernetes]
-	if !maintained {
-		return "the running controller does not update KubernetesProtections", nil
-	}
+	outdatedUIDs := lease.Annotations[protectionv1alpha1.AnnotationOutdatedKubernetes]
 	if slices.Contains(strings.Fields(outdatedUIDs), string(stored.UID)) {
 		return "the controller cannot update the verdict on this application or its etcd", nil
 	}

@@ -60,7 +60,6 @@ func TestAnApplicationIsUnknownWithoutACurrentVerdict(t *testing.T) {
 	)
 	for cause, change := range map[string]func(verdict, lease){
 		"does not renew Lease": func(_ verdict, l lease) { l.Spec.RenewTime.Time = fleettest.Now.Add(-2 * time.Minute) },
-		"does not update":      func(_ verdict, l lease) { l.Annotations = nil }, // as after a downgrade
 		"cannot update":        func(_ verdict, l lease) { l.Annotations[protectionv1alpha1.AnnotationOutdatedKubernetes] += " own" },
 		"has no verdict":       func(p verdict, _ lease) { p.Name = "dev" },
 	} {
