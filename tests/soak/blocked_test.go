@@ -30,9 +30,10 @@ func (r *run) storeBlocker() (storeBlocker, bool) {
 // blockRestore tries a dry run, and a Replace with and without a safety snapshot.
 func blockRestore(r *run, t *tenant) {
 	blocker, canBlock := r.storeBlocker()
-	if !canBlock || !r.beginOutage(t) {
+	if !canBlock {
 		return
 	}
+	r.beginOutage(t)
 	// An older Backup may have lost its snapshot. The dry run of a mirror's copy makes no download check.
 	from := source{period: period{from: time.Now()}, backup: r.jobName() + "-source"}
 	if _, err := r.plugin(t, "backup", "--wait", "--class", className, "--name", from.backup); err != nil {
@@ -77,9 +78,10 @@ func blockQuorumRecovery(r *run, t *tenant) {
 // blockMigration commits another StorageClass. After the refusal, the user deletes the request to get a new proposal.
 func blockMigration(r *run, t *tenant) {
 	blocker, canBlock := r.storeBlocker()
-	if !canBlock || !r.beginOutage(t) {
+	if !canBlock {
 		return
 	}
+	r.beginOutage(t)
 	r.must(blocker.CreateStorageClass(r.ctx, r.jobName()))
 	t.values["storageClass"] = r.jobName()
 	t.values["gitops"].(map[string]any)["backupClassName"] = className

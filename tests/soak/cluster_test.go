@@ -239,8 +239,6 @@ func (c *cluster) PassTime(context.Context, time.Duration) (end func() error, er
 	return nil, nil
 }
 
-func (c *cluster) RunsRelease() bool { return false }
-
 func (c *cluster) Upgrade(context.Context, time.Duration) error {
 	return errors.New("only the local environment can upgrade")
 }

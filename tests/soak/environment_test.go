@@ -62,8 +62,6 @@ type environment interface {
 	PruneMirror(ctx context.Context) error
 	// PassTime puts the clock of both retentions ahead until end is called. If this controller has no such clock, end is nil.
 	PassTime(ctx context.Context, d time.Duration) (end func() error, err error)
-	// RunsRelease reports whether the programs are those of an earlier release.
-	RunsRelease() bool
 	// Upgrade replaces the programs of a release with the current ones.
 	Upgrade(ctx context.Context, downtime time.Duration) error
 }

@@ -73,7 +73,7 @@ func startLocal(t *testing.T, logs string) *local {
 		}
 	}
 	e.Operator.Faults.Update(func(p *etcdoperator.Plan) {
-		p.AsServiceAccount = l.upgrade == nil // an earlier controller marks no member as removable
+		p.AsServiceAccount = true
 		p.HoldStart = func(namespace, pod string) bool {
 			l.mu.Lock()
 			defer l.mu.Unlock()
@@ -132,8 +132,6 @@ func (l *local) Kill(ctx context.Context, p program, downtime time.Duration) err
 	time.Sleep(downtime)
 	return l.start(ctx, p)
 }
-
-func (l *local) RunsRelease() bool { return l.upgrade != nil }
 
 func (l *local) Upgrade(ctx context.Context, downtime time.Duration) error {
 	if l.upgrade == nil {

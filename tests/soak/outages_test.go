@@ -16,17 +16,11 @@ import (
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 )
 
-// beginOutage ends the faults, and waits for a good verdict that the outage must then change. It returns false if the running release
-// has no verdicts.
-func (r *run) beginOutage(t *tenant) bool {
+// beginOutage ends the faults, and waits for a good verdict that the outage must then change.
+func (r *run) beginOutage(t *tenant) {
 	r.awaitFaults()
 	r.awaitSettled(t, time.Time{})
-	if r.predatesVerdicts(t) {
-		r.logf("this release has no EtcdProtections")
-		return false
-	}
 	r.checkVerdictGood(t)
-	return true
 }
 
 // awaitUnavailable waits until the EtcdProtection shows an outage and the given problems. watchHealth limits how long it may stay good.
@@ -52,9 +46,7 @@ func (r *run) awaitUnavailable(t *tenant, problems ...string) {
 
 // stopOperator deletes all member Pods while the operator is down. Nothing recreates them, and the EtcdCluster still reports them ready.
 func stopOperator(r *run, t *tenant) {
-	if !r.beginOutage(t) {
-		return
-	}
+	r.beginOutage(t)
 	t.disrupt(fault) // unlike other shared faults, this one restarts members
 	start, err := r.env.StopOperator(r.ctx)
 	r.must(err)
@@ -68,9 +60,7 @@ func stopOperator(r *run, t *tenant) {
 // expireCertificate gives the members an expired server certificate that cert-manager does not renew. The Pods stay ready and existing
 // connections stay open, so only a new client notices. At the end, cert-manager gets its Certificate back.
 func expireCertificate(r *run, t *tenant) {
-	if !r.beginOutage(t) {
-		return
-	}
+	r.beginOutage(t)
 	certificate := &certmanagerv1.Certificate{}
 	r.must(t.Client.Get(r.ctx, client.ObjectKey{Namespace: t.Namespace, Name: "etcd-server"}, certificate))
 	r.deleteAndWait(t, certificate.DeepCopy())

@@ -9,7 +9,6 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -216,22 +215,17 @@ func (p *platform) isRevoked(r *http.Request) bool {
 	return false
 }
 
-// announcedTime is where releases up to 730a147 keep the start of retention, in the message of the condition Retention.
-var announcedTime = regexp.MustCompile(` from \S+: `)
-
 // StartRetention backdates the announcement.
 func (p *platform) StartRetention(ctx context.Context, name client.ObjectKey) error {
 	plan := &backupsv1alpha1.Plan{}
 	if err := p.Client.Get(ctx, name, plan); err != nil {
 		return err
 	}
-	if c := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionRetentionPolicy); c != nil {
-		c.LastTransitionTime = metav1.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
-	} else if c := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionRetention); c != nil {
-		c.Message = announcedTime.ReplaceAllString(c.Message, " from 2020-01-01T00:00:00Z: ")
-	} else {
+	policy := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionRetentionPolicy)
+	if policy == nil {
 		return fmt.Errorf("Plan %s has not announced its retention", name)
 	}
+	policy.LastTransitionTime = metav1.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
 	if err := p.Client.Status().Update(ctx, plan); err != nil {
 		return err
 	}

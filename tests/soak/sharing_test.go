@@ -18,9 +18,7 @@ func childNamespace(parent string) string { return parent + "-child" }
 // withdrawSharing gives the tenant a child whose application runs on its etcd. The owner stops sharing the etcd, and then shares it again.
 // The child has no Plan, and its status must show both changes.
 func withdrawSharing(r *run, t *tenant) {
-	if !r.beginOutage(t) {
-		return
-	}
+	r.beginOutage(t)
 	r.setSharing(t, `"true"`)
 	application := r.createChildApplication(t)
 	child := application.tenant

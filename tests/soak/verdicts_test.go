@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -56,15 +55,6 @@ func (r *run) verdict(t *tenant) verdict {
 	v, err := t.readVerdict(r.ctx)
 	r.must(client.IgnoreNotFound(err))
 	return v
-}
-
-// predatesVerdicts reports whether a release runs that writes no EtcdProtection for a settled tenant, such as 730a147.
-func (r *run) predatesVerdicts(t *tenant) bool {
-	if !r.env.RunsRelease() {
-		return false
-	}
-	_, err := t.readVerdict(r.ctx)
-	return apierrors.IsNotFound(err)
 }
 
 // awaitTrueVerdict repeats a comparison of a verdict with the facts until they agree. That must not take longer than verdictLag.
@@ -143,9 +133,6 @@ func (r *run) restartController(restart func() error) error {
 
 // checkVerdictGood requires a good verdict for a tenant that has settled.
 func (r *run) checkVerdictGood(t *tenant) {
-	if r.predatesVerdicts(t) {
-		return
-	}
 	r.awaitTrueVerdict(func() error {
 		if v := r.verdict(t); !t.isSettled(v) {
 			return fmt.Errorf("%s has been settled, but its EtcdProtection has %s", t.Namespace, v)
