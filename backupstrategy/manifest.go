@@ -33,7 +33,7 @@ type Manifest struct {
 	Strategy    string                           `json:"strategy"`
 	TakenAt     metav1.Time                      `json:"takenAt"`
 	StoredAt    metav1.Time                      `json:"storedAt"`
-	// Lineage is the ID of the snapshot's lineage. Manifests of earlier releases have none.
+	// Lineage is the ID of the snapshot's lineage. A stored manifest may have none.
 	Lineage string `json:"lineage,omitempty"`
 	// SafetyFor names the RestoreJob that took the snapshot before it changed the etcd.
 	SafetyFor string `json:"safetyFor,omitempty"`
@@ -69,7 +69,7 @@ type ManifestControlPlane struct {
 	DataStore         string `json:"dataStore"`
 	DataStoreSchema   string `json:"dataStoreSchema"`
 	DataStoreUsername string `json:"dataStoreUsername,omitempty"`
-	// UID and KubernetesVersion are empty in manifests of earlier releases.
+	// UID and KubernetesVersion may be empty in a stored manifest.
 	UID               string `json:"uid,omitempty"`
 	KubernetesVersion string `json:"kubernetesVersion,omitempty"`
 	// HalfRestored means that a restore had written only some of the control plane's keys. The control plane must not
@@ -161,8 +161,8 @@ func (m Manifest) Facts() Facts {
 		Lineage:     m.Lineage,
 		SafetyFor:   m.SafetyFor,
 	}
-	// A manifest without a lineage is from an earlier release. Its list of control planes is not used, because it dates
-	// from the verification and not from the snapshot.
+	// In a manifest without a lineage, the list of control planes dates from the verification and not from the
+	// snapshot, so it is not used.
 	if m.Lineage != "" {
 		facts.ControlPlanes = EncodeControlPlanes(m.ControlPlanes)
 	}

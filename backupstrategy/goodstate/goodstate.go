@@ -221,7 +221,7 @@ func stillExists(name, uid string, current map[string]string) bool {
 		return false
 	}
 
-	// Earlier releases recorded no UID, so the name alone must do.
+	// A stored state may lack the UID. The name alone must do then.
 	uidUnknown := currentUID == "" || uid == ""
 	return uidUnknown || currentUID == uid
 }

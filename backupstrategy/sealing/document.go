@@ -3,7 +3,7 @@ package sealing
 import "encoding/json"
 
 // Secrets is the recovery document. Together with the snapshot, it has what is needed to recreate an etcd and its
-// control planes. Documents of earlier releases have only Items.
+// control planes. A stored document may have only Items.
 type Secrets struct {
 	Kind       string `json:"kind"`
 	APIVersion string `json:"apiVersion"`

@@ -16,7 +16,7 @@ request.userInfo.username.startsWith('system:serviceaccount:') && (request.?dryR
 
 {{- /*
 True once the controller has been ready, and has bound the Role cozy-etcd-takeover. A permission is the only state that a policy can read
-besides its one parameter. Earlier charts took over when they were installed, so for their releases it is always true.
+besides its one parameter. An installed policy that does not ask for this permission has already taken over, so it stays true.
 */}}
 {{- define "etcd-controller.cel.takenOver" -}}
 {{- $installed := lookup "admissionregistration.k8s.io/v1" "ValidatingAdmissionPolicy" "" "etcd-takeover.cozy-etcd.io" -}}

@@ -1,5 +1,5 @@
 {{- include "etcd-controller.normalize" . -}}
-{{- /* The map is missing after an upgrade with --reuse-values from an older release. */}}
+{{- /* The map is missing if it is set to null, or if --reuse-values keeps values without it. */}}
 {{- if dig "enabled" false (.Values.podDisruptionBudget | default dict) }}
 apiVersion: policy/v1
 kind: PodDisruptionBudget

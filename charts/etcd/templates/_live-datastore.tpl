@@ -72,7 +72,7 @@ set dataStore.name to a name of your own, or dataStore.enabled to false
 {{/*
 Renaming or disabling the DataStore deletes the previous one. While control planes use it, it stays in Terminating, which cannot be
 undone. With the keep policy, Helm would silently leave it behind instead. Its name is stored on the client Certificate (empty if there
-was none), so that a tenant without a DataStore needs no permission to read DataStores. If an older release did not store it, the default
+was none), so that a tenant without a DataStore needs no permission to read DataStores. If the annotation is missing, the default
 name is assumed.
 */}}
 {{- define "etcd.live.renamed" -}}

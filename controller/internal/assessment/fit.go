@@ -30,8 +30,8 @@ func restoreTargetOf(cluster *etcdv1alpha2.EtcdCluster) *artifact.Target {
 	}
 }
 
-// MinRestoreBytes returns the size of the database that the newest Backup would restore, or 0. If an earlier release
-// verified that Backup, only the size of its keys and values is known, which is a lower bound.
+// MinRestoreBytes returns the size of the database that the newest Backup would restore, or 0. If that Backup does
+// not record the size, the result is the size of its keys and values, which is a lower bound.
 func (e *Etcd) MinRestoreBytes() int64 {
 	if e.NewestBackup == nil {
 		return 0

@@ -111,7 +111,7 @@ func (e *Etcd) adviseRestore(p *problem, n *newestState) {
 	}
 }
 
-// lacksControlPlane reports whether no control plane with a UID is known to use the etcd. Backups of earlier releases
+// lacksControlPlane reports whether no control plane with a UID is known to use the etcd. A stored Backup may
 // record no UID.
 func (e *Etcd) lacksControlPlane(uid string) bool {
 	hasUID := func(plane controlPlane) bool { return string(plane.uid) == uid }

@@ -24,7 +24,7 @@ const (
 // ToRemove reports whether a Backup is marked for deletion. No new restore or verification uses such a Backup.
 func ToRemove(backup metav1.Object) bool {
 	value := strings.ToLower(strings.TrimSpace(backup.GetAnnotations()[AnnotationRemove]))
-	// These spellings of true protected a Backup in earlier releases, and an upgrade must not delete it.
+	// Stored Backups have these spellings of true as a protection, so they must not lead to a deletion.
 	protects := value == "t" || value == "y" || value == "on"
 	return spelling.IsTrue(value) && !protects
 }

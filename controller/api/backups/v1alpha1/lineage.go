@@ -2,8 +2,7 @@ package v1alpha1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// Keys of Backup.spec.driverMetadata that describe where the data came from. Backups of earlier releases do not have
-// them.
+// Keys of Backup.spec.driverMetadata that describe where the data came from. A stored Backup may lack them.
 const (
 	// MetadataLineage is the lineage of the EtcdCluster that was backed up.
 	MetadataLineage = "cozy-etcd.io/lineage"

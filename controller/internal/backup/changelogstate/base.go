@@ -60,7 +60,7 @@ type Base struct {
 	Expires time.Time `json:"expires,omitzero"`
 	// Controller is the namespace that has the public keys.
 	Controller string `json:"controller,omitempty"`
-	// Key is the ID of the key that signed the base record. Earlier releases did not record it.
+	// Key is the ID of the key that signed the base record. A stored base may lack it.
 	Key string `json:"key,omitempty"`
 	// Untrusted means that the controller no longer has that public key, so it cannot read the log from the primary
 	// store.

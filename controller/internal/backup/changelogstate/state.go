@@ -34,7 +34,7 @@ const (
 	CauseClusterChanged     = "ClusterChanged"
 	CauseDestinationChanged = "DestinationChanged"
 	CauseCompacted          = "Compacted"
-	// CauseAuthChanged is found only in logs of earlier releases, which ended when etcd's users changed.
+	// CauseAuthChanged is found only in stored logs. They ended when etcd's users changed.
 	CauseAuthChanged = "AuthChanged"
 	// CauseSegmentsMissing means that the log continues, but the store lacks its next segments.
 	CauseSegmentsMissing = "SegmentsMissing"

@@ -178,7 +178,7 @@ func readAgain(ctx context.Context, live client.Reader, state State) (State, err
 }
 
 // RequestFlush asks the writer to store all changes up to a time, without waiting for the flush interval. It returns a
-// conflict if the ConfigMap has changed since state was read. The writers of earlier releases ignore the request.
+// conflict if the ConfigMap has changed since state was read.
 func RequestFlush(ctx context.Context, c client.Client, state State, through time.Time) error {
 	_, err := patch(ctx, c, state, map[string]any{keyFlushRequest: through.UTC()})
 	return err

@@ -37,8 +37,8 @@ type Item struct {
 	TakenAt       time.Time                             `json:"takenAt"`
 	EtcdVersion   string                                `json:"etcdVersion,omitempty"`
 	ControlPlanes []backupstrategy.ManifestControlPlane `json:"controlPlanes,omitempty"`
-	// Lineage is the ID of the snapshot's lineage (see package lineage). The manifests of earlier releases have no
-	// lineage, so the cluster's UID is used for them.
+	// Lineage is the ID of the snapshot's lineage (see package lineage). If the manifest has no lineage, it is the
+	// cluster's UID.
 	Lineage string `json:"lineage,omitempty"`
 	// SafetyFor names the RestoreJob that took the snapshot, if it is a safety snapshot.
 	SafetyFor string `json:"safetyFor,omitempty"`

@@ -198,8 +198,8 @@ func (inv *Inventory) documentOfCopy(ctx context.Context, item *Item) (sealing.S
 	return document, nil
 }
 
-// Namespaces reads the namespaces in the recovery document of a copy. A copy of an earlier release has none, and
-// neither has a snapshot outside a mirror.
+// Namespaces reads the namespaces in the recovery document of a copy. A stored copy may have none, and a snapshot
+// outside a mirror never has any.
 func (inv *Inventory) Namespaces(ctx context.Context, item *Item) ([]tenancy.Namespace, error) {
 	if item.mirrored == nil || !item.Sealed {
 		return nil, nil

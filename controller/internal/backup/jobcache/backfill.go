@@ -26,7 +26,7 @@ const (
 	retryDelay = 10 * time.Second
 )
 
-// Backfill labels old finished jobs in the background, because earlier versions of the controller did not label them.
+// Backfill labels old finished jobs that lack the label, such as those of Cozystack's driver, in the background.
 // Until the backfill is done, the informers drop those jobs from their lists. Years of jobs would not fit in memory.
 type Backfill struct {
 	// started is when the controller started. A job is old if its grace period was over by then. The informers and the

@@ -111,7 +111,7 @@ func holdsDataOf(backup *backupsv1alpha1.Backup, running *unstructured.Unstructu
 		return false
 	}
 
-	// An earlier release restored clusters without a stamp. Such a cluster may come from any Backup of its application.
+	// A restored cluster without a stamp may come from any Backup of its application.
 	_, stamped := running.GetAnnotations()[backupsv1alpha1.AnnotationRestoredLineage]
 	if IsRestored(running) && !stamped {
 		return true

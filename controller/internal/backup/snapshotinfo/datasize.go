@@ -29,8 +29,8 @@ type DataSizes struct {
 	// Roots has the sizes of the largest roots. A root is the first segment of a key. The root of a control plane's
 	// keys is its dataStoreSchema.
 	Roots map[string]int64 `json:"roots,omitempty"`
-	// Restored is the size of the database that a restore with the method Replace starts from. Earlier releases did not
-	// record it.
+	// Restored is the size of the database that a restore with the method Replace starts from. A stored Backup may
+	// lack it.
 	Restored int64 `json:"restored,omitempty"`
 	// Encryption names the keys that an API server needs to read the data of those roots.
 	Encryption map[string][]database.EncryptionKey `json:"encryption,omitempty"`

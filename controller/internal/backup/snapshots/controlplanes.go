@@ -117,8 +117,7 @@ func isGoneOrDeleting(uid string, all []kamajiv1alpha1.TenantControlPlane) bool 
 }
 
 // isHalfRestored reports whether a restore has written only some of a control plane's keys. A restore annotates such a
-// control plane. Earlier releases did not, so a control plane also counts if it is still scaled to zero after its
-// restore has ended.
+// control plane. One without the annotation counts too, if it is still scaled to zero after its restore has ended.
 func (m Manager) isHalfRestored(
 	ctx context.Context, namespace string, plane *kamajiv1alpha1.TenantControlPlane,
 ) (bool, error) {

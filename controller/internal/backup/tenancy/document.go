@@ -15,8 +15,8 @@ import (
 // write there.
 type Document struct {
 	sealing.Secrets
-	// Namespaces are the etcd's namespace, those labelled as using the etcd, and their ancestors. Documents of earlier
-	// releases have none.
+	// Namespaces are the etcd's namespace, those labelled as using the etcd, and their ancestors. A stored document
+	// may have none.
 	Namespaces []Namespace `json:"namespaces,omitempty"`
 }
 

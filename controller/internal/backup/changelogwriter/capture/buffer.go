@@ -133,7 +133,7 @@ func toLogEvent(watched *mvccpb.Event) changelog.Event {
 }
 
 // filterLosesData reports whether this log would leave out a put that a new log would record. That can happen only if
-// the log still has the filter of an earlier release.
+// the log was started with filter 0.
 func (b *buffer) filterLosesData(kv *mvccpb.KeyValue) bool {
 	// A deletion does not show which client wrote the key, and a key with a lease is never restored.
 	isPut := kv.GetVersion() > 0

@@ -43,7 +43,7 @@ const (
 	CauseRevisionTooLarge = "RevisionTooLarge"
 	// CauseCatchUpFailed means that a member stopped answering while it was to send a large backlog.
 	CauseCatchUpFailed = "CatchUpFailed"
-	// CauseFilterChanged means that a log of an earlier release would have left out an application's key.
+	// CauseFilterChanged means that a log with filter 0 would have left out an application's key.
 	CauseFilterChanged = "FilterChanged"
 )
 

@@ -21,7 +21,7 @@ import (
 // AnnotationRecovery on a RestoreJob holds a Note, as JSON.
 const AnnotationRecovery = "cozy-etcd.io/recovery"
 
-// Note is what a later run must know about a restore. The jobs of earlier releases have none.
+// Note is what a later run must know about a restore. A finished job may have none.
 type Note struct {
 	// SourceEnd is where the source ended when the user confirmed the state. It is zero if that is not known.
 	SourceEnd time.Time `json:"sourceEnd,omitzero"`
@@ -93,7 +93,7 @@ func (s *State) lastLiveJob(controlPlane types.UID) *backupsv1alpha1.RestoreJob 
 		matches := controlPlane != "" && NoteOf(job).Child.UID == controlPlane
 		stays := s.request.KeepsRunning
 		if etcdJob := s.request.EarlierJob; s.continuesEarlierRun() {
-			// Earlier releases gave such a job no note.
+			// Such a job may have no note, and is then recognized by its name.
 			matches = matches || strings.HasPrefix(job.Name, SuccessorJobPrefix(string(etcdJob.UID), controlPlane))
 			stays = !job.CreationTimestamp.Before(&etcdJob.CreationTimestamp)
 		}

@@ -108,7 +108,7 @@ type State struct {
 	// DocumentSource is the snapshot with that document.
 	DocumentSource *importer.Item
 
-	// StoredNamespaces describes the namespaces, for --full. It is empty if the copies are of an earlier release.
+	// StoredNamespaces describes the namespaces, for --full. It is empty if the copies do not record them.
 	StoredNamespaces []tenancy.Namespace
 
 	// Records has the etcd's control planes, including the deleted ones.
