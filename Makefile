@@ -110,7 +110,7 @@ upstream-crds: ## Download the pinned upstream CRDs, which make conformance and 
 .PHONY: conformance
 conformance: ## Check that our CRDs validate like the upstream ones (UPSTREAM_CRDS=folder)
 	@if [ -z "$$UPSTREAM_CRDS" ]; then echo "conformance: skipped; run make upstream-crds first, or set UPSTREAM_CRDS"; \
-	else $(MAKE) tools && $(GO) test $(LINK) -count=1 -timeout $(GOTEST_TIMEOUT) ./tests/conformance/...; fi
+	else $(MAKE) tools && $(GO) test $(LINK) -count=1 -timeout $(GOTEST_TIMEOUT) ./controller/conformance/...; fi
 
 .PHONY: contract
 contract: tools ## The operator's contract against a real operator (KUBECONFIG=…, CONTRACT_S3_…: see tests/env/README.md)

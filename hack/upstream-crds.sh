@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Downloads the upstream CRDs with which tests/conformance compares ours. Each project is pinned to a commit.
+# Downloads the upstream CRDs with which controller/conformance compares ours. Each project is pinned to a commit.
 # usage: hack/upstream-crds.sh DIR
 set -euo pipefail
 mkdir -p "${1:?name the directory for the CRDs}"

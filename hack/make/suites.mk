@@ -8,7 +8,7 @@ SCRIPT_TESTS := ./hack ./hack/{prebuilt,release,testreport}
 SERVERS_ONLY := ./tests/{chaos,e2e}/... ./tests/contract ./tests/env/{helmcontroller,kamaji}
 # Each list starts with its slow packages, so that none of them runs alone at the end.
 SLOW := ./controller/internal/controllers/{restorejob,backupjob,changelogs,retention,protection}
-SLOW += ./controller/internal/{platform/cozystack,restore/keysync} ./tests/{chart/live,conformance,bench/installation}
+SLOW += ./controller/internal/{platform/cozystack,restore/keysync} ./controller/conformance ./tests/{chart/live,bench/installation}
 UNIT := ./controller/internal/controllers/{opsrequest,restorejob} ./controller/... ./backupstrategy/... ./docs
 E2E := ./tests/chaos/replay ./tests/e2e/{backuprestore,opsrequest} ./tests/contract ./tests/e2e/gitops ./tests/chaos/faults ./tests/e2e/liverestore
 E2E += ./tests/chaos/... ./tests/e2e/... ./tests/env/...

@@ -72,13 +72,13 @@ func TestExamplesApply(t *testing.T) {
 		folder := filepath.Base(filepath.Dir(file))
 		name := filepath.Base(file)
 		if folder == "values" {
-			continue // chart values, which tests/conformance renders
+			continue // chart values, which controller/conformance renders
 		}
 		if name == "allow-etcd-to-store.yaml" {
 			continue // needs Cilium's CRDs
 		}
 		if name == "package.yaml" {
-			continue // needs Cozystack's CRDs, against which tests/conformance checks it
+			continue // needs Cozystack's CRDs, against which controller/conformance checks it
 		}
 		objects, err := harness.Example(platform.Root, folder, name)
 		require.NoError(t, err)

@@ -69,7 +69,7 @@ func ownersFirst(objects map[string]json.RawMessage) (ordered []string, _ error)
 }
 
 // PlantCRDs is InstallCRDs for a new cluster, in about half the time. It writes the CRDs to etcd as established, so the
-// API server does not validate them; tests/conformance does that. Custom resources are validated as usual.
+// API server does not validate them; controller/conformance does that. Custom resources are validated as usual.
 func (c *Cluster) PlantCRDs(ctx context.Context, dirs ...string) error {
 	client, err := apiextensions.NewForConfig(c.Config)
 	if err != nil {

@@ -23,7 +23,10 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/writes" //nolint:staticcheck // it exists for these tests
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/cron"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
 // codeWrites runs the example strategy through the product's builders. It returns a Plan's BackupJob, the EtcdSnapshot and Backup of a
@@ -80,12 +83,19 @@ func safetyWrites(t *testing.T, destination backupstrategy.Destination) []named 
 	example(t, "restorejob.yaml", restore)
 	restore.Namespace = "default"
 	restore.UID = "1f1e2d3c-0000-0000-0000-000000000000"
-	safety := writes.Safety{Application: "etcd", Strategy: "etcd-s3", Beside: destination, Key: destination.ObjectKey("nightly")}
-	snapshot, err := safety.Snapshot(restore, backupstrategy.Facts{Version: "3.6.11", ClusterSpec: "{}"})
+	cp := &checkpoint.Checkpoint{
+		Application: "etcd",
+		Strategy:    "etcd-s3",
+		Source:      location.Source{S3Object: destination.Object(destination.ObjectKey("nightly"))},
+		Safety:      &checkpoint.SafetySnapshot{Snapshot: backupstrategy.SnapshotName(restore), Backup: restore.Name},
+	}
+	snapshot, err := checkpoint.NewSafetyEtcdSnapshot(restore, cp, backupstrategy.Facts{Version: "3.6.11", ClusterSpec: "{}"})
 	require.NoError(t, err)
 	created := plain(t, snapshot, etcdv1alpha2.GroupVersion.WithKind("EtcdSnapshot"))
 	complete(t, snapshot)
-	backup, err := safety.Backup(restore, snapshot)
+	request, err := checkpoint.NewSafetyBackupRequest(restore, cp, snapshot)
+	require.NoError(t, err)
+	backup, err := backupstrategy.NewBackup(request)
 	require.NoError(t, err)
 	return []named{
 		{"RestoreJob: EtcdSnapshot", created},
@@ -99,7 +109,7 @@ func planWrites(t *testing.T) named {
 	example(t, "plan.yaml", plan)
 	plan.Namespace = "default"
 	plan.UID = "2f1e2d3c-0000-0000-0000-000000000000"
-	run := writes.PlanJob(plan, "nightly-29455374")
+	run := cron.NewJob(plan, "nightly-29455374")
 	require.True(t, metav1.IsControlledBy(run, plan))
 	return named{"Plan: BackupJob", plain(t, run, backupsv1alpha1.GroupVersion.WithKind("BackupJob"))}
 }
@@ -108,7 +118,7 @@ func planWrites(t *testing.T) named {
 func suspended(t *testing.T) named {
 	t.Helper()
 	release := merged(t, bases(t)["release"], `{metadata: {name: suspended, finalizers: null}, spec: {suspend: null}}`)
-	patch, err := sigsyaml.Marshal(writes.Suspension(release.GetFinalizers(), "1f1e2d3c-0000-0000-0000-000000000000", false))
+	patch, err := sigsyaml.Marshal(flux.SuspendPatch(release.GetFinalizers(), "1f1e2d3c-0000-0000-0000-000000000000", false))
 	require.NoError(t, err)
 	release = merged(t, release, string(patch))
 	require.NotEmpty(t, release.GetFinalizers())

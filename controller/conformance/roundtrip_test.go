@@ -20,7 +20,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/writes" //nolint:staticcheck // it exists for these tests
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
+	statuses "github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
 )
 
@@ -64,7 +65,7 @@ func backupKeepsUnknownFields(t *testing.T, s *server) {
 		Name: obj.GetName(), Namespace: obj.GetNamespace(), Snapshot: "snapshot", Strategy: "strategy", TakenAt: metav1.Now(),
 		Artifact: backupsv1alpha1.BackupArtifact{URI: "s3://backups/a/b/snapshot.db", SizeBytes: 20512},
 	}
-	require.NoError(t, writes.Keep(t.Context(), s.client, request))
+	require.NoError(t, snapshots.Manager{Client: s.client, Reader: s.client}.CreateBackup(t.Context(), request))
 	require.NoError(t, s.client.Get(t.Context(), client.ObjectKeyFromObject(obj), obj))
 	phase, _, _ := unstructured.NestedString(obj.Object, "status", "phase")
 	require.Equal(t, string(backupsv1alpha1.BackupReady), phase)
@@ -123,7 +124,7 @@ func writeTyped(ctx context.Context, c client.Client, typed client.Object, way s
 	}
 	before, _ = typed.DeepCopyObject().(client.Object)
 	touchStatus(typed)
-	if err := writes.SaveStatus(ctx, c, before, typed); err != nil && !apierrors.IsNotFound(err) {
+	if _, err := statuses.Patch(ctx, c, before, typed); err != nil && !apierrors.IsNotFound(err) {
 		return err
 	}
 	return nil

@@ -46,7 +46,7 @@ func TestUpstreamAcceptsThePackage(t *testing.T) {
 	for _, obj := range objects {
 		t.Run(obj.GetKind(), func(t *testing.T) {
 			if _, err := s.client.IsObjectNamespaced(obj); meta.IsNoMatchError(err) {
-				t.Skipf("%s lacks the CRDs of Cozystack's packages: see tests/conformance/README.md", upstreamVariable)
+				t.Skipf("%s lacks the CRDs of Cozystack's packages: see controller/conformance/README.md", upstreamVariable)
 			}
 			require.NoError(t, s.client.Create(t.Context(), s.fresh(t, obj), client.DryRunAll))
 		})
