@@ -29,8 +29,8 @@ const (
 	// A fingerprint starts with the kind of its exception.
 	settingPrefix = "s"
 	backupPrefix  = "b"
-	// recoveryPrefix is for a Backup that a recovery took. Earlier releases kept these Backups as manual ones, and
-	// stored no fingerprint. So the exception has ended when the fingerprint first appears.
+	// recoveryPrefix is for a Backup that a recovery took. A stored Plan may have kept such a Backup as a manual one,
+	// without a fingerprint. So the exception has ended when the fingerprint first appears.
 	recoveryPrefix = "r"
 )
 
