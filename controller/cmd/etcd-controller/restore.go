@@ -6,10 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/fences"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorecleanup"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/seeds"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/uninstaller"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
@@ -79,7 +77,7 @@ func (w *wiring) setupRestores() {
 		Leases:      w.leases,
 		Concurrency: restoreConcurrencyFactor * w.concurrency,
 	}
-	releases := &uninstaller.Reconciler{Common: w.Common, Finished: restorejob.Finished}
+	releases := &restorecleanup.Uninstaller{Common: w.Common, Finished: restorejob.Finished}
 	orphans := &checkpoint.Sweeper{Store: restores.Checkpoints, Jobs: w.Uncached}
 	retained := &volumes.Sweeper{Client: w.Client, Reader: w.Uncached, Now: time.Now}
 
@@ -89,9 +87,9 @@ func (w *wiring) setupRestores() {
 		Store:  w.uncachedLocks(),
 		Leases: w.leases,
 	})
-	w.add("the copies of fences", deps.Unguarded, &fences.Reconciler{Common: w.Common, Leases: w.leases})
+	w.add("the copies of fences", deps.Unguarded, &restorecleanup.Fences{Common: w.Common, Leases: w.leases})
 	w.add("the uninstall of suspended HelmReleases", w.guard.Wrap, releases)
-	w.add("the detachment of restored members from their snapshots", w.guard.Wrap, &seeds.Reconciler{Common: w.Common})
+	w.add("the detachment of restored members from their snapshots", w.guard.Wrap, &restorecleanup.Seeds{Common: w.Common})
 	w.collect(
 		w.mgr.Add(statemachine.Every(checkpoint.SweepInterval, "look for checkpoints without a RestoreJob",
 			orphans.Sweep)),

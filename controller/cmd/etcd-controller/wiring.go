@@ -20,7 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/delegation"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/isolation"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/protection"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/unpause"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorecleanup"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/metrics/statemetrics"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
@@ -146,7 +146,7 @@ func (w *wiring) setupApplications() *delegation.Controllers {
 		Namespace:  w.namespace,
 	}
 	w.add("the jobs of Kubernetes applications", w.guard.Wrap, applications)
-	w.add("the deletion of paused control planes", deps.Unguarded, &unpause.Reconciler{Common: w.Common})
+	w.add("the deletion of paused control planes", deps.Unguarded, &restorecleanup.Unpauser{Common: w.Common})
 	w.add("the isolation of control planes", deps.Unguarded, &isolation.Reconciler{
 		Common:      w.Common,
 		Finder:      &kamaji.Finder{Reader: w.Uncached, Index: w.kamaji},

@@ -13,7 +13,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/memberhealth"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/seeds"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorecleanup"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
@@ -31,6 +31,6 @@ func TestControllersOfMembersAreAddedBeforeTheOperatorsCRDsExist(t *testing.T) {
 
 	counted := &counting{Manager: mgr}
 	require.NoError(t, (&memberhealth.MemberGuard{}).SetupWithManager(counted, deps.Unguarded))
-	require.NoError(t, (&seeds.Reconciler{}).SetupWithManager(counted, deps.Unguarded))
+	require.NoError(t, (&restorecleanup.Seeds{}).SetupWithManager(counted, deps.Unguarded))
 	require.Equal(t, 2, counted.added)
 }

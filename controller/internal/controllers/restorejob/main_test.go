@@ -28,7 +28,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/fences"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorecleanup"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps/depstest"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine/tabletest"
@@ -114,7 +114,7 @@ func startFences(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	copier := &fences.Reconciler{Common: depstest.New(testEnv.client, nil, nil), Leases: mgr.GetCache()}
+	copier := &restorecleanup.Fences{Common: depstest.New(testEnv.client, nil, nil), Leases: mgr.GetCache()}
 	if err := copier.SetupWithManager(mgr, deps.Unguarded); err != nil {
 		return err
 	}

@@ -13,7 +13,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/seeds"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorecleanup"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps/depstest"
 )
@@ -44,7 +44,7 @@ func TestSeedCleanerRemovesTheSnapshotReference(t *testing.T) {
 	}
 	cleaned := func() bool {
 		t.Helper()
-		cleaner := &seeds.Reconciler{Common: deps.Common{
+		cleaner := &restorecleanup.Seeds{Common: deps.Common{
 			Client:   f.interceptedClient(),
 			Uncached: deps.Uncached{Reader: f.admin},
 		}}
@@ -112,7 +112,7 @@ func TestSecretOfARestoredPodCannotBeDeleted(t *testing.T) {
 	seed.ObjectMeta = metav1.ObjectMeta{Name: pod.Name}
 	f.create(secret("creds"), secret("free"), seed, pod)
 	reconcile := func() {
-		cleaner := &seeds.Reconciler{Common: depstest.New(f.admin, nil, nil)}
+		cleaner := &restorecleanup.Seeds{Common: depstest.New(f.admin, nil, nil)}
 		_, err := cleaner.Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(seed)})
 		require.NoError(t, err)
 	}

@@ -11,7 +11,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/uninstaller"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorecleanup"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps/depstest"
 )
 
@@ -42,7 +42,7 @@ func (f *fixture) setReleaseHistory(snapshots ...fluxv2.Snapshot) {
 
 func (f *fixture) reconcileUninstaller() time.Duration {
 	f.t.Helper()
-	d := &uninstaller.Reconciler{Common: depstest.New(f.admin, f.events, func() time.Time {
+	d := &restorecleanup.Uninstaller{Common: depstest.New(f.admin, f.events, func() time.Time {
 		return time.Now().Add(f.clockOffset)
 	}), Finished: Finished}
 	res, err := d.Reconcile(f.t.Context(), ctrl.Request{NamespacedName: client.ObjectKey{Namespace: f.ns, Name: "etcd"}})

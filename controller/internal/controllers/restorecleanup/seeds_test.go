@@ -1,4 +1,4 @@
-package seeds
+package restorecleanup
 
 import (
 	"os"
@@ -23,7 +23,7 @@ func TestAStoredMemberReleasesItsSecretOnceItsPodIsGone(t *testing.T) {
 	cluster := fake.NewClientBuilder().WithScheme(api.NewScheme()).Build()
 	require.NoError(t, cluster.Create(t.Context(), member))
 
-	r := &Reconciler{Common: depstest.New(cluster, nil, nil)}
+	r := &Seeds{Common: depstest.New(cluster, nil, nil)}
 	require.NoError(t, r.detach(t.Context(), member))
 
 	detached := &etcdv1alpha2.EtcdMember{}

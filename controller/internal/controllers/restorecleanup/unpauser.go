@@ -1,6 +1,4 @@
-// Package unpause lifts this controller's pause from TenantControlPlanes that are being deleted. Kamaji does not run
-// the finalizers of a paused control plane, and the job that left it paused may be long gone.
-package unpause
+package restorecleanup
 
 import (
 	"context"
@@ -31,13 +29,14 @@ import (
 // recheckOperation is the polling interval while an operation still needs the pause.
 const recheckOperation = 5 * time.Second
 
-// Reconciler reconciles TenantControlPlanes that are being deleted.
-type Reconciler struct {
+// Unpauser lifts this controller's pause from TenantControlPlanes that are being deleted. Kamaji does not run the
+// finalizers of a paused control plane, and the job that left it paused may be long gone.
+type Unpauser struct {
 	deps.Common
 }
 
 // SetupWithManager starts the watch.
-func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
+func (r *Unpauser) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
 	b := ctrl.NewControllerManagedBy(mgr).Named("unpause").
 		For(&kamajiv1alpha1.TenantControlPlane{},
 			builder.WithPredicates(predicate.NewPredicateFuncs(deletedWhilePaused)))
@@ -49,7 +48,7 @@ func deletedWhilePaused(o client.Object) bool {
 }
 
 // Reconcile lifts the pause once no operation needs it.
-func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
+func (r *Unpauser) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	cached := &kamajiv1alpha1.TenantControlPlane{}
 	if err := r.Client.Get(ctx, req.NamespacedName, cached); err != nil {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
@@ -69,7 +68,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 
 // unpause lifts the pause of the control plane with the given namespace/name. The control plane's owner is the object
 // that sets its replicas. If a job has suspended that owner too, unpause resumes it.
-func (r *Reconciler) unpause(ctx context.Context, name string) error {
+func (r *Unpauser) unpause(ctx context.Context, name string) error {
 	// The scaler acts for no job, so its Job matches no UID. RestoredAll lets it undo what any job has left.
 	scaler := kamaji.Scaler{Client: r.Client, Reader: r.Uncached, Job: "none", RestoredAll: true}
 	controlPlane, err := scaler.Get(ctx, name)
@@ -97,7 +96,7 @@ func (r *Reconciler) unpause(ctx context.Context, name string) error {
 // hasOperation reports whether a RestoreJob or an EtcdOpsRequest may still be working on the control plane. Such an
 // operation would pause the control plane again. It could also write keys after Kamaji's cleanup, and those keys would
 // stay in etcd forever.
-func (r *Reconciler) hasOperation(ctx context.Context, controlPlane *kamajiv1alpha1.TenantControlPlane) (bool, error) {
+func (r *Unpauser) hasOperation(ctx context.Context, controlPlane *kamajiv1alpha1.TenantControlPlane) (bool, error) {
 	store := &kamajiv1alpha1.DataStore{}
 	err := r.Client.Get(ctx, client.ObjectKey{Name: controlPlane.Status.Storage.DataStoreName}, store)
 	if apierrors.IsNotFound(err) {

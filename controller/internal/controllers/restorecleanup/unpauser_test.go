@@ -1,4 +1,4 @@
-package unpause
+package restorecleanup
 
 import (
 	"strings"
@@ -68,7 +68,7 @@ func TestThePauseIsLiftedFromADeletedControlPlane(t *testing.T) {
 			}
 
 			key := client.ObjectKeyFromObject(controlPlane)
-			result, err := (&Reconciler{Common: depstest.New(fakeAPI, nil, nil)}).Reconcile(t.Context(), ctrl.Request{NamespacedName: key})
+			result, err := (&Unpauser{Common: depstest.New(fakeAPI, nil, nil)}).Reconcile(t.Context(), ctrl.Request{NamespacedName: key})
 			require.NoError(t, err)
 			require.Equal(t, c.operation != "" && !c.lifted, result.RequeueAfter > 0)
 

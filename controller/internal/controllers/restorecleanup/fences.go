@@ -1,5 +1,4 @@
-// Package fences keeps the copy of each fence on its Namespace current.
-package fences
+package restorecleanup
 
 import (
 	"context"
@@ -20,15 +19,15 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
 )
 
-// Reconciler reconciles the Namespaces that have a fence, or have had one.
-type Reconciler struct {
+// Fences keeps the copy of each fence on its Namespace current.
+type Fences struct {
 	deps.Common
 	Leases cache.Cache
 }
 
 // SetupWithManager starts the watches. The handlers get both versions of an updated object, so they also notice a fence
 // that was removed.
-func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
+func (r *Fences) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
 	leases := source.Kind(r.Leases, &coordinationv1.Lease{}, handler.TypedEnqueueRequestsFromMapFunc(namespaceOfFence))
 	b := ctrl.NewControllerManagedBy(mgr).Named("fences").
 		WatchesRawSource(leases).
@@ -53,6 +52,6 @@ func namespaceIfAnnotated(_ context.Context, namespace client.Object) []ctrl.Req
 }
 
 // Reconcile sets, repairs and removes the fences of one Namespace.
-func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
+func (r *Fences) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	return ctrl.Result{}, fence.Sync(ctx, r.Uncached, r.Client, req.Name)
 }

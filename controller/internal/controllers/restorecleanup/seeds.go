@@ -1,9 +1,6 @@
-// Package seeds removes spec.restore from a seed once the seed has its own data. The seed is the first member of a
-// restored cluster. The operator leaves the field set, so every later Pod of that member would need the S3 credentials
-// and the restore image. Without them, the Pod could not start, for example after a node drain.
-//
-// The Pod that read the snapshot still needs the credentials. While it exists, an annotation of the member protects them.
-package seeds
+// Package restorecleanup has the controllers that maintain and remove what restores leave on other objects. They read
+// no checkpoint, so they also work after a RestoreJob is gone.
+package restorecleanup
 
 import (
 	"context"
@@ -34,17 +31,21 @@ import (
 // etcd-restore-credentials blocks the deletion of that Secret.
 const annotationSecret = "cozy-etcd.io/restore-secret" //nolint:gosec // the name of an annotation
 
-// recheck is how often a member is checked while its cluster has no ID. No watch reports that the ID was set.
-const recheck = 30 * time.Second
+// recheckClusterID is how often a member is checked while its cluster has no ID. No watch reports that the ID was set.
+const recheckClusterID = 30 * time.Second
 
-// Reconciler reconciles EtcdMembers. It reads nothing from the RestoreJob or its saved state, so it also covers past
-// restores.
-type Reconciler struct {
+// Seeds removes spec.restore from a seed once the seed has its own data. The seed is the first member of a restored
+// cluster. The operator leaves the field set, so every later Pod of that member would need the S3 credentials and the
+// restore image. Without them, the Pod could not start, for example after a node drain.
+//
+// The Pod that read the snapshot still needs the credentials. While it exists, an annotation of the member protects
+// them.
+type Seeds struct {
 	deps.Common
 }
 
 // SetupWithManager starts the watches.
-func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
+func (r *Seeds) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
 	memberMatters := enqueue.Update(func(_, m *etcdv1alpha2.EtcdMember) bool { return bootstrappedSeed(m) })
 	podTerminates := enqueue.Update(func(_, pod client.Object) bool { return !pod.GetDeletionTimestamp().IsZero() })
 	b := ctrl.NewControllerManagedBy(mgr).Named("seed").
@@ -63,7 +64,7 @@ func bootstrappedSeed(m *etcdv1alpha2.EtcdMember) bool {
 }
 
 // Reconcile removes spec.restore from a member that no longer needs it, and keeps the member's annotation current.
-func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
+func (r *Seeds) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	// Most clusters were never restored, and their members cost no API call.
 	restored, err := r.wasRestored(ctx, req.NamespacedName)
 	if err != nil || !restored {
@@ -92,7 +93,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	if cluster.Status.ClusterID == "" {
 		// If the member had neither spec.restore nor a cluster ID, the operator would let a new Pod start an empty
 		// cluster.
-		return ctrl.Result{RequeueAfter: recheck}, nil
+		return ctrl.Result{RequeueAfter: recheckClusterID}, nil
 	}
 	return ctrl.Result{}, r.detach(ctx, m)
 }
@@ -102,7 +103,7 @@ func clusterOf(m *etcdv1alpha2.EtcdMember) types.NamespacedName {
 }
 
 // wasRestored reports from the cache whether a RestoreJob has created a member's cluster.
-func (r *Reconciler) wasRestored(ctx context.Context, member types.NamespacedName) (bool, error) {
+func (r *Seeds) wasRestored(ctx context.Context, member types.NamespacedName) (bool, error) {
 	m := &etcdv1alpha2.EtcdMember{}
 	if err := r.Client.Get(ctx, member, m); err != nil {
 		return false, err
@@ -116,7 +117,7 @@ func (r *Reconciler) wasRestored(ctx context.Context, member types.NamespacedNam
 
 // detach leaves a member without spec.restore, and with the annotation if its Pod needs a Secret. One patch does both,
 // so that the Secret is protected throughout.
-func (r *Reconciler) detach(ctx context.Context, m *etcdv1alpha2.EtcdMember) error {
+func (r *Seeds) detach(ctx context.Context, m *etcdv1alpha2.EtcdMember) error {
 	pod := &corev1.Pod{}
 	if err := r.Uncached.Get(ctx, client.ObjectKeyFromObject(m), pod); client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("read the Pod of EtcdMember %s: %w", m.Name, err)

@@ -1,7 +1,4 @@
-// Package uninstaller uninstalls a deleted HelmRelease that a restore has left suspended. The RestoreJob may be gone by
-// then. Flux skips the uninstall of a suspended release. So a finalizer keeps the release, and this package resumes it,
-// which makes Flux run the uninstall.
-package uninstaller
+package restorecleanup
 
 import (
 	"context"
@@ -36,15 +33,17 @@ const (
 	recheckUninstall = 5 * time.Second
 )
 
-// Reconciler reconciles HelmReleases that are being deleted.
-type Reconciler struct {
+// Uninstaller uninstalls a deleted HelmRelease that a restore has left suspended. Flux skips the uninstall of a
+// suspended release. So a finalizer keeps the release, and this controller resumes it, which makes Flux run the
+// uninstall.
+type Uninstaller struct {
 	deps.Common
 	// Finished reports whether a RestoreJob needs no more reconciles.
 	Finished func(*backupsv1alpha1.RestoreJob) bool
 }
 
 // SetupWithManager starts the watch, if the API server serves HelmReleases.
-func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
+func (r *Uninstaller) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
 	served, err := apis.Served(mgr.GetClient(), fluxv2.WholeRelease())
 	if err != nil {
 		return err
@@ -70,7 +69,7 @@ func deletedWhileHeld(o client.Object) bool {
 // heldByRunningJob reports whether a RestoreJob may still handle the release itself. That is so if the release has the
 // finalizer of a restore, and any job in its namespace is unfinished. A job whose own finalizer was removed manually
 // does not count.
-func (r *Reconciler) heldByRunningJob(ctx context.Context, release client.Object) (bool, error) {
+func (r *Uninstaller) heldByRunningJob(ctx context.Context, release client.Object) (bool, error) {
 	if !controllerutil.ContainsFinalizer(release, backupsv1alpha1.RestoreFinalizer) {
 		return false, nil
 	}
@@ -87,7 +86,7 @@ func (r *Reconciler) heldByRunningJob(ctx context.Context, release client.Object
 }
 
 // Reconcile takes the next step of a release's uninstall, once no RestoreJob handles the release any more.
-func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
+func (r *Uninstaller) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	object := fluxv2.WholeRelease()
 	if err := r.Uncached.Get(ctx, req.NamespacedName, object); err != nil {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
@@ -118,7 +117,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 }
 
 // uninstall takes the next step: it resumes the release, waits for Flux to uninstall it, or removes our finalizers.
-func (r *Reconciler) uninstall(
+func (r *Uninstaller) uninstall(
 	ctx context.Context, object *unstructured.Unstructured, release *observed.Release,
 ) error {
 	uninstalled := release.Helm == ""
@@ -141,7 +140,7 @@ func (r *Reconciler) uninstall(
 }
 
 // resume lets Flux uninstall the release, and records when the wait for Flux began.
-func (r *Reconciler) resume(ctx context.Context, object *unstructured.Unstructured) error {
+func (r *Uninstaller) resume(ctx context.Context, object *unstructured.Unstructured) error {
 	// In a merge patch, nil removes the field.
 	annotations := map[string]any{
 		backupsv1alpha1.AnnotationSuspendedBy:    nil,
@@ -156,7 +155,7 @@ func (r *Reconciler) resume(ctx context.Context, object *unstructured.Unstructur
 }
 
 // removeFinalizers removes only this controller's finalizers.
-func (r *Reconciler) removeFinalizers(ctx context.Context, object *unstructured.Unstructured) error {
+func (r *Uninstaller) removeFinalizers(ctx context.Context, object *unstructured.Unstructured) error {
 	patch := map[string]any{"metadata": map[string]any{"finalizers": flux.ForeignFinalizers(object)}}
 	return flux.PatchRelease(ctx, r.Client, object, patch, "remove the finalizer of")
 }
