@@ -33,8 +33,6 @@ type KeyValue struct {
 	Leased     bool
 	// Revision is the revision of the last write to the key.
 	Revision int64
-	// ReadRevision is the cluster's revision when the key was read.
-	ReadRevision int64
 }
 
 // Write puts a value, or deletes the key.
@@ -84,13 +82,7 @@ func (c *conn) Range(ctx context.Context, from, to []byte) iter.Seq2[KeyValue, e
 				return
 			}
 			for _, kv := range page.Kvs {
-				item := KeyValue{
-					Key:          kv.Key,
-					Value:        kv.Value,
-					Leased:       kv.Lease != 0,
-					Revision:     kv.ModRevision,
-					ReadRevision: page.Header.Revision,
-				}
+				item := KeyValue{Key: kv.Key, Value: kv.Value, Leased: kv.Lease != 0, Revision: kv.ModRevision}
 				if !yield(item, nil) {
 					return
 				}

@@ -25,7 +25,7 @@ func (s *Syncer) inspectControlPlane(ctx context.Context, prefix string) (select
 	writes := func(change keyspace.Change) bool {
 		restored := !s.leavesUnchanged(change)
 		// The snapshot is constant, and a live value is either the snapshot's or identified by its revision.
-		fmt.Fprintf(digest, "%d %s %d %d %t\n", len(change.Key), change.Key, change.Verdict, change.Now.Revision, restored)
+		fmt.Fprintf(digest, "%q %d %d %t\n", change.Key, change.Verdict, change.Now.Revision, restored)
 		return restored
 	}
 

@@ -83,7 +83,9 @@ func (v *liveView) entries(ctx context.Context, keys span) iter.Seq2[keyspace.En
 		for pair, err := range keyspace.Join(v.snapshot.Range(keys.from, keys.to), entriesOf(differences)) {
 			entry := pair.Now
 			if onlyInSnapshot := pair.Verdict == keyspace.Appears; onlyInSnapshot {
-				entry = keyspace.Entry{Key: pair.Key, Leased: pair.Then.Leased, Value: pair.Then.Value, AsInSnapshot: true}
+				entry = pair.Then
+				entry.Revision = 0
+				entry.AsInSnapshot = true
 			}
 			missing := err == nil && entry.Value == nil
 			if !missing && !yield(entry, err) {

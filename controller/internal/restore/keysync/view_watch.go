@@ -53,7 +53,8 @@ func (v *liveView) recordEventsAfter(ctx context.Context, revision int64) error 
 				continue
 			}
 
-			live := etcd.KeyValue{Key: kv.GetKey(), Value: kv.GetValue(), Leased: kv.GetLease() != 0, Revision: revision}
+			leased := kv.GetLease() != 0
+			live := etcd.KeyValue{Key: kv.GetKey(), Value: kv.GetValue(), Leased: leased, Revision: revision}
 			deleted := event.GetType() == mvccpb.Event_DELETE
 			if err := v.recordEvent(difference{KeyValue: live, missing: deleted}); err != nil {
 				return err

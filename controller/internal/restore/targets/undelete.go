@@ -347,7 +347,7 @@ func (s *deletionSearch) examine(
 	return presence, assessment, err
 }
 
-// findIn looks for the object in the keys of a candidate. It returns errNotBeforeDeletion if the search has to continue.
+// findIn looks for the object in the keys of a candidate. The error errNotBeforeDeletion continues the search.
 func (s *deletionSearch) findIn(keys kube.Snapshot, c candidate) (selection.Presence, error) {
 	presence, err := s.object.In(keys)
 	if err != nil {
