@@ -101,11 +101,11 @@ func TestRolloutsOfTheControllerDoNotCountAgainstARestore(t *testing.T) {
 
 func TestDeadlineMessageNamesTheTimeSpentWaiting(t *testing.T) {
 	late := with(captured(), func(s *state.Observed) {
-		s.Checkpoint.Waited = 2 * time.Hour
+		s.Checkpoint.WaitedSeconds = 7200
 		s.Now = now.Add(24 * time.Hour)
 	})
 	require.Contains(t, Decide(late).Message, "not counting 2h0m0s")
-	late.Checkpoint.Waited = 0
+	late.Checkpoint.WaitedSeconds = 0
 	require.NotContains(t, Decide(late).Message, "not counting")
 }
 
@@ -183,13 +183,13 @@ func TestWaitingTimeSurvivesAControllerRestart(t *testing.T) {
 			require.NoError(t, err)
 			w := &steps.Context{Tools: &r.Tools, Job: job, Checkpoint: cp}
 			observeCheckpoint(w)
-			require.Equal(t, total, w.State.Checkpoint.Waited)
+			require.Equal(t, total, w.State.Waited())
 			require.Contains(t, r.backgroundNote(w, steps.Decision{Reason: backupsv1alpha1.ReasonVerifyingSnapshot}),
 				"does not count against the deadline")
 			require.NoError(t, steps.RecordWaitRules[0].Then(w.State).Action.Do(w, t.Context()))
 			observeCheckpoint(w)
-			require.Equal(t, total, w.State.Checkpoint.Waited, "it is not counted twice")
-			require.Zero(t, w.State.Checkpoint.UnsavedWait)
+			require.Equal(t, total, w.State.Waited(), "it is not counted twice")
+			require.Zero(t, w.State.UnsavedWait)
 			r.Background.Stop(job.UID)
 		}
 		require.NoError(t, other.Close())

@@ -28,7 +28,7 @@ func setConditions(rc *steps.Context, c status.Conditions) {
 
 	c.Set(backupsv1alpha1.ConditionCaptured, metav1.ConditionTrue, backupsv1alpha1.ReasonCaptured,
 		"%s", capturedMessage(rc))
-	if note := s.Checkpoint.FromMirror; note != "" {
+	if note := s.Checkpoint.MirrorNote(); note != "" {
 		c.Set(backupsv1alpha1.ConditionFromMirror, metav1.ConditionTrue, backupsv1alpha1.ReasonPrimaryUnusable,
 			"%s", note)
 	}
@@ -41,7 +41,7 @@ func setConditions(rc *steps.Context, c status.Conditions) {
 	setFencedCondition(rc, c)
 	live.SetReadBackCondition(rc.Checkpoint, c)
 
-	if !s.Checkpoint.DeleteIntended {
+	if !s.Checkpoint.HasIntent(checkpoint.StepDelete) {
 		// The condition may exist from an intent that was withdrawn.
 		meta.RemoveStatusCondition(c.List, backupsv1alpha1.ConditionDeleted)
 		return
@@ -111,7 +111,7 @@ func setSafetyCondition(s state.Observed, c status.Conditions) {
 	}
 
 	switch {
-	case safety.Discarded:
+	case s.Checkpoint.Safety.IsDiscarded():
 		meta.RemoveStatusCondition(c.List, condition)
 	case safety.Skipped != "":
 		c.Set(condition, metav1.ConditionFalse, backupsv1alpha1.ReasonSafetySnapshotSkipped,
@@ -134,7 +134,7 @@ func setRollbackConditions(s state.Observed, c status.Conditions) {
 	}
 
 	reason := backupsv1alpha1.ReasonRollingBack
-	message := s.Checkpoint.Cause
+	message := s.Checkpoint.RollbackCause()
 	if outcome := s.Checkpoint.Outcome; outcome != nil {
 		reason = outcome.Reason
 		message = outcome.Message
@@ -154,12 +154,12 @@ func setRollbackConditions(s state.Observed, c status.Conditions) {
 // once the restore has saved the intent to suspend it.
 func setSuspendedCondition(s state.Observed, c status.Conditions) {
 	const condition = backupsv1alpha1.ConditionSuspended
-	if s.Release == nil && !s.Checkpoint.HasRelease {
+	if s.Release == nil && s.Checkpoint.Release == nil {
 		c.Set(condition, metav1.ConditionFalse, backupsv1alpha1.ReasonNoHelmRelease,
 			"no HelmRelease manages the cluster")
 		return
 	}
-	if s.Release == nil || !s.Checkpoint.SuspendIntended {
+	if s.Release == nil || !s.Checkpoint.HasIntent(checkpoint.StepSuspend) {
 		return
 	}
 
@@ -167,7 +167,7 @@ func setSuspendedCondition(s state.Observed, c status.Conditions) {
 	case !s.Release.Suspended:
 		c.Set(condition, metav1.ConditionFalse, backupsv1alpha1.ReasonResumed,
 			"HelmRelease %q is not suspended", s.Release.Name)
-	case s.Checkpoint.WasSuspended:
+	case s.Checkpoint.Release.WasSuspended():
 		c.Set(condition, metav1.ConditionTrue, backupsv1alpha1.ReasonSuspendedBefore,
 			"HelmRelease %q was already suspended and stays suspended", s.Release.Name)
 	default:
@@ -199,7 +199,7 @@ func setReportedCondition(rc *steps.Context, c status.Conditions) {
 
 	lost := rc.Report.Annotations[backupsv1alpha1.AnnotationLost]
 	reason := backupsv1alpha1.ReasonReported
-	if len(rc.State.Checkpoint.Warnings) > 0 {
+	if len(rc.State.Checkpoint.Warnings()) > 0 {
 		reason = backupsv1alpha1.ReasonReportHasWarnings
 	}
 	if lost != "" {
@@ -297,7 +297,7 @@ func setFencedCondition(rc *steps.Context, c status.Conditions) {
 	s := rc.State
 
 	// Before the intent to delete, the condition only shows the wait for the fence to take effect.
-	if !s.Checkpoint.DeleteIntended {
+	if !s.Checkpoint.HasIntent(checkpoint.StepDelete) {
 		// Lock.Fenced means that the fence is set. Gates.Fenced means that a probe has confirmed it.
 		unconfirmed := s.Lock.Fenced && !s.Gates.Fenced
 		if unconfirmed && state.Reversible(s) {
@@ -364,5 +364,5 @@ func setServingCondition(s state.Observed, c status.Conditions) {
 		return
 	}
 	c.Set(backupsv1alpha1.ConditionServing, metav1.ConditionTrue, backupsv1alpha1.ReasonRestoredRevisionServed,
-		"a member of cluster %s answers at revision %d or above", s.Cluster.ClusterID, s.Checkpoint.Revision)
+		"a member of cluster %s answers at revision %d or above", s.Cluster.ClusterID, s.Checkpoint.BootstrapRevision())
 }

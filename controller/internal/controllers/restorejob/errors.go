@@ -21,7 +21,7 @@ const lateRetryPeriod = 10 * time.Minute
 // onActionError handles a failed action. It discards the action's unsaved changes to the checkpoint, and decides
 // whether the restore ends.
 func onActionError(_ state.Observed, rc *steps.Context, d steps.Decision, err error) (steps.Decision, bool) {
-	rc.Checkpoint = rc.Saved
+	rc.Checkpoint = rc.State.Checkpoint
 	return decideOnError(rc.State, d, err)
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -79,7 +80,7 @@ func TestDeadlineIsExtendedForALateCluster(t *testing.T) {
 	s.Cluster.CreatedAt = s.Job.StartedAt.Add(5 * time.Hour)
 	s.Now = s.Cluster.CreatedAt
 	require.Equal(t, s.Cluster.CreatedAt.Add(state.GraceAfterRecreate), s.Deadline())
-	s.Checkpoint.Timeout = time.Minute
+	s.Checkpoint.TimeoutSeconds = 60
 	require.Equal(t, s.Cluster.CreatedAt.Add(time.Minute), s.Deadline())
 	require.False(t, with(s, func(s *state.Observed) {
 		s.Job.StartedAt = time.Time{}
@@ -150,7 +151,7 @@ func TestClockThatWasAheadDoesNotPostponeTheDeadline(t *testing.T) {
 	require.False(t, begun.Expired())
 	require.Equal(t, begun.Job.CreatedAt.Add(24*time.Hour+state.MaxClockSkew+begun.Timeout()), begun.Deadline())
 	right := with(clusterGone(), func(s *state.Observed) { s.Lock.Limit = 24 * time.Hour })
-	wrong := with(right, func(s *state.Observed) { s.Checkpoint.DeleteAt = years })
+	wrong := with(right, func(s *state.Observed) { s.Checkpoint.SetIntent(checkpoint.StepDelete, years) })
 	require.False(t, wrong.Deadline().After(right.Deadline()))
 	recreated := with(healthyCluster(), func(s *state.Observed) { s.Cluster.CreatedAt = years })
 	require.False(t, recreated.Deadline().After(healthyCluster().Deadline()), "the API server's clock was ahead")

@@ -66,7 +66,7 @@ func observeRelease(ctx context.Context, rc *steps.Context) error {
 // timeout: for an etcd without a quorum, or for a rollout that is queued behind the restore. The restore then waits
 // only for the grace period, and relies on the fence.
 func mustAwaitHelm(ctx context.Context, rc *steps.Context) (bool, error) {
-	suspendedAt := rc.Checkpoint.Steps[checkpoint.StepSuspend].Time
+	suspendedAt := rc.Checkpoint.IntentAt(checkpoint.StepSuspend)
 	if !flux.IsBusy(rc.Release.Typed, suspendedAt, rc.State.Now) {
 		return false, nil
 	}

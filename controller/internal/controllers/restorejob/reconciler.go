@@ -129,7 +129,6 @@ func (r *Reconciler) observeOrPartial(
 	if err != nil {
 		rc = r.observePartial(ctx, job)
 	}
-	rc.Saved = rc.CopyCheckpoint()
 	return rc.State, rc, err
 }
 

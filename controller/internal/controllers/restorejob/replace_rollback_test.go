@@ -204,7 +204,7 @@ func TestRollbackContinuesAfterALongControllerOutage(t *testing.T) {
 
 func TestFailedRollbackReportsWhatRemains(t *testing.T) {
 	s := with(rollingBack(), func(s *state.Observed) {
-		s.Checkpoint.Backup = "good"
+		s.BackupName = "good"
 		s.Cluster.BootstrapFailed = "late"
 		s.Cluster.ClusterID = ""
 	})

@@ -7,6 +7,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/replace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -75,5 +76,5 @@ func liveInProgress(s state.Observed) bool {
 	if s.Checkpoint == nil || state.Decided(s) {
 		return false
 	}
-	return s.Checkpoint.Live() && !s.Checkpoint.DeleteIntended
+	return s.Checkpoint.Live() && !s.Checkpoint.HasIntent(checkpoint.StepDelete)
 }

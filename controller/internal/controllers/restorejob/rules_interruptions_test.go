@@ -3,16 +3,21 @@ package restorejob
 import (
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/replace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 func expiredIntentCases() []decideCase {
-	intentExpired := func(s *state.Observed) { s.Checkpoint.DeleteAt = now.Add(-replace.DeleteIntentTTL) }
+	intentExpired := func(s *state.Observed) {
+		s.Checkpoint.SetIntent(checkpoint.StepDelete, now.Add(-replace.DeleteIntentTTL))
+	}
 	late := now.Add(2 * time.Hour)
 	clusterFailed := func(s *state.Observed) {
 		s.Cluster = &observed.Cluster{UID: "failed", Failed: true, FieldsOwned: true}
@@ -46,8 +51,8 @@ func expiredIntentCases() []decideCase {
 		{
 			name: "a short deadline",
 			observed: with(deleteIntended(), func(s *state.Observed) {
-				s.Checkpoint.Timeout = 10 * time.Second
-				s.Checkpoint.DeleteAt = now.Add(-11 * time.Second)
+				s.Checkpoint.TimeoutSeconds = 10
+				s.Checkpoint.SetIntent(checkpoint.StepDelete, now.Add(-11*time.Second))
 			}),
 			rule: "CancelDelete", verb: statemachine.Persist, action: actionCancelDelete,
 		},
@@ -97,7 +102,7 @@ func expiredIntentCases() []decideCase {
 			name: "deleted at the last moment",
 			observed: with(clusterGone(), func(s *state.Observed) {
 				leftoversAfterDeadline(s)
-				s.Checkpoint.DeleteAt = late.Add(-state.GraceAfterRecreate + time.Second)
+				s.Checkpoint.SetIntent(checkpoint.StepDelete, late.Add(-state.GraceAfterRecreate+time.Second))
 			}),
 			rule: "WaitGone", verb: statemachine.Wait,
 		},
@@ -105,7 +110,7 @@ func expiredIntentCases() []decideCase {
 			name: "ten minutes later",
 			observed: with(clusterGone(), func(s *state.Observed) {
 				leftoversAfterDeadline(s)
-				s.Checkpoint.DeleteAt = late.Add(-state.GraceAfterRecreate)
+				s.Checkpoint.SetIntent(checkpoint.StepDelete, late.Add(-state.GraceAfterRecreate))
 			}),
 			rule: "ExpiredDeleting", verb: statemachine.Persist, action: actionRecordOutcome,
 			reason: backupsv1alpha1.ReasonDeadlineExceeded,
@@ -122,7 +127,7 @@ func expiredIntentCases() []decideCase {
 			name: "the extension is recorded",
 			observed: with(clusterGone(), func(s *state.Observed) {
 				leftoversAfterDeadline(s)
-				s.Checkpoint.GraceUntil = late.Add(time.Minute)
+				s.Checkpoint.GraceUntil = new(metav1.NewTime(late.Add(time.Minute)))
 			}),
 			rule: "WaitGone", verb: statemachine.Wait,
 		},
@@ -131,7 +136,7 @@ func expiredIntentCases() []decideCase {
 			observed: with(clusterGone(), func(s *state.Observed) {
 				leftoversAfterDeadline(s)
 				s.ActiveSince = late
-				s.Checkpoint.GraceUntil = late
+				s.Checkpoint.GraceUntil = new(metav1.NewTime(late))
 			}),
 			rule: "ExpiredDeleting", verb: statemachine.Persist, action: actionRecordOutcome,
 		},
@@ -157,7 +162,7 @@ func expiredIntentCases() []decideCase {
 			observed: with(rollingBack(), func(s *state.Observed) {
 				clusterFailed(s)
 				s.Now = late
-				s.Checkpoint.GraceUntil = late.Add(9 * time.Minute)
+				s.Checkpoint.GraceUntil = new(metav1.NewTime(late.Add(9 * time.Minute)))
 				s.Cluster.Deleting = true
 			}),
 			rule: "WaitGone", verb: statemachine.Wait,
@@ -183,7 +188,7 @@ func lateRefusalCases() []decideCase {
 		},
 		{
 			name:     "scaled to zero meanwhile",
-			observed: with(captured(), func(s *state.Observed) { s.Checkpoint.ZeroReplicas = true }),
+			observed: with(captured(), func(s *state.Observed) { s.Checkpoint.Cluster = clusterWithoutReplicas() }),
 			rule:     "AbortZeroReplicas", verb: statemachine.Persist, action: actionRecordOutcome,
 			reason: backupsv1alpha1.ReasonClusterParked,
 		},
@@ -212,8 +217,8 @@ func lateRefusalCases() []decideCase {
 		{
 			name: "moved to a release in another namespace",
 			observed: with(captured(), func(s *state.Observed) {
-				s.Checkpoint.SuspendIntended = false
-				s.Checkpoint.HasRelease = false
+				delete(s.Checkpoint.Steps, checkpoint.StepSuspend)
+				s.Checkpoint.Release = nil
 				s.Release = &observed.Release{Name: "etcd", ForeignRelease: "flux/etcd"}
 			}),
 			rule: "AbortForeignRelease", verb: statemachine.Persist, action: actionRecordOutcome,
@@ -223,7 +228,7 @@ func lateRefusalCases() []decideCase {
 			name: "the release labels of a failed cluster are ignored",
 			observed: with(rollingBack(), func(s *state.Observed) {
 				s.Cluster = &observed.Cluster{UID: "failed", Failed: true, FieldsOwned: true}
-				s.Checkpoint.HasRelease = false
+				s.Checkpoint.Release = nil
 				s.Release = &observed.Release{Name: "etcd", ForeignRelease: "flux/etcd"}
 			}),
 			rule: "Delete", verb: statemachine.Do, action: actionDelete,
@@ -399,7 +404,7 @@ func historyCases() []decideCase {
 // abortedByClusterDeletion returns a restore that should resume the release, while another client deletes the cluster.
 func abortedByClusterDeletion() state.Observed {
 	return with(captured(), func(s *state.Observed) {
-		s.Checkpoint.FromLive = true
+		s.Checkpoint.SpecFrom = checkpoint.FromLive
 		s.Lock.FenceMine = true
 		s.Cluster.Deleting = true
 		s.Checkpoint.Outcome = &state.Outcome{
@@ -444,7 +449,7 @@ func releaseCleanupCases() []decideCase {
 		{
 			name: "the spec still exists at its source",
 			observed: with(abortedByClusterDeletion(), func(s *state.Observed) {
-				s.Checkpoint.FromLive = false
+				s.Checkpoint.SpecFrom = checkpoint.FromBackup
 			}),
 			rule: "LeaveSuspended", verb: statemachine.Do, action: actionLeaveSuspended,
 		},
@@ -506,7 +511,7 @@ func releaseCleanupCases() []decideCase {
 			observed: with(abortedByClusterDeletion(), func(s *state.Observed) {
 				resumed(s)
 				s.Release.UninstallSince = now.Add(-time.Hour)
-				s.Checkpoint.UninstallNote = "x"
+				s.Checkpoint.UninstallLeftovers = "x"
 			}),
 			rule: "Resume", verb: statemachine.Do, action: actionResume,
 		},
@@ -546,7 +551,7 @@ func waitingCases() []decideCase {
 	waited := with(captured(), func(s *state.Observed) {
 		s.Gates.Verified = false
 		s.Working = true
-		s.Checkpoint.UnsavedWait = steps.MinRecordedWait
+		s.UnsavedWait = steps.MinRecordedWait
 	})
 	return []decideCase{
 		{
@@ -557,15 +562,15 @@ func waitingCases() []decideCase {
 		{
 			name: "a short wait is not recorded",
 			observed: with(waited, func(s *state.Observed) {
-				s.Checkpoint.UnsavedWait--
+				s.UnsavedWait--
 			}),
 			rule: "AwaitVerification", verb: statemachine.Wait,
 		},
 		{
 			name: "waiting extends the deadline",
 			observed: with(waited, func(s *state.Observed) {
-				s.Checkpoint.UnsavedWait = 0
-				s.Checkpoint.Waited = 24 * time.Hour
+				s.UnsavedWait = 0
+				s.Checkpoint.WaitedSeconds = 24 * 3600
 				s.Now = now.Add(24 * time.Hour)
 			}),
 			rule: "AwaitVerification", verb: statemachine.Wait,

@@ -7,10 +7,13 @@ import (
 	"testing"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/replace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -39,7 +42,7 @@ func violatedInvariant(s state.Observed, d steps.Decision) string {
 		if !s.Bootstrapped() && !s.ReleaseDeleted() && !s.Namespace.Terminating {
 			return "the fence stays while a cluster would be empty"
 		}
-		if !s.Checkpoint.DeleteIntended && !s.Lock.FenceMine {
+		if !s.Checkpoint.HasIntent(checkpoint.StepDelete) && !s.Lock.FenceMine {
 			return "the fence of another restore stays"
 		}
 	case actionUnlock:
@@ -54,9 +57,9 @@ func violatedInvariant(s state.Observed, d steps.Decision) string {
 			return "nothing is deleted without a fence, or on an expired intent"
 		}
 		rollsBackFailed := s.Cluster.Failed && s.RollingBack()
-		known := s.Cluster.UID == s.Checkpoint.OldUID || rollsBackFailed
+		known := s.Cluster.UID == s.OldUID() || rollsBackFailed
 		deletable := known && !s.Cluster.CreatedByJob
-		if !s.Checkpoint.DeleteIntended || !deletable || !releaseIsHeld(s) {
+		if !s.Checkpoint.HasIntent(checkpoint.StepDelete) || !deletable || !releaseIsHeld(s) {
 			return "only the captured cluster, or one that failed, is deleted, after the intent, under a held release"
 		}
 	case actionRollBack:
@@ -70,12 +73,12 @@ func violatedInvariant(s state.Observed, d steps.Decision) string {
 		}
 	case actionRecreate:
 		gone := s.Cluster == nil && len(s.Leftovers) == 0
-		intended := s.Lock.Fenced && s.Checkpoint.DeleteIntended
+		intended := s.Lock.Fenced && s.Checkpoint.HasIntent(checkpoint.StepDelete)
 		if !gone || !intended || s.Namespace.Terminating {
 			return "nothing is recreated while leftovers exist"
 		}
 	case actionDeleteStaged:
-		if replace.BootstrapsFrom(s, s.Checkpoint.StagedKey) {
+		if replace.BootstrapsFrom(s, s.Checkpoint.StagedKey()) {
 			return "a staged snapshot stays while a seed may read it"
 		}
 	case actionDeleteStagedSafety:
@@ -91,7 +94,7 @@ func violatedInvariant(s state.Observed, d steps.Decision) string {
 			return "a release that is not deleted resumes only if the outcome says so and the cluster has bootstrapped"
 		}
 	case actionRecordOutcome:
-		resumesAfterDeletion := s.Checkpoint.DeleteIntended && d.Detail.Resume
+		resumesAfterDeletion := s.Checkpoint.HasIntent(checkpoint.StepDelete) && d.Detail.Resume
 		if resumesAfterDeletion && d.Rule != "GiveUp" && !s.Bootstrapped() {
 			return "a release resumes only onto a cluster that formed a quorum"
 		}
@@ -116,7 +119,7 @@ func releaseIsHeld(s state.Observed) bool {
 	if s.Release == nil {
 		return true
 	}
-	foreignAfterIntent := s.Release.ForeignRelease != "" && s.Checkpoint != nil && s.Checkpoint.DeleteIntended
+	foreignAfterIntent := s.Release.ForeignRelease != "" && s.Checkpoint != nil && s.Checkpoint.HasIntent(checkpoint.StepDelete)
 	suspended := s.Release.Suspended && s.Release.Finalizer
 	return foreignAfterIntent || suspended
 }
@@ -141,8 +144,8 @@ func readyToDelete(s state.Observed) bool {
 		s.Gates == state.Gates{Verified: true, Staged: true, SafetyCopied: true, Fenced: true} &&
 		s.Lock.Fenced &&
 		s.Job.CapturedDigest == s.Checkpoint.SHA256 && !steps.CaptureIsStale(s) &&
-		!s.Checkpoint.ZeroReplicas &&
-		s.Checkpoint.StagedKey != "" &&
+		!steps.CapturedZeroReplicas(s) &&
+		s.Checkpoint.StagedKey() != "" &&
 		releaseIsHeld(s) && releaseIsSafe(s.Release)
 }
 
@@ -163,7 +166,8 @@ func mutateControlPlane(rng *rand.Rand, s *state.Observed) {
 	flip(rng, &controlPlane.WantsServers, &controlPlane.Paused, &controlPlane.ScaledDownByJob, &controlPlane.OwnerSuspended,
 		&controlPlane.OwnerSuspendedByJob)
 	if s.Checkpoint.Live() {
-		flip(rng, &s.Live.Loaded, &s.Live.Writing, &s.Safety.Final, &s.Checkpoint.WriteIntended, &s.Checkpoint.ScaleDownIntended)
+		flip(rng, &s.Live.Loaded, &s.Live.Writing)
+		flipIntents(rng, s.Checkpoint, checkpoint.StepWrite, checkpoint.StepScaleDown)
 	}
 	controlPlane.Servers = rng.IntN(2)
 	if rng.IntN(4) == 0 {
@@ -175,20 +179,20 @@ func mutateControlPlane(rng *rand.Rand, s *state.Observed) {
 func violatedLiveInvariant(s state.Observed, d steps.Decision) string {
 	switch d.Action.Name {
 	case actionBeginWrite:
-		scaledDown := s.Checkpoint.ScaleDownIntended || !s.Checkpoint.ScalesDown()
+		scaledDown := s.Checkpoint.HasIntent(checkpoint.StepScaleDown) || !s.Checkpoint.ScalesDown()
 		if !steps.AllStopped(s) || !scaledDown || !mayChangeData(s) {
 			return "nothing is written before all preconditions hold"
 		}
-		if s.Live.CriticalRevision > s.Safety.Revision && !s.Safety.Off && !s.Safety.Final {
+		if safety := s.Checkpoint.Safety; safety.Ready() && !safety.Final && s.Live.CriticalRevision > safety.Verified.Revision {
 			return "no volume, claim or namespace is overwritten that the safety snapshot lacks"
 		}
 	case "DiscardSafety":
-		changed := s.Checkpoint.ScaleDownIntended || s.Checkpoint.WriteIntended
-		if changed || !s.Bootstrapped() || !s.Quorum.CanServe() || s.Cluster.UID != s.Safety.ClusterUID {
+		changed := s.Checkpoint.HasIntent(checkpoint.StepScaleDown) || s.Checkpoint.HasIntent(checkpoint.StepWrite)
+		if changed || !s.Bootstrapped() || !s.Quorum.CanServe() || s.Cluster.UID != string(s.Checkpoint.Safety.ClusterUID) {
 			return "a safety snapshot is discarded only if its cluster serves, and was not changed"
 		}
 	case actionWrite:
-		if !steps.AllStopped(s) || !s.Checkpoint.WriteIntended || !s.Bootstrapped() {
+		if !steps.AllStopped(s) || !s.Checkpoint.HasIntent(checkpoint.StepWrite) || !s.Bootstrapped() {
 			return "nothing is written while the control plane is running"
 		}
 	case actionScaleUp, actionResumeOwner:
@@ -228,14 +232,8 @@ func violatedDryRunInvariant(s state.Observed, d steps.Decision) string {
 // mutated returns a copy of the state with a few random changes.
 func mutated(rng *rand.Rand, s state.Observed) state.Observed {
 	if s.Checkpoint != nil {
-		cp := *s.Checkpoint
-		s.Checkpoint = &cp
-		choose(rng, &cp.StagedKey, "", "p/x.prepared-1.db")
-		flip(rng, &cp.ZeroReplicas, &cp.DryRun, &cp.SkipAPIServerRestart, &cp.DeleteIntended, &cp.SuspendIntended, &cp.WasSuspended,
-			&cp.HasRelease, &cp.FromLive)
-		if rng.IntN(8) == 0 {
-			cp.RollbackAt = now.Add(-time.Second)
-		}
+		s.Checkpoint = cloneCheckpoint(s.Checkpoint)
+		mutateCheckpoint(rng, s.Checkpoint)
 	}
 	if s.Cluster != nil {
 		c := *s.Cluster
@@ -284,6 +282,33 @@ func mutated(rng *rand.Rand, s state.Observed) state.Observed {
 	return s
 }
 
+func mutateCheckpoint(rng *rand.Rand, cp *checkpoint.Checkpoint) {
+	choose(rng, &cp.Staged, nil, plannedStaging())
+	choose(rng, &cp.Cluster, nil, clusterWithoutReplicas())
+	choose(rng, &cp.Release, nil, &checkpoint.Release{}, &checkpoint.Release{Suspend: new(true)})
+	choose(rng, &cp.SpecFrom, checkpoint.FromLive, checkpoint.FromBackup)
+	flip(rng, &cp.DryRun, &cp.SkipAPIServerRestart)
+	flipIntents(rng, cp, checkpoint.StepDelete, checkpoint.StepSuspend)
+	if cp.Safety != nil {
+		flip(rng, &cp.Safety.Final, &cp.Safety.Discarded)
+	}
+	if rng.IntN(8) == 0 {
+		cp.Rollback = &checkpoint.Rollback{At: metav1.NewTime(now.Add(-time.Second)), FailedUID: "old"}
+	}
+}
+
+func flipIntents(rng *rand.Rand, cp *checkpoint.Checkpoint, intents ...checkpoint.Step) {
+	for _, step := range intents {
+		switch {
+		case rng.IntN(6) != 0:
+		case cp.HasIntent(step):
+			delete(cp.Steps, step)
+		default:
+			cp.SetIntent(step, now)
+		}
+	}
+}
+
 func flip(rng *rand.Rand, facts ...*bool) {
 	for _, f := range facts {
 		if rng.IntN(6) == 0 {
@@ -292,7 +317,7 @@ func flip(rng *rand.Rand, facts ...*bool) {
 	}
 }
 
-func choose(rng *rand.Rand, fact *string, values ...string) {
+func choose[T any](rng *rand.Rand, fact *T, values ...T) {
 	if rng.IntN(6) == 0 {
 		*fact = values[rng.IntN(len(values))]
 	}

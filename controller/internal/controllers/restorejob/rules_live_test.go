@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/live"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
@@ -17,18 +18,20 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
+const safetyRevision = 50
+
 // readyToWrite returns a live restore whose control plane is scaled to zero, and that only has to write.
 func readyToWrite() state.Observed {
 	s := captured()
-	s.Checkpoint.Options = checkpoint.Options{ControlPlane: "a/kube", Prefix: "/a_kube/"}
-	s.Checkpoint.StagedKey = ""
-	s.Checkpoint.SuspendIntended = false
-	s.Checkpoint.ScaleDownIntended = true
+	s.Checkpoint.ControlPlane = "a/kube"
+	s.Checkpoint.Prefix = "/a_kube/"
+	s.Checkpoint.Staged = nil
+	delete(s.Checkpoint.Steps, checkpoint.StepSuspend)
+	s.Checkpoint.SetIntent(checkpoint.StepScaleDown, now)
 	s.Release = &observed.Release{Name: "etcd"}
 	s.Lock.Fence = false
 	s.Lock.Fenced = false
 	s.Gates.Fenced = false
-	s.Checkpoint.ScaleDownAt = now
 	s.Working = true
 	s.Live = state.Live{
 		Loaded: true, Rechecked: true, ControlPlanes: []observed.ControlPlane{
@@ -37,8 +40,9 @@ func readyToWrite() state.Observed {
 	}
 	s.Live.ControlPlanes[0].Paused = true
 	s.Live.ControlPlanes[0].OwnPause = true
-	s.Safety = state.Safety{
-		Decided: true, ClusterUID: "old", Exists: true, Complete: true, Stored: true, Verified: true, Revision: 50, CompletedAt: now,
+	s.Safety = state.Safety{Decided: true, Exists: true, Complete: true, Stored: true, Verified: true}
+	s.Checkpoint.Safety = &checkpoint.SafetySnapshot{
+		ClusterUID: "old", Verified: &snapshotinfo.Verified{Revision: safetyRevision}, CompletedAt: metav1.NewTime(now),
 	}
 	return s
 }
@@ -46,11 +50,12 @@ func readyToWrite() state.Observed {
 // verifyingLive returns a live restore that has resolved its target, and has done nothing else.
 func verifyingLive() state.Observed {
 	s := readyToWrite()
-	s.Checkpoint.ScaleDownIntended = false
+	delete(s.Checkpoint.Steps, checkpoint.StepScaleDown)
 	s.Working = false
 	s.Live = state.Live{}
 	s.Gates = state.Gates{Staged: true}
 	s.Safety = state.Safety{}
+	s.Checkpoint.Safety = nil
 	s.Quorum = quorum.Verdict{Voters: 3, ReadyVoters: 3, Needed: 2}
 	return s
 }
@@ -58,15 +63,15 @@ func verifyingLive() state.Observed {
 // refusedLive returns a live restore that was refused after it had requested its safety snapshot.
 func refusedLive() state.Observed {
 	s := verifyingLive()
-	s.Safety = state.Safety{Decided: true, ClusterUID: "old", Exists: true}
+	s.Safety = state.Safety{Decided: true, Exists: true}
+	s.Checkpoint.Safety = &checkpoint.SafetySnapshot{ClusterUID: "old"}
 	s.Checkpoint.Outcome = &state.Outcome{Resume: true, Reason: backupsv1alpha1.ReasonQuotaTooSmall, Message: "refused"}
 	return s
 }
 
 func writing() state.Observed {
 	s := readyToWrite()
-	s.Checkpoint.WriteIntended = true
-	s.Checkpoint.WriteAt = now.Add(-time.Second)
+	s.Checkpoint.SetIntent(checkpoint.StepWrite, now.Add(-time.Second))
 	s.Live.Writing = true
 	return s
 }
@@ -95,7 +100,7 @@ func liveCases() []decideCase {
 	writtenAgo := func(d time.Duration) func(*state.Observed) {
 		return func(s *state.Observed) {
 			s.Working = false
-			s.Checkpoint.WritesPlanned = true
+			s.Checkpoint.PlannedWrites = &checkpoint.PlannedWrites{}
 			s.Checkpoint.Written = &checkpoint.WriteResult{Keys: 7, At: metav1.NewTime(now.Add(-d))}
 		}
 	}
@@ -165,7 +170,7 @@ func liveCases() []decideCase {
 		{
 			name: "all slow steps are done",
 			observed: with(readyToWrite(), func(s *state.Observed) {
-				s.Checkpoint.ScaleDownIntended = false
+				delete(s.Checkpoint.Steps, checkpoint.StepScaleDown)
 				running(s)
 			}),
 			rule: "BeginScaleDown", verb: statemachine.Persist, action: actionBeginScaleDown,
@@ -175,7 +180,7 @@ func liveCases() []decideCase {
 			name: "the control plane keeps running",
 			observed: with(readyToWrite(), func(s *state.Observed) {
 				s.Checkpoint.KeepRunning = true
-				s.Checkpoint.ScaleDownIntended = false
+				delete(s.Checkpoint.Steps, checkpoint.StepScaleDown)
 				s.Live.ControlPlanes = nil
 			}),
 			rule: "BeginWrite", verb: statemachine.Persist, action: actionBeginWrite,
@@ -340,7 +345,7 @@ func liveCases() []decideCase {
 			observed: with(writeFinished(), func(s *state.Observed) {
 				released(s)
 				s.Checkpoint.Outcome = &failedOutcome
-				s.Checkpoint.WriteIntended = false
+				delete(s.Checkpoint.Steps, checkpoint.StepWrite)
 				s.Checkpoint.Written = nil
 			}),
 			rule: "ScaleUp", verb: statemachine.Do, action: actionScaleUp,
@@ -419,7 +424,7 @@ func liveCases() []decideCase {
 			observed: with(writeFinished(), func(s *state.Observed) {
 				running(s)
 				s.Live.ControlPlanes[0].Ready = 0
-				s.Checkpoint.StoppedAt = now.Add(-time.Second)
+				s.Checkpoint.StoppedAt.Time = now.Add(-time.Second)
 			}),
 			rule: "RecordStoppedTime", verb: statemachine.Persist, action: actionRecordStoppedTime,
 			reason: backupsv1alpha1.ReasonWaking,
@@ -429,8 +434,8 @@ func liveCases() []decideCase {
 			observed: with(writeFinished(), func(s *state.Observed) {
 				running(s)
 				s.Live.ControlPlanes[0].Ready = 0
-				s.Checkpoint.StoppedAt = now.Add(-time.Second)
-				s.Checkpoint.StoppedFor = time.Second
+				s.Checkpoint.StoppedAt.Time = now.Add(-time.Second)
+				s.Checkpoint.StoppedMilliseconds = 1000
 			}),
 			rule: "AwaitScaleUp", verb: statemachine.Wait,
 		},
@@ -497,10 +502,10 @@ func liveCases() []decideCase {
 func liveSafetyCases() []decideCase {
 	tooLate := now.Add(steps.MaxSafetyAge + time.Second)
 	delayed := with(readyToWrite(), func(s *state.Observed) {
-		s.Checkpoint.ScaleDownIntended = false
+		delete(s.Checkpoint.Steps, checkpoint.StepScaleDown)
 		s.Now = tooLate
 	})
-	newVolume := with(readyToWrite(), func(s *state.Observed) { s.Live.CriticalRevision = s.Safety.Revision + 1 })
+	newVolume := with(readyToWrite(), func(s *state.Observed) { s.Live.CriticalRevision = safetyRevision + 1 })
 	startedAgain := with(readyToWrite(), func(s *state.Observed) { s.Live.ControlPlanes[0].Deployed = 1 })
 
 	cases := []decideCase{
@@ -536,7 +541,7 @@ func liveSafetyCases() []decideCase {
 		},
 		{
 			name:     "one retake at most",
-			observed: with(delayed, func(s *state.Observed) { s.Safety.Retaken = true }),
+			observed: with(delayed, func(s *state.Observed) { s.Checkpoint.Safety.Retakes = 1 }),
 			rule:     "BeginScaleDown", verb: statemachine.Persist, action: actionBeginScaleDown,
 		},
 		{
@@ -551,17 +556,17 @@ func liveSafetyCases() []decideCase {
 		},
 		{
 			name:     "the safety snapshot has the newest volume",
-			observed: with(newVolume, func(s *state.Observed) { s.Safety.Revision = s.Live.CriticalRevision }),
+			observed: with(newVolume, func(s *state.Observed) { s.Live.CriticalRevision = safetyRevision }),
 			rule:     "BeginWrite", verb: statemachine.Persist, action: actionBeginWrite,
 		},
 		{
 			name:     "the final snapshot is stored",
-			observed: with(newVolume, func(s *state.Observed) { s.Safety.Final = true }),
+			observed: with(newVolume, func(s *state.Observed) { s.Checkpoint.Safety.Final = true }),
 			rule:     "BeginWrite", verb: statemachine.Persist, action: actionBeginWrite,
 		},
 		{
 			name:     "a new volume without safety snapshots",
-			observed: with(newVolume, func(s *state.Observed) { s.Safety = state.Safety{Off: true} }),
+			observed: with(newVolume, func(s *state.Observed) { s.Checkpoint.Safety = nil }),
 			rule:     "BeginWrite", verb: statemachine.Persist, action: actionBeginWrite,
 		},
 		{
@@ -571,7 +576,7 @@ func liveSafetyCases() []decideCase {
 		},
 		{
 			name:     "after the final snapshot",
-			observed: with(startedAgain, func(s *state.Observed) { s.Safety.Final = true }),
+			observed: with(startedAgain, func(s *state.Observed) { s.Checkpoint.Safety.Final = true }),
 			rule:     "StartedAgain", verb: statemachine.Persist, action: actionRecordOutcome,
 		},
 		{
@@ -582,20 +587,21 @@ func liveSafetyCases() []decideCase {
 		{
 			name: "a discarded snapshot is complete",
 			observed: with(finishedJob(phaseFailed, state.Outcome{}), func(s *state.Observed) {
-				s.Safety = state.Safety{Exists: true, Complete: true, Orphaned: true, Discarded: true}
+				s.Safety = state.Safety{Exists: true, Complete: true, Orphaned: true}
+				s.Checkpoint.Safety = &checkpoint.SafetySnapshot{Discarded: true}
 			}),
 			rule: "CancelSafety", verb: statemachine.Do, action: actionCancelSafety,
 		},
 	}
 
 	keepers := map[string]func(*state.Observed){
-		"it was discarded before":        func(s *state.Observed) { s.Safety.Discarded = true },
+		"it was discarded before":        func(s *state.Observed) { s.Checkpoint.Safety.Discarded = true },
 		"the cluster is gone":            func(s *state.Observed) { s.Cluster = nil },
 		"the cluster was replaced":       func(s *state.Observed) { s.Cluster.UID = "new" },
 		"the cluster has no quorum":      func(s *state.Observed) { s.Quorum.ReadyVoters = 1 },
 		"the namespace is being deleted": func(s *state.Observed) { s.Namespace.Terminating = true },
-		"a control plane was stopped":    func(s *state.Observed) { s.Checkpoint.ScaleDownIntended = true },
-		"a key may be written":           func(s *state.Observed) { s.Checkpoint.WriteIntended = true },
+		"a control plane was stopped":    func(s *state.Observed) { s.Checkpoint.SetIntent(checkpoint.StepScaleDown, now) },
+		"a key may be written":           func(s *state.Observed) { s.Checkpoint.SetIntent(checkpoint.StepWrite, now) },
 		"the members do not answer": func(s *state.Observed) {
 			s.Checkpoint.Outcome = &state.Outcome{Resume: true, Reason: backupsv1alpha1.ReasonNotRunning, Message: "no quorum"}
 		},

@@ -10,6 +10,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/replace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -199,7 +200,7 @@ func lockCases() []decideCase {
 		{
 			name: "a restore that deleted nothing removes its own fence",
 			observed: with(settled, func(s *state.Observed) {
-				s.Checkpoint.DeleteIntended = false
+				delete(s.Checkpoint.Steps, checkpoint.StepDelete)
 				s.Lock.FenceMine = true
 				s.Checkpoint.Outcome = &state.Outcome{Resume: true, Reason: "x", Message: "y"}
 			}),
@@ -208,7 +209,7 @@ func lockCases() []decideCase {
 		{
 			name: "a restore that deleted nothing keeps another's fence",
 			observed: with(settled, func(s *state.Observed) {
-				s.Checkpoint.DeleteIntended = false
+				delete(s.Checkpoint.Steps, checkpoint.StepDelete)
 				s.Checkpoint.Outcome = &state.Outcome{Resume: true, Reason: "x", Message: "y"}
 			}),
 			rule: "Failed", verb: statemachine.Fail,
@@ -225,7 +226,7 @@ func lockCases() []decideCase {
 			name: "before superseded checkpoints are deleted",
 			observed: with(finishedJob(phaseSucceeded, goodOutcome), func(s *state.Observed) {
 				s.Lock.Mine = true
-				s.Checkpoint.Superseded = "restore-x"
+				s.Superseded = "restore-x"
 			}),
 			rule: "Unlock", verb: statemachine.Do, action: actionUnlock,
 		},

@@ -35,14 +35,14 @@ func finalCases() []decideCase {
 		{
 			name: "the staged snapshot is no longer needed",
 			observed: with(finishedJob(phaseSucceeded, goodOutcome), func(s *state.Observed) {
-				s.Checkpoint.StagedKey = "p/x.prepared-1.db"
+				s.Checkpoint.Staged = plannedStaging()
 			}),
 			rule: "DeleteStaged", verb: statemachine.Do, action: actionDeleteStaged,
 		},
 		{
 			name: "the cluster starts from another object",
 			observed: with(finishedJob(phaseFailed, failedOutcome), func(s *state.Observed) {
-				s.Checkpoint.StagedKey = "p/x.prepared-1.db"
+				s.Checkpoint.Staged = plannedStaging()
 				s.Cluster.SourceKey = "p/x.db"
 				s.Cluster.ClusterID = ""
 			}),
@@ -51,7 +51,7 @@ func finalCases() []decideCase {
 		{
 			name: "a seed may still read the staged snapshot",
 			observed: with(finishedJob(phaseFailed, failedOutcome), func(s *state.Observed) {
-				s.Checkpoint.StagedKey = "p/x.prepared-1.db"
+				s.Checkpoint.Staged = plannedStaging()
 				s.Cluster.SourceKey = "p/x.prepared-1.db"
 				s.Cluster.ClusterID = ""
 			}),
@@ -60,7 +60,7 @@ func finalCases() []decideCase {
 		{
 			name: "succeeded from an older checkpoint",
 			observed: with(finishedJob(phaseSucceeded, goodOutcome), func(s *state.Observed) {
-				s.Checkpoint.Superseded = "restore-x"
+				s.Superseded = "restore-x"
 			}),
 			rule: "DeleteSuperseded", verb: statemachine.Do, action: actionDeleteSuperseded,
 		},
@@ -72,7 +72,7 @@ func finalCases() []decideCase {
 		{
 			name: "a failed restore keeps the older checkpoint",
 			observed: with(finishedJob(phaseFailed, state.Outcome{Resume: true}), func(s *state.Observed) {
-				s.Checkpoint.Superseded = "restore-x"
+				s.Superseded = "restore-x"
 			}),
 			rule: "DeleteCheckpoint", verb: statemachine.Do, action: actionDeleteCheckpoint,
 		},
@@ -185,7 +185,7 @@ func finalCases() []decideCase {
 			name: "without a release",
 			observed: with(resumed, func(s *state.Observed) {
 				s.Release = nil
-				s.Checkpoint.HasRelease = false
+				s.Checkpoint.Release = nil
 			}),
 			rule: "Succeeded", verb: statemachine.Succeed, action: actionReportResult,
 		},
@@ -202,7 +202,7 @@ func finalCases() []decideCase {
 			name: "without a release",
 			observed: with(resumed, func(s *state.Observed) {
 				s.Checkpoint.Outcome = &failedOutcome
-				s.Checkpoint.HasRelease = false
+				s.Checkpoint.Release = nil
 				s.Release = nil
 			}),
 			rule: "Failed", verb: statemachine.Fail,
@@ -371,8 +371,8 @@ func untouchedCases() []decideCase {
 
 func reversibleCases() []decideCase {
 	notSuspendedYet := func(s *state.Observed) {
-		s.Checkpoint.SuspendIntended = false
-		s.Checkpoint.HasRelease = false
+		delete(s.Checkpoint.Steps, checkpoint.StepSuspend)
+		s.Checkpoint.Release = nil
 		s.Release = &observed.Release{Name: "etcd"}
 	}
 	return []decideCase{
@@ -410,7 +410,7 @@ func reversibleCases() []decideCase {
 			name: "clients are stopped",
 			observed: with(captured(), func(s *state.Observed) {
 				s.Checkpoint.RequireUnmodified = true
-				s.Checkpoint.Waited = steps.MaxUnwrittenWait
+				s.Checkpoint.WaitedSeconds = int64(steps.MaxUnwrittenWait.Seconds())
 			}),
 			rule: "ScratchBusy", verb: statemachine.Persist, action: actionRecordOutcome,
 			reason: backupsv1alpha1.ReasonWaitingForSlot,
@@ -471,7 +471,7 @@ func reversibleCases() []decideCase {
 		{
 			name: "staging is not planned",
 			observed: with(captured(), func(s *state.Observed) {
-				s.Checkpoint.StagedKey = ""
+				s.Checkpoint.Staged = nil
 				s.Gates.Staged = false
 			}),
 			rule: "PlanStaging", verb: statemachine.Persist, action: actionPlanStaging,
@@ -538,7 +538,7 @@ func reversibleCases() []decideCase {
 			name: "an administrator's suspension needs no annotation",
 			observed: with(captured(), func(s *state.Observed) {
 				s.Release.SuspendedByJob = false
-				s.Checkpoint.WasSuspended = true
+				s.Checkpoint.Release = &checkpoint.Release{Suspend: new(true)}
 			}),
 			rule: "BeginDelete", verb: statemachine.Persist, action: actionBeginDelete,
 		},
@@ -546,7 +546,7 @@ func reversibleCases() []decideCase {
 			name: "no release at all",
 			observed: with(captured(), func(s *state.Observed) {
 				s.Release = nil
-				s.Checkpoint.HasRelease = false
+				s.Checkpoint.Release = nil
 			}),
 			rule: "BeginDelete", verb: statemachine.Persist, action: actionBeginDelete,
 		},
@@ -554,7 +554,7 @@ func reversibleCases() []decideCase {
 			name: "no cluster at all",
 			observed: with(captured(), func(s *state.Observed) {
 				s.Cluster = nil
-				s.Checkpoint.OldUID = ""
+				s.Checkpoint.PreviousUID = ""
 			}),
 			rule: "BeginDelete", verb: statemachine.Persist, action: actionBeginDelete,
 		},

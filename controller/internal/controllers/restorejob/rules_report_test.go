@@ -4,6 +4,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -11,10 +12,10 @@ import (
 func dryRun() state.Observed {
 	return with(captured(), func(s *state.Observed) {
 		s.Checkpoint.DryRun = true
-		s.Checkpoint.StagedKey = ""
+		s.Checkpoint.Staged = nil
 		s.Gates.Staged = false
-		s.Checkpoint.SuspendIntended = false
-		s.Checkpoint.HasRelease = false
+		delete(s.Checkpoint.Steps, checkpoint.StepSuspend)
+		s.Checkpoint.Release = nil
 		s.Release = &observed.Release{Name: "etcd"}
 	})
 }
@@ -256,7 +257,7 @@ func apiServerCases() []decideCase {
 			name: "a dry run keeps the older checkpoint",
 			observed: with(finishedJob(phaseSucceeded, goodOutcome), func(s *state.Observed) {
 				s.Checkpoint.DryRun = true
-				s.Checkpoint.Superseded = "restore-x"
+				s.Superseded = "restore-x"
 			}),
 			rule: "DeleteCheckpoint", verb: statemachine.Do, action: actionDeleteCheckpoint,
 		},

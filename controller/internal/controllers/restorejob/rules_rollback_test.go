@@ -77,7 +77,7 @@ func safetyCases() []decideCase {
 			name: "no cluster",
 			observed: with(safetyPending(), func(s *state.Observed) {
 				s.Cluster = nil
-				s.Checkpoint.OldUID = ""
+				s.Checkpoint.PreviousUID = ""
 				s.Job.StartedAt = now.Add(-time.Second)
 			}),
 			rule: "SkipSafety", verb: statemachine.Persist, action: actionSkipSafety,
@@ -266,10 +266,7 @@ func stagedForRollback() state.Observed {
 // rollingBack returns a rollback that the status shows, with the cluster that replaced the failed one.
 func rollingBack() state.Observed {
 	s := withSafetySnapshot()
-	s.Checkpoint.RollbackAt = now.Add(-time.Second)
-	s.Checkpoint.Cause = "it failed"
-	s.Checkpoint.OldUID = "failed"
-	s.Checkpoint.OldClusterID = ""
+	s.Checkpoint.Rollback = &checkpoint.Rollback{At: metav1.NewTime(now.Add(-time.Second)), Cause: "it failed", FailedUID: "failed"}
 	s.Job.RollbackShown = true
 	return s
 }
@@ -333,7 +330,7 @@ func rollbackCases() []decideCase {
 				s.Safety.Staged = false
 				s.Working = true
 				s.Now = s.Deadline()
-				s.Checkpoint.UnsavedWait = time.Minute
+				s.UnsavedWait = time.Minute
 			}),
 			rule: "AwaitSafetyStaging", verb: statemachine.Wait,
 		},
@@ -651,7 +648,7 @@ func rollbackCases() []decideCase {
 			name: "starting, long after the first deadline",
 			observed: with(rollingBack(), func(s *state.Observed) {
 				s.Now = late
-				s.Checkpoint.RollbackAt = late.Add(-time.Minute)
+				s.Checkpoint.Rollback.At.Time = late.Add(-time.Minute)
 				s.Members = nil
 				s.Cluster.ClusterID = ""
 			}),

@@ -8,8 +8,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -43,10 +46,11 @@ func started() state.Observed {
 func captured() state.Observed {
 	s := started()
 	s.Request = nil
-	s.Checkpoint = &state.Checkpoint{
-		Timeout: time.Hour, SHA256: "5a", OldUID: "old", OldClusterID: "a1", Revision: 10, Keys: 4, StagedKey: "p/x.prepared-1.db",
-		SuspendIntended: true, HasRelease: true,
+	s.Checkpoint = &checkpoint.Checkpoint{
+		Options: checkpoint.Options{TimeoutSeconds: 3600}, SHA256: "5a", PreviousUID: "old", PreviousClusterID: "a1", Revision: 10,
+		Verified: &snapshotinfo.Verified{Keys: 4}, Staged: plannedStaging(), Release: &checkpoint.Release{},
 	}
+	s.Checkpoint.SetIntent(checkpoint.StepSuspend, now)
 	s.Job.CapturedDigest = "5a"
 	s.Reported = true
 	s.Lock.Fence = true
@@ -57,10 +61,17 @@ func captured() state.Observed {
 	return s
 }
 
+func plannedStaging() *snapshotinfo.StagedSnapshot {
+	return &snapshotinfo.StagedSnapshot{Key: "p/x.prepared-1.db"}
+}
+
+func clusterWithoutReplicas() map[string]any {
+	return map[string]any{"spec": map[string]any{"replicas": int64(0)}}
+}
+
 func deleteIntended() state.Observed {
 	s := captured()
-	s.Checkpoint.DeleteIntended = true
-	s.Checkpoint.DeleteAt = now.Add(-time.Second)
+	s.Checkpoint.SetIntent(checkpoint.StepDelete, now.Add(-time.Second))
 	return s
 }
 
@@ -99,7 +110,7 @@ func finishedJob(phase backupsv1alpha1.RestoreJobPhase, o state.Outcome) state.O
 	s := withOutcome(o)
 	s.Job.Phase = phase
 	s.Job.EndReason = o.Reason
-	s.Checkpoint.StagedKey = ""
+	s.Checkpoint.Staged = nil
 	s.Lock.Mine = false
 	return s
 }
@@ -107,7 +118,7 @@ func finishedJob(phase backupsv1alpha1.RestoreJobPhase, o state.Outcome) state.O
 // with returns a modified copy of the state.
 func with(s state.Observed, change func(*state.Observed)) state.Observed {
 	s.Request = clone(s.Request)
-	s.Checkpoint = clone(s.Checkpoint)
+	s.Checkpoint = cloneCheckpoint(s.Checkpoint)
 	s.Release = clone(s.Release)
 	s.Cluster = clone(s.Cluster)
 	if s.Request != nil {
@@ -117,6 +128,13 @@ func with(s state.Observed, change func(*state.Observed)) state.Observed {
 	s.Live.ControlPlanes = slices.Clone(s.Live.ControlPlanes)
 	change(&s)
 	return s
+}
+
+func cloneCheckpoint(cp *checkpoint.Checkpoint) *checkpoint.Checkpoint {
+	if cp == nil {
+		return nil
+	}
+	return (&steps.Context{Checkpoint: cp}).CopyCheckpoint()
 }
 
 func clone[T any](p *T) *T {

@@ -242,7 +242,7 @@ func (cp *Checkpoint) HoldsSpecSince() time.Time {
 	}
 	if cp.Outcome == nil {
 		// The time is zero until the restore saves the intent to delete the cluster.
-		return cp.Steps[StepDelete].Time
+		return cp.IntentAt(StepDelete)
 	}
 	if cp.Outcome.KeepCheckpoint {
 		return cp.Outcome.At.Time
@@ -255,6 +255,9 @@ func (cp *Checkpoint) HasIntent(step Step) bool {
 	_, ok := cp.Steps[step]
 	return ok
 }
+
+// IntentAt returns when the intent to take a step was saved, or the zero time.
+func (cp *Checkpoint) IntentAt(step Step) time.Time { return cp.Steps[step].Time }
 
 // SetIntent notes the intent to take a step. The caller saves the checkpoint.
 func (cp *Checkpoint) SetIntent(step Step, at time.Time) {

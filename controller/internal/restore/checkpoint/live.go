@@ -1,6 +1,8 @@
 package checkpoint
 
 import (
+	"time"
+
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
@@ -27,6 +29,11 @@ type LiveState struct {
 	ReadBack      *ReadBack      `json:"readBack,omitempty"`
 	// UndoRevision is etcd's revision just before the first write, if a change log records it. Otherwise it is 0.
 	UndoRevision int64 `json:"undoRevision,omitempty"`
+}
+
+// StoppedFor returns how long the restore kept the API servers from starting. It is 0 until they may start.
+func (cp *Checkpoint) StoppedFor() time.Duration {
+	return time.Duration(cp.StoppedMilliseconds) * time.Millisecond
 }
 
 // Attempt records the start of a long step, so that the next controller knows if its predecessor died during the step.

@@ -50,6 +50,14 @@ func (cp *Checkpoint) Warnings() []string {
 	return warnings
 }
 
+// WarningsNote returns the report's warnings as sentences to append to a message.
+func (cp *Checkpoint) WarningsNote() string {
+	if len(cp.Warnings()) == 0 {
+		return ""
+	}
+	return ". Warning: " + strings.Join(cp.Warnings(), ". Warning: ")
+}
+
 // MirrorNote says what was read from a mirror, and why. It is empty if only the primary store was used.
 func (cp *Checkpoint) MirrorNote() string {
 	var notes []string

@@ -1,6 +1,7 @@
 package checkpoint
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -53,6 +54,9 @@ func (s *SafetySnapshot) Wanted() bool { return s != nil && s.Skipped == "" }
 
 // Ready reports whether the safety snapshot is verified, so that a rollback is possible.
 func (s *SafetySnapshot) Ready() bool { return s.Wanted() && s.Verified != nil }
+
+// IsDiscarded reports whether there was a safety snapshot, which the restore has given up.
+func (s *SafetySnapshot) IsDiscarded() bool { return s != nil && s.Discarded }
 
 // Rollback describes the replacement of a failed restored cluster with one that starts from the safety snapshot.
 type Rollback struct {
@@ -137,6 +141,30 @@ func (cp *Checkpoint) BootstrapRevision() int64 {
 		return snapshot.staged.Revision
 	}
 	return snapshot.revision
+}
+
+// BootstrapKeys returns the number of keys in the snapshot that the cluster starts from, or 0 until that is verified.
+func (cp *Checkpoint) BootstrapKeys() int64 {
+	if verified := cp.BootstrapVerified(); verified != nil {
+		return verified.Keys
+	}
+	return 0
+}
+
+// StagedKey returns the S3 key of the staged snapshot, from when that is planned until it is deleted.
+func (cp *Checkpoint) StagedKey() string {
+	if !cp.Staged.Pending() {
+		return ""
+	}
+	return cp.Staged.Key
+}
+
+// RollbackCause says why the restore rolls back, or plans to. It is empty otherwise.
+func (cp *Checkpoint) RollbackCause() string {
+	if rollback := cmp.Or(cp.Rollback, cp.PlannedRollback); rollback != nil {
+		return rollback.Cause
+	}
+	return ""
 }
 
 // HighestRevision returns the highest revision that this restore knows of. The safety snapshot counts only in a

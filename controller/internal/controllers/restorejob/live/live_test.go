@@ -75,7 +75,7 @@ func TestResolveScope(t *testing.T) {
 
 func TestAPartialRestoreOfNodesSaysThatExistingOnesWereKept(t *testing.T) {
 	for selected, kept := range map[string]bool{"crd,nodes,hpa": true, "No": true, "csinodes": true, "crd,hpa": false} {
-		cp := &state.Checkpoint{Written: &checkpoint.WriteResult{}}
+		cp := &checkpoint.Checkpoint{Written: &checkpoint.WriteResult{}}
 		cp.OnlyResources = strings.Split(selected, ",")
 		message := partWrittenOutcome(cp, "").Message
 		require.Equal(t, kept, strings.Contains(message, "Existing Nodes and CSINodes were kept"), "%s: %s", selected, message)
@@ -83,6 +83,7 @@ func TestAPartialRestoreOfNodesSaysThatExistingOnesWereKept(t *testing.T) {
 }
 
 func TestAnUnfinishedRestoreOfLatestIsRepeatedByRevision(t *testing.T) {
-	s := state.Observed{Checkpoint: &state.Checkpoint{Options: checkpoint.Options{RecoveryTime: checkpoint.RecoveryLatest}, Revision: 42}}
+	cp := &checkpoint.Checkpoint{Options: checkpoint.Options{RecoveryTime: checkpoint.RecoveryLatest}, Revision: 42}
+	s := state.Observed{Checkpoint: cp}
 	require.Contains(t, unfinishedOutcome(s, "etcd is down").Message, "recoveryRevision 42 in place of recoveryTime")
 }

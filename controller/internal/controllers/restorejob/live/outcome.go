@@ -14,7 +14,7 @@ import (
 )
 
 // writtenOutcome describes a restore that has written all its keys.
-func writtenOutcome(cp *state.Checkpoint) state.Outcome {
+func writtenOutcome(cp *checkpoint.Checkpoint) state.Outcome {
 	if cp.ReadBack != nil && !cp.ReadBack.Confirmed() {
 		return unconfirmedOutcome(cp)
 	}
@@ -33,11 +33,11 @@ func writtenOutcome(cp *state.Checkpoint) state.Outcome {
 	}
 	return succeededOutcome(fmt.Sprintf(
 		"%s is as %s%s: what differed below %s was written back in %dms, and no other key was changed%s",
-		cp.Subject(), cp.RestoredState(), exception, cp.Prefix, cp.Written.Milliseconds, note))
+		cp.Subject(), restoredState(cp), exception, cp.Prefix, cp.Written.Milliseconds, note))
 }
 
 // partWrittenOutcome describes a finished partial restore. The note is appended to the message.
-func partWrittenOutcome(cp *state.Checkpoint, note string) state.Outcome {
+func partWrittenOutcome(cp *checkpoint.Checkpoint, note string) state.Outcome {
 	if slices.ContainsFunc(cp.OnlyResources, isNeverUpdated) {
 		note += ". Existing Nodes and CSINodes were kept as they are: a live restore only recreates deleted ones"
 	}
@@ -45,14 +45,14 @@ func partWrittenOutcome(cp *state.Checkpoint, note string) state.Outcome {
 	// Each format takes the selected objects, the control plane, the restored state, the milliseconds and the note.
 	var format string
 	switch {
-	case cp.Undeletes() && cp.Incomplete && cp.Undelete.Type == kube.Namespaces:
+	case cp.Undeletes() && cp.LeavesRemainder() && cp.Undelete.Type == kube.Namespaces:
 		format = "%s of %s is only partly back as %s. It was written in %dms, and no existing object was changed%s"
-	case cp.Undeletes() && cp.Incomplete:
+	case cp.Undeletes() && cp.LeavesRemainder():
 		format = "%s of %s was recreated as %s, but other objects of the same deletion are still missing. " +
 			"It was written in %dms, and no existing object was changed%s"
 	case cp.Undeletes():
 		format = "%s of %s is back as %s. It was written in %dms, and no existing object was changed%s"
-	case cp.Incomplete:
+	case cp.LeavesRemainder():
 		format = "%s of %s are only partly back as %s, because some objects were left out. " +
 			"The others were written in %dms, and no other key was changed%s"
 	case cp.AddOnly:
@@ -60,7 +60,7 @@ func partWrittenOutcome(cp *state.Checkpoint, note string) state.Outcome {
 	default:
 		format = "%s of %s are as %s: what differed was written back in %dms, and no other key was changed%s"
 	}
-	message := fmt.Sprintf(format, cp.Objects(), cp.Subject(), cp.RestoredState(), cp.Written.Milliseconds, note)
+	message := fmt.Sprintf(format, cp.Objects(), cp.Subject(), restoredState(cp), cp.Written.Milliseconds, note)
 	return succeededOutcome(message)
 }
 
@@ -71,13 +71,13 @@ func isNeverUpdated(resource string) bool {
 }
 
 // unconfirmedOutcome describes a finished write after which some objects were deleted again, or could not be read.
-func unconfirmedOutcome(cp *state.Checkpoint) state.Outcome {
+func unconfirmedOutcome(cp *checkpoint.Checkpoint) state.Outcome {
 	subject := cp.Subject()
 	if cp.Partial() {
 		subject = cp.Objects() + " of " + subject
 	}
 	return succeededOutcome(fmt.Sprintf("%s: the state %s was written in %dms, but %s",
-		subject, cp.RestoredState(), cp.Written.Milliseconds, describeReadBack(cp.ReadBack)))
+		subject, restoredState(cp), cp.Written.Milliseconds, describeReadBack(cp.ReadBack)))
 }
 
 func succeededOutcome(message string) state.Outcome {
@@ -115,7 +115,7 @@ func unfinishedOutcome(s state.Observed, why string) state.Outcome {
 	options := "the same options"
 	if cp.RecoveryTime == checkpoint.RecoveryLatest {
 		// The change log now ends with this restore's own writes, so "latest" no longer means the same state.
-		options += fmt.Sprintf(", but recoveryRevision %d in place of recoveryTime", cp.Revision)
+		options += fmt.Sprintf(", but recoveryRevision %d in place of recoveryTime", cp.BootstrapRevision())
 	}
 
 	message := fmt.Sprintf("%s: %s may be half restored%s. "+
@@ -135,4 +135,12 @@ func rollbackAdvice(s state.Observed) string {
 		return fmt.Sprintf(". To go back, restore Backup %q without spec.options.fromPrefix", s.Safety.Backup)
 	}
 	return fmt.Sprintf("; with Backup %q it restores the previous state", s.Safety.Backup)
+}
+
+// restoredState names the restored state for a message, as in "the object is back as in the Backup".
+func restoredState(cp *checkpoint.Checkpoint) string {
+	if cp.HasRecoveryTarget() {
+		return "at the recovery target"
+	}
+	return "in the Backup"
 }

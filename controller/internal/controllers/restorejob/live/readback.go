@@ -56,7 +56,7 @@ var ReadBackRules = []steps.Rule{
 }
 
 func needsReadBack(s state.Observed) bool {
-	wroteWhileRunning := s.Checkpoint.Written != nil && s.Checkpoint.WritesPlanned
+	wroteWhileRunning := s.Checkpoint.Written != nil && s.Checkpoint.PlannedWrites != nil
 	return wroteWhileRunning && s.Checkpoint.ReadBack == nil
 }
 

@@ -43,24 +43,26 @@ var FinalSafetyRules = []steps.Rule{
 }
 
 func safetyOutdated(s state.Observed) bool {
-	if s.Checkpoint.ScaleDownIntended || s.Checkpoint.WriteIntended {
+	if s.Checkpoint.HasIntent(checkpoint.StepScaleDown) || s.Checkpoint.HasIntent(checkpoint.StepWrite) {
 		return false
 	}
-	tooOld := s.Now.After(s.Safety.CompletedAt.Add(steps.MaxSafetyAge))
-	return s.Safety.Verified && !s.Safety.Retaken && tooOld
+	safety := s.Checkpoint.Safety
+	return safety.Ready() && safety.Retakes == 0 && s.Now.After(safety.CompletedAt.Add(steps.MaxSafetyAge))
 }
 
 func needsFinalSafety(s state.Observed) bool {
-	if s.Safety.Off || s.Safety.Final || s.Checkpoint.WriteIntended {
+	safety := s.Checkpoint.Safety
+	if !safety.Ready() || safety.Final || s.Checkpoint.HasIntent(checkpoint.StepWrite) {
 		return false
 	}
-	return s.Live.CriticalRevision > s.Safety.Revision
+	return s.Live.CriticalRevision > safety.Verified.Revision
 }
 
 // safetyCountsOnStop reports whether the safety snapshot is sufficient only if the API servers stay stopped. That is so
 // from the check that decides on a final snapshot.
 func safetyCountsOnStop(s state.Observed) bool {
-	return s.Safety.Final || (s.Live.Rechecking && !s.Safety.Off)
+	safety := s.Checkpoint.Safety
+	return safety.Wanted() && (safety.Final || s.Live.Rechecking)
 }
 
 func retakeSafety(ctx context.Context, rc *steps.Context) error {

@@ -30,7 +30,9 @@ const (
 var ScaleDownRules = []steps.Rule{
 	{
 		Name: "BeginScaleDown",
-		When: func(s state.Observed) bool { return !s.Checkpoint.ScaleDownIntended && s.Checkpoint.ScalesDown() },
+		When: func(s state.Observed) bool {
+			return !s.Checkpoint.HasIntent(checkpoint.StepScaleDown) && s.Checkpoint.ScalesDown()
+		},
 		Then: func(s state.Observed) steps.Decision {
 			return steps.Persist("BeginScaleDown", beginScaleDown, backupsv1alpha1.ReasonSleeping,
 				"scaling %s to zero", s.Checkpoint.Subject())
@@ -177,11 +179,11 @@ func downtimeLimitReached(s state.Observed) bool { return scaledDownFor(s, MaxDo
 
 // scaledDownFor reports whether the scale-down began at least the given time ago, and the write has not begun.
 func scaledDownFor(s state.Observed, limit time.Duration) bool {
-	if !s.Checkpoint.ScaleDownIntended || s.Checkpoint.WriteIntended {
+	if !s.Checkpoint.HasIntent(checkpoint.StepScaleDown) || s.Checkpoint.HasIntent(checkpoint.StepWrite) {
 		return false
 	}
 	// A controller that has taken over gets the full time, since no controller may have been running before.
-	since := later(s.Checkpoint.ScaleDownAt, s.ActiveSince)
+	since := later(s.Checkpoint.IntentAt(checkpoint.StepScaleDown), s.ActiveSince)
 	return !s.Now.Before(since.Add(limit))
 }
 
@@ -195,19 +197,19 @@ func later(a, b time.Time) time.Time {
 // stoppedTimeUnrecorded reports whether the API servers had stopped, and the checkpoint does not say for how long yet.
 func stoppedTimeUnrecorded(s state.Observed) bool {
 	hadStopped := steps.WasScaledDown(s) && !s.Checkpoint.StoppedAt.IsZero()
-	return hadStopped && s.Checkpoint.StoppedFor == 0
+	return hadStopped && s.Checkpoint.StoppedFor() == 0
 }
 
 // awaitsScaleUp reports whether the job still waits for the first ready API server of a control plane that it has
 // scaled up. A job that was deleted before its first write does not wait.
 func awaitsScaleUp(s state.Observed) bool {
-	aborted := s.Job.Deleting && !s.Checkpoint.WriteIntended
+	aborted := s.Job.Deleting && !s.Checkpoint.HasIntent(checkpoint.StepWrite)
 	if aborted || !steps.WasScaledDown(s) {
 		return false
 	}
 
 	// The timeout counts from the outcome, the scale-up or this controller's start, whichever is last.
-	scaledUpAt := s.Checkpoint.StoppedAt.Add(s.Checkpoint.StoppedFor)
+	scaledUpAt := s.Checkpoint.StoppedAt.Add(s.Checkpoint.StoppedFor())
 	since := later(s.Checkpoint.Outcome.At.Time, scaledUpAt)
 	since = later(since, s.ActiveSince)
 	return anyStarting(s) && s.Now.Before(since.Add(ScaleTimeout))
@@ -250,7 +252,7 @@ func recordStoppedTime(ctx context.Context, rc *steps.Context) error {
 // recordDowntime saves the downtime in the checkpoint, and adds it to the report next to the estimate.
 func recordDowntime(ctx context.Context, rc *steps.Context) error {
 	cp := rc.Checkpoint
-	downtime := rc.State.Now.Sub(cp.Steps[checkpoint.StepScaleDown].Time)
+	downtime := rc.State.Now.Sub(cp.IntentAt(checkpoint.StepScaleDown))
 	// The value 0 would mean that nothing is recorded yet.
 	cp.DowntimeSeconds = max(1, int64(downtime.Seconds()))
 

@@ -89,7 +89,7 @@ var RecheckRules = []steps.Rule{
 var WriteRules = []steps.Rule{
 	{
 		Name: "BeginWrite",
-		When: func(s state.Observed) bool { return !s.Checkpoint.WriteIntended },
+		When: func(s state.Observed) bool { return !s.Checkpoint.HasIntent(checkpoint.StepWrite) },
 		Then: func(s state.Observed) steps.Decision {
 			return steps.Persist("BeginWrite", beginWrite, backupsv1alpha1.ReasonWriting,
 				"writing what differs below %s", s.Checkpoint.Prefix)
@@ -122,7 +122,7 @@ func writeCannotFinish(s state.Observed) bool {
 }
 
 func needsRecheck(s state.Observed) bool {
-	return !s.Checkpoint.WriteIntended && !s.Live.Rechecked
+	return !s.Checkpoint.HasIntent(checkpoint.StepWrite) && !s.Live.Rechecked
 }
 
 // retryNote names the failure that the background work retries.

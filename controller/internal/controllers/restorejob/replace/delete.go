@@ -71,7 +71,8 @@ var DeleteRules = []steps.Rule{
 		When: func(s state.Observed) bool { return s.RollingBack() && !s.Job.RollbackShown },
 		Then: func(s state.Observed) steps.Decision {
 			return steps.WithStatus(steps.Persist("ShowRollback", nil, backupsv1alpha1.ReasonRollingBack,
-				"%s: rolling back to Backup %q, the state before the restore", s.Checkpoint.Cause, s.Safety.Backup))
+				"%s: rolling back to Backup %q, the state before the restore",
+				s.Checkpoint.RollbackCause(), s.Safety.Backup))
 		},
 	},
 	{
@@ -104,7 +105,7 @@ var DeleteRules = []steps.Rule{
 		When: func(s state.Observed) bool { return s.Cluster == nil && !s.Job.Deleted },
 		Then: func(s state.Observed) steps.Decision {
 			return steps.WithStatus(steps.Persist("ShowDeleted", nil, backupsv1alpha1.ReasonRecreating,
-				"nothing is left of the previous cluster %s", s.Checkpoint.OldUID))
+				"nothing is left of the previous cluster %s", s.OldUID()))
 		},
 	},
 }
@@ -117,12 +118,12 @@ func DeleteIntentExpired(s state.Observed) bool {
 	if s.RollingBack() {
 		return false
 	}
-	capturedClusterRuns := otherClusterRuns(s) && s.Cluster.UID == s.Checkpoint.OldUID
+	capturedClusterRuns := otherClusterRuns(s) && s.Cluster.UID == s.OldUID()
 	if !capturedClusterRuns {
 		return false
 	}
 
-	intentTooOld := !s.Now.Before(s.Checkpoint.DeleteAt.Add(DeleteIntentTTL))
+	intentTooOld := !s.Now.Before(s.Checkpoint.IntentAt(checkpoint.StepDelete).Add(DeleteIntentTTL))
 	late := intentTooOld || s.Expired()
 	changed := steps.CaptureIsStale(s) || s.Namespace.Terminating || s.ReleaseDeleted()
 	return late || changed
@@ -151,7 +152,7 @@ func clusterToDeleteExists(s state.Observed) bool {
 	if !otherClusterRuns(s) {
 		return false
 	}
-	return s.Cluster.UID == s.Checkpoint.OldUID || s.Cluster.Failed
+	return s.Cluster.UID == s.OldUID() || s.Cluster.Failed
 }
 
 func deletionTimedOut(s state.Observed) bool { return s.HasLeftovers() && s.Expired() }
@@ -411,7 +412,7 @@ func ObserveLeftovers(ctx context.Context, rc *steps.Context) error {
 		return err
 	}
 
-	overdue := rc.State.Now.Sub(rc.State.Checkpoint.DeleteAt) > stuckPodGrace
+	overdue := rc.State.Now.Sub(rc.State.Checkpoint.IntentAt(checkpoint.StepDelete)) > stuckPodGrace
 	for _, object := range leftovers {
 		description := object.Kind + " " + object.Name
 		if object.DeletionTimestamp != nil {
@@ -427,7 +428,7 @@ func ObserveLeftovers(ctx context.Context, rc *steps.Context) error {
 
 // mayHaveLeftovers reports whether the restore is between the deletion of a cluster and the recreation.
 func mayHaveLeftovers(s state.Observed) bool {
-	if s.Checkpoint == nil || !s.Checkpoint.DeleteIntended {
+	if s.Checkpoint == nil || !s.Checkpoint.HasIntent(checkpoint.StepDelete) {
 		return false
 	}
 	if s.Ours() || state.Terminal(s) {

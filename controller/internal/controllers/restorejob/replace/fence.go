@@ -16,6 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/fence"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
@@ -161,7 +162,7 @@ func needsFenceProbe(rc *steps.Context) bool {
 	if !inProgress || !s.Lock.Fenced {
 		return false
 	}
-	return !s.Checkpoint.DeleteIntended || rc.MissingFence
+	return !s.Checkpoint.HasIntent(checkpoint.StepDelete) || rc.MissingFence
 }
 
 // probeFence creates an empty cluster in a dry run, and reports whether the fence refuses it. Admission runs before the

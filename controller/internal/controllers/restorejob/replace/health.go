@@ -169,7 +169,7 @@ func awaitedNote(s state.Observed) string {
 
 // hasRestoredData reports whether an answer is from the recreated cluster, and has at least its start revision.
 func hasRestoredData(s state.Observed, answer observed.MemberStatus) bool {
-	return answer.ClusterID == s.Cluster.ClusterID && answer.Revision >= s.Checkpoint.Revision
+	return answer.ClusterID == s.Cluster.ClusterID && answer.Revision >= s.Checkpoint.BootstrapRevision()
 }
 
 // hasStaleNoSpaceAlarm reports whether NOSPACE is the only alarm although all members are below their quota. The alarm

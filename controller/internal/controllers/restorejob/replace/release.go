@@ -23,7 +23,9 @@ const recheckUninstall = 5 * time.Second
 var SuspendRules = []steps.Rule{
 	{
 		Name: "BeginSuspend",
-		When: func(s state.Observed) bool { return s.Release != nil && !s.Checkpoint.SuspendIntended },
+		When: func(s state.Observed) bool {
+			return s.Release != nil && !s.Checkpoint.HasIntent(checkpoint.StepSuspend)
+		},
 		Then: func(s state.Observed) steps.Decision {
 			return steps.Persist("BeginSuspend", beginSuspend, backupsv1alpha1.ReasonSuspending,
 				"suspending HelmRelease %q", s.Release.Name)
@@ -68,7 +70,7 @@ var ResumeRules = []steps.Rule{
 	},
 	{
 		Name: "UninstallLeft",
-		When: func(s state.Observed) bool { return awaitsUninstall(s) && s.Checkpoint.UninstallNote == "" },
+		When: func(s state.Observed) bool { return awaitsUninstall(s) && s.Checkpoint.UninstallLeftovers == "" },
 		Then: decideUninstallTimedOut,
 	},
 	{Name: "Resume", When: needsResume, Then: decideResume},
@@ -92,7 +94,7 @@ func releaseHeld(s state.Observed) bool {
 	if !s.Release.Suspended || !s.Release.Finalizer {
 		return false
 	}
-	return s.Release.SuspendedByJob || s.Checkpoint.WasSuspended
+	return s.Release.SuspendedByJob || s.Checkpoint.Release.WasSuspended()
 }
 
 // awaitsUninstall reports whether Flux still has to uninstall a deleted release. Flux does not uninstall a suspended
@@ -189,7 +191,7 @@ func beginSuspend(ctx context.Context, rc *steps.Context) error {
 // suspendRelease sets our finalizer, spec.suspend and the annotation suspended-by in one patch.
 func suspendRelease(ctx context.Context, rc *steps.Context) error {
 	suspendedBy := rc.Job.UID
-	if rc.State.Checkpoint.WasSuspended {
+	if rc.State.Checkpoint.Release.WasSuspended() {
 		// A release that a user had suspended gets no annotation, so that no restore ever resumes it.
 		suspendedBy = ""
 	}

@@ -62,7 +62,7 @@ func decideRolledBack(s state.Observed) steps.Decision {
 		Resume: true,
 		Message: fmt.Sprintf("the restore of Backup %q failed (%s), and the cluster was rolled back: "+
 			"%s the data of Backup %q, taken before the restore. Remove the cause and create a new RestoreJob",
-			s.Checkpoint.Backup, s.Checkpoint.Cause, membersHoldPhrase(s), s.Safety.Backup),
+			s.BackupName, s.Checkpoint.RollbackCause(), membersHoldPhrase(s), s.Safety.Backup),
 	})
 }
 
@@ -74,7 +74,7 @@ func decideRolledBackIncomplete(s state.Observed) steps.Decision {
 			"and the cluster was rolled back to Backup %q, taken before the restore; "+
 			"it serves, but not all members are healthy after %s: %s%s%s. "+
 			"It is kept, and the operator continues to reconcile it",
-			s.Checkpoint.Backup, s.Checkpoint.Cause, s.Safety.Backup,
+			s.BackupName, s.Checkpoint.RollbackCause(), s.Safety.Backup,
 			s.Timeout(), s.Progress(), mismatchNote(s), problemsNote(s)),
 	})
 }
@@ -91,7 +91,7 @@ func RollbackFailedOutcome(s state.Observed, why string) state.Outcome {
 			"Remove the cause, delete the EtcdCluster if it has no quorum, "+
 			"and create a new RestoreJob for either Backup. "+
 			"For the state before, run %q; the captured spec is kept%s",
-			s.Checkpoint.Backup, s.Checkpoint.Cause, s.Safety.Backup, status.Brief(why), command,
+			s.BackupName, s.Checkpoint.RollbackCause(), s.Safety.Backup, status.Brief(why), command,
 			steps.SuspendedNote(s)),
 	}
 }
@@ -162,10 +162,10 @@ func dataDefinitelyWrong(s state.Observed) bool {
 		if !fromVoterOfNewCluster(s, answer) {
 			return false
 		}
-		if answer.Revision < s.Checkpoint.Revision {
+		if answer.Revision < s.Checkpoint.BootstrapRevision() {
 			membersBehind++
 		}
-		if answer.KeysKnown && answer.Keys != s.Checkpoint.Keys {
+		if answer.KeysKnown && answer.Keys != s.Checkpoint.BootstrapKeys() {
 			wrongKeyCounts++
 		}
 	}
@@ -178,7 +178,7 @@ func fromVoterOfNewCluster(s state.Observed, answer observed.MemberStatus) bool 
 	if !answered(answer) || answer.Learner {
 		return false
 	}
-	return answer.ClusterID == s.Cluster.ClusterID && answer.ClusterID != s.Checkpoint.OldClusterID
+	return answer.ClusterID == s.Cluster.ClusterID && answer.ClusterID != s.OldClusterID()
 }
 
 // DataMismatch returns what the members' answers show to be wrong with the data, or "". Unlike

@@ -34,7 +34,7 @@ var StageRules = slices.Concat(
 var planStagingRules = []steps.Rule{
 	{
 		Name: "PlanStaging",
-		When: func(s state.Observed) bool { return !s.Checkpoint.Live() && s.Checkpoint.StagedKey == "" },
+		When: func(s state.Observed) bool { return !s.Checkpoint.Live() && s.Checkpoint.StagedKey() == "" },
 		Then: func(state.Observed) steps.Decision {
 			return steps.Persist("PlanStaging", planStaging, backupsv1alpha1.ReasonPreparing,
 				"asking the members for their revisions")
@@ -46,10 +46,12 @@ var planStagingRules = []steps.Rule{
 var DeleteStagedRules = []steps.Rule{
 	{
 		Name: "DeleteStaged",
-		When: func(s state.Observed) bool { return state.Decided(s) && stagedObjectUnused(s, s.Checkpoint.StagedKey) },
+		When: func(s state.Observed) bool {
+			return state.Decided(s) && stagedObjectUnused(s, s.Checkpoint.StagedKey())
+		},
 		Then: func(s state.Observed) steps.Decision {
 			return steps.Do("DeleteStaged", deleteStagedSnapshot, backupsv1alpha1.ReasonSucceeded,
-				"the staged snapshot %s is no longer needed", s.Checkpoint.StagedKey)
+				"the staged snapshot %s is no longer needed", s.Checkpoint.StagedKey())
 		},
 	},
 	{

@@ -55,7 +55,7 @@ var ReleaseVolumesRules = []steps.Rule{
 
 func volumesKeptNeedlessly(s state.Observed) bool {
 	// Decided means that the outcome is recorded.
-	endedWithoutDeletion := state.Decided(s) && !s.Checkpoint.DeleteIntended
+	endedWithoutDeletion := state.Decided(s) && !s.Checkpoint.HasIntent(checkpoint.StepDelete)
 	return endedWithoutDeletion && len(s.Volumes.Kept) > 0
 }
 

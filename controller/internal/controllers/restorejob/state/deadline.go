@@ -3,6 +3,7 @@ package state
 import (
 	"time"
 
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/joboptions"
 )
 
@@ -18,7 +19,7 @@ const (
 // Timeout returns how long the whole restore may take.
 func (s Observed) Timeout() time.Duration {
 	if s.Checkpoint != nil {
-		return s.Checkpoint.Timeout
+		return time.Duration(s.Checkpoint.TimeoutSeconds) * time.Second
 	}
 	if s.Request != nil && s.Request.Timeout > 0 {
 		return s.Request.Timeout
@@ -41,8 +42,8 @@ func (s Observed) Deadline() time.Time {
 	deadline := s.regularDeadline()
 
 	// Checkpoint.GraceUntil is the deadline that a controller has set after it took over late.
-	if s.changesData() && s.Checkpoint.GraceUntil.After(deadline) {
-		deadline = s.Checkpoint.GraceUntil
+	if s.changesData() && s.Checkpoint.GraceUntil != nil && s.Checkpoint.GraceUntil.After(deadline) {
+		deadline = s.Checkpoint.GraceUntil.Time
 	}
 
 	for _, began := range s.disruptiveStepStarts() {
@@ -62,17 +63,22 @@ func (s Observed) Deadline() time.Time {
 // extends it, except in a rollback, which gets a new timeout. So does the staging before a rollback.
 func (s Observed) regularDeadline() time.Time {
 	if s.RollingBack() {
-		return s.Checkpoint.RollbackAt.Add(s.Timeout())
+		return s.Checkpoint.Rollback.At.Add(s.Timeout())
 	}
 	if s.Checkpoint != nil && s.Checkpoint.PlannedRollback != nil {
-		return s.Checkpoint.PlannedRollback.At.Add(s.Timeout() + s.Checkpoint.UnsavedWait)
+		return s.Checkpoint.PlannedRollback.At.Add(s.Timeout() + s.UnsavedWait)
 	}
 
 	deadline := s.startedAt().Add(s.Timeout())
 	if s.Checkpoint != nil {
-		deadline = deadline.Add(s.Checkpoint.Waited)
+		deadline = deadline.Add(s.Waited())
 	}
 	return deadline
+}
+
+// Waited returns how long the restore has waited because other restores occupied the workers.
+func (s Observed) Waited() time.Duration {
+	return time.Duration(s.Checkpoint.WaitedSeconds)*time.Second + s.UnsavedWait
 }
 
 // disruptiveStepStarts returns when the deletion, the write and the recreation began. Each of them gets the grace
@@ -80,7 +86,8 @@ func (s Observed) regularDeadline() time.Time {
 func (s Observed) disruptiveStepStarts() []time.Time {
 	var starts []time.Time
 	if s.changesData() {
-		starts = append(starts, s.Checkpoint.DeleteAt, s.Checkpoint.WriteAt)
+		cp := s.Checkpoint
+		starts = append(starts, cp.IntentAt(checkpoint.StepDelete), cp.IntentAt(checkpoint.StepWrite))
 	}
 	if s.Ours() {
 		starts = append(starts, s.Cluster.CreatedAt)
@@ -110,7 +117,7 @@ func (s Observed) NeedsGrace() bool {
 	if !s.Expired() {
 		return false
 	}
-	alreadyGranted := !s.Checkpoint.GraceUntil.IsZero()
+	alreadyGranted := s.Checkpoint.GraceUntil != nil
 	justTookOver := s.Now.Before(s.GraceUntil())
 	return justTookOver && !alreadyGranted
 }

@@ -92,18 +92,18 @@ func (s Observed) checkMember(member observed.Member) (problem string, definite 
 		return "it was not asked yet", false
 	case answer.Error != "":
 		return answer.Error, false
-	case answer.ClusterID == s.Checkpoint.OldClusterID:
+	case answer.ClusterID == s.OldClusterID():
 		return fmt.Sprintf("its cluster ID %s is that of the previous cluster", answer.ClusterID), true
 	case answer.ClusterID != s.Cluster.ClusterID:
 		return fmt.Sprintf("its cluster ID is %s, not %s", answer.ClusterID, s.Cluster.ClusterID), true
 	case answer.Learner:
 		return "it is a learner", false
-	case answer.Revision < s.Checkpoint.Revision:
+	case answer.Revision < s.Checkpoint.BootstrapRevision():
 		return fmt.Sprintf("it is at revision %d, but the restore starts at %d",
-			answer.Revision, s.Checkpoint.Revision), true
-	case answer.KeysKnown && answer.Keys != s.Checkpoint.Keys:
+			answer.Revision, s.Checkpoint.BootstrapRevision()), true
+	case answer.KeysKnown && answer.Keys != s.Checkpoint.BootstrapKeys():
 		return fmt.Sprintf("it has %d keys at revision %d, but the snapshot has %d",
-			answer.Keys, s.Checkpoint.Revision, s.Checkpoint.Keys), true
+			answer.Keys, s.Checkpoint.BootstrapRevision(), s.Checkpoint.BootstrapKeys()), true
 	case len(answer.Alarms) > 0:
 		return fmt.Sprintf("it reports %s", strings.Join(answer.Alarms, ", ")), true
 	case !answer.Compacted:
@@ -152,7 +152,7 @@ func (s Observed) Serving() bool {
 	if !s.Ours() {
 		return false
 	}
-	hasNewClusterID := s.Cluster.ClusterID != "" && s.Cluster.ClusterID != s.Checkpoint.OldClusterID
+	hasNewClusterID := s.Cluster.ClusterID != "" && s.Cluster.ClusterID != s.OldClusterID()
 	if !hasNewClusterID {
 		return false
 	}
@@ -170,7 +170,7 @@ func (s Observed) servesRestoredRevision(member observed.Member) bool {
 	if !isReadyVoter(member) || answer.Learner {
 		return false
 	}
-	return answer.ClusterID == s.Cluster.ClusterID && answer.Revision >= s.Checkpoint.Revision
+	return answer.ClusterID == s.Cluster.ClusterID && answer.Revision >= s.Checkpoint.BootstrapRevision()
 }
 
 // AnyReady reports whether at least one member is ready.

@@ -4,7 +4,11 @@ import (
 	"fmt"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/helm"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
 // Terminal reports whether the restore has ended and its status says so.
@@ -38,7 +42,7 @@ func Decided(s Observed) bool { return s.Checkpoint != nil && s.Checkpoint.Outco
 func Reversible(s Observed) bool { return s.inProgress() && !s.changesData() }
 
 // Writing reports whether a live restore has begun to write. From then on it cannot be aborted.
-func Writing(s Observed) bool { return s.inProgress() && s.Checkpoint.WriteIntended }
+func Writing(s Observed) bool { return s.inProgress() && s.Checkpoint.HasIntent(checkpoint.StepWrite) }
 
 // inProgress reports whether the restore has a checkpoint, but no outcome yet.
 func (s Observed) inProgress() bool { return s.Checkpoint != nil && !Decided(s) }
@@ -48,11 +52,11 @@ func (s Observed) changesData() bool {
 	if s.Checkpoint == nil {
 		return false
 	}
-	return s.Checkpoint.DeleteIntended || s.Checkpoint.WriteIntended
+	return s.Checkpoint.HasIntent(checkpoint.StepDelete) || s.Checkpoint.HasIntent(checkpoint.StepWrite)
 }
 
 // RollingBack reports whether the restored cluster was given up in favor of the safety snapshot.
-func (s Observed) RollingBack() bool { return s.Checkpoint != nil && !s.Checkpoint.RollbackAt.IsZero() }
+func (s Observed) RollingBack() bool { return s.Checkpoint != nil && s.Checkpoint.Rollback != nil }
 
 // RollbackPlanned reports whether a rollback is planned for the cluster as it is now. A cluster that has formed its
 // first quorum since then has a cluster ID, and is judged again like any cluster that has just started.
@@ -100,15 +104,32 @@ func (s Observed) Queued() bool { return !s.Lock.Mine && s.Lock.Ahead != "" }
 // if the checkpoint records one, so s.Checkpoint must not be nil.
 func (s Observed) ReleaseDeleted() bool {
 	if s.Release == nil {
-		return s.Checkpoint.HasRelease
+		return s.Checkpoint.Release != nil
 	}
 	return s.Release.Deleting
 }
 
 // ClusterUnwanted reports whether a deletion of the namespace or the HelmRelease would take the cluster with it.
 func (s Observed) ClusterUnwanted() bool {
-	uninstallDeletesIt := s.ReleaseDeleted() && !s.Checkpoint.KeptOnUninstall
-	return s.Namespace.Terminating || uninstallDeletesIt
+	return s.Namespace.Terminating || (s.ReleaseDeleted() && !s.keptOnUninstall())
+}
+
+// keptOnUninstall reports whether Helm would not delete the captured cluster with its release.
+func (s Observed) keptOnUninstall() bool {
+	captured := unstructured.Unstructured{Object: s.Checkpoint.Cluster}
+	return captured.GetAnnotations()[helm.AnnotationResourcePolicy] == helm.PolicyKeep
+}
+
+// OldUID returns the UID of the cluster to delete: the captured cluster, or in a rollback the cluster that failed.
+func (s Observed) OldUID() string {
+	uid, _ := s.Checkpoint.ClusterToDelete()
+	return string(uid)
+}
+
+// OldClusterID returns the cluster ID of the cluster to delete.
+func (s Observed) OldClusterID() string {
+	_, clusterID := s.Checkpoint.ClusterToDelete()
+	return clusterID
 }
 
 // ReleaseOrphaned reports whether the job's checkpoint was deleted, but the HelmRelease is still marked as suspended by

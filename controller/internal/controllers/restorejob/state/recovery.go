@@ -17,11 +17,3 @@ type Recovery struct {
 	// waits for the flush.
 	LookUpFirst bool
 }
-
-// RestoredState names the restored state for a message, as in "the object is back as in the Backup".
-func (cp *Checkpoint) RestoredState() string {
-	if cp.HasRecoveryTarget() {
-		return "at the recovery target"
-	}
-	return "in the Backup"
-}

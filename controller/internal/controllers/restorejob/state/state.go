@@ -5,7 +5,6 @@
 package state
 
 import (
-	"strings"
 	"time"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -25,12 +24,21 @@ type Observed struct {
 	Lock      Lock
 	// Request is set until the checkpoint exists.
 	Request *Request
-	// Checkpoint is nil until the cluster is captured.
-	Checkpoint *Checkpoint
-	Gates      Gates
-	Recovery   Recovery
-	Safety     Safety
-	Download   Download
+	// Checkpoint is a copy of the checkpoint as it was read, which actions do not change. It is nil until the cluster
+	// is captured.
+	Checkpoint *checkpoint.Checkpoint
+	// BackupName names the restored Backup. It is set together with Checkpoint.
+	BackupName string
+	// UnsavedWait is the time of waiting for a worker that the checkpoint does not have yet.
+	UnsavedWait time.Duration
+	// Superseded names a checkpoint that an earlier restore has kept. The success of this restore has made that
+	// checkpoint obsolete.
+	Superseded string
+
+	Gates    Gates
+	Recovery Recovery
+	Safety   Safety
+	Download Download
 	// Quorum counts the voters of the cluster that the restore found running.
 	Quorum  quorum.Verdict
 	Volumes Volumes
@@ -164,105 +172,6 @@ func (b *Backup) Usable() bool {
 	return b.Phase == backupsv1alpha1.BackupReady || b.Retryable
 }
 
-// Checkpoint is the content of the restore's checkpoint.
-type Checkpoint struct {
-	checkpoint.Options
-	// Backup is the name of the restored Backup.
-	Backup  string
-	Timeout time.Duration
-	// Waited is how long the restore has waited because other restores occupied the workers. It extends the deadline.
-	Waited time.Duration
-	// UnsavedWait is the part of Waited that is not saved yet.
-	UnsavedWait time.Duration
-	// GraceUntil is the deadline set by a controller that took over late.
-	GraceUntil time.Time
-
-	// SHA256 is the digest of the captured cluster.
-	SHA256 string
-	// OldUID and OldClusterID identify the cluster to delete: normally the captured cluster, and in a rollback the
-	// cluster that failed.
-	OldUID       string
-	OldClusterID string
-	// ZeroReplicas reports that spec.replicas of the captured cluster is 0.
-	ZeroReplicas bool
-	// FromLive reports that the spec was captured from an existing cluster.
-	FromLive bool
-	// HasRelease reports that the checkpoint records a HelmRelease.
-	HasRelease bool
-	// KeptOnUninstall reports that Helm would not delete the captured cluster with its release.
-	KeptOnUninstall bool
-	// WasSuspended reports that a user had suspended the HelmRelease before the restore.
-	WasSuspended bool
-
-	// Revision is the lowest revision that the restored cluster may have, or 0 if that is unknown.
-	Revision int64
-	// Keys is the number of keys in the snapshot.
-	Keys int64
-	// HashMismatch is set once the hashes of the recreated cluster's members have differed.
-	HashMismatch *checkpoint.HashMismatch
-	// StagedKey is the S3 key of the staged snapshot, from when that snapshot is planned until it is deleted.
-	StagedKey string
-	// Warnings are the warnings of the report.
-	Warnings []string
-	// Incomplete is true if an undelete or a partial restore does not bring back all objects.
-	Incomplete bool
-	// FromMirror says from which mirror the snapshot or its change log was read, and why. It is empty if only the
-	// primary store was used.
-	FromMirror string
-	// Target is the time and revision of the resolved recovery target, or empty.
-	Target string
-
-	// These fields report which intents are saved. An intent is saved before the change that it announces.
-	SuspendIntended   bool
-	DeleteIntended    bool
-	ScaleDownIntended bool
-	WriteIntended     bool
-
-	// These fields are the times of the intents.
-	DeleteAt    time.Time
-	ScaleDownAt time.Time
-	WriteAt     time.Time
-	RollbackAt  time.Time
-	// Cause says why the restore rolls back.
-	Cause string
-	// PlannedRollback is set from the failure of the restored cluster until the rollback begins.
-	PlannedRollback *checkpoint.Rollback
-
-	// Written is set after the last write of a live restore.
-	Written *checkpoint.WriteResult
-	// StoppedAt is when all API servers had stopped.
-	StoppedAt time.Time
-	// StoppedFor is how long the restore kept the API servers from starting. It is 0 until they may start.
-	StoppedFor time.Duration
-	// DowntimeSeconds is 0 until the API servers serve again.
-	DowntimeSeconds int64
-
-	// WritesPlanned reports that the written objects are to be read again.
-	WritesPlanned bool
-	// ReadBack is the result of reading them again, or nil until then.
-	ReadBack *checkpoint.ReadBack
-	// UndoRevision is the revision of the change log just before the first write, or 0.
-	UndoRevision int64
-
-	// Outcome is nil until it is decided how the restore ends.
-	Outcome *Outcome
-	// Superseded names a checkpoint that an earlier restore has kept. The success of this restore has made that
-	// checkpoint obsolete.
-	Superseded string
-	// UninstallNote says what is left after an uninstall timed out.
-	UninstallNote string
-	// CleanupOnly reports that the checkpoint only remains until its staged snapshots are deleted.
-	CleanupOnly bool
-}
-
-// WarningsNote returns the report's warnings as sentences to append to a message.
-func (cp *Checkpoint) WarningsNote() string {
-	if len(cp.Warnings) == 0 {
-		return ""
-	}
-	return ". Warning: " + strings.Join(cp.Warnings, ". Warning: ")
-}
-
 // Outcome is how the restore ends.
 type Outcome = checkpoint.Outcome
 
@@ -386,8 +295,6 @@ type Safety struct {
 	Decided bool
 	// Skipped says why no safety snapshot is taken.
 	Skipped string
-	// ClusterUID identifies the cluster of the snapshot.
-	ClusterUID string
 	// Name is the name of the EtcdSnapshot.
 	Name string
 	// Backup is the name of the Backup that records the snapshot.
@@ -413,17 +320,6 @@ type Safety struct {
 	Verified bool
 	// Staged reports that the copy for a rollback is stored.
 	Staged bool
-
-	// Revision, TakenAt and CompletedAt describe a snapshot that the restore has verified.
-	Revision    int64
-	TakenAt     time.Time
-	CompletedAt time.Time
-	// Retaken reports that the snapshot replaces an earlier one.
-	Retaken bool
-	// Final reports that the snapshot was requested after the control planes had stopped.
-	Final bool
-	// Discarded reports that the restore has failed, and has given up its safety snapshots.
-	Discarded bool
 }
 
 // SafetyCopied reports whether a safety snapshot is verified, or is omitted for a reason that still holds.

@@ -7,6 +7,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/fence"
 )
 
@@ -77,11 +78,7 @@ var AbortRules = []Rule{
 		When: func(s state.Observed) bool { return usesReplace(s) && releaseIsUnsafe(s) },
 		Then: asAbort(refuseUnsafeRelease),
 	},
-	{
-		Name: "AbortZeroReplicas",
-		When: func(s state.Observed) bool { return s.Checkpoint.ZeroReplicas },
-		Then: asAbort(refuseZeroReplicas),
-	},
+	{Name: "AbortZeroReplicas", When: CapturedZeroReplicas, Then: asAbort(refuseZeroReplicas)},
 	{
 		Name: "Unfenced",
 		When: func(s state.Observed) bool { return s.Expired() && fenceUnconfirmed(s) },
@@ -94,7 +91,7 @@ var AbortRules = []Rule{
 	{
 		Name: "ScratchBusy",
 		When: func(s state.Observed) bool {
-			return s.Checkpoint.RequireUnmodified && s.Checkpoint.Waited >= MaxUnwrittenWait
+			return s.Checkpoint.RequireUnmodified && s.Waited() >= MaxUnwrittenWait
 		},
 		Then: func(s state.Observed) Decision {
 			return AbortWith(backupsv1alpha1.ReasonWaitingForSlot,
@@ -102,6 +99,12 @@ var AbortRules = []Rule{
 				MaxUnwrittenWait, UnchangedNote(s))
 		},
 	},
+}
+
+// CapturedZeroReplicas reports whether spec.replicas of the captured cluster is 0.
+func CapturedZeroReplicas(s state.Observed) bool {
+	replicas, isSet := clusterspec.NestedInt(s.Checkpoint.Cluster, "spec", "replicas")
+	return isSet && replicas == 0
 }
 
 // fenceUnconfirmed reports whether the restore has set the fence, but the API server has not been seen to enforce it.
@@ -147,11 +150,11 @@ func capitalize(sentence string) string { return strings.ToUpper(sentence[:1]) +
 
 // waitedNote explains why the restore ends later than its timeout.
 func waitedNote(s state.Observed) string {
-	if s.Checkpoint.Waited < MinRecordedWait {
+	if s.Waited() < MinRecordedWait {
 		return ""
 	}
 	return fmt.Sprintf(", not counting %s in which other restores unpacked their snapshots",
-		s.Checkpoint.Waited.Round(time.Second))
+		s.Waited().Round(time.Second))
 }
 
 // FenceMissingMessage says that the fence does not work, and how to repair it.

@@ -58,10 +58,10 @@ var CleanupRules = []Rule{
 	},
 	{
 		Name: "DeleteSuperseded",
-		When: func(s state.Observed) bool { return restoredData(s) && s.Checkpoint.Superseded != "" },
+		When: func(s state.Observed) bool { return restoredData(s) && s.Superseded != "" },
 		Then: func(s state.Observed) Decision {
 			return Do("DeleteSuperseded", deleteSupersededCheckpoint, backupsv1alpha1.ReasonSucceeded,
-				"checkpoint %s is no longer needed", s.Checkpoint.Superseded)
+				"checkpoint %s is no longer needed", s.Superseded)
 		},
 	},
 	{
@@ -176,7 +176,7 @@ func (rc *Context) deleteCheckpoint(ctx context.Context, cp *checkpoint.Checkpoi
 // deleteSupersededCheckpoint deletes the checkpoint that an earlier restore kept, and its staged snapshots.
 func deleteSupersededCheckpoint(ctx context.Context, rc *Context) error {
 	// The name of a checkpoint is a fixed prefix followed by the UID of its job.
-	olderJob := types.UID(strings.TrimPrefix(rc.State.Checkpoint.Superseded, checkpoint.Name("")))
+	olderJob := types.UID(strings.TrimPrefix(rc.State.Superseded, checkpoint.Name("")))
 	older, err := rc.Checkpoints.Get(ctx, olderJob)
 	if err != nil {
 		return err

@@ -32,13 +32,11 @@ type Context struct {
 	State state.Observed
 
 	Job *backupsv1alpha1.RestoreJob
-	// Checkpoint is nil until the cluster is captured.
+	// Checkpoint is nil until the cluster is captured. Actions change it in place. If one fails, the reconciler puts
+	// State.Checkpoint back.
 	Checkpoint *checkpoint.Checkpoint
 	// Method is set together with Checkpoint.
 	Method Method
-	// Saved is a copy of the checkpoint as it was read. If an action fails, the reconciler puts this copy back into
-	// Checkpoint.
-	Saved *checkpoint.Checkpoint
 	// Request is nil once the checkpoint exists.
 	Request *Request
 	// Cluster is the EtcdCluster, or nil if it does not exist.
@@ -139,9 +137,6 @@ func (rc *Context) SaveCheckpoint(ctx context.Context) error {
 // CopyCheckpoint returns a copy of the checkpoint. The copy is deep only for the parts that an action may change in
 // place before it saves.
 func (rc *Context) CopyCheckpoint() *checkpoint.Checkpoint {
-	if rc.Checkpoint == nil {
-		return nil
-	}
 	cp := *rc.Checkpoint
 	cp.Steps = maps.Clone(cp.Steps)
 	cp.Safety = shallowCopy(cp.Safety)

@@ -134,7 +134,7 @@ func AllStopped(s state.Observed) bool {
 func StopBlocker(s state.Observed) string {
 	for _, controlPlane := range s.Live.ControlPlanes {
 		if !controlPlane.Stopped() {
-			return controlPlane.WhyNotStopped(s.Now.Sub(s.Checkpoint.ScaleDownAt))
+			return controlPlane.WhyNotStopped(s.Now.Sub(s.Checkpoint.IntentAt(checkpoint.StepScaleDown)))
 		}
 	}
 	return ""
@@ -153,7 +153,7 @@ func EndsHalfRestored(s state.Observed) bool {
 	if s.Checkpoint.Undeletes() {
 		return false
 	}
-	return s.Checkpoint.WriteIntended && s.Checkpoint.Written == nil
+	return s.Checkpoint.HasIntent(checkpoint.StepWrite) && s.Checkpoint.Written == nil
 }
 
 // mustStayStopped reports whether the restore ends with only some of a control plane's keys in etcd. There are two
@@ -171,7 +171,7 @@ func mustStayStopped(s state.Observed, controlPlane observed.ControlPlane) bool 
 	// Unlike in Replaced, a failed restore counts too. It can leave a cluster that serves the Backup's data, as with
 	// the reason Incomplete. Only a rollback is known to have brought the previous data back.
 	rolledBack := s.Checkpoint.Outcome.Reason == backupsv1alpha1.ReasonRolledBack
-	mayHaveReplacedCluster := s.Checkpoint.DeleteIntended && !rolledBack
+	mayHaveReplacedCluster := s.Checkpoint.HasIntent(checkpoint.StepDelete) && !rolledBack
 	mayHaveBackupData := wroteAllKeys || mayHaveReplacedCluster
 	return mayHaveBackupData && slices.Contains(s.Live.HalfInBackup, controlPlane.Name)
 }
@@ -179,7 +179,7 @@ func mustStayStopped(s state.Observed, controlPlane observed.ControlPlane) bool 
 // WasScaledDown reports whether the restore has scaled control planes down and has yet to record their downtime. It is
 // false after an unfinished write, because the control planes then stay at zero.
 func WasScaledDown(s state.Observed) bool {
-	inDowntime := s.Checkpoint.ScaleDownIntended && s.Checkpoint.DowntimeSeconds == 0
+	inDowntime := s.Checkpoint.HasIntent(checkpoint.StepScaleDown) && s.Checkpoint.DowntimeSeconds == 0
 	return inDowntime && !EndsHalfRestored(s)
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
 // controlPlanesNote ends the final message with what the restore did to control planes, whether it succeeded or not.
@@ -39,7 +40,7 @@ func downtimeNote(s state.Observed) string {
 	if cp.DowntimeSeconds > 0 {
 		return recordedDowntimeNote(cp)
 	}
-	if !cp.ScaleDownIntended {
+	if !cp.HasIntent(checkpoint.StepScaleDown) {
 		return ""
 	}
 
@@ -48,18 +49,18 @@ func downtimeNote(s state.Observed) string {
 		return ""
 	}
 	return fmt.Sprintf("; downtime of %s: %ds when the job ended, and no API server was ready yet",
-		cp.Subject(), int64(s.Now.Sub(cp.ScaleDownAt).Seconds()))
+		cp.Subject(), int64(s.Now.Sub(cp.IntentAt(checkpoint.StepScaleDown)).Seconds()))
 }
 
 // recordedDowntimeNote describes a downtime that has ended.
-func recordedDowntimeNote(cp *state.Checkpoint) string {
+func recordedDowntimeNote(cp *checkpoint.Checkpoint) string {
 	if cp.Written == nil {
 		return fmt.Sprintf("; %s was scaled to zero and back up, with a downtime of up to %ds",
 			cp.Subject(), cp.DowntimeSeconds)
 	}
-	if cp.StoppedFor > 0 {
+	if cp.StoppedFor() > 0 {
 		return fmt.Sprintf("; the API servers of %s were back after %ds, "+
-			"including %.1fs for the restore itself", cp.Subject(), cp.DowntimeSeconds, cp.StoppedFor.Seconds())
+			"including %.1fs for the restore itself", cp.Subject(), cp.DowntimeSeconds, cp.StoppedFor().Seconds())
 	}
 	return fmt.Sprintf("; the API servers of %s were back after %ds", cp.Subject(), cp.DowntimeSeconds)
 }

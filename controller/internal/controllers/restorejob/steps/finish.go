@@ -63,7 +63,7 @@ var ResultRules = []Rule{
 func decideSucceeded(s state.Observed) Decision {
 	result := resultOf(s)
 	message := report.Sentences(result) + s.Checkpoint.WarningsNote()
-	if note := s.Checkpoint.FromMirror; note != "" {
+	if note := s.Checkpoint.MirrorNote(); note != "" {
 		message += ". Warning: " + note
 	}
 	return Decide.Succeed(s.Checkpoint.Outcome.Reason, "%s", message).WithAction(reportResult(result))
@@ -76,7 +76,7 @@ func resultOf(s state.Observed) []checkpoint.Note {
 	if outcome.KeepSecret != "" {
 		result = append(result, checkpoint.Note{Code: checkpoint.CodeKeepSecret, Text: outcome.KeepSecret})
 	}
-	if target := s.Checkpoint.Target; target != "" {
+	if target := DescribeTarget(s.Checkpoint.Source.Log); target != "" {
 		result = append(result, checkpoint.Note{Code: checkpoint.CodeRecoveryTarget, Text: "Recovery target: " + target})
 	}
 	return result
@@ -131,7 +131,7 @@ func specOnlyInCheckpoint(s state.Observed) bool {
 	if s.Checkpoint.DryRun || s.ClusterUnwanted() {
 		return false
 	}
-	return s.Checkpoint.FromLive && !s.Bootstrapped()
+	return s.Checkpoint.SpecFrom == checkpoint.FromLive && !s.Bootstrapped()
 }
 
 func keepCheckpoint(ctx context.Context, rc *Context) error {
@@ -171,7 +171,7 @@ func resumesOntoCluster(s state.Observed) bool {
 // HelmRelease is to be resumed.
 func FenceUnneeded(s state.Observed) bool {
 	// A restore that deleted nothing removes only its own fence.
-	if !s.Checkpoint.DeleteIntended && !s.Lock.FenceMine {
+	if !s.Checkpoint.HasIntent(checkpoint.StepDelete) && !s.Lock.FenceMine {
 		return false
 	}
 	return s.Namespace.Terminating || s.ReleaseDeleted() || resumesOntoCluster(s)
@@ -185,8 +185,8 @@ func aftermathNote(s state.Observed) string {
 	if staysSuspendedDespiteOutcome(s) {
 		note += SuspendedNote(s) + ": create a new RestoreJob"
 	}
-	if s.Checkpoint.UninstallNote != "" {
-		note += ". " + s.Checkpoint.UninstallNote
+	if s.Checkpoint.UninstallLeftovers != "" {
+		note += ". " + s.Checkpoint.UninstallLeftovers
 	}
 	if kept := s.Volumes.Kept; len(kept) > 0 {
 		note += fmt.Sprintf(". The old volumes are kept until %s: %s",
@@ -197,17 +197,18 @@ func aftermathNote(s state.Observed) string {
 
 // undoNote names the newest safety snapshot of a live restore that has written keys, and says which writes it lacks.
 func undoNote(s state.Observed) string {
-	if !s.Checkpoint.WriteIntended || !s.Safety.Verified {
+	safety := s.Checkpoint.Safety
+	if !s.Checkpoint.HasIntent(checkpoint.StepWrite) || !safety.Wanted() {
 		return ""
 	}
 	note := fmt.Sprintf(". The safety snapshot, Backup %q, ", s.Safety.Backup)
-	if s.Safety.Final {
+	if safety.Final {
 		return note + "has every write from before the API servers stopped"
 	}
 
 	takenAt := "it was taken"
-	if !s.Safety.TakenAt.IsZero() {
-		takenAt = text.Time(s.Safety.TakenAt)
+	if !safety.TakenAt.IsZero() {
+		takenAt = text.Time(safety.TakenAt.Time)
 	}
 	note += "lacks the writes since " + takenAt
 	if revision := s.Checkpoint.UndoRevision; revision > 0 {

@@ -11,6 +11,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -23,7 +24,8 @@ var DiscardSafetyRules = []Rule{
 	{
 		Name: "DiscardSafety",
 		When: func(s state.Observed) bool {
-			return failedEarly(s) && s.Safety.Decided && !s.Safety.Discarded && clusterKeepsItsData(s)
+			safety := s.Checkpoint.Safety
+			return failedEarly(s) && safety.Wanted() && !safety.Discarded && clusterKeepsItsData(s)
 		},
 		Then: func(state.Observed) Decision {
 			return Do("DiscardSafety", discardSafety, backupsv1alpha1.ReasonAborted,
@@ -37,13 +39,13 @@ func failedEarly(s state.Observed) bool {
 	if !state.Decided(s) || s.Checkpoint.Outcome.Succeeded || usesReplace(s) {
 		return false
 	}
-	return !s.Checkpoint.ScaleDownIntended && !s.Checkpoint.WriteIntended
+	return !s.Checkpoint.HasIntent(checkpoint.StepScaleDown) && !s.Checkpoint.HasIntent(checkpoint.StepWrite)
 }
 
 // clusterKeepsItsData reports whether the cluster of the safety snapshot serves, and is to stay. If not, that snapshot
 // may be the last copy of the data.
 func clusterKeepsItsData(s state.Observed) bool {
-	if !s.Bootstrapped() || s.ClusterUnwanted() || s.Cluster.UID != s.Safety.ClusterUID {
+	if !s.Bootstrapped() || s.ClusterUnwanted() || s.Cluster.UID != string(s.Checkpoint.Safety.ClusterUID) {
 		return false
 	}
 	// The members may count as ready for a while after they have stopped answering.
@@ -54,7 +56,7 @@ func clusterKeepsItsData(s state.Observed) bool {
 // discardedWithoutBackup reports whether a discarded safety snapshot is complete, and has no Backup whose deletion
 // would delete it too. Its deletion waits for the release of the lock, which a refused deletion must not hold up.
 func discardedWithoutBackup(s state.Observed) bool {
-	return s.Safety.Discarded && s.Safety.Orphaned && s.Safety.Complete && !s.Lock.Mine
+	return s.Checkpoint.Safety.IsDiscarded() && s.Safety.Orphaned && s.Safety.Complete && !s.Lock.Mine
 }
 
 // discardSafety marks the Backups of the job's safety snapshots for deletion. If that is refused, they stay, so that

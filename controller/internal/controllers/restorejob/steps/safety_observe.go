@@ -75,12 +75,8 @@ func (rc *Context) observeDecidedSafety(ctx context.Context) error {
 func SafetyFromCheckpoint(facts *state.Safety, saved *checkpoint.SafetySnapshot) {
 	facts.Decided = true
 	facts.Skipped = saved.Skipped
-	facts.ClusterUID = string(saved.ClusterUID)
 	facts.Name = saved.Snapshot
 	facts.Backup = saved.Backup
-	facts.Retaken = saved.Retakes > 0
-	facts.Final = saved.Final
-	facts.Discarded = saved.Discarded
 	facts.Staged = saved.Staged.Stored()
 	if saved.Staged.Pending() {
 		facts.Key = saved.Staged.Key
@@ -92,11 +88,6 @@ func SafetyFromCheckpoint(facts *state.Safety, saved *checkpoint.SafetySnapshot)
 	facts.Exists = verified
 	facts.Complete = verified
 	facts.Stored = verified
-	if verified {
-		facts.Revision = saved.Verified.Revision
-		facts.TakenAt = saved.TakenAt.Time
-		facts.CompletedAt = saved.CompletedAt.Time
-	}
 }
 
 // revalidateSafety checks that the saved decision about the safety snapshot still fits the cluster.

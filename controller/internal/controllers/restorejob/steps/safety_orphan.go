@@ -12,6 +12,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
 // cancelledUploadPoll is how often the Pod of a cancelled safety snapshot is looked for.
@@ -24,7 +25,7 @@ func (rc *Context) observeOrphanedSafety(ctx context.Context) error {
 		return nil
 	}
 	// Data is changed only after the Backup was created. If that Backup is missing now, a user has deleted it.
-	changedData := rc.State.Checkpoint.DeleteIntended || rc.State.Checkpoint.WriteIntended
+	changedData := rc.Checkpoint.HasIntent(checkpoint.StepDelete) || rc.Checkpoint.HasIntent(checkpoint.StepWrite)
 	if changedData || rc.Safety.Backup != nil {
 		return nil
 	}

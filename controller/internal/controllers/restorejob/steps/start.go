@@ -178,9 +178,9 @@ func takeLock(ctx context.Context, rc *Context) error {
 // CaptureIsStale reports whether the cluster was edited, replaced, created or deleted since it was captured.
 func CaptureIsStale(s state.Observed) bool {
 	if s.Cluster == nil {
-		return s.Checkpoint.OldUID != ""
+		return s.OldUID() != ""
 	}
-	return s.Cluster.UID != s.Checkpoint.OldUID || !s.Cluster.Captured
+	return s.Cluster.UID != s.OldUID() || !s.Cluster.Captured
 }
 
 // capture creates the checkpoint, or updates the cluster in it.

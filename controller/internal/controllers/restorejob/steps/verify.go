@@ -30,7 +30,7 @@ const MinRecordedWait = 30 * time.Second
 var RecordWaitRules = []Rule{
 	{
 		Name: "RecordWait",
-		When: func(s state.Observed) bool { return s.Checkpoint.UnsavedWait >= MinRecordedWait },
+		When: func(s state.Observed) bool { return s.UnsavedWait >= MinRecordedWait },
 		Then: func(state.Observed) Decision {
 			return Persist("RecordWait", recordWait, backupsv1alpha1.ReasonVerifyingSnapshot,
 				"recording how long the restore has waited for a worker")
@@ -49,7 +49,7 @@ var VerifyRules = BackgroundRules(
 
 // recordWait saves how long the restore has waited for other restores, which extends its deadline.
 func recordWait(ctx context.Context, rc *Context) error {
-	waited := rc.State.Checkpoint.UnsavedWait.Truncate(time.Second)
+	waited := rc.State.UnsavedWait.Truncate(time.Second)
 	rc.Checkpoint.WaitedSeconds += int64(waited / time.Second)
 	if err := rc.SaveCheckpoint(ctx); err != nil {
 		return err
