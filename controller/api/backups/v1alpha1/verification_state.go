@@ -50,8 +50,11 @@ func (v Verification) Requested() bool {
 	return v.hasNext && err != nil
 }
 
-// Awaited reports whether the Backup still waits for its first verification, or for a requested one.
+// Awaited reports whether the Backup still waits for its first verification, or for a requested one. An empty
+// annotation delays nothing.
 func (v Verification) Awaited() bool {
-	firstIsScheduled := v.Level == VerificationStored && v.hasNext
-	return v.Pending() || firstIsScheduled || v.Requested()
+	if v.next == "" {
+		return v.Pending()
+	}
+	return v.Pending() || v.Level == VerificationStored || v.Requested()
 }
