@@ -100,7 +100,7 @@ func TestMisspelledAnnotationsAreReported(t *testing.T) {
 		"cozy-etcd.io/secret-recipients":  `write "cozy-etcd.io/secrets-recipients"`,
 		"cozy-etcd.com/remove":            `write "cozy-etcd.io/remove"`,
 		"ops.cozy-etcd.io/approved":       `write "cozy-etcd.io/approved"`,
-		"cozy-etcd.io/nextVerification":   `write "cozy-etcd.io/next-proof"`,
+		"cozy-etcd.io/nextProof":          `write "cozy-etcd.io/next-proof"`,
 		"retention.maxCount":              `write "cozy-etcd.io/retention.maxCount"`,
 		"cozy-etcd.io/retension.maxCount": `write "cozy-etcd.io/retention.maxCount"`,
 		"cozy-etcd.io/retention.keep":     "use one of cozy-etcd.io/retention.maxCount",

@@ -90,8 +90,8 @@ func TestRestoresSaysWhatWasRestoredAndWhoAsked(t *testing.T) {
 	add("neighbor", "of-other", `{}`)
 
 	require.Equal(t, `NAME CREATED WHAT FROM RESULT REQUESTED BY
-undo 2026-11-20T15:00:00Z undelete configmaps/shop/settings in a/prod last-night Failed (NotDeleted) -
-shop 2026-11-20T14:00:00Z all objects in namespace shop of a/prod last-night to 2026-11-20T11:00:00Z Succeeded -
+undo 2026-11-20T15:00:00Z undelete configmaps/shop/settings in control plane a/prod last-night Failed (NotDeleted) -
+shop 2026-11-20T14:00:00Z all objects in namespace shop of control plane a/prod last-night to 2026-11-20T11:00:00Z Succeeded -
 whole 2026-11-20T13:00:00Z the whole etcd deleted Succeeded alice`, listOf(t, a, "restores --etcd etcd"))
 	require.Contains(t, listOf(t, a, "restores -o json"), `"requestedBy": "alice"`)
 	require.JSONEq(t, `{"items": []}`, listOf(t, fleettest.NewTenant("a"), "restores -o json"))
