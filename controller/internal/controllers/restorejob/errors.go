@@ -22,6 +22,10 @@ const lateRetryPeriod = 10 * time.Minute
 // whether the restore ends.
 func onActionError(_ state.Observed, rc *steps.Context, d steps.Decision, err error) (steps.Decision, bool) {
 	rc.Checkpoint = rc.State.Checkpoint
+	if rc.Checkpoint != nil {
+		// The action that ends the restore changes the checkpoint too, and may fail to save it.
+		rc.Checkpoint = rc.CopyCheckpoint()
+	}
 	return decideOnError(rc.State, d, err)
 }
 

@@ -74,6 +74,16 @@ func TestDecideOnError(t *testing.T) {
 	}
 }
 
+// The status is built from the state, so it would otherwise report an outcome whose save has failed.
+func TestTheActionThatEndsAFailedRestoreDoesNotChangeTheState(t *testing.T) {
+	rc := &steps.Context{State: captured()}
+	end, ends := onActionError(rc.State, rc, steps.Decision{}, fault.Terminalf(backupsv1alpha1.ReasonRecreateRefused, "invalid"))
+	require.True(t, ends)
+
+	rc.Checkpoint.Outcome = &end.Detail.Outcome // as the action does before it saves
+	require.Nil(t, rc.State.Checkpoint.Outcome)
+}
+
 func TestDeadlineIsExtendedForALateCluster(t *testing.T) {
 	s := healthyCluster()
 	require.Equal(t, s.Job.StartedAt.Add(time.Hour), s.Deadline())
