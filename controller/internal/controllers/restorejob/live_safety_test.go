@@ -260,6 +260,27 @@ func TestALiveRestoreKeepsTheSafetySnapshotOfADeletedCluster(t *testing.T) {
 	require.Equal(t, []string{"r"}, kept)
 }
 
+// Kamaji deletes the keys of a control plane with it, so the safety snapshot has their last state.
+func TestALiveRestoreKeepsTheSafetySnapshotOfADeletedControlPlane(t *testing.T) {
+	t.Parallel()
+	for name, finalizers := range map[string]string{"gone": `[]`, "being deleted": `["finalizer.kamaji.clastix.io/a"]`} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			in := newIncident(t)
+			require.NoError(t, in.patchControlPlane("kamaji", `{"metadata":{"finalizers":`+finalizers+`}}`))
+			in.start(withSafety)
+			in.run("r", func(*backupsv1alpha1.RestoreJob) bool { return in.backup("r") != nil })
+			require.NoError(t, in.admin.Delete(t.Context(), in.controlPlane(in.controlPlaneNS)))
+			in.lowerMemberQuota()
+
+			require.Equal(t, phaseFailed, in.finish("r").Status.Phase)
+
+			kept, _ := in.safetyBackups()
+			require.Equal(t, []string{"r"}, kept)
+		})
+	}
+}
+
 // Wherever the controller is killed, a live restore ends with the same keys and the same safety snapshots.
 func TestLiveRestoreDisturbedAtEachWrite(t *testing.T) {
 	t.Parallel()

@@ -320,6 +320,9 @@ type Safety struct {
 	Verified bool
 	// Staged reports that the copy for a rollback is stored.
 	Staged bool
+	// ControlPlaneDeleted reports that the control plane in the options is gone, is being deleted or was recreated. It
+	// is set only for a live restore that has failed early.
+	ControlPlaneDeleted bool
 }
 
 // SafetyCopied reports whether a safety snapshot is verified, or is omitted for a reason that still holds.

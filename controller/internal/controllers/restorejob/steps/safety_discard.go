@@ -3,11 +3,13 @@ package steps
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
@@ -48,9 +50,31 @@ func clusterKeepsItsData(s state.Observed) bool {
 	if !s.Bootstrapped() || s.ClusterUnwanted() || s.Cluster.UID != string(s.Checkpoint.Safety.ClusterUID) {
 		return false
 	}
+	if s.Safety.ControlPlaneDeleted {
+		return false // Kamaji deletes its keys.
+	}
 	// The members may count as ready for a while after they have stopped answering.
 	foundUnavailable := s.Checkpoint.Outcome.Reason == backupsv1alpha1.ReasonNotRunning
 	return s.Quorum.CanServe() && !foundUnavailable
+}
+
+// observeDeletedControlPlane looks for the control plane of a restore that may discard its safety snapshot.
+func (rc *Context) observeDeletedControlPlane(ctx context.Context) error {
+	cp := rc.Checkpoint
+	if cp.ControlPlane == "" || !failedEarly(rc.State) || state.Terminal(rc.State) {
+		return nil
+	}
+
+	checkedUID := ""
+	if cp.Findings != nil {
+		checkedUID = cp.Findings.ControlPlaneUID
+	}
+	names, err := rc.ControlPlaneNames(ctx, rc.Finder(), func(controlPlane *kamajiv1alpha1.TenantControlPlane) bool {
+		recreated := checkedUID != "" && checkedUID != string(controlPlane.UID)
+		return controlPlane.DeletionTimestamp.IsZero() && !recreated
+	})
+	rc.State.Safety.ControlPlaneDeleted = !slices.Contains(names, cp.ControlPlane)
+	return err
 }
 
 // discardedWithoutBackup reports whether a discarded safety snapshot is complete, and has no Backup whose deletion

@@ -35,6 +35,9 @@ func ObserveSafety(ctx context.Context, rc *Context) error {
 		if err := rc.observeDecidedSafety(ctx); err != nil {
 			return err
 		}
+		if err := rc.observeDeletedControlPlane(ctx); err != nil {
+			return err
+		}
 	}
 	rc.State.Gates.SafetyCopied = rc.State.Safety.SafetyCopied()
 	return nil
