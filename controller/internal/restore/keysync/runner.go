@@ -339,6 +339,9 @@ func (c *connection) recheck(ctx context.Context, t *task, s *Syncer) ([]string,
 
 		warnings = findings.Warnings
 		if c.request.KeepRunning {
+			if err := c.checkStillSafeWhileRunning(ctx, s); err != nil {
+				return err
+			}
 			if planned, err = s.planWrites(ctx); err != nil {
 				return err
 			}
@@ -352,6 +355,22 @@ func (c *connection) recheck(ctx context.Context, t *task, s *Syncer) ([]string,
 
 	t.markRechecked(planned, revisions)
 	return warnings, nil
+}
+
+// checkStillSafeWhileRunning repeats that check. Clients may have created a namespace or a volume since the first one,
+// and the safety snapshot would lack it. An undelete deletes nothing.
+func (c *connection) checkStillSafeWhileRunning(ctx context.Context, s *Syncer) error {
+	if c.request.Selection.Undeletes() {
+		return nil
+	}
+	diff, err := s.Compare(ctx)
+	if err != nil {
+		return err
+	}
+	if refusal := (limits{}).checkSafeWhileRunning(diff); refusal != nil {
+		return terminalError(refusal)
+	}
+	return nil
 }
 
 // terminalError returns the error that ends a job with a refusal.
