@@ -288,8 +288,9 @@ func (rc *Context) checkCanStore(ctx context.Context, namespace string, target l
 	}
 	if errors.Is(err, store.ErrForbidden) {
 		return fault.Terminalf(backupsv1alpha1.ReasonListBucketForbidden,
-			"the credentials cannot tell whether %q exists, so no safety snapshot can be stored with them: "+
-				"grant s3:ListBucket on the bucket, or set spec.options.safetySnapshot to false: %w", target.Key, err)
+			"the store denies a request for %q, so no safety snapshot can be stored: check that the key in the Secret "+
+				"is valid, and grant s3:ListBucket on the bucket. If the key may only read, "+
+				"set spec.options.safetySnapshot to false: %w", target.Key, err)
 	}
 	return nil
 }
