@@ -102,7 +102,7 @@ func commitWhileARestoreVerifies(r *managedRelease) {
 	restore := r.restore(r.backUpThenChange(r.tenant), nil)
 	// Each of these steps holds the lock, and may be too short to be seen.
 	preparation := []string{
-		backupsv1alpha1.ReasonVerifyingSnapshot, backupsv1alpha1.ReasonPreparing, backupsv1alpha1.ReasonSnapshotRunning,
+		backupsv1alpha1.ReasonProving, backupsv1alpha1.ReasonPreparing, backupsv1alpha1.ReasonSnapshotRunning,
 	}
 	r.await(restore, func(p progress) bool { return slices.Contains(preparation, p.reason) })
 	r.commitMemoryToFlux("768Mi")

@@ -187,7 +187,7 @@ const (
 	ReasonWaitingForDeletion     = "WaitingForDeletion"
 	ReasonRecreating             = "Recreating"
 	ReasonWaitingForMembers      = "WaitingForMembers"
-	ReasonVerifyingSnapshot      = "Proving" // the snapshot is being verified
+	ReasonProving                = "Proving" // the snapshot is being verified
 	ReasonPreparing              = "Preparing"
 	ReasonVerifying              = "Verifying"
 	ReasonResuming               = "Resuming"

@@ -62,7 +62,7 @@ var backupPhases = map[string]string{
 var restorePhases = map[string]string{
 	backupsv1alpha1.ReasonWaitingForChangeLog:   "Waiting for the change log",
 	backupsv1alpha1.ReasonReadingChangeLog:      "Finding the state to restore",
-	backupsv1alpha1.ReasonVerifyingSnapshot:     "Verifying the snapshot",
+	backupsv1alpha1.ReasonProving:               "Verifying the snapshot",
 	backupsv1alpha1.ReasonReporting:             "Verifying the snapshot",
 	backupsv1alpha1.ReasonPreparing:             "Preparing the data",
 	backupsv1alpha1.ReasonWaitingForQuorum:      phaseWaitingForQuorum,
@@ -98,7 +98,7 @@ func restorePhase(state kinds.State, conditions []metav1.Condition) string {
 
 	// The safety snapshot is verified like the restored snapshot and with the same reason, but after the report.
 	reported := kinds.Condition(conditions, backupsv1alpha1.ConditionReported)
-	verifiesAgain := state.Reason == backupsv1alpha1.ReasonVerifyingSnapshot && reported.Reason != ""
+	verifiesAgain := state.Reason == backupsv1alpha1.ReasonProving && reported.Reason != ""
 	safetyCopied := kinds.Condition(conditions, backupsv1alpha1.ConditionSafetyCopied)
 	if verifiesAgain && safetyCopied.Reason == backupsv1alpha1.ReasonSnapshotRunning {
 		return phaseSafetySnapshot

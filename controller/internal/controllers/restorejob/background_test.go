@@ -184,7 +184,7 @@ func TestWaitingTimeSurvivesAControllerRestart(t *testing.T) {
 			w := &steps.Context{Tools: &r.Tools, Job: job, Checkpoint: cp}
 			observeCheckpoint(w)
 			require.Equal(t, total, w.State.Waited())
-			require.Contains(t, r.backgroundNote(w, steps.Decision{Reason: backupsv1alpha1.ReasonVerifyingSnapshot}),
+			require.Contains(t, r.backgroundNote(w, steps.Decision{Reason: backupsv1alpha1.ReasonProving}),
 				"does not count against the deadline")
 			require.NoError(t, steps.RecordWaitRules[0].Then(w.State).Action.Do(w, t.Context()))
 			observeCheckpoint(w)

@@ -458,7 +458,7 @@ func reversibleCases() []decideCase {
 				s.Gates.Verified = false
 				s.Working = true
 			}),
-			rule: "AwaitVerification", verb: statemachine.Wait, reason: backupsv1alpha1.ReasonVerifyingSnapshot,
+			rule: "AwaitVerification", verb: statemachine.Wait, reason: backupsv1alpha1.ReasonProving,
 		},
 		{
 			name: "the snapshot does not fit",

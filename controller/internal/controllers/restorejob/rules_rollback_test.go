@@ -124,7 +124,7 @@ func safetyCases() []decideCase {
 			name:     "stored",
 			observed: safetyStored(),
 			rule:     "VerifySafety", verb: statemachine.Do, action: actionVerifySafety,
-			reason: backupsv1alpha1.ReasonVerifyingSnapshot,
+			reason: backupsv1alpha1.ReasonProving,
 		},
 		{
 			name: "stored, and the snapshot is gone",
@@ -137,7 +137,7 @@ func safetyCases() []decideCase {
 		{
 			name:     "verification in progress",
 			observed: with(safetyStored(), func(s *state.Observed) { s.Working = true }),
-			rule:     "AwaitSafetyVerification", verb: statemachine.Wait, reason: backupsv1alpha1.ReasonVerifyingSnapshot,
+			rule:     "AwaitSafetyVerification", verb: statemachine.Wait, reason: backupsv1alpha1.ReasonProving,
 		},
 		{
 			name:     "deleted while the snapshot runs",

@@ -78,7 +78,7 @@ func phaseOverwrittenNote(s state.Observed) string {
 
 // backgroundReasons are the reasons that a job shows while a background step verifies or prepares its snapshot.
 var backgroundReasons = []string{
-	backupsv1alpha1.ReasonVerifyingSnapshot,
+	backupsv1alpha1.ReasonProving,
 	backupsv1alpha1.ReasonPreparing,
 	backupsv1alpha1.ReasonReadingChangeLog,
 	backupsv1alpha1.ReasonRollingBack,

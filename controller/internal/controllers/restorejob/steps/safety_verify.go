@@ -21,7 +21,7 @@ var VerifySafetyRules = BackgroundRules(
 	"AwaitSafetyVerification", "VerifySafety",
 	NeedsSafety,
 	WithSafetyAdvice(verifySafety),
-	backupsv1alpha1.ReasonVerifyingSnapshot,
+	backupsv1alpha1.ReasonProving,
 	func(s state.Observed) string {
 		return fmt.Sprintf("fetching and verifying the safety snapshot, Backup %q", s.Safety.Backup)
 	},

@@ -32,7 +32,7 @@ var RecordWaitRules = []Rule{
 		Name: "RecordWait",
 		When: func(s state.Observed) bool { return s.UnsavedWait >= MinRecordedWait },
 		Then: func(state.Observed) Decision {
-			return Persist("RecordWait", recordWait, backupsv1alpha1.ReasonVerifyingSnapshot,
+			return Persist("RecordWait", recordWait, backupsv1alpha1.ReasonProving,
 				"recording how long the restore has waited for a worker")
 		},
 	},
@@ -43,7 +43,7 @@ var VerifyRules = BackgroundRules(
 	"AwaitVerification", "VerifySnapshot",
 	func(s state.Observed) bool { return !s.Gates.Verified },
 	verifySnapshot,
-	backupsv1alpha1.ReasonVerifyingSnapshot,
+	backupsv1alpha1.ReasonProving,
 	func(state.Observed) string { return verifyingMessage },
 )
 
