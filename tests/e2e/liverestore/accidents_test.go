@@ -224,7 +224,9 @@ func (o operator) recover(t *testing.T, a accident) {
 	require.NotContains(t, output, "is back")
 	require.Len(t, commands, 1)
 	output = o.plugin(0, o.confirmation, strings.ReplaceAll(commands[0][1], "'", ""))
-	require.NotRegexp(t, printedCommand, output)
+	for _, command := range printedCommand.FindAllString(output, -1) {
+		require.Contains(t, command, "--pause-control-plane=false", "only the prompt may offer another command")
+	}
 	require.NotContains(t, output, "only partly back")
 }
 
