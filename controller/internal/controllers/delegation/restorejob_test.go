@@ -9,8 +9,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -113,7 +115,7 @@ func TestMessagesRevealNoNeighbor(t *testing.T) {
 func TestNamesOfBackupsAreHiddenInAnyWording(t *testing.T) {
 	f := newFixture(t)
 	job := f.restore("r", "{}")
-	f.source("neighbor-listed", "prod", "")
+	f.source("neighbor-listed", "another-control-plane", "")
 	f.source("then", "prod", "")
 	const message = "try 'of-neighbor', then neighbor-listed, then neighbor-deleted."
 	note := checkpoint.Note{Code: checkpoint.CodeWarning, Text: message, Backups: []string{"neighbor-deleted"}}
@@ -142,6 +144,18 @@ func TestNamesOfBackupsAreHiddenInAnyWording(t *testing.T) {
 	require.Equal(t, []checkpoint.Note{{Code: note.Code, Text: want, Backups: []string{"mine"}}}, published.Notes)
 	require.Equal(t, []string{want}, published.Warnings)
 	require.NotContains(t, text, "neighbor")
+}
+
+func TestNamesOfBackupsAreHiddenFromADeletedApplication(t *testing.T) {
+	f := newFixture(t)
+	job := f.restore("r", "{}")
+	f.source("neighbor-listed", "prod", "")
+	require.NoError(t, f.DeleteAllOf(t.Context(), &kamajiv1alpha1.TenantControlPlane{}, client.InNamespace("child")))
+
+	f.fail(backupsv1alpha1.ReasonNotDeleted, "try neighbor-listed")
+	f.reconcile(job)
+
+	require.Equal(t, "try (hidden)", job.Status.Message)
 }
 
 func TestADescendantSeesWhatItsJobIsDoing(t *testing.T) {

@@ -3,6 +3,7 @@ package delegation
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -27,6 +28,9 @@ import (
 // copyResult gives the application the safety Backup and the report of its delegate. The delegate is the etcd's
 // RestoreJob, which did the work.
 func (rc *restoreContext) copyResult(ctx context.Context) error {
+	if err := rc.hideBackups(ctx); err != nil {
+		return err
+	}
 	app, err := rc.restoredApplication(ctx, rc.view.delegate, rc.job.Namespace)
 	if err != nil {
 		return err
@@ -38,6 +42,19 @@ func (rc *restoreContext) copyResult(ctx context.Context) error {
 		return err
 	}
 	return ignoreRefusal(rc.copyReport(ctx, rc.view, *app))
+}
+
+// hideBackups gives the view the names of all Backups beside the delegate. A message can also name a Backup that lacks
+// the application's control plane, and the application may be gone.
+func (rc *restoreContext) hideBackups(ctx context.Context) error {
+	backups := apis.MetadataList(backupKind)
+	if err := rc.Uncached.List(ctx, backups, client.InNamespace(rc.view.delegate.Namespace)); err != nil {
+		return fmt.Errorf("list Backups: %w", err)
+	}
+	for i := range backups.Items {
+		rc.view.hide(backups.Items[i].Name)
+	}
+	return nil
 }
 
 // restoredApplication returns the application that a delegate has restored. The namespace is the application's own. The
@@ -132,10 +149,6 @@ func (rc *restoreContext) copyBackups(ctx context.Context, app application) erro
 	sources, err := rc.listSources(ctx, app)
 	if err != nil {
 		return err
-	}
-
-	for i := range sources {
-		rc.view.hide(sources[i].Name)
 	}
 
 	// The restored reference may have expired by now. Its metadata then stays empty, and matches no source.
