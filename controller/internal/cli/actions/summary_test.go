@@ -30,6 +30,8 @@ type scriptedRestore struct {
 	findings   report.Report
 	message    string
 	redirected bool
+	// reportOwners are the ownerReferences of the report's ConfigMap.
+	reportOwners []metav1.OwnerReference
 	// dryRunRevision, if set, is the recovery target in the report of the dry run.
 	dryRunRevision int64
 	// answer is typed at the prompt of a terminal. If it is empty, the restore is confirmed.
@@ -90,6 +92,9 @@ func (s scriptedRestore) runForExit(t *testing.T, args string) (output string, c
 		data, err := findings.Data()
 		require.NoError(t, err)
 		stored := &corev1.ConfigMap{ObjectMeta: named(report.ConfigMapName(job.Name)), Data: data}
+		if s.reportOwners != nil && !strings.Contains(string(job.Spec.Options.Raw), "dryRun") {
+			stored.OwnerReferences = s.reportOwners
+		}
 		require.NoError(t, c.Create(ctx, stored, opts...))
 		return c.Create(ctx, job, opts...)
 	}
@@ -210,6 +215,9 @@ func TestThePlainMessageIsPrintedUnlessTheReportHasTheJobsResult(t *testing.T) {
 		restore := plainUndelete()
 		restore.endWithWarnings("a disk is gone")
 		restore.findings.Result = result
+		if result != nil {
+			restore.reportOwners = []metav1.OwnerReference{{Kind: "RestoreJob", UID: "earlier", Controller: new(true)}}
+		}
 
 		require.Contains(t, restore.run(t, undeleteShop), "revision 77. Warning: a disk is gone\n", name)
 	}

@@ -3,7 +3,6 @@ package follow
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -32,10 +31,6 @@ func ReadResult(ctx context.Context, c client.Reader, operation client.Object) R
 	}
 	stored, _, err := report.Read(ctx, c, job)
 	if err != nil || len(stored.Result) == 0 {
-		return plain
-	}
-	// An earlier job of the same name may have left its report.
-	if !strings.HasPrefix(state.Message, stored.Result[0].Text) {
 		return plain
 	}
 

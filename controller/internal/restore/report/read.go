@@ -1,12 +1,15 @@
 package report
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -39,8 +42,16 @@ func readData(ctx context.Context, c client.Reader, job *backupsv1alpha1.Restore
 	if apierrors.IsForbidden(configMapErr) || job.IsDelegated() {
 		published := &protectionv1alpha1.EtcdRestoreReport{}
 		if err := c.Get(ctx, client.ObjectKeyFromObject(job), published); err == nil {
-			return published.Data, nil
+			return published.Data, checkOwner(published, job)
 		}
 	}
-	return configMap.Data, configMapErr
+	return configMap.Data, cmp.Or(configMapErr, checkOwner(configMap, job))
+}
+
+// checkOwner returns NotFound for a report that an earlier job of the same name has left.
+func checkOwner(stored metav1.Object, job *backupsv1alpha1.RestoreJob) error {
+	if owner := metav1.GetControllerOf(stored); owner != nil && owner.UID != job.UID {
+		return apierrors.NewNotFound(schema.GroupResource{Resource: "report"}, job.Name)
+	}
+	return nil
 }
