@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/poll"
 )
 
 const (
@@ -234,31 +235,12 @@ func (l *fixture) until(ctx context.Context, what string, check func() error) er
 	return l.within(ctx, l.Patience, what, check)
 }
 
-// permanentError is an error that waiting cannot resolve.
-type permanentError struct{ error }
-
-// within polls check until it succeeds, returns a permanentError, or the limit is reached.
+// within polls check until it succeeds, returns a poll.PermanentError, or the limit is reached.
 func (l *fixture) within(ctx context.Context, limit time.Duration, what string, check func() error) error {
-	end := time.NewTimer(limit)
-	defer end.Stop()
-	tick := time.NewTicker(200 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		err := check()
-		if err == nil {
-			return nil
-		}
-		if errors.As(err, &permanentError{}) {
-			return fmt.Errorf("stopped waiting for %s: %w", what, err)
-		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("waiting for %s: %w: %w", what, ctx.Err(), err)
-		case <-end.C:
-			return fmt.Errorf("waited %s for %s: %w", limit, what, err)
-		case <-tick.C:
-		}
+	if err := poll.Within(ctx, check, limit, 200*time.Millisecond); err != nil {
+		return fmt.Errorf("waiting for %s: %w", what, err)
 	}
+	return nil
 }
 
 // consistently verifies that check keeps succeeding for the Quiet period.

@@ -10,6 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/poll"
 )
 
 func peerFacts() []Fact {
@@ -96,7 +97,7 @@ func (l *fixture) secondNeverJoins(ctx context.Context) error {
 			}
 		}
 		if l.podsReady(ctx, 2) == nil {
-			return permanentError{errors.New("both Pods are ready, none has crashed")}
+			return poll.PermanentError{Err: errors.New("both Pods are ready, none has crashed")}
 		}
 		return fmt.Errorf("%d Pods, none has crashed", len(pods))
 	})

@@ -9,6 +9,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/poll"
 )
 
 // restoredSeedDropsSource removes spec.restore from the seed and recreates its Pod without the Secret.
@@ -43,7 +44,7 @@ func restoredSeedDropsSource(ctx context.Context, l *fixture) error {
 	return l.retryCall(ctx, l.serviceHost(), func(ctx context.Context, e *clientv3.Client) error {
 		got, err := e.Get(ctx, "a")
 		if err == nil && got.Count != 1 {
-			err = permanentError{errors.New("the restored key is gone")}
+			err = poll.PermanentError{Err: errors.New("the restored key is gone")}
 		}
 		return err
 	})

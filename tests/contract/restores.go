@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/poll"
 )
 
 func restoreFacts(t *Target) []Fact {
@@ -151,7 +152,7 @@ func (l *fixture) checkData(ctx context.Context, revision int64) error {
 			}
 			hasKey := len(got.Kvs) == 1 && string(got.Kvs[0].Key) == "a" && string(got.Kvs[0].Value) == "kept"
 			if !hasKey || got.Header.Revision != revision {
-				return permanentError{fmt.Errorf("member %s has %v at revision %d, not %d", m.Name, got.Kvs, got.Header.Revision, revision)}
+				return poll.PermanentError{Err: fmt.Errorf("member %s has %v at revision %d, not %d", m.Name, got.Kvs, got.Header.Revision, revision)}
 			}
 			hash, err := e.HashKV(ctx, "https://"+host+":2379", revision)
 			if err == nil {
@@ -231,7 +232,7 @@ func restoreTakesBareDatabase(ctx context.Context, l *fixture) error {
 		case err != nil:
 			return err
 		case seed.RestartCount > 0, seed.State.Terminated != nil && seed.State.Terminated.ExitCode != 0:
-			return permanentError{fmt.Errorf("the init container fails: %s", describe(seed.State))}
+			return poll.PermanentError{Err: fmt.Errorf("the init container fails: %s", describe(seed.State))}
 		case seed.State.Terminated == nil:
 			return fmt.Errorf("the init container: %s", describe(seed.State))
 		}
@@ -332,7 +333,7 @@ func restoredSeedNeedsNoObject(ctx context.Context, l *fixture) error {
 		err = l.retryCall(ctx, l.serviceHost(), func(ctx context.Context, e *clientv3.Client) error {
 			got, err := e.Get(ctx, "a")
 			if err == nil && len(got.Kvs) != 1 {
-				err = permanentError{errors.New("the key is gone")}
+				err = poll.PermanentError{Err: errors.New("the key is gone")}
 			}
 			return err
 		})

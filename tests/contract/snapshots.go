@@ -22,6 +22,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/poll"
 )
 
 func snapshotFacts(t *Target) []Fact {
@@ -122,7 +123,7 @@ func (l *fixture) waitPhaseWithin(ctx context.Context, limit time.Duration, s *e
 		if s.Status.Phase != phase || cond == nil || cond.Reason != reason {
 			err := fmt.Errorf("phase %s, %s", s.Status.Phase, describe(cond))
 			if s.Status.Phase == etcdv1alpha2.SnapshotComplete || s.Status.Phase == etcdv1alpha2.SnapshotFailed {
-				return permanentError{err}
+				return poll.PermanentError{Err: err}
 			}
 			return err
 		}
@@ -361,7 +362,7 @@ func (l *fixture) hangingSnapshot(ctx context.Context, name string) (*etcdv1alph
 		err := fmt.Errorf("phase %s, %s", s.Status.Phase, describe(s.Status.Conditions))
 		switch {
 		case s.Status.Phase == etcdv1alpha2.SnapshotComplete:
-			return permanentError{err}
+			return poll.PermanentError{Err: err}
 		case s.Status.Phase != etcdv1alpha2.SnapshotStarted || s.Status.Conditions[0].Reason != etcdv1alpha2.ReasonJobCreated:
 			return err
 		}

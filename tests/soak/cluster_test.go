@@ -21,7 +21,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/clientcmd"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -34,6 +33,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/helmcontroller"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/poll"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
@@ -89,7 +89,7 @@ func (c *cluster) startFlux() {
 	require.NoError(t, err)
 	require.NoError(t, c.Client.Create(ctx, crd[0]), "the soak test needs a cluster without Flux")
 	t.Cleanup(func() { require.NoError(t, errors.Join(c.Client.Delete(ctx, crd[0]), c.Kill(ctx, controller, 0))) })
-	require.NoError(t, poll(ctx, func() bool { return c.Client.List(ctx, &fluxv2.HelmReleaseList{}) == nil }))
+	require.NoError(t, await(ctx, func() bool { return c.Client.List(ctx, &fluxv2.HelmReleaseList{}) == nil }))
 	require.NoError(t, c.Kill(ctx, controller, 0), "restart the controller, so that it watches HelmReleases")
 	chart := filepath.Join(c.Root, "charts", "etcd")
 	flux, err := helmcontroller.New(helmcontroller.Options{Config: c.Config, Charts: map[string]string{"charts/etcd": chart}})
@@ -126,7 +126,7 @@ func (c *cluster) cleanUp() {
 		gone := func() bool {
 			return c.removeControlPlanes(ctx, namespace) && removeTenant(ctx, c.Client, namespace) == nil
 		}
-		assert.NoError(c.t, poll(ctx, gone), "delete %s", namespace)
+		assert.NoError(c.t, await(ctx, gone), "delete %s", namespace)
 	}
 	c.remove(&backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: className}})
 	c.remove(&backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: kubernetesClass}})
@@ -158,8 +158,14 @@ func (c *cluster) remove(o client.Object) {
 	assert.NoError(c.t, client.IgnoreNotFound(c.Client.Delete(context.Background(), o)))
 }
 
-func poll(ctx context.Context, done func() bool) error {
-	return wait.PollUntilContextTimeout(ctx, time.Second, 3*time.Minute, true, func(context.Context) (bool, error) { return done(), nil })
+func await(ctx context.Context, done func() bool) error {
+	check := func() error {
+		if !done() {
+			return errors.New("the condition does not hold")
+		}
+		return nil
+	}
+	return poll.Within(ctx, check, 3*time.Minute, time.Second)
 }
 
 func (c *cluster) Values() map[string]any {
@@ -232,7 +238,7 @@ func (c *cluster) Kill(ctx context.Context, p program, downtime time.Duration) e
 		client.InNamespace(d.Namespace), client.MatchingLabels(d.Spec.Selector.MatchLabels), client.GracePeriodSeconds(1))
 	time.Sleep(downtime)
 	return errors.Join(err, c.Client.Patch(context.WithoutCancel(ctx), d, mergePatch(`{"spec":{"replicas":1}}`)),
-		poll(ctx, func() bool { _, err := c.pod(ctx, p); return err == nil }))
+		await(ctx, func() bool { _, err := c.pod(ctx, p); return err == nil }))
 }
 
 func (c *cluster) PassTime(context.Context, time.Duration) (end func() error, err error) {
@@ -292,7 +298,7 @@ func (c *cluster) StopOperator(ctx context.Context) (start func() error, err err
 	if err := c.Client.Patch(ctx, operator, mergePatch(`{"spec":{"replicas":0}}`)); err != nil {
 		return nil, err
 	}
-	err = poll(ctx, func() bool {
+	err = await(ctx, func() bool {
 		pods := &corev1.PodList{}
 		err := c.Client.List(ctx, pods, client.InNamespace(operator.Namespace), labels)
 		return err == nil && len(pods.Items) == 0
@@ -311,7 +317,7 @@ func (c *cluster) EraseVolume(ctx context.Context, namespace, member string) err
 		return err
 	}
 	uid := claim.UID
-	return errors.Join(c.Client.Delete(ctx, claim), poll(ctx, func() bool {
+	return errors.Join(c.Client.Delete(ctx, claim), await(ctx, func() bool {
 		err := c.Client.Get(ctx, key, claim)
 		replaced := err == nil && claim.UID != uid
 		return apierrors.IsNotFound(err) || replaced

@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/cozy-etcd/cozy-etcd/tests/env/poll"
 )
 
 // The first tenant has three members, and the others start with one. The last is the bystander, which gets only harmless steps.
@@ -198,19 +200,20 @@ func (r *run) must(err error) {
 func (r *run) await(expected rule, check func() error) {
 	r.Helper()
 	logged := time.Now()
-	for deadline := time.Now().Add(r.patience); ; time.Sleep(time.Second) {
+	attempt := func() error {
 		err := check()
 		if err == nil {
-			return
+			return nil
 		}
 		r.checkClients()
-		if time.Now().After(deadline) {
-			r.timedOut(expected, err)
-		}
 		if time.Since(logged) > 30*time.Second {
 			r.logf("waiting: %v", err)
 			logged = time.Now()
 		}
+		return err
+	}
+	if err := poll.Within(context.Background(), attempt, r.patience, time.Second); err != nil {
+		r.timedOut(expected, err)
 	}
 }
 
