@@ -16,6 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/jobcache"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // leaderElectionID names the Lease in the controller's namespace.
@@ -71,7 +72,7 @@ func newManager(config *rest.Config, o options) (ctrl.Manager, error) {
 	// is ready.
 	takeover := &cozystack.Activator{
 		Client:    mgr.GetClient(),
-		Reader:    mgr.GetAPIReader(),
+		Reader:    deps.Uncached{Reader: mgr.GetAPIReader()},
 		Namespace: o.namespace,
 		Ready:     []healthz.Checker{watches.check, memory.check, caches.checkSynced, kindsServed(mgr.GetRESTMapper())},
 	}

@@ -28,6 +28,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // SecretName is the name of the copy for the platform's bucket, as Cozystack's strategies expect it.
@@ -54,8 +55,7 @@ const (
 // Copier creates and refreshes the copies. It does nothing if it is nil or has no source.
 type Copier struct {
 	Client client.Client
-	// Reader reads from the API server, without a cache.
-	Reader client.Reader
+	Reader deps.Uncached
 	// Source is the administrator's Secret that is copied as SecretName.
 	Source types.NamespacedName
 	// DedicatedSource is the administrator's Secret that is copied as DedicatedSecretName. It may name one for each

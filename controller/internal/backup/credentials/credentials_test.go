@@ -18,6 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/shared"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/stockdriver"
@@ -48,7 +49,7 @@ func newCopier(t *testing.T) (*Copier, client.Client) {
 	require.NoError(t, e.Client.Create(t.Context(), source))
 	t.Cleanup(func() { _ = e.Client.Delete(context.Background(), source) })
 	allowed := clientWithChartRBAC(t, e)
-	return &Copier{Client: allowed, Reader: allowed, Source: client.ObjectKeyFromObject(source)}, e.Client
+	return &Copier{Client: allowed, Reader: deps.Uncached{Reader: allowed}, Source: client.ObjectKeyFromObject(source)}, e.Client
 }
 
 // clientWithChartRBAC returns a client that has only the permissions that the chart grants.
@@ -129,7 +130,7 @@ func TestOtherSecretsAreNotChanged(t *testing.T) {
 	other.CredentialsSecretName = "of-the-tenant"
 	require.NoError(t, copier.Refresh(ctx, namespace, other))
 	require.NoError(t, (*Copier)(nil).Refresh(ctx, namespace, destination))
-	require.NoError(t, (&Copier{Client: c, Reader: c}).Refresh(ctx, namespace, destination))
+	require.NoError(t, (&Copier{Client: c, Reader: deps.Uncached{Reader: c}}).Refresh(ctx, namespace, destination))
 	secrets := &corev1.SecretList{}
 	require.NoError(t, c.List(ctx, secrets, client.InNamespace(namespace)))
 	require.Empty(t, secrets.Items)

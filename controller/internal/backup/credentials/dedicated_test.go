@@ -9,6 +9,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
@@ -57,7 +58,7 @@ func TestDedicatedCredentials(t *testing.T) {
 
 	t.Run("the platform's source is no substitute", func(t *testing.T) {
 		namespace := controlPlane.Namespace(t)
-		onlyPlatform := &Copier{Client: c, Reader: c, Source: copier.Source}
+		onlyPlatform := &Copier{Client: c, Reader: deps.Uncached{Reader: c}, Source: copier.Source}
 		require.NoError(t, onlyPlatform.RefreshForRestore(ctx, namespace, dedicated))
 		require.Empty(t, copyIn(t, namespace))
 	})

@@ -22,6 +22,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/storeca"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // Source holds the flags that say where snapshots are, and how to read them.
@@ -128,7 +129,7 @@ func (s *Source) openMirror(ctx context.Context, c client.Reader) (*Mirror, erro
 		object.Spec.Destination.S3.Endpoint = s.endpoint
 	}
 
-	opener := mirroring.Opener{Reader: c, Namespace: s.ControllerNamespace}
+	opener := mirroring.Opener{Reader: deps.Uncached{Reader: c}, Namespace: s.ControllerNamespace}
 	opened, err := opener.OpenObject(ctx, object)
 	if err != nil {
 		return nil, err

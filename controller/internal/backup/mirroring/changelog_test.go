@@ -16,6 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 func TestKeysInABucketThatTenantsWriteAreNotTrusted(t *testing.T) {
@@ -28,7 +29,7 @@ func TestKeysInABucketThatTenantsWriteAreNotTrusted(t *testing.T) {
 	class := &backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: "gold"}}
 	class.Spec.Strategies = []backupsv1alpha1.BackupClassStrategy{{StrategyRef: backupstrategy.StrategyRef("s3")}}
 	fakeAPI := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(strategy, class).Build()
-	m := &Mirror{Bucket: mirror.Bucket{Store: storetest.NewMemory()}, opener: Opener{Reader: fakeAPI, Namespace: "system"}}
+	m := &Mirror{Bucket: mirror.Bucket{Store: storetest.NewMemory()}, opener: Opener{Reader: deps.Uncached{Reader: fakeAPI}, Namespace: "system"}}
 	require.NoError(t, m.Bucket.WriteKeys(t.Context(), changelogtest.Signer().Keys(), store.Lock{}, time.Now()))
 	for bucket, want := range map[string]int{"offsite": 1, "primary": 0} {
 		m.Destination = backupstrategy.Destination{Endpoint: endpoint, Bucket: bucket}

@@ -26,6 +26,7 @@ import (
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // +kubebuilder:rbac:groups=mirror.cozy-etcd.io,resources=backupmirrors,verbs=get
@@ -35,8 +36,7 @@ import (
 
 // Opener opens BackupMirrors. It reads their Secrets only from the controller's namespace.
 type Opener struct {
-	// Reader must be uncached.
-	Reader client.Reader
+	Reader deps.Uncached
 	// Namespace is the controller's namespace.
 	Namespace string
 }

@@ -33,6 +33,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	envkube "github.com/cozy-etcd/cozy-etcd/tests/env/kube"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
 )
@@ -200,7 +201,7 @@ func TestJobsAreRefusedOnlyIfTheirPodWouldNotTrustTheStore(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			kube := c.cluster.client(t)
-			trust := &Trust{Client: kube, Reader: kube, Bundle: c.bundle, Namespace: "system"}
+			trust := &Trust{Client: kube, Reader: deps.Uncached{Reader: kube}, Bundle: c.bundle, Namespace: "system"}
 			snapshot := &etcdv1alpha2.EtcdSnapshot{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant"}}
 			snapshot.Spec.Destination.S3 = &etcdv1alpha2.S3Location{Endpoint: c.endpoint, Bucket: "b"}
 			backup := trust.PrepareSnapshot(t.Context(), snapshot)
@@ -228,7 +229,7 @@ func TestARestoreWritesTheConfigMapUnlessItIsADryRun(t *testing.T) {
 	kube := fakeCluster{}.client(t)
 	bundle, err := newBundle([]*x509.Certificate{server.Certificate()}, nil)
 	require.NoError(t, err)
-	trust := &Trust{Client: kube, Reader: kube, Bundle: bundle}
+	trust := &Trust{Client: kube, Reader: deps.Uncached{Reader: kube}, Bundle: bundle}
 	from := objectAt(server.URL)
 	key := client.ObjectKey{Namespace: "tenant", Name: ConfigMapName}
 	written := &corev1.ConfigMap{}
@@ -258,7 +259,7 @@ func TestARealAPIServerWithoutThePolicyAPIIsRecognized(t *testing.T) {
 	server := startStore(t)
 	bundle, err := newBundle([]*x509.Certificate{server.Certificate()}, nil)
 	require.NoError(t, err)
-	trust := &Trust{Client: kube, Reader: kube, Bundle: bundle}
+	trust := &Trust{Client: kube, Reader: deps.Uncached{Reader: kube}, Bundle: bundle}
 	err = trust.PrepareRestore(t.Context(), "default", objectAt(server.URL), false)
 	require.ErrorIs(t, err, ErrNoPolicyAPI)
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // +kubebuilder:rbac:groups="",resources=configmaps,verbs=get;create;patch
@@ -29,8 +30,7 @@ const fieldManager = "cozy-etcd-store-ca"
 // Trust gives the CA bundle to the operator's Pods. With a nil Trust, snapshots and restores need no preparation.
 type Trust struct {
 	Client client.Client
-	// Reader reads from the API server, without a cache.
-	Reader client.Reader
+	Reader deps.Uncached
 	Bundle *Bundle
 	// Namespace is the controller's own namespace.
 	Namespace string

@@ -26,6 +26,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	envs3 "github.com/cozy-etcd/cozy-etcd/tests/env/s3"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
@@ -61,7 +62,7 @@ func verifierWithMirror(t *testing.T, key *age.X25519Identity) (*Verifier, locat
 	})
 	require.NoError(t, err)
 	source.Copies = []location.Copy{{Mirror: "offsite", Name: name}}
-	mirrors := mirroring.Opener{Reader: c, Namespace: "system"}
+	mirrors := mirroring.Opener{Reader: deps.Uncached{Reader: c}, Namespace: "system"}
 	return &Verifier{
 		Objects:   Objects{Reader: c},
 		Workers:   worker.NewQueue(worker.Options{}),

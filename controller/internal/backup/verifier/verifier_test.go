@@ -16,6 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // The administrator's Secret is missing, so each error shows whether a copy was attempted.
@@ -23,7 +24,7 @@ func TestWithoutAnEtcdOnlyARestoreCopiesDedicatedCredentials(t *testing.T) {
 	emptyCluster := fake.NewClientBuilder().WithScheme(api.NewScheme()).Build()
 	v := &Verifier{Objects: Objects{Reader: emptyCluster, Credentials: &credentials.Copier{
 		Client:          emptyCluster,
-		Reader:          emptyCluster,
+		Reader:          deps.Uncached{Reader: emptyCluster},
 		DedicatedSource: types.NamespacedName{Namespace: "system", Name: "bucket"},
 	}}}
 	var source location.Source

@@ -125,7 +125,7 @@ func (c *checker) newRestoreChecks(ctx context.Context, controlPlanesOf controlP
 		controlPlanesOf: controlPlanesOf,
 		now:             c.now,
 		client:          dryRuns,
-		preflight:       &preflight.Checks{Reader: dryRuns, Writer: dryRuns, Images: knownImages},
+		preflight:       &preflight.Checks{Reader: deps.Uncached{Reader: dryRuns}, Writer: dryRuns, Images: knownImages},
 		downloads: &downloadcheck.Checker{
 			Client:         dryRuns,
 			Reader:         deps.Uncached{Reader: dryRuns},
@@ -198,7 +198,7 @@ func (c *restoreChecks) runWithoutCluster(ctx context.Context, r *result, e *fle
 func (c *restoreChecks) checkScaleDowns(ctx context.Context, checks *preflight.Checks, e *fleet.Etcd) []error {
 	planes, err := c.controlPlanesOf(e)
 	outcomes := []error{err}
-	scaler := kamaji.Scaler{Reader: c.client, Job: placeholder}
+	scaler := kamaji.Scaler{Reader: deps.Uncached{Reader: c.client}, Job: placeholder}
 	for i := range planes {
 		plane, err := scaler.Get(ctx, kamaji.QualifiedName(&planes[i]))
 		if err == nil && plane != nil {

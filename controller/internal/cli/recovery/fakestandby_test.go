@@ -37,6 +37,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // afterRestore is the revision of all writes to a restored etcd.
@@ -231,7 +232,7 @@ func (c *fakeStandby) runRestore(job *backupsv1alpha1.RestoreJob) {
 	if namespace, name, isLive := strings.Cut(asked.ControlPlane, "/"); isLive {
 		plane := nameIn(namespace, name)
 		c.prefixes[etcd][schemaFor(plane)] = prefixData{data: source.planes[plane].data, created: afterRestore}
-		scaler := kamaji.Scaler{Client: c, Reader: c, Job: job.UID, RestoredAll: true}
+		scaler := kamaji.Scaler{Client: c, Reader: deps.Uncached{Reader: c}, Job: job.UID, RestoredAll: true}
 		stopped, err := scaler.Get(c.t.Context(), asked.ControlPlane)
 		require.NoError(c.t, err)
 		if stopped.Observed.ScaledDownByJob {

@@ -125,7 +125,7 @@ func TestTheCallsOfABackupJob(t *testing.T) {
 	s.r.Uncached = deps.Uncached{Reader: counted}
 	s.r.Locks.Uncached = s.r.Uncached
 	s.r.Locks.Cached = s.Client
-	s.r.Credentials = &credentials.Copier{Client: through, Reader: counted, Source: source}
+	s.r.Credentials = &credentials.Copier{Client: through, Reader: deps.Uncached{Reader: counted}, Source: source}
 	finish := func(j *backupsv1alpha1.BackupJob) {
 		s.converge(j)
 		snapshot := s.snapshot(j)

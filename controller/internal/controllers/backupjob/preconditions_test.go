@@ -19,6 +19,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 func TestMissingOrInvalidCredentials(t *testing.T) {
@@ -69,7 +70,7 @@ func platformSecret(name types.NamespacedName) *corev1.Secret {
 func TestPlatformCredentialsAreCopied(t *testing.T) {
 	s := newFixture(t)
 	source := s.usePlatformCredentials()
-	s.r.Credentials = &credentials.Copier{Client: s, Reader: s, Source: source}
+	s.r.Credentials = &credentials.Copier{Client: s, Reader: deps.Uncached{Reader: s}, Source: source}
 	j := s.job("nightly")
 	s.converge(j)
 	s.requireWaiting(j, backupsv1alpha1.ReasonWaitingForCredentials, source.String())
@@ -85,7 +86,7 @@ func TestOnlyAJobForAnExistingEtcdGetsDedicatedCredentials(t *testing.T) {
 	require.NoError(t, s.Patch(t.Context(), s.strategyObject(), client.RawPatch(types.MergePatchType, []byte(patch))))
 	source := types.NamespacedName{Namespace: s.namespace, Name: "bucket"}
 	s.create(platformSecret(source))
-	s.r.Credentials = &credentials.Copier{Client: s, Reader: s, DedicatedSource: source}
+	s.r.Credentials = &credentials.Copier{Client: s, Reader: deps.Uncached{Reader: s}, DedicatedSource: source}
 
 	s.converge(s.jobOf("missing", "stray"))
 	require.ErrorContains(t, s.Get(t.Context(), key, &corev1.Secret{}), "not found")
@@ -380,7 +381,7 @@ func TestEachOwnerGetsItsOwnKeyAndAJobFailsWithoutIt(t *testing.T) {
 	require.NoError(t, s.Patch(t.Context(), s.strategyObject(), client.RawPatch(types.MergePatchType,
 		[]byte(`{"spec":{"template":{"destination":{"s3":{"credentialsSecretRef":{"name":"`+credentials.DedicatedSecretName+`"}}}}}}`))))
 	source := types.NamespacedName{Namespace: s.namespace, Name: "bucket-{namespace}"}
-	s.r.Credentials = &credentials.Copier{Client: s, Reader: s, DedicatedSource: source}
+	s.r.Credentials = &credentials.Copier{Client: s, Reader: deps.Uncached{Reader: s}, DedicatedSource: source}
 	s.create(platformSecret(types.NamespacedName{Namespace: s.namespace, Name: "bucket-neighbour"}))
 	own := types.NamespacedName{Namespace: s.namespace, Name: "bucket-" + s.namespace}
 
@@ -400,7 +401,7 @@ func TestTheCopyOfASharedKeyDoesNotStandInForAnOwnersKey(t *testing.T) {
 		[]byte(`{"spec":{"template":{"destination":{"s3":{"credentialsSecretRef":{"name":"`+credentials.DedicatedSecretName+`"}}}}}}`))))
 	shared := types.NamespacedName{Namespace: s.namespace, Name: "bucket"}
 	s.create(platformSecret(shared))
-	s.r.Credentials = &credentials.Copier{Client: s, Reader: s, DedicatedSource: shared}
+	s.r.Credentials = &credentials.Copier{Client: s, Reader: deps.Uncached{Reader: s}, DedicatedSource: shared}
 	dedicated := backupstrategy.Destination{CredentialsSecretName: credentials.DedicatedSecretName}
 	require.NoError(t, s.r.Credentials.RefreshForRestore(t.Context(), s.namespace, dedicated))
 

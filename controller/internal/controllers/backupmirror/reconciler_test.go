@@ -46,7 +46,7 @@ func TestDestinationsThatOthersWriteAreRefused(t *testing.T) {
 	const store = "https://s3.example.com"
 	fakeAPI := fake.NewClientBuilder().WithScheme(api.NewScheme()).
 		WithObjects(strategy, class, secret, mirrorAt("first", store, "taken")).Build()
-	r := &Reconciler{Common: deps.Common{Client: fakeAPI}, Opener: mirroring.Opener{Reader: fakeAPI, Namespace: "system"}}
+	r := &Reconciler{Common: deps.Common{Client: fakeAPI}, Opener: mirroring.Opener{Reader: deps.Uncached{Reader: fakeAPI}, Namespace: "system"}}
 	for _, c := range []struct{ endpoint, bucket, want string }{
 		{store, "primary", `bucket is "primary", which BackupClass "gold" uses too`},
 		{store, "taken", `BackupMirror "first" already writes`},

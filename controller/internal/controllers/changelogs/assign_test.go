@@ -13,6 +13,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // useDedicatedBucket has the controller copy the credentials, and returns their source.
@@ -22,7 +23,7 @@ func (f *fixture) useDedicatedBucket() *corev1.Secret {
 		StringData: map[string]string{"accessKey": f.env.S3.AccessKey, "secretKey": f.env.S3.SecretKey},
 	}
 	require.NoError(f, f.Create(f.Context(), source))
-	f.r.Credentials = &credentials.Copier{Client: f, Reader: f, DedicatedSource: client.ObjectKeyFromObject(source)}
+	f.r.Credentials = &credentials.Copier{Client: f, Reader: deps.Uncached{Reader: f}, DedicatedSource: client.ObjectKeyFromObject(source)}
 
 	strategy := &strategyv1alpha1.Etcd{}
 	require.NoError(f, f.Get(f.Context(), client.ObjectKey{Name: f.key.Namespace}, strategy))

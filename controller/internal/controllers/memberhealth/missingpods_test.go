@@ -45,7 +45,7 @@ func TestARestartIsAdvisedOnceItWouldLetTheMemberStart(t *testing.T) {
 			cluster.Spec.AdditionalMetadata = &etcdv1alpha2.AdditionalMetadata{Labels: map[string]string{label: "a"}}
 			c := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(cluster, member, claim).
 				WithInterceptorFuncs(interceptor.Funcs{Create: fakeLabelPolicy}).Build()
-			r := &MissingPods{Common: deps.Common{Client: c}, Checks: &preflight.Checks{Reader: c, Writer: c}}
+			r := &MissingPods{Common: deps.Common{Client: c}, Checks: &preflight.Checks{Reader: deps.Uncached{Reader: c}, Writer: c}}
 
 			require.NoError(t, r.explain(t.Context(), member, time.Minute))
 

@@ -140,7 +140,7 @@ func (f *fakeCluster) restart() {
 	f.controller = &Reconciler{
 		Dependencies: handler.Dependencies{
 			Common:       depstest.New(c, &events.FakeRecorder{}, now),
-			MemberClient: connector, Dialer: f, Preflight: &preflight.Checks{Reader: c},
+			MemberClient: connector, Dialer: f, Preflight: &preflight.Checks{Reader: deps.Uncached{Reader: c}},
 		},
 		Locks: &lock.Store{Client: c, Leases: c, Uncached: deps.Uncached{Reader: c}, Now: now},
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // An outage must show within two minutes. It takes at most checkInterval + confirmDelay + 3*probeTimeout.
@@ -41,9 +42,8 @@ const (
 // After the controller has started, the etcds that already exist get their first checks one after another. That is
 // called the first round.
 type checker struct {
-	cache client.Reader
-	// reader bypasses the cache.
-	reader client.Reader
+	cache  deps.Cached
+	reader deps.Uncached
 	// dryRuns is used for nothing but dry runs.
 	dryRuns client.Writer
 	// preparing has one slot for each check that is reading what it needs to connect.

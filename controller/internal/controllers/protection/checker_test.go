@@ -183,7 +183,7 @@ func TestCertificatesThatCannotBeInspectedAreReported(t *testing.T) {
 	cluster.Spec.TLS = &etcdv1alpha2.TLSSpec{Peer: &etcdv1alpha2.PeerTLS{SecretRef: &corev1.LocalObjectReference{Name: "peer"}}}
 	require.NoError(t, f.Update(t.Context(), cluster))
 	failure := errors.New("forbidden")
-	f.r.checker.reader = interceptor.NewClient(f.Client.(client.WithWatch), interceptor.Funcs{
+	f.r.checker.reader.Reader = interceptor.NewClient(f.Client.(client.WithWatch), interceptor.Funcs{
 		Get: func(ctx context.Context, c client.WithWatch, key client.ObjectKey, o client.Object, _ ...client.GetOption) error {
 			return cmp.Or(failure, c.Get(ctx, key, o))
 		},

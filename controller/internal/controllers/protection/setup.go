@@ -158,7 +158,7 @@ func (r *Reconciler) newResultsSource() (_ source.Source, notify func(namespace 
 func (r *Reconciler) newChecker(notify func(namespace string)) *checker {
 	return &checker{
 		cache:         r.Cached,
-		reader:        newLimitedReader(r.Uncached),
+		reader:        deps.Uncached{Reader: newLimitedReader(r.Uncached)},
 		dryRuns:       r.Client,
 		preparing:     semaphore.NewWeighted(maxPreparing),
 		probe:         r.Probe,

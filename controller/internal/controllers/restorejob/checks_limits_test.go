@@ -15,6 +15,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 func amounts(pairs ...string) corev1.ResourceList {
@@ -229,7 +230,7 @@ func TestLimitsCheckMatchesTheAPIServer(t *testing.T) {
 			if c.item.Type != "" {
 				f.limitRange(c.item)
 			}
-			limits, err := (&preflight.Checks{Reader: f.admin}).LimitsOf(t.Context(), f.ns)
+			limits, err := (&preflight.Checks{Reader: deps.Uncached{Reader: f.admin}}).LimitsOf(t.Context(), f.ns)
 			require.NoError(t, err)
 			members := preflight.ClusterObjects(etcdv1alpha2.EtcdClusterSpec{
 				Resources: chart, Storage: etcdv1alpha2.StorageSpec{Size: resource.MustParse("1Gi")},

@@ -22,6 +22,7 @@ import (
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/policy"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
@@ -173,8 +174,8 @@ func TestAScaleDownSparesAPIServersThatItMustNotRestart(t *testing.T) {
 	t.Parallel()
 	in := newServingIncident(t)
 	ctx := t.Context()
-	checks := &preflight.Checks{Reader: in.admin, Writer: in.admin}
-	scaler := kamaji.Scaler{Client: in.admin, Reader: in.admin, Job: "job", CanReplace: checks.CanReplaceAPIServer}
+	checks := &preflight.Checks{Reader: deps.Uncached{Reader: in.admin}, Writer: in.admin}
+	scaler := kamaji.Scaler{Client: in.admin, Reader: deps.Uncached{Reader: in.admin}, Job: "job", CanReplace: checks.CanReplaceAPIServer}
 	read := func() *kamaji.ControlPlane {
 		controlPlane, err := scaler.Get(ctx, in.controlPlaneNS+"/kube")
 		require.NoError(t, err)

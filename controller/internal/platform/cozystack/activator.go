@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/backoff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // TakeoverRole names a Role of the chart and its RoleBinding, in the controller's namespace. The takeover policies are
@@ -36,7 +37,7 @@ const (
 // the built-in driver. The Role owns the binding, which therefore survives restarts and upgrades, but not an uninstall.
 type Activator struct {
 	Client    client.Client
-	Reader    client.Reader // uncached
+	Reader    deps.Uncached
 	Namespace string
 	// Ready has the conditions for the activation. They are called without a request. The Guard's readiness check is
 	// not among them, because it waits for the takeover.

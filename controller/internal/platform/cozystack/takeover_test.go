@@ -22,6 +22,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/shared"
@@ -100,7 +101,7 @@ func (n *tenant) activator() *Activator {
 	config.Impersonate.UserName = n.controller()
 	c, err := client.New(config, client.Options{Scheme: api.NewScheme()})
 	require.NoError(n, err)
-	return &Activator{Client: c, Reader: c, Namespace: n.namespace}
+	return &Activator{Client: c, Reader: deps.Uncached{Reader: c}, Namespace: n.namespace}
 }
 
 func (n *tenant) activate() {

@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // withDeployment returns a Scaler of a control plane with 2 replicas, and a function that scales its Deployment as Kamaji would.
@@ -22,7 +23,7 @@ func withDeployment(t *testing.T, annotations map[string]string) (s Scaler, depl
 	d.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(tcp, tcp.GroupVersionKind())}
 	d.Spec.Replicas = new(int32(2))
 	c := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(tcp, d).Build()
-	return Scaler{Client: c, Reader: c, Job: "job"}, func(replicas int32) {
+	return Scaler{Client: c, Reader: deps.Uncached{Reader: c}, Job: "job"}, func(replicas int32) {
 		d.Spec.Replicas = &replicas
 		require.NoError(t, c.Update(t.Context(), d))
 	}
@@ -72,7 +73,7 @@ func TestForeignPauseIsReportedAndNeverLifted(t *testing.T) {
 
 func TestAJobDoesNotTakeOverAControlPlaneThatAnotherLeftStopped(t *testing.T) {
 	c := released(t, "replicas-3")
-	s := Scaler{Client: c, Reader: c, Job: "second"}
+	s := Scaler{Client: c, Reader: deps.Uncached{Reader: c}, Job: "second"}
 	require.True(t, stop(t, s).Observed.Stopped())
 	setReplicasBack(t, s)
 	p := stop(t, s)

@@ -36,7 +36,7 @@ func TestAControlPlaneThatAnEarlierReleaseStoppedIsScaledBackUp(t *testing.T) {
 		for name, s := range map[string]Scaler{"the same job": {Job: "job"}, "a job that restored all keys": {Job: "other", RestoredAll: true}} {
 			t.Run(file+" by "+name, func(t *testing.T) {
 				s.Client = released(t, file)
-				s.Reader = s.Client
+				s.Reader.Reader = s.Client
 				p := get(t, s)
 				require.True(t, p.Observed.ScaledToZero() && p.Observed.ScaledDownByJob && p.Observed.OwnerSuspendedByJob)
 				require.NoError(t, s.ResumeOwner(t.Context(), p))

@@ -19,6 +19,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
@@ -45,7 +46,7 @@ var replicasPath = []string{"spec", "controlPlane", "deployment", "replicas"}
 // the previous replicas, so scaling up needs no checkpoint.
 type Scaler struct {
 	Client client.Client
-	Reader client.Reader // uncached
+	Reader deps.Uncached
 	Job    types.UID
 	// RestoredAll is set once the job has restored all keys. The job then also scales up the control planes that other
 	// jobs left stopped or half restored. A control plane is half restored if a restore has written only some of its

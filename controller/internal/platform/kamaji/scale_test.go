@@ -14,6 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/actionlog/actiontest"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 func object(version, kind, name string, spec map[string]any) *unstructured.Unstructured {
@@ -45,7 +46,7 @@ func TestScaleUpRestoresThePreviousReplicas(t *testing.T) {
 			tcp := tenantControlPlane(replicas)
 			tcp.SetOwnerReferences([]metav1.OwnerReference{*metav1.NewControllerRef(owner, owner.GroupVersionKind())})
 			c := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(owner, tcp).Build()
-			s := Scaler{Client: c, Reader: c, Job: "job"}
+			s := Scaler{Client: c, Reader: deps.Uncached{Reader: c}, Job: "job"}
 			current := func() *ControlPlane { p, err := s.Get(ctx, "a/kube"); require.NoError(t, err); return p }
 			running := observed.ControlPlane{Name: "a/kube", Owner: "KamajiControlPlane a/kube", WantsServers: true}
 			require.Equal(t, running, current().Observed)
@@ -58,7 +59,7 @@ func TestScaleUpRestoresThePreviousReplicas(t *testing.T) {
 				Name: "a/kube", Owner: running.Owner, OwnerSuspended: true, OwnerSuspendedByJob: true, ScaledDownByJob: true,
 			}, scaledDown)
 			require.Error(t, s.ScaleToZero(ctx, stale), "a stale object is not patched")
-			other, err := Scaler{Client: c, Reader: c, Job: "another"}.Get(ctx, "a/kube")
+			other, err := Scaler{Client: c, Reader: deps.Uncached{Reader: c}, Job: "another"}.Get(ctx, "a/kube")
 			require.NoError(t, err)
 			require.False(t, other.Observed.ScaledDownByJob || other.Observed.OwnerSuspendedByJob)
 
@@ -87,7 +88,7 @@ func TestReplicasAreAConflictOnlyWhileTheOwnerIsPaused(t *testing.T) {
 	tcp := tenantControlPlane(int64(2))
 	tcp.SetOwnerReferences([]metav1.OwnerReference{*metav1.NewControllerRef(owner, owner.GroupVersionKind())})
 	c := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(owner, tcp).Build()
-	s := Scaler{Client: c, Reader: c, Job: "job"}
+	s := Scaler{Client: c, Reader: deps.Uncached{Reader: c}, Job: "job"}
 	current := func() *ControlPlane {
 		p, err := s.Get(ctx, "a/kube")
 		require.NoError(t, err)
@@ -121,7 +122,7 @@ func TestControlPlaneWithoutOwnerOrDeleted(t *testing.T) {
 	pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(d, appsv1.SchemeGroupVersion.WithKind("Deployment"))}
 	pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
 	c := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(tcp, d, pod).Build()
-	s := Scaler{Client: c, Reader: c, Job: "job"}
+	s := Scaler{Client: c, Reader: deps.Uncached{Reader: c}, Job: "job"}
 	p, err := s.Get(ctx, "a/kube")
 	require.NoError(t, err)
 	require.Equal(t, observed.ControlPlane{Name: "a/kube", WantsServers: true, Servers: 1, Ready: 1, Deployed: 1}, p.Observed)
@@ -149,11 +150,11 @@ func TestWhichRestoreCompletesAHalfRestoredControlPlane(t *testing.T) {
 		k := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(tenantControlPlane(int64(2))).Build()
 		get := func(s Scaler) *ControlPlane { p, err := s.Get(ctx, "a/kube"); require.NoError(t, err); return p }
 		for _, part := range c.unfinished {
-			failed := Scaler{Client: k, Reader: k, Job: "failed", Part: part}
+			failed := Scaler{Client: k, Reader: deps.Uncached{Reader: k}, Job: "failed", Part: part}
 			require.NoError(t, failed.ScaleToZero(ctx, get(failed)))
 			require.NoError(t, failed.MarkHalfRestored(ctx, get(failed)))
 		}
-		s := Scaler{Client: k, Reader: k, Job: "job", Part: c.part, RestoredAll: true}
+		s := Scaler{Client: k, Reader: deps.Uncached{Reader: k}, Job: "job", Part: c.part, RestoredAll: true}
 		require.Equal(t, c.completes, get(s).Observed.ScaledDownByJob, c)
 		require.NoError(t, s.ScaleUp(ctx, get(s)))
 		require.Equal(t, !c.completes, get(s).Observed.HalfRestored, c)

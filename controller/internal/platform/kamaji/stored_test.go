@@ -9,6 +9,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/yaml"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 func TestARestoreStartsAStoredControlPlaneThatRecoverHasCreatedStopped(t *testing.T) {
@@ -18,7 +20,7 @@ func TestARestoreStartsAStoredControlPlaneThatRecoverHasCreatedStopped(t *testin
 	require.NoError(t, yaml.Unmarshal(sample, stored))
 	cluster := fake.NewClientBuilder().WithObjects(stored).Build()
 
-	scaler := Scaler{Client: cluster, Reader: cluster, Job: "restore", RestoredAll: true}
+	scaler := Scaler{Client: cluster, Reader: deps.Uncached{Reader: cluster}, Job: "restore", RestoredAll: true}
 	stopped, err := scaler.Get(t.Context(), "tenant-a-dev/prod")
 	require.NoError(t, err)
 	require.True(t, stopped.Observed.ScaledDownByJob)

@@ -19,12 +19,12 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // Checks runs the preflight checks.
 type Checks struct {
-	// Reader must bypass the cache.
-	Reader client.Reader
+	Reader deps.Uncached
 	// Writer makes the dry runs. Without it, only ResourceQuotas and LimitRanges are checked.
 	Writer client.Writer
 	// Images, if set, returns the images that the operator uses. Otherwise they are taken from running members.

@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 func ofClass(name string) *etcdv1alpha2.EtcdCluster {
@@ -43,12 +44,12 @@ func volumeOf(
 }
 
 func checksOf(existing ...client.Object) *Checks {
-	return &Checks{Reader: fake.NewClientBuilder().WithObjects(existing...).Build()}
+	return &Checks{Reader: deps.Uncached{Reader: fake.NewClientBuilder().WithObjects(existing...).Build()}}
 }
 
 func TestStorageClassOrAnAvailableVolumeIsEnough(t *testing.T) {
 	c := fake.NewClientBuilder().Build()
-	checks := &Checks{Reader: c}
+	checks := &Checks{Reader: deps.Uncached{Reader: c}}
 	check := func(class string, medium etcdv1alpha2.StorageMedium) error {
 		cluster := ofClass(class)
 		cluster.Spec.Storage.Medium = medium
@@ -131,12 +132,12 @@ func TestEnoughStaticVolumesMustBeAvailable(t *testing.T) {
 
 // An error here would make the restore retry forever while it holds the lock.
 func TestUnreadableStorageClassIsNotChecked(t *testing.T) {
-	checks := &Checks{Reader: forbiddenReader{}}
+	checks := &Checks{Reader: deps.Uncached{Reader: forbiddenReader{}}}
 	require.NoError(t, checks.CheckStorageClass(t.Context(), ofClass("fast"), false))
 }
 
 func TestUnreadableLimitsAreNotChecked(t *testing.T) {
-	require.NoError(t, (&Checks{Reader: forbiddenReader{}}).CheckNewMembers(t.Context(), &etcdv1alpha2.EtcdCluster{}, nil, 3))
+	require.NoError(t, (&Checks{Reader: deps.Uncached{Reader: forbiddenReader{}}}).CheckNewMembers(t.Context(), &etcdv1alpha2.EtcdCluster{}, nil, 3))
 }
 
 // forbiddenReader simulates the API server for a controller with an outdated role.

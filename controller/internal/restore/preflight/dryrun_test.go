@@ -15,6 +15,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // fakeAdmission returns checks whose dry runs are refused for the Pods that refuses selects.
@@ -27,7 +28,7 @@ func fakeAdmission(refuses func(*corev1.Pod) bool) *Checks {
 			return nil
 		},
 	}).Build()
-	return &Checks{Reader: c, Writer: c}
+	return &Checks{Reader: deps.Uncached{Reader: c}, Writer: c}
 }
 
 func TestADryRunDoesNotBlockARestoreThatTakesNothingDown(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 func TestAServingClusterIsNotReplacedIfANewMemberWouldStayPending(t *testing.T) {
@@ -26,7 +27,7 @@ func TestAServingClusterIsNotReplacedIfANewMemberWouldStayPending(t *testing.T) 
 			Spec:       corev1.NodeSpec{Unschedulable: name == "c"},
 		})
 	}
-	checks := &Checks{Reader: objects.Build()}
+	checks := &Checks{Reader: deps.Uncached{Reader: objects.Build()}}
 	cluster := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "t", Name: "etcd"}}
 	require.NoError(t, checks.CheckNodes(t.Context(), cluster, 3), "members may share a node")
 

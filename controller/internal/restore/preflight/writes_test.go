@@ -19,11 +19,12 @@ import (
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 func TestOnlyServicesThatWouldBeLostCanRefuseARestore(t *testing.T) {
 	server := fake.NewClientBuilder().WithScheme(api.NewScheme()).Build()
-	checks := &Checks{Reader: server, Writer: interceptor.NewClient(server, interceptor.Funcs{
+	checks := &Checks{Reader: deps.Uncached{Reader: server}, Writer: interceptor.NewClient(server, interceptor.Funcs{
 		Create: func(context.Context, client.WithWatch, client.Object, ...client.CreateOption) error {
 			return apierrors.NewForbidden(corev1.Resource("services"), "", errors.New("denied"))
 		},
@@ -50,7 +51,7 @@ func TestAMutationThatKeepsTheReplicasRefusesAScaleDown(t *testing.T) {
 			return c.Get(ctx, client.ObjectKeyFromObject(o), o)
 		},
 	})}
-	scaler := kamaji.Scaler{Reader: server, Job: "job"}
+	scaler := kamaji.Scaler{Reader: deps.Uncached{Reader: server}, Job: "job"}
 	controlPlane, err := scaler.Get(t.Context(), "a/kube")
 	require.NoError(t, err)
 
@@ -60,7 +61,7 @@ func TestAMutationThatKeepsTheReplicasRefusesAScaleDown(t *testing.T) {
 
 func TestAMemberThatHasLostItsClaimIsNotPromisedAStart(t *testing.T) {
 	server := fake.NewClientBuilder().WithScheme(api.NewScheme()).Build()
-	checks := &Checks{Reader: server, Writer: interceptor.NewClient(server, interceptor.Funcs{
+	checks := &Checks{Reader: deps.Uncached{Reader: server}, Writer: interceptor.NewClient(server, interceptor.Funcs{
 		Create: func(context.Context, client.WithWatch, client.Object, ...client.CreateOption) error {
 			return apierrors.NewForbidden(corev1.Resource("persistentvolumeclaims"), "", errors.New("denied"))
 		},
@@ -92,7 +93,7 @@ func TestALabelThatChangesAtEachWriteRefusesAScaleDown(t *testing.T) {
 		return c.Update(ctx, o)
 	}
 	checks := &Checks{Writer: interceptor.NewClient(server, interceptor.Funcs{Patch: stamp})}
-	scaler := kamaji.Scaler{Reader: server, Job: "job"}
+	scaler := kamaji.Scaler{Reader: deps.Uncached{Reader: server}, Job: "job"}
 	controlPlane, err := scaler.Get(t.Context(), "a/kube")
 	require.NoError(t, err)
 	controlPlanes := []*kamaji.ControlPlane{controlPlane}
