@@ -47,7 +47,7 @@ func (c *cluster) rotateKeyAndRecover(t *testing.T) {
 	c.needKamaji(t)
 	needSetting(t, "MIRROR_ENDPOINT")
 	tn := c.install(t, map[string]any{"replicas": 1})
-	fromMirror := tn.newRecovery(tn.createOffsiteMirror())
+	fromMirror := tn.newRecovery(tn.createBackupMirror())
 	plane := tn.startControlPlane()
 	tn.planWithChangeLog()
 	tn.awaitCopy(tn.awaitBaseOtherThan(""))

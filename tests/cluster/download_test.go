@@ -77,7 +77,7 @@ func testRecoverWhileBlocked(t *testing.T, c *cluster) {
 	needStoreFirewall(t)
 	needMirror(t)
 	tn := c.installLight(t, map[string]any{"replicas": 1})
-	recovery := tn.newRecovery(tn.createOffsiteMirror())
+	recovery := tn.newRecovery(tn.createBackupMirror())
 	tn.awaitCopy(tn.backUpThenChange(tn))
 
 	unblock := tn.blockStore()

@@ -243,7 +243,7 @@ func (d *drill) reportLostWrites(plane controlPlane) {
 // compareRecoveryWithReplace times both for one etcd with three members, until all members are ready.
 func compareRecoveryWithReplace(t *testing.T, c *cluster) {
 	tn := c.install(t, nil)
-	fromMirror := tn.newRecovery(tn.createOffsiteMirror())
+	fromMirror := tn.newRecovery(tn.createBackupMirror())
 	backup := tn.backUpThenChange(tn)
 	tn.awaitCopy(backup)
 

@@ -26,7 +26,7 @@ func TestGoodStateOfControlPlanes(t *testing.T) {
 	c.needKamaji(t)
 	needMirror(t)
 	tn := c.install(t, map[string]any{"replicas": 1})
-	recovery := tn.newRecovery(tn.createOffsiteMirror())
+	recovery := tn.newRecovery(tn.createBackupMirror())
 	prod := tn.startNamedControlPlane("prod")
 	prod.put("note", "in the base")
 	tn.planWithChangeLog()
@@ -87,7 +87,7 @@ func TestGoodStateInALargeMirror(t *testing.T) {
 	values := map[string]any{"replicas": 1}
 	tn := c.install(t, values)
 	neighbour := c.newNamedTenant(t, tn.namespace+"-b").installEtcd(values)
-	recovery := tn.newRecovery(tn.createOffsiteMirror(neighbour.namespace))
+	recovery := tn.newRecovery(tn.createBackupMirror(neighbour.namespace))
 	var newest string
 	for _, each := range []*tenant{tn, neighbour, neighbour} {
 		newest = each.backUpThenChange(each)

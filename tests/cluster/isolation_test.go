@@ -31,7 +31,7 @@ func TestIsolation(t *testing.T) {
 	c.needKamaji(t)
 	needMirror(t)
 	tn := c.install(t, nil)
-	recovery := tn.newRecovery(tn.createOffsiteMirror())
+	recovery := tn.newRecovery(tn.createBackupMirror())
 	prod := tn.startNamedControlPlane("prod")
 	prod.put("note", "before the isolation")
 	tn.planWithChangeLog()

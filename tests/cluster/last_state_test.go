@@ -42,7 +42,7 @@ func (c *cluster) mirroredTenant(t *testing.T) recovery {
 func (c *cluster) mirroredTenantWith(t *testing.T, values map[string]any) recovery {
 	// A child's name continues that of its parent, whose own name has no dash after this prefix.
 	tn := c.newNamedTenant(t, "tenant-test"+rand.String(5)).installEtcd(values)
-	return tn.newRecovery(tn.createOffsiteMirror())
+	return tn.newRecovery(tn.createBackupMirror())
 }
 
 // startLog starts a change log, whose first base has the keys of the running control planes. It returns that base.

@@ -50,7 +50,7 @@ func TestMirrorIncident(t *testing.T) {
 
 // mirrorThenEmptyPrimary leaves the mirror with the only copy of the cell's Backup, and returns the file with the private key.
 func (c *cell) mirrorThenEmptyPrimary() (identity string) {
-	identity = c.createOffsiteMirror()
+	identity = c.createBackupMirror()
 	backup := c.awaitCopy(c.backup)
 	object, err := backupstrategy.RestoreSource(backup)
 	require.NoError(c.t, err)

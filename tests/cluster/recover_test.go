@@ -41,7 +41,7 @@ func TestRecover(t *testing.T) {
 	c.needKamaji(t)
 	needMirror(t)
 	tn := c.install(t, nil)
-	recovery := tn.newRecovery(tn.createOffsiteMirror())
+	recovery := tn.newRecovery(tn.createBackupMirror())
 	plane := tn.startControlPlane()
 	plane.put("note", "before the disaster")
 	old := plane.kubeconfig()
@@ -73,7 +73,7 @@ func TestNewPrefix(t *testing.T) {
 	c.needKamaji(t)
 	needMirror(t)
 	tn := c.install(t, nil)
-	recovery := tn.newRecovery(tn.createOffsiteMirror())
+	recovery := tn.newRecovery(tn.createBackupMirror())
 	plane := tn.startControlPlane()
 	schema := plane.schema()
 	if strings.Contains(schema, controlPlaneName) {
@@ -228,8 +228,8 @@ func (tn *tenant) mirrorStore() (config s3.Config, ca []byte, credentials *corev
 	return config, ca, credentials
 }
 
-// createOffsiteMirror mirrors the tenant and the other namespaces under a prefix of its own, and returns the file with the private key.
-func (tn *tenant) createOffsiteMirror(others ...string) string {
+// createBackupMirror mirrors the tenant and the other namespaces under a prefix of its own, and returns the file with the private key.
+func (tn *tenant) createBackupMirror(others ...string) string {
 	t, ctx := tn.t, tn.t.Context()
 	store, ca, given := tn.mirrorStore()
 	pair, err := age.GenerateX25519Identity()

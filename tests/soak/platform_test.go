@@ -37,10 +37,10 @@ import (
 // platform is what the environments have in common: a primary store and a mirror that this process runs, and the plugin.
 type platform struct {
 	*harness.Platform
-	t       *testing.T
-	plugin  string
-	store   *s3.Proxy // in front of the primary bucket
-	offsite *stage.Offsite
+	t      *testing.T
+	plugin string
+	store  *s3.Proxy // in front of the primary bucket
+	mirror *stage.Mirror
 	// accounts are two pairs of access key and secret key for the primary bucket.
 	accounts [2][2]string
 
@@ -89,23 +89,23 @@ func (p *platform) allowEverything(ctx context.Context, store *s3.Server, access
 // startMirror copies the Backups of all tenants. Its key also encrypts the recovery documents in the primary bucket.
 func (p *platform) startMirror(ctx context.Context, address string) {
 	t := p.t
-	p.offsite = stage.StartOffsiteOn(t, p.Platform, address, mirrorName)
+	p.mirror = stage.StartMirrorOn(t, p.Platform, address, mirrorName)
 	tenants := metav1.LabelSelectorRequirement{Key: corev1.LabelMetadataName, Operator: metav1.LabelSelectorOpIn, Values: tenantNames}
-	before := p.offsite.DeepCopy()
-	p.offsite.Spec.NamespaceSelector = &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{tenants}}
-	require.NoError(t, p.Client.Patch(ctx, p.offsite.BackupMirror, client.MergeFrom(before)))
-	require.NoError(t, p.Client.Patch(ctx, p.offsite.BackupMirror, mergePatch(`{"spec":{"dailyLimit":10000,"retention":{"maxAge":%q}}}`, maxAge)))
+	before := p.mirror.DeepCopy()
+	p.mirror.Spec.NamespaceSelector = &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{tenants}}
+	require.NoError(t, p.Client.Patch(ctx, p.mirror.BackupMirror, client.MergeFrom(before)))
+	require.NoError(t, p.Client.Patch(ctx, p.mirror.BackupMirror, mergePatch(`{"spec":{"dailyLimit":10000,"retention":{"maxAge":%q}}}`, maxAge)))
 	credentials := &corev1.Secret{}
 	require.NoError(t, p.Client.Get(ctx, client.ObjectKey{Namespace: harness.SystemNamespace, Name: mirrorName}, credentials))
-	p.allowEverything(ctx, p.offsite.Store, string(credentials.Data["AWS_ACCESS_KEY_ID"]))
-	key, err := os.ReadFile(p.offsite.IdentityFile)
+	p.allowEverything(ctx, p.mirror.Store, string(credentials.Data["AWS_ACCESS_KEY_ID"]))
+	key, err := os.ReadFile(p.mirror.IdentityFile)
 	require.NoError(t, err)
 	require.NoError(t, p.Client.Create(ctx, &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Namespace: harness.SystemNamespace, Name: mirrorName + "-identity"},
 		Data:       map[string][]byte{"identity.txt": key},
 	}))
 	require.NoError(t, p.Client.Patch(ctx, &strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: className}},
-		mergePatch(`{"metadata":{"annotations":{%q:%q}}}`, sealing.AnnotationRecipients, p.offsite.Spec.Encryption.Recipients[0])))
+		mergePatch(`{"metadata":{"annotations":{%q:%q}}}`, sealing.AnnotationRecipients, p.mirror.Spec.Encryption.Recipients[0])))
 }
 
 func (p *platform) Install(ctx context.Context, namespace string, values map[string]any) (*harness.Tenant, error) {
@@ -119,9 +119,9 @@ func (p *platform) Plugin(ctx context.Context, args ...string) *exec.Cmd {
 }
 
 func (p *platform) RecoverFlags(fromMirror bool) []string {
-	flags := []string{"--class", className, "--identity", p.offsite.IdentityFile, "--credentials", "default/" + className}
+	flags := []string{"--class", className, "--identity", p.mirror.IdentityFile, "--credentials", "default/" + className}
 	if fromMirror {
-		flags = append(flags, "--mirror", p.offsite.Name, "--apply")
+		flags = append(flags, "--mirror", p.mirror.Name, "--apply")
 	}
 	return flags
 }
@@ -146,7 +146,7 @@ func (p *platform) DeleteStored(ctx context.Context, key string) error { return 
 // PruneMirror edits the mirror, because it is listed again after any change of its spec. It also skips the hour of
 // notice that an import starts.
 func (p *platform) PruneMirror(ctx context.Context) error {
-	m := p.offsite.BackupMirror
+	m := p.mirror.BackupMirror
 	err := retry.RetryOnConflict(retry.DefaultBackoff, func() error {
 		if err := p.Client.Get(ctx, client.ObjectKeyFromObject(m), m); err != nil {
 			return err
@@ -156,12 +156,12 @@ func (p *platform) PruneMirror(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	edit := mergePatch(`{"spec":{"dailyLimit":%d}}`, 10001+p.offsite.Generation)
-	return p.Client.Patch(ctx, p.offsite.BackupMirror, edit)
+	edit := mergePatch(`{"spec":{"dailyLimit":%d}}`, 10001+p.mirror.Generation)
+	return p.Client.Patch(ctx, p.mirror.BackupMirror, edit)
 }
 
 func (p *platform) Copies(ctx context.Context, namespace string) (names []mirror.Name, err error) {
-	keys, err := p.offsite.Store.List(ctx, namespace+"/")
+	keys, err := p.mirror.Store.List(ctx, namespace+"/")
 	for _, key := range keys {
 		if text, found := strings.CutSuffix(key, mirror.DataSuffix); found {
 			name, parseErr := mirror.ParseName(text)
@@ -173,7 +173,7 @@ func (p *platform) Copies(ctx context.Context, namespace string) (names []mirror
 }
 
 func (p *platform) CopiedLogs(ctx context.Context, namespace string) ([]string, error) {
-	keys, err := p.offsite.Store.List(ctx, "~changelog/")
+	keys, err := p.mirror.Store.List(ctx, "~changelog/")
 	return slices.DeleteFunc(keys, func(key string) bool { return !strings.Contains(key, "/"+namespace+"/") }), err
 }
 

@@ -26,7 +26,7 @@ import (
 // recovery is a tenant with a control plane whose only Backup is in a mirror.
 type recovery struct {
 	tenant  *harness.Tenant
-	offsite *stage.Offsite
+	mirror  *stage.Mirror
 	keys    harness.Keys
 	plugin  string
 	config  string
@@ -61,7 +61,7 @@ func newRecovery(t *testing.T, p *harness.Platform) *recovery {
 	require.NoError(t, err)
 	require.NoError(t, p.CredentialsSecret(ctx, metav1.NamespaceDefault, "recover"))
 	r.tenant = stage.Tenant(t, p, "crash-recover", time.Hour, harness.Quick(1))
-	r.offsite = stage.StartOffsite(t, p, r.tenant.Namespace)
+	r.mirror = stage.StartMirror(t, p, r.tenant.Namespace)
 
 	tcp := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: r.tenant.Namespace, Name: "kube"}}
 	tcp.Spec.DataStore = r.tenant.Namespace
@@ -95,8 +95,8 @@ func (r *recovery) replay(t *testing.T, killedAt crash.Point) {
 	namespace := r.tenant.Namespace
 	stage.Destroy(t, r.tenant)
 	run := func(at crash.Point) (string, error) {
-		cmd := exec.CommandContext(ctx, r.plugin, "recover", "--kubeconfig="+r.config, "-n", namespace, "--mirror="+r.offsite.Name,
-			"--class=etcd-s3", "--identity="+r.offsite.IdentityFile, "--credentials=default/recover", "--apply", "--yes", "--timeout=2m")
+		cmd := exec.CommandContext(ctx, r.plugin, "recover", "--kubeconfig="+r.config, "-n", namespace, "--mirror="+r.mirror.Name,
+			"--class=etcd-s3", "--identity="+r.mirror.IdentityFile, "--credentials=default/recover", "--apply", "--yes", "--timeout=2m")
 		cmd.Env = process.Environ()
 		return runKilledAt(cmd, r.journal, at)
 	}
@@ -125,6 +125,6 @@ func (r *recovery) replay(t *testing.T, killedAt crash.Point) {
 	}
 	require.NoError(t, r.tenant.Client.Get(ctx, client.ObjectKey{Namespace: namespace, Name: "kube"}, tcp))
 	require.Equal(t, "registry", tcp.Spec.DataStoreSchema)
-	err = r.tenant.Client.Get(ctx, client.ObjectKey{Namespace: harness.SystemNamespace, Name: r.offsite.Name + "-identity"}, secret)
+	err = r.tenant.Client.Get(ctx, client.ObjectKey{Namespace: harness.SystemNamespace, Name: r.mirror.Name + "-identity"}, secret)
 	require.True(t, apierrors.IsNotFound(err), "the private key must not stay in the cluster: %v", err)
 }

@@ -32,8 +32,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
-// offsiteStore is a second store with Object Lock, behind a private CA. The controller's credentials cannot delete.
-type offsiteStore struct {
+// mirrorStore is a second store with Object Lock, behind a private CA. The controller's credentials cannot delete.
+type mirrorStore struct {
 	t       *testing.T
 	tenant  *harness.Tenant
 	server  *envs3.Server
@@ -45,7 +45,7 @@ type offsiteStore struct {
 
 const offsiteName = "offsite"
 
-func newOffsiteStore(t *testing.T, tenant *harness.Tenant) *offsiteStore {
+func newMirrorStore(t *testing.T, tenant *harness.Tenant) *mirrorStore {
 	t.Helper()
 	dir := t.TempDir()
 	server, err := envs3.Start(t.Context(), envs3.Options{
@@ -53,7 +53,7 @@ func newOffsiteStore(t *testing.T, tenant *harness.Tenant) *offsiteStore {
 	})
 	require.NoError(t, err)
 	t.Cleanup(server.Stop)
-	o := &offsiteStore{t: t, tenant: tenant, server: server, dataDir: filepath.Join(dir, "s3-data", server.Bucket)}
+	o := &mirrorStore{t: t, tenant: tenant, server: server, dataDir: filepath.Join(dir, "s3-data", server.Bucket)}
 	o.bucket = mirror.Bucket{Prefix: "cluster", Store: s3.New(s3.Config{
 		Endpoint: server.Endpoint, Bucket: server.Bucket, ForcePathStyle: true, AccessKeyID: server.AccessKey, SecretAccessKey: server.SecretKey,
 	})}
@@ -80,7 +80,7 @@ func newOffsiteStore(t *testing.T, tenant *harness.Tenant) *offsiteStore {
 }
 
 // mirrorFor returns a BackupMirror that selects the tenant, and does not trust the store's CA yet.
-func (o *offsiteStore) mirrorFor(key *age.X25519Identity) *mirrorv1alpha1.BackupMirror {
+func (o *mirrorStore) mirrorFor(key *age.X25519Identity) *mirrorv1alpha1.BackupMirror {
 	return &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: offsiteName}, Spec: mirrorv1alpha1.BackupMirrorSpec{
 		BackupClassNames:  []string{"etcd-s3"},
 		NamespaceSelector: &metav1.LabelSelector{MatchLabels: map[string]string{corev1.LabelMetadataName: o.tenant.Namespace}},
@@ -93,7 +93,7 @@ func (o *offsiteStore) mirrorFor(key *age.X25519Identity) *mirrorv1alpha1.Backup
 	}}
 }
 
-func (o *offsiteStore) edit(spec string, args ...any) {
+func (o *mirrorStore) edit(spec string, args ...any) {
 	o.t.Helper()
 	m := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: offsiteName}}
 	patch := client.RawPatch(types.MergePatchType, fmt.Appendf(nil, `{"spec":`+spec+`}`, args...))
@@ -101,7 +101,7 @@ func (o *offsiteStore) edit(spec string, args ...any) {
 }
 
 // await waits until the status of the BackupMirror passes the assertions.
-func (o *offsiteStore) await(check func(*assert.CollectT, *mirrorv1alpha1.BackupMirror)) {
+func (o *mirrorStore) await(check func(*assert.CollectT, *mirrorv1alpha1.BackupMirror)) {
 	o.t.Helper()
 	require.EventuallyWithT(o.t, func(c *assert.CollectT) {
 		m := &mirrorv1alpha1.BackupMirror{}
@@ -111,7 +111,7 @@ func (o *offsiteStore) await(check func(*assert.CollectT, *mirrorv1alpha1.Backup
 }
 
 // awaitCondition waits for a condition that describes the current spec. want is its status and its reason.
-func (o *offsiteStore) awaitCondition(condition, want, message string) {
+func (o *mirrorStore) awaitCondition(condition, want, message string) {
 	o.t.Helper()
 	o.await(func(c *assert.CollectT, m *mirrorv1alpha1.BackupMirror) {
 		got := meta.FindStatusCondition(m.Status.Conditions, condition)
@@ -123,7 +123,7 @@ func (o *offsiteStore) awaitCondition(condition, want, message string) {
 }
 
 // awaitBackup waits until a Backup is verified and its copy has this state.
-func (o *offsiteStore) awaitBackup(name, proof, state string) *backupsv1alpha1.Backup {
+func (o *mirrorStore) awaitBackup(name, proof, state string) *backupsv1alpha1.Backup {
 	o.t.Helper()
 	b := &backupsv1alpha1.Backup{}
 	require.EventuallyWithT(o.t, func(c *assert.CollectT) {
@@ -135,7 +135,7 @@ func (o *offsiteStore) awaitBackup(name, proof, state string) *backupsv1alpha1.B
 	return b
 }
 
-func (o *offsiteStore) backUp(name, state string) {
+func (o *mirrorStore) backUp(name, state string) {
 	o.t.Helper()
 	_, err := o.tenant.Backup(o.t.Context(), name)
 	require.NoError(o.t, err)

@@ -28,7 +28,7 @@ import (
 )
 
 // awaitCopy waits until a Backup is copied. b1 is older than the mirror, so only its copy verifies it.
-func (o *offsiteStore) awaitCopy(name string) *backupsv1alpha1.Backup {
+func (o *mirrorStore) awaitCopy(name string) *backupsv1alpha1.Backup {
 	o.t.Helper()
 	if name == "b1" {
 		return o.awaitBackup(name, backupsv1alpha1.VerificationStored, mirrorv1alpha1.StateCopied)
@@ -36,7 +36,7 @@ func (o *offsiteStore) awaitCopy(name string) *backupsv1alpha1.Backup {
 	return o.awaitBackup(name, backupsv1alpha1.VerificationVerified, mirrorv1alpha1.StateCopied)
 }
 
-func (o *offsiteStore) copyOf(name string) mirror.Stored {
+func (o *mirrorStore) copyOf(name string) mirror.Stored {
 	o.t.Helper()
 	b := o.awaitCopy(name)
 	var records []struct{ Stored mirror.Stored }
@@ -46,7 +46,7 @@ func (o *offsiteStore) copyOf(name string) mirror.Stored {
 }
 
 // requireReadable checks that only one of two keys reads a Backup's copy, and that it holds the primary's snapshot.
-func (o *offsiteStore) requireReadable(name string, key, other age.Identity) mirror.Manifest {
+func (o *mirrorStore) requireReadable(name string, key, other age.Identity) mirror.Manifest {
 	t := o.t
 	stored := o.copyOf(name)
 	t.Helper()
@@ -72,7 +72,7 @@ func TestBackupsAreMirrored(t *testing.T) {
 	tenant := stage.Tenant(t, platform, "mirrored", time.Hour, harness.Quick(1))
 	stage.ControlPlane(t, tenant, "kube", "kube")
 	require.NoError(t, harness.Write(ctx, stage.Login(t, tenant), "/registry", "confidential", 20))
-	o := newOffsiteStore(t, tenant)
+	o := newMirrorStore(t, tenant)
 	oldKey, err := age.GenerateX25519Identity()
 	require.NoError(t, err)
 	newKey, err := age.GenerateX25519Identity()

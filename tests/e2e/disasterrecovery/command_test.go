@@ -55,7 +55,7 @@ func TestRecoverCommand(t *testing.T) {
 	t.Cleanup(writer.Kill)
 	mirrored := &tenant{name: "tenant-a", schema: "1f0c_kube"}
 	rehearsed := &tenant{name: "tenant-b"}
-	offsite := stage.StartOffsite(t, p, mirrored.name)
+	offsite := stage.StartMirror(t, p, mirrored.name)
 	require.True(t, t.Run("before the disaster", func(t *testing.T) {
 		t.Run("with a mirror", func(t *testing.T) {
 			t.Parallel()
@@ -80,7 +80,7 @@ func TestRecoverCommand(t *testing.T) {
 
 // The namespace and the tenant's objects in the primary bucket are gone. Afterwards, a token from before reads an object from before, and
 // the keys that were written after the last Backup are back.
-func (r recoverer) recoverFromMirror(t *testing.T, one *tenant, offsite *stage.Offsite) {
+func (r recoverer) recoverFromMirror(t *testing.T, one *tenant, offsite *stage.Mirror) {
 	ctx := t.Context()
 	stage.Destroy(t, one.on(r.Platform))
 	require.NoError(t, os.RemoveAll(filepath.Join(r.Dir, "tenant-"+one.schema)), "the API server's keys")

@@ -35,7 +35,7 @@ func TestAFullRecoveryIntoANewCluster(t *testing.T) {
 	stage.Silence()
 	ctx := t.Context()
 	p, _ := startPlatform(t, "new", startBucket(t))
-	offsite := stage.StartOffsite(t, p, parent)
+	offsite := stage.StartMirror(t, p, parent)
 	require.NoError(t, p.Client.Patch(ctx, offsite.DeepCopy(), merge(`{"spec":{"readOnly":true}}`)))
 	require.NoError(t, p.CredentialsSecret(ctx, metav1.NamespaceDefault, "primary"))
 	want := runAndLoseCluster(t, p, offsite)
@@ -93,7 +93,7 @@ func merge(patch string) client.Patch {
 }
 
 // runAndLoseCluster starts another cluster that writes to the mirror, and stops it after its first copy.
-func runAndLoseCluster(t *testing.T, next *harness.Platform, offsite *stage.Offsite) harness.Keys {
+func runAndLoseCluster(t *testing.T, next *harness.Platform, offsite *stage.Mirror) harness.Keys {
 	ctx := t.Context()
 	p, controller := startPlatform(t, "lost", startBucket(t))
 	defer p.Stop()
@@ -157,7 +157,7 @@ func reportKeys(t *testing.T, p *harness.Platform, namespace string) {
 }
 
 // shareMirror lets a cluster write to the mirror that the next cluster reads.
-func shareMirror(t *testing.T, p, next *harness.Platform, offsite *stage.Offsite) {
+func shareMirror(t *testing.T, p, next *harness.Platform, offsite *stage.Mirror) {
 	ctx := t.Context()
 	credentials := &corev1.Secret{ObjectMeta: named(harness.SystemNamespace, offsite.Name)}
 	require.NoError(t, next.Client.Get(ctx, client.ObjectKeyFromObject(credentials), credentials))

@@ -23,7 +23,7 @@ func TestAStandbyRehearsesAndThenRecovers(t *testing.T) {
 	stage.Silence()
 	ctx := t.Context()
 	standby, _ := startPlatform(t, "standby", startBucket(t))
-	offsite := stage.StartOffsite(t, standby, parent)
+	offsite := stage.StartMirror(t, standby, parent)
 	require.NoError(t, standby.Client.Patch(ctx, offsite.DeepCopy(), merge(`{"spec":{"readOnly":true}}`)))
 	recovered, err := standby.InstallTenant(ctx, parent, time.Hour, harness.Quick(1))
 	require.NoError(t, err)

@@ -101,8 +101,8 @@ func (l logged) patch(object client.Object, format string, args ...any) {
 }
 
 // startMirror starts a mirror that deletes its copies after ten days, and that restores can read.
-func (l logged) startMirror() *stage.Offsite {
-	offsite := stage.StartOffsite(l.t, platform, l.Namespace)
+func (l logged) startMirror() *stage.Mirror {
+	offsite := stage.StartMirror(l.t, platform, l.Namespace)
 	credentials := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: harness.SystemNamespace, Name: offsite.Name}}
 	l.patch(credentials, `{"stringData":{"AWS_ACCESS_KEY_ID":%q,"AWS_SECRET_ACCESS_KEY":%q}}`,
 		offsite.Store.AccessKey, offsite.Store.SecretKey)

@@ -99,7 +99,7 @@ func TestTasksRunInWorkerJobs(t *testing.T) {
 	})
 
 	t.Log("a copy")
-	stage.StartOffsite(t, platform, tenant.Namespace)
+	stage.StartMirror(t, platform, tenant.Namespace)
 	stage.AwaitCopy(t, tenant, "b")
 	requireJob("copy")
 

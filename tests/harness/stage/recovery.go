@@ -24,22 +24,22 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
-// Offsite is a BackupMirror of one namespace. Its store is behind a private CA, and its credentials cannot delete.
-type Offsite struct {
+// Mirror is a BackupMirror of one namespace. Its store is behind a private CA, and its credentials cannot delete.
+type Mirror struct {
 	*mirrorv1alpha1.BackupMirror
 	Store *s3.Server
 	// IdentityFile holds the private key, which is not in the cluster.
 	IdentityFile string
 }
 
-// StartOffsite creates a mirror with the namespace's name, and deletes it when the test ends.
-func StartOffsite(t *testing.T, p *harness.Platform, namespace string) *Offsite {
+// StartMirror creates a mirror with the namespace's name, and deletes it when the test ends.
+func StartMirror(t *testing.T, p *harness.Platform, namespace string) *Mirror {
 	t.Helper()
-	return StartOffsiteOn(t, p, s3.Loopback, namespace)
+	return StartMirrorOn(t, p, s3.Loopback, namespace)
 }
 
-// StartOffsiteOn is StartOffsite with a store on another IP address of this machine.
-func StartOffsiteOn(t *testing.T, p *harness.Platform, address, namespace string) *Offsite {
+// StartMirrorOn is StartMirror with a store on another IP address of this machine.
+func StartMirrorOn(t *testing.T, p *harness.Platform, address, namespace string) *Mirror {
 	t.Helper()
 	ctx := t.Context()
 	binary, err := kube.Binary(p.Bin, "versitygw")
@@ -54,7 +54,7 @@ func StartOffsiteOn(t *testing.T, p *harness.Platform, address, namespace string
 	require.NoError(t, err)
 	pair, err := age.GenerateX25519Identity()
 	require.NoError(t, err)
-	o := &Offsite{Store: store, IdentityFile: filepath.Join(t.TempDir(), "key.txt")}
+	o := &Mirror{Store: store, IdentityFile: filepath.Join(t.TempDir(), "key.txt")}
 	require.NoError(t, os.WriteFile(o.IdentityFile, []byte(pair.String()+"\n"), 0o600))
 	o.BackupMirror = &mirrorv1alpha1.BackupMirror{
 		ObjectMeta: metav1.ObjectMeta{Name: namespace},

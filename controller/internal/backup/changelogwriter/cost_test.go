@@ -85,8 +85,8 @@ type costedTenant struct {
 // benchmarkMonth runs each operation on one Backup once, and multiplies its traffic by how often it runs in a month.
 func benchmarkMonth(b *testing.B) {
 	primaryMeter, primary := meteredBucket(b, false)
-	mirrorMeter, offsiteStore := meteredBucket(b, false)
-	tenant := newCostedTenant(b, primary, offsiteStore)
+	mirrorMeter, mirrorStore := meteredBucket(b, false)
+	tenant := newCostedTenant(b, primary, mirrorStore)
 
 	plans := map[string]float64{"daily": 1, "hourly": 24}
 	totals := map[string]traffic{}
@@ -140,7 +140,7 @@ func (t *costedTenant) operations() []operation {
 	}
 }
 
-func newCostedTenant(b *testing.B, primary, offsiteStore s3.Config) *costedTenant {
+func newCostedTenant(b *testing.B, primary, mirrorStore s3.Config) *costedTenant {
 	snapshot, revision := snapshotOfAbout100MB(b)
 	folder, err := scratch.New(b.TempDir(), 0, math.MaxInt)
 	require.NoError(b, err)
@@ -170,7 +170,7 @@ func newCostedTenant(b *testing.B, primary, offsiteStore s3.Config) *costedTenan
 
 	key, err := age.GenerateX25519Identity()
 	require.NoError(b, err)
-	t.mirror = &mirroring.Mirror{Config: offsiteStore, Bucket: mirror.Bucket{Store: s3.New(offsiteStore)}}
+	t.mirror = &mirroring.Mirror{Config: mirrorStore, Bucket: mirror.Bucket{Store: s3.New(mirrorStore)}}
 	t.mirror.RecipientKeys = []string{key.Recipient().String()}
 	t.copyName, err = mirror.NewName(mirror.Origin{
 		Namespace:   costNamespace,

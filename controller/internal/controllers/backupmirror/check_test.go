@@ -31,14 +31,14 @@ func newCheckFixture(t *testing.T, refusal error) *checkFixture {
 		f.base(name)
 		f.now = f.now.Add(time.Minute)
 	}
-	bucket := mirror.Bucket{Store: f.offsite}
+	bucket := mirror.Bucket{Store: f.mirrorStore}
 	var err error
 	f.entries, err = bucket.List(t.Context(), "")
 	require.NoError(t, err)
 	f.first = f.entries[2].Name
 	// Memory fails only listings that find something.
-	require.NoError(t, f.offsite.Put(t.Context(), probeNamespace+"/object", storetest.Content(nil)))
-	f.offsite.Fail = func(verb, key string) error {
+	require.NoError(t, f.mirrorStore.Put(t.Context(), probeNamespace+"/object", storetest.Content(nil)))
+	f.mirrorStore.Fail = func(verb, key string) error {
 		switch {
 		case f.outage:
 			return store.Failed(verb, store.ErrUnavailable, "")
@@ -56,7 +56,7 @@ func (f *checkFixture) checkAfter(d time.Duration) (mirrorv1alpha1.BackupMirrorS
 	m := &mirrorv1alpha1.BackupMirror{}
 	f.now = f.now.Add(d)
 	require.NoError(f.t, f.Get(ctx, client.ObjectKey{Name: "m"}, m))
-	c := &checker{Reconciler: f.Reconciler, mirror: m, open: &mirroring.Mirror{Bucket: mirror.Bucket{Store: f.offsite}}}
+	c := &checker{Reconciler: f.Reconciler, mirror: m, open: &mirroring.Mirror{Bucket: mirror.Bucket{Store: f.mirrorStore}}}
 	if last := m.Status.Check; last != nil && last.CompletedAt == nil {
 		c.progress = *last
 	}

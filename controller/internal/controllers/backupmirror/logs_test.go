@@ -37,11 +37,11 @@ import (
 // logFixture has a fake API server, both stores in memory, and a clock that the test moves. The log starts after revision 10.
 type logFixture struct {
 	*Reconciler
-	t                *testing.T
-	now              time.Time
-	primary, offsite *storetest.Memory
-	log              *changelogtest.Log
-	key              *age.X25519Identity
+	t                    *testing.T
+	now                  time.Time
+	primary, mirrorStore *storetest.Memory
+	log                  *changelogtest.Log
+	key                  *age.X25519Identity
 	// requests counts those to both stores, and outage makes the mirror fail them.
 	requests int
 	outage   bool
@@ -53,10 +53,10 @@ func newLogFixture(t *testing.T) *logFixture {
 	t.Helper()
 	key, err := age.GenerateX25519Identity()
 	require.NoError(t, err)
-	f := &logFixture{t: t, primary: storetest.NewMemory(), offsite: storetest.NewMemory(), key: key}
+	f := &logFixture{t: t, primary: storetest.NewMemory(), mirrorStore: storetest.NewMemory(), key: key}
 	f.now = time.Now().UTC().Truncate(time.Second)
 	f.primary.Fail = func(string, string) error { f.requests++; return nil }
-	f.offsite.Fail = func(verb, _ string) error {
+	f.mirrorStore.Fail = func(verb, _ string) error {
 		if f.requests++; f.outage {
 			return store.Failed(verb, store.ErrUnavailable, "")
 		}
@@ -95,7 +95,7 @@ func (f *logFixture) restart(c client.Client) {
 	target.generation = fmt.Sprint(m.UID, "/", m.Generation)
 	target.expires = f.now.Add(100 * day)
 	target.current = destination{keys: f.log.Keys, signer: f.log.Signer, Mirror: &mirroring.Mirror{
-		Bucket: mirror.Bucket{Store: f.offsite}, Settings: mirroring.Settings{Recipients: []age.Recipient{f.key.Recipient()}, DailyLimit: 1},
+		Bucket: mirror.Bucket{Store: f.mirrorStore}, Settings: mirroring.Settings{Recipients: []age.Recipient{f.key.Recipient()}, DailyLimit: 1},
 	}}
 }
 
@@ -144,7 +144,7 @@ func (f *logFixture) base(name string, edits ...func(*mirror.Origin)) *backupsv1
 	}
 	copyName, err := mirror.NewName(origin)
 	require.NoError(f.t, err)
-	stored, err := mirror.Bucket{Store: f.offsite}.Write(ctx, mirror.Request{
+	stored, err := mirror.Bucket{Store: f.mirrorStore}.Write(ctx, mirror.Request{
 		Name: copyName, Snapshot: strings.NewReader(name), SizeBytes: int64(len(name)), Checksum: checksum,
 		Recipients: []age.Recipient{f.key.Recipient()},
 	})
@@ -164,11 +164,11 @@ func (f *logFixture) after(d time.Duration) string {
 	f.now = f.now.Add(d)
 	_, err := f.copyLogs(f.t.Context(), logRequest)
 	require.NoError(f.t, err)
-	fail := f.offsite.Fail
-	f.offsite.Fail = nil
-	defer func() { f.offsite.Fail = fail }()
+	fail := f.mirrorStore.Fail
+	f.mirrorStore.Fail = nil
+	defer func() { f.mirrorStore.Fail = fail }()
 	var ranges []string
-	for s, err := range (mirror.Bucket{Store: f.offsite}).ListSegments(f.t.Context(), mirror.Log{Namespace: "a"}) {
+	for s, err := range (mirror.Bucket{Store: f.mirrorStore}).ListSegments(f.t.Context(), mirror.Log{Namespace: "a"}) {
 		require.NoError(f.t, err)
 		ranges = append(ranges, fmt.Sprint(s.From, "-", s.To))
 	}
@@ -209,7 +209,7 @@ func TestSegmentsFollowTheirBaseInBatches(t *testing.T) {
 	f.write(1, changelogstate.CauseSwitchedOff)
 	require.Equal(t, "12-14 15-16 17-17 18-18 19-19", f.after(time.Second), "an ended log does not wait for the interval")
 	require.Zero(t, mirroring.HoldUntil(f.current(second)))
-	archive := mirror.Bucket{Store: f.offsite}.ChangeLog(mirroring.RecordOf(first, "m").Stored.Name, []age.Identity{f.key})
+	archive := mirror.Bucket{Store: f.mirrorStore}.ChangeLog(mirroring.RecordOf(first, "m").Stored.Name, []age.Identity{f.key})
 	base, err := changelog.FindBase(t.Context(), archive, f.log.Keys, "a", first.Status.Artifact.Checksum)
 	require.NoError(t, err)
 	point, err := changelog.Read(t.Context(), archive, f.log.Keys, "a", base, &f.log.Head, changelog.Target{Latest: true}, nil)
@@ -271,7 +271,7 @@ func TestOldSegmentsInTheMirrorAreNotListedAgain(t *testing.T) {
 		f.after(maxLogInterval)
 	}
 	listed := map[string]bool{}
-	f.offsite.Fail = func(verb, key string) error {
+	f.mirrorStore.Fail = func(verb, key string) error {
 		if verb == "LIST" && strings.HasSuffix(key, ".seg.age") {
 			listed[key] = true
 		}
@@ -281,7 +281,7 @@ func TestOldSegmentsInTheMirrorAreNotListedAgain(t *testing.T) {
 	f.after(0)
 	f.write(1, "")
 	require.True(t, strings.HasSuffix(f.after(2*day), " 29011-30010 30011-30011"))
-	require.NoError(t, mirror.Bucket{Store: f.offsite}.CheckLog(t.Context(), name))
+	require.NoError(t, mirror.Bucket{Store: f.mirrorStore}.CheckLog(t.Context(), name))
 	require.Len(t, listed, 5)
 }
 
@@ -292,8 +292,8 @@ func TestTheDailyListingFindsALostSegment(t *testing.T) {
 		f.write(1, "")
 		f.after(maxLogInterval)
 	}
-	for s := range (mirror.Bucket{Store: f.offsite}).SegmentsAfter(t.Context(), mirror.Log{Namespace: "a"}, 11) {
-		require.NoError(t, f.offsite.Delete(t.Context(), s.Key))
+	for s := range (mirror.Bucket{Store: f.mirrorStore}).SegmentsAfter(t.Context(), mirror.Log{Namespace: "a"}, 11) {
+		require.NoError(t, f.mirrorStore.Delete(t.Context(), s.Key))
 	}
 	f.write(1, "")
 	require.Equal(t, "11-11 12-14", f.after(day))
@@ -320,7 +320,7 @@ func TestTheMirrorKeepsALogThatThePrimaryStoreHasTrimmed(t *testing.T) {
 	require.Equal(t, "11-12 13-13 13-16", f.after(maxLogInterval))
 	require.Zero(t, f.laggingSince())
 
-	archive := mirror.Bucket{Store: f.offsite}.ChangeLog(mirroring.RecordOf(first, "m").Stored.Name, []age.Identity{f.key})
+	archive := mirror.Bucket{Store: f.mirrorStore}.ChangeLog(mirroring.RecordOf(first, "m").Stored.Name, []age.Identity{f.key})
 	base, err := changelog.FindBase(ctx, archive, f.log.Keys, "a", first.Status.Artifact.Checksum)
 	require.NoError(t, err)
 	point, err := changelog.Read(ctx, archive, f.log.Keys, "a", base, &f.log.Head, changelog.Target{Latest: true}, nil)
@@ -398,13 +398,13 @@ func TestALogIsNotAttachedToTheCopyOfAnotherBackup(t *testing.T) {
 	f.base("b", func(o *mirror.Origin) { o.UID = "another" })
 	f.write(1, "")
 	require.Empty(t, f.after(0))
-	require.Len(t, f.offsite.Keys(), 2)
+	require.Len(t, f.mirrorStore.Keys(), 2)
 }
 
 func TestTheDailyLimitIsCountedFromTheListing(t *testing.T) {
 	f := newLogFixture(t)
 	flood := strings.Replace(f.write(1, "")[0], "a/etcd/changelog/", "~changelog/segments/a/other/", 1) + ".age"
-	require.NoError(t, f.offsite.Put(t.Context(), flood, storetest.Content(make([]byte, bytesPerCopy))))
+	require.NoError(t, f.mirrorStore.Put(t.Context(), flood, storetest.Content(make([]byte, bytesPerCopy))))
 	b := f.base("b")
 	f.write(1, "")
 	require.Equal(t, "11-11", f.after(0))
@@ -420,7 +420,7 @@ func TestADamagedLogIsListedWhileItsCopyIsTheNewest(t *testing.T) {
 	f.write(1, "")
 	f.after(0)
 	m := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "m"}}
-	c := &checker{Reconciler: f.Reconciler, mirror: m, open: &mirroring.Mirror{Bucket: mirror.Bucket{Store: f.offsite}}}
+	c := &checker{Reconciler: f.Reconciler, mirror: m, open: &mirroring.Mirror{Bucket: mirror.Bucket{Store: f.mirrorStore}}}
 	check := func(newest bool) []string {
 		require.NoError(t, c.checkLog(ctx, target{mirror.Entry{Name: name}, name.String(), newest}))
 		require.NoError(t, f.Get(ctx, client.ObjectKeyFromObject(m), m))
@@ -428,7 +428,7 @@ func TestADamagedLogIsListedWhileItsCopyIsTheNewest(t *testing.T) {
 	}
 	require.Empty(t, check(true))
 	for s := range c.open.Bucket.ListSegments(ctx, mirror.Log{Namespace: "a"}) {
-		require.NoError(t, f.offsite.Put(ctx, s.Key, storetest.Content([]byte("rot"))))
+		require.NoError(t, f.mirrorStore.Put(ctx, s.Key, storetest.Content([]byte("rot"))))
 	}
 	require.Equal(t, []string{name.String() + "/changelog"}, check(true))
 	require.Empty(t, check(false))

@@ -78,7 +78,7 @@ func TestALargeSegmentWhoseLockFailedIsLockedLater(t *testing.T) {
 		t.Run(fmt.Sprint("restart ", restarts), func(t *testing.T) {
 			f := newLogFixture(t)
 			ceph := &fakeCeph{
-				Memory:      f.offsite,
+				Memory:      f.mirrorStore,
 				lockedUntil: map[string]time.Time{},
 				lockErr:     store.Failed(http.MethodPut, store.ErrUnavailable, ""),
 			}
