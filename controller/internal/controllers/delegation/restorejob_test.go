@@ -122,6 +122,7 @@ func TestNamesOfBackupsAreHiddenInAnyWording(t *testing.T) {
 	data, err := report.Report{
 		Scope:    &report.Scope{},
 		Warnings: []string{message},
+		Result:   []checkpoint.Note{{Code: checkpoint.CodeOutcome}},
 		Notes:    []checkpoint.Note{note},
 	}.Data()
 	require.NoError(t, err)
@@ -144,6 +145,17 @@ func TestNamesOfBackupsAreHiddenInAnyWording(t *testing.T) {
 	require.Equal(t, []checkpoint.Note{{Code: note.Code, Text: want, Backups: []string{"mine"}}}, published.Notes)
 	require.Equal(t, []string{want}, published.Warnings)
 	require.NotContains(t, text, "neighbor")
+}
+
+func TestASelectedNameStaysEvenIfABackupHasIt(t *testing.T) {
+	f := newFixture(t)
+	job := f.restore("r", `{"namespaces":["shop-prod"]}`)
+	f.source("shop-prod", "prod", "")
+
+	f.fail(backupsv1alpha1.ReasonSelectionNotFound, `namespace shop-prod is not in Backup "shop-prod"`)
+	f.reconcile(job)
+
+	require.Equal(t, "namespace shop-prod is not in the etcd's Backup", job.Status.Message)
 }
 
 func TestNamesOfBackupsAreHiddenFromADeletedApplication(t *testing.T) {

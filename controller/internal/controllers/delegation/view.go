@@ -69,10 +69,18 @@ type delegateView struct {
 	// referenceNames maps the names of the etcd's Backups to the names of the application's references, or to "". The
 	// etcd's names must not be shown, because they may contain the name of another application.
 	referenceNames map[string]string
+	// ownWords are the names that the application knows already. Hiding one would garble a message about its own
+	// objects, and reveal that the etcd has a Backup of that name.
+	ownWords sets.Set[string]
 }
 
 func newDelegateView(job, delegate *backupsv1alpha1.RestoreJob) delegateView {
 	view := delegateView{job: job, delegate: delegate, referenceNames: map[string]string{}}
+	// The delegate's safety Backup has the delegate's name. Its options have the selection and the control plane.
+	view.ownWords = sets.New(delegate.Name, job.Namespace)
+	if options := delegate.Spec.Options; options != nil {
+		view.ownWords.Insert(checkpoint.ObjectName.FindAllString(string(options.Raw), -1)...)
+	}
 	view.hide(delegate.Spec.BackupRef.Name)
 	return view
 }
@@ -111,9 +119,8 @@ func (v delegateView) renameBackups(message string) string {
 // renameWord returns the replacement for a word of a message, which is the word itself unless it names a Backup.
 func (v delegateView) renameWord(word string) string {
 	reference, isBackup := v.referenceNames[word]
-	// Each name that is derived from an application has a hyphen. A name without one may be an ordinary word. The
-	// delegate's name, which its safety Backup shares, is no secret.
-	if !isBackup || !strings.Contains(word, "-") || word == v.delegate.Name {
+	// Each name that is derived from an application has a hyphen. A name without one may be an ordinary word.
+	if !isBackup || !strings.Contains(word, "-") || v.ownWords.Has(word) {
 		return word
 	}
 	return cmp.Or(reference, "(hidden)")
@@ -168,7 +175,10 @@ func (v delegateView) filterReport(full report.Report, app application) report.R
 		Snapshot:         report.Snapshot{TakenAt: full.Snapshot.TakenAt},
 		Compatibility:    report.Compatibility{Compatible: true},
 		Result:           v.filterNotes(full.Result),
-		Notes:            v.filterNotes(full.Notes),
+	}
+	// The notes belong to the message of a success. After a failure, they could describe the store or a mirror.
+	if len(full.Result) > 0 {
+		filtered.Notes = v.filterNotes(full.Notes)
 	}
 	// The reason and the message of a refusal reach the application only through Compatibility, which is filtered.
 	filtered.Scope.Reason = ""
