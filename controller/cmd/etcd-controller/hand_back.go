@@ -11,6 +11,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // handBack waits until the controller's jobs in progress have finished. It runs in the chart's hook, before an
@@ -21,5 +22,5 @@ func handBack(ctx context.Context, config *rest.Config) error {
 		return err
 	}
 	report := func(text string) { fmt.Fprintln(os.Stdout, text) } // Helm shows the output unchanged
-	return cozystack.HandBack{Reader: reader, Print: report, Interval: 5 * time.Second}.Wait(ctx)
+	return cozystack.HandBack{Reader: deps.Uncached{Reader: reader}, Print: report, Interval: 5 * time.Second}.Wait(ctx)
 }

@@ -20,6 +20,7 @@ import (
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
@@ -187,7 +188,7 @@ func (c *checker) restorableMinors(ctx context.Context, controller, operator *ap
 	const flagDefault = "3.6"
 	configured := cmp.Or(flagOf(controller, "operator-restore-minors"), flagDefault)
 	capabilities := etcdoperator.Capabilities{
-		Reader:        c,
+		Reader:        deps.Uncached{Reader: c},
 		Mapper:        c.RESTMapper(),
 		DefaultMinors: strings.Fields(strings.ReplaceAll(configured, ",", " ")),
 	}

@@ -137,7 +137,7 @@ func (c *checker) newRestoreChecks(ctx context.Context, controlPlanesOf controlP
 }
 
 func (c *checker) operatorImages(ctx context.Context, controller *appsv1.Deployment) (etcdoperator.Images, error) {
-	capabilities := etcdoperator.Capabilities{Reader: c, Mapper: c.RESTMapper()}
+	capabilities := etcdoperator.Capabilities{Reader: deps.Uncached{Reader: c}, Mapper: c.RESTMapper()}
 	if namespace, name, configured := strings.Cut(flagOf(controller, "operator-deployment"), "/"); configured {
 		capabilities.Deployment = client.ObjectKey{Namespace: namespace, Name: name}
 	}

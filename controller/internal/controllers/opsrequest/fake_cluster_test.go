@@ -144,7 +144,7 @@ func (f *fakeCluster) restart() {
 		},
 		Locks: &lock.Store{Client: c, Leases: c, Uncached: deps.Uncached{Reader: c}, Now: now},
 	}
-	f.controller.Operator.Reader = c
+	f.controller.Operator.Reader.Reader = c
 }
 
 // interceptedClient counts the controller's writes, and fails every call once the controller is killed.

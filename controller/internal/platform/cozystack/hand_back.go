@@ -17,6 +17,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/backoff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -45,7 +46,7 @@ func (g *Guard) HandBackMessage(ctx context.Context) string {
 
 // HandBack is the command that the hook Job runs.
 type HandBack struct {
-	Reader client.Reader // uncached
+	Reader deps.Uncached
 	Print  func(string)
 	// Interval is the time between two polls. One poll is not enough, because the controller may have started a job
 	// just before it saw the hook Job.

@@ -10,6 +10,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 func TestHandBackWaitsForAMigrationThatMayHaveStoppedControlPlanes(t *testing.T) {
@@ -31,7 +32,7 @@ func TestHandBackWaitsForAMigrationThatMayHaveStoppedControlPlanes(t *testing.T)
 		if c.finalizer {
 			r.Finalizers = []string{opsv1alpha1.Finalizer}
 		}
-		waitingFor := HandBack{Reader: fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(r).Build()}.poll(t.Context())
+		waitingFor := HandBack{Reader: deps.Uncached{Reader: fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(r).Build()}}.poll(t.Context())
 		if c.waits {
 			require.Contains(t, waitingFor, "EtcdOpsRequest a/move", c.name)
 		} else {
@@ -56,7 +57,7 @@ func TestHandBackLeavesNoRestoreOfAnEtcdToTheBuiltInDriver(t *testing.T) {
 		job.SetUID("1")
 		reader := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(job, n.backup(c.etcd, "Etcd")).Build()
 
-		require.Contains(t, HandBack{Reader: reader}.poll(t.Context()), "RestoreJob a/r (delete it", c.name)
+		require.Contains(t, HandBack{Reader: deps.Uncached{Reader: reader}}.poll(t.Context()), "RestoreJob a/r (delete it", c.name)
 	}
 }
 
@@ -67,5 +68,5 @@ func TestHandBackWaitsUntilAnApplicationHasItsResult(t *testing.T) {
 	job.Finalizers = []string{backupsv1alpha1.ResultFinalizer}
 	job.Status.Phase = backupsv1alpha1.RestoreJobSucceeded
 	reader := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(job).Build()
-	require.Contains(t, HandBack{Reader: reader}.poll(t.Context()), "RestoreJob a/r")
+	require.Contains(t, HandBack{Reader: deps.Uncached{Reader: reader}}.poll(t.Context()), "RestoreJob a/r")
 }

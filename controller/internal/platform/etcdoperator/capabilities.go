@@ -14,9 +14,9 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/version"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // +kubebuilder:rbac:groups=apps,resources=deployments,verbs=get
@@ -40,7 +40,7 @@ var (
 
 // Capabilities inspects the running operator.
 type Capabilities struct {
-	Reader client.Reader // uncached, because the operator may just have been upgraded or rolled back
+	Reader deps.Uncached
 	// Deployment is the operator's Deployment. An empty name disables detection.
 	Deployment types.NamespacedName
 	// Mapper looks up the kinds that the API server serves.

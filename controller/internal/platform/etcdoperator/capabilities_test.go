@@ -18,6 +18,7 @@ import (
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // fakeReader returns one Deployment, or an error.
@@ -53,7 +54,8 @@ func TestRestorableMinorsFollowImageTagAndServedKinds(t *testing.T) {
 		"": defaults,
 	} {
 		a := Capabilities{
-			Reader: fakeReader{containers: []corev1.Container{{Image: image}}}, Deployment: types.NamespacedName{Namespace: "n", Name: "o"},
+			Reader:        deps.Uncached{Reader: fakeReader{containers: []corev1.Container{{Image: image}}}},
+			Deployment:    types.NamespacedName{Namespace: "n", Name: "o"},
 			DefaultMinors: defaults, Mapper: mapper,
 		}
 		got, err := a.RestorableMinors(t.Context())
@@ -61,7 +63,7 @@ func TestRestorableMinorsFollowImageTagAndServedKinds(t *testing.T) {
 		require.Equal(t, want, got, image)
 	}
 	a := Capabilities{
-		Reader:     fakeReader{containers: []corev1.Container{{Image: "r/etcd-operator:v0.6.0"}}},
+		Reader:     deps.Uncached{Reader: fakeReader{containers: []corev1.Container{{Image: "r/etcd-operator:v0.6.0"}}}},
 		Deployment: types.NamespacedName{Namespace: "n", Name: "o"}, DefaultMinors: defaults,
 	}
 	a.Mapper = meta.NewDefaultRESTMapper(nil)
@@ -84,12 +86,12 @@ func TestDefaultMinorsApplyWithoutADeployment(t *testing.T) {
 	require.Equal(t, []string{"3.6"}, got)
 
 	a.Deployment = types.NamespacedName{Namespace: "n", Name: "o"}
-	a.Reader = fakeReader{err: apierrors.NewNotFound(schema.GroupResource{Resource: "deployments"}, "o")}
+	a.Reader.Reader = fakeReader{err: apierrors.NewNotFound(schema.GroupResource{Resource: "deployments"}, "o")}
 	got, err = a.RestorableMinors(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, []string{"3.6"}, got)
 
-	a.Reader = fakeReader{err: errors.New("no answer")}
+	a.Reader.Reader = fakeReader{err: errors.New("no answer")}
 	_, err = a.RestorableMinors(t.Context())
 	require.ErrorContains(t, err, "n/o: no answer", "a read error does not fall back to the default")
 }
@@ -103,7 +105,7 @@ func TestOperatorWithoutReplicasIsUnavailable(t *testing.T) {
 		{appsv1.DeploymentStatus{ObservedGeneration: 1, AvailableReplicas: 1}, true},
 		{appsv1.DeploymentStatus{}, true}, // no status yet
 	} {
-		a := Capabilities{Reader: fakeReader{status: c.status}, Deployment: types.NamespacedName{Namespace: "n", Name: "o"}}
+		a := Capabilities{Reader: deps.Uncached{Reader: fakeReader{status: c.status}}, Deployment: types.NamespacedName{Namespace: "n", Name: "o"}}
 		if c.available {
 			require.NoError(t, a.CheckAvailable(t.Context()))
 			continue
@@ -135,7 +137,7 @@ func TestWithoutItsDeploymentTheOperatorIsFoundByItsPods(t *testing.T) {
 		"none is ready":          {pods: []client.Object{pod("a", corev1.ConditionFalse)}, found: true, down: true},
 		"it is terminating":      {pods: []client.Object{terminating}, found: true, down: true},
 	} {
-		operator := Capabilities{Reader: fake.NewClientBuilder().WithObjects(c.pods...).Build()}
+		operator := Capabilities{Reader: deps.Uncached{Reader: fake.NewClientBuilder().WithObjects(c.pods...).Build()}}
 		got, err := operator.Availability(t.Context())
 		require.NoError(t, err, name)
 		require.Equal(t, c.found, got.Found, name)
@@ -163,7 +165,7 @@ func TestTheFirstMemberHasInstallToolsIfTheOperatorDoes(t *testing.T) {
 			mapper.Add(markerKind, meta.RESTScopeNamespace)
 		}
 		image := "r/etcd-operator:" + c.tag
-		operator := Capabilities{Reader: fakeReader{containers: []corev1.Container{{Image: image}}}, Mapper: mapper}
+		operator := Capabilities{Reader: deps.Uncached{Reader: fakeReader{containers: []corev1.Container{{Image: image}}}}, Mapper: mapper}
 		if c.tag != "" {
 			operator.Deployment = types.NamespacedName{Namespace: "n", Name: "o"}
 		}
