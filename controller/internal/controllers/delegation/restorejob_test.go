@@ -149,7 +149,7 @@ func TestNamesOfBackupsAreHiddenInAnyWording(t *testing.T) {
 
 func TestASelectedNameStaysEvenIfABackupHasIt(t *testing.T) {
 	f := newFixture(t)
-	job := f.restore("r", `{"namespaces":["shop-prod"]}`)
+	job := f.restore("r", `{"undelete":"namespaces/shop-prod"}`)
 	f.source("shop-prod", "prod", "")
 
 	f.fail(backupsv1alpha1.ReasonSelectionNotFound, `namespace shop-prod is not in Backup "shop-prod"`)
