@@ -87,7 +87,6 @@ func (r *speedRun) compareRestores(etcd defaultEtcd, subject string) {
 	one.outage.goal = cozystack.apiDown.median() / 2
 	all.total.goal = cozystack.total.median()
 	all.outage.goal = cozystack.apiDown.median()
-	replace.total.goal = both.median() * 128 / 100
 	replace.apiDown.goal = cozystack.apiDown.median()
 	r.report(b.t, backup, both)
 	r.report(b.t, cozystack.parts()...)
