@@ -72,12 +72,17 @@ func TestControllerUpgrade(t *testing.T) {
 	undisturbed := tn.identity()
 	tn.upgradeController("--set-string", "image.tag="+newTag)
 	require.NotEqual(t, earlierImage, tn.controllerImage())
-	_, err := tn.helm.Upgrade(t.Context(), tn.namespace, release, chart, tn.values)
-	require.NoError(t, err)
+	tn.upgrade("version", tn.specVersion())
 	plane.put("changed", "after the upgrade")
 	tn.mustSucceed(tn.restore(backup, map[string]any{"method": "Live"}))
 	tn.checkData(plane, true)
-	require.Equal(t, undisturbed, tn.identity(), "the upgrade must restart no member")
+	require.Equal(t, undisturbed, tn.identity(), "with the same version of etcd, the upgrade must restart no member")
+
+	t.Log("The chart's default version of etcd")
+	delete(tn.values, "version")
+	_, err := tn.helm.Upgrade(t.Context(), tn.namespace, release, chart, tn.values)
+	require.NoError(t, err)
+	tn.awaitVersion(tn.specVersion())
 
 	stopWatchingRunning()
 	stopWatchingFailed()
@@ -94,6 +99,12 @@ func TestControllerUpgrade(t *testing.T) {
 		r.checkData(r.tenant, true)
 		r.awaitNoFence()
 	}
+}
+
+func (tn *tenant) specVersion() string {
+	etcd := &etcdv1alpha2.EtcdCluster{}
+	require.NoError(tn.t, tn.Get(tn.t.Context(), tn.key(release), etcd))
+	return etcd.Spec.Version
 }
 
 func (tn *tenant) controllerImage() string {
