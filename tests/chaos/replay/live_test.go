@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
@@ -38,6 +39,7 @@ var liveAll = scenario{
 	prepare: func(ctx context.Context, s *session) {
 		addControlPlane(ctx, s)
 		stage.ControlPlane(s.t, s.tenant, "other-kube", "later")
+		stage.AwaitIsolation(s.t, s.tenant, protectionv1alpha1.AuthenticationOn, "")
 		stage.Backup(s.t, s.tenant, "both")
 		etcd := stage.Login(s.t, s.tenant)
 		for _, prefix := range []string{"/registry", "/later", "/since"} {

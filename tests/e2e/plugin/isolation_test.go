@@ -1,7 +1,6 @@
 package plugin
 
 import (
-	"strings"
 	"testing"
 	"time"
 
@@ -27,15 +26,6 @@ func TestASharedEtcdIsIsolatedAlsoAfterARestore(t *testing.T) {
 	stage.ControlPlane(t, tenant, "bank", "bank")
 	u := admin(t, tenant.Namespace)
 
-	awaitIsolation := func(state protectionv1alpha1.Authentication, message string) {
-		t.Helper()
-		p := &protectionv1alpha1.EtcdProtection{}
-		err := tenant.Await(ctx, harness.ReleaseName, p, 2*time.Minute, func() bool {
-			got := p.Status.Isolation
-			return got != nil && got.Authentication == state && strings.Contains(got.Message, message)
-		})
-		require.NoError(t, err, "%+v", p.Status.Isolation)
-	}
 	readAsShop := func(key string) error {
 		c, err := kamaji.ClientForUser(ctx, tenant.Client, tenant.Namespace, shop.Status.Storage.Setup.User, platform.Resolve)
 		require.NoError(t, err)
@@ -48,10 +38,10 @@ func TestASharedEtcdIsIsolatedAlsoAfterARestore(t *testing.T) {
 		require.Eventually(t, func() bool { return readAsShop("/bank/secret") != nil }, 2*time.Minute, harness.Poll)
 		require.ErrorIs(t, readAsShop("/bank/secret"), rpctypes.ErrPermissionDenied)
 		require.NoError(t, readAsShop("/shop/secret"))
-		awaitIsolation(protectionv1alpha1.AuthenticationOn, "")
+		stage.AwaitIsolation(t, tenant, protectionv1alpha1.AuthenticationOn, "")
 	}
 
-	awaitIsolation(protectionv1alpha1.AuthenticationOff, "dataStore.isolate")
+	stage.AwaitIsolation(t, tenant, protectionv1alpha1.AuthenticationOff, "dataStore.isolate")
 	require.NoError(t, readAsShop("/bank/secret"))
 	createYearlyPlan(t, tenant.Namespace, "etcd-s3")
 	stage.Backup(t, tenant, "before")

@@ -1,10 +1,15 @@
 package stage
 
 import (
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
 // EnableAuthentication enables etcd's authentication by certificates alone: root gets no password, and the EtcdCluster
@@ -28,4 +33,17 @@ func RequireAuthentication(t testing.TB, c *clientv3.Client) {
 	status, err := c.AuthStatus(t.Context())
 	require.NoError(t, err)
 	require.True(t, status.Enabled, "etcd's authentication is off")
+}
+
+// AwaitIsolation waits until the controller reports the state of a shared etcd's authentication, with a message that
+// contains the given text. The controller enables authentication some time after the second control plane is created, so
+// a Backup that is taken without this wait may have either state.
+func AwaitIsolation(t testing.TB, tenant *harness.Tenant, state protectionv1alpha1.Authentication, message string) {
+	t.Helper()
+	p := &protectionv1alpha1.EtcdProtection{}
+	err := tenant.Await(t.Context(), harness.ReleaseName, p, 2*time.Minute, func() bool {
+		got := p.Status.Isolation
+		return got != nil && got.Authentication == state && strings.Contains(got.Message, message)
+	})
+	require.NoError(t, err, "%+v", p.Status.Isolation)
 }
