@@ -196,7 +196,7 @@ func TestEachFaultIsFound(t *testing.T) {
 		{"Plans", failed, "starts no runs: spec.schedule.cron", func(i in) { i.Plan.Spec.Schedule.Cron = "x" }},
 		{"Plans", failed, "why plan/nightly", func(i in) { i.Backup.Spec.TakenAt.Time = fleettest.Now.AddDate(0, 0, -2) }},
 		{"Mirrors", passed, "1 BackupMirror for the Backups of 1 etcd", func(i in) { i.Mirror("True", "Copied") }},
-		{"Mirrors", failed, "offsite: Not Ready (Why): details", func(i in) { i.Mirror("False", "Copied") }},
+		{"Mirrors", failed, "offsite: Not Ready (Why): details. For the remedy, see https://", func(i in) { i.Mirror("False", "Copied") }},
 		{"Mirrors", failed, "why backup/last-night", func(i in) { i.Mirror("True", "Pending") }},
 		{"Mirrors", warning, "offsite: It is read-only", func(i in) { i.ReadOnlyMirror() }},
 		{"Mirrors", failed, "read-only, so its new Backups have no off-site copy", func(i in) {

@@ -2,6 +2,7 @@ package check
 
 import (
 	"context"
+	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -9,6 +10,7 @@ import (
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
@@ -45,7 +47,8 @@ func (c *checker) checkMirrors(ctx context.Context, r *result) error {
 		mirror := &mirrors.Items[i]
 		failures, warnings := fleet.MirrorFindings(mirror, c.now)
 		for _, finding := range failures {
-			r.failf("BackupMirror %s: %s", mirror.Name, finding)
+			r.failf("BackupMirror %s: %s. For the remedy, see %s",
+				mirror.Name, strings.TrimSuffix(finding, "."), manual.MirrorReasons)
 		}
 		for _, finding := range warnings {
 			r.warnf("BackupMirror %s: %s", mirror.Name, finding)

@@ -19,6 +19,7 @@ const (
 	DecryptCopy          = Base + "docs/guides/mirror.md#without-cozy-etcd"
 	FenceMissing         = Base + "docs/guides/troubleshooting.md#fencemissing"
 	FreshCozystack       = Base + "docs/guides/cozystack.md#what-a-fresh-cozystack-lacks"
+	MirrorReasons        = Base + "docs/reference/reasons.md#backupmirror"
 	PlatformBucket       = Base + "docs/guides/cozystack.md#use-the-platforms-bucket-instead"
 	QuorumLost           = Base + "docs/guides/incidents.md#quorum-lost"
 	PrepareBucket        = Base + "docs/guides/disaster-recovery.md#without-a-mirror"
