@@ -27,10 +27,13 @@ import (
 const checkout = "../.."
 
 // withoutRegistry is shell code for a cluster whose images are loaded manually. The push is a dry run, and Helm
-// takes each chart from the checkout.
+// takes each chart from the checkout. An upgrade keeps the release's values, because only they name the loaded image.
 const withoutRegistry = `
 make() { command make --dry-run "$@"; }
-helm() { command helm "${@/#"oci://$REGISTRY/"/./}"; }
+helm() {
+  if [ "$1" = upgrade ]; then set -- "$@" --reset-then-reuse-values; fi
+  command helm "${@/#"oci://$REGISTRY/"/./}"
+}
 `
 
 // recoverObjects continues the page. It deletes objects of three kinds and recreates them from a Backup:
