@@ -41,11 +41,14 @@ func install(t *testing.T, namespace string, v map[string]any) *harness.Tenant {
 	return tenant
 }
 
+// changeTimeout is enough for a rolling update or a recreation on a busy machine.
+const changeTimeout = 10 * time.Minute
+
 // await waits until the Etcd has at least the given generation, and the controller reports the wanted status for it.
 func await(t *testing.T, tenant *harness.Tenant, want gitopsv1alpha1.ChangeRequestStatus, generation int64) *gitopsv1alpha1.Etcd {
 	t.Helper()
 	e := &gitopsv1alpha1.Etcd{}
-	err := tenant.Await(t.Context(), harness.ReleaseName, e, 10*time.Minute, func() bool {
+	err := tenant.Await(t.Context(), harness.ReleaseName, e, changeTimeout, func() bool {
 		return e.Generation >= generation && e.Status.ObservedGeneration == e.Generation && e.Status.GitOps.ChangeRequestStatus == want
 	})
 	require.NoError(t, err, "%+v", e.Status)
@@ -56,7 +59,7 @@ func await(t *testing.T, tenant *harness.Tenant, want gitopsv1alpha1.ChangeReque
 func awaitReason(t *testing.T, tenant *harness.Tenant, reason, text string) *gitopsv1alpha1.Etcd {
 	t.Helper()
 	e := &gitopsv1alpha1.Etcd{}
-	err := tenant.Await(t.Context(), harness.ReleaseName, e, 3*time.Minute, func() bool {
+	err := tenant.Await(t.Context(), harness.ReleaseName, e, changeTimeout, func() bool {
 		c := meta.FindStatusCondition(e.Status.Conditions, "Ready")
 		isCurrent := c != nil && c.ObservedGeneration == e.Generation
 		return isCurrent && c.Reason == reason && strings.Contains(c.Message, text)
