@@ -222,5 +222,5 @@ func awaitGone(t *testing.T, tenant *harness.Tenant, o client.Object) {
 	require.Eventually(t, func() bool {
 		return apierrors.IsNotFound(tenant.Client.Get(t.Context(), types.NamespacedName{Namespace: tenant.Namespace, Name: harness.ReleaseName},
 			o))
-	}, time.Minute, harness.Poll, "%T", o)
+	}, changeTimeout, harness.Poll, "%T", o)
 }
