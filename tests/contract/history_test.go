@@ -8,8 +8,10 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/watch"
@@ -125,12 +127,25 @@ func timelines(events []event, begun float64) map[string]*timeline {
 		if e.Event == "DELETED" {
 			state = "gone"
 		}
+		// A kubelet reports a short container as running only if it happens to look in time, so that state counts only while it lasts.
+		if n := len(l.states); n > 0 && isFinishedJobPod(&o) && l.states[n-1] == runningJobPod {
+			l.states = l.states[:n-1]
+			l.at = l.at[:n-1]
+		}
 		if n := len(l.states); n == 0 || l.states[n-1] != state {
 			l.states = append(l.states, state)
 			l.at = append(l.at, moment{e.T, revisionOf(o.GetResourceVersion())})
 		}
 	}
 	return out
+}
+
+// runningJobPod is the state of a Job's Pod while its container runs.
+const runningJobPod = "phase=Running ready"
+
+func isFinishedJobPod(o *unstructured.Unstructured) bool {
+	phase, _, _ := unstructured.NestedString(o.Object, "status", "phase")
+	return o.GetKind() == "Pod" && o.GetLabels()["job-name"] != "" && (phase == "Succeeded" || phase == "Failed")
 }
 
 // aliases numbers members by creation and snapshot Pods by appearance.
@@ -234,4 +249,26 @@ func podState(o *unstructured.Unstructured) []string {
 		}
 	}
 	return out
+}
+
+func TestAJobsPodCountsAsRunningOnlyUntilItFinishes(t *testing.T) {
+	statesOf := func(phases ...string) []string {
+		var events []event
+		for _, phase := range phases {
+			ready := map[string]any{"type": "Ready", "status": "False"}
+			if phase == "Running" {
+				ready["status"] = "True"
+			}
+			pod := unstructured.Unstructured{Object: map[string]any{
+				"kind":     "Pod",
+				"metadata": map[string]any{"name": "snapshot-abcde", "labels": map[string]any{"job-name": "snapshot"}},
+				"status":   map[string]any{"phase": phase, "conditions": []any{ready}},
+			}}
+			events = append(events, event{Event: "MODIFIED", Object: pod})
+		}
+		return timelines(events, 0)["Pod/snapshot-1"].states
+	}
+	require.Equal(t, []string{"phase=Pending", "phase=Failed"}, statesOf("Pending", "Running", "Failed"))
+	require.Equal(t, []string{"phase=Pending", "phase=Succeeded"}, statesOf("Pending", "Running", "Succeeded"))
+	require.Equal(t, []string{"phase=Pending", runningJobPod}, statesOf("Pending", "Running"))
 }
