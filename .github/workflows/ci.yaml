@@ -24,7 +24,7 @@ jobs:
           fetch-depth: 0 # a test upgrades from the charts of released commits
       - uses: actions/setup-go@924ae3a1cded613372ab5595356fb5720e22ba16 # v6.5.0
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache-dependency-path: "**/go.sum"
       - run: make ci
 
@@ -37,7 +37,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@924ae3a1cded613372ab5595356fb5720e22ba16 # v6.5.0
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           # The first job to finish saves a cache, so this one has a key of its own.
           cache-dependency-path: |
             go.sum

@@ -30,7 +30,7 @@ jobs:
           fetch-depth: 0 # a test upgrades from the charts of released commits
       - uses: actions/setup-go@924ae3a1cded613372ab5595356fb5720e22ba16 # v6.5.0
         with:
-          go-version: "~1.26.10"
+          go-version: "~1.27.5"
           check-latest: true
           cache: false # a release uses nothing that another workflow has written
       - uses: docker/login-action@4907a6ddec9925e35a0a9e82d7399ccc52663121 # v4.1.0

@@ -8,9 +8,9 @@ ifeq ($(SMALL_MACHINE),1)
 # Nothing built here is debugged. These libraries are large and use little CPU time, and they compile faster without inlining.
 # That saves a first `make demo` three minutes. Releases set their own flags.
 NOT_INLINED := $(addprefix k8s.io/,api@ apiextensions-apiserver apiserver client-go cloud-provider component-helpers controller-manager)
-NOT_INLINED += k8s.io/kube-aggregator k8s.io/kubectl k8s.io/kubernetes sigs.k8s.io/gateway-api sigs.k8s.io/kustomize helm.sh oras.land
+NOT_INLINED += k8s.io/kube-aggregator cel.dev/cel-go k8s.io/kubectl k8s.io/kubernetes sigs.k8s.io/gateway-api sigs.k8s.io/kustomize helm.sh oras.land
 NOT_INLINED += $(addprefix github.com/,aws cert-manager google/cel-go hashicorp/vault-client-go nats-io segmentio/kafka-go versity)
-# The patterns name directories, because Go 1.26 compiles a pattern of import paths again for each dependency of each test, which takes
+# The patterns name directories, because Go compiles a pattern of import paths again for each dependency of each test, which takes
 # minutes. Such a pattern must be relative, so it first climbs to the root.
 MODULES := ../../../../../../../../../../../../../../../..$(shell $(GO) env GOMODCACHE)
 export GOFLAGS := $(shell $(GO) env GOFLAGS) -gcflags=all=-dwarf=false $(foreach m,$(NOT_INLINED),'-gcflags=$(MODULES)/$m...=-l -dwarf=false')

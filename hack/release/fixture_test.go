@@ -35,18 +35,18 @@ func newProject(t *testing.T) string {
 	add := func(name, text string) { files = append(files, file{name: name, data: []byte(text)}) }
 	goMod, err := os.ReadFile(filepath.Join(repository, "go.mod"))
 	require.NoError(t, err)
-	add("go.mod", "module "+ourModule+"\ngo 1.26.0\nrequire "+string(regexp.MustCompile(library+` v\S+`).Find(goMod)))
+	add("go.mod", "module "+ourModule+"\ngo 1.27.0\nrequire "+string(regexp.MustCompile(library+` v\S+`).Find(goMod)))
 	for _, name := range []string{controllerName, pluginBinary} {
 		add("controller/cmd/"+name+"/main.go",
 			`package main; import (_ "`+library+`"; "`+ourModule+"/"+versionPackage+`"); func main() { print(version.String()) }`)
 	}
 	for i, dir := range etcdModules {
 		version := []string{"v3.5.30", "v3.6.2", "v3.7.1"}[i]
-		module := "module tools\ngo 1.26.0\n"
+		module := "module tools\ngo 1.27.0\n"
 		for _, p := range []program{{name: "etcd", pkg: etcdServer}, {name: "etcdutl", pkg: etcdutl}} {
 			name, pkg := p.name, p.pkg
 			module += "require " + pkg + " " + version + "\nreplace " + pkg + " => ./" + name + "\n"
-			add(dir+"/"+name+"/go.mod", "module "+pkg+"\ngo 1.26.0\n")
+			add(dir+"/"+name+"/go.mod", "module "+pkg+"\ngo 1.27.0\n")
 			add(dir+"/"+name+"/main.go", `package main; func main() { print("`+name+" "+version+`") }`)
 			add(dir+"/"+name+"/LICENSE", "license of "+name)
 		}
