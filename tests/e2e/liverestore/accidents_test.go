@@ -224,7 +224,8 @@ func (o operator) recover(t *testing.T, a accident) {
 	require.NotContains(t, output, "is back")
 	require.Len(t, commands, 1)
 	output = o.plugin(0, o.confirmation, strings.ReplaceAll(commands[0][1], "'", ""))
-	for _, command := range printedCommand.FindAllString(output, -1) {
+	beforeUndo, _, _ := strings.Cut(output, "To undo the restore, run:")
+	for _, command := range printedCommand.FindAllString(beforeUndo, -1) {
 		require.Contains(t, command, "--pause-control-plane=false", "only the prompt may offer another command")
 	}
 	require.NotContains(t, output, "only partly back")

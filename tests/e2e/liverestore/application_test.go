@@ -193,7 +193,8 @@ func (f *family) restoreChild() {
 	for _, flag := range stage.WideningFlags("parent/kubernetes-neighbor", "/neighbor/") {
 		require.Contains(t, f.asChild(2, "restore mine "+flag), "cannot be set for a Kubernetes application")
 	}
-	undo := regexp.MustCompile(`Backup "(prod-.*)" holds the state before`).FindStringSubmatch(f.asChild(0, "restore mine"))
+	undo := regexp.MustCompile(`To undo the restore, run:\n  kubectl cozy-etcd restore (prod-\S+) -n child`).
+		FindStringSubmatch(f.asChild(0, "restore mine"))
 	require.Contains(t, f.get("first"), "old")
 	require.NotNil(t, undo)
 	f.asChild(0, "restore --skip-dry-run --safety-snapshot=false "+undo[1])

@@ -190,8 +190,9 @@ func TestTheRevisionInTheResultUndoesALiveRestore(t *testing.T) {
 	want["/neighbor/key"] = "busy"
 	require.NotEmpty(t, want.Diff(l.keys()))
 
-	named := regexp.MustCompile(`restore revision (\d+) of the change log`).FindStringSubmatch(message)
-	require.NotNil(t, named)
+	named := regexp.MustCompile(`restore ` + base + ` --to-revision=(\d+) --control-plane=undone/kube -n undone$`).
+		FindStringSubmatch(message)
+	require.NotNil(t, named, message)
 	message = l.restore("undo", base, backupsv1alpha1.ReasonSucceeded,
 		map[string]any{"controlPlane": "kube", "recoveryRevision": json.Number(named[1]), "safetySnapshot": false})
 	require.NotContains(t, strings.ToLower(message), "half restored")

@@ -19,6 +19,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/why"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 )
 
 func followCommand(env *command.Env) *cobra.Command {
@@ -129,7 +130,8 @@ func silentIfInterrupted(cause error) error {
 }
 
 func (s *session) printSuccess(ctx context.Context, operation client.Object) {
-	message, newWarnings := s.withoutRepetitions(follow.ReadResult(ctx, s.client, operation))
+	result := follow.ReadResult(ctx, s.client, operation)
+	message, newWarnings := s.withoutRepetitions(result)
 	s.say("%s %s: %s\n", kinds.RefOf(operation), terminal.Green("succeeded"), message)
 	s.printWarnings(newWarnings)
 
@@ -137,17 +139,20 @@ func (s *session) printSuccess(ctx context.Context, operation client.Object) {
 	case *backupsv1alpha1.BackupJob:
 		s.printArtifact(ctx, job)
 	case *backupsv1alpha1.RestoreJob:
-		s.printRestoreRemarks(job)
+		s.printRestoreRemarks(job, result.Undo)
 	}
 }
 
 // printRestoreRemarks prints what the user must still know or do after a successful restore.
-func (s *session) printRestoreRemarks(job *backupsv1alpha1.RestoreJob) {
+func (s *session) printRestoreRemarks(job *backupsv1alpha1.RestoreJob, undo *report.Undo) {
 	s.printSteps(titleAfterwards, s.nextSteps)
 
 	safetyCopied := kinds.Condition(job.Status.Conditions, backupsv1alpha1.ConditionSafetyCopied)
 	if safetyCopied.Status == metav1.ConditionTrue {
 		s.say("%s.\n", safetyCopied.Message)
+	}
+	if undo != nil {
+		s.undoStep(*undo).Print(s.say, "")
 	}
 
 	restarted := kinds.Condition(job.Status.Conditions, backupsv1alpha1.ConditionConsumersRestarted)
@@ -161,6 +166,14 @@ func (s *session) printRestoreRemarks(job *backupsv1alpha1.RestoreJob) {
 			terminal.Yellow("warning:"))
 	}
 	s.printLostObjects(job)
+}
+
+// undoStep returns the command that undoes a restore, or says why there is none.
+func (s *session) undoStep(undo report.Undo) hint.Step {
+	if args := undo.Args(); args != nil {
+		return hint.Step{Text: report.UndoTitle, Command: s.hints.Plugin(args...)}
+	}
+	return hint.Step{Text: undo.Advice + "."}
 }
 
 // printLostObjects warns unless all objects that the restore wrote were still intact afterwards. The warning must be

@@ -16,6 +16,8 @@ import (
 type Result struct {
 	Parts    []checkpoint.Note
 	Warnings []checkpoint.Note
+	// Undo is nil if the operation is no restore, or if its message already says how to undo it.
+	Undo *report.Undo
 	// revision is that of the recovery target, or 0.
 	revision int64
 }
@@ -34,7 +36,7 @@ func ReadResult(ctx context.Context, c client.Reader, operation client.Object) R
 		return plain
 	}
 
-	result := Result{Parts: stored.Result, Warnings: stored.Notes}
+	result := Result{Parts: stored.Result, Warnings: stored.Notes, Undo: stored.Undo}
 	if stored.Recovery != nil {
 		result.revision = stored.Recovery.Revision
 	}

@@ -11,6 +11,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
@@ -36,6 +37,8 @@ type restoreContext struct {
 	delegateToCreate *backupsv1alpha1.RestoreJob
 	// safetyReference is the name of the application's safety Backup, once copyResult has created it.
 	safetyReference string
+	// undo is the application's way to undo the restore, once copyResult has read the delegate's report.
+	undo *report.Undo
 }
 
 func newRestoreJobs(c *Controllers) *restoreJobs {
@@ -161,7 +164,8 @@ func restoreMessage(_ restoreState, rc *restoreContext, d restoreDecision) strin
 		return retryMessage
 	}
 	if d.Detail == fromDelegateResult {
-		return rc.view.resultMessage(d.Reason, rc.view.delegate.Status.Message)
+		message := rc.view.resultMessage(d.Reason, rc.view.delegate.Status.Message)
+		return rc.undo.AppendTo(message, rc.job.Namespace, status.MaxMessage)
 	}
 	return d.Message
 }

@@ -41,7 +41,7 @@ func (rc *restoreContext) copyResult(ctx context.Context) error {
 	if err := ignoreRefusal(rc.copyBackups(ctx, *app)); err != nil {
 		return err
 	}
-	return ignoreRefusal(rc.copyReport(ctx, rc.view, *app))
+	return ignoreRefusal(rc.copyReport(ctx, *app))
 }
 
 // hideBackups gives the view the names of all Backups beside the delegate. A message can also name a Backup that lacks
@@ -172,10 +172,11 @@ func (rc *restoreContext) copyBackups(ctx context.Context, app application) erro
 }
 
 // copyReport publishes the application's part of the delegate's report as the report of the job.
-func (r *restoreJobs) copyReport(ctx context.Context, view delegateView, app application) error {
+func (rc *restoreContext) copyReport(ctx context.Context, app application) error {
+	view := rc.view
 	configMap := &corev1.ConfigMap{}
 	key := client.ObjectKey{Namespace: view.delegate.Namespace, Name: report.ConfigMapName(view.delegate.Name)}
-	if err := r.Uncached.Get(ctx, key, configMap); err != nil {
+	if err := rc.Uncached.Get(ctx, key, configMap); err != nil {
 		return client.IgnoreNotFound(err)
 	}
 	if !metav1.IsControlledBy(configMap, view.delegate) {
@@ -191,11 +192,13 @@ func (r *restoreJobs) copyReport(ctx context.Context, view delegateView, app app
 	for _, note := range slices.Concat(full.Result, full.Notes) {
 		view.hide(note.Backups...)
 	}
-	data, err := view.filterReport(full, app).Data()
+	filtered := view.filterReport(full, app)
+	rc.undo = filtered.Undo
+	data, err := filtered.Data()
 	if err != nil {
 		return err
 	}
-	return report.Publish(ctx, r, view.job, data)
+	return report.Publish(ctx, rc, view.job, data)
 }
 
 // controlPlaneReportIn decodes the report in a ConfigMap. It reports false if the report is unreadable, or is not

@@ -200,5 +200,21 @@ func (v delegateView) filterReport(full report.Report, app application) report.R
 	for _, warning := range full.Warnings {
 		filtered.Warnings = append(filtered.Warnings, v.renameBackups(warning))
 	}
+	filtered.Undo = v.filterUndo(full.Undo, app)
 	return filtered
+}
+
+// filterUndo returns the undo that the application's tenant may run. It names neither the control plane nor a Backup of
+// the etcd.
+func (v delegateView) filterUndo(undo *report.Undo, app application) *report.Undo {
+	if undo == nil || undo.Advice != "" {
+		return undo
+	}
+	if undo.Revision > 0 {
+		return &report.Undo{Revision: undo.Revision, Scope: []string{"--kubernetes=" + app.Name}, Selection: undo.Selection}
+	}
+	if reference := v.referenceNames[undo.Backup]; reference != "" {
+		return &report.Undo{Backup: reference, Selection: undo.Selection}
+	}
+	return &report.Undo{Advice: "The application has no Backup of the previous state. To undo the restore, ask the etcd's owner"}
 }

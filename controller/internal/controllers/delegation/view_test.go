@@ -26,6 +26,24 @@ func TestAnApplicationsReportReachesTheLaterStateAfterTheRestoreToo(t *testing.T
 	require.Contains(t, commandOf(false), "--to-revision=42")
 }
 
+func TestAnApplicationGetsAnUndoThatItsTenantMayRun(t *testing.T) {
+	view := delegateView{job: &backupsv1alpha1.RestoreJob{}, referenceNames: map[string]string{"safety": "prod-1", "other": ""}}
+	app := application{}
+	app.Name = "prod"
+	messageOf := func(backup string, revision int64) string {
+		full := report.Report{Scope: &report.Scope{}, Undo: &report.Undo{
+			Backup: backup, Revision: revision,
+			Scope: []string{"--control-plane=child/kubernetes-prod"}, Selection: []string{"--only-namespace=shop"},
+		}}
+		return view.filterReport(full, app).Undo.AppendTo("done", "child", 1000)
+	}
+
+	const start = "done. To undo the restore, run: kubectl cozy-etcd restore "
+	require.Equal(t, start+"prod-1 --only-namespace=shop -n child", messageOf("safety", 0))
+	require.Equal(t, start+"--to-revision=42 --kubernetes=prod --only-namespace=shop -n child", messageOf("other", 42))
+	require.Regexp(t, "ask the etcd's owner$", messageOf("other", 0))
+}
+
 func TestAReportWithoutAResultHasNoNotes(t *testing.T) {
 	job := &backupsv1alpha1.RestoreJob{}
 	full := report.Report{Scope: &report.Scope{}, Notes: []checkpoint.Note{{Text: "read from BackupMirror far"}}}

@@ -94,7 +94,7 @@ func TestALiveRestoreTakesOneSafetySnapshotWhileItVerifiesTheBackup(t *testing.T
 	require.Equal(t, "True/"+backupsv1alpha1.ReasonSafetySnapshotStored, condition(job, backupsv1alpha1.ConditionSafetyCopied))
 }
 
-func TestTheResultNamesTheRevisionThatUndoesALiveRestore(t *testing.T) {
+func TestTheUndoNamesNoRevisionWhileTheChangeLogWaitsForItsBase(t *testing.T) {
 	t.Parallel()
 	in := newIncident(t)
 	in.startFakeLog()
@@ -105,7 +105,8 @@ func TestTheResultNamesTheRevisionThatUndoesALiveRestore(t *testing.T) {
 
 	job := in.succeed()
 
-	require.Contains(t, job.Status.Message, fmt.Sprintf("restore revision %d of the change log", lastWrite))
+	require.NotContains(t, job.Status.Message, "revision")
+	require.Regexp(t, "run: kubectl cozy-etcd restore r --control-plane="+in.ns+"/kube -n "+in.ns+"$", job.Status.Message)
 	require.Contains(t, in.lease().Annotations[lock.AnnotationLiveWrites], fmt.Sprintf(`"after":%d`, lastWrite))
 }
 

@@ -58,13 +58,22 @@ func endsJob(d steps.Decision) bool {
 func (r *Reconciler) statusMessage(_ state.Observed, rc *steps.Context, d steps.Decision) string {
 	switch {
 	case d.Verb == statemachine.Fail:
-		return d.Message + replace.OrphanedNote(rc.State)
+		return withUndo(d.Message+replace.OrphanedNote(rc.State), rc)
 	case d.Verb == statemachine.Succeed:
-		return d.Message
+		return withUndo(d.Message, rc)
 	case d.Err != nil:
 		return fmt.Sprintf("%s: %v%s", d.Message, d.Err, phaseOverwrittenNote(rc.State))
 	}
 	return d.Message + r.backgroundNote(rc, d) + phaseOverwrittenNote(rc.State)
+}
+
+// withUndo ends a final message with how to undo the restore. It leaves the message of a delegate as it is: the job of
+// the Kubernetes application copies that message, and adds a command that its tenant may run.
+func withUndo(message string, rc *steps.Context) string {
+	if rc.Job.Annotations[backupsv1alpha1.AnnotationRequester] != "" {
+		return message
+	}
+	return rc.Undo.AppendTo(message, rc.Job.Namespace, status.MaxMessage)
 }
 
 const phaseOverwrittenFormat = "Another client set status.phase to %s, but the restore continues"

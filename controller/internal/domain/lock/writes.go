@@ -2,6 +2,7 @@ package lock
 
 import (
 	"encoding/json"
+	"slices"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -45,15 +46,14 @@ func (l *Lock) HalfWritten(controlPlane string, since, at time.Time, revision in
 	halfRestored := false
 	// unfinishedPart is the Part that all unfinished writes share. If it is empty, only a full restore completes them.
 	unfinishedPart := ""
-	for _, w := range l.Writes {
+	for i, w := range l.Writes {
 		inPeriod := !w.From.Time.Before(since) && !w.From.After(at) && revision > w.After
 		coversControlPlane := w.ControlPlane == "" || w.ControlPlane == controlPlane
 		if !inPeriod || !coversControlPlane {
 			continue
 		}
 
-		unfinished := w.Until.IsZero() || at.Before(w.Until.Add(writeMargin))
-		if unfinished {
+		if !w.finishedBy(at, revision, l.Writes[i+1:]) {
 			if !halfRestored {
 				halfRestored = true
 				unfinishedPart = w.Part
@@ -70,6 +70,18 @@ func (l *Lock) HalfWritten(controlPlane string, since, at time.Time, revision in
 		}
 	}
 	return halfRestored
+}
+
+// finishedBy reports whether the write had finished at a time and a revision. The time cannot tell if no client wrote
+// afterwards, because the last revision is then the write's own. But restores take turns, so the write had finished by
+// the revision at which a later one began.
+func (w LiveWrite) finishedBy(at time.Time, revision int64, later []LiveWrite) bool {
+	if w.Until.IsZero() {
+		return false
+	}
+	// A lower revision than this write's belongs to an etcd that was recreated empty.
+	beganByRevision := func(next LiveWrite) bool { return max(w.After, 1) <= next.After && next.After <= revision }
+	return !at.Before(w.Until.Add(writeMargin)) || slices.ContainsFunc(later, beganByRevision)
 }
 
 // decodeWrites treats an invalid annotation as empty.

@@ -60,6 +60,21 @@ func TestTheRevisionBeforeAWriteIsNotHalfWritten(t *testing.T) {
 	require.True(t, l.HalfWritten("t/a", time.Time{}, sameSecond, 8))
 }
 
+func TestTheRevisionBetweenTwoRestoresOfAStoppedControlPlaneIsComplete(t *testing.T) {
+	first := LiveWrite{ControlPlane: "t/a", From: metav1.Unix(100, 0), Until: metav1.Unix(101, 0), After: 7}
+	second := LiveWrite{ControlPlane: "t/a", From: metav1.Unix(200, 0), Until: metav1.Unix(201, 0), After: 9}
+	l := &Lock{Writes: []LiveWrite{first, second}}
+	halfWritten := func(revision int64) bool { return l.HalfWritten("t/a", time.Time{}, first.Until.Time, revision) }
+
+	require.True(t, halfWritten(8))
+	require.False(t, halfWritten(9), "the last revision of the first restore")
+
+	l.Writes[1].After = 3
+	require.True(t, halfWritten(8), "the second restore wrote to an etcd that was recreated empty")
+	l.Writes[0].Until, l.Writes[1].After = metav1.Time{}, 9
+	require.True(t, halfWritten(9), "the first restore did not finish")
+}
+
 func TestOnlyTheLatestWritesAreKept(t *testing.T) {
 	l := decode("t", "etcd", nil)
 	for i := range int64(maxLiveWrites + 1) {

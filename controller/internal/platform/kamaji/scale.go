@@ -102,6 +102,9 @@ func (p *ControlPlane) ScaledDownFor() types.UID {
 	return types.UID(p.object.GetAnnotations()[backupsv1alpha1.AnnotationAsleepFor])
 }
 
+// UID returns the UID of the TenantControlPlane.
+func (p *ControlPlane) UID() types.UID { return p.object.GetUID() }
+
 // Deleting reports whether the deletion of the control plane has begun.
 func (p *ControlPlane) Deleting() bool { return p.object.GetDeletionTimestamp() != nil }
 

@@ -80,6 +80,8 @@ type Report struct {
 	Result []checkpoint.Note `json:"result,omitempty"`
 	// Notes are the warnings of that message. Unlike Warnings, they include those that arise while keys are written.
 	Notes []checkpoint.Note `json:"notes,omitempty"`
+	// Undo is absent until a restore has written all its data and has ended.
+	Undo *Undo `json:"undo,omitempty"`
 }
 
 // Snapshot is what would be restored.

@@ -78,8 +78,8 @@ func planFinalSafety(ctx context.Context, rc *steps.Context) error {
 	return rc.PlanSafetySnapshot(ctx, &checkpoint.SafetySnapshot{Final: true})
 }
 
-// changeLogRuns reports whether a change log records the cluster. The answer only adds advice to the result, so a state
-// that cannot be read counts as no log.
+// changeLogRuns reports whether a change log records the cluster. The answer only decides whether the revision before
+// the write is saved, so a state that cannot be read counts as no log.
 func changeLogRuns(ctx context.Context, rc *steps.Context) bool {
 	logs, _, err := changelogstate.Get(ctx, rc.Uncached, rc.Checkpoints.Namespace, rc.Job.Namespace, rc.Application())
 	if err != nil {

@@ -3,7 +3,6 @@ package steps
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -211,14 +210,10 @@ func StartingControlPlanes(s state.Observed) []string {
 }
 
 func decideControlPlaneNotReady(s state.Observed) Decision {
-	remedy := "Read the log of its Pods"
-	if s.Safety.Backup != "" {
-		remedy += fmt.Sprintf(". If the restored data is the cause, restore Backup %q, which holds the previous state",
-			s.Safety.Backup)
-	}
 	return Decide.Fail(backupsv1alpha1.ReasonControlPlaneNotReady,
-		"the data was restored, but the API server of %s did not become ready. %s%s",
-		JoinNames(unreadyControlPlanes(s)), remedy, aftermathNote(s))
+		"the data was restored, but the API server of %s did not become ready. "+
+			"Read the log of its Pods, to see whether the restored data is the cause%s",
+		JoinNames(unreadyControlPlanes(s)), aftermathNote(s)).WithAction(reportResult(nil))
 }
 
 // scaler returns the Scaler of this restore. After a complete restore, the Scaler also scales up the control planes

@@ -177,11 +177,11 @@ func FenceUnneeded(s state.Observed) bool {
 	return s.Namespace.Terminating || s.ReleaseDeleted() || resumesOntoCluster(s)
 }
 
-// aftermathNote returns the end of the final message. It says what happened to the control planes, and how to undo a
-// live restore. It also names what is left behind: a suspended HelmRelease, an unfinished uninstall, the old volumes or
-// the fence.
+// aftermathNote returns the end of the final message. It says what happened to the control planes, and what a live
+// restore's safety snapshot lacks. It also names what is left behind: a suspended HelmRelease, an unfinished
+// uninstall, the old volumes or the fence.
 func aftermathNote(s state.Observed) string {
-	note := controlPlanesNote(s) + undoNote(s)
+	note := controlPlanesNote(s) + safetyNote(s)
 	if staysSuspendedDespiteOutcome(s) {
 		note += SuspendedNote(s) + ": create a new RestoreJob"
 	}
@@ -195,8 +195,8 @@ func aftermathNote(s state.Observed) string {
 	return note + fenceNote(s)
 }
 
-// undoNote names the newest safety snapshot of a live restore that has written keys, and says which writes it lacks.
-func undoNote(s state.Observed) string {
+// safetyNote names the newest safety snapshot of a live restore that has written keys, and says which writes it lacks.
+func safetyNote(s state.Observed) string {
 	safety := s.Checkpoint.Safety
 	if !s.Checkpoint.HasIntent(checkpoint.StepWrite) || !safety.Wanted() {
 		return ""
@@ -210,11 +210,7 @@ func undoNote(s state.Observed) string {
 	if !safety.TakenAt.IsZero() {
 		takenAt = text.Time(safety.TakenAt.Time)
 	}
-	note += "lacks the writes since " + takenAt
-	if revision := s.Checkpoint.UndoRevision; revision > 0 {
-		note += fmt.Sprintf("; to undo the restore exactly, restore revision %d of the change log", revision)
-	}
-	return note
+	return note + "lacks the writes since " + takenAt
 }
 
 // staysSuspendedDespiteOutcome reports whether the outcome was to resume the HelmRelease, but it stays suspended

@@ -198,11 +198,13 @@ func lostControlPlanesNote(controlPlanes report.ControlPlanes) string {
 		text.Count(lost.Count, "TenantControlPlane"), text.Form(lost.Count, "is", "are"), lost.Join(maxLostNames))
 }
 
-// reportResult adds the final message to the report. An error does not hold up the end of the job, because the status
-// has the same message as text.
+// reportResult finds the undo of a restore that has written all its data, and adds it to the report, with the final
+// message of a success. An error does not hold up the end of the job, because the status has the same as text.
 func reportResult(result []checkpoint.Note) statemachine.Action[*Context] {
 	update := func(rc *Context, ctx context.Context) error {
+		rc.Undo = rc.findUndo(ctx)
 		err := rc.UpdateReport(ctx, nil, func(content *report.Report) {
+			content.Undo = rc.Undo
 			content.Result = result
 			content.Notes = rc.Checkpoint.WarningNotes()
 		})

@@ -1,0 +1,172 @@
+package steps
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/joboptions"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
+)
+
+const (
+	adviceUndelete     = "To undo the undelete, delete the objects again"
+	adviceNewSelection = "No command undoes this restore, because it has created a selected namespace or all objects " +
+		"of a selected type. To undo it, delete the objects that it created"
+	adviceHalfRestored = "There is no undo, because the state before this restore was half restored"
+	adviceNoSafety     = "There is no undo, because this restore has no safety snapshot"
+)
+
+// findUndo returns how to undo a restore that has written all its data. It returns nil for a dry run.
+func (rc *Context) findUndo(ctx context.Context) *report.Undo {
+	cp := rc.Checkpoint
+	switch {
+	case cp.DryRun:
+		return nil
+	case cp.Undeletes():
+		return &report.Undo{Advice: adviceUndelete}
+	case createdItsSelection(cp):
+		return &report.Undo{Advice: adviceNewSelection}
+	}
+
+	undo := scopeOfUndo(cp)
+	base, err := rc.baseOfUndoRevision(ctx)
+	if err != nil {
+		// The job must end all the same, and the safety Backup undoes it too.
+		log.FromContext(ctx).Error(err, "the result will name no revision that undoes the restore")
+	}
+	switch {
+	case base != "":
+		undo.Backup, undo.Revision = base, cp.UndoRevision
+	case !cp.Safety.Wanted():
+		return &report.Undo{Advice: adviceNoSafety}
+	case cp.Live() && rc.safetyIsHalfRestored(ctx):
+		return &report.Undo{Advice: adviceHalfRestored}
+	default:
+		undo.Backup = rc.State.Safety.Backup
+	}
+	return undo
+}
+
+// scopeOfUndo returns an Undo that covers what the restore has covered, and nothing else. It names the method, because
+// the BackupClass may have another default.
+func scopeOfUndo(cp *checkpoint.Checkpoint) *report.Undo {
+	scope := joboptions.Fields{}
+	switch {
+	case !cp.Live():
+		scope[joboptions.Method] = "Replace"
+	case cp.ControlPlane != "":
+		scope[joboptions.ControlPlane] = cp.ControlPlane
+	case cp.AllControlPlanes():
+		scope[joboptions.Method] = "Live"
+	default:
+		scope[joboptions.Prefix] = cp.Prefix
+	}
+
+	selection := joboptions.Fields{}
+	if len(cp.OnlyNamespaces) > 0 {
+		selection[joboptions.OnlyNamespaces] = cp.OnlyNamespaces
+	}
+	if len(cp.OnlyResources) > 0 {
+		selection[joboptions.OnlyResources] = cp.OnlyResources
+	}
+
+	// Flags can express all of these options.
+	undo := &report.Undo{}
+	undo.Scope, _ = scope.Flags()
+	undo.Selection, _ = selection.Flags()
+	return undo
+}
+
+// createdItsSelection reports whether the previous state lacked something that the restore has selected. A restore of
+// that state with the same selection would be refused.
+func createdItsSelection(cp *checkpoint.Checkpoint) bool {
+	if cp.Findings == nil || cp.Findings.Scope == nil {
+		return false
+	}
+	changes := cp.Findings.Scope
+	if len(cp.OnlyResources) > 0 {
+		return changes.Created > 0 && changes.Updated+changes.Deleted == 0
+	}
+	createsNamespace := func(g checkpoint.Group) bool { return g.Resource == kube.Namespaces && g.Created > 0 }
+	return len(cp.OnlyNamespaces) > 0 && slices.ContainsFunc(changes.Groups, createsNamespace)
+}
+
+// baseOfUndoRevision returns the Backup from which the change log reaches the revision before a live restore's first
+// write. It returns "" if no restore of that revision would be accepted, as while the log waits for its first base.
+func (rc *Context) baseOfUndoRevision(ctx context.Context) (string, error) {
+	cp := rc.Checkpoint
+	if cp.UndoRevision == 0 {
+		return "", nil
+	}
+	logs, _, err := changelogstate.Get(ctx, rc.Uncached, rc.Checkpoints.Namespace, rc.Job.Namespace, cp.Application)
+	if err != nil || logs.Logs.Open == nil {
+		return "", err
+	}
+	backups := &backupsv1alpha1.BackupList{}
+	if err := rc.Uncached.List(ctx, backups, client.InNamespace(rc.Job.Namespace)); err != nil {
+		return "", fmt.Errorf("list Backups: %w", err)
+	}
+
+	var bases []changelogstate.Snapshot
+	for i := range backups.Items {
+		base, usable := changelogstate.SnapshotOf(&backups.Items[i])
+		ofCurrentWindow := base.LogID == logs.Logs.Open.Head.LogID && base.Cause == "" && !base.Untrusted
+		if usable && ofCurrentWindow && rc.leadsToCompleteState(&backups.Items[i]) {
+			bases = append(bases, base)
+		}
+	}
+	// The only error is that no base reaches the revision, and the result is then empty.
+	base, _ := changelogstate.ChooseBase(bases, changelog.Target{Revision: cp.UndoRevision}, changelogstate.Rules{})
+	return base.Backup, nil
+}
+
+// leadsToCompleteState reports whether a base records each restored control plane, and not a predecessor of it, and
+// whether none of them is half restored between that base and the revision before the restore.
+func (rc *Context) leadsToCompleteState(base *backupsv1alpha1.Backup) bool {
+	recorded, _ := backupstrategy.ControlPlanesOf(base)
+	halfRestored := backupstrategy.HalfRestored(recorded)
+	for name, uid := range rc.restoredControlPlanes() {
+		halfWritten := rc.Lock.HalfWritten(name, base.Spec.TakenAt.Time, rc.Now(), rc.Checkpoint.UndoRevision)
+		if halfWritten || slices.Contains(halfRestored, name) || !backupstrategy.RecordsControlPlane(base, uid) {
+			return false
+		}
+	}
+	return true
+}
+
+// restoredControlPlanes returns the UIDs of the control planes that a live restore has written, by namespace/name.
+func (rc *Context) restoredControlPlanes() map[string]string {
+	if cp := rc.Checkpoint; cp.ControlPlane != "" && cp.Findings != nil {
+		return map[string]string{cp.ControlPlane: cp.Findings.ControlPlaneUID}
+	}
+	uids := map[string]string{}
+	for _, controlPlane := range rc.ControlPlanes {
+		uids[controlPlane.Observed.Name] = string(controlPlane.UID())
+	}
+	return uids
+}
+
+// safetyIsHalfRestored reports whether this restore has completed an unfinished one, so that a live restore of its
+// safety Backup would be refused. If the Backup cannot be read, it leaves that to the refusal.
+func (rc *Context) safetyIsHalfRestored(ctx context.Context) bool {
+	safety := &backupsv1alpha1.Backup{}
+	if err := rc.Uncached.Get(ctx, rc.Key(rc.State.Safety.Backup), safety); err != nil {
+		return false
+	}
+	recorded, _ := backupstrategy.ControlPlanesOf(safety)
+	restored := rc.restoredControlPlanes()
+	return slices.ContainsFunc(backupstrategy.HalfRestored(recorded), func(name string) bool {
+		_, isRestored := restored[name]
+		return isRestored
+	})
+}
