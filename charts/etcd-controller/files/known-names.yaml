@@ -52,6 +52,7 @@ annotations:
 - isolate-control-planes
 - kept-by
 - kept-claim-uid
+- kept-for-restore
 - kept-until
 - lineage
 - live-writes

@@ -31,7 +31,7 @@ var otherNames = []string{
 	"driver", "edited-cluster", "etcd-version", "fence",
 	"fence-helmrelease", "fence-restorejob", "fence-source", "finished", "for-version", "half-restored", "hand-back",
 	"high-water-revision", "image-digest", "imported", "kept-by", "kept-claim-uid", "kept-until", "lineage", "mirror",
-	"change-log", "live-writes", "lock", "lost-control-planes", "namespace", "ops-request", "parameters",
+	"kept-for-restore", "change-log", "live-writes", "lock", "lost-control-planes", "namespace", "ops-request", "parameters",
 	"prior-reclaim-policy", "proof", "record", "recovery", "remove-by", "replicas-before",
 	"restore", "restored", "restored-by",
 	"restored-lineage", "restorejob", "revalidate", "revision", "rotated-by", "run-as-uid", "safety-for", "scheduled",

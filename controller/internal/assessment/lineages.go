@@ -93,7 +93,9 @@ func (e *Etcd) lossProblems() []problem {
 	}
 	cause := "It has lost data: its revision went back, as when a member starts on an empty volume. " +
 		"Its earlier Backups are kept (see " + manual.DataLost + ")."
-	return []problem{e.lineageProblem(protectionv1alpha1.ProblemDataLost, cause, earlier)}
+	const beforeRelease = "take a Backup and restore it with method Replace, " +
+		"because API servers and their clients still cache the lost data"
+	return []problem{e.lineageProblem(protectionv1alpha1.ProblemDataLost, cause, beforeRelease, earlier)}
 }
 
 // earlierLineageProblems reports the earlier lineages of any other cluster.
@@ -103,14 +105,16 @@ func (e *Etcd) earlierLineageProblems() []problem {
 		return nil
 	}
 	const cause = "This etcd started empty, and lacks the data of an earlier one."
-	p := e.lineageProblem(protectionv1alpha1.ProblemEarlierLineage, cause, earlier)
+	const beforeRelease = "restart any API server that has run since the earlier etcd, and its clients"
+	p := e.lineageProblem(protectionv1alpha1.ProblemEarlierLineage, cause, beforeRelease, earlier)
 	// The user may have wanted to start with an empty etcd.
 	p.Warning = true
 	return []problem{p}
 }
 
-// lineageProblem advises to release or restore the newest of some earlier lineages.
-func (e *Etcd) lineageProblem(reason, cause string, earlier []string) problem {
+// lineageProblem advises to release or restore the newest of some earlier lineages. beforeRelease is the step that
+// clears the caches of that data. It comes first, because the release ends the problem, and with it the advice.
+func (e *Etcd) lineageProblem(reason, cause, beforeRelease string, earlier []string) problem {
 	newestOf := e.backups.lineages.newestOfOthers
 	newest := earlier[0]
 	for _, id := range earlier {
@@ -124,9 +128,10 @@ func (e *Etcd) lineageProblem(reason, cause string, earlier []string) problem {
 		plan = "Plan " + e.Plans[0].Name
 	}
 	message := fmt.Sprintf(
-		"%s If that data is no longer needed, release it to retention: add %s to the annotation %s of %s. "+
+		"%s If that data is no longer needed, %s. "+
+			"Then release the earlier data to retention: add %s to the annotation %s of %s. "+
 			"Otherwise restore its newest state.",
-		cause, lineage.Short(newest), backupsv1alpha1.AnnotationReleaseLineages, plan)
+		cause, beforeRelease, lineage.Short(newest), backupsv1alpha1.AnnotationReleaseLineages, plan)
 	p := newProblem(reason, message, e.Select("backups")...)
 	if len(earlier) > 1 {
 		p.Message += severalLineages

@@ -15,8 +15,8 @@ const (
 // Annotations that record and release lineages. A lineage is an EtcdCluster and the clusters that were restored from
 // it. A cluster whose revision goes back starts a new one, and gets AnnotationLineage with its ID.
 const (
-	// AnnotationRestoredLineage on an EtcdCluster holds the lineage that it continues and the snapshot that it was
-	// restored from.
+	// AnnotationRestoredLineage on an EtcdCluster holds the lineage that it continues, the snapshot that it was
+	// restored from, and the revision that it started at.
 	AnnotationRestoredLineage = "cozy-etcd.io/restored-lineage"
 	// AnnotationLineage on a Backup that was written without a lineage holds the lineage that it joined later.
 	AnnotationLineage = "cozy-etcd.io/lineage"

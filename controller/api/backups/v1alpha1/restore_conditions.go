@@ -63,6 +63,8 @@ const (
 	LabelKeptBy = "cozy-etcd.io/kept-by"
 	// AnnotationKeptUntil is the time, in RFC 3339, at which the previous reclaim policy is restored.
 	AnnotationKeptUntil = "cozy-etcd.io/kept-until"
+	// AnnotationKeptForRestore suspends that expiry until a restore has succeeded, or a user has changed the time.
+	AnnotationKeptForRestore = "cozy-etcd.io/kept-for-restore"
 	// AnnotationPriorPolicy is the previous reclaim policy.
 	AnnotationPriorPolicy = "cozy-etcd.io/prior-reclaim-policy"
 	// AnnotationKeptClaim is the UID of the claim to which the volume was bound.

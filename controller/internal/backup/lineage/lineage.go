@@ -35,19 +35,21 @@ const Unknown = "unknown"
 type stamp struct {
 	Lineage  string `json:"lineage"`
 	Snapshot string `json:"snapshot"`
+	// Revision is the revision that the cluster started at. A stored stamp may lack it.
+	Revision int64 `json:"revision,omitempty"`
 }
 
-// Stamp makes a cluster that is about to be created continue a lineage. The cluster's spec.bootstrap must already be
-// set. An empty lineage removes the stamp.
-func Stamp(cluster *unstructured.Unstructured, lineage string) {
+// Stamp makes a cluster that is about to be created continue a lineage, and records the revision that it starts at.
+// The cluster's spec.bootstrap must already be set. An empty lineage removes the stamp.
+func Stamp(cluster *unstructured.Unstructured, lineage string, revision int64) {
 	const name = backupsv1alpha1.AnnotationRestoredLineage
 	if lineage == "" {
 		unstructured.RemoveNestedField(cluster.Object, "metadata", "annotations", name)
 		return
 	}
 
-	value := stamp{Lineage: lineage, Snapshot: bootstrapSnapshotKey(cluster)}
-	raw, _ := json.Marshal(value) //nolint:errchkjson // two strings always encode
+	value := stamp{Lineage: lineage, Snapshot: bootstrapSnapshotKey(cluster), Revision: revision}
+	raw, _ := json.Marshal(value) //nolint:errchkjson // strings and numbers always encode
 
 	annotations := cluster.GetAnnotations()
 	if annotations == nil {
@@ -66,25 +68,34 @@ func OfCluster(cluster *unstructured.Unstructured) string {
 	if LostData(cluster) {
 		return cluster.GetAnnotations()[backupsv1alpha1.AnnotationLineage]
 	}
-	if stamped := stampedLineage(cluster); stamped != "" {
+	if stamped := validStamp(cluster).Lineage; stamped != "" {
 		return stamped
 	}
 	return string(cluster.GetUID())
 }
 
-// stampedLineage returns the lineage in a cluster's stamp, or "" if the cluster has no valid stamp.
-func stampedLineage(cluster *unstructured.Unstructured) string {
+// StartRevision returns the revision at which a restore has started a cluster, or 0 if that is unknown. It also returns
+// 0 after a loss of data, because the cluster's new lineage began below that revision.
+func StartRevision(cluster *unstructured.Unstructured) int64 {
+	if LostData(cluster) {
+		return 0
+	}
+	return validStamp(cluster).Revision
+}
+
+// validStamp returns a cluster's stamp. The result is empty if the cluster has no valid stamp.
+func validStamp(cluster *unstructured.Unstructured) stamp {
 	raw := cluster.GetAnnotations()[backupsv1alpha1.AnnotationRestoredLineage]
 	var value stamp
 	if err := json.Unmarshal([]byte(raw), &value); err != nil {
-		return ""
+		return stamp{}
 	}
 
 	valid := value.Snapshot != "" && value.Snapshot == bootstrapSnapshotKey(cluster)
 	if !valid {
-		return ""
+		return stamp{}
 	}
-	return value.Lineage
+	return value
 }
 
 // OfBackup returns the lineage of a Backup.

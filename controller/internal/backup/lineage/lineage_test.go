@@ -23,7 +23,7 @@ func cluster(snapshot, lineage string) *unstructured.Unstructured {
 	if snapshot != "" {
 		_ = unstructured.SetNestedField(u.Object, snapshot, "spec", "bootstrap", "restore", "source", "s3", "key")
 	}
-	Stamp(u, lineage)
+	Stamp(u, lineage, 100)
 	return u
 }
 
@@ -43,9 +43,11 @@ func TestTheLineageOfALossCountsOnlyOnTheClusterThatLostData(t *testing.T) {
 func TestAStampCountsOnlyOnTheClusterThatWasRestored(t *testing.T) {
 	restored := cluster("a.db", "first")
 	require.Equal(t, "first", OfCluster(restored))
+	require.EqualValues(t, 100, StartRevision(restored))
 	for _, other := range []*unstructured.Unstructured{cluster("", ""), cluster("b.db", "")} {
 		other.SetAnnotations(restored.GetAnnotations())
 		require.Equal(t, "own", OfCluster(other))
+		require.Zero(t, StartRevision(other))
 	}
 	require.Equal(t, "own", OfCluster(cluster("", "first")))
 	require.Empty(t, OfCluster(nil))

@@ -57,7 +57,7 @@ func cluster(uid, restored string) *unstructured.Unstructured {
 	u := &unstructured.Unstructured{Object: map[string]any{}}
 	u.SetUID(types.UID(uid))
 	_ = unstructured.SetNestedField(u.Object, "key", "spec", "bootstrap", "restore", "source", "s3", "key")
-	lineage.Stamp(u, restored)
+	lineage.Stamp(u, restored, 0)
 	return u
 }
 

@@ -38,6 +38,15 @@ func TestAnEtcdWhoseRevisionFellHasLostData(t *testing.T) {
 	require.Equal(t, []string{"restore", "with-data", "--method", "Replace"}, p.Command)
 }
 
+// The release ends the problem, so the advice must deal with the caches first.
+func TestTheAdviceToAcceptALossClearsTheCachesOfAPIServers(t *testing.T) {
+	a, _ := tenantAfterLoss()
+	require.Regexp(t, "take a Backup and restore it with method Replace.* Then release", load(t, a)[0].Attention[0].Message)
+
+	restoreInto(a, lineageAfterLoss)
+	require.Regexp(t, "restart any API server .* and its clients. Then release", load(t, a)[0].Attention[0].Message)
+}
+
 func TestALossIsReportedUntilItsLineageIsRestoredOrReleased(t *testing.T) {
 	type backup = *backupsv1alpha1.Backup
 	for name, c := range map[string]struct {

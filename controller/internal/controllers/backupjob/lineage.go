@@ -34,8 +34,9 @@ func collectRevisions(context.Context, string) (inventory.Collector[newestRevisi
 	return inventory.Collector[newestRevisions]{Add: add, Summary: func() newestRevisions { return revisions }}, nil
 }
 
-// updateLineage starts a new lineage if etcd's revision is below that of its newest Backup. Otherwise the Backups of
-// an emptied etcd would make those with the data expire. reported is the revision in a member's status, or 0.
+// updateLineage starts a new lineage if etcd's revision is below that of its newest Backup, or below the one that a
+// restore has started it at. Otherwise the Backups of an emptied etcd would make those with the data expire. reported
+// is the revision in a member's status, or 0.
 func (rc *reconcileContext) updateLineage(ctx context.Context, reported int64) error {
 	cluster := rc.rawCluster
 	uid := string(cluster.GetUID())
@@ -51,7 +52,8 @@ func (rc *reconcileContext) updateLineage(ctx context.Context, reported int64) e
 		}
 	}
 
-	recorded := revisions[history{clusterUID: uid, lineage: lineage.OfCluster(cluster)}]
+	ofNewestBackup := revisions[history{clusterUID: uid, lineage: lineage.OfCluster(cluster)}]
+	recorded := max(ofNewestBackup, lineage.StartRevision(cluster))
 	if reported >= recorded {
 		return nil
 	}
@@ -67,7 +69,7 @@ func (rc *reconcileContext) updateLineage(ctx context.Context, reported int64) e
 	current, err := rc.snapshotManager(&rc.observation).Revision(ctx, cluster)
 	if err != nil {
 		return fault.Waitingf(backupsv1alpha1.ReasonWaitingForQuorum,
-			"a member is behind revision %d of the newest Backup, so etcd may have lost data: %w", recorded, err)
+			"a member is behind revision %d, which etcd had reached, so etcd may have lost data: %w", recorded, err)
 	}
 	if current >= recorded {
 		return nil

@@ -2,14 +2,17 @@ package backupjob
 
 import (
 	"context"
+	"encoding/json"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
@@ -109,6 +112,55 @@ func TestTheBackupsOfAReplacedClusterStartNoLineage(t *testing.T) {
 
 	s.startEtcd(0)
 	require.Equal(t, first, s.backUp("2"))
+}
+
+// recreateAt replaces the cluster with one that a restore has stamped with the lineage "restored".
+func (s *fixture) recreateAt(revision int64) {
+	s.Helper()
+	require.NoError(s, s.Delete(s.Context(), s.runningCluster()))
+	require.NoError(s, s.DeleteAllOf(s.Context(), &etcdv1alpha2.EtcdMember{}, client.InNamespace(s.namespace)))
+	s.cluster("etcd", 1, func(spec *etcdv1alpha2.EtcdClusterSpec) {
+		const bootstrap = `{"bootstrap":{"restore":{"source":{"s3":{"endpoint":"https://s3.example.com","bucket":"b",
+			"key":"staged.db","credentialsSecretRef":{"name":"keys"}}}}}}`
+		require.NoError(s, json.Unmarshal([]byte(bootstrap), spec))
+	})
+	cluster := s.runningCluster()
+	lineage.Stamp(cluster, "restored", revision)
+	require.NoError(s, s.Update(s.Context(), cluster))
+}
+
+func TestARecreatedClusterThatIsEmptiedBeforeItsFirstBackupStartsANewLineage(t *testing.T) {
+	s := newFixture(t)
+	s.recreateAt(1_000_000)
+	s.startEtcd(2)
+
+	afterLoss := s.backUp("1-emptied")
+
+	require.NotEqual(t, "restored", afterLoss)
+	require.True(t, lineage.LostData(s.runningCluster()))
+	require.Equal(t, afterLoss, s.backUp("2-still-behind"), "one loss starts one lineage")
+}
+
+func TestARecreatedClusterThatHasItsDataKeepsItsLineage(t *testing.T) {
+	const writes, revision = 5, 6
+	for name, c := range map[string]struct {
+		startedAt int64
+		lagging   bool
+	}{
+		"without a write since the restore": {startedAt: revision},
+		"with a lagging member":             {startedAt: revision, lagging: true},
+		"without a recorded revision":       {},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newFixture(t)
+			s.recreateAt(c.startedAt)
+			dialer := s.startEtcd(writes)
+			if c.lagging {
+				s.r.Etcd = laggingEtcd{Dialer: dialer}
+			}
+			require.Equal(t, "restored", s.backUp("1"))
+		})
+	}
 }
 
 func TestASafetySnapshotDoesNotHideALoss(t *testing.T) {

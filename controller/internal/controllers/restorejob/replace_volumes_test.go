@@ -122,6 +122,56 @@ func TestOldVolumesAreRetainedUntilTheyExpire(t *testing.T) {
 	}
 }
 
+func (f *fixture) requireReclaimPolicy(want corev1.PersistentVolumeReclaimPolicy, volumes ...string) {
+	f.t.Helper()
+	for _, name := range volumes {
+		require.Equal(f.t, want, f.volume(name).Spec.PersistentVolumeReclaimPolicy, name)
+	}
+}
+
+func TestTheVolumesOfAFailedRestoreStayUntilARestoreSucceeds(t *testing.T) {
+	t.Parallel()
+	const month = 30 * 24 * time.Hour
+	f := newFixture(t)
+	f.setupTenant("again")
+	volumes := f.bind()
+	f.crashMembers(2)
+	f.failSeed(true)
+	f.skipQuorumGrace("again")
+	f.runUntilDeleted("again")
+	job := f.finish("again")
+	require.Equal(t, phaseFailed, job.Status.Phase, job.Status.Message)
+
+	f.sweepVolumes(month)
+	f.requireReclaimPolicy(corev1.PersistentVolumeReclaimRetain, volumes...)
+
+	f.ops.seedFails = nil
+	f.ops.bootstrapFails = false
+	require.NoError(t, f.admin.Delete(t.Context(), f.cluster()))
+	f.await(func() bool { return f.cluster() == nil })
+	f.sweepVolumes(month)
+	f.requireReclaimPolicy(corev1.PersistentVolumeReclaimRetain, volumes...)
+
+	released := f.volume(volumes[0])
+	released.Annotations[backupsv1alpha1.AnnotationKeptUntil] = "2001-01-01T00:00:00Z"
+	require.NoError(t, f.admin.Update(t.Context(), released))
+	f.sweepVolumes(0)
+	f.requireReclaimPolicy(corev1.PersistentVolumeReclaimDelete, volumes[0])
+	require.Empty(t, f.volume(volumes[0]).Annotations)
+
+	f.create(newJob("then"))
+	job = f.finish("then")
+	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
+	f.sweepVolumes(0)
+	f.requireReclaimPolicy(corev1.PersistentVolumeReclaimRetain, volumes[1:]...)
+
+	// The volumes expire even if the etcd is uninstalled meanwhile.
+	require.NoError(t, f.admin.Delete(t.Context(), f.cluster()))
+	f.await(func() bool { return f.cluster() == nil })
+	f.sweepVolumes(month)
+	f.requireReclaimPolicy(corev1.PersistentVolumeReclaimDelete, volumes...)
+}
+
 // A restore that stops before the deletion leaves the volumes as they were.
 func TestVolumesAreReleasedIfTheClusterIsNotDeleted(t *testing.T) {
 	t.Parallel()

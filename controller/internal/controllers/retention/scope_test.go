@@ -45,7 +45,7 @@ func restored(from string) func(*unstructured.Unstructured) {
 		_ = unstructured.SetNestedMap(cluster.Object, map[string]any{
 			"endpoint": "http://s3.example", "bucket": "b", "key": "prepared.db", "credentialsSecretRef": map[string]any{"name": "creds"},
 		}, "spec", "bootstrap", "restore", "source", "s3")
-		lineage.Stamp(cluster, from)
+		lineage.Stamp(cluster, from, 0)
 	}
 }
 

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strconv"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
@@ -45,6 +47,9 @@ func (rc *reconcileContext) runVerification(ctx context.Context, withTestRestore
 	if err != nil {
 		return err
 	}
+	if err := checkRevision(rc.backup, outcome.Facts); err != nil {
+		return err
+	}
 	rc.markVerified(outcome, began)
 
 	// The snapshot is intact, so an error from here on concerns only the condition Restorable.
@@ -68,6 +73,27 @@ func (rc *reconcileContext) runVerification(ctx context.Context, withTestRestore
 	rc.schedule(next)
 	return nil
 }
+
+// checkRevision fails a snapshot that has less than etcd had when the snapshot was requested. That happens if the
+// operator's Job is retried after the volume was emptied. The Backup then has the lineage of data that it lacks.
+//
+// A Backup that has passed a verification is not checked again. Its snapshot cannot have changed, and retention may
+// have deleted other Backups in its favor.
+func checkRevision(backup *backupsv1alpha1.Backup, facts database.Facts) error {
+	_, passedBefore := backup.Annotations[backupsv1alpha1.AnnotationDataBytes]
+	// The result is 0 if the Backup records no revision.
+	recorded, _ := strconv.ParseInt(backup.Spec.DriverMetadata[backupsv1alpha1.MetadataRevision], 10, 64)
+	if passedBefore || revisionOf(facts) >= recorded {
+		return nil
+	}
+	return fault.Terminalf(backupsv1alpha1.ReasonDataMismatch,
+		"the snapshot is at revision %d, but etcd was at revision %d before it was taken. "+
+			"The member had lost data, or was lagging. Use another Backup", revisionOf(facts), recorded)
+}
+
+// revisionOf returns the revision of a snapshot. If the last changes were deletions, a compaction can remove them from
+// the history. The compacted revision is then higher than that of any entry.
+func revisionOf(facts database.Facts) int64 { return max(facts.Revision, facts.CompactedRevision) }
 
 // setTestRestorePending saves whether a request still needs its test restore. The request needs an annotation of its
 // own, because the time of the retry replaces it in the annotation next-proof.
@@ -119,9 +145,7 @@ func (rc *reconcileContext) markVerified(outcome verifier.Outcome, began time.Ti
 	rc.level = backupsv1alpha1.VerificationVerified
 	rc.annotations[backupsv1alpha1.AnnotationDataBytes] = snapshotinfo.DataSizesAnnotation(facts)
 	if awaitsRevision(rc.backup) {
-		// If the last changes were deletions, a compaction can remove them from the history. The compacted revision is
-		// then higher than that of any entry.
-		base := changelogstate.Base{Revision: max(facts.Revision, facts.CompactedRevision), Digest: outcome.Digest}
+		base := changelogstate.Base{Revision: revisionOf(facts), Digest: outcome.Digest}
 		rc.annotations[backupsv1alpha1.AnnotationChangeLog] = base.Annotation()
 	}
 }

@@ -131,9 +131,9 @@ func Recreated(cp *checkpoint.Checkpoint) *unstructured.Unstructured {
 	}
 	// A rollback continues the lineage of the previous cluster, and a restore continues that of the Backup.
 	if cp.Rollback != nil {
-		lineage.Stamp(cluster, cp.PreviousLineage)
+		lineage.Stamp(cluster, cp.PreviousLineage, cp.BootstrapRevision())
 	} else {
-		lineage.Stamp(cluster, cp.Lineage)
+		lineage.Stamp(cluster, cp.Lineage, cp.BootstrapRevision())
 	}
 
 	if deadline, raised := raisedDeadline(cp); raised {

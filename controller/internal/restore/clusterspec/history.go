@@ -25,6 +25,9 @@ type HistoryEntry struct {
 	// ControlPlaneUID and FromPrefix are the job's options of the same names.
 	ControlPlaneUID string `json:"controlPlaneUID,omitempty"`
 	FromPrefix      string `json:"fromPrefix,omitempty"`
+	// CreatedCluster is the UID of the EtcdCluster that the restore has created. It is empty for the method Live, and a
+	// stored entry may lack it.
+	CreatedCluster types.UID `json:"createdCluster,omitempty"`
 }
 
 // Same reports whether two entries have the same job name and Backup. For the job of a Kubernetes application, it
@@ -48,6 +51,14 @@ func History(cluster *unstructured.Unstructured) []HistoryEntry {
 		return nil
 	}
 	return history
+}
+
+// CreatedBySuccessfulRestore reports whether a restore has created the cluster, and has succeeded. The cluster of a
+// rollback does not count.
+func CreatedBySuccessfulRestore(cluster *unstructured.Unstructured) bool {
+	return slices.ContainsFunc(History(cluster), func(entry HistoryEntry) bool {
+		return entry.CreatedCluster == cluster.GetUID()
+	})
 }
 
 // historyEntryOf returns the entry for a restore, or nil if its outcome or its Backup's UID is unknown.
@@ -82,6 +93,9 @@ func InHistory(cluster *unstructured.Unstructured, cp *checkpoint.Checkpoint) bo
 // Backup. The checkpoint must have an outcome and the UID of its Backup.
 func AddToHistory(cluster *unstructured.Unstructured, cp *checkpoint.Checkpoint) error {
 	entry := historyEntryOf(cp)
+	if !cp.Live() {
+		entry.CreatedCluster = cluster.GetUID()
+	}
 	history := slices.DeleteFunc(History(cluster), entry.Same)
 	history = append(history, *entry)
 

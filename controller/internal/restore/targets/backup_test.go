@@ -34,6 +34,6 @@ func TestARestoreAfterALossOfDataStillProtectsDisks(t *testing.T) {
 		"restore": map[string]any{"source": map[string]any{"s3": map[string]any{"bucket": "b", "key": "staged.db"}}},
 	}}}}
 	migrated.SetUID("third")
-	lineage.Stamp(migrated, afterLoss)
+	lineage.Stamp(migrated, afterLoss, 0)
 	require.True(t, protectsDisks("second", migrated))
 }

@@ -1,7 +1,8 @@
 // Package volumes retains the PersistentVolumes of a replaced cluster for a limited time.
 //
 // A restore retains a volume by setting its reclaim policy to Retain. The label LabelKeptBy then has the RestoreJob's
-// UID, and annotations have the prior policy, the UID of the claim, and the time at which the retention expires.
+// UID, and annotations have the prior policy, the UID of the claim, and the time at which the retention expires. A hold
+// suspends that expiry until a restore has succeeded.
 package volumes
 
 import (
@@ -78,6 +79,7 @@ func Release(ctx context.Context, c client.Client, pv *corev1.PersistentVolume) 
 	}
 	delete(pv.Labels, backupsv1alpha1.LabelKeptBy)
 	delete(pv.Annotations, backupsv1alpha1.AnnotationKeptUntil)
+	delete(pv.Annotations, backupsv1alpha1.AnnotationKeptForRestore)
 	delete(pv.Annotations, backupsv1alpha1.AnnotationPriorPolicy)
 	delete(pv.Annotations, backupsv1alpha1.AnnotationKeptClaim)
 	if err := Patch(ctx, c, pv, before); err != nil {
@@ -106,8 +108,8 @@ func Patch(ctx context.Context, c client.Client, pv, before *corev1.PersistentVo
 // SweepInterval is the time between two sweeps. It is short compared with the retention, which lasts hours or days.
 const SweepInterval = 5 * time.Minute
 
-// Sweeper releases the volumes whose retention has expired. It decides from each volume's own label and annotations, so
-// it needs neither the RestoreJob nor its checkpoint.
+// Sweeper releases the volumes whose retention has expired. It decides from each volume's own label and annotations,
+// and from the EtcdCluster, so it needs neither the RestoreJob nor its checkpoint.
 type Sweeper struct {
 	Client client.Client
 	Reader deps.Uncached
@@ -124,26 +126,34 @@ func (s *Sweeper) Sweep(ctx context.Context) error {
 
 	var lastErr error
 	for i := range retained.Items {
-		pv := &retained.Items[i]
-		expiry, err := spelling.Clock{}.Time(pv.Annotations[backupsv1alpha1.AnnotationKeptUntil])
-		if err != nil {
-			log.FromContext(ctx).Info("a retained volume has no valid expiry: remove its label or set its annotation",
-				"volume", pv.Name,
-				"label", backupsv1alpha1.LabelKeptBy,
-				"annotation", backupsv1alpha1.AnnotationKeptUntil)
-			continue
-		}
-		if s.Now().Before(expiry) {
-			continue
-		}
-
-		cause := fmt.Sprintf("the RestoreJob with UID %s retained it until %s",
-			pv.Labels[backupsv1alpha1.LabelKeptBy], text.Time(expiry))
-		err = Release(actionlog.WithCause(ctx, cause), s.Client, pv)
+		err := s.sweepVolume(ctx, &retained.Items[i])
 		// After a conflict, the next sweep tries again with the current volume.
 		if err != nil && fault.ClassOf(err) != fault.Conflict {
 			lastErr = err
 		}
 	}
 	return lastErr
+}
+
+// sweepVolume releases a volume if it has no hold, and has expired.
+func (s *Sweeper) sweepVolume(ctx context.Context, pv *corev1.PersistentVolume) error {
+	if held, err := s.updateHold(ctx, pv); held || err != nil {
+		return err
+	}
+
+	expiry, err := spelling.Clock{}.Time(pv.Annotations[backupsv1alpha1.AnnotationKeptUntil])
+	if err != nil {
+		log.FromContext(ctx).Info("a retained volume has no valid expiry: remove its label or set its annotation",
+			"volume", pv.Name,
+			"label", backupsv1alpha1.LabelKeptBy,
+			"annotation", backupsv1alpha1.AnnotationKeptUntil)
+		return nil //nolint:nilerr // Only a user can correct the annotation.
+	}
+	if s.Now().Before(expiry) {
+		return nil
+	}
+
+	cause := fmt.Sprintf("the RestoreJob with UID %s retained it until %s",
+		pv.Labels[backupsv1alpha1.LabelKeptBy], text.Time(expiry))
+	return Release(actionlog.WithCause(ctx, cause), s.Client, pv)
 }

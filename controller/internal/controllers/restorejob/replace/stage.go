@@ -10,6 +10,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
@@ -79,13 +80,15 @@ func planStaging(ctx context.Context, rc *steps.Context) error {
 	liveRevision := highestRevision(answers)
 
 	// With a quorum, Bump adds only a small margin, because the members know the highest revision that clients have
-	// seen. That does not hold for another lineage, as when the etcd was lost and installed again empty.
+	// seen. That does not hold for another lineage, as when the etcd was lost and installed again empty. Nor does it
+	// hold if the revision of the running cluster has gone back.
 	sameLineage := cp.PreviousLineage == cp.Lineage
+	lostData := rc.Cluster != nil && lineage.LostData(rc.Cluster)
 	bump := artifact.Bump(artifact.Revisions{
 		Snapshot:  cp.Verified.Revision,
 		Live:      []int64{liveRevision},
 		HighWater: cp.HighWater,
-		Quorum:    quorum && sameLineage,
+		Quorum:    quorum && sameLineage && !lostData,
 	})
 
 	cp.Staged = &snapshotinfo.StagedSnapshot{

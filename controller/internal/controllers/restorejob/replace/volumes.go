@@ -147,8 +147,8 @@ func memberVolumes(ctx context.Context, rc *steps.Context) ([]checkpoint.Volume,
 	return bound, nil
 }
 
-// retainNextVolume sets the reclaim policy of one volume to Retain. The same patch stores the expiry and the previous
-// policy on the volume, so that the volume can be released without a checkpoint.
+// retainNextVolume sets the reclaim policy of one volume to Retain. The same patch stores the expiry, the hold and the
+// previous policy on the volume, so that the volume can be released without a checkpoint.
 func retainNextVolume(ctx context.Context, rc *steps.Context) error {
 	cp := rc.Checkpoint
 	name := rc.State.Volumes.Pending[0]
@@ -159,6 +159,7 @@ func retainNextVolume(ctx context.Context, rc *steps.Context) error {
 
 	before := pv.DeepCopy()
 	volumes.SetRetained(pv, rc.Job.UID, cp.RetainedUntil.Time)
+	volumes.SetHold(pv, cp.Application, cp.PreviousUID)
 	return withDiscardAdvice(cp, volumes.Patch(ctx, rc.Client, pv, before))
 }
 
