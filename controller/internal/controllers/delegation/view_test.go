@@ -31,7 +31,7 @@ func TestAnApplicationGetsAnUndoThatItsTenantMayRun(t *testing.T) {
 	app := application{}
 	app.Name = "prod"
 	messageOf := func(backup string, revision int64) string {
-		full := report.Report{Scope: &report.Scope{}, Undo: &report.Undo{
+		full := report.Report{Scope: &report.Scope{}, Compatibility: report.Compatibility{Compatible: true}, Undo: &report.Undo{
 			Backup: backup, Revision: revision,
 			Scope: []string{"--control-plane=child/kubernetes-prod"}, Selection: []string{"--only-namespace=shop"},
 		}}
