@@ -41,6 +41,7 @@ CLUSTER_TEST_moved-store := TestMovedStore
 CLUSTER_TEST_moved-store-incident := TestStoreMovesDuringIncident/$(OPERATION)
 CLUSTER_TEST_deleted-strategy := TestDeletedStrategy
 CLUSTER_TEST_retention := TestRetentionAfterAnOutage
+CLUSTER_TEST_last-copy := TestLastCopyStays
 CLUSTER_TEST_drill := TestDrill
 CLUSTER_TEST_new-prefix := TestNewPrefix
 CLUSTER_TEST_bootstrap-token := TestBootstrapToken

@@ -141,6 +141,7 @@ func TestTheVolumesOfAFailedRestoreStayUntilARestoreSucceeds(t *testing.T) {
 	f.runUntilDeleted("again")
 	job := f.finish("again")
 	require.Equal(t, phaseFailed, job.Status.Phase, job.Status.Message)
+	require.Contains(t, job.Status.Message, "kept until a later Replace has succeeded")
 
 	f.sweepVolumes(month)
 	f.requireReclaimPolicy(corev1.PersistentVolumeReclaimRetain, volumes...)

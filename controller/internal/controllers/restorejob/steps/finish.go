@@ -189,8 +189,11 @@ func aftermathNote(s state.Observed) string {
 		note += ". " + s.Checkpoint.UninstallLeftovers
 	}
 	if kept := s.Volumes.Kept; len(kept) > 0 {
-		note += fmt.Sprintf(". The old volumes are kept until %s: %s",
-			text.Time(s.Volumes.Until), strings.Join(kept, ", "))
+		until := text.Time(s.Volumes.Until)
+		if !s.Checkpoint.Outcome.Succeeded {
+			until = "a later Replace has succeeded, and at least until " + until
+		}
+		note += fmt.Sprintf(". The old volumes are kept until %s: %s", until, strings.Join(kept, ", "))
 	}
 	return note + fenceNote(s)
 }
