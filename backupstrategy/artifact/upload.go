@@ -31,12 +31,10 @@ func PreparedKey(original, uid string) string {
 // PreparedFor returns the UID of the RestoreJob that a staged snapshot belongs to, or false for any other key.
 func PreparedFor(key string) (uid string, ok bool) {
 	name, isObject := strings.CutSuffix(key, objectSuffix)
-	i := strings.LastIndex(name, preparedInfix)
-	if !isObject || i < 0 {
+	_, uid, isPrepared := strings.CutLast(name, preparedInfix)
+	if !isObject || !isPrepared {
 		return "", false
 	}
-
-	uid = name[i+len(preparedInfix):]
 	return uid, uid != "" && !strings.Contains(uid, "/")
 }
 

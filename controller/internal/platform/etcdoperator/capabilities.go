@@ -139,9 +139,9 @@ func operatorContainer(containers []corev1.Container) corev1.Container {
 // splitImage splits an image reference into name and tag. A colon before a slash belongs to the registry's port.
 func splitImage(image string) (name, tag string) {
 	image, _, _ = strings.Cut(image, "@")
-	colon := strings.LastIndexByte(image, ':')
-	if colon < 0 || strings.Contains(image[colon:], "/") {
+	name, tag, _ = strings.CutLast(image, ":")
+	if strings.Contains(tag, "/") {
 		return image, ""
 	}
-	return image[:colon], image[colon+1:]
+	return name, tag
 }
