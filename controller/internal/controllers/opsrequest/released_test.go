@@ -36,9 +36,13 @@ func takeOver(t *testing.T, name string) *fakeCluster {
 	return f
 }
 
-func TestRequestsOfTheLastReleaseAreFinished(t *testing.T) {
+func TestRequestsThatAReleaseBeganAreFinished(t *testing.T) {
 	for name, phase := range map[string]opsv1alpha1.Phase{
 		// The first member has just been stopped. In the rollback, it was stopped again, to get its old memory back.
+		"06dc1f48/update-version": opsv1alpha1.Successful,
+		"06dc1f48/replace-member": opsv1alpha1.Successful,
+		"06dc1f48/rollback":       opsv1alpha1.Failed,
+		// The same moments in format 12.
 		"7053cf8a/update-version": opsv1alpha1.Successful,
 		"7053cf8a/replace-member": opsv1alpha1.Successful,
 		"7053cf8a/rollback":       opsv1alpha1.Failed,

@@ -1,21 +1,68 @@
 package restorejob
 
 import (
+	"encoding/json"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+	"sigs.k8s.io/yaml"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
 
 // lastRelease is the commit whose controller has written the samples.
-const lastRelease = "7053cf8a"
+const lastRelease = "06dc1f48"
+
+// A failed restore keeps its checkpoint, which can be the only copy of the cluster's spec. Saving a checkpoint encodes
+// the cluster again and keeps its digest, so today's JSON encoder must produce the bytes that the release has hashed.
+func TestStoredCheckpointsOpenAndCanBeSavedAgain(t *testing.T) {
+	t.Parallel()
+	files, err := filepath.Glob("testdata/*/*.yaml")
+	require.NoError(t, err)
+	opened := map[string]int{}
+	for _, file := range files {
+		var objects map[string]json.RawMessage
+		require.NoError(t, yaml.Unmarshal(snapshots.ReadFile(t, file), &objects))
+		for key, object := range objects {
+			(&fixture{t: t}).requireRoundTrip(key, object)
+			if strings.HasPrefix(key, "configmaps/"+controllerNamespace+"/") {
+				requireCheckpointSurvivesSave(t, object)
+				opened[filepath.Base(filepath.Dir(file))]++
+			}
+		}
+	}
+	require.Equal(t, map[string]int{"d325007": 1, "7053cf8a": 6, "06dc1f48": 6}, opened)
+}
+
+func requireCheckpointSurvivesSave(t *testing.T, configMap []byte) {
+	t.Helper()
+	stored := &corev1.ConfigMap{}
+	require.NoError(t, json.Unmarshal(configMap, stored))
+	c := fake.NewClientBuilder().WithObjects(stored).Build()
+	store := &checkpoint.Store{Client: c, Reader: deps.Uncached{Reader: c}, Namespace: controllerNamespace}
+	job := types.UID(strings.TrimPrefix(stored.Name, checkpoint.Name("")))
+
+	before, err := store.Get(t.Context(), job)
+	require.NoError(t, err)
+	require.Contains(t, before.Cluster, "spec", stored.Name)
+	require.NoError(t, store.Save(t.Context(), before))
+
+	after, err := store.Get(t.Context(), job)
+	require.NoError(t, err)
+	require.Equal(t, before.Cluster, after.Cluster)
+}
 
 // finishTakenOver runs the job of a sample to its end, and asserts that it leaves nothing behind.
 func (f *fixture) finishTakenOver(ready string) {
@@ -65,7 +112,7 @@ func TestAReplaceWithoutQuorumThatTheLastReleaseBeganFinishes(t *testing.T) {
 	f.finishTakenOver("True/Succeeded")
 
 	require.Empty(t, f.snapshots())
-	f.requireKeptFor(72*time.Hour, "restore-no-quorum-data-etcd-af900")
+	f.requireKeptFor(72*time.Hour, "restore-no-quorum-data-etcd-6ca90")
 	f.deleteNamespace()
 }
 
