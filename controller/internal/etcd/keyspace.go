@@ -22,6 +22,8 @@ type KeySpace interface {
 	// After an error, the outcome is known only if NotApplied returns true. Otherwise the transaction may have been
 	// applied. It may also be applied later, as long as no other write changes its first key.
 	Write(ctx context.Context, writes []Write) (revision int64, err error)
+	// Pad appends entries to the Raft log that change nothing, and so cause no revision and no event. They name the key.
+	Pad(ctx context.Context, key string, entries int) error
 	// Revision returns the cluster's current revision.
 	Revision(ctx context.Context) (int64, error)
 	Close() error

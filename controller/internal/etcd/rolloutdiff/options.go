@@ -115,3 +115,12 @@ func (m Member) RunningQuota() int64 {
 	}
 	return Quota(m.Spec.Options)
 }
+
+// RunningSnapshotCount returns the snapshot count that the member's etcd was started with, or 0 for etcd's default. For
+// a member without a Pod, it returns the count in the member's spec.
+func (m Member) RunningSnapshotCount() int64 {
+	if container := m.container(); container != nil {
+		return canonicalOptionsOf(optionsFromFlags(container)).Snapshots
+	}
+	return canonicalOptionsOf(m.Spec.Options).Snapshots
+}

@@ -17,6 +17,9 @@ type clusterHealth struct {
 	responding int
 	// lastError is the error of the last member that did not answer.
 	lastError string
+	// silentHosts are the members that did not answer. versions has the version of each usable member, by its host.
+	silentHosts []string
+	versions    map[string]string
 
 	// revision, databaseBytes and inUseBytes are the highest values of all responding members.
 	revision      int64
@@ -32,17 +35,20 @@ type clusterHealth struct {
 // healthOf summarizes the answers of the members. Each status belongs to the host at the same index.
 func healthOf(hosts []string, statuses []observed.MemberStatus, clusterID string) clusterHealth {
 	health := clusterHealth{members: len(hosts), lastError: "the cluster has no voting member"}
+	health.versions = map[string]string{}
 	namesByID := map[uint64]string{}
 	var alarms []string
 	for i, status := range statuses {
 		if status.Error != "" {
 			health.lastError = status.Error
+			health.silentHosts = append(health.silentHosts, hosts[i])
 		}
 		if !isUsable(status, clusterID) {
 			continue
 		}
 
 		health.responding++
+		health.versions[hosts[i]] = status.Version
 		health.revision = max(health.revision, status.Revision)
 		health.databaseBytes = max(health.databaseBytes, status.DBSize)
 		health.inUseBytes = max(health.inUseBytes, status.DBInUse)

@@ -40,7 +40,7 @@ type Runner struct {
 	// DialWatch may be nil. Each comparison then reads etcd.
 	DialWatch func(context.Context, etcd.Target) (*watch.Member, error)
 	// UnavailableTimeout is how long etcd may be unavailable before a restore that has written nothing fails.
-	// The default is 30 seconds.
+	// It also limits each wait for a member that lags. The default is 30 seconds.
 	UnavailableTimeout time.Duration
 
 	// allViewsBytes is the memory of the views of all jobs.
@@ -388,12 +388,19 @@ func (c *connection) write(ctx context.Context, s *Syncer) (*checkpoint.WriteRes
 
 	written := &checkpoint.WriteResult{}
 	nothingWritten := func() bool { return c.isFirstAttempt() && !s.touched }
+	padded := c.newPaddedSpace()
 	err := c.retry(ctx, nothingWritten, func(space etcd.KeySpace) error {
-		s.space = space
+		if err := padded.begin(ctx, space); err != nil {
+			return err
+		}
+		s.space = padded
 		// The counts are valid with an error too.
 		counts, err := s.Write(ctx, c.request.KeepRunning)
 		written.Keys += counts.Sum()
-		return err
+		if err != nil {
+			return err
+		}
+		return padded.finish(ctx)
 	})
 	if err != nil {
 		if ctx.Err() == nil && nothingWritten() {

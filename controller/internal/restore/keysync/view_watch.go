@@ -10,10 +10,17 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/watch"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/backoff"
 )
 
-// catchUpTimeout bounds the wait for a watch that lags.
-const catchUpTimeout = 5 * time.Second
+const (
+	// catchUpTimeout bounds the wait for a watch that lags.
+	catchUpTimeout = 5 * time.Second
+	// maxLagRevisions is the length of a member's queue for a watch. Once that overflows, the member loads all revisions
+	// that the watch lacks from its database, again and again until the watch has caught up.
+	maxLagRevisions  = 128
+	lagCheckInterval = 250 * time.Millisecond
+)
 
 // follow records each change from now on, in the background, until the view is closed.
 //
@@ -32,7 +39,22 @@ func (v *liveView) follow(ctx context.Context, dial func(context.Context) (*watc
 	// The view outlives the step that has opened it. Closing the connection ends the watch.
 	ctx = context.WithoutCancel(ctx)
 	go func() { v.closeFor(v.recordEventsAfter(ctx, start.Revision)) }()
+	go func() { v.closeFor(v.awaitLag(ctx)) }()
 	return nil
+}
+
+// awaitLag returns once the watch is too far behind, or the view is closed.
+func (v *liveView) awaitLag(ctx context.Context) error {
+	for backoff.Sleep(ctx, lagCheckInterval) && v.isOpen() {
+		current, err := v.member.Current(ctx)
+		if err != nil {
+			return err
+		}
+		if revision, _, _ := v.state(); current.Revision-revision > maxLagRevisions {
+			return fmt.Errorf("the watch is %d revisions behind", current.Revision-revision)
+		}
+	}
+	return errViewClosed
 }
 
 // recordEventsAfter returns why the watch has ended. The watch covers the keys of all prefixes. Each revision therefore
