@@ -139,7 +139,7 @@ test-cluster: ## The main job and the incident matrix on a real cluster (KUBECON
 	@$(REQUIRE_CLUSTER)
 	@export TEST_CLUSTER_KUBECONFIG='$(abspath $(KUBECONFIG))' $(foreach s,$(CLUSTER_SETTINGS),TEST_CLUSTER_$(s)='$($(s))'); \
 	if [ '$(ROW)' = soak ]; then $(MAKE) soak; else $(GO) test $(LINK) -vet=off -count=1 -timeout 240m -v ./tests/cluster \
-	  -run '$(if $(ROW),$(or $(CLUSTER_TEST_$(ROW)),TestMatrix/^$(ROW)$$/^$(or $(OPERATION),.*)$$),.)' $(if $(ROW),,-skip 'TestPrivateCA|TestWorkersBench|TestSpeed|TestDefaultSize') \
+	  -run '$(if $(ROW),$(or $(CLUSTER_TEST_$(ROW)),TestMatrix/^$(ROW)$$/^$(or $(OPERATION),.*)$$),.)' $(if $(ROW),,-skip 'TestPrivateCA|TestWorkersBench|TestSpeed|TestDefaultSize|TestLargeLiveRestore') \
 	  | hack/require-tests.sh 'ROW=$(ROW)$(OPERATION:%= OPERATION=%) ran no test: see tests/cluster/README.md for the names, and for what each row needs'; fi
 
 .PHONY: test-kind

@@ -65,5 +65,6 @@ CLUSTER_TEST_verdicts := TestVerdicts/$(OPERATION)
 CLUSTER_TEST_mirror-incident := TestMirrorIncident/$(OPERATION)
 CLUSTER_TEST_workers := TestWorkers$$/$(OPERATION)
 CLUSTER_TEST_workers-bench := TestWorkersBench/$(OPERATION)
+CLUSTER_TEST_large-live-restore := TestLargeLiveRestore/$(or $(OPERATION),plain)
 CLUSTER_TEST_speed := TestSpeed
 CLUSTER_TEST_default-size := TestDefaultSize/^($(or $(OPERATION),.*))$$
