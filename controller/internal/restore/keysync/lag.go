@@ -58,13 +58,13 @@ func (l *lagCheck) await(ctx context.Context, asked memberSet) error {
 		hosts = slices.DeleteFunc(hosts, func(host string) bool { return l.down[host] })
 	}
 
-	deadline := time.Now().Add(l.timeout)
 	applied := l.appliedIndexes(ctx, hosts)
 	var target uint64
 	for _, index := range applied {
 		target = max(target, index)
 	}
 
+	deadline := time.Now().Add(l.timeout)
 	for polls := 0; ; polls++ {
 		hosts = slices.DeleteFunc(hosts, func(host string) bool {
 			index, responds := applied[host]

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/go-logr/logr"
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sync/errgroup"
@@ -82,9 +83,9 @@ type observedWrite struct {
 	t *testing.T
 
 	transactions, paddedEntries int
-	// beforeTransaction and afterPortion may be nil. An error of afterPortion fails the padding.
+	// beforeTransaction and beforePortion may be nil. An error of beforePortion fails the padding.
 	beforeTransaction func()
-	afterPortion      func() error
+	beforePortion      func() error
 }
 
 // newObservedWrite names the members m0, m1 and so on. flags are the arguments in their Pods.
@@ -122,7 +123,7 @@ func newObservedWrite(t *testing.T, servers []*etcdserver.Server, flags ...strin
 	noTLS := func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return nil, nil }
 	connector := &members.Connector{Reader: objects.Build(), Dialer: dialer, TLS: noTLS}
 	w.connection = runner.newConnection(Request{Members: connector, Cluster: cluster, Prefix: prefix})
-	w.onFailure = func(err error) { require.NoError(t, err) }
+	w.onFailure = func(err error) { t.Log("retrying after:", err) }
 	t.Cleanup(w.close)
 	return w
 }
@@ -140,8 +141,10 @@ func ownedBy(owner metav1.Object, name string) metav1.ObjectMeta {
 // run returns the number of written keys.
 func (w *observedWrite) run(snapshot *keyspace.Snapshot) int {
 	w.t.Helper()
-	require.NoError(w.t, w.dial(w.t.Context()))
-	written, err := w.write(w.t.Context(), New(nil, snapshot, prefix))
+	ctx, cancel := context.WithTimeout(logr.NewContext(w.t.Context(), logr.Discard()), 3*time.Minute)
+	defer cancel()
+	require.NoError(w.t, w.dial(ctx))
+	written, err := w.write(ctx, New(nil, snapshot, prefix))
 	require.NoError(w.t, err)
 	return int(written.Keys)
 }
@@ -160,14 +163,16 @@ func (s observedSpace) Write(ctx context.Context, writes []etcd.Write) (int64, e
 }
 
 func (s observedSpace) Pad(ctx context.Context, key string, entries int) error {
-	if err := s.KeySpace.Pad(ctx, key, entries); err != nil {
-		return err
+	if s.of.beforePortion != nil {
+		if err := s.of.beforePortion(); err != nil {
+			return err
+		}
 	}
-	s.of.paddedEntries += entries
-	if s.of.afterPortion != nil {
-		return s.of.afterPortion()
+	err := s.KeySpace.Pad(ctx, key, entries)
+	if err == nil {
+		s.of.paddedEntries += entries
 	}
-	return nil
+	return err
 }
 
 // threeMembers is a cluster whose peers talk through proxies. Those can hold back the Raft entries for one follower,

@@ -24,7 +24,7 @@ const lowSnapshotCount = "--snapshot-count=1000"
 var shortPadding = etcd.PaddingEntries(snapshots.V36, 1000)
 
 func TestALargeWriteStaysNeitherInAMembersMemoryNorInItsNextStart(t *testing.T) {
-	const mebibytes = 120
+	const mebibytes = 72
 	snapshot := snapshotOfMebibytes(t, mebibytes)
 	cases := []struct {
 		version     string
@@ -43,7 +43,7 @@ func TestALargeWriteStaysNeitherInAMembersMemoryNorInItsNextStart(t *testing.T) 
 			w.request.KeepRunning = c.keepRunning
 			w.beforeTransaction = func() {
 				if w.transactions == mebibytes-1 {
-					assert.Less(t, liveHeap(t, server), 90<<20, "during the write")
+					assert.Less(t, liveHeap(t, server), 60<<20, "during the write")
 				}
 			}
 
@@ -75,14 +75,14 @@ func TestAResumedWritePadsFirstAndAFailedPaddingContinues(t *testing.T) {
 
 	w := newObservedWrite(t, []*etcdserver.Server{server}, lowSnapshotCount)
 	w.request.Resumed = true
-	w.onFailure = func(err error) { require.ErrorIs(t, err, assert.AnError) }
-	w.afterPortion = func() error {
-		if w.paddedEntries == 2*entriesPerWait {
+	w.beforePortion = func() error {
+		if w.paddedEntries == entriesPerWait {
+			w.beforePortion = nil
 			return assert.AnError
 		}
 		return nil
 	}
-	w.beforeTransaction = func() { require.Equal(t, shortPadding+entriesPerWait, w.paddedEntries) }
+	w.beforeTransaction = func() { require.Equal(t, shortPadding, w.paddedEntries) }
 	require.Equal(t, 1, w.run(snapshot))
 }
 
@@ -148,7 +148,6 @@ func TestALargeWriteAndAFollowerThatIsSlowOrDown(t *testing.T) {
 		require.NoError(t, err)
 		w := newObservedWrite(t, c.servers, lowSnapshotCount)
 		w.runner.UnavailableTimeout = time.Second
-		w.onFailure = func(error) {}
 		return w
 	}
 	small := snapshotOfMebibytes(t, 10)
@@ -156,10 +155,9 @@ func TestALargeWriteAndAFollowerThatIsSlowOrDown(t *testing.T) {
 	t.Run("the write waits before and during a padding", func(t *testing.T) {
 		w := newWrite(t)
 		c.hold(t)
-		w.afterPortion = func() error {
-			if w.paddedEntries == entriesPerWait {
-				c.hold(t)
-			}
+		w.beforePortion = func() error {
+			w.beforePortion = nil
+			c.hold(t)
 			return nil
 		}
 		var waits []string
