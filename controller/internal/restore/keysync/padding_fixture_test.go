@@ -85,7 +85,7 @@ type observedWrite struct {
 	transactions, paddedEntries int
 	// beforeTransaction and beforePortion may be nil. An error of beforePortion fails the padding.
 	beforeTransaction func()
-	beforePortion      func() error
+	beforePortion     func() error
 }
 
 // newObservedWrite names the members m0, m1 and so on. flags are the arguments in their Pods.
