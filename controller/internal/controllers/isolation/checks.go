@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -16,6 +17,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
@@ -173,10 +175,18 @@ func (s *session) checkDataStores(ctx context.Context) (obstacle, error) {
 	return obstacle{}, nil
 }
 
+// checkLock waits for the operation that holds the etcd's lock. It does not wait for a restore that is in the cluster's
+// history, because that restore has verified the members, and may take minutes to restart the API servers.
 func (s *session) checkLock(ctx context.Context) (obstacle, error) {
 	current, err := s.Locks.Get(ctx, s.cluster.GetNamespace(), s.cluster.GetName())
 	if err != nil || current.Holder == nil {
 		return obstacle{}, err
+	}
+	isOfHolder := func(entry clusterspec.HistoryEntry) bool {
+		return entry.Job == current.Holder.Name && !entry.At.Time.Before(current.Holder.Since.Truncate(time.Second))
+	}
+	if current.Holder.Kind == "RestoreJob" && slices.ContainsFunc(clusterspec.History(s.cluster), isOfHolder) {
+		return obstacle{}, nil
 	}
 	ended, err := s.Locks.Ended(ctx, current.Namespace, *current.Holder)
 	if err != nil || ended {

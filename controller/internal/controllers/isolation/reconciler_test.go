@@ -2,6 +2,7 @@ package isolation
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -239,4 +240,25 @@ func TestAnEtcdThatDoesNotAnswerIsNotReportedAsIsolated(t *testing.T) {
 	reported, requeue := f.reconcile()
 	require.Equal(t, protectionv1alpha1.AuthenticationUnknown, reported.Authentication)
 	require.Equal(t, retryInterval, requeue)
+}
+
+func TestTheIsolationWaitsForARestoreOnlyUntilItsMembersAreVerified(t *testing.T) {
+	f := newSharedFixture(t)
+	job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: "back", UID: "job"}}
+	require.NoError(t, f.api.Create(t.Context(), job))
+	held, err := f.reconciler.Locks.Get(t.Context(), key.Namespace, key.Name)
+	require.NoError(t, err)
+	held.Acquire(lock.RestoreClaim(job))
+	require.NoError(t, f.reconciler.Locks.Save(t.Context(), held))
+	succeed := func(at time.Time) {
+		f.editCluster(func(c *etcdv1alpha2.EtcdCluster) {
+			c.Annotations[backupsv1alpha1.AnnotationRestored] = `[{"job":"back","at":"` + at.UTC().Format(time.RFC3339) + `"}]`
+		})
+	}
+
+	succeed(time.Now().Add(-time.Hour))
+	f.requireRefuses("back")
+
+	succeed(time.Now())
+	f.requireIsolates()
 }
