@@ -270,6 +270,16 @@ func TestCozystackIsToldWhatToSet(t *testing.T) {
 		"kind: Kubernetes\nmetadata:\n  name: prod\n  namespace: tenant-a-b\nspec:\n  token: hush\n")
 }
 
+func TestThePlanNamesTheVersionThatASharedEtcdNeedsBeforeItIsInstalled(t *testing.T) {
+	release := &sealing.Object{Name: "etcd", Labels: map[string]string{"apps.cozystack.io/application.kind": "Etcd"}, Spec: []byte("{}")}
+	f := newFixture(t)
+	d := withControlPlane(sealing.Secrets{HelmRelease: release}, "tenant-a", "prod", "{}")
+	f.store("tenant-a", "last", "l1", 1, withControlPlane(d, "tenant-a", "dev", "{}"),
+		func(m *backupstrategy.Manifest) { m.Etcd.Version = "3.6.18" })
+
+	require.Contains(t, f.run(command.ExitFailed, options{Yes: true}, "").stderr.String(), "Set version: 3.6.18 in its Etcd application")
+}
+
 func TestHelmGetsTheValuesOnStdinAndTheSameCluster(t *testing.T) {
 	dir := t.TempDir()
 	const fakeHelm = "#!/bin/sh\nread -r values\necho \"$* $HELM_KUBECONTEXT$values\"\nexit 1\n"

@@ -83,6 +83,10 @@ func (t *EtcdPlan) planInstall(installs install.Planner) error {
 	if warning := request.SizeWarning(t.Cluster); warning != "" && keepsItsSpec {
 		t.Warnf("%s", warning)
 	}
+	warning := installs.IsolationWarning(request, t.Snapshot.EtcdVersion)
+	if warning != "" && len(t.Snapshot.ControlPlanes) > 1 {
+		t.Warnf("%s", warning)
+	}
 	if err != nil || keepsItsSpec || t.Cluster != nil {
 		return err
 	}
