@@ -141,7 +141,8 @@ func (s sharedEtcd) recoverQuorum() {
 
 // replaceFromBefore restores a snapshot that has neither authentication nor the neighbour's user.
 func (s sharedEtcd) replaceFromBefore(backup string) {
-	s.mustSucceed(s.restore(backup, map[string]any{"method": "Replace"}))
+	emptied := []string{s.namespace + "/" + s.neighbour.name}
+	s.mustSucceed(s.restore(backup, map[string]any{"method": "Replace", "emptyControlPlanes": emptied}))
 	require.Equal(s.t, "before the isolation", s.prod.get("note"))
 	s.awaitHealthy()
 }

@@ -100,7 +100,8 @@ func loseVolumes(r *run, t *tenant) {
 
 func (r *run) restoreLatest(t *tenant, through time.Time) {
 	began := t.pause()
-	if _, err := r.plugin(t, "restore", "--to=latest", "--yes", "--skip-dry-run", "--name", r.jobName(), t.includeAll()); err != nil {
+	args := append([]string{"restore", "--to=latest", "--yes", "--skip-dry-run", "--name", r.jobName()}, r.replaceAll(t)...)
+	if _, err := r.plugin(t, args...); err != nil {
 		r.broke(promisesAreKept, "%v", err)
 	}
 	r.checkRecovered(t, began, period{through.Add(-clockSlack), began})

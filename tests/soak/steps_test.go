@@ -180,7 +180,7 @@ func restoreReplace(r *run, t *tenant) {
 		return
 	}
 	paused := t.pause()
-	if r.restore(t, from, t.controlPlanes, selection{}, t.includeAll()) && !t.faulted {
+	if r.restore(t, from, t.controlPlanes, selection{}, r.replaceAll(t)...) && !t.faulted {
 		t.backups = append(t.backups, source{period{paused, paused}, r.jobName()})
 	}
 }
@@ -210,6 +210,15 @@ func restoreNamespace(r *run, t *tenant) {
 // includeAll returns the flag that also restores recreated control planes.
 func (t *tenant) includeAll() string {
 	return fmt.Sprintf("--include-control-planes=%s,%s", t.controlPlanes[0], t.controlPlanes[1])
+}
+
+// replaceAll returns the flags of a Replace that also restores recreated control planes, and empties newer ones. A release may lack the
+// second flag.
+func (r *run) replaceAll(t *tenant) []string {
+	if l, isLocal := r.env.(*local); isLocal && l.upgrade != nil {
+		return []string{t.includeAll()}
+	}
+	return []string{t.includeAll(), fmt.Sprintf("--empty-control-planes=%s,%s", t.controlPlanes[0], t.controlPlanes[1])}
 }
 
 // restore pauses the clients of the restored control planes, and checks the result. The others keep writing, and must lose nothing.

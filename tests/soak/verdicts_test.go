@@ -163,7 +163,8 @@ func (r *run) checkRestorable(t *tenant) {
 		if v.NewestBackup == nil {
 			return fmt.Errorf("%s has been Protected without a Backup", t.Namespace)
 		}
-		if _, err := r.plugin(t, "restore", v.NewestBackup.Name, "--dry-run", t.includeAll()); err != nil {
+		args := append([]string{"restore", v.NewestBackup.Name, "--dry-run"}, r.replaceAll(t)...)
+		if _, err := r.plugin(t, args...); err != nil {
 			return fmt.Errorf("%s has been Protected, but its restore is refused: %w", t.Namespace, err)
 		}
 		return nil

@@ -139,7 +139,8 @@ func TestDryRunThenRestoreWithControlPlanes(t *testing.T) {
 
 	before := a.state()
 	stored := storedExceptByOthers(t, tenant)
-	_, err = tenant.Restore(ctx, "what-if", "b1", map[string]any{"dryRun": true})
+	young := []string{"look-first-young/kube"}
+	_, err = tenant.Restore(ctx, "what-if", "b1", map[string]any{"dryRun": true, "emptyControlPlanes": young})
 	require.NoError(t, err)
 	job, err := tenant.AwaitRestore(ctx, "what-if", time.Minute)
 	require.NoError(t, err)
@@ -159,7 +160,7 @@ func TestDryRunThenRestoreWithControlPlanes(t *testing.T) {
 	require.Equal(t, []string{"look_first_gone_kube"}, r.ControlPlanes.Deleted.Names)
 	require.True(t, r.Fit.Fits)
 
-	_, err = tenant.Restore(ctx, "r1", "b1", nil)
+	_, err = tenant.Restore(ctx, "r1", "b1", map[string]any{"emptyControlPlanes": young})
 	require.NoError(t, err)
 	job, err = tenant.AwaitRestore(ctx, "r1", 2*time.Minute)
 	require.NoError(t, err)

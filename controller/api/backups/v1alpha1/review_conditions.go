@@ -5,6 +5,12 @@ const (
 	// ReasonControlPlaneNotNamed means that a control plane was recreated or deleted since the backup, and the options
 	// do not name it.
 	ReasonControlPlaneNotNamed = "ControlPlaneNotNamed"
+	// ReasonControlPlaneAtRisk means that a Replace would empty a control plane, because the snapshot has none of its
+	// keys, and the options do not allow that.
+	ReasonControlPlaneAtRisk = "ControlPlaneAtRisk"
+	// ReasonVersionCannotIsolate means that the snapshot has authentication and several control planes, but the new
+	// members would run a version of etcd that cannot keep them apart.
+	ReasonVersionCannotIsolate = "VersionCannotIsolate"
 	// ReasonControlPlaneMoved means that a control plane is moving, or has moved, to another DataStore.
 	ReasonControlPlaneMoved = "ControlPlaneMoved"
 	// ReasonBackupHalfRestored means that the Backup holds a half-restored state of a control plane.
@@ -15,3 +21,6 @@ const (
 	// ReasonReportHasWarnings is a reason of ConditionReported.
 	ReasonReportHasWarnings = "ReportHasWarnings"
 )
+
+// AnnotationRecovery marks a RestoreJob that the command recover has created. Only that command reads its value.
+const AnnotationRecovery = "cozy-etcd.io/recovery"

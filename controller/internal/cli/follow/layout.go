@@ -14,7 +14,7 @@ var timeMention = regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+Z`)
 // ShortenTimes shows the times in a message to the second. A message that proposes a recovery time keeps all digits,
 // because the user copies that time.
 func ShortenTimes(message string) string {
-	if strings.Contains(message, restoreflags.RecoveryTime) {
+	if strings.Contains(message, restoreflags.RecoveryTime) || strings.Contains(message, " --to=") {
 		return message
 	}
 	return timeMention.ReplaceAllStringFunc(message, func(mention string) string {

@@ -111,13 +111,13 @@ func (f *fixture) DialKeys(target etcd.Target) (etcd.Keys, error) {
 	return fakeKeys{reader.(*fakeMember)}, nil
 }
 
-// DialMaintenance returns a member that can only clear the NOSPACE alarm.
+// DialMaintenance returns a member that clears the NOSPACE alarm, and passes other calls on to f.maintenance.
 func (f *fixture) DialMaintenance(target etcd.Target) (etcd.Maintenance, error) {
 	reader, err := f.Dial(target)
 	if err != nil {
 		return nil, err
 	}
-	return fakeMaintenance{member: reader.(*fakeMember)}, nil
+	return fakeMaintenance{Maintenance: f.maintenance, member: reader.(*fakeMember)}, nil
 }
 
 type fakeMaintenance struct {
@@ -126,7 +126,10 @@ type fakeMaintenance struct {
 }
 
 func (m fakeMaintenance) DisarmNoSpace(ctx context.Context) error { return m.member.DisarmNoSpace(ctx) }
-func (m fakeMaintenance) Close() error                            { return m.member.Close() }
+func (m fakeMaintenance) AuthEnabled(context.Context) (bool, error) {
+	return m.member.f.authEnabled, nil
+}
+func (m fakeMaintenance) Close() error { return m.member.Close() }
 
 // DialLogin implements etcd.Dialer.
 func (f *fixture) DialLogin(target etcd.Target) (etcd.Login, error) {

@@ -1,6 +1,7 @@
 package restorejob
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -35,6 +36,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/staging"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/targets"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
@@ -60,14 +62,17 @@ type fixture struct {
 	ops        fakeOperator
 	// storeHook, if set, can fail an operation of the object store. revisions maps each staged snapshot's key to its
 	// revision.
-	storeHook func(verb string) error
-	revisions sync.Map
-	verified  snapshotinfo.Verified
-	facts     database.Facts
-	liveKeys  []string     // of every live member
-	listError error        // ends the listing of liveKeys
-	listed    atomic.Int64 // counts the keys that were listed
-	disarmed  atomic.Int64
+	storeHook   func(verb string) error
+	revisions   sync.Map
+	verified    snapshotinfo.Verified
+	facts       database.Facts
+	liveKeys    []string     // of every live member
+	listError   error        // ends the listing of liveKeys
+	listed      atomic.Int64 // counts the keys that were listed
+	disarmed    atomic.Int64
+	authEnabled bool              // in the running etcd
+	maintenance etcd.Maintenance  // may be nil
+	artifacts   staging.Artifacts // if set, it is used instead of the fixture
 	fakeBackend
 	liveWriter
 	background   *statemachine.Background[*checkpoint.Checkpoint]
@@ -187,7 +192,7 @@ func (f *fixture) reconciler() *Reconciler {
 		Checkpoints:   &checkpoint.Store{Client: c, Reader: deps.Uncached{Reader: r}, Namespace: controllerNamespace},
 		Sources:       f,
 		Dialer:        f,
-		Artifacts:     f,
+		Artifacts:     cmp.Or[staging.Artifacts](f.artifacts, f),
 		ChangeLogs:    f.changeLogs,
 		Background:    f.background,
 		KeySync:       f.keySync,

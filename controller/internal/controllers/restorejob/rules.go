@@ -24,9 +24,9 @@ var Table = statemachine.Table[state.Observed, *steps.Context, steps.Detail]{
 
 	// 4. The status reports the outcome only after everything that users can see is back in order.
 	{Name: "outcome recorded", When: state.Decided, Rules: slices.Concat(
-		steps.ScaleUpRules, live.DowntimeRules, steps.DiscardSafetyRules, replace.FinalizeClusterRules,
-		steps.HistoryRules, replace.ReleaseVolumesRules, steps.KeepCheckpointRules, replace.ResumeRules,
-		replace.RemoveFenceRules, replace.APIServerRules, steps.ResultRules,
+		replace.PurgeRules, steps.ScaleUpRules, live.DowntimeRules, steps.DiscardSafetyRules,
+		replace.FinalizeClusterRules, steps.HistoryRules, replace.ReleaseVolumesRules, steps.KeepCheckpointRules,
+		replace.ResumeRules, replace.RemoveFenceRules, replace.APIServerRules, steps.ResultRules,
 	)},
 
 	// 1. Validate the job, take the lock and capture the cluster.

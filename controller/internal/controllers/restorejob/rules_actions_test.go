@@ -37,6 +37,7 @@ const (
 	actionPlanRollback          = "PlanRollback"
 	actionPlanSafety            = "PlanSafety"
 	actionPlanStaging           = "PlanStaging"
+	actionPurge                 = "Purge"
 	actionRecheck               = "Recheck"
 	actionRecordAPIServers      = "RecordAPIServers"
 	actionRecordDownloadCheck   = "RecordDownloadCheck"

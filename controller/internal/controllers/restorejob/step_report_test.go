@@ -80,6 +80,7 @@ func TestDryRunReportsAndTouchesNothing(t *testing.T) {
 	k.createControlPlane(f.ns+"-a", "kept", 1, schema("kept"))
 	k.createControlPlane(f.ns+"-b", "late", 1, schema("late"))
 	k.createControlPlane(f.ns+"-b", "foreign", 1, refersTo("elsewhere"))
+	f.setOptions("what-if", map[string]any{"dryRun": true, "emptyControlPlanes": f.ns + "-b/late"})
 	before := f.resourceVersions()
 	job := f.finish("what-if")
 	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)

@@ -64,6 +64,14 @@ var Restore = Table{
 		Command: listBackups,
 		NoRetry: true,
 	},
+	backupsv1alpha1.ReasonControlPlaneAtRisk: {
+		Text:    "Run one of the two commands in the message, or choose a newer Backup",
+		Command: listBackups,
+		NoRetry: true,
+	},
+	backupsv1alpha1.ReasonVersionCannotIsolate: {
+		Text: "Set the chart value version as the message says",
+	},
 	backupsv1alpha1.ReasonSafetySnapshotFailed: {
 		Text: "Fix the cause in the message. If the current data does not matter, " +
 			"you can restore without a safety snapshot, and so without a rollback",

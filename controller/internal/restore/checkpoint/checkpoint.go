@@ -69,6 +69,8 @@ type Checkpoint struct {
 
 	Options
 	LiveState
+	// Guards is empty in a live restore. A stored checkpoint may lack it.
+	Guards Guards `json:"guards,omitzero"`
 
 	// BackupUID identifies the restored Backup. A stored checkpoint may lack it.
 	BackupUID types.UID `json:"backupUID,omitempty"`

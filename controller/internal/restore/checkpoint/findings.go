@@ -13,6 +13,11 @@ type Findings struct {
 	LiveRevision int64  `json:"liveRevision,omitempty"`
 	LiveKeys     int64  `json:"liveKeys,omitempty"`
 	LiveError    string `json:"liveError,omitempty"`
+	// LiveAuth is whether the running etcd has authentication enabled. It is nil if that is unknown, and for Live.
+	LiveAuth *bool `json:"liveAuth,omitempty"`
+	// VacantRoots are the roots of the Backup's control planes below which the running etcd had at most the remains of
+	// a deletion. They are empty unless all of its keys were read.
+	VacantRoots []string `json:"vacantRoots,omitempty"`
 
 	// Deleted and Created count the keys that the restore deletes and creates. They are nil if nothing was compared.
 	Deleted *KeyCounts `json:"vanish,omitempty"`
@@ -57,6 +62,8 @@ type Overrides struct {
 	AllowVolumeDeletion bool `json:"allowVolumeDeletion,omitempty"`
 	// IncludeControlPlanes names recreated or deleted control planes that are restored too, as namespace/name or name.
 	IncludeControlPlanes []string `json:"includeControlPlanes,omitempty"`
+	// EmptyControlPlanes names the control planes that a Replace may empty, as namespace/name.
+	EmptyControlPlanes []string `json:"emptyControlPlanes,omitempty"`
 }
 
 // Origin is what the Backup says about the source of its snapshot. It is copied because the Backup may be deleted
@@ -104,6 +111,24 @@ type Review struct {
 	// RemovedNodes joined after the backup, and ReturningNodes were deleted after it. Both are set only for Replace.
 	RemovedNodes   Names `json:"removedNodes,omitzero"`
 	ReturningNodes Names `json:"returningNodes,omitzero"`
+
+	// Purge lists the deleted control planes whose keys a Replace has yet to delete from the restored etcd.
+	Purge []DeletedControlPlane `json:"purge,omitempty"`
+}
+
+// DeletedControlPlane is a control plane that was deleted after the backup.
+type DeletedControlPlane struct {
+	Name   string `json:"name"`   // namespace/name
+	Prefix string `json:"prefix"` // with both slashes
+}
+
+// Guards are the protections of control planes that apply to a Replace. They are chosen when the restore begins, so a
+// stored checkpoint without them ends as it was announced.
+type Guards struct {
+	// Neighbors refuses to empty a control plane, and deletes the keys of deleted ones.
+	Neighbors bool `json:"neighbors,omitempty"`
+	// Isolation refuses a version of etcd that cannot keep the control planes apart.
+	Isolation bool `json:"isolation,omitempty"`
 }
 
 // Refusal is the reason and message that a restore fails with.

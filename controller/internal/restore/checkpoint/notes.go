@@ -26,6 +26,7 @@ const (
 	CodeLeasedKeysDropped   = "LeasedKeysDropped"
 	CodePredecessorRestored = "PredecessorRestored"
 	CodePrimaryMissing      = "PrimaryMissing"
+	CodePurgePlanned        = "PurgePlanned"
 )
 
 // ObjectName matches each word that could be the name of an object.

@@ -11,6 +11,7 @@ const (
 	Prefix                     = "prefix"
 	FromPrefix                 = "fromPrefix"
 	IncludeControlPlanes       = "includeControlPlanes"
+	EmptyControlPlanes         = "emptyControlPlanes"
 	Method                     = "method"
 	AllowVolumeDeletion        = "allowVolumeDeletion"
 	RequireEmpty               = "requireEmpty"
@@ -184,6 +185,11 @@ var All = []Option{
 		ForApplications: true,
 		Usage:           "Live: scale the control plane to zero during the write",
 		decode:          boolean(func(o *decodedOptions, v bool) { o.KeepRunning = !v }),
+	},
+	{
+		Name: EmptyControlPlanes, Flag: "empty-control-planes", Type: List, methods: replaceOnly,
+		Usage:  "Replace: empty these control planes, as `namespace/name`, if the snapshot lacks them",
+		decode: decodeEmptyControlPlanes,
 	},
 	{
 		Name: "allowOtherMinor", Flag: "allow-other-minor", Type: OffByDefault, methods: replaceOnly,

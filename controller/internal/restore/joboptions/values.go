@@ -118,6 +118,23 @@ func decodeIncludeControlPlanes(o *decodedOptions, value json.RawMessage) error 
 	return nil
 }
 
+// decodeEmptyControlPlanes demands the namespace, because the control planes of different tenants often have one name.
+func decodeEmptyControlPlanes(o *decodedOptions, value json.RawMessage) error {
+	const want = "a list of TenantControlPlanes as namespace/name"
+	names, ok := stringList(value)
+	if !ok {
+		return invalidValue(value, want)
+	}
+
+	for _, name := range names {
+		if len(splitPath(name)) != 2 {
+			return invalidValue(value, want)
+		}
+		o.EmptyControlPlanes = append(o.EmptyControlPlanes, controlPlaneName(name))
+	}
+	return nil
+}
+
 func decodeStorageClass(o *decodedOptions, value json.RawMessage) error {
 	o.StorageClassName = scalarText(value)
 	if problems := validation.IsDNS1123Subdomain(o.StorageClassName); len(problems) > 0 {

@@ -51,8 +51,7 @@ var (
 		reason:  backupsv1alpha1.ReasonControlPlaneNotNamed,
 		applies: func(s Survey, plane controlPlane) bool { return plane.state == stateDeleted && !s.includes(plane) },
 		problem: "no TenantControlPlane uses the keys of %s",
-		remedy: "To restore the keys anyway, list each name in spec.options.includeControlPlanes, " +
-			"or use method Replace",
+		remedy:  "To restore the keys anyway, list each name in spec.options.includeControlPlanes",
 	}
 
 	// liveBlockers keep a live restore from writing a control plane's keys. They are checked in this order.

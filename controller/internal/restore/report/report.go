@@ -192,7 +192,8 @@ type Compatibility struct {
 	SnapshotVersion string `json:"snapshotVersion,omitempty"`
 	ClusterVersion  string `json:"clusterVersion"`
 	SnapshotAuth    bool   `json:"snapshotAuth"`
-	ClusterAuth     bool   `json:"clusterAuth"`
+	// ClusterAuth is the setting of the running etcd. It is absent if that is unknown, and for a live restore.
+	ClusterAuth *bool `json:"clusterAuth,omitempty"`
 }
 
 // Downtime describes the application's earlier restores. It measures the time from the deletion of the previous cluster

@@ -68,6 +68,7 @@ func (s Survey) Review(facts database.Facts) checkpoint.Review {
 
 	if review.Refusal == nil {
 		review.Warnings = s.skipWarnings()
+		review.Purge = s.Purgeable()
 		s.warnAboutPredecessors(&review)
 	}
 	warnAbout(&review, s.namesWhere(servesWithoutData),
@@ -138,7 +139,10 @@ func (s Survey) minorVersionChanges() Names {
 // leave out a prefix.
 func (s Survey) warnAboutBlockers(review *checkpoint.Review) {
 	if s.replaceRewindsHistory() {
-		warnAbout(review, s.namesWhere(deletedBlocker.applies), deletedBlocker.problem+
+		staysUnused := func(s Survey, plane controlPlane) bool {
+			return deletedBlocker.applies(s, plane) && !s.isPurgeable(plane)
+		}
+		warnAbout(review, s.namesWhere(staysUnused), deletedBlocker.problem+
 			". They are restored, and a control plane that is created with that prefix gets them")
 	}
 	warnAbout(review, s.namesWhere(migratingBlocker.applies), migratingBlocker.problem+

@@ -22,6 +22,8 @@ type Survey struct {
 	findings *checkpoint.Findings
 	// dataStores are the names of the DataStores on the etcd.
 	dataStores []string
+	// all are the TenantControlPlanes of all DataStores.
+	all []kamajiv1alpha1.TenantControlPlane
 	// controlPlanes are the control planes that the restore's options cover.
 	controlPlanes []controlPlane
 	// skippedPrefixes are the prefixes that a live restore of all control planes leaves unchanged.
@@ -61,6 +63,7 @@ func NewSurvey(
 		cp:             cp,
 		findings:       findings,
 		dataStores:     stores,
+		all:            all,
 		fromPrefixUser: controlPlaneWithPrefix(all, cp.FromPrefix),
 	}
 

@@ -268,8 +268,14 @@ func (r Report) writeCompatibility(line linePrinter) {
 		text.Size(checks.InUseBytes), quota, text.Size(checks.VolumeBytes))
 	line("  etcd version: %s in the snapshot, %s in the cluster",
 		cmp.Or(checks.SnapshotVersion, "unknown"), checks.ClusterVersion)
-	line("  etcd authentication: %s in the snapshot, %s in the cluster's spec.auth",
-		onOrOff(checks.SnapshotAuth), onOrOff(checks.ClusterAuth))
+	running := "unknown"
+	switch {
+	case !r.replacesCluster():
+		running = "unchanged"
+	case checks.ClusterAuth != nil:
+		running = onOrOff(*checks.ClusterAuth)
+	}
+	line("  etcd authentication: %s in the snapshot, %s in the running etcd", onOrOff(checks.SnapshotAuth), running)
 }
 
 func onOrOff(enabled bool) string {

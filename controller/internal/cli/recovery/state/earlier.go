@@ -19,7 +19,7 @@ import (
 )
 
 // AnnotationRecovery on a RestoreJob holds a Note, as JSON.
-const AnnotationRecovery = "cozy-etcd.io/recovery"
+const AnnotationRecovery = backupsv1alpha1.AnnotationRecovery
 
 // Note is what a later run must know about a restore. A finished job may have none.
 type Note struct {

@@ -70,6 +70,12 @@ func Check(ctx context.Context, rc *steps.Context) error {
 		if err := rc.Collect(nil, rc.CheckFailedEdits(ctx)); err != nil {
 			return err
 		}
+		if err := rc.Collect(nil, checkNeighbors(ctx, rc)); err != nil {
+			return err
+		}
+		if err := rc.Collect(checkIsolation(ctx, rc)); err != nil {
+			return err
+		}
 		if err := checkRecreation(ctx, rc); err != nil {
 			return err
 		}

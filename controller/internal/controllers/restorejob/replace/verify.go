@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -41,6 +43,7 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 	requireUnmodified := rc.Checkpoint.RequireUnmodified
 	login := LoginOf(clusterspec.WithChanges(rc.Checkpoint))
 	cluster := rc.Cluster
+	job := rc.Job.DeepCopy()
 	reviewer := rc.NewReviewer()
 
 	verify := func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
@@ -51,10 +54,12 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 		defer listing.close()
 
 		var objectReview checkpoint.Review
+		vacant := newVacantRoots(reviewer.Checkpoint.Origin)
 		review := func(facts database.Facts, snapshot verifier.Keys, addLiveKey func([]byte)) {
 			pass := &keysync.ReplacePass{Count: func(key []byte) {
 				listing.Live.Keys++
 				addLiveKey(key)
+				vacant.observe(key)
 			}}
 			objectReview = reviewObjects(ctx, reviewer, pass, snapshot, facts.Kubernetes, listing.Live.Member)
 			listing.countRest(ctx, pass)
@@ -72,11 +77,21 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 		}
 
 		findings := report.NewFindings(facts, listing.Live)
+		if listing.Live.Error == "" {
+			findings.VacantRoots = slices.Sorted(maps.Keys(vacant))
+		}
+		if listing.Keys != nil {
+			findings.LiveAuth = liveAuth(ctx, rc, cluster)
+		}
 		if err := reviewer.Review(ctx, facts, findings); err != nil {
 			return nil, err
 		}
 		findings.Refusal = cmp.Or(findings.Refusal, objectReview.Refusal)
 		findings.Warnings = append(findings.Warnings, objectReview.Warnings...)
+		announcePurge(job, findings)
+		if warning := authWarning(&reviewer.Checkpoint, verified.AuthEnabled, findings.LiveAuth); warning != "" {
+			findings.Warnings = append(findings.Warnings, warning)
+		}
 
 		return func(cp *checkpoint.Checkpoint) {
 			cp.Verified = &verified

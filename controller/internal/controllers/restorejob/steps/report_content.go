@@ -119,7 +119,7 @@ func (rc *Context) reportCompatibility(snapshotVersion string) (report.Compatibi
 		SnapshotVersion: snapshotVersion,
 		ClusterVersion:  target.Version,
 		SnapshotAuth:    verified.AuthEnabled,
-		ClusterAuth:     target.AuthEnabled,
+		ClusterAuth:     rc.Checkpoint.Findings.LiveAuth,
 	}
 	if len(obstacles) > 0 {
 		compatibility.Reason = obstacles[0].Reason

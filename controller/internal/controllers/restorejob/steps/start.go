@@ -218,6 +218,7 @@ func (rc *Context) newCheckpoint() *checkpoint.Checkpoint {
 		BeganAt:     metav1.NewMicroTime(rc.Now()),
 		BackupUID:   rc.Request.Backup.UID,
 		Options:     rc.Request.Options,
+		Guards:      guardsFor(rc.Job, rc.Request.Options),
 		SpecFrom:    rc.State.Request.SpecFrom,
 		SpecWarning: rc.Request.SpecWarning,
 		HighWater:   rc.Lock.HighWater,
@@ -229,6 +230,17 @@ func (rc *Context) newCheckpoint() *checkpoint.Checkpoint {
 		cp.HighWater = max(cp.HighWater, older.HighestRevision())
 	}
 	return cp
+}
+
+// guardsFor returns the protections of a new restore. A migration and a quorum recovery restore the data that etcd has
+// now, and the command recover decides about each control plane itself.
+func guardsFor(job *backupsv1alpha1.RestoreJob, options checkpoint.Options) checkpoint.Guards {
+	if options.Live() {
+		return checkpoint.Guards{}
+	}
+	ofRequest := job.Annotations[backupsv1alpha1.AnnotationGeneratedJob] == job.Name
+	ofRecover := metav1.HasAnnotation(job.ObjectMeta, backupsv1alpha1.AnnotationRecovery)
+	return checkpoint.Guards{Neighbors: !ofRequest && !ofRecover && !options.RequireUnmodified, Isolation: true}
 }
 
 // recordPreviousCluster notes in the checkpoint which cluster exists before the restore, or that none does.
