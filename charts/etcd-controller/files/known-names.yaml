@@ -130,6 +130,7 @@ options:
 - controlPlane
 - controlPlaneUID
 - dryRun
+- emptyControlPlanes
 - fromPrefix
 - includeControlPlanes
 - keepOldVolumes
