@@ -17,6 +17,7 @@ CLUSTER_TEST_quick-start := TestQuickStart
 CLUSTER_TEST_controller-upgrade := TestControllerUpgrade
 CLUSTER_TEST_etcd-upgrade := TestEtcdUpgrade
 CLUSTER_TEST_isolation := TestIsolation
+CLUSTER_TEST_replace-neighbors := TestReplaceNeighbors/$(OPERATION)
 CLUSTER_TEST_autoscaler := TestAutoscaler
 CLUSTER_TEST_corrections := TestCorrections/$(OPERATION)
 CLUSTER_TEST_obstacles := TestObstacles/$(OPERATION)
