@@ -2,15 +2,20 @@ package restorejob
 
 import (
 	"context"
+	"fmt"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	k8slabels "k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/replace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 )
@@ -29,6 +34,10 @@ func observeSpec(ctx context.Context, rc *steps.Context) error {
 	}
 	if found.cluster == nil {
 		return nil
+	}
+
+	if rc.Cluster == nil {
+		found.keepIsolatingVersion(rc.Request.Backup)
 	}
 
 	rc.Request.Spec = found.cluster
@@ -61,6 +70,29 @@ type foundSpec struct {
 	warning string
 	// olderCheckpoint is set if the cluster comes from the checkpoint of an earlier restore.
 	olderCheckpoint *checkpoint.Checkpoint
+}
+
+// keepIsolatingVersion gives a shared etcd the version that took the Backup, if that can keep control planes apart and
+// the spec's cannot. The restore would otherwise be refused, and without an EtcdCluster no user can edit that spec.
+func (f *foundSpec) keepIsolatingVersion(backup *backupsv1alpha1.Backup) {
+	if backup == nil {
+		return
+	}
+	inSpec, _, _ := unstructured.NestedString(f.cluster, "spec", "version")
+	needed := rolloutdiff.SecurityFixFor(inSpec)
+	ran := backup.Spec.DriverMetadata[backupsv1alpha1.MetadataEtcdVersion]
+	minor, _, _ := strings.CutLast(needed, ".")
+	ranIsolated := strings.HasPrefix(ran, minor+".") && rolloutdiff.SecurityFixFor(ran) == ""
+	controlPlanes, _ := backupstrategy.ControlPlanesOf(backup)
+	if needed == "" || !ranIsolated || len(controlPlanes) < 2 {
+		return
+	}
+
+	// This cannot fail, because the spec has a version.
+	_ = unstructured.SetNestedField(f.cluster, ran, "spec", "version")
+	warning := fmt.Sprintf("the members start with version %s, which took the Backup, because %s cannot keep its "+
+		"control planes apart. Set that version in the chart's values too", ran, inSpec)
+	f.warning = strings.TrimPrefix(f.warning+"; "+warning, "; ")
 }
 
 // findSpec takes the spec from the first of these sources that has it:
