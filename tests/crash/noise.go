@@ -8,6 +8,7 @@ var volatile = [][]string{
 	{"metadata", "generateName"},
 	{"status", "startedAt"}, {"status", "completedAt"}, {"spec", "takenAt"}, {"spec", "clusterIP"}, {"spec", "clusterIPs"},
 	{"spec", "volumeName"},
+	{"metadata", "annotations", "cozy-etcd.io/kept-for-restore"}, // a sweep removes it, and each start of the controller sweeps
 	{"status", "history"}, {"status", "lastAttemptedConfigDigest"},
 	{"status", "revision"}, // cert-manager issues a certificate twice if its cache is stale
 }

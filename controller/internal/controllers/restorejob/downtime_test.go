@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
@@ -64,6 +65,7 @@ func TestReplaceFailsIfARestartedAPIServerDoesNotBecomeReady(t *testing.T) {
 	})
 	require.Equal(t, "False/"+backupsv1alpha1.ReasonControlPlaneNotReady, condition(job, "Ready"), job.Status.Message)
 	require.Contains(t, job.Status.Message, "the data was restored, but the API server of "+f.ns+"-a/kube")
+	require.Empty(t, clusterspec.CreatedBy(f.cluster()), "the old volumes must not expire")
 	require.Nil(t, f.suspended(), "the release is resumed")
 	require.Empty(t, f.checkpoints())
 }

@@ -484,7 +484,8 @@ func liveCases() []decideCase {
 				s.Live.ControlPlanes[0].Ready = 0
 				s.Now = now.Add(time.Hour)
 			}),
-			rule: "ControlPlaneNotReady", verb: statemachine.Fail, reason: backupsv1alpha1.ReasonControlPlaneNotReady,
+			rule: "ControlPlaneNotReady", verb: statemachine.Fail, action: actionReportResult,
+			reason: backupsv1alpha1.ReasonControlPlaneNotReady,
 		},
 		{
 			name: "no controller ran for an hour",

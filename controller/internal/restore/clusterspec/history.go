@@ -25,8 +25,8 @@ type HistoryEntry struct {
 	// ControlPlaneUID and FromPrefix are the job's options of the same names.
 	ControlPlaneUID string `json:"controlPlaneUID,omitempty"`
 	FromPrefix      string `json:"fromPrefix,omitempty"`
-	// CreatedCluster is the UID of the EtcdCluster that the restore has created. It is empty for the method Live, and a
-	// stored entry may lack it.
+	// CreatedCluster is the UID of the EtcdCluster that the restore has created. It is empty for the method Live, and
+	// if an API server did not become ready. A stored entry may lack it.
 	CreatedCluster types.UID `json:"createdCluster,omitempty"`
 }
 
@@ -53,12 +53,15 @@ func History(cluster *unstructured.Unstructured) []HistoryEntry {
 	return history
 }
 
-// CreatedBySuccessfulRestore reports whether a restore has created the cluster, and has succeeded. The cluster of a
-// rollback does not count.
-func CreatedBySuccessfulRestore(cluster *unstructured.Unstructured) bool {
-	return slices.ContainsFunc(History(cluster), func(entry HistoryEntry) bool {
-		return entry.CreatedCluster == cluster.GetUID()
-	})
+// CreatedBy returns the name of the RestoreJob that has created the cluster and has not failed, or "". The cluster of a
+// rollback has none. The job may still be waiting for the API servers.
+func CreatedBy(cluster *unstructured.Unstructured) string {
+	for _, entry := range History(cluster) {
+		if entry.CreatedCluster == cluster.GetUID() {
+			return entry.Job
+		}
+	}
+	return ""
 }
 
 // historyEntryOf returns the entry for a restore, or nil if its outcome or its Backup's UID is unknown.
@@ -90,10 +93,11 @@ func InHistory(cluster *unstructured.Unstructured, cp *checkpoint.Checkpoint) bo
 }
 
 // AddToHistory adds a successful restore to the cluster's history, in place of earlier entries of the same job and
-// Backup. The checkpoint must have an outcome and the UID of its Backup.
-func AddToHistory(cluster *unstructured.Unstructured, cp *checkpoint.Checkpoint) error {
+// Backup. The checkpoint must have an outcome and the UID of its Backup. failed means that the restore has written its
+// data, but that an API server does not start on them.
+func AddToHistory(cluster *unstructured.Unstructured, cp *checkpoint.Checkpoint, failed bool) error {
 	entry := historyEntryOf(cp)
-	if !cp.Live() {
+	if !cp.Live() && !failed {
 		entry.CreatedCluster = cluster.GetUID()
 	}
 	history := slices.DeleteFunc(History(cluster), entry.Same)

@@ -25,15 +25,15 @@ func TestRestoreHistoryIsBounded(t *testing.T) {
 	}
 	for i := range MaxHistory + 10 {
 		require.False(t, InHistory(u, cp(i)))
-		require.NoError(t, AddToHistory(u, cp(i)))
-		require.NoError(t, AddToHistory(u, cp(i)), "adding it again after a crash is harmless")
+		require.NoError(t, AddToHistory(u, cp(i), false))
+		require.NoError(t, AddToHistory(u, cp(i), false), "adding it again after a crash is harmless")
 		require.True(t, InHistory(u, cp(i)))
 	}
 	require.Len(t, History(u), MaxHistory)
 	require.False(t, InHistory(u, cp(9)))
 	require.True(t, InHistory(u, cp(10)))
 	u.SetAnnotations(map[string]string{backupsv1alpha1.AnnotationRestored: "broken"})
-	require.NoError(t, AddToHistory(u, cp(1)))
+	require.NoError(t, AddToHistory(u, cp(1), false))
 	require.Len(t, History(u), 1)
 }
 
@@ -45,7 +45,7 @@ func TestAnApplicationCannotPushOthersOutOfTheHistory(t *testing.T) {
 	for i := range 2 * MaxHistory {
 		cp := &checkpoint.Checkpoint{Job: checkpoint.Job{Name: fmt.Sprint(i)}, BackupUID: "b", Outcome: &checkpoint.Outcome{}}
 		cp.ControlPlaneUID = "2"
-		require.NoError(t, AddToHistory(u, cp))
+		require.NoError(t, AddToHistory(u, cp, false))
 	}
 	entries := History(u)
 	require.Len(t, entries, MaxHistory)

@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
@@ -58,8 +59,13 @@ func (s *Sweeper) updateHold(ctx context.Context, pv *corev1.PersistentVolume) (
 		return true, err
 	}
 	replaced := running != nil && running.GetUID() != value.ClusterUID
-	if !replaced || !clusterspec.CreatedBySuccessfulRestore(running) {
+	if !replaced || clusterspec.CreatedBy(running) == "" {
 		return true, nil
+	}
+	job := &backupsv1alpha1.RestoreJob{}
+	err = s.Reader.Get(ctx, client.ObjectKey{Namespace: value.Namespace, Name: clusterspec.CreatedBy(running)}, job)
+	if mayStillFail := err == nil && !job.Status.Phase.Terminal(); mayStillFail || client.IgnoreNotFound(err) != nil {
+		return true, err
 	}
 
 	before := pv.DeepCopy()

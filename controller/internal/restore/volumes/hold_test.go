@@ -10,6 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
+	ourapi "github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -21,12 +22,15 @@ func TestOnlyASuccessfulReplaceOfItsClusterLetsAVolumeExpire(t *testing.T) {
 	for name, c := range map[string]struct {
 		prefix            string    // selects the method Live
 		restored, running types.UID // the cluster that the last successful restore wrote, and the one that runs now
+		failed, waiting   bool
 		expires           bool
 	}{
-		"a Replace":          {restored: "new", running: "new", expires: true},
-		"an earlier Replace": {restored: "old", running: "old"},
-		"a rollback":         {restored: "old", running: "new"},
-		"a live restore":     {prefix: "/a/", restored: "new", running: "new"},
+		"a Replace":                       {restored: "new", running: "new", expires: true},
+		"an earlier Replace":              {restored: "old", running: "old"},
+		"an API server does not start":    {restored: "new", running: "new", failed: true},
+		"the job waits for an API server": {restored: "new", running: "new", waiting: true},
+		"a rollback":                      {restored: "old", running: "new"},
+		"a live restore":                  {prefix: "/a/", restored: "new", running: "new"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			pv := &corev1.PersistentVolume{}
@@ -41,10 +45,16 @@ func TestOnlyASuccessfulReplaceOfItsClusterLetsAVolumeExpire(t *testing.T) {
 			cluster.SetUID(c.restored)
 			cp := &checkpoint.Checkpoint{BackupUID: "backup", Outcome: &checkpoint.Outcome{Succeeded: true}}
 			cp.Prefix = c.prefix
-			require.NoError(t, clusterspec.AddToHistory(cluster, cp))
+			cp.Job.Name = "restore"
+			require.NoError(t, clusterspec.AddToHistory(cluster, cp, c.failed))
 			cluster.SetUID(c.running)
 
-			api := fake.NewClientBuilder().WithObjects(pv, cluster).Build()
+			api := fake.NewClientBuilder().WithScheme(ourapi.NewScheme()).WithObjects(pv, cluster).Build()
+			if c.waiting {
+				job := &backupsv1alpha1.RestoreJob{}
+				job.Namespace, job.Name = "tenant", "restore"
+				require.NoError(t, api.Create(t.Context(), job))
+			}
 			s := &Sweeper{Client: api, Reader: deps.Uncached{Reader: api}, Now: time.Now}
 			require.NoError(t, s.Sweep(t.Context()))
 

@@ -12,6 +12,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -213,7 +215,18 @@ func decideControlPlaneNotReady(s state.Observed) Decision {
 	return Decide.Fail(backupsv1alpha1.ReasonControlPlaneNotReady,
 		"the data was restored, but the API server of %s did not become ready. "+
 			"Read the log of its Pods, to see whether the restored data is the cause%s",
-		JoinNames(unreadyControlPlanes(s)), aftermathNote(s)).WithAction(reportResult(nil))
+		JoinNames(unreadyControlPlanes(s)), aftermathNote(s)).
+		WithAction(statemachine.Action[*Context]{Name: "ReportResult", Do: (*Context).reportUnreadyControlPlane})
+}
+
+// reportUnreadyControlPlane keeps the old volumes of a Replace from expiring, because the restored data may be unusable.
+func (rc *Context) reportUnreadyControlPlane(ctx context.Context) error {
+	if rc.State.Ours() && clusterspec.CreatedBy(rc.Cluster) == rc.Job.Name {
+		if err := rc.saveHistory(ctx, true); err != nil {
+			return err
+		}
+	}
+	return reportResult(nil).Do(rc, ctx)
 }
 
 // scaler returns the Scaler of this restore. After a complete restore, the Scaler also scales up the control planes

@@ -118,9 +118,11 @@ func NeedsHistory(s state.Observed) bool {
 	return hasRestoredData && !s.Cluster.RestoreListed
 }
 
-func recordHistory(ctx context.Context, rc *Context) error {
+func recordHistory(ctx context.Context, rc *Context) error { return rc.saveHistory(ctx, false) }
+
+func (rc *Context) saveHistory(ctx context.Context, failed bool) error {
 	after := rc.Cluster.DeepCopy()
-	if err := clusterspec.AddToHistory(after, rc.Checkpoint); err != nil {
+	if err := clusterspec.AddToHistory(after, rc.Checkpoint, failed); err != nil {
 		return err
 	}
 	return rc.PatchCluster(ctx, after, "add the restore to the EtcdCluster's history")
@@ -190,7 +192,7 @@ func aftermathNote(s state.Observed) string {
 	}
 	if kept := s.Volumes.Kept; len(kept) > 0 {
 		until := text.Time(s.Volumes.Until)
-		if !s.Checkpoint.Outcome.Succeeded {
+		if !s.Checkpoint.Outcome.Succeeded || len(unreadyControlPlanes(s)) > 0 {
 			until = "a later Replace has succeeded, and at least until " + until
 		}
 		note += fmt.Sprintf(". The old volumes are kept until %s: %s", until, strings.Join(kept, ", "))
