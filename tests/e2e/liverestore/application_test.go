@@ -193,11 +193,11 @@ func (f *family) restoreChild() {
 	for _, flag := range stage.WideningFlags("parent/kubernetes-neighbor", "/neighbor/") {
 		require.Contains(t, f.asChild(2, "restore mine "+flag), "cannot be set for a Kubernetes application")
 	}
-	undo := regexp.MustCompile(`To undo the restore, run:\n  kubectl cozy-etcd restore (prod-\S+) -n child`).
+	undo := regexp.MustCompile(`To undo the restore, run:\n  kubectl cozy-etcd restore (prod-\S+) --kubernetes=prod -n child`).
 		FindStringSubmatch(f.asChild(0, "restore mine"))
 	require.Contains(t, f.get("first"), "old")
 	require.NotNil(t, undo)
-	f.asChild(0, "restore --skip-dry-run --safety-snapshot=false "+undo[1])
+	f.asChild(0, "restore --skip-dry-run --safety-snapshot=false --kubernetes=prod "+undo[1])
 	require.Contains(t, f.get("first"), "new")
 	require.Contains(t, f.get("neighbor"), "new")
 	safety := &f.backups("child", client.MatchingFields{"metadata.name": undo[1]})[0]

@@ -152,7 +152,7 @@ func (s *session) printRestoreRemarks(job *backupsv1alpha1.RestoreJob, undo *rep
 		s.say("%s.\n", safetyCopied.Message)
 	}
 	if undo != nil {
-		s.undoStep(*undo).Print(s.say, "")
+		s.printUndo(*undo)
 	}
 
 	restarted := kinds.Condition(job.Status.Conditions, backupsv1alpha1.ConditionConsumersRestarted)
@@ -168,12 +168,16 @@ func (s *session) printRestoreRemarks(job *backupsv1alpha1.RestoreJob, undo *rep
 	s.printLostObjects(job)
 }
 
-// undoStep returns the command that undoes a restore, or says why there is none.
-func (s *session) undoStep(undo report.Undo) hint.Step {
-	if args := undo.Args(); args != nil {
-		return hint.Step{Text: report.UndoTitle, Command: s.hints.Plugin(args...)}
+// printUndo prints each command that undoes a restore on a line of its own, or says why there is none.
+func (s *session) printUndo(undo report.Undo) {
+	if undo.Advice != "" {
+		s.say("%s.\n", undo.Advice)
+		return
 	}
-	return hint.Step{Text: undo.Advice + "."}
+	s.say("%s\n", report.UndoTitle)
+	for _, args := range undo.Commands() {
+		s.say("  %s\n", s.hints.Plugin(args...))
+	}
 }
 
 // printLostObjects warns unless all objects that the restore wrote were still intact afterwards. The warning must be

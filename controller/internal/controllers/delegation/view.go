@@ -210,11 +210,12 @@ func (v delegateView) filterUndo(undo *report.Undo, app application) *report.Und
 	if undo == nil || undo.Advice != "" {
 		return undo
 	}
+	scopes := []string{"--kubernetes=" + app.Name}
 	if undo.Revision > 0 {
-		return &report.Undo{Revision: undo.Revision, Scope: []string{"--kubernetes=" + app.Name}, Selection: undo.Selection}
+		return &report.Undo{Revision: undo.Revision, Scopes: scopes, Selection: undo.Selection}
 	}
 	if reference := v.referenceNames[undo.Backup]; reference != "" {
-		return &report.Undo{Backup: reference, Selection: undo.Selection}
+		return &report.Undo{Backup: reference, Scopes: scopes, Selection: undo.Selection}
 	}
 	return &report.Undo{Advice: "The application has no Backup of the previous state. To undo the restore, ask the etcd's owner"}
 }

@@ -33,13 +33,13 @@ func TestAnApplicationGetsAnUndoThatItsTenantMayRun(t *testing.T) {
 	messageOf := func(backup string, revision int64) string {
 		full := report.Report{Scope: &report.Scope{}, Compatibility: report.Compatibility{Compatible: true}, Undo: &report.Undo{
 			Backup: backup, Revision: revision,
-			Scope: []string{"--control-plane=child/kubernetes-prod"}, Selection: []string{"--only-namespace=shop"},
+			Scopes: []string{"--control-plane=child/kubernetes-prod"}, Selection: []string{"--only-namespace=shop"},
 		}}
 		return view.filterReport(full, app).Undo.AppendTo("done", "child", 1000)
 	}
 
 	const start = "done. To undo the restore, run: kubectl cozy-etcd restore "
-	require.Equal(t, start+"prod-1 --only-namespace=shop -n child", messageOf("safety", 0))
+	require.Equal(t, start+"prod-1 --kubernetes=prod --only-namespace=shop -n child", messageOf("safety", 0))
 	require.Equal(t, start+"--to-revision=42 --kubernetes=prod --only-namespace=shop -n child", messageOf("other", 42))
 	require.Regexp(t, "ask the etcd's owner$", messageOf("other", 0))
 }

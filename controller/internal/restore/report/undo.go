@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,33 +12,36 @@ import (
 // UndoTitle introduces the command that undoes a restore.
 const UndoTitle = "To undo the restore, run:"
 
-// Undo says how to return to the state before a restore. It has either a command, or Advice.
+// Undo says how to return to the state before a restore. It has either Scopes, or Advice.
 type Undo struct {
 	// Backup is the safety Backup. With a Revision, it is the base from which the change log reaches that revision. The
 	// controller chooses the base for a Kubernetes application, so it is then empty.
 	Backup   string `json:"backup,omitempty"`
 	Revision int64  `json:"revision,omitempty"`
-	// Scope has the plugin's flags that select the method, the control plane, the prefix or the application.
-	Scope []string `json:"scope,omitempty"`
+	// Scopes are the plugin's flags that select the method, a control plane, the prefix or the application. Each has a
+	// command of its own.
+	Scopes []string `json:"scopes,omitempty"`
 	// Selection has the flags that select a part of a control plane.
 	Selection []string `json:"selection,omitempty"`
 	// Advice says why no command undoes the restore. It names no Backup, because every tenant may see it.
 	Advice string `json:"advice,omitempty"`
 }
 
-// Args returns the plugin's arguments that undo the restore, without the namespace. It returns nil if there are none.
-func (u Undo) Args() []string {
-	if u.Advice != "" {
-		return nil
-	}
-	args := []string{"restore"}
+// Commands returns the plugin's arguments for each command that undoes the restore, without the namespace.
+func (u Undo) Commands() [][]string {
+	start := []string{"restore"}
 	if u.Backup != "" {
-		args = append(args, u.Backup)
+		start = append(start, u.Backup)
 	}
 	if u.Revision > 0 {
-		args = append(args, fmt.Sprint("--to-revision=", u.Revision))
+		start = append(start, fmt.Sprint("--to-revision=", u.Revision))
 	}
-	return slices.Concat(args, u.Scope, u.Selection)
+
+	var commands [][]string
+	for _, scope := range u.Scopes {
+		commands = append(commands, slices.Concat(start, []string{scope}, u.Selection))
+	}
+	return commands
 }
 
 // AppendTo ends a job's message with the command or the advice, in at most limit bytes. It shortens only the message,
@@ -46,14 +50,15 @@ func (u *Undo) AppendTo(message, namespace string, limit int) string {
 	if u == nil {
 		return message
 	}
-	sentence := u.Advice
-	if args := u.Args(); args != nil {
+	var lines []string
+	for _, args := range u.Commands() {
 		words := slices.Concat([]string{"kubectl", "cozy-etcd"}, args, []string{"-n", namespace})
 		for i, word := range words {
 			words[i] = text.ShellQuote(word)
 		}
-		sentence = UndoTitle + " " + strings.Join(words, " ")
+		lines = append(lines, strings.Join(words, " "))
 	}
+	sentence := cmp.Or(u.Advice, UndoTitle+" "+strings.Join(lines, " && "))
 	if len(sentence) > limit/2 {
 		sentence = "'kubectl cozy-etcd follow' prints the command that undoes the restore"
 	}

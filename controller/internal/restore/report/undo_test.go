@@ -9,7 +9,7 @@ import (
 
 func TestALongMessageNeverShortensTheCommandThatUndoesARestore(t *testing.T) {
 	const limit = 400
-	undo := &Undo{Backup: "safety", Scope: []string{"--prefix=/a b/"}}
+	undo := &Undo{Backup: "safety", Scopes: []string{"--prefix=/a b/"}}
 
 	message := undo.AppendTo(strings.Repeat("x", limit), "a", limit)
 	require.LessOrEqual(t, len(message), limit)

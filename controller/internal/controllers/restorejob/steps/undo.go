@@ -11,7 +11,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/joboptions"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
@@ -20,10 +22,11 @@ import (
 
 const (
 	adviceUndelete     = "To undo the undelete, delete the objects again"
-	adviceNewSelection = "No command undoes this restore, because it has created a selected namespace or all objects " +
-		"of a selected type. To undo it, delete the objects that it created"
-	adviceHalfRestored = "There is no undo, because the state before this restore was half restored"
-	adviceNoSafety     = "There is no undo, because this restore has no safety snapshot"
+	adviceNewSelection = "No command undoes this restore, because it has created a selected namespace. " +
+		"To undo it, delete the objects that it created"
+	adviceHalfRestored   = "There is no undo, because the state before this restore was half restored"
+	adviceNoControlPlane = "There is no undo, because this restore has changed no existing control plane"
+	adviceNoSafety       = "There is no undo, because this restore has no safety snapshot"
 )
 
 // findUndo returns how to undo a restore that has written all its data. It returns nil for a dry run.
@@ -39,6 +42,18 @@ func (rc *Context) findUndo(ctx context.Context) *report.Undo {
 	}
 
 	undo := scopeOfUndo(cp)
+	if cp.AllControlPlanes() && !rc.restoredEveryControlPlane(ctx) {
+		// The previous state has the skipped control planes too, and its restore would rewind them.
+		undo.Scopes = nil
+		for _, controlPlane := range rc.ControlPlanes {
+			flags, _ := joboptions.Fields{joboptions.ControlPlane: controlPlane.Observed.Name}.Flags()
+			undo.Scopes = append(undo.Scopes, flags...)
+		}
+	}
+	if len(undo.Scopes) == 0 {
+		return &report.Undo{Advice: adviceNoControlPlane}
+	}
+
 	base, err := rc.baseOfUndoRevision(ctx)
 	if err != nil {
 		// The job must end all the same, and the safety Backup undoes it too.
@@ -82,23 +97,28 @@ func scopeOfUndo(cp *checkpoint.Checkpoint) *report.Undo {
 
 	// Flags can express all of these options.
 	undo := &report.Undo{}
-	undo.Scope, _ = scope.Flags()
+	undo.Scopes, _ = scope.Flags()
 	undo.Selection, _ = selection.Flags()
 	return undo
 }
 
-// createdItsSelection reports whether the previous state lacked something that the restore has selected. A restore of
+// restoredEveryControlPlane reports whether a live restore of all control planes is known to have skipped none.
+func (rc *Context) restoredEveryControlPlane(ctx context.Context) bool {
+	restored := rc.restoredControlPlanes()
+	skipped, err := rc.ControlPlaneNames(ctx, rc.Finder(), func(controlPlane *kamajiv1alpha1.TenantControlPlane) bool {
+		return restored[kamaji.QualifiedName(controlPlane)] != string(controlPlane.UID)
+	})
+	return err == nil && len(skipped) == 0
+}
+
+// createdItsSelection reports whether the previous state lacked a namespace that the restore has selected. A restore of
 // that state with the same selection would be refused.
 func createdItsSelection(cp *checkpoint.Checkpoint) bool {
 	if cp.Findings == nil || cp.Findings.Scope == nil {
 		return false
 	}
-	changes := cp.Findings.Scope
-	if len(cp.OnlyResources) > 0 {
-		return changes.Created > 0 && changes.Updated+changes.Deleted == 0
-	}
 	createsNamespace := func(g checkpoint.Group) bool { return g.Resource == kube.Namespaces && g.Created > 0 }
-	return len(cp.OnlyNamespaces) > 0 && slices.ContainsFunc(changes.Groups, createsNamespace)
+	return len(cp.OnlyNamespaces) > 0 && slices.ContainsFunc(cp.Findings.Scope.Groups, createsNamespace)
 }
 
 // baseOfUndoRevision returns the Backup from which the change log reaches the revision before a live restore's first

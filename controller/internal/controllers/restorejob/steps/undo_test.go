@@ -23,16 +23,15 @@ func TestTheUndoHasTheScopeOfItsRestore(t *testing.T) {
 		changes checkpoint.Scope
 		want    string
 	}{
-		"Replace":            {want: start + "--method=Replace -n a"},
-		"all control planes": {options: checkpoint.Options{Prefix: "/"}, want: start + "--method=Live -n a"},
-		"a prefix":           {options: checkpoint.Options{Prefix: "/app/"}, want: start + "--prefix=/app/ -n a"},
+		"Replace":  {want: start + "--method=Replace -n a"},
+		"a prefix": {options: checkpoint.Options{Prefix: "/app/"}, want: start + "--prefix=/app/ -n a"},
 		"two namespaces": {
 			options: prod(twoNamespaces),
 			want:    start + "--control-plane=a/prod --only-namespace=shop,blog -n a",
 		},
 		"a type": {
 			options: prod(checkpoint.Selection{OnlyResources: []string{"cm"}}),
-			changes: checkpoint.Scope{Created: 1, Updated: 1},
+			changes: checkpoint.Scope{Created: 1},
 			want:    start + "--control-plane=a/prod --only-resource=cm -n a",
 		},
 		"a namespace that did not exist": {
