@@ -54,18 +54,14 @@ func (insp *inspection) claimOutcome(claim *comparedKey, s side) outcome {
 
 // scaleDownOutcome returns what a StatefulSet does to a claim whose name has the form TEMPLATE-SET-ORDINAL.
 func (insp *inspection) scaleDownOutcome(claim *comparedKey, s side) outcome {
-	lastDash := strings.LastIndexByte(claim.Name, '-')
-	if lastDash < 0 {
-		return stays
-	}
-	ordinal, err := strconv.ParseInt(claim.Name[lastDash+1:], 10, 64)
+	rest, suffix, _ := strings.CutLast(claim.Name, "-")
+	ordinal, err := strconv.ParseInt(suffix, 10, 64)
 	if err != nil {
 		return stays
 	}
 
 	// The names of both the template and the set may contain dashes, so the set's name may start after any dash.
 	worst := stays
-	rest := claim.Name[:lastDash]
 	for {
 		_, setName, found := strings.Cut(rest, "-")
 		if !found {
