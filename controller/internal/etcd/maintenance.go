@@ -30,9 +30,10 @@ type Maintenance interface {
 	RefreshUsage(ctx context.Context) error
 	// AuthEnabled reports whether authentication is enabled. It needs quorum.
 	AuthEnabled(ctx context.Context) (bool, error)
-	// DeleteUnwritten deletes all keys with a prefix in one transaction, unless one of them was written after the
-	// revision. It reports whether it did, needs quorum, and is safe to repeat.
-	DeleteUnwritten(ctx context.Context, prefix string, revision int64) (bool, error)
+	// DeleteUnwritten deletes all keys with a prefix in one transaction, unless a key below guard was written after the
+	// revision. It reports whether it did, needs quorum, and is safe to repeat. Each member loads all values below guard
+	// into its memory, so those must be few.
+	DeleteUnwritten(ctx context.Context, prefix, guard string, revision int64) (bool, error)
 	// MoveTo transfers the leadership to another voter. Only the leader accepts this request.
 	MoveTo(ctx context.Context, member uint64) error
 	// Snapshot writes the member's database, followed by etcd's SHA-256 checksum. It needs no quorum.
@@ -142,8 +143,8 @@ func (c *conn) Snapshot(ctx context.Context, to io.Writer) error {
 	return errors.Join(c.wrapError("snapshot", err), snapshot.Close())
 }
 
-func (c *conn) DeleteUnwritten(ctx context.Context, prefix string, revision int64) (bool, error) {
-	unwritten := clientv3.Compare(clientv3.ModRevision(prefix), "<", revision+1).WithPrefix()
+func (c *conn) DeleteUnwritten(ctx context.Context, prefix, guard string, revision int64) (bool, error) {
+	unwritten := clientv3.Compare(clientv3.ModRevision(guard), "<", revision+1).WithPrefix()
 	response, err := c.client.Txn(ctx).If(unwritten).Then(clientv3.OpDelete(prefix, clientv3.WithPrefix())).Commit()
 	if err != nil {
 		return false, c.wrapError("deletion of keys", err)

@@ -6,6 +6,6 @@ import (
 )
 
 // DeleteUnwritten implements etcd.Maintenance.
-func (fakeConn) DeleteUnwritten(context.Context, string, int64) (bool, error) {
+func (fakeConn) DeleteUnwritten(context.Context, string, string, int64) (bool, error) {
 	return false, errors.New("no request deletes keys")
 }

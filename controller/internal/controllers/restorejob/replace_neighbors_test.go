@@ -127,6 +127,30 @@ func TestAReplaceEmptiesOnlyTheControlPlanesThatItNames(t *testing.T) {
 	}
 }
 
+func TestTheUndoOfALiveRestoreLeavesOutTheControlPlanesThatItSkipped(t *testing.T) {
+	t.Parallel()
+	s := newSharedFixture(t)
+	undoOf := func() string {
+		s.put(`{"changed":true}`, keptKey)
+		name := s.start(`"method":"Live"`)
+		patch := client.RawPatch(types.MergePatchType, []byte(`{"spec":{"options":{"safetySnapshot":true}}}`))
+		require.NoError(t, s.admin.Patch(t.Context(), s.job(name), patch))
+		message := s.finish(name).Status.Message
+		_, undo, found := strings.Cut(message, report.UndoTitle)
+		require.True(t, found, message)
+		return undo
+	}
+	require.Contains(t, undoOf(), " --method=Live -n ")
+
+	newer, _ := s.createKube("newer", 0)
+	s.put("{}", "/newer_kube/secrets/shop/a")
+	undo := undoOf()
+	require.Contains(t, undo, " --control-plane="+s.kept+"/kube ")
+	require.Contains(t, undo, " --control-plane="+s.gone+"/kube ")
+	require.NotContains(t, undo, newer)
+	require.NotContains(t, undo, "--method")
+}
+
 func TestAReplaceWithoutAQuorumOnlyWarnsAboutANewControlPlane(t *testing.T) {
 	t.Parallel()
 	s := newSharedFixture(t)
@@ -175,8 +199,8 @@ type killedAfterDeletion struct {
 	done bool
 }
 
-func (k *killedAfterDeletion) DeleteUnwritten(ctx context.Context, prefix string, revision int64) (bool, error) {
-	deleted, err := k.Maintenance.DeleteUnwritten(ctx, prefix, revision)
+func (k *killedAfterDeletion) DeleteUnwritten(ctx context.Context, prefix, guard string, revision int64) (bool, error) {
+	deleted, err := k.Maintenance.DeleteUnwritten(ctx, prefix, guard, revision)
 	if !k.done {
 		k.done = true
 		panic(killed{"delete keys"})
@@ -213,7 +237,7 @@ type failingDeletion struct {
 	fixture *fixture
 }
 
-func (d failingDeletion) DeleteUnwritten(context.Context, string, int64) (bool, error) {
+func (d failingDeletion) DeleteUnwritten(context.Context, string, string, int64) (bool, error) {
 	d.fixture.clockOffset += 40 * time.Second
 	return false, errors.New("permission denied")
 }
@@ -251,13 +275,13 @@ func TestAReplaceKeepsAPrefixThatItCannotSafelyDelete(t *testing.T) {
 	}
 }
 
-func TestAPrefixThatWasWrittenSinceARevisionIsNotDeleted(t *testing.T) {
+func TestAPrefixWhoseAPIServerHasStartedSinceARevisionIsNotDeleted(t *testing.T) {
 	t.Parallel()
 	s := newSharedFixture(t)
-	written, err := s.keys.Put(t.Context(), "/gone_kube/z", "new")
+	written, err := s.keys.Put(t.Context(), "/gone_kube/masterleases/10.0.0.1", "new")
 	require.NoError(t, err)
 
-	deleted, err := s.maintenance.DeleteUnwritten(t.Context(), "/gone_kube/", written.Header.Revision-1)
+	deleted, err := s.maintenance.DeleteUnwritten(t.Context(), "/gone_kube/", "/gone_kube/masterleases/", written.Header.Revision-1)
 	require.NoError(t, err)
 	require.False(t, deleted)
 	require.Contains(t, s.values(), goneKeys[1])

@@ -30,19 +30,21 @@ func checkNeighbors(ctx context.Context, rc *steps.Context) error {
 	if !cp.Guards.Neighbors || rc.Cluster == nil {
 		return nil
 	}
-	survey, err := report.ReadSurvey(ctx, rc.Finder(), cp, cp.Findings)
-	if err != nil {
-		return nil //nolint:nilerr // as in the review, a fault in Kamaji must not block the recovery of an etcd
-	}
-	rc.Refuse((*observed.Problem)(survey.Refusal()))
-
-	atRisk := survey.AtRisk()
-	if len(atRisk) == 0 && len(cp.Findings.Purge) == 0 {
-		return nil
+	survey, surveyErr := report.ReadSurvey(ctx, rc.Finder(), cp, cp.Findings)
+	var atRisk map[string]string
+	if surveyErr == nil {
+		rc.Refuse((*observed.Problem)(survey.Refusal()))
+		atRisk = survey.AtRisk()
+		if len(atRisk) == 0 && len(cp.Findings.Purge) == 0 {
+			return nil
+		}
 	}
 	// Without a quorum, the method Live is no way out, and the old volumes keep the data.
 	if votes, err := rc.CountVoters(ctx); err != nil || !votes.CanServe() {
 		return err
+	}
+	if surveyErr != nil {
+		return fmt.Errorf("find the control planes that the restore would empty: %w", surveyErr)
 	}
 	rc.Refuse(checkNoneEmptied(ctx, rc, atRisk))
 	rc.Refuse(checkStillVacant(ctx, rc))

@@ -25,6 +25,9 @@ import (
 // purgeRetryPeriod is how long after the outcome a failed purge is retried. The restart of the API servers waits for it.
 const purgeRetryPeriod = time.Minute
 
+// apiServerLeases is where each API server writes its address before it becomes ready, and then every few seconds.
+const apiServerLeases = "masterleases/"
+
 // PurgeRules delete the keys of deleted control planes from the restored etcd, once its members are verified. Kamaji
 // gives a control plane the prefix of an earlier one of the same name, and with it that customer's Secrets.
 var PurgeRules = []steps.Rule{
@@ -86,7 +89,7 @@ func describeDeleted(all []checkpoint.DeletedControlPlane) string {
 }
 
 // errPrefixInUse keeps a prefix from being purged.
-var errPrefixInUse = errors.New("a control plane or another client may use the prefix now")
+var errPrefixInUse = errors.New("a control plane may use the prefix now")
 
 // purge deletes the planned prefixes, and replaces their announcement with the result.
 func purge(ctx context.Context, rc *steps.Context) error {
@@ -127,7 +130,7 @@ func purge(ctx context.Context, rc *steps.Context) error {
 }
 
 // purgePrefix reads all control planes again, and deletes the keys of a deleted one unless another may use them. etcd
-// itself checks that no client has written there since the restore.
+// itself checks that no API server has started there since the restore.
 func purgePrefix(ctx context.Context, rc *steps.Context, deleted checkpoint.DeletedControlPlane) error {
 	cp := rc.Checkpoint
 	survey, err := report.ReadSurvey(ctx, rc.Finder(), cp, cp.Findings)
@@ -150,7 +153,8 @@ func purgePrefix(ctx context.Context, rc *steps.Context, deleted checkpoint.Dele
 
 	unwritten := false
 	deleteKeys := func(ctx context.Context, maintenance etcd.Maintenance) (err error) {
-		unwritten, err = maintenance.DeleteUnwritten(ctx, deleted.Prefix, cp.BootstrapRevision())
+		unwritten, err = maintenance.DeleteUnwritten(ctx, deleted.Prefix, deleted.Prefix+apiServerLeases,
+			cp.BootstrapRevision())
 		return err
 	}
 	err = onAnyMember(ctx, rc, rc.Cluster, func(member etcd.Target) error {
