@@ -54,7 +54,8 @@ changes: ""
 allowDowntime: false
 
 # Whether an uninstall keeps the etcd running, with its data, certificates, Services and DataStore. Unset: `true`, but `false` on
-# Cozystack, whose tenants could not delete those objects. In GitOps mode, `gitops.deletionPolicy` decides instead.
+# Cozystack, whose tenants could not delete those objects, unless the release has adopted a kept etcd. In GitOps mode,
+# `gitops.deletionPolicy` decides instead, and `Delete` cannot be combined with `true`.
 # @type boolean
 keepOnUninstall: null
 

@@ -29,8 +29,15 @@ func TestWhichReleasesKeepTheEtcd(t *testing.T) {
 			annotations := o.GetAnnotations()
 			want := keeps && slices.Contains(essential, o.GetKind())
 			assert.Equal(t, want, annotations["helm.sh/resource-policy"] == "keep", "%s: %s", values, o.GetKind())
-			assert.Equal(t, want, strings.Contains(annotations["argocd.argoproj.io/sync-options"], "Delete=false"), "%s: %s", values, o.GetKind())
+			assert.Equal(t, want, annotations["argocd.argoproj.io/sync-options"] == "Prune=false,Delete=false", "%s: %s", values, o.GetKind())
 		}
 		assert.Equal(t, keeps, strings.Contains(notesFor(t, "{"+values+"}"), "Uninstalling keeps"), values)
 	}
+}
+
+// Without cluster access, the chart cannot tell whether the release has had both values before.
+func TestNotesWarnOfAKeepValueThatHasNoEffect(t *testing.T) {
+	const warning = "WARNING keepOnUninstall: true has no effect"
+	assert.Contains(t, notesFor(t, "{keepOnUninstall: true, gitops: {enabled: true, deletionPolicy: Delete}}"), warning)
+	assert.NotContains(t, notesFor(t, "{keepOnUninstall: true, gitops: {enabled: true}}"), warning)
 }

@@ -50,6 +50,7 @@ annotations:
 - image-digest
 - imported
 - isolate-control-planes
+- keep-reason
 - kept-by
 - kept-claim-uid
 - kept-for-restore

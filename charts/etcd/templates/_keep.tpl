@@ -1,6 +1,6 @@
 {{/*
 etcd.kept: "true" if an uninstall keeps the etcd. Cozystack's tenants could not delete what an uninstall leaves, so it is deleted there by
-default.
+default, unless the release has adopted it.
 */}}
 {{- define "etcd.kept" -}}
 {{- include "etcd.checks.types" . -}}
@@ -9,10 +9,67 @@ default.
 {{- if $gitops.enabled -}}
   {{- $keep = ne (toString $gitops.deletionPolicy) "Delete" -}}
 {{- else if kindIs "invalid" $keep -}}
-  {{- $keep = not .Values._namespace -}}
+  {{- $keep = or (not .Values._namespace) (include "etcd.keep.adopted" .) -}}
 {{- end -}}
 {{- if $keep -}}
 true
+{{- end -}}
+{{- end }}
+
+{{/*
+etcd.keep.adopted: "true" if this release has adopted a kept etcd on Cozystack. A Tenant installs the etcd again without the value that
+kept it, and Flux uninstalls a release whose install has failed. The answer is looked up once for all templates.
+*/}}
+{{- define "etcd.keep.adopted" -}}
+{{- if and .Values._namespace (not (hasKey . "adopted")) -}}
+  {{- include "etcd.live.served" . -}}
+  {{- if .Release.IsInstall -}}
+    {{- $cluster := lookup "etcd-operator.cozystack.io/v1alpha2" "EtcdCluster" .Release.Namespace (include "etcd.name" .) -}}
+    {{- $_ := set . "adopted" (eq (dig "metadata" "annotations" "helm.sh/resource-policy" "" $cluster) "keep") -}}
+  {{- else -}}
+    {{- $_ := set . "adopted" (eq (include "etcd.live.keepReason" .) "adoption") -}}
+  {{- end -}}
+{{- end -}}
+{{- if get . "adopted" -}}
+true
+{{- end -}}
+{{- end }}
+
+{{/*
+etcd.keep.reason: what asks for the etcd to be kept, besides the default: "adoption", "value" or "none". The Service etcd-voters stores it
+for the next upgrade, because Helm 3 does not patch the custom resources that it adopts.
+*/}}
+{{- define "etcd.keep.reason" -}}
+{{- if and (include "etcd.kept" .) (include "etcd.keep.adopted" .) -}}
+adoption
+{{- else if .Values.keepOnUninstall -}}
+value
+{{- else -}}
+none
+{{- end -}}
+{{- end }}
+
+{{/* etcd.live.keepReason: the stored etcd.keep.reason. Earlier versions of the chart have stored none. */}}
+{{- define "etcd.live.keepReason" -}}
+{{- dig "metadata" "annotations" "cozy-etcd.io/keep-reason" "" (lookup "v1" "Service" .Release.Namespace "etcd-voters") -}}
+{{- end }}
+
+{{/* etcd.keep.conflict: the problem, if one value keeps the etcd and another deletes it. */}}
+{{- define "etcd.keep.conflict" -}}
+{{- if and .Values.keepOnUninstall (not (include "etcd.kept" .)) -}}
+keepOnUninstall: true has no effect in GitOps mode, where gitops.deletionPolicy: Delete deletes the etcd and its data with the release; set gitops.deletionPolicy to Keep, or keepOnUninstall to false
+{{- end -}}
+{{- end }}
+
+{{/* A release that already has both values can be upgraded, and NOTES.txt warns. Without cluster access, any release may have them. */}}
+{{- define "etcd.live.keepConflict" -}}
+{{- with $problem := include "etcd.keep.conflict" . -}}
+  {{- $etcd := lookup "gitops.cozy-etcd.io/v1alpha1" "Etcd" $.Release.Namespace (include "etcd.name" $) -}}
+  {{- $hadDelete := eq (dig "metadata" "annotations" "cozy-etcd.io/deletion-policy" "" $etcd) "Delete" -}}
+  {{- $mayHaveHadKeep := ne (include "etcd.live.keepReason" $) "none" -}}
+  {{- if and (not (and $hadDelete $mayHaveHadKeep)) (lookup "v1" "Secret" $.Release.Namespace "") -}}
+    {{- fail $problem -}}
+  {{- end -}}
 {{- end -}}
 {{- end }}
 
@@ -20,7 +77,7 @@ true
 {{- define "etcd.keep" -}}
 {{- if include "etcd.kept" . -}}
 helm.sh/resource-policy: keep
-argocd.argoproj.io/sync-options: Delete=false
+argocd.argoproj.io/sync-options: Prune=false,Delete=false
 {{- end -}}
 {{- end }}
 

@@ -25,6 +25,7 @@ Checks of an upgrade against existing objects. Without cluster access (helm temp
 {{- include "etcd.live.renamed" . -}}
 {{- include "etcd.live.gitopsDisabled" . -}}
 {{- include "etcd.live.etcdDeleted" . -}}
+{{- include "etcd.live.keepConflict" . -}}
 {{- include "etcd.live.adoption" (dict "context" . "cluster" $cluster) -}}
 {{- end }}
 

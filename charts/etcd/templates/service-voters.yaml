@@ -1,3 +1,4 @@
+{{- include "etcd.checks.types" . -}}
 # The operator's Service etcd-client also selects learners, which pass the readiness probe but refuse reads and writes.
 apiVersion: v1
 kind: Service
@@ -6,8 +7,9 @@ metadata:
   namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "etcd.labels" . | nindent 4 }}
-  {{- with include "etcd.keep" . }}
   annotations:
+    cozy-etcd.io/keep-reason: {{ include "etcd.keep.reason" . }}
+  {{- with include "etcd.keep" . }}
     {{- . | nindent 4 }}
   {{- end }}
 spec:

@@ -27,7 +27,7 @@ var userAnnotations = []string{
 // suggested.
 var otherNames = []string{
 	"application", "asleep-for", "cluster-id", "cluster-spec", "cluster-uid", "consumers", "control-planes", "copies",
-	"data-bytes", "datastore", "delete-cluster", "download-check",
+	"data-bytes", "datastore", "keep-reason", "delete-cluster", "download-check",
 	"driver", "edited-cluster", "etcd-version", "fence",
 	"fence-helmrelease", "fence-restorejob", "fence-source", "finished", "for-version", "half-restored", "hand-back",
 	"high-water-revision", "image-digest", "imported", "kept-by", "kept-claim-uid", "kept-until", "lineage", "mirror",

@@ -60,6 +60,8 @@ func TestChartOnARealAPIServer(t *testing.T) {
 		"uninstall keeps":       uninstallKeepsTheEtcd,
 		"adoption by Helm 3":    helm3AdoptsOnlyWithTheLiveValues,
 		"adoption by Flux":      fluxAppliesNewValuesToAKeptEtcd,
+		"adopted on Cozystack":  keepsAnAdoptedEtcdOnCozystack,
+		"keep and delete":       refusesToKeepAndDeleteOnlyWhenNewlySet,
 		"failed first install":  correctsAFailedFirstInstall,
 		"renamed DataStore":     leavesNoRenamedDataStoreBehind,
 		"empty etcd":            installsNoEmptyEtcdForControlPlanes,

@@ -25,6 +25,7 @@ func (p Planner) valuesFor(e Request, stored []byte) (map[string]any, error) {
 	}
 	keepAutoscaledSizes(values, e.ClusterSpec)
 	keepGrownSizes(values, e.ClusterSpec)
+	dropIneffectiveKeep(values)
 	return values, nil
 }
 
