@@ -252,6 +252,14 @@ inUsePolicy:
   # @schema {"type": ["boolean", "string", "null"], "pattern": "^([Tt]rue|TRUE|[Ff]alse|FALSE|[Yy]es|[Nn]o|[Oo]n|[Oo]ff)$"}
   enabled: true
 
+# @section Arguments of control planes
+# The admission policy `etcd-args`, which denies a TenantControlPlane a new or changed `--etcd-prefix`, `--etcd-servers` or
+# `--etcd-servers-overrides`. The label `cozy-etcd.io/allow-etcd-args=true` exempts a namespace.
+etcdArgsPolicy:
+  # Create it. Without it, whoever sets an API server's arguments can read the other control planes of an etcd that is not isolated.
+  # @schema {"type": ["boolean", "string", "null"], "pattern": "^([Tt]rue|TRUE|[Ff]alse|FALSE|[Yy]es|[Nn]o|[Oo]n|[Oo]ff)$"}
+  enabled: true
+
 # @section Cozystack's built-in driver
 # Admission policies that assign etcd jobs to this controller, and all other jobs to Cozystack's backupstrategy-controller. Each
 # finishes the jobs that it started.

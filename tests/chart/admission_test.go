@@ -55,6 +55,19 @@ func TestNoPolicyHasABuiltInParamKind(t *testing.T) {
 	require.Positive(t, checked)
 }
 
+func TestThePolicyForEtcdArgumentsCanBeTurnedOff(t *testing.T) {
+	for values, want := range map[string]int{
+		"etcdArgsPolicy: null":             2,
+		"etcdArgsPolicy: {enabled: false}": 0,
+		`etcdArgsPolicy: {enabled: "off"}`: 0,
+	} {
+		objects, err := controller(Request{Values: values})
+		require.NoError(t, err)
+		isOther := func(o *unstructured.Unstructured) bool { return o.GetName() != "etcd-args.cozy-etcd.io" }
+		require.Len(t, slices.DeleteFunc(objects, isOther), want, values)
+	}
+}
+
 func TestThePolicyForEtcdsInUseCanBeTurnedOff(t *testing.T) {
 	for values, want := range map[string]int{
 		"":                              2,

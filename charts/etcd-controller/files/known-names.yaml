@@ -3,6 +3,7 @@ annotations:
 - allow-deletion
 - allow-downtime
 - allow-empty-etcd
+- allow-etcd-args
 - allow-tls-downgrade
 - application
 - approved

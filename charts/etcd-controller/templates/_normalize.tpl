@@ -6,7 +6,7 @@ order of templates, so each template that reads one of these values includes it 
 {{- $values := .Values -}}
 {{- $booleans := dict "crds" (list "install" "ops") "controller" (list "plans" "mendCertificates" "deleteEndedPods") -}}
 {{- $_ := set $booleans "dashboards" (list "configMaps" "grafanaOperator") -}}
-{{- range list "podDisruptionBudget" "serviceMonitor" "prometheusRule" "takeover" "inUsePolicy" "tenantRoles" "backupClass" }}{{ $_ := set $booleans . (list "enabled") }}{{ end -}}
+{{- range list "podDisruptionBudget" "serviceMonitor" "prometheusRule" "takeover" "inUsePolicy" "etcdArgsPolicy" "tenantRoles" "backupClass" }}{{ $_ := set $booleans . (list "enabled") }}{{ end -}}
 {{- range $section, $names := $booleans -}}
   {{- range $name, $value := get $values $section | default dict -}}
     {{- if and (has $name $names) (kindIs "string" $value) -}}

@@ -36,6 +36,7 @@ var otherNames = []string{
 	"restore", "restored", "restored-by",
 	"restored-lineage", "restorejob", "revalidate", "revision", "rotated-by", "run-as-uid", "safety-for", "scheduled",
 	"strategy", "successor", "suspended-by", "tenant-chart", "under-way", "uninstall", "uninstall-since", "unreadable",
+	"allow-etcd-args",
 	"verification-attempts", "volume-reader", "pod-missing", "wrapper", "overridden", "requester", "requester-uid",
 	"source-namespace", "source-proof", "source-uid", "automatic", "worker", "restore-result", "restorable-minors",
 	"created-by", "probe", "generated-job", "test-restore-pending", "restore-secret", "removable",

@@ -68,6 +68,7 @@ func TestChartOnARealAPIServer(t *testing.T) {
 		"entering GitOps mode":  entersGitOpsModeInTwoUpgrades,
 		"quick start":           keepsTheTenantOfAQuickStart,
 		"quick start in use":    keepsTheDataOfAQuickStart,
+		"etcd arguments":        deniesNewEtcdArguments,
 		"fence":                 fencesAfterEachInstall,
 		"Cozystack's tenant":    changesTheChartOfATenant,
 		"reserved values":       refusesOnlyNewReservedValues,

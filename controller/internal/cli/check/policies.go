@@ -22,6 +22,7 @@ const policySuffix = ".cozy-etcd.io"
 // policies maps the short names of the chart's admission policies to the action of their bindings. The policies whose
 // names start with etcd-takeover can be disabled in the chart.
 var policies = map[string]admissionv1.ValidationAction{
+	"etcd-args":                  admissionv1.Deny,
 	"etcd-authority":             admissionv1.Deny,
 	"etcd-controller-writes":     admissionv1.Deny,
 	"etcd-in-use":                admissionv1.Deny,
@@ -69,6 +70,7 @@ func (c *checker) checkPolicies(ctx context.Context, r *result) error {
 	}
 
 	unneeded := map[string]bool{
+		"etcd-args":   true, // The chart omits it with etcdArgsPolicy.enabled=false.
 		"etcd-in-use": c.isKindMissing(&kamajiv1alpha1.DataStore{}),
 		"etcd-worker": true, // The chart omits it if the workers are disabled.
 	}

@@ -122,6 +122,7 @@ func (o *Options) planControlPlanes(t *EtcdPlan) error {
 		o.planData(t, cp)
 		refusal = cmp.Or(refusal, o.checkKeys(t, cp))
 		o.warnOfMounts(t, cp)
+		warnOfEtcdArgs(t, cp)
 		o.warnOfNodeGroups(t, cp)
 		cp.compareVersions()
 	}
