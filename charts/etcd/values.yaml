@@ -59,6 +59,11 @@ allowDowntime: false
 # @type boolean
 keepOnUninstall: null
 
+# Create an admission policy that keeps the operator from deleting crashing members with their volumes. The policy is cluster-scoped, so the
+# installer must be allowed to manage ValidatingAdmissionPolicies and their bindings. Unset: the same as `dataStore.enabled`.
+# @type boolean
+protectMembers: null
+
 # Affinity of the member Pods. It replaces the default, a soft anti-affinity across nodes (`kubernetes.io/hostname`) and zones
 # (`topology.kubernetes.io/zone`); `{podAntiAffinity: {}}` disables spreading. It applies to new Pods; use an EtcdOpsRequest of type
 # `Restart` for running members.

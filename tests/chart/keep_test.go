@@ -11,7 +11,9 @@ import (
 
 func TestWhichReleasesKeepTheEtcd(t *testing.T) {
 	const cozystack = "_namespace: {etcd: tenant-a}"
-	essential := []string{"EtcdCluster", "Certificate", "Issuer", "Service", "DataStore"}
+	essential := []string{
+		"EtcdCluster", "Certificate", "Issuer", "Service", "DataStore", "ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding",
+	}
 	for values, keeps := range map[string]bool{
 		"gitops: null":                                     true,
 		"keepOnUninstall: false":                           false,

@@ -14,7 +14,7 @@ import (
 var cozystack = []string{
 	"v1/Secret", "cert-manager.io/v1/Certificate", "etcd-operator.cozystack.io/v1alpha2/EtcdCluster", "kamaji.clastix.io/v1alpha1/DataStore",
 	"cozystack.io/v1alpha1/WorkloadMonitor", "operator.victoriametrics.com/v1beta1/VMPodScrape", "monitoring.coreos.com/v1/PrometheusRule",
-	"autoscaling.k8s.io/v1/VerticalPodAutoscaler",
+	"autoscaling.k8s.io/v1/VerticalPodAutoscaler", "admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy",
 }
 
 // Each object can be disabled separately. Values of an older release render none.

@@ -3,6 +3,7 @@ package chart
 import (
 	"encoding/json"
 	"sort"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -16,7 +17,7 @@ func TestRenderedSet(t *testing.T) {
 	for _, object := range objects {
 		got = append(got, object.GetKind()+"/"+object.GetName())
 		namespace := "tenant-a"
-		if object.GetKind() == "DataStore" {
+		if object.GetKind() == "DataStore" || strings.HasPrefix(object.GetKind(), "ValidatingAdmissionPolicy") {
 			namespace = ""
 		}
 		require.Equal(t, namespace, object.GetNamespace(), object.GetName())
@@ -27,6 +28,7 @@ func TestRenderedSet(t *testing.T) {
 		"DataStore/tenant-a", "EtcdCluster/etcd",
 		"Issuer/etcd-issuer", "Issuer/etcd-peer-issuer", "Issuer/etcd-selfsigning-issuer",
 		"Service/etcd-headless", "Service/etcd-voters",
+		"ValidatingAdmissionPolicy/etcd-members.tenant-a.cozy-etcd.io", "ValidatingAdmissionPolicyBinding/etcd-members.tenant-a.cozy-etcd.io",
 	}, got)
 }
 

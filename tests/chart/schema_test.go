@@ -119,7 +119,7 @@ func TestWrongTypesAreNamed(t *testing.T) {
 	paths := schema.paths("")
 	require.Greater(t, len(paths), 20)
 	booleans := []string{"allowDowntime", "checkStorageLimits", "dataStore.isolate", "dataStore.precreateSecrets", "gitops.handOver",
-		"keepOnUninstall"}
+		"keepOnUninstall", "protectMembers"}
 	for _, path := range paths {
 		wrong := "true"
 		if slices.Contains(booleans, path) || strings.HasPrefix(path, "platform.") || strings.HasSuffix(path, ".enabled") {

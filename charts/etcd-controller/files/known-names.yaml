@@ -60,6 +60,7 @@ annotations:
 - live-writes
 - lock
 - lost-control-planes
+- member-policy
 - mirror
 - moved-endpoints
 - namespace

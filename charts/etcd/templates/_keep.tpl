@@ -84,6 +84,7 @@ argocd.argoproj.io/sync-options: Prune=false,Delete=false
 {{/* etcd.keep.delete: the command that deletes the kept objects of the namespace. It stops if the EtcdCluster's deletion is refused. */}}
 {{- define "etcd.keep.delete" -}}
 kubectl -n {{ .Release.Namespace }} delete etcdcluster etcd --ignore-not-found && kubectl -n {{ .Release.Namespace }} delete certificates,issuers,services -l cozystack.io/service=etcd,app.kubernetes.io/managed-by=Helm
+{{- if not (include "etcd.memberPolicy.obstacle" .) }} && kubectl delete validatingadmissionpolicybinding,validatingadmissionpolicy {{ include "etcd.memberPolicy.name" . }} --ignore-not-found{{ end }}
 {{- end }}
 
 {{- define "etcd.keep.manual" -}}

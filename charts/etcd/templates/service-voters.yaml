@@ -8,6 +8,7 @@ metadata:
   labels:
     {{- include "etcd.labels" . | nindent 4 }}
   annotations:
+    cozy-etcd.io/member-policy: {{ empty (include "etcd.memberPolicy.obstacle" .) | quote }}
     cozy-etcd.io/keep-reason: {{ include "etcd.keep.reason" . }}
   {{- with include "etcd.keep" . }}
     {{- . | nindent 4 }}
