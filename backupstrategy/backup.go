@@ -111,7 +111,7 @@ func NewBackup(r BackupRequest) (*backupsv1alpha1.Backup, error) {
 	}
 
 	backup := &backupsv1alpha1.Backup{
-		ObjectMeta: metav1.ObjectMeta{Name: r.Name, Namespace: r.Namespace, Labels: backupLabels(r)},
+		Name: r.Name, Namespace: r.Namespace, Labels: backupLabels(r),
 		Spec: backupsv1alpha1.BackupSpec{
 			ApplicationRef: r.ApplicationRef,
 			PlanRef:        r.PlanRef,

@@ -20,7 +20,7 @@ var goodChecksum = "sha256:" + strings.Repeat("0a", 32)
 
 func job() *backupsv1alpha1.BackupJob {
 	return &backupsv1alpha1.BackupJob{
-		ObjectMeta: metav1.ObjectMeta{Name: "nightly", Namespace: "acme", UID: types.UID("0a1b2c3d-4e5f-6789-abcd-ef0123456789")},
+		Name: "nightly", Namespace: "acme", UID: types.UID("0a1b2c3d-4e5f-6789-abcd-ef0123456789"),
 		Spec: backupsv1alpha1.BackupJobSpec{
 			ApplicationRef: etcdRef(), BackupClassName: "daily", PlanRef: &corev1.LocalObjectReference{Name: "plan"},
 		},

@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
@@ -64,7 +63,7 @@ func TestCheckReportsInvalidStrategies(t *testing.T) {
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
 			s := &strategyv1alpha1.Etcd{
-				ObjectMeta: metav1.ObjectMeta{Name: "s"}, Spec: strategyv1alpha1.EtcdSpec{Template: templateOf(templateS3())},
+				Name: "s", Spec: strategyv1alpha1.EtcdSpec{Template: templateOf(templateS3())},
 			}
 			k := class(classEntry(nil, "Etcd", "s", parameters()))
 			c.edit(s, &k)
@@ -86,7 +85,7 @@ func TestCheckRejectsLoopbackEndpoints(t *testing.T) {
 		"http://0.0.0.0:9000": true, "http://[::ffff:127.0.0.1]:9000": true,
 		"http://minio.storage.svc:9000": false, "http://10.0.0.7:9000": false, "https://localhost.example": false, "https://127.example": false,
 	} {
-		s := &strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: "s"}, Spec: strategyv1alpha1.EtcdSpec{Template: templateOf(templateS3())}}
+		s := &strategyv1alpha1.Etcd{Name: "s", Spec: strategyv1alpha1.EtcdSpec{Template: templateOf(templateS3())}}
 		s.Spec.Template.Destination.S3.Endpoint = "{{ .Parameters.endpoint }}"
 		p := parameters()
 		p["endpoint"] = endpoint
@@ -105,7 +104,7 @@ func TestWarnsAboutGoogleCloudStorage(t *testing.T) {
 		"https://storage.googleapis.com": true, "https://storage.europe-west3.rep.googleapis.com": true,
 		"https://s3.example": false, "https://googleapis.com.example": false,
 	} {
-		s := &strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: "s"}, Spec: strategyv1alpha1.EtcdSpec{Template: templateOf(templateS3())}}
+		s := &strategyv1alpha1.Etcd{Name: "s", Spec: strategyv1alpha1.EtcdSpec{Template: templateOf(templateS3())}}
 		s.Spec.Template.Destination.S3.Endpoint = endpoint
 		classes := []backupsv1alpha1.BackupClass{class(classEntry(nil, "Etcd", "s", parameters()))}
 		require.Empty(t, Check(s, classes), endpoint)

@@ -5,7 +5,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
@@ -25,14 +24,15 @@ func classEntry(group *string, kind, strategy string, parameters map[string]stri
 
 func class(entries ...backupsv1alpha1.BackupClassStrategy) backupsv1alpha1.BackupClass {
 	return backupsv1alpha1.BackupClass{
-		ObjectMeta: metav1.ObjectMeta{Name: "daily"}, Spec: backupsv1alpha1.BackupClassSpec{Strategies: entries},
+		Name: "daily", Spec: backupsv1alpha1.BackupClassSpec{Strategies: entries},
 	}
 }
 
-func ptr[T any](v T) *T { return &v }
+//go:fix inline
+func ptr[T any](v T) *T { return new(v) }
 
 func TestResolveTakesTheFirstMatch(t *testing.T) {
-	c := class(classEntry(nil, "Postgres", "p", nil), classEntry(ptr("apps.cozystack.io"), "Etcd", "first", nil),
+	c := class(classEntry(nil, "Postgres", "p", nil), classEntry(new("apps.cozystack.io"), "Etcd", "first", nil),
 		classEntry(nil, "Etcd", "second", nil))
 	got, err := Resolve(&c, etcdRef())
 	require.NoError(t, err)
@@ -41,7 +41,7 @@ func TestResolveTakesTheFirstMatch(t *testing.T) {
 
 func TestResolveDefaultsTheGroupOnBothSides(t *testing.T) {
 	c := class(classEntry(nil, "Etcd", "s", nil))
-	for _, group := range []*string{nil, ptr(""), ptr("apps.cozystack.io")} {
+	for _, group := range []*string{nil, new(""), new("apps.cozystack.io")} {
 		ref := etcdRef()
 		ref.APIGroup = group
 		_, err := Resolve(&c, ref)
@@ -50,7 +50,7 @@ func TestResolveDefaultsTheGroupOnBothSides(t *testing.T) {
 }
 
 func TestNoMatchIsTerminal(t *testing.T) {
-	c := class(classEntry(ptr("other.example"), "Etcd", "s", nil), classEntry(nil, "Postgres", "s", nil))
+	c := class(classEntry(new("other.example"), "Etcd", "s", nil), classEntry(nil, "Postgres", "s", nil))
 	_, err := Resolve(&c, etcdRef())
 	require.Equal(t, fault.Terminal, fault.ClassOf(err))
 	require.Equal(t, backupsv1alpha1.ReasonNoMatchingStrategy, fault.ReasonOf(err, ""))

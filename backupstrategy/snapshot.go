@@ -138,14 +138,12 @@ func NewSnapshot(r SnapshotRequest) (*etcdv1alpha2.EtcdSnapshot, error) {
 
 	location := r.Destination.Location()
 	return &etcdv1alpha2.EtcdSnapshot{
-		ObjectMeta: metav1.ObjectMeta{
-			Name:        SnapshotName(r.Job),
-			Namespace:   r.Job.GetNamespace(),
-			Labels:      OwnerLabels(r.Job),
-			Annotations: annotations,
-			OwnerReferences: []metav1.OwnerReference{
-				*metav1.NewControllerRef(r.Job, backupsv1alpha1.GroupVersion.WithKind(kindOf(r.Job))),
-			},
+		Name:        SnapshotName(r.Job),
+		Namespace:   r.Job.GetNamespace(),
+		Labels:      OwnerLabels(r.Job),
+		Annotations: annotations,
+		OwnerReferences: []metav1.OwnerReference{
+			*metav1.NewControllerRef(r.Job, backupsv1alpha1.GroupVersion.WithKind(kindOf(r.Job))),
 		},
 		Spec: etcdv1alpha2.EtcdSnapshotSpec{
 			ClusterRef:  corev1.LocalObjectReference{Name: r.Cluster},

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -20,7 +19,7 @@ const underlying = `{"kind":"EtcdBackupSnapshot","apiVersion":"backups.cozystack
 // cozystackBackup returns a Backup as Cozystack's built-in driver writes it.
 func cozystackBackup() *backupsv1alpha1.Backup {
 	return &backupsv1alpha1.Backup{
-		ObjectMeta: metav1.ObjectMeta{Name: "b", Namespace: "acme"},
+		Name: "b", Namespace: "acme",
 		Spec: backupsv1alpha1.BackupSpec{
 			ApplicationRef: etcdRef(),
 			StrategyRef:    StrategyRef("cozy-default-etcd"),
@@ -139,7 +138,7 @@ func TestRestoreSourceRefuses(t *testing.T) {
 func trust() Trust {
 	return Trust{
 		Strategy: &strategyv1alpha1.Etcd{
-			ObjectMeta: metav1.ObjectMeta{Name: "cozy-default-etcd"},
+			Name: "cozy-default-etcd",
 			Spec: strategyv1alpha1.EtcdSpec{Template: templateOf(&strategyv1alpha1.EtcdS3{
 				Endpoint: "http://s3.cozy:8333", Bucket: "{{ .Parameters.bucket }}",
 				Key:    "{{ .Application.metadata.namespace }}/{{ .Application.metadata.name }}/",

@@ -42,15 +42,16 @@ func checkNames(strategy *strategyv1alpha1.Etcd, classes []backupsv1alpha1.Backu
 // parameterMistakes returns the misspelled parameters of an entry. It leaves out the parameters that a template reads,
 // because they may have any name.
 func parameterMistakes(strategy *strategyv1alpha1.Etcd, entry backupsv1alpha1.BackupClassStrategy) []spelling.Mistake {
-	templates := strategy.Annotations[AnnotationFormerDestinations]
+	var templates strings.Builder
+	templates.WriteString(strategy.Annotations[AnnotationFormerDestinations])
 	if s3 := strategy.Spec.Template.Destination.S3; s3 != nil {
 		for _, f := range fieldsOf(s3, &Destination{}) {
-			templates += f.template
+			templates.WriteString(f.template)
 		}
 	}
 	return slices.DeleteFunc(spelling.Parameters(entry.Parameters), func(m spelling.Mistake) bool {
-		readAsField := strings.Contains(templates, ".Parameters."+m.Name)
-		readByIndex := strings.Contains(templates, strconv.Quote(m.Name))
+		readAsField := strings.Contains(templates.String(), ".Parameters."+m.Name)
+		readByIndex := strings.Contains(templates.String(), strconv.Quote(m.Name))
 		return readAsField || readByIndex
 	})
 }

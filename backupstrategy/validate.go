@@ -241,7 +241,7 @@ func canonicalPrefix(s string) (string, error) {
 	}
 
 	s = strings.TrimSuffix(s, "/")
-	for _, segment := range strings.Split(s, "/") {
+	for segment := range strings.SplitSeq(s, "/") {
 		if segment == "" {
 			return "", fmt.Errorf("%q contains an empty segment between two slashes: check for an empty value", s+"/")
 		}

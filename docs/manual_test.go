@@ -192,9 +192,9 @@ func TestArchitectureNamesEveryPackage(t *testing.T) {
 	_, text, _ := strings.Cut(read(t, "../controller/ARCHITECTURE.md"), "```\n")
 	text, _, _ = strings.Cut(text, "```")
 	var named []string
-	for _, line := range strings.Split(text, "\n") {
+	for line := range strings.SplitSeq(text, "\n") {
 		names, _, _ := strings.Cut(strings.TrimSpace(line), "  ")
-		for _, name := range strings.Split(names, ", ") {
+		for name := range strings.SplitSeq(names, ", ") {
 			named = append(named, filepath.Base(name))
 		}
 	}

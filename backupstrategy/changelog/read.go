@@ -101,7 +101,7 @@ func newReader(
 	}
 
 	r := &reader{
-		cursor:       cursor{archive: archive, id: base.Identity, head: head, position: base.Revision},
+		archive: archive, id: base.Identity, head: head, position: base.Revision,
 		keys:         keys,
 		base:         base,
 		target:       target,

@@ -158,7 +158,7 @@ func TestADamagedSegmentIsFoundAlthoughTheListingOfSegmentsEndsEarly(t *testing.
 func TestTheLogOfACopyThatAListingMissedIsNotPruned(t *testing.T) {
 	m := storetest.NewMemory()
 	ctx := t.Context()
-	s := &site{Bucket: mirror.Bucket{Store: m}, key: newKey(t)}
+	s := &site{Store: m, key: newKey(t)}
 	s.write(t, "u", baseContent)
 	s.writeLog(t, store.Lock{})
 	bases, err := s.ListBases(ctx)

@@ -150,7 +150,7 @@ func TestADamagedLogIsRefused(t *testing.T) {
 		},
 	} {
 		m := storetest.NewMemory()
-		s := &site{Bucket: mirror.Bucket{Store: m}, key: newKey(t)}
+		s := &site{Store: m, key: newKey(t)}
 		n, segments := s.writeLog(t, store.Lock{})
 		content, err := store.Text(t.Context(), m, segments[1], 1<<20)
 		require.NoError(t, err)
@@ -163,7 +163,7 @@ func TestADamagedLogIsRefused(t *testing.T) {
 
 func TestWhatIsNotDamageToALog(t *testing.T) {
 	m := storetest.NewMemory()
-	s := &site{Bucket: mirror.Bucket{Store: m}, key: newKey(t)}
+	s := &site{Store: m, key: newKey(t)}
 	name, _ := s.writeLog(t, store.Lock{})
 	_, err := latest(t.Context(), s.Bucket, name, newKey(t))
 	require.ErrorIs(t, err, mirror.ErrWrongKey)
@@ -192,7 +192,7 @@ func (c *countingStore) List(ctx context.Context, prefix string) iter.Seq2[store
 
 func TestAListingOfCopiesLeavesOutTheLogs(t *testing.T) {
 	counter := &countingStore{Memory: storetest.NewMemory()}
-	s := &site{Bucket: mirror.Bucket{Store: counter, Prefix: "a"}, key: newKey(t)}
+	s := &site{Store: counter, Prefix: "a", key: newKey(t)}
 	s.writeLog(t, store.Lock{})
 	last := s.request(t, "u", baseContent)
 	last.Name.Namespace = "zzz"
@@ -247,7 +247,7 @@ func TestExpiredLogs(t *testing.T) {
 func TestPruneKeepsWhatABaseNeedsAndDeletesTheRecordLast(t *testing.T) {
 	m := storetest.NewMemory()
 	ctx := t.Context()
-	s := &site{Bucket: mirror.Bucket{Store: m}, key: newKey(t)}
+	s := &site{Store: m, key: newKey(t)}
 	_, segments := s.writeLog(t, store.Lock{})
 	bases, err := s.ListBases(ctx)
 	require.NoError(t, err)

@@ -52,7 +52,7 @@ func newSite(t *testing.T, o envs3.Options) *site {
 		config.AccessKeyID, config.SecretAccessKey, err = server.WithoutDelete(t.Context())
 		require.NoError(t, err)
 	}
-	return &site{Bucket: mirror.Bucket{Store: s3.New(config), Prefix: "/copies/"}, server: server, proxy: proxy, config: config, key: newKey(t)}
+	return &site{Store: s3.New(config), Prefix: "/copies/", server: server, proxy: proxy, config: config, key: newKey(t)}
 }
 
 func newKey(t *testing.T) *age.X25519Identity {

@@ -131,7 +131,7 @@ func TestWriteAndRead(t *testing.T) {
 
 // storetest.Memory is a fake that ignores locks.
 func TestAnUnconfirmedLockIsRetriedWithoutTheSnapshot(t *testing.T) {
-	s := &site{Bucket: mirror.Bucket{Store: storetest.NewMemory()}, key: newKey(t)}
+	s := &site{Store: storetest.NewMemory(), key: newKey(t)}
 	r := s.request(t, "u", noise(100))
 	r.Lock.Until = time.Now().Add(time.Hour)
 	for range 2 {

@@ -40,10 +40,8 @@ var sample = Secrets{
 	Kind: Kind, APIVersion: APIVersion,
 	Items: []Secret{{Namespace: "tenant-a", Name: "kube-ca", ControlPlane: "kube", Data: map[string][]byte{"ca.key": []byte("key")}}},
 	ControlPlanes: []ControlPlane{{
-		Object: Object{
-			Namespace: "tenant-a", Name: "kube", Labels: map[string]string{"team": "a"}, Annotations: map[string]string{"note": "b"},
-			Spec: []byte(`{"dataStore":"tenant-a"}`),
-		},
+		Namespace: "tenant-a", Name: "kube", Labels: map[string]string{"team": "a"}, Annotations: map[string]string{"note": "b"},
+		Spec:  []byte(`{"dataStore":"tenant-a"}`),
 		Owner: "KamajiControlPlane", HelmRelease: &Object{Namespace: "tenant-a", Name: "kube", Spec: []byte(`{"values":{}}`)},
 	}},
 	Release:     &Release{Name: "etcd", Chart: "etcd", ChartVersion: "0.1.0", Values: []byte(`{"replicas":3}`)},

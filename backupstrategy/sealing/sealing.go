@@ -104,8 +104,7 @@ func encryptJSON(out io.Writer, document Secrets, to []age.Recipient) error {
 // OpenDocument decrypts a sealed document. It does not authenticate it: anyone with a public key can create one.
 func OpenDocument(sealed []byte, identities []age.Identity) (Secrets, error) {
 	r, err := age.Decrypt(bytes.NewReader(sealed), identities...)
-	var noMatch *age.NoIdentityMatchError
-	if errors.As(err, &noMatch) {
+	if _, ok := errors.AsType[*age.NoIdentityMatchError](err); ok {
 		return Secrets{}, errors.New("it is encrypted for another key")
 	}
 	if err != nil {

@@ -55,8 +55,7 @@ func Conflictf(reason, format string, args ...any) error {
 
 // ClassOf returns the class of err; an unclassified error is Transient.
 func ClassOf(err error) Class {
-	var e *Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Class
 	}
 	return Transient

@@ -39,7 +39,7 @@ func parse(source []byte) (*document, error) {
 		return nil, errors.New("not a mapping")
 	}
 	doc := &document{checked: bytes.Contains(source, []byte("\n# @checked\n"))}
-	for _, line := range strings.Split(string(source), "\n") {
+	for line := range strings.SplitSeq(string(source), "\n") {
 		if rest, ok := strings.CutPrefix(line, "# @accept "); ok {
 			name, text, _ := strings.Cut(rest, " ")
 			doc.accepted = append(doc.accepted, accepted{name, text})
@@ -75,7 +75,7 @@ func parseMapping(node *yaml.Node, parent string) ([]*param, error) {
 
 // annotate parses a key's comment. The first key's comment includes the file header, so only the last paragraph is the description.
 func (p *param) annotate(comment string) error {
-	for _, line := range strings.Split(comment, "\n") {
+	for line := range strings.SplitSeq(comment, "\n") {
 		line = strings.TrimSpace(strings.TrimPrefix(line, "#"))
 		word, rest, _ := strings.Cut(line, " ")
 		switch word {

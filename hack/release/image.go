@@ -192,7 +192,7 @@ func (r *release) ociArchive(image controllerImage) (file, error) {
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
 	names := map[string]string{"io.containerd.image.name": r.imageName(), "org.opencontainers.image.ref.name": r.imageName()}
-	top := mutate.AppendManifests(empty.Index, mutate.IndexAddendum{Add: image.index, Descriptor: v1.Descriptor{Annotations: names}})
+	top := mutate.AppendManifests(empty.Index, mutate.IndexAddendum{Add: image.index, Annotations: names})
 	if _, err := layout.Write(dir, top); err != nil {
 		return file{}, err
 	}

@@ -99,7 +99,7 @@ func parseSourceURL(text string) (string, error) {
 // the list does not change a digest. An empty list selects all.
 func parsePlatforms(setting, list string, supported []platform) ([]platform, error) {
 	var chosen []platform
-	for _, text := range strings.Fields(strings.ReplaceAll(strings.ToLower(list), ",", " ")) {
+	for text := range strings.FieldsSeq(strings.ReplaceAll(strings.ToLower(list), ",", " ")) {
 		p := platform{"linux", text}
 		if system, arch, ok := strings.Cut(text, "/"); ok {
 			p = platform{system, arch}

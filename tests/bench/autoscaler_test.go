@@ -111,9 +111,8 @@ func (g *largePlatform) commit(ctx context.Context, i int) error {
 		},
 		func() error { cluster.Status.ClusterID = "1"; return g.Client.Status().Update(ctx, cluster) },
 		func() error {
-			return g.Client.Create(ctx, &gitopsv1alpha1.Etcd{Spec: cluster.Spec, ObjectMeta: metav1.ObjectMeta{
-				Namespace: key.Namespace, Name: key.Name, Annotations: map[string]string{opsv1alpha1.AnnotationAllowDowntime: "true"},
-			}})
+			return g.Client.Create(ctx, &gitopsv1alpha1.Etcd{Spec: cluster.Spec,
+				Namespace: key.Namespace, Name: key.Name, Annotations: map[string]string{opsv1alpha1.AnnotationAllowDowntime: "true"}})
 		},
 	} {
 		if err := step(); err != nil {
@@ -125,14 +124,13 @@ func (g *largePlatform) commit(ctx context.Context, i int) error {
 
 // autoscale creates an application's autoscaler, with the metadata that Helm and Flux add.
 func (g *largePlatform) autoscale(ctx context.Context, i int) error {
-	a := &autoscalingv1alpha1.EtcdAutoscaler{ObjectMeta: metav1.ObjectMeta{
+	a := &autoscalingv1alpha1.EtcdAutoscaler{
 		Namespace: tenantOf(i), Name: nameOf(i),
 		Labels: map[string]string{
 			"app.kubernetes.io/name": "etcd", "app.kubernetes.io/instance": "etcd", "app.kubernetes.io/managed-by": "Helm",
 			"helm.toolkit.fluxcd.io/name": "etcd", "helm.toolkit.fluxcd.io/namespace": tenantOf(i),
 		},
-		Annotations: map[string]string{"meta.helm.sh/release-name": "etcd", "meta.helm.sh/release-namespace": tenantOf(i)},
-	}}
+		Annotations: map[string]string{"meta.helm.sh/release-name": "etcd", "meta.helm.sh/release-namespace": tenantOf(i)}}
 	a.Spec.EtcdRef.Name = nameOf(i)
 	a.Spec.Storage = &autoscalingv1alpha1.StorageSpec{MaxSize: resource.MustParse("20Gi")}
 	a.Spec.Compute = &autoscalingv1alpha1.ComputeSpec{MaxMemory: resource.MustParse("4Gi")}

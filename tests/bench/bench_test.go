@@ -139,7 +139,7 @@ func BenchmarkRestore(b *testing.B) {
 	if sizes == "" {
 		sizes = "0,100"
 	}
-	for _, size := range strings.Split(sizes, ",") {
+	for size := range strings.SplitSeq(sizes, ",") {
 		b.Run(size+"MiB", func(b *testing.B) {
 			mib, err := strconv.Atoi(size)
 			require.NoError(b, err)

@@ -60,16 +60,16 @@ func newLoggedPlatform(b *testing.B, etcds int, interval time.Duration, proxied 
 	require.NoError(b, err)
 	require.NoError(b, e.Namespace(ctx, loggedNamespace))
 	require.NoError(b, g.Client.Create(ctx, &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: loggedNamespace, Name: "tls"},
-		Data:       map[string][]byte{"ca.crt": chain, corev1.TLSCertKey: chain, corev1.TLSPrivateKeyKey: key},
+		Namespace: loggedNamespace, Name: "tls",
+		Data: map[string][]byte{"ca.crt": chain, corev1.TLSCertKey: chain, corev1.TLSPrivateKeyKey: key},
 	}))
 	require.NoError(b, g.Client.Create(ctx, &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: harness.SystemNamespace, Name: "cozy-etcd-change-log-key"},
-		Data:       map[string][]byte{"key.pem": changelogtest.PrivatePEM()},
+		Namespace: harness.SystemNamespace, Name: "cozy-etcd-change-log-key",
+		Data: map[string][]byte{"key.pem": changelogtest.PrivatePEM()},
 	}))
 	require.NoError(b, g.Client.Create(ctx, &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: harness.SystemNamespace, Name: "cozy-etcd-change-log-keys"},
-		Data:       map[string]string{"keys.pem": string(changelogtest.Signer().PublicPEM())},
+		Namespace: harness.SystemNamespace, Name: "cozy-etcd-change-log-keys",
+		Data: map[string]string{"keys.pem": string(changelogtest.Signer().PublicPEM())},
 	}))
 	g.each(b, etcds, g.assign)
 	return g
@@ -136,7 +136,7 @@ func terminateTLS(b *testing.B, pair tls.Certificate, to string) string {
 func (g *loggedPlatform) assign(ctx context.Context, i int) error {
 	name := fmt.Sprint("etcd-", i)
 	secret := &corev1.LocalObjectReference{Name: "tls"}
-	cluster := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: loggedNamespace, Name: name}}
+	cluster := &etcdv1alpha2.EtcdCluster{Namespace: loggedNamespace, Name: name}
 	cluster.Spec.Version = "3.6.11"
 	if g.proxied {
 		cluster.Spec.TLS = &etcdv1alpha2.TLSSpec{Client: &etcdv1alpha2.ClientTLS{ServerSecretRef: secret, OperatorClientSecretRef: secret}}
@@ -145,12 +145,10 @@ func (g *loggedPlatform) assign(ctx context.Context, i int) error {
 		return err
 	}
 	if err := g.Client.Create(ctx, &etcdv1alpha2.EtcdMember{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: loggedNamespace, Name: name + "-0", Labels: map[string]string{etcdv1alpha2.LabelCluster: name},
-			Annotations:     map[string]string{etcdv1alpha2.AnnotationHeadlessService: "etcd"},
-			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(cluster, etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))},
-		},
-		Spec: etcdv1alpha2.EtcdMemberSpec{ClusterName: name, ClusterToken: "t", InitialCluster: "x", Version: "3.6.11"},
+		Namespace: loggedNamespace, Name: name + "-0", Labels: map[string]string{etcdv1alpha2.LabelCluster: name},
+		Annotations:     map[string]string{etcdv1alpha2.AnnotationHeadlessService: "etcd"},
+		OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(cluster, etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))},
+		Spec:            etcdv1alpha2.EtcdMemberSpec{ClusterName: name, ClusterToken: "t", InitialCluster: "x", Version: "3.6.11"},
 	}); err != nil {
 		return err
 	}
@@ -166,11 +164,9 @@ func (g *loggedPlatform) assign(ctx context.Context, i int) error {
 	}
 	sum := sha256.Sum256([]byte(loggedNamespace + "/" + name))
 	return g.Client.Create(ctx, &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: harness.SystemNamespace, Name: fmt.Sprintf("change-log-%s-%x", loggedNamespace, sum[:8]),
-			Labels: map[string]string{"cozy-etcd.io/change-log": "true"},
-		},
-		Data: map[string]string{"namespace": loggedNamespace, "application": name, "assignment": string(assignment)},
+		Namespace: harness.SystemNamespace, Name: fmt.Sprintf("change-log-%s-%x", loggedNamespace, sum[:8]),
+		Labels: map[string]string{"cozy-etcd.io/change-log": "true"},
+		Data:   map[string]string{"namespace": loggedNamespace, "application": name, "assignment": string(assignment)},
 	})
 }
 

@@ -170,19 +170,19 @@ func newLoggedFleet(b *testing.B, n int) *loggedFleet {
 	credentials := map[string]string{etcdv1alpha2.AccessKeyIDKey: f.S3.AccessKey, etcdv1alpha2.SecretAccessKeyKey: f.S3.SecretKey}
 	f.each(b, (n+perTenant-1)/perTenant, func(ctx context.Context, i int) error {
 		return f.Client.Update(ctx, &corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Namespace: tenantOf(i * perTenant), Name: "etcd-backup-credentials"}, StringData: credentials,
+			Namespace: tenantOf(i * perTenant), Name: "etcd-backup-credentials", StringData: credentials,
 		})
 	})
 	require.NoError(b, f.S3.CreateBucket(ctx, offsiteBucket))
 	key, err := age.GenerateX25519Identity()
 	require.NoError(b, err)
 	for _, o := range []client.Object{
-		&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: harness.SystemNamespace, Name: offsiteBucket}, StringData: credentials},
+		&corev1.Secret{Namespace: harness.SystemNamespace, Name: offsiteBucket, StringData: credentials},
 		&corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Namespace: harness.SystemNamespace, Name: "cozy-etcd-change-log-key"},
-			Data:       map[string][]byte{"key.pem": changelogtest.PrivatePEM()},
+			Namespace: harness.SystemNamespace, Name: "cozy-etcd-change-log-key",
+			Data: map[string][]byte{"key.pem": changelogtest.PrivatePEM()},
 		},
-		&mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: offsiteBucket}, Spec: mirrorv1alpha1.BackupMirrorSpec{
+		&mirrorv1alpha1.BackupMirror{Name: offsiteBucket, Spec: mirrorv1alpha1.BackupMirrorSpec{
 			Destination: mirrorv1alpha1.Destination{S3: mirrorv1alpha1.S3{
 				Endpoint: f.S3.Endpoint, Bucket: offsiteBucket, Region: f.S3.Region, ForcePathStyle: true,
 				CredentialsSecretRef: mirrorv1alpha1.SecretRef{Name: offsiteBucket},
@@ -257,7 +257,7 @@ func (f *loggedFleet) addLog(ctx context.Context, i int) error {
 func stateOf(i int) *corev1.ConfigMap {
 	sum := sha256.Sum256([]byte(tenantOf(i) + "/" + nameOf(i)))
 	name := fmt.Sprintf("change-log-%s-%x", tenantOf(i), sum[:8])
-	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: harness.SystemNamespace, Name: name}}
+	return &corev1.ConfigMap{Namespace: harness.SystemNamespace, Name: name}
 }
 
 func (f *loggedFleet) encodeLogs(i int) string {

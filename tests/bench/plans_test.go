@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -30,7 +29,7 @@ func BenchmarkPlans(b *testing.B) {
 	require.NoError(b, g.Client.Update(b.Context(), class))
 	due := time.Now().UTC().Truncate(time.Minute).Add(3 * time.Minute)
 	for i := range plans {
-		plan := &backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Namespace: tenantOf(i), Name: "nightly-" + nameOf(i)}}
+		plan := &backupsv1alpha1.Plan{Namespace: tenantOf(i), Name: "nightly-" + nameOf(i)}
 		plan.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: backupsv1alpha1.EtcdApplicationKind, Name: nameOf(i)}
 		plan.Spec.BackupClassName = class.Name
 		plan.Spec.Schedule.Cron = fmt.Sprintf("%d %d * * *", due.Minute(), due.Hour())

@@ -82,7 +82,7 @@ func newLargePlatform(b *testing.B, applications int, tls *etcdv1alpha2.TLSSpec)
 		if err := e.Namespace(ctx, tenantOf(i*perTenant)); err != nil {
 			return err
 		}
-		secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: tenantOf(i * perTenant), Name: "etcd-backup-credentials"}}
+		secret := &corev1.Secret{Namespace: tenantOf(i * perTenant), Name: "etcd-backup-credentials"}
 		secret.StringData = map[string]string{etcdv1alpha2.AccessKeyIDKey: "id", etcdv1alpha2.SecretAccessKeyKey: "key"}
 		return p.Client.Create(ctx, secret)
 	})
@@ -113,7 +113,7 @@ var memberResources = corev1.ResourceRequirements{Limits: corev1.ResourceList{co
 // install creates one application's single-member cluster, with its Pod.
 func (g *largePlatform) install(ctx context.Context, i int) error {
 	cluster := &etcdv1alpha2.EtcdCluster{
-		ObjectMeta: metav1.ObjectMeta{Namespace: tenantOf(i), Name: nameOf(i)}, Spec: etcdv1alpha2.EtcdClusterSpec{Version: "3.6.11"},
+		Namespace: tenantOf(i), Name: nameOf(i), Spec: etcdv1alpha2.EtcdClusterSpec{Version: "3.6.11"},
 	}
 	cluster.Spec.Replicas = new(int32(1))
 	cluster.Spec.TLS = g.tls
@@ -125,10 +125,8 @@ func (g *largePlatform) install(ctx context.Context, i int) error {
 	}
 	labels := map[string]string{etcdv1alpha2.LabelCluster: cluster.Name, etcdv1alpha2.LabelManagedBy: etcdv1alpha2.ManagedByOperator}
 	member := &etcdv1alpha2.EtcdMember{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: cluster.Namespace, Name: cluster.Name + "-0", Labels: labels,
-			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(cluster, etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))},
-		},
+		Namespace: cluster.Namespace, Name: cluster.Name + "-0", Labels: labels,
+		OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(cluster, etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))},
 		Spec: etcdv1alpha2.EtcdMemberSpec{
 			ClusterName: cluster.Name, ClusterToken: "t", InitialCluster: "x", Version: "3.6.11", Resources: memberResources,
 		},
@@ -136,7 +134,7 @@ func (g *largePlatform) install(ctx context.Context, i int) error {
 	if err := g.Client.Create(ctx, member); err != nil {
 		return err
 	}
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: member.Namespace, Name: member.Name, Labels: labels}}
+	pod := &corev1.Pod{Namespace: member.Namespace, Name: member.Name, Labels: labels}
 	pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(member, etcdv1alpha2.GroupVersion.WithKind("EtcdMember"))}
 	pod.Spec.Containers = []corev1.Container{{Name: "etcd", Image: "etcd:v3.6.11", Resources: memberResources}}
 	if err := g.Client.Create(ctx, pod); err != nil {
@@ -166,8 +164,8 @@ func (g *largePlatform) install(ctx context.Context, i int) error {
 
 // addControlPlane creates an application's DataStore and one control plane on it. No Kamaji runs, so it also writes their status.
 func (g *largePlatform) addControlPlane(ctx context.Context, i int) error {
-	plane := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: tenantOf(i), Name: "on-" + nameOf(i)}}
-	store := &kamajiv1alpha1.DataStore{ObjectMeta: metav1.ObjectMeta{Name: tenantOf(i) + "-" + nameOf(i)}}
+	plane := &kamajiv1alpha1.TenantControlPlane{Namespace: tenantOf(i), Name: "on-" + nameOf(i)}
+	store := &kamajiv1alpha1.DataStore{Name: tenantOf(i) + "-" + nameOf(i)}
 
 	pem := kamajiv1alpha1.ContentRef{Content: []byte("fake")}
 	store.Spec.Driver = kamajiv1alpha1.DriverEtcd
@@ -239,7 +237,7 @@ func (g *largePlatform) complete(ctx context.Context, s *etcdv1alpha2.EtcdSnapsh
 
 // job creates a BackupJob for an application.
 func (g *largePlatform) job(ctx context.Context, application int, name string) (*backupsv1alpha1.BackupJob, error) {
-	job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: tenantOf(application), Name: name}}
+	job := &backupsv1alpha1.BackupJob{Namespace: tenantOf(application), Name: name}
 	job.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: backupsv1alpha1.EtcdApplicationKind, Name: nameOf(application)}
 	job.Spec.BackupClassName = "etcd-s3"
 	return job, g.Client.Create(ctx, job)

@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/watch"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -56,7 +55,7 @@ func BenchmarkRollingRestart(b *testing.B) {
 // awaitRoll restarts all members once.
 func awaitRoll(b *testing.B, t *harness.Tenant) {
 	b.Helper()
-	r := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: t.Namespace, GenerateName: "roll-"}}
+	r := &opsv1alpha1.EtcdOpsRequest{Namespace: t.Namespace, GenerateName: "roll-"}
 	r.Spec.ClusterRef.Name = harness.ReleaseName
 	r.Spec.Type = opsv1alpha1.Restart
 	require.NoError(b, t.Client.Create(b.Context(), r))

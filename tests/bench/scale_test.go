@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -192,7 +191,7 @@ func (g *largePlatform) deleteNewJobs(b *testing.B) {
 			b.Errorf("Backup %s lacks its control plane: %q", backup.Name, recorded)
 		}
 		snapshot := &etcdv1alpha2.EtcdSnapshot{
-			ObjectMeta: metav1.ObjectMeta{Namespace: job.Namespace, Name: backupstrategy.SnapshotName(job)},
+			Namespace: job.Namespace, Name: backupstrategy.SnapshotName(job),
 		}
 		remove := func(o client.Object) error { return client.IgnoreNotFound(g.Client.Delete(ctx, o)) }
 		return errors.Join(remove(backup), remove(snapshot), remove(job))

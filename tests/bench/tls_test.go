@@ -15,7 +15,6 @@ import (
 	cmapi "github.com/cert-manager/cert-manager/pkg/apis/certmanager/v1"
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -60,15 +59,15 @@ func (g *largePlatform) issueCertificates(b *testing.B, backend string) string {
 		namespace := tenantOf(i * perTenant)
 		var objects []client.Object
 		add := func(name, issuer string, c *testca.Certificate) {
-			certificate := &cmapi.Certificate{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
+			certificate := &cmapi.Certificate{Namespace: namespace, Name: name}
 			certificate.Spec.SecretName = name + "-tls"
 			certificate.Spec.IssuerRef.Name = issuer
-			secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name + "-tls"}, Data: c.SecretData()}
+			secret := &corev1.Secret{Namespace: namespace, Name: name + "-tls", Data: c.SecretData()}
 			secret.Annotations = map[string]string{cmapi.CertificateNameKey: name, cmapi.IssuerNameAnnotationKey: issuer}
 			objects = append(objects, certificate, secret)
 		}
 		for _, name := range []string{"etcd", "etcd-peer"} {
-			issuer := &cmapi.Issuer{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name + "-issuer"}}
+			issuer := &cmapi.Issuer{Namespace: namespace, Name: name + "-issuer"}
 			issuer.Spec.CA = &cmapi.CAIssuer{SecretName: name + "-ca-tls"}
 			objects = append(objects, issuer)
 			add(name+"-ca", "etcd-selfsigning-issuer", ca)

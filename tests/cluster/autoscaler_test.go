@@ -19,7 +19,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -89,7 +88,7 @@ func TestAutoscalerOnALargerVolume(t *testing.T) {
 // offerStaticVolume provisions a volume of the default class, and moves it to a class without a provisioner, which it returns.
 func (tn *tenant) offerStaticVolume(size string) string {
 	t := tn.t
-	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: tn.namespace}, Provisioner: "kubernetes.io/no-provisioner"}
+	class := &storagev1.StorageClass{Name: tn.namespace, Provisioner: "kubernetes.io/no-provisioner"}
 	require.NoError(t, tn.Create(t.Context(), class))
 	t.Cleanup(func() { require.NoError(t, tn.Delete(context.Background(), class)) })
 	claim := claimOf(tn.meta("static"), size)
@@ -97,7 +96,7 @@ func (tn *tenant) offerStaticVolume(size string) string {
 	eventually(t, "the default class to bind a claim that has no Pod", func(ctx context.Context) error {
 		return errors.Join(tn.Get(ctx, tn.key(claim.Name), claim), unless(claim.Status.Phase == corev1.ClaimBound, "%s", claim.Status.Phase))
 	})
-	volume := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: claim.Spec.VolumeName}}
+	volume := &corev1.PersistentVolume{Name: claim.Spec.VolumeName}
 	tn.patch(volume, `{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}`)
 	tn.removeAll(claim, &corev1.PersistentVolumeClaimList{})
 	tn.patch(volume, fmt.Sprintf(`{"spec":{"claimRef":null,"storageClassName":%q}}`, class.Name))

@@ -68,8 +68,8 @@ func (p controlPlane) createBootstrapToken() string {
 	id := rand.String(6)
 	password := rand.String(16)
 	secret := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Name: "bootstrap-token-" + id},
-		Type:       corev1.SecretTypeBootstrapToken,
+		Name: "bootstrap-token-" + id,
+		Type: corev1.SecretTypeBootstrapToken,
 		StringData: map[string]string{
 			"token-id":                       id,
 			"token-secret":                   password,

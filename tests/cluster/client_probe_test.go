@@ -108,7 +108,7 @@ func (c *clientProbe) keepWriting(
 		ctx, cancel := context.WithTimeout(ctx, probeWriteTimeout)
 		defer cancel()
 		write := probeWrite{name: "probe-" + rand.String(12), begun: time.Now(), endsOutage: failed}
-		configMap := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: write.name}}
+		configMap := &corev1.ConfigMap{Name: write.name}
 		_, err := configMaps.Create(ctx, configMap, metav1.CreateOptions{})
 		failed = err != nil
 		if failed {

@@ -125,8 +125,8 @@ func (r *cozyRecovery) restoreEarlierTime() {
 	key, err := os.ReadFile(r.keyFile())
 	require.NoError(r.t, err)
 	identity := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "cozy-etcd-system", Name: drillMirror + "-identity"},
-		Data:       map[string][]byte{"identity.txt": key},
+		Namespace: "cozy-etcd-system", Name: drillMirror + "-identity",
+		Data: map[string][]byte{"identity.txt": key},
 	}
 	r.create(identity)
 

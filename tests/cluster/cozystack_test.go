@@ -101,7 +101,7 @@ func removeCozyFamily(root *tenant) {
 
 func (tn *tenant) deleteCozyTenant(name string) {
 	tn.deleteCozyApp("Tenant", name)
-	tn.awaitGone(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: tn.cozyChild(name).namespace}})
+	tn.awaitGone(&corev1.Namespace{Name: tn.cozyChild(name).namespace})
 }
 
 func (f *cozyFamily) createProd() {

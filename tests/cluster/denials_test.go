@@ -235,7 +235,7 @@ func (tn *tenant) refuseUnless(expression string, writes ...string) (lift func()
 func (tn *tenant) enforceRestrictedPods() (lift func()) {
 	setLevel := func(level string) {
 		patch := fmt.Appendf(nil, `{"metadata":{"labels":{"pod-security.kubernetes.io/enforce":%q}}}`, level)
-		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: tn.namespace}}
+		namespace := &corev1.Namespace{Name: tn.namespace}
 		require.NoError(tn.t, tn.Patch(context.Background(), namespace, client.RawPatch(types.MergePatchType, patch)))
 	}
 	setLevel("restricted")

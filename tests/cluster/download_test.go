@@ -109,7 +109,7 @@ func testStoreRefusesIfMatch(t *testing.T, c *cluster) {
 
 	// The operator sends If-Match only for a snapshot above 5 MiB.
 	tn := c.installLight(t, nil)
-	for _, name := range strings.Split("abcdefgh", "") {
+	for name := range strings.SplitSeq("abcdefgh", "") {
 		tn.put("large-"+name, strings.Repeat(name, 1<<20))
 	}
 	backup := tn.backUpThenChange(tn)

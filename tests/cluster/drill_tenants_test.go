@@ -87,7 +87,7 @@ func (d *drill) createMirror(readOnly bool) {
 	credentials.ObjectMeta = metav1.ObjectMeta{Namespace: "cozy-etcd-system", Name: drillMirror}
 	d.create(credentials)
 
-	mirror := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: drillMirror}}
+	mirror := &mirrorv1alpha1.BackupMirror{Name: drillMirror}
 	mirror.Spec.ReadOnly = readOnly
 	mirror.Spec.Encryption.Recipients = []mirrorv1alpha1.Recipient{mirrorv1alpha1.Recipient(pair.Recipient().String())}
 	mirror.Spec.NamespaceSelector = &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{{
@@ -139,7 +139,7 @@ func (d *drill) createPlainTenants() {
 	d.installEtcd(d.shop, 3)
 	d.installEtcd(d.blog.tenant, 1)
 	usesParent := map[string]string{"namespace.cozystack.io/etcd": d.shop.namespace}
-	d.create(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: d.dev.namespace, Labels: usesParent}})
+	d.create(&corev1.Namespace{Name: d.dev.namespace, Labels: usesParent})
 	d.dev.dataStore = d.shop.namespace
 
 	d.blog.awaitHealthy()
@@ -149,7 +149,7 @@ func (d *drill) createPlainTenants() {
 }
 
 func (d *drill) installEtcd(tn *tenant, replicas int) {
-	d.create(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: tn.namespace}})
+	d.create(&corev1.Namespace{Name: tn.namespace})
 	credentials := tn.credentials()
 	d.create(&corev1.Secret{ObjectMeta: tn.meta(credentials.Name), Data: credentials.Data})
 	if _, err := tn.helm.Get(tn.namespace, release); err == nil {

@@ -252,7 +252,7 @@ func (tn *tenant) removeDataStore() {
 	if !tn.hasKamaji() {
 		return
 	}
-	dataStore := &kamajiv1alpha1.DataStore{ObjectMeta: metav1.ObjectMeta{Name: tn.namespace}}
+	dataStore := &kamajiv1alpha1.DataStore{Name: tn.namespace}
 	require.NoError(tn.t, client.IgnoreNotFound(tn.Delete(context.Background(), dataStore)))
 	require.NoError(tn.t, client.IgnoreNotFound(tn.Patch(context.Background(), dataStore, removeFinalizers)))
 }

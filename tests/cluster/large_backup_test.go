@@ -70,7 +70,7 @@ func (c *cluster) newClass(t *testing.T, level, endpoint string) *backupsv1alpha
 		entry.Parameters["endpoint"] = endpoint
 	}
 	class := &backupsv1alpha1.BackupClass{
-		ObjectMeta: metav1.ObjectMeta{GenerateName: "etcd-test-", Labels: map[string]string{suiteLabel: "true"}},
+		GenerateName: "etcd-test-", Labels: map[string]string{suiteLabel: "true"},
 	}
 	class.Spec.Strategies = []backupsv1alpha1.BackupClassStrategy{entry}
 	require.NoError(t, c.Create(t.Context(), class))

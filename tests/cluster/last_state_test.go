@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/rand"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -52,7 +51,7 @@ func (r recovery) startLog() *backupsv1alpha1.Backup {
 }
 
 func (r recovery) setMirrorReadOnly(readOnly bool) {
-	mirror := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: r.namespace}}
+	mirror := &mirrorv1alpha1.BackupMirror{Name: r.namespace}
 	r.patch(mirror, fmt.Sprintf(`{"spec":{"readOnly":%t}}`, readOnly))
 }
 
@@ -214,7 +213,7 @@ func (r recovery) deleteAndRecoverChild() {
 	child := r.newNamedTenant(r.t, r.namespace+"-dev")
 	child.dataStore = r.namespace
 	r.t.Cleanup(child.remove)
-	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: child.namespace}}
+	namespace := &corev1.Namespace{Name: child.namespace}
 	r.patch(namespace, fmt.Sprintf(`{"metadata":{"labels":{"namespace.cozystack.io/etcd":%q}}}`, r.namespace))
 	prod := child.startNamedControlPlane("prod")
 	prod.put("note", "in the base")

@@ -12,7 +12,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -76,8 +75,8 @@ func (c *cell) restoreFromMirror(identity string) {
 	key, err := os.ReadFile(identity)
 	require.NoError(c.t, err)
 	secret := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "cozy-etcd-system", Name: c.namespace + "-identity"},
-		Data:       map[string][]byte{mirrorv1alpha1.IdentityKey: key},
+		Namespace: "cozy-etcd-system", Name: c.namespace + "-identity",
+		Data: map[string][]byte{mirrorv1alpha1.IdentityKey: key},
 	}
 	require.NoError(c.t, c.Create(c.t.Context(), secret))
 	c.t.Cleanup(func() { require.NoError(c.t, c.Delete(context.Background(), secret)) })

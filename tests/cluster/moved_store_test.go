@@ -166,7 +166,7 @@ func (c *cluster) addStoreAddress(t *testing.T) (*corev1.Service, string) {
 		if !servesStore || len(original.Spec.Selector) == 0 {
 			continue
 		}
-		added := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: original.Namespace, GenerateName: "moved-"}}
+		added := &corev1.Service{Namespace: original.Namespace, GenerateName: "moved-"}
 		added.Spec.Selector = original.Spec.Selector
 		for _, port := range original.Spec.Ports {
 			port.NodePort = 0
@@ -187,12 +187,12 @@ func (c *cluster) copyClass(t *testing.T, endpoint string) *strategyv1alpha1.Etc
 	require.NoError(t, c.Get(t.Context(), client.ObjectKey{Name: entry.StrategyRef.Name}, original))
 
 	name := "moved-" + rand.String(5)
-	strategy := &strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: original.Spec}
+	strategy := &strategyv1alpha1.Etcd{Name: name, Spec: original.Spec}
 	strategy.Spec.Template.Destination.S3.Endpoint = endpoint
 	c.createUntilEnd(t, strategy)
 
 	entry.StrategyRef.Name = name
-	class := &backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	class := &backupsv1alpha1.BackupClass{Name: name}
 	class.Spec.Strategies = []backupsv1alpha1.BackupClassStrategy{entry}
 	c.createUntilEnd(t, class)
 	return strategy

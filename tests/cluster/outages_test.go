@@ -10,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -89,7 +88,7 @@ func restoreADeletedClusterInAnUnlabeledNamespace(t *testing.T, c *cluster) {
 	require.Contains(t, end.message, "kubectl label namespace "+tn.namespace)
 	tn.requireCheckFinds(denialMessage)
 
-	tn.patch(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: tn.namespace}}, addTeamLabel)
+	tn.patch(&corev1.Namespace{Name: tn.namespace}, addTeamLabel)
 	tn.mustReplace(backup)
 }
 
@@ -163,7 +162,7 @@ func (b liveBench) stampControlPlane(field string) (remove func()) {
 func replaceInAStampedNamespace(t *testing.T, c *cluster) {
 	tn := c.installLight(t, map[string]any{"replicas": 1})
 	backup := tn.backUpThenChange(tn)
-	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: tn.namespace}}
+	namespace := &corev1.Namespace{Name: tn.namespace}
 	remove := tn.stamp("namespaces", namespace, "annotations")
 
 	end := tn.awaitEnd(tn.restore(backup, map[string]any{"method": "Replace"}))

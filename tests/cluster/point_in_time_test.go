@@ -134,7 +134,7 @@ func setValue(ctx context.Context, core corev1client.CoreV1Interface, namespace,
 func (p controlPlane) set(namespace, name, value string) {
 	p.t.Helper()
 	p.call("a write to "+p.name, func(ctx context.Context, core corev1client.CoreV1Interface) error {
-		_, err := core.Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}, metav1.CreateOptions{})
+		_, err := core.Namespaces().Create(ctx, &corev1.Namespace{Name: namespace}, metav1.CreateOptions{})
 		_, accountErr := core.ServiceAccounts(namespace).Get(ctx, "default", metav1.GetOptions{})
 		_, caErr := core.ConfigMaps(namespace).Get(ctx, "kube-root-ca.crt", metav1.GetOptions{})
 		return errors.Join(client.IgnoreAlreadyExists(err), accountErr, caErr, setValue(ctx, core, namespace, name, value))
@@ -182,7 +182,7 @@ func (p controlPlane) loadWithPause(namespace string, pause time.Duration) func(
 		for ; stopped.Err() == nil; time.Sleep(pause) {
 			name := fmt.Sprintf("load-%d-%d", len(failures), len(written))
 			ctx, cancel := context.WithTimeout(p.t.Context(), 30*time.Second)
-			entry := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}}
+			entry := &corev1.ConfigMap{Name: name}
 			request := clients.CoreV1().RESTClient().Post().Namespace(namespace).Resource("configmaps").Body(entry)
 			err := request.MaxRetries(0).Throttle(nil).Do(ctx).Error()
 			cancel()

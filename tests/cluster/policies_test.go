@@ -9,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
@@ -60,7 +59,7 @@ func (tn *tenant) labelEveryWrite(label string) {
 	tn.t.Helper()
 	tn.createMutatingPolicy(fmt.Sprintf(labelingPolicy, tn.namespace, label))
 	for _, probe := range []client.Object{
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: tn.namespace}},
+		&corev1.Namespace{Name: tn.namespace},
 		&corev1.ServiceAccount{ObjectMeta: tn.meta("default")},
 	} {
 		eventually(tn.t, "the policy to take effect", func(ctx context.Context) error {

@@ -12,7 +12,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
@@ -55,7 +54,7 @@ func TestPowerCut(t *testing.T) {
 		return unless(slices.ContainsFunc(pod.Status.ContainerStatuses, restarted), "%+v", pod.Status.ContainerStatuses)
 	})
 
-	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: tn.namespace}}
+	namespace := &corev1.Namespace{Name: tn.namespace}
 	tn.patch(namespace, `{"metadata":{"labels":{"pod-security.kubernetes.io/enforce":"restricted"}}}`)
 	class := setting("BACKUP_CLASS", "etcd-s3")
 	j := tn.request(opsv1alpha1.EtcdOpsRequestSpec{Type: opsv1alpha1.RecoverFromQuorumLoss, BackupClassName: class})

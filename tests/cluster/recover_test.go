@@ -210,7 +210,7 @@ func (r recovery) mustFollow(flags []string, purposes ...string) string {
 		r.t.Logf("%s", output)
 		purposes = slices.Delete(purposes, i, i+1)
 	}
-	r.patch(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: r.namespace}}, fmt.Sprintf(`{"metadata":{"labels":{%q:"true"}}}`, suiteLabel))
+	r.patch(&corev1.Namespace{Name: r.namespace}, fmt.Sprintf(`{"metadata":{"labels":{%q:"true"}}}`, suiteLabel))
 	return output
 }
 
@@ -248,8 +248,8 @@ func (tn *tenant) createBackupMirror(others ...string) string {
 		}
 	})
 	for _, o := range []client.Object{
-		&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "cozy-etcd-system", Name: tn.namespace}, Data: given.Data},
-		&mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: tn.namespace}, Spec: mirrorv1alpha1.BackupMirrorSpec{
+		&corev1.Secret{Namespace: "cozy-etcd-system", Name: tn.namespace, Data: given.Data},
+		&mirrorv1alpha1.BackupMirror{Name: tn.namespace, Spec: mirrorv1alpha1.BackupMirrorSpec{
 			NamespaceSelector: &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{
 				{Key: corev1.LabelMetadataName, Operator: metav1.LabelSelectorOpIn, Values: append(others, tn.namespace)},
 			}},
@@ -269,7 +269,7 @@ func (tn *tenant) createBackupMirror(others ...string) string {
 
 // deleteNamespace deletes everything at once. Kamaji then cannot reach the etcd to finalize the control plane. The DataStore remains.
 func (tn *tenant) deleteNamespace(controlPlanes ...string) {
-	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: tn.namespace}}
+	namespace := &corev1.Namespace{Name: tn.namespace}
 	require.NoError(tn.t, tn.Delete(tn.t.Context(), namespace))
 	eventually(tn.t, "the namespace to be deleted", func(ctx context.Context) error {
 		for _, name := range controlPlanes { // they may be gone

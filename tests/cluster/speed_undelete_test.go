@@ -133,7 +133,7 @@ func (p controlPlane) prepareForCopies() {
 		result := request.SetHeader("Content-Type", "application/yaml").Body(crd).Do(ctx)
 		errs := []error{client.IgnoreAlreadyExists(result.Error())}
 		for i := range filledNamespaces {
-			namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: filledNamespace(i)}}
+			namespace := &corev1.Namespace{Name: filledNamespace(i)}
 			errs = append(errs, created(core.Namespaces().Create(ctx, namespace, metav1.CreateOptions{})))
 		}
 		return errors.Join(errs...)

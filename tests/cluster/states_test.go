@@ -14,7 +14,6 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -171,7 +170,7 @@ func stopNode(t *testing.T, c *cluster, broken bool) {
 }
 
 func cordonNode(t *testing.T, c *cluster, broken bool) {
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: setting("NODE", "")}}
+	node := &corev1.Node{Name: setting("NODE", "")}
 	patch := client.RawPatch(types.MergePatchType, fmt.Appendf(nil, `{"spec":{"unschedulable":%t}}`, broken))
 	require.NoError(t, c.Patch(context.Background(), node, patch))
 }

@@ -63,8 +63,8 @@ func TestSuccessor(t *testing.T) {
 
 func countQuota(namespace string, of corev1.ResourceName, count string) *corev1.ResourceQuota {
 	return &corev1.ResourceQuota{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: string(of)},
-		Spec:       corev1.ResourceQuotaSpec{Hard: corev1.ResourceList{of: resource.MustParse(count)}},
+		Namespace: namespace, Name: string(of),
+		Spec: corev1.ResourceQuotaSpec{Hard: corev1.ResourceList{of: resource.MustParse(count)}},
 	}
 }
 
@@ -73,7 +73,7 @@ func (p controlPlane) useUpShopQuota() {
 	clients, done, err := p.connect(p.t.Context())
 	require.NoError(p.t, err)
 	defer done()
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "only"}}
+	secret := &corev1.Secret{Name: "only"}
 	_, err = clients.CoreV1().Secrets("shop").Create(p.t.Context(), secret, metav1.CreateOptions{})
 	require.NoError(p.t, err)
 }

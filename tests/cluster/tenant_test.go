@@ -48,7 +48,7 @@ func (c *cluster) newTenant(t *testing.T) *tenant {
 
 func (c *cluster) newNamedTenant(t *testing.T, name string) *tenant {
 	t.Helper()
-	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{suiteLabel: "true"}}}
+	namespace := &corev1.Namespace{Name: name, Labels: map[string]string{suiteLabel: "true"}}
 	require.NoError(t, c.Create(t.Context(), namespace))
 	t.Logf("namespace %s", namespace.Name)
 	return &tenant{cluster: c, t: t, namespace: namespace.Name, values: map[string]any{}}
@@ -182,7 +182,7 @@ func (tn *tenant) remove() {
 	tn.removeAll(&opsv1alpha1.EtcdOpsRequest{}, &opsv1alpha1.EtcdOpsRequestList{})
 	tn.removeDataStore()
 	eventually(tn.t, "the namespace to be deleted", func(ctx context.Context) error {
-		err := tn.Delete(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: tn.namespace}})
+		err := tn.Delete(ctx, &corev1.Namespace{Name: tn.namespace})
 		return unless(apierrors.IsNotFound(err), "it still exists (%v)", err)
 	})
 }

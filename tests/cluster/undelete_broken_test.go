@@ -60,7 +60,7 @@ func (s *selfService) createHeldClaim(name string) {
 	modes := []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}
 
 	volume := &corev1.PersistentVolume{
-		ObjectMeta: metav1.ObjectMeta{Name: name},
+		Name: name,
 		Spec: corev1.PersistentVolumeSpec{
 			Capacity:                      size,
 			AccessModes:                   modes,
@@ -74,7 +74,7 @@ func (s *selfService) createHeldClaim(name string) {
 	require.NoError(s.t, err)
 
 	claim := &corev1.PersistentVolumeClaim{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Finalizers: []string{"example.com/hold"}},
+		Name: name, Finalizers: []string{"example.com/hold"},
 		Spec: corev1.PersistentVolumeClaimSpec{
 			AccessModes:      modes,
 			Resources:        corev1.VolumeResourceRequirements{Requests: size},
@@ -140,7 +140,7 @@ func (tn *tenant) stopWriters() {
 
 // createNamespace creates a namespace in the application's control plane, and returns its UID.
 func (s *selfService) createNamespace(name string) types.UID {
-	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	namespace := &corev1.Namespace{Name: name}
 	created, err := s.shop.CoreV1().Namespaces().Create(s.t.Context(), namespace, metav1.CreateOptions{})
 	require.NoError(s.t, err)
 	return created.UID

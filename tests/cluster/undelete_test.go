@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -49,7 +48,7 @@ func (tn *tenant) newChild() *tenant {
 	child := tn.newTenant(tn.t)
 	tn.t.Cleanup(child.remove)
 	child.dataStore = tn.namespace
-	child.patch(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: child.namespace}},
+	child.patch(&corev1.Namespace{Name: child.namespace},
 		fmt.Sprintf(`{"metadata":{"labels":{"namespace.cozystack.io/etcd":%q}}}`, tn.namespace))
 	return child
 }

@@ -174,7 +174,7 @@ func (s *selfService) joinWorker() {
 // createStoreVolume uses a directory that every node has. The Pod mounts it read-only.
 func (s *selfService) createStoreVolume() {
 	volume := &corev1.PersistentVolume{
-		ObjectMeta: metav1.ObjectMeta{Name: storeName},
+		Name: storeName,
 		Spec: corev1.PersistentVolumeSpec{
 			Capacity:                      corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")},
 			AccessModes:                   []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},

@@ -75,7 +75,7 @@ func (r *fencedRestore) awaitHeld() progress {
 
 // admitCluster turns the test's policy off.
 func (r *fencedRestore) admitCluster() {
-	binding := &admissionv1.ValidatingAdmissionPolicyBinding{ObjectMeta: metav1.ObjectMeta{Name: r.namespace}}
+	binding := &admissionv1.ValidatingAdmissionPolicyBinding{Name: r.namespace}
 	r.patch(binding, `{"spec":{"validationActions":["Audit"]}}`)
 }
 

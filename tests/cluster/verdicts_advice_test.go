@@ -30,7 +30,7 @@ func testAdviceUnderControlPlane(t *testing.T, c *cluster) {
 		owner.restartWithNewCAKey()
 		owner.awaitVerdict(hasHealth(protectionv1alpha1.Healthy, protectionv1alpha1.ControlPlaneDown), hasNewCAKey)
 
-		dataStore := &kamajiv1alpha1.DataStore{ObjectMeta: metav1.ObjectMeta{Name: owner.namespace}}
+		dataStore := &kamajiv1alpha1.DataStore{Name: owner.namespace}
 		owner.patch(dataStore, `{"metadata":{"annotations":{"cozy-etcd.io/revalidate":"now"}}}`)
 		plane.restartWithCA(owner.secret("etcd-ca-tls").Data[corev1.TLSCertKey])
 	})

@@ -132,7 +132,7 @@ func (tn *tenant) renew(names ...string) {
 				Type:               cmapi.CertificateConditionIssuing,
 				Status:             cmmeta.ConditionTrue,
 				Reason:             "ManuallyTriggered",
-				LastTransitionTime: ptr.To(metav1.Now()),
+				LastTransitionTime: new(metav1.Now()),
 				ObservedGeneration: certificate.Generation,
 			})
 			return tn.Status().Update(tn.t.Context(), certificate)

@@ -82,8 +82,8 @@ func withApp(app string) metav1.ListOptions { return metav1.ListOptions{LabelSel
 // podsOf returns a template whose Pods stay Pending, because the control plane has no nodes.
 func podsOf(app string, restart corev1.RestartPolicy) corev1.PodTemplateSpec {
 	return corev1.PodTemplateSpec{
-		ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"app": app}},
-		Spec:       corev1.PodSpec{RestartPolicy: restart, Containers: []corev1.Container{{Name: "c", Image: "x"}}},
+		Labels: map[string]string{"app": app},
+		Spec:   corev1.PodSpec{RestartPolicy: restart, Containers: []corev1.Container{{Name: "c", Image: "x"}}},
 	}
 }
 
@@ -119,7 +119,7 @@ func (p controlPlane) awaitPods(app string, count int) (uids []types.UID) {
 
 func (p controlPlane) deploy(app string) []types.UID {
 	template := podsOf(app, corev1.RestartPolicyAlways)
-	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: app}, Spec: appsv1.DeploymentSpec{
+	d := &appsv1.Deployment{Name: app, Spec: appsv1.DeploymentSpec{
 		Replicas: new(int32(2)), Selector: &metav1.LabelSelector{MatchLabels: template.Labels}, Template: template,
 	}}
 	p.do("Deployment "+app, func(ctx context.Context, k kubernetes.Interface) error {
@@ -129,7 +129,7 @@ func (p controlPlane) deploy(app string) []types.UID {
 }
 
 func (p controlPlane) startJob(app string) []types.UID {
-	j := &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: app}, Spec: batchv1.JobSpec{Template: podsOf(app, corev1.RestartPolicyNever)}}
+	j := &batchv1.Job{Name: app, Spec: batchv1.JobSpec{Template: podsOf(app, corev1.RestartPolicyNever)}}
 	p.do("Job "+app, func(ctx context.Context, k kubernetes.Interface) error {
 		return created(k.BatchV1().Jobs("shop").Create(ctx, j, metav1.CreateOptions{}))
 	})
@@ -152,7 +152,7 @@ func (p controlPlane) finishJob(app string) {
 
 // scheduleDaily creates a CronJob that runs at the start of the given minute.
 func (p controlPlane) scheduleDaily(app string, at time.Time) {
-	c := &batchv1.CronJob{ObjectMeta: metav1.ObjectMeta{Name: app}, Spec: batchv1.CronJobSpec{
+	c := &batchv1.CronJob{Name: app, Spec: batchv1.CronJobSpec{
 		Schedule:    fmt.Sprintf("%d %d * * *", at.UTC().Minute(), at.UTC().Hour()),
 		JobTemplate: batchv1.JobTemplateSpec{Spec: batchv1.JobSpec{Template: podsOf(app, corev1.RestartPolicyNever)}},
 	}}
@@ -165,7 +165,7 @@ func (p controlPlane) scheduleDaily(app string, at time.Time) {
 func (p controlPlane) holdClaimInDeletedNamespace() {
 	p.set("deleted", "settings", "before")
 	claim := claimOf(metav1.ObjectMeta{Name: "data", Finalizers: []string{"example.com/hold"}}, "1Gi")
-	volume := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "disk"}, Spec: corev1.PersistentVolumeSpec{
+	volume := &corev1.PersistentVolume{Name: "disk", Spec: corev1.PersistentVolumeSpec{
 		Capacity: claim.Spec.Resources.Requests, AccessModes: claim.Spec.AccessModes,
 		PersistentVolumeReclaimPolicy: corev1.PersistentVolumeReclaimDelete,
 		PersistentVolumeSource:        corev1.PersistentVolumeSource{CSI: &corev1.CSIPersistentVolumeSource{Driver: "example.com", VolumeHandle: "1"}},

@@ -9,7 +9,6 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -76,7 +75,7 @@ func (l *fixture) rootAuth() *etcdv1alpha2.AuthSpec {
 
 // setRootPassword writes the Secret that spec.auth references.
 func (l *fixture) setRootPassword(ctx context.Context, password string) error {
-	s := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: l.ns, Name: rootSecret}, Type: corev1.SecretTypeBasicAuth}
+	s := &corev1.Secret{Namespace: l.ns, Name: rootSecret, Type: corev1.SecretTypeBasicAuth}
 	s.Data = map[string][]byte{corev1.BasicAuthUsernameKey: []byte("root"), corev1.BasicAuthPasswordKey: []byte(password)}
 	if err := l.Client.Create(ctx, s); !apierrors.IsAlreadyExists(err) {
 		return err

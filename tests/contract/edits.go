@@ -59,11 +59,11 @@ func changeFacts() []Fact {
 	}
 }
 
-func quantity(s string) *resource.Quantity { return ptr.To(resource.MustParse(s)) }
+func quantity(s string) *resource.Quantity { return new(resource.MustParse(s)) }
 
 // tune sets an etcd option and a resource request to n, which identifies the edit that a Pod was created from.
 func tune(o *etcdv1alpha2.EtcdOptions, r *corev1.ResourceRequirements, n int64) {
-	o.SnapshotCount = ptr.To(n)
+	o.SnapshotCount = new(n)
 	r.Requests = corev1.ResourceList{corev1.ResourceMemory: *resource.NewQuantity(n, resource.DecimalSI)}
 }
 

@@ -16,7 +16,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdoperator"
@@ -71,7 +70,7 @@ func installController(e *env.Env) error {
 		return err
 	}
 	const namespace = "cozy-etcd-system"
-	if err := e.Client.Create(context.Background(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}); err != nil {
+	if err := e.Client.Create(context.Background(), &corev1.Namespace{Name: namespace}); err != nil {
 		return err
 	}
 	_, err = e.Helm.Install(context.Background(), namespace, "etcd-controller", filepath.Join(root, "charts", "etcd-controller"),

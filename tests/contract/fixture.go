@@ -11,7 +11,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -46,7 +45,7 @@ type fixture struct {
 // newFixture creates a namespace with the prerequisites of a cluster.
 func newFixture(ctx context.Context, t *Target) (*fixture, error) {
 	l := &fixture{Target: t}
-	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "contract-"}}
+	ns := &corev1.Namespace{GenerateName: "contract-"}
 	if err := t.Client.Create(ctx, ns); err != nil {
 		return nil, err
 	}
@@ -63,7 +62,7 @@ func (l *fixture) close(ctx context.Context) {
 	end, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*l.Patience)
 	defer cancel()
 	_ = l.deleteCluster(end)
-	_ = l.Client.Delete(end, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: l.ns}})
+	_ = l.Client.Delete(end, &corev1.Namespace{Name: l.ns})
 }
 
 // withFixture calls f with a new fixture.
@@ -126,7 +125,7 @@ func (l *fixture) writeCertificates(ctx context.Context) error {
 
 // writeSecret creates or replaces a Secret.
 func (l *fixture) writeSecret(ctx context.Context, name string, data map[string][]byte) error {
-	s := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: l.ns, Name: name}, Data: data}
+	s := &corev1.Secret{Namespace: l.ns, Name: name, Data: data}
 	err := l.Client.Create(ctx, s)
 	if !apierrors.IsAlreadyExists(err) {
 		return err
@@ -142,9 +141,9 @@ func (l *fixture) writeSecret(ctx context.Context, name string, data map[string]
 func (l *fixture) cluster(replicas int32) *etcdv1alpha2.EtcdCluster {
 	ref := func(name string) *corev1.LocalObjectReference { return &corev1.LocalObjectReference{Name: name} }
 	return &etcdv1alpha2.EtcdCluster{
-		ObjectMeta: metav1.ObjectMeta{Namespace: l.ns, Name: clusterName},
+		Namespace: l.ns, Name: clusterName,
 		Spec: etcdv1alpha2.EtcdClusterSpec{
-			Version: l.Version, Replicas: ptr.To(replicas), Storage: etcdv1alpha2.StorageSpec{Size: resource.MustParse("1Gi")},
+			Version: l.Version, Replicas: new(replicas), Storage: etcdv1alpha2.StorageSpec{Size: resource.MustParse("1Gi")},
 			TLS: &etcdv1alpha2.TLSSpec{
 				Client: &etcdv1alpha2.ClientTLS{ServerSecretRef: ref(serverSecret), OperatorClientSecretRef: ref(clientSecret)},
 				Peer:   &etcdv1alpha2.PeerTLS{SecretRef: ref(peerSecret)},
@@ -226,7 +225,7 @@ func checkReconciled(c *etcdv1alpha2.EtcdCluster) error {
 // scale sets spec.replicas.
 func (l *fixture) scale(ctx context.Context, c *etcdv1alpha2.EtcdCluster, replicas int32) error {
 	before := c.DeepCopy()
-	c.Spec.Replicas = ptr.To(replicas)
+	c.Spec.Replicas = new(replicas)
 	return l.Client.Patch(ctx, c, client.MergeFrom(before))
 }
 

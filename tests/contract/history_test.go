@@ -172,8 +172,8 @@ func aliases(events []event) func(string) string {
 			return alias
 		}
 		for i, b := range members {
-			if strings.HasSuffix(name, b.name) {
-				return strings.TrimSuffix(name, b.name) + "m" + strconv.Itoa(i+1)
+			if before, ok := strings.CutSuffix(name, b.name); ok {
+				return before + "m" + strconv.Itoa(i+1)
 			}
 		}
 		return name

@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -42,7 +41,7 @@ func (l *fixture) restartWithRetention(ctx context.Context, m *etcdv1alpha2.Etcd
 	if err := l.Client.Patch(ctx, m, client.MergeFrom(old)); err != nil {
 		return err
 	}
-	return l.Client.Delete(ctx, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: l.ns, Name: m.Name}})
+	return l.Client.Delete(ctx, &corev1.Pod{Namespace: l.ns, Name: m.Name})
 }
 
 func (l *fixture) crashOnlyMember(ctx context.Context) (*etcdv1alpha2.EtcdCluster, *etcdv1alpha2.EtcdMember, error) {

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -45,7 +44,7 @@ func (l *fixture) reset(ctx context.Context) error {
 		return err
 	}
 	for _, name := range []string{serverSecret, peerSecret, clientSecret} {
-		secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: l.ns, Name: name}}
+		secret := &corev1.Secret{Namespace: l.ns, Name: name}
 		if err := l.Client.Delete(ctx, secret); client.IgnoreNotFound(err) != nil {
 			return err
 		}

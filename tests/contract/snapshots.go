@@ -94,7 +94,7 @@ func (l *fixture) snapshot(ctx context.Context, name, cluster, key string) (*etc
 }
 
 func (l *fixture) snapshotTo(ctx context.Context, name, cluster string, to *etcdv1alpha2.S3Location) (*etcdv1alpha2.EtcdSnapshot, error) {
-	s := &etcdv1alpha2.EtcdSnapshot{ObjectMeta: metav1.ObjectMeta{Namespace: l.ns, Name: name}}
+	s := &etcdv1alpha2.EtcdSnapshot{Namespace: l.ns, Name: name}
 	s.Spec.ClusterRef.Name = cluster
 	s.Spec.Destination.S3 = to
 	return s, l.Client.Create(ctx, s)
@@ -164,12 +164,13 @@ func snapshotStores(ctx context.Context, l *fixture) error {
 			return false, nil
 		}
 		s = now
-		state := string(s.Status.Phase)
+		var state strings.Builder
+		state.WriteString(string(s.Status.Phase))
 		for _, c := range s.Status.Conditions {
-			state += "/" + c.Type + "=" + string(c.Status) + "/" + c.Reason
+			state.WriteString("/" + c.Type + "=" + string(c.Status) + "/" + c.Reason)
 		}
-		if len(seen) == 0 || seen[len(seen)-1] != state {
-			seen = append(seen, state)
+		if len(seen) == 0 || seen[len(seen)-1] != state.String() {
+			seen = append(seen, state.String())
 		}
 		return s.Status.Phase == etcdv1alpha2.SnapshotComplete || s.Status.Phase == etcdv1alpha2.SnapshotFailed, nil
 	})
@@ -387,7 +388,7 @@ func snapshotJobLost(ctx context.Context, l *fixture) error {
 	if err != nil {
 		return err
 	}
-	job := &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: l.ns, Name: s.Name + "-snapshot"}}
+	job := &batchv1.Job{Namespace: l.ns, Name: s.Name + "-snapshot"}
 	if err := l.Client.Delete(ctx, job, client.PropagationPolicy(metav1.DeletePropagationBackground)); err != nil {
 		return err
 	}

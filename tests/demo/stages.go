@@ -5,12 +5,12 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	coordinationv1 "k8s.io/api/coordination/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -67,8 +67,8 @@ func (d *demo) stages() []stage {
 }
 
 func (d *demo) stop() {
-	for i := len(d.stops) - 1; i >= 0; i-- {
-		d.stops[i]()
+	for _, v := range slices.Backward(d.stops) {
+		v()
 	}
 }
 
@@ -97,7 +97,7 @@ func (d *demo) startController(ctx context.Context) error {
 	}
 	// The tests' class only checks that a snapshot exists.
 	level := `[{"op": "add", "path": "/spec/strategies/0/parameters/` + verificationpolicy.ParameterLevel + `", "value": "Verified"}]`
-	class := &backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: className}}
+	class := &backupsv1alpha1.BackupClass{Name: className}
 	if err := d.env.Client.Patch(ctx, class, client.RawPatch(types.JSONPatchType, []byte(level))); err != nil {
 		return err
 	}

@@ -8,7 +8,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -35,8 +34,8 @@ func (d *demo) undelete(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	shop := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}}
-	web := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: shop.Name, Name: "web"}}
+	shop := &corev1.Namespace{Name: "shop"}
+	web := &corev1.Service{Namespace: shop.Name, Name: "web"}
 	web.Spec.Ports = []corev1.ServicePort{{Port: 80}}
 	if err := errors.Join(prod.Create(ctx, shop), prod.Create(ctx, web)); err != nil {
 		return err

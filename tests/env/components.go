@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"time"
@@ -162,9 +163,7 @@ func (e *Env) startFlux(ctx context.Context) error {
 		"charts/etcd": filepath.Join(root, "charts", "etcd"),
 	}
 
-	for name, path := range e.opts.Charts {
-		charts[name] = path
-	}
+	maps.Copy(charts, e.opts.Charts)
 	log, err := e.logFile("helm-controller")
 	if err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"sync"
 
 	"github.com/go-logr/logr"
@@ -195,7 +196,7 @@ func (s *stack) run() {
 	all := s.all
 	s.all = nil
 	s.mu.Unlock()
-	for i := len(all) - 1; i >= 0; i-- {
-		all[i]()
+	for _, a := range slices.Backward(all) {
+		a()
 	}
 }

@@ -130,7 +130,7 @@ func cascades(t *testing.T, e *Env) {
 	const ns = "cascade"
 	ctx := t.Context()
 	require.NoError(t, e.Namespace(ctx, ns))
-	cluster := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "etcd"}}
+	cluster := &etcdv1alpha2.EtcdCluster{Namespace: ns, Name: "etcd"}
 	cluster.Spec.Version = "3.6.11"
 	cluster.Spec.Storage.Size = resource.MustParse("1Gi")
 	require.NoError(t, e.Client.Create(ctx, cluster))
@@ -146,10 +146,8 @@ func cascades(t *testing.T, e *Env) {
 	pod := &corev1.Pod{ObjectMeta: owned(ns, "etcd-aaaaa", member, "EtcdMember")}
 	pod.Spec.Containers = []corev1.Container{{Name: "etcd", Image: "etcd"}}
 	pod.Spec.Volumes = []corev1.Volume{{
-		Name: "data",
-		VolumeSource: corev1.VolumeSource{
-			PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim.Name},
-		},
+		Name:                  "data",
+		PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim.Name},
 	}}
 	require.NoError(t, e.Client.Create(ctx, pod))
 

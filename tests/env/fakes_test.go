@@ -47,7 +47,7 @@ func TestHelmReleaseInstallsAUsableDataStore(t *testing.T) {
 func tenantRelease(t *testing.T, e *Env, ns string, serverSide bool) *fluxv2.HelmRelease {
 	t.Helper()
 	hr := &fluxv2.HelmRelease{
-		ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "etcd"},
+		Namespace: ns, Name: "etcd",
 		Spec: fluxv2.HelmReleaseSpec{
 			ChartRef: &fluxv2.ChartRef{Kind: "ExternalArtifact", Name: "etcd"},
 			Interval: metav1.Duration{Duration: time.Second},
@@ -90,7 +90,7 @@ func (e *Env) readThroughDataStore(ctx context.Context, dataStore string) error 
 func controlPlane(t *testing.T, e *Env, ns string) {
 	t.Helper()
 	tcp := &kamajiv1alpha1.TenantControlPlane{
-		ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "kube"},
+		Namespace: ns, Name: "kube",
 		Spec: kamajiv1alpha1.TenantControlPlaneSpec{
 			DataStore:      ns,
 			Kubernetes:     kamajiv1alpha1.KubernetesSpec{Version: "v1.34.0"},

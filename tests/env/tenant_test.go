@@ -53,7 +53,7 @@ func tenantAPIServer(t *testing.T, e *Env, ns string) {
 	client, err := kubernetes.NewForConfig(tenant.Config)
 	require.NoError(t, err)
 	maps := client.CoreV1().ConfigMaps("default")
-	_, err = maps.Create(ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "mine"}}, metav1.CreateOptions{})
+	_, err = maps.Create(ctx, &corev1.ConfigMap{Name: "mine"}, metav1.CreateOptions{})
 	require.NoError(t, err)
 
 	etcd, err := kamaji.ClientFromDataStore(ctx, e.Client, ns, func(string) string { return e.Front.Addr() })

@@ -12,7 +12,6 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -31,7 +30,7 @@ type Rival struct {
 // StartRival starts the fake driver, with the Lease that the real one holds.
 func (p *Platform) StartRival(ctx context.Context) (*Rival, error) {
 	source := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: stockdriver.SourceNamespace, Name: stockdriver.SourceSecret},
+		Namespace: stockdriver.SourceNamespace, Name: stockdriver.SourceSecret,
 		StringData: map[string]string{
 			"accessKey":  p.S3.AccessKey,
 			"secretKey":  p.S3.SecretKey,
@@ -39,7 +38,7 @@ func (p *Platform) StartRival(ctx context.Context) (*Rival, error) {
 			"bucketName": p.S3.Bucket,
 		},
 	}
-	sourceNamespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: source.Namespace}}
+	sourceNamespace := &corev1.Namespace{Name: source.Namespace}
 	for _, o := range []client.Object{sourceNamespace, source} {
 		if err := p.Client.Create(ctx, o); err != nil && !apierrors.IsAlreadyExists(err) {
 			return nil, err
@@ -55,7 +54,7 @@ func (p *Platform) StartRival(ctx context.Context) (*Rival, error) {
 func (r *Rival) Stop() {
 	r.Driver.Stop()
 	_ = r.admin.Delete(context.Background(), &coordinationv1.Lease{
-		ObjectMeta: metav1.ObjectMeta{Namespace: stockdriver.Namespace, Name: backupsv1alpha1.CozystackStrategyLease},
+		Namespace: stockdriver.Namespace, Name: backupsv1alpha1.CozystackStrategyLease,
 	})
 }
 

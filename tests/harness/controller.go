@@ -14,7 +14,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	authenticationv1 "k8s.io/api/authentication/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
@@ -105,7 +104,7 @@ func (p *Platform) server() *clientcmdapi.Cluster {
 
 func (p *Platform) token(ctx context.Context, name string) (string, error) {
 	hours := int64(12 * 3600)
-	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: SystemNamespace, Name: name}}
+	account := &corev1.ServiceAccount{Namespace: SystemNamespace, Name: name}
 	request := &authenticationv1.TokenRequest{Spec: authenticationv1.TokenRequestSpec{ExpirationSeconds: &hours}}
 	if err := p.Client.SubResource("token").Create(ctx, account, request); err != nil {
 		return "", fmt.Errorf("token of ServiceAccount %s: %w", name, err)

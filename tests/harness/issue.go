@@ -13,7 +13,6 @@ import (
 	certmanagerv1 "github.com/cert-manager/cert-manager/pkg/apis/certmanager/v1"
 	"github.com/cert-manager/cert-manager/pkg/util/pki"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
@@ -92,14 +91,12 @@ func issue(c *certmanagerv1.Certificate, ca *keyPair) (_ *keyPair, _ *corev1.Sec
 
 	key, err := pki.EncodePrivateKey(pair.key, c.Spec.PrivateKey.Encoding)
 	return pair, &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: c.Namespace,
-			Name:      c.Spec.SecretName,
-			Labels:    map[string]string{certmanagerv1.PartOfCertManagerControllerLabelKey: "true"},
-			Annotations: map[string]string{
-				certmanagerv1.CertificateNameKey:      c.Name,
-				certmanagerv1.IssuerNameAnnotationKey: c.Spec.IssuerRef.Name,
-			},
+		Namespace: c.Namespace,
+		Name:      c.Spec.SecretName,
+		Labels:    map[string]string{certmanagerv1.PartOfCertManagerControllerLabelKey: "true"},
+		Annotations: map[string]string{
+			certmanagerv1.CertificateNameKey:      c.Name,
+			certmanagerv1.IssuerNameAnnotationKey: c.Spec.IssuerRef.Name,
 		},
 		Type: corev1.SecretTypeTLS,
 		Data: map[string][]byte{"ca.crt": ca.pem, corev1.TLSCertKey: pair.pem, corev1.TLSPrivateKeyKey: key},

@@ -8,7 +8,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -21,8 +20,8 @@ const RootSecret = "etcd-root"
 // cannot be added later.
 func (t *Tenant) AskForPassword(ctx context.Context, replicas int32, password string) error {
 	secret := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: t.Namespace, Name: RootSecret},
-		Type:       corev1.SecretTypeBasicAuth,
+		Namespace: t.Namespace, Name: RootSecret,
+		Type: corev1.SecretTypeBasicAuth,
 	}
 	secret.Data = map[string][]byte{
 		corev1.BasicAuthUsernameKey: []byte("root"),
@@ -37,13 +36,11 @@ func (t *Tenant) AskForPassword(ctx context.Context, replicas int32, password st
 		return err
 	}
 	after := &etcdv1alpha2.EtcdCluster{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace:   t.Namespace,
-			Name:        before.Name,
-			Labels:      before.Labels,
-			Annotations: before.Annotations,
-		},
-		Spec: before.Spec,
+		Namespace:   t.Namespace,
+		Name:        before.Name,
+		Labels:      before.Labels,
+		Annotations: before.Annotations,
+		Spec:        before.Spec,
 	}
 	after.Spec.Replicas = &replicas
 	after.Spec.Auth = &etcdv1alpha2.AuthSpec{

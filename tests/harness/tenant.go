@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
@@ -73,7 +74,7 @@ func (t *Tenant) Uninstall(ctx context.Context) error {
 
 // DeleteRelease deletes the HelmRelease without waiting.
 func (t *Tenant) DeleteRelease(ctx context.Context) error {
-	release := &fluxv2.HelmRelease{ObjectMeta: metav1.ObjectMeta{Namespace: t.Namespace, Name: ReleaseName}}
+	release := &fluxv2.HelmRelease{Namespace: t.Namespace, Name: ReleaseName}
 	return client.IgnoreNotFound(t.Client.Delete(ctx, release))
 }
 
@@ -120,7 +121,7 @@ func (t *Tenant) CreateControlPlane(
 func (t *Tenant) CreateControlPlaneOn(
 	ctx context.Context, dataStore, name, schema string,
 ) (*kamajiv1alpha1.TenantControlPlane, error) {
-	tcp := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: t.Namespace, Name: name}}
+	tcp := &kamajiv1alpha1.TenantControlPlane{Namespace: t.Namespace, Name: name}
 	tcp.Spec.DataStore = dataStore
 	tcp.Spec.DataStoreSchema = schema
 	tcp.Spec.Kubernetes.Version = "v1.34.0"
@@ -163,11 +164,12 @@ func describe(c *etcdv1alpha2.EtcdCluster) string {
 	if c.Name == "" {
 		return "no EtcdCluster"
 	}
-	s := fmt.Sprintf("readyMembers=%d", c.Status.ReadyMembers)
+	var s strings.Builder
+	s.WriteString(fmt.Sprintf("readyMembers=%d", c.Status.ReadyMembers))
 	for _, cond := range c.Status.Conditions {
-		s += fmt.Sprintf(" %s=%s/%s", cond.Type, cond.Status, cond.Reason)
+		s.WriteString(fmt.Sprintf(" %s=%s/%s", cond.Type, cond.Status, cond.Reason))
 	}
-	return s
+	return s.String()
 }
 
 // exampleCredentials is the Secret that examples/backup/strategy.yaml names.

@@ -25,7 +25,7 @@ func TestEachAlertIsASeparateOneInAlerta(t *testing.T) {
 			assert.Contains(t, resource, r.Labels["namespace"], r.Alert)
 			labels := resultLabels.FindStringSubmatch(r.Expr)
 			require.NotNil(t, labels, "%s does not name the labels of its result", r.Alert)
-			for _, label := range strings.Fields(strings.ReplaceAll(labels[1], ",", " ")) {
+			for label := range strings.FieldsSeq(strings.ReplaceAll(labels[1], ",", " ")) {
 				assert.Contains(t, resource, "{{ $labels."+label+" }}", r.Alert)
 			}
 		}

@@ -73,7 +73,7 @@ func startFleet(t *testing.T, prometheusBinary string) promv1.API {
 // createInvalidMirror makes all Backups wait for a copy.
 func createInvalidMirror(t *testing.T, p *harness.Platform) {
 	t.Helper()
-	m := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "offsite"}}
+	m := &mirrorv1alpha1.BackupMirror{Name: "offsite"}
 	m.Spec.Destination.S3 = mirrorv1alpha1.S3{
 		Endpoint: p.S3.Endpoint, Bucket: "none", CredentialsSecretRef: mirrorv1alpha1.SecretRef{Name: "none"},
 	}
@@ -158,7 +158,7 @@ func annotate(t *testing.T, tenant *harness.Tenant, o client.Object, name, value
 func createRequest(t *testing.T, tenant *harness.Tenant, spec opsv1alpha1.EtcdOpsRequestSpec) *opsv1alpha1.EtcdOpsRequest {
 	t.Helper()
 	spec.ClusterRef.Name = harness.ReleaseName
-	r := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, GenerateName: "ops-"}, Spec: spec}
+	r := &opsv1alpha1.EtcdOpsRequest{Namespace: tenant.Namespace, GenerateName: "ops-", Spec: spec}
 	require.NoError(t, tenant.Client.Create(t.Context(), r))
 	return r
 }

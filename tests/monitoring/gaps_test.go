@@ -103,7 +103,7 @@ var repetition = regexp.MustCompile(`^(.+)x(\d+)$`)
 func firstSamples(t *testing.T, values string, count int) string {
 	t.Helper()
 	var kept []string
-	for _, term := range strings.Fields(values) {
+	for term := range strings.FieldsSeq(values) {
 		if count == 0 {
 			break
 		}

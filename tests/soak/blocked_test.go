@@ -35,7 +35,7 @@ func blockRestore(r *run, t *tenant) {
 	}
 	r.beginOutage(t)
 	// An older Backup may have lost its snapshot. The dry run of a mirror's copy makes no download check.
-	from := source{period: period{from: time.Now()}, backup: r.jobName() + "-source"}
+	from := source{from: time.Now(), backup: r.jobName() + "-source"}
 	if _, err := r.plugin(t, "backup", "--wait", "--class", className, "--name", from.backup); err != nil {
 		r.broke(promisesAreKept, "%v", err)
 	}

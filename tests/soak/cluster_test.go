@@ -128,25 +128,25 @@ func (c *cluster) cleanUp() {
 		}
 		assert.NoError(c.t, await(ctx, gone), "delete %s", namespace)
 	}
-	c.remove(&backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: className}})
-	c.remove(&backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: kubernetesClass}})
-	c.remove(&strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: className}})
-	c.remove(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceDefault, Name: className}})
+	c.remove(&backupsv1alpha1.BackupClass{Name: className})
+	c.remove(&backupsv1alpha1.BackupClass{Name: kubernetesClass})
+	c.remove(&strategyv1alpha1.Etcd{Name: className})
+	c.remove(&corev1.Secret{Namespace: metav1.NamespaceDefault, Name: className})
 	for _, name := range []string{mirrorName, mirrorName + "-identity"} {
-		c.remove(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: harness.SystemNamespace, Name: name}})
+		c.remove(&corev1.Secret{Namespace: harness.SystemNamespace, Name: name})
 	}
 }
 
 // removeControlPlanes reports whether they are gone. It removes Kamaji's finalizers, which need a working etcd.
 func (c *cluster) removeControlPlanes(ctx context.Context, namespace string) bool {
 	for _, name := range controlPlaneNames {
-		tcp := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
+		tcp := &kamajiv1alpha1.TenantControlPlane{Namespace: namespace, Name: name}
 		if !apierrors.IsNotFound(c.Client.Delete(ctx, tcp)) {
 			_ = c.Client.Patch(ctx, tcp, withoutFinalizers) // the caller tries again
 			return false
 		}
 		// Kamaji adds this finalizer again for as long as it sees the control plane.
-		config := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name + "-datastore-config"}}
+		config := &corev1.Secret{Namespace: namespace, Name: name + "-datastore-config"}
 		if client.IgnoreNotFound(c.Client.Patch(ctx, config, withoutFinalizers)) != nil {
 			return false
 		}
@@ -210,7 +210,7 @@ func (c *cluster) ReportStarted(context.Context, *kamajiv1alpha1.TenantControlPl
 }
 
 func deploymentOf(p program) *appsv1.Deployment {
-	return &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: harness.SystemNamespace, Name: deployments[p]}}
+	return &appsv1.Deployment{Namespace: harness.SystemNamespace, Name: deployments[p]}
 }
 
 // pod returns a ready Pod of a program.

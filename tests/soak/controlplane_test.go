@@ -147,7 +147,7 @@ func encode(key, value string) string {
 	var o runtime.Object
 	uid := types.UID(key)
 	if parts := strings.Split(key, "/"); len(parts) == 2 {
-		o = &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: parts[1], UID: uid}}
+		o = &corev1.Namespace{Name: parts[1], UID: uid}
 	} else {
 		name := metav1.ObjectMeta{Namespace: parts[1], Name: parts[2], UID: uid}
 		o = &corev1.ConfigMap{ObjectMeta: name, Data: map[string]string{"value": value}}

@@ -255,7 +255,7 @@ func (r *run) loseNamespace(t *tenant, withBucket bool, faults *recoveryFaults) 
 
 // deleteNamespace removes the finalizers in the namespace only with the commands that "recover" prints.
 func (r *run) deleteNamespace(t *tenant, emptied bool) {
-	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: t.Namespace}}
+	namespace := &corev1.Namespace{Name: t.Namespace}
 	if emptied {
 		for _, c := range t.controlPlanes {
 			r.deleteAndWait(t, c.object())
@@ -288,8 +288,8 @@ func removeTenant(ctx context.Context, c client.Client, namespace string) error 
 		return errors.Join(errors.New("the DataStore exists"), c.Patch(ctx, store, withoutFinalizers))
 	}
 	for _, o := range []client.Object{
-		&fluxv2.HelmRelease{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: harness.ReleaseName}},
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}},
+		&fluxv2.HelmRelease{Namespace: namespace, Name: harness.ReleaseName},
+		&corev1.Namespace{Name: namespace},
 	} {
 		if err := c.Delete(ctx, o); !apierrors.IsNotFound(err) {
 			return errors.Join(fmt.Errorf("%T %s is not deleted", o, client.ObjectKeyFromObject(o)), err)

@@ -18,7 +18,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
@@ -170,7 +169,7 @@ func (l *local) APIServers() int { return 1 }
 // IssueKeys does what the fake Kamaji leaves out. Nothing verifies the certificates, so their content is random.
 func (l *local) IssueKeys(ctx context.Context, tcp *kamajiv1alpha1.TenantControlPlane) error {
 	for field, suffix := range map[string]string{"ca": "-ca", "sa": "-sa-certificate"} {
-		secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: tcp.Namespace, Name: tcp.Name + suffix}}
+		secret := &corev1.Secret{Namespace: tcp.Namespace, Name: tcp.Name + suffix}
 		secret.Data = map[string][]byte{
 			field + ".crt": pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: []byte(rand.Text())}), field + ".key": []byte(rand.Text()),
 		}
@@ -213,7 +212,7 @@ func (l *local) BlockStore(namespace string) (unblock func()) {
 }
 
 func (l *local) CreateStorageClass(ctx context.Context, name string) error {
-	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: name}, Provisioner: "cozy-etcd.test/loopback"}
+	class := &storagev1.StorageClass{Name: name, Provisioner: "cozy-etcd.test/loopback"}
 	return l.Client.Create(ctx, class)
 }
 

@@ -43,7 +43,7 @@ type history []change
 
 // begin records a request.
 func (h *history) begin(at time.Time, result state) {
-	*h = append(*h, change{period: period{from: at}, result: result})
+	*h = append(*h, change{from: at, result: result})
 }
 
 // acknowledge ends the last change, if that is pending.

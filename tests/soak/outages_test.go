@@ -10,7 +10,6 @@ import (
 
 	certmanagerv1 "github.com/cert-manager/cert-manager/pkg/apis/certmanager/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
@@ -72,13 +71,11 @@ func expireCertificate(r *run, t *tenant) {
 	r.awaitUnavailable(t, protectionv1alpha1.ProblemCertificateOverdue)
 
 	recreated := &certmanagerv1.Certificate{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace:   certificate.Namespace,
-			Name:        certificate.Name,
-			Labels:      certificate.Labels,
-			Annotations: certificate.Annotations,
-		},
-		Spec: certificate.Spec,
+		Namespace:   certificate.Namespace,
+		Name:        certificate.Name,
+		Labels:      certificate.Labels,
+		Annotations: certificate.Annotations,
+		Spec:        certificate.Spec,
 	}
 	r.must(t.Client.Create(r.ctx, recreated, client.FieldOwner("helm-controller")))
 }

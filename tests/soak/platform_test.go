@@ -101,10 +101,10 @@ func (p *platform) startMirror(ctx context.Context, address string) {
 	key, err := os.ReadFile(p.mirror.IdentityFile)
 	require.NoError(t, err)
 	require.NoError(t, p.Client.Create(ctx, &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: harness.SystemNamespace, Name: mirrorName + "-identity"},
-		Data:       map[string][]byte{"identity.txt": key},
+		Namespace: harness.SystemNamespace, Name: mirrorName + "-identity",
+		Data: map[string][]byte{"identity.txt": key},
 	}))
-	require.NoError(t, p.Client.Patch(ctx, &strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: className}},
+	require.NoError(t, p.Client.Patch(ctx, &strategyv1alpha1.Etcd{Name: className},
 		mergePatch(`{"metadata":{"annotations":{%q:%q}}}`, sealing.AnnotationRecipients, p.mirror.Spec.Encryption.Recipients[0])))
 }
 
@@ -184,7 +184,7 @@ func (p *platform) RotateCredentials(ctx context.Context, namespace string) (rev
 	next := p.accounts[p.account[namespace]]
 	delete(p.revoked, namespace)
 	p.mu.Unlock()
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "etcd-backup-credentials"}}
+	secret := &corev1.Secret{Namespace: namespace, Name: "etcd-backup-credentials"}
 	err = p.Client.Patch(ctx, secret, mergePatch(`{"stringData":{"AWS_ACCESS_KEY_ID":%q,"AWS_SECRET_ACCESS_KEY":%q}}`, next[0], next[1]))
 	return func() error {
 		p.mu.Lock()

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -60,10 +59,9 @@ func (r *run) setSharing(t *tenant, value string) {
 
 // createChildApplication creates a control plane with some data, in a namespace that inherits the tenant's etcd as on Cozystack.
 func (r *run) createChildApplication(parent *tenant) *controlPlane {
-	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
+	namespace := &corev1.Namespace{
 		Name:   childNamespace(parent.Namespace),
-		Labels: map[string]string{"namespace.cozystack.io/etcd": parent.Namespace},
-	}}
+		Labels: map[string]string{"namespace.cozystack.io/etcd": parent.Namespace}}
 	r.must(client.IgnoreAlreadyExists(parent.Client.Create(r.ctx, namespace)))
 	child := &tenant{
 		Tenant:    &harness.Tenant{Platform: parent.Platform, Namespace: namespace.Name},

@@ -55,7 +55,7 @@ func dnsResponse(message []byte) []byte {
 	const header, typeA = 12, 1
 	end := header + bytes.IndexByte(message[header:], 0) + 1
 	var known []byte
-	for _, label := range strings.Split(domain, ".") {
+	for label := range strings.SplitSeq(domain, ".") {
 		known = append(append(known, byte(len(label))), label...)
 	}
 	message[2] |= 0x80 // an answer

@@ -37,7 +37,7 @@ func TestDiffPrintsWhatDiffers(t *testing.T) {
 	print := func(args ...string) (rows []string) {
 		var out bytes.Buffer
 		require.NoError(t, run(ctx, append([]string{"diff"}, args...), &out))
-		for _, line := range strings.Split(strings.TrimSpace(out.String()), "\n") {
+		for line := range strings.SplitSeq(strings.TrimSpace(out.String()), "\n") {
 			rows = append(rows, strings.Join(strings.Fields(line), " "))
 		}
 		return rows

@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
@@ -62,7 +61,7 @@ func TestProcessExitsWhenAnOptionalKindIsInstalled(t *testing.T) {
 
 	kind := a.waiting[0]
 	anything := &apiextensionsv1.JSONSchemaProps{Type: "object"}
-	crd := &apiextensionsv1.CustomResourceDefinition{ObjectMeta: metav1.ObjectMeta{Name: "etcds." + kind.Group},
+	crd := &apiextensionsv1.CustomResourceDefinition{Name: "etcds." + kind.Group,
 		Spec: apiextensionsv1.CustomResourceDefinitionSpec{
 			Group: kind.Group, Scope: apiextensionsv1.NamespaceScoped,
 			Names: apiextensionsv1.CustomResourceDefinitionNames{Plural: "etcds", Kind: kind.Kind},
@@ -90,7 +89,7 @@ func startsBeforeItsCRDs(t *testing.T, e *shared.Env) {
 		crd := &apiextensionsv1.CustomResourceDefinition{}
 		require.NoError(t, e.Client.Get(t.Context(), client.ObjectKey{Name: name}, crd))
 		require.NoError(t, e.Client.Delete(t.Context(), crd))
-		later = append(later, &apiextensionsv1.CustomResourceDefinition{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: crd.Spec})
+		later = append(later, &apiextensionsv1.CustomResourceDefinition{Name: name, Spec: crd.Spec})
 	}
 	http, err := rest.HTTPClientFor(e.Config)
 	require.NoError(t, err)

@@ -12,7 +12,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/gitops"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/memberhealth"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/rollout"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
@@ -36,21 +35,19 @@ func (w *wiring) setupOps() {
 	w.collect(err)
 	checks := &preflight.Checks{Reader: w.Uncached, Writer: w.Client, Images: w.operator.Images}
 	w.add("EtcdOpsRequests", deps.Unguarded, &opsrequest.Reconciler{
-		Dependencies: handler.Dependencies{
-			Common:              w.Common,
-			Dialer:              w.dialer,
-			MemberClient:        w.connector(),
-			Preflight:           checks,
-			Operator:            w.operator,
-			Locations:           w.sources,
-			Objects:             w.verifier,
-			Readers:             readers,
-			ControllerNamespace: w.namespace,
-			Restores: &restorejob.Planner{
-				Tools:    w.restoreTools(),
-				Verifier: w.verifier,
-				Guard:    w.guard.Blocked,
-			},
+		Common:              w.Common,
+		Dialer:              w.dialer,
+		MemberClient:        w.connector(),
+		Preflight:           checks,
+		Operator:            w.operator,
+		Locations:           w.sources,
+		Objects:             w.verifier,
+		Readers:             readers,
+		ControllerNamespace: w.namespace,
+		Restores: &restorejob.Planner{
+			Tools:    w.restoreTools(),
+			Verifier: w.verifier,
+			Guard:    w.guard.Blocked,
 		},
 		Locks:        w.uncachedLocks(),
 		Leases:       w.leases,

@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/client-go/rest"
-	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/config"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
@@ -37,7 +36,7 @@ func TestPlansAreLeftToCozystackOnRequest(t *testing.T) {
 		require.NoError(t, fs.Parse([]string{argument}))
 		mgr, err := ctrl.NewManager(&rest.Config{Host: "127.0.0.1:1"}, ctrl.Options{
 			Scheme: api.NewScheme(), Metrics: metricsserver.Options{BindAddress: "0"},
-			Controller:     config.Controller{SkipNameValidation: ptr.To(true)},
+			Controller:     config.Controller{SkipNameValidation: new(true)},
 			MapperProvider: func(*rest.Config, *http.Client) (meta.RESTMapper, error) { return meta.NewDefaultRESTMapper(nil), nil },
 		})
 		require.NoError(t, err)

@@ -30,7 +30,7 @@ func (w *wiring) newVerifier() (*verifier.Verifier, error) {
 		return nil, err
 	}
 	return &verifier.Verifier{
-		Objects:   verifier.Objects{Reader: w.Uncached, CABundle: w.storeCA.PEM(), Credentials: w.copier},
+		Reader: w.Uncached, CABundle: w.storeCA.PEM(), Credentials: w.copier,
 		Workers:   queue,
 		Mirrors:   mirroring.Opener{Reader: w.Uncached, Namespace: w.namespace},
 		Namespace: w.namespace,

@@ -215,7 +215,7 @@ type DataStores map[string][]kamajiv1alpha1.DataStore
 
 // Add keeps the name, the driver, the endpoints and the status of a DataStore.
 func (all DataStores) Add(store *kamajiv1alpha1.DataStore) {
-	kept := kamajiv1alpha1.DataStore{ObjectMeta: metav1.ObjectMeta{Name: store.Name}, Status: store.Status}
+	kept := kamajiv1alpha1.DataStore{Name: store.Name, Status: store.Status}
 	kept.Spec.Driver = store.Spec.Driver
 	kept.Spec.Endpoints = store.Spec.Endpoints
 	for _, namespace := range kamaji.NamespacesOf(store) {

@@ -23,7 +23,7 @@ func TestAControlPlaneIsDownAlsoWhenItsEtcdHasNoMembers(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			e := &Etcd{
-				Assessment:    protectionv1alpha1.Assessment{Health: test.health},
+				Health:        test.health,
 				now:           time.Unix(1000, 0),
 				disrupted:     test.disrupted,
 				controlPlanes: []controlPlane{{name: "a/kube", state: test.state}},

@@ -241,9 +241,9 @@ func (l *loader) ensureEtcd(namespace, name string) *Etcd {
 	key := client.ObjectKey{Namespace: namespace, Name: name}
 	if l.etcds[key] == nil {
 		l.etcds[key] = &Etcd{
-			Namespace:  namespace,
-			Name:       name,
-			Assessment: protectionv1alpha1.Assessment{Health: protectionv1alpha1.Missing},
+			Namespace: namespace,
+			Name:      name,
+			Health:    protectionv1alpha1.Missing,
 		}
 	}
 	return l.etcds[key]
@@ -279,13 +279,11 @@ func (l *loader) addCluster(cluster *etcdv1alpha2.EtcdCluster) {
 // lineageFields returns the part of a cluster from which package lineage finds the cluster's lineage.
 func lineageFields(cluster *etcdv1alpha2.EtcdCluster) *unstructured.Unstructured {
 	part := &etcdv1alpha2.EtcdCluster{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace:         cluster.Namespace,
-			Name:              cluster.Name,
-			UID:               cluster.UID,
-			CreationTimestamp: cluster.CreationTimestamp,
-		},
-		Spec: etcdv1alpha2.EtcdClusterSpec{Bootstrap: cluster.Spec.Bootstrap},
+		Namespace:         cluster.Namespace,
+		Name:              cluster.Name,
+		UID:               cluster.UID,
+		CreationTimestamp: cluster.CreationTimestamp,
+		Spec:              etcdv1alpha2.EtcdClusterSpec{Bootstrap: cluster.Spec.Bootstrap},
 	}
 	for _, name := range []string{backupsv1alpha1.AnnotationRestoredLineage, backupsv1alpha1.AnnotationLineage} {
 		if stamp, found := cluster.Annotations[name]; found {

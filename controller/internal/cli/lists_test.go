@@ -73,7 +73,7 @@ func TestRestoresSaysWhatWasRestoredAndWhoAsked(t *testing.T) {
 	ofOther.Spec.ApplicationRef.Name = "other"
 	a.Others = append(a.Others, ofOther)
 	add := func(name, backup, options string) *backupsv1alpha1.RestoreJob {
-		job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: name}}
+		job := &backupsv1alpha1.RestoreJob{Namespace: "a", Name: name}
 		job.CreationTimestamp.Time = fleettest.Now.Add(time.Duration(len(a.Others)) * time.Hour)
 		job.Spec.BackupRef.Name = backup
 		job.Spec.Options = &runtime.RawExtension{Raw: []byte(options)}

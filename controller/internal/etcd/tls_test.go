@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/util/cert"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
@@ -24,8 +23,8 @@ func TestServerCertificateIsVerifiedForTheDialedHost(t *testing.T) {
 	require.NoError(t, err)
 	access := func(ca, server []byte) ClientTLS {
 		secret := &corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "server"},
-			Data:       map[string][]byte{caKey: ca, corev1.TLSCertKey: server, corev1.TLSPrivateKeyKey: key},
+			Namespace: "tenant", Name: "server",
+			Data: map[string][]byte{caKey: ca, corev1.TLSCertKey: server, corev1.TLSPrivateKeyKey: key},
 		}
 		cluster := builder.Cluster("tenant", "etcd").Build()
 		cluster.Spec.TLS = &etcdv1alpha2.TLSSpec{Client: &etcdv1alpha2.ClientTLS{ServerSecretRef: &corev1.LocalObjectReference{Name: "server"}}}
@@ -50,8 +49,8 @@ func TestSecretsThatNewMembersCannotUse(t *testing.T) {
 	require.NoError(t, err)
 	check := func(ca, leaf, key []byte, now time.Time) error {
 		secret := &corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "peer"},
-			Data:       map[string][]byte{caKey: ca, corev1.TLSCertKey: leaf, corev1.TLSPrivateKeyKey: key},
+			Namespace: "tenant", Name: "peer",
+			Data: map[string][]byte{caKey: ca, corev1.TLSCertKey: leaf, corev1.TLSPrivateKeyKey: key},
 		}
 		cluster := builder.Cluster("tenant", "etcd").Build()
 		cluster.Spec.TLS = &etcdv1alpha2.TLSSpec{Peer: &etcdv1alpha2.PeerTLS{SecretRef: &corev1.LocalObjectReference{Name: "peer"}}}
@@ -80,8 +79,8 @@ func TestOperatorCertificateThatNewMembersReject(t *testing.T) {
 	require.NoError(t, err)
 	secret := func(name string, leaf, key []byte) *corev1.Secret {
 		return &corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: name},
-			Data:       map[string][]byte{caKey: issuerCA, corev1.TLSCertKey: leaf, corev1.TLSPrivateKeyKey: key},
+			Namespace: "tenant", Name: name,
+			Data: map[string][]byte{caKey: issuerCA, corev1.TLSCertKey: leaf, corev1.TLSPrivateKeyKey: key},
 		}
 	}
 	cluster := builder.Cluster("tenant", "etcd").Build()
@@ -112,8 +111,8 @@ func TestClientTLSWithCertificatesThatTheOperatorRequests(t *testing.T) {
 	secrets := fake.NewClientBuilder()
 	for _, name := range []string{"etcd-server-tls", "etcd-operator-client-tls"} {
 		secrets.WithObjects(&corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: name},
-			Data:       map[string][]byte{caKey: issuerCA, corev1.TLSCertKey: chain, corev1.TLSPrivateKeyKey: key},
+			Namespace: "tenant", Name: name,
+			Data: map[string][]byte{caKey: issuerCA, corev1.TLSCertKey: chain, corev1.TLSPrivateKeyKey: key},
 		})
 	}
 	reader := secrets.Build()

@@ -10,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/util/cert"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
@@ -38,8 +37,8 @@ func TestRunningMemberRejectsAnUnknownCA(t *testing.T) {
 
 	rejects := func(leaf, leafKey []byte) bool {
 		secret := &corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "peer"},
-			Data:       map[string][]byte{caKey: chain, corev1.TLSCertKey: leaf, corev1.TLSPrivateKeyKey: leafKey},
+			Namespace: "tenant", Name: "peer",
+			Data: map[string][]byte{caKey: chain, corev1.TLSCertKey: leaf, corev1.TLSPrivateKeyKey: leafKey},
 		}
 		cluster := builder.Cluster("tenant", "etcd").Build()
 		cluster.Spec.TLS = &etcdv1alpha2.TLSSpec{Peer: &etcdv1alpha2.PeerTLS{SecretRef: &corev1.LocalObjectReference{Name: "peer"}}}

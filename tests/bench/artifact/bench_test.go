@@ -34,8 +34,8 @@ func BenchmarkArtifact(b *testing.B) {
 	if frees == "" {
 		frees = "0,30"
 	}
-	for _, size := range strings.Split(sizes, ",") {
-		for _, free := range strings.Split(frees, ",") {
+	for size := range strings.SplitSeq(sizes, ",") {
+		for free := range strings.SplitSeq(frees, ",") {
 			b.Run(fmt.Sprintf("%sMiB/free%s%%", size, free), func(b *testing.B) {
 				mib, err := strconv.ParseInt(size, 10, 64)
 				require.NoError(b, err)

@@ -15,7 +15,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/bbolt"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
@@ -120,12 +119,12 @@ func (s shape) fill(db *bbolt.DB, size int64) (entries uint64, err error) {
 }
 
 func putWanted(keys *bbolt.Bucket, rev uint64) error {
-	object := corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns-1", Name: "wanted"}, Data: map[string]string{"state": "newest"}}
+	object := corev1.ConfigMap{Namespace: "ns-1", Name: "wanted", Data: map[string]string{"state": "newest"}}
 	raw, err := object.Marshal()
 	if err != nil {
 		return err
 	}
-	envelope, err := (&runtime.Unknown{TypeMeta: runtime.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"}, Raw: raw}).Marshal()
+	envelope, err := (&runtime.Unknown{APIVersion: "v1", Kind: "ConfigMap", Raw: raw}).Marshal()
 	if err != nil {
 		return err
 	}

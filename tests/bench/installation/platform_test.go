@@ -111,17 +111,15 @@ func memory(limit string) corev1.ResourceRequirements {
 
 func edited(namespace string, at time.Time) *etcdv1alpha2.EtcdCluster {
 	c := &etcdv1alpha2.EtcdCluster{
-		TypeMeta: metav1.TypeMeta{APIVersion: etcdv1alpha2.GroupVersion.String(), Kind: "EtcdCluster"},
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: namespace, Name: harness.ReleaseName, UID: uuid.NewUUID(), Generation: 2,
-			CreationTimestamp: metav1.NewTime(at.Add(-24 * time.Hour).Truncate(time.Second)),
-			Annotations:       map[string]string{opsv1alpha1.AnnotationChanges: opsv1alpha1.ChangesAutomatic},
-			ManagedFields: []metav1.ManagedFieldsEntry{{
-				Manager: "helm-controller", Operation: metav1.ManagedFieldsOperationUpdate, APIVersion: etcdv1alpha2.GroupVersion.String(),
-				Time:       ptr.To(metav1.NewTime(at.Truncate(time.Second))),
-				FieldsType: "FieldsV1", FieldsV1: metav1.NewFieldsV1(`{"f:spec":{"f:resources":{"f:limits":{"f:memory":{}}}}}`),
-			}},
-		},
+		APIVersion: etcdv1alpha2.GroupVersion.String(), Kind: "EtcdCluster",
+		Namespace: namespace, Name: harness.ReleaseName, UID: uuid.NewUUID(), Generation: 2,
+		CreationTimestamp: metav1.NewTime(at.Add(-24 * time.Hour).Truncate(time.Second)),
+		Annotations:       map[string]string{opsv1alpha1.AnnotationChanges: opsv1alpha1.ChangesAutomatic},
+		ManagedFields: []metav1.ManagedFieldsEntry{{
+			Manager: "helm-controller", Operation: metav1.ManagedFieldsOperationUpdate, APIVersion: etcdv1alpha2.GroupVersion.String(),
+			Time:       new(metav1.NewTime(at.Truncate(time.Second))),
+			FieldsType: "FieldsV1", FieldsV1: metav1.NewFieldsV1(`{"f:spec":{"f:resources":{"f:limits":{"f:memory":{}}}}}`),
+		}},
 		Spec: etcdv1alpha2.EtcdClusterSpec{Version: "3.6.11", Replicas: ptr.To[int32](3), Resources: memory("1Gi")},
 	}
 	c.Spec.Storage.Size = resource.MustParse("4Gi")
@@ -134,17 +132,15 @@ func edited(namespace string, at time.Time) *etcdv1alpha2.EtcdCluster {
 
 func memberOf(c *etcdv1alpha2.EtcdCluster, suffix string) *etcdv1alpha2.EtcdMember {
 	m := &etcdv1alpha2.EtcdMember{
-		TypeMeta: metav1.TypeMeta{APIVersion: etcdv1alpha2.GroupVersion.String(), Kind: "EtcdMember"},
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: c.Namespace, Name: c.Name + "-" + suffix, UID: uuid.NewUUID(), Generation: 1, CreationTimestamp: c.CreationTimestamp,
-			Labels: map[string]string{
-				etcdv1alpha2.LabelCluster:      c.Name,
-				"app.kubernetes.io/name":       "etcd",
-				"app.kubernetes.io/instance":   c.Name,
-				"app.kubernetes.io/managed-by": "etcd-operator",
-			},
-			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(c, etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))},
+		APIVersion: etcdv1alpha2.GroupVersion.String(), Kind: "EtcdMember",
+		Namespace: c.Namespace, Name: c.Name + "-" + suffix, UID: uuid.NewUUID(), Generation: 1, CreationTimestamp: c.CreationTimestamp,
+		Labels: map[string]string{
+			etcdv1alpha2.LabelCluster:      c.Name,
+			"app.kubernetes.io/name":       "etcd",
+			"app.kubernetes.io/instance":   c.Name,
+			"app.kubernetes.io/managed-by": "etcd-operator",
 		},
+		OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(c, etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))},
 		Spec: etcdv1alpha2.EtcdMemberSpec{
 			ClusterName: c.Name, ClusterToken: "t", InitialCluster: "x", Version: c.Spec.Version, Storage: c.Spec.Storage,
 			Resources: memory("512Mi"),
@@ -160,13 +156,11 @@ func memberOf(c *etcdv1alpha2.EtcdCluster, suffix string) *etcdv1alpha2.EtcdMemb
 
 func podOf(m *etcdv1alpha2.EtcdMember) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: m.Namespace, Name: m.Name, Labels: m.Labels, OwnerReferences: []metav1.OwnerReference{
-				*metav1.NewControllerRef(m, etcdv1alpha2.GroupVersion.WithKind("EtcdMember")),
-			},
+		Namespace: m.Namespace, Name: m.Name, Labels: m.Labels, OwnerReferences: []metav1.OwnerReference{
+			*metav1.NewControllerRef(m, etcdv1alpha2.GroupVersion.WithKind("EtcdMember")),
 		},
 		Spec: corev1.PodSpec{
-			AutomountServiceAccountToken: ptr.To(false),
+			AutomountServiceAccountToken: new(false),
 			Containers:                   []corev1.Container{{Name: "etcd", Image: "fake", Resources: m.Spec.Resources}},
 		},
 	}

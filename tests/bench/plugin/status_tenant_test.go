@@ -49,14 +49,14 @@ func trueConditions(types ...string) (conditions []metav1.Condition) {
 func createModelTenant(b *testing.B, c client.Client) []client.Object {
 	ctx := b.Context()
 	ref := corev1.TypedLocalObjectReference{Kind: backupsv1alpha1.EtcdApplicationKind, Name: "etcd"}
-	cluster := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: modelNamespace, Name: "etcd"}}
+	cluster := &etcdv1alpha2.EtcdCluster{Namespace: modelNamespace, Name: "etcd"}
 	require.NoError(b, yaml.Unmarshal([]byte(modelSpec), &cluster.Spec))
 	require.NoError(b, c.Create(ctx, cluster))
 	cluster.Status = etcdv1alpha2.EtcdClusterStatus{ReadyMembers: 3, ClusterID: "1f", Conditions: trueConditions("Available", "Progressing")}
 	require.NoError(b, c.Status().Update(ctx, cluster))
 	spec, err := json.Marshal(cluster.Spec)
 	require.NoError(b, err)
-	plan := &backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Namespace: modelNamespace, Name: "nightly"}}
+	plan := &backupsv1alpha1.Plan{Namespace: modelNamespace, Name: "nightly"}
 	plan.Spec = backupsv1alpha1.PlanSpec{ApplicationRef: ref, BackupClassName: "s3", Schedule: backupsv1alpha1.PlanSchedule{Cron: "@daily"}}
 	require.NoError(b, c.Create(ctx, plan))
 	objects := []client.Object{cluster, plan}

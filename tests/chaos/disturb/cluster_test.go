@@ -4,7 +4,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -16,8 +15,8 @@ import (
 
 func (r *run) newRequest(name string, kind opsv1alpha1.Type) *opsv1alpha1.EtcdOpsRequest {
 	return &opsv1alpha1.EtcdOpsRequest{
-		ObjectMeta: metav1.ObjectMeta{Namespace: r.tenant.Namespace, Name: name},
-		Spec:       opsv1alpha1.EtcdOpsRequestSpec{ClusterRef: corev1.LocalObjectReference{Name: harness.ReleaseName}, Type: kind},
+		Namespace: r.tenant.Namespace, Name: name,
+		Spec: opsv1alpha1.EtcdOpsRequestSpec{ClusterRef: corev1.LocalObjectReference{Name: harness.ReleaseName}, Type: kind},
 	}
 }
 

@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
@@ -26,7 +25,7 @@ func TestMain(m *testing.M) {
 		platform = p
 		for _, name := range []string{firstClass, otherClass} {
 			class := &storagev1.StorageClass{
-				ObjectMeta: metav1.ObjectMeta{Name: name}, Provisioner: "cozy-etcd.test/loopback", AllowVolumeExpansion: new(true),
+				Name: name, Provisioner: "cozy-etcd.test/loopback", AllowVolumeExpansion: new(true),
 			}
 			if err := p.Client.Create(ctx, class); err != nil {
 				return err

@@ -11,7 +11,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -87,7 +86,7 @@ func restoredMemberStartsWithoutSnapshot(t *testing.T) {
 		return platform.Client.List(ctx, members, inTenant) == nil && len(members.Items) == 1 && members.Items[0].Spec.Restore == nil
 	}, time.Minute, harness.Poll, "spec.restore was not removed from the member")
 	require.Contains(t, message, `Keep Secret "etcd-backup-credentials" until the Pod of member`)
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: "etcd-backup-credentials"}}
+	secret := &corev1.Secret{Namespace: tenant.Namespace, Name: "etcd-backup-credentials"}
 	var err error
 	require.Eventually(t, func() bool {
 		err = platform.Client.Delete(ctx, secret, client.DryRunAll)

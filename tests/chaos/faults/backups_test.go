@@ -37,7 +37,7 @@ func TestBackups(t *testing.T) {
 // createQuota creates a ResourceQuota with zero usage. The quota controller does not run in this environment.
 func createQuota(t *testing.T, namespace string, name corev1.ResourceName, value string) *corev1.ResourceQuota {
 	t.Helper()
-	quota := &corev1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "limit"}}
+	quota := &corev1.ResourceQuota{Namespace: namespace, Name: "limit"}
 	quota.Spec.Hard = corev1.ResourceList{name: resource.MustParse(value)}
 	create(t, quota)
 	quota.Status = corev1.ResourceQuotaStatus{Hard: quota.Spec.Hard, Used: corev1.ResourceList{name: resource.MustParse("0")}}
@@ -105,7 +105,7 @@ func correctedPlanDoesNotCatchUp(t *testing.T) {
 	release[0].SetNamespace(namespace)
 	require.NoError(t, unstructured.SetNestedField(release[0].Object, true, "spec", "suspend"))
 	create(t, release[0])
-	plan := &backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "nightly"}}
+	plan := &backupsv1alpha1.Plan{Namespace: namespace, Name: "nightly"}
 	plan.Spec = backupsv1alpha1.PlanSpec{
 		ApplicationRef: application(), BackupClassName: "etcd-s3", Schedule: backupsv1alpha1.PlanSchedule{Cron: "every night"},
 	}

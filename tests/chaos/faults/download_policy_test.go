@@ -6,7 +6,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -42,7 +41,7 @@ var forbiddenDownloadPods = map[string][]func(*corev1.Pod){
 		func(p *corev1.Pod) { p.Spec.Containers[0].Env[0].Name = "MEMBER_PASSWORD" },
 		func(p *corev1.Pod) { addProxy(p).Env[0].Value = "$(MEMBER_HTTPS_PROXY)" },
 		func(p *corev1.Pod) {
-			secret := &corev1.SecretEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: "other"}}
+			secret := &corev1.SecretEnvSource{Name: "other"}
 			p.Spec.Containers[0].EnvFrom = []corev1.EnvFromSource{{Prefix: "MEMBER_", SecretRef: secret}}
 		},
 		func(p *corev1.Pod) { p.Spec.Containers[0].Env[5].ValueFrom.SecretKeyRef.Key = "tls.key" },
@@ -104,13 +103,11 @@ func policyConfinesTheDownloadPod(t *testing.T) {
 	variant := func() *corev1.Pod {
 		created := pods.Items[0].DeepCopy()
 		return &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{
-				Namespace:       created.Namespace,
-				Name:            "variant",
-				Labels:          created.Labels,
-				OwnerReferences: created.OwnerReferences,
-			},
-			Spec: created.Spec,
+			Namespace:       created.Namespace,
+			Name:            "variant",
+			Labels:          created.Labels,
+			OwnerReferences: created.OwnerReferences,
+			Spec:            created.Spec,
 		}
 	}
 

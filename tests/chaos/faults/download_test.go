@@ -12,7 +12,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -168,8 +167,8 @@ func createRequest(t *testing.T, tenant *harness.Tenant, spec opsv1alpha1.EtcdOp
 	spec.ClusterRef.Name = harness.ReleaseName
 	spec.BackupClassName = "etcd-s3"
 	request := &opsv1alpha1.EtcdOpsRequest{
-		ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, GenerateName: "request-"},
-		Spec:       spec,
+		Namespace: tenant.Namespace, GenerateName: "request-",
+		Spec: spec,
 	}
 	require.NoError(t, platform.Client.Create(t.Context(), request))
 	return request
@@ -213,7 +212,7 @@ func quorumRecoveryIsBlocked(t *testing.T) {
 
 // Neither a worker nor a Pod of the tenant reaches the store. The control plane keeps running until both do.
 func migrationIsBlocked(t *testing.T) {
-	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "moved"}, Provisioner: "cozy-etcd.test/loopback"}
+	class := &storagev1.StorageClass{Name: "moved", Provisioner: "cozy-etcd.test/loopback"}
 	create(t, class)
 	tenant := stage.Tenant(t, platform, "moving", time.Hour, harness.Quick(1))
 	before := clusterUID(t, tenant)
@@ -255,7 +254,7 @@ func migrationIsBlocked(t *testing.T) {
 
 // The request is deleted while the Pod of its download check does not start.
 func migrationIsCancelled(t *testing.T) {
-	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "unused"}, Provisioner: "cozy-etcd.test/loopback"}
+	class := &storagev1.StorageClass{Name: "unused", Provisioner: "cozy-etcd.test/loopback"}
 	create(t, class)
 	tenant := stage.Tenant(t, platform, "staying", time.Hour, harness.Quick(1))
 	controlPlane := stage.ControlPlane(t, tenant, "kube", "registry")

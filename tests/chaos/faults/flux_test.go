@@ -25,7 +25,7 @@ import (
 )
 
 func releaseOf(tenant *harness.Tenant) *fluxv2.HelmRelease {
-	return &fluxv2.HelmRelease{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: harness.ReleaseName}}
+	return &fluxv2.HelmRelease{Namespace: tenant.Namespace, Name: harness.ReleaseName}
 }
 
 // Keys written while the restore waits for Flux survive a rollback.

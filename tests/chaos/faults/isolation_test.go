@@ -85,8 +85,8 @@ func createLease(t *testing.T, namespace string) {
 	seconds := int32(3600)
 	now := metav1.NowMicro()
 	create(t, &coordinationv1.Lease{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "strategy.backups.cozystack.io"},
-		Spec:       coordinationv1.LeaseSpec{HolderIdentity: &holder, LeaseDurationSeconds: &seconds, AcquireTime: &now, RenewTime: &now},
+		Namespace: namespace, Name: "strategy.backups.cozystack.io",
+		Spec: coordinationv1.LeaseSpec{HolderIdentity: &holder, LeaseDurationSeconds: &seconds, AcquireTime: &now, RenewTime: &now},
 	})
 }
 
@@ -94,9 +94,8 @@ func createSlowSnapshots(t *testing.T, namespace string) {
 	t.Helper()
 	hold(t, snapshots, namespace)
 	for _, name := range []string{"slow-1", "slow-2"} {
-		s := &etcdv1alpha2.EtcdSnapshot{ObjectMeta: metav1.ObjectMeta{
-			Namespace: namespace, Name: name, Labels: map[string]string{backupsv1alpha1.LabelBackupJobNamespace: namespace},
-		}}
+		s := &etcdv1alpha2.EtcdSnapshot{
+			Namespace: namespace, Name: name, Labels: map[string]string{backupsv1alpha1.LabelBackupJobNamespace: namespace}}
 		s.Spec.ClusterRef.Name = harness.ReleaseName
 		s.Spec.Destination.S3 = &etcdv1alpha2.S3Location{
 			Endpoint: store.Endpoint, Bucket: platform.S3.Bucket, CredentialsSecretRef: corev1.LocalObjectReference{Name: "creds"},
@@ -126,7 +125,7 @@ func metric(t *testing.T, c *harness.Controller, name string) float64 {
 // BackupJobs are not deleted by default. These few use as much memory as several years of them.
 func createOldJobs(t *testing.T, namespace string) {
 	t.Helper()
-	job := &backupsv1alpha1.BackupJob{TypeMeta: metav1.TypeMeta{APIVersion: backupsv1alpha1.GroupVersion.String(), Kind: "BackupJob"}}
+	job := &backupsv1alpha1.BackupJob{APIVersion: backupsv1alpha1.GroupVersion.String(), Kind: "BackupJob"}
 	job.Namespace = namespace
 	job.Annotations = map[string]string{"example.com/notes": strings.Repeat("x", 1_200_000)}
 	job.Spec = backupsv1alpha1.BackupJobSpec{ApplicationRef: application(), BackupClassName: "etcd-s3"}

@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -40,8 +39,8 @@ func namespaceWouldRejectMembers(t *testing.T) {
 		t.Helper()
 		item.Type = corev1.LimitTypeContainer
 		create(t, &corev1.LimitRange{
-			ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: "range"},
-			Spec:       corev1.LimitRangeSpec{Limits: []corev1.LimitRangeItem{item}},
+			Namespace: tenant.Namespace, Name: "range",
+			Spec: corev1.LimitRangeSpec{Limits: []corev1.LimitRangeItem{item}},
 		})
 	}
 	for i, c := range []struct {
@@ -110,8 +109,8 @@ func otherWorkloadTakesQuota(t *testing.T) {
 	var quota *corev1.ResourceQuota
 	duringDeletion(t, tenant, "r1", map[string]any{"safetySnapshot": false}, func(*backupsv1alpha1.RestoreJob) {
 		create(t, &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: "greedy"},
-			Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "c"}}},
+			Namespace: tenant.Namespace, Name: "greedy",
+			Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "c"}}},
 		})
 		quota = createQuota(t, tenant.Namespace, corev1.ResourcePods, "0")
 	})

@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -145,7 +144,7 @@ func credentialsAreDeleted(t *testing.T) {
 			return len(s) > 0 && s[0].State.Terminated != nil && s[0].State.Terminated.ExitCode == 0
 		})
 	}, waitTimeout, harness.Poll, "the first member did not read its snapshot")
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: "etcd-backup-credentials"}}
+	secret := &corev1.Secret{Namespace: tenant.Namespace, Name: "etcd-backup-credentials"}
 	patch(t, secret, `{"metadata":{"annotations":{"cozy-etcd.io/allow-deletion":"true"}}}`)
 	require.NoError(t, platform.Client.Delete(t.Context(), secret))
 	clearFault()

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -20,7 +19,7 @@ var ofApplication = scenario{
 	name:    "application",
 	prepare: func(_ context.Context, s *session) { stage.ControlPlane(s.t, s.tenant, "kubernetes-kube", "registry") },
 	create: func(ctx context.Context, s *session) error {
-		job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: s.tenant.Namespace, Name: "k"}}
+		job := &backupsv1alpha1.BackupJob{Namespace: s.tenant.Namespace, Name: "k"}
 		job.Spec.ApplicationRef.Kind = "Kubernetes"
 		job.Spec.ApplicationRef.Name = "kube"
 		job.Spec.BackupClassName = "clusters"
@@ -35,7 +34,7 @@ var ofApplication = scenario{
 			err = errors.Join(harness.Write(ctx, etcd, "/registry", "worse", 5), etcd.Close())
 		}
 		if err == nil {
-			job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: s.tenant.Namespace, Name: "r"}}
+			job := &backupsv1alpha1.RestoreJob{Namespace: s.tenant.Namespace, Name: "r"}
 			job.Spec.BackupRef.Name = "k"
 			job.Spec.Options = &runtime.RawExtension{Raw: []byte(`{"pauseControlPlane":false}`)}
 			err = s.tenant.Client.Create(ctx, job)

@@ -9,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cozy-etcd/cozy-etcd/tests/crash"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/servers"
@@ -81,7 +80,7 @@ func start(t *testing.T) *platform {
 	require.NoError(t, p.Operator.InstallStorageClasses(ctx))
 	for _, name := range []string{expandableClass, migrationClass} {
 		require.NoError(t, p.Client.Create(ctx, &storagev1.StorageClass{
-			ObjectMeta: metav1.ObjectMeta{Name: name}, Provisioner: "cozy-etcd.test/loopback", AllowVolumeExpansion: new(name == expandableClass),
+			Name: name, Provisioner: "cozy-etcd.test/loopback", AllowVolumeExpansion: new(name == expandableClass),
 		}))
 	}
 	return p

@@ -84,11 +84,11 @@ func (m *mirroring) prepare(ctx context.Context, s *session) {
 	}
 	m.writeLog(ctx, s)
 	secret := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: harness.SystemNamespace, Name: "offsite"},
+		Namespace: harness.SystemNamespace, Name: "offsite",
 		StringData: map[string]string{etcdv1alpha2.AccessKeyIDKey: server.AccessKey, etcdv1alpha2.SecretAccessKeyKey: server.SecretKey},
 	}
 	remove := func() {
-		for _, o := range []client.Object{secret, &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "offsite"}}} {
+		for _, o := range []client.Object{secret, &mirrorv1alpha1.BackupMirror{Name: "offsite"}} {
 			require.NoError(s.t, client.IgnoreNotFound(s.tenant.Client.Delete(context.WithoutCancel(ctx), o)))
 		}
 	}
@@ -117,8 +117,8 @@ func (m *mirroring) writeLog(ctx context.Context, s *session) {
 
 func signingKey() *corev1.Secret {
 	return &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: harness.SystemNamespace, Name: "cozy-etcd-change-log-key"},
-		Data:       map[string][]byte{"key.pem": changelogtest.PrivatePEM()},
+		Namespace: harness.SystemNamespace, Name: "cozy-etcd-change-log-key",
+		Data: map[string][]byte{"key.pem": changelogtest.PrivatePEM()},
 	}
 }
 
@@ -162,7 +162,7 @@ func (m *mirroring) awaitLog(ctx context.Context, s *session, bucket mirror.Buck
 
 func (m *mirroring) create(ctx context.Context, s *session) error {
 	return s.tenant.Client.Create(ctx, &mirrorv1alpha1.BackupMirror{
-		ObjectMeta: metav1.ObjectMeta{Name: "offsite"},
+		Name: "offsite",
 		Spec: mirrorv1alpha1.BackupMirrorSpec{
 			NamespaceSelector: &metav1.LabelSelector{MatchLabels: map[string]string{corev1.LabelMetadataName: s.tenant.Namespace}},
 			Retention:         &mirrorv1alpha1.Retention{MaxAge: "30d"}, CheckInterval: "0",

@@ -11,7 +11,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
@@ -62,8 +61,8 @@ func (g *growingLog) prepare(ctx context.Context, s *session) {
 		}
 	})
 	g.keys = &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: harness.SystemNamespace, Name: "cozy-etcd-change-log-keys"},
-		Data:       map[string]string{"keys.pem": string(g.log.Keys.PEM())},
+		Namespace: harness.SystemNamespace, Name: "cozy-etcd-change-log-keys",
+		Data: map[string]string{"keys.pem": string(g.log.Keys.PEM())},
 	}
 	require.NoError(s.t, s.tenant.Client.Create(ctx, g.keys))
 }

@@ -63,7 +63,7 @@ func newRecovery(t *testing.T, p *harness.Platform) *recovery {
 	r.tenant = stage.Tenant(t, p, "crash-recover", time.Hour, harness.Quick(1))
 	r.mirror = stage.StartMirror(t, p, r.tenant.Namespace)
 
-	tcp := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: r.tenant.Namespace, Name: "kube"}}
+	tcp := &kamajiv1alpha1.TenantControlPlane{Namespace: r.tenant.Namespace, Name: "kube"}
 	tcp.Spec.DataStore = r.tenant.Namespace
 	tcp.Spec.DataStoreSchema = "registry"
 	tcp.Spec.Kubernetes.Version = "v1.34.0"
@@ -73,7 +73,7 @@ func newRecovery(t *testing.T, p *harness.Platform) *recovery {
 	t.Cleanup(func() { require.NoError(t, client.IgnoreNotFound(p.Client.Delete(context.Background(), tcp))) })
 	for _, name := range controlPlaneSecrets { // the fake Kamaji creates no keys
 		require.NoError(t, p.Client.Create(ctx, &corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Namespace: tcp.Namespace, Name: name}, StringData: map[string]string{"key": name},
+			Namespace: tcp.Namespace, Name: name, StringData: map[string]string{"key": name},
 		}))
 	}
 	const status = `{"status":{"certificates":{"ca":{"secretName":"kube-ca"},"sa":{"secretName":"kube-sa-certificate"}}}}`

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -38,7 +37,7 @@ func request(name string, values, edit map[string]any, spec opsv1alpha1.EtcdOpsR
 			}, time.Minute, harness.Poll)
 		},
 		create: func(ctx context.Context, s *session) error {
-			r := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: s.tenant.Namespace, Name: "c"}, Spec: spec}
+			r := &opsv1alpha1.EtcdOpsRequest{Namespace: s.tenant.Namespace, Name: "c", Spec: spec}
 			r.Spec.ClusterRef.Name = harness.ReleaseName
 			r.Spec.Confirm = s.confirmation
 			if spec.Type == opsv1alpha1.ReplaceMember {

@@ -32,15 +32,15 @@ var retention = scenario{
 	name: "retention",
 	prepare: func(ctx context.Context, s *session) {
 		plan := &backupsv1alpha1.Plan{
-			ObjectMeta: metav1.ObjectMeta{Namespace: s.tenant.Namespace, Name: "nightly",
-				Annotations: map[string]string{"cozy-etcd.io/retention.maxCount": "1"}},
+			Namespace: s.tenant.Namespace, Name: "nightly",
+			Annotations: map[string]string{"cozy-etcd.io/retention.maxCount": "1"},
 		}
 		plan.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: "Etcd", Name: harness.ReleaseName}
 		plan.Spec.BackupClassName = "etcd-s3"
 		plan.Spec.Schedule.Cron = "0 0 29 2 *" // no run is due during the test
 		require.NoError(s.t, s.tenant.Client.Create(ctx, plan))
 		for _, name := range []string{oldRun, newRun} {
-			job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: s.tenant.Namespace, Name: name}}
+			job := &backupsv1alpha1.BackupJob{Namespace: s.tenant.Namespace, Name: name}
 			job.Spec.ApplicationRef = plan.Spec.ApplicationRef
 			job.Spec.BackupClassName = plan.Spec.BackupClassName
 			job.Spec.PlanRef = &corev1.LocalObjectReference{Name: plan.Name}

@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
@@ -322,7 +321,7 @@ func (s *session) startsFromBackup(_, _ string) bool {
 func deleteAfter(write string) func(context.Context, *session) {
 	return func(ctx context.Context, s *session) {
 		s.journal.On(write, func() {
-			job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: s.tenant.Namespace, Name: "r"}}
+			job := &backupsv1alpha1.RestoreJob{Namespace: s.tenant.Namespace, Name: "r"}
 			if err := s.tenant.Client.Delete(ctx, job); err != nil {
 				s.t.Errorf("delete the RestoreJob: %v", err)
 			}

@@ -14,7 +14,6 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -103,7 +102,7 @@ func checkRemainderIsReported(ctx context.Context, s *session) error {
 func logState(s *session) *corev1.ConfigMap {
 	sum := sha256.Sum256([]byte(s.tenant.Namespace + "/" + harness.ReleaseName))
 	name := fmt.Sprintf("change-log-%s-%x", s.tenant.Namespace, sum[:8])
-	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: harness.SystemNamespace, Name: name}}
+	return &corev1.ConfigMap{Namespace: harness.SystemNamespace, Name: name}
 }
 
 func openLog(clusterUID, quotedThrough string) string {

@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -57,7 +56,7 @@ func stopOnlyMember(ctx context.Context, s *session) {
 	member := &members.Items[0]
 	name := member.Name
 	stage.Inject(s.t, s.tenant, etcdoperator.Plan{HoldContainer: func(_, pod, _ string) bool { return pod == name }})
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: s.tenant.Namespace, Name: name}}
+	pod := &corev1.Pod{Namespace: s.tenant.Namespace, Name: name}
 	require.NoError(s.t, s.tenant.Client.Delete(ctx, pod))
 	require.Eventually(s.t, func() bool {
 		key := client.ObjectKeyFromObject(member)

@@ -84,10 +84,9 @@ func keepsOurChartThroughPlatformUpgrades(t *testing.T, f *fixture) {
 		require.NoError(t, err)
 		return chart
 	}
-	require.NoError(t, f.Client.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
-		Name: "tenant-ours", Labels: map[string]string{"cozy-etcd.io/tenant-chart": "enabled"},
-	}}))
-	require.NoError(t, f.Client.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "tenant-theirs"}}))
+	require.NoError(t, f.Client.Create(ctx, &corev1.Namespace{
+		Name: "tenant-ours", Labels: map[string]string{"cozy-etcd.io/tenant-chart": "enabled"}}))
+	require.NoError(t, f.Client.Create(ctx, &corev1.Namespace{Name: "tenant-theirs"}))
 	// If a policy mutates a kind, the API server returns 503 for up to five seconds after its CRD is created.
 	require.EventuallyWithT(t, func(t *assert.CollectT) {
 		require.Equal(t, "cozy-etcd-tenant", upgrade(t, "tenant-ours"))
@@ -106,7 +105,7 @@ func requireSuspensionSwitchesNoChart(t *testing.T, f *fixture, namespace string
 	t.Helper()
 	ctx := t.Context()
 	optIn := mergePatch{"metadata": values{"labels": values{"cozy-etcd.io/tenant-chart": "enabled"}}}
-	require.NoError(t, f.Client.Patch(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}, optIn))
+	require.NoError(t, f.Client.Patch(ctx, &corev1.Namespace{Name: namespace}, optIn))
 	stored := f.helmRelease(t, namespace)
 	suspend := mergePatch{"spec": values{"suspend": true}}
 	require.EventuallyWithT(t, func(t *assert.CollectT) {

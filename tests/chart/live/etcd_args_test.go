@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -78,7 +77,7 @@ func deniesNewEtcdArguments(t *testing.T, f *fixture) {
 	assert.NoError(t, create("--etcd-compaction-interval=0", "--oidc-username-prefix=--etcd-prefix", "--v=$(LEVEL)"))
 
 	label := func(value any) {
-		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: ns}}
+		namespace := &corev1.Namespace{Name: ns}
 		require.NoError(t, f.Client.Patch(ctx, namespace, mergePatch{"metadata": values{"labels": values{labelAllowEtcdArgs: value}}}))
 	}
 	label("true")

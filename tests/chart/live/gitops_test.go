@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 )
@@ -15,7 +14,7 @@ func leavesGitOpsModeOnlyWithThePolicyKeep(t *testing.T, f *fixture) {
 	mode := func(enabled bool, policy string) values {
 		return ecdsa(values{"gitops": values{"enabled": enabled, "deletionPolicy": policy}})
 	}
-	etcd := &gitopsv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "etcd"}}
+	etcd := &gitopsv1alpha1.Etcd{Namespace: ns, Name: "etcd"}
 	setPolicy := func(annotation, setting any) {
 		require.NoError(t, f.Client.Patch(t.Context(), etcd, mergePatch{
 			"metadata": values{"annotations": values{gitopsv1alpha1.AnnotationDeletionPolicy: annotation}},
@@ -41,7 +40,7 @@ func leavesGitOpsModeOnlyWithThePolicyKeep(t *testing.T, f *fixture) {
 func refusesUpgradesWhileTheEtcdIsBeingDeleted(t *testing.T, f *fixture) {
 	const ns = "deleted-etcd"
 	gitOps := ecdsa(values{"gitops": values{"enabled": true}})
-	etcd := &gitopsv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "etcd"}}
+	etcd := &gitopsv1alpha1.Etcd{Namespace: ns, Name: "etcd"}
 	setFinalizers := func(finalizers []string) {
 		require.NoError(t, f.Client.Patch(t.Context(), etcd, mergePatch{"metadata": values{"finalizers": finalizers}}))
 	}

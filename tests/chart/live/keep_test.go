@@ -5,7 +5,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 // A Tenant installs its etcd again with default values, and Flux uninstalls a release whose install has failed.
@@ -54,7 +53,7 @@ func refusesToKeepAndDeleteOnlyWhenNewlySet(t *testing.T, f *fixture) {
 	require.ErrorContains(t, f.upgrade(t, ns, both), problem, "a new keepOnUninstall")
 
 	// Earlier versions of the chart accepted both values, and did not set this annotation.
-	service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "etcd-voters"}}
+	service := &corev1.Service{Namespace: ns, Name: "etcd-voters"}
 	earlier := mergePatch{"metadata": values{"annotations": values{"cozy-etcd.io/keep-reason": nil}}}
 	require.NoError(t, f.Client.Patch(t.Context(), service, earlier))
 	for range 2 {

@@ -4,6 +4,7 @@ package live
 
 import (
 	"context"
+	"maps"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -13,7 +14,6 @@ import (
 	admissionregistrationv1 "k8s.io/api/admissionregistration/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -86,9 +86,7 @@ type values = map[string]any
 // ecdsa adds values for ECDSA keys, which are fast to generate. The slow default keys are tested only once.
 func ecdsa(more values) values {
 	v := values{"certificates": values{"privateKey": values{"algorithm": "ECDSA", "size": 256}}}
-	for key, value := range more {
-		v[key] = value
-	}
+	maps.Copy(v, more)
 	return v
 }
 
@@ -150,7 +148,7 @@ func refusesImmutableChanges(t *testing.T, f *fixture) {
 	const ns = "immutable"
 	f.install(t, ns, ecdsa(values{"storageClass": "fast", "size": "4Gi"}))
 	before := f.cluster(t, ns)
-	member := &etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "etcd-x7k2p"}}
+	member := &etcdv1alpha2.EtcdMember{Namespace: ns, Name: "etcd-x7k2p"}
 	member.Spec.ClusterName = "etcd"
 	member.Spec.ClusterToken = "t"
 	member.Spec.InitialCluster = "i"
@@ -166,9 +164,7 @@ func refusesImmutableChanges(t *testing.T, f *fixture) {
 		{values{"storageClass": "fast", "size": "4G"}, "spec.storage.size"},
 	} {
 		v := ecdsa(values{"replicas": 5})
-		for key, value := range c.change {
-			v[key] = value
-		}
+		maps.Copy(v, c.change)
 		err := f.upgrade(t, ns, v)
 		require.ErrorContains(t, err, c.want, c.change)
 		require.ErrorContains(t, err, "backup + restore", c.change)
@@ -192,8 +188,8 @@ func upgradesARestoredCluster(t *testing.T, f *fixture) {
 	old := f.cluster(t, ns)
 	require.NoError(t, f.Client.Delete(t.Context(), old))
 	restored := &etcdv1alpha2.EtcdCluster{
-		ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "etcd", Labels: old.Labels, Annotations: old.Annotations},
-		Spec:       *old.Spec.DeepCopy(),
+		Namespace: ns, Name: "etcd", Labels: old.Labels, Annotations: old.Annotations,
+		Spec: *old.Spec.DeepCopy(),
 	}
 	restored.Spec.Bootstrap = &etcdv1alpha2.BootstrapSpec{Restore: &etcdv1alpha2.RestoreSpec{}}
 	s3 := &etcdv1alpha2.S3Location{Endpoint: "https://s3.example.org", Bucket: "b", Key: "k.db"}
@@ -317,7 +313,7 @@ func reinstallsOverLeftovers(t *testing.T, f *fixture) {
 func (f *fixture) deleteSecrets(t *testing.T, namespace string, names ...string) {
 	t.Helper()
 	for _, name := range names {
-		err := f.Client.Delete(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}})
+		err := f.Client.Delete(t.Context(), &corev1.Secret{Namespace: namespace, Name: name})
 		require.NoError(t, client.IgnoreNotFound(err))
 	}
 }

@@ -45,7 +45,7 @@ func needsOnlyARoleForItsOwnKinds(t *testing.T, f *fixture) {
 	_, err = confined.Upgrade(ctx, ns, "etcd", dir(), v)
 	require.NoError(t, err, "while the operator waits for the first member")
 
-	quota := &corev1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "storage"}}
+	quota := &corev1.ResourceQuota{Namespace: ns, Name: "storage"}
 	quota.Spec.Hard = corev1.ResourceList{corev1.ResourceRequestsStorage: resource.MustParse("20Gi")}
 	require.NoError(t, f.Client.Create(ctx, quota))
 	v["size"] = "7Gi"

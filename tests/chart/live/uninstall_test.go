@@ -1,6 +1,7 @@
 package live
 
 import (
+	"maps"
 	"testing"
 	"time"
 
@@ -8,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -49,7 +49,7 @@ func (f *fixture) tryInstall(t *testing.T, namespace string, v values) error {
 // use makes a DataStore look as if a control plane used it.
 func (f *fixture) use(t *testing.T, name string) *kamajiv1alpha1.DataStore {
 	t.Helper()
-	store := &kamajiv1alpha1.DataStore{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	store := &kamajiv1alpha1.DataStore{Name: name}
 	held := mergePatch{"metadata": values{"finalizers": []string{"kamaji.clastix.io/TenantControlPlane"}}}
 	require.NoError(t, f.Client.Patch(t.Context(), store, held))
 	store.Status.UsedBy = []string{name + "/one"}
@@ -77,9 +77,7 @@ func helm3AdoptsOnlyWithTheLiveValues(t *testing.T, f *fixture) {
 	const ns = "adopted"
 	installed := func(more values) values {
 		v := ecdsa(values{"podLabels": values{"team": "a"}, "allowDowntime": true})
-		for key, value := range more {
-			v[key] = value
-		}
+		maps.Copy(v, more)
 		return v
 	}
 	f.install(t, ns, installed(nil))
@@ -141,7 +139,7 @@ func leavesNoRenamedDataStoreBehind(t *testing.T, f *fixture) {
 	require.ErrorContains(t, f.tryInstall(t, ns, renamed), command)
 
 	f.install(t, ns, ecdsa(nil))
-	require.NoError(t, f.Client.Delete(t.Context(), &kamajiv1alpha1.DataStore{ObjectMeta: metav1.ObjectMeta{Name: ns}}))
+	require.NoError(t, f.Client.Delete(t.Context(), &kamajiv1alpha1.DataStore{Name: ns}))
 	require.NoError(t, f.upgrade(t, ns, renamed))
 }
 

@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
@@ -13,7 +12,7 @@ import (
 func checksRunningVersions(t *testing.T, f *fixture) {
 	const ns = "versions"
 	f.install(t, ns, ecdsa(nil))
-	member := &etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "etcd-a"}}
+	member := &etcdv1alpha2.EtcdMember{Namespace: ns, Name: "etcd-a"}
 	member.Spec.ClusterName = "etcd"
 	member.Spec.ClusterToken = "t"
 	member.Spec.InitialCluster = "i"

@@ -14,7 +14,6 @@ import (
 	authorizationv1 "k8s.io/api/authorization/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
@@ -91,7 +90,7 @@ func TestTheControllerWritesOnlyWhatItNeedsTo(t *testing.T) {
 		"writer":        serviceAccountClient(t, e, "etcd-controller-log-writer"),
 	}
 	assert.EventuallyWithT(t, func(collect *assert.CollectT) {
-		foreign := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "foreign"}}
+		foreign := &corev1.ConfigMap{Namespace: "tenant", Name: "foreign"}
 		assert.ErrorContains(collect, clients["controller"].Create(t.Context(), foreign, client.DryRunAll), writesPolicy)
 	}, time.Minute, 100*time.Millisecond, "the API server loads the policy")
 

@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -65,7 +64,7 @@ func TestClientsLogInAfterEachInstall(t *testing.T) {
 func deleteChartSecrets(t *testing.T, namespace string) {
 	t.Helper()
 	for _, name := range chartSecrets {
-		require.NoError(t, platform.Client.Delete(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}))
+		require.NoError(t, platform.Client.Delete(t.Context(), &corev1.Secret{Namespace: namespace, Name: name}))
 	}
 }
 

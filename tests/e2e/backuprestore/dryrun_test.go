@@ -15,7 +15,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -46,7 +45,7 @@ func controlPlane(t *testing.T, namespace, name, dataStore string) []types.UID {
 	t.Helper()
 	require.NoError(t, platform.Env.Namespace(t.Context(), namespace))
 	replicas := int32(2)
-	tcp := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
+	tcp := &kamajiv1alpha1.TenantControlPlane{Namespace: namespace, Name: name}
 	tcp.Spec.DataStore = dataStore
 	tcp.Spec.Kubernetes.Version = "v1.34.0"
 	tcp.Spec.NetworkProfile = &kamajiv1alpha1.NetworkProfile{}

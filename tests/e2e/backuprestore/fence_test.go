@@ -272,13 +272,12 @@ func awaitNoFence(t *testing.T, like *etcdv1alpha2.EtcdCluster) {
 
 // fenceLease returns a free lock with the fence that a failed restore left. The release is given as name/UID.
 func fenceLease(namespace, release string) *coordinationv1.Lease {
-	return &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{
+	return &coordinationv1.Lease{
 		Namespace: namespace, Name: lockLease, Labels: map[string]string{"cozy-etcd.io/lock": "application", "cozy-etcd.io/fence": "on"},
 		Annotations: map[string]string{
 			"cozy-etcd.io/application": harness.ReleaseName, "cozy-etcd.io/fence-restorejob": "r0", "cozy-etcd.io/fence-source": "http://s3/b/k",
 			"cozy-etcd.io/fence-helmrelease": release,
-		},
-	}}
+		}}
 }
 
 // A fence left by a failed restore stops Flux from creating an empty cluster, but does not block a new install after an uninstall.
@@ -304,7 +303,7 @@ func TestFreshInstallIgnoresTheFenceOfAnUninstalledRelease(t *testing.T) {
 	}, time.Minute, harness.Poll)
 	requireFence(t, tenant, false)
 	awaitEmpty(t, tenant.Namespace)
-	next := &fluxv2.HelmRelease{ObjectMeta: metav1.ObjectMeta{Namespace: hr.Namespace, Name: hr.Name}, Spec: hr.Spec}
+	next := &fluxv2.HelmRelease{Namespace: hr.Namespace, Name: hr.Name, Spec: hr.Spec}
 	require.NoError(t, platform.Client.Create(ctx, next))
 	_, err = tenant.AwaitWhole(ctx, 1, time.Minute)
 	require.NoError(t, err)

@@ -25,9 +25,9 @@ func TestControllerWaitsWhileTheBuiltInDriverRuns(t *testing.T) {
 	require.NoError(t, platform.Env.Namespace(ctx, "guarded"))
 	require.NoError(t, platform.Env.Namespace(ctx, driverNamespace))
 	lease := &coordinationv1.Lease{
-		ObjectMeta: metav1.ObjectMeta{Namespace: driverNamespace, Name: "strategy.backups.cozystack.io"},
+		Namespace: driverNamespace, Name: "strategy.backups.cozystack.io",
 		Spec: coordinationv1.LeaseSpec{
-			HolderIdentity: ptr.To("backupstrategy-controller-0"), LeaseDurationSeconds: ptr.To[int32](15), RenewTime: ptr.To(metav1.NowMicro()),
+			HolderIdentity: new("backupstrategy-controller-0"), LeaseDurationSeconds: ptr.To[int32](15), RenewTime: new(metav1.NowMicro()),
 		},
 	}
 	tenantLease := lease.DeepCopy()

@@ -12,7 +12,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -94,7 +93,7 @@ func (a *artifacts) requireRestores(t *testing.T) {
 func (a *artifacts) recreateWithAuth(t *testing.T) {
 	t.Helper()
 	require.NoError(t, platform.Client.Create(t.Context(), &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: a.tenant.Namespace, Name: "root"},
+		Namespace: a.tenant.Namespace, Name: "root",
 		StringData: map[string]string{"username": "root", "password": "changed since"},
 	}))
 	recreate(t, a.tenant, func(c *etcdv1alpha2.EtcdCluster) {

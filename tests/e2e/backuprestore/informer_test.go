@@ -149,7 +149,7 @@ func (a *tenantAPI) create(t *testing.T, kind string, n int) {
 	key, value, _ := strings.Cut(testSelector, "=")
 	require.NoError(t, inParallel(n, func(i int) error {
 		o := &corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Name: name(kind, i), Labels: map[string]string{key: value}}, Data: map[string]string{"of": kind},
+			Name: name(kind, i), Labels: map[string]string{key: value}, Data: map[string]string{"of": kind},
 		}
 		_, err := a.maps.Create(t.Context(), o, metav1.CreateOptions{})
 		return err

@@ -7,7 +7,6 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -65,7 +64,7 @@ func requireCredentialsProtected(t *testing.T, tenant *harness.Tenant) {
 	t.Helper()
 	ctx := t.Context()
 	secret := func(name string) *corev1.Secret {
-		return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: name}}
+		return &corev1.Secret{Namespace: tenant.Namespace, Name: name}
 	}
 	used := secret("etcd-backup-credentials")
 	var err error

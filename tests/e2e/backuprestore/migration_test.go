@@ -44,9 +44,9 @@ func TestMigrationWaitsWhileTheBuiltInDriverCouldTakeItsRestore(t *testing.T) {
 	controlPlane := stage.ControlPlane(t, tenant, "kube", "registry")
 	removeTakeoverPolicies(t)
 	lease := &coordinationv1.Lease{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "cozy-backup-controller", Name: "strategy.backups.cozystack.io"},
+		Namespace: "cozy-backup-controller", Name: "strategy.backups.cozystack.io",
 		Spec: coordinationv1.LeaseSpec{
-			HolderIdentity: ptr.To("backupstrategy-controller-0"), LeaseDurationSeconds: ptr.To[int32](3600), RenewTime: ptr.To(metav1.NowMicro()),
+			HolderIdentity: new("backupstrategy-controller-0"), LeaseDurationSeconds: ptr.To[int32](3600), RenewTime: new(metav1.NowMicro()),
 		},
 	}
 	require.NoError(t, platform.Env.Namespace(ctx, lease.Namespace))
@@ -72,10 +72,10 @@ func TestMigrationWaitsWhileTheBuiltInDriverCouldTakeItsRestore(t *testing.T) {
 // requestMigration creates a StorageClass and a request to migrate to it. The request is deleted when the test ends.
 func requestMigration(t *testing.T, tenant *harness.Tenant, confirm string) *opsv1alpha1.EtcdOpsRequest {
 	t.Helper()
-	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: tenant.Namespace + "-target"}, Provisioner: "cozy-etcd.test/loopback"}
+	class := &storagev1.StorageClass{Name: tenant.Namespace + "-target", Provisioner: "cozy-etcd.test/loopback"}
 	require.NoError(t, platform.Client.Create(t.Context(), class))
 	r := &opsv1alpha1.EtcdOpsRequest{
-		ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: "migrate"},
+		Namespace: tenant.Namespace, Name: "migrate",
 		Spec: opsv1alpha1.EtcdOpsRequestSpec{
 			ClusterRef: corev1.LocalObjectReference{Name: harness.ReleaseName}, Type: opsv1alpha1.StorageMigration, Confirm: confirm,
 			BackupClassName: "etcd-s3", StorageMigration: &opsv1alpha1.StorageMigrationSpec{StorageClassName: class.Name},

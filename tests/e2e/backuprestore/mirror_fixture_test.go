@@ -81,7 +81,7 @@ func newMirrorStore(t *testing.T, tenant *harness.Tenant) *mirrorStore {
 
 // mirrorFor returns a BackupMirror that selects the tenant, and does not trust the store's CA yet.
 func (o *mirrorStore) mirrorFor(key *age.X25519Identity) *mirrorv1alpha1.BackupMirror {
-	return &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: offsiteName}, Spec: mirrorv1alpha1.BackupMirrorSpec{
+	return &mirrorv1alpha1.BackupMirror{Name: offsiteName, Spec: mirrorv1alpha1.BackupMirrorSpec{
 		BackupClassNames:  []string{"etcd-s3"},
 		NamespaceSelector: &metav1.LabelSelector{MatchLabels: map[string]string{corev1.LabelMetadataName: o.tenant.Namespace}},
 		Encryption:        mirrorv1alpha1.Encryption{Recipients: []mirrorv1alpha1.Recipient{mirrorv1alpha1.Recipient(key.Recipient().String())}},
@@ -95,7 +95,7 @@ func (o *mirrorStore) mirrorFor(key *age.X25519Identity) *mirrorv1alpha1.BackupM
 
 func (o *mirrorStore) edit(spec string, args ...any) {
 	o.t.Helper()
-	m := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: offsiteName}}
+	m := &mirrorv1alpha1.BackupMirror{Name: offsiteName}
 	patch := client.RawPatch(types.MergePatchType, fmt.Appendf(nil, `{"spec":`+spec+`}`, args...))
 	require.NoError(o.t, platform.Client.Patch(o.t.Context(), m, patch))
 }

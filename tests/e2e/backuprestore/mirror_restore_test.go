@@ -14,7 +14,6 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
@@ -54,7 +53,7 @@ func newReadOnlyMirror(t *testing.T, name string) *readOnlyMirror {
 	m.key, err = age.GenerateX25519Identity()
 	require.NoError(t, err)
 	createForTest(t, systemSecret(name, map[string]string{etcdv1alpha2.AccessKeyIDKey: accessKey, etcdv1alpha2.SecretAccessKeyKey: secretKey}))
-	createForTest(t, &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: mirrorv1alpha1.BackupMirrorSpec{
+	createForTest(t, &mirrorv1alpha1.BackupMirror{Name: name, Spec: mirrorv1alpha1.BackupMirrorSpec{
 		ReadOnly: true, Encryption: mirrorv1alpha1.Encryption{
 			Recipients: []mirrorv1alpha1.Recipient{mirrorv1alpha1.Recipient(m.key.Recipient().String())},
 		},
@@ -67,7 +66,7 @@ func newReadOnlyMirror(t *testing.T, name string) *readOnlyMirror {
 }
 
 func systemSecret(name string, data map[string]string) *corev1.Secret {
-	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: harness.SystemNamespace, Name: name}, StringData: data}
+	return &corev1.Secret{Namespace: harness.SystemNamespace, Name: name, StringData: data}
 }
 
 func createForTest(t *testing.T, o client.Object) {
@@ -171,10 +170,9 @@ func TestRestoreFromAMirror(t *testing.T) {
 	t.Log("Replace, of an imported Backup whose primary object never existed")
 	require.NoError(t, harness.Write(ctx, c, "/registry", "bad", 5))
 	original := a.backup()
-	imported := &backupsv1alpha1.Backup{Spec: original.Spec, Status: original.Status, ObjectMeta: metav1.ObjectMeta{
+	imported := &backupsv1alpha1.Backup{Spec: original.Spec, Status: original.Status,
 		Namespace: tenant.Namespace, Name: "imported", Labels: map[string]string{backupsv1alpha1.LabelImported: "true"},
-		Annotations: map[string]string{mirrorv1alpha1.AnnotationCopies: record},
-	}}
+		Annotations: map[string]string{mirrorv1alpha1.AnnotationCopies: record}}
 	imported.Status.Phase = backupsv1alpha1.BackupReady
 	imported.Status.Conditions = nil
 	imported.Status.Artifact.URI = strings.TrimSuffix(imported.Status.Artifact.URI, ".db") + "-absent.db"

@@ -14,7 +14,6 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -71,7 +70,7 @@ func agent(name, program, command, endpoint string) corev1.Container {
 		Name: name, Image: "operator", Command: []string{program, command},
 		Env: []corev1.EnvVar{
 			{Name: "AWS_ACCESS_KEY_ID", ValueFrom: &corev1.EnvVarSource{SecretKeyRef: &corev1.SecretKeySelector{
-				LocalObjectReference: corev1.LocalObjectReference{Name: "credentials"}, Key: "AWS_ACCESS_KEY_ID",
+				Name: "credentials", Key: "AWS_ACCESS_KEY_ID",
 			}}},
 			{Name: "S3_ENDPOINT", Value: endpoint}, {Name: "S3_REGION"},
 		},
@@ -81,10 +80,10 @@ func agent(name, program, command, endpoint string) corev1.Container {
 
 func operatorPod(init []corev1.Container, containers ...corev1.Container) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "pod", Labels: map[string]string{etcdv1alpha2.LabelCluster: "etcd"}},
+		Namespace: "default", Name: "pod", Labels: map[string]string{etcdv1alpha2.LabelCluster: "etcd"},
 		Spec: corev1.PodSpec{
 			InitContainers: init, Containers: containers, AutomountServiceAccountToken: new(false),
-			Volumes: []corev1.Volume{{Name: "data", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}},
+			Volumes: []corev1.Volume{{Name: "data", EmptyDir: &corev1.EmptyDirVolumeSource{}}},
 		},
 	}
 }
@@ -174,7 +173,7 @@ func TestBackupAndRestoreWithAPrivateCA(t *testing.T) {
 	controller := start(ca)
 	policy := newCAPolicy(t, ca)
 	tenant := stage.Tenant(t, platform, "tenant-private-ca", time.Hour, harness.Quick(1))
-	copied := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: caConfigMap}}
+	copied := &corev1.ConfigMap{Namespace: tenant.Namespace, Name: caConfigMap}
 	awaitCopy := func(private string) {
 		t.Helper()
 		require.Eventually(t, func() bool {

@@ -33,8 +33,8 @@ func backupThroughProxy(t *testing.T, tenant *harness.Tenant, job string) *s3.Pr
 	require.NoError(t, platform.Client.Create(ctx, class))
 	t.Cleanup(func() { _ = platform.Client.Delete(ctx, class) })
 	require.NoError(t, platform.Client.Create(ctx, &backupsv1alpha1.BackupJob{
-		ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: job},
-		Spec:       backupsv1alpha1.BackupJobSpec{ApplicationRef: application(), BackupClassName: class.Name},
+		Namespace: tenant.Namespace, Name: job,
+		Spec: backupsv1alpha1.BackupJobSpec{ApplicationRef: application(), BackupClassName: class.Name},
 	}))
 	_, err = tenant.AwaitBackup(ctx, job, time.Minute)
 	require.NoError(t, err)

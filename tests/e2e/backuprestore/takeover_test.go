@@ -287,7 +287,7 @@ func removeTakeoverPolicies(t *testing.T) []*unstructured.Unstructured {
 		require.NoError(t, platform.Client.Delete(t.Context(), o.DeepCopy()))
 	}
 	driver := asBuiltInDriver(t)
-	job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceDefault, Name: "unfenced"}}
+	job := &backupsv1alpha1.BackupJob{Namespace: metav1.NamespaceDefault, Name: "unfenced"}
 	job.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: backupsv1alpha1.EtcdApplicationKind, Name: "etcd"}
 	job.Spec.BackupClassName = "none"
 	require.Eventually(t, func() bool {

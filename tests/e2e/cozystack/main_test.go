@@ -75,11 +75,11 @@ func install(t *testing.T, e *cozystack.Platform) *harness.Tenant {
 	require.Equal(t, []string{cozystack.FormerService}, servicesOf(t, tenant))
 
 	apply("tenant-chart.yaml")
-	defragmentation := &batchv1.CronJob{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: "etcd-defrag"}}
+	defragmentation := &batchv1.CronJob{Namespace: tenant.Namespace, Name: "etcd-defrag"}
 	require.NoError(t, e.Client.Patch(ctx, defragmentation, merge(`{"metadata":{"annotations":{"helm.sh/resource-policy":"keep"}}}`)))
-	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: tenant.Namespace}}
+	namespace := &corev1.Namespace{Name: tenant.Namespace}
 	require.NoError(t, e.Client.Patch(ctx, namespace, merge(`{"metadata":{"labels":{"cozy-etcd.io/tenant-chart":"enabled"}}}`)))
-	hr := &fluxv2.HelmRelease{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: harness.ReleaseName}}
+	hr := &fluxv2.HelmRelease{Namespace: tenant.Namespace, Name: harness.ReleaseName}
 	require.Eventually(t, func() bool { // a new policy takes effect after a short delay
 		touch := merge(`{"metadata":{"annotations":{"reconcile.fluxcd.io/requestedAt":"` + time.Now().String() + `"}}}`)
 		return e.Client.Patch(ctx, hr, touch) == nil && hr.Spec.ChartRef.Name == "cozy-etcd-tenant"
@@ -90,7 +90,7 @@ func install(t *testing.T, e *cozystack.Platform) *harness.Tenant {
 			meta.IsStatusConditionTrue(hr.Status.Conditions, fluxv2.ConditionReady)
 	}, time.Minute, harness.Poll)
 	require.NoError(t, e.Client.Get(ctx, client.ObjectKeyFromObject(defragmentation), defragmentation))
-	autoscaler := &metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{APIVersion: "autoscaling.k8s.io/v1", Kind: "VerticalPodAutoscaler"}}
+	autoscaler := &metav1.PartialObjectMetadata{APIVersion: "autoscaling.k8s.io/v1", Kind: "VerticalPodAutoscaler"}
 	require.NoError(t, e.Client.Get(ctx, client.ObjectKeyFromObject(hr), autoscaler), "new members keep their memory")
 	return tenant
 }
@@ -99,7 +99,7 @@ func install(t *testing.T, e *cozystack.Platform) *harness.Tenant {
 func createOperator(t *testing.T, e *cozystack.Platform) {
 	t.Helper()
 	labels := map[string]string{"app.kubernetes.io/name": "etcd-operator"}
-	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "cozy-etcd-operator", Name: "etcd-operator-controller-manager"}}
+	d := &appsv1.Deployment{Namespace: "cozy-etcd-operator", Name: "etcd-operator-controller-manager"}
 	d.Spec.Selector = &metav1.LabelSelector{MatchLabels: labels}
 	d.Spec.Template.Labels = labels
 	d.Spec.Template.Spec.Containers = []corev1.Container{{Name: "manager", Image: "ghcr.io/cozystack/etcd-operator:v0.5.4"}}
@@ -132,7 +132,7 @@ func requireBacksUp(t *testing.T, tenant *harness.Tenant) {
 func requireOtherKindsIgnored(t *testing.T, tenant *harness.Tenant) {
 	t.Helper()
 	ctx := t.Context()
-	job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: "orders"},
+	job := &backupsv1alpha1.BackupJob{Namespace: tenant.Namespace, Name: "orders",
 		Spec: backupsv1alpha1.BackupJobSpec{
 			BackupClassName: "cozy-default", ApplicationRef: corev1.TypedLocalObjectReference{Kind: "Postgres", Name: "orders"},
 		}}
@@ -183,13 +183,13 @@ func requireFailedUpgradeIsRetried(t *testing.T, tenant *harness.Tenant) {
 func restoreRemediation(t *testing.T, tenant *harness.Tenant) {
 	t.Helper()
 	ctx := t.Context()
-	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: tenant.Namespace}}
+	namespace := &corev1.Namespace{Name: tenant.Namespace}
 	removeLabel := merge(`{"metadata":{"labels":{"cozy-etcd.io/tenant-chart":null}}}`)
 	require.NoError(t, tenant.Client.Patch(ctx, namespace, removeLabel))
 
 	// Admission sees the namespace's labels after a short delay.
 	require.Eventually(t, func() bool {
-		hr := &fluxv2.HelmRelease{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: harness.ReleaseName}}
+		hr := &fluxv2.HelmRelease{Namespace: tenant.Namespace, Name: harness.ReleaseName}
 		err := tenant.Client.Patch(ctx, hr, merge(`{"spec":{"upgrade":{"strategy":null}}}`))
 		return err == nil && hr.Spec.Upgrade.Strategy == nil
 	}, time.Minute, harness.Poll)

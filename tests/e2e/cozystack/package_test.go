@@ -7,7 +7,6 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -88,10 +87,10 @@ func requireOwnerNeedsItsKey(t *testing.T, tenant *harness.Tenant) {
 	t.Helper()
 	ctx := t.Context()
 	key := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "cozy-etcd-system", Name: "etcd-bucket-" + tenant.Namespace},
+		Namespace: "cozy-etcd-system", Name: "etcd-bucket-" + tenant.Namespace,
 		StringData: map[string]string{"accessKey": tenant.S3.AccessKey, "secretKey": tenant.S3.SecretKey},
 	}
-	job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: "without-a-key"}}
+	job := &backupsv1alpha1.BackupJob{Namespace: tenant.Namespace, Name: "without-a-key"}
 	job.Spec.BackupClassName = packageClass
 	job.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: "Etcd", Name: "etcd"}
 	require.NoError(t, tenant.Client.Create(ctx, job))
@@ -105,7 +104,7 @@ func requireOwnerNeedsItsKey(t *testing.T, tenant *harness.Tenant) {
 // run. The namespace has no etcd, so the job fails afterwards.
 func requireBuiltInDriverServes(t *testing.T, e *cozystack.Platform) {
 	t.Helper()
-	job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: stockdriver.SourceNamespace, Name: "before-the-takeover"}}
+	job := &backupsv1alpha1.BackupJob{Namespace: stockdriver.SourceNamespace, Name: "before-the-takeover"}
 	job.Spec.BackupClassName = packageClass
 	job.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: "Etcd", Name: "etcd"}
 	require.NoError(t, e.Client.Create(t.Context(), job))

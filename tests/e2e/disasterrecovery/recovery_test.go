@@ -16,7 +16,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -117,7 +116,7 @@ func createEncryptionKey(t *testing.T, p *harness.Platform) (file string) {
 	file = filepath.Join(t.TempDir(), "key.txt")
 	require.NoError(t, os.WriteFile(file, []byte(pair.String()+"\n"), 0o600))
 	patch := fmt.Sprintf(`{"metadata":{"annotations":{%q:%q}}}`, sealing.AnnotationRecipients, pair.Recipient())
-	strategy := &strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: "etcd-s3"}}
+	strategy := &strategyv1alpha1.Etcd{Name: "etcd-s3"}
 	require.NoError(t, p.Client.Patch(t.Context(), strategy, client.RawPatch(types.MergePatchType, []byte(patch))))
 	return file
 }

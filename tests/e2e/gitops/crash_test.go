@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -27,10 +26,8 @@ import (
 func singleMember(namespace string) *gitopsv1alpha1.Etcd {
 	one := int32(1)
 	return &gitopsv1alpha1.Etcd{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: namespace, Name: harness.ReleaseName, Annotations: map[string]string{
-				opsv1alpha1.AnnotationChanges: opsv1alpha1.ChangesAutomatic,
-			},
+		Namespace: namespace, Name: harness.ReleaseName, Annotations: map[string]string{
+			opsv1alpha1.AnnotationChanges: opsv1alpha1.ChangesAutomatic,
 		},
 		Spec: etcdv1alpha2.EtcdClusterSpec{Version: "3.6.11", Replicas: &one},
 	}
@@ -96,7 +93,7 @@ func (s *scenario) remove(e *gitopsv1alpha1.Etcd) {
 	s.Helper()
 	require.NoError(s, platform.Client.Delete(s.Context(), e))
 	require.NoError(s,
-		platform.Client.Delete(s.Context(), &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: e.Namespace, Name: e.Name}}))
+		platform.Client.Delete(s.Context(), &etcdv1alpha2.EtcdCluster{Namespace: e.Namespace, Name: e.Name}))
 }
 
 func (s *scenario) await(e *gitopsv1alpha1.Etcd, want gitopsv1alpha1.ChangeRequestStatus) {

@@ -2,6 +2,7 @@ package gitops
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -27,9 +28,7 @@ import (
 func values(replicas int, gitops bool, more map[string]any) map[string]any {
 	v := harness.Quick(replicas)
 	v["gitops"] = map[string]any{"enabled": gitops}
-	for name, value := range more {
-		v[name] = value
-	}
+	maps.Copy(v, more)
 	return v
 }
 

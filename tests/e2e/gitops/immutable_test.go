@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
@@ -46,7 +45,7 @@ func confirm(t *testing.T, r *opsv1alpha1.EtcdOpsRequest) {
 func manualRequestDenial(t *testing.T, tenant *harness.Tenant, spec opsv1alpha1.EtcdOpsRequestSpec) string {
 	t.Helper()
 	spec.ClusterRef.Name = harness.ReleaseName
-	r := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, GenerateName: "manual-"}, Spec: spec}
+	r := &opsv1alpha1.EtcdOpsRequest{Namespace: tenant.Namespace, GenerateName: "manual-", Spec: spec}
 	require.NoError(t, tenant.Client.Create(t.Context(), r))
 	require.Eventually(t, func() bool {
 		return tenant.Client.Get(t.Context(), client.ObjectKeyFromObject(r), r) == nil && r.Status.Phase == opsv1alpha1.Denied
@@ -71,7 +70,7 @@ func succeeded(e *gitopsv1alpha1.Etcd) (types []opsv1alpha1.Type) {
 func TestCommitChangesTheStorageClass(t *testing.T) {
 	controller := stage.Controller(t, platform)
 	require.NoError(t, platform.Client.Create(t.Context(),
-		&storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "fast"}, Provisioner: "cozy-etcd.test/loopback"}))
+		&storagev1.StorageClass{Name: "fast", Provisioner: "cozy-etcd.test/loopback"}))
 	tenant := install(t, "gitops-class", values(1, true, nil))
 	first := await(t, tenant, gitopsv1alpha1.Current, 1)
 	c := stage.Login(t, tenant)
@@ -153,7 +152,7 @@ func TestCommitChangesPasswordAndCertificates(t *testing.T) {
 	hasPassword("the-first-secret")
 
 	second := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: "second"},
+		Namespace: tenant.Namespace, Name: "second",
 		StringData: map[string]string{"password": "the-second-secret"},
 	}
 	require.NoError(t, tenant.Client.Create(t.Context(), second))

@@ -9,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -54,12 +53,12 @@ func TestVersionPolicyChecksTheRunningVersions(t *testing.T) {
 		{spec: "3.7.0", running: []string{"3.6.11", "3.7.0"}, to: "3.6.11"},
 		{spec: "3.6.11", running: []string{"3.6.11"}, to: "3.7.0", warns: true},
 	} {
-		cluster := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: fmt.Sprint("etcd-", i)}}
+		cluster := &etcdv1alpha2.EtcdCluster{Namespace: namespace, Name: fmt.Sprint("etcd-", i)}
 		cluster.Spec.Version = c.spec
 		cluster.Spec.Replicas = new(int32(0))
 		require.NoError(t, user.Create(t.Context(), cluster))
 		for j, version := range c.running {
-			m := &etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: fmt.Sprint(cluster.Name, "-", j)}}
+			m := &etcdv1alpha2.EtcdMember{Namespace: namespace, Name: fmt.Sprint(cluster.Name, "-", j)}
 			m.Spec.ClusterName = cluster.Name
 			m.Spec.Version = c.spec
 			require.NoError(t, user.Create(t.Context(), m))

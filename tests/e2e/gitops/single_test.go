@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
@@ -55,7 +54,7 @@ func fakeAutoscaledPods(t *testing.T, namespace string) {
 	require.NoError(t, platform.Client.List(t.Context(), members, client.InNamespace(namespace)))
 	for i := range members.Items {
 		member := &members.Items[i]
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: member.Name}}
+		pod := &corev1.Pod{Namespace: namespace, Name: member.Name}
 		require.NoError(t, platform.Client.Patch(t.Context(), pod, mergePatch(`{"metadata":{"annotations":{"vpaUpdates":"cpu"}}}`)))
 		require.NoError(t, platform.Client.Patch(t.Context(), member, mergePatch(`{"spec":{"resources":{"requests":{"cpu":"7m"}}}}`)))
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/stretchr/testify/require"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -120,7 +119,7 @@ func chartOf(t *testing.T, commit string) string {
 
 // leaveFence creates the Lease that a failed restore of any release leaves.
 func (c cluster) leaveFence() *coordinationv1.Lease {
-	lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{
+	lease := &coordinationv1.Lease{
 		Namespace: tenant,
 		Name:      "etcd-lock.cozy-etcd.io",
 		Labels:    map[string]string{"cozy-etcd.io/lock": "application", "cozy-etcd.io/fence": "on"},
@@ -128,8 +127,7 @@ func (c cluster) leaveFence() *coordinationv1.Lease {
 			"cozy-etcd.io/application":      "etcd",
 			"cozy-etcd.io/fence-restorejob": "failed",
 			"cozy-etcd.io/fence-source":     "http://s3/b/k",
-		},
-	}}
+		}}
 	require.NoError(c.t, c.Namespace(c.t.Context(), tenant))
 	require.NoError(c.t, c.Client.Create(c.t.Context(), lease))
 	return lease
@@ -159,7 +157,7 @@ func (c cluster) checkFenced() error {
 }
 
 func (c cluster) annotate(namespace, annotations string) {
-	c.patch(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}, `{"metadata": {"annotations": `+annotations+`}}`)
+	c.patch(&corev1.Namespace{Name: namespace}, `{"metadata": {"annotations": `+annotations+`}}`)
 }
 
 func (c cluster) patch(object client.Object, patch string) {

@@ -247,10 +247,10 @@ func TestThePrintedCommandsUndoOrdinaryAccidents(t *testing.T) {
 	merge := func(o client.Object, patch string) {
 		require.NoError(t, platform.Client.Patch(ctx, o, client.RawPatch(types.MergePatchType, []byte(patch))))
 	}
-	merge(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: child.Namespace}},
+	merge(&corev1.Namespace{Name: child.Namespace},
 		`{"metadata":{"labels":{"namespace.cozystack.io/etcd":"accidents"}}}`)
 	log := startLog(t, owner)
-	merge(&backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Namespace: owner.Namespace, Name: "continuous"}},
+	merge(&backupsv1alpha1.Plan{Namespace: owner.Namespace, Name: "continuous"},
 		`{"metadata":{"annotations":{"cozy-etcd.io/descendants.enabled":"true"}}}`)
 	log.awaitBackup("a base", isBase)
 	require.Eventually(t, func() bool {

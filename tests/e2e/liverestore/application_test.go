@@ -98,7 +98,7 @@ func TestJobsOfKubernetesApplications(t *testing.T) {
 	f := &family{t: t, parent: stage.Tenant(t, platform, "parent", time.Hour, harness.Quick(1))}
 	f.child = &harness.Tenant{Platform: platform, Namespace: "child"}
 	require.NoError(t, platform.Env.Namespace(t.Context(), "child"))
-	require.NoError(t, platform.Client.Patch(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "child"}},
+	require.NoError(t, platform.Client.Patch(t.Context(), &corev1.Namespace{Name: "child"},
 		client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"labels":{"namespace.cozystack.io/etcd":"parent"}}}`))))
 	f.etcd = stage.Login(t, f.parent)
 	f.asParent = pluginOf(t, f.parent)

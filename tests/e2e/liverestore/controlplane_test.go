@@ -28,7 +28,7 @@ const runningFinalizer = "tests.cozy-etcd.io/running"
 // its controller.
 func installOwners(ctx context.Context) error {
 	preserve := true
-	crd := &apiextensionsv1.CustomResourceDefinition{ObjectMeta: metav1.ObjectMeta{Name: "kamajicontrolplanes.controlplane.cluster.x-k8s.io"}}
+	crd := &apiextensionsv1.CustomResourceDefinition{Name: "kamajicontrolplanes.controlplane.cluster.x-k8s.io"}
 	crd.Spec = apiextensionsv1.CustomResourceDefinitionSpec{
 		Group: "controlplane.cluster.x-k8s.io", Scope: apiextensionsv1.NamespaceScoped,
 		Names: apiextensionsv1.CustomResourceDefinitionNames{
@@ -74,7 +74,7 @@ func startNamedControlPlane(t *testing.T, namespace, name, dataStore string, con
 	owner.Object["spec"] = map[string]any{"replicas": int64(1)}
 	require.NoError(t, platform.Client.Create(ctx, owner))
 	replicas := int32(1)
-	tcp := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
+	tcp := &kamajiv1alpha1.TenantControlPlane{Namespace: namespace, Name: name}
 	tcp.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(owner, owner.GroupVersionKind())}
 	tcp.Spec.DataStore = dataStore
 	tcp.Spec.DataStoreSchema = p.schema()

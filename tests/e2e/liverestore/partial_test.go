@@ -21,7 +21,7 @@ import (
 // expose creates a Service and returns its cluster IP, which is allocated if ip is empty.
 func (p *controlPlane) expose(namespace, name, ip string) (string, error) {
 	s, err := p.client.CoreV1().Services(namespace).Create(p.t.Context(), &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.ServiceSpec{ClusterIP: ip, Ports: []corev1.ServicePort{{Port: 80}}},
+		Name: name, Spec: corev1.ServiceSpec{ClusterIP: ip, Ports: []corev1.ServicePort{{Port: 80}}},
 	}, metav1.CreateOptions{})
 	return s.Spec.ClusterIP, err
 }
@@ -52,7 +52,7 @@ func TestOneNamespaceIsRestoredAlone(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(disks) })
 	p.workloads = "shop"
-	_, err = core.Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}}, metav1.CreateOptions{})
+	_, err = core.Namespaces().Create(ctx, &corev1.Namespace{Name: "shop"}, metav1.CreateOptions{})
 	require.NoError(t, err)
 	p.volume("kept", filepath.Join(disks, "kept"))
 	p.deploy("web")

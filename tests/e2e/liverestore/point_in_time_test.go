@@ -16,7 +16,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -64,7 +63,7 @@ func startLog(t *testing.T, tenant *harness.Tenant) logged {
 
 // flushOnlyOnRequest sets the longest flush interval, and waits until the writer is assigned that.
 func (l logged) flushOnlyOnRequest() {
-	plan := &backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: "continuous"}}
+	plan := &backupsv1alpha1.Plan{Namespace: l.Namespace, Name: "continuous"}
 	patch := []byte(`{"metadata":{"annotations":{"cozy-etcd.io/changeLog.flushInterval":"1h"}}}`)
 	require.NoError(l.t, l.Client.Patch(l.t.Context(), plan, client.RawPatch(types.MergePatchType, patch)))
 	require.Eventually(l.t, func() bool {

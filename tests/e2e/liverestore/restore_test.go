@@ -34,14 +34,14 @@ func (p *controlPlane) volume(name, disk string) {
 	require.NoError(p.t, os.MkdirAll(disk, 0o700))
 	class := ""
 	size := corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}
-	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PersistentVolumeSpec{
+	pv := &corev1.PersistentVolume{Name: name, Spec: corev1.PersistentVolumeSpec{
 		Capacity: size, AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
 		PersistentVolumeReclaimPolicy: corev1.PersistentVolumeReclaimDelete,
 		PersistentVolumeSource:        corev1.PersistentVolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: disk}},
 	}}
 	_, err := p.client.CoreV1().PersistentVolumes().Create(ctx, pv, metav1.CreateOptions{})
 	require.NoError(p.t, err)
-	claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PersistentVolumeClaimSpec{
+	claim := &corev1.PersistentVolumeClaim{Name: name, Spec: corev1.PersistentVolumeClaimSpec{
 		StorageClassName: &class, VolumeName: name, AccessModes: pv.Spec.AccessModes,
 		Resources: corev1.VolumeResourceRequirements{Requests: size},
 	}}
@@ -63,7 +63,7 @@ func (p *controlPlane) bound(name string) bool {
 func (p *controlPlane) deploy(name string) {
 	replicas := int32(2)
 	labels := map[string]string{"app": name}
-	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: appsv1.DeploymentSpec{
+	d := &appsv1.Deployment{Name: name, Spec: appsv1.DeploymentSpec{
 		Replicas: &replicas, Selector: &metav1.LabelSelector{MatchLabels: labels},
 		Template: corev1.PodTemplateSpec{
 			ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "x"}}},
@@ -89,7 +89,7 @@ func (p *controlPlane) podsOf(app string) (uids []string) {
 func (p *controlPlane) put(ctx context.Context, name, value string) error {
 	maps := p.client.CoreV1().ConfigMaps("default")
 	o := &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"of": "test"}}, Data: map[string]string{"v": value},
+		Name: name, Labels: map[string]string{"of": "test"}, Data: map[string]string{"v": value},
 	}
 	if _, err := maps.Update(ctx, o, metav1.UpdateOptions{}); err == nil {
 		return nil
@@ -118,7 +118,7 @@ func (p *controlPlane) load() (stop func() traffic) {
 	ending := make(chan struct{})
 	create := func(prefix string) {
 		began := time.Now()
-		o, err := maps.Create(ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{GenerateName: prefix}}, metav1.CreateOptions{})
+		o, err := maps.Create(ctx, &corev1.ConfigMap{GenerateName: prefix}, metav1.CreateOptions{})
 		if t.latencies = append(t.latencies, time.Since(began)); err != nil {
 			t.errs = append(t.errs, err)
 			return

@@ -13,7 +13,6 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -32,7 +31,7 @@ func TestTheOldestMomentOfATrimmedLogIsRestored(t *testing.T) {
 	t.Cleanup(func() { require.NoError(t, platform.SetRetentionClock(0)) })
 	tenant := stage.Tenant(t, platform, "trimmed", time.Hour, harness.Quick(1))
 	l := startLog(t, tenant)
-	plan := &backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: "continuous"}}
+	plan := &backupsv1alpha1.Plan{Namespace: l.Namespace, Name: "continuous"}
 	l.patch(plan, `{"metadata":{"annotations":{"cozy-etcd.io/changeLog.retention":"1d"}}}`)
 
 	first := l.awaitBackup("the first base", isBase)
@@ -103,7 +102,7 @@ func (l logged) patch(object client.Object, format string, args ...any) {
 // startMirror starts a mirror that deletes its copies after ten days, and that restores can read.
 func (l logged) startMirror() *stage.Mirror {
 	offsite := stage.StartMirror(l.t, platform, l.Namespace)
-	credentials := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: harness.SystemNamespace, Name: offsite.Name}}
+	credentials := &corev1.Secret{Namespace: harness.SystemNamespace, Name: offsite.Name}
 	l.patch(credentials, `{"stringData":{"AWS_ACCESS_KEY_ID":%q,"AWS_SECRET_ACCESS_KEY":%q}}`,
 		offsite.Store.AccessKey, offsite.Store.SecretKey)
 	l.patch(offsite.BackupMirror, `{"spec":{"retention":{"maxAge":"10d"},"checkInterval":"0"}}`)
@@ -111,8 +110,8 @@ func (l logged) startMirror() *stage.Mirror {
 	key, err := os.ReadFile(offsite.IdentityFile)
 	require.NoError(l.t, err)
 	identity := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: harness.SystemNamespace, Name: offsite.Name + "-identity"},
-		Data:       map[string][]byte{mirrorv1alpha1.IdentityKey: key},
+		Namespace: harness.SystemNamespace, Name: offsite.Name + "-identity",
+		Data: map[string][]byte{mirrorv1alpha1.IdentityKey: key},
 	}
 	require.NoError(l.t, l.Client.Create(l.t.Context(), identity))
 	l.t.Cleanup(func() { require.NoError(l.t, l.Client.Delete(context.Background(), identity)) })
@@ -121,7 +120,7 @@ func (l logged) startMirror() *stage.Mirror {
 
 // takeBase takes a Backup for a Plan, and waits until the window of that base has begun.
 func (l logged) takeBase(plan *backupsv1alpha1.Plan, name string) string {
-	job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: name}}
+	job := &backupsv1alpha1.BackupJob{Namespace: l.Namespace, Name: name}
 	job.Spec.ApplicationRef = plan.Spec.ApplicationRef
 	job.Spec.BackupClassName = plan.Spec.BackupClassName
 	job.Spec.PlanRef = &corev1.LocalObjectReference{Name: plan.Name}

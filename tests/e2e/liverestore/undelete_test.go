@@ -102,7 +102,7 @@ func TestATenantUndeletesBesideRunningControllers(t *testing.T) {
 
 	t.Log("an object that the garbage collector deletes again is not called back")
 	owner := metav1.OwnerReference{APIVersion: "v1", Kind: "ConfigMap", Name: "gone", UID: "gone"}
-	orphan := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "orphan", OwnerReferences: []metav1.OwnerReference{owner}}}
+	orphan := &corev1.ConfigMap{Name: "orphan", OwnerReferences: []metav1.OwnerReference{owner}}
 	_, err = configMaps.Create(ctx, orphan, metav1.CreateOptions{})
 	require.NoError(t, err)
 	require.Eventually(t, func() bool {
@@ -115,7 +115,7 @@ func TestATenantUndeletesBesideRunningControllers(t *testing.T) {
 
 	t.Log("a namespace that exists again needs a pause, which only a confirmation allows")
 	shop.Delete()
-	_, err = core.Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}}, metav1.CreateOptions{})
+	_, err = core.Namespaces().Create(ctx, &corev1.Namespace{Name: "shop"}, metav1.CreateOptions{})
 	require.NoError(t, err)
 	output = plugin(3, "", "undelete ns/shop --yes")
 	require.Regexp(t, `(?s)exists again.*cozy-etcd undelete ns/shop --yes --pause-control-plane`, output)

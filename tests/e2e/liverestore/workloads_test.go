@@ -28,7 +28,7 @@ var idlePod = corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "
 func (p *controlPlane) scheduleDue(name string) {
 	ctx := p.t.Context()
 	cronJobs := p.client.BatchV1().CronJobs(p.workloads)
-	c := &batchv1.CronJob{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: batchv1.CronJobSpec{Schedule: "@every 24h"}}
+	c := &batchv1.CronJob{Name: name, Spec: batchv1.CronJobSpec{Schedule: "@every 24h"}}
 	c.Spec.JobTemplate.Labels = map[string]string{"app": name}
 	c.Spec.JobTemplate.Spec.Template.Spec = idlePod
 	c.Spec.JobTemplate.Spec.Template.Spec.RestartPolicy = corev1.RestartPolicyNever
@@ -69,20 +69,20 @@ func TestWorkloadControllersDoNoHarmAfterARestore(t *testing.T) {
 
 	p.deploy("web")
 	dead := p.podsOf("web")
-	suspended := &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: "suspended"}} // a selected type needs an object in the snapshot
+	suspended := &batchv1.Job{Name: "suspended"} // a selected type needs an object in the snapshot
 	suspended.Spec.Suspend = new(true)
 	suspended.Spec.Template.Spec = idlePod
 	suspended.Spec.Template.Spec.RestartPolicy = corev1.RestartPolicyNever
 	must(p.client.BatchV1().Jobs(p.workloads).Create(ctx, suspended, metav1.CreateOptions{}))
 	// The quota keeps the due run from starting before the backup.
-	quota := &corev1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Name: "no-jobs"}}
+	quota := &corev1.ResourceQuota{Name: "no-jobs"}
 	quota.Spec.Hard = corev1.ResourceList{"count/jobs.batch": resource.MustParse("0")}
 	quota, err := core.ResourceQuotas(p.workloads).Create(ctx, quota, metav1.CreateOptions{})
 	require.NoError(t, err)
 	quota.Status = corev1.ResourceQuotaStatus{Hard: quota.Spec.Hard, Used: quota.Spec.Hard}
 	must(core.ResourceQuotas(p.workloads).UpdateStatus(ctx, quota, metav1.UpdateOptions{}))
 	labels := map[string]string{"app": "db"}
-	must(sets.Create(ctx, &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: "db"}, Spec: appsv1.StatefulSetSpec{
+	must(sets.Create(ctx, &appsv1.StatefulSet{Name: "db", Spec: appsv1.StatefulSetSpec{
 		Selector: &metav1.LabelSelector{MatchLabels: labels}, Ordinals: &appsv1.StatefulSetOrdinals{Start: 1},
 		Template:                             corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: idlePod},
 		PersistentVolumeClaimRetentionPolicy: &appsv1.StatefulSetPersistentVolumeClaimRetentionPolicy{WhenScaled: "Delete"},

@@ -12,7 +12,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
@@ -47,7 +46,7 @@ func raiseCPURequests(t *testing.T) {
 		t.Cleanup(func() { _ = platform.Client.Delete(context.Background(), u) })
 	}
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "raised"}}
+		pod := &corev1.Pod{Namespace: "default", Name: "raised"}
 		pod.Spec.Containers = []corev1.Container{{Name: "c", Image: "c"}}
 		pod.Spec.Containers[0].Resources.Requests = corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("1m")}
 		require.NoError(c, platform.Client.Create(t.Context(), pod, client.DryRunAll))
@@ -74,7 +73,7 @@ func TestMembersAreEvictedOnlyIfTheirSuccessorsAreAdmitted(t *testing.T) {
 	require.NoError(t, tenant.Client.List(ctx, requests, in))
 	require.Empty(t, requests.Items, "admission would give the same Pods again")
 
-	quota := &corev1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: "pool"}}
+	quota := &corev1.ResourceQuota{Namespace: tenant.Namespace, Name: "pool"}
 	require.NoError(t, tenant.Client.Create(ctx, quota))
 	allow := func(hard string) {
 		patch := fmt.Sprintf(`{"status":{"hard":{"limits.memory":%q},"used":{"limits.memory":"1536Mi"}}}`, hard)

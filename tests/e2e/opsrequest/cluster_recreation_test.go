@@ -12,9 +12,7 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -83,7 +81,7 @@ func awaitScaledUp(t *testing.T, observe func() (int32, int)) {
 // killed once after the Backup is created, and once after the RestoreJob.
 func TestStorageMigration(t *testing.T) {
 	controller := stage.Controller(t, platform)
-	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "ops-other"}, Provisioner: "cozy-etcd.test/loopback"}
+	class := &storagev1.StorageClass{Name: "ops-other", Provisioner: "cozy-etcd.test/loopback"}
 	require.NoError(t, platform.Client.Create(t.Context(), class))
 	values := harness.Quick(3)
 	values["size"] = "4Gi"
@@ -98,7 +96,7 @@ func TestStorageMigration(t *testing.T) {
 		}),
 		`the EtcdCluster is "ops-class/etcd"`: migrate(class.Name, func(s *opsv1alpha1.EtcdOpsRequestSpec) { s.Confirm = "etcd" }),
 		"etcd may grow to 67108864 bytes (quota": migrate(class.Name, func(s *opsv1alpha1.EtcdOpsRequestSpec) {
-			s.StorageMigration.Size = ptr.To(resource.MustParse("32Mi"))
+			s.StorageMigration.Size = new(resource.MustParse("32Mi"))
 		}),
 	} {
 		r := request(t, tenant, opsv1alpha1.StorageMigration, spec)
@@ -129,7 +127,7 @@ func TestStorageMigration(t *testing.T) {
 	awaitScaledUp(t, controlPlane)
 
 	r = request(t, tenant, opsv1alpha1.StorageMigration, migrate(class.Name, func(s *opsv1alpha1.EtcdOpsRequestSpec) {
-		s.StorageMigration.Size = ptr.To(resource.MustParse("2Gi"))
+		s.StorageMigration.Size = new(resource.MustParse("2Gi"))
 	}))
 	confirm(t, tenant, r)
 	began := time.Now()

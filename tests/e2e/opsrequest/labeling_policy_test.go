@@ -49,7 +49,7 @@ func labelEveryKind(t *testing.T, label string) {
 		t.Cleanup(func() { require.NoError(t, client.IgnoreNotFound(platform.Client.Delete(context.Background(), o))) })
 	}
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
-		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "probe"}}
+		namespace := &corev1.Namespace{Name: "probe"}
 		require.NoError(c, platform.Client.Create(t.Context(), namespace, client.DryRunAll))
 		require.Contains(c, namespace.Labels, label)
 	}, 2*time.Minute, harness.Poll)

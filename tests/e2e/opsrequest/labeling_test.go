@@ -11,7 +11,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -50,7 +49,7 @@ func TestRestoresAndRequestsUnderAPolicyThatLabelsEveryKind(t *testing.T) {
 func restoreAndChangeOneLabeledMember(t *testing.T) {
 	for _, name := range []string{"ops-labels-old", "ops-labels-new"} {
 		require.NoError(t, platform.Client.Create(t.Context(), &storagev1.StorageClass{
-			ObjectMeta:           metav1.ObjectMeta{Name: name},
+			Name:                 name,
 			Provisioner:          "cozy-etcd.test/loopback",
 			AllowVolumeExpansion: new(true),
 		}))
@@ -92,7 +91,7 @@ func (l labeledTenant) restoreFromSnapshots() {
 func (l labeledTenant) backUpTheApplication() (backup string) {
 	t := l.t
 	stage.KubernetesClass(t, l.Client, "etcd-s3", "ops-labels")
-	job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: "shop"}}
+	job := &backupsv1alpha1.BackupJob{Namespace: l.Namespace, Name: "shop"}
 	job.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: "Kubernetes", Name: "shop"}
 	job.Spec.BackupClassName = "ops-labels"
 	require.NoError(t, l.Client.Create(t.Context(), job))
@@ -203,7 +202,7 @@ func (l labeledTenant) restore(name, backup string, options map[string]any, writ
 
 	encoded, err := json.Marshal(options)
 	require.NoError(t, err)
-	job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: name}}
+	job := &backupsv1alpha1.RestoreJob{Namespace: l.Namespace, Name: name}
 	job.Spec.BackupRef.Name = backup
 	job.Spec.Options = &runtime.RawExtension{Raw: encoded}
 	require.NoError(t, l.Client.Create(t.Context(), job))

@@ -11,7 +11,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -113,9 +112,9 @@ func TestMemberDeletionPolicyStopsOnlyTheOperator(t *testing.T) {
 	require.NoError(t, platform.Namespace(ctx, namespace))
 	t.Cleanup(platform.Operator.Faults.Inject(namespace, etcdoperator.Plan{Frozen: true}))
 	require.NoError(t, platform.Client.Create(ctx, &rbacv1.RoleBinding{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: deleters},
-		RoleRef:    rbacv1.RoleRef{Kind: "ClusterRole", Name: "system:controller:generic-garbage-collector"},
-		Subjects:   []rbacv1.Subject{{Kind: rbacv1.GroupKind, Name: deleters}},
+		Namespace: namespace, Name: deleters,
+		RoleRef:  rbacv1.RoleRef{Kind: "ClusterRole", Name: "system:controller:generic-garbage-collector"},
+		Subjects: []rbacv1.Subject{{Kind: rbacv1.GroupKind, Name: deleters}},
 	}))
 
 	type member = *etcdv1alpha2.EtcdMember

@@ -9,9 +9,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
@@ -67,11 +65,11 @@ func TestReplaceMemberMoveLeaderAndCompact(t *testing.T) {
 func TestVolumeExpansion(t *testing.T) {
 	stage.Parallel(t, platform)
 	class := &storagev1.StorageClass{
-		ObjectMeta: metav1.ObjectMeta{Name: "ops-grows"}, Provisioner: "cozy-etcd.test/loopback", AllowVolumeExpansion: ptr.To(true),
+		Name: "ops-grows", Provisioner: "cozy-etcd.test/loopback", AllowVolumeExpansion: new(true),
 	}
-	fixed := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "ops-fixed"}, Provisioner: "cozy-etcd.test/loopback"}
+	fixed := &storagev1.StorageClass{Name: "ops-fixed", Provisioner: "cozy-etcd.test/loopback"}
 	manual := &storagev1.StorageClass{
-		ObjectMeta: metav1.ObjectMeta{Name: "ops-static"}, Provisioner: "kubernetes.io/no-provisioner", AllowVolumeExpansion: ptr.To(true),
+		Name: "ops-static", Provisioner: "kubernetes.io/no-provisioner", AllowVolumeExpansion: new(true),
 	}
 	for _, c := range []*storagev1.StorageClass{class, fixed, manual} {
 		require.NoError(t, platform.Client.Create(t.Context(), c))

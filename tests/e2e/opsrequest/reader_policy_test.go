@@ -36,7 +36,7 @@ var forbiddenReaders = map[string][]func(*corev1.Pod){
 		func(p *corev1.Pod) { p.Spec.InitContainers = nil },
 		func(p *corev1.Pod) { p.Spec.Containers[0].Env = []corev1.EnvVar{{Name: "A"}} },
 		func(p *corev1.Pod) {
-			p.Spec.Containers[0].LivenessProbe = &corev1.Probe{ProbeHandler: corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: []string{"a"}}}}
+			p.Spec.Containers[0].LivenessProbe = &corev1.Probe{Exec: &corev1.ExecAction{Command: []string{"a"}}}
 		},
 		func(p *corev1.Pod) {
 			p.Spec.Containers = append(p.Spec.Containers, p.Spec.Containers[0])
@@ -83,7 +83,7 @@ func testReaderPolicy(t *testing.T, created *corev1.Pod) {
 	require.NoError(t, err)
 	reader := func(namespace string) *corev1.Pod {
 		p := created.DeepCopy()
-		return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "variant", Labels: p.Labels}, Spec: p.Spec}
+		return &corev1.Pod{Namespace: namespace, Name: "variant", Labels: p.Labels, Spec: p.Spec}
 	}
 
 	restricted := metav1.ObjectMeta{Name: "ops-restricted", Labels: map[string]string{"pod-security.kubernetes.io/enforce": "restricted"}}
@@ -104,7 +104,7 @@ func testReaderPolicy(t *testing.T, created *corev1.Pod) {
 	}, time.Minute, harness.Poll)
 
 	// Pod Security would refuse some of the variants before our policy sees them.
-	require.NoError(t, platform.Client.Update(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: restricted.Name}}))
+	require.NoError(t, platform.Client.Update(ctx, &corev1.Namespace{Name: restricted.Name}))
 	require.EventuallyWithT(t, func(t *assert.CollectT) {
 		p := reader(restricted.Name)
 		p.Spec.HostPID = true
@@ -118,15 +118,15 @@ func testReaderPolicy(t *testing.T, created *corev1.Pod) {
 		}
 	}
 
-	unrelated := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: created.Namespace, Name: "unrelated"}}
+	unrelated := &corev1.Pod{Namespace: created.Namespace, Name: "unrelated"}
 	unrelated.Spec.Containers = []corev1.Container{{Name: "app", Image: "app"}}
 	require.NoError(t, platform.Client.Create(ctx, unrelated), "the policy applies only to the controller")
 	require.ErrorContains(t, controller.Delete(ctx, unrelated, client.DryRunAll), "may delete only")
-	member := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: created.Namespace, Name: memberName}}
+	member := &corev1.Pod{Namespace: created.Namespace, Name: memberName}
 	require.NoError(t, controller.Delete(ctx, member, client.DryRunAll))
 
 	tryDeletion := func(container string, labels map[string]string) error {
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: created.Namespace, GenerateName: "kube-", Labels: labels}}
+		pod := &corev1.Pod{Namespace: created.Namespace, GenerateName: "kube-", Labels: labels}
 		pod.Spec.Containers = []corev1.Container{{Name: container, Image: "app"}}
 		require.NoError(t, platform.Client.Create(ctx, pod))
 		defer func() { require.NoError(t, platform.Client.Delete(ctx, pod)) }()
@@ -137,7 +137,7 @@ func testReaderPolicy(t *testing.T, created *corev1.Pod) {
 	require.ErrorContains(t, tryDeletion("kube-apiserver", nil), "may delete only", "the cluster's own API server")
 	require.ErrorContains(t, tryDeletion("app", ofKamaji), "may delete only")
 
-	check := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: created.Namespace, GenerateName: "cozy-etcd-ca-check-"}}
+	check := &corev1.Pod{Namespace: created.Namespace, GenerateName: "cozy-etcd-ca-check-"}
 	check.Spec.Containers = []corev1.Container{{Name: "app", Image: "app"}}
 	require.NoError(t, controller.Create(ctx, check.DeepCopy(), client.DryRunAll))
 	require.ErrorContains(t, controller.Create(ctx, check), "etcd-volume-reader.cozy-etcd.io", "only the dry run is exempt")

@@ -42,8 +42,8 @@ func request(
 ) *opsv1alpha1.EtcdOpsRequest {
 	t.Helper()
 	r := &opsv1alpha1.EtcdOpsRequest{
-		ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, GenerateName: "ops-"},
-		Spec:       opsv1alpha1.EtcdOpsRequestSpec{ClusterRef: corev1.LocalObjectReference{Name: harness.ReleaseName}, Type: opType},
+		Namespace: tenant.Namespace, GenerateName: "ops-",
+		Spec: opsv1alpha1.EtcdOpsRequestSpec{ClusterRef: corev1.LocalObjectReference{Name: harness.ReleaseName}, Type: opType},
 	}
 	for _, edit := range edits {
 		edit(r)

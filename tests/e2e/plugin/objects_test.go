@@ -188,7 +188,7 @@ func TestObjectsOfARealControlPlane(t *testing.T) {
 		assert.Contains(t, u.exits(0, "inspect", "before", "--endpoint", platform.S3.Endpoint).stdout, "trailed: true")
 	})
 	t.Run("import recreates a deleted Backup", func(t *testing.T) {
-		backup := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "before"}}
+		backup := &backupsv1alpha1.Backup{Namespace: namespace, Name: "before"}
 		require.NoError(t, platform.Client.Delete(ctx, backup))
 		require.Eventually(t, func() bool {
 			return apierrors.IsNotFound(platform.Client.Get(ctx, client.ObjectKeyFromObject(backup), backup))

@@ -9,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -117,7 +116,7 @@ func TestOpsOnBrokenMembers(t *testing.T) {
 
 	crash(now[1:]...)
 	require.NotContains(t, explained("Bring back enough members").stdout, "replace-member")
-	recovery := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "recover"}}
+	recovery := &opsv1alpha1.EtcdOpsRequest{Namespace: namespace, Name: "recover"}
 	recovery.Spec = opsv1alpha1.EtcdOpsRequestSpec{
 		ClusterRef: corev1.LocalObjectReference{Name: "etcd"}, Type: opsv1alpha1.RecoverFromQuorumLoss, BackupClassName: "etcd-s3",
 	}

@@ -90,7 +90,7 @@ func requireMigrationDenied(t *testing.T, tenant *harness.Tenant, subject string
 	require.NoError(t, client.IgnoreAlreadyExists(platform.Client.Create(t.Context(), class)))
 
 	request := &opsv1alpha1.EtcdOpsRequest{
-		ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, GenerateName: "migrate-"},
+		Namespace: tenant.Namespace, GenerateName: "migrate-",
 		Spec: opsv1alpha1.EtcdOpsRequestSpec{
 			ClusterRef:       corev1.LocalObjectReference{Name: harness.ReleaseName},
 			Type:             opsv1alpha1.StorageMigration,

@@ -170,7 +170,7 @@ func TestRestoreAndBackup(t *testing.T) {
 	})
 
 	t.Run("one control plane", func(t *testing.T) {
-		plane := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "prod"}}
+		plane := &kamajiv1alpha1.TenantControlPlane{Namespace: namespace, Name: "prod"}
 		plane.Spec.DataStore = namespace
 		plane.Spec.DataStoreSchema = "prod"
 		plane.Spec.Kubernetes.Version = "v1.34.0"

@@ -48,7 +48,7 @@ func (u user) shows(code int, args string, patterns ...string) (r result) {
 
 func createYearlyPlan(t *testing.T, namespace, class string) *backupsv1alpha1.Plan {
 	t.Helper()
-	plan := &backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "yearly"}}
+	plan := &backupsv1alpha1.Plan{Namespace: namespace, Name: "yearly"}
 	plan.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: backupsv1alpha1.EtcdApplicationKind, Name: harness.ReleaseName}
 	plan.Spec.BackupClassName = class
 	plan.Spec.Schedule.Cron = fmt.Sprintf("0 0 1 %d *", time.Now().AddDate(0, 6, 0).Month()) // never during the test
@@ -110,7 +110,7 @@ func backUpWithRetention(t *testing.T, tenant *harness.Tenant) {
 	stage.Controller(t, platform)
 	stage.Backup(t, tenant, "first")
 	stage.Backup(t, tenant, "second")
-	second := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: "second"}}
+	second := &backupsv1alpha1.Backup{Namespace: tenant.Namespace, Name: "second"}
 	verifyNow := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:"now"}}}`, backupsv1alpha1.AnnotationNextVerification)
 	require.NoError(t, platform.Client.Patch(t.Context(), second, client.RawPatch(types.MergePatchType, verifyNow)))
 	class := &backupsv1alpha1.BackupClass{}
@@ -142,7 +142,7 @@ func backUpWithRetention(t *testing.T, tenant *harness.Tenant) {
 	// A tenant may not list TenantControlPlanes, so only the EtcdProtection can tell it of this.
 	halfRestored := func(value string) {
 		patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%s}}}`, backupsv1alpha1.AnnotationHalfRestored, value)
-		small := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: tenant.Namespace, Name: "small"}}
+		small := &kamajiv1alpha1.TenantControlPlane{Namespace: tenant.Namespace, Name: "small"}
 		require.NoError(t, platform.Client.Patch(t.Context(), small, client.RawPatch(types.MergePatchType, patch)))
 	}
 	halfRestored(`"job"`)

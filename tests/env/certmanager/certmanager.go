@@ -67,8 +67,7 @@ func CRDs(ctx context.Context, root string) (string, error) {
 	cmd.Dir = root
 	out, err := cmd.Output()
 	if err != nil {
-		var exit *exec.ExitError
-		if errors.As(err, &exit) {
+		if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 			return "", fmt.Errorf("find the module %s: %w: %s", module, err, exit.Stderr)
 		}
 		return "", fmt.Errorf("find the module %s: %w", module, err)
@@ -94,17 +93,15 @@ func Start(ctx context.Context, o Options) (*Manager, error) {
 
 func (m *Manager) run(ctx context.Context, o Options) error {
 	factory, err := controller.NewContextFactory(ctx, controller.ContextOptions{
-		Kubeconfig:       o.Kubeconfig,
-		KubernetesAPIQPS: -1, // no client-side throttling
-		IssuerOptions:    controller.IssuerOptions{ClusterResourceNamespace: "cert-manager"},
-		CertificateOptions: controller.CertificateOptions{
-			// The default of cert-manager's own command.
-			CopiedAnnotationPrefixes: []string{"*", "-kubectl.kubernetes.io/", "-fluxcd.io/", "-argocd.argoproj.io/"},
-			// A request fails now and then because cert-manager's cache has an outdated key. By default it waits an
-			// hour before the next.
-			CertificateRequestMinimumBackoffDuration: 2 * time.Second,
-			CertificateRequestMaximumBackoffDuration: 32 * time.Hour,
-		},
+		Kubeconfig:               o.Kubeconfig,
+		KubernetesAPIQPS:         -1, // no client-side throttling
+		ClusterResourceNamespace: "cert-manager",
+		// The default of cert-manager's own command.
+		CopiedAnnotationPrefixes: []string{"*", "-kubectl.kubernetes.io/", "-fluxcd.io/", "-argocd.argoproj.io/"},
+		// A request fails now and then because cert-manager's cache has an outdated key. By default it waits an
+		// hour before the next.
+		CertificateRequestMinimumBackoffDuration: 2 * time.Second,
+		CertificateRequestMaximumBackoffDuration: 32 * time.Hour,
 	})
 	if err != nil {
 		return err

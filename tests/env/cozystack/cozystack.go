@@ -14,7 +14,6 @@ import (
 	"strings"
 
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/yaml"
 
@@ -105,7 +104,7 @@ func Start(ctx context.Context, o env.Options) (*Platform, error) {
 		"etcdrestorereports.protection.cozy-etcd.io",
 		"kubernetesprotections.protection.cozy-etcd.io",
 	} {
-		crd := &apiextensionsv1.CustomResourceDefinition{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		crd := &apiextensionsv1.CustomResourceDefinition{Name: name}
 		if err := e.Client.Delete(ctx, crd); err != nil {
 			e.Stop()
 			return nil, err

@@ -205,7 +205,7 @@ func (c clusters) latch(ctx context.Context, p *clusterState, reason, message st
 	cluster := p.cluster
 	cluster.Status.Observed = observe(cluster.Spec)
 	limit := time.Duration(ptr.Deref(cluster.Spec.ProgressDeadlineSeconds, defaultDeadline)) * time.Second
-	cluster.Status.ProgressDeadline = ptr.To(metav1.NewTime(time.Now().Add(limit)))
+	cluster.Status.ProgressDeadline = new(metav1.NewTime(time.Now().Add(limit)))
 	setCondition(cluster, etcdv1alpha2.ConditionProgressing, true, reason, message)
 	if err := c.save(ctx, p); err != nil {
 		return ctrl.Result{}, err

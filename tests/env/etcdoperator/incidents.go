@@ -46,12 +46,10 @@ func (o *Operator) ProtectMembers(ctx context.Context, namespace string) error {
 	const annotation = "etcd-operator.cozystack.io/allow-deletion"
 	name := metav1.ObjectMeta{Name: "protect-members-" + namespace}
 	memberDeletions := admissionregistrationv1.RuleWithOperations{
-		Operations: []admissionregistrationv1.OperationType{admissionregistrationv1.Delete},
-		Rule: admissionregistrationv1.Rule{
-			APIGroups:   []string{etcdv1alpha2.GroupVersion.Group},
-			APIVersions: []string{"*"},
-			Resources:   []string{"etcdmembers"},
-		},
+		Operations:  []admissionregistrationv1.OperationType{admissionregistrationv1.Delete},
+		APIGroups:   []string{etcdv1alpha2.GroupVersion.Group},
+		APIVersions: []string{"*"},
+		Resources:   []string{"etcdmembers"},
 	}
 
 	policy := &admissionregistrationv1.ValidatingAdmissionPolicy{ObjectMeta: name}

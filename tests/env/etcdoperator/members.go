@@ -125,12 +125,10 @@ func (r members) formed(ctx context.Context, m *etcdv1alpha2.EtcdMember) bool {
 
 func claim(m *etcdv1alpha2.EtcdMember) *corev1.PersistentVolumeClaim {
 	return &corev1.PersistentVolumeClaim{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace:   m.Namespace,
-			Name:        "data-" + m.Name,
-			Labels:      memberLabels(m.Spec.ClusterName, m.Name, m.Spec.AdditionalMetadata),
-			Annotations: annotations(m.Spec.AdditionalMetadata),
-		},
+		Namespace:   m.Namespace,
+		Name:        "data-" + m.Name,
+		Labels:      memberLabels(m.Spec.ClusterName, m.Name, m.Spec.AdditionalMetadata),
+		Annotations: annotations(m.Spec.AdditionalMetadata),
 		Spec: corev1.PersistentVolumeClaimSpec{
 			AccessModes:      []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
 			StorageClassName: m.Spec.Storage.StorageClassName,
@@ -342,7 +340,7 @@ func (r members) remove(ctx context.Context, m *etcdv1alpha2.EtcdMember) (ctrl.R
 		}
 		// Do not wait for the garbage collector: etcd exits a second after its removal, which on a busy machine would
 		// look like a crash.
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: m.Namespace, Name: m.Name}}
+		pod := &corev1.Pod{Namespace: m.Namespace, Name: m.Name}
 		if err := r.client.Delete(ctx, pod); client.IgnoreNotFound(err) != nil {
 			return ctrl.Result{}, err
 		}

@@ -62,13 +62,11 @@ func clientService(c *etcdv1alpha2.EtcdCluster) *corev1.Service {
 
 func service(c *etcdv1alpha2.EtcdCluster, name string, ports ...corev1.ServicePort) *corev1.Service {
 	return &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace:   c.Namespace,
-			Name:        name,
-			Labels:      clusterLabels(c.Name, c.Spec.AdditionalMetadata),
-			Annotations: annotations(c.Spec.AdditionalMetadata),
-		},
-		Spec: corev1.ServiceSpec{Selector: map[string]string{etcdv1alpha2.LabelCluster: c.Name}, Ports: ports},
+		Namespace:   c.Namespace,
+		Name:        name,
+		Labels:      clusterLabels(c.Name, c.Spec.AdditionalMetadata),
+		Annotations: annotations(c.Spec.AdditionalMetadata),
+		Spec:        corev1.ServiceSpec{Selector: map[string]string{etcdv1alpha2.LabelCluster: c.Name}, Ports: ports},
 	}
 }
 
@@ -76,14 +74,12 @@ func service(c *etcdv1alpha2.EtcdCluster, name string, ports ...corev1.ServicePo
 func budget(c *etcdv1alpha2.EtcdCluster, voters int32) *policyv1.PodDisruptionBudget {
 	size := max(voters, c.Status.Observed.Replicas)
 	return &policyv1.PodDisruptionBudget{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace:   c.Namespace,
-			Name:        c.Name,
-			Labels:      clusterLabels(c.Name, c.Status.Observed.AdditionalMetadata),
-			Annotations: annotations(c.Status.Observed.AdditionalMetadata),
-		},
+		Namespace:   c.Namespace,
+		Name:        c.Name,
+		Labels:      clusterLabels(c.Name, c.Status.Observed.AdditionalMetadata),
+		Annotations: annotations(c.Status.Observed.AdditionalMetadata),
 		Spec: policyv1.PodDisruptionBudgetSpec{
-			MinAvailable: ptr.To(intstr.FromInt32(size/2 + 1)),
+			MinAvailable: new(intstr.FromInt32(size/2 + 1)),
 			Selector: &metav1.LabelSelector{MatchLabels: map[string]string{
 				etcdv1alpha2.LabelCluster: c.Name,
 				etcdv1alpha2.LabelRole:    etcdv1alpha2.RoleVoter,
@@ -96,12 +92,10 @@ func budget(c *etcdv1alpha2.EtcdCluster, voters int32) *policyv1.PodDisruptionBu
 func newMember(c *etcdv1alpha2.EtcdCluster, seed bool) *etcdv1alpha2.EtcdMember {
 	o := c.Status.Observed
 	m := &etcdv1alpha2.EtcdMember{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace:    c.Namespace,
-			GenerateName: c.Name + "-",
-			Labels:       clusterLabels(c.Name, o.AdditionalMetadata),
-			Annotations:  annotations(o.AdditionalMetadata),
-		},
+		Namespace:    c.Namespace,
+		GenerateName: c.Name + "-",
+		Labels:       clusterLabels(c.Name, o.AdditionalMetadata),
+		Annotations:  annotations(o.AdditionalMetadata),
 		Spec: etcdv1alpha2.EtcdMemberSpec{
 			ClusterName:               c.Name,
 			ClusterToken:              c.Status.ClusterToken,

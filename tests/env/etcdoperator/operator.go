@@ -19,7 +19,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/util/workqueue"
-	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
@@ -219,7 +218,7 @@ func (o *Operator) PodLog(namespace, pod string) string { return o.node.Log(name
 func (o *Operator) setup(m ctrl.Manager) error {
 	options := controller.Options{
 		// A worker blocks on an unresponsive etcd, which must not delay other clusters.
-		SkipNameValidation:      ptr.To(true),
+		SkipNameValidation:      new(true),
 		MaxConcurrentReconciles: 16,
 		RateLimiter: workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](
 			50*time.Millisecond, time.Second),

@@ -7,9 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
-	"k8s.io/utils/ptr"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
@@ -66,19 +64,17 @@ func memberPod(m *etcdv1alpha2.EtcdMember, mode Mode, formed bool) *corev1.Pod {
 		labels[etcdv1alpha2.LabelRole] = etcdv1alpha2.RoleVoter
 	}
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace:   m.Namespace,
-			Name:        m.Name,
-			Labels:      labels,
-			Annotations: annotations(m.Spec.AdditionalMetadata),
-		},
+		Namespace:   m.Namespace,
+		Name:        m.Name,
+		Labels:      labels,
+		Annotations: annotations(m.Spec.AdditionalMetadata),
 		Spec: corev1.PodSpec{
 			Hostname:                     m.Name,
 			Subdomain:                    serviceOf(m),
 			Affinity:                     m.Spec.Affinity,
 			TopologySpreadConstraints:    m.Spec.TopologySpreadConstraints,
 			ImagePullSecrets:             m.Spec.ImagePullSecrets,
-			AutomountServiceAccountToken: ptr.To(false),
+			AutomountServiceAccountToken: new(false),
 			Volumes:                      []corev1.Volume{dataVolume(m)},
 		},
 	}
@@ -108,14 +104,12 @@ func memberPod(m *etcdv1alpha2.EtcdMember, mode Mode, formed bool) *corev1.Pod {
 			{Name: "metrics", ContainerPort: 2381},
 		},
 		LivenessProbe: &corev1.Probe{
-			ProbeHandler:        corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt32(2380)}},
+			TCPSocket:           &corev1.TCPSocketAction{Port: intstr.FromInt32(2380)},
 			InitialDelaySeconds: 15,
 			PeriodSeconds:       10,
 		},
 		ReadinessProbe: &corev1.Probe{
-			ProbeHandler: corev1.ProbeHandler{
-				HTTPGet: &corev1.HTTPGetAction{Path: "/health", Port: intstr.FromInt32(2381)},
-			},
+			HTTPGet:             &corev1.HTTPGetAction{Path: "/health", Port: intstr.FromInt32(2381)},
 			InitialDelaySeconds: 5,
 			PeriodSeconds:       5,
 		},
@@ -149,8 +143,8 @@ func dataVolume(m *etcdv1alpha2.EtcdMember) corev1.Volume {
 
 func secretVolume(name, secret string) corev1.Volume {
 	return corev1.Volume{
-		Name:         name,
-		VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: secret}},
+		Name:   name,
+		Secret: &corev1.SecretVolumeSource{SecretName: secret},
 	}
 }
 

@@ -179,7 +179,7 @@ func snapshotJob(s *etcdv1alpha2.EtcdSnapshot, c *etcdv1alpha2.EtcdCluster, mode
 		env = append(env, s3Env(s.Spec.Destination.S3)...)
 	}
 	return &batchv1.Job{
-		ObjectMeta: metav1.ObjectMeta{Namespace: s.Namespace, Name: s.Name + "-snapshot", Labels: labels},
+		Namespace: s.Namespace, Name: s.Name + "-snapshot", Labels: labels,
 		Spec: batchv1.JobSpec{
 			BackoffLimit:            ptr.To[int32](3),
 			ActiveDeadlineSeconds:   ptr.To[int64](1800),
@@ -188,7 +188,7 @@ func snapshotJob(s *etcdv1alpha2.EtcdSnapshot, c *etcdv1alpha2.EtcdCluster, mode
 				ObjectMeta: metav1.ObjectMeta{Labels: labels},
 				Spec: corev1.PodSpec{
 					RestartPolicy:                corev1.RestartPolicyNever,
-					AutomountServiceAccountToken: ptr.To(false),
+					AutomountServiceAccountToken: new(false),
 					Volumes:                      volumes,
 					Containers: []corev1.Container{{
 						Name:         "snapshot-agent",

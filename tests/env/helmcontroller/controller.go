@@ -6,6 +6,7 @@ package helmcontroller
 import (
 	"context"
 	"fmt"
+	"maps"
 	"sync"
 	"time"
 
@@ -82,9 +83,7 @@ func New(o Options) (*Controller, error) {
 		charts: map[string]string{},
 		locks:  map[types.NamespacedName]*sync.Mutex{},
 	}
-	for name, path := range o.Charts {
-		c.charts[name] = path
-	}
+	maps.Copy(c.charts, o.Charts)
 	return c, nil
 }
 

@@ -34,7 +34,7 @@ func TestReleaseWaitsForItsDependencies(t *testing.T) {
 	await(t, hr, "report the missing dependency",
 		waiting("unable to get '"+ns+"/first' dependency: helmreleases.helm.toolkit.fluxcd.io \"first\" not found"))
 
-	first := &fluxv2.HelmRelease{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "first"}, Spec: *hr.Spec.DeepCopy()}
+	first := &fluxv2.HelmRelease{Namespace: ns, Name: "first", Spec: *hr.Spec.DeepCopy()}
 	first.Spec.Suspend = true
 	require.NoError(t, cl.Create(t.Context(), first))
 	await(t, hr, "wait for it", waiting("dependency '"+ns+"/first' is not ready"))

@@ -152,8 +152,8 @@ func restored(t *testing.T, ns string) {
 	old := etcdCluster(t, ns)
 	require.NoError(t, cl.Delete(t.Context(), old.DeepCopy()))
 	ec := &etcdv1alpha2.EtcdCluster{
-		ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "demo", Labels: old.Labels, Annotations: old.Annotations},
-		Spec:       old.Spec,
+		Namespace: ns, Name: "demo", Labels: old.Labels, Annotations: old.Annotations,
+		Spec: old.Spec,
 	}
 	source := etcdv1alpha2.SnapshotLocation{
 		S3: &etcdv1alpha2.S3Location{

@@ -37,7 +37,7 @@ func (c *Controller) Inject(f Fault) (remove func()) { return c.faults.Inject(f)
 
 // FailNext makes the next n actions of that name fail at a stage.
 func (c *Controller) FailNext(namespace, name, action string, stage Stage, n int) {
-	want := Point{NamespacedName: types.NamespacedName{Namespace: namespace, Name: name}, Action: action, Stage: stage}
+	want := Point{Namespace: namespace, Name: name, Action: action, Stage: stage}
 	var mu sync.Mutex
 	c.Inject(func(_ context.Context, at Point) error {
 		mu.Lock()

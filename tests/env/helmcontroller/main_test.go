@@ -91,7 +91,7 @@ type option func(*fluxv2.HelmRelease)
 
 func namespace(t *testing.T) string {
 	t.Helper()
-	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "t-"}}
+	ns := &corev1.Namespace{GenerateName: "t-"}
 	require.NoError(t, cl.Create(t.Context(), ns))
 	return ns.Name
 }
@@ -107,7 +107,7 @@ func install(t *testing.T, ns string, values map[string]any, opts ...option) *fl
 func create(t *testing.T, ns string, values map[string]any, opts ...option) *fluxv2.HelmRelease {
 	t.Helper()
 	hr := &fluxv2.HelmRelease{
-		ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "demo"},
+		Namespace: ns, Name: "demo",
 		Spec: fluxv2.HelmReleaseSpec{
 			ChartRef: &fluxv2.ChartRef{Kind: "ExternalArtifact", Name: "demo"},
 			Interval: metav1.Duration{Duration: time.Second},

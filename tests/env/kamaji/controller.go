@@ -185,7 +185,7 @@ func storeOfTenant(_ context.Context, o client.Object) []reconcile.Request {
 	if !ok || tcp.Status.Storage.DataStoreName == "" {
 		return nil
 	}
-	return []reconcile.Request{{NamespacedName: types.NamespacedName{Name: tcp.Status.Storage.DataStoreName}}}
+	return []reconcile.Request{{Name: tcp.Status.Storage.DataStoreName}}
 }
 
 func (c *Controller) storesOfSecret(ctx context.Context, secret client.Object) []reconcile.Request {

@@ -16,7 +16,6 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -48,7 +47,7 @@ func TestDataStoreIsReadyOnceItsSecretsExistEvenIfTheyAreEmpty(t *testing.T) {
 	require.Contains(t, ds.Finalizers, kamajiv1alpha1.DataStoreFinalizer)
 
 	tlsSecret(t, s.ns, "etcd-ca-tls", nil, nil)
-	emptySecret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: "etcd-client-tls"}}
+	emptySecret := &corev1.Secret{Namespace: s.ns, Name: "etcd-client-tls"}
 	require.NoError(t, cl.Create(t.Context(), emptySecret))
 	poll.Until(t, readiness(t, ds, true), waitTimeout, pollInterval)
 	_, err := kamaji.ClientFromDataStore(t.Context(), cl, ds.Name, s.resolve)
@@ -214,7 +213,7 @@ func TestEvictedAPIServerComesBackAndARestartAnnotationDoesNotLast(t *testing.T)
 	s.tenant(t, "kube-a")
 	poll.Until(t, s.runningPods(t, "kube-a"), waitTimeout, pollInterval)
 	before := s.pods(t, "kube-a")
-	eviction := &policyv1.Eviction{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: before[0].Name}}
+	eviction := &policyv1.Eviction{Namespace: s.ns, Name: before[0].Name}
 	require.NoError(t, cl.SubResource("eviction").Create(t.Context(), &before[0], eviction))
 	poll.Until(t, func() error {
 		for _, p := range s.pods(t, "kube-a") {

@@ -13,7 +13,6 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 	ctrl "sigs.k8s.io/controller-runtime"
@@ -91,7 +90,7 @@ func start(t *testing.T, mode kamaji.Mode) *fixture {
 
 func namespace(t *testing.T) string {
 	t.Helper()
-	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "t-"}}
+	ns := &corev1.Namespace{GenerateName: "t-"}
 	require.NoError(t, cl.Create(t.Context(), ns))
 	return ns.Name
 }
@@ -155,9 +154,9 @@ func (s *fixture) secrets(t *testing.T) {
 func tlsSecret(t *testing.T, ns, name string, cert, key []byte) {
 	t.Helper()
 	s := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: name},
-		Type:       corev1.SecretTypeTLS,
-		Data:       map[string][]byte{"tls.crt": cert, "tls.key": key},
+		Namespace: ns, Name: name,
+		Type: corev1.SecretTypeTLS,
+		Data: map[string][]byte{"tls.crt": cert, "tls.key": key},
 	}
 	err := cl.Create(t.Context(), s)
 	if apierrors.IsAlreadyExists(err) {
@@ -174,7 +173,7 @@ func (s *fixture) newDataStore() *kamajiv1alpha1.DataStore {
 	}
 	caKey := ref("etcd-ca-tls", "tls.key")
 	return &kamajiv1alpha1.DataStore{
-		ObjectMeta: metav1.ObjectMeta{Name: s.ns},
+		Name: s.ns,
 		Spec: kamajiv1alpha1.DataStoreSpec{
 			Driver:    kamajiv1alpha1.DriverEtcd,
 			Endpoints: []string{s.host() + ":2379"},
@@ -205,7 +204,7 @@ func (s *fixture) tenant(t *testing.T, name string) *kamajiv1alpha1.TenantContro
 	t.Helper()
 	replicas := int32(2)
 	tcp := &kamajiv1alpha1.TenantControlPlane{
-		ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: name},
+		Namespace: s.ns, Name: name,
 		Spec: kamajiv1alpha1.TenantControlPlaneSpec{
 			DataStore:      s.ns,
 			Kubernetes:     kamajiv1alpha1.KubernetesSpec{Version: "v1.34.0"},

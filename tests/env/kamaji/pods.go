@@ -8,7 +8,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
@@ -31,7 +30,7 @@ func (c *Controller) apiServer(ctx context.Context, tcp *kamajiv1alpha1.TenantCo
 	if r := tcp.Spec.ControlPlane.Deployment.Replicas; r != nil {
 		replicas = *r
 	}
-	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: tcp.Namespace, Name: tcp.Name}}
+	d := &appsv1.Deployment{Namespace: tcp.Namespace, Name: tcp.Name}
 	_, err := controllerutil.CreateOrUpdate(ctx, c.client, d, func() error {
 		labels := map[string]string{LabelTenant: tcp.Name}
 		d.Labels = labels
@@ -120,13 +119,11 @@ func (c *Controller) staleOf(d *appsv1.Deployment, live []*corev1.Pod) *corev1.P
 
 func (c *Controller) startPod(ctx context.Context, d *appsv1.Deployment) error {
 	p := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace:    d.Namespace,
-			GenerateName: d.Name + "-",
-			Labels:       d.Spec.Template.Labels,
-			Annotations:  d.Spec.Template.Annotations,
-		},
-		Spec: d.Spec.Template.Spec,
+		Namespace:    d.Namespace,
+		GenerateName: d.Name + "-",
+		Labels:       d.Spec.Template.Labels,
+		Annotations:  d.Spec.Template.Annotations,
+		Spec:         d.Spec.Template.Spec,
 	}
 	if err := controllerutil.SetControllerReference(d, p, c.client.Scheme()); err != nil {
 		return err
@@ -158,5 +155,5 @@ func tenantOfPod(_ context.Context, pod client.Object) []reconcile.Request {
 	if name == "" {
 		return nil
 	}
-	return []reconcile.Request{{NamespacedName: types.NamespacedName{Namespace: pod.GetNamespace(), Name: name}}}
+	return []reconcile.Request{{Namespace: pod.GetNamespace(), Name: name}}
 }

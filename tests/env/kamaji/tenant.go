@@ -201,7 +201,7 @@ func (c *Controller) storageConfig(
 }
 
 func (c *Controller) secret(tcp *kamajiv1alpha1.TenantControlPlane, suffix string) *corev1.Secret {
-	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: tcp.Namespace, Name: tcp.Name + "-" + suffix}}
+	return &corev1.Secret{Namespace: tcp.Namespace, Name: tcp.Name + "-" + suffix}
 }
 
 func checksum(s *corev1.Secret) string {

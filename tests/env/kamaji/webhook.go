@@ -56,7 +56,7 @@ func register(ctx context.Context, c client.Client, addr string, ca []byte) erro
 	fail := admissionregistrationv1.Fail
 	none := admissionregistrationv1.SideEffectClassNone
 	hook := &admissionregistrationv1.ValidatingWebhookConfiguration{
-		ObjectMeta: metav1.ObjectMeta{Name: webhookName},
+		Name: webhookName,
 		Webhooks: []admissionregistrationv1.ValidatingWebhook{{
 			Name:                    "vdatastore.kb.io",
 			FailurePolicy:           &fail,
@@ -68,11 +68,9 @@ func register(ctx context.Context, c client.Client, addr string, ca []byte) erro
 					admissionregistrationv1.Create,
 					admissionregistrationv1.Update,
 				},
-				Rule: admissionregistrationv1.Rule{
-					APIGroups:   []string{kamajiv1alpha1.GroupVersion.Group},
-					APIVersions: []string{"*"},
-					Resources:   []string{"datastores"},
-				},
+				APIGroups:   []string{kamajiv1alpha1.GroupVersion.Group},
+				APIVersions: []string{"*"},
+				Resources:   []string{"datastores"},
 			}},
 		}},
 	}
@@ -82,7 +80,7 @@ func register(ctx context.Context, c client.Client, addr string, ca []byte) erro
 		return err
 	}
 	if err := c.Delete(
-		ctx, &admissionregistrationv1.ValidatingWebhookConfiguration{ObjectMeta: metav1.ObjectMeta{Name: webhookName}},
+		ctx, &admissionregistrationv1.ValidatingWebhookConfiguration{Name: webhookName},
 	); err != nil {
 		return err
 	}
@@ -94,7 +92,7 @@ func (w *webhook) stop(c client.Client) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	_ = c.Delete(ctx, &admissionregistrationv1.ValidatingWebhookConfiguration{
-		ObjectMeta: metav1.ObjectMeta{Name: webhookName},
+		Name: webhookName,
 	})
 	_ = w.server.Close()
 }

@@ -72,12 +72,11 @@ const probeName = "garbage-collector-probe"
 func (p *collectorProbe) ready(ctx context.Context) error {
 	maps := p.client.CoreV1().ConfigMaps(metav1.NamespaceDefault)
 	if !p.created {
-		orphan := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
+		orphan := &corev1.ConfigMap{
 			Name: probeName,
 			OwnerReferences: []metav1.OwnerReference{
 				{APIVersion: "v1", Kind: "ConfigMap", Name: "gone", UID: "00000000-0000-0000-0000-000000000000"},
-			},
-		}}
+			}}
 		if _, err := maps.Create(ctx, orphan, metav1.CreateOptions{}); err != nil && !apierrors.IsAlreadyExists(err) {
 			return err
 		}

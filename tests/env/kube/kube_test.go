@@ -35,7 +35,7 @@ func TestControlPlaneServesAndStops(t *testing.T) {
 
 	client, err := kubernetes.NewForConfig(c.Config)
 	require.NoError(t, err)
-	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "tenant"}}
+	ns := &corev1.Namespace{Name: "tenant"}
 	_, err = client.CoreV1().Namespaces().Create(t.Context(), ns, metav1.CreateOptions{})
 	require.NoError(t, err)
 	require.NoError(t, client.CoreV1().Namespaces().Delete(t.Context(), "tenant", metav1.DeleteOptions{}))

@@ -41,8 +41,8 @@ func (r Rule) Enforce(t *testing.T, c client.Client, namespace string) {
 		namespace)
 
 	// The policy also refuses one ConfigMap, which shows when it is loaded.
-	probe := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
-	policy := &admissionv1.ValidatingAdmissionPolicy{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	probe := &corev1.ConfigMap{Namespace: namespace, Name: name}
+	policy := &admissionv1.ValidatingAdmissionPolicy{Name: name}
 	policy.Spec.MatchConstraints = &admissionv1.MatchResources{ResourceRules: []admissionv1.NamedRuleWithOperations{
 		matching(r.Operation, r.Resource),
 		matching(admissionv1.Create, "configmaps", probe.Name),
@@ -53,7 +53,7 @@ func (r Rule) Enforce(t *testing.T, c client.Client, namespace string) {
 		Reason:     new(cmp.Or(r.Reason, metav1.StatusReasonForbidden)),
 		Message:    Denial,
 	}}
-	binding := &admissionv1.ValidatingAdmissionPolicyBinding{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	binding := &admissionv1.ValidatingAdmissionPolicyBinding{Name: name}
 	binding.Spec.PolicyName = name
 	binding.Spec.ValidationActions = []admissionv1.ValidationAction{admissionv1.Deny}
 
@@ -73,8 +73,8 @@ func (r Rule) Enforce(t *testing.T, c client.Client, namespace string) {
 }
 
 func matching(operation admissionv1.OperationType, resource string, names ...string) admissionv1.NamedRuleWithOperations {
-	rule := admissionv1.NamedRuleWithOperations{ResourceNames: names}
-	rule.Operations = []admissionv1.OperationType{operation}
-	rule.Rule = admissionv1.Rule{APIGroups: []string{"*"}, APIVersions: []string{"*"}, Resources: []string{resource}}
+	rule := admissionv1.NamedRuleWithOperations{ResourceNames: names,
+		Operations: []admissionv1.OperationType{operation},
+		Rule:       admissionv1.Rule{APIGroups: []string{"*"}, APIVersions: []string{"*"}, Resources: []string{resource}}}
 	return rule
 }

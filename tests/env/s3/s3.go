@@ -193,8 +193,7 @@ func (s *Server) Delete(ctx context.Context, key string) error {
 // Exists reports whether the object exists in the first bucket.
 func (s *Server) Exists(ctx context.Context, key string) (bool, error) {
 	_, err := s.Client().HeadObject(ctx, &awss3.HeadObjectInput{Bucket: &s.Bucket, Key: &key})
-	var missing *types.NotFound
-	if errors.As(err, &missing) {
+	if _, ok := errors.AsType[*types.NotFound](err); ok {
 		return false, nil
 	}
 	return err == nil, err

@@ -50,7 +50,7 @@ func (d *Driver) backUp(ctx context.Context, j *backupsv1alpha1.BackupJob) error
 		return err
 	}
 	backup := &backupsv1alpha1.Backup{
-		ObjectMeta: metav1.ObjectMeta{Namespace: j.Namespace, Name: j.Name},
+		Namespace: j.Namespace, Name: j.Name,
 		Spec: backupsv1alpha1.BackupSpec{
 			ApplicationRef: j.Spec.ApplicationRef,
 			PlanRef:        j.Spec.PlanRef,
@@ -172,7 +172,7 @@ func (d *Driver) snapshotOf(
 		return &list.Items[0], nil
 	}
 	s := &etcdv1alpha2.EtcdSnapshot{
-		ObjectMeta: metav1.ObjectMeta{Namespace: j.Namespace, GenerateName: j.Name + "-", Labels: labels},
+		Namespace: j.Namespace, GenerateName: j.Name + "-", Labels: labels,
 		Spec: etcdv1alpha2.EtcdSnapshotSpec{
 			ClusterRef:  corev1.LocalObjectReference{Name: clusterName},
 			Destination: etcdv1alpha2.SnapshotLocation{S3: &to},

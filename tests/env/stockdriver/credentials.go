@@ -36,7 +36,7 @@ func (d *Driver) copyCredentials(ctx context.Context, namespace string) error {
 		return failure{fmt.Errorf("Secret %s/%s lacks accessKey, secretKey or endpoint", SourceNamespace, SourceSecret)}
 	}
 
-	target := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: TargetSecret}}
+	target := &corev1.Secret{Namespace: namespace, Name: TargetSecret}
 	_, err := controllerutil.CreateOrUpdate(ctx, d.client, target, func() error {
 		exists := target.ResourceVersion != ""
 		isCopy := target.Labels[backupsv1alpha1.LabelManagedBy] == backupsv1alpha1.LabelManagedByCozystackBackup

@@ -107,7 +107,7 @@ func platform(t *testing.T, e *env.Env) {
 
 	for _, o := range []client.Object{
 		&corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Namespace: stockdriver.SourceNamespace, Name: stockdriver.SourceSecret},
+			Namespace: stockdriver.SourceNamespace, Name: stockdriver.SourceSecret,
 			StringData: map[string]string{
 				"accessKey":  e.S3.AccessKey,
 				"secretKey":  e.S3.SecretKey,
@@ -116,7 +116,7 @@ func platform(t *testing.T, e *env.Env) {
 			},
 		},
 		&strategyv1alpha1.Etcd{
-			ObjectMeta: metav1.ObjectMeta{Name: "cozy-default-etcd"},
+			Name: "cozy-default-etcd",
 			Spec: strategyv1alpha1.EtcdSpec{Template: strategyv1alpha1.EtcdTemplate{
 				Destination: strategyv1alpha1.EtcdDestination{S3: &strategyv1alpha1.EtcdS3{
 					Endpoint:             e.S3.Endpoint,
@@ -129,7 +129,7 @@ func platform(t *testing.T, e *env.Env) {
 			}},
 		},
 		&backupsv1alpha1.BackupClass{
-			ObjectMeta: metav1.ObjectMeta{Name: "cozy-default"},
+			Name: "cozy-default",
 			Spec: backupsv1alpha1.BackupClassSpec{
 				Strategies: []backupsv1alpha1.BackupClassStrategy{
 					entry("Etcd", "Etcd", "cozy-default-etcd"), entry("Postgres", "CNPG", "cozy-default-cnpg"),

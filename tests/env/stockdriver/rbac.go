@@ -49,8 +49,8 @@ func install(ctx context.Context, admin *rest.Config) error {
 	}
 	named := metav1.ObjectMeta{Name: roleName}
 	for _, o := range []client.Object{
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: Namespace}},
-		&corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: Namespace, Name: ServiceAccount}},
+		&corev1.Namespace{Name: Namespace},
+		&corev1.ServiceAccount{Namespace: Namespace, Name: ServiceAccount},
 		&rbacv1.ClusterRole{ObjectMeta: named, Rules: policyRules()},
 		&rbacv1.ClusterRoleBinding{
 			ObjectMeta: named,

@@ -41,7 +41,7 @@ func Plan(
 ) *backupsv1alpha1.Plan {
 	t.Helper()
 	plan := &backupsv1alpha1.Plan{
-		ObjectMeta: metav1.ObjectMeta{Namespace: application.Namespace, Name: application.Name},
+		Namespace: application.Namespace, Name: application.Name,
 	}
 	plan.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: kind, Name: application.Name}
 	plan.Spec.BackupClassName = class

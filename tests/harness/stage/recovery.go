@@ -57,7 +57,7 @@ func StartMirrorOn(t *testing.T, p *harness.Platform, address, namespace string)
 	o := &Mirror{Store: store, IdentityFile: filepath.Join(t.TempDir(), "key.txt")}
 	require.NoError(t, os.WriteFile(o.IdentityFile, []byte(pair.String()+"\n"), 0o600))
 	o.BackupMirror = &mirrorv1alpha1.BackupMirror{
-		ObjectMeta: metav1.ObjectMeta{Name: namespace},
+		Name: namespace,
 		Spec: mirrorv1alpha1.BackupMirrorSpec{
 			NamespaceSelector: &metav1.LabelSelector{
 				MatchLabels: map[string]string{corev1.LabelMetadataName: namespace},
@@ -76,7 +76,7 @@ func StartMirrorOn(t *testing.T, p *harness.Platform, address, namespace string)
 		},
 	}
 	require.NoError(t, p.Client.Create(ctx, &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: harness.SystemNamespace, Name: namespace},
+		Namespace: harness.SystemNamespace, Name: namespace,
 		StringData: map[string]string{"AWS_ACCESS_KEY_ID": access, "AWS_SECRET_ACCESS_KEY": secret},
 	}))
 	require.NoError(t, p.Client.Create(ctx, o.BackupMirror))
@@ -106,7 +106,7 @@ func Destroy(t *testing.T, tenant *harness.Tenant) {
 		objects = append(objects, &planes.Items[i])
 	}
 
-	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name.Namespace}}
+	namespace := &corev1.Namespace{Name: name.Namespace}
 	for _, o := range append(objects, &fluxv2.HelmRelease{ObjectMeta: name}, namespace) {
 		require.NoError(t, client.IgnoreNotFound(tenant.Client.Delete(ctx, o)))
 		require.Eventually(t, func() bool {

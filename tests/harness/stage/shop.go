@@ -143,7 +143,7 @@ func (s Shop) AddressesOf(name string) Addresses {
 // Take creates a Service with these addresses in another namespace.
 func (s Shop) Take(a Addresses) error {
 	_, err := s.CoreV1().Services("default").Create(s.T.Context(), &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{GenerateName: "newer-"},
+		GenerateName: "newer-",
 		Spec: corev1.ServiceSpec{
 			Type:      corev1.ServiceTypeNodePort,
 			ClusterIP: a.IP,

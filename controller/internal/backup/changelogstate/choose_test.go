@@ -13,7 +13,7 @@ import (
 
 // openBase returns a base of an open log. Each hour has ten revisions.
 func openBase(name, logID string, hour int) Snapshot {
-	return Snapshot{Base: Base{Backup: name, LogID: logID, Revision: int64(10 * hour), Start: at(hour)}}
+	return Snapshot{Backup: name, LogID: logID, Revision: int64(10 * hour), Start: at(hour)}
 }
 
 func unconfirmed(name string, hour int) Snapshot {

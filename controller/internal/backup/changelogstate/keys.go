@@ -7,7 +7,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/util/retry"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -71,8 +70,8 @@ func createSigningKey(ctx context.Context, c client.Client, namespace string) er
 	}
 
 	secret := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: KeySecret},
-		Data:       map[string][]byte{keyPrivate: private},
+		Namespace: namespace, Name: KeySecret,
+		Data: map[string][]byte{keyPrivate: private},
 	}
 	if err := c.Create(ctx, secret); client.IgnoreAlreadyExists(err) != nil {
 		return fmt.Errorf("create Secret %s/%s: %w", namespace, KeySecret, err)
@@ -135,7 +134,7 @@ func addPublicKeys(
 func readPublicKeys(
 	ctx context.Context, reader client.Reader, namespace string,
 ) (*corev1.ConfigMap, changelog.Keys, error) {
-	cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: KeysConfigMap}}
+	cm := &corev1.ConfigMap{Namespace: namespace, Name: KeysConfigMap}
 	if err := reader.Get(ctx, client.ObjectKeyFromObject(cm), cm); client.IgnoreNotFound(err) != nil {
 		return nil, nil, fmt.Errorf("read the public keys from ConfigMap %s/%s: %w", namespace, KeysConfigMap, err)
 	}

@@ -42,7 +42,7 @@ func SnapshotOf(backup *backupsv1alpha1.Backup) (Snapshot, bool) {
 		revision = 0
 	}
 	snapshot := Snapshot{
-		Base:        Base{Backup: backup.Name, Revision: revision, Start: backup.Spec.TakenAt.Time},
+		Backup: backup.Name, Revision: revision, Start: backup.Spec.TakenAt.Time,
 		Unconfirmed: true,
 		State:       goodstate.OfBackup(backup),
 	}

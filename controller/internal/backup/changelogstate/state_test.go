@@ -146,7 +146,7 @@ func TestAReplacedKeyStaysTrusted(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, first.ID(), same.ID())
 
-	require.NoError(t, c.Delete(ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: system, Name: KeySecret}}))
+	require.NoError(t, c.Delete(ctx, &corev1.Secret{Namespace: system, Name: KeySecret}))
 	second, err := EnsureSigner(ctx, c, c, system)
 	require.NoError(t, err)
 	keys, err := TrustedKeys(ctx, c, system)

@@ -13,7 +13,6 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -145,7 +144,7 @@ func newCostedTenant(b *testing.B, primary, mirrorStore s3.Config) *costedTenant
 	folder, err := scratch.New(b.TempDir(), 0, math.MaxInt)
 	require.NoError(b, err)
 	secret := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: costNamespace, Name: "keys"},
+		Namespace: costNamespace, Name: "keys",
 		Data: map[string][]byte{
 			etcdv1alpha2.AccessKeyIDKey:     []byte(primary.AccessKeyID),
 			etcdv1alpha2.SecretAccessKeyKey: []byte(primary.SecretAccessKey),
@@ -153,7 +152,7 @@ func newCostedTenant(b *testing.B, primary, mirrorStore s3.Config) *costedTenant
 	}
 	t := &costedTenant{ctx: b.Context(), snapshot: snapshot, primary: primary}
 	t.verifier = &verifier.Verifier{
-		Objects: verifier.Objects{Reader: fake.NewClientBuilder().WithObjects(secret).Build()},
+		Reader:  fake.NewClientBuilder().WithObjects(secret).Build(),
 		Workers: worker.NewQueue(worker.Options{Local: worker.Environment{Scratch: folder}}),
 	}
 	t.source.S3Object = backupstrategy.S3Object{

@@ -11,7 +11,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	toolscache "k8s.io/client-go/tools/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -20,8 +19,8 @@ import (
 
 func stateOf(namespace, assignment, logs string) *corev1.ConfigMap {
 	return &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Name: changelogstate.Name(namespace, "etcd")},
-		Data:       map[string]string{"namespace": namespace, "application": "etcd", "assignment": assignment, "logs": logs},
+		Name: changelogstate.Name(namespace, "etcd"),
+		Data: map[string]string{"namespace": namespace, "application": "etcd", "assignment": assignment, "logs": logs},
 	}
 }
 

@@ -6,14 +6,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 )
 
 func TestNewJobReadsACorrectedSecret(t *testing.T) {
 	secret := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "creds"}, Data: map[string][]byte{"key": []byte("wrong")},
+		Namespace: "tenant", Name: "creds", Data: map[string][]byte{"key": []byte("wrong")},
 	}
 	c := fake.NewClientBuilder().WithObjects(secret).Build()
 	cache := &SecretCache{}
@@ -46,7 +45,7 @@ func TestNewJobReadsACorrectedSecret(t *testing.T) {
 
 func TestRecentReadsOnceAMinute(t *testing.T) {
 	secret := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "creds"}, Data: map[string][]byte{"key": []byte("first")},
+		Namespace: "tenant", Name: "creds", Data: map[string][]byte{"key": []byte("first")},
 	}
 	now := time.Now()
 	c := fake.NewClientBuilder().WithObjects(secret).Build()

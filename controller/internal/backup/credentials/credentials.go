@@ -17,7 +17,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	corev1ac "k8s.io/client-go/applyconfigurations/core/v1"
@@ -139,7 +138,7 @@ func (c *Copier) RefreshForRestore(ctx context.Context, namespace string, to bac
 
 // readCopy reads a copy. If the copy does not exist, the result has only a namespace and a name.
 func (c *Copier) readCopy(ctx context.Context, namespace, name string) (*corev1.Secret, error) {
-	existing := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
+	existing := &corev1.Secret{Namespace: namespace, Name: name}
 	err := c.Reader.Get(ctx, client.ObjectKeyFromObject(existing), existing)
 	if client.IgnoreNotFound(err) != nil {
 		return nil, fmt.Errorf("read Secret %q: %w", name, err)

@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -43,7 +42,7 @@ func newCopier(t *testing.T) (*Copier, client.Client) {
 	e := controlPlane.Env(t)
 	require.NoError(t, e.Namespace(t.Context(), stockdriver.SourceNamespace))
 	source := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: stockdriver.SourceNamespace, Name: stockdriver.SourceSecret},
+		Namespace: stockdriver.SourceNamespace, Name: stockdriver.SourceSecret,
 		StringData: map[string]string{"accessKey": "id", "secretKey": "first", "endpoint": "s3.example", "bucketName": "b"},
 	}
 	require.NoError(t, e.Client.Create(t.Context(), source))
@@ -90,14 +89,14 @@ func TestCopyMatchesTheBuiltInDriver(t *testing.T) {
 	theirs := controlPlane.Namespace(t)
 	ours := controlPlane.Namespace(t)
 	group := strategyv1alpha1.Group
-	require.NoError(t, c.Create(ctx, &backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: "others"},
+	require.NoError(t, c.Create(ctx, &backupsv1alpha1.BackupClass{Name: "others",
 		Spec: backupsv1alpha1.BackupClassSpec{
 			Strategies: []backupsv1alpha1.BackupClassStrategy{{
 				Application: backupsv1alpha1.ApplicationSelector{Kind: "Postgres"},
 				StrategyRef: corev1.TypedLocalObjectReference{APIGroup: &group, Kind: "CNPG", Name: "x"},
 			}},
 		}}))
-	require.NoError(t, c.Create(ctx, &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: theirs, Name: "b"},
+	require.NoError(t, c.Create(ctx, &backupsv1alpha1.BackupJob{Namespace: theirs, Name: "b",
 		Spec: backupsv1alpha1.BackupJobSpec{
 			BackupClassName: "others", ApplicationRef: corev1.TypedLocalObjectReference{Kind: "Postgres", Name: "db"},
 		}}))
@@ -114,7 +113,7 @@ func TestCopyMatchesTheBuiltInDriver(t *testing.T) {
 	require.Equal(t, want.Type, got.Type)
 
 	require.NoError(t, c.Patch(ctx, &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: copier.Source.Namespace, Name: copier.Source.Name},
+		Namespace: copier.Source.Namespace, Name: copier.Source.Name,
 	}, client.RawPatch(types.MergePatchType, []byte(`{"stringData":{"secretKey":"second"}}`))))
 	for _, namespace := range []string{theirs, ours} {
 		require.NoError(t, copier.Refresh(ctx, namespace, destination))
@@ -136,12 +135,12 @@ func TestOtherSecretsAreNotChanged(t *testing.T) {
 	require.Empty(t, secrets.Items)
 
 	own := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: SecretName}, StringData: map[string]string{"AWS_ACCESS_KEY_ID": "own"},
+		Namespace: namespace, Name: SecretName, StringData: map[string]string{"AWS_ACCESS_KEY_ID": "own"},
 	}
 	require.NoError(t, c.Create(ctx, own))
 	require.NoError(t, copier.Refresh(ctx, namespace, destination))
 	require.Equal(t, own.ResourceVersion, read(t, c, namespace).ResourceVersion, "a user created it")
-	err := copier.writeCopy(ctx, c, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace}}, destination)
+	err := copier.writeCopy(ctx, c, &corev1.Secret{Namespace: namespace}, destination)
 	require.True(t, apierrors.IsConflict(err), "even if it was created concurrently: %v", err)
 	require.Equal(t, own.ResourceVersion, read(t, c, namespace).ResourceVersion)
 }
@@ -154,7 +153,7 @@ func TestMissingSourceKeepsExistingCopies(t *testing.T) {
 	without := controlPlane.Namespace(t)
 	require.NoError(t, copier.Refresh(ctx, with, destination))
 	require.NoError(t, c.Delete(ctx, &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: copier.Source.Namespace, Name: copier.Source.Name},
+		Namespace: copier.Source.Namespace, Name: copier.Source.Name,
 	}))
 	require.NoError(t, copier.Refresh(ctx, with, destination))
 	require.Equal(t, "first", string(read(t, c, with).Data["AWS_SECRET_ACCESS_KEY"]))

@@ -5,7 +5,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -17,7 +16,7 @@ func TestDedicatedCredentials(t *testing.T) {
 	ctx := t.Context()
 	copier, c := newCopier(t)
 	source := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: controlPlane.Namespace(t), Name: "bucket"},
+		Namespace: controlPlane.Namespace(t), Name: "bucket",
 		StringData: map[string]string{"accessKey": "etcd", "secretKey": "dedicated", "bucketName": "not copied"},
 	}
 	require.NoError(t, c.Create(ctx, source))
@@ -66,8 +65,8 @@ func TestDedicatedCredentials(t *testing.T) {
 	t.Run("a user's Secret is not overwritten", func(t *testing.T) {
 		namespace := controlPlane.Namespace(t)
 		require.NoError(t, c.Create(ctx, &corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: DedicatedSecretName},
-			Data:       withKey("own"),
+			Namespace: namespace, Name: DedicatedSecretName,
+			Data: withKey("own"),
 		}))
 		require.NoError(t, copier.RefreshForRestore(ctx, namespace, dedicated))
 		require.Equal(t, withKey("own"), copyIn(t, namespace))
@@ -94,7 +93,7 @@ func TestOwnersShareNoKey(t *testing.T) {
 	owners := []string{controlPlane.Namespace(t), controlPlane.Namespace(t)}
 	for _, owner := range owners {
 		require.NoError(t, c.Create(ctx, &corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Namespace: system, Name: "bucket-" + owner},
+			Namespace: system, Name: "bucket-" + owner,
 			StringData: map[string]string{"accessKey": owner, "secretKey": "secret"},
 		}))
 	}

@@ -14,11 +14,9 @@ import (
 func NewJob(plan *backupsv1alpha1.Plan, name string) *backupsv1alpha1.BackupJob {
 	owner := metav1.NewControllerRef(plan, backupsv1alpha1.GroupVersion.WithKind("Plan"))
 	return &backupsv1alpha1.BackupJob{
-		ObjectMeta: metav1.ObjectMeta{
-			Name:            name,
-			Namespace:       plan.Namespace,
-			OwnerReferences: []metav1.OwnerReference{*owner},
-		},
+		Name:            name,
+		Namespace:       plan.Namespace,
+		OwnerReferences: []metav1.OwnerReference{*owner},
 		Spec: backupsv1alpha1.BackupJobSpec{
 			PlanRef:         &corev1.LocalObjectReference{Name: plan.Name},
 			ApplicationRef:  plan.Spec.ApplicationRef,

@@ -51,7 +51,7 @@ func Patch(
 		return err
 	}
 
-	target := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: backup.Namespace, Name: backup.Name}}
+	target := &backupsv1alpha1.Backup{Namespace: backup.Namespace, Name: backup.Name}
 	err = c.Patch(ctx, target, client.RawPatch(types.MergePatchType, patch))
 	if client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("mark Backup %q: %w", backup.Name, err)

@@ -44,7 +44,7 @@ func TestTemporaryCredentialsNeedTheirToken(t *testing.T) {
 
 func TestTemporaryCredentialsAreNotWrittenToSecrets(t *testing.T) {
 	setTemporaryCredentials(t, "session")
-	options := &Options{Source: Source{Class: "class"}, writeCredentials: true}
+	options := &Options{Class: "class", writeCredentials: true}
 	_, err := options.Run(t.Context(), nil)
 	require.ErrorContains(t, err, "leave out --write-keys")
 }

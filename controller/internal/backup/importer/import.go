@@ -8,7 +8,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -183,8 +182,8 @@ func (imp Importer) ensureCredentials(ctx context.Context, name client.ObjectKey
 	}
 
 	secret := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: name.Name},
-		Data:       imp.Credentials,
+		Namespace: name.Namespace, Name: name.Name,
+		Data: imp.Credentials,
 	}
 	// Cozystack and the controller refresh shared credentials only in a Secret that has these labels.
 	secret.Labels = credentials.LabelsOfCopy(name.Name)
@@ -252,8 +251,8 @@ func (imp Importer) writeSecret(ctx context.Context, s *ControlPlaneSecret) erro
 	maps.DeleteFunc(labels, func(label, _ string) bool { return !strings.HasPrefix(label, "kamaji.clastix.io/") })
 
 	err := imp.Client.Create(ctx, &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: s.Namespace, Name: s.Name, Labels: labels},
-		Data:       s.content.Data,
+		Namespace: s.Namespace, Name: s.Name, Labels: labels,
+		Data: s.content.Data,
 	})
 	if apierrors.IsInvalid(err) {
 		s.refuse("the API server rejected it")

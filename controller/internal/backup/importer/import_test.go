@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -36,7 +35,7 @@ func TestImportCreatesBackupsOnce(t *testing.T) {
 	namespace := controlPlane.Namespace(t)
 	c := controlPlane.Env(t).Client
 	p := destinations()
-	class := &backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: "class"}}
+	class := &backupsv1alpha1.BackupClass{Name: "class"}
 	p.Entry.Application = backupsv1alpha1.ApplicationSelector{Kind: backupsv1alpha1.EtcdApplicationKind}
 	class.Spec.Strategies = []backupsv1alpha1.BackupClassStrategy{p.Entry}
 	_, err := LoadDestinations(ctx, c, class.Name)

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
@@ -18,7 +17,7 @@ import (
 
 func destinations() Destinations {
 	return Destinations{
-		Strategy: &strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: "s3"},
+		Strategy: &strategyv1alpha1.Etcd{Name: "s3",
 			Spec: strategyv1alpha1.EtcdSpec{Template: strategyv1alpha1.EtcdTemplate{Destination: strategyv1alpha1.EtcdDestination{
 				S3: &strategyv1alpha1.EtcdS3{
 					Endpoint: "http://store.example", Bucket: "{{ .Parameters.bucket }}",

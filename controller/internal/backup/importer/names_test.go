@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -34,9 +33,9 @@ func TestAllSnapshotsOfAReusedNameAreImported(t *testing.T) {
 	inventory := &Inventory{Bucket: bucket, Destinations: destinations()}
 	entry := inventory.Destinations.Entry
 	entry.Application.Kind = backupsv1alpha1.EtcdApplicationKind
-	class := &backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: "class"}}
+	class := &backupsv1alpha1.BackupClass{Name: "class"}
 	class.Spec.Strategies = []backupsv1alpha1.BackupClassStrategy{entry}
-	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "a"}}
+	namespace := &corev1.Namespace{Name: "a"}
 	fakeAPI := fake.NewClientBuilder().WithScheme(api.NewScheme()).
 		WithObjects(namespace, class, inventory.Destinations.Strategy).Build()
 	requireImport := func(imp Importer, oldestFirst ...string) {

@@ -6,7 +6,6 @@ import (
 	"filippo.io/age"
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -65,11 +64,11 @@ func TestControlPlaneKeysAreImported(t *testing.T) {
 	require.Equal(t, map[string]string{"kamaji.clastix.io/name": "kube"}, got.Labels)
 
 	require.NoError(t, c.Create(ctx, &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: other, Name: "kube-ca"}, Data: map[string][]byte{"ca.key": []byte("new")},
+		Namespace: other, Name: "kube-ca", Data: map[string][]byte{"ca.key": []byte("new")},
 	}))
 	require.Equal(t, map[string]string{ca: "Present", foreign: "Refused", odd: "Refused"}, runImport(namespace, Importer{}),
 		"none is overwritten")
-	require.NoError(t, c.Delete(ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: other, Name: "kube-ca"}}))
+	require.NoError(t, c.Delete(ctx, &corev1.Secret{Namespace: other, Name: "kube-ca"}))
 	require.Equal(t, "Imported", runImport(namespace, Importer{})[foreign], "if the administrator names the namespace of the etcd")
 
 	stranger, err := age.GenerateX25519Identity()

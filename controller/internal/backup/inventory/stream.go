@@ -146,16 +146,14 @@ type backupFields struct {
 
 func (f *backupFields) toBackup() *backupsv1alpha1.Backup {
 	backup := &backupsv1alpha1.Backup{
-		ObjectMeta: metav1.ObjectMeta{
-			Name:              f.Metadata.Name,
-			Namespace:         f.Metadata.Namespace,
-			UID:               f.Metadata.UID,
-			ResourceVersion:   f.Metadata.ResourceVersion,
-			Labels:            f.Metadata.Labels,
-			Annotations:       f.Metadata.Annotations,
-			CreationTimestamp: f.Metadata.CreationTimestamp,
-			DeletionTimestamp: f.Metadata.DeletionTimestamp,
-		},
+		Name:              f.Metadata.Name,
+		Namespace:         f.Metadata.Namespace,
+		UID:               f.Metadata.UID,
+		ResourceVersion:   f.Metadata.ResourceVersion,
+		Labels:            f.Metadata.Labels,
+		Annotations:       f.Metadata.Annotations,
+		CreationTimestamp: f.Metadata.CreationTimestamp,
+		DeletionTimestamp: f.Metadata.DeletionTimestamp,
 		Spec: backupsv1alpha1.BackupSpec{
 			ApplicationRef: f.Spec.ApplicationRef,
 			StrategyRef:    f.Spec.StrategyRef,

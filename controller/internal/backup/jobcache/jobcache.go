@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/selection"
@@ -63,13 +62,11 @@ func trimJob(job *backupsv1alpha1.BackupJob) *backupsv1alpha1.BackupJob {
 		return job
 	}
 	return &backupsv1alpha1.BackupJob{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace:       job.Namespace,
-			Name:            job.Name,
-			UID:             job.UID,
-			ResourceVersion: job.ResourceVersion,
-		},
-		Spec: backupsv1alpha1.BackupJobSpec{ApplicationRef: job.Spec.ApplicationRef},
+		Namespace:       job.Namespace,
+		Name:            job.Name,
+		UID:             job.UID,
+		ResourceVersion: job.ResourceVersion,
+		Spec:            backupsv1alpha1.BackupJobSpec{ApplicationRef: job.Spec.ApplicationRef},
 	}
 }
 

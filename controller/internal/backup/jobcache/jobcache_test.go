@@ -13,7 +13,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -55,14 +54,13 @@ func (s *fixture) job(
 	name string, phase backupsv1alpha1.BackupJobPhase, snapshot etcdv1alpha2.EtcdSnapshotPhase,
 ) *backupsv1alpha1.BackupJob {
 	s.Helper()
-	job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: name}}
+	job := &backupsv1alpha1.BackupJob{Namespace: s.namespace, Name: name}
 	job.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: "Etcd", Name: "etcd"}
 	job.Spec.BackupClassName = "daily"
 	require.NoError(s, s.Create(s.Context(), job))
-	o := &etcdv1alpha2.EtcdSnapshot{ObjectMeta: metav1.ObjectMeta{
+	o := &etcdv1alpha2.EtcdSnapshot{
 		Namespace: s.namespace, Name: snapshotOf(job).Name,
-		OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(job, backupsv1alpha1.GroupVersion.WithKind("BackupJob"))},
-	}}
+		OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(job, backupsv1alpha1.GroupVersion.WithKind("BackupJob"))}}
 	o.Spec.ClusterRef.Name = "etcd"
 	o.Spec.Destination.S3 = &etcdv1alpha2.S3Location{
 		Endpoint: "https://s3.example", Bucket: "b", CredentialsSecretRef: corev1.LocalObjectReference{Name: "c"},
@@ -86,11 +84,10 @@ func (s *fixture) labelled(job *backupsv1alpha1.BackupJob) string {
 }
 
 func (s *fixture) reconcile(c client.Client, job *backupsv1alpha1.BackupJob) (ctrl.Result, error) {
-	r := &Reconciler{Common: deps.Common{
+	r := &Reconciler{
 		Client:   c,
 		Uncached: deps.Uncached{Reader: s},
-		Now:      func() time.Time { return s.now },
-	}}
+		Now:      func() time.Time { return s.now }}
 	return r.Reconcile(s.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(job)})
 }
 
@@ -150,7 +147,7 @@ func TestCacheExcludesFinishedJobs(t *testing.T) {
 	old := s.job("old", backupsv1alpha1.BackupJobSucceeded, etcdv1alpha2.SnapshotComplete)
 	s.job("running", backupsv1alpha1.BackupJobRunning, etcdv1alpha2.SnapshotStarted)
 	failed := s.job("failed", backupsv1alpha1.BackupJobFailed, etcdv1alpha2.SnapshotComplete)
-	postgres := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: "postgres"}}
+	postgres := &backupsv1alpha1.BackupJob{Namespace: s.namespace, Name: "postgres"}
 	postgres.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: "Postgres", Name: "db"}
 	postgres.Spec.BackupClassName = "daily"
 	require.NoError(t, s.Create(t.Context(), postgres))
@@ -159,7 +156,7 @@ func TestCacheExcludesFinishedJobs(t *testing.T) {
 	backfill := NewBackfill(time.Now().Add(gracePeriod + time.Minute)) // the test's snapshots are new
 	mgr, err := ctrl.NewManager(controlPlane.Env(t).Config, ctrl.Options{
 		Scheme: api.NewScheme(), Metrics: metricsserver.Options{BindAddress: "0"},
-		Controller: config.Controller{SkipNameValidation: ptr.To(true)},
+		Controller: config.Controller{SkipNameValidation: new(true)},
 		Cache:      cache.Options{ByObject: CacheSelectors(), NewInformer: backfill.NewInformer},
 	})
 	require.NoError(t, err)
@@ -174,15 +171,14 @@ func TestCacheExcludesFinishedJobs(t *testing.T) {
 	require.True(t, apierrors.IsNotFound(c.Get(t.Context(), snapshotOf(old), &etcdv1alpha2.EtcdSnapshot{})))
 
 	require.NoError(t, backfill.SetupWithManager(mgr))
-	require.NoError(t, (&Reconciler{Common: deps.Common{
+	require.NoError(t, (&Reconciler{
 		Client:   c,
 		Uncached: deps.Uncached{Reader: mgr.GetAPIReader()},
-		Now:      time.Now,
-	}}).SetupWithManager(mgr, deps.Unguarded))
+		Now:      time.Now}).SetupWithManager(mgr, deps.Unguarded))
 	require.Eventually(t, func() bool { return s.labelled(old) == "true true" && s.labelled(failed) == "true true" },
 		time.Minute, 50*time.Millisecond)
 
-	again := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: "again", Labels: old.Labels}}
+	again := &backupsv1alpha1.BackupJob{Namespace: s.namespace, Name: "again", Labels: old.Labels}
 	again.Spec = old.Spec
 	require.NoError(t, s.Create(t.Context(), again))
 	require.Eventually(t, func() bool { return slices.Equal(s.cached(c), []string{"again", "postgres", "running"}) },

@@ -64,7 +64,7 @@ func (s *sizes) succeed(b *backupsv1alpha1.Backup) {
 	job := &backupsv1alpha1.BackupJob{ObjectMeta: b.ObjectMeta, Spec: backupsv1alpha1.BackupJobSpec{ApplicationRef: b.Spec.ApplicationRef}}
 	job.Status.CompletedAt = &b.Spec.TakenAt
 	job.Status.BackupRef = &corev1.LocalObjectReference{Name: b.Name}
-	snapshot := &etcdv1alpha2.EtcdSnapshot{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: b.Spec.TakenAt}}
+	snapshot := &etcdv1alpha2.EtcdSnapshot{CreationTimestamp: b.Spec.TakenAt}
 	snapshot.Status.Artifact = &etcdv1alpha2.SnapshotArtifact{SizeBytes: b.Status.Artifact.SizeBytes}
 	s.tracker.Succeeded(job, snapshot)
 }

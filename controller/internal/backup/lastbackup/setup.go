@@ -6,7 +6,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/util/workqueue"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
@@ -86,7 +85,7 @@ func requestInitialLoad(_ context.Context, queue workqueue.TypedRateLimitingInte
 func requestForNamespace(_ context.Context, o client.Object) []reconcile.Request {
 	// A Namespace has no namespace of its own, so its name is used.
 	namespace := cmp.Or(o.GetNamespace(), o.GetName())
-	return []reconcile.Request{{NamespacedName: types.NamespacedName{Namespace: namespace}}}
+	return []reconcile.Request{{Namespace: namespace}}
 }
 
 func scaledToOrFromZero(e event.UpdateEvent) bool {

@@ -12,7 +12,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/config"
@@ -54,17 +53,15 @@ func newFixture(t *testing.T) *fixture {
 	s.backup = s.newBackup("nightly", "Etcd")
 	mgr, err := ctrl.NewManager(e.Config, ctrl.Options{
 		Scheme: api.NewScheme(), Client: jobcache.ClientOptions(), Metrics: metricsserver.Options{BindAddress: "0"},
-		Controller: config.Controller{SkipNameValidation: ptr.To(true)},
+		Controller: config.Controller{SkipNameValidation: new(true)},
 	})
 	require.NoError(t, err)
 	stream, err := inventory.NewStream(e.Config)
 	require.NoError(t, err)
 	s.tracker = &Tracker{
-		Common: deps.Common{
-			Client:   mgr.GetClient(),
-			Uncached: deps.Uncached{Reader: mgr.GetAPIReader()},
-			Now:      func() time.Time { return time.Now().Add(72 * time.Hour) },
-		},
+		Client:    mgr.GetClient(),
+		Uncached:  deps.Uncached{Reader: mgr.GetAPIReader()},
+		Now:       func() time.Time { return time.Now().Add(72 * time.Hour) },
 		Inventory: &inventory.Inventory{Metadata: mgr.GetCache(), Each: stream.Each}, Flux: true,
 	}
 	require.NoError(t, s.tracker.SetupWithManager(mgr))
@@ -144,7 +141,7 @@ func TestMetricIsDeletedWithTheLastBackup(t *testing.T) {
 	metrics.BackupJobs.WithLabelValues(s.namespace, metrics.Succeeded).Inc()
 	require.NoError(t, s.tracker.refresh(t.Context(), s.namespace))
 	require.True(t, counted())
-	require.NoError(t, s.Delete(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: s.namespace}}))
+	require.NoError(t, s.Delete(t.Context(), &corev1.Namespace{Name: s.namespace}))
 	require.NoError(t, s.tracker.refresh(t.Context(), s.namespace))
 	require.False(t, counted())
 }

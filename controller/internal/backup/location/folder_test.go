@@ -32,8 +32,8 @@ func TestTheFolderOfALogAmongSeveralStrategies(t *testing.T) {
 		}
 	}
 	strategy := func(s3 *strategyv1alpha1.EtcdS3, annotations map[string]string) strategyv1alpha1.Etcd {
-		s := strategyv1alpha1.Etcd{}
-		s.Annotations = annotations
+		s := strategyv1alpha1.Etcd{
+			Annotations: annotations}
 		s.Spec.Template.Destination.S3 = s3
 		return s
 	}

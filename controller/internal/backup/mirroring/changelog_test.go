@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -21,12 +20,12 @@ import (
 
 func TestKeysInABucketThatTenantsWriteAreNotTrusted(t *testing.T) {
 	const endpoint = "https://s3.example.com"
-	strategy := &strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: "s3"}}
+	strategy := &strategyv1alpha1.Etcd{Name: "s3"}
 	strategy.Spec.Template.Destination.S3 = &strategyv1alpha1.EtcdS3{
 		Endpoint: endpoint, Bucket: "primary", Key: "{{ .Application.metadata.namespace }}/",
 		CredentialsSecretRef: strategyv1alpha1.SecretRef{Name: "s"},
 	}
-	class := &backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: "gold"}}
+	class := &backupsv1alpha1.BackupClass{Name: "gold"}
 	class.Spec.Strategies = []backupsv1alpha1.BackupClassStrategy{{StrategyRef: backupstrategy.StrategyRef("s3")}}
 	fakeAPI := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(strategy, class).Build()
 	m := &Mirror{Bucket: mirror.Bucket{Store: storetest.NewMemory()}, opener: Opener{Reader: deps.Uncached{Reader: fakeAPI}, Namespace: "system"}}

@@ -53,7 +53,7 @@ func TestSettings(t *testing.T) {
 	type spec = mirrorv1alpha1.BackupMirrorSpec
 	key, err := age.GenerateX25519Identity()
 	require.NoError(t, err)
-	valid := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "m"}, Spec: spec{
+	valid := &mirrorv1alpha1.BackupMirror{Name: "m", Spec: spec{
 		Destination: mirrorv1alpha1.Destination{S3: mirrorv1alpha1.S3{
 			Endpoint: "https://s3.example.com", Bucket: "copies", Key: "a", CredentialsSecretRef: mirrorv1alpha1.SecretRef{Name: "s"},
 		}},

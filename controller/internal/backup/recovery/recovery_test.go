@@ -9,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -46,7 +45,7 @@ func build(t *testing.T, listed []string, manifests ...string) Result {
 		namespace, name, _ := strings.Cut(p, "/")
 		planes = append(planes, backupstrategy.ManifestControlPlane{Namespace: namespace, Name: name})
 	}
-	b := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: "a"}}
+	b := &backupsv1alpha1.Backup{Namespace: "a"}
 	b.Spec.ApplicationRef.Name = "etcd"
 	b.Spec.DriverMetadata = map[string]string{backupsv1alpha1.MetadataControlPlanes: backupstrategy.EncodeControlPlanes(planes)}
 	c := fake.NewClientBuilder().WithScheme(scheme).WithObjects(objects...).

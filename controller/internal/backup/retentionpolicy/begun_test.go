@@ -22,9 +22,9 @@ func TestRetentionOfABackupWhoseDeletionHasBegun(t *testing.T) {
 		"it then stays until a verification has ended": {days: 3},
 	} {
 		policy := backupstrategy.Retention{Daily: c.days}
-		f := Forecast{Policies: map[string]backupstrategy.Retention{"nightly": policy}, Now: now}
-		f.Plans = []backupsv1alpha1.Plan{reportingPlan("nightly", policy, "")}
-		f.Cluster = etcdv1alpha2.WholeCluster()
+		f := Forecast{Policies: map[string]backupstrategy.Retention{"nightly": policy}, Now: now,
+			Plans:   []backupsv1alpha1.Plan{reportingPlan("nightly", policy, "")},
+			Cluster: etcdv1alpha2.WholeCluster()}
 		f.Cluster.SetUID("running")
 		backups := threeNights()
 		oldest := &backups[2]

@@ -18,7 +18,7 @@ var application = corev1.TypedLocalObjectReference{Kind: backupsv1alpha1.EtcdApp
 
 // reportingPlan returns a Plan whose policy has been in effect for a day.
 func reportingPlan(name string, policy backupstrategy.Retention, reason string) backupsv1alpha1.Plan {
-	plan := backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: backupsv1alpha1.PlanSpec{ApplicationRef: application}}
+	plan := backupsv1alpha1.Plan{Name: name, Spec: backupsv1alpha1.PlanSpec{ApplicationRef: application}}
 	plan.Status.Conditions = []metav1.Condition{
 		{Type: backupsv1alpha1.ConditionRetention, Reason: reason},
 		{Type: backupsv1alpha1.ConditionRetentionPolicy, Reason: PolicyReason(policy.String()),
@@ -83,9 +83,9 @@ func TestForecastOfTheOldestBackup(t *testing.T) {
 			f.Plans = append(f.Plans, reportingPlan("weekly", f.Policies["weekly"], ""))
 		}, Verdict{now.Add(3 * day), "othersMaxAge"}},
 	} {
-		f := Forecast{Policies: map[string]rules{"nightly": c.policy}, Now: now}
-		f.Cluster = etcdv1alpha2.WholeCluster()
-		f.Plans = []backupsv1alpha1.Plan{reportingPlan("nightly", c.policy, "")}
+		f := Forecast{Policies: map[string]rules{"nightly": c.policy}, Now: now,
+			Cluster: etcdv1alpha2.WholeCluster(),
+			Plans:   []backupsv1alpha1.Plan{reportingPlan("nightly", c.policy, "")}}
 		f.Cluster.SetUID("running")
 		backups := threeNights()
 		if c.change != nil {
@@ -118,9 +118,9 @@ func TestAMisspelledPinKeepsTheBackup(t *testing.T) {
 
 func TestAnUndeclaredMoveOfTheStoreExpiresNoBackup(t *testing.T) {
 	policy := backupstrategy.Retention{Daily: 7}
-	f := Forecast{Policies: map[string]backupstrategy.Retention{"nightly": policy}, Now: now}
-	f.Plans = []backupsv1alpha1.Plan{reportingPlan("nightly", policy, "")}
-	f.Cluster = etcdv1alpha2.WholeCluster()
+	f := Forecast{Policies: map[string]backupstrategy.Retention{"nightly": policy}, Now: now,
+		Plans:   []backupsv1alpha1.Plan{reportingPlan("nightly", policy, "")},
+		Cluster: etcdv1alpha2.WholeCluster()}
 	f.Cluster.SetUID("running")
 	misplaced := []metav1.Condition{{
 		Type:   backupsv1alpha1.ConditionStored,

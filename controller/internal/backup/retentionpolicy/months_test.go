@@ -101,8 +101,8 @@ func simulateMonths(t *testing.T, check func(*simulation)) {
 
 func newSimulation(seed uint64) *simulation {
 	s := &simulation{
-		Rand:            rand.New(rand.NewPCG(seed, 0)),
-		Forecast:        Forecast{Now: now, Policies: map[string]backupstrategy.Retention{}},
+		Rand: rand.New(rand.NewPCG(seed, 0)),
+		Now:  now, Policies: map[string]backupstrategy.Retention{},
 		seed:            seed,
 		runsByPlan:      map[string][]goodState{},
 		copiesByLineage: map[string][]goodState{},

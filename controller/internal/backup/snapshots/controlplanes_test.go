@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
@@ -18,7 +17,7 @@ import (
 
 func TestABackupRecordsTheControlPlanesThatWereDeletedDuringItsSnapshot(t *testing.T) {
 	plane := func(name string, uid types.UID) *kamajiv1alpha1.TenantControlPlane {
-		return &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: name, UID: uid, Finalizers: []string{"a/b"}}}
+		return &kamajiv1alpha1.TenantControlPlane{Namespace: "a", Name: name, UID: uid, Finalizers: []string{"a/b"}}
 	}
 	c := fake.NewClientBuilder().WithScheme(api.NewScheme()).
 		WithObjects(plane("running", "running"), plane("deleting", "deleting"), plane("recreated", "new")).Build()

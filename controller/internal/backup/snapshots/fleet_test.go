@@ -41,7 +41,7 @@ type fleet struct {
 }
 
 func dataStore(name string, usedBy ...string) *kamajiv1alpha1.DataStore {
-	store := &kamajiv1alpha1.DataStore{ObjectMeta: metav1.ObjectMeta{Name: name, UID: uuid.NewUUID()}}
+	store := &kamajiv1alpha1.DataStore{Name: name, UID: uuid.NewUUID()}
 	store.SetGroupVersionKind(kamajiv1alpha1.GroupVersion.WithKind("DataStore"))
 	store.Spec.Driver = kamajiv1alpha1.DriverEtcd
 	store.Spec.Endpoints = []string{"etcd." + name + ".svc:2379"}
@@ -50,7 +50,7 @@ func dataStore(name string, usedBy ...string) *kamajiv1alpha1.DataStore {
 }
 
 func controlPlane(namespace, name, specStore, statusStore string) *kamajiv1alpha1.TenantControlPlane {
-	p := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, UID: uuid.NewUUID()}}
+	p := &kamajiv1alpha1.TenantControlPlane{Namespace: namespace, Name: name, UID: uuid.NewUUID()}
 	p.SetGroupVersionKind(kamajiv1alpha1.GroupVersion.WithKind("TenantControlPlane"))
 	p.Spec.DataStore = specStore
 	p.Status.Storage.DataStoreName = statusStore

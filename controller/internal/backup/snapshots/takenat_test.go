@@ -18,7 +18,7 @@ func TestTakenAtIsTheStartOfTheSuccessfulAttempt(t *testing.T) {
 	at := func(seconds int64) metav1.Time { return metav1.Unix(1_800_000_000+seconds, 0) }
 	attempt := func(name, snapshot string, started int64, exitCode int32) client.Object {
 		return &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: name, Labels: map[string]string{batchv1.JobNameLabel: snapshot + "-snapshot"}},
+			Namespace: "a", Name: name, Labels: map[string]string{batchv1.JobNameLabel: snapshot + "-snapshot"},
 			Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: agentContainer, State: corev1.ContainerState{
 				Terminated: &corev1.ContainerStateTerminated{StartedAt: at(started), ExitCode: exitCode},
 			}}}},

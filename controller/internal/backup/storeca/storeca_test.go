@@ -11,6 +11,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -113,7 +114,7 @@ var errQuota = apierrors.NewForbidden(corev1.Resource("objects"), "x", errors.Ne
 func (f fakeCluster) client(t *testing.T) client.Client {
 	b := fake.NewClientBuilder().WithScheme(api.NewScheme())
 	if !f.noPolicy {
-		b.WithObjects(&admissionv1beta1.MutatingAdmissionPolicy{ObjectMeta: metav1.ObjectMeta{Name: PolicyName, UID: "policy"}})
+		b.WithObjects(&admissionv1beta1.MutatingAdmissionPolicy{Name: PolicyName, UID: "policy"})
 	}
 	return b.WithInterceptorFuncs(interceptor.Funcs{
 		Get: func(ctx context.Context, c client.WithWatch, key client.ObjectKey, o client.Object, _ ...client.GetOption) error {
@@ -141,10 +142,8 @@ func (f fakeCluster) client(t *testing.T) client.Client {
 }
 
 func (f fakeCluster) admit(pod *corev1.Pod) error {
-	for _, namespace := range f.refusePods {
-		if pod.Namespace == namespace {
-			return errQuota
-		}
+	if slices.Contains(f.refusePods, pod.Namespace) {
+		return errQuota
 	}
 	if f.unbound {
 		return nil
@@ -158,8 +157,8 @@ func (f fakeCluster) admit(pod *corev1.Pod) error {
 		c.Env = append(c.Env, corev1.EnvVar{Name: "AWS_CA_BUNDLE", Value: "/other.crt"})
 	}
 	c.VolumeMounts = []corev1.VolumeMount{{Name: "ca", MountPath: "/ca"}}
-	source := &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: ConfigMapName}}
-	pod.Spec.Volumes = []corev1.Volume{{Name: "ca", VolumeSource: corev1.VolumeSource{ConfigMap: source}}}
+	source := &corev1.ConfigMapVolumeSource{Name: ConfigMapName}
+	pod.Spec.Volumes = []corev1.Volume{{Name: "ca", ConfigMap: source}}
 	return nil
 }
 
@@ -202,7 +201,7 @@ func TestJobsAreRefusedOnlyIfTheirPodWouldNotTrustTheStore(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			kube := c.cluster.client(t)
 			trust := &Trust{Client: kube, Reader: deps.Uncached{Reader: kube}, Bundle: c.bundle, Namespace: "system"}
-			snapshot := &etcdv1alpha2.EtcdSnapshot{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant"}}
+			snapshot := &etcdv1alpha2.EtcdSnapshot{Namespace: "tenant"}
 			snapshot.Spec.Destination.S3 = &etcdv1alpha2.S3Location{Endpoint: c.endpoint, Bucket: "b"}
 			backup := trust.PrepareSnapshot(t.Context(), snapshot)
 			restore := trust.PrepareRestore(t.Context(), "tenant", objectAt(c.endpoint), false)

@@ -91,7 +91,7 @@ func TestATenantThatIsBeingDeletedIsDescribedWithItsControlPlane(t *testing.T) {
 		metadata: {name: tenant-a-dev, labels: {namespace.cozystack.io/etcd: tenant-a}}}`
 	tenant := release("tenant-a", "tenant-dev", KindTenant, "")
 	pool := release("tenant-a-dev", "kubernetes-nodes-prod-gpu", KindPool, "cluster: prod")
-	prod := sealing.ControlPlane{Object: sealing.Object{Namespace: "tenant-a-dev", Name: "kubernetes-prod"}}
+	prod := sealing.ControlPlane{Namespace: "tenant-a-dev", Name: "kubernetes-prod"}
 	withProd := sealing.Secrets{ControlPlanes: []sealing.ControlPlane{prod}}
 
 	describeAfterDeleting := func(base sealing.Secrets, deleted ...string) []Namespace {

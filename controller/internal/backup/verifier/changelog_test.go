@@ -10,10 +10,8 @@ import (
 	"filippo.io/age"
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog/changelogtest"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
@@ -39,12 +37,12 @@ func verifierWithMirror(t *testing.T, key *age.X25519Identity) (*Verifier, locat
 	t.Cleanup(server.Stop)
 	require.NoError(t, server.CreateBucket(t.Context(), "offsite"))
 	secret := func(namespace, name string) *corev1.Secret {
-		return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}, Data: map[string][]byte{
+		return &corev1.Secret{Namespace: namespace, Name: name, Data: map[string][]byte{
 			etcdv1alpha2.AccessKeyIDKey: []byte(server.AccessKey), etcdv1alpha2.SecretAccessKeyKey: []byte(server.SecretKey),
 			mirrorv1alpha1.IdentityKey: []byte(key.String()),
 		}}
 	}
-	m := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "offsite"}}
+	m := &mirrorv1alpha1.BackupMirror{Name: "offsite"}
 	m.Spec.Encryption.Recipients = []mirrorv1alpha1.Recipient{mirrorv1alpha1.Recipient(key.Recipient().String())}
 	m.Spec.Destination.S3 = mirrorv1alpha1.S3{
 		Endpoint: server.Endpoint, Bucket: "offsite", ForcePathStyle: true,
@@ -53,10 +51,9 @@ func verifierWithMirror(t *testing.T, key *age.X25519Identity) (*Verifier, locat
 	c := fake.NewClientBuilder().WithScheme(api.NewScheme()).
 		WithObjects(m, secret("system", "offsite-identity"), secret("tenant", "keys")).Build()
 	require.NoError(t, changelogstate.Trust(t.Context(), c, c, "system", changelogtest.Signer().PublicPEM()))
-	source := location.Source{S3Object: backupstrategy.S3Object{
+	source := location.Source{
 		Endpoint: server.Endpoint, Bucket: server.Bucket, Key: "p/x.db", ForcePathStyle: true, CredentialsSecretName: "keys",
-		Checksum: "sha256:" + strings.Repeat("5a", 32),
-	}}
+		Checksum: "sha256:" + strings.Repeat("5a", 32)}
 	name, err := mirror.NewName(mirror.Origin{
 		Namespace: "tenant", Application: "etcd", Lineage: "first", UID: "u", Checksum: source.Checksum, Created: time.Now(),
 	})
@@ -64,7 +61,7 @@ func verifierWithMirror(t *testing.T, key *age.X25519Identity) (*Verifier, locat
 	source.Copies = []location.Copy{{Mirror: "offsite", Name: name}}
 	mirrors := mirroring.Opener{Reader: deps.Uncached{Reader: c}, Namespace: "system"}
 	return &Verifier{
-		Objects:   Objects{Reader: c},
+		Reader:    c,
 		Workers:   worker.NewQueue(worker.Options{}),
 		Namespace: "system",
 		Mirrors:   mirrors,

@@ -5,7 +5,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/util/cert"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
@@ -17,7 +16,7 @@ import (
 
 // The operator needs this Secret to log in. The restored member does not.
 func TestMissingRootPasswordSecretIsReported(t *testing.T) {
-	v := &Verifier{Objects: Objects{Reader: fake.NewClientBuilder().Build()}}
+	v := &Verifier{Reader: fake.NewClientBuilder().Build()}
 	err := v.checkLogin(t.Context(), "tenant", database.Auth{Enabled: true}, Login{SecretName: "login", OwnCertificate: true}, nil)
 	require.ErrorContains(t, err, `Secret "login" was not found in this namespace: spec.auth of the EtcdCluster refers to it; `+
 		"create it with the root password from the time of the snapshot")
@@ -30,9 +29,9 @@ func TestWithoutSpecAuthTheCertificateMustNameAUserWithTheRoleRoot(t *testing.T)
 	chain, err := cert.ParseCertsPEM(pem)
 	require.NoError(t, err)
 	user := chain[0].Subject.CommonName
-	v := &Verifier{Objects: Objects{Reader: fake.NewClientBuilder().WithObjects(&corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "client"}, Data: map[string][]byte{corev1.TLSCertKey: pem},
-	}).Build()}}
+	v := &Verifier{Reader: fake.NewClientBuilder().WithObjects(&corev1.Secret{
+		Namespace: "tenant", Name: "client", Data: map[string][]byte{corev1.TLSCertKey: pem},
+	}).Build()}
 	fromSecret := Login{CertificateSecretName: "client"}
 	requested := Login{OwnCertificate: true, RequestedName: "etcd-operator-client"}
 
@@ -67,12 +66,12 @@ func TestOperatorCertificateMustBeForRoot(t *testing.T) {
 	secret := func(name, user string) client.Object {
 		pem, _, err := cert.GenerateSelfSignedCertKey(user, nil, nil)
 		require.NoError(t, err)
-		return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: name}, Data: map[string][]byte{corev1.TLSCertKey: pem}}
+		return &corev1.Secret{Namespace: "tenant", Name: name, Data: map[string][]byte{corev1.TLSCertKey: pem}}
 	}
 	root := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "login"}, Data: map[string][]byte{corev1.BasicAuthPasswordKey: []byte("p")},
+		Namespace: "tenant", Name: "login", Data: map[string][]byte{corev1.BasicAuthPasswordKey: []byte("p")},
 	}
-	v := &Verifier{Objects: Objects{Reader: fake.NewClientBuilder().WithObjects(root, secret("other", "operator")).Build()}}
+	v := &Verifier{Reader: fake.NewClientBuilder().WithObjects(root, secret("other", "operator")).Build()}
 	on := database.Auth{Enabled: true}
 	for _, c := range []struct {
 		name    string

@@ -7,10 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
@@ -25,12 +23,11 @@ func objectsOf(t *testing.T, fakeStore http.Handler) (*Objects, location.Source)
 	front := httptest.NewServer(fakeStore)
 	t.Cleanup(front.Close)
 	v := &Objects{Reader: fake.NewClientBuilder().WithObjects(&corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "creds"},
-		Data:       map[string][]byte{etcdv1alpha2.AccessKeyIDKey: []byte("a"), etcdv1alpha2.SecretAccessKeyKey: []byte("s")},
+		Namespace: "tenant", Name: "creds",
+		Data: map[string][]byte{etcdv1alpha2.AccessKeyIDKey: []byte("a"), etcdv1alpha2.SecretAccessKeyKey: []byte("s")},
 	}).Build()}
-	return v, location.Source{S3Object: backupstrategy.S3Object{
-		Endpoint: front.URL, Bucket: "b", Key: "x.db", ForcePathStyle: true, CredentialsSecretName: "creds",
-	}}
+	return v, location.Source{
+		Endpoint: front.URL, Bucket: "b", Key: "x.db", ForcePathStyle: true, CredentialsSecretName: "creds"}
 }
 
 func TestOnlyTheOperatorCannotWriteToABucketThatRequiresChecksums(t *testing.T) {

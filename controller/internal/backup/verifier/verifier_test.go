@@ -7,11 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
@@ -22,11 +20,11 @@ import (
 // The administrator's Secret is missing, so each error shows whether a copy was attempted.
 func TestWithoutAnEtcdOnlyARestoreCopiesDedicatedCredentials(t *testing.T) {
 	emptyCluster := fake.NewClientBuilder().WithScheme(api.NewScheme()).Build()
-	v := &Verifier{Objects: Objects{Reader: emptyCluster, Credentials: &credentials.Copier{
+	v := &Verifier{Reader: emptyCluster, Credentials: &credentials.Copier{
 		Client:          emptyCluster,
 		Reader:          deps.Uncached{Reader: emptyCluster},
 		DedicatedSource: types.NamespacedName{Namespace: "system", Name: "bucket"},
-	}}}
+	}}
 	var source location.Source
 	source.CredentialsSecretName = credentials.DedicatedSecretName
 
@@ -49,13 +47,12 @@ func TestARejectedCopyOfCredentialsNamesItsSource(t *testing.T) {
 	}))
 	defer fakeStore.Close()
 	const name = credentials.DedicatedSecretName
-	source := location.Source{S3Object: backupstrategy.S3Object{
-		Endpoint: fakeStore.URL, Bucket: "b", ForcePathStyle: true, CredentialsSecretName: name,
-	}}
+	source := location.Source{
+		Endpoint: fakeStore.URL, Bucket: "b", ForcePathStyle: true, CredentialsSecretName: name}
 	message := func(labels map[string]string) string {
 		secret := &corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: name, Labels: labels},
-			Data:       map[string][]byte{"AWS_ACCESS_KEY_ID": []byte("id"), "AWS_SECRET_ACCESS_KEY": []byte("wrong")},
+			Namespace: "tenant", Name: name, Labels: labels,
+			Data: map[string][]byte{"AWS_ACCESS_KEY_ID": []byte("id"), "AWS_SECRET_ACCESS_KEY": []byte("wrong")},
 		}
 		v := &Objects{Reader: fake.NewClientBuilder().WithObjects(secret).Build()}
 		err := v.CheckExists(t.Context(), "tenant", source, snapshotinfo.StagedSnapshot{Key: "x.db"})

@@ -20,10 +20,8 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
@@ -145,7 +143,7 @@ func newFixture(t *testing.T, content []byte, launcher worker.Launcher) *fixture
 	}))
 	t.Cleanup(server.Close)
 	keys := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "keys"},
+		Namespace: "tenant", Name: "keys",
 		Data: map[string][]byte{
 			etcdv1alpha2.AccessKeyIDKey: []byte("tenant-key"), etcdv1alpha2.SecretAccessKeyKey: []byte("tenant-secret"),
 		},
@@ -153,13 +151,12 @@ func newFixture(t *testing.T, content []byte, launcher worker.Launcher) *fixture
 	otherKeys := keys.DeepCopy()
 	otherKeys.Namespace = "other"
 	f.Verifier = &Verifier{
-		Objects: Objects{Reader: fake.NewClientBuilder().WithObjects(keys, otherKeys).Build()},
+		Reader:  fake.NewClientBuilder().WithObjects(keys, otherKeys).Build(),
 		Workers: worker.NewQueue(worker.Options{Local: environment(t), Launcher: launcher, SmallBytes: -1}),
 	}
 	t.Cleanup(func() { f.Workers.Forget("uid") })
-	f.source = location.Source{S3Object: backupstrategy.S3Object{
-		Endpoint: server.URL, Bucket: "b", Key: "x.db", ForcePathStyle: true, CredentialsSecretName: "keys", SizeBytes: int64(len(content)),
-	}}
+	f.source = location.Source{
+		Endpoint: server.URL, Bucket: "b", Key: "x.db", ForcePathStyle: true, CredentialsSecretName: "keys", SizeBytes: int64(len(content))}
 	return f
 }
 

@@ -89,7 +89,7 @@ func newFixture(t *testing.T, values string) *fixture {
 	objects, l := render(t, namespace, values)
 	f := &fixture{Launcher: l, t: t, admin: e.Client}
 	restricted := `{"metadata":{"labels":{"pod-security.kubernetes.io/enforce":"restricted"}}}`
-	require.NoError(t, e.Client.Patch(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}},
+	require.NoError(t, e.Client.Patch(t.Context(), &corev1.Namespace{Name: namespace},
 		client.RawPatch(client.Merge.Type(), []byte(restricted))))
 	names := []string{policyName, "etcd-controller", "etcd-controller-workers"}
 	for _, o := range objects {
@@ -188,7 +188,7 @@ func (l *launch) report(change func(*corev1.PodStatus)) {
 
 func (l *launch) record(o client.Object, reason, message string) {
 	require.NoError(l.t, l.admin.Create(l.t.Context(), &corev1.Event{
-		ObjectMeta: metav1.ObjectMeta{Namespace: o.GetNamespace(), GenerateName: o.GetName()}, Reason: reason, Message: message,
+		Namespace: o.GetNamespace(), GenerateName: o.GetName(), Reason: reason, Message: message,
 		InvolvedObject: corev1.ObjectReference{Namespace: o.GetNamespace(), Name: o.GetName(), UID: o.GetUID()},
 	}))
 }

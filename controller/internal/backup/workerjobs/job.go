@@ -107,12 +107,10 @@ func (l *Launcher) memoryLimit(needs worker.Needs) int64 {
 func (l *Launcher) newJob(needs worker.Needs) *batchv1.Job {
 	pod := l.newPodTemplate(needs)
 	return &batchv1.Job{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace:       l.Namespace,
-			Name:            "etcd-worker-" + strings.ToLower(rand.Text()[:nameSuffixLength]),
-			Labels:          maps.Clone(pod.Labels),
-			OwnerReferences: slices.Clone(l.Owners),
-		},
+		Namespace:       l.Namespace,
+		Name:            "etcd-worker-" + strings.ToLower(rand.Text()[:nameSuffixLength]),
+		Labels:          maps.Clone(pod.Labels),
+		OwnerReferences: slices.Clone(l.Owners),
 		Spec: batchv1.JobSpec{
 			Template:                *pod,
 			BackoffLimit:            new(int32(0)),
@@ -137,8 +135,8 @@ func (l *Launcher) newPodTemplate(needs worker.Needs) *corev1.PodTemplateSpec {
 		spec.PriorityClassName = l.BackgroundPriorityClass
 	}
 	spec.Volumes = append(spec.Volumes, corev1.Volume{
-		Name:         keyVolume,
-		VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory}},
+		Name:     keyVolume,
+		EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory},
 	})
 
 	container := &spec.Containers[0]

@@ -205,7 +205,7 @@ func (l *Launcher) deleteJob(ctx context.Context, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 
-	job := &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: name}}
+	job := &batchv1.Job{Namespace: l.Namespace, Name: name}
 	// By default, deleting a Job orphans its Pods.
 	err := l.Client.Delete(ctx, job, client.PropagationPolicy(metav1.DeletePropagationBackground), actionlog.Quiet)
 	if client.IgnoreNotFound(err) != nil {

@@ -226,7 +226,7 @@ func testCauses(t *testing.T, f *fixture) {
 
 func bindTo(name string, ready corev1.ConditionStatus) func(*launch) {
 	return func(l *launch) {
-		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		node := &corev1.Node{Name: name}
 		node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: ready}}
 		require.NoError(l.t, client.IgnoreAlreadyExists(l.admin.Create(l.t.Context(), node)))
 		binding := &corev1.Binding{Target: corev1.ObjectReference{Kind: "Node", Name: name}}
@@ -239,7 +239,7 @@ func testLeftovers(t *testing.T, f *fixture) {
 	f.requireNoJob()
 	previous, err := New(f.Options)
 	require.NoError(t, err)
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: f.Namespace, Name: "controller"}, Spec: f.newJob(needs).Spec.Template.Spec}
+	pod := &corev1.Pod{Namespace: f.Namespace, Name: "controller", Spec: f.newJob(needs).Spec.Template.Spec}
 	require.NoError(t, f.admin.Create(ctx, pod))
 	f.Owners = []metav1.OwnerReference{{APIVersion: "v1", Kind: "Pod", Name: pod.Name, UID: pod.UID}}
 	defer func() { f.Owners = nil }()

@@ -69,7 +69,7 @@ func etcd(name string) corev1.TypedLocalObjectReference {
 
 func TestBackupChoosesTheClass(t *testing.T) {
 	class := func(name, kind string) client.Object {
-		return &backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: backupsv1alpha1.BackupClassSpec{
+		return &backupsv1alpha1.BackupClass{Name: name, Spec: backupsv1alpha1.BackupClassSpec{
 			Strategies: []backupsv1alpha1.BackupClassStrategy{
 				{Application: backupsv1alpha1.ApplicationSelector{Kind: kind}, StrategyRef: backupstrategy.StrategyRef("s")},
 			},
@@ -280,10 +280,10 @@ func TestControlPlanesAreCompletedOnlyForTheirOwnEtcd(t *testing.T) {
 		[]backupstrategy.ManifestControlPlane{{Namespace: "ns", Name: "deleted"}, {Namespace: "ns", Name: "$(x)\ny"}})}
 	objects := []client.Object{old, listing}
 	for namespace, home := range map[string]string{"ns": "ns-child", "other": "other"} {
-		store := &kamajiv1alpha1.DataStore{ObjectMeta: metav1.ObjectMeta{Name: namespace}}
+		store := &kamajiv1alpha1.DataStore{Name: namespace}
 		store.Spec.Driver = kamajiv1alpha1.DriverEtcd
 		store.Spec.Endpoints = []string{"etcd." + namespace + ".svc:2379"}
-		controlPlane := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: home, Name: "prod"}}
+		controlPlane := &kamajiv1alpha1.TenantControlPlane{Namespace: home, Name: "prod"}
 		controlPlane.Spec.DataStore = namespace
 		objects = append(objects, store, controlPlane)
 	}

@@ -76,8 +76,8 @@ func (s *session) backup(ctx context.Context, target command.Target, class strin
 	}
 
 	job := &backupsv1alpha1.BackupJob{
-		ObjectMeta: metav1.ObjectMeta{Name: cmp.Or(s.name, s.newName("backup"))},
-		Spec:       backupsv1alpha1.BackupJobSpec{ApplicationRef: target.Ref(), BackupClassName: class},
+		Name: cmp.Or(s.name, s.newName("backup")),
+		Spec: backupsv1alpha1.BackupJobSpec{ApplicationRef: target.Ref(), BackupClassName: class},
 	}
 	if _, err := s.get(ctx, kinds.Ref{Kind: kinds.Backup, Name: job.Name}); err == nil {
 		return command.Errorf(command.ExitUsage,

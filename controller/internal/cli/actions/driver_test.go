@@ -22,7 +22,7 @@ import (
 
 func TestRestoreCreatesNoJobForTheBuiltInDriver(t *testing.T) {
 	lease := func(renewed time.Duration) client.Object {
-		l := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: cozystack.DefaultNamespace, Name: cozystack.LeaseName}}
+		l := &coordinationv1.Lease{Namespace: cozystack.DefaultNamespace, Name: cozystack.LeaseName}
 		l.Spec.RenewTime = new(metav1.NewMicroTime(time.Now().Add(-renewed)))
 		l.Spec.LeaseDurationSeconds = new(int32(3600))
 		return l
@@ -31,7 +31,7 @@ func TestRestoreCreatesNoJobForTheBuiltInDriver(t *testing.T) {
 	policy := &admissionv1.ValidatingAdmissionPolicy{ObjectMeta: name}
 	binding := &admissionv1.ValidatingAdmissionPolicyBinding{ObjectMeta: name}
 	labels := map[string]string{backupsv1alpha1.LabelVerification: backupsv1alpha1.VerificationStored}
-	newer := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "newer", Labels: labels}}
+	newer := &backupsv1alpha1.Backup{Namespace: "ns", Name: "newer", Labels: labels}
 	for what, c := range map[string]struct {
 		objects                  []client.Object
 		tenant, labeled, refused bool

@@ -201,8 +201,8 @@ func (s *session) startRequest(ctx context.Context, namePrefix string, spec opsv
 	spec.ClusterRef.Name = etcd
 
 	request := &opsv1alpha1.EtcdOpsRequest{
-		ObjectMeta: metav1.ObjectMeta{Name: cmp.Or(s.name, s.newName(namePrefix))},
-		Spec:       spec,
+		Name: cmp.Or(s.name, s.newName(namePrefix)),
+		Spec: spec,
 	}
 	return s.start(ctx, request, fmt.Sprintf(" for %s/%s", s.namespace, etcd))
 }

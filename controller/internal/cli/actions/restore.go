@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
@@ -304,7 +303,7 @@ func (r *restoration) newJob(name string, options restoreflags.Options) (*backup
 		return nil, err
 	}
 	return &backupsv1alpha1.RestoreJob{
-		ObjectMeta: metav1.ObjectMeta{Name: name},
+		Name: name,
 		Spec: backupsv1alpha1.RestoreJobSpec{
 			BackupRef: corev1.LocalObjectReference{Name: r.backup.Name},
 			Options:   raw,

@@ -127,8 +127,8 @@ func TestATerminalAdvisesAgainstAnIncompleteUndelete(t *testing.T) {
 	restore := plainUndelete()
 	restore.findings.Scope.Incomplete = true
 	restore.findings.Scope.Suggestions = []checkpoint.Suggestion{{
-		Selection: checkpoint.Selection{Undelete: checkpoint.Object{Type: "namespaces", Name: "shop"}},
-		Moment:    checkpoint.Moment{RecoveryTime: text.ExactTime(beforeDeletion)},
+		Selection:    checkpoint.Selection{Undelete: checkpoint.Object{Type: "namespaces", Name: "shop"}},
+		RecoveryTime: text.ExactTime(beforeDeletion),
 	}}
 
 	beforePrompt, _, _ := strings.Cut(restore.run(t, undeleteShop), "to continue:")

@@ -82,7 +82,7 @@ func (r *retentionInputs) forecast(
 	}
 
 	forecast := retentionpolicy.Forecast{
-		Scope:    retentionpolicy.Scope{Cluster: r.clusters[etcd], Plans: r.plans[etcd.Namespace]},
+		Cluster: r.clusters[etcd], Plans: r.plans[etcd.Namespace],
 		Restores: r.restores[etcd.Namespace],
 		Policies: map[string]backupstrategy.Retention{},
 		Now:      now,

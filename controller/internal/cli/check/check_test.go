@@ -47,7 +47,7 @@ type installation struct {
 }
 
 func deployment(name, image string, args ...string) *appsv1.Deployment {
-	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "system", Name: name}}
+	d := &appsv1.Deployment{Namespace: "system", Name: name}
 	d.Labels = map[string]string{etcdv1alpha2.LabelName: name}
 	d.Spec.Template.Spec.Containers = []corev1.Container{{Image: image, Args: args}}
 	d.Status.AvailableReplicas = 1
@@ -164,7 +164,7 @@ func TestEachFaultIsFound(t *testing.T) {
 		{"Policies", passed, "are installed", func(i in) { i.policies["etcd-worker"].Name = "" }},
 		{"Policies", failed, "no binding with the action Deny", func(i in) { i.bindings["etcd-in-use"].Spec.ValidationActions[0] = "Warn" }},
 		{"Policies", failed, "takeover.enabled=true", func(i in) {
-			lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "cozy", Name: backupsv1alpha1.CozystackStrategyLease}}
+			lease := &coordinationv1.Lease{Namespace: "cozy", Name: backupsv1alpha1.CozystackStrategyLease}
 			lease.Spec.RenewTime = &metav1.MicroTime{Time: fleettest.Now}
 			i.policies["etcd-takeover"].Name = ""
 			i.Others = []client.Object{lease}

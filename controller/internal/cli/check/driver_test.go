@@ -27,8 +27,8 @@ func TestARestoreFindsTheBuiltInDriverInTheConfiguredNamespace(t *testing.T) {
 		t.Run(leaseNamespace, func(t *testing.T) {
 			controller := deployment(controllerName, "etcd-controller:v1", "--stock-driver-namespace=configured")
 			lease := &coordinationv1.Lease{
-				ObjectMeta: metav1.ObjectMeta{Namespace: leaseNamespace, Name: cozystack.LeaseName},
-				Spec:       coordinationv1.LeaseSpec{RenewTime: &metav1.MicroTime{Time: fleettest.Now}},
+				Namespace: leaseNamespace, Name: cozystack.LeaseName,
+				Spec: coordinationv1.LeaseSpec{RenewTime: &metav1.MicroTime{Time: fleettest.Now}},
 			}
 			c := fleettest.Builder().WithObjects(controller, lease).Build()
 

@@ -17,7 +17,7 @@ import (
 
 // encryptedControlPlane returns the objects of a control plane whose API server has one key for Secrets.
 func encryptedControlPlane(key string) []client.Object {
-	store := &kamajiv1alpha1.DataStore{ObjectMeta: metav1.ObjectMeta{Name: "store"}}
+	store := &kamajiv1alpha1.DataStore{Name: "store"}
 	store.Spec.Driver = kamajiv1alpha1.DriverEtcd
 	store.Spec.Endpoints = []string{"etcd.a.svc:2379"}
 
@@ -38,8 +38,8 @@ func encryptedControlPlane(key string) []client.Object {
 			VolumeMounts: []corev1.VolumeMount{{Name: "keys", MountPath: "/keys"}},
 		}},
 		Volumes: []corev1.Volume{{
-			Name:         "keys",
-			VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: secret.Name}},
+			Name:   "keys",
+			Secret: &corev1.SecretVolumeSource{SecretName: secret.Name},
 		}},
 	}
 	return []client.Object{store, plane, secret, servers}

@@ -67,7 +67,7 @@ func (c *checker) probeStores(ctx context.Context, r *result, etcds []*fleet.Etc
 }
 
 func newestBackupOf(e *fleet.Etcd) *backupsv1alpha1.Backup {
-	return &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: e.Namespace, Name: e.NewestBackup.Name}}
+	return &backupsv1alpha1.Backup{Namespace: e.Namespace, Name: e.NewestBackup.Name}
 }
 
 // awaitProbe returns the condition Stored of a Backup, once the controller has answered the request for a probe. It

@@ -268,7 +268,7 @@ func checkSafetySnapshot(ctx context.Context, checks *preflight.Checks, restored
 		return nil
 	}
 	job := &backupsv1alpha1.RestoreJob{
-		ObjectMeta: metav1.ObjectMeta{Namespace: restored.Namespace, Name: placeholder, UID: placeholder},
+		Namespace: restored.Namespace, Name: placeholder, UID: placeholder,
 	}
 	snapshot, err := backupstrategy.NewSnapshot(backupstrategy.SnapshotRequest{
 		Job:         job,
@@ -372,7 +372,7 @@ func (c *restoreChecks) checkPullSecrets(ctx context.Context, r *result, cluster
 		return nil
 	}
 
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: cluster.Namespace}}
+	pod := &corev1.Pod{Namespace: cluster.Namespace}
 	if err := pods.AddPullSecrets(ctx, c.client, pod, needed); err != nil {
 		return err
 	}

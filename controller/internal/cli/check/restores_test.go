@@ -114,7 +114,7 @@ func (s *restoreSite) check(t *testing.T) result {
 }
 
 func (s *restoreSite) runOnCordonedNode() {
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node"}, Spec: corev1.NodeSpec{Unschedulable: true}}
+	node := &corev1.Node{Name: "node", Spec: corev1.NodeSpec{Unschedulable: true}}
 	pod := &corev1.Pod{ObjectMeta: inTenant("etcd-0"), Spec: corev1.PodSpec{NodeName: node.Name}}
 	pod.Labels = map[string]string{etcdv1alpha2.LabelCluster: "etcd"}
 	pod.OwnerReferences = []metav1.OwnerReference{{Kind: "EtcdMember", Controller: new(true)}}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 )
@@ -74,7 +73,7 @@ func TestTheSourceOfSharedCredentialsIsRead(t *testing.T) {
 			i.controller = deployment(controllerName, "etcd-controller:v1", "--credentials-source="+test.source)
 			i.strategy.Spec.Template.Destination.S3.CredentialsSecretRef.Name = credentials.SecretName
 			i.Others = append(i.Others,
-				&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "platform", Name: "s3"}, Data: test.data})
+				&corev1.Secret{Namespace: "platform", Name: "s3", Data: test.data})
 
 			r := i.storeResult(t)
 			findings := strings.Join(r.Failures, "\n")
@@ -96,8 +95,8 @@ func TestTheSourceOfDedicatedCredentialsIsRead(t *testing.T) {
 			i.controller = deployment(controllerName, "etcd-controller:v1", argument)
 			i.strategy.Spec.Template.Destination.S3.CredentialsSecretRef.Name = credentials.DedicatedSecretName
 			i.Others = append(i.Others, &corev1.Secret{
-				ObjectMeta: metav1.ObjectMeta{Namespace: "platform", Name: "s3"},
-				Data:       map[string][]byte{"accessKey": []byte("id"), "secretKey": []byte("hunter2")},
+				Namespace: "platform", Name: "s3",
+				Data: map[string][]byte{"accessKey": []byte("id"), "secretKey": []byte("hunter2")},
 			})
 
 			r := i.storeResult(t)
@@ -119,8 +118,8 @@ func TestADedicatedBucketNeedsNoDefaultBucket(t *testing.T) {
 		ofCozystack.Name = "cozy-default"
 		ofCozystack.Spec.Strategies[0].StrategyRef.Name = "cozy-default-etcd"
 		i.Others = append(i.Others, ofCozystack, &corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "platform", Name: "s3"},
-			Data:       map[string][]byte{"accessKey": []byte("id"), "secretKey": []byte("hunter2")},
+			Namespace: "platform", Name: "s3",
+			Data: map[string][]byte{"accessKey": []byte("id"), "secretKey": []byte("hunter2")},
 		})
 		if planUsesDefault {
 			i.Plan.Spec.BackupClassName = ofCozystack.Name
@@ -135,7 +134,7 @@ func TestADedicatedBucketNeedsNoDefaultBucket(t *testing.T) {
 func TestTheKeyOfEachOwnerIsRead(t *testing.T) {
 	valid := map[string][]byte{"accessKey": []byte("id"), "secretKey": []byte("hunter2")}
 	secret := func(namespace, name string, labels map[string]string, data map[string][]byte) *corev1.Secret {
-		return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: labels}, Data: data}
+		return &corev1.Secret{Namespace: namespace, Name: name, Labels: labels, Data: data}
 	}
 	inTenant := func(labels map[string]string) *corev1.Secret {
 		data := map[string][]byte{"AWS_ACCESS_KEY_ID": []byte("id"), "AWS_SECRET_ACCESS_KEY": []byte("hunter2")}

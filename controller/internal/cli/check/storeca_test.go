@@ -38,8 +38,8 @@ func fakeMount(pod *corev1.Pod) {
 			containers[i].VolumeMounts = []corev1.VolumeMount{{Name: "ca", MountPath: "/ca"}}
 		}
 	}
-	source := &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: storeca.ConfigMapName}}
-	pod.Spec.Volumes = []corev1.Volume{{Name: "ca", VolumeSource: corev1.VolumeSource{ConfigMap: source}}}
+	source := &corev1.ConfigMapVolumeSource{Name: storeca.ConfigMapName}
+	pod.Spec.Volumes = []corev1.Volume{{Name: "ca", ConfigMap: source}}
 }
 
 func TestABrokenPrivateCASetupIsFound(t *testing.T) {
@@ -57,12 +57,11 @@ func TestABrokenPrivateCASetupIsFound(t *testing.T) {
 		tenant := fleettest.NewTenant("a")
 		tenant.Others = slices.DeleteFunc([]client.Object{
 			deployment(controllerName, "etcd-controller:v1", "--store-ca-bundle=/ca.crt"),
-			&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "system", Name: "etcd-controller-ca"},
+			&corev1.ConfigMap{Namespace: "system", Name: "etcd-controller-ca",
 				Data: map[string]string{"ca.crt": c.bundle}},
-			&admissionv1.MutatingAdmissionPolicy{ObjectMeta: metav1.ObjectMeta{Name: storeca.PolicyName}},
-			&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
-				Namespace: "a", Name: storeca.ConfigMapName, OwnerReferences: []metav1.OwnerReference{{Name: storeca.PolicyName}},
-			}},
+			&admissionv1.MutatingAdmissionPolicy{Name: storeca.PolicyName},
+			&corev1.ConfigMap{
+				Namespace: "a", Name: storeca.ConfigMapName, OwnerReferences: []metav1.OwnerReference{{Name: storeca.PolicyName}}},
 		}, func(o client.Object) bool { return o.GetName() == c.missing })
 		admit := func(_ context.Context, _ client.WithWatch, o client.Object, _ ...client.CreateOption) error {
 			if c.missing != "binding" {
@@ -70,7 +69,7 @@ func TestABrokenPrivateCASetupIsFound(t *testing.T) {
 			}
 			return nil
 		}
-		copies := &metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"}}
+		copies := &metav1.PartialObjectMetadata{APIVersion: "v1", Kind: "ConfigMap"}
 		kube := fleettest.Builder(tenant).WithInterceptorFuncs(interceptor.Funcs{Create: admit}).
 			WithIndex(copies, "metadata.name", func(o client.Object) []string { return []string{o.GetName()} }).Build()
 		var r result

@@ -35,7 +35,7 @@ func (i *installation) driver(kind, namespace, name string) *installation {
 }
 
 func (i *installation) startedJob(name string, daysAgo int, condition string) *installation {
-	job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: name}}
+	job := &backupsv1alpha1.BackupJob{Namespace: "a", Name: name}
 	job.Spec.ApplicationRef = i.Plan.Spec.ApplicationRef
 	job.Status.Conditions = []metav1.Condition{{Type: condition}}
 	job.Status.StartedAt = &metav1.Time{Time: fleettest.Now.AddDate(0, 0, -daysAgo)}
@@ -57,7 +57,7 @@ func TestOtherDriversAreFound(t *testing.T) {
 		"a failed install":    {failed, "has not been ready", func(i in) { split(i).takeOver("authorizer") }},
 		"an active takeover": {passed, "taken over from split/etcd", func(i in) {
 			split(i).takeOver("authorizer")
-			i.Others = append(i.Others, &rbacv1.RoleBinding{ObjectMeta: metav1.ObjectMeta{Namespace: "system", Name: cozystack.TakeoverRole}})
+			i.Others = append(i.Others, &rbacv1.RoleBinding{Namespace: "system", Name: cozystack.TakeoverRole})
 		}},
 		"a user": {warning, "User robot", func(i in) { i.driver(rbacv1.UserKind, "", "robot").takeOver("true") }},
 		"the controller": {"", "", func(i in) {
@@ -81,13 +81,13 @@ func TestOtherDriversAreFound(t *testing.T) {
 
 func TestARestoreIsRefusedBeforeTheTakeover(t *testing.T) {
 	i := newInstallation(t).takeOver("authorizer")
-	lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: cozystack.DefaultNamespace, Name: cozystack.LeaseName}}
+	lease := &coordinationv1.Lease{Namespace: cozystack.DefaultNamespace, Name: cozystack.LeaseName}
 	lease.Spec.RenewTime = &metav1.MicroTime{Time: fleettest.Now}
 	c := fleettest.Builder(i.Tenant).WithObjects(
 		lease, i.controller, i.policies["etcd-takeover"], i.policies["etcd-takeover-restores"], i.bindings["etcd-takeover-restores"],
 	).Build()
 	require.ErrorContains(t, RestoreDriver(t.Context(), c, i.Backup, fleettest.Now), "wait until it is ready")
-	binding := &rbacv1.RoleBinding{ObjectMeta: metav1.ObjectMeta{Namespace: "system", Name: cozystack.TakeoverRole}}
+	binding := &rbacv1.RoleBinding{Namespace: "system", Name: cozystack.TakeoverRole}
 	require.NoError(t, c.Create(t.Context(), binding))
 	require.NoError(t, RestoreDriver(t.Context(), c, i.Backup, fleettest.Now))
 }

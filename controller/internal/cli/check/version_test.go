@@ -26,11 +26,9 @@ func TestTheVersionIsThatOfTheRunningController(t *testing.T) {
 		i := newInstallation(t)
 		i.controller.Labels["app.kubernetes.io/version"] = "0.3.0_a"
 		i.Others = append(i.Others, &coordinationv1.Lease{
-			ObjectMeta: metav1.ObjectMeta{
-				Namespace:   "system",
-				Name:        protectionv1alpha1.LeaseName,
-				Annotations: map[string]string{protectionv1alpha1.AnnotationControllerVersion: c.reported},
-			},
+			Namespace:   "system",
+			Name:        protectionv1alpha1.LeaseName,
+			Annotations: map[string]string{protectionv1alpha1.AnnotationControllerVersion: c.reported},
 			Spec: coordinationv1.LeaseSpec{
 				RenewTime:            &metav1.MicroTime{Time: fleettest.Now.Add(-c.age)},
 				LeaseDurationSeconds: new(int32(60)),

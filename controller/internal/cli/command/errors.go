@@ -104,12 +104,10 @@ func Explain(err error) string {
 	}
 
 	const remedy = " Run '" + Name + " check' to see what is missing."
-	var noKind *meta.NoKindMatchError
-	if errors.As(err, &noKind) {
+	if noKind, ok := errors.AsType[*meta.NoKindMatchError](err); ok {
 		return fmt.Sprintf("the CRD of %s is not installed in this cluster.", noKind.GroupKind) + remedy
 	}
-	var noResource *meta.NoResourceMatchError
-	if errors.As(err, &noResource) {
+	if noResource, ok := errors.AsType[*meta.NoResourceMatchError](err); ok {
 		groupVersion := noResource.PartialResource.GroupVersion()
 		return fmt.Sprintf("the CRDs of %s are not installed in this cluster.", groupVersion) + remedy
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -69,7 +68,7 @@ func TestAQuotaIsComparedWithTheDataAndNotWithFreePages(t *testing.T) {
 }
 
 func TestAPasswordRotationNeedsANewBackup(t *testing.T) {
-	rotation := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "rotate"}}
+	rotation := &opsv1alpha1.EtcdOpsRequest{Namespace: "a", Name: "rotate"}
 	rotation.Spec.Type = opsv1alpha1.RotateAuth
 	rotation.Spec.ClusterRef.Name = "etcd"
 	rotation.Status.Phase = opsv1alpha1.Denied

@@ -33,14 +33,14 @@ func older(days int) func(tenant) {
 }
 
 func backingUp(t tenant) {
-	job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: t.Plan.Namespace, Name: "job"}}
+	job := &backupsv1alpha1.BackupJob{Namespace: t.Plan.Namespace, Name: "job"}
 	job.Spec.ApplicationRef = t.Plan.Spec.ApplicationRef
 	t.Others = append(t.Others, job)
 }
 
 func restoring(conditions []metav1.Condition) func(tenant) {
 	return func(t tenant) {
-		job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: t.Plan.Namespace, Name: "job"}}
+		job := &backupsv1alpha1.RestoreJob{Namespace: t.Plan.Namespace, Name: "job"}
 		job.Spec.BackupRef.Name = t.Backup.Name
 		job.Status.Conditions = conditions
 		t.Others = append(t.Others, job)
@@ -51,7 +51,7 @@ func restoring(conditions []metav1.Condition) func(tenant) {
 func members(ready ...metav1.ConditionStatus) func(tenant) {
 	return func(t tenant) {
 		for i, status := range ready {
-			m := &etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Namespace: t.Cluster.Namespace, Name: "etcd-" + strconv.Itoa(i)}}
+			m := &etcdv1alpha2.EtcdMember{Namespace: t.Cluster.Namespace, Name: "etcd-" + strconv.Itoa(i)}
 			m.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(t.Cluster, etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))}
 			m.Status.Conditions = []metav1.Condition{{Type: etcdv1alpha2.ConditionReady, Status: status}}
 			t.Others = append(t.Others, m)
@@ -116,7 +116,7 @@ func TestSummary(t *testing.T) {
 	unverified.Status.Conditions = nil
 	a.Others = append(a.Others, unverified)
 	for _, phase := range []opsv1alpha1.Phase{opsv1alpha1.Proposed, opsv1alpha1.Progressing, opsv1alpha1.Successful} {
-		r := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: string(phase)}}
+		r := &opsv1alpha1.EtcdOpsRequest{Namespace: "a", Name: string(phase)}
 		r.Spec.ClusterRef.Name = "etcd"
 		r.Status.Phase = phase
 		if phase == opsv1alpha1.Proposed {

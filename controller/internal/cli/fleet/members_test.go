@@ -28,7 +28,7 @@ func antiAffinityOn(label string) *corev1.Affinity {
 }
 
 func addReadyMember(a tenant, name string) *etcdv1alpha2.EtcdMember {
-	member := &etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: name}}
+	member := &etcdv1alpha2.EtcdMember{Namespace: "a", Name: name}
 	member.OwnerReferences = []metav1.OwnerReference{{UID: a.Cluster.UID, Controller: new(true)}}
 	member.Status.MemberID = name
 	member.Status.Conditions = fleettest.True(etcdv1alpha2.ConditionReady)
@@ -89,7 +89,7 @@ func TestALateBackupNamesTheRuleThatSelectsItsPod(t *testing.T) {
 	check := *fleettest.Serving(a.Cluster)
 	require.Empty(t, problemsAfter(t, a, check), "backups find another node")
 
-	job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "waiting"}}
+	job := &backupsv1alpha1.BackupJob{Namespace: "a", Name: "waiting"}
 	job.CreationTimestamp = timeAgo(2 * time.Minute)
 	job.Spec.ApplicationRef = a.Plan.Spec.ApplicationRef
 	a.Others = append(a.Others, job)
@@ -115,7 +115,7 @@ func TestAPlannedRestartOfTheOnlyVoterIsNoIncident(t *testing.T) {
 	a := fleettest.NewTenant("a")
 	addReadyMember(a, "voter").Status.Conditions[0].Status = metav1.ConditionFalse
 	addReadyMember(a, "joining").Status = etcdv1alpha2.EtcdMemberStatus{}
-	request := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "restart"}}
+	request := &opsv1alpha1.EtcdOpsRequest{Namespace: "a", Name: "restart"}
 	request.CreationTimestamp = timeAgo(time.Second)
 	request.Spec.ClusterRef.Name = a.Cluster.Name
 	request.Spec.Type = opsv1alpha1.Restart

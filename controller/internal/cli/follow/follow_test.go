@@ -27,7 +27,7 @@ import (
 )
 
 func restore(reason string, more ...metav1.Condition) *backupsv1alpha1.RestoreJob {
-	job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "r", UID: "1"}}
+	job := &backupsv1alpha1.RestoreJob{Namespace: "ns", Name: "r", UID: "1"}
 	if reason != "" {
 		job.Status.Phase = backupsv1alpha1.RestoreJobRunning
 		job.Status.Message = "message of " + reason

@@ -55,7 +55,7 @@ func newFakeTenant(t *testing.T) *fakeTenant {
 	require.NoError(t, err)
 	temporary := t.TempDir()
 	t.Setenv("TMPDIR", temporary)
-	f := &fakeTenant{t: t, strategy: &strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: "s3"}}}
+	f := &fakeTenant{t: t, strategy: &strategyv1alpha1.Etcd{Name: "s3"}}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		f.requests.Add(1)
 		f.header.Store(new(r.Header.Clone()))
@@ -90,14 +90,14 @@ func newFakeTenant(t *testing.T) *fakeTenant {
 
 func (f *fakeTenant) run(code int, args ...string) result {
 	f.t.Helper()
-	class := &backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: "class"}}
+	class := &backupsv1alpha1.BackupClass{Name: "class"}
 	class.Spec.Strategies = []backupsv1alpha1.BackupClassStrategy{{
 		Application: backupsv1alpha1.ApplicationSelector{APIGroup: f.backup.Spec.ApplicationRef.APIGroup, Kind: "Etcd"},
 		StrategyRef: f.backup.Spec.StrategyRef,
 	}}
 	secret := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "tenant-a", Name: "credentials"},
-		Data:       map[string][]byte{"AWS_ACCESS_KEY_ID": []byte("from-secret"), "AWS_SECRET_ACCESS_KEY": []byte("x")},
+		Namespace: "tenant-a", Name: "credentials",
+		Data: map[string][]byte{"AWS_ACCESS_KEY_ID": []byte("from-secret"), "AWS_SECRET_ACCESS_KEY": []byte("x")},
 	}
 	c := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(class, secret, f.backup.DeepCopy(), f.strategy.DeepCopy()).
 		WithInterceptorFuncs(interceptor.Funcs{

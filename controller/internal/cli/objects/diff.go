@@ -30,7 +30,7 @@ type diffRun struct {
 const diffInputs = 2
 
 func diffCommand(env *command.Env) *cobra.Command {
-	d := &diffRun{session: session{env: env}}
+	d := &diffRun{env: env}
 	cmd := &cobra.Command{
 		Use: "diff (OLD NEW | [OLD [BASE]] --at TIME | --at TIME --at TIME) " +
 			"[TYPE[,TYPE...] [NAME...] | TYPE/NAME...]",
@@ -177,7 +177,7 @@ func countChanges(ctx context.Context, pairs []catalog.Pair, query catalog.Query
 	// The tally keeps a limited number of groups. Rest counts the changes that fit in none of them.
 	groups := tally.Groups()
 	if tally.Rest.Sum() > 0 {
-		groups = append(groups, keyspace.Group{Place: keyspace.Place{Resource: "others"}, Counts: tally.Rest})
+		groups = append(groups, keyspace.Group{Resource: "others", Counts: tally.Rest})
 	}
 
 	var rows []changeCount

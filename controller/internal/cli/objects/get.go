@@ -23,7 +23,7 @@ type getRun struct {
 }
 
 func getCommand(env *command.Env) *cobra.Command {
-	g := &getRun{session: session{env: env, output: command.YAML}}
+	g := &getRun{env: env, output: command.YAML}
 	cmd := &cobra.Command{
 		Use:   "get (SOURCE | --at TIME) (TYPE[,TYPE...] [NAME...] | TYPE/NAME...)",
 		Short: "Print objects from a Backup or snapshot file, ready for kubectl apply",

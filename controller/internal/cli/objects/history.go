@@ -20,7 +20,7 @@ import (
 )
 
 func historyCommand(env *command.Env) *cobra.Command {
-	h := &historyRun{session: session{env: env}}
+	h := &historyRun{env: env}
 	var since string
 	cmd := &cobra.Command{
 		Use:   "history (TYPE/NAME | TYPE NAME)",

@@ -273,7 +273,7 @@ func TestHistorySuggestsAnUndeleteFirst(t *testing.T) {
 
 func TestHistoryShowsRestoresAndDoesNotSuggestThemAgain(t *testing.T) {
 	f := deletedNamespace(t)
-	job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant-a", Name: "undo"}}
+	job := &backupsv1alpha1.RestoreJob{Namespace: "tenant-a", Name: "undo"}
 	job.Spec.BackupRef.Name = "at-6"
 	job.Status.Phase = backupsv1alpha1.RestoreJobSucceeded
 	job.Status.StartedAt = &metav1.Time{Time: f.now().Add(time.Second)}

@@ -23,7 +23,7 @@ type lsRun struct {
 }
 
 func lsCommand(env *command.Env) *cobra.Command {
-	l := &lsRun{session: session{env: env}}
+	l := &lsRun{env: env}
 	cmd := &cobra.Command{
 		Use:   "ls (SOURCE | --at TIME) [TYPE[,TYPE...] [NAME...] | TYPE/NAME...]",
 		Short: "List the objects in a Backup or snapshot file",

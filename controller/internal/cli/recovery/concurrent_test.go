@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -22,11 +21,10 @@ func TestATerminatingChildNamespaceDoesNotHoldUpItsParentsEtcd(t *testing.T) {
 		c.install(parentTenant, withoutLog)
 		c.create(parentTenant, ofParent)
 		c.create(parentTenant, ofChild)
-		child := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
+		child := &corev1.Namespace{
 			Name:       childTenant,
 			Labels:     labelsOf(childTenant),
-			Finalizers: []string{"example.com/held"},
-		}}
+			Finalizers: []string{"example.com/held"}}
 		c.add(child)
 		c.drop(child)
 

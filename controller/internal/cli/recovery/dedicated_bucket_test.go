@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -95,7 +94,7 @@ func TestARehearsalFromABucketNeedsItsCredentialsInAdvance(t *testing.T) {
 		require.NoError(t, plan("offsite"))
 		require.ErrorContains(t, plan(""), "--credentials NAMESPACE/NAME", secretName)
 
-		copied := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: secretName}}
+		copied := &corev1.Secret{Namespace: "a", Name: secretName}
 		require.NoError(t, f.Create(t.Context(), copied))
 		require.NoError(t, plan(""))
 	}
@@ -115,8 +114,8 @@ func TestRecoverNamesTheMissingKeyOfAnOwnerAndChangesNothing(t *testing.T) {
 	require.Empty(t, f.names(&backupsv1alpha1.RestoreJobList{}))
 
 	require.NoError(t, f.Create(t.Context(), &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "system", Name: "bucket-a"},
-		Data:       map[string][]byte{"accessKey": []byte("a"), "secretKey": []byte("secret")},
+		Namespace: "system", Name: "bucket-a",
+		Data: map[string][]byte{"accessKey": []byte("a"), "secretKey": []byte("secret")},
 	}))
 	require.NoError(t, s.run(t.Context()))
 	require.Len(t, f.names(&backupsv1alpha1.RestoreJobList{}), 1)

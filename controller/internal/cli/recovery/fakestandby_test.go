@@ -135,7 +135,7 @@ func (c *fakeStandby) installEtcds() {
 	}
 	for etcd := range c.records {
 		if c.prefixes[etcd] == nil {
-			c.add(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: etcd, Labels: labelsOf(etcd)}})
+			c.add(&corev1.Namespace{Name: etcd, Labels: labelsOf(etcd)})
 			c.prefixes[etcd] = map[string]prefixData{}
 			c.installEtcd(etcd)
 		}

@@ -160,7 +160,7 @@ func (f *fixture) store(namespace, backup, lineage string, hours int, d sealing.
 }
 
 func class(bucket string) importer.Destinations {
-	strategy := &strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: bucket}}
+	strategy := &strategyv1alpha1.Etcd{Name: bucket}
 	strategy.Spec.Template.Destination.S3 = &strategyv1alpha1.EtcdS3{
 		Endpoint: "http://store.example", Bucket: bucket, Key: "{{ .Application.metadata.namespace }}/{{ .Application.metadata.name }}/",
 		CredentialsSecretRef: strategyv1alpha1.SecretRef{Name: "keys"},
@@ -180,7 +180,7 @@ func (f *fixture) session(o options, stdin string, out *outcome) *session {
 	o.Identities, o.PrivateKeys = []age.Identity{f.identity}, []byte(f.identity.String())
 	o.Parallel, o.Timeout = 1, time.Minute
 	require.NoError(f.t, o.LoadChangeLogFlags(env.Now()))
-	opened := &mirroring.Mirror{Name: o.Mirror, Bucket: f.bucket, Settings: mirroring.Settings{IdentitySecret: "offsite-identity"}}
+	opened := &mirroring.Mirror{Name: o.Mirror, Bucket: f.bucket, IdentitySecret: "offsite-identity"}
 	opened.Bucket.Store = readOnly(f.bucket.Store)
 	opened.Destination.Bucket = "offsite"
 	s := newSession(env, &o, f)

@@ -24,7 +24,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/execution"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
@@ -76,7 +75,7 @@ func (p *platform) Create(ctx context.Context, o client.Object, opts ...client.C
 	switch u.GetKind() {
 	case tenancy.KindTenant:
 		inherited := map[string]string{cozystack.LabelNamespaceEtcd: parent.Labels[cozystack.LabelNamespaceEtcd]}
-		return p.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespaceOf(u), Labels: inherited}})
+		return p.Create(ctx, &corev1.Namespace{Name: namespaceOf(u), Labels: inherited})
 	case tenancy.KindEtcd:
 		p.startEtcd(u.GetNamespace())
 	}
@@ -334,10 +333,10 @@ func TestAnOlderDocumentSaysWhatItLacks(t *testing.T) {
 }
 
 func TestAFullRecoveryNeedsATrustedMirror(t *testing.T) {
-	fromBucket := options{Source: importer.Source{Class: "primary"}, Full: true}
+	fromBucket := options{Class: "primary", Full: true}
 	require.Contains(t, fromBucket.UsageProblem("a"), "--full needs --mirror")
 
-	s := &session{Planner: planning.Planner{Options: &options{Full: true}}}
+	s := &session{Options: &options{Full: true}}
 	require.Error(t, s.checkMirror(fault.Terminalf("MirrorInvalid", "it shares a bucket with a class")))
 }
 
@@ -345,8 +344,8 @@ func TestATerminalShowsTheTimeTheLossAndEachWarningOnce(t *testing.T) {
 	f := newFixture(t)
 	snapshot := &importer.Item{TakenAt: noon.Add(time.Millisecond)}
 	etcds := []*planning.EtcdPlan{
-		{State: state.State{Snapshot: snapshot, Warnings: []string{"the end is unverified"}}},
-		{State: state.State{Snapshot: snapshot, Warnings: []string{"the end is unverified"}}},
+		{Snapshot: snapshot, Warnings: []string{"the end is unverified"}},
+		{Snapshot: snapshot, Warnings: []string{"the end is unverified"}},
 	}
 	planOnScreen := func(o options) string {
 		out := &outcome{}

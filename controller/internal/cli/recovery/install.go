@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/execution"
@@ -21,7 +20,7 @@ func (s *session) createNamespace(ctx context.Context, t *execution.Etcd) error 
 	if t.NamespaceExists {
 		return nil
 	}
-	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: t.Name.Namespace}}
+	namespace := &corev1.Namespace{Name: t.Name.Namespace}
 	if err := s.client.Create(ctx, namespace); err != nil {
 		return client.IgnoreAlreadyExists(err)
 	}

@@ -14,7 +14,6 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 )
 
@@ -46,7 +45,7 @@ func TestThePackagesClassesNeedNoChoice(t *testing.T) {
 	for _, name := range []string{"cozy-default", "cozy-etcd", "cozy-etcd-shared"} {
 		f.addClass(name)
 	}
-	s := &session{Planner: planning.Planner{Options: &options{}}, client: f}
+	s := &session{Options: &options{}, client: f}
 
 	chosen, err := s.classForMirror(t.Context())
 	require.NoError(t, err)

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -57,12 +56,10 @@ func (s *session) writePrivateKey(ctx context.Context, name client.ObjectKey) er
 	}
 	if !exists {
 		secret := &corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{
-				Namespace: name.Namespace,
-				Name:      name.Name,
-				Labels:    map[string]string{labelManagedBy: command.FieldManager},
-			},
-			Data: map[string][]byte{mirrorv1alpha1.IdentityKey: s.PrivateKeys},
+			Namespace: name.Namespace,
+			Name:      name.Name,
+			Labels:    map[string]string{labelManagedBy: command.FieldManager},
+			Data:      map[string][]byte{mirrorv1alpha1.IdentityKey: s.PrivateKeys},
 		}
 		return client.IgnoreAlreadyExists(s.client.Create(ctx, secret))
 	}

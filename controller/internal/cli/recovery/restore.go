@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -186,7 +185,7 @@ func (s *session) createJob(ctx context.Context, t restoreTarget, backup string)
 	}
 
 	job := &backupsv1alpha1.RestoreJob{
-		ObjectMeta: metav1.ObjectMeta{Namespace: t.Name.Namespace, Name: s.nextJobName(t.EtcdPlan)},
+		Namespace: t.Name.Namespace, Name: s.nextJobName(t.EtcdPlan),
 		Spec: backupsv1alpha1.RestoreJobSpec{
 			BackupRef: corev1.LocalObjectReference{Name: backup},
 			Options:   raw,

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"strconv"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -74,7 +73,7 @@ func (s *session) moveData(
 	prefix := t.MoveJobPrefix(t.RestoreJob, cp, live.GetUID())
 	for attempt := 1; ; attempt++ {
 		job := &backupsv1alpha1.RestoreJob{
-			ObjectMeta: metav1.ObjectMeta{Namespace: t.Name.Namespace, Name: prefix + strconv.Itoa(attempt)},
+			Namespace: t.Name.Namespace, Name: prefix + strconv.Itoa(attempt),
 		}
 		exists, err := s.GetIfExists(ctx, client.ObjectKeyFromObject(job), job)
 		if err != nil {

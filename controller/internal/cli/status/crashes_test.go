@@ -37,7 +37,7 @@ func TestStatusBeginsWithTheLastTermination(t *testing.T) {
 			a := fleettest.NewTenant("a")
 			a.Cluster.Spec.Replicas = new(int32(1))
 			only := builder.Member(a.Cluster, "m").WithUID("m").Voter().Build()
-			pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "m", Labels: only.Labels}}
+			pod := &corev1.Pod{Namespace: "a", Name: "m", Labels: only.Labels}
 			pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(only, etcdv1alpha2.GroupVersion.WithKind("EtcdMember"))}
 			pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionFalse}}
 			pod.Status.ContainerStatuses = []corev1.ContainerStatus{{

@@ -20,7 +20,7 @@ import (
 // statusOfProd reads an application that the controller has stored as healthy and protected, after a change.
 func statusOfProd(t *testing.T, change func(*protectionv1alpha1.KubernetesProtection, *coordinationv1.Lease)) *application {
 	lastNight := metav1.NewTime(fleettest.Now.Add(-10 * time.Hour))
-	p := &protectionv1alpha1.KubernetesProtection{ObjectMeta: metav1.ObjectMeta{Namespace: "child", Name: "prod", UID: "own"}}
+	p := &protectionv1alpha1.KubernetesProtection{Namespace: "child", Name: "prod", UID: "own"}
 	p.Status.ControllerNamespace = "system"
 	p.Status.ApplicationAssessment = protectionv1alpha1.ApplicationAssessment{
 		Health:       protectionv1alpha1.Healthy,
@@ -30,7 +30,7 @@ func statusOfProd(t *testing.T, change func(*protectionv1alpha1.KubernetesProtec
 			Reason: backupsv1alpha1.ReasonChangeLogCurrent, Windows: []protectionv1alpha1.Window{{Start: lastNight, Bases: 1}},
 		},
 	}
-	lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "system", Name: protectionv1alpha1.LeaseName}}
+	lease := &coordinationv1.Lease{Namespace: "system", Name: protectionv1alpha1.LeaseName}
 	lease.Annotations = map[string]string{protectionv1alpha1.AnnotationOutdatedKubernetes: "another"}
 	lease.Spec.RenewTime = new(metav1.NewMicroTime(fleettest.Now))
 	lease.Spec.LeaseDurationSeconds = new(int32(60))

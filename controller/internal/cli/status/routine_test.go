@@ -49,7 +49,7 @@ func ago(d time.Duration) metav1.Time { return metav1.NewTime(fleettest.Now.Add(
 // rollingOut adds the requests for a new version, memory and size. The first is restarting member b.
 func rollingOut(a *fleettest.Tenant) (running *opsv1alpha1.EtcdOpsRequest) {
 	add := func(name string, kind opsv1alpha1.Type, phase opsv1alpha1.Phase, approved metav1.Condition) *opsv1alpha1.EtcdOpsRequest {
-		request := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: name}}
+		request := &opsv1alpha1.EtcdOpsRequest{Namespace: "a", Name: name}
 		request.Labels = map[string]string{opsv1alpha1.LabelEdited: "etcd"}
 		request.Spec.Type = kind
 		request.Spec.ClusterRef.Name = "etcd"

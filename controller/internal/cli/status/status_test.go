@@ -32,7 +32,7 @@ func printed(s *report) string {
 func TestStatusWithoutMembers(t *testing.T) {
 	restore := func(phase backupsv1alpha1.RestoreJobPhase) func(*fleettest.Tenant) {
 		return func(a *fleettest.Tenant) {
-			job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "r"}}
+			job := &backupsv1alpha1.RestoreJob{Namespace: "a", Name: "r"}
 			job.Spec.BackupRef.Name = a.Backup.Name
 			job.Status = backupsv1alpha1.RestoreJobStatus{Phase: phase, Message: "wait\x1b\n"}
 			job.Status.Conditions = fleettest.True(backupsv1alpha1.ConditionFenced)
@@ -59,7 +59,7 @@ func TestStatusWithoutMembers(t *testing.T) {
 		{func(a *fleettest.Tenant) { a.Autoscale("StorageLimited", "StoragePressure") }, `scaler cannot grow the storage: remedy`, 1},
 		{func(a *fleettest.Tenant) { a.Autoscale("Stalled") }, `scaler is stalled: remedy`, 1},
 		{func(a *fleettest.Tenant) {
-			job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "j"}}
+			job := &backupsv1alpha1.BackupJob{Namespace: "a", Name: "j"}
 			job.CreationTimestamp.Time = fleettest.Now
 			job.Spec.ApplicationRef = a.Plan.Spec.ApplicationRef
 			job.Status.Phase = backupsv1alpha1.BackupJobFailed

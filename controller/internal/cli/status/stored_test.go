@@ -31,10 +31,10 @@ import (
 func stored(t *testing.T, a *fleettest.Tenant, leaseAge time.Duration) []client.Object {
 	etcds, err := fleettest.Source(fleettest.Builder(a).Build()).Load(t.Context(), "", &command.Omissions{})
 	require.NoError(t, err)
-	p := &protectionv1alpha1.EtcdProtection{ObjectMeta: metav1.ObjectMeta{Namespace: etcds[0].Namespace, Name: etcds[0].Name}}
+	p := &protectionv1alpha1.EtcdProtection{Namespace: etcds[0].Namespace, Name: etcds[0].Name}
 	p.Status.Assessment = etcds[0].Assessment
 	p.Status.ControllerNamespace = "system"
-	lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "system", Name: protectionv1alpha1.LeaseName}}
+	lease := &coordinationv1.Lease{Namespace: "system", Name: protectionv1alpha1.LeaseName}
 	lease.Spec.RenewTime = new(metav1.NewMicroTime(fleettest.Now.Add(-leaseAge)))
 	lease.Spec.LeaseDurationSeconds = new(int32(60))
 	return []client.Object{p, lease}
@@ -158,7 +158,7 @@ func TestAnEtcdWhosePlanLacksItsS3KeyIsNotProtected(t *testing.T) {
 	const cause = "an administrator must create Secret system/bucket-a"
 	assess := func(edit func(*fleettest.Tenant, *backupsv1alpha1.BackupJob)) *fleet.Etcd {
 		a := fleettest.NewTenant("a")
-		job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "tonight"}}
+		job := &backupsv1alpha1.BackupJob{Namespace: "a", Name: "tonight"}
 		job.CreationTimestamp.Time = fleettest.Now.Add(-time.Minute)
 		job.Spec.ApplicationRef = a.Plan.Spec.ApplicationRef
 		job.Spec.BackupClassName = a.Plan.Spec.BackupClassName
@@ -192,7 +192,7 @@ func TestAnEtcdWhosePlanLacksItsS3KeyIsNotProtected(t *testing.T) {
 
 func TestAFailedBackupShowsInTheOverviewAndTheEtcdProtection(t *testing.T) {
 	a := fleettest.NewTenant("a")
-	job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "tonight"}}
+	job := &backupsv1alpha1.BackupJob{Namespace: "a", Name: "tonight"}
 	job.CreationTimestamp.Time = fleettest.Now.Add(-time.Minute)
 	job.Spec.ApplicationRef = a.Plan.Spec.ApplicationRef
 	job.Status.Phase = backupsv1alpha1.BackupJobFailed

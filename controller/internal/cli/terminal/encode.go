@@ -48,11 +48,11 @@ func encodeJSON(v any) (string, error) {
 
 // jsonEscape returns the escape of a rune in JSON. A rune above U+FFFF takes two escapes.
 func jsonEscape(r rune) string {
-	escaped := ""
+	var escaped strings.Builder
 	for _, unit := range utf16.Encode([]rune{r}) {
-		escaped += fmt.Sprintf(`\u%04x`, unit)
+		escaped.WriteString(fmt.Sprintf(`\u%04x`, unit))
 	}
-	return escaped
+	return escaped.String()
 }
 
 // yamlEscape returns the escape of a rune in a double-quoted string of YAML.

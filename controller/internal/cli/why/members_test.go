@@ -62,7 +62,7 @@ func (m mix) tenant(replicas int32) (*fleettest.Tenant, []assessment.MemberObser
 		}
 		member := builder.Member(a.Cluster, fmt.Sprintf("%c%d", state, i)).Voter().Ready().Build()
 		member.Status.MemberID = member.Name
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: member.Name}}
+		pod := &corev1.Pod{Namespace: "a", Name: member.Name}
 		seen := assessment.MemberObservation{Voter: true, Running: state == intact || state == terminating}
 		seen.Ready = seen.Running && m.hasQuorum()
 		if seen.Ready {

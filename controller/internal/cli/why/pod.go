@@ -116,7 +116,7 @@ func (w *walker) explainUnboundClaims(ctx context.Context, pod *corev1.Pod) []*F
 // the Pod's status does not show a missing Secret.
 func (w *walker) describeUnstartedPod(ctx context.Context, f *Finding, pod *corev1.Pod) {
 	for _, name := range requiredSecrets(pod) {
-		secret := &metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"}}
+		secret := &metav1.PartialObjectMetadata{APIVersion: "v1", Kind: "Secret"}
 		err := w.getByKey(ctx, client.ObjectKey{Namespace: pod.Namespace, Name: name}, secret)
 		if apierrors.IsNotFound(err) {
 			missing := &Finding{Kind: "Secret", Name: name, State: stateMissing}

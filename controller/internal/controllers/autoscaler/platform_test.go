@@ -111,7 +111,7 @@ func newFakePlatformWith(t *testing.T, spec etcdv1alpha2.EtcdClusterSpec, volume
 	cluster := &etcdv1alpha2.EtcdCluster{ObjectMeta: named("etcd", nil, ""), Spec: spec}
 	cluster.Status.ClusterID = "1"
 	objects = append(objects, cluster, newAutoscaler("etcd"), &gitopsv1alpha1.Etcd{ObjectMeta: named("etcd", nil, "Etcd"), Spec: spec},
-		&storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "fast"}, AllowVolumeExpansion: new(true)})
+		&storagev1.StorageClass{Name: "fast", AllowVolumeExpansion: new(true)})
 	for _, name := range memberNames {
 		member := builder.Member(cluster, name).WithUID(types.UID(name)).Voter().Ready().Build()
 		pod := &corev1.Pod{ObjectMeta: named(name, member, "EtcdMember"), Spec: corev1.PodSpec{Containers: containerOf(spec)}}
@@ -178,13 +178,11 @@ func (p *fakePlatform) restart() {
 	})
 	plaintext := func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return nil, nil }
 	p.reconciler = &Reconciler{
-		Common: deps.Common{
-			Client:   p.Client,
-			Uncached: deps.Uncached{Reader: live},
-			Events:   &events.FakeRecorder{},
-			Now:      p.clock,
-		},
-		Usage: p.metrics, Locks: p.locks,
+		Client:   p.Client,
+		Uncached: deps.Uncached{Reader: live},
+		Events:   &events.FakeRecorder{},
+		Now:      p.clock,
+		Usage:    p.metrics, Locks: p.locks,
 		Members: &members.Connector{Reader: live, Dialer: noStatus{}, TLS: plaintext},
 	}
 }

@@ -106,11 +106,9 @@ func (r *Reconciler) initOperation() {
 		Status: func(a *autoscalingv1alpha1.EtcdAutoscaler) statemachine.Status {
 			return statemachine.Status{Conditions: &a.Status.Conditions}
 		},
-		Hooks: statemachine.Hooks[*autoscalingv1alpha1.EtcdAutoscaler, Observed, *reconcileContext, effects]{
-			UpdateStatus:     updateStatus,
-			AfterStatusPatch: r.emitEvent,
-			OnDeleted:        func(_ context.Context, key types.NamespacedName) { r.lastChecks.Delete(key) },
-		},
+		UpdateStatus:     updateStatus,
+		AfterStatusPatch: r.emitEvent,
+		OnDeleted:        func(_ context.Context, key types.NamespacedName) { r.lastChecks.Delete(key) },
 	}
 }
 

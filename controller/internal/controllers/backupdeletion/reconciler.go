@@ -62,17 +62,15 @@ type Reconciler struct {
 // Reconcile implements reconcile.Reconciler.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	operation := statemachine.Operation[*backupsv1alpha1.Backup, Observed, *reconcileContext, struct{}]{
-		Client:  r.Client,
-		Now:     r.Now,
-		Table:   Table,
-		Observe: r.observe,
-		New:     func() *backupsv1alpha1.Backup { return &backupsv1alpha1.Backup{} },
-		Status:  discardedStatus,
-		Hooks: statemachine.Hooks[*backupsv1alpha1.Backup, Observed, *reconcileContext, struct{}]{
-			OnActionError:    onActionError,
-			AfterStatusPatch: r.emitEvent,
-			Cause:            actionCause,
-		},
+		Client:           r.Client,
+		Now:              r.Now,
+		Table:            Table,
+		Observe:          r.observe,
+		New:              func() *backupsv1alpha1.Backup { return &backupsv1alpha1.Backup{} },
+		Status:           discardedStatus,
+		OnActionError:    onActionError,
+		AfterStatusPatch: r.emitEvent,
+		Cause:            actionCause,
 	}
 	return operation.Reconcile(ctx, req)
 }

@@ -74,11 +74,11 @@ func (s *fixture) create(o client.Object) {
 // strategy creates a strategy and a class, both named after the namespace.
 func (s *fixture) strategy(key string) {
 	s.Helper()
-	strategy := &strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: s.namespace}}
+	strategy := &strategyv1alpha1.Etcd{Name: s.namespace}
 	strategy.Spec.Template.Destination.S3 = &strategyv1alpha1.EtcdS3{
 		Bucket: s.bucket, Endpoint: s.endpoint, Key: key, ForcePathStyle: true, CredentialsSecretRef: strategyv1alpha1.SecretRef{Name: "creds"},
 	}
-	class := &backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: s.namespace},
+	class := &backupsv1alpha1.BackupClass{Name: s.namespace,
 		Spec: backupsv1alpha1.BackupClassSpec{Strategies: []backupsv1alpha1.BackupClassStrategy{{
 			Application: backupsv1alpha1.ApplicationSelector{Kind: "Etcd"}, StrategyRef: backupstrategy.StrategyRef(s.namespace),
 		}}}}
@@ -139,14 +139,12 @@ func (s *fixture) reconciler(c client.WithWatch, objects Objects) *Reconciler {
 		objects = &verifier.Objects{Reader: s}
 	}
 	return &Reconciler{
-		Common: deps.Common{
-			Client:   c,
-			Uncached: deps.Uncached{Reader: s},
-			Cached:   deps.Cached{Reader: s},
-			Events:   s.events,
-			Now:      time.Now,
-		},
-		Sources: location.Resolver{Client: s, Reader: s}, Objects: objects,
+		Client:   c,
+		Uncached: deps.Uncached{Reader: s},
+		Cached:   deps.Cached{Reader: s},
+		Events:   s.events,
+		Now:      time.Now,
+		Sources:  location.Resolver{Client: s, Reader: s}, Objects: objects,
 	}
 }
 
@@ -403,15 +401,13 @@ func TestMarkTriggersDeletion(t *testing.T) {
 	})
 	require.NoError(t, err)
 	r := &Reconciler{
-		Common: deps.Common{
-			Client:   mgr.GetClient(),
-			Uncached: deps.Uncached{Reader: mgr.GetAPIReader()},
-			Cached:   deps.Cached{Reader: mgr.GetCache()},
-			Events:   s.events,
-			Now:      time.Now,
-		},
-		Sources: location.Resolver{Client: mgr.GetClient(), Reader: mgr.GetAPIReader()},
-		Objects: &verifier.Objects{Reader: mgr.GetAPIReader()},
+		Client:   mgr.GetClient(),
+		Uncached: deps.Uncached{Reader: mgr.GetAPIReader()},
+		Cached:   deps.Cached{Reader: mgr.GetCache()},
+		Events:   s.events,
+		Now:      time.Now,
+		Sources:  location.Resolver{Client: mgr.GetClient(), Reader: mgr.GetAPIReader()},
+		Objects:  &verifier.Objects{Reader: mgr.GetAPIReader()},
 	}
 	require.NoError(t, r.SetupWithManager(mgr, deps.Unguarded))
 	ctx, stop := context.WithCancel(t.Context())

@@ -31,7 +31,7 @@ func (s *fixture) authCluster() *etcdv1alpha2.EtcdCluster {
 
 func (s *fixture) root(password string) *corev1.Secret {
 	return &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: "etcd-root"}, StringData: map[string]string{"password": password},
+		Namespace: s.namespace, Name: "etcd-root", StringData: map[string]string{"password": password},
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/util/cert"
 	ctrl "sigs.k8s.io/controller-runtime"
@@ -97,7 +96,7 @@ func (s *fixture) tlsCluster(name string) {
 	_, ca := pem.Decode(chain)
 	for _, secret := range []string{"server", "operator"} {
 		s.create(&corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: secret}, Type: corev1.SecretTypeTLS,
+			Namespace: s.namespace, Name: secret, Type: corev1.SecretTypeTLS,
 			Data: map[string][]byte{"ca.crt": ca, corev1.TLSCertKey: chain, corev1.TLSPrivateKeyKey: key},
 		})
 	}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
@@ -314,7 +313,7 @@ func (c *OrphanCleaner) reportKept(ctx context.Context, record cancelledSnapshot
 // warn emits an Event for the EtcdSnapshot of a record, which need not exist any more.
 func (c *OrphanCleaner) warn(record cancelledSnapshot, message string) {
 	snapshot := &etcdv1alpha2.EtcdSnapshot{
-		ObjectMeta: metav1.ObjectMeta{Namespace: record.Namespace, Name: record.Name},
+		Namespace: record.Namespace, Name: record.Name,
 	}
 	c.Events.Eventf(snapshot, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonSnapshotStored, "Backup",
 		"%s", statemachine.EventNote(message))

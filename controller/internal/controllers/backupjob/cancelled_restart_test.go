@@ -54,15 +54,13 @@ func newCancellation(t *testing.T) *cancellation {
 func (c *cancellation) cleaner(through client.Client, ahead time.Duration) *OrphanCleaner {
 	now := c.now.Add(ahead)
 	return &OrphanCleaner{
-		Common: deps.Common{
-			Client:   through,
-			Uncached: deps.Uncached{Reader: c.Client},
-			Events:   &events.FakeRecorder{},
-			Now:      func() time.Time { return now },
-		},
-		Records: CancelledRecords{Client: through, Reader: deps.Uncached{Reader: c.Client}, Namespace: c.r.Cancelled.Namespace},
-		Sources: location.Resolver{Client: c.Client, Reader: c.Client},
-		Store:   c.bucket,
+		Client:   through,
+		Uncached: deps.Uncached{Reader: c.Client},
+		Events:   &events.FakeRecorder{},
+		Now:      func() time.Time { return now },
+		Records:  CancelledRecords{Client: through, Reader: deps.Uncached{Reader: c.Client}, Namespace: c.r.Cancelled.Namespace},
+		Sources:  location.Resolver{Client: c.Client, Reader: c.Client},
+		Store:    c.bucket,
 	}
 }
 
@@ -370,7 +368,7 @@ func (c *cancellation) cleanUpAfter(ahead time.Duration) string {
 	recorder := events.NewFakeRecorder(maxRecords)
 	cleaner := c.cleaner(c.Client, ahead)
 	cleaner.Events = recorder
-	request := ctrl.Request{NamespacedName: client.ObjectKey{Name: recordPrefix + c.namespace}}
+	request := ctrl.Request{Name: recordPrefix + c.namespace}
 	_, err := cleaner.Reconcile(c.Context(), request)
 	require.NoError(c, err)
 	return emittedEvents(recorder)
@@ -465,7 +463,7 @@ func TestAnObjectThatCanOnlyBeHiddenCountsAsDeleted(t *testing.T) {
 
 	cleaner := c.cleaner(c.Client, time.Hour)
 	cleaner.Store = fakeHidingStore{c.bucket}
-	request := ctrl.Request{NamespacedName: client.ObjectKey{Name: recordPrefix + c.namespace}}
+	request := ctrl.Request{Name: recordPrefix + c.namespace}
 	_, err := cleaner.Reconcile(t.Context(), request)
 	require.NoError(t, err)
 	require.False(t, c.bucket.has(c.key))

@@ -54,27 +54,27 @@ func (s *fakeOrphanStore) Remove(_ context.Context, _ string, source location.So
 
 func TestTheObjectOfACancelledSnapshotIsDeletedOnlyIfANewerBackupExists(t *testing.T) {
 	const key = "a/etcd/job-01234567.db"
-	strategy := &strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: "s3"}}
+	strategy := &strategyv1alpha1.Etcd{Name: "s3"}
 	strategy.Spec.Template.Destination.S3 = &strategyv1alpha1.EtcdS3{
 		Endpoint:             "http://store.example",
 		Bucket:               "primary",
 		Key:                  "{{ .Application.metadata.namespace }}/{{ .Application.metadata.name }}/",
 		CredentialsSecretRef: strategyv1alpha1.SecretRef{Name: "keys"},
 	}
-	class := &backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: "gold"}}
+	class := &backupsv1alpha1.BackupClass{Name: "gold"}
 	class.Spec.Strategies = []backupsv1alpha1.BackupClassStrategy{{
 		Application: backupsv1alpha1.ApplicationSelector{Kind: "Etcd"},
 		StrategyRef: backupstrategy.StrategyRef("s3"),
 	}}
-	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "a"}}
+	namespace := &corev1.Namespace{Name: "a"}
 	backup := builder.Backup("a", "imported").WithArtifact(backupsv1alpha1.BackupArtifact{URI: "s3://primary/" + key}).Build()
-	snapshot := &etcdv1alpha2.EtcdSnapshot{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "job-01234567"}}
+	snapshot := &etcdv1alpha2.EtcdSnapshot{Namespace: "a", Name: "job-01234567"}
 	completeSnapshot := snapshot.DeepCopy()
 	completeSnapshot.Status.Phase = etcdv1alpha2.SnapshotComplete
 	terminatingSnapshot := completeSnapshot.DeepCopy()
 	terminatingSnapshot.Finalizers = []string{metav1.FinalizerDeleteDependents}
 	terminatingSnapshot.DeletionTimestamp = new(metav1.Now())
-	uploader := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "uploader"}}
+	uploader := &corev1.Pod{Namespace: "a", Name: "uploader"}
 	uploader.Labels = map[string]string{batchv1.JobNameLabel: snapshot.Name + "-snapshot"}
 
 	now := time.Unix(1_000_000, 0)
@@ -164,14 +164,12 @@ func TestTheObjectOfACancelledSnapshotIsDeletedOnlyIfANewerBackupExists(t *testi
 			}
 			recorder := events.NewFakeRecorder(2)
 			cleaner := &OrphanCleaner{
-				Common: deps.Common{
-					Uncached: deps.Uncached{Reader: fakeAPI},
-					Events:   recorder,
-					Now:      func() time.Time { return now.Add(snapshots.CancelGrace) },
-				},
-				Records: CancelledRecords{Client: fakeAPI, Reader: deps.Uncached{Reader: fakeAPI}, Namespace: "system"},
-				Sources: location.Resolver{Client: fakeAPI, Reader: fakeAPI},
-				Store:   bucket,
+				Uncached: deps.Uncached{Reader: fakeAPI},
+				Events:   recorder,
+				Now:      func() time.Time { return now.Add(snapshots.CancelGrace) },
+				Records:  CancelledRecords{Client: fakeAPI, Reader: deps.Uncached{Reader: fakeAPI}, Namespace: "system"},
+				Sources:  location.Resolver{Client: fakeAPI, Reader: fakeAPI},
+				Store:    bucket,
 			}
 			require.NoError(t, cleaner.Records.add(t.Context(), cancelledSnapshot{
 				Namespace:     "a",
@@ -183,7 +181,7 @@ func TestTheObjectOfACancelledSnapshotIsDeletedOnlyIfANewerBackupExists(t *testi
 				ControlPlanes: map[string]string{"a/kube": "1"},
 			}))
 
-			request := reconcile.Request{NamespacedName: client.ObjectKey{Name: recordPrefix + "a"}}
+			request := reconcile.Request{Name: recordPrefix + "a"}
 			var got outcome
 			for range 2 {
 				result, err := cleaner.Reconcile(t.Context(), request)

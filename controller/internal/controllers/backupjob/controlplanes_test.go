@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -20,7 +19,7 @@ import (
 func (s *fixture) dataStore() {
 	s.Helper()
 	pem := kamajiv1alpha1.ContentRef{Content: []byte("fake")}
-	s.create(&kamajiv1alpha1.DataStore{ObjectMeta: metav1.ObjectMeta{Name: s.namespace}, Spec: kamajiv1alpha1.DataStoreSpec{
+	s.create(&kamajiv1alpha1.DataStore{Name: s.namespace, Spec: kamajiv1alpha1.DataStoreSpec{
 		Driver: kamajiv1alpha1.DriverEtcd, Endpoints: []string{"etcd." + s.namespace + ".svc:2379"},
 		TLSConfig: &kamajiv1alpha1.TLSConfig{
 			CertificateAuthority: kamajiv1alpha1.CertificateAuthority{Certificate: pem, PrivateKey: &pem},
@@ -31,7 +30,7 @@ func (s *fixture) dataStore() {
 
 func (s *fixture) tenantControlPlane(name string, replicas int32, annotations map[string]string) *kamajiv1alpha1.TenantControlPlane {
 	s.Helper()
-	p := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: name, Annotations: annotations}}
+	p := &kamajiv1alpha1.TenantControlPlane{Namespace: s.namespace, Name: name, Annotations: annotations}
 	p.Spec.DataStore = s.namespace
 	p.Spec.DataStoreSchema = name
 	p.Spec.Kubernetes.Version = "v1.34.0"
@@ -45,7 +44,7 @@ func (s *fixture) tenantControlPlane(name string, replicas int32, annotations ma
 // scaledDownBy returns the annotations that a RestoreJob of another application leaves on a control plane.
 func (s *fixture) scaledDownBy(name string, phase backupsv1alpha1.RestoreJobPhase) map[string]string {
 	s.Helper()
-	j := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: name}}
+	j := &backupsv1alpha1.RestoreJob{Namespace: s.namespace, Name: name}
 	j.Spec.BackupRef.Name = "other"
 	target := s.backup("first").Spec.ApplicationRef
 	target.Name = "other" // so that it does not compete for the lock

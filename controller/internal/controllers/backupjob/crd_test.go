@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -49,7 +48,7 @@ func serveApplications(t *testing.T) {
 	c := platform(t).Client
 	preserve := true
 	crd := &apiextensionsv1.CustomResourceDefinition{
-		ObjectMeta: metav1.ObjectMeta{Name: "etcds.apps.cozystack.io"},
+		Name: "etcds.apps.cozystack.io",
 		Spec: apiextensionsv1.CustomResourceDefinitionSpec{
 			Group: "apps.cozystack.io", Scope: apiextensionsv1.NamespaceScoped,
 			Names: apiextensionsv1.CustomResourceDefinitionNames{Plural: "etcds", Singular: "etcd", Kind: "Etcd", ListKind: "EtcdList"},
@@ -96,7 +95,7 @@ func TestApplicationFromCozystacksAPI(t *testing.T) {
 	s.complete(s.snapshot(plain))
 	s.converge(plain)
 
-	odd := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: "odd"}, Spec: j.Spec}
+	odd := &backupsv1alpha1.BackupJob{Namespace: s.namespace, Name: "odd", Spec: j.Spec}
 	odd.Spec.ApplicationRef.Name = "a/b"
 	s.create(odd)
 	s.converge(odd)

@@ -9,7 +9,6 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -20,11 +19,9 @@ import (
 func (s *fixture) jobPod(snapshot *etcdv1alpha2.EtcdSnapshot, name string, status corev1.PodStatus) {
 	s.Helper()
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: s.namespace, Name: name, Labels: map[string]string{batchv1.JobNameLabel: snapshot.Name + "-snapshot"},
-		},
+		Namespace: s.namespace, Name: name, Labels: map[string]string{batchv1.JobNameLabel: snapshot.Name + "-snapshot"},
 		Spec: corev1.PodSpec{
-			Containers: []corev1.Container{{Name: "snapshot-agent", Image: "x"}}, AutomountServiceAccountToken: ptr.To(false),
+			Containers: []corev1.Container{{Name: "snapshot-agent", Image: "x"}}, AutomountServiceAccountToken: new(false),
 		},
 	}
 	s.create(pod)

@@ -271,7 +271,7 @@ func TestNamespaceDeletedDuringARun(t *testing.T) {
 	require.NoError(t, s.Delete(t.Context(), &corev1.Namespace{ObjectMeta: objectMeta(s.namespace)}))
 	require.Eventually(t, func() bool {
 		for _, name := range []string{"nightly", "waiting"} {
-			_, err := s.r.Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKey{Namespace: s.namespace, Name: name}})
+			_, err := s.r.Reconcile(t.Context(), ctrl.Request{Namespace: s.namespace, Name: name})
 			require.NoError(t, client.IgnoreNotFound(err))
 		}
 		return apierrors.IsNotFound(s.Get(t.Context(), client.ObjectKey{Name: s.namespace}, &corev1.Namespace{}))

@@ -82,14 +82,12 @@ func (s *fixture) reconciler(c client.Client) *Reconciler {
 	stream, err := inventory.NewStream(platform(s.T).Config)
 	require.NoError(s, err)
 	return &Reconciler{
-		Common: deps.Common{
-			Client:   c,
-			Uncached: deps.Uncached{Reader: platform(s.T).Client},
-			Cached:   deps.Cached{Reader: c},
-			Events:   s.recorder,
-			Now:      now,
-		},
-		Etcd: healthyEtcd{}, Store: s,
+		Client:   c,
+		Uncached: deps.Uncached{Reader: platform(s.T).Client},
+		Cached:   deps.Cached{Reader: c},
+		Events:   s.recorder,
+		Now:      now,
+		Etcd:     healthyEtcd{}, Store: s,
 		Locks:     &lock.Store{Client: c, Leases: c, Uncached: deps.Uncached{Reader: platform(s.T).Client}, Now: now},
 		Cancelled: CancelledRecords{Client: c, Reader: deps.Uncached{Reader: platform(s.T).Client}, Namespace: metav1.NamespaceDefault},
 		revisions: inventory.NewView(&inventory.Inventory{Metadata: s.Client, Each: stream.Each}, collectRevisions),
@@ -123,7 +121,7 @@ func (s *fixture) create(o client.Object) {
 
 func (s *fixture) strategyObject() *strategyv1alpha1.Etcd {
 	return &strategyv1alpha1.Etcd{
-		ObjectMeta: metav1.ObjectMeta{Name: s.class},
+		Name: s.class,
 		Spec: strategyv1alpha1.EtcdSpec{Template: strategyv1alpha1.EtcdTemplate{
 			Destination: strategyv1alpha1.EtcdDestination{S3: &strategyv1alpha1.EtcdS3{
 				Endpoint: "https://s3.example/", Bucket: "{{ .Parameters.bucket }}",
@@ -136,7 +134,7 @@ func (s *fixture) strategyObject() *strategyv1alpha1.Etcd {
 
 func (s *fixture) classObject(ref corev1.TypedLocalObjectReference) *backupsv1alpha1.BackupClass {
 	return &backupsv1alpha1.BackupClass{
-		ObjectMeta: metav1.ObjectMeta{Name: s.class},
+		Name: s.class,
 		Spec: backupsv1alpha1.BackupClassSpec{Strategies: []backupsv1alpha1.BackupClassStrategy{{
 			StrategyRef: ref, Application: backupsv1alpha1.ApplicationSelector{Kind: "Etcd"}, Parameters: map[string]string{"bucket": "backups"},
 		}}},
@@ -145,7 +143,7 @@ func (s *fixture) classObject(ref corev1.TypedLocalObjectReference) *backupsv1al
 
 func (s *fixture) credentials() *corev1.Secret {
 	return &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: "creds"},
+		Namespace: s.namespace, Name: "creds",
 		StringData: map[string]string{"AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "hunter2"},
 	}
 }
@@ -196,7 +194,7 @@ func (s *fixture) job(name string) *backupsv1alpha1.BackupJob { return s.jobOf("
 func (s *fixture) jobOf(application, name string) *backupsv1alpha1.BackupJob {
 	s.Helper()
 	j := &backupsv1alpha1.BackupJob{
-		ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: name},
+		Namespace: s.namespace, Name: name,
 		Spec: backupsv1alpha1.BackupJobSpec{
 			ApplicationRef: corev1.TypedLocalObjectReference{Kind: "Etcd", Name: application}, BackupClassName: s.class,
 		},

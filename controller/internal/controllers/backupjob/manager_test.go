@@ -7,9 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
-	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/config"
@@ -46,7 +44,7 @@ func (s *fixture) manager(edits ...func(*Reconciler)) (ctrl.Manager, *Reconciler
 	access.Wrap(s.calls.count)
 	mgr, err := ctrl.NewManager(access, ctrl.Options{
 		Scheme: api.NewScheme(), Client: jobcache.ClientOptions(), Metrics: metricsserver.Options{BindAddress: "0"},
-		Controller: config.Controller{SkipNameValidation: ptr.To(true)},
+		Controller: config.Controller{SkipNameValidation: new(true)},
 	})
 	require.NoError(s, err)
 	leases, err := lock.NewCache(mgr, nil)
@@ -108,7 +106,7 @@ func TestWatchesTriggerReconciles(t *testing.T) {
 	s.create(s.strategyObject())
 	s.await(j, backupsv1alpha1.ReasonWaitingForQuorum)
 
-	restore := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: "back"}}
+	restore := &backupsv1alpha1.RestoreJob{Namespace: s.namespace, Name: "back"}
 	restore.Spec.BackupRef = corev1.LocalObjectReference{Name: "x"}
 	s.create(restore)
 	held, err := s.r.Locks.Get(ctx, s.namespace, "etcd")

@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -21,7 +20,7 @@ func (r *Reconciler) observeCredentials(ctx context.Context, job *backupsv1alpha
 	facts.Purpose = "the S3 credentials"
 	facts.State = CredentialsMissing
 
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: job.Namespace, Name: facts.Name}}
+	secret := &corev1.Secret{Namespace: job.Namespace, Name: facts.Name}
 	if err := o.secrets.Get(ctx, client.ObjectKeyFromObject(secret), secret); client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("read Secret %q: %w", facts.Name, err)
 	}

@@ -61,7 +61,7 @@ func (s *fixture) usePlatformCredentials() types.NamespacedName {
 
 func platformSecret(name types.NamespacedName) *corev1.Secret {
 	return &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: name.Namespace, Name: name.Name},
+		Namespace: name.Namespace, Name: name.Name,
 		StringData: map[string]string{"accessKey": "id", "secretKey": "hunter2"},
 	}
 }
@@ -123,7 +123,7 @@ func TestMissingClassIsAwaited(t *testing.T) {
 func TestInvalidNamesFailImmediately(t *testing.T) {
 	s := newFixture(t)
 	for _, name := range []string{"Daily", "a/b"} {
-		j := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, GenerateName: "x-"}}
+		j := &backupsv1alpha1.BackupJob{Namespace: s.namespace, GenerateName: "x-"}
 		j.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: "Etcd", Name: "etcd"}
 		j.Spec.BackupClassName = name
 		s.create(j)
@@ -322,7 +322,7 @@ func TestApplicationFromTheHelmRelease(t *testing.T) {
 	strategy.Spec.Template.Destination.S3.Key = "{{ .Application.metadata.namespace }}/{{ .Application.spec.folder }}"
 	require.NoError(t, s.Update(t.Context(), strategy))
 	s.create(&fluxv2.HelmRelease{
-		ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: "etcd"},
+		Namespace: s.namespace, Name: "etcd",
 		Spec: fluxv2.HelmReleaseSpec{
 			Interval: metav1.Duration{Duration: time.Minute}, ChartRef: &fluxv2.ChartRef{Kind: "HelmChart", Name: "etcd"},
 			Values: &apiextensionsv1.JSON{Raw: []byte(`{"folder":"mine"}`)},
@@ -346,7 +346,7 @@ func TestClusterOfAnInstalledReleaseIsAwaited(t *testing.T) {
 	s.r.flux = true
 	require.NoError(t, s.Delete(t.Context(), s.getCluster()))
 	s.create(&fluxv2.HelmRelease{
-		ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: "etcd"},
+		Namespace: s.namespace, Name: "etcd",
 		Spec: fluxv2.HelmReleaseSpec{
 			Interval: metav1.Duration{Duration: time.Minute}, ChartRef: &fluxv2.ChartRef{Kind: "HelmChart", Name: "etcd"},
 		},
@@ -366,7 +366,7 @@ func TestAServerCertificateThatTheSnapshotJobRefuses(t *testing.T) {
 	require.NoError(t, err)
 	_, ca := pem.Decode(chain)
 	s.create(&corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: "server"}, Type: corev1.SecretTypeTLS,
+		Namespace: s.namespace, Name: "server", Type: corev1.SecretTypeTLS,
 		Data: map[string][]byte{"ca.crt": ca, corev1.TLSCertKey: chain, corev1.TLSPrivateKeyKey: key},
 	})
 	j := s.jobOf("nameless", "nightly")

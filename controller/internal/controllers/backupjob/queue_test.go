@@ -240,12 +240,12 @@ func testLostCreateResponse(t *testing.T, readable bool) {
 func TestRestoreHasPriority(t *testing.T) {
 	s := newFixture(t)
 	group := "apps.cozystack.io"
-	backup := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: "x"}}
+	backup := &backupsv1alpha1.Backup{Namespace: s.namespace, Name: "x"}
 	backup.Spec.ApplicationRef = corev1.TypedLocalObjectReference{APIGroup: &group, Kind: "Etcd", Name: "etcd"}
 	backup.Spec.StrategyRef = backupstrategy.StrategyRef(s.class)
 	backup.Spec.TakenAt = metav1.Now()
 	s.create(backup)
-	restore := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: "back"}}
+	restore := &backupsv1alpha1.RestoreJob{Namespace: s.namespace, Name: "back"}
 	restore.Spec.BackupRef.Name = "x"
 	s.create(restore)
 	j := s.job("nightly")
@@ -317,7 +317,7 @@ func TestSlots(t *testing.T) {
 	now := time.Now()
 	name := func(n string) types.NamespacedName { return types.NamespacedName{Namespace: "t", Name: n} }
 	of := func(n string, phase etcdv1alpha2.EtcdSnapshotPhase) etcdv1alpha2.EtcdSnapshot {
-		o := etcdv1alpha2.EtcdSnapshot{ObjectMeta: metav1.ObjectMeta{Namespace: "t", Name: n, CreationTimestamp: metav1.NewTime(now)}}
+		o := etcdv1alpha2.EtcdSnapshot{Namespace: "t", Name: n, CreationTimestamp: metav1.NewTime(now)}
 		o.Status.Phase = phase
 		return o
 	}
@@ -350,7 +350,7 @@ func TestSlotsAreShared(t *testing.T) {
 	var slow []etcdv1alpha2.EtcdSnapshot
 	for i := range 10 {
 		o := etcdv1alpha2.EtcdSnapshot{
-			ObjectMeta: metav1.ObjectMeta{Namespace: fmt.Sprint("slow-", i), Name: "x", CreationTimestamp: metav1.NewTime(now)},
+			Namespace: fmt.Sprint("slow-", i), Name: "x", CreationTimestamp: metav1.NewTime(now),
 		}
 		slow = append(slow, o)
 	}
@@ -363,9 +363,8 @@ func TestSlotsAreShared(t *testing.T) {
 
 	var waiting []*backupsv1alpha1.BackupJob
 	for i, namespace := range []string{"many", "many", "many", "busy", "one"} {
-		waiting = append(waiting, &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{
-			Namespace: namespace, Name: fmt.Sprint(namespace, i), CreationTimestamp: metav1.NewTime(now.Add(time.Duration(i) * time.Second)),
-		}})
+		waiting = append(waiting, &backupsv1alpha1.BackupJob{
+			Namespace: namespace, Name: fmt.Sprint(namespace, i), CreationTimestamp: metav1.NewTime(now.Add(time.Duration(i) * time.Second))})
 	}
 	var order []string
 	for _, job := range fairOrder(waiting, map[string]int{"busy": 1}) {

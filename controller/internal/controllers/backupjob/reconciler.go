@@ -109,15 +109,13 @@ func (r *Reconciler) init() {
 			o, err := r.observe(ctx, job)
 			return o.state, &reconcileContext{Reconciler: r, observation: o, job: job}, err
 		},
-		Hooks: statemachine.Hooks[*backupsv1alpha1.BackupJob, Observed, *reconcileContext, Stage]{
-			OnObserveError:   onObserveError,
-			ObserveDeadline:  observeDeadline,
-			Abandon:          abandon,
-			OnActionError:    onActionError,
-			UpdateStatus:     updateStatus,
-			AfterStatusPatch: r.afterStatusPatch,
-			Deadline:         Observed.requeueDeadline,
-		},
+		OnObserveError:   onObserveError,
+		ObserveDeadline:  observeDeadline,
+		Abandon:          abandon,
+		OnActionError:    onActionError,
+		UpdateStatus:     updateStatus,
+		AfterStatusPatch: r.afterStatusPatch,
+		Deadline:         Observed.requeueDeadline,
 	}
 }
 

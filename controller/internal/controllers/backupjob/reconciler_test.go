@@ -7,7 +7,6 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -86,11 +85,11 @@ func TestJobsOfOtherKindsAreIgnored(t *testing.T) {
 	s.editClass(func(c *backupsv1alpha1.BackupClass) { c.Spec.Strategies[0].Application.Kind = "Secret" })
 	for name, ref := range map[string]corev1.TypedLocalObjectReference{
 		"postgres": {Kind: "Postgres", Name: "db"}, "secret": {Kind: "Secret", Name: "etcd"},
-		"group": {APIGroup: ptr.To("example.org"), Kind: "Etcd", Name: "etcd"},
+		"group": {APIGroup: new("example.org"), Kind: "Etcd", Name: "etcd"},
 	} {
 		j := &backupsv1alpha1.BackupJob{
-			ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: name},
-			Spec:       backupsv1alpha1.BackupJobSpec{ApplicationRef: ref, BackupClassName: s.class},
+			Namespace: s.namespace, Name: name,
+			Spec: backupsv1alpha1.BackupJobSpec{ApplicationRef: ref, BackupClassName: s.class},
 		}
 		s.create(j)
 		before := j.ResourceVersion

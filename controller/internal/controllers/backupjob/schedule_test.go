@@ -2,6 +2,7 @@ package backupjob
 
 import (
 	"fmt"
+	"maps"
 	"testing"
 	"time"
 
@@ -40,9 +41,7 @@ func (s *fixture) parameters(more map[string]string) {
 	s.Helper()
 	class := &backupsv1alpha1.BackupClass{}
 	require.NoError(s, s.Get(s.Context(), types.NamespacedName{Name: s.class}, class))
-	for name, value := range more {
-		class.Spec.Strategies[0].Parameters[name] = value
-	}
+	maps.Copy(class.Spec.Strategies[0].Parameters, more)
 	require.NoError(s, s.Update(s.Context(), class))
 }
 

@@ -12,7 +12,6 @@ import (
 	"filippo.io/age"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
@@ -158,7 +157,7 @@ func (c *checker) run(ctx context.Context, targets []target, until time.Time) er
 		c.progress.LastCopy = t.nameText
 		c.progress.RetryingSince = nil
 	}
-	c.progress.CompletedAt = ptr.To(metav1.NewTime(c.Now()))
+	c.progress.CompletedAt = new(metav1.NewTime(c.Now()))
 	return nil
 }
 
@@ -182,7 +181,7 @@ func (c *checker) givesUp(ctx context.Context, err error) bool {
 
 // retriedEnough notes when the current copy first failed, and reports whether that was retryCopyFor ago.
 func (c *checker) retriedEnough() bool {
-	c.progress.RetryingSince = cmp.Or(c.progress.RetryingSince, ptr.To(metav1.NewTime(c.Now())))
+	c.progress.RetryingSince = cmp.Or(c.progress.RetryingSince, new(metav1.NewTime(c.Now())))
 	return c.Now().Sub(c.progress.RetryingSince.Time) >= retryCopyFor
 }
 

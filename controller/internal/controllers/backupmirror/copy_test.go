@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
@@ -25,7 +24,7 @@ func newCopier(t *testing.T) *copier {
 	t.Helper()
 	const copies = `[{"mirror":"m","state":"Pending","attempts":{"count":1,"generation":3}}]`
 	b := builder.Backup("a", "b").WithAnnotation(mirrorv1alpha1.AnnotationCopies, copies).Ready().Build()
-	m := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "m", UID: "uid", Generation: 3}}
+	m := &mirrorv1alpha1.BackupMirror{Name: "m", UID: "uid", Generation: 3}
 	fakeAPI := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(b, m).Build()
 	r := &Reconciler{Common: depstest.New(fakeAPI, nil, func() time.Time { return now })}
 	return &copier{Reconciler: r, tracker: r.trackers.of(m), name: "m", key: client.ObjectKeyFromObject(b), mirror: m, backup: b}

@@ -47,7 +47,7 @@ type logFixture struct {
 	outage   bool
 }
 
-var logRequest = reconcile.Request{NamespacedName: client.ObjectKey{Namespace: "a", Name: "m"}}
+var logRequest = reconcile.Request{Namespace: "a", Name: "m"}
 
 func newLogFixture(t *testing.T) *logFixture {
 	t.Helper()
@@ -64,17 +64,17 @@ func newLogFixture(t *testing.T) *logFixture {
 	}
 	id := changelog.Identity{Namespace: "a", Application: "etcd", Lineage: "l"}
 	f.log = changelogtest.New(t, changelog.In(f.primary, "a/etcd"), id, 10, f.now)
-	strategy := &strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: "s3"}}
+	strategy := &strategyv1alpha1.Etcd{Name: "s3"}
 	strategy.Spec.Template.Destination.S3 = &strategyv1alpha1.EtcdS3{
 		Endpoint: "http://store.example", Bucket: "primary", Key: "{{ .Application.metadata.namespace }}/{{ .Application.metadata.name }}/",
 		CredentialsSecretRef: strategyv1alpha1.SecretRef{Name: "keys"},
 	}
-	class := &backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: "gold"}}
+	class := &backupsv1alpha1.BackupClass{Name: "gold"}
 	class.Spec.Strategies = []backupsv1alpha1.BackupClassStrategy{{
 		Application: backupsv1alpha1.ApplicationSelector{Kind: "Etcd"}, StrategyRef: backupstrategy.StrategyRef("s3"),
 	}}
 	c := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithStatusSubresource(&mirrorv1alpha1.BackupMirror{}).
-		WithObjects(strategy, class, &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "m"}}).Build()
+		WithObjects(strategy, class, &mirrorv1alpha1.BackupMirror{Name: "m"}).Build()
 	f.restart(c)
 	return f
 }
@@ -95,7 +95,7 @@ func (f *logFixture) restart(c client.Client) {
 	target.generation = fmt.Sprint(m.UID, "/", m.Generation)
 	target.expires = f.now.Add(100 * day)
 	target.current = destination{keys: f.log.Keys, signer: f.log.Signer, Mirror: &mirroring.Mirror{
-		Bucket: mirror.Bucket{Store: f.mirrorStore}, Settings: mirroring.Settings{Recipients: []age.Recipient{f.key.Recipient()}, DailyLimit: 1},
+		Bucket: mirror.Bucket{Store: f.mirrorStore}, Recipients: []age.Recipient{f.key.Recipient()}, DailyLimit: 1,
 	}}
 }
 
@@ -366,7 +366,7 @@ func TestAnUnreachableMirrorLagsAndCatchesUp(t *testing.T) {
 	require.Equal(t, "11-12", f.after(time.Minute))
 	require.Zero(t, f.laggingSince())
 
-	require.NoError(t, f.Delete(t.Context(), &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "m"}}))
+	require.NoError(t, f.Delete(t.Context(), &mirrorv1alpha1.BackupMirror{Name: "m"}))
 	require.NoError(t, f.Select(t.Context(), client.ObjectKeyFromObject(b)))
 	require.Zero(t, mirroring.HoldUntil(f.current(b)))
 }
@@ -419,7 +419,7 @@ func TestADamagedLogIsListedWhileItsCopyIsTheNewest(t *testing.T) {
 	name := mirroring.RecordOf(f.base("b"), "m").Stored.Name
 	f.write(1, "")
 	f.after(0)
-	m := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "m"}}
+	m := &mirrorv1alpha1.BackupMirror{Name: "m"}
 	c := &checker{Reconciler: f.Reconciler, mirror: m, open: &mirroring.Mirror{Bucket: mirror.Bucket{Store: f.mirrorStore}}}
 	check := func(newest bool) []string {
 		require.NoError(t, c.checkLog(ctx, target{mirror.Entry{Name: name}, name.String(), newest}))

@@ -11,7 +11,6 @@ import (
 
 	"filippo.io/age"
 	"github.com/stretchr/testify/require"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
@@ -37,10 +36,10 @@ func requestsForOneCopy(t *testing.T, tenants int) int64 {
 			require.NoError(t, memory.Put(ctx, name.String()+suffix, storetest.Content([]byte("x"))))
 		}
 	}
-	open := &mirroring.Mirror{Bucket: mirror.Bucket{Store: memory}, Settings: mirroring.Settings{DailyLimit: 10}}
+	open := &mirroring.Mirror{Bucket: mirror.Bucket{Store: memory}, DailyLimit: 10}
 
-	m := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "m"}}
-	backup := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant-0", Name: "b"}}
+	m := &mirrorv1alpha1.BackupMirror{Name: "m"}
+	backup := &backupsv1alpha1.Backup{Namespace: "tenant-0", Name: "b"}
 	fakeAPI := fake.NewClientBuilder().WithScheme(api.NewScheme()).
 		WithStatusSubresource(m).WithObjects(m, backup).Build()
 	clock := now
@@ -91,7 +90,7 @@ func TestTheRequestsForACopyDoNotGrowWithTheFleet(t *testing.T) {
 func TestANewCopyIsCountedAfterAFailedStatusWrite(t *testing.T) {
 	ctx := t.Context()
 	open := &mirroring.Mirror{Bucket: mirror.Bucket{Store: storetest.NewMemory()}}
-	m := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "m"}}
+	m := &mirrorv1alpha1.BackupMirror{Name: "m"}
 	fakeAPI := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithStatusSubresource(m).WithObjects(m).Build()
 	readClock := func() time.Time { return now }
 	r := &Reconciler{Common: depstest.New(fakeAPI, nil, readClock), RetentionNow: readClock}

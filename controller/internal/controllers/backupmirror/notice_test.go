@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
@@ -39,7 +38,7 @@ func TestAnEditOfAMirrorDeletesCopiesOnlyAfterAnHour(t *testing.T) {
 					require.NoError(t, bucket.Store.Put(t.Context(), copyName.String()+suffix, content))
 				}
 			}
-			m := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "m"}}
+			m := &mirrorv1alpha1.BackupMirror{Name: "m"}
 			builder := fake.NewClientBuilder().WithScheme(api.NewScheme())
 			fakeAPI := builder.WithStatusSubresource(m).WithObjects(m).Build()
 			clock := time.Now().Add(10 * day).Truncate(time.Second)

@@ -25,7 +25,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/util/retry"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
@@ -159,10 +158,10 @@ func isOlder(a, b *mirrorv1alpha1.BackupMirror) bool {
 func (r *Reconciler) report(ctx context.Context, m *mirrorv1alpha1.BackupMirror, q *queue, problem error) error {
 	return r.updateStatus(ctx, m, func(s *mirrorv1alpha1.BackupMirrorStatus, c status.Conditions) {
 		s.ObservedGeneration = m.Generation
-		s.PendingBackups = ptr.To(int32(len(q.waiting)))
+		s.PendingBackups = new(int32(len(q.waiting)))
 		s.LaggingSince = nil
 		if since := q.laggingSince(); !since.IsZero() {
-			s.LaggingSince = ptr.To(metav1.NewTime(since.Truncate(time.Second)))
+			s.LaggingSince = new(metav1.NewTime(since.Truncate(time.Second)))
 		}
 
 		switch {

@@ -6,7 +6,6 @@ import (
 	"filippo.io/age"
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -23,30 +22,30 @@ func TestDestinationsThatOthersWriteAreRefused(t *testing.T) {
 	key, err := age.GenerateX25519Identity()
 	require.NoError(t, err)
 	mirrorAt := func(name, endpoint, bucket string) *mirrorv1alpha1.BackupMirror {
-		return &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: mirrorv1alpha1.BackupMirrorSpec{
+		return &mirrorv1alpha1.BackupMirror{Name: name, Spec: mirrorv1alpha1.BackupMirrorSpec{
 			Destination: mirrorv1alpha1.Destination{S3: mirrorv1alpha1.S3{
 				Endpoint: endpoint, Bucket: bucket, Key: "copies", CredentialsSecretRef: mirrorv1alpha1.SecretRef{Name: "s"},
 			}},
 			Encryption: mirrorv1alpha1.Encryption{Recipients: []mirrorv1alpha1.Recipient{mirrorv1alpha1.Recipient(key.Recipient().String())}},
 		}}
 	}
-	strategy := &strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: "s3"}}
+	strategy := &strategyv1alpha1.Etcd{Name: "s3"}
 	strategy.Spec.Template.Destination.S3 = &strategyv1alpha1.EtcdS3{
 		Endpoint: "https://S3.example.com:443/", Bucket: "{{ .Parameters.bucket }}", Key: "{{ .Application.metadata.namespace }}/",
 	}
 	strategy.Spec.Template.Destination.S3.CredentialsSecretRef.Name = "s"
-	class := &backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: "gold"}}
+	class := &backupsv1alpha1.BackupClass{Name: "gold"}
 	class.Spec.Strategies = []backupsv1alpha1.BackupClassStrategy{
 		{StrategyRef: backupstrategy.StrategyRef("another"), Parameters: map[string]string{"bucket": "free"}},
 		{StrategyRef: backupstrategy.StrategyRef("s3"), Parameters: map[string]string{"bucket": "primary"}},
 	}
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "system", Name: "s"}, Data: map[string][]byte{
+	secret := &corev1.Secret{Namespace: "system", Name: "s", Data: map[string][]byte{
 		"AWS_ACCESS_KEY_ID": []byte("the-key"), "AWS_SECRET_ACCESS_KEY": []byte("the-secret"),
 	}}
 	const store = "https://s3.example.com"
 	fakeAPI := fake.NewClientBuilder().WithScheme(api.NewScheme()).
 		WithObjects(strategy, class, secret, mirrorAt("first", store, "taken")).Build()
-	r := &Reconciler{Common: deps.Common{Client: fakeAPI}, Opener: mirroring.Opener{Reader: deps.Uncached{Reader: fakeAPI}, Namespace: "system"}}
+	r := &Reconciler{Client: fakeAPI, Opener: mirroring.Opener{Reader: deps.Uncached{Reader: fakeAPI}, Namespace: "system"}}
 	for _, c := range []struct{ endpoint, bucket, want string }{
 		{store, "primary", `bucket is "primary", which BackupClass "gold" uses too`},
 		{store, "taken", `BackupMirror "first" already writes`},

@@ -26,17 +26,16 @@ func TestSelection(t *testing.T) {
 		backup = backupsv1alpha1.Backup
 		spec   = mirrorv1alpha1.BackupMirrorSpec
 	)
-	class := &backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: "gold"}}
+	class := &backupsv1alpha1.BackupClass{Name: "gold"}
 	class.Spec.Strategies = []backupsv1alpha1.BackupClassStrategy{{
 		Application: backupsv1alpha1.ApplicationSelector{Kind: "Etcd"}, StrategyRef: backupstrategy.StrategyRef("s3"),
 	}}
-	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "a", Labels: map[string]string{"tier": "1"}}}
+	namespace := &corev1.Namespace{Name: "a", Labels: map[string]string{"tier": "1"}}
 	fakeCache := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(class, namespace).Build()
-	r := &Reconciler{Common: deps.Common{
+	r := &Reconciler{
 		Client: fakeCache,
 		Cached: deps.Cached{Reader: fakeCache},
-		Now:    func() time.Time { return now },
-	}}
+		Now:    func() time.Time { return now }}
 	tier := func(value string) spec {
 		return spec{NamespaceSelector: &metav1.LabelSelector{MatchLabels: map[string]string{"tier": value}}}
 	}
@@ -69,14 +68,14 @@ func TestSelection(t *testing.T) {
 		"expired":                      {spec: spec{Retention: &mirrorv1alpha1.Retention{MaxAge: "30d"}}, old: tooOld, want: tooOld},
 		"expired, then kept longer":    {spec: spec{Retention: &mirrorv1alpha1.Retention{MaxAge: "1y"}}, old: tooOld, want: pending},
 	} {
-		b := &backup{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Labels: map[string]string{}, Annotations: map[string]string{}}}
+		b := &backup{Namespace: "a", Labels: map[string]string{}, Annotations: map[string]string{}}
 		b.Spec.ApplicationRef.Kind = "Etcd"
 		b.Spec.StrategyRef = backupstrategy.StrategyRef("s3")
 		b.Status.Phase = backupsv1alpha1.BackupReady
 		if c.edit != nil {
 			c.edit(b)
 		}
-		mirrors := []mirrorv1alpha1.BackupMirror{{ObjectMeta: metav1.ObjectMeta{Name: "m"}, Spec: c.spec}}
+		mirrors := []mirrorv1alpha1.BackupMirror{{Name: "m", Spec: c.spec}}
 		got, err := r.reselect(t.Context(), b, []mirroring.Record{c.old}, mirrors)
 		require.NoError(t, err, name)
 		if c.want.State == "" {
@@ -95,7 +94,7 @@ func TestABackupKeepsACopyThatCannotBeWrittenAgain(t *testing.T) {
 	for _, state := range []string{mirrorv1alpha1.StatePending, mirrorv1alpha1.StateDamaged, mirrorv1alpha1.StateLimited} {
 		b := builder.Backup("a", "b").Ready().Build()
 		mirroring.SetRecords(b, []mirroring.Record{copied}, func(string) bool { return true })
-		m := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "m"}}
+		m := &mirrorv1alpha1.BackupMirror{Name: "m"}
 		fakeAPI := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(b, m).Build()
 		r := &Reconciler{Common: depstest.New(fakeAPI, nil, func() time.Time { return now })}
 		key := client.ObjectKeyFromObject(b)

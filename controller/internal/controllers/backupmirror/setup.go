@@ -93,7 +93,7 @@ func (t *trigger) sendAfter(namespace, name string, delay time.Duration) {
 
 // requestFor returns the request for one namespace of a mirror, or with wholeMirror for all its namespaces.
 func requestFor(namespace, mirrorName string) reconcile.Request {
-	return reconcile.Request{NamespacedName: client.ObjectKey{Namespace: namespace, Name: mirrorName}}
+	return reconcile.Request{Namespace: namespace, Name: mirrorName}
 }
 
 // SetupWithManager adds five controllers. They are separate so that none waits for another: for example, a slow copy

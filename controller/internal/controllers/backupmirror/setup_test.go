@@ -15,15 +15,15 @@ import (
 
 func TestOnlyBackupsWhoseRecordsMayChangeAreEnqueued(t *testing.T) {
 	fakeCache := fake.NewClientBuilder().WithScheme(api.NewScheme()).Build()
-	r := &Reconciler{Common: deps.Common{Client: fakeCache, Cached: deps.Cached{Reader: fakeCache}}}
-	b := &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "nightly"}}
+	r := &Reconciler{Client: fakeCache, Cached: deps.Cached{Reader: fakeCache}}
+	b := &metav1.PartialObjectMetadata{Namespace: "a", Name: "nightly"}
 	require.Empty(t, r.requestIfUnsettled(t.Context(), b), "there is no mirror")
 
 	labeled := b.DeepCopy()
 	labeled.Labels = map[string]string{mirrorv1alpha1.LabelMirror: mirrorv1alpha1.StatePending}
 	require.Len(t, r.requestIfUnsettled(t.Context(), labeled), 1, "its mirror was deleted")
 
-	require.NoError(t, fakeCache.Create(t.Context(), &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "m"}}))
+	require.NoError(t, fakeCache.Create(t.Context(), &mirrorv1alpha1.BackupMirror{Name: "m"}))
 	require.Len(t, r.requestIfUnsettled(t.Context(), b), 1, "a mirror may select it")
 
 	r.Client = fake.NewClientBuilder().WithScheme(runtime.NewScheme()).Build()

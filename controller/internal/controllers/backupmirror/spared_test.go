@@ -64,7 +64,7 @@ func TestAMirrorSparesTheCopyThatAKeptBackupIsReadFrom(t *testing.T) {
 				backup.Status.Conditions = []metav1.Condition{{Type: backupsv1alpha1.ConditionStored, Status: c.stored}}
 			}
 			mirroring.SetCopy(backup, "m", mirror.Stored{Name: oldest})
-			m := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "m"}}
+			m := &mirrorv1alpha1.BackupMirror{Name: "m"}
 			fakeAPI := fake.NewClientBuilder().WithScheme(api.NewScheme()).
 				WithStatusSubresource(m).WithObjects(m, backup).Build()
 			clock := oldest.Time.Add(10 * day)

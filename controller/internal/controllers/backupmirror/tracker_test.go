@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
@@ -19,7 +18,7 @@ func waiterOf(namespace, name string) waiter {
 
 func TestACountAgainstAnEarlierDailyLimitPausesNothing(t *testing.T) {
 	for counted, pauses := range map[int64]bool{1: false, 2: true} {
-		m := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Generation: 2}}
+		m := &mirrorv1alpha1.BackupMirror{Generation: 2}
 		tr := new(trackers).of(m)
 		w := waiterOf("a", "b")
 		m.Generation = counted
@@ -31,8 +30,8 @@ func TestACountAgainstAnEarlierDailyLimitPausesNothing(t *testing.T) {
 
 func TestOneCopyRunsForEachMirrorAndNamespace(t *testing.T) {
 	var all trackers
-	slow := all.of(&mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "slow", UID: "1"}})
-	other := all.of(&mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "other", UID: "2"}})
+	slow := all.of(&mirrorv1alpha1.BackupMirror{Name: "slow", UID: "1"})
+	other := all.of(&mirrorv1alpha1.BackupMirror{Name: "other", UID: "2"})
 	waiting := []waiter{waiterOf("a", "unverified"), waiterOf("a", "new"), waiterOf("a", "old")}
 	waiting[0].unverified = true
 	for i := range 2 * copiesPerMirror {
@@ -51,7 +50,7 @@ func TestOneCopyRunsForEachMirrorAndNamespace(t *testing.T) {
 }
 
 func TestAMirrorPausesOnlyForErrorsOfItsStore(t *testing.T) {
-	m := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "m", UID: "uid", Generation: 1}}
+	m := &mirrorv1alpha1.BackupMirror{Name: "m", UID: "uid", Generation: 1}
 	var all trackers
 	tr := all.of(m)
 	waiting := []waiter{waiterOf("bad", "b"), waiterOf("one", "b"), waiterOf("two", "b")}

@@ -5,7 +5,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
@@ -19,7 +18,7 @@ import (
 // useDedicatedBucket has the controller copy the credentials, and returns their source.
 func (f *fixture) useDedicatedBucket() *corev1.Secret {
 	source := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: f.system, Name: "bucket"},
+		Namespace: f.system, Name: "bucket",
 		StringData: map[string]string{"accessKey": f.env.S3.AccessKey, "secretKey": f.env.S3.SecretKey},
 	}
 	require.NoError(f, f.Create(f.Context(), source))

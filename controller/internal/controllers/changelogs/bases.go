@@ -230,7 +230,7 @@ func (r *Reconciler) annotate(ctx context.Context, metadata *metav1.PartialObjec
 		return err
 	}
 
-	backup := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: metadata.Namespace, Name: metadata.Name}}
+	backup := &backupsv1alpha1.Backup{Namespace: metadata.Namespace, Name: metadata.Name}
 	if err := r.Patch(ctx, backup, client.RawPatch(types.MergePatchType, patch)); err != nil {
 		return fmt.Errorf("annotate Backup %q: %w", metadata.Name, err)
 	}

@@ -21,8 +21,8 @@ var noon = time.Date(2026, 12, 24, 12, 0, 0, 0, time.UTC)
 func TestSeveralPlansGiveOneLog(t *testing.T) {
 	plan := func(name, bucket string, flush time.Duration) planSettings {
 		return planSettings{
-			plan: &backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Name: name}}, destination: backupstrategy.Destination{Bucket: bucket},
-			ChangeLog: backupstrategy.ChangeLog{Enabled: flush > 0, FlushInterval: flush},
+			plan: &backupsv1alpha1.Plan{Name: name}, destination: backupstrategy.Destination{Bucket: bucket},
+			Enabled: flush > 0, FlushInterval: flush,
 		}
 	}
 	running := &changelogstate.Assignment{Destination: backupstrategy.Destination{Bucket: "x"}}
@@ -74,7 +74,7 @@ func TestABackupBelongsOnlyToTheLogOfItsHistory(t *testing.T) {
 		b.Spec.TakenAt = metav1.NewTime(noon.Add(c.taken))
 		b.CreationTimestamp = b.Spec.TakenAt
 		b.Spec.DriverMetadata = backupstrategy.Facts{ClusterID: c.id, ClusterUID: c.uid}.Metadata()
-		source := location.Source{S3Object: backupstrategy.S3Object{Bucket: "b", Key: c.key}}
+		source := location.Source{Bucket: "b", Key: c.key}
 		l, _ := logOf(s.All(), s.Ledger.Swept, b, source, c.revision)
 		assert.Equal(t, c.want, l.ID(), name)
 	}

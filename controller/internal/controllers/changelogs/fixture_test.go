@@ -81,11 +81,11 @@ func newFixture(t *testing.T, server *etcdserver.Server) *fixture {
 	folder, err := scratch.New(t.TempDir(), scratchLimit, 1)
 	require.NoError(t, err)
 	f.verifier = &verifier.Verifier{
-		Objects: verifier.Objects{Reader: f},
+		Reader:  f,
 		Workers: worker.NewQueue(worker.Options{Local: worker.Environment{Scratch: folder}}),
 	}
 	f.r = f.reconciler(f, f.verifier)
-	strategy := &strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: f.key.Namespace}}
+	strategy := &strategyv1alpha1.Etcd{Name: f.key.Namespace}
 	strategy.Spec.Template.Destination.S3 = &strategyv1alpha1.EtcdS3{
 		Bucket: e.S3.Bucket, Endpoint: e.S3.Endpoint, Key: "{{ .Application.metadata.namespace }}/{{ .Application.metadata.name }}/",
 		ForcePathStyle: true, CredentialsSecretRef: strategyv1alpha1.SecretRef{Name: "creds"},
@@ -118,13 +118,11 @@ func (f *fixture) meta(name string) metav1.ObjectMeta {
 func (f *fixture) reconciler(c client.Client, store Store) *Reconciler {
 	now := func() time.Time { return time.Now().Add(f.ahead) }
 	return &Reconciler{
-		Common: deps.Common{
-			Client:   c,
-			Uncached: deps.Uncached{Reader: f},
-			Cached:   deps.Cached{Reader: f},
-			Events:   &events.FakeRecorder{},
-			Now:      now,
-		},
+		Client:    c,
+		Uncached:  deps.Uncached{Reader: f},
+		Cached:    deps.Cached{Reader: f},
+		Events:    &events.FakeRecorder{},
+		Now:       now,
 		Namespace: f.system, Sources: location.Resolver{Client: f, Reader: f}, Store: store, RetentionNow: now,
 	}
 }

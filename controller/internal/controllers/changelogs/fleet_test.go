@@ -22,11 +22,10 @@ import (
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 func goldPlan() *backupsv1alpha1.Plan {
-	plan := &backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "nightly"}}
+	plan := &backupsv1alpha1.Plan{Namespace: "a", Name: "nightly"}
 	plan.Annotations = map[string]string{enabled: "true"}
 	plan.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: "Etcd", Name: "etcd"}
 	plan.Spec.BackupClassName = "gold"
@@ -49,22 +48,21 @@ func TestABaseIsNotRequestedWhileManyWaitForASlot(t *testing.T) {
 	} {
 		builder := fake.NewClientBuilder().WithScheme(api.NewScheme())
 		for i := range maxQueued {
-			job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{
+			job := &backupsv1alpha1.BackupJob{
 				Namespace: fmt.Sprint("other-", i%c.namespaces), Name: fmt.Sprint("p-", i, "-base"),
-				CreationTimestamp: metav1.NewTime(noon.Add(-c.age)),
-			}}
+				CreationTimestamp: metav1.NewTime(noon.Add(-c.age))}
 			job.Spec.BackupClassName = c.class
 			job.Status.Conditions = []metav1.Condition{{Type: backupsv1alpha1.ConditionReady, Reason: c.reason}}
 			builder.WithObjects(job)
 		}
-		r := &Reconciler{Common: deps.Common{Client: builder.Build(), Events: &events.FakeRecorder{}}}
+		r := &Reconciler{Client: builder.Build(), Events: &events.FakeRecorder{}}
 		state, _, err := changelogstate.Get(t.Context(), r, "system", "a", "etcd")
 		require.NoError(t, err)
 		state.Assignment = &changelogstate.Assignment{}
 		state.Logs.Open = &changelogstate.Log{Head: changelog.Head{Through: noon}}
 		e := &observedEtcd{
 			key: client.ObjectKey{Namespace: "a", Name: "etcd"}, now: noon, state: state,
-			plans: []planSettings{{plan: goldPlan(), ChangeLog: backupstrategy.ChangeLog{Enabled: true}}},
+			plans: []planSettings{{plan: goldPlan(), Enabled: true}},
 		}
 		require.NoError(t, r.requestBase(t.Context(), e), name)
 		var jobs backupsv1alpha1.BackupJobList
@@ -75,7 +73,7 @@ func TestABaseIsNotRequestedWhileManyWaitForASlot(t *testing.T) {
 }
 
 func TestTheDestinationOutlastsAnOutageOfTheApplicationsAPI(t *testing.T) {
-	strategy := &strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: "gold"}}
+	strategy := &strategyv1alpha1.Etcd{Name: "gold"}
 	strategy.Spec.Template.Destination.S3 = &strategyv1alpha1.EtcdS3{
 		Endpoint: "http://store.example", Bucket: "primary", CredentialsSecretRef: strategyv1alpha1.SecretRef{Name: "keys"},
 		Key: "{{ .Application.metadata.namespace }}/{{ if index .Application \"spec\" }}x{{ end }}etcd/",
@@ -86,7 +84,7 @@ func TestTheDestinationOutlastsAnOutageOfTheApplicationsAPI(t *testing.T) {
 		Application: backupsv1alpha1.ApplicationSelector{Kind: "Etcd"}, StrategyRef: backupstrategy.StrategyRef("gold"),
 	}}
 	c := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(strategy, class).Build()
-	r := &Reconciler{Common: deps.Common{Client: c}, Sources: location.Resolver{Client: c, Reader: c}}
+	r := &Reconciler{Client: c, Sources: location.Resolver{Client: c, Reader: c}}
 	e := &observedEtcd{now: noon, memory: newEtcdMemory()}
 	before, err := r.settingsOf(t.Context(), e, goldPlan())
 	require.NoError(t, err)

@@ -14,7 +14,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -30,7 +29,7 @@ func requests(t *testing.T, objects ...client.Object) (*Reconciler, *observedEtc
 		WithIndex(&kamajiv1alpha1.DataStore{}, "metadata.name", func(o client.Object) []string { return []string{o.GetName()} }).Build()
 	e := &observedEtcd{
 		key: client.ObjectKey{Namespace: "a", Name: "etcd"}, now: noon,
-		plans: []planSettings{{plan: goldPlan(), ChangeLog: backupstrategy.ChangeLog{Enabled: true}}},
+		plans: []planSettings{{plan: goldPlan(), Enabled: true}},
 	}
 	r := &Reconciler{Common: depstest.New(c, &events.FakeRecorder{}, func() time.Time { return e.now }), Namespace: "system"}
 	s, _, err := changelogstate.Get(t.Context(), c, "system", "a", "etcd")
@@ -52,13 +51,12 @@ func requests(t *testing.T, objects ...client.Object) (*Reconciler, *observedEtc
 }
 
 func (e *observedEtcd) addBase(name string, start time.Time) {
-	e.backups = append(e.backups, metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{
-		Name: name, Annotations: map[string]string{backupsv1alpha1.AnnotationChangeLog: changelogstate.Base{LogID: "open", Start: start}.Annotation()},
-	}})
+	e.backups = append(e.backups, metav1.PartialObjectMetadata{
+		Name: name, Annotations: map[string]string{backupsv1alpha1.AnnotationChangeLog: changelogstate.Base{LogID: "open", Start: start}.Annotation()}})
 }
 
 func TestNewKeysOfAControlPlaneGetABaseInTheSameLog(t *testing.T) {
-	store := &kamajiv1alpha1.DataStore{ObjectMeta: metav1.ObjectMeta{Name: "a"}}
+	store := &kamajiv1alpha1.DataStore{Name: "a"}
 	store.Spec.Driver = kamajiv1alpha1.DriverEtcd
 	store.Spec.Endpoints = []string{"etcd.a.svc:2379"}
 	for name, c := range map[string]struct {
@@ -71,7 +69,7 @@ func TestNewKeysOfAControlPlaneGetABaseInTheSameLog(t *testing.T) {
 		"a new one":       {"a", func(s *kamajiv1alpha1.TenantControlPlaneStatus) **metav1.Time { return &s.Storage.Setup.LastUpdate }, 1},
 		"on another etcd": {"b", func(s *kamajiv1alpha1.TenantControlPlaneStatus) **metav1.Time { return &s.Storage.Setup.LastUpdate }, 0},
 	} {
-		cp := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: "child", Name: "prod"}}
+		cp := &kamajiv1alpha1.TenantControlPlane{Namespace: "child", Name: "prod"}
 		cp.Status.Storage.DataStoreName = c.dataStore
 		*c.field(&cp.Status) = &metav1.Time{Time: noon}
 		r, e, jobs := requests(t, store.DeepCopy(), cp)
@@ -88,7 +86,7 @@ func TestNewKeysOfAControlPlaneGetABaseInTheSameLog(t *testing.T) {
 }
 
 func TestAChangeOfUsersNeedsABaseThatBeganAfterIt(t *testing.T) {
-	job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "slow"}}
+	job := &backupsv1alpha1.BackupJob{Namespace: "a", Name: "slow"}
 	job.Spec.PlanRef = &corev1.LocalObjectReference{Name: "nightly"}
 	job.Status.Phase = backupsv1alpha1.BackupJobSucceeded
 	job.Status.StartedAt = &metav1.Time{Time: noon.Add(-time.Minute)}

@@ -248,7 +248,7 @@ func weekOf(edit func(e *observedEtcd, backups []backupsv1alpha1.Backup)) *reten
 	}
 	e := &observedEtcd{
 		now: noon, cluster: cluster,
-		plans: []planSettings{{plan: goldPlan(), ChangeLog: backupstrategy.ChangeLog{Enabled: true, Retention: 7 * day}}},
+		plans: []planSettings{{plan: goldPlan(), Enabled: true, Retention: 7 * day}},
 		state: changelogstate.State{Logs: changelogstate.Logs{
 			Open: new(logAt("open", "", 0)), Ended: []changelogstate.Log{logAt("ended", changelogstate.CauseCompacted, 11*day)},
 		}},
@@ -283,7 +283,7 @@ func TestWhichBasesExpire(t *testing.T) {
 	shared := retentionpolicy.SharedRunName("nightly", noon)
 	another := func(retention time.Duration) func(*observedEtcd, backups) {
 		return func(e *observedEtcd, _ backups) {
-			e.plans = append(e.plans, planSettings{plan: goldPlan(), ChangeLog: backupstrategy.ChangeLog{Enabled: true, Retention: retention}})
+			e.plans = append(e.plans, planSettings{plan: goldPlan(), Enabled: true, Retention: retention})
 		}
 	}
 	annotated := func(i int, name, value string) func(*observedEtcd, backups) {
@@ -355,7 +355,7 @@ func TestWhichRestoresKeepAnExpiredLog(t *testing.T) {
 		"of another application":     {"r", "postgres", time.Hour, "", 12},
 		"of a descendant":            {backupsv1alpha1.DelegateName("child/r"), "b1", 0, "", 12},
 	} {
-		job := backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Name: c.job, CreationTimestamp: metav1.NewTime(noon.Add(-c.age))}}
+		job := backupsv1alpha1.RestoreJob{Name: c.job, CreationTimestamp: metav1.NewTime(noon.Add(-c.age))}
 		job.Spec.BackupRef.Name = c.backup
 		job.Status.Phase = c.phase
 		assert.Equal(t, c.from, r.keptFrom(*r.state.Logs.Open, []backupsv1alpha1.RestoreJob{job}), name)

@@ -5,7 +5,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
@@ -18,8 +17,8 @@ func TestAWindowIsNotOfferedWhileItsSigningKeyIsLost(t *testing.T) {
 	f.startLog()
 	require.Contains(t, f.expect(backupsv1alpha1.ReasonWaitingForBase), "(Compacted)")
 
-	require.NoError(t, f.Delete(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: f.system, Name: changelogstate.KeySecret}}))
-	keys := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: f.system, Name: changelogstate.KeysConfigMap}}
+	require.NoError(t, f.Delete(t.Context(), &corev1.Secret{Namespace: f.system, Name: changelogstate.KeySecret}))
+	keys := &corev1.ConfigMap{Namespace: f.system, Name: changelogstate.KeysConfigMap}
 	require.NoError(t, f.Delete(t.Context(), keys))
 	f.r = f.reconciler(f, f.verifier)
 	message := f.expect(backupsv1alpha1.ReasonWaitingForBase)

@@ -146,12 +146,10 @@ func newRequest(cluster *etcdv1alpha2.EtcdCluster, tick time.Time) *opsv1alpha1.
 	unixMinutes := tick.Unix() / 60
 	owner := metav1.NewControllerRef(cluster, etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))
 	return &opsv1alpha1.EtcdOpsRequest{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace:       cluster.Namespace,
-			Name:            fmt.Sprintf("%s-defragment-%d", cluster.Name, unixMinutes),
-			Labels:          map[string]string{labelScheduled: cluster.Name},
-			OwnerReferences: []metav1.OwnerReference{*owner},
-		},
+		Namespace:       cluster.Namespace,
+		Name:            fmt.Sprintf("%s-defragment-%d", cluster.Name, unixMinutes),
+		Labels:          map[string]string{labelScheduled: cluster.Name},
+		OwnerReferences: []metav1.OwnerReference{*owner},
 		Spec: opsv1alpha1.EtcdOpsRequestSpec{
 			ClusterRef: corev1.LocalObjectReference{Name: cluster.Name},
 			Type:       opsv1alpha1.Defragment,

@@ -126,7 +126,7 @@ func TestOneRequestForATick(t *testing.T) {
 	}
 	r := start()
 	reconcile := func() error {
-		result, err := r.Reconcile(t.Context(), ctrl.Request{NamespacedName: types.NamespacedName{Namespace: "tenant", Name: "etcd"}})
+		result, err := r.Reconcile(t.Context(), ctrl.Request{Namespace: "tenant", Name: "etcd"})
 		if err == nil {
 			require.Positive(t, result.RequeueAfter)
 			now = now.Add(result.RequeueAfter)

@@ -78,7 +78,7 @@ func (app application) ownerReferences() []metav1.OwnerReference {
 // the result still has the control plane and the etcd. With ReasonApplicationNotFound, either may be empty.
 func (c *Controllers) resolveApplication(ctx context.Context, namespace, name string) (application, error) {
 	app := application{
-		ObjectKey:    client.ObjectKey{Namespace: namespace, Name: name},
+		Namespace: namespace, Name: name,
 		controlPlane: &kamajiv1alpha1.TenantControlPlane{},
 	}
 	store := &kamajiv1alpha1.DataStore{}

@@ -47,21 +47,19 @@ type backupContext struct {
 func newBackupJobs(c *Controllers) *backupJobs {
 	r := &backupJobs{Controllers: c}
 	r.operation = statemachine.Operation[*backupsv1alpha1.BackupJob, backupState, *backupContext, struct{}]{
-		Client:  c.Client,
-		Now:     c.Now,
-		Table:   backupTable,
-		New:     func() *backupsv1alpha1.BackupJob { return &backupsv1alpha1.BackupJob{} },
-		Status:  backupStatusFields,
-		Observe: r.observe,
-		Hooks: statemachine.Hooks[*backupsv1alpha1.BackupJob, backupState, *backupContext, struct{}]{
-			OnObserveError:  retryBackup,
-			ObserveDeadline: func(job *backupsv1alpha1.BackupJob, _ backupState) time.Time { return queueEnd(job) },
-			Abandon:         abandonBackup,
-			OnActionError:   onBackupActionError,
-			RetryForever:    true,
-			Message:         backupMessage,
-			UpdateStatus:    updateBackupStatus,
-		},
+		Client:          c.Client,
+		Now:             c.Now,
+		Table:           backupTable,
+		New:             func() *backupsv1alpha1.BackupJob { return &backupsv1alpha1.BackupJob{} },
+		Status:          backupStatusFields,
+		Observe:         r.observe,
+		OnObserveError:  retryBackup,
+		ObserveDeadline: func(job *backupsv1alpha1.BackupJob, _ backupState) time.Time { return queueEnd(job) },
+		Abandon:         abandonBackup,
+		OnActionError:   onBackupActionError,
+		RetryForever:    true,
+		Message:         backupMessage,
+		UpdateStatus:    updateBackupStatus,
 	}
 	return r
 }

@@ -186,12 +186,10 @@ func (r *backupJobs) delegateOnOwnEtcd(
 ) (*backupsv1alpha1.BackupJob, error) {
 	owner := metav1.NewControllerRef(job, backupsv1alpha1.GroupVersion.WithKind("BackupJob"))
 	dedicated := &backupsv1alpha1.BackupJob{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace:       job.Namespace,
-			Name:            backupsv1alpha1.DelegateName(string(job.UID)),
-			OwnerReferences: []metav1.OwnerReference{*owner},
-		},
-		Spec: backupsv1alpha1.BackupJobSpec{ApplicationRef: app.etcdRef(), BackupClassName: job.Spec.BackupClassName},
+		Namespace:       job.Namespace,
+		Name:            backupsv1alpha1.DelegateName(string(job.UID)),
+		OwnerReferences: []metav1.OwnerReference{*owner},
+		Spec:            backupsv1alpha1.BackupJobSpec{ApplicationRef: app.etcdRef(), BackupClassName: job.Spec.BackupClassName},
 	}
 	// A scheduled run that began before its Plan had a delegate continues with its dedicated delegate.
 	dedicatedExists := r.Get(ctx, client.ObjectKeyFromObject(dedicated), dedicated) == nil

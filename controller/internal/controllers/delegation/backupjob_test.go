@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -16,7 +15,7 @@ import (
 
 // run creates a run of the child's Plan.
 func (f *fixture) run(application, class string) *backupsv1alpha1.BackupJob {
-	plan := &backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Namespace: "child", Name: "p", UID: "p"}}
+	plan := &backupsv1alpha1.Plan{Namespace: "child", Name: "p", UID: "p"}
 	plan.Spec.ApplicationRef = applicationRef("Kubernetes", application)
 	plan.Spec.BackupClassName = class
 	f.now = f.now.Add(time.Minute)

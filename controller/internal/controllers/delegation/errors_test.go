@@ -141,7 +141,7 @@ func TestAnOldRestoreFindsADelegateThatTheCacheLacks(t *testing.T) {
 
 // restoreWithoutDelegate returns a job that is past the queue limit, and whose delegate could not be created.
 func (f *fixture) restoreWithoutDelegate() *backupsv1alpha1.RestoreJob {
-	job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: "child", Name: "r"}}
+	job := &backupsv1alpha1.RestoreJob{Namespace: "child", Name: "r"}
 	job.Spec.BackupRef.Name = "mine"
 	require.NoError(f.t, f.Create(f.t.Context(), job))
 

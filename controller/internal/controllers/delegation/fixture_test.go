@@ -115,7 +115,7 @@ func (f *fixture) tryReconcile(ctx context.Context, o client.Object) error {
 
 func (f *fixture) restore(name, options string) *backupsv1alpha1.RestoreJob {
 	f.t.Helper()
-	job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: "child", Name: name}}
+	job := &backupsv1alpha1.RestoreJob{Namespace: "child", Name: name}
 	job.Spec.BackupRef.Name = "mine"
 	job.Spec.Options = &runtime.RawExtension{Raw: []byte(options)}
 	require.NoError(f.t, f.Create(f.t.Context(), job))

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	utiljson "k8s.io/apimachinery/pkg/util/json"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -165,13 +164,11 @@ func newDelegate(
 
 	requester := client.ObjectKeyFromObject(job).String()
 	return &backupsv1alpha1.RestoreJob{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: app.etcd.Namespace,
-			Name:      backupsv1alpha1.DelegateName(requester),
-			Annotations: map[string]string{
-				backupsv1alpha1.AnnotationRequester:    requester,
-				backupsv1alpha1.AnnotationRequesterUID: string(job.UID),
-			},
+		Namespace: app.etcd.Namespace,
+		Name:      backupsv1alpha1.DelegateName(requester),
+		Annotations: map[string]string{
+			backupsv1alpha1.AnnotationRequester:    requester,
+			backupsv1alpha1.AnnotationRequesterUID: string(job.UID),
 		},
 		Spec: backupsv1alpha1.RestoreJobSpec{
 			BackupRef: corev1.LocalObjectReference{Name: startBackup},

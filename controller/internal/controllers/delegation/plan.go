@@ -180,7 +180,7 @@ func (c *Controllers) syncEtcdPlan(
 // delegateOfPlan reads the Plan named plan+planSuffix. It does not check who owns that Plan. If there is none, the
 // result has only its name and namespace.
 func (c *Controllers) delegateOfPlan(ctx context.Context, namespace, plan string) (*backupsv1alpha1.Plan, error) {
-	delegate := &backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: plan + planSuffix}}
+	delegate := &backupsv1alpha1.Plan{Namespace: namespace, Name: plan + planSuffix}
 	err := c.Get(ctx, client.ObjectKeyFromObject(delegate), delegate)
 	return delegate, client.IgnoreNotFound(err)
 }

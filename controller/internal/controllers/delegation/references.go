@@ -48,7 +48,7 @@ func sourceUID(reference client.Object) types.UID {
 // of the etcd.
 func etcdNamespaceOf(_ context.Context, backup client.Object) []reconcile.Request {
 	namespace := cmp.Or(backup.GetLabels()[backupsv1alpha1.LabelSourceNamespace], backup.GetNamespace())
-	return []reconcile.Request{{NamespacedName: client.ObjectKey{Namespace: namespace}}}
+	return []reconcile.Request{{Namespace: namespace}}
 }
 
 // newReference returns an application's Backup for a source.
@@ -60,16 +60,14 @@ func newReference(app application, source *backupsv1alpha1.Backup) *backupsv1alp
 // source, so a retry creates no second reference.
 func referenceTo(app application, source assessment.SourceBackup) *backupsv1alpha1.Backup {
 	reference := &backupsv1alpha1.Backup{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: app.Namespace,
-			Name:      fmt.Sprintf("%s-%s-%.4s", app.Name, source.TakenAt.UTC().Format("20060102-150405"), source.UID),
-			Labels: map[string]string{
-				backupsv1alpha1.LabelDriver:          backupsv1alpha1.LabelDriverUs,
-				backupsv1alpha1.LabelSourceNamespace: app.etcd.Namespace,
-				backupsv1alpha1.LabelSourceUID:       string(source.UID),
-			},
-			OwnerReferences: app.ownerReferences(),
+		Namespace: app.Namespace,
+		Name:      fmt.Sprintf("%s-%s-%.4s", app.Name, source.TakenAt.UTC().Format("20060102-150405"), source.UID),
+		Labels: map[string]string{
+			backupsv1alpha1.LabelDriver:          backupsv1alpha1.LabelDriverUs,
+			backupsv1alpha1.LabelSourceNamespace: app.etcd.Namespace,
+			backupsv1alpha1.LabelSourceUID:       string(source.UID),
 		},
+		OwnerReferences: app.ownerReferences(),
 		Spec: backupsv1alpha1.BackupSpec{
 			ApplicationRef: applicationRef(backupsv1alpha1.KubernetesApplicationKind, app.Name),
 			StrategyRef:    source.Strategy,
@@ -162,7 +160,7 @@ func (c *Controllers) deleteReference(ctx context.Context, cached client.Object)
 
 	if jobUID := types.UID(reference.Annotations[backupsv1alpha1.AnnotationRequesterUID]); jobUID != "" {
 		job := &backupsv1alpha1.BackupJob{
-			ObjectMeta: metav1.ObjectMeta{Namespace: reference.Namespace, Name: reference.Name, UID: jobUID},
+			Namespace: reference.Namespace, Name: reference.Name, UID: jobUID,
 		}
 		if err := c.deleteByUID(ctx, job); err != nil {
 			return err

@@ -44,22 +44,20 @@ type restoreContext struct {
 func newRestoreJobs(c *Controllers) *restoreJobs {
 	r := &restoreJobs{Controllers: c}
 	r.operation = statemachine.Operation[*backupsv1alpha1.RestoreJob, restoreState, *restoreContext, statusSource]{
-		Client:  c.Client,
-		Now:     c.Now,
-		Table:   restoreTable,
-		New:     func() *backupsv1alpha1.RestoreJob { return &backupsv1alpha1.RestoreJob{} },
-		Status:  restoreStatusFields,
-		Observe: r.observe,
-		Hooks: statemachine.Hooks[*backupsv1alpha1.RestoreJob, restoreState, *restoreContext, statusSource]{
-			OnObserveError:  retryRestore,
-			ObserveDeadline: func(job *backupsv1alpha1.RestoreJob, _ restoreState) time.Time { return queueEnd(job) },
-			Abandon:         abandonRestore,
-			RetryForever:    true,
-			// Only the status of a job in progress is written, even after an error.
-			Ended:        func(s restoreState) bool { return !s.inProgress() },
-			Message:      restoreMessage,
-			UpdateStatus: updateRestoreStatus,
-		},
+		Client:          c.Client,
+		Now:             c.Now,
+		Table:           restoreTable,
+		New:             func() *backupsv1alpha1.RestoreJob { return &backupsv1alpha1.RestoreJob{} },
+		Status:          restoreStatusFields,
+		Observe:         r.observe,
+		OnObserveError:  retryRestore,
+		ObserveDeadline: func(job *backupsv1alpha1.RestoreJob, _ restoreState) time.Time { return queueEnd(job) },
+		Abandon:         abandonRestore,
+		RetryForever:    true,
+		// Only the status of a job in progress is written, even after an error.
+		Ended:        func(s restoreState) bool { return !s.inProgress() },
+		Message:      restoreMessage,
+		UpdateStatus: updateRestoreStatus,
 	}
 	return r
 }

@@ -47,7 +47,7 @@ func TestOptionsThatWidenARestoreAreRefused(t *testing.T) {
 
 func TestOnlyAnAncestorsEtcdIsServed(t *testing.T) {
 	f := newFixture(t)
-	require.NoError(t, f.Update(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "child"}}))
+	require.NoError(t, f.Update(t.Context(), &corev1.Namespace{Name: "child"}))
 	require.Equal(t, backupsv1alpha1.ReasonEtcdNotShared, reasonOf(f.restore("r", "{}")))
 }
 
@@ -55,11 +55,11 @@ func TestDescendantsRestoreOneAtATimeAndAfterTheOwnersWork(t *testing.T) {
 	f := newFixture(t)
 	f.restore("first", "{}")
 	second := f.restore("second", "{}")
-	f.reconcile(&backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: "child", Name: "first"}})
+	f.reconcile(&backupsv1alpha1.RestoreJob{Namespace: "child", Name: "first"})
 	f.reconcile(second)
 	require.Len(t, f.delegates(), 1)
 
-	backup := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: "parent", Name: "b"}}
+	backup := &backupsv1alpha1.BackupJob{Namespace: "parent", Name: "b"}
 	backup.Spec.ApplicationRef = applicationRef("Etcd", "etcd")
 	require.NoError(t, f.Create(t.Context(), backup))
 	backup.Status.Conditions = []metav1.Condition{{Type: "Resolved"}, {Type: "Ready", Reason: backupsv1alpha1.ReasonWaitingForLock}}
@@ -128,9 +128,8 @@ func TestNamesOfBackupsAreHiddenInAnyWording(t *testing.T) {
 	require.NoError(t, err)
 	delegate := &f.delegates()[0]
 	owner := metav1.NewControllerRef(delegate, backupsv1alpha1.GroupVersion.WithKind("RestoreJob"))
-	stored := &corev1.ConfigMap{Data: data, ObjectMeta: metav1.ObjectMeta{
-		Namespace: "parent", Name: report.ConfigMapName(delegate.Name), OwnerReferences: []metav1.OwnerReference{*owner},
-	}}
+	stored := &corev1.ConfigMap{Data: data,
+		Namespace: "parent", Name: report.ConfigMapName(delegate.Name), OwnerReferences: []metav1.OwnerReference{*owner}}
 	require.NoError(t, f.Create(t.Context(), stored))
 	// The fake client applies only to objects that exist.
 	f.apply(`{apiVersion: protection.cozy-etcd.io/v1alpha1, kind: EtcdRestoreReport, metadata: {namespace: child, name: r}}`)

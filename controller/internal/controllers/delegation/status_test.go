@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
@@ -44,7 +43,7 @@ func TestARefusedJobHasBothTimes(t *testing.T) {
 
 func TestAJobHasNoPhaseUntilItIsClaimed(t *testing.T) {
 	f := newFixture(t)
-	job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: "child", Name: "r"}}
+	job := &backupsv1alpha1.RestoreJob{Namespace: "child", Name: "r"}
 	job.Spec.BackupRef.Name = "mine"
 	require.NoError(t, f.Create(t.Context(), job))
 

@@ -12,7 +12,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
@@ -231,7 +230,7 @@ func (c *Controllers) writeVerdict(
 	ctx context.Context, app application, assessed protectionv1alpha1.ApplicationAssessment,
 ) error {
 	protection := &protectionv1alpha1.KubernetesProtection{
-		ObjectMeta: metav1.ObjectMeta{Namespace: app.Namespace, Name: app.Name},
+		Namespace: app.Namespace, Name: app.Name,
 	}
 	if err := c.Get(ctx, app.ObjectKey, protection); client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("read KubernetesProtection %s: %w", app.ObjectKey, err)

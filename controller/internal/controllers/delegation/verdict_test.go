@@ -190,7 +190,7 @@ func TestVerdictOfAnApplicationWithoutAPlan(t *testing.T) {
 			f.patch(&backupsv1alpha1.Plan{}, "parent", "p", `{"metadata":{"annotations":{"cozy-etcd.io/descendants.enabled":"false"}}}`)
 		}, "Healthy NotRestorable [EtcdNotShared]"},
 		"the owner's Plan is deleted": {func(f *verdictFixture) {
-			require.NoError(t, f.Delete(t.Context(), &backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Namespace: "parent", Name: "p"}}))
+			require.NoError(t, f.Delete(t.Context(), &backupsv1alpha1.Plan{Namespace: "parent", Name: "p"}))
 		}, "Healthy NotRestorable [EtcdNotShared]"},
 		"the namespace inherits another etcd": {func(f *verdictFixture) {
 			f.patch(&corev1.Namespace{}, "", "child", `{"metadata":{"labels":{"namespace.cozystack.io/etcd":"other"}}}`)
@@ -314,7 +314,7 @@ func TestAutomaticBackupFollowsTheNewestGoodSnapshot(t *testing.T) {
 	require.Equal(t, []types.UID{"of-neighbor", "second"}, f.referenced())
 
 	t.Log("an old one remains while a restore names it")
-	job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: "child", Name: "r"}}
+	job := &backupsv1alpha1.RestoreJob{Namespace: "child", Name: "r"}
 	job.Spec.BackupRef.Name = first
 	require.NoError(t, f.Create(t.Context(), job))
 	f.snapshot("third")
@@ -389,7 +389,7 @@ func TestMigrationEndsTheBackupsOfThePreviousDataStore(t *testing.T) {
 
 func TestSnapshotFromDuringAMigrationIsNotRestored(t *testing.T) {
 	f := newFixture(t)
-	source := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: "parent", Name: "of-neighbor"}}
+	source := &backupsv1alpha1.Backup{Namespace: "parent", Name: "of-neighbor"}
 	patch := fmt.Sprintf(`{"spec":{"driverMetadata":{%q:%q}}}`, backupsv1alpha1.MetadataControlPlanes,
 		`[{"namespace":"child","name":"kubernetes-prod","uid":"prod","dataStore":"previous"}]`)
 	require.NoError(t, f.Patch(t.Context(), source, client.RawPatch(types.MergePatchType, []byte(patch))))
@@ -413,7 +413,7 @@ func TestIdleApplicationCausesNoRequest(t *testing.T) {
 func TestVerdictEndsWithItsControlPlane(t *testing.T) {
 	f := newVerdictFixture(t)
 	require.EqualValues(t, "prod", f.verdict().OwnerReferences[0].UID)
-	controlPlane := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: "child", Name: "kubernetes-prod"}}
+	controlPlane := &kamajiv1alpha1.TenantControlPlane{Namespace: "child", Name: "kubernetes-prod"}
 	require.NoError(t, f.Delete(t.Context(), controlPlane))
 	require.NoError(t, f.reconcileProd())
 	require.True(t, apierrors.IsNotFound(f.Get(t.Context(), prodKey, &protectionv1alpha1.KubernetesProtection{})))

@@ -28,8 +28,8 @@ func TestAnApplicationsReportReachesTheLaterStateAfterTheRestoreToo(t *testing.T
 
 func TestAnApplicationGetsAnUndoThatItsTenantMayRun(t *testing.T) {
 	view := delegateView{job: &backupsv1alpha1.RestoreJob{}, referenceNames: map[string]string{"safety": "prod-1", "other": ""}}
-	app := application{}
-	app.Name = "prod"
+	app := application{
+		Name: "prod"}
 	messageOf := func(backup string, revision int64) string {
 		full := report.Report{Scope: &report.Scope{}, Compatibility: report.Compatibility{Compatible: true}, Undo: &report.Undo{
 			Backup: backup, Revision: revision,

@@ -115,7 +115,7 @@ func (c *Controllers) applicationsOfBackup(o client.Object) []client.ObjectKey {
 	var keys []client.ObjectKey
 	for _, owner := range o.GetOwnerReferences() {
 		controlPlane := &metav1.PartialObjectMetadata{
-			ObjectMeta: metav1.ObjectMeta{Namespace: o.GetNamespace(), Name: owner.Name},
+			Namespace: o.GetNamespace(), Name: owner.Name,
 		}
 		keys = append(keys, applicationOfControlPlane(controlPlane)...)
 	}

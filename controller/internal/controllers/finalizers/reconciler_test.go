@@ -132,7 +132,7 @@ func TestStrategyReportsAnInvalidTemplate(t *testing.T) {
 	servers.Need(t)
 	c := platform.Client
 	s := &strategyv1alpha1.Etcd{
-		ObjectMeta: metav1.ObjectMeta{Name: "s"},
+		Name: "s",
 		Spec: strategyv1alpha1.EtcdSpec{Template: strategyv1alpha1.EtcdTemplate{
 			Destination: strategyv1alpha1.EtcdDestination{S3: &strategyv1alpha1.EtcdS3{
 				Endpoint: "https://s3.example", Bucket: "{{ .Parameters.bucket }}", Key: "{{ .Application.metadata.namespace }}/",
@@ -157,7 +157,7 @@ func TestStrategyReportsAnInvalidTemplate(t *testing.T) {
 	require.Equal(t, backupsv1alpha1.ReasonValid, ready(metav1.ConditionTrue).Reason)
 
 	class := &backupsv1alpha1.BackupClass{
-		ObjectMeta: metav1.ObjectMeta{Name: "c"},
+		Name: "c",
 		Spec: backupsv1alpha1.BackupClassSpec{Strategies: []backupsv1alpha1.BackupClassStrategy{{
 			StrategyRef: backupstrategy.StrategyRef("s"), Application: backupsv1alpha1.ApplicationSelector{Kind: "Etcd"},
 		}}},

@@ -92,7 +92,7 @@ func (rc *reconcileContext) observeFieldRequests(ctx context.Context) error {
 				Kind:       "Etcd",
 				Name:       rc.etcd.Name,
 				UID:        rc.etcd.UID,
-				Controller: ptr.To(true),
+				Controller: new(true),
 			}}
 		}
 		rc.fieldRequests = append(rc.fieldRequests, fieldRequest{path: field.path, EtcdOpsRequest: request})

@@ -8,7 +8,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -26,20 +25,20 @@ import (
 func migrating(classes map[string]string) *reconcileContext {
 	objects := fake.NewClientBuilder().WithScheme(api.NewScheme())
 	for name, kind := range classes {
-		class := &backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		class := &backupsv1alpha1.BackupClass{Name: name}
 		class.Spec.Strategies = []backupsv1alpha1.BackupClassStrategy{
 			{StrategyRef: backupstrategy.StrategyRef("s3"), Application: backupsv1alpha1.ApplicationSelector{Kind: kind}},
 		}
 		objects.WithObjects(class)
 	}
 	p := &reconcileContext{
-		Reconciler: &Reconciler{Common: deps.Common{Client: objects.Build(), Now: time.Now}},
-		etcd:       &gitopsv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: "etcd", UID: "wrapper"}},
-		cluster:    &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Name: "etcd", UID: "first"}},
+		Reconciler: &Reconciler{Client: objects.Build(), Now: time.Now},
+		etcd:       &gitopsv1alpha1.Etcd{Name: "etcd", UID: "wrapper"},
+		cluster:    &etcdv1alpha2.EtcdCluster{Name: "etcd", UID: "first"},
 		members:    make([]rolloutdiff.Member, 2),
 	}
-	p.members[0].Claim = &corev1.PersistentVolumeClaim{Spec: corev1.PersistentVolumeClaimSpec{StorageClassName: ptr.To("slow")}}
-	p.etcd.Spec.Storage = etcdv1alpha2.StorageSpec{StorageClassName: ptr.To("fast"), Size: resource.MustParse("4Gi")}
+	p.members[0].Claim = &corev1.PersistentVolumeClaim{Spec: corev1.PersistentVolumeClaimSpec{StorageClassName: new("slow")}}
+	p.etcd.Spec.Storage = etcdv1alpha2.StorageSpec{StorageClassName: new("fast"), Size: resource.MustParse("4Gi")}
 	return p
 }
 
@@ -71,7 +70,7 @@ func TestBackupClassSelection(t *testing.T) {
 
 func TestNamingTheDefaultClassNeedsNoMigration(t *testing.T) {
 	p := migrating(nil)
-	p.etcd.Spec.Storage.StorageClassName = ptr.To("slow")
+	p.etcd.Spec.Storage.StorageClassName = new("slow")
 	require.Equal(t, "Current", decided(t, p).Rule)
 }
 
@@ -110,7 +109,7 @@ func TestRevertedPasswordIsNotRotatedAgainAutomatically(t *testing.T) {
 	p.cluster.Spec = p.etcd.Spec
 	for name, spec := range map[string]*etcdv1alpha2.EtcdClusterSpec{"first": &p.cluster.Spec, "second": &p.etcd.Spec} {
 		spec.Auth = &etcdv1alpha2.AuthSpec{Enabled: true, RootCredentialsSecretRef: &corev1.LocalObjectReference{Name: name}}
-		secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: name}, Data: map[string][]byte{"password": []byte(name)}}
+		secret := &corev1.Secret{Name: name, Data: map[string][]byte{"password": []byte(name)}}
 		require.NoError(t, p.Client.Create(t.Context(), secret))
 	}
 	for _, phase := range []opsv1alpha1.Phase{opsv1alpha1.Successful, opsv1alpha1.Proposed} {

@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	autoscalingv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/autoscaling/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -23,7 +22,7 @@ func autoscaled(t *testing.T) (*fakePlatform, *autoscalingv1alpha1.EtcdAutoscale
 	e := newEtcd(0, map[string]string{autoscalingv1alpha1.AnnotationAutoscaling: "storage,compute"})
 	e.Spec.Resources = corev1.ResourceRequirements{Limits: memory("512Mi"), Requests: memory("256Mi")}
 	p := running(t, e)
-	a := &autoscalingv1alpha1.EtcdAutoscaler{ObjectMeta: metav1.ObjectMeta{Namespace: e.Namespace, Name: "grow", Annotations: e.Annotations}}
+	a := &autoscalingv1alpha1.EtcdAutoscaler{Namespace: e.Namespace, Name: "grow", Annotations: e.Annotations}
 	a.Spec.EtcdRef.Name = e.Name
 	a.Spec.Storage = &autoscalingv1alpha1.StorageSpec{}
 	a.Spec.Compute = &autoscalingv1alpha1.ComputeSpec{}

@@ -57,7 +57,7 @@ func newFakePlatform(t *testing.T, objects ...client.Object) *fakePlatform {
 
 func newEtcd(replicas int32, annotations map[string]string) *gitopsv1alpha1.Etcd {
 	return &gitopsv1alpha1.Etcd{
-		ObjectMeta: metav1.ObjectMeta{Namespace: etcdKey.Namespace, Name: etcdKey.Name, UID: "etcd", Generation: 1, Annotations: annotations},
+		Namespace: etcdKey.Namespace, Name: etcdKey.Name, UID: "etcd", Generation: 1, Annotations: annotations,
 		Spec: etcdv1alpha2.EtcdClusterSpec{
 			Version: "3.6.11", Replicas: &replicas, Storage: etcdv1alpha2.StorageSpec{Size: resource.MustParse("4Gi")},
 		},

@@ -65,11 +65,9 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 		Status: func(etcd *gitopsv1alpha1.Etcd) statemachine.Status {
 			return statemachine.Status{Conditions: &etcd.Status.Conditions}
 		},
-		Hooks: statemachine.Hooks[*gitopsv1alpha1.Etcd, Observed, *reconcileContext, effects]{
-			Uncached:         &r.Uncached,
-			UpdateStatus:     updateStatus,
-			AfterStatusPatch: r.emitEvent,
-		},
+		Uncached:         &r.Uncached,
+		UpdateStatus:     updateStatus,
+		AfterStatusPatch: r.emitEvent,
 	}
 	return operation.Reconcile(ctx, req)
 }

@@ -46,10 +46,10 @@ func TestDeletionWaitsWhileTheDataStoreIsInUse(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			e := newEtcd(1, map[string]string{gitopsv1alpha1.AnnotationDeletionPolicy: "Delete"})
 			p := running(t, e)
-			store := &kamajiv1alpha1.DataStore{ObjectMeta: metav1.ObjectMeta{Name: "store"}}
+			store := &kamajiv1alpha1.DataStore{Name: "store"}
 			store.Spec.Driver = kamajiv1alpha1.DriverEtcd
 			store.Spec.Endpoints = []string{"etcd.tenant.svc:2379"}
-			controlPlane := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: "other", Name: "plane"}}
+			controlPlane := &kamajiv1alpha1.TenantControlPlane{Namespace: "other", Name: "plane"}
 			controlPlane.Spec.DataStore = store.Name
 			require.NoError(t, p.Create(t.Context(), store))
 			require.NoError(t, p.Create(t.Context(), controlPlane))

@@ -42,12 +42,10 @@ func installedByHelm(t *testing.T, storageNamespace string, history helmHistory)
 		raw, err := json.Marshal(map[string]string{"manifest": revision.manifest})
 		require.NoError(t, err)
 		require.NoError(t, p.Create(t.Context(), &corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{
-				Namespace: storageNamespace,
-				Name:      helm.SecretName("app", number),
-				Labels:    map[string]string{"status": revision.status},
-			},
-			Data: map[string][]byte{"release": base64.StdEncoding.AppendEncode(nil, raw)},
+			Namespace: storageNamespace,
+			Name:      helm.SecretName("app", number),
+			Labels:    map[string]string{"status": revision.status},
+			Data:      map[string][]byte{"release": base64.StdEncoding.AppendEncode(nil, raw)},
 		}))
 	}
 	return p
@@ -119,7 +117,7 @@ func TestARollbackByFluxKeepsTheCluster(t *testing.T) {
 				65: {"deployed", onlyEtcd},
 				66: {"pending-rollback", onlyCluster},
 			})
-			release := &fluxv2.HelmRelease{ObjectMeta: metav1.ObjectMeta{Namespace: "flux-system", Name: "tenant-app"}}
+			release := &fluxv2.HelmRelease{Namespace: "flux-system", Name: "tenant-app"}
 			release.Status.StorageNamespace = storageNamespace
 			release.Status.History = []fluxv2.Snapshot{{Name: "app", Namespace: "tenant", Version: 65, Status: "deployed"}}
 			require.NoError(t, p.Create(t.Context(), release))

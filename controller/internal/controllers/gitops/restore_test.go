@@ -24,7 +24,7 @@ func TestOnlyARestoreThatWaitsForHelmStallsTheEtcd(t *testing.T) {
 	} {
 		now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 		e := newEtcd(3, nil)
-		job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: e.Namespace, Name: "restore", UID: "restore"}}
+		job := &backupsv1alpha1.RestoreJob{Namespace: e.Namespace, Name: "restore", UID: "restore"}
 		job.Status.Conditions = []metav1.Condition{
 			{Type: backupsv1alpha1.ConditionReady, Reason: c.reason},
 			{Type: backupsv1alpha1.ConditionSuspended, Status: metav1.ConditionTrue, LastTransitionTime: metav1.NewTime(now.Add(-c.suspendedFor))},

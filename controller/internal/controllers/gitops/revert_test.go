@@ -18,7 +18,7 @@ func resizeTo(size string) func(*gitopsv1alpha1.Etcd) {
 }
 
 func storageQuota(size string) *corev1.ResourceQuota {
-	quota := &corev1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Namespace: etcdKey.Namespace, Name: "storage"}}
+	quota := &corev1.ResourceQuota{Namespace: etcdKey.Namespace, Name: "storage"}
 	quota.Status.Hard = corev1.ResourceList{corev1.ResourceRequestsStorage: resource.MustParse(size)}
 	return quota
 }

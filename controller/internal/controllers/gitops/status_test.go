@@ -15,8 +15,8 @@ import (
 // A request of an earlier commit that is denied under a later commit with the same value counts for both. Otherwise the value would be
 // written, denied and rolled back endlessly.
 func TestDenialIsRecordedForTheCurrentGeneration(t *testing.T) {
-	e := &gitopsv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Generation: 2}}
-	request := opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Name: "r"}}
+	e := &gitopsv1alpha1.Etcd{Generation: 2}
+	request := opsv1alpha1.EtcdOpsRequest{Name: "r"}
 	all := updateHistory(nil, e, []opsv1alpha1.EtcdOpsRequest{request}, "")
 	e.Generation = 3
 	request.Status.Phase = opsv1alpha1.Denied
@@ -37,9 +37,8 @@ func TestRequestsDroppedFromTheHistoryAreNotAddedAgain(t *testing.T) {
 	var requests []opsv1alpha1.EtcdOpsRequest
 	for range 2 * maxGenerations {
 		e.Generation++
-		r := opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{
-			Name: strconv.FormatInt(e.Generation, 10), CreationTimestamp: metav1.Unix(e.Generation, 0),
-		}}
+		r := opsv1alpha1.EtcdOpsRequest{
+			Name: strconv.FormatInt(e.Generation, 10), CreationTimestamp: metav1.Unix(e.Generation, 0)}
 		r.Status.Phase = opsv1alpha1.Successful
 		requests = append(requests, r)
 		all = updateHistory(updateHistory(all, e, requests, ""), e, requests, "")

@@ -92,7 +92,7 @@ func newFixture(t *testing.T, runningVersion string) *fixture {
 	dialer := etcd.NetDialer{}
 	require.NoError(t, dialer.Resolve.Set("*="+f.server.TLSAddress))
 	f.reconciler = &Reconciler{
-		Common:      deps.Common{Client: f.api, Events: f.events},
+		Client: f.api, Events: f.events,
 		Finder:      &kamaji.Finder{Reader: f.api},
 		Members:     &members.Connector{Reader: f.api, Dialer: dialer, TLS: members.FromSecrets(f.api)},
 		Dial:        dialer.DialAuth,
@@ -146,7 +146,7 @@ func (f *fixture) login(user string) *clientv3.Client {
 
 func (f *fixture) addDataStore(name, user string) {
 	issued := f.ca.Issue(f, valid(user))
-	store := &kamajiv1alpha1.DataStore{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	store := &kamajiv1alpha1.DataStore{Name: name}
 	store.Spec.Driver = kamajiv1alpha1.DriverEtcd
 	store.Spec.Endpoints = []string{"etcd.owner.svc:2379"}
 	store.Spec.TLSConfig = &kamajiv1alpha1.TLSConfig{
@@ -180,7 +180,7 @@ func (f *fixture) addControlPlane(p controlPlane) {
 	tcp.Spec.DataStore, tcp.Spec.DataStoreUsername, tcp.Spec.DataStoreSchema = p.store, p.user, p.schema
 	require.NoError(f, f.api.Create(ctx, tcp))
 
-	deployment := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: p.namespace, Name: p.name}}
+	deployment := &appsv1.Deployment{Namespace: p.namespace, Name: p.name}
 	deployment.OwnerReferences = []metav1.OwnerReference{
 		*metav1.NewControllerRef(tcp, kamajiv1alpha1.GroupVersion.WithKind("TenantControlPlane")),
 	}

@@ -8,7 +8,6 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -62,7 +61,7 @@ func TestAuthenticationIsNeverSwitchedOff(t *testing.T) {
 	f.editCluster(func(c *etcdv1alpha2.EtcdCluster) { c.Annotations = nil })
 	f.requireIsolates()
 
-	b := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: "b"}}
+	b := &kamajiv1alpha1.TenantControlPlane{Namespace: key.Namespace, Name: "b"}
 	require.NoError(t, f.api.Delete(t.Context(), b))
 	reported, _ := f.reconcile()
 	require.Nil(t, reported)
@@ -157,7 +156,7 @@ func TestAnOutdatedMemberDelaysTheIsolation(t *testing.T) {
 
 // holdLock starts a BackupJob that holds the etcd's lock.
 func (f *fixture) holdLock() *backupsv1alpha1.BackupJob {
-	job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: "nightly", UID: "job"}}
+	job := &backupsv1alpha1.BackupJob{Namespace: key.Namespace, Name: "nightly", UID: "job"}
 	require.NoError(f, f.api.Create(f.Context(), job))
 	held, err := f.reconciler.Locks.Get(f.Context(), key.Namespace, key.Name)
 	require.NoError(f, err)
@@ -244,7 +243,7 @@ func TestAnEtcdThatDoesNotAnswerIsNotReportedAsIsolated(t *testing.T) {
 
 func TestTheIsolationWaitsForARestoreOnlyUntilItsMembersAreVerified(t *testing.T) {
 	f := newSharedFixture(t)
-	job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: "back", UID: "job"}}
+	job := &backupsv1alpha1.RestoreJob{Namespace: key.Namespace, Name: "back", UID: "job"}
 	require.NoError(t, f.api.Create(t.Context(), job))
 	held, err := f.reconciler.Locks.Get(t.Context(), key.Namespace, key.Name)
 	require.NoError(t, err)

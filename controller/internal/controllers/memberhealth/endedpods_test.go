@@ -80,7 +80,7 @@ func TestEndedPodsAreDeletedUnlessDataWouldBeLost(t *testing.T) {
 			recheck := false
 			for i := range c.phases {
 				result, err := r.Reconcile(t.Context(), ctrl.Request{
-					NamespacedName: types.NamespacedName{Namespace: "tenant", Name: fmt.Sprint("etcd-", i)},
+					Namespace: "tenant", Name: fmt.Sprint("etcd-", i),
 				})
 				require.NoError(t, err)
 				recheck = recheck || result.RequeueAfter > 0

@@ -26,7 +26,7 @@ import (
 
 var (
 	now     = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
-	request = ctrl.Request{NamespacedName: types.NamespacedName{Namespace: "tenant", Name: "etcd"}}
+	request = ctrl.Request{Namespace: "tenant", Name: "etcd"}
 )
 
 // A state changes a ready voter. Its EtcdMember still says Ready, as it does until the operator notices.
@@ -64,7 +64,7 @@ func newAPI(status etcdv1alpha2.EtcdClusterStatus, states ...state) client.WithW
 		name := fmt.Sprint("etcd-", i)
 		m := members.Member{EtcdMember: builder.Member(cluster, name).WithUID(types.UID(name)).Voter().Ready().Build()}
 		m.Status.MemberID = name
-		m.Pod = &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: m.Namespace, Name: name, Labels: m.Labels}}
+		m.Pod = &corev1.Pod{Namespace: m.Namespace, Name: name, Labels: m.Labels}
 		m.Pod.OwnerReferences = []metav1.OwnerReference{
 			*metav1.NewControllerRef(m, etcdv1alpha2.GroupVersion.WithKind("EtcdMember")),
 		}

@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
@@ -36,7 +35,7 @@ func TestARestartIsAdvisedOnceItWouldLetTheMemberStart(t *testing.T) {
 		"team":  "run: kubectl cozy-etcd ops restart --etcd=etcd -n tenant",
 	} {
 		t.Run(label, func(t *testing.T) {
-			cluster := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "etcd"}}
+			cluster := &etcdv1alpha2.EtcdCluster{Namespace: "tenant", Name: "etcd"}
 			member := etcdoperator.NewMember(cluster)
 			member.UID = "member"
 			member.Status.MemberID = "1"
@@ -45,7 +44,7 @@ func TestARestartIsAdvisedOnceItWouldLetTheMemberStart(t *testing.T) {
 			cluster.Spec.AdditionalMetadata = &etcdv1alpha2.AdditionalMetadata{Labels: map[string]string{label: "a"}}
 			c := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(cluster, member, claim).
 				WithInterceptorFuncs(interceptor.Funcs{Create: fakeLabelPolicy}).Build()
-			r := &MissingPods{Common: deps.Common{Client: c}, Checks: &preflight.Checks{Reader: deps.Uncached{Reader: c}, Writer: c}}
+			r := &MissingPods{Client: c, Checks: &preflight.Checks{Reader: deps.Uncached{Reader: c}, Writer: c}}
 
 			require.NoError(t, r.explain(t.Context(), member, time.Minute))
 

@@ -8,9 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/events"
-	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/config"
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
@@ -26,11 +24,11 @@ func TestMisspelledAnnotationGetsAnEvent(t *testing.T) {
 	namespace := controlPlane.Namespace(t)
 	mgr, err := ctrl.NewManager(e.Config, ctrl.Options{
 		Scheme: api.NewScheme(), Metrics: metricsserver.Options{BindAddress: "0"},
-		Controller: config.Controller{SkipNameValidation: ptr.To(true)},
+		Controller: config.Controller{SkipNameValidation: new(true)},
 	})
 	require.NoError(t, err)
 	recorder := events.NewFakeRecorder(100)
-	r := &Reconciler{Common: deps.Common{Client: mgr.GetClient(), Events: recorder, Now: time.Now}}
+	r := &Reconciler{Client: mgr.GetClient(), Events: recorder, Now: time.Now}
 	require.NoError(t, r.SetupWithManager(mgr, deps.Unguarded))
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error)
@@ -52,7 +50,7 @@ func TestMisspelledAnnotationGetsAnEvent(t *testing.T) {
 	}
 
 	application := corev1.TypedLocalObjectReference{Kind: "Etcd", Name: "etcd"}
-	plan := &backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "nightly"}}
+	plan := &backupsv1alpha1.Plan{Namespace: namespace, Name: "nightly"}
 	plan.Spec.ApplicationRef = application
 	plan.Spec.BackupClassName = "daily"
 	plan.Spec.Schedule.Cron = "0 2 * * *"

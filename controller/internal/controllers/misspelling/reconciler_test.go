@@ -10,13 +10,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/events"
-	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/shared"
 )
 
@@ -35,23 +33,22 @@ func TestWrongApplicationKindIsReported(t *testing.T) {
 	ctx := t.Context()
 	recorder := events.NewFakeRecorder(10)
 	now := time.Now().Truncate(time.Second)
-	r := &Reconciler{Common: deps.Common{
+	r := &Reconciler{
 		Client: c,
 		Events: recorder,
-		Now:    func() time.Time { return now },
-	}}
+		Now:    func() time.Time { return now }}
 	entry := func(kind string) backupsv1alpha1.BackupClassStrategy {
 		return backupsv1alpha1.BackupClassStrategy{
 			StrategyRef: backupstrategy.StrategyRef("s"), Application: backupsv1alpha1.ApplicationSelector{Kind: kind},
 		}
 	}
 	for name, kind := range map[string]string{"daily": "Etcd", "others": "EtcdCluster"} {
-		class := &backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		class := &backupsv1alpha1.BackupClass{Name: name}
 		class.Spec.Strategies = []backupsv1alpha1.BackupClassStrategy{entry(kind)}
 		require.NoError(t, c.Create(ctx, class))
 	}
 	job := func(name, kind, class string, status backupsv1alpha1.BackupJobStatus) *backupsv1alpha1.BackupJob {
-		j := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: name}}
+		j := &backupsv1alpha1.BackupJob{Namespace: ns, Name: name}
 		j.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: kind, Name: "etcd"}
 		j.Spec.BackupClassName = class
 		require.True(t, backupstrategy.Misnamed(j.Spec.ApplicationRef))
@@ -80,8 +77,8 @@ func TestWrongApplicationKindIsReported(t *testing.T) {
 	require.Empty(t, job("served", "EtcdCluster", "others", backupsv1alpha1.BackupJobStatus{}).Status.Phase, "another driver's")
 	require.Empty(t, recorder.Events)
 
-	plan := &backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "nightly"}}
-	plan.Spec.ApplicationRef = corev1.TypedLocalObjectReference{APIGroup: ptr.To("etcd-operator.cozystack.io"), Kind: "Etcd", Name: "etcd"}
+	plan := &backupsv1alpha1.Plan{Namespace: ns, Name: "nightly"}
+	plan.Spec.ApplicationRef = corev1.TypedLocalObjectReference{APIGroup: new("etcd-operator.cozystack.io"), Kind: "Etcd", Name: "etcd"}
 	plan.Spec.BackupClassName = "daily"
 	plan.Spec.Schedule.Cron = "0 2 * * *"
 	require.NoError(t, c.Create(ctx, plan))

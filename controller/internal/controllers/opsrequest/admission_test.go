@@ -79,8 +79,8 @@ func (f *fakeCluster) limitMemory(hard string) {
 		return corev1.ResourceList{corev1.ResourceLimitsMemory: resource.MustParse(s)}
 	}
 	f.must(f.store.Create(f.Context(), &corev1.ResourceQuota{
-		ObjectMeta: metav1.ObjectMeta{Namespace: tenant, Name: "pool"},
-		Status:     corev1.ResourceQuotaStatus{Hard: amount(hard), Used: amount("1536Mi")},
+		Namespace: tenant, Name: "pool",
+		Status: corev1.ResourceQuotaStatus{Hard: amount(hard), Used: amount("1536Mi")},
 	}))
 }
 

@@ -213,7 +213,7 @@ func TestWhatIsNotCarried(t *testing.T) {
 		f.afterWrite = func(int) {
 			if f.get("c-memory").Status.Phase.Terminal() {
 				f.must(client.IgnoreNotFound(f.store.Delete(t.Context(), &opsv1alpha1.EtcdOpsRequest{
-					ObjectMeta: metav1.ObjectMeta{Namespace: tenant, Name: "a-version"},
+					Namespace: tenant, Name: "a-version",
 				})))
 			}
 		}
@@ -306,7 +306,7 @@ func TestChangesDuringASharedRestart(t *testing.T) {
 func TestAStoredRestartRecordIsRead(t *testing.T) {
 	raw, err := os.ReadFile("testdata/shared-restart.json")
 	require.NoError(t, err)
-	m := &etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{opsv1alpha1.AnnotationUnderWay: string(raw)}}}
+	m := &etcdv1alpha2.EtcdMember{Annotations: map[string]string{opsv1alpha1.AnnotationUnderWay: string(raw)}}
 	record := restartRecordOf(m, "c-memory")
 	require.NotNil(t, record)
 	require.Equal(t, []opsv1alpha1.Type{opsv1alpha1.Reconfigure, opsv1alpha1.UpdateVersion}, record.Carries)

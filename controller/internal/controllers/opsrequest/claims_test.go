@@ -78,7 +78,7 @@ func TestAnEndedPodIsRestartedAlthoughItsClaimIsBeingDeleted(t *testing.T) {
 // reconcileTimes reconciles one request, and advances the clock after each reconcile.
 func (f *fakeCluster) reconcileTimes(name string, times int) {
 	for range times {
-		_, err := f.controller.Reconcile(f.Context(), ctrl.Request{NamespacedName: client.ObjectKey{Namespace: tenant, Name: name}})
+		_, err := f.controller.Reconcile(f.Context(), ctrl.Request{Namespace: tenant, Name: name})
 		f.must(err)
 		f.step()
 	}

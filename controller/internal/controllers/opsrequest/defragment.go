@@ -96,7 +96,7 @@ func (rc *reconcileContext) tryEvictions() (*Refusal, error) {
 			continue
 		}
 		eviction := &policyv1.Eviction{
-			ObjectMeta:    metav1.ObjectMeta{Namespace: m.Namespace, Name: m.Pod.Name},
+			Namespace: m.Namespace, Name: m.Pod.Name,
 			DeleteOptions: &metav1.DeleteOptions{DryRun: []string{metav1.DryRunAll}},
 		}
 		err := rc.Client.SubResource("eviction").Create(rc.ctx, m.Pod.DeepCopy(), eviction, client.DryRunAll)

@@ -213,7 +213,7 @@ func TestADeletedDefragmentationOnlyCompletesItsRestart(t *testing.T) {
 	f := largeCluster(t, 3)
 	f.after("stop etcd-01", func() {
 		f.must(f.store.Delete(t.Context(), &opsv1alpha1.EtcdOpsRequest{
-			ObjectMeta: metav1.ObjectMeta{Namespace: tenant, Name: "r"},
+			Namespace: tenant, Name: "r",
 		}))
 	})
 

@@ -45,8 +45,8 @@ var scenarios = map[opsv1alpha1.Type]scenario{
 
 func (f *fakeCluster) request(name string, opType opsv1alpha1.Type, edits ...func(*opsv1alpha1.EtcdOpsRequestSpec)) {
 	r := &opsv1alpha1.EtcdOpsRequest{
-		ObjectMeta: metav1.ObjectMeta{Namespace: tenant, Name: name, UID: types.UID(name), CreationTimestamp: metav1.NewTime(f.now)},
-		Spec:       scenarios[opType].spec,
+		Namespace: tenant, Name: name, UID: types.UID(name), CreationTimestamp: metav1.NewTime(f.now),
+		Spec: scenarios[opType].spec,
 	}
 	r.Spec.Type = opType
 	r.Spec.ClusterRef.Name = "etcd"
@@ -101,7 +101,7 @@ var disturbances = []disturbance{
 	{name: "request deleted", ends: []string{"gone"}, at: func(f *fakeCluster, _ opsv1alpha1.Type, write int) {
 		f.atWrite(write, func() {
 			f.must(client.IgnoreNotFound(f.store.Delete(f.Context(), &opsv1alpha1.EtcdOpsRequest{
-				ObjectMeta: metav1.ObjectMeta{Namespace: tenant, Name: "r"},
+				Namespace: tenant, Name: "r",
 			})))
 		})
 	}},

@@ -23,7 +23,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/client-go/tools/events"
-	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
@@ -33,7 +32,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
@@ -107,7 +105,7 @@ func newFakeCluster(t *testing.T, replicas int32) *fakeCluster {
 	c.Spec.Storage.Size = resource.MustParse("4Gi")
 	f.must(f.store.Create(f.Context(), c))
 	f.must(f.store.Create(f.Context(), &storagev1.StorageClass{
-		ObjectMeta: metav1.ObjectMeta{Name: "grows"}, AllowVolumeExpansion: ptr.To(true),
+		Name: "grows", AllowVolumeExpansion: new(true),
 	}))
 	f.addNodes()
 	for range replicas {
@@ -138,10 +136,8 @@ func (f *fakeCluster) restart() {
 		return nil, nil
 	}}
 	f.controller = &Reconciler{
-		Dependencies: handler.Dependencies{
-			Common:       depstest.New(c, &events.FakeRecorder{}, now),
-			MemberClient: connector, Dialer: f, Preflight: &preflight.Checks{Reader: deps.Uncached{Reader: c}},
-		},
+		Common:       depstest.New(c, &events.FakeRecorder{}, now),
+		MemberClient: connector, Dialer: f, Preflight: &preflight.Checks{Reader: deps.Uncached{Reader: c}},
 		Locks: &lock.Store{Client: c, Leases: c, Uncached: deps.Uncached{Reader: c}, Now: now},
 	}
 	f.controller.Operator.Reader.Reader = c
@@ -304,12 +300,11 @@ func (f *fakeCluster) addMember(c *etcdv1alpha2.EtcdCluster) {
 	m.Spec.TopologySpreadConstraints = c.Spec.TopologySpreadConstraints
 	m.Spec.AdditionalMetadata = c.Spec.AdditionalMetadata
 	f.must(f.store.Create(f.Context(), m))
-	claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{
+	claim := &corev1.PersistentVolumeClaim{
 		Namespace: tenant, Name: "data-" + name, Labels: labels, OwnerReferences: []metav1.OwnerReference{
 			*metav1.NewControllerRef(m, etcdv1alpha2.GroupVersion.WithKind("EtcdMember")),
-		},
-	}}
-	claim.Spec.StorageClassName = ptr.To("grows")
+		}}
+	claim.Spec.StorageClassName = new("grows")
 	claim.Spec.Resources.Requests = corev1.ResourceList{
 		corev1.ResourceStorage: c.Spec.Storage.Size,
 	}
@@ -336,12 +331,10 @@ func (f *fakeCluster) syncMember(m *etcdv1alpha2.EtcdMember) {
 			command = append(command, fmt.Sprintf("--quota-backend-bytes=%d", *o.QuotaBackendBytes))
 		}
 		pod := &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{
-				Namespace: tenant, Name: m.Name, UID: types.UID(fmt.Sprint("pod-", f.created)), Labels: m.Labels,
-				CreationTimestamp: metav1.NewTime(f.now),
-				Annotations:       map[string]string{"version": m.Spec.Version},
-				OwnerReferences:   []metav1.OwnerReference{*metav1.NewControllerRef(m, etcdv1alpha2.GroupVersion.WithKind("EtcdMember"))},
-			},
+			Namespace: tenant, Name: m.Name, UID: types.UID(fmt.Sprint("pod-", f.created)), Labels: m.Labels,
+			CreationTimestamp: metav1.NewTime(f.now),
+			Annotations:       map[string]string{"version": m.Spec.Version},
+			OwnerReferences:   []metav1.OwnerReference{*metav1.NewControllerRef(m, etcdv1alpha2.GroupVersion.WithKind("EtcdMember"))},
 			Spec: corev1.PodSpec{
 				Affinity: m.Spec.Affinity, Containers: []corev1.Container{{Name: "etcd", Resources: m.Spec.Resources, Command: command}},
 

@@ -118,7 +118,7 @@ func (f *fakeCluster) protects(o client.Object) error {
 func (f *fakeCluster) addNodes() {
 	for i := range 3 {
 		name := fmt.Sprint("node", i+1)
-		f.must(f.store.Create(f.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{hostname: name}}}))
+		f.must(f.store.Create(f.Context(), &corev1.Node{Name: name, Labels: map[string]string{hostname: name}}))
 	}
 }
 
@@ -155,7 +155,7 @@ func (f *fakeCluster) pinVolume(member string) {
 	claim.Spec.VolumeName = f.pod(member).Spec.NodeName
 	f.must(f.store.Update(f.Context(), claim))
 	on := corev1.NodeSelectorRequirement{Key: hostname, Operator: corev1.NodeSelectorOpIn, Values: []string{claim.Spec.VolumeName}}
-	volume := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: claim.Spec.VolumeName}}
+	volume := &corev1.PersistentVolume{Name: claim.Spec.VolumeName}
 	volume.Spec.NodeAffinity = &corev1.VolumeNodeAffinity{Required: &corev1.NodeSelector{
 		NodeSelectorTerms: []corev1.NodeSelectorTerm{{MatchExpressions: []corev1.NodeSelectorRequirement{on}}},
 	}}

@@ -93,14 +93,14 @@ func (s *fakeSite) setLimitRange(memory string) {
 	limit := limits(memory).Limits
 	s.maxMemory = limit.Memory().Value()
 	s.must(s.store.Create(s.Context(), &corev1.LimitRange{
-		ObjectMeta: metav1.ObjectMeta{Namespace: tenant, Name: "range"},
-		Spec:       corev1.LimitRangeSpec{Limits: []corev1.LimitRangeItem{{Type: corev1.LimitTypeContainer, Max: limit}}},
+		Namespace: tenant, Name: "range",
+		Spec: corev1.LimitRangeSpec{Limits: []corev1.LimitRangeItem{{Type: corev1.LimitTypeContainer, Max: limit}}},
 	}))
 }
 
 func (s *fakeSite) setQuota(mebibytes int32) {
 	s.memoryQuota = int64(mebibytes) << 20
-	quota := &corev1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Namespace: tenant, Name: "pool"}}
+	quota := &corev1.ResourceQuota{Namespace: tenant, Name: "pool"}
 	s.must(client.IgnoreNotFound(s.store.Delete(s.Context(), quota)))
 	hard := resource.NewQuantity(s.memoryQuota, resource.BinarySI)
 	quota.Status.Hard = corev1.ResourceList{corev1.ResourceLimitsMemory: *hard}

@@ -22,7 +22,7 @@ func TestOnlyOldSucceededRestoreJobsOfRequestsAreDeleted(t *testing.T) {
 		"of-a-user": func(j *backupsv1alpha1.RestoreJob) { j.Annotations = nil },
 		"copy":      func(j *backupsv1alpha1.RestoreJob) { j.Annotations[backupsv1alpha1.AnnotationGeneratedJob] = "old" },
 	} {
-		job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: name}}
+		job := &backupsv1alpha1.RestoreJob{Namespace: "a", Name: name}
 		job.Annotations = map[string]string{backupsv1alpha1.AnnotationGeneratedJob: name}
 		job.Status.Phase = backupsv1alpha1.RestoreJobSucceeded
 		job.Status.CompletedAt = &metav1.Time{Time: today.AddDate(0, 0, -31)}

@@ -340,7 +340,7 @@ func TestAManualRequestDoesNotHideAChangeThatIsOnlyInGit(t *testing.T) {
 	c := f.cluster()
 	c.Annotations = map[string]string{gitopsv1alpha1.AnnotationWrapper: "etcd"}
 	f.must(f.store.Update(f.Context(), c))
-	inGit := &gitopsv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Namespace: tenant, Name: c.Name}, Spec: c.Spec}
+	inGit := &gitopsv1alpha1.Etcd{Namespace: tenant, Name: c.Name, Spec: c.Spec}
 	inGit.Spec.Resources = limits("2Gi")
 	f.must(f.store.Create(f.Context(), inGit))
 	f.request("r", opsv1alpha1.VerticalScaling)
@@ -358,7 +358,7 @@ func TestAnInvalidClusterNameIsDenied(t *testing.T) {
 func TestRootsPasswordIsUsedWithoutAClientCertificate(t *testing.T) {
 	f := newFakeCluster(t, 3)
 	f.rootPassword = "correct"
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: tenant, Name: "root"}}
+	secret := &corev1.Secret{Namespace: tenant, Name: "root"}
 	secret.Data = map[string][]byte{"password": []byte("wrong")}
 	f.must(f.store.Create(f.Context(), secret))
 	f.edit(func(s *etcdv1alpha2.EtcdClusterSpec) {

@@ -3,6 +3,7 @@ package opsrequest
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
@@ -50,13 +51,13 @@ func (s Observed) problems() string {
 
 // problemsExcept lists the unhealthy members other than the named member, and the active alarms.
 func (s Observed) problemsExcept(name string) string {
-	list := ""
+	var list strings.Builder
 	for _, m := range s.Members {
 		if !m.Healthy && m.Name != name {
-			list += fmt.Sprintf("; member %s: %s", m.Name, m.Problem)
+			list.WriteString(fmt.Sprintf("; member %s: %s", m.Name, m.Problem))
 		}
 	}
-	return list + s.alarms()
+	return list.String() + s.alarms()
 }
 
 func (s Observed) alarms() string {

@@ -6,7 +6,6 @@ import (
 	"github.com/stretchr/testify/require"
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -21,15 +20,15 @@ func TestTheMigrationOfAClusterThatNeverStartedIsDenied(t *testing.T) {
 	cluster.Status.ClusterID = ""
 	cluster.Spec.Storage.StorageClassName = new("fast")
 	cluster.Spec.Storage.Size = resource.MustParse("4Gi")
-	f := emptyFakeCluster(t, cluster, &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "standard"}})
+	f := emptyFakeCluster(t, cluster, &storagev1.StorageClass{Name: "standard"})
 	f.addMember(cluster)
 	f.restart()
-	strategy := &strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: "s3"}}
+	strategy := &strategyv1alpha1.Etcd{Name: "s3"}
 	strategy.Spec.Template.Destination.S3 = &strategyv1alpha1.EtcdS3{
 		Endpoint: "https://s3.example", Bucket: "backups", Key: "{{ .Application.metadata.namespace }}/",
 		CredentialsSecretRef: strategyv1alpha1.SecretRef{Name: "creds"},
 	}
-	class := &backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: "etcd-s3"}}
+	class := &backupsv1alpha1.BackupClass{Name: "etcd-s3"}
 	class.Spec.Strategies = []backupsv1alpha1.BackupClassStrategy{{
 		Application: backupsv1alpha1.ApplicationSelector{Kind: "Etcd"}, StrategyRef: backupstrategy.StrategyRef("s3"),
 	}}

@@ -50,7 +50,7 @@ func (r *Reconciler) observe(
 	ctx context.Context, request *opsv1alpha1.EtcdOpsRequest,
 ) (Observed, *reconcileContext, error) {
 	rc := &reconcileContext{
-		Context:  handler.Context{Dependencies: r.Dependencies, Request: request, Now: r.Now()},
+		Dependencies: r.Dependencies, Request: request, Now: r.Now(),
 		handler:  handlers[request.Spec.Type],
 		locks:    r.Locks,
 		ctx:      ctx,

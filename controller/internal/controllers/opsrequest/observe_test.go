@@ -16,7 +16,7 @@ import (
 
 // A restore that has found wrong data and cannot roll back leaves a cluster with a quorum, and keeps its fence.
 func TestAMigrationDistrustsTheClusterThatItsRestoreLeftFenced(t *testing.T) {
-	request := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: tenant, Name: "move", UID: "move"}}
+	request := &opsv1alpha1.EtcdOpsRequest{Namespace: tenant, Name: "move", UID: "move"}
 	request.Spec.Type = opsv1alpha1.StorageMigration
 	request.Spec.ClusterRef.Name = "etcd"
 	request.Spec.BackupClassName = "etcd-s3"

@@ -7,17 +7,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 )
 
 // setOperator replaces the operator's Pod by one with this status of its condition Ready. "" leaves no Pod.
 func (f *fakeCluster) setOperator(ready corev1.ConditionStatus) {
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{
+	pod := &corev1.Pod{
 		Namespace: "operators", Name: "operator",
-		Labels: map[string]string{"app.kubernetes.io/name": "etcd-operator", "control-plane": "controller-manager"},
-	}}
+		Labels: map[string]string{"app.kubernetes.io/name": "etcd-operator", "control-plane": "controller-manager"}}
 	_ = f.store.Delete(f.Context(), pod)
 	if ready == "" {
 		return

@@ -32,7 +32,7 @@ var spreadLabels = map[string]string{etcdv1alpha2.LabelCluster: "etcd"}
 
 // addOtherPod adds a Pod that is no member, and that the spread constraint counts.
 func (s *fakeSite) addOtherPod(name, node string) {
-	other := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: tenant, Name: name, Labels: spreadLabels}}
+	other := &corev1.Pod{Namespace: tenant, Name: name, Labels: spreadLabels}
 	other.Spec.NodeName = node
 	s.must(s.store.Create(s.Context(), other))
 }

@@ -24,8 +24,8 @@ func propose(s Observed) Decision {
 	case s.Refused != nil:
 		reason = s.Refused.Reason
 		// The command for the approval is dropped too, because an approval would not help.
-		proposal = handler.Proposal{}
-		proposal.Summary = "this request would be denied now: " + s.Refused.Message
+		proposal = handler.Proposal{
+			Summary: "this request would be denied now: " + s.Refused.Message}
 	case s.Withheld != nil:
 		reason = s.Withheld.Reason
 		proposal.Summary = s.Withheld.Message + ". It " + proposal.Summary

@@ -63,23 +63,21 @@ type Reconciler struct {
 // Reconcile takes the next step of one request.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
 	operation := statemachine.Operation[*opsv1alpha1.EtcdOpsRequest, Observed, *reconcileContext, effects]{
-		Client:  r.Client,
-		Now:     r.Now,
-		Table:   Table,
-		Observe: r.observe,
-		New:     func() *opsv1alpha1.EtcdOpsRequest { return &opsv1alpha1.EtcdOpsRequest{} },
-		Status:  statusOf,
-		Hooks: statemachine.Hooks[*opsv1alpha1.EtcdOpsRequest, Observed, *reconcileContext, effects]{
-			Uncached:         &r.Uncached,
-			Skip:             cleanedUp,
-			Ended:            func(s Observed) bool { return s.Ended },
-			OnActionError:    onActionError,
-			UpdateStatus:     updateStatus,
-			AfterStatusPatch: r.recordEvent,
-			Abandon:          abandon,
-			ObserveDeadline:  observeDeadline,
-			Cause:            actionCause,
-		},
+		Client:           r.Client,
+		Now:              r.Now,
+		Table:            Table,
+		Observe:          r.observe,
+		New:              func() *opsv1alpha1.EtcdOpsRequest { return &opsv1alpha1.EtcdOpsRequest{} },
+		Status:           statusOf,
+		Uncached:         &r.Uncached,
+		Skip:             cleanedUp,
+		Ended:            func(s Observed) bool { return s.Ended },
+		OnActionError:    onActionError,
+		UpdateStatus:     updateStatus,
+		AfterStatusPatch: r.recordEvent,
+		Abandon:          abandon,
+		ObserveDeadline:  observeDeadline,
+		Cause:            actionCause,
 	}
 	return operation.Reconcile(ctx, req)
 }

@@ -183,7 +183,7 @@ func (rc *reconcileContext) evict() error {
 		}
 	}
 
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: m.Namespace, Name: m.Pod.Name}}
+	pod := &corev1.Pod{Namespace: m.Namespace, Name: m.Pod.Name}
 	recordedPodOnly := metav1.Preconditions{UID: &record.Pod}
 
 	var err error

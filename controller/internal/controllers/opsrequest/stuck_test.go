@@ -309,7 +309,7 @@ func TestASlowMemberIsNotRolledBackToValuesThatCannotStart(t *testing.T) {
 
 func TestAStuckMemberMayAskForAPoolWithoutNodes(t *testing.T) {
 	s := withDrainedMember(t)
-	networkVolume := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "node1"}}
+	networkVolume := &corev1.PersistentVolume{Name: "node1"}
 	s.must(s.store.Delete(s.Context(), networkVolume))
 	s.must(s.store.Create(s.Context(), networkVolume))
 

@@ -28,7 +28,7 @@ func TestTheApprovalOfAPatchUpgradeDoesNotCoverANewerMinorVersion(t *testing.T) 
 			f := newFakeCluster(t, 3)
 			f.neverStarts = func(pod *corev1.Pod) bool { return c.missing && pod.Annotations["version"] == "3.6.16" }
 			f.edit(func(s *etcdv1alpha2.EtcdClusterSpec) { s.Version = "3.6.16" })
-			cluster := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: tenant, Name: "etcd", UID: "cluster"}}
+			cluster := &etcdv1alpha2.EtcdCluster{Namespace: tenant, Name: "etcd", UID: "cluster"}
 			r := rolloutdiff.Edit{Type: opsv1alpha1.UpdateVersion, Wanted: "3.6.16"}.Request(cluster)
 			r.UID = "r"
 			r.Spec.Timeout = &metav1.Duration{Duration: requestTimeout}

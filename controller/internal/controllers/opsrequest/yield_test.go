@@ -6,7 +6,6 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -87,7 +86,7 @@ func TestALaterScalingRemovesTheMemberThatCannotStart(t *testing.T) {
 
 func TestAnExpansionIsDeniedUnlessAllVolumesFitTheQuota(t *testing.T) {
 	f := newFakeCluster(t, 3)
-	quota := &corev1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Namespace: tenant, Name: "storage"}}
+	quota := &corev1.ResourceQuota{Namespace: tenant, Name: "storage"}
 	quota.Status.Hard = corev1.ResourceList{corev1.ResourceRequestsStorage: resource.MustParse("20Gi")}
 	f.must(f.store.Create(t.Context(), quota))
 	f.edit(func(spec *etcdv1alpha2.EtcdClusterSpec) { spec.Storage.Size = resource.MustParse("8Gi") })

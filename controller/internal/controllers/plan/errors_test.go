@@ -15,7 +15,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -37,7 +36,7 @@ func TestNameOfARunIsTaken(t *testing.T) {
 	s := newFixture(t)
 	tick := s.tick()
 	foreign := &backupsv1alpha1.BackupJob{
-		ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: jobName("quarterly", tick)},
+		Namespace: s.namespace, Name: jobName("quarterly", tick),
 		Spec: backupsv1alpha1.BackupJobSpec{
 			ApplicationRef: corev1.TypedLocalObjectReference{Kind: "Etcd", Name: "other"}, BackupClassName: "x",
 		},
@@ -206,7 +205,7 @@ func TestARestoreOfAnotherApplicationSkipsNoRun(t *testing.T) {
 	s := newFixture(t)
 	backup := builder.Backup(s.namespace, "other").Of("Etcd", "other").TakenAt(s.now).Build()
 	require.NoError(t, s.Create(t.Context(), backup))
-	restore := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: "back"}}
+	restore := &backupsv1alpha1.RestoreJob{Namespace: s.namespace, Name: "back"}
 	restore.Spec.BackupRef.Name = backup.Name
 	require.NoError(t, s.Create(t.Context(), restore))
 	restore.Status.StartedAt = &metav1.Time{Time: s.now}
@@ -312,7 +311,7 @@ func TestPlansRunConcurrently(t *testing.T) {
 	s.tick()
 	mgr, err := ctrl.NewManager(platform(t).Config, ctrl.Options{
 		Scheme: api.NewScheme(), Metrics: metricsserver.Options{BindAddress: "0"},
-		Controller: config.Controller{SkipNameValidation: ptr.To(true)},
+		Controller: config.Controller{SkipNameValidation: new(true)},
 		Cache:      cache.Options{DefaultNamespaces: map[string]cache.Config{s.namespace: {}}},
 	})
 	require.NoError(t, err)

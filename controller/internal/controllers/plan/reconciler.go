@@ -58,13 +58,11 @@ func (r *Reconciler) init() {
 			s, err := r.observe(ctx, plan)
 			return s, &reconcileContext{Reconciler: r, plan: plan, state: s}, err
 		},
-		Hooks: statemachine.Hooks[*backupsv1alpha1.Plan, Observed, *reconcileContext, Run]{
-			OnDeleted:        deleteMetrics,
-			OnActionError:    onActionError,
-			UpdateStatus:     updateStatus,
-			AfterStatusPatch: r.emitEventsAndMetrics,
-			Deadline:         func(s Observed) time.Time { return s.Now.Add(maxRequeue) },
-		},
+		OnDeleted:        deleteMetrics,
+		OnActionError:    onActionError,
+		UpdateStatus:     updateStatus,
+		AfterStatusPatch: r.emitEventsAndMetrics,
+		Deadline:         func(s Observed) time.Time { return s.Now.Add(maxRequeue) },
 	}
 }
 

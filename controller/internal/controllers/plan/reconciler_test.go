@@ -14,7 +14,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/events"
-	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/config"
@@ -59,7 +58,7 @@ func (s *fixture) reconciler() *Reconciler {
 func (s *fixture) newPlan(name, cron string) *backupsv1alpha1.Plan {
 	s.Helper()
 	p := &backupsv1alpha1.Plan{
-		ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: name},
+		Namespace: s.namespace, Name: name,
 		Spec: backupsv1alpha1.PlanSpec{
 			ApplicationRef: corev1.TypedLocalObjectReference{Kind: "Etcd", Name: "etcd"}, BackupClassName: "daily",
 			Schedule: backupsv1alpha1.PlanSchedule{Type: backupsv1alpha1.PlanScheduleCron, Cron: cron},
@@ -178,7 +177,7 @@ func TestStuckPredecessor(t *testing.T) {
 
 func TestRestoreInProgressSkipsTheRun(t *testing.T) {
 	s := newFixture(t)
-	restore := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: "back"}}
+	restore := &backupsv1alpha1.RestoreJob{Namespace: s.namespace, Name: "back"}
 	restore.Spec.BackupRef.Name = "x"
 	require.NoError(t, s.Create(t.Context(), restore))
 	restore.Status.StartedAt = &metav1.Time{Time: s.now}
@@ -322,7 +321,7 @@ func TestTwoSchedulers(t *testing.T) {
 	tick = tick.Add(15 * time.Minute)
 	s.now = tick.Add(maxJitter)
 	theirs := &backupsv1alpha1.BackupJob{
-		ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, Name: jobName("quarterly", tick)},
+		Namespace: s.namespace, Name: jobName("quarterly", tick),
 		Spec: backupsv1alpha1.BackupJobSpec{
 			PlanRef: &corev1.LocalObjectReference{Name: "quarterly"}, ApplicationRef: s.plan.Spec.ApplicationRef, BackupClassName: "daily",
 		},
@@ -338,7 +337,7 @@ func TestWatches(t *testing.T) {
 	s := newFixture(t)
 	mgr, err := ctrl.NewManager(platform(t).Config, ctrl.Options{
 		Scheme: api.NewScheme(), Client: jobcache.ClientOptions(), Metrics: metricsserver.Options{BindAddress: "0"},
-		Controller: config.Controller{SkipNameValidation: ptr.To(true)},
+		Controller: config.Controller{SkipNameValidation: new(true)},
 	})
 	require.NoError(t, err)
 	r := &Reconciler{Common: deps.FromManager(mgr, "etcd-controller")}

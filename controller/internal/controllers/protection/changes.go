@@ -25,7 +25,7 @@ func (r *Reconciler) enqueueChanged(ctx context.Context, q queue, objects ...cli
 	for _, object := range objects {
 		for _, namespace := range r.namespacesOf(ctx, object) {
 			r.noteChange(namespace)
-			q.AddAfter(reconcile.Request{NamespacedName: client.ObjectKey{Namespace: namespace}}, coalesceDelay)
+			q.AddAfter(reconcile.Request{Namespace: namespace}, coalesceDelay)
 		}
 	}
 }

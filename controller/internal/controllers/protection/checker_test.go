@@ -255,10 +255,10 @@ func TestThePluginUsesTheControllersCheckOnlyWhileTheLeaseIsRenewed(t *testing.T
 }
 
 func controlPlaneWithoutAPIServer(age time.Duration) (*kamajiv1alpha1.DataStore, *kamajiv1alpha1.TenantControlPlane) {
-	store := &kamajiv1alpha1.DataStore{ObjectMeta: metav1.ObjectMeta{Name: "s"}}
+	store := &kamajiv1alpha1.DataStore{Name: "s"}
 	store.Spec.Driver = kamajiv1alpha1.DriverEtcd
 	store.Spec.Endpoints = []string{"etcd.a.svc:2379"}
-	p := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "prod"}}
+	p := &kamajiv1alpha1.TenantControlPlane{Namespace: "a", Name: "prod"}
 	p.CreationTimestamp.Time = fleettest.Now.Add(-age)
 	p.Spec.DataStore = "s"
 	p.Status.Kubernetes.Version.Status = "NotReady"
@@ -267,13 +267,13 @@ func controlPlaneWithoutAPIServer(age time.Duration) (*kamajiv1alpha1.DataStore,
 
 func TestOnlyAnOperationThatHasStartedExcusesAnOutage(t *testing.T) {
 	request := func(started *metav1.Time) client.Object {
-		r := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "r"}}
+		r := &opsv1alpha1.EtcdOpsRequest{Namespace: "a", Name: "r"}
 		r.Spec.ClusterRef.Name = "etcd"
 		r.Status.StartedAt = started
 		return r
 	}
 	restore := func(conditions ...metav1.Condition) client.Object {
-		job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "r", UID: "job"}}
+		job := &backupsv1alpha1.RestoreJob{Namespace: "a", Name: "r", UID: "job"}
 		job.Spec.BackupRef.Name = "last-night"
 		job.Status.Conditions = conditions
 		return job

@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
@@ -32,10 +31,9 @@ func TestATerminatingClaimIsAProblemUntilItsMemberIsGone(t *testing.T) {
 			require.NoError(t, f.Update(t.Context(), cluster))
 			f.answer.Status = &etcd.Status{Leader: 1, Errors: c.alarms}
 			pod := f.pods[1]
-			claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{
+			claim := &corev1.PersistentVolumeClaim{
 				Namespace: "a", Name: "data-etcd-1", Labels: pod.Labels,
-				OwnerReferences: pod.OwnerReferences, Finalizers: []string{"kubernetes.io/pvc-protection"},
-			}}
+				OwnerReferences: pod.OwnerReferences, Finalizers: []string{"kubernetes.io/pvc-protection"}}
 			require.NoError(t, f.Create(t.Context(), claim))
 			require.NotContains(t, f.after(0), "ClaimTerminating")
 

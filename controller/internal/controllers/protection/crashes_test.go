@@ -40,7 +40,7 @@ func TestAnOOMKillIsTheCauseUntilEtcdRunsSteadily(t *testing.T) {
 
 // onlyMemberDown leaves one member, which is down and has a volume of that provisioner.
 func onlyMemberDown(t *testing.T, provisioner string) *checkedFixture {
-	f := newCheckedFixture(t, &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "c"}, Provisioner: provisioner})
+	f := newCheckedFixture(t, &storagev1.StorageClass{Name: "c", Provisioner: provisioner})
 	cluster := &etcdv1alpha2.EtcdCluster{}
 	require.NoError(t, f.Get(t.Context(), etcdKey, cluster))
 	cluster.Spec.Replicas = new(int32(1))
@@ -52,12 +52,11 @@ func onlyMemberDown(t *testing.T, provisioner string) *checkedFixture {
 	only := f.pods[0]
 	f.crash(only, "Error", corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}})
 
-	claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{
-		Namespace: "a", Name: "data-etcd-0", UID: "claim", Labels: only.Labels, OwnerReferences: only.OwnerReferences,
-	}}
+	claim := &corev1.PersistentVolumeClaim{
+		Namespace: "a", Name: "data-etcd-0", UID: "claim", Labels: only.Labels, OwnerReferences: only.OwnerReferences}
 	claim.Spec.VolumeName = "v"
 	require.NoError(t, f.Create(t.Context(), claim))
-	volume := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "v"}}
+	volume := &corev1.PersistentVolume{Name: "v"}
 	volume.Spec.StorageClassName = "c"
 	volume.Spec.ClaimRef = &corev1.ObjectReference{UID: claim.UID}
 	require.NoError(t, f.Create(t.Context(), volume))

@@ -53,25 +53,23 @@ func newFixture(t *testing.T, a *fleettest.Tenant) *fixture {
 		WithIndex(&kamajiv1alpha1.TenantControlPlane{}, kamaji.ByDataStore.Name, kamaji.ByDataStore.Values).Build()
 	f.Client = c
 	f.r = &Reconciler{
-		Common: deps.Common{
-			Client: interceptor.NewClient(c, interceptor.Funcs{
-				Create: func(ctx context.Context, c client.WithWatch, o client.Object, _ ...client.CreateOption) error {
-					if f.refusal != nil && o.GetNamespace() == "a" {
-						return f.refusal
-					}
-					o.SetUID(uuid.NewUUID())
-					return c.Create(ctx, o)
-				},
-				Patch: func(ctx context.Context, c client.WithWatch, o client.Object, p client.Patch, _ ...client.PatchOption) error {
-					if f.refusal != nil && o.GetNamespace() == "a" {
-						return f.refusal
-					}
-					return c.Patch(ctx, o, p)
-				},
-			}),
-			Cached: deps.Cached{Reader: c},
-			Now:    func() time.Time { return f.now },
-		},
+		Client: interceptor.NewClient(c, interceptor.Funcs{
+			Create: func(ctx context.Context, c client.WithWatch, o client.Object, _ ...client.CreateOption) error {
+				if f.refusal != nil && o.GetNamespace() == "a" {
+					return f.refusal
+				}
+				o.SetUID(uuid.NewUUID())
+				return c.Create(ctx, o)
+			},
+			Patch: func(ctx context.Context, c client.WithWatch, o client.Object, p client.Patch, _ ...client.PatchOption) error {
+				if f.refusal != nil && o.GetNamespace() == "a" {
+					return f.refusal
+				}
+				return c.Patch(ctx, o, p)
+			},
+		}),
+		Cached:    deps.Cached{Reader: c},
+		Now:       func() time.Time { return f.now },
 		Namespace: "system",
 		pending:   map[string]time.Time{}, failed: sets.New[string](),
 	}
@@ -86,7 +84,7 @@ func newFixture(t *testing.T, a *fleettest.Tenant) *fixture {
 }
 
 var (
-	request = reconcile.Request{NamespacedName: client.ObjectKey{Namespace: "a"}}
+	request = reconcile.Request{Namespace: "a"}
 	etcdKey = client.ObjectKey{Namespace: "a", Name: "etcd"}
 )
 
@@ -110,7 +108,7 @@ func (f *fixture) reconcile() (*protectionv1alpha1.EtcdProtection, time.Duration
 func TestOnlyADeadlineChangesAnIdleEtcd(t *testing.T) {
 	a := fleettest.NewTenant("a")
 	a.Log(backupsv1alpha1.ReasonChangeLogCurrent, time.Second)
-	stuck := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "stuck"}}
+	stuck := &opsv1alpha1.EtcdOpsRequest{Namespace: "a", Name: "stuck"}
 	stuck.Spec.ClusterRef.Name = "etcd"
 	stuck.Status.StartedAt = new(metav1.NewTime(fleettest.Now))
 	a.Others = append(a.Others, stuck)
@@ -145,7 +143,7 @@ func TestItOutlivesTheClusterButNotTheEtcd(t *testing.T) {
 	p.Labels = map[string]string{"created": "once"}
 	require.NoError(t, f.Update(t.Context(), p))
 
-	job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "r"}}
+	job := &backupsv1alpha1.RestoreJob{Namespace: "a", Name: "r"}
 	job.Spec.BackupRef.Name = a.Backup.Name
 	job.Status.Conditions = fleettest.True(backupsv1alpha1.ConditionFenced)
 	require.NoError(t, errors.Join(f.Create(t.Context(), job), f.Delete(t.Context(), a.Cluster)))
@@ -165,7 +163,7 @@ func TestItOutlivesTheClusterButNotTheEtcd(t *testing.T) {
 }
 
 func TestAnObjectThatAUserDeclaresWaitsForItsEtcd(t *testing.T) {
-	declared := &protectionv1alpha1.EtcdProtection{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "etcd"}}
+	declared := &protectionv1alpha1.EtcdProtection{Namespace: "a", Name: "etcd"}
 	f := newFixture(t, &fleettest.Tenant{Others: []client.Object{declared}})
 	p, _ := f.reconcile()
 	require.Zero(t, p.Status)
@@ -177,12 +175,12 @@ func TestAnObjectThatAUserDeclaresWaitsForItsEtcd(t *testing.T) {
 
 func TestControlPlanesOfOtherNamespacesAreNotNamed(t *testing.T) {
 	a := fleettest.NewTenant("a")
-	store := &kamajiv1alpha1.DataStore{ObjectMeta: metav1.ObjectMeta{Name: "s"}}
+	store := &kamajiv1alpha1.DataStore{Name: "s"}
 	store.Spec.Driver = kamajiv1alpha1.DriverEtcd
 	store.Spec.Endpoints = []string{"etcd.a.svc:2379"}
 	a.Others = append(a.Others, store)
 	for namespace, name := range map[string]string{"a": "own", "neighbor": "private", "other-neighbor": "private"} {
-		p := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
+		p := &kamajiv1alpha1.TenantControlPlane{Namespace: namespace, Name: name}
 		p.Spec.DataStore = "s"
 		p.Status.Kubernetes.Version.Status = "NotReady"
 		a.Others = append(a.Others, p)
@@ -206,7 +204,7 @@ func TestControlPlanesOfOtherNamespacesAreNotNamed(t *testing.T) {
 func TestATenantCannotMakeItLargeOrInvalid(t *testing.T) {
 	a := fleettest.NewTenant("a")
 	for i := range 3 * maxItems {
-		job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: fmt.Sprint(i)}}
+		job := &backupsv1alpha1.BackupJob{Namespace: "a", Name: fmt.Sprint(i)}
 		job.Spec.ApplicationRef = a.Plan.Spec.ApplicationRef
 		job.Status.Message = strings.Repeat("x", 2*maxMessage)
 		a.Others = append(a.Others, job)
@@ -260,7 +258,7 @@ func TestAFailedWriteAffectsOnlyItsNamespace(t *testing.T) {
 				}
 				return namespaces, err
 			}
-			_, err := f.r.Reconcile(ctx, reconcile.Request{NamespacedName: client.ObjectKey{Namespace: "b"}})
+			_, err := f.r.Reconcile(ctx, reconcile.Request{Namespace: "b"})
 			require.NoError(t, err)
 			if c.exists {
 				f.reconcile()
@@ -294,10 +292,10 @@ func TestAFailedWriteAffectsOnlyItsNamespace(t *testing.T) {
 
 func TestAChangeDuringAReconcileHoldsTheLeaseBack(t *testing.T) {
 	now := time.Unix(1000, 0)
-	r := &Reconciler{Common: deps.Common{Now: func() time.Time { return now }}, pending: map[string]time.Time{}}
+	r := &Reconciler{Now: func() time.Time { return now }, pending: map[string]time.Time{}}
 	q := workqueue.NewTypedRateLimitingQueue(workqueue.DefaultTypedControllerRateLimiter[reconcile.Request]())
 	defer q.ShutDown()
-	plan := &backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Namespace: "a"}}
+	plan := &backupsv1alpha1.Plan{Namespace: "a"}
 	r.enqueueChanged(t.Context(), q, plan)
 	r.beginAssessment("a")
 	require.False(t, r.storedThrough(now), "the reconcile is running")
@@ -310,13 +308,13 @@ func TestAChangeDuringAReconcileHoldsTheLeaseBack(t *testing.T) {
 }
 
 func TestAMovingControlPlaneIsListedOnce(t *testing.T) {
-	moving := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: "b", Name: "kube"}}
+	moving := &kamajiv1alpha1.TenantControlPlane{Namespace: "b", Name: "kube"}
 	moving.Spec.DataStore = "new"
 	moving.Status.Storage.DataStoreName = "old"
 	f := newFixture(t, fleettest.NewTenant("a"))
 	require.NoError(t, f.Create(t.Context(), moving))
 	for _, name := range []string{"old", "new"} {
-		store := &kamajiv1alpha1.DataStore{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		store := &kamajiv1alpha1.DataStore{Name: name}
 		store.Spec.Endpoints = []string{name + ".b.svc:2379"}
 		require.NoError(t, f.Create(t.Context(), store))
 	}

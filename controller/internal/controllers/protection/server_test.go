@@ -14,7 +14,6 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -90,7 +89,7 @@ func TestOnlyChangesAreWritten(t *testing.T) {
 	e := controlPlane.Env(t)
 	ctx := t.Context()
 	a := fleettest.NewTenant("a")
-	optional := &apiextensionsv1.CustomResourceDefinition{ObjectMeta: metav1.ObjectMeta{Name: "etcds.gitops.cozy-etcd.io"}}
+	optional := &apiextensionsv1.CustomResourceDefinition{Name: "etcds.gitops.cozy-etcd.io"}
 	require.NoError(t, e.Client.Delete(ctx, optional))
 	require.NoError(t, e.Namespace(ctx, "a"))
 	a.Plan.Spec.Schedule.Cron = "0 0 1 " + time.Now().AddDate(0, 6, 0).Format("1") + " *"

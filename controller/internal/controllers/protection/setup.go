@@ -10,7 +10,6 @@ import (
 	"golang.org/x/sync/semaphore"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/util/workqueue"
@@ -141,7 +140,7 @@ func (r *Reconciler) newResultsSource() (_ source.Source, notify func(namespace 
 		enqueue := func(namespace string) {
 			// enqueueChanged takes objects, so a placeholder carries the namespace. Its kind must be one that gets no
 			// special treatment there.
-			placeholder := &protectionv1alpha1.EtcdProtection{ObjectMeta: metav1.ObjectMeta{Namespace: namespace}}
+			placeholder := &protectionv1alpha1.EtcdProtection{Namespace: namespace}
 			r.enqueueChanged(ctx, q, placeholder)
 		}
 		enqueueNamespace.Store(&enqueue)

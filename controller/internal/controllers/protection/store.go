@@ -10,7 +10,6 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -97,7 +96,7 @@ func (r *Reconciler) desiredProtection(
 	desired := stored.DeepCopy()
 	if desired == nil {
 		desired = &protectionv1alpha1.EtcdProtection{
-			ObjectMeta: metav1.ObjectMeta{Namespace: assessed.Namespace, Name: assessed.Name},
+			Namespace: assessed.Namespace, Name: assessed.Name,
 		}
 	}
 

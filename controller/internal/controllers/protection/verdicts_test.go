@@ -54,7 +54,7 @@ func TestReadyMembersThatNeverAnswerDegradeTheEtcd(t *testing.T) {
 }
 
 func TestAnUnreadyPodIsOnlyAWarningJustAfterARestore(t *testing.T) {
-	job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "r"}}
+	job := &backupsv1alpha1.RestoreJob{Namespace: "a", Name: "r"}
 	job.Spec.BackupRef.Name = "last-night"
 	job.Status.Phase = backupsv1alpha1.RestoreJobSucceeded
 	job.Status.CompletedAt = new(metav1.NewTime(fleettest.Now))

@@ -39,7 +39,7 @@ func namespaceOfFence(_ context.Context, lease *coordinationv1.Lease) []ctrl.Req
 	if lease.Labels[lock.LabelFence] != lock.LabelFenceValue {
 		return nil
 	}
-	return []ctrl.Request{{NamespacedName: client.ObjectKey{Name: lease.Namespace}}}
+	return []ctrl.Request{{Name: lease.Namespace}}
 }
 
 func namespaceIfAnnotated(_ context.Context, namespace client.Object) []ctrl.Request {

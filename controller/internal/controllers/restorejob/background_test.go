@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
@@ -117,7 +116,7 @@ func TestWaitingForScratchSpaceDoesNotCountAgainstAStep(t *testing.T) {
 		other, err := folder.Open(t.Context(), 0)
 		require.NoError(t, err)
 		b := NewBackground()
-		job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{UID: "1"}}
+		job := &backupsv1alpha1.RestoreJob{UID: "1"}
 		step := func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
 			w, err := folder.Open(ctx, 0)
 			if err != nil {
@@ -162,14 +161,14 @@ func TestWaitingTimeSurvivesAControllerRestart(t *testing.T) {
 		require.NoError(t, err)
 		other, err := folder.Open(t.Context(), 0)
 		require.NoError(t, err)
-		job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "j", UID: "1"}}
+		job := &backupsv1alpha1.RestoreJob{Namespace: "tenant", Name: "j", UID: "1"}
 		objects := fake.NewClientBuilder().Build()
 		checkpoints := &checkpoint.Store{Client: objects, Reader: deps.Uncached{Reader: objects}, Namespace: controllerNamespace}
-		cp := &checkpoint.Checkpoint{Job: checkpoint.Job{UID: job.UID}, Options: checkpoint.Options{TimeoutSeconds: 1800}}
+		cp := &checkpoint.Checkpoint{Job: checkpoint.Job{UID: job.UID}, TimeoutSeconds: 1800}
 		require.NoError(t, cp.SetCluster(map[string]any{}))
 		require.NoError(t, checkpoints.Save(t.Context(), cp))
 		for _, total := range []time.Duration{2 * time.Hour, 4 * time.Hour} {
-			r := &Reconciler{Tools: Tools{Checkpoints: checkpoints, Background: NewBackground()}}
+			r := &Reconciler{Checkpoints: checkpoints, Background: NewBackground()}
 			r.Background.Begin(t.Context(), job, actionVerifySnapshot, time.Hour,
 				func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
 					w, err := folder.Open(ctx, 0)

@@ -90,23 +90,21 @@ func TestAReplaceWaitsForAWebhookOnClaimsAndKeepsItsError(t *testing.T) {
 		SideEffects:             new(admissionv1.SideEffectClassNone),
 		NamespaceSelector:       &metav1.LabelSelector{MatchLabels: map[string]string{corev1.LabelMetadataName: f.ns}},
 		Rules: []admissionv1.RuleWithOperations{{
-			Operations: []admissionv1.OperationType{admissionv1.Create},
-			Rule: admissionv1.Rule{
-				APIGroups:   []string{""},
-				APIVersions: []string{"v1"},
-				Resources:   []string{"persistentvolumeclaims"},
-			},
+			Operations:  []admissionv1.OperationType{admissionv1.Create},
+			APIGroups:   []string{""},
+			APIVersions: []string{"v1"},
+			Resources:   []string{"persistentvolumeclaims"},
 		}},
 	}
 	webhook.ClientConfig.Service = &admissionv1.ServiceReference{Namespace: f.ns, Name: "absent"}
 	configuration := &admissionv1.ValidatingWebhookConfiguration{
-		ObjectMeta: metav1.ObjectMeta{Name: f.ns},
-		Webhooks:   []admissionv1.ValidatingWebhook{webhook},
+		Name:     f.ns,
+		Webhooks: []admissionv1.ValidatingWebhook{webhook},
 	}
 	require.NoError(t, f.admin.Create(t.Context(), configuration))
 	f.deleteAtEnd(configuration)
 	f.await(func() bool {
-		claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: f.ns, Name: "probe"}}
+		claim := &corev1.PersistentVolumeClaim{Namespace: f.ns, Name: "probe"}
 		claim.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}
 		claim.Spec.Resources.Requests = amounts("storage", "1Gi")
 		return apierrors.IsInternalError(f.admin.Create(t.Context(), claim, client.DryRunAll))
@@ -251,7 +249,7 @@ func TestAReplaceIsRefusedIfAStampedLabelWouldBlockItsEnd(t *testing.T) {
 			rule := policy.Rule{Operation: admissionv1.Update, Resource: resource, Requires: "" +
 				"!oldObject.metadata.?labels.?stamp.hasValue() || object.metadata.labels.stamp == oldObject.metadata.labels.stamp"}
 			rule.Enforce(t, f.admin, f.ns)
-			var stamped client.Object = &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: f.ns}}
+			var stamped client.Object = &corev1.Namespace{Name: f.ns}
 			if resource == "helmreleases" {
 				stamped = fluxv2.WholeRelease()
 				stamped.SetNamespace(f.ns)

@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -29,7 +28,7 @@ func amounts(pairs ...string) corev1.ResourceList {
 // quota creates a ResourceQuota and sets its status, since no quota controller runs here.
 func (f *fixture) quota(hard, used corev1.ResourceList) {
 	f.t.Helper()
-	q := &corev1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Name: "tenant"}, Spec: corev1.ResourceQuotaSpec{Hard: hard}}
+	q := &corev1.ResourceQuota{Name: "tenant", Spec: corev1.ResourceQuotaSpec{Hard: hard}}
 	f.create(q)
 	f.setQuotaUsage(hard, used)
 }
@@ -45,7 +44,7 @@ func (f *fixture) setQuotaUsage(hard, used corev1.ResourceList) {
 func (f *fixture) limitRange(item corev1.LimitRangeItem) {
 	f.t.Helper()
 	f.create(&corev1.LimitRange{
-		ObjectMeta: metav1.ObjectMeta{Name: "tenant"}, Spec: corev1.LimitRangeSpec{Limits: []corev1.LimitRangeItem{item}},
+		Name: "tenant", Spec: corev1.LimitRangeSpec{Limits: []corev1.LimitRangeItem{item}},
 	})
 }
 
@@ -164,7 +163,7 @@ func TestQuotaTakenByOtherPodsIsReported(t *testing.T) {
 	f.run("again", func(j *backupsv1alpha1.RestoreJob) bool { return condition(j, "Deleted") == "True/FormerClusterGone" })
 	for _, name := range []string{"greedy-0", "greedy-1", "greedy-2"} {
 		f.create(&corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "c"}}},
+			Name: name, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "c"}}},
 		})
 	}
 	f.quota(amounts("pods", "3"), amounts("pods", "3"))
@@ -219,7 +218,7 @@ func TestLimitsCheckMatchesTheAPIServer(t *testing.T) {
 			f := newFixture(t)
 			if c.hard != nil {
 				f.create(&corev1.ResourceQuota{
-					ObjectMeta: metav1.ObjectMeta{Name: "tenant"}, Spec: corev1.ResourceQuotaSpec{Hard: c.hard, Scopes: c.scopes},
+					Name: "tenant", Spec: corev1.ResourceQuotaSpec{Hard: c.hard, Scopes: c.scopes},
 				})
 				none := corev1.ResourceList{}
 				for name := range c.hard {

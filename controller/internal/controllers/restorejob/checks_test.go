@@ -71,7 +71,7 @@ func TestClusterIsNotDeletedWhileAPodCannotTerminate(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.setupTenant("again")
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: f.ns}}
+	node := &corev1.Node{Name: f.ns}
 	require.NoError(t, f.admin.Create(t.Context(), node))
 	node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionUnknown}}
 	require.NoError(t, f.admin.Status().Update(t.Context(), node))
@@ -103,7 +103,7 @@ func TestNodesAreCheckedWhileReadyMembersIsTooLow(t *testing.T) {
 	f.setOptions("again", map[string]any{"safetySnapshot": false})
 	f.ops.off = true
 
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: f.ns}}
+	node := &corev1.Node{Name: f.ns}
 	node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
 	require.NoError(t, f.admin.Create(ctx, node))
 	binding := &corev1.Binding{Target: corev1.ObjectReference{Kind: "Node", Name: node.Name}}
@@ -148,7 +148,7 @@ func (f *fixture) certificates(secrets ...string) {
 func (f *fixture) storageClass(name string) {
 	f.t.Helper()
 	require.NoError(f.t, f.admin.Create(f.t.Context(),
-		&storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: name}, Provisioner: "tests/none"}))
+		&storagev1.StorageClass{Name: name, Provisioner: "tests/none"}))
 }
 
 // Running members no longer need their Secrets and StorageClass to exist, but their replacements do.

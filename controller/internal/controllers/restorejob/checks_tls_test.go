@@ -7,7 +7,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/rest"
@@ -22,11 +21,11 @@ import (
 // asUser returns a client for a user who may create and edit jobs and requests, and has the given additional rules.
 func (f *fixture) asUser(name string, rules ...rbacv1.PolicyRule) client.Client {
 	f.t.Helper()
-	f.create(&rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Name: name}, Rules: append(rules, rbacv1.PolicyRule{
+	f.create(&rbacv1.Role{Name: name, Rules: append(rules, rbacv1.PolicyRule{
 		APIGroups: []string{"backups.cozystack.io", "ops.cozy-etcd.io"}, Resources: []string{"restorejobs", "etcdopsrequests"},
 		Verbs: []string{"*"},
 	})}, &rbacv1.RoleBinding{
-		ObjectMeta: metav1.ObjectMeta{Name: name}, RoleRef: rbacv1.RoleRef{Kind: "Role", Name: name},
+		Name: name, RoleRef: rbacv1.RoleRef{Kind: "Role", Name: name},
 		Subjects: []rbacv1.Subject{{Kind: "User", Name: name}},
 	})
 	config := rest.CopyConfig(testEnv.cluster.Config)
@@ -52,7 +51,7 @@ func TestChangingTheClusterThroughARestoreRequiresPermissionToUpdateIt(t *testin
 	owner := f.asUser("cluster-owner", rbacv1.PolicyRule{
 		APIGroups: []string{etcdv1alpha2.GroupVersion.Group}, Resources: []string{"etcdclusters"}, Verbs: []string{"update"},
 	})
-	request := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: f.ns, Name: "tls"}}
+	request := &opsv1alpha1.EtcdOpsRequest{Namespace: f.ns, Name: "tls"}
 	request.Spec = opsv1alpha1.EtcdOpsRequestSpec{
 		Type: opsv1alpha1.ReconfigureTLS, BackupClassName: "s3", ReconfigureTLS: &opsv1alpha1.ReconfigureTLSSpec{},
 	}

@@ -2,6 +2,7 @@ package restorejob
 
 import (
 	"fmt"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -277,17 +278,17 @@ func setRestartSkippedCondition(s state.Observed, c status.Conditions) {
 // restartProblemsNote names the first failure and the first error of a restart of API servers. It does not use the
 // report's summary, which shortens each failure and would cut off its remedy.
 func restartProblemsNote(restart *kamaji.Restart) string {
-	note := ""
+	var note strings.Builder
 	for _, pod := range restart.Pods {
 		if pod.State == kamaji.RestartFailed {
-			note += fmt.Sprintf("; %s/%s: %s", pod.Namespace, pod.Name, pod.Message)
+			note.WriteString(fmt.Sprintf("; %s/%s: %s", pod.Namespace, pod.Name, pod.Message))
 			break
 		}
 	}
 	if len(restart.Errors) > 0 {
-		note += "; " + restart.Errors[0]
+		note.WriteString("; " + restart.Errors[0])
 	}
-	return note
+	return note.String()
 }
 
 // setFencedCondition reports whether the fence works. After the deletion, the condition keeps the result of the last

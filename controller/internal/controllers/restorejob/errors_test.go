@@ -27,8 +27,8 @@ func TestDecideOnError(t *testing.T) {
 	lost := errors.New("no route")
 	terminal := fault.Terminalf(backupsv1alpha1.ReasonRecreateRefused, "invalid")
 	record := statemachine.Action[*steps.Context]{Name: actionRecordOutcome}
-	resume := steps.Detail{Outcome: state.Outcome{Resume: true}}
-	keep := steps.Detail{Outcome: state.Outcome{KeepCheckpoint: true}}
+	resume := steps.Detail{Resume: true}
+	keep := steps.Detail{KeepCheckpoint: true}
 	late := func(s *state.Observed) { s.Now = now.Add(2 * time.Hour) }
 	noWorker := fault.Transientf(backupsv1alpha1.ReasonWorkerUnavailable, "no node")
 	unwritten := func(age time.Duration) state.Observed {

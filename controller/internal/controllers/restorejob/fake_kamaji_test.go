@@ -45,7 +45,7 @@ func (f *fixture) dataStore() *fakeKamaji {
 
 	key := ref("tls.key")
 	ds := &kamajiv1alpha1.DataStore{
-		ObjectMeta: metav1.ObjectMeta{Name: f.ns},
+		Name: f.ns,
 		Spec: kamajiv1alpha1.DataStoreSpec{
 			Driver:    kamajiv1alpha1.DriverEtcd,
 			Endpoints: []string{"etcd." + f.ns + ".svc:2379"},
@@ -75,13 +75,13 @@ func (f *fixture) deleteAtEnd(o client.Object) {
 func (k *fakeKamaji) createControlPlane(ns, name string, pods int, change func(*kamajiv1alpha1.TenantControlPlane)) {
 	k.t.Helper()
 	ctx := k.t.Context()
-	if err := k.admin.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: ns}}); err == nil {
+	if err := k.admin.Create(ctx, &corev1.Namespace{Name: ns}); err == nil {
 		k.await(func() bool {
 			return k.admin.Get(ctx, client.ObjectKey{Namespace: ns, Name: "default"}, &corev1.ServiceAccount{}) == nil
 		})
 	}
 
-	tcp := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: name}}
+	tcp := &kamajiv1alpha1.TenantControlPlane{Namespace: ns, Name: name}
 	tcp.Spec.ControlPlane.Service.ServiceType = "ClusterIP"
 	tcp.Spec.Kubernetes.Version = "v1.34.0"
 	tcp.Spec.NetworkProfile = &kamajiv1alpha1.NetworkProfile{}
@@ -93,28 +93,24 @@ func (k *fakeKamaji) createControlPlane(ns, name string, pods int, change func(*
 	require.NoError(k.t, k.admin.Status().Update(ctx, tcp))
 	labels := map[string]string{"kamaji.clastix.io/name": name}
 	template := corev1.PodTemplateSpec{
-		ObjectMeta: metav1.ObjectMeta{Labels: labels},
-		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "kube-apiserver", Image: "x"}}},
+		Labels: labels,
+		Spec:   corev1.PodSpec{Containers: []corev1.Container{{Name: "kube-apiserver", Image: "x"}}},
 	}
 
 	d := &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: ns,
-			Name:      name,
-			OwnerReferences: []metav1.OwnerReference{
-				*metav1.NewControllerRef(tcp, kamajiv1alpha1.GroupVersion.WithKind("TenantControlPlane")),
-			},
+		Namespace: ns,
+		Name:      name,
+		OwnerReferences: []metav1.OwnerReference{
+			*metav1.NewControllerRef(tcp, kamajiv1alpha1.GroupVersion.WithKind("TenantControlPlane")),
 		},
 		Spec: appsv1.DeploymentSpec{Selector: &metav1.LabelSelector{MatchLabels: labels}, Template: template},
 	}
 	require.NoError(k.t, k.admin.Create(ctx, d))
 	rs := &appsv1.ReplicaSet{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: ns,
-			Name:      name + "-1",
-			OwnerReferences: []metav1.OwnerReference{
-				*metav1.NewControllerRef(d, appsv1.SchemeGroupVersion.WithKind("Deployment")),
-			},
+		Namespace: ns,
+		Name:      name + "-1",
+		OwnerReferences: []metav1.OwnerReference{
+			*metav1.NewControllerRef(d, appsv1.SchemeGroupVersion.WithKind("Deployment")),
 		},
 		Spec: appsv1.ReplicaSetSpec{Selector: &metav1.LabelSelector{MatchLabels: labels}, Template: template},
 	}
@@ -126,7 +122,7 @@ func (k *fakeKamaji) createControlPlane(ns, name string, pods int, change func(*
 
 	// Pods that only have the labels are not API servers, whatever controls them.
 	k.createBarePod(ns, name+"-decoy", labels, nil)
-	stray := &appsv1.ReplicaSet{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: name + "-stray"}, Spec: rs.Spec}
+	stray := &appsv1.ReplicaSet{Namespace: ns, Name: name + "-stray", Spec: rs.Spec}
 	require.NoError(k.t, k.admin.Create(ctx, stray))
 	k.createBarePod(ns, name+"-strays", labels,
 		[]metav1.OwnerReference{*metav1.NewControllerRef(stray, appsv1.SchemeGroupVersion.WithKind("ReplicaSet"))})
@@ -134,13 +130,11 @@ func (k *fakeKamaji) createControlPlane(ns, name string, pods int, change func(*
 
 func (k *fakeKamaji) pod(rs *appsv1.ReplicaSet, labels map[string]string, ready bool) {
 	p := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace:    rs.Namespace,
-			GenerateName: rs.Name + "-",
-			Labels:       labels,
-			OwnerReferences: []metav1.OwnerReference{
-				*metav1.NewControllerRef(rs, appsv1.SchemeGroupVersion.WithKind("ReplicaSet")),
-			},
+		Namespace:    rs.Namespace,
+		GenerateName: rs.Name + "-",
+		Labels:       labels,
+		OwnerReferences: []metav1.OwnerReference{
+			*metav1.NewControllerRef(rs, appsv1.SchemeGroupVersion.WithKind("ReplicaSet")),
 		},
 		Spec: rs.Spec.Template.Spec,
 	}
@@ -150,8 +144,8 @@ func (k *fakeKamaji) pod(rs *appsv1.ReplicaSet, labels map[string]string, ready 
 
 func (k *fakeKamaji) createBarePod(ns, name string, labels map[string]string, owners []metav1.OwnerReference) {
 	p := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: name, Labels: labels, OwnerReferences: owners},
-		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "x"}}},
+		Namespace: ns, Name: name, Labels: labels, OwnerReferences: owners,
+		Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "x"}}},
 	}
 	require.NoError(k.t, k.admin.Create(k.t.Context(), p))
 	k.markRunning(p, true)
@@ -252,7 +246,7 @@ func (k *fakeKamaji) createKube(name string, replicas int32) (string, int32) {
 		p.Status.Storage.Setup.Schema = name + "_kube"
 	})
 	// No Kamaji runs here that would scale the Deployment down.
-	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "kube"}}
+	d := &appsv1.Deployment{Namespace: ns, Name: "kube"}
 	mergePatch := client.RawPatch(types.MergePatchType, []byte(`{"spec":{"replicas":0}}`))
 	require.NoError(k.t, k.admin.Patch(k.t.Context(), d, mergePatch))
 	return ns, replicas

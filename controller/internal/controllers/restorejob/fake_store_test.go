@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
@@ -163,7 +162,7 @@ func (f *fixture) login(ctx context.Context, ns string, source location.Source) 
 
 func storeSecret(password string) *corev1.Secret {
 	return &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Name: "creds"},
+		Name: "creds",
 		Data: map[string][]byte{
 			etcdv1alpha2.AccessKeyIDKey:     []byte("a"),
 			etcdv1alpha2.SecretAccessKeyKey: []byte(password),

@@ -9,7 +9,6 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -172,7 +171,7 @@ func (f *fixture) killNode() string {
 	f.t.Helper()
 	ctx := f.t.Context()
 	pod := &f.memberPods()[0]
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: f.ns}}
+	node := &corev1.Node{Name: f.ns}
 	require.NoError(f.t, f.admin.Create(ctx, node))
 	node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionUnknown}}
 	require.NoError(f.t, f.admin.Status().Update(ctx, node))
@@ -245,7 +244,7 @@ func withoutBootstrap(u *unstructured.Unstructured) *unstructured.Unstructured {
 func (f *fixture) secret(name string, data map[string][]byte) {
 	f.t.Helper()
 	require.NoError(f.t, f.admin.Create(f.t.Context(),
-		&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: f.ns, Name: name}, Data: data}))
+		&corev1.Secret{Namespace: f.ns, Name: name, Data: data}))
 }
 
 func contains(job *backupsv1alpha1.RestoreJob, text string) bool {

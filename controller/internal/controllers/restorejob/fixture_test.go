@@ -156,7 +156,7 @@ func newFixtureIn(t *testing.T, namespace string) *fixture {
 		Revisions:     800,
 		Keys:          7,
 	}
-	require.NoError(t, f.admin.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: f.ns}}))
+	require.NoError(t, f.admin.Create(t.Context(), &corev1.Namespace{Name: f.ns}))
 	f.await(func() bool {
 		key := client.ObjectKey{Namespace: f.ns, Name: "default"}
 		return f.admin.Get(t.Context(), key, &corev1.ServiceAccount{}) == nil
@@ -182,13 +182,11 @@ func (f *fixture) await(done func() bool) {
 func (f *fixture) reconciler() *Reconciler {
 	c := f.interceptedClient()
 	r := countingReader{f}
-	return &Reconciler{Tools: Tools{
-		Common: deps.Common{
-			Client:   c,
-			Uncached: deps.Uncached{Reader: r},
-			Events:   f.events,
-			Now:      func() time.Time { return time.Now().Add(f.clockOffset) },
-		},
+	return &Reconciler{
+		Client:        c,
+		Uncached:      deps.Uncached{Reader: r},
+		Events:        f.events,
+		Now:           func() time.Time { return time.Now().Add(f.clockOffset) },
 		Checkpoints:   &checkpoint.Store{Client: c, Reader: deps.Uncached{Reader: r}, Namespace: controllerNamespace},
 		Sources:       f,
 		Dialer:        f,
@@ -203,8 +201,7 @@ func (f *fixture) reconciler() *Reconciler {
 		RestoreMinors: func(context.Context) ([]string, error) { return []string{"3.6"}, nil },
 		OperatorRuns:  func(context.Context) error { return f.operatorRuns },
 
-		OperatorImages: f.operatorImages,
-	}}
+		OperatorImages: f.operatorImages}
 }
 
 // interceptedClient records the controller's writes, and can fail them or kill the controller after one.
@@ -264,7 +261,7 @@ func (f *fixture) reconcileOnce(job string) (res ctrl.Result, err error) {
 		}
 	}()
 	return f.reconciler().Reconcile(f.t.Context(), ctrl.Request{
-		NamespacedName: client.ObjectKey{Namespace: f.ns, Name: job},
+		Namespace: f.ns, Name: job,
 	})
 }
 
@@ -371,7 +368,7 @@ func (f *fixture) apply(u *unstructured.Unstructured) {
 
 func newRelease() *fluxv2.HelmRelease {
 	return &fluxv2.HelmRelease{
-		ObjectMeta: metav1.ObjectMeta{Name: "etcd", Finalizers: []string{"tests/helm"}},
+		Name: "etcd", Finalizers: []string{"tests/helm"},
 		Spec: fluxv2.HelmReleaseSpec{
 			Interval: metav1.Duration{Duration: time.Minute},
 			ChartRef: &fluxv2.ChartRef{Kind: "OCIRepository", Name: "etcd"},
@@ -395,7 +392,7 @@ func newBackup() *backupsv1alpha1.Backup {
 
 func newJob(name string) *backupsv1alpha1.RestoreJob {
 	return &backupsv1alpha1.RestoreJob{
-		ObjectMeta: metav1.ObjectMeta{Name: name},
+		Name: name,
 		Spec: backupsv1alpha1.RestoreJobSpec{
 			BackupRef: corev1.LocalObjectReference{Name: "good"},
 			Options:   &runtime.RawExtension{Raw: []byte(`{"restoreTimeoutSeconds":900}`)},

@@ -25,7 +25,7 @@ func (fakeLogOfDeletion) Resolve(
 	_ context.Context, _ verifier.Restore, _ location.Source, _ string, _ changelog.Target, _ verifier.Heads,
 	each func(changelog.Revision) error,
 ) (location.LogPoint, error) {
-	point := location.LogPoint{Point: changelog.Point{LogID: "a", Revision: 20, Time: now.Add(time.Minute)}}
+	point := location.LogPoint{LogID: "a", Revision: 20, Time: now.Add(time.Minute)}
 	if each == nil {
 		return point, nil
 	}

@@ -38,7 +38,7 @@ func newServingIncident(t *testing.T) *incident {
 }
 
 func (in *incident) scaleDeployment(replicas int) *appsv1.Deployment {
-	deployment := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: in.controlPlaneNS, Name: "kube"}}
+	deployment := &appsv1.Deployment{Namespace: in.controlPlaneNS, Name: "kube"}
 	patch := client.RawPatch(types.MergePatchType, fmt.Appendf(nil, `{"spec":{"replicas":%d}}`, replicas))
 	require.NoError(in.t, in.admin.Patch(in.t.Context(), deployment, patch))
 	return deployment
@@ -252,11 +252,11 @@ func TestAControlPlaneKeepsServingIfItWouldGetNoNewAPIServer(t *testing.T) {
 
 func (in *incident) enforceRestrictedPods() {
 	ctx := in.t.Context()
-	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: in.controlPlaneNS}}
+	namespace := &corev1.Namespace{Name: in.controlPlaneNS}
 	restricted := []byte(`{"metadata":{"labels":{"pod-security.kubernetes.io/enforce":"restricted"}}}`)
 	require.NoError(in.t, in.admin.Patch(ctx, namespace, client.RawPatch(types.MergePatchType, restricted)))
 	in.await(func() bool {
-		probe := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: in.controlPlaneNS, Name: "probe"}}
+		probe := &corev1.Pod{Namespace: in.controlPlaneNS, Name: "probe"}
 		probe.Spec.Containers = []corev1.Container{{Name: "c", Image: "x"}}
 		return apierrors.IsForbidden(in.admin.Create(ctx, probe, client.DryRunAll))
 	})

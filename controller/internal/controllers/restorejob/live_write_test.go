@@ -327,7 +327,7 @@ func (in *incident) lowerMemberQuota() {
 }
 
 func (in *incident) apiServerOnDeadNode() {
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: in.controlPlaneNS}}
+	node := &corev1.Node{Name: in.controlPlaneNS}
 	node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionUnknown}}
 	require.NoError(in.t, in.admin.Create(in.t.Context(), node))
 	in.t.Cleanup(func() { require.NoError(in.t, in.admin.Delete(context.Background(), node)) })

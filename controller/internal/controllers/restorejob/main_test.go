@@ -19,7 +19,6 @@ import (
 	"helm.sh/helm/v3/pkg/engine"
 	corev1 "k8s.io/api/core/v1"
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	ctrl "sigs.k8s.io/controller-runtime"
@@ -104,7 +103,7 @@ func startTestEnv(ctx context.Context) error {
 	if err := startFences(ctx); err != nil {
 		return err
 	}
-	return testEnv.client.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: controllerNamespace}})
+	return testEnv.client.Create(ctx, &corev1.Namespace{Name: controllerNamespace})
 }
 
 // startFences runs the controller that copies each fence to its Namespace.

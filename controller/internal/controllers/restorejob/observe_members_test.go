@@ -9,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -77,7 +76,7 @@ func TestRestoreWaitsUntilTheDataStoreClientCanRead(t *testing.T) {
 	f := newFixture(t)
 	f.setupSingleMember("again")
 	f.dataStore()
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: f.ns, Name: "s"}}
+	secret := &corev1.Secret{Namespace: f.ns, Name: "s"}
 	require.NoError(t, f.admin.Delete(t.Context(), secret))
 	denied := true
 	asked := 0

@@ -85,7 +85,7 @@ func TestARestoreDoesNotWaitForAHelmActionThatWaitsForTheEtcd(t *testing.T) {
 
 // createRequest creates a request that has not started.
 func (f *fixture) createRequest(name, cluster string) *opsv1alpha1.EtcdOpsRequest {
-	request := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	request := &opsv1alpha1.EtcdOpsRequest{Name: name}
 	request.Spec.ClusterRef.Name = cluster
 	request.Spec.Type = opsv1alpha1.Reconfigure
 	f.create(request)

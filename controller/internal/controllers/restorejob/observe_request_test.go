@@ -83,7 +83,7 @@ func helmReleaseSecret(t *testing.T, ns string) *corev1.Secret {
 	require.NoError(t, err)
 	require.NoError(t, z.Close())
 	return &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "sh.helm.release.v1.etcd.v7"}, Type: "helm.sh/release.v1",
+		Namespace: ns, Name: "sh.helm.release.v1.etcd.v7", Type: "helm.sh/release.v1",
 		Data: map[string][]byte{"release": []byte(base64.StdEncoding.EncodeToString(packed.Bytes()))},
 	}
 }
@@ -201,7 +201,7 @@ func TestRestoreWithoutAnySpecIsRefused(t *testing.T) {
 }
 
 func newStrategy(name string) *strategyv1alpha1.Etcd {
-	s := &strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	s := &strategyv1alpha1.Etcd{Name: name}
 	s.Spec.Template.Destination.S3 = &strategyv1alpha1.EtcdS3{
 		Bucket: "{{ .Parameters.bucket }}", Endpoint: "http://s3.example:9000",
 		Key:                  "inst/{{ .Application.metadata.namespace }}/{{ .Application.metadata.name }}/",
@@ -214,7 +214,7 @@ func newClass(name string) *backupsv1alpha1.BackupClass {
 	group := "apps.cozystack.io"
 	strategies := "strategy.backups.cozystack.io"
 	return &backupsv1alpha1.BackupClass{
-		ObjectMeta: metav1.ObjectMeta{Name: name},
+		Name: name,
 		Spec: backupsv1alpha1.BackupClassSpec{Strategies: []backupsv1alpha1.BackupClassStrategy{{
 			Application: backupsv1alpha1.ApplicationSelector{APIGroup: &group, Kind: "Etcd"},
 			StrategyRef: corev1.TypedLocalObjectReference{APIGroup: &strategies, Kind: "Etcd", Name: name},
@@ -273,7 +273,7 @@ func TestUntrustedBackupLocationIsRefused(t *testing.T) {
 			require.NoError(t, f.admin.Create(t.Context(), newStrategy(f.ns)))
 			require.NoError(t, f.admin.Create(t.Context(), newClass(f.ns)))
 			f.setupTenant("again")
-			require.NoError(t, f.admin.Delete(t.Context(), &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: f.ns, Name: "good"}}))
+			require.NoError(t, f.admin.Delete(t.Context(), &backupsv1alpha1.Backup{Namespace: f.ns, Name: "good"}))
 			backup := storedBackup(f.ns, f.ns)
 			c.change(backup)
 			f.create(backup)

@@ -69,34 +69,32 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 
 func (r *Reconciler) buildOperation() {
 	r.operation = restoreOperation{
-		Client:  r.Client,
-		Now:     r.Now,
-		Table:   Table,
-		Observe: r.observeOrPartial,
-		New:     func() *backupsv1alpha1.RestoreJob { return &backupsv1alpha1.RestoreJob{} },
-		Status:  statusFields,
-		Hooks: restoreHooks{
-			Uncached:     &r.Uncached,
-			Skip:         Finished,
-			Ended:        state.Terminal,
-			Deadline:     deadlineOnceStarted,
-			RetryForever: true,
-			OnDeleted: func(ctx context.Context, job types.NamespacedName) {
-				metrics.ForgetTenant(ctx, r.Uncached, job.Namespace)
-			},
-
-			BeforeAction:  r.refreshBeforePatch,
-			OnActionError: onActionError,
-			Cause:         func(rc *steps.Context, d steps.Decision) string { return rc.Cause(d.Message) },
-
-			UpdateStatus:     updateStatus,
-			Message:          r.statusMessage,
-			AfterStatusPatch: r.emitEvents,
-
-			OnObserveError:  onObserveError,
-			ObserveDeadline: deadlineWhileUnreadable,
-			Abandon:         abandonUnreadable,
+		Client:       r.Client,
+		Now:          r.Now,
+		Table:        Table,
+		Observe:      r.observeOrPartial,
+		New:          func() *backupsv1alpha1.RestoreJob { return &backupsv1alpha1.RestoreJob{} },
+		Status:       statusFields,
+		Uncached:     &r.Uncached,
+		Skip:         Finished,
+		Ended:        state.Terminal,
+		Deadline:     deadlineOnceStarted,
+		RetryForever: true,
+		OnDeleted: func(ctx context.Context, job types.NamespacedName) {
+			metrics.ForgetTenant(ctx, r.Uncached, job.Namespace)
 		},
+
+		BeforeAction:  r.refreshBeforePatch,
+		OnActionError: onActionError,
+		Cause:         func(rc *steps.Context, d steps.Decision) string { return rc.Cause(d.Message) },
+
+		UpdateStatus:     updateStatus,
+		Message:          r.statusMessage,
+		AfterStatusPatch: r.emitEvents,
+
+		OnObserveError:  onObserveError,
+		ObserveDeadline: deadlineWhileUnreadable,
+		Abandon:         abandonUnreadable,
 	}
 }
 

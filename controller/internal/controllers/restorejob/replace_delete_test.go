@@ -12,7 +12,6 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
@@ -62,7 +61,7 @@ func TestNamespaceDeletedDuringARestore(t *testing.T) {
 	f.setupSingleMember("again")
 	f.patchCluster(`{"metadata":{"finalizers":["tests/hold"]}}`)
 	f.runUntilReason("again", backupsv1alpha1.ReasonWaitingForDeletion)
-	require.NoError(t, f.admin.Delete(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: f.ns}}))
+	require.NoError(t, f.admin.Delete(t.Context(), &corev1.Namespace{Name: f.ns}))
 	f.run("again", func(j *backupsv1alpha1.RestoreJob) bool { return j == nil })
 	require.Nil(t, f.suspended(), "Flux may uninstall")
 	require.Equal(t, []string{"tests/helm"}, f.helmRelease().GetFinalizers())

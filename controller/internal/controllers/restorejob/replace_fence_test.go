@@ -169,9 +169,9 @@ func TestMissingFenceRequiresTheFlag(t *testing.T) {
 func (f *fixture) freezeNamespace() (unfreeze func()) {
 	ctx := f.t.Context()
 	name := metav1.ObjectMeta{Name: "frozen-" + f.ns}
-	updates := admissionv1.NamedRuleWithOperations{ResourceNames: []string{f.ns}}
-	updates.Operations = []admissionv1.OperationType{admissionv1.Update}
-	updates.Rule = admissionv1.Rule{APIGroups: []string{""}, APIVersions: []string{"v1"}, Resources: []string{"namespaces"}}
+	updates := admissionv1.NamedRuleWithOperations{ResourceNames: []string{f.ns},
+		Operations: []admissionv1.OperationType{admissionv1.Update},
+		Rule:       admissionv1.Rule{APIGroups: []string{""}, APIVersions: []string{"v1"}, Resources: []string{"namespaces"}}}
 	policy := &admissionv1.ValidatingAdmissionPolicy{ObjectMeta: name}
 	policy.Spec.MatchConstraints = &admissionv1.MatchResources{ResourceRules: []admissionv1.NamedRuleWithOperations{updates}}
 	policy.Spec.Validations = []admissionv1.Validation{{Expression: "false", Message: "the Namespace is frozen"}}

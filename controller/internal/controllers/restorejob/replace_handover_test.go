@@ -222,13 +222,12 @@ func TestOnlyAPIServerIsNeverLeftWithItsDeployment(t *testing.T) {
 func TestOnlyAPIServerIsRestartedBesideATerminatingPod(t *testing.T) {
 	t.Parallel()
 	s := newOnlyAPIServer(newFixture(t))
-	terminating := &corev1.Pod{Spec: s.old.Spec, ObjectMeta: metav1.ObjectMeta{
+	terminating := &corev1.Pod{Spec: s.old.Spec,
 		Namespace:       s.old.Namespace,
 		Name:            "evicted",
 		Labels:          s.old.Labels,
 		OwnerReferences: s.sets[s.name].OwnerReferences,
-		Finalizers:      []string{"example.com/hold"},
-	}}
+		Finalizers:      []string{"example.com/hold"}}
 	require.NoError(t, s.admin.Create(t.Context(), terminating))
 	require.NoError(t, s.admin.Delete(t.Context(), terminating))
 	s.run("again", func(job *backupsv1alpha1.RestoreJob) bool { return contains(job, "waiting until its") })

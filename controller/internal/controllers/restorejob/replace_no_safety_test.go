@@ -157,7 +157,7 @@ func TestAReplaceWithoutQuorumSucceedsIfNoVolumeIsLeft(t *testing.T) {
 // setupOnlyVolume creates a tenant with one member, whose StorageClass has no other volume and creates none.
 func (f *fixture) setupOnlyVolume(job string) (volume string) {
 	f.t.Helper()
-	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: f.ns}, Provisioner: preflight.NoProvisioner}
+	class := &storagev1.StorageClass{Name: f.ns, Provisioner: preflight.NoProvisioner}
 	require.NoError(f.t, f.admin.Create(f.t.Context(), class))
 	f.create(newRelease(), storeSecret("p"))
 	cluster := chartCluster(f.ns, true)

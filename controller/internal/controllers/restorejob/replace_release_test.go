@@ -156,7 +156,7 @@ func (f *fixture) reconcileWithoutReleaseKind(job string, missing error) error {
 			return c.Get(ctx, key, o, opts...)
 		},
 	})}
-	_, err := r.Reconcile(f.t.Context(), ctrl.Request{NamespacedName: client.ObjectKey{Namespace: f.ns, Name: job}})
+	_, err := r.Reconcile(f.t.Context(), ctrl.Request{Namespace: f.ns, Name: job})
 	return err
 }
 

@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -126,7 +125,7 @@ func TestDeletionsDuringARollback(t *testing.T) {
 		"the job":     {func(f *fixture) error { return f.admin.Delete(f.t.Context(), f.job("again")) }, ""},
 		"the release": {func(f *fixture) error { return f.admin.Delete(f.t.Context(), f.helmRelease()) }, backupsv1alpha1.ReasonAborted},
 		"the namespace": {func(f *fixture) error {
-			return f.admin.Delete(f.t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: f.ns}})
+			return f.admin.Delete(f.t.Context(), &corev1.Namespace{Name: f.ns})
 		}, "gone"},
 	} {
 		t.Run(name, func(t *testing.T) {

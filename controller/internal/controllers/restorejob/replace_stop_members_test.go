@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -159,13 +158,13 @@ func (f *fixture) releaseMembers(pods []corev1.Pod) {
 }
 
 func (f *fixture) patchMemberOf(pod corev1.Pod, patch string) {
-	member := &etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Namespace: f.ns, Name: pod.Name}}
+	member := &etcdv1alpha2.EtcdMember{Namespace: f.ns, Name: pod.Name}
 	require.NoError(f.t, f.admin.Patch(f.t.Context(), member, client.RawPatch(types.MergePatchType, []byte(patch))))
 }
 
 // createUnownedCopy creates a scheduled Pod that has a member's labels, but belongs to no member.
 func (f *fixture) createUnownedCopy(member corev1.Pod, name string) corev1.Pod {
-	pod := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: member.Labels}, Spec: member.Spec}
+	pod := corev1.Pod{Name: name, Labels: member.Labels, Spec: member.Spec}
 	pod.Spec.NodeName = f.ns
 	f.create(&pod)
 	return pod

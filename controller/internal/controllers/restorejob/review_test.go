@@ -193,7 +193,7 @@ func TestARecreatedOrDeletedControlPlaneIsRestoredOnlyWhenNamed(t *testing.T) {
 // mountEncryption gives the API server of a control plane an EncryptionConfiguration with these keys.
 func (r *reviewFixture) mountEncryption(ns, keys string) {
 	ctx := r.t.Context()
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: ns, GenerateName: "encryption-"}}
+	secret := &corev1.Secret{Namespace: ns, GenerateName: "encryption-"}
 	secret.StringData = map[string]string{"c.yaml": "resources: [{resources: [secrets], providers: [{aescbc: {keys: [" + keys + "]}}]}]"}
 	require.NoError(r.t, r.admin.Create(ctx, secret))
 	d := &appsv1.Deployment{}

@@ -47,7 +47,7 @@ func captured() state.Observed {
 	s := started()
 	s.Request = nil
 	s.Checkpoint = &checkpoint.Checkpoint{
-		Options: checkpoint.Options{TimeoutSeconds: 3600}, SHA256: "5a", PreviousUID: "old", PreviousClusterID: "a1", Revision: 10,
+		TimeoutSeconds: 3600, SHA256: "5a", PreviousUID: "old", PreviousClusterID: "a1", Revision: 10,
 		Verified: &snapshotinfo.Verified{Keys: 4}, Staged: plannedStaging(), Release: &checkpoint.Release{},
 	}
 	s.Checkpoint.SetIntent(checkpoint.StepSuspend, now)

@@ -44,10 +44,9 @@ func TestSeedCleanerRemovesTheSnapshotReference(t *testing.T) {
 	}
 	cleaned := func() bool {
 		t.Helper()
-		cleaner := &restorecleanup.Seeds{Common: deps.Common{
+		cleaner := &restorecleanup.Seeds{
 			Client:   f.interceptedClient(),
-			Uncached: deps.Uncached{Reader: f.admin},
-		}}
+			Uncached: deps.Uncached{Reader: f.admin}}
 		_, err := cleaner.Reconcile(t.Context(), ctrl.Request{NamespacedName: name})
 		require.NoError(t, err)
 		require.NoError(t, f.admin.Get(t.Context(), name, m))
@@ -92,15 +91,15 @@ func TestSecretOfARestoredPodCannotBeDeleted(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	secret := func(name string) *corev1.Secret {
-		return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: f.ns, Name: name}}
+		return &corev1.Secret{Namespace: f.ns, Name: name}
 	}
 	init := corev1.Container{Name: "restore", Image: "operator",
 		Env: []corev1.EnvVar{{Name: "PLAIN", Value: "x"}, {Name: "AWS_ACCESS_KEY_ID", ValueFrom: &corev1.EnvVarSource{
-			SecretKeyRef: &corev1.SecretKeySelector{LocalObjectReference: corev1.LocalObjectReference{Name: "creds"}, Key: "AWS_ACCESS_KEY_ID"},
+			SecretKeyRef: &corev1.SecretKeySelector{Name: "creds", Key: "AWS_ACCESS_KEY_ID"},
 		}}}}
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: "etcd-seed", Labels: map[string]string{etcdv1alpha2.LabelCluster: "etcd"}},
-		Spec:       corev1.PodSpec{InitContainers: []corev1.Container{init}, Containers: []corev1.Container{{Name: "etcd", Image: "etcd"}}},
+		Name: "etcd-seed", Labels: map[string]string{etcdv1alpha2.LabelCluster: "etcd"},
+		Spec: corev1.PodSpec{InitContainers: []corev1.Container{init}, Containers: []corev1.Container{{Name: "etcd", Image: "etcd"}}},
 	}
 	cluster := chartCluster(f.ns, true)
 	cluster.SetAnnotations(map[string]string{backupsv1alpha1.AnnotationRestoredBy: "an earlier job"})

@@ -158,7 +158,7 @@ func (r *Reconciler) jobsAwaitingLog(ctx context.Context, object client.Object) 
 	if namespace == "" {
 		return nil
 	}
-	return r.unfinishedJobsIn(ctx, &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Namespace: namespace}})
+	return r.unfinishedJobsIn(ctx, &metav1.PartialObjectMetadata{Namespace: namespace})
 }
 
 // unfinishedJobsIn returns the unfinished jobs in an object's namespace.

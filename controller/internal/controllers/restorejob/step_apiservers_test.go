@@ -78,7 +78,7 @@ func TestRefusedEvictionIsReportedAndDoesNotFailTheRestore(t *testing.T) {
 	protected, evictable := f.ns+"-a/protected", f.ns+"-b/evictable"
 	before, replaceable := k.uids(protected), k.uids(evictable)
 	pdb := &policyv1.PodDisruptionBudget{
-		ObjectMeta: metav1.ObjectMeta{Namespace: f.ns + "-a", Name: "p"},
+		Namespace: f.ns + "-a", Name: "p",
 		Spec: policyv1.PodDisruptionBudgetSpec{
 			Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"kamaji.clastix.io/name": "protected"}},
 		},

@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/tools/events"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -57,7 +56,7 @@ func (f *fixture) rotate(password string) {
 
 func (f *fixture) deleteStoreSecret() {
 	f.t.Helper()
-	require.NoError(f.t, f.admin.Delete(f.t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: f.ns, Name: "creds"}}))
+	require.NoError(f.t, f.admin.Delete(f.t.Context(), &corev1.Secret{Namespace: f.ns, Name: "creds"}))
 }
 
 func (f *fixture) savedPassword() string {
@@ -190,7 +189,7 @@ func TestStagedSnapshotsAreDeletedWithTheirNamespace(t *testing.T) {
 	f := newFixture(t)
 	f.runUntilRecreated("again")
 	require.Len(t, f.stagedKeys(), 1)
-	require.NoError(t, f.admin.Delete(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: f.ns}}))
+	require.NoError(t, f.admin.Delete(t.Context(), &corev1.Namespace{Name: f.ns}))
 	f.run("again", func(j *backupsv1alpha1.RestoreJob) bool { return j == nil })
 	f.await(func() bool { return f.cluster() == nil })
 	f.await(func() bool {
@@ -208,7 +207,7 @@ func TestStagedSnapshotsAreDeletedWithoutTheTenantSecret(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.runUntilRecreated("again")
-	require.NoError(t, f.admin.Delete(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: f.ns, Name: "creds"}}))
+	require.NoError(t, f.admin.Delete(t.Context(), &corev1.Secret{Namespace: f.ns, Name: "creds"}))
 	f.ops.off = false
 	require.Equal(t, phaseSucceeded, f.finish("again").Status.Phase)
 	require.Empty(t, f.stagedKeys())

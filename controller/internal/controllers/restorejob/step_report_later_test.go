@@ -83,8 +83,8 @@ func (f *fixture) setupTenantWithOpenLog(backup *backupsv1alpha1.Backup, job *ba
 
 	logs, err := changelogstate.Save(f.t.Context(), f.admin, f.logState())
 	require.NoError(f.t, err)
-	head := changelog.Head{Stored: revision, Through: time.Now()}
-	head.LogID = base.LogID
+	head := changelog.Head{Stored: revision, Through: time.Now(),
+		LogID: base.LogID}
 	_, err = changelogstate.SetLogs(f.t.Context(), f.admin, f.admin, logs, changelogstate.Logs{Open: &changelogstate.Log{Head: head}})
 	require.NoError(f.t, err)
 }

@@ -224,8 +224,8 @@ func TestReportNameIsTaken(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.setupDryRun("what-if")
-	f.create(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "what-if-report"}},
-		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "again-report"}})
+	f.create(&corev1.ConfigMap{Name: "what-if-report"},
+		&corev1.ConfigMap{Name: "again-report"})
 	before := f.resourceVersions()
 	job := f.finish("what-if")
 	require.Equal(t, "False/"+backupsv1alpha1.ReasonReportRefused, condition(job, "Ready"))

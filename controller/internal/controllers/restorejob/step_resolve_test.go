@@ -143,7 +143,7 @@ func TestOnlyAServingClusterMakesLatestWait(t *testing.T) {
 	f := newFixture(t)
 	ctx := t.Context()
 	f.changeLogs = fakeChangeLogs(func() (location.LogPoint, error) {
-		return location.LogPoint{Point: changelog.Point{LogID: "a", Revision: f.verified.Revision}}, nil
+		return location.LogPoint{LogID: "a", Revision: f.verified.Revision}, nil
 	})
 	f.setupSingleMember("again")
 	f.setOptions("again", map[string]any{"recoveryTime": "latest", "safetySnapshot": false})

@@ -8,7 +8,6 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -36,11 +35,9 @@ func TestACancelledSafetySnapshotIsDeletedAfterItsUploadHasEnded(t *testing.T) {
 	f := newFixture(t)
 	safety := f.deleteJobDuringSafetySnapshot(etcdv1alpha2.SnapshotStarted)
 	uploader := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Name:   "uploader",
-			Labels: map[string]string{batchv1.JobNameLabel: safety.Snapshot + "-snapshot"},
-		},
-		Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "agent", Image: "agent"}}},
+		Name:   "uploader",
+		Labels: map[string]string{batchv1.JobNameLabel: safety.Snapshot + "-snapshot"},
+		Spec:   corev1.PodSpec{Containers: []corev1.Container{{Name: "agent", Image: "agent"}}},
 	}
 	f.create(uploader)
 

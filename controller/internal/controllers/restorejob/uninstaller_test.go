@@ -45,7 +45,7 @@ func (f *fixture) reconcileUninstaller() time.Duration {
 	d := &restorecleanup.Uninstaller{Common: depstest.New(f.admin, f.events, func() time.Time {
 		return time.Now().Add(f.clockOffset)
 	}), Finished: Finished}
-	res, err := d.Reconcile(f.t.Context(), ctrl.Request{NamespacedName: client.ObjectKey{Namespace: f.ns, Name: "etcd"}})
+	res, err := d.Reconcile(f.t.Context(), ctrl.Request{Namespace: f.ns, Name: "etcd"})
 	require.NoError(f.t, err)
 	return res.RequeueAfter
 }

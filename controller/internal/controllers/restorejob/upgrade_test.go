@@ -13,7 +13,6 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
@@ -100,7 +99,7 @@ func (f *fixture) deleteNamespace() {
 	f.t.Helper()
 	require.Equal(f.t, []string{"tests/helm"}, f.helmRelease().GetFinalizers())
 	f.patchRelease(`{"metadata":{"finalizers":null}}`)
-	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: f.ns}}
+	ns := &corev1.Namespace{Name: f.ns}
 	require.NoError(f.t, f.admin.Delete(f.t.Context(), ns))
 	f.await(func() bool { return apierrors.IsNotFound(f.admin.Get(f.t.Context(), client.ObjectKey{Name: f.ns}, ns)) })
 }

@@ -41,7 +41,7 @@ func (r *Reconciler) setupCensus(mgr ctrl.Manager, guard deps.Guard) error {
 
 // requestForNamespace returns a request that has only the namespace of an object, and no name.
 func requestForNamespace(_ context.Context, object client.Object) []reconcile.Request {
-	return []reconcile.Request{{NamespacedName: client.ObjectKey{Namespace: object.GetNamespace()}}}
+	return []reconcile.Request{{Namespace: object.GetNamespace()}}
 }
 
 // census records the lineage of the Backups that were created without a lineage, and updates the metric of unmanaged

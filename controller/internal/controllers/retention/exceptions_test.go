@@ -93,7 +93,7 @@ func TestEndingTheWaitForAMirrorIsAnnounced(t *testing.T) {
 		"a shorter maxAge":   editSpec(`{"retention":{"maxAge":"1d"}}`),
 		"the mirror is gone": func(s *fixture, m client.Object) { require.NoError(s, s.Delete(s.Context(), m)) },
 		"the namespace loses its label": func(s *fixture, _ client.Object) {
-			namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: s.namespace}}
+			namespace := &corev1.Namespace{Name: s.namespace}
 			s.patch(namespace, `{"metadata":{"labels":{"m":null}}}`)
 		},
 	} {
@@ -118,10 +118,10 @@ func TestEndingTheWaitForAMirrorIsAnnounced(t *testing.T) {
 // createMirror creates a BackupMirror that selects the namespace by its label m.
 func (s *fixture) createMirror() *mirrorv1alpha1.BackupMirror {
 	s.Helper()
-	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: s.namespace}}
+	namespace := &corev1.Namespace{Name: s.namespace}
 	s.patch(namespace, `{"metadata":{"labels":{"m":%q}}}`, s.namespace)
 
-	m := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: s.namespace}}
+	m := &mirrorv1alpha1.BackupMirror{Name: s.namespace}
 	m.Spec.NamespaceSelector = &metav1.LabelSelector{MatchLabels: map[string]string{"m": s.namespace}}
 	m.Spec.Encryption.Recipients = []mirrorv1alpha1.Recipient{"age1"}
 	m.Spec.Destination.S3 = mirrorv1alpha1.S3{

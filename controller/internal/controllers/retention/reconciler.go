@@ -55,16 +55,14 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 // init builds the state machine.
 func (r *Reconciler) init() {
 	r.operation = statemachine.Operation[*backupsv1alpha1.Plan, Observed, *reconcileContext, Effect]{
-		Client:  r.Client,
-		Now:     r.Now,
-		Table:   Table,
-		Observe: r.observe,
-		New:     func() *backupsv1alpha1.Plan { return &backupsv1alpha1.Plan{} },
-		Status:  discardedStatus,
-		Hooks: statemachine.Hooks[*backupsv1alpha1.Plan, Observed, *reconcileContext, Effect]{
-			UpdateStatus:     updateStatus,
-			AfterStatusPatch: r.emitEvent,
-		},
+		Client:           r.Client,
+		Now:              r.Now,
+		Table:            Table,
+		Observe:          r.observe,
+		New:              func() *backupsv1alpha1.Plan { return &backupsv1alpha1.Plan{} },
+		Status:           discardedStatus,
+		UpdateStatus:     updateStatus,
+		AfterStatusPatch: r.emitEvent,
 	}
 }
 

@@ -47,7 +47,7 @@ func newFixture(t *testing.T, rules map[string]string) *fixture {
 	s := &fixture{T: t, Client: platform.Env(t).Client, namespace: platform.Namespace(t), now: now}
 	s.aliases = map[string]string{}
 	s.replaceCluster(nil)
-	s.class = &backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{Name: s.namespace},
+	s.class = &backupsv1alpha1.BackupClass{Name: s.namespace,
 		Spec: backupsv1alpha1.BackupClassSpec{Strategies: []backupsv1alpha1.BackupClassStrategy{{
 			Application: backupsv1alpha1.ApplicationSelector{Kind: "Etcd"}, StrategyRef: backupstrategy.StrategyRef("s"), Parameters: rules,
 		}}}}

@@ -53,10 +53,9 @@ func (p *platform) requireWithheld(cluster, reason, text string) {
 func TestRequestsThatATenantApprovedTakeNoSlot(t *testing.T) {
 	p := newPlatform(t)
 	for i := range p.MaxChanging {
-		forged := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{
+		forged := &opsv1alpha1.EtcdOpsRequest{
 			Namespace: fmt.Sprint("other-", i), Name: "forged", Labels: map[string]string{opsv1alpha1.LabelEdited: "etcd"},
-			Annotations: map[string]string{opsv1alpha1.AnnotationApproved: opsv1alpha1.ChangesAutomatic},
-		}}
+			Annotations: map[string]string{opsv1alpha1.AnnotationApproved: opsv1alpha1.ChangesAutomatic}}
 		forged.Spec.ClusterRef.Name = "a/b"
 		require.NoError(t, p.Create(t.Context(), forged))
 	}
@@ -101,10 +100,9 @@ func TestScalingFromACommitNeedsASlot(t *testing.T) {
 	p.MaxChanging = 0
 	c := p.cluster("etcd", opsv1alpha1.ChangesManual, oneReplica)
 	update(p, "etcd", "etcd", c, func(c *etcdv1alpha2.EtcdCluster) { c.Annotations[gitopsv1alpha1.AnnotationWrapper] = "" })
-	scaling := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{
+	scaling := &opsv1alpha1.EtcdOpsRequest{
 		Namespace: c.Namespace, Name: "scale", Labels: map[string]string{opsv1alpha1.LabelEdited: c.Name},
-		Annotations: map[string]string{"cozy-etcd.io/auto-approve": "true"},
-	}}
+		Annotations: map[string]string{"cozy-etcd.io/auto-approve": "true"}}
 	scaling.Spec.ClusterRef.Name = c.Name
 	scaling.Spec.Type = opsv1alpha1.HorizontalScaling
 	require.NoError(t, p.Create(t.Context(), scaling))

@@ -102,7 +102,7 @@ func (p *platform) cluster(name, mode string, edit func(*etcdv1alpha2.EtcdCluste
 	meta.SetStatusCondition(&c.Status.Conditions, metav1.Condition{
 		Type: etcdv1alpha2.ConditionAvailable, Status: metav1.ConditionTrue, Reason: etcdv1alpha2.ReasonQuorumHealthy,
 	})
-	m := &etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Name: name + "-a"}}
+	m := &etcdv1alpha2.EtcdMember{Name: name + "-a"}
 	m.Spec.Version = c.Spec.Version
 	m.Spec.Resources = c.Spec.Resources
 	edit(&c.Spec)
@@ -119,10 +119,9 @@ func (p *platform) addMember(c *etcdv1alpha2.EtcdCluster, m *etcdv1alpha2.EtcdMe
 	m.Status.IsVoter = true
 	m.Status.Conditions = []metav1.Condition{{Type: etcdv1alpha2.ConditionReady, Status: metav1.ConditionTrue}}
 	require.NoError(p, p.Create(p.Context(), m))
-	require.NoError(p, p.Create(p.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{
+	require.NoError(p, p.Create(p.Context(), &corev1.Pod{
 		Namespace: m.Namespace, Name: m.Name, Labels: m.Labels,
-		OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(m, etcdv1alpha2.GroupVersion.WithKind("EtcdMember"))},
-	}}))
+		OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(m, etcdv1alpha2.GroupVersion.WithKind("EtcdMember"))}}))
 }
 
 // update changes the object of that name.
@@ -284,7 +283,7 @@ func TestAnEditIsAsOldAsItsProposal(t *testing.T) {
 	})
 	for created, want := range map[int]int{2: 2, 8: 4} {
 		require.Equal(t, want, editTime(u,
-			&opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: *day(created)}}).UTC().Day())
+			&opsv1alpha1.EtcdOpsRequest{CreationTimestamp: *day(created)}).UTC().Day())
 	}
 }
 

@@ -167,7 +167,7 @@ func TestAClusterScaledToZeroIsCurrentAndGetsNoRequests(t *testing.T) {
 	})
 	require.Equal(t, metav1.ConditionFalse, p.condition("etcd").Status, "the member still runs")
 	update(p, "etcd", "etcd-a", &etcdv1alpha2.EtcdMember{}, func(m *etcdv1alpha2.EtcdMember) { m.Spec.Dormant = true })
-	require.NoError(t, p.Delete(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "etcd", Name: "etcd-a"}}))
+	require.NoError(t, p.Delete(t.Context(), &corev1.Pod{Namespace: "etcd", Name: "etcd-a"}))
 	require.Equal(t, metav1.ConditionTrue, p.condition("etcd").Status)
 	require.Empty(t, p.requests())
 }
@@ -175,7 +175,7 @@ func TestAClusterScaledToZeroIsCurrentAndGetsNoRequests(t *testing.T) {
 func TestAnIncompleteUpgradeIsReportedAndCanBeReverted(t *testing.T) {
 	p := newPlatform(t)
 	c := p.cluster("etcd", "", func(*etcdv1alpha2.EtcdClusterSpec) {})
-	upgraded := &etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Name: "etcd-b"}}
+	upgraded := &etcdv1alpha2.EtcdMember{Name: "etcd-b"}
 	upgraded.Spec.Version = "3.7.0"
 	upgraded.Spec.Resources = c.Spec.Resources
 	p.addMember(c, upgraded)

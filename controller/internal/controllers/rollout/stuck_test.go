@@ -28,7 +28,7 @@ var (
 func withCorrectedAffinity(t *testing.T, policy string) *platform {
 	p := newPlatform(t)
 	cluster := p.cluster("a", policy, func(*etcdv1alpha2.EtcdClusterSpec) {})
-	p.addMember(cluster, &etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Name: stuckKey.Name}})
+	p.addMember(cluster, &etcdv1alpha2.EtcdMember{Name: stuckKey.Name})
 	p.editStuckMember(func(m *etcdv1alpha2.EtcdMember) {
 		m.Spec.Version = cluster.Spec.Version
 		m.Spec.Affinity = wrongAffinity
@@ -134,10 +134,9 @@ func TestACorrectionKeepsAPodThatHoldsATerminatingClaim(t *testing.T) {
 			}
 		})
 		owner := metav1.NewControllerRef(member, etcdv1alpha2.GroupVersion.WithKind("EtcdMember"))
-		claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{
+		claim := &corev1.PersistentVolumeClaim{
 			Namespace: "a", Name: "data-a-b", Labels: member.Labels,
-			OwnerReferences: []metav1.OwnerReference{*owner}, Finalizers: []string{"kubernetes.io/pvc-protection"},
-		}}
+			OwnerReferences: []metav1.OwnerReference{*owner}, Finalizers: []string{"kubernetes.io/pvc-protection"}}
 		require.NoError(t, p.Create(t.Context(), claim))
 		require.NoError(t, p.Delete(t.Context(), claim))
 

@@ -29,8 +29,8 @@ func TestAScaleInContinuesAfterTheDeadlineOnlyIfAllMembersAreReady(t *testing.T)
 			cluster := p.cluster("a", "Manual", func(spec *etcdv1alpha2.EtcdClusterSpec) { spec.Replicas = &c.replicas })
 			for _, member := range []string{"a-b", "a-c"} {
 				p.addMember(cluster, &etcdv1alpha2.EtcdMember{
-					ObjectMeta: metav1.ObjectMeta{Name: member},
-					Spec:       etcdv1alpha2.EtcdMemberSpec{Version: cluster.Spec.Version, Resources: cluster.Spec.Resources},
+					Name: member,
+					Spec: etcdv1alpha2.EtcdMemberSpec{Version: cluster.Spec.Version, Resources: cluster.Spec.Resources},
 				})
 			}
 			for _, member := range c.crashing {

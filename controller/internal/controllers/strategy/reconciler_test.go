@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
@@ -16,14 +15,13 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
 
 // A class is corrected while the cached strategy is stale. The condition must be updated without another edit.
 func TestStaleStrategyIsRequeued(t *testing.T) {
 	s := &strategyv1alpha1.Etcd{
-		ObjectMeta: metav1.ObjectMeta{Name: "s"},
+		Name: "s",
 		Spec: strategyv1alpha1.EtcdSpec{Template: strategyv1alpha1.EtcdTemplate{
 			Destination: strategyv1alpha1.EtcdDestination{S3: &strategyv1alpha1.EtcdS3{
 				Endpoint: "https://s3.example", Bucket: "{{ .Parameters.bucket }}", Key: "{{ .Application.metadata.namespace }}/",
@@ -32,7 +30,7 @@ func TestStaleStrategyIsRequeued(t *testing.T) {
 		}},
 	}
 	class := &backupsv1alpha1.BackupClass{
-		ObjectMeta: metav1.ObjectMeta{Name: "c"},
+		Name: "c",
 		Spec: backupsv1alpha1.BackupClassSpec{Strategies: []backupsv1alpha1.BackupClassStrategy{{
 			StrategyRef: backupstrategy.StrategyRef("s"), Application: backupsv1alpha1.ApplicationSelector{Kind: "Etcd"},
 			Parameters: map[string]string{"bucket": "backups"},
@@ -49,7 +47,7 @@ func TestStaleStrategyIsRequeued(t *testing.T) {
 				return c.Get(ctx, key, o, opts...)
 			},
 		})
-	r := &Reconciler{Common: deps.Common{Client: c}}
+	r := &Reconciler{Client: c}
 	reconcile := func(bucket string) ctrl.Result {
 		t.Helper()
 		class.Spec.Strategies[0].Parameters = map[string]string{bucket: "backups"}
@@ -71,7 +69,7 @@ func TestStaleStrategyIsRequeued(t *testing.T) {
 
 	cached = before
 	require.Equal(t, statemachine.AfterConflict, reconcile("bucket").RequeueAfter)
-	r = &Reconciler{Common: deps.Common{Client: c}} // as after a restart: it does not know what was written
+	r = &Reconciler{Client: c} // as after a restart: it does not know what was written
 	require.Equal(t, statemachine.AfterConflict, reconcile("bukket").RequeueAfter, "a conflict")
 	cached = nil
 	require.Zero(t, reconcile("bucket"))

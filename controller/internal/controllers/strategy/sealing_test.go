@@ -6,7 +6,6 @@ import (
 	"filippo.io/age"
 	"github.com/stretchr/testify/require"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
@@ -14,7 +13,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 func TestStrategyShowsWhetherKeysAreSealed(t *testing.T) {
@@ -25,9 +23,9 @@ func TestStrategyShowsWhetherKeysAreSealed(t *testing.T) {
 		"False NoRecipients":      {"cozy-etcd.io/secret-recipients": pair.Recipient().String()},
 		"False RecipientsInvalid": {sealing.AnnotationRecipients: "ssh-rsa"},
 	} {
-		s := &strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: "s", Annotations: annotations}}
+		s := &strategyv1alpha1.Etcd{Name: "s", Annotations: annotations}
 		c := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(s).WithStatusSubresource(s).Build()
-		r := &Reconciler{Common: deps.Common{Client: c}}
+		r := &Reconciler{Client: c}
 		_, err := r.Reconcile(t.Context(), ctrl.Request{NamespacedName: client.ObjectKeyFromObject(s)})
 		require.NoError(t, err)
 		require.NoError(t, c.Get(t.Context(), client.ObjectKeyFromObject(s), s))

@@ -61,7 +61,7 @@ func (rc *reconcileContext) attemptVerification(
 // change the result.
 func (rc *reconcileContext) patchAttemptCounter(ctx context.Context, jsonValue string) error {
 	old := rc.backup
-	current := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: old.Namespace, Name: old.Name}}
+	current := &backupsv1alpha1.Backup{Namespace: old.Namespace, Name: old.Name}
 	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%s}}}`,
 		backupsv1alpha1.AnnotationVerificationAttempts, jsonValue)
 	// If the Backup is gone, current has no UID, and the check below reports the conflict.

@@ -17,7 +17,7 @@ import (
 func TestBackfillPicksTheNewestBackup(t *testing.T) {
 	made := func(namespace, name, proof string, age time.Duration) metav1.PartialObjectMetadata {
 		o := metav1.PartialObjectMetadata{
-			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, UID: types.UID(name), CreationTimestamp: metav1.NewTime(now.Add(-age))},
+			Namespace: namespace, Name: name, UID: types.UID(name), CreationTimestamp: metav1.NewTime(now.Add(-age)),
 		}
 		o.Labels = map[string]string{backupsv1alpha1.LabelBackupJobNamespace: namespace}
 		if proof != "" {

@@ -62,7 +62,7 @@ func queueRequestsFor(_ context.Context, backup client.Object) []reconcile.Reque
 }
 
 func namespaceRequest(namespace string) reconcile.Request {
-	return reconcile.Request{NamespacedName: client.ObjectKey{Namespace: namespace}}
+	return reconcile.Request{Namespace: namespace}
 }
 
 // verifyNext verifies the next Backup of a namespace, and updates the namespace's metrics.

@@ -37,7 +37,7 @@ type fakeBucket struct {
 }
 
 func (f *fakeBucket) Source(_ context.Context, b *backupsv1alpha1.Backup) (location.Source, error) {
-	return location.Source{S3Object: backupstrategy.S3Object{Key: b.Name}}, nil
+	return location.Source{Key: b.Name}, nil
 }
 
 func (f *fakeBucket) CheckExists(_ context.Context, _ string, source location.Source, _ snapshotinfo.StagedSnapshot) error {
@@ -103,7 +103,7 @@ func (f *fakeBucket) runFor(period time.Duration) {
 
 func (f *fakeBucket) createPlan(of *backupsv1alpha1.Backup) {
 	f.t.Helper()
-	plan := &backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Namespace: f.namespace, Name: "nightly"}}
+	plan := &backupsv1alpha1.Plan{Namespace: f.namespace, Name: "nightly"}
 	plan.Spec.ApplicationRef = of.Spec.ApplicationRef
 	plan.Spec.BackupClassName = "class"
 	require.NoError(f.t, f.r.Create(f.t.Context(), plan))

@@ -11,7 +11,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -38,8 +37,8 @@ func TestAProbeNoticesAStoreThatHasOnlyTheMetadata(t *testing.T) {
 		http.Error(w, "<Error><Code>InvalidObjectState</Code></Error>", http.StatusForbidden)
 	}
 	credentials := fake.NewClientBuilder().WithObjects(&corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "s3"},
-		Data:       map[string][]byte{"AWS_ACCESS_KEY_ID": []byte("id"), "AWS_SECRET_ACCESS_KEY": []byte("secret")},
+		Namespace: "a", Name: "s3",
+		Data: map[string][]byte{"AWS_ACCESS_KEY_ID": []byte("id"), "AWS_SECRET_ACCESS_KEY": []byte("secret")},
 	}).Build()
 
 	for name, test := range map[string]struct {
@@ -63,9 +62,8 @@ func TestAProbeNoticesAStoreThatHasOnlyTheMetadata(t *testing.T) {
 				test.get(w, r)
 			}))
 			defer server.Close()
-			source := location.Source{S3Object: backupstrategy.S3Object{
-				Endpoint: server.URL, Bucket: "b", Key: "x.db", ForcePathStyle: true, CredentialsSecretName: "s3",
-			}}
+			source := location.Source{
+				Endpoint: server.URL, Bucket: "b", Key: "x.db", ForcePathStyle: true, CredentialsSecretName: "s3"}
 			r := &Reconciler{Objects: &verifier.Objects{Reader: credentials}}
 
 			err := r.lookForObject(t.Context(), r.Objects, "a", source)
@@ -83,14 +81,14 @@ func TestTheFirstCheckCopiesMissingCredentials(t *testing.T) {
 	secrets := fake.NewClientBuilder().Build()
 	fakeRefresh := func(ctx context.Context, namespace string, to backupstrategy.Destination) error {
 		return secrets.Create(ctx, &corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: to.CredentialsSecretName},
-			Data:       map[string][]byte{"AWS_ACCESS_KEY_ID": []byte("id"), "AWS_SECRET_ACCESS_KEY": []byte("secret")},
+			Namespace: namespace, Name: to.CredentialsSecretName,
+			Data: map[string][]byte{"AWS_ACCESS_KEY_ID": []byte("id"), "AWS_SECRET_ACCESS_KEY": []byte("secret")},
 		})
 	}
 	objects := &verifier.Objects{Reader: secrets}
 	rc := &reconcileContext{
 		Reconciler: &Reconciler{Objects: objects, UncachedObjects: objects, RefreshCredentials: fakeRefresh},
-		backup:     &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: "a"}},
+		backup:     &backupsv1alpha1.Backup{Namespace: "a"},
 		source: location.Source{S3Object: backupstrategy.S3Object{
 			Endpoint: server.URL, Bucket: "b", Key: "x.db", ForcePathStyle: true, CredentialsSecretName: "s3",
 		}},

@@ -15,10 +15,9 @@ import (
 var now = time.Date(2026, 1, 2, 2, 0, 0, 0, time.UTC)
 
 func backup(uid, proof string, age time.Duration, next string) backupSummary {
-	o := &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{
+	o := &metav1.PartialObjectMetadata{
 		Namespace: "a", Name: uid, UID: types.UID(uid), CreationTimestamp: metav1.NewTime(now.Add(-age)),
-		Labels: map[string]string{backupsv1alpha1.LabelVerification: proof, backupsv1alpha1.LabelApplication: "etcd"},
-	}}
+		Labels: map[string]string{backupsv1alpha1.LabelVerification: proof, backupsv1alpha1.LabelApplication: "etcd"}}
 	if next != "" {
 		o.Annotations = map[string]string{backupsv1alpha1.AnnotationNextVerification: next}
 	}

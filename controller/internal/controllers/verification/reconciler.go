@@ -132,12 +132,10 @@ func (r *Reconciler) newOperation(observe observeFunc) operation {
 		Status: func(b *backupsv1alpha1.Backup) statemachine.Status {
 			return statemachine.Status{Conditions: &b.Status.Conditions}
 		},
-		Hooks: statemachine.Hooks[*backupsv1alpha1.Backup, Observed, *reconcileContext, struct{}]{
-			OnActionError:    onActionError,
-			Message:          statusMessage,
-			UpdateStatus:     updateStatus,
-			AfterStatusPatch: r.reportFirstFailure,
-		},
+		OnActionError:    onActionError,
+		Message:          statusMessage,
+		UpdateStatus:     updateStatus,
+		AfterStatusPatch: r.reportFirstFailure,
 	}
 }
 

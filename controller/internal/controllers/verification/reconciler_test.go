@@ -46,7 +46,7 @@ type fixture struct {
 }
 
 func (w *fixture) Source(context.Context, *backupsv1alpha1.Backup) (location.Source, error) {
-	return location.Source{S3Object: backupstrategy.S3Object{Key: "a/s.db", SizeBytes: 1}}, nil
+	return location.Source{Key: "a/s.db", SizeBytes: 1}, nil
 }
 
 func (w *fixture) CheckExists(context.Context, string, location.Source, snapshotinfo.StagedSnapshot) error {
@@ -109,14 +109,12 @@ func newFixture(t *testing.T) *fixture {
 		},
 	})
 	w.r = &Reconciler{
-		Common: deps.Common{
-			Client:   c,
-			Uncached: deps.Uncached{Reader: e.Client},
-			Cached:   deps.Cached{Reader: e.Client},
-			Events:   events.NewFakeRecorder(100),
-			Now:      func() time.Time { return w.now },
-		},
-		Sources: w, Objects: w, Verifier: w,
+		Client:   c,
+		Uncached: deps.Uncached{Reader: e.Client},
+		Cached:   deps.Cached{Reader: e.Client},
+		Events:   events.NewFakeRecorder(100),
+		Now:      func() time.Time { return w.now },
+		Sources:  w, Objects: w, Verifier: w,
 	}
 	return w
 }
@@ -150,7 +148,7 @@ func (w *fixture) dequeue(b *backupsv1alpha1.Backup) reconcile.Result {
 }
 
 func (w *fixture) request() reconcile.Request {
-	return reconcile.Request{NamespacedName: client.ObjectKey{Namespace: w.namespace}}
+	return reconcile.Request{Namespace: w.namespace}
 }
 
 func (w *fixture) read(b *backupsv1alpha1.Backup) {
@@ -288,7 +286,7 @@ func TestBackupIsVerified(t *testing.T) {
 
 func TestDamagedBackupIsRetakenOnce(t *testing.T) {
 	w := newFixture(t)
-	plan := &backupsv1alpha1.Plan{ObjectMeta: metav1.ObjectMeta{Namespace: w.namespace, Name: "nightly"}}
+	plan := &backupsv1alpha1.Plan{Namespace: w.namespace, Name: "nightly"}
 	plan.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: "Etcd", Name: "etcd"}
 	plan.Spec.BackupClassName = "class"
 	require.NoError(t, w.r.Create(t.Context(), plan))

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
@@ -47,7 +46,7 @@ func (rc *reconcileContext) retake(ctx context.Context) error {
 	}
 
 	job := &backupsv1alpha1.BackupJob{
-		ObjectMeta: metav1.ObjectMeta{Namespace: b.Namespace, Name: b.Name + retakeSuffix},
+		Namespace: b.Namespace, Name: b.Name + retakeSuffix,
 	}
 	job.Spec.ApplicationRef = b.Spec.ApplicationRef
 	job.Spec.BackupClassName = plan.Spec.BackupClassName

@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -24,12 +23,12 @@ func (w *fixture) withRecipient() age.Identity {
 	w.t.Helper()
 	pair, err := age.GenerateX25519Identity()
 	require.NoError(w.t, err)
-	strategy := &strategyv1alpha1.Etcd{ObjectMeta: metav1.ObjectMeta{Name: "s3"}}
+	strategy := &strategyv1alpha1.Etcd{Name: "s3"}
 	strategy.Annotations = map[string]string{sealing.AnnotationRecipients: pair.Recipient().String()}
 	strategy.Spec.Template.Destination.S3 = &strategyv1alpha1.EtcdS3{
 		Endpoint: "http://s3.example", Bucket: "b", CredentialsSecretRef: strategyv1alpha1.SecretRef{Name: "keys"},
 	}
-	dataStore := &kamajiv1alpha1.DataStore{ObjectMeta: metav1.ObjectMeta{Name: w.namespace}}
+	dataStore := &kamajiv1alpha1.DataStore{Name: w.namespace}
 	dataStore.Spec.Driver = "etcd"
 	dataStore.Spec.Endpoints = []string{"etcd." + w.namespace + ".svc:2379"}
 	pem := kamajiv1alpha1.ContentRef{Content: []byte("unused")}
@@ -47,7 +46,7 @@ func (w *fixture) withRecipient() age.Identity {
 // controlPlane creates a TenantControlPlane whose status names two Secrets, and those of the Secrets that are listed.
 func (w *fixture) controlPlane(name string, secrets ...string) {
 	w.t.Helper()
-	cp := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: w.namespace, Name: name}}
+	cp := &kamajiv1alpha1.TenantControlPlane{Namespace: w.namespace, Name: name}
 	cp.Spec.DataStore = w.namespace
 	cp.Spec.Kubernetes.Version = "v1.34.0"
 	cp.Spec.ControlPlane.Service.ServiceType = "ClusterIP"
@@ -57,7 +56,7 @@ func (w *fixture) controlPlane(name string, secrets ...string) {
 	cp.Status.Certificates.SA.SecretName = name + "-sa"
 	require.NoError(w.t, w.r.Status().Update(w.t.Context(), cp))
 	for _, suffix := range secrets {
-		secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: w.namespace, Name: name + "-" + suffix}}
+		secret := &corev1.Secret{Namespace: w.namespace, Name: name + "-" + suffix}
 		secret.Data = map[string][]byte{"key": []byte(suffix)}
 		require.NoError(w.t, w.r.Create(w.t.Context(), secret))
 	}

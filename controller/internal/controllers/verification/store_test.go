@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/events"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -40,7 +39,7 @@ func TestSnapshotBecomesRestorableAndLaterDamageIsFound(t *testing.T) {
 	t.Cleanup(server.Stop)
 	w := newFixture(t)
 	keys := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: w.namespace, Name: "keys"},
+		Namespace: w.namespace, Name: "keys",
 		StringData: map[string]string{"AWS_ACCESS_KEY_ID": server.AccessKey, "AWS_SECRET_ACCESS_KEY": server.SecretKey},
 	}
 	require.NoError(t, w.r.Create(ctx, keys))
@@ -51,20 +50,18 @@ func TestSnapshotBecomesRestorableAndLaterDamageIsFound(t *testing.T) {
 	require.NoError(t, err)
 	tools := artifact.Tools{Dir: filepath.Dir(snapshots.Tool(t, "etcdutl-"+snapshots.V36))}
 	objects := &verifier.Verifier{
-		Objects: verifier.Objects{Reader: w.r.Uncached},
+		Reader: w.r.Uncached,
 		Workers: worker.NewQueue(worker.Options{
 			Local: worker.Environment{Scratch: folder, Tools: tools},
 		}),
 	}
 	r := &Reconciler{
-		Common: deps.Common{
-			Client:   w.r.Client,
-			Uncached: w.r.Uncached,
-			Cached:   deps.Cached{Reader: w.r.Uncached},
-			Events:   events.NewFakeRecorder(10),
-			Now:      func() time.Time { return w.now },
-		},
-		Objects: objects, Verifier: objects,
+		Client:   w.r.Client,
+		Uncached: w.r.Uncached,
+		Cached:   deps.Cached{Reader: w.r.Uncached},
+		Events:   events.NewFakeRecorder(10),
+		Now:      func() time.Time { return w.now },
+		Objects:  objects, Verifier: objects,
 		Sources: fixedSource{S3Object: backupstrategy.S3Object{
 			Endpoint: server.Endpoint, Bucket: server.Bucket, Key: key, Region: server.Region, ForcePathStyle: true, CredentialsSecretName: "keys",
 			SizeBytes: int64(len(content)),

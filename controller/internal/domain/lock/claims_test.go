@@ -14,7 +14,7 @@ import (
 func TestRunningRestoreKeepsItsClaimDespiteAFinalPhase(t *testing.T) {
 	backup := builder.Backup("tenant", "b").Build()
 	job := func(name string, finalizers []string, reconciling metav1.ConditionStatus) *backupsv1alpha1.RestoreJob {
-		j := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: name, Finalizers: finalizers}}
+		j := &backupsv1alpha1.RestoreJob{Namespace: "tenant", Name: name, Finalizers: finalizers}
 		j.Spec.BackupRef.Name = "b"
 		j.Status.Phase = backupsv1alpha1.RestoreJobFailed
 		j.Status.Conditions = []metav1.Condition{{Type: backupsv1alpha1.ConditionReconciling, Status: reconciling}}

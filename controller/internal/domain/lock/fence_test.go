@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -12,7 +11,7 @@ import (
 )
 
 func TestFenceIsRemovedOnceItsReleaseIsDeleted(t *testing.T) {
-	job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "one", UID: "1"}}
+	job := &backupsv1alpha1.RestoreJob{Namespace: "tenant", Name: "one", UID: "1"}
 	for _, c := range []struct {
 		name    string
 		release types.UID // of the existing release, if any
@@ -31,7 +30,7 @@ func TestFenceIsRemovedOnceItsReleaseIsDeleted(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			s := newStore(job.DeepCopy())
 			if c.release != "" {
-				release := &fluxv2.HelmRelease{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "etcd", UID: c.release}}
+				release := &fluxv2.HelmRelease{Namespace: "tenant", Name: "etcd", UID: c.release}
 				require.NoError(t, s.Client.Create(t.Context(), release))
 			}
 			l := read(t, s)

@@ -134,7 +134,7 @@ func HolderOf(lease *coordinationv1.Lease) *Claim {
 
 // encode returns the Lease to save. It preserves what other clients have written.
 func (l *Lock) encode(now time.Time) *coordinationv1.Lease {
-	lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: Name(l.Application)}}
+	lease := &coordinationv1.Lease{Namespace: l.Namespace, Name: Name(l.Application)}
 	if l.lease != nil {
 		lease = l.lease.DeepCopy()
 	}

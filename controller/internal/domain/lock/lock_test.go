@@ -116,28 +116,26 @@ func TestTheLeaseOutlivesItsHolderWithFenceAndRevision(t *testing.T) {
 func TestInvalidHighWaterRevisionIsIgnored(t *testing.T) {
 	for _, value := range []string{"", "x", "-4", "0", "1e9", strconv.FormatInt(math.MaxInt64, 10), "99999999999999999999"} {
 		annotations := map[string]string{AnnotationHighWater: value}
-		l := decode("tenant", "etcd", &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Annotations: annotations}})
+		l := decode("tenant", "etcd", &coordinationv1.Lease{Annotations: annotations})
 		require.Zero(t, l.HighWater, value)
 	}
 }
 
 func TestLockIsTakenOverOnlyAfterTheHolderHasEnded(t *testing.T) {
-	running := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "running", UID: "1"}}
-	cleaning := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{
-		Namespace: "tenant", Name: "cleaning", UID: "2", Finalizers: []string{backupsv1alpha1.RestoreFinalizer},
-	}}
+	running := &backupsv1alpha1.RestoreJob{Namespace: "tenant", Name: "running", UID: "1"}
+	cleaning := &backupsv1alpha1.RestoreJob{
+		Namespace: "tenant", Name: "cleaning", UID: "2", Finalizers: []string{backupsv1alpha1.RestoreFinalizer}}
 	cleaning.Status.Phase = backupsv1alpha1.RestoreJobSucceeded
-	ended := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "ended", UID: "3"}}
+	ended := &backupsv1alpha1.RestoreJob{Namespace: "tenant", Name: "ended", UID: "3"}
 	ended.Status.Phase = backupsv1alpha1.RestoreJobFailed
-	saved := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "saved", UID: "4"}}
+	saved := &backupsv1alpha1.BackupJob{Namespace: "tenant", Name: "saved", UID: "4"}
 	saved.Status.Phase = backupsv1alpha1.BackupJobSucceeded
-	saving := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "saving", UID: "5"}}
-	deleting := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{
+	saving := &backupsv1alpha1.BackupJob{Namespace: "tenant", Name: "saving", UID: "5"}
+	deleting := &backupsv1alpha1.BackupJob{
 		Namespace: "tenant", Name: "deleting", UID: "6", Finalizers: []string{metav1.FinalizerDeleteDependents},
-		DeletionTimestamp: &metav1.Time{Time: noon},
-	}}
-	changing := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "changing", UID: "7"}}
-	changed := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "changed", UID: "8"}}
+		DeletionTimestamp: &metav1.Time{Time: noon}}
+	changing := &opsv1alpha1.EtcdOpsRequest{Namespace: "tenant", Name: "changing", UID: "7"}
+	changed := &opsv1alpha1.EtcdOpsRequest{Namespace: "tenant", Name: "changed", UID: "8"}
 	changed.Status.Phase = opsv1alpha1.Successful
 	s := newStore(running, cleaning, ended, saved, saving, deleting, changing, changed)
 	for identity, want := range map[string]bool{

@@ -21,7 +21,7 @@ const storedWrites = `[{"controlPlane":"t/a","from":"2026-12-24T10:00:00Z","unti
 	`{"controlPlane":"t/a","from":"2026-12-24T20:00:00Z","until":"2026-12-24T20:01:00Z","part":"1f"}]`
 
 func TestWhenAControlPlaneWasHalfWritten(t *testing.T) {
-	lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{AnnotationLiveWrites: storedWrites}}}
+	lease := &coordinationv1.Lease{Annotations: map[string]string{AnnotationLiveWrites: storedWrites}}
 	l := decode("t", "etcd", lease)
 	require.JSONEq(t, storedWrites, l.encode(time.Now()).Annotations[AnnotationLiveWrites])
 	clock := func(s string) time.Time {

@@ -48,7 +48,7 @@ func TestLogsCommandForAContainerWithoutATerminationMessage(t *testing.T) {
 		"": {State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 1, Message: "no such key"}}},
 	} {
 		c.Name = "restore"
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "etcd-0"}}
+		pod := &corev1.Pod{Namespace: "tenant", Name: "etcd-0"}
 		pod.Status.InitContainerStatuses = []corev1.ContainerStatus{c}
 		require.Equal(t, want, LogsCommand(pod))
 	}

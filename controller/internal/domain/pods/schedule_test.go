@@ -49,12 +49,12 @@ func TestUnschedulable(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			node := func(name string) corev1.Node {
-				return corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{zone: name}}}
+				return corev1.Node{Name: name, Labels: map[string]string{zone: name}}
 			}
 			nodes := []corev1.Node{node("a"), node("b")}
 			cordon := corev1.Taint{Key: corev1.TaintNodeUnschedulable, Effect: corev1.TaintEffectNoSchedule}
 			nodes[0].Spec = corev1.NodeSpec{Unschedulable: true, Taints: []corev1.Taint{cordon}}
-			pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Labels: etcd}}
+			pod := &corev1.Pod{Labels: etcd}
 			peer := &corev1.Pod{ObjectMeta: pod.ObjectMeta, Spec: corev1.PodSpec{NodeName: "b"}}
 			c.edit(&pod.Spec, &nodes[1])
 			why := Candidate{Pod: pod, Peers: []*corev1.Pod{peer}}.Unschedulable(nodes)
@@ -82,13 +82,13 @@ func TestAnOldExitCodeIsNotReported(t *testing.T) {
 
 func TestANodeWithoutTheLabelOfOneSpreadCountsForNone(t *testing.T) {
 	node := func(name string, labels map[string]string) corev1.Node {
-		return corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels}}
+		return corev1.Node{Name: name, Labels: labels}
 	}
 	nodes := []corev1.Node{
 		node("a", map[string]string{"host": "a", "zone": "z"}),
 		node("b", map[string]string{"host": "b"}),
 	}
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"app": "etcd"}}}
+	pod := &corev1.Pod{Labels: map[string]string{"app": "etcd"}}
 	for _, key := range []string{"host", "zone"} {
 		pod.Spec.TopologySpreadConstraints = append(pod.Spec.TopologySpreadConstraints, corev1.TopologySpreadConstraint{
 			MaxSkew:           1,
@@ -104,10 +104,10 @@ func TestANodeWithoutTheLabelOfOneSpreadCountsForNone(t *testing.T) {
 
 func TestASpreadCountsOnlyPodsWithTheSameValuesOfMatchLabelKeys(t *testing.T) {
 	nodes := []corev1.Node{
-		{ObjectMeta: metav1.ObjectMeta{Name: "a", Labels: map[string]string{"host": "a"}}},
-		{ObjectMeta: metav1.ObjectMeta{Name: "b", Labels: map[string]string{"host": "b"}}},
+		{Name: "a", Labels: map[string]string{"host": "a"}},
+		{Name: "b", Labels: map[string]string{"host": "b"}},
 	}
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"app": "etcd", "cluster": "one"}}}
+	pod := &corev1.Pod{Labels: map[string]string{"app": "etcd", "cluster": "one"}}
 	pod.Spec.TopologySpreadConstraints = []corev1.TopologySpreadConstraint{{
 		MaxSkew:           1,
 		TopologyKey:       "host",
@@ -125,8 +125,8 @@ func TestASpreadCountsOnlyPodsWithTheSameValuesOfMatchLabelKeys(t *testing.T) {
 
 func TestASpreadWithAnEmptySelectorCountsNoPods(t *testing.T) {
 	nodes := []corev1.Node{
-		{ObjectMeta: metav1.ObjectMeta{Name: "a", Labels: map[string]string{"host": "a"}}},
-		{ObjectMeta: metav1.ObjectMeta{Name: "b", Labels: map[string]string{"host": "b"}}},
+		{Name: "a", Labels: map[string]string{"host": "a"}},
+		{Name: "b", Labels: map[string]string{"host": "b"}},
 	}
 	pod := &corev1.Pod{}
 	pod.Spec.TopologySpreadConstraints = []corev1.TopologySpreadConstraint{{

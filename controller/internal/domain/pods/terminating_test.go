@@ -13,7 +13,7 @@ import (
 func TestPodStuckTerminating(t *testing.T) {
 	node := func(name string, ready corev1.ConditionStatus) *corev1.Node {
 		conditions := []corev1.NodeCondition{{Type: corev1.NodeReady, Status: ready}}
-		return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}, Status: corev1.NodeStatus{Conditions: conditions}}
+		return &corev1.Node{Name: name, Status: corev1.NodeStatus{Conditions: conditions}}
 	}
 	reader := fake.NewClientBuilder().WithObjects(node("good", corev1.ConditionTrue), node("dead", corev1.ConditionUnknown)).Build()
 	for _, c := range []struct {
@@ -44,9 +44,9 @@ func TestPodStuckTerminating(t *testing.T) {
 
 func TestAPodThatWasDeletedWhileStartingIsNotStuck(t *testing.T) {
 	noon := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node"}}
+	node := &corev1.Node{Name: "node"}
 	node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{DeletionTimestamp: &metav1.Time{Time: noon}}}
+	pod := &corev1.Pod{DeletionTimestamp: &metav1.Time{Time: noon}}
 	pod.Spec.NodeName = node.Name
 	whyStuckAfter := func(elapsed time.Duration) string {
 		why, err := StuckTerminating(t.Context(), fake.NewClientBuilder().WithObjects(node).Build(), pod, noon.Add(elapsed))

@@ -181,13 +181,11 @@ func (e Edit) newRequest(cluster *etcdv1alpha2.EtcdCluster, name string) *opsv1a
 
 	owner := metav1.NewControllerRef(cluster, etcdv1alpha2.GroupVersion.WithKind("EtcdCluster"))
 	return &opsv1alpha1.EtcdOpsRequest{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace:       cluster.Namespace,
-			Name:            name,
-			Labels:          map[string]string{opsv1alpha1.LabelEdited: cluster.Name},
-			Annotations:     annotations,
-			OwnerReferences: []metav1.OwnerReference{*owner},
-		},
+		Namespace:       cluster.Namespace,
+		Name:            name,
+		Labels:          map[string]string{opsv1alpha1.LabelEdited: cluster.Name},
+		Annotations:     annotations,
+		OwnerReferences: []metav1.OwnerReference{*owner},
 		Spec: opsv1alpha1.EtcdOpsRequestSpec{
 			ClusterRef: corev1.LocalObjectReference{Name: cluster.Name},
 			Type:       e.Type,

@@ -6,7 +6,6 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 
@@ -26,7 +25,7 @@ func memory(requested, limited string) corev1.ResourceRequirements {
 }
 
 func running(version string, resources corev1.ResourceRequirements, options *etcdv1alpha2.EtcdOptions) []Member {
-	m := &etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Name: "etcd-a"}}
+	m := &etcdv1alpha2.EtcdMember{Name: "etcd-a"}
 	m.Spec.Version = version
 	m.Spec.Resources = resources
 	m.Spec.Options = options
@@ -67,7 +66,7 @@ func TestEditsComeInOrder(t *testing.T) {
 	for _, e := range edits {
 		order = append(order, e.Type)
 		for _, uid := range []types.UID{"before", "restored"} {
-			r := e.Request(&etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Name: "etcd", UID: uid}})
+			r := e.Request(&etcdv1alpha2.EtcdCluster{Name: "etcd", UID: uid})
 			names[r.Name] = true
 		}
 	}
@@ -85,7 +84,7 @@ func TestPendingVolumeIsNotAnEdit(t *testing.T) {
 }
 
 func TestRepeatedEditGetsANewRequest(t *testing.T) {
-	cluster := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Name: "etcd", UID: "u"}}
+	cluster := &etcdv1alpha2.EtcdCluster{Name: "etcd", UID: "u"}
 	edit := Edit{Type: opsv1alpha1.UpdateVersion, Wanted: "3.6.16"}
 	first := edit.Request(cluster)
 	first.UID = "first"

@@ -30,7 +30,7 @@ type Member struct {
 
 // MemberOf returns a member without a claim. The Pod may be nil.
 func MemberOf(member *etcdv1alpha2.EtcdMember, pod *corev1.Pod) Member {
-	return Member{Member: members.Member{EtcdMember: member, Pod: pod}}
+	return Member{EtcdMember: member, Pod: pod}
 }
 
 // Members returns the result of members.List, ready to be compared.

@@ -38,7 +38,7 @@ type fixture struct {
 
 func newFixture(t *testing.T) *fixture {
 	f := &fixture{t: t, now: installed, objects: map[string]client.Object{}}
-	f.etcd.Cluster = &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "etcd"}}
+	f.etcd.Cluster = &etcdv1alpha2.EtcdCluster{Namespace: "a", Name: "etcd"}
 	f.etcd.Cluster.Spec.TLS = &etcdv1alpha2.TLSSpec{Client: &etcdv1alpha2.ClientTLS{ServerSecretRef: &corev1.LocalObjectReference{Name: "server"}}}
 	f.certManagerObject("Issuer", "issuer", "spec", map[string]any{"ca": map[string]any{"secretName": "ca"}})
 	f.etcd.ControlPlanes = func(context.Context) ([]*kamajiv1alpha1.TenantControlPlane, error) { return f.controlPlanes, nil }
@@ -57,7 +57,7 @@ func (f *fixture) certManagerObject(kind, name, field string, value map[string]a
 }
 
 func (f *fixture) secret(namespace, name string, data map[string][]byte) {
-	s := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}, Data: data}
+	s := &corev1.Secret{Namespace: namespace, Name: name, Data: data}
 	s.CreationTimestamp.Time = installed
 	s.Annotations = map[string]string{annotationCertificate: name, annotationIssuer: "issuer", annotationIssuerKind: "Issuer"}
 	f.objects["Secret/"+name] = s

@@ -89,14 +89,14 @@ func (g *Guard) SetupWithManager(mgr ctrl.Manager) error {
 	})
 	// No event arrives for a Lease that does not exist, so one reconcile is requested at the start.
 	atStart := source.Func(func(_ context.Context, queue workqueue.TypedRateLimitingInterface[ctrl.Request]) error {
-		queue.Add(ctrl.Request{NamespacedName: client.ObjectKey{Namespace: g.DriverNamespace, Name: LeaseName}})
+		queue.Add(ctrl.Request{Namespace: g.DriverNamespace, Name: LeaseName})
 		return nil
 	})
 
 	// The guard needs no leader election, because standby replicas also report whether they would be blocked.
 	return ctrl.NewControllerManagedBy(mgr).
 		Named("stock-driver-guard").
-		WithOptions(controller.Options{NeedLeaderElection: ptr.To(false)}).
+		WithOptions(controller.Options{NeedLeaderElection: new(false)}).
 		For(&coordinationv1.Lease{}, builder.WithPredicates(named)).
 		WatchesRawSource(atStart).
 		Complete(g)

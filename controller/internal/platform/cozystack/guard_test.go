@@ -29,9 +29,9 @@ func (l *fakeCache) Create(context.Context, client.Object, ...client.CreateOptio
 
 func heldLease(renewed time.Time) coordinationv1.Lease {
 	return coordinationv1.Lease{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "cozy", Name: LeaseName},
+		Namespace: "cozy", Name: LeaseName,
 		Spec: coordinationv1.LeaseSpec{
-			HolderIdentity: ptr.To("driver-0"), LeaseDurationSeconds: ptr.To[int32](15), RenewTime: ptr.To(metav1.NewMicroTime(renewed)),
+			HolderIdentity: new("driver-0"), LeaseDurationSeconds: ptr.To[int32](15), RenewTime: new(metav1.NewMicroTime(renewed)),
 		},
 	}
 }
@@ -63,7 +63,7 @@ func TestDriverClockSkewIsIgnored(t *testing.T) {
 			require.Empty(t, blocked(), "it is gone")
 			cache.items = []coordinationv1.Lease{heldLease(now.Add(skew))}
 			require.NotEmpty(t, blocked(), "it is back")
-			cache.items[0].Spec.HolderIdentity = ptr.To("")
+			cache.items[0].Spec.HolderIdentity = new("")
 			require.Empty(t, blocked(), "it released the Lease")
 		})
 	}

@@ -24,7 +24,7 @@ func TestHandBackWaitsForAMigrationThatMayHaveStoppedControlPlanes(t *testing.T)
 		{"paused before scaling down", opsv1alpha1.ReasonControllerLeaves, opsv1alpha1.Progressing, true, false},
 		{"finished", opsv1alpha1.ReasonRestored, opsv1alpha1.Successful, false, false},
 	} {
-		r := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "move"}}
+		r := &opsv1alpha1.EtcdOpsRequest{Namespace: "a", Name: "move"}
 		r.Spec.Type = opsv1alpha1.StorageMigration
 		r.Status.Phase = c.phase
 		r.Status.StartedAt = new(metav1.Now())

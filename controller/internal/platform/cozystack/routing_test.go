@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -17,7 +16,7 @@ import (
 
 // class creates a BackupClass with one entry for each kind of strategy, and returns its name.
 func (n *tenant) class(application string, strategies ...string) string {
-	class := &backupsv1alpha1.BackupClass{ObjectMeta: metav1.ObjectMeta{GenerateName: "class-"}}
+	class := &backupsv1alpha1.BackupClass{GenerateName: "class-"}
 	for _, kind := range strategies {
 		entry := backupsv1alpha1.BackupClassStrategy{StrategyRef: backupstrategy.StrategyRef("s")}
 		entry.Application.Kind = application
@@ -40,7 +39,7 @@ func (n *tenant) backupOfStrategy(name, application, strategy string) {
 }
 
 func (n *tenant) restoreWith(backup, options string) client.Object {
-	job := &backupsv1alpha1.RestoreJob{ObjectMeta: metav1.ObjectMeta{Namespace: n.namespace, GenerateName: "restore-"}}
+	job := &backupsv1alpha1.RestoreJob{Namespace: n.namespace, GenerateName: "restore-"}
 	job.Spec.BackupRef.Name = backup
 	job.Spec.Options = &runtime.RawExtension{Raw: []byte(options)}
 	return job

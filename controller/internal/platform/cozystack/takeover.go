@@ -57,7 +57,7 @@ func (g *Guard) probePolicy(ctx context.Context) string {
 	}
 
 	job := &backupsv1alpha1.BackupJob{
-		ObjectMeta: metav1.ObjectMeta{Namespace: g.ControllerNamespace, Name: "takeover-proof"},
+		Namespace: g.ControllerNamespace, Name: "takeover-proof",
 	}
 	job.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: backupsv1alpha1.EtcdApplicationKind, Name: "etcd"}
 	job.Spec.BackupClassName = "none"
@@ -98,7 +98,7 @@ func (g *Guard) probeJob(ctx context.Context, job client.Object) string {
 
 // dryRunBackup creates the Backup of a job in a dry run.
 func (g *Guard) dryRunBackup(ctx context.Context, job *backupsv1alpha1.BackupJob) error {
-	backup := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: job.Namespace, Name: job.Name}}
+	backup := &backupsv1alpha1.Backup{Namespace: job.Namespace, Name: job.Name}
 	backup.Spec = backupsv1alpha1.BackupSpec{
 		ApplicationRef: job.Spec.ApplicationRef,
 		StrategyRef:    backupstrategy.StrategyRef("none"),

@@ -167,11 +167,10 @@ func (n *tenant) restoreJob(name, backup, status string, finalizers ...string) c
 
 // snapshot returns an EtcdSnapshot with the labels that the built-in driver sets for a BackupJob.
 func (n *tenant) snapshot(job string) *etcdv1alpha2.EtcdSnapshot {
-	s := &etcdv1alpha2.EtcdSnapshot{ObjectMeta: metav1.ObjectMeta{
+	s := &etcdv1alpha2.EtcdSnapshot{
 		Namespace: n.namespace, GenerateName: job + "-", Labels: map[string]string{
 			backupsv1alpha1.LabelBackupJobName: job, backupsv1alpha1.LabelBackupJobNamespace: n.namespace,
-		},
-	}}
+		}}
 	s.Spec.ClusterRef.Name = "etcd"
 	s.Spec.Destination.S3 = &etcdv1alpha2.S3Location{
 		Endpoint: "https://s3.example", Bucket: "b", CredentialsSecretRef: corev1.LocalObjectReference{Name: "c"},
@@ -263,7 +262,7 @@ func TestGuardProbesTheTakeoverPolicies(t *testing.T) {
 	require.NoError(t, n.admin.Update(t.Context(), copied))
 	reconciled := func(name string) bool {
 		work.done = ""
-		_, err := g.Wrap(work).Reconcile(t.Context(), reconcile.Request{NamespacedName: client.ObjectKey{Namespace: n.namespace, Name: name}})
+		_, err := g.Wrap(work).Reconcile(t.Context(), reconcile.Request{Namespace: n.namespace, Name: name})
 		require.NoError(t, err)
 		return work.done == name
 	}

@@ -3,7 +3,6 @@ package etcdoperator
 import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
@@ -33,8 +32,8 @@ func (a Agent) Pod(namespace, endpoint string) *corev1.Pod {
 	plain := restrictedContainer(EtcdContainer, "ghcr.io/cozystack/etcd-operator:v"+OldestSupported.String())
 	plain.Resources = corev1.ResourceRequirements{Requests: resources, Limits: resources}
 	// The real Pods mount Secrets too, so a policy may append to their volumes and mounts.
-	data := corev1.Volume{Name: "data"}
-	data.Secret = &corev1.SecretVolumeSource{SecretName: "dry-run"}
+	data := corev1.Volume{Name: "data",
+		Secret: &corev1.SecretVolumeSource{SecretName: "dry-run"}}
 
 	agent := *plain.DeepCopy()
 	agent.Name = a.container
@@ -42,10 +41,8 @@ func (a Agent) Pod(namespace, endpoint string) *corev1.Pod {
 	agent.Env = []corev1.EnvVar{{Name: "S3_ENDPOINT", Value: endpoint}}
 
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: namespace,
-			Labels:    map[string]string{etcdv1alpha2.LabelCluster: "dry-run"},
-		},
+		Namespace: namespace,
+		Labels:    map[string]string{etcdv1alpha2.LabelCluster: "dry-run"},
 		Spec: corev1.PodSpec{
 			Containers:                   []corev1.Container{agent},
 			Volumes:                      []corev1.Volume{data},

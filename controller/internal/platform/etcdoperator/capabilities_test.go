@@ -118,7 +118,7 @@ func TestOperatorWithoutReplicasIsUnavailable(t *testing.T) {
 
 func TestWithoutItsDeploymentTheOperatorIsFoundByItsPods(t *testing.T) {
 	pod := func(name string, ready corev1.ConditionStatus) client.Object {
-		p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "n", Name: name, Labels: podLabels}}
+		p := &corev1.Pod{Namespace: "n", Name: name, Labels: podLabels}
 		p.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: ready}}
 		return p
 	}

@@ -8,7 +8,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -89,7 +88,7 @@ func Repository(pod *corev1.Pod) string {
 func NewMember(cluster *etcdv1alpha2.EtcdCluster) *etcdv1alpha2.EtcdMember {
 	spec := cluster.Spec
 	return &etcdv1alpha2.EtcdMember{
-		ObjectMeta: metav1.ObjectMeta{Namespace: cluster.Namespace, Name: cluster.Name + "-xxxxx"},
+		Namespace: cluster.Namespace, Name: cluster.Name + "-xxxxx",
 		Spec: etcdv1alpha2.EtcdMemberSpec{
 			ClusterName:               cluster.Name,
 			Version:                   spec.Version,
@@ -165,8 +164,8 @@ func MemberPod(member *etcdv1alpha2.EtcdMember, images Images) *corev1.Pod {
 // addInstallTools makes the restore of a first member run in etcd's image. Another init container, which has the
 // operator's image, copies the program to an emptyDir.
 func addInstallTools(pod *corev1.Pod) {
-	volume := corev1.Volume{Name: "restore-tools"}
-	volume.EmptyDir = &corev1.EmptyDirVolumeSource{}
+	volume := corev1.Volume{Name: "restore-tools",
+		EmptyDir: &corev1.EmptyDirVolumeSource{}}
 	mount := corev1.VolumeMount{Name: volume.Name, MountPath: "/tools"}
 
 	restore := pod.Spec.InitContainers[0]

@@ -13,7 +13,7 @@ import (
 var now = time.Unix(1_800_000_000, 0)
 
 func TestSuspendedReleaseIsIdleOnceFluxHasObservedIt(t *testing.T) {
-	hr := &fluxv2.HelmRelease{ObjectMeta: metav1.ObjectMeta{Generation: 4}, Spec: fluxv2.HelmReleaseSpec{Suspend: true}}
+	hr := &fluxv2.HelmRelease{Generation: 4, Spec: fluxv2.HelmReleaseSpec{Suspend: true}}
 	hr.Status.ObservedGeneration = 3
 	require.True(t, IsBusy(hr, now.Add(-time.Second), now), "an action may just have started")
 	require.False(t, IsBusy(hr, now.Add(-SuspendGracePeriod), now), "helm-controller is not running")

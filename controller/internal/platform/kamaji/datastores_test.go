@@ -23,8 +23,8 @@ func TestDataStoresOfACluster(t *testing.T) {
 		"svc:2379":                                 false,
 		"10.0.0.1:2379":                            false,
 	} {
-		ds := kamajiv1alpha1.DataStore{}
-		ds.Name = "x"
+		ds := kamajiv1alpha1.DataStore{
+			Name: "x"}
 		ds.Spec.Driver = kamajiv1alpha1.DriverEtcd
 		ds.Spec.Endpoints = []string{"10.9.9.9:1", endpoint}
 		require.Equal(t, want, len(DataStoresOf([]kamajiv1alpha1.DataStore{ds}, "tenant", "etcd")) == 1, endpoint)

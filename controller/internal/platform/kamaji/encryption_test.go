@@ -37,7 +37,7 @@ resources:
 
 func TestTheConfigurationIsFoundInItsVolume(t *testing.T) {
 	secret := func(name string) corev1.Volume {
-		return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: name}}}
+		return corev1.Volume{Name: name, Secret: &corev1.SecretVolumeSource{SecretName: name}}
 	}
 	for _, c := range []struct {
 		args  []string

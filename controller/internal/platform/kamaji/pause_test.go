@@ -19,7 +19,7 @@ func withDeployment(t *testing.T, annotations map[string]string) (s Scaler, depl
 	t.Helper()
 	tcp := tenantControlPlane(int64(2))
 	tcp.SetAnnotations(annotations)
-	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "kube"}}
+	d := &appsv1.Deployment{Namespace: "a", Name: "kube"}
 	d.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(tcp, tcp.GroupVersionKind())}
 	d.Spec.Replicas = new(int32(2))
 	c := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(tcp, d).Build()

@@ -115,10 +115,10 @@ func TestControlPlaneWithoutOwnerOrDeleted(t *testing.T) {
 	ctx := t.Context()
 	tcp := tenantControlPlane(int64(1))
 	labels := map[string]string{"x": "y"}
-	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "kube", UID: "d"}}
+	d := &appsv1.Deployment{Namespace: "a", Name: "kube", UID: "d"}
 	d.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(tcp, tcp.GroupVersionKind())}
 	d.Spec.Selector = &metav1.LabelSelector{MatchLabels: labels}
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "p", Labels: labels}}
+	pod := &corev1.Pod{Namespace: "a", Name: "p", Labels: labels}
 	pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(d, appsv1.SchemeGroupVersion.WithKind("Deployment"))}
 	pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
 	c := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(tcp, d, pod).Build()

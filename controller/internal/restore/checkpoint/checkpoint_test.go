@@ -33,7 +33,7 @@ func sample(t *testing.T, uid types.UID) *Checkpoint {
 		Source: location.Source{S3Object: backupstrategy.S3Object{
 			Endpoint: "https://s3", Bucket: "b", Key: "k.db", CredentialsSecretName: "creds",
 		}},
-		Options: Options{TimeoutSeconds: 60}, SpecFrom: FromLive,
+		TimeoutSeconds: 60, SpecFrom: FromLive,
 		Release: &Release{Name: "etcd", UID: "h", Suspend: new(false)},
 	}
 	require.NoError(t, cp.SetCluster(map[string]any{"spec": map[string]any{"replicas": int64(3), "future": []any{"x", 1.5, nil}}}))

@@ -10,7 +10,6 @@ import (
 	"io"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	utiljson "k8s.io/apimachinery/pkg/util/json"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/recordkind"
@@ -66,15 +65,13 @@ func (cp *Checkpoint) encode(namespace string) (*corev1.ConfigMap, error) {
 	}
 
 	return &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace:       namespace,
-			Name:            Name(cp.Job.UID),
-			ResourceVersion: cp.resourceVersion,
-			Labels:          map[string]string{recordkind.Label: KindRestore, LabelNamespace: cp.Job.Namespace},
-			Annotations: map[string]string{
-				AnnotationRestoreJob:  cp.Job.Namespace + "/" + cp.Job.Name,
-				AnnotationApplication: cp.Job.Namespace + "/" + cp.Application,
-			},
+		Namespace:       namespace,
+		Name:            Name(cp.Job.UID),
+		ResourceVersion: cp.resourceVersion,
+		Labels:          map[string]string{recordkind.Label: KindRestore, LabelNamespace: cp.Job.Namespace},
+		Annotations: map[string]string{
+			AnnotationRestoreJob:  cp.Job.Namespace + "/" + cp.Job.Name,
+			AnnotationApplication: cp.Job.Namespace + "/" + cp.Application,
 		},
 		Data:       map[string]string{documentKey: string(document)},
 		BinaryData: map[string][]byte{clusterKey: compressedCluster},

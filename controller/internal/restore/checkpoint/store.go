@@ -72,7 +72,7 @@ func (s *Store) Save(ctx context.Context, cp *Checkpoint) error {
 
 // Delete deletes a checkpoint by name, if it exists.
 func (s *Store) Delete(ctx context.Context, name string) error {
-	cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: s.Namespace, Name: name}}
+	cm := &corev1.ConfigMap{Namespace: s.Namespace, Name: name}
 	if err := client.IgnoreNotFound(s.Client.Delete(ctx, cm, actionlog.Quiet)); err != nil {
 		return fmt.Errorf("delete the restore's checkpoint %s: %w", name, err)
 	}
@@ -183,14 +183,12 @@ func (s *Store) SaveCredentials(ctx context.Context, cp *Checkpoint, data map[st
 	name := Name(cp.Job.UID)
 	owner := metav1.OwnerReference{APIVersion: "v1", Kind: "ConfigMap", Name: name, UID: cp.configMapUID}
 	secret := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace:       s.Namespace,
-			Name:            name,
-			Labels:          map[string]string{LabelNamespace: cp.Job.Namespace},
-			Annotations:     map[string]string{AnnotationRestoreJob: cp.Job.Namespace + "/" + cp.Job.Name},
-			OwnerReferences: []metav1.OwnerReference{owner},
-		},
-		Data: data,
+		Namespace:       s.Namespace,
+		Name:            name,
+		Labels:          map[string]string{LabelNamespace: cp.Job.Namespace},
+		Annotations:     map[string]string{AnnotationRestoreJob: cp.Job.Namespace + "/" + cp.Job.Name},
+		OwnerReferences: []metav1.OwnerReference{owner},
+		Data:            data,
 	}
 
 	err := s.Client.Create(ctx, secret)
@@ -205,7 +203,7 @@ func (s *Store) SaveCredentials(ctx context.Context, cp *Checkpoint, data map[st
 
 // DeleteCredentials deletes the Secret with the saved credentials, if it exists.
 func (s *Store) DeleteCredentials(ctx context.Context, cp *Checkpoint) error {
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: s.Namespace, Name: Name(cp.Job.UID)}}
+	secret := &corev1.Secret{Namespace: s.Namespace, Name: Name(cp.Job.UID)}
 	if err := client.IgnoreNotFound(s.Client.Delete(ctx, secret, actionlog.Quiet)); err != nil {
 		return fmt.Errorf("delete the saved credentials: %w", err)
 	}

@@ -17,7 +17,7 @@ func TestProgressDeadlineIsRaisedOnlyIfTooShort(t *testing.T) {
 	}{
 		{nil, 600, nil}, {nil, 601, int64(601)}, {int64(300), 600, int64(600)}, {int64(1800), 900, int64(1800)}, {int64(900), 900, int64(900)},
 	} {
-		r := &checkpoint.Checkpoint{Options: checkpoint.Options{TimeoutSeconds: c.timeout}, Cluster: map[string]any{"spec": map[string]any{}}}
+		r := &checkpoint.Checkpoint{TimeoutSeconds: c.timeout, Cluster: map[string]any{"spec": map[string]any{}}}
 		if c.captured != nil {
 			r.Cluster["spec"] = map[string]any{"progressDeadlineSeconds": c.captured}
 		}

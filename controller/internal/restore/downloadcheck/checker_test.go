@@ -24,7 +24,7 @@ import (
 func newTarget() Target {
 	return Target{
 		Owner:   metav1.OwnerReference{Kind: "RestoreJob", Name: "r", UID: "1"},
-		Cluster: &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "etcd"}},
+		Cluster: &etcdv1alpha2.EtcdCluster{Namespace: "a", Name: "etcd"},
 	}
 }
 
@@ -65,7 +65,7 @@ func TestNoPodIsCreatedWithoutTheAdmissionPolicy(t *testing.T) {
 func TestOnlyAReportedResultCounts(t *testing.T) {
 	created := time.Unix(1000, 0)
 	endedWith := func(message string) *corev1.Pod {
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(created)}}
+		pod := &corev1.Pod{CreationTimestamp: metav1.NewTime(created)}
 		pod.Status.Phase = corev1.PodSucceeded
 		pod.Status.ContainerStatuses = []corev1.ContainerStatus{{
 			Name:  containerName,
@@ -79,7 +79,7 @@ func TestOnlyAReportedResultCounts(t *testing.T) {
 		require.Equal(t, downloadresult.Incomplete, ResultOf(endedWith(message), created).Outcome, message)
 	}
 
-	pending := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(created)}}
+	pending := &corev1.Pod{CreationTimestamp: metav1.NewTime(created)}
 	require.Nil(t, ResultOf(pending, created.Add(Limit)))
 	require.Equal(t, downloadresult.Incomplete, ResultOf(pending, created.Add(Limit+time.Second)).Outcome)
 }
@@ -122,7 +122,7 @@ func TestThePodStartsUnderAnAllowListOfRegistriesAndIsAdopted(t *testing.T) {
 }
 
 func TestOnlyExistingPullSecretsAreAdded(t *testing.T) {
-	checker := newChecker(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "copied"}})
+	checker := newChecker(&corev1.Secret{Namespace: "a", Name: "copied"})
 	checker.PullSecrets = []string{"missing", "copied"}
 	require.Equal(t, []corev1.LocalObjectReference{{Name: "copied"}}, startPod(t, checker).Spec.ImagePullSecrets)
 }
@@ -130,7 +130,7 @@ func TestOnlyExistingPullSecretsAreAdded(t *testing.T) {
 func TestThePodJoinsAMemberWhoseAntiAffinitySelectsIt(t *testing.T) {
 	ofCluster := map[string]string{etcdv1alpha2.LabelCluster: "etcd"}
 	member := func(node string, ready corev1.ConditionStatus, repelled map[string]string) *corev1.Pod {
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "on-" + node, Labels: ofCluster}}
+		pod := &corev1.Pod{Namespace: "a", Name: "on-" + node, Labels: ofCluster}
 		pod.Spec.NodeName = node
 		pod.Spec.Affinity = &corev1.Affinity{PodAntiAffinity: &corev1.PodAntiAffinity{
 			RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{
@@ -176,7 +176,7 @@ func TestAPodThatHasOnlyTheNameIsNeitherTrustedNorDeleted(t *testing.T) {
 func TestASlowStartLeavesTheContainerItsTime(t *testing.T) {
 	created := time.Unix(1000, 0)
 	started := created.Add(Limit - time.Second)
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(created)}}
+	pod := &corev1.Pod{CreationTimestamp: metav1.NewTime(created)}
 	pod.Status.ContainerStatuses = []corev1.ContainerStatus{{
 		Name:  containerName,
 		State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: metav1.NewTime(started)}},

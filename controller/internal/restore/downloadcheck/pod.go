@@ -122,7 +122,7 @@ func (c *Checker) newContainer(object location.Source) corev1.Container {
 }
 
 func variableFromSecret(secret, key string) corev1.EnvVar {
-	selector := &corev1.SecretKeySelector{LocalObjectReference: corev1.LocalObjectReference{Name: secret}, Key: key}
+	selector := &corev1.SecretKeySelector{Name: secret, Key: key}
 	return corev1.EnvVar{Name: key, ValueFrom: &corev1.EnvVarSource{SecretKeyRef: selector}}
 }
 

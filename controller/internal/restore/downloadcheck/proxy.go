@@ -201,7 +201,7 @@ func useMemberProxy() error {
 		value := os.Getenv(memberPrefix + name)
 		if name == envCertDirs && value != "" {
 			// Each directory is either in the image or mounted by mountProxyCAs.
-			for _, dir := range strings.Split(value, ":") {
+			for dir := range strings.SplitSeq(value, ":") {
 				value += ":" + path.Join(memberRoot, dir)
 			}
 		}

@@ -73,11 +73,11 @@ func normalizeList(value any) any {
 	case string:
 		return spelling.List(value)
 	case []any:
-		joined := ""
+		var joined strings.Builder
 		for _, item := range value {
-			joined += fmt.Sprint(item) + ","
+			joined.WriteString(fmt.Sprint(item) + ",")
 		}
-		return spelling.List(joined)
+		return spelling.List(joined.String())
 	}
 	return value
 }

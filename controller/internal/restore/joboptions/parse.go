@@ -55,8 +55,8 @@ func parseOptions(
 	raw *runtime.RawExtension, defaultMethod string, jobCreatedAt time.Time,
 ) (checkpoint.Options, *observed.Problem) {
 	o := decodedOptions{
-		Options:      checkpoint.Options{TimeoutSeconds: int64(DefaultTimeout / time.Second)},
-		jobCreatedAt: jobCreatedAt,
+		TimeoutSeconds: int64(DefaultTimeout / time.Second),
+		jobCreatedAt:   jobCreatedAt,
 	}
 	if err := o.decode(raw, defaultMethod); err != nil {
 		return o.Options, &observed.Problem{Reason: backupsv1alpha1.ReasonOptionsInvalid, Message: err.Error()}

@@ -101,8 +101,8 @@ func newObservedWrite(t *testing.T, servers []*etcdserver.Server, flags ...strin
 	require.NoError(t, corev1.AddToScheme(scheme))
 	require.NoError(t, etcdv1alpha2.AddToScheme(scheme))
 	objects := fake.NewClientBuilder().WithScheme(scheme).WithObjects(&corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "root"},
-		Data:       map[string][]byte{corev1.BasicAuthPasswordKey: []byte(rootPassword)},
+		Namespace: "tenant", Name: "root",
+		Data: map[string][]byte{corev1.BasicAuthPasswordKey: []byte(rootPassword)},
 	})
 
 	var dialer etcd.NetDialer

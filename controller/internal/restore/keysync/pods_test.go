@@ -22,10 +22,10 @@ func TestARecreatedPodThatHadNotFinishedIsPending(t *testing.T) {
 	codec := protobuf.NewSerializer(scheme.Scheme, scheme.Scheme)
 	pod := func(uid types.UID, status corev1.PodStatus) *corev1.Pod {
 		return &corev1.Pod{
-			TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"},
-			ObjectMeta: metav1.ObjectMeta{UID: uid, Finalizers: []string{"batch.kubernetes.io/job-tracking"}},
-			Spec:       corev1.PodSpec{NodeName: "node", RestartPolicy: corev1.RestartPolicyNever},
-			Status:     status,
+			APIVersion: "v1", Kind: "Pod",
+			UID: uid, Finalizers: []string{"batch.kubernetes.io/job-tracking"},
+			Spec:   corev1.PodSpec{NodeName: "node", RestartPolicy: corev1.RestartPolicyNever},
+			Status: status,
 		}
 	}
 	pending := corev1.PodStatus{

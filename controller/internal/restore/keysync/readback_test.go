@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	batchv1 "k8s.io/api/batch/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/serializer/protobuf"
 	"k8s.io/client-go/kubernetes/scheme"
@@ -54,9 +53,9 @@ func TestWhatKubernetesRemovesAnywayIsNotReadBack(t *testing.T) {
 	codec := protobuf.NewSerializer(scheme.Scheme, scheme.Scheme)
 	job := func(ttl *int32, conditions ...batchv1.JobCondition) string {
 		return runtime.EncodeOrDie(codec, &batchv1.Job{
-			ObjectMeta: metav1.ObjectMeta{UID: "job"},
-			Spec:       batchv1.JobSpec{TTLSecondsAfterFinished: ttl},
-			Status:     batchv1.JobStatus{Conditions: conditions},
+			UID:    "job",
+			Spec:   batchv1.JobSpec{TTLSecondsAfterFinished: ttl},
+			Status: batchv1.JobStatus{Conditions: conditions},
 		})
 	}
 	complete := batchv1.JobCondition{Type: batchv1.JobComplete, Status: "True"}

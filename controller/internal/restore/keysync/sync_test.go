@@ -210,8 +210,8 @@ func TestAllPrefixes(t *testing.T) {
 	found, err := syncer.Compare(ctx)
 	require.NoError(t, err)
 	require.Equal(t, []string{"/b/"}, found.Running)
-	require.Equal(t, keyspace.Group{Prefix: "/a/", Place: keyspace.Place{Resource: "pods", Namespace: "ns"},
-		Counts: keyspace.Counts{Appear: 1}}, found.Groups()[2])
+	require.Equal(t, keyspace.Group{Prefix: "/a/", Resource: "pods", Namespace: "ns",
+		Appear: 1}, found.Groups()[2])
 	_, err = syncer.Write(ctx, false)
 	require.NoError(t, err)
 	values, _ := dump(t, s)

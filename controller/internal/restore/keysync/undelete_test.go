@@ -13,7 +13,6 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/serializer/protobuf"
 
@@ -49,7 +48,7 @@ func TestAnUndeleteKeepsItsOrderAndLosesNoAllocation(t *testing.T) {
 		return encode(&corev1.RangeAllocation{Range: "30000-30003", Data: []byte{bits}})
 	}
 	service := func(port int32) string {
-		return encode(&corev1.Service{ObjectMeta: metav1.ObjectMeta{UID: "s"}, Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{{NodePort: port}}}})
+		return encode(&corev1.Service{UID: "s", Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{{NodePort: port}}}})
 	}
 	const web, allocator = "services/specs/shop/web", "ranges/servicenodeports"
 	put("namespaces/shop", `{"metadata":{"uid":"n"}}`)

@@ -23,7 +23,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
@@ -104,8 +103,8 @@ const rootPassword = "password"
 func newTestRestore(t testing.TB, runner *Runner, snapshot *keyspace.Snapshot, req Request) *testRestore {
 	t.Helper()
 	root := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Name: "root"},
-		Data:       map[string][]byte{corev1.BasicAuthPasswordKey: []byte(rootPassword)},
+		Name: "root",
+		Data: map[string][]byte{corev1.BasicAuthPasswordKey: []byte(rootPassword)},
 	}
 	noTLS := func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return nil, nil }
 	req.Members = &members.Connector{Reader: fake.NewClientBuilder().WithObjects(root).Build(), TLS: noTLS}

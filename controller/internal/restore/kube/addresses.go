@@ -24,14 +24,12 @@ func EncodeIPAddress(service Ref, ip, apiVersion string) ([]byte, error) {
 	}
 
 	address := &networkingv1.IPAddress{
-		ObjectMeta: metav1.ObjectMeta{
-			Name:              ip,
-			UID:               uuid.NewUUID(),
-			CreationTimestamp: metav1.NewTime(time.Now()),
-			Labels: map[string]string{
-				networkingv1.LabelIPAddressFamily: family,
-				networkingv1.LabelManagedBy:       "ipallocator.k8s.io",
-			},
+		Name:              ip,
+		UID:               uuid.NewUUID(),
+		CreationTimestamp: metav1.NewTime(time.Now()),
+		Labels: map[string]string{
+			networkingv1.LabelIPAddressFamily: family,
+			networkingv1.LabelManagedBy:       "ipallocator.k8s.io",
 		},
 		Spec: networkingv1.IPAddressSpec{
 			ParentRef: &networkingv1.ParentReference{
@@ -46,7 +44,7 @@ func EncodeIPAddress(service Ref, ip, apiVersion string) ([]byte, error) {
 		return nil, err
 	}
 
-	envelope := &runtime.Unknown{TypeMeta: runtime.TypeMeta{APIVersion: apiVersion, Kind: "IPAddress"}, Raw: body}
+	envelope := &runtime.Unknown{APIVersion: apiVersion, Kind: "IPAddress", Raw: body}
 	encoded, err := envelope.Marshal()
 	if err != nil {
 		return nil, err

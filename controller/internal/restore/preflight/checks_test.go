@@ -19,27 +19,26 @@ import (
 
 func ofClass(name string) *etcdv1alpha2.EtcdCluster {
 	return &etcdv1alpha2.EtcdCluster{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "t", Name: "etcd"},
-		Spec:       etcdv1alpha2.EtcdClusterSpec{Storage: etcdv1alpha2.StorageSpec{StorageClassName: &name}},
+		Namespace: "t", Name: "etcd",
+		Spec: etcdv1alpha2.EtcdClusterSpec{Storage: etcdv1alpha2.StorageSpec{StorageClassName: &name}},
 	}
 }
 
 // memberClaim returns a claim of a member of cluster etcd in namespace t.
 func memberClaim(class, volume string) *corev1.PersistentVolumeClaim {
 	yes := true
-	return &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{
+	return &corev1.PersistentVolumeClaim{
 		Namespace: "t", Name: "data-" + volume, Labels: map[string]string{etcdv1alpha2.LabelCluster: "etcd"},
-		OwnerReferences: []metav1.OwnerReference{{APIVersion: "x/v1", Kind: "EtcdMember", Name: "etcd-1", UID: "m", Controller: &yes}},
-	}, Spec: corev1.PersistentVolumeClaimSpec{StorageClassName: &class, VolumeName: volume}}
+		OwnerReferences: []metav1.OwnerReference{{APIVersion: "x/v1", Kind: "EtcdMember", Name: "etcd-1", UID: "m", Controller: &yes}}, Spec: corev1.PersistentVolumeClaimSpec{StorageClassName: &class, VolumeName: volume}}
 }
 
 func volumeOf(
 	class, name string, phase corev1.PersistentVolumePhase, policy corev1.PersistentVolumeReclaimPolicy,
 ) *corev1.PersistentVolume {
 	return &corev1.PersistentVolume{
-		ObjectMeta: metav1.ObjectMeta{Name: name},
-		Spec:       corev1.PersistentVolumeSpec{StorageClassName: class, PersistentVolumeReclaimPolicy: policy},
-		Status:     corev1.PersistentVolumeStatus{Phase: phase},
+		Name:   name,
+		Spec:   corev1.PersistentVolumeSpec{StorageClassName: class, PersistentVolumeReclaimPolicy: policy},
+		Status: corev1.PersistentVolumeStatus{Phase: phase},
 	}
 }
 
@@ -60,7 +59,7 @@ func TestStorageClassOrAnAvailableVolumeIsEnough(t *testing.T) {
 	require.NoError(t, check("fast", "Memory"))
 	require.ErrorContains(t, check("fast", ""), "recreate the class")
 
-	volume := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "fast"}, Spec: corev1.PersistentVolumeSpec{
+	volume := &corev1.PersistentVolume{Name: "fast", Spec: corev1.PersistentVolumeSpec{
 		StorageClassName: "fast", AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
 		Capacity:               corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")},
 		PersistentVolumeSource: corev1.PersistentVolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: "/x"}},
@@ -72,7 +71,7 @@ func TestStorageClassOrAnAvailableVolumeIsEnough(t *testing.T) {
 	require.NoError(t, check("fast", ""))
 	require.NoError(t, c.Delete(t.Context(), volume))
 
-	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "fast"}, Provisioner: "tests/none"}
+	class := &storagev1.StorageClass{Name: "fast", Provisioner: "tests/none"}
 	require.NoError(t, c.Create(t.Context(), class))
 	require.NoError(t, check("fast", ""))
 }
@@ -80,7 +79,7 @@ func TestStorageClassOrAnAvailableVolumeIsEnough(t *testing.T) {
 func TestCheckDefaultClass(t *testing.T) {
 	class := func(value string) *storagev1.StorageClass {
 		return &storagev1.StorageClass{
-			ObjectMeta: metav1.ObjectMeta{Name: "c", Annotations: map[string]string{"storageclass.kubernetes.io/is-default-class": value}},
+			Name: "c", Annotations: map[string]string{"storageclass.kubernetes.io/is-default-class": value},
 		}
 	}
 	check := func(cluster *etcdv1alpha2.EtcdCluster, existing ...client.Object) error {
@@ -103,7 +102,7 @@ func TestCheckDefaultClass(t *testing.T) {
 
 // Local volumes are created manually. Those of the deleted members cannot be reused while they are retained.
 func TestEnoughStaticVolumesMustBeAvailable(t *testing.T) {
-	local := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "local"}, Provisioner: NoProvisioner}
+	local := &storagev1.StorageClass{Name: "local", Provisioner: NoProvisioner}
 	for _, class := range []string{"local", ""} {
 		cluster := ofClass(class)
 		two := int32(2)

@@ -6,7 +6,6 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
@@ -31,7 +30,7 @@ func chartDefaults() etcdv1alpha2.EtcdClusterSpec {
 
 func quota(hard, used corev1.ResourceList, scopes ...corev1.ResourceQuotaScope) []corev1.ResourceQuota {
 	return []corev1.ResourceQuota{{
-		ObjectMeta: metav1.ObjectMeta{Name: "q"}, Spec: corev1.ResourceQuotaSpec{Scopes: scopes},
+		Name: "q", Spec: corev1.ResourceQuotaSpec{Scopes: scopes},
 		Status: corev1.ResourceQuotaStatus{Hard: hard, Used: used},
 	}}
 }
@@ -48,7 +47,7 @@ func limitRange(item corev1.LimitRangeItem) []corev1.LimitRange {
 	if item.Type == "" {
 		item.Type = corev1.LimitTypeContainer
 	}
-	return []corev1.LimitRange{{ObjectMeta: metav1.ObjectMeta{Name: "r"}, Spec: corev1.LimitRangeSpec{Limits: []corev1.LimitRangeItem{item}}}}
+	return []corev1.LimitRange{{Name: "r", Spec: corev1.LimitRangeSpec{Limits: []corev1.LimitRangeItem{item}}}}
 }
 
 // The running cluster has three members with the chart's defaults, created before any of these limits.
@@ -155,7 +154,7 @@ func TestQuotasAndLimitRangesRefuseNewMembers(t *testing.T) {
 }
 
 func otherPod(name, memory string) corev1.Pod {
-	return corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PodSpec{Containers: []corev1.Container{
+	return corev1.Pod{Name: name, Spec: corev1.PodSpec{Containers: []corev1.Container{
 		{Resources: corev1.ResourceRequirements{Requests: amounts("memory", memory)}},
 	}}}
 }

@@ -16,19 +16,19 @@ import (
 func TestAServingClusterIsNotReplacedIfANewMemberWouldStayPending(t *testing.T) {
 	labels := map[string]string{etcdv1alpha2.LabelCluster: "etcd"}
 	objects := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(&corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "t", Name: "etcd-0", Labels: labels, OwnerReferences: []metav1.OwnerReference{
+		Namespace: "t", Name: "etcd-0", Labels: labels, OwnerReferences: []metav1.OwnerReference{
 			{Kind: "EtcdMember", Name: "etcd-0", Controller: new(true)},
-		}},
+		},
 		Spec: corev1.PodSpec{NodeName: "a"},
 	})
 	for _, name := range []string{"a", "b", "c"} {
 		objects.WithObjects(&corev1.Node{
-			ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: name}},
-			Spec:       corev1.NodeSpec{Unschedulable: name == "c"},
+			Name: name, Labels: map[string]string{corev1.LabelHostname: name},
+			Spec: corev1.NodeSpec{Unschedulable: name == "c"},
 		})
 	}
 	checks := &Checks{Reader: deps.Uncached{Reader: objects.Build()}}
-	cluster := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "t", Name: "etcd"}}
+	cluster := &etcdv1alpha2.EtcdCluster{Namespace: "t", Name: "etcd"}
 	require.NoError(t, checks.CheckNodes(t.Context(), cluster, 3), "members may share a node")
 
 	cluster.Spec.Affinity = &corev1.Affinity{PodAntiAffinity: &corev1.PodAntiAffinity{

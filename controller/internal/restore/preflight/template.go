@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -143,7 +142,7 @@ func (t memberTemplate) restoredCluster(cluster *etcdv1alpha2.EtcdCluster) Objec
 // ClusterObjects returns the objects of a cluster that starts from a snapshot, given the default StorageClass and
 // PriorityClass.
 func ClusterObjects(spec etcdv1alpha2.EtcdClusterSpec, class, priority string) Objects {
-	cluster := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Name: "etcd"}, Spec: spec}
+	cluster := &etcdv1alpha2.EtcdCluster{Name: "etcd", Spec: spec}
 	template := memberTemplate{storageClass: class, priorityClass: priority}
 	return template.restoredCluster(cluster)
 }

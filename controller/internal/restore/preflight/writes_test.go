@@ -43,7 +43,7 @@ func TestOnlyServicesThatWouldBeLostCanRefuseARestore(t *testing.T) {
 }
 
 func TestAMutationThatKeepsTheReplicasRefusesAScaleDown(t *testing.T) {
-	object := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "kube"}}
+	object := &kamajiv1alpha1.TenantControlPlane{Namespace: "a", Name: "kube"}
 	object.Spec.ControlPlane.Deployment.Replicas = new(int32(2))
 	server := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(object).Build()
 	checks := &Checks{Writer: interceptor.NewClient(server, interceptor.Funcs{
@@ -66,7 +66,7 @@ func TestAMemberThatHasLostItsClaimIsNotPromisedAStart(t *testing.T) {
 			return apierrors.NewForbidden(corev1.Resource("persistentvolumeclaims"), "", errors.New("denied"))
 		},
 	})}
-	member := &etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Namespace: "t", Name: "only"}}
+	member := &etcdv1alpha2.EtcdMember{Namespace: "t", Name: "only"}
 	member.Spec.Storage = ofClass("fast").Spec.Storage
 
 	for memberID, want := range map[string]string{"": "it starts automatically", "1": "restore the etcd"} {
@@ -78,7 +78,7 @@ func TestAMemberThatHasLostItsClaimIsNotPromisedAStart(t *testing.T) {
 }
 
 func TestALabelThatChangesAtEachWriteRefusesAScaleDown(t *testing.T) {
-	object := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "kube"}}
+	object := &kamajiv1alpha1.TenantControlPlane{Namespace: "a", Name: "kube"}
 	server := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(object).Build()
 	// This fakes a policy that stamps the resource version into a label, and the chart's write policy behind it.
 	stamp := func(ctx context.Context, c client.WithWatch, o client.Object, _ client.Patch, opts ...client.PatchOption) error {
@@ -104,7 +104,7 @@ func TestALabelThatChangesAtEachWriteRefusesAScaleDown(t *testing.T) {
 }
 
 func TestTheChartsOwnPoliciesSayNothingAboutTheRemovalOfAClaim(t *testing.T) {
-	claim := &metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{Kind: "PersistentVolumeClaim"}}
+	claim := &metav1.PartialObjectMetadata{Kind: "PersistentVolumeClaim"}
 	deniedBy := func(policy string) error {
 		return apierrors.NewForbidden(corev1.Resource("any"), "", errors.New("ValidatingAdmissionPolicy '"+policy+"'"))
 	}

@@ -7,7 +7,6 @@ import (
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -29,7 +28,7 @@ func TestTheTextHasNoNegativeDistance(t *testing.T) {
 
 func TestControlPlanesAreJudgedAtTheRecoveryTarget(t *testing.T) {
 	target := func(s *fixture) {
-		s.cp.Source.Log = &location.LogPoint{Point: changelog.Point{Time: taken.Add(time.Hour)}}
+		s.cp.Source.Log = &location.LogPoint{Time: taken.Add(time.Hour)}
 	}
 	createdAfter := func(d time.Duration) func(*fixture) {
 		return func(s *fixture) {

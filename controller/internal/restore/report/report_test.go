@@ -21,10 +21,10 @@ var taken = time.Unix(1_800_000_000, 0)
 
 func tenantControlPlane(ns, name string, created time.Time,
 	change func(*kamajiv1alpha1.TenantControlPlane)) kamajiv1alpha1.TenantControlPlane {
-	p := kamajiv1alpha1.TenantControlPlane{}
-	p.Namespace = ns
-	p.Name = name
-	p.CreationTimestamp = metav1.NewTime(created)
+	p := kamajiv1alpha1.TenantControlPlane{
+		Namespace:         ns,
+		Name:              name,
+		CreationTimestamp: metav1.NewTime(created)}
 	change(&p)
 	return p
 }
@@ -159,9 +159,9 @@ func TestTextOfAnUndeleteExplainsItsTimesAndNextSteps(t *testing.T) {
 	r := Report{
 		Recovery: &Recovery{Requested: "revision 7", Revision: 7, Time: time.Date(2026, 3, 1, 12, 0, 0, 5e8, time.UTC)},
 		Scope: &Scope{Suggestions: []checkpoint.Suggestion{
-			{Purpose: "To do A", Selection: shop, Moment: checkpoint.Moment{RecoveryTime: "2026-03-01T12:00:09Z"}},
+			{Purpose: "To do A", Selection: shop, RecoveryTime: "2026-03-01T12:00:09Z"},
 			{Purpose: "To do B", Selection: shop},
-			{Purpose: "To do C", Selection: roles, Moment: checkpoint.Moment{RecoveryRevision: 6}},
+			{Purpose: "To do C", Selection: roles, RecoveryRevision: 6},
 			{Purpose: "To do D", Selection: checkpoint.Selection{OnlyNamespaces: []string{"shop"}}},
 		}},
 	}

@@ -156,7 +156,7 @@ func TestOtherPrefixesAreNotDeletedControlPlanes(t *testing.T) {
 func TestCountsOfOneAreSingular(t *testing.T) {
 	r := Report{Snapshot: Snapshot{Keys: 1}, Live: Live{Keys: 1}, RevisionDistance: new(int64(1)), Deleted: &checkpoint.KeyCounts{Keys: 1}}
 	text := r.Text()
-	r.Scope = &Scope{Scope: checkpoint.Scope{Deleted: 1, Created: 1, Updated: 1, Unlisted: 1}}
+	r.Scope = &Scope{Deleted: 1, Created: 1, Updated: 1, Unlisted: 1}
 	text += r.Text()
 	require.NotRegexp(t, `\b1 (keys|revisions|objects|others)`, text)
 	require.Contains(t, text, "1 object to delete, 1 to create, 1 to update")

@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/events"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
@@ -44,7 +43,7 @@ func TestASafetySnapshotWithoutABackupOutlivesItsCluster(t *testing.T) {
 		"the cluster was deleted":   {},
 	} {
 		t.Run(name, func(t *testing.T) {
-			namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "a"}}
+			namespace := &corev1.Namespace{Name: "a"}
 			builder := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(namespace)
 			if c.clusterUID != "" {
 				cluster := etcdv1alpha2.WholeCluster()

@@ -210,7 +210,7 @@ func (c *Cleaner) deleteOrphanedSafety(ctx context.Context, cp *checkpoint.Check
 	}
 	if !clusterRemains {
 		job := &backupsv1alpha1.RestoreJob{
-			ObjectMeta: metav1.ObjectMeta{Namespace: cp.Job.Namespace, Name: cp.Job.Name, UID: cp.Job.UID},
+			Namespace: cp.Job.Namespace, Name: cp.Job.Name, UID: cp.Job.UID,
 		}
 		c.Events.Eventf(job, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonSnapshotStored, "Restore",
 			"the safety snapshot %s has no Backup, and is kept because its EtcdCluster was deleted. "+
@@ -388,7 +388,7 @@ func (c *Cleaner) tryDelete(ctx context.Context, cp *checkpoint.Checkpoint, stag
 		staged.FailedAt = new(metav1.NewTime(c.Now()))
 		// The event is about the checkpoint's ConfigMap, because the tenant's namespace may have been deleted.
 		configMap := &corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Namespace: c.Checkpoints.Namespace, Name: checkpoint.Name(cp.Job.UID)},
+			Namespace: c.Checkpoints.Namespace, Name: checkpoint.Name(cp.Job.UID),
 		}
 		c.Events.Eventf(configMap, nil, corev1.EventTypeWarning, backupsv1alpha1.ReasonPreparedObjectLeft, "Restore",
 			"%s", LeftoverMessage(cp, staged, err))

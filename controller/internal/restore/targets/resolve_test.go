@@ -65,13 +65,11 @@ func newResolverCase() *resolverCase {
 	ended := now.Add(-time.Hour)
 	c := &resolverCase{point: location.LogPoint{Point: changelog.Point{LogID: "a", Revision: 50, Time: ended}, BaseRevision: 10}}
 	c.Resolver = Resolver{
-		Clients: Clients{
-			ChangeLogs: fakeChangeLogs(func() (location.LogPoint, error) { return c.point, c.err }),
-			Reader: fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(
-				base("old", changelogstate.Base{LogID: "a", Revision: 10, Start: ended.Add(-time.Hour), End: ended, EndRevision: 60, Cause: "Compacted"}),
-				base("new", changelogstate.Base{LogID: "b", Revision: 80, Start: now.Add(-30 * time.Minute)}),
-			).Build(),
-		},
+		ChangeLogs: fakeChangeLogs(func() (location.LogPoint, error) { return c.point, c.err }),
+		Reader: fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(
+			base("old", changelogstate.Base{LogID: "a", Revision: 10, Start: ended.Add(-time.Hour), End: ended, EndRevision: 60, Cause: "Compacted"}),
+			base("new", changelogstate.Base{LogID: "b", Revision: 80, Start: now.Add(-30 * time.Minute)}),
+		).Build(),
 		Checkpoint: checkpoint.Checkpoint{Application: "etcd", Lineage: lineage.Unknown, BeganAt: metav1.NewMicroTime(now)},
 		BackupName: "old", Target: changelog.Target{Time: ended}, Lock: &lock.Lock{},
 		Logs: changelogstate.State{Logs: changelogstate.Logs{Ended: []changelogstate.Log{log("a", 60, ended)}, Open: new(log("b", 90, now))}},

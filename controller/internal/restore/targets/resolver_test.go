@@ -24,8 +24,8 @@ func TestSearchOfAnApplicationSkipsSnapshotsFromDuringAMigration(t *testing.T) {
 			Build()
 		objects.WithObjects(backup)
 	}
-	r := Resolver{BackupName: "newest"}
-	r.Reader = objects.Build()
+	r := Resolver{BackupName: "newest",
+		Reader: objects.Build()}
 	r.Checkpoint.Job.Namespace = "a"
 	r.Checkpoint.Application = "etcd"
 	r.Checkpoint.Lineage = lineage.Unknown

@@ -49,7 +49,7 @@ func TestTheEndOfALogIsNoCandidateIfItHasTheLiveNamespace(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			object, _, err := selection.LookUp(checkpoint.Object{Type: "ns", Name: "shop"}, c.live, kubetest.Prefix)
 			require.NoError(t, err)
-			s := deletionSearch{Resolver: Resolver{Clients: Clients{ChangeLogs: log}}, object: undelete.NewSearch(object)}
+			s := deletionSearch{ChangeLogs: log, object: undelete.NewSearch(object)}
 
 			p := period{backup: newBackup(), end: changelog.Target{Latest: true}}
 			candidates, err := s.candidatesIn(t.Context(), p, location.Source{})

@@ -96,7 +96,7 @@ func (f *fakeSplitLog) search(t *testing.T, name string) (candidate, *checkpoint
 	object, refusal, err := selection.LookUp(wanted, noKeys{}, "/kube/")
 	require.NoError(t, err)
 	require.Nil(t, refusal)
-	resolver := Resolver{Clients: Clients{SourceOf: f.Source, ChangeLogs: f}}
+	resolver := Resolver{SourceOf: f.Source, ChangeLogs: f}
 	s := deletionSearch{Resolver: resolver, object: undelete.NewSearch(object)}
 
 	var candidates []candidate

@@ -3,7 +3,6 @@ package undelete
 import (
 	"bytes"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/kube"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/resources"
@@ -220,7 +219,7 @@ func (t *lifetimeTracker) beginDeletion(l *lifetime, at instant) {
 
 // terminatingNamespace returns the Namespace with a name if it is being deleted, and otherwise nil.
 func (t *lifetimeTracker) terminatingNamespace(name string) *lifetime {
-	namespace := t.byRef[kube.Ref{Place: keyspace.Place{Resource: kube.Namespaces}, Name: name}]
+	namespace := t.byRef[kube.Ref{Resource: kube.Namespaces, Name: name}]
 	if namespace == nil {
 		return nil
 	}

@@ -72,8 +72,8 @@ func (r *Readers) newPod(request *opsv1alpha1.EtcdOpsRequest, member rolloutdiff
 	spec.InitContainers = []corev1.Container{createKey}
 	spec.Containers = []corev1.Container{reader}
 	spec.Volumes = []corev1.Volume{
-		{Name: keyVolume, VolumeSource: corev1.VolumeSource{EmptyDir: inMemory}},
-		{Name: dataVolume, VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: memberClaim}},
+		{Name: keyVolume, EmptyDir: inMemory},
+		{Name: dataVolume, PersistentVolumeClaim: memberClaim},
 	}
 	spec.SecurityContext = securityContext(member.Pod)
 	spec.ImagePullSecrets = slices.Clone(member.Spec.ImagePullSecrets)
@@ -102,8 +102,8 @@ func Probe(namespace, image string) *corev1.Pod {
 	container := newContainer(Container, image)
 	container.VolumeMounts = nil
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, GenerateName: "cozy-etcd-dry-run-"},
-		Spec:       corev1.PodSpec{Containers: []corev1.Container{container}, SecurityContext: securityContext(nil)},
+		Namespace: namespace, GenerateName: "cozy-etcd-dry-run-",
+		Spec: corev1.PodSpec{Containers: []corev1.Container{container}, SecurityContext: securityContext(nil)},
 	}
 }
 

@@ -24,11 +24,11 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
-var request = &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "recover", UID: "0123456789"}}
+var request = &opsv1alpha1.EtcdOpsRequest{Namespace: "tenant", Name: "recover", UID: "0123456789"}
 
 func member() rolloutdiff.Member {
-	m := rolloutdiff.MemberOf(&etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Name: "etcd-a"}}, nil)
-	m.Claim = &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "data-etcd-a"}}
+	m := rolloutdiff.MemberOf(&etcdv1alpha2.EtcdMember{Name: "etcd-a"}, nil)
+	m.Claim = &corev1.PersistentVolumeClaim{Name: "data-etcd-a"}
 	return m
 }
 
@@ -105,7 +105,7 @@ func TestAReaderThatDoesNotRun(t *testing.T) {
 		"its name is taken": {existing: func(p *corev1.Pod) { p.OwnerReferences = nil }, class: fault.Terminal, message: "does not belong"},
 	} {
 		now := time.Now()
-		r := &Readers{Options: Options{Now: func() time.Time { return now.Add(c.age) }}, identity: key(t)}
+		r := &Readers{Now: func() time.Time { return now.Add(c.age) }, identity: key(t)}
 		builder := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithInterceptorFuncs(interceptor.Funcs{
 			Create: func(ctx context.Context, api client.WithWatch, o client.Object, options ...client.CreateOption) error {
 				if len(options) > 0 {
@@ -172,7 +172,7 @@ func TestAReaderStartsUnderAnAllowListOfRegistries(t *testing.T) {
 func TestAReaderNamesOnlyThePullSecretsOfTheControllerThatExist(t *testing.T) {
 	m := member()
 	m.Spec.ImagePullSecrets = []corev1.LocalObjectReference{{Name: "both"}}
-	copied := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: request.Namespace, Name: "copied"}}
+	copied := &corev1.Secret{Namespace: request.Namespace, Name: "copied"}
 
 	pod := startReader(t, Options{PullSecrets: []string{"missing", "copied", "both"}}, m, copied)
 	require.Equal(t, []corev1.LocalObjectReference{{Name: "both"}, {Name: "copied"}}, pod.Spec.ImagePullSecrets)
@@ -186,7 +186,7 @@ func TestARefusedLabelOnTheMemberEndsTheWaitForItsReader(t *testing.T) {
 	}
 	c := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(m.EtcdMember).
 		WithInterceptorFuncs(interceptor.Funcs{Patch: refuse}).Build()
-	r := &Readers{Options: Options{Client: c, Reader: deps.Uncached{Reader: c}}, identity: key(t)}
+	r := &Readers{Client: c, Reader: deps.Uncached{Reader: c}, identity: key(t)}
 
 	_, err := r.Report(t.Context(), request, m)
 

@@ -30,7 +30,7 @@ func eviction(name string, e *policyv1.Eviction, opts ...client.SubResourceCreat
 
 func TestClientLogsWhatItHasDeleted(t *testing.T) {
 	pod := func() *corev1.Pod { return &corev1.Pod{ObjectMeta: named("p")} }
-	volume := func() client.Object { return &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "v"}} }
+	volume := func() client.Object { return &corev1.PersistentVolume{Name: "v"} }
 	dryRun := &policyv1.Eviction{DeleteOptions: &metav1.DeleteOptions{DryRun: []string{metav1.DryRunAll}}}
 	for name, c := range map[string]struct {
 		do      func(context.Context, client.Client) error

@@ -48,7 +48,7 @@ func Matching[T client.Object](
 func Named[T client.Object](nameOf func(T) string) handler.EventHandler {
 	return handler.EnqueueRequestsFromMapFunc(func(_ context.Context, o client.Object) []reconcile.Request {
 		if o, ok := o.(T); ok && nameOf(o) != "" {
-			return []reconcile.Request{{NamespacedName: client.ObjectKey{Namespace: o.GetNamespace(), Name: nameOf(o)}}}
+			return []reconcile.Request{{Namespace: o.GetNamespace(), Name: nameOf(o)}}
 		}
 		return nil
 	})

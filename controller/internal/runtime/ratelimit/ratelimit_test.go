@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 )
 
@@ -41,7 +40,7 @@ func TestEventsDoNotShortenTheDelay(t *testing.T) {
 		attempts[r.Name]++
 		return reconcile.Result{}, errors.New("exceeded quota")
 	}))
-	jobs := []reconcile.Request{{NamespacedName: types.NamespacedName{Name: "a"}}, {NamespacedName: types.NamespacedName{Name: "b"}}}
+	jobs := []reconcile.Request{{Name: "a"}, {Name: "b"}}
 	for range 60_000 { // an event for each job in each millisecond of a minute
 		now = now.Add(time.Millisecond)
 		for _, job := range jobs {
@@ -61,7 +60,7 @@ func TestOldFailuresAreForgotten(t *testing.T) {
 	now := time.Now()
 	p := newBackoff(func() time.Time { return now })
 	for i := range 100 * minSweep {
-		p.When(reconcile.Request{NamespacedName: types.NamespacedName{Name: time.Duration(i).String()}})
+		p.When(reconcile.Request{Name: time.Duration(i).String()})
 		now = now.Add(time.Second)
 	}
 	require.LessOrEqual(t, len(p.ends), 2*minSweep)

@@ -185,8 +185,7 @@ func (d Decision[P, X]) withError(err error, retryForever bool) (Decision[P, X],
 	d.SkipStatus = false
 	class := fault.ClassOf(err)
 
-	var backoff *BackoffError
-	if errors.As(err, &backoff) {
+	if backoff, ok := errors.AsType[*BackoffError](err); ok {
 		d.RequeueAfter = max(Immediately, time.Until(backoff.Until))
 		if class == fault.Waiting {
 			d.Reason = fault.ReasonOf(err, reasonRetrying)

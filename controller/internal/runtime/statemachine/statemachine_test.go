@@ -77,7 +77,7 @@ var (
 
 func store(t *testing.T) client.Client {
 	t.Helper()
-	job := &backupsv1alpha1.BackupJob{ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name, UID: "u", Generation: 4}}
+	job := &backupsv1alpha1.BackupJob{Namespace: key.Namespace, Name: key.Name, UID: "u", Generation: 4}
 	return fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(job).WithStatusSubresource(job).Build()
 }
 

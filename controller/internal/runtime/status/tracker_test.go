@@ -5,13 +5,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 )
 
 func TestWriteTrackerDetectsStaleObjects(t *testing.T) {
 	version := func(uid, version string) *corev1.Secret {
-		return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{UID: types.UID(uid), ResourceVersion: version}}
+		return &corev1.Secret{UID: types.UID(uid), ResourceVersion: version}
 	}
 	var w WriteTracker
 	require.False(t, w.IsStale(version("a", "5")), "nothing was written")

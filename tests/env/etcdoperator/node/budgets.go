@@ -30,7 +30,7 @@ func (n *Node) setupBudgets(m ctrl.Manager) error {
 		if name == "" {
 			return nil
 		}
-		return []reconcile.Request{{NamespacedName: client.ObjectKey{Namespace: pod.GetNamespace(), Name: name}}}
+		return []reconcile.Request{{Namespace: pod.GetNamespace(), Name: name}}
 	})
 	return ctrl.NewControllerManagedBy(m).
 		Named("loopback-budgets-"+filepath.Base(n.opts.Dir)).

@@ -36,7 +36,7 @@ func (n *Node) setupClaims(m ctrl.Manager) error {
 			return nil
 		}
 		return []reconcile.Request{{
-			NamespacedName: types.NamespacedName{Namespace: pv.Spec.ClaimRef.Namespace, Name: pv.Spec.ClaimRef.Name},
+			Namespace: pv.Spec.ClaimRef.Namespace, Name: pv.Spec.ClaimRef.Name,
 		}}
 	})
 	return ctrl.NewControllerManagedBy(m).
@@ -83,10 +83,8 @@ func (c claims) bind(ctx context.Context, claim *corev1.PersistentVolumeClaim) e
 		return err
 	}
 	pv := &corev1.PersistentVolume{
-		ObjectMeta: metav1.ObjectMeta{
-			Name:        name,
-			Annotations: map[string]string{"pv.kubernetes.io/provisioned-by": provisionedBy},
-		},
+		Name:        name,
+		Annotations: map[string]string{"pv.kubernetes.io/provisioned-by": provisionedBy},
 		Spec: corev1.PersistentVolumeSpec{
 			Capacity: corev1.ResourceList{
 				corev1.ResourceStorage: claim.Spec.Resources.Requests[corev1.ResourceStorage],
@@ -182,7 +180,7 @@ func (c claims) releaseVolume(ctx context.Context, pv *corev1.PersistentVolume) 
 }
 
 func (c claims) volumePhase(ctx context.Context, name string, phase corev1.PersistentVolumePhase) error {
-	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	pv := &corev1.PersistentVolume{Name: name}
 	return c.client.Status().Patch(ctx, pv,
 		client.RawPatch(types.MergePatchType, []byte(`{"status":{"phase":"`+string(phase)+`"}}`)))
 }

@@ -9,7 +9,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
@@ -28,7 +27,7 @@ func (n *Node) InstallClasses(ctx context.Context) error {
 		LimitedClass: storagev1.VolumeBindingImmediate,
 	} {
 		class := &storagev1.StorageClass{
-			ObjectMeta:           metav1.ObjectMeta{Name: name},
+			Name:                 name,
 			Provisioner:          provisionedBy,
 			VolumeBindingMode:    &mode,
 			AllowVolumeExpansion: new(true),

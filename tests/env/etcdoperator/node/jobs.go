@@ -47,7 +47,7 @@ func (j jobs) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, err
 		return ctrl.Result{}, nil
 	}
 	if job.Status.StartTime == nil {
-		return ctrl.Result{}, j.write(ctx, job, func(s *batchv1.JobStatus) { s.StartTime = ptr.To(metav1.Now()) })
+		return ctrl.Result{}, j.write(ctx, job, func(s *batchv1.JobStatus) { s.StartTime = new(metav1.Now()) })
 	}
 	if at := finishedAt(job); !at.IsZero() {
 		return j.expire(ctx, job, at)
@@ -171,12 +171,10 @@ func (j jobs) pause(c podCount) time.Duration {
 
 func (j jobs) createPod(ctx context.Context, job *batchv1.Job) error {
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace:    job.Namespace,
-			GenerateName: job.Name + "-",
-			Labels:       job.Spec.Template.Labels,
-		},
-		Spec: *job.Spec.Template.Spec.DeepCopy(),
+		Namespace:    job.Namespace,
+		GenerateName: job.Name + "-",
+		Labels:       job.Spec.Template.Labels,
+		Spec:         *job.Spec.Template.Spec.DeepCopy(),
 	}
 	if err := controllerutil.SetControllerReference(job, pod, j.opts.Scheme); err != nil {
 		return err
@@ -184,7 +182,7 @@ func (j jobs) createPod(ctx context.Context, job *batchv1.Job) error {
 	err := j.client.Create(ctx, pod)
 	if err != nil && job.Labels[WorkerLabel] != "" {
 		_ = j.client.Create(ctx, &corev1.Event{
-			ObjectMeta:     metav1.ObjectMeta{Namespace: job.Namespace, GenerateName: job.Name + "."},
+			Namespace: job.Namespace, GenerateName: job.Name + ".",
 			Type:           corev1.EventTypeWarning,
 			Reason:         "FailedCreate",
 			Message:        "Error creating: " + err.Error(),
@@ -222,7 +220,7 @@ func (j jobs) finish(
 				s.Succeeded = c.succeeded
 			}
 			if kind == batchv1.JobComplete {
-				s.CompletionTime = ptr.To(metav1.Now())
+				s.CompletionTime = new(metav1.Now())
 			}
 			s.Conditions = append(s.Conditions, batchv1.JobCondition{
 				Type:               kind,

@@ -133,6 +133,6 @@ func (n *Node) abandonOthers(key types.NamespacedName, currentUID types.UID) {
 
 // deleteNow deletes a Pod whose containers have exited, without a grace period.
 func (n *Node) deleteNow(ctx context.Context, pod metav1.ObjectMeta) error {
-	return n.client.Delete(ctx, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name}},
+	return n.client.Delete(ctx, &corev1.Pod{Namespace: pod.Namespace, Name: pod.Name},
 		client.GracePeriodSeconds(0), client.Preconditions{UID: &pod.UID})
 }

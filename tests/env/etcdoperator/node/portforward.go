@@ -9,7 +9,6 @@ import (
 	"net/http/httptest"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/portforward"
 	"k8s.io/streaming/pkg/httpstream"
@@ -27,7 +26,7 @@ func (n *Node) startKubelet(ctx context.Context) error {
 			`"daemonEndpoints":{"kubeletEndpoint":{"Port":%d}}}}`,
 		n.kubelet.Listener.Addr().(*net.TCPAddr).Port)
 	for _, name := range names {
-		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		node := &corev1.Node{Name: name}
 		if err := n.client.Status().Patch(ctx, node, client.RawPatch(types.MergePatchType, patch)); err != nil {
 			n.kubelet.Close()
 			return fmt.Errorf("set the address of Node %s: %w", name, err)

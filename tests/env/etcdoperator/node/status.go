@@ -9,7 +9,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
@@ -22,7 +21,7 @@ func waitingStatus(c corev1.Container, reason string) corev1.ContainerStatus {
 	return corev1.ContainerStatus{
 		Name:    c.Name,
 		Image:   c.Image,
-		Started: ptr.To(false),
+		Started: new(false),
 		State:   corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: reason}},
 	}
 }
@@ -39,7 +38,7 @@ func (r *runner) patchStatus(ctx context.Context, status corev1.PodStatus) error
 	if err != nil {
 		return err
 	}
-	target := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: r.key.Namespace, Name: r.key.Name}}
+	target := &corev1.Pod{Namespace: r.key.Namespace, Name: r.key.Name}
 	return r.client.Status().Patch(ctx, target, client.RawPatch(types.MergePatchType, body))
 }
 
@@ -121,7 +120,7 @@ func (r *runner) condition(kind corev1.PodConditionType, ok bool, reason string)
 
 func (r *runner) started(status *corev1.ContainerStatus) {
 	r.change(func() {
-		status.Started = ptr.To(true)
+		status.Started = new(true)
 		status.State = corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: metav1.Now()}}
 	})
 }
@@ -138,7 +137,7 @@ func (r *runner) ended(status *corev1.ContainerStatus, startedAt time.Time, code
 			reason = "Error"
 		}
 		status.Ready = code == 0 && r.isInit(status)
-		status.Started = ptr.To(false)
+		status.Started = new(false)
 		status.State = corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{
 			ExitCode:   code,
 			Reason:     reason,
@@ -165,7 +164,7 @@ func (r *runner) endStates() {
 		for i := range r.mains {
 			if s := &r.mains[i]; s.State.Running != nil {
 				s.Ready = false
-				s.Started = ptr.To(false)
+				s.Started = new(false)
 				s.State = corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{
 					Reason:     "Completed",
 					StartedAt:  s.State.Running.StartedAt,

@@ -1,10 +1,10 @@
 package node
 
 import (
+	"maps"
 	"time"
 
 	"k8s.io/client-go/util/workqueue"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 )
@@ -12,7 +12,7 @@ import (
 // controllerOptions allows several environments in one process and retries errors quickly.
 func controllerOptions() controller.Options {
 	return controller.Options{
-		SkipNameValidation:      ptr.To(true),
+		SkipNameValidation:      new(true),
 		MaxConcurrentReconciles: 4,
 		RateLimiter: workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](
 			20*time.Millisecond, time.Second),
@@ -29,9 +29,7 @@ func deref[T any](p *T) T {
 
 func with(m map[string]string, pairs ...string) map[string]string {
 	out := make(map[string]string, len(m)+len(pairs)/2)
-	for k, v := range m {
-		out[k] = v
-	}
+	maps.Copy(out, m)
 	for i := 0; i+1 < len(pairs); i += 2 {
 		out[pairs[i]] = pairs[i+1]
 	}

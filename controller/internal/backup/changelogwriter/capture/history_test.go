@@ -295,9 +295,8 @@ func (h *history) takeBase() {
 	require.NoError(h.t, err)
 	facts, err := database.Inspect(ctx, path, database.Options{})
 	require.NoError(h.t, err)
-	h.bases = append(h.bases, takenBase{path: path, Base: changelog.Base{
-		Identity: h.head().Identity, Checksum: sums.Checksum(), Revision: max(facts.Revision, facts.CompactedRevision), TakenBy: time.Now(),
-	}})
+	h.bases = append(h.bases, takenBase{path: path,
+		Identity: h.head().Identity, Checksum: sums.Checksum(), Revision: max(facts.Revision, facts.CompactedRevision), TakenBy: time.Now()})
 }
 
 // includes reports whether the state at a revision has everything that happened up to another.

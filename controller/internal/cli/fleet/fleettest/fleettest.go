@@ -133,7 +133,7 @@ func Serving(cluster client.Object) *protectionv1alpha1.HealthCheck {
 // Mirror adds a BackupMirror whose Ready condition has the given status. It also records that the Backup's copy on
 // that mirror has been in the given state since the Backup was taken.
 func (t *Tenant) Mirror(ready metav1.ConditionStatus, state string) {
-	backupMirror := &mirrorv1alpha1.BackupMirror{ObjectMeta: metav1.ObjectMeta{Name: "offsite"}}
+	backupMirror := &mirrorv1alpha1.BackupMirror{Name: "offsite"}
 	backupMirror.Status.Conditions = []metav1.Condition{
 		{Type: backupsv1alpha1.ConditionReady, Status: ready, Reason: "Why", Message: "details"},
 	}
@@ -174,7 +174,7 @@ func (t *Tenant) BackUpWithoutCopy() {
 // Autoscale adds an autoscaler that owns the volume size and the quota. Ready and the given conditions are True.
 func (t *Tenant) Autoscale(conditions ...string) {
 	autoscaler := &autoscalingv1alpha1.EtcdAutoscaler{
-		ObjectMeta: metav1.ObjectMeta{Namespace: t.Cluster.Namespace, Name: "scaler"},
+		Namespace: t.Cluster.Namespace, Name: "scaler",
 	}
 	autoscaler.Spec.EtcdRef.Name = t.Cluster.Name
 	autoscaler.Status.Size = new(resource.MustParse("4Gi"))
@@ -249,7 +249,7 @@ func panicOnError(err error) {
 // PublicKeys returns the ConfigMap in a controller's namespace that trusts the key of package changelogtest.
 func PublicKeys(controller string) *corev1.ConfigMap {
 	return &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: controller, Name: changelogstate.KeysConfigMap},
-		Data:       map[string]string{"keys.pem": string(changelogtest.Signer().PublicPEM())},
+		Namespace: controller, Name: changelogstate.KeysConfigMap,
+		Data: map[string]string{"keys.pem": string(changelogtest.Signer().PublicPEM())},
 	}
 }

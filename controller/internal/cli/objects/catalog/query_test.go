@@ -21,7 +21,7 @@ func TestBuiltInSpellings(t *testing.T) {
 		"customresourcedefinitions.apiextensions.k8s.io": "crd crds CustomResourceDefinition customresourcedefinitions.apiextensions.k8s.io",
 		"": "services.serving.knative.dev deployments.app deployments.v1.batch workloads widgets all scale .",
 	} {
-		for _, word := range strings.Fields(words) {
+		for word := range strings.FieldsSeq(words) {
 			assert.Equal(t, want, resources.BuiltIn(word), word)
 		}
 	}

@@ -18,7 +18,6 @@ import (
 	"k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/install"
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	"k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1beta1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	cbor "k8s.io/apimachinery/pkg/runtime/serializer/cbor/direct"
 	"k8s.io/client-go/kubernetes/scheme"
@@ -35,7 +34,7 @@ func marshal(t testing.TB, m marshaler) []byte {
 }
 
 func envelope(t testing.TB, apiVersion, kind string, raw []byte) []byte {
-	unknown := &runtime.Unknown{TypeMeta: runtime.TypeMeta{APIVersion: apiVersion, Kind: kind}, Raw: raw}
+	unknown := &runtime.Unknown{APIVersion: apiVersion, Kind: kind, Raw: raw}
 	return append([]byte("k8s\x00"), marshal(t, unknown)...)
 }
 
@@ -67,7 +66,7 @@ func TestWarnsAboutObjectsTooLargeForClientSideApply(t *testing.T) {
 }
 
 func TestEncodingsDecodeAlike(t *testing.T) {
-	object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "a"}, Data: map[string]string{"k": "v"}}
+	object := &corev1.ConfigMap{Name: "a", Data: map[string]string{"k": "v"}}
 	const want = `{apiVersion: v1, kind: ConfigMap, metadata: {name: a}, data: {k: v}}`
 	asCBOR, err := cbor.Marshal(decode(t, want).Object)
 	require.NoError(t, err)
@@ -105,7 +104,7 @@ func TestLossesAreReported(t *testing.T) {
 		return inner
 	}
 	future := protowire.AppendVarint(protowire.AppendTag(nil, 999, protowire.VarintType), 0)
-	raw := marshal(t, &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: "a", Labels: map[string]string{"k": "\xff"}}})
+	raw := marshal(t, &appsv1.Deployment{Name: "a", Labels: map[string]string{"k": "\xff"}})
 	raw = append(raw, nest(future, 2, 2, 3, 2)...) // in a container
 	raw = append(raw, nest(future, 3)...)          // in the status, which is not printed
 	raw = append(raw, nest(nil, 15, 1)...)         // the empty clusterName of old API servers
@@ -270,7 +269,7 @@ func seeds(t testing.TB) [][]byte {
 	require.NoError(t, err)
 	return [][]byte{
 		envelope(t, "v1", "Pod", marshal(t, pod)), append(cborMagic[:3:3], asCBOR...), []byte("k8s:enc:aescbc:v1:key1:x"),
-		envelope(t, "v1", "Secret", marshal(t, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "a"}, Data: map[string][]byte{"k": {1}}})),
+		envelope(t, "v1", "Secret", marshal(t, &corev1.Secret{Name: "a", Data: map[string][]byte{"k": {1}}})),
 		toJSON(t, `{apiVersion: apiextensions.k8s.io/v1beta1, kind: C, metadata: {name: a}, spec: {conversion: 1, versions: [1, {}]}}`),
 		toJSON(t, `{apiVersion: apiextensions.k8s.io/v1beta1, kind: C, metadata: {name: a}, spec: []}`),
 		toJSON(t, `{apiVersion: batch/v1, kind: Job, metadata: {name: a, deletionTimestamp: 1, finalizers: [1], ownerReferences: [1, {}]},

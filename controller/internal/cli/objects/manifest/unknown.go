@@ -78,8 +78,8 @@ func fieldsOf(goType reflect.Type) map[protowire.Number]protobufField {
 	case reflect.Map:
 		fields[mapValueField] = protobufField{content: elementOf(goType.Elem())}
 	case reflect.Struct:
-		for i := range goType.NumField() {
-			field := goType.Field(i)
+		for field := range goType.Fields() {
+			field := field
 			if number, ok := protobufNumber(field); ok {
 				fields[number] = protobufField{path: jsonPath(field), content: elementOf(field.Type)}
 			}

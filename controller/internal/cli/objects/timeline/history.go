@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects/catalog"
 )
 
@@ -112,8 +111,8 @@ func restoredAfter(entries []Entry, t time.Time) bool {
 // namespaceOf returns the Namespace that a namespaced object is in.
 func namespaceOf(object catalog.Object) catalog.Object {
 	return catalog.Object{
-		Prefix: object.Prefix,
-		Ref:    catalog.Ref{Place: keyspace.Place{Resource: namespacesResource}, Name: object.Namespace},
+		Prefix:   object.Prefix,
+		Resource: namespacesResource, Name: object.Namespace,
 	}
 }
 

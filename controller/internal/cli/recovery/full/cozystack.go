@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 	utiljson "k8s.io/apimachinery/pkg/util/json"
@@ -146,9 +145,9 @@ func (s *Steps) createKubernetes(ctx context.Context, t *execution.Etcd, cp *pla
 			continue
 		}
 		secret := &corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: stored.Name},
-			Type:       stored.Type,
-			Data:       stored.Data,
+			Namespace: namespace, Name: stored.Name,
+			Type: stored.Type,
+			Data: stored.Data,
 		}
 		if err := s.createIfMissing(ctx, t, "Secret", secret); err != nil {
 			return err

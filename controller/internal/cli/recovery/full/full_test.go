@@ -58,7 +58,7 @@ func TestAnAncestorThatIsNotYetInCozystacksCacheIsFound(t *testing.T) {
 func TestAClassThatCannotBeReadIsNotCalledMissing(t *testing.T) {
 	broken := errors.New("the connection broke")
 	s := withFakeCluster(func() error { return broken })
-	home := &planning.NamespacePlan{Namespace: tenancy.Namespace{Name: "a"}}
+	home := &planning.NamespacePlan{Name: "a"}
 	plan := tenancy.Plan{Name: "daily"}
 	plan.Spec.BackupClassName = "primary"
 

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -43,7 +42,7 @@ func (s *Steps) restoreNamespace(ctx context.Context, t *execution.Etcd, n *plan
 	if !n.Missing {
 		return s.addLabels(ctx, n)
 	}
-	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: n.Name, Labels: n.NewLabels}}
+	namespace := &corev1.Namespace{Name: n.Name, Labels: n.NewLabels}
 	return s.createIfMissing(ctx, t, "Namespace", namespace)
 }
 

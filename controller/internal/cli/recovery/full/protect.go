@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -145,8 +144,8 @@ func (s *Steps) createPlan(
 	ctx context.Context, t *execution.Etcd, n *planning.NamespacePlan, stored tenancy.Plan,
 ) error {
 	plan := &backupsv1alpha1.Plan{
-		ObjectMeta: metav1.ObjectMeta{Namespace: n.Name, Name: stored.Name, Annotations: stored.Annotations},
-		Spec:       stored.Spec,
+		Namespace: n.Name, Name: stored.Name, Annotations: stored.Annotations,
+		Spec: stored.Spec,
 	}
 	if err := s.createIfMissing(ctx, t, "Plan", plan); err != nil {
 		return err

@@ -22,8 +22,8 @@ func TestAutoscaledSizesAreKept(t *testing.T) {
 }
 
 func TestSizesThatAnotherAutoscalerHasRaisedAreKept(t *testing.T) {
-	grown := Request{}
-	grown.ClusterSpec = `{"storage":{"size":"12Gi"},"resources":{"limits":{"memory":"1Gi"}}}`
+	grown := Request{
+		ClusterSpec: `{"storage":{"size":"12Gi"},"resources":{"limits":{"memory":"1Gi"}}}`}
 	const stored = `{"gitops":{"enabled":true},"size":"1Gi","resources":{"memory":"2Gi"}}`
 
 	values, err := Planner{}.valuesFor(grown, []byte(stored))

@@ -12,8 +12,8 @@ import (
 
 func TestThePlanNamesTheVersionThatIsolatedControlPlanesNeed(t *testing.T) {
 	const advice = "Set version: 3.6.18"
-	lost := Request{}
-	lost.ClusterSpec = `{"version":"3.6.18"}`
+	lost := Request{
+		ClusterSpec: `{"version":"3.6.18"}`}
 	require.Empty(t, Planner{}.IsolationWarning(lost, "3.6.18"))
 
 	reverted := lost

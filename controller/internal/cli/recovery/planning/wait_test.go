@@ -14,17 +14,16 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 )
 
 func TestTheWaitQuotesAHelmReleaseWithAnotherNameThanTheEtcd(t *testing.T) {
-	release := &fluxv2.HelmRelease{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "datastore"}}
+	release := &fluxv2.HelmRelease{Namespace: "a", Name: "datastore"}
 	release.Spec.ReleaseName = "etcd"
 	release.Status.Conditions = []metav1.Condition{{Type: fluxv2.ConditionReady, Message: "the chart is missing"}}
 	s := &Planner{Reader: fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(release).Build()}
 	etcd := &EtcdPlan{
-		Name:  client.ObjectKey{Namespace: "a", Name: "etcd"},
-		State: state.State{Document: sealing.Secrets{HelmRelease: &sealing.Object{Name: "datastore"}}},
+		Name:     client.ObjectKey{Namespace: "a", Name: "etcd"},
+		Document: sealing.Secrets{HelmRelease: &sealing.Object{Name: "datastore"}},
 	}
 
 	require.Contains(t, s.HelmReleaseMessage(t.Context(), etcd.Lost().HelmReleaseKey()), "the chart is missing")

@@ -1,6 +1,8 @@
 package report
 
 import (
+	"strings"
+
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/follow"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/execution"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
@@ -32,11 +34,12 @@ func (p Printer) PrintJobResult(t *execution.Etcd, result follow.Result) {
 	// The controller takes each control plane that returns for a new one, because it has a new UID.
 	result = result.Without(checkpoint.CodePredecessorRestored)
 	if !p.Brief() {
-		message := result.Text()
+		var message strings.Builder
+		message.WriteString(result.Text())
 		for _, warning := range result.Warnings {
-			message += ". Warning: " + warning.Text
+			message.WriteString(". Warning: " + warning.Text)
 		}
-		p.Reportf(t, "%s", message)
+		p.Reportf(t, "%s", message.String())
 		return
 	}
 

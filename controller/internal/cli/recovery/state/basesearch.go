@@ -45,7 +45,7 @@ func newBaseSearch(all []*importer.Item, newest *importer.Item) *baseSearch {
 		}
 		search.items[item.Key] = item
 		search.snapshots = append(search.snapshots, changelogstate.Snapshot{
-			Base:        changelogstate.Base{Backup: item.Key, Revision: item.Revision(), Start: item.TakenAt},
+			Backup: item.Key, Revision: item.Revision(), Start: item.TakenAt,
 			Unconfirmed: true,
 			Lineage:     item.Lineage,
 			State:       item.State(),
@@ -90,7 +90,7 @@ func (b *baseSearch) confirm(base logBase) {
 	record := base.log.Base
 	b.confirmed[item.Key] = base
 	b.snapshots = append(b.snapshots, changelogstate.Snapshot{
-		Base:    changelogstate.Base{Backup: item.Key, LogID: record.LogID, Revision: record.Revision, Start: record.TakenBy},
+		Backup: item.Key, LogID: record.LogID, Revision: record.Revision, Start: record.TakenBy,
 		Lineage: item.Lineage,
 		State:   item.State(),
 	})

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -31,7 +30,7 @@ func TestOneMemberWithThePreviousCACausesARefusal(t *testing.T) {
 	}}
 	for _, name := range []string{"etcd-a", "etcd-b"} {
 		h.Members = append(h.Members, &Member{
-			Member: rolloutdiff.MemberOf(&etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "tenant"}}, nil),
+			Member: rolloutdiff.MemberOf(&etcdv1alpha2.EtcdMember{Name: name, Namespace: "tenant"}, nil),
 		})
 	}
 	h.Dialer = fakeCADialer{host: h.Members[1].Host()}

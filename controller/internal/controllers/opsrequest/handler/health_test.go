@@ -11,7 +11,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -49,7 +48,7 @@ func TestAnswersAreNotOlderThanTheWaitForASilentMember(t *testing.T) {
 	h.MemberClient = &members.Connector{Dialer: e, TLS: plaintext}
 	for _, name := range []string{"answers", "silent", "crashed"} {
 		h.Members = append(h.Members, &Member{
-			Member: rolloutdiff.MemberOf(&etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{Name: name}}, &corev1.Pod{}),
+			Member: rolloutdiff.MemberOf(&etcdv1alpha2.EtcdMember{Name: name}, &corev1.Pod{}),
 		})
 	}
 	h.Member("crashed").Pod.Status.ContainerStatuses = []corev1.ContainerStatus{

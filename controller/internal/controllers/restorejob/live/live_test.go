@@ -29,9 +29,9 @@ func TestControlPlaneCreatedAfterTheSnapshotIsNotInTheRestore(t *testing.T) {
 
 func TestResolveScope(t *testing.T) {
 	controlPlane := func(name, store, schema string) kamajiv1alpha1.TenantControlPlane {
-		p := kamajiv1alpha1.TenantControlPlane{}
-		p.Namespace = "a"
-		p.Name = name
+		p := kamajiv1alpha1.TenantControlPlane{
+			Namespace: "a",
+			Name:      name}
 		p.Status.Storage.DataStoreName = store
 		p.Status.Storage.Setup.Schema = schema
 		return p
@@ -83,7 +83,7 @@ func TestAPartialRestoreOfNodesSaysThatExistingOnesWereKept(t *testing.T) {
 }
 
 func TestAnUnfinishedRestoreOfLatestIsRepeatedByRevision(t *testing.T) {
-	cp := &checkpoint.Checkpoint{Options: checkpoint.Options{RecoveryTime: checkpoint.RecoveryLatest}, Revision: 42}
+	cp := &checkpoint.Checkpoint{RecoveryTime: checkpoint.RecoveryLatest, Revision: 42}
 	s := state.Observed{Checkpoint: cp}
 	require.Contains(t, unfinishedOutcome(s, "etcd is down").Message, "recoveryRevision 42 in place of recoveryTime")
 }

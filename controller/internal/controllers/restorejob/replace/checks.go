@@ -10,7 +10,6 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -152,7 +151,7 @@ func tlsDowngradeConfirmed(cluster map[string]any) bool {
 // probe RestoreJob in a dry run, which the policy must deny.
 func checkTLSChangePolicy(ctx context.Context, rc *steps.Context) (*observed.Problem, error) {
 	probe := &backupsv1alpha1.RestoreJob{
-		ObjectMeta: metav1.ObjectMeta{Namespace: rc.Job.Namespace, Name: tlsChangeProbe},
+		Namespace: rc.Job.Namespace, Name: tlsChangeProbe,
 	}
 	probe.Spec.BackupRef.Name = tlsChangeProbe
 	err := rc.Client.Create(ctx, probe, client.DryRunAll)

@@ -284,9 +284,9 @@ func evict(ctx context.Context, rc *steps.Context, server *kamaji.APIServerPod) 
 		return err
 	}
 	uid := server.UID
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: server.Namespace, Name: server.Name}}
+	pod := &corev1.Pod{Namespace: server.Namespace, Name: server.Name}
 	eviction := &policyv1.Eviction{
-		ObjectMeta:    metav1.ObjectMeta{Namespace: server.Namespace, Name: server.Name},
+		Namespace: server.Namespace, Name: server.Name,
 		DeleteOptions: &metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &uid}},
 	}
 	return client.IgnoreNotFound(rc.Client.SubResource("eviction").Create(ctx, pod, eviction))

@@ -33,7 +33,7 @@ func TestTheExpectedExitsOfAJoiningMemberAreNoProblem(t *testing.T) {
 			rc := &steps.Context{}
 			rc.State.Now = exit.FinishedAt.Add(c.age)
 
-			member := &etcdv1alpha2.EtcdMember{ObjectMeta: metav1.ObjectMeta{UID: "member"}}
+			member := &etcdv1alpha2.EtcdMember{UID: "member"}
 			member.Spec.Bootstrap = c.firstMember
 
 			var pod corev1.Pod

@@ -82,7 +82,7 @@ func TestPodPredatesRestore(t *testing.T) {
 			Cluster:    &observed.Cluster{CreatedAt: now},
 			Checkpoint: &checkpoint.Checkpoint{Outcome: &state.Outcome{At: metav1.NewTime(now.Add(c.outcome))}},
 		}
-		pod := corev1.Pod{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(now.Add(c.pod))}}
+		pod := corev1.Pod{CreationTimestamp: metav1.NewTime(now.Add(c.pod))}
 		require.Equal(t, c.want, predatesRestore(s, pod), name)
 	}
 }

@@ -126,12 +126,10 @@ func newReportConfigMap(job *backupsv1alpha1.RestoreJob, content report.Report) 
 
 	owner := metav1.NewControllerRef(job, backupsv1alpha1.GroupVersion.WithKind("RestoreJob"))
 	configMap := &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace:       job.Namespace,
-			Name:            report.ConfigMapName(job.Name),
-			OwnerReferences: []metav1.OwnerReference{*owner},
-		},
-		Data: data,
+		Namespace:       job.Namespace,
+		Name:            report.ConfigMapName(job.Name),
+		OwnerReferences: []metav1.OwnerReference{*owner},
+		Data:            data,
 	}
 	if lost := lostControlPlanesNote(content.ControlPlanes); lost != "" {
 		configMap.Annotations = map[string]string{backupsv1alpha1.AnnotationLost: lost}

@@ -5,7 +5,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
@@ -21,14 +20,14 @@ func TestAMemberWithoutPodAndClaimIsNotCountedAsReady(t *testing.T) {
 	cluster := &unstructured.Unstructured{}
 	cluster.SetName("etcd")
 	cluster.SetUID("cluster")
-	claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "data-only"}}
+	claim := &corev1.PersistentVolumeClaim{Name: "data-only"}
 	owner, err := etcdv1alpha2.ClusterOf(cluster)
 	require.NoError(t, err)
 	member := builder.Member(owner, "only").Voter().Ready().Build()
 	member.Annotations = map[string]string{opsv1alpha1.AnnotationPodMissing: "it is refused"}
 	member.Status.PVCName = claim.Name
 	server := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(member, claim).Build()
-	tools := &Tools{Common: deps.Common{Uncached: deps.Uncached{Reader: server}}}
+	tools := &Tools{Uncached: deps.Uncached{Reader: server}}
 	rc := &Context{Tools: tools, Job: &backupsv1alpha1.RestoreJob{}, Cluster: cluster}
 
 	votes, err := rc.CountVoters(t.Context())

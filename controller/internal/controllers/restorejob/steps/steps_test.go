@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
@@ -74,14 +73,13 @@ func TestRollbackDropsResourcesThatALimitRangeForbids(t *testing.T) {
 	member := builder.Member(owner, "etcd-1").Ready().Build()
 	member.Spec.Resources.Limits = memory("2Gi")
 	for most, want := range map[string]int{"1Gi": 0, "2Gi": 1} {
-		limits := &corev1.LimitRange{ObjectMeta: metav1.ObjectMeta{Namespace: "t", Name: "l"}}
+		limits := &corev1.LimitRange{Namespace: "t", Name: "l"}
 		// as the API server defaults it
 		limits.Spec.Limits = []corev1.LimitRangeItem{
 			{Type: corev1.LimitTypeContainer, Max: memory(most), Default: memory(most)},
 		}
-		tools := &Tools{Common: deps.Common{
-			Uncached: deps.Uncached{Reader: fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(member.DeepCopy(), limits).Build()},
-		}}
+		tools := &Tools{
+			Uncached: deps.Uncached{Reader: fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(member.DeepCopy(), limits).Build()}}
 		ran, err := (&Context{Job: &backupsv1alpha1.RestoreJob{}, Tools: tools}).runningSettings(t.Context(), cluster)
 		require.NoError(t, err)
 		require.Equal(t, "3.6.11", ran.Version)

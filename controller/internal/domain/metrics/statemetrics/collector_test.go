@@ -224,7 +224,7 @@ func TestControlPlanes(t *testing.T) {
 		"serving": nil, "restoring": {job: "running", half: "running"}, "migrating": {job: "migration"},
 		"half": {job: "ended", half: "ended"}, "left": {job: "ended"}, "orphan": {job: "deleted"},
 	} {
-		all = append(all, &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: "b", Name: name, Annotations: annotations}})
+		all = append(all, &kamajiv1alpha1.TenantControlPlane{Namespace: "b", Name: name, Annotations: annotations})
 	}
 	assert.Equal(t, []string{
 		"half,b,HalfRestored 1", "left,b,Abandoned 1", "migrating,b,InProgress 1", "orphan,b,Abandoned 1", "restoring,b,InProgress 1",

@@ -54,9 +54,7 @@ func etcdWithAuth(t *testing.T, password string) (*handler.Context, func(string)
 	m := builder.Member(cluster, "etcd-a").Voter().Ready().Build()
 	plaintext := func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return nil, nil }
 	h := &handler.Context{
-		Dependencies: handler.Dependencies{
-			Dialer: dialer, MemberClient: &members.Connector{TLS: plaintext},
-		},
+		Dialer: dialer, MemberClient: &members.Connector{TLS: plaintext},
 		Cluster: cluster,
 		Members: []*handler.Member{
 			{Member: rolloutdiff.MemberOf(m, &corev1.Pod{}), Answer: observed.MemberStatus{Queried: true, HasLeader: true}},
@@ -68,7 +66,7 @@ func etcdWithAuth(t *testing.T, password string) (*handler.Context, func(string)
 // Whichever write a controller dies at, applied or not, the next one resumes, and the Secret ends up with the password that etcd accepts.
 func TestARotationIsNeverLost(t *testing.T) {
 	h, accepts := etcdWithAuth(t, "first")
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "t", Name: "s"}, Data: map[string][]byte{"password": []byte("first")}}
+	secret := &corev1.Secret{Namespace: "t", Name: "s", Data: map[string][]byte{"password": []byte("first")}}
 	writes := 0
 	dies := 0
 	done := false
@@ -98,7 +96,7 @@ func TestARotationIsNeverLost(t *testing.T) {
 		dies = c.dies
 		done = c.done
 		h.Now = time.Date(2026, 3, 1, 12, i, 0, 0, time.UTC)
-		h.Request = &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: "t", UID: types.UID(rune('a' + i))}}
+		h.Request = &opsv1alpha1.EtcdOpsRequest{Namespace: "t", UID: types.UID(rune('a' + i))}
 		h.Members[0].Done = false
 		for reconciles := 0; !h.Members[0].Done; reconciles++ {
 			require.Less(t, reconciles, 6)
@@ -145,7 +143,7 @@ func TestASecretManagedByAnotherControllerIsRefused(t *testing.T) {
 		managed.Annotations = map[string]string{"kustomize.toolkit.fluxcd.io/" + c.key: c.value}
 		require.Equal(t, c.refused, checkSecretOwner(&corev1.Secret{ObjectMeta: managed}) != nil, "%s: %s", c.key, c.value)
 	}
-	owner := metav1.NewControllerRef(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "x"}},
+	owner := metav1.NewControllerRef(&corev1.Pod{Name: "x"},
 		corev1.SchemeGroupVersion.WithKind("ExternalSecret"))
 	owned := metav1.ObjectMeta{OwnerReferences: []metav1.OwnerReference{*owner}}
 	require.Contains(t, checkSecretOwner(&corev1.Secret{ObjectMeta: owned}).Message, `ExternalSecret "x"`)

@@ -86,14 +86,12 @@ func newRestoreJob(h *handler.Context, options map[string]any) (*backupsv1alpha1
 
 	name := backupstrategy.SnapshotName(h.Request)
 	job := &backupsv1alpha1.RestoreJob{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace:   h.Request.Namespace,
-			Name:        name,
-			Annotations: map[string]string{backupsv1alpha1.AnnotationGeneratedJob: name},
-			// With the finalizer, the job counts as started by this controller. So an uninstall waits for the job, and
-			// Cozystack's built-in driver may not take it.
-			Finalizers: []string{backupsv1alpha1.RestoreFinalizer},
-		},
+		Namespace:   h.Request.Namespace,
+		Name:        name,
+		Annotations: map[string]string{backupsv1alpha1.AnnotationGeneratedJob: name},
+		// With the finalizer, the job counts as started by this controller. So an uninstall waits for the job, and
+		// Cozystack's built-in driver may not take it.
+		Finalizers: []string{backupsv1alpha1.RestoreFinalizer},
 		Spec: backupsv1alpha1.RestoreJobSpec{
 			BackupRef: corev1.LocalObjectReference{Name: name},
 			Options:   encodedOptions,

@@ -33,9 +33,9 @@ func startedRequest(t *testing.T, blocked string) *handler.Context {
 	t.Helper()
 	objects := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(controlPlane("kube", 2, "")).Build()
 	h := &handler.Context{
-		Dependencies: handler.Dependencies{Common: depstest.New(objects, nil, nil), Restores: fakeRestores{blocked: blocked}},
-		Request:      &opsv1alpha1.EtcdOpsRequest{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "move", UID: "0123456789"}},
-		Now:          time.Now(), Timeout: time.Minute,
+		Common: depstest.New(objects, nil, nil), Restores: fakeRestores{blocked: blocked},
+		Request: &opsv1alpha1.EtcdOpsRequest{Namespace: "a", Name: "move", UID: "0123456789"},
+		Now:     time.Now(), Timeout: time.Minute,
 	}
 	h.Request.Status.StartedAt = &metav1.Time{Time: h.Now}
 	p, err := h.Scaler().Get(t.Context(), "a/kube")

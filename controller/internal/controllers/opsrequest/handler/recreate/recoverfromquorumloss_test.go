@@ -28,7 +28,7 @@ func recoveryContext(named string, answers ...observed.MemberStatus) *handler.Co
 	h := &handler.Context{Replicas: len(answers), Request: &opsv1alpha1.EtcdOpsRequest{Spec: opsv1alpha1.EtcdOpsRequestSpec{Member: named}}}
 	for i, answer := range answers {
 		m := &etcdv1alpha2.EtcdMember{
-			ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("etcd-", i)}, Status: etcdv1alpha2.EtcdMemberStatus{IsVoter: true},
+			Name: fmt.Sprint("etcd-", i), Status: etcdv1alpha2.EtcdMemberStatus{IsVoter: true},
 		}
 		h.Members = append(h.Members, &handler.Member{Member: rolloutdiff.MemberOf(m, nil), Answer: answer})
 	}

@@ -7,7 +7,6 @@ import (
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
@@ -21,11 +20,11 @@ import (
 )
 
 func controlPlane(name string, replicas int32, scaledDownFor types.UID) *kamajiv1alpha1.TenantControlPlane {
-	p := &kamajiv1alpha1.TenantControlPlane{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: name}}
+	p := &kamajiv1alpha1.TenantControlPlane{Namespace: "a", Name: name}
 	if scaledDownFor != "" {
 		p.Annotations = map[string]string{backupsv1alpha1.AnnotationAsleepFor: string(scaledDownFor)}
 	}
-	p.Spec.ControlPlane.Deployment.Replicas = ptr.To(replicas)
+	p.Spec.ControlPlane.Deployment.Replicas = new(replicas)
 	return p
 }
 
@@ -41,8 +40,8 @@ func TestWhichControlPlanesAreScaledDownAndUp(t *testing.T) {
 			objects := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(controlPlane("kube", 2, ""),
 				controlPlane("other", 0, c.other)).Build()
 			h := &handler.Context{
-				Dependencies: handler.Dependencies{Common: depstest.New(objects, nil, nil)}, Request: &opsv1alpha1.EtcdOpsRequest{
-					ObjectMeta: metav1.ObjectMeta{UID: "request"},
+				Common: depstest.New(objects, nil, nil), Request: &opsv1alpha1.EtcdOpsRequest{
+					UID: "request",
 				},
 			}
 			load := func() (controlPlanes []*kamaji.ControlPlane) {
@@ -87,7 +86,7 @@ func TestControlPlanesAreScaledUpOnlyOnTheirOwnData(t *testing.T) {
 		"one with wrong data":   {created: time.Minute, id: "1", restored: "job", fenced: true},
 		"a fenced original one": {created: -time.Hour, id: "1", fenced: true, hasData: true},
 	} {
-		cluster := &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(started.Add(c.created))}}
+		cluster := &etcdv1alpha2.EtcdCluster{CreationTimestamp: metav1.NewTime(started.Add(c.created))}
 		if cluster.Status.ClusterID = c.id; c.restored != "" {
 			cluster.Annotations = map[string]string{backupsv1alpha1.AnnotationRestoredBy: c.restored}
 		}

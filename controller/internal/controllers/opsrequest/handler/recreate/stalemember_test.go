@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
@@ -37,9 +36,9 @@ func TestRecoveryFromAMemberBehindABackupOrLogIsDenied(t *testing.T) {
 		"another lineage":   {member: 7, log: 1200, cluster: "reinstalled"},
 	} {
 		ctx := t.Context()
-		b := &backupsv1alpha1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "nightly", Annotations: map[string]string{
+		b := &backupsv1alpha1.Backup{Namespace: "a", Name: "nightly", Annotations: map[string]string{
 			backupsv1alpha1.AnnotationChangeLog: changelogstate.Base{LogID: logID, Revision: 1000}.Annotation(),
-		}}}
+		}}
 		b.Labels = map[string]string{backupsv1alpha1.LabelDriver: backupsv1alpha1.LabelDriverUs, backupsv1alpha1.LabelVerification: "Verified"}
 		b.Spec.ApplicationRef = corev1.TypedLocalObjectReference{Kind: "Etcd", Name: "etcd"}
 		b.Spec.StrategyRef = backupstrategy.StrategyRef("s3")
@@ -51,7 +50,7 @@ func TestRecoveryFromAMemberBehindABackupOrLogIsDenied(t *testing.T) {
 		state.Assignment = &changelogstate.Assignment{ClusterUID: "uid"}
 		state, err = changelogstate.Save(ctx, objects, state)
 		require.NoError(t, err)
-		head := changelog.Head{Identity: changelog.Identity{LogID: logID}, Stored: c.log}
+		head := changelog.Head{LogID: logID, Stored: c.log}
 		_, err = changelogstate.SetLogs(ctx, objects, objects, state, changelogstate.Logs{Open: &changelogstate.Log{Head: head, ClusterUID: "uid"}})
 		require.NoError(t, err)
 
@@ -64,7 +63,7 @@ func TestRecoveryFromAMemberBehindABackupOrLogIsDenied(t *testing.T) {
 		h.Request.Namespace = "a"
 		h.Request.Spec.AllowStaleMember = c.allowed
 		h.RawCluster = &unstructured.Unstructured{Object: map[string]any{"metadata": map[string]any{"name": "etcd", "uid": c.cluster}}}
-		h.Cluster = &etcdv1alpha2.EtcdCluster{ObjectMeta: metav1.ObjectMeta{Name: "etcd", UID: h.RawCluster.GetUID()}}
+		h.Cluster = &etcdv1alpha2.EtcdCluster{Name: "etcd", UID: h.RawCluster.GetUID()}
 		refusal, err := admitRecovery(ctx, h)
 		require.NoError(t, err, name)
 		require.Equal(t, c.want != "", refusal != nil && refusal.Reason == opsv1alpha1.ReasonMemberStale, "%s: %v", name, refusal)
@@ -89,7 +88,7 @@ func TestTheAdviceForAStaleMemberPassesOverAHalfRestoredBase(t *testing.T) {
 		newBase("half-restored", 1100, `[{"namespace":"a","name":"prod","uid":"1","halfRestored":true}]`),
 	}
 	var logs changelogstate.State
-	head := changelog.Head{Identity: changelog.Identity{LogID: logID}, Stored: 1200}
+	head := changelog.Head{LogID: logID, Stored: 1200}
 	logs.Logs.Open = &changelogstate.Log{Head: head, ClusterUID: "uid"}
 
 	end := endOfChangeLog(backups, logs, "uid")
