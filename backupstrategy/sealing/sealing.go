@@ -46,13 +46,22 @@ func Recipients(annotations map[string]string) ([]age.Recipient, error) {
 				"create a new pair with age-keygen and use its public key, which begins with age1",
 				AnnotationRecipients, i+1)
 		}
-		parsed, err := age.ParseRecipients(strings.NewReader(key))
+		parsed, err := age.ParseRecipients(strings.NewReader(key)) //nolint:staticcheck // X25519 keys stay valid
 		if err != nil {
 			return nil, fmt.Errorf("annotation %s: key %d is not an age public key: "+
 				"use the key that age-keygen prints, which begins with age1",
 				AnnotationRecipients, i+1)
 		}
 		all = append(all, parsed...)
+	}
+	if len(all) == 0 {
+		return nil, nil
+	}
+
+	// Encryption fails if post-quantum and classic keys are mixed.
+	if _, err := age.Encrypt(io.Discard, all...); err != nil {
+		return nil, fmt.Errorf("annotation %s: %w. Use only one kind: age-keygen -pq=false creates a classic key",
+			AnnotationRecipients, err)
 	}
 	return all, nil
 }
