@@ -28,9 +28,6 @@ func class(entries ...backupsv1alpha1.BackupClassStrategy) backupsv1alpha1.Backu
 	}
 }
 
-//go:fix inline
-func ptr[T any](v T) *T { return new(v) }
-
 func TestResolveTakesTheFirstMatch(t *testing.T) {
 	c := class(classEntry(nil, "Postgres", "p", nil), classEntry(new("apps.cozystack.io"), "Etcd", "first", nil),
 		classEntry(nil, "Etcd", "second", nil))

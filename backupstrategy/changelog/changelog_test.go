@@ -141,7 +141,8 @@ func TestAStoredLogOfVersion1Opens(t *testing.T) {
 	}
 	ended := func(string) changelog.Use { return changelog.Use{} }
 	must(t, changelog.RemoveBase(t.Context(), d, keys, namespace, "first.db", checksum(1), ended))
-	for e := range d.List(t.Context(), "") {
+	for e, err := range d.List(t.Context(), "") {
+		must(t, err)
 		t.Errorf("%s was not removed", e.Name)
 	}
 }

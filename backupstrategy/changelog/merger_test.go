@@ -259,7 +259,8 @@ func TestTheLogIsCompleteAtEachRequestOfAStep(t *testing.T) {
 				t.Errorf("request %d: holes %v, %v", n, holes, err)
 			}
 			var listed []changelog.SegmentInfo
-			for s := range changelog.Segments(t.Context(), f.Dir, f.Keys, identity.LogID) {
+			for s, err := range changelog.Segments(t.Context(), f.Dir, f.Keys, identity.LogID) {
+				must(t, err)
 				if s.To > 20 {
 					listed = append(listed, s)
 				}

@@ -118,7 +118,7 @@ func Recipients(keys []string) ([]age.Recipient, error) {
 			return nil, fmt.Errorf("recipient %d is a private key and is now exposed: "+
 				"create a new pair with age-keygen and use its public key, which begins with age1", i+1)
 		}
-		parsed, err := age.ParseRecipients(strings.NewReader(strings.TrimSpace(key)))
+		parsed, err := age.ParseRecipients(strings.NewReader(strings.TrimSpace(key))) //nolint:staticcheck // X25519 keys stay valid
 		if err != nil {
 			return nil, fmt.Errorf("recipient %d is not an age public key: "+
 				"use the key that age-keygen prints, which begins with age1", i+1)

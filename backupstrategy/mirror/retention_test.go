@@ -12,6 +12,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing/sealingtest"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
 )
 
@@ -78,7 +79,7 @@ func TestWrittenSince(t *testing.T) {
 }
 
 func TestRetentionKeepsTheCopyThatARecoveryNeeds(t *testing.T) {
-	identity, err := age.GenerateX25519Identity()
+	identity, err := sealingtest.ClassicKey()
 	require.NoError(t, err)
 	with := func(p ...backupstrategy.ManifestControlPlane) backupstrategy.Manifest {
 		return backupstrategy.Manifest{ControlPlanes: append([]backupstrategy.ManifestControlPlane{}, p...)}
@@ -117,7 +118,7 @@ func TestRetentionKeepsTheCopyThatARecoveryNeeds(t *testing.T) {
 }
 
 func TestRetentionKeepsOnlyTheLastCompleteCopyOfAHalfRestoredControlPlane(t *testing.T) {
-	identity, err := age.GenerateX25519Identity()
+	identity, err := sealingtest.ClassicKey()
 	require.NoError(t, err)
 	bucket := mirror.Bucket{Store: storetest.NewMemory()}
 	retention := mirror.Retention{MaxAge: 7 * day}

@@ -6,13 +6,15 @@ import (
 
 	"filippo.io/age"
 	"github.com/stretchr/testify/require"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing/sealingtest"
 )
 
 func TestOnlyRecipientsCanDecrypt(t *testing.T) {
 	var pairs [3]*age.X25519Identity
 	for i := range pairs {
 		var err error
-		pairs[i], err = age.GenerateX25519Identity()
+		pairs[i], err = sealingtest.ClassicKey()
 		require.NoError(t, err)
 	}
 	to, err := Recipients(map[string]string{
@@ -40,7 +42,7 @@ func TestOnlyRecipientsCanDecrypt(t *testing.T) {
 
 // The error explains a mix-up of public and private keys without quoting the key.
 func TestKeysOfTheWrongKind(t *testing.T) {
-	pair, err := age.GenerateX25519Identity()
+	pair, err := sealingtest.ClassicKey()
 	require.NoError(t, err)
 	for text, want := range map[string]string{
 		pair.String(): "key 1 is a private key", pair.Recipient().String() + " hunter2": "key 2 is not an age public key",
@@ -58,7 +60,7 @@ func TestKeysOfTheWrongKind(t *testing.T) {
 }
 
 func TestSpacesAroundAPrivateKeyAreIgnored(t *testing.T) {
-	pair, err := age.GenerateX25519Identity()
+	pair, err := sealingtest.ClassicKey()
 	require.NoError(t, err)
 
 	identities, err := Identities(strings.NewReader("  # a comment\n \n\t" + pair.String() + " \r\n"))

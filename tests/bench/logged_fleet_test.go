@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"filippo.io/age"
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -22,6 +21,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog/changelogtest"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing/sealingtest"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -174,7 +174,7 @@ func newLoggedFleet(b *testing.B, n int) *loggedFleet {
 		})
 	})
 	require.NoError(b, f.S3.CreateBucket(ctx, offsiteBucket))
-	key, err := age.GenerateX25519Identity()
+	key, err := sealingtest.ClassicKey()
 	require.NoError(b, err)
 	for _, o := range []client.Object{
 		&corev1.Secret{Namespace: harness.SystemNamespace, Name: offsiteBucket, StringData: credentials},

@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"filippo.io/age"
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -18,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/rand"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing/sealingtest"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
@@ -303,7 +303,7 @@ func (f *cozyFamily) storeAdmin() pluginUser {
 // private key.
 func (f *cozyFamily) storeKeysWithSnapshots() string {
 	const annotation = "cozy-etcd.io/secrets-recipients"
-	pair, err := age.GenerateX25519Identity()
+	pair, err := sealingtest.ClassicKey()
 	require.NoError(f.t, err)
 	path := filepath.Join(f.t.TempDir(), "key.txt")
 	require.NoError(f.t, os.WriteFile(path, []byte(pair.String()), 0o600))

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/rand"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing/sealingtest"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
@@ -68,7 +69,7 @@ func (d *drill) create(object client.Object) {
 
 func (d *drill) startMirroring() {
 	if d.MirrorKey == "" {
-		pair, err := age.GenerateX25519Identity()
+		pair, err := sealingtest.ClassicKey()
 		require.NoError(d.t, err)
 		require.NoError(d.t, os.WriteFile(d.keyFile(), []byte(pair.String()+"\n"), 0o600))
 		d.MirrorKey = "drill-" + rand.String(5)

@@ -15,7 +15,6 @@ import (
 	"testing"
 	"time"
 
-	"filippo.io/age"
 	"github.com/stretchr/testify/require"
 	authenticationv1 "k8s.io/api/authentication/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -26,6 +25,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing/sealingtest"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
@@ -232,7 +232,7 @@ func (tn *tenant) mirrorStore() (config s3.Config, ca []byte, credentials *corev
 func (tn *tenant) createBackupMirror(others ...string) string {
 	t, ctx := tn.t, tn.t.Context()
 	store, ca, given := tn.mirrorStore()
-	pair, err := age.GenerateX25519Identity()
+	pair, err := sealingtest.ClassicKey()
 	require.NoError(t, err)
 	file := filepath.Join(t.TempDir(), "key.txt")
 	require.NoError(t, os.WriteFile(file, []byte(pair.String()+"\n"), 0o600))

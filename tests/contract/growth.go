@@ -77,7 +77,7 @@ func (l *fixture) recordBootstrap(ctx context.Context) (*bootstrapHistory, error
 		return ok && checkReconciled(c) == nil, nil
 	})
 	stop()
-	<-ended
+	<-ended //nolint:errcheck // it ends because it was stopped
 	if err == nil {
 		l.history = b
 	}

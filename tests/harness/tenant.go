@@ -165,9 +165,9 @@ func describe(c *etcdv1alpha2.EtcdCluster) string {
 		return "no EtcdCluster"
 	}
 	var s strings.Builder
-	s.WriteString(fmt.Sprintf("readyMembers=%d", c.Status.ReadyMembers))
+	fmt.Fprintf(&s, "readyMembers=%d", c.Status.ReadyMembers)
 	for _, cond := range c.Status.Conditions {
-		s.WriteString(fmt.Sprintf(" %s=%s/%s", cond.Type, cond.Status, cond.Reason))
+		fmt.Fprintf(&s, " %s=%s/%s", cond.Type, cond.Status, cond.Reason)
 	}
 	return s.String()
 }

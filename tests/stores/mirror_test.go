@@ -13,6 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing/sealingtest"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
 )
@@ -24,7 +25,7 @@ const lockPeriod = 20 * time.Minute
 func (s *target) testMirror(t *testing.T) {
 	ctx := t.Context()
 	bucket := mirror.Bucket{Store: s, Prefix: s.root + "mirror"}
-	key, err := age.GenerateX25519Identity()
+	key, err := sealingtest.ClassicKey()
 	require.NoError(t, err)
 	identities := []age.Identity{key}
 	protection := mirror.Protection{Recipients: []age.Recipient{key.Recipient()}}

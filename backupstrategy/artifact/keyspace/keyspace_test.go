@@ -106,10 +106,12 @@ func TestCompare(t *testing.T) {
 		got = append(got, fmt.Sprint(string(c.Key), c.Verdict))
 	}
 	require.Equal(t, []string{fmt.Sprint("a", Appears), fmt.Sprint("b", Changes), fmt.Sprint("f", Vanishes), fmt.Sprint("h", Appears)}, got)
-	for range Compare(then, now, SameValue) {
+	for _, err := range Compare(then, now, SameValue) {
+		require.NoError(t, err)
 		break // the caller may stop early
 	}
-	for range Compare(then, entries(), SameValue) {
+	for _, err := range Compare(then, entries(), SameValue) {
+		require.NoError(t, err)
 		got = got[1:]
 	}
 	require.Empty(t, got, "c and d have leases")

@@ -10,12 +10,12 @@ import (
 	"testing"
 	"time"
 
-	"filippo.io/age"
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog/changelogtest"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing/sealingtest"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 )
 
@@ -157,7 +157,7 @@ func readFile(t *testing.T, path string) string {
 
 // writeKeyFiles returns a valid file for each flag whose file is read before the plugin connects.
 func writeKeyFiles(t *testing.T) map[string]string {
-	identity, err := age.GenerateX25519Identity()
+	identity, err := sealingtest.ClassicKey()
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile("identity", []byte(identity.String()), 0o600))
 	require.NoError(t, os.WriteFile("signing-keys", changelogtest.Signer().PublicPEM(), 0o600))

@@ -85,7 +85,8 @@ func TestListKeysAtOneRevision(t *testing.T) {
 		ended = err
 	}
 	require.ErrorIs(t, ended, ErrCompacted)
-	for range again.List(ctx, nil, nil) {
+	for _, err := range again.List(ctx, nil, nil) {
+		require.NoError(t, err)
 		break // a reader may stop at any time
 	}
 }

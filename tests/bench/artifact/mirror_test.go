@@ -16,13 +16,13 @@ import (
 	"testing"
 	"time"
 
-	"filippo.io/age"
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/bbolt"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	product "github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing/sealingtest"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	"github.com/cozy-etcd/cozy-etcd/tests/bench/memory"
@@ -116,7 +116,7 @@ func BenchmarkMirror(b *testing.B) {
 func newCopyJob(b *testing.B, server *envs3.Server, path string) copyJob {
 	sums, err := product.HashFile(b.Context(), path) // verification has done this before a copy begins
 	require.NoError(b, err)
-	key, err := age.GenerateX25519Identity()
+	key, err := sealingtest.ClassicKey()
 	require.NoError(b, err)
 	name, err := mirror.NewName(mirror.Origin{
 		Namespace: "bench", Application: "etcd", UID: rand.Text(), Checksum: sums.Checksum(), Created: time.Now(),

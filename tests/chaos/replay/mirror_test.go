@@ -24,6 +24,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog/changelogtest"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing/sealingtest"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -213,7 +214,7 @@ func (m *mirroring) await(ctx context.Context, s *session) error {
 
 // Copying leaves exactly one intact copy, and the mirror's retention deletes exactly the expired one.
 func TestMirrorDisturbedAtEachWrite(t *testing.T) {
-	key, err := age.GenerateX25519Identity()
+	key, err := sealingtest.ClassicKey()
 	require.NoError(t, err)
 	m := &mirroring{key: key}
 	d := scenario{name: "mirror", prepare: m.prepare, create: m.create, await: m.await}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing/sealingtest"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -50,7 +51,7 @@ func newReadOnlyMirror(t *testing.T, name string) *readOnlyMirror {
 	m.front, err = envs3.StartTLSProxy(server.Endpoint)
 	require.NoError(t, err)
 	t.Cleanup(m.front.Stop)
-	m.key, err = age.GenerateX25519Identity()
+	m.key, err = sealingtest.ClassicKey()
 	require.NoError(t, err)
 	createForTest(t, systemSecret(name, map[string]string{etcdv1alpha2.AccessKeyIDKey: accessKey, etcdv1alpha2.SecretAccessKeyKey: secretKey}))
 	createForTest(t, &mirrorv1alpha1.BackupMirror{Name: name, Spec: mirrorv1alpha1.BackupMirrorSpec{
@@ -139,7 +140,7 @@ func TestRestoreFromAMirror(t *testing.T) {
 	annotate(backupsv1alpha1.AnnotationNextVerification, "now")
 	require.NoError(t, tenant.AwaitProof(ctx, "b1", backupsv1alpha1.VerificationFailed, time.Minute))
 	a.requireRefused(backupsv1alpha1.ReasonMirrorKeyRequired, "create secret generic fallback-identity", "was not changed")
-	older, err := age.GenerateX25519Identity()
+	older, err := sealingtest.ClassicKey()
 	require.NoError(t, err)
 	identity := systemSecret("fallback-identity", map[string]string{mirrorv1alpha1.IdentityKey: older.String()})
 	createForTest(t, identity)

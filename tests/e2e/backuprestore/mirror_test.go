@@ -21,6 +21,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing/sealingtest"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
@@ -73,9 +74,9 @@ func TestBackupsAreMirrored(t *testing.T) {
 	stage.ControlPlane(t, tenant, "kube", "kube")
 	require.NoError(t, harness.Write(ctx, stage.Login(t, tenant), "/registry", "confidential", 20))
 	o := newMirrorStore(t, tenant)
-	oldKey, err := age.GenerateX25519Identity()
+	oldKey, err := sealingtest.ClassicKey()
 	require.NoError(t, err)
-	newKey, err := age.GenerateX25519Identity()
+	newKey, err := sealingtest.ClassicKey()
 	require.NoError(t, err)
 	const lag = `cozy_etcd_mirror_lag_seconds{application="etcd",mirror="offsite",namespace="mirrored"}`
 	verifications := func() float64 { return sample(t, controller, `cozy_etcd_backup_proofs_total{result="Verified"}`) }

@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"filippo.io/age"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
@@ -21,6 +20,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing/sealingtest"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/env"
@@ -111,7 +111,7 @@ func requireLineageContinues(t *testing.T, p *harness.Platform, one *tenant) {
 // createEncryptionKey generates the administrator's private key, and sets its public key on the strategy.
 func createEncryptionKey(t *testing.T, p *harness.Platform) (file string) {
 	t.Helper()
-	pair, err := age.GenerateX25519Identity()
+	pair, err := sealingtest.ClassicKey()
 	require.NoError(t, err)
 	file = filepath.Join(t.TempDir(), "key.txt")
 	require.NoError(t, os.WriteFile(file, []byte(pair.String()+"\n"), 0o600))

@@ -186,7 +186,7 @@ func (o *Operator) Crash() {
 		return
 	}
 	o.cancel()
-	<-o.done
+	<-o.done //nolint:errcheck // it ends because it was cancelled
 	o.cancel = nil
 }
 

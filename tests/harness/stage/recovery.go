@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"filippo.io/age"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
@@ -15,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing/sealingtest"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
@@ -52,7 +52,7 @@ func StartMirrorOn(t *testing.T, p *harness.Platform, address, namespace string)
 	t.Cleanup(front.Stop)
 	access, secret, err := store.WithoutDelete(ctx)
 	require.NoError(t, err)
-	pair, err := age.GenerateX25519Identity()
+	pair, err := sealingtest.ClassicKey()
 	require.NoError(t, err)
 	o := &Mirror{Store: store, IdentityFile: filepath.Join(t.TempDir(), "key.txt")}
 	require.NoError(t, os.WriteFile(o.IdentityFile, []byte(pair.String()+"\n"), 0o600))

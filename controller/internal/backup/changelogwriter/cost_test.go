@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"filippo.io/age"
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	corev1 "k8s.io/api/core/v1"
@@ -20,6 +19,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog/changelogtest"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing/sealingtest"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/s3"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -167,7 +167,7 @@ func newCostedTenant(b *testing.B, primary, mirrorStore s3.Config) *costedTenant
 	identity := changelog.Identity{Namespace: costNamespace, Application: "etcd", Lineage: "uid", ClusterID: "1"}
 	t.log = changelogtest.New(b, changelog.Beside(s3.New(primary), t.source.Key), identity, revision, time.Now())
 
-	key, err := age.GenerateX25519Identity()
+	key, err := sealingtest.ClassicKey()
 	require.NoError(b, err)
 	t.mirror = &mirroring.Mirror{Config: mirrorStore, Bucket: mirror.Bucket{Store: s3.New(mirrorStore)}}
 	t.mirror.RecipientKeys = []string{key.Recipient().String()}

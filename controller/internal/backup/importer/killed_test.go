@@ -12,6 +12,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing/sealingtest"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/faults"
@@ -21,7 +22,7 @@ import (
 func TestKilledAfterEachWrite(t *testing.T) {
 	ctx := t.Context()
 	c := controlPlane.Env(t).Client
-	pair, err := age.GenerateX25519Identity()
+	pair, err := sealingtest.ClassicKey()
 	require.NoError(t, err)
 	writes := 0
 	for dead := true; dead; {

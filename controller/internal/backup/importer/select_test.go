@@ -12,6 +12,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing/sealingtest"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
@@ -31,7 +32,7 @@ type fakeBucket struct {
 
 func newFakeBucket(t *testing.T) *fakeBucket {
 	t.Helper()
-	identity, err := age.GenerateX25519Identity()
+	identity, err := sealingtest.ClassicKey()
 	require.NoError(t, err)
 	return &fakeBucket{T: t, Memory: storetest.NewMemory(), clock: time.Date(2026, 1, 2, 2, 0, 0, 0, time.UTC), identity: identity}
 }

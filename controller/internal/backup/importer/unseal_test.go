@@ -10,6 +10,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing/sealingtest"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
 )
 
@@ -19,7 +20,7 @@ func TestControlPlaneKeysAreImported(t *testing.T) {
 	namespace := controlPlane.Namespace(t)
 	c := controlPlane.Env(t).Client
 	other := controlPlane.Namespace(t)
-	pair, err := age.GenerateX25519Identity()
+	pair, err := sealingtest.ClassicKey()
 	require.NoError(t, err)
 	m := storetest.NewMemory()
 	secret := func(namespace, name, key string) sealing.Secret {
@@ -71,7 +72,7 @@ func TestControlPlaneKeysAreImported(t *testing.T) {
 	require.NoError(t, c.Delete(ctx, &corev1.Secret{Namespace: other, Name: "kube-ca"}))
 	require.Equal(t, "Imported", runImport(namespace, Importer{})[foreign], "if the administrator names the namespace of the etcd")
 
-	stranger, err := age.GenerateX25519Identity()
+	stranger, err := sealingtest.ClassicKey()
 	require.NoError(t, err)
 	seal(folder+namespace+"/etcd/one-1.db", stranger.Recipient(), secret(namespace, "kube-ca", "old"))
 	require.Equal(t, map[string]string{odd: "Refused"}, runImport("", Importer{}), "it was encrypted for another recipient")

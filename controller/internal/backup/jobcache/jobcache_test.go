@@ -163,7 +163,7 @@ func TestCacheExcludesFinishedJobs(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- mgr.Start(ctx) }()
-	t.Cleanup(func() { stop(); <-done })
+	t.Cleanup(func() { stop(); <-done }) //nolint:errcheck // only the end of the manager matters
 	require.True(t, mgr.GetCache().WaitForCacheSync(ctx))
 	c := mgr.GetClient()
 	require.Equal(t, []string{"failed", "postgres", "running"}, s.cached(c))

@@ -68,7 +68,7 @@ func newFixture(t *testing.T) *fixture {
 	ctx, stop := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- mgr.Start(ctx) }()
-	t.Cleanup(func() { stop(); <-done })
+	t.Cleanup(func() { stop(); <-done }) //nolint:errcheck // only the end of the manager matters
 	return s
 }
 

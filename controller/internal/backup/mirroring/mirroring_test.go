@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
-	"filippo.io/age"
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing/sealingtest"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/tests/builder"
@@ -51,7 +51,7 @@ func TestStoredRecordOfAChangeLogIsRead(t *testing.T) {
 
 func TestSettings(t *testing.T) {
 	type spec = mirrorv1alpha1.BackupMirrorSpec
-	key, err := age.GenerateX25519Identity()
+	key, err := sealingtest.ClassicKey()
 	require.NoError(t, err)
 	valid := &mirrorv1alpha1.BackupMirror{Name: "m", Spec: spec{
 		Destination: mirrorv1alpha1.Destination{S3: mirrorv1alpha1.S3{

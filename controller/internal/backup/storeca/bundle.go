@@ -189,7 +189,7 @@ func bucketURL(store backupstrategy.Destination) string {
 	dottedBucketOverTLS := endpoint.Scheme == "https" && strings.Contains(store.Bucket, ".")
 	usesPathStyle := store.ForcePathStyle || hostIsIP || dottedBucketOverTLS
 	if usesPathStyle {
-		return endpoint.JoinPath(store.Bucket).String()
+		return endpoint.JoinPath(url.PathEscape(store.Bucket)).String()
 	}
 
 	endpoint.Host = store.Bucket + "." + endpoint.Host

@@ -236,7 +236,7 @@ func TestAKilledWorkerCostsOneAttempt(t *testing.T) {
 	require.EqualValues(t, 2, f.downloads.Load())
 
 	_, _, err = f.Examine(ctx, tenantRestore, f.source, Login{}, func(_ database.Facts, keys Keys, _ func([]byte)) {
-		for range keys(ctx, nil, nil) {
+		for range keys(ctx, nil, nil) { //nolint:errcheck // Examine returns the error
 			_ = launcher.launched[1].Close()
 		}
 	})

@@ -74,7 +74,10 @@ func newFakeEtcd(t *testing.T, writes ...write) *fakeEtcd {
 func (f *fakeEtcd) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Query().Has("list-type") {
 		fmt.Fprint(w, "<ListBucketResult>")
-		for o := range f.bucket.List(r.Context(), r.URL.Query().Get("prefix")) {
+		for o, err := range f.bucket.List(r.Context(), r.URL.Query().Get("prefix")) {
+			if err != nil {
+				return // The client gets a truncated listing.
+			}
 			fmt.Fprintf(w, "<Contents><Key>%s</Key><Size>%d</Size></Contents>", o.Key, o.Size)
 		}
 		fmt.Fprint(w, "</ListBucketResult>")

@@ -39,7 +39,7 @@ func (s fakeIndexedStore) ListVersions(ctx context.Context, prefix string) iter.
 
 func (s fakeIndexedStore) ListDirectories(ctx context.Context, prefix string, _ bool) ([]string, error) {
 	var directories []string
-	for object := range s.List(ctx, prefix) {
+	for object := range s.List(ctx, prefix) { //nolint:errcheck // the fake store is in memory
 		if name, _, found := strings.Cut(strings.TrimPrefix(object.Key, prefix), "/"); found {
 			directories = append(directories, prefix+name+"/")
 		}

@@ -19,6 +19,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog/changelogtest"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing/sealingtest"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
@@ -253,7 +254,7 @@ func (p *fakeProduction) catchUp() {
 // rotateKey encrypts all further objects in the mirror for a new key.
 func (p *fakeProduction) rotateKey() {
 	p.tick("rotate the mirror's key")
-	identity, err := age.GenerateX25519Identity()
+	identity, err := sealingtest.ClassicKey()
 	require.NoError(p.t, err)
 	p.identity = identity
 }

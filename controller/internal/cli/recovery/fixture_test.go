@@ -28,6 +28,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing/sealingtest"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -70,7 +71,7 @@ var (
 
 func newFixture(t testing.TB) *fixture {
 	t.Helper()
-	identity, err := age.GenerateX25519Identity()
+	identity, err := sealingtest.ClassicKey()
 	require.NoError(t, err)
 	f := &fixture{t: t, identity: identity, bucket: mirror.Bucket{Store: storetest.NewMemory()}, keys: map[string]int64{}}
 	// The default tracker manages fields, which would take most of the tests' time.

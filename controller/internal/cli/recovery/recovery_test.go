@@ -6,13 +6,13 @@ import (
 	"strings"
 	"testing"
 
-	"filippo.io/age"
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing/sealingtest"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
@@ -61,7 +61,7 @@ func TestChoiceOfTheSnapshot(t *testing.T) {
 	chosen(command.ExitUsage, options{Lineages: []string{"dddddddd"}})
 
 	mine := f.identity
-	other, err := age.GenerateX25519Identity()
+	other, err := sealingtest.ClassicKey()
 	require.NoError(t, err)
 	f.identity = other
 	f.store("a", "rotated", "cccccccc-1", 6, none)

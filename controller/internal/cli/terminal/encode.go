@@ -50,7 +50,7 @@ func encodeJSON(v any) (string, error) {
 func jsonEscape(r rune) string {
 	var escaped strings.Builder
 	for _, unit := range utf16.Encode([]rune{r}) {
-		escaped.WriteString(fmt.Sprintf(`\u%04x`, unit))
+		fmt.Fprintf(&escaped, `\u%04x`, unit)
 	}
 	return escaped.String()
 }

@@ -35,7 +35,7 @@ func TestAMarkedBackupThatIsDeletedBeforeItsSnapshotIsLogged(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- mgr.Start(ctx) }()
-	t.Cleanup(func() { stop(); <-done })
+	t.Cleanup(func() { stop(); <-done }) //nolint:errcheck // only the end of the manager matters
 
 	inTime, unmarked, late := s.stored("in-time"), s.stored("unmarked"), s.stored("late")
 	s.mark(inTime, manualMark)

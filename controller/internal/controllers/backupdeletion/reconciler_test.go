@@ -413,7 +413,7 @@ func TestMarkTriggersDeletion(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- mgr.Start(ctx) }()
-	t.Cleanup(func() { stop(); <-done })
+	t.Cleanup(func() { stop(); <-done }) //nolint:errcheck // only the end of the manager matters
 	s.mark(marked, manualMark)
 	require.Eventually(t, func() bool { return s.gone(marked) }, time.Minute, 50*time.Millisecond)
 	require.False(t, s.gone(kept))

@@ -81,7 +81,7 @@ func (c *cancellation) startCleaner(ahead time.Duration) (stop func()) {
 	go func() { done <- mgr.Start(ctx) }()
 	stop = sync.OnceFunc(func() {
 		cancel()
-		<-done
+		<-done //nolint:errcheck // only the end of the manager matters
 	})
 	c.Cleanup(stop)
 	return stop

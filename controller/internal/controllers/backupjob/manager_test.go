@@ -79,7 +79,7 @@ func (s *fixture) run(mgr ctrl.Manager) {
 	ctx, stop := context.WithCancel(s.Context())
 	done := make(chan error, 1)
 	go func() { done <- mgr.Start(ctx) }()
-	s.Cleanup(func() { stop(); <-done })
+	s.Cleanup(func() { stop(); <-done }) //nolint:errcheck // only the end of the manager matters
 }
 
 // Everything that a job waits for is watched, so no timer is needed.

@@ -21,6 +21,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog/changelogtest"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing/sealingtest"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
@@ -51,7 +52,7 @@ var logRequest = reconcile.Request{Namespace: "a", Name: "m"}
 
 func newLogFixture(t *testing.T) *logFixture {
 	t.Helper()
-	key, err := age.GenerateX25519Identity()
+	key, err := sealingtest.ClassicKey()
 	require.NoError(t, err)
 	f := &logFixture{t: t, primary: storetest.NewMemory(), mirrorStore: storetest.NewMemory(), key: key}
 	f.now = time.Now().UTC().Truncate(time.Second)
@@ -292,7 +293,8 @@ func TestTheDailyListingFindsALostSegment(t *testing.T) {
 		f.write(1, "")
 		f.after(maxLogInterval)
 	}
-	for s := range (mirror.Bucket{Store: f.mirrorStore}).SegmentsAfter(t.Context(), mirror.Log{Namespace: "a"}, 11) {
+	for s, err := range (mirror.Bucket{Store: f.mirrorStore}).SegmentsAfter(t.Context(), mirror.Log{Namespace: "a"}, 11) {
+		require.NoError(t, err)
 		require.NoError(t, f.mirrorStore.Delete(t.Context(), s.Key))
 	}
 	f.write(1, "")
@@ -427,7 +429,8 @@ func TestADamagedLogIsListedWhileItsCopyIsTheNewest(t *testing.T) {
 		return m.Status.DamagedCopies
 	}
 	require.Empty(t, check(true))
-	for s := range c.open.Bucket.ListSegments(ctx, mirror.Log{Namespace: "a"}) {
+	for s, err := range c.open.Bucket.ListSegments(ctx, mirror.Log{Namespace: "a"}) {
+		require.NoError(t, err)
 		require.NoError(t, f.mirrorStore.Put(ctx, s.Key, storetest.Content([]byte("rot"))))
 	}
 	require.Equal(t, []string{name.String() + "/changelog"}, check(true))

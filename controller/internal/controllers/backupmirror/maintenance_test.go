@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing/sealingtest"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -59,7 +60,7 @@ func requestsForOneCopy(t *testing.T, tenants int) int64 {
 	refusal, err := admitted.recordInsteadOfCopy(ctx, clock)
 	require.NoError(t, err)
 	require.Empty(t, refusal.State)
-	key, err := age.GenerateX25519Identity()
+	key, err := sealingtest.ClassicKey()
 	require.NoError(t, err)
 	stored, err := open.Bucket.Write(ctx, mirror.Request{
 		Name:       admitted.name,

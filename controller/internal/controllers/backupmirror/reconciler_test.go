@@ -3,12 +3,12 @@ package backupmirror
 import (
 	"testing"
 
-	"filippo.io/age"
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing/sealingtest"
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	mirrorv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/mirror/v1alpha1"
@@ -19,7 +19,7 @@ import (
 )
 
 func TestDestinationsThatOthersWriteAreRefused(t *testing.T) {
-	key, err := age.GenerateX25519Identity()
+	key, err := sealingtest.ClassicKey()
 	require.NoError(t, err)
 	mirrorAt := func(name, endpoint, bucket string) *mirrorv1alpha1.BackupMirror {
 		return &mirrorv1alpha1.BackupMirror{Name: name, Spec: mirrorv1alpha1.BackupMirrorSpec{

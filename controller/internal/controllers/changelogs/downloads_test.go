@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
-	"filippo.io/age"
 	"github.com/stretchr/testify/require"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing/sealingtest"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
@@ -32,7 +32,7 @@ func (f *fixture) verifyAndCopy(name string) {
 	backup.Annotations[backupsv1alpha1.AnnotationChangeLog] = candidate.Annotation()
 	require.NoError(f, f.Update(f.Context(), backup))
 
-	key, err := age.GenerateX25519Identity()
+	key, err := sealingtest.ClassicKey()
 	require.NoError(f, err)
 	destination := source.Folder()
 	destination.Endpoint = f.env.S3.Endpoint

@@ -54,7 +54,7 @@ func (s Observed) problemsExcept(name string) string {
 	var list strings.Builder
 	for _, m := range s.Members {
 		if !m.Healthy && m.Name != name {
-			list.WriteString(fmt.Sprintf("; member %s: %s", m.Name, m.Problem))
+			fmt.Fprintf(&list, "; member %s: %s", m.Name, m.Problem)
 		}
 	}
 	return list.String() + s.alarms()

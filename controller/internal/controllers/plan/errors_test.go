@@ -332,7 +332,7 @@ func TestPlansRunConcurrently(t *testing.T) {
 	require.NoError(t, s.r.SetupWithManager(mgr, deps.Unguarded))
 	done := make(chan error, 1)
 	go func() { done <- mgr.Start(ctx) }()
-	t.Cleanup(func() { stop(); <-done })
+	t.Cleanup(func() { stop(); <-done }) //nolint:errcheck // only the end of the manager matters
 	select {
 	case <-both:
 	case <-time.After(time.Minute):

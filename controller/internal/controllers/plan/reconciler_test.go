@@ -345,7 +345,7 @@ func TestWatches(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- mgr.Start(ctx) }()
-	t.Cleanup(func() { stop(); <-done })
+	t.Cleanup(func() { stop(); <-done }) //nolint:errcheck // only the end of the manager matters
 	s.await(backupsv1alpha1.ReasonScheduled)
 	cluster := builder.Cluster(s.namespace, "etcd").Build()
 	require.NoError(t, s.Delete(ctx, cluster))

@@ -281,7 +281,7 @@ func restartProblemsNote(restart *kamaji.Restart) string {
 	var note strings.Builder
 	for _, pod := range restart.Pods {
 		if pod.State == kamaji.RestartFailed {
-			note.WriteString(fmt.Sprintf("; %s/%s: %s", pod.Namespace, pod.Name, pod.Message))
+			fmt.Fprintf(&note, "; %s/%s: %s", pod.Namespace, pod.Name, pod.Message)
 			break
 		}
 	}

@@ -36,10 +36,7 @@ import (
 // Tools are the dependencies of a restore.
 type Tools = steps.Tools
 
-type (
-	restoreOperation = statemachine.Operation[*backupsv1alpha1.RestoreJob, state.Observed, *steps.Context, steps.Detail]
-	restoreHooks     = statemachine.Hooks[*backupsv1alpha1.RestoreJob, state.Observed, *steps.Context, steps.Detail]
-)
+type restoreOperation = statemachine.Operation[*backupsv1alpha1.RestoreJob, state.Observed, *steps.Context, steps.Detail]
 
 // Reconciler reconciles RestoreJobs.
 type Reconciler struct {

@@ -306,7 +306,7 @@ func TestNewBackupTriggersRetention(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- mgr.Start(ctx) }()
-	t.Cleanup(func() { stop(); <-done })
+	t.Cleanup(func() { stop(); <-done }) //nolint:errcheck // only the end of the manager matters
 	require.Eventually(t, func() bool {
 		reason, _ := s.condition()
 		return reason == backupsv1alpha1.ReasonNothingToRemove

@@ -3,7 +3,6 @@ package strategy
 import (
 	"testing"
 
-	"filippo.io/age"
 	"github.com/stretchr/testify/require"
 	"k8s.io/apimachinery/pkg/api/meta"
 	ctrl "sigs.k8s.io/controller-runtime"
@@ -11,12 +10,13 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing/sealingtest"
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 )
 
 func TestStrategyShowsWhetherKeysAreSealed(t *testing.T) {
-	pair, err := age.GenerateX25519Identity()
+	pair, err := sealingtest.ClassicKey()
 	require.NoError(t, err)
 	for want, annotations := range map[string]map[string]string{
 		"True Sealed":             {sealing.AnnotationRecipients: pair.Recipient().String()},

@@ -13,6 +13,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing/sealingtest"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
@@ -21,7 +22,7 @@ import (
 // withRecipient creates the strategy of the fixture's Backups, and a DataStore for its etcd.
 func (w *fixture) withRecipient() age.Identity {
 	w.t.Helper()
-	pair, err := age.GenerateX25519Identity()
+	pair, err := sealingtest.ClassicKey()
 	require.NoError(w.t, err)
 	strategy := &strategyv1alpha1.Etcd{Name: "s3"}
 	strategy.Annotations = map[string]string{sealing.AnnotationRecipients: pair.Recipient().String()}

@@ -54,7 +54,8 @@ func TestReadAheadHoldsThreeBatchesAndEndsWithItsCaller(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		space := &breakingSpace{keys: 100}
 		ahead := readAhead{KeySpace: space}
-		for range ahead.Range(t.Context(), nil, nil) {
+		for _, err := range ahead.Range(t.Context(), nil, nil) {
+			require.NoError(t, err)
 			synctest.Wait()
 			break
 		}

@@ -187,7 +187,7 @@ func (s *Syncer) isNewPrefix(controlPlane []byte) bool {
 // snapshotHasKeys reports whether the snapshot has a key in a span. An error counts as a key. It is not returned,
 // because the comparison fails with the same error.
 func (s *Syncer) snapshotHasKeys(keys span) bool {
-	for range s.snapshot.Range(keys.from, keys.to) {
+	for range s.snapshot.Range(keys.from, keys.to) { //nolint:errcheck // see above
 		return true
 	}
 	return false

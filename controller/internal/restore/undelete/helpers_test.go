@@ -42,7 +42,8 @@ func createdBy(t *testing.T, selected checkpoint.Selection, snapshot, live Keys)
 	require.Nil(t, found.Refusal)
 
 	var names []string
-	for entry := range snapshot.Range(nil, nil) {
+	for entry, err := range snapshot.Range(nil, nil) {
+		require.NoError(t, err)
 		key := string(entry.Key)
 		creation := keyspace.Change{Key: entry.Key, Then: entry, Verdict: keyspace.Appears}
 		if live[key] == nil && !found.Left[key] && filter.Writes(creation) {

@@ -151,7 +151,7 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 // Stop stops the controllers and all containers. It does not change any objects.
 func (n *Node) Stop() {
 	n.cancel()
-	<-n.done
+	<-n.done //nolint:errcheck // it ends because it was cancelled
 	n.mu.Lock()
 	for _, r := range n.runners {
 		r.abandon()

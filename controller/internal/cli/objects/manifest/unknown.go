@@ -79,7 +79,6 @@ func fieldsOf(goType reflect.Type) map[protowire.Number]protobufField {
 		fields[mapValueField] = protobufField{content: elementOf(goType.Elem())}
 	case reflect.Struct:
 		for field := range goType.Fields() {
-			field := field
 			if number, ok := protobufNumber(field); ok {
 				fields[number] = protobufField{path: jsonPath(field), content: elementOf(field.Type)}
 			}
