@@ -131,7 +131,8 @@ func TestLatestIsResolvedOnceAndBumpedAboveTheHead(t *testing.T) {
 	for _, note := range stored.Notes {
 		message += ". Warning: " + note.Text
 	}
-	require.Equal(t, job.Status.Message, message)
+	require.Equal(t, job.Status.Message, message+". "+report.UndoTitle+" kubectl cozy-etcd restore again --method=Replace -n "+f.ns)
+	require.Equal(t, [][]string{{"restore", "again", "--method=Replace"}}, stored.Undo.Commands())
 	require.Equal(t, checkpoint.CodeRecoveryTarget, stored.Result[len(stored.Result)-1].Code)
 	require.Contains(t, cm.Data["report.txt"], "Target:    2027-01-15T08:00:00Z, revision 900 (requested: latest)")
 	require.Contains(t, cm.Data["report.txt"], "keys with an etcd lease")
