@@ -73,6 +73,10 @@ func TestListKeysAtOneRevision(t *testing.T) {
 	again, err := NetDialer{}.DialKeys(target)
 	require.NoError(t, err)
 	defer func() { _ = again.Close() }()
+	for _, err := range again.List(ctx, nil, nil) {
+		require.NoError(t, err)
+		break // a reader may stop at any time
+	}
 	n := 0
 	var ended error
 	for _, err := range again.List(ctx, nil, nil) {
@@ -85,10 +89,6 @@ func TestListKeysAtOneRevision(t *testing.T) {
 		ended = err
 	}
 	require.ErrorIs(t, ended, ErrCompacted)
-	for _, err := range again.List(ctx, nil, nil) {
-		require.NoError(t, err)
-		break // a reader may stop at any time
-	}
 }
 
 func TestReadOneNeedsAUserWhoMayReadAllKeys(t *testing.T) {

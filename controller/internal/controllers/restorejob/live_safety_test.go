@@ -106,7 +106,7 @@ func TestTheUndoNamesNoRevisionWhileTheChangeLogWaitsForItsBase(t *testing.T) {
 	job := in.succeed()
 
 	require.NotContains(t, job.Status.Message, "revision")
-	require.Regexp(t, "run: kubectl cozy-etcd restore r --control-plane="+in.ns+"/kube -n "+in.ns+"$", job.Status.Message)
+	require.Regexp(t, "run: kubectl cozy-etcd restore r --control-plane="+in.ns+"-a/kube -n "+in.ns+"$", job.Status.Message)
 	require.Contains(t, in.lease().Annotations[lock.AnnotationLiveWrites], fmt.Sprintf(`"after":%d`, lastWrite))
 }
 
