@@ -61,5 +61,5 @@ func inRelease(t *testing.T, tenant *harness.Tenant, kind string) bool {
 	t.Helper()
 	release, err := tenant.Helm.Get(tenant.Namespace, harness.ReleaseName)
 	require.NoError(t, err)
-	return strings.Contains(release.Manifest, "kind: "+kind+"\n")
+	return strings.Contains(release.Manifest, "\nkind: "+kind+"\n")
 }
