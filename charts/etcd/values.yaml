@@ -60,7 +60,8 @@ allowDowntime: false
 keepOnUninstall: null
 
 # Create an admission policy that keeps the operator from deleting crashing members with their volumes. The policy is cluster-scoped, so the
-# installer must be allowed to manage ValidatingAdmissionPolicies and their bindings. Unset: the same as `dataStore.enabled`.
+# installer must be allowed to manage ValidatingAdmissionPolicies and their bindings, and to get all EtcdClusters.
+# Unset: the same as `dataStore.enabled`.
 # @type boolean
 protectMembers: null
 

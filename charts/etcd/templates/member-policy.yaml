@@ -35,10 +35,12 @@ spec:
       expression: >-
         oldObject.metadata.?annotations[?'cozy-etcd.io/removable'].hasValue()
         || oldObject.metadata.?annotations[?'cozy-etcd.io/allow-deletion'].orValue('').trim().lowerAscii() in ['true', 't', 'yes', 'y', 'on', '1']
-    # Neither half is enough: in an outage, the operator updates neither a member's condition nor the count.
+    # Neither half is enough: in an outage, the operator updates neither a member's condition nor the count. Both can be stale
+    # at once, so the first member is excepted: a scale-in removes the newest, and the others cannot leave without a quorum while it exists.
     - name: scalesIn
       expression: >-
         oldObject.?status.?conditions.orValue([]).exists(c, c.type == 'Ready' && c.status == 'True')
+        && !oldObject.spec.?bootstrap.orValue(false)
         && params.?status.?observed.hasValue()
         && params.status.?readyMembers.orValue(0) > params.status.observed.?replicas.orValue(0)
   validations:

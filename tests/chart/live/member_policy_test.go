@@ -31,6 +31,7 @@ func (f *fixture) createVoter(t *testing.T, namespace, name string, edit func(me
 	m.OwnerReferences = nil
 	m.Spec.Version = "3.6.18"
 	m.Spec.Storage.Size.Set(1 << 30)
+	m.Spec.Bootstrap = false
 	m.Status.Conditions = nil
 	edit(m)
 	status := m.Status
@@ -68,6 +69,7 @@ func protectsMembersWithoutTheController(t *testing.T, f *fixture) {
 			{Type: etcdv1alpha2.ConditionReady, Status: metav1.ConditionTrue, Reason: "PodReady", LastTransitionTime: metav1.Now()},
 		}
 	})
+	first := f.createVoter(t, ns, "first", func(m member) { m.Spec.Bootstrap, m.Status.Conditions = true, ready.Status.Conditions })
 	f.awaitDeletion(t, operatorAccount, ready, false)
 
 	// In an outage, the count of ready members and a member's condition can both be out of date.
@@ -77,6 +79,7 @@ func protectsMembersWithoutTheController(t *testing.T, f *fixture) {
 		require.NoError(t, f.Client.Status().Patch(t.Context(), f.cluster(t, ns), status))
 		f.awaitDeletion(t, operatorAccount, ready, replicas < 3)
 		f.awaitDeletion(t, operatorAccount, crashing, false)
+		f.awaitDeletion(t, operatorAccount, first, false)
 	}
 
 	for _, user := range []string{
