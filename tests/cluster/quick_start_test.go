@@ -2,8 +2,7 @@ package cluster
 
 import (
 	"context"
-	"net"
-	"net/url"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -23,16 +22,13 @@ import (
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 )
 
-// checkout is the root of the repository, where the reader pastes the commands.
-const checkout = "../.."
-
-// withoutRegistry is shell code for a cluster whose images are loaded manually. The push is a dry run, and Helm
-// takes each chart from the checkout. An upgrade keeps the release's values, because only they name the loaded image.
+// withoutRegistry is shell code for a cluster whose images are loaded manually. The push is a dry run. An upgrade
+// keeps the release's values, because only they name the loaded image.
 const withoutRegistry = `
 make() { command make --dry-run "$@"; }
 helm() {
   if [ "$1" = upgrade ]; then set -- "$@" --reset-then-reuse-values; fi
-  command helm "${@/#"oci://$REGISTRY/"/./}"
+  command helm "$@"
 }
 `
 
@@ -71,7 +67,7 @@ func TestQuickStart(t *testing.T) {
 	}
 
 	tmp := t.TempDir()
-	output := tn.paste(strings.ReplaceAll(page, "quick-start", tn.namespace), tmp)
+	output := tn.pasteQuickStart(strings.ReplaceAll(page, "quick-start", tn.namespace), tmp)
 
 	printed := withoutNumbers(strings.ReplaceAll(output, tn.namespace, "quick-start"))
 	for _, block := range codeBlocks(t, page, "text") {
@@ -98,42 +94,36 @@ func requireRecoveredObjects(t *testing.T, dir string) {
 	require.Equal(t, string(before), string(after))
 }
 
-// paste runs the shell blocks of a page in the checkout, and returns their output. It replaces the first block, in
-// which the reader sets variables. The commands create their temporary files in tmp.
-func (tn *tenant) paste(page, tmp string) string {
+// pasteQuickStart runs the shell blocks of the page in the checkout, and returns their output. It replaces the first
+// block, in which the reader sets variables. The commands create their temporary files in tmp.
+func (tn *tenant) pasteQuickStart(page, tmp string) string {
 	t := tn.t
 	blocks := codeBlocks(t, page, "sh")
-	prelude := withoutRegistry
-	address := "registry.invalid"
-	if setting("CHARTS", "") != "" {
-		prelude = helmForRegistry(t)
-		address = registry(t)
+	sh := tn.newShellWithoutPlugin()
+	sh.dir = checkout
+	sh.timeout = 4 * patience // the page also builds the programs
+	if setting("CHARTS", "") == "" {
+		sh.prelude = withoutRegistry
 	}
-	variables := append(tn.storeVariables(),
-		"REGISTRY="+address,
-		"IMAGE_PLATFORMS="+strings.Join(tn.nodeArchitectures(), ","),
-		"CLUSTER_DOMAIN="+setting("CLUSTER_DOMAIN", "cluster.local"),
-	)
-	for _, variable := range variables {
-		name, _, _ := strings.Cut(variable, "=")
+	asked := tn.storeVariables()
+	asked["REGISTRY"] = sh.variables["REGISTRY"]
+	asked["IMAGE_PLATFORMS"] = strings.Join(tn.nodeArchitectures(), ",")
+	asked["CLUSTER_DOMAIN"] = setting("CLUSTER_DOMAIN", "cluster.local")
+	for name, value := range asked {
 		require.Contains(t, blocks[0], " "+name+"=", "the page must ask the reader for each variable")
+		sh.variables[name] = value
 	}
 
-	// A temporary GOPATH keeps "go install" from replacing the user's own plugin.
 	modules, err := exec.CommandContext(t.Context(), "go", "env", "GOMODCACHE").Output()
 	require.NoError(t, err)
-	variables = append(variables, "GOPATH="+t.TempDir(), "GOBIN=", "GOMODCACHE="+strings.TrimSpace(string(modules)))
-	variables = append(variables, "KUBECONFIG="+explicitKubeconfig(t), "AWS_SESSION_TOKEN=", "TMPDIR="+tmp)
-	// The reader's shell has none of the flags with which the Makefile compiles tests.
-	variables = append(variables, "GOFLAGS=", "MAKEFLAGS=")
-
-	script := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", prelude+strings.Join(blocks[1:], ""))
-	script.Dir = checkout
-	script.Env = append(os.Environ(), variables...)
-	output, err := script.CombinedOutput()
-	t.Logf("%s", output)
-	require.NoError(t, err)
-	return string(output)
+	maps.Copy(sh.variables, map[string]string{
+		"TMPDIR": tmp,
+		// A temporary GOPATH keeps "go install" from replacing the user's own plugin.
+		"GOPATH": t.TempDir(), "GOBIN": "", "GOMODCACHE": strings.TrimSpace(string(modules)),
+		// The reader's shell has none of the flags with which the Makefile compiles tests.
+		"GOFLAGS": "", "MAKEFLAGS": "",
+	})
+	return sh.paste(blocks[1:]...)
 }
 
 // nodeArchitectures returns the architectures of the cluster's nodes, each once.
@@ -148,15 +138,15 @@ func (tn *tenant) nodeArchitectures() (architectures []string) {
 }
 
 // storeVariables takes the store from the parameters of the suite's BackupClass, and its credentials from CREDENTIALS.
-func (tn *tenant) storeVariables() []string {
+func (tn *tenant) storeVariables() map[string]string {
 	class := &backupsv1alpha1.BackupClass{}
 	require.NoError(tn.t, tn.Get(tn.t.Context(), types.NamespacedName{Name: setting("BACKUP_CLASS", "etcd-s3")}, class))
 	store := class.Spec.Strategies[0].Parameters
 	credentials := tn.credentials()
-	return []string{
-		"S3_ENDPOINT=" + store["endpoint"], "S3_BUCKET=" + store["bucket"], "S3_REGION=" + store["region"],
-		"AWS_ACCESS_KEY_ID=" + string(credentials.Data["AWS_ACCESS_KEY_ID"]),
-		"AWS_SECRET_ACCESS_KEY=" + string(credentials.Data["AWS_SECRET_ACCESS_KEY"]),
+	return map[string]string{
+		"S3_ENDPOINT": store["endpoint"], "S3_BUCKET": store["bucket"], "S3_REGION": store["region"],
+		"AWS_ACCESS_KEY_ID":     string(credentials.Data["AWS_ACCESS_KEY_ID"]),
+		"AWS_SECRET_ACCESS_KEY": string(credentials.Data["AWS_SECRET_ACCESS_KEY"]),
 	}
 }
 
@@ -169,40 +159,6 @@ func (tn *tenant) removeAtEndWithClass(class string) {
 		}
 	})
 	tn.t.Cleanup(tn.remove) // first, because deleting the Backups needs their strategy
-}
-
-// registry returns the REGISTRY that "make push" was given.
-func registry(t *testing.T) string {
-	charts := setting("CHARTS", "")
-	match := regexp.MustCompile(`^oci://(.+)/charts/?$`).FindStringSubmatch(charts)
-	require.NotNil(t, match, "CHARTS=%s: write oci://REGISTRY/charts", charts)
-	return match[1]
-}
-
-// helmForRegistry returns shell code that makes Helm use plain HTTP on loopback, as "make push" does.
-func helmForRegistry(t *testing.T) string {
-	address, err := url.Parse("oci://" + registry(t))
-	require.NoError(t, err)
-	if host := address.Hostname(); host != "localhost" && !net.ParseIP(host).IsLoopback() {
-		return ""
-	}
-	return `helm() { command helm "$@" --plain-http; }` + "\n"
-}
-
-// readPage returns a file of the checkout.
-func readPage(t *testing.T, path string) string {
-	page, err := os.ReadFile(filepath.Join(checkout, path))
-	require.NoError(t, err)
-	return string(page)
-}
-
-// codeBlocks returns the page's blocks in one language.
-func codeBlocks(t *testing.T, page, language string) (blocks []string) {
-	for _, match := range regexp.MustCompile("(?ms)^```"+language+"\n(.*?)^```").FindAllStringSubmatch(page, -1) {
-		blocks = append(blocks, match[1])
-	}
-	require.NotEmpty(t, blocks)
-	return blocks
 }
 
 // withoutNumbers removes what differs between runs: words that contain digits, and the width of columns.
