@@ -3,8 +3,6 @@ package kube
 import (
 	"strconv"
 	"strings"
-
-	utiljson "k8s.io/apimachinery/pkg/util/json"
 )
 
 // Helm stores a record of each revision of a release in a Secret or ConfigMap, and repeats its status in a label.
@@ -59,7 +57,7 @@ func jsonLabel(value []byte, name string) string {
 			Labels map[string]string `json:"labels"`
 		} `json:"metadata"`
 	}
-	if err := utiljson.Unmarshal(value, &labeled); err != nil {
+	if err := unmarshalJSON(value, &labeled); err != nil {
 		return ""
 	}
 	return labeled.Metadata.Labels[name]

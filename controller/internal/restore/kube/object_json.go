@@ -2,11 +2,10 @@ package kube
 
 import (
 	"bytes"
-	"encoding/json"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"slices"
 	"time"
-
-	utiljson "k8s.io/apimachinery/pkg/util/json"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 )
@@ -16,10 +15,10 @@ import (
 type jsonHeader struct {
 	APIVersion string `json:"apiVersion"`
 	Metadata   struct {
-		UID        string          `json:"uid"`
-		DeletedAt  time.Time       `json:"deletionTimestamp"`
-		Owners     json.RawMessage `json:"ownerReferences"`
-		Finalizers json.RawMessage `json:"finalizers"`
+		UID        string         `json:"uid"`
+		DeletedAt  time.Time      `json:"deletionTimestamp"`
+		Owners     jsontext.Value `json:"ownerReferences"`
+		Finalizers jsontext.Value `json:"finalizers"`
 	} `json:"metadata"`
 }
 
@@ -92,10 +91,16 @@ type jsonStatus struct {
 	} `json:"conditions"`
 }
 
+// unmarshalJSON accepts what an API server accepts, and matches names by case as it does. It skips the fields that the
+// target lacks several times faster than Kubernetes' decoder, which matters while a control plane is stopped.
+func unmarshalJSON(value []byte, target any) error {
+	return json.Unmarshal(value, target, jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+}
+
 // readJSON fills the object from a stored JSON value. It returns false if the value is invalid or exceeds a limit.
 func (o *Object) readJSON(resource string, value []byte) bool {
 	var header jsonHeader
-	if err := utiljson.Unmarshal(value, &header); err != nil {
+	if err := unmarshalJSON(value, &header); err != nil {
 		return false
 	}
 
@@ -104,7 +109,7 @@ func (o *Object) readJSON(resource string, value []byte) bool {
 		return false
 	}
 	if len(metadata.Owners) > 0 {
-		if err := utiljson.Unmarshal(metadata.Owners, &o.Owners); err != nil {
+		if err := unmarshalJSON(metadata.Owners, &o.Owners); err != nil {
 			return false
 		}
 	}
@@ -128,7 +133,7 @@ func (o *Object) readJSONSpecAndStatus(value []byte) bool {
 		Spec   jsonSpec   `json:"spec"`
 		Status jsonStatus `json:"status"`
 	}
-	if err := utiljson.Unmarshal(value, &body); err != nil {
+	if err := unmarshalJSON(value, &body); err != nil {
 		return false
 	}
 
