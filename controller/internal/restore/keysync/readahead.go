@@ -10,17 +10,27 @@ import (
 // readAheadBytes is the size of the batches in which readAhead passes on keys and values.
 const readAheadBytes = 1 << 20
 
-// readAhead lets etcd read the next keys, while the caller decodes objects and waits for the snapshot's keys.
+// readAhead lets etcd read the next keys, while the caller works on the previous ones.
 type readAhead struct{ etcd.KeySpace }
 
-func (r readAhead) Range(ctx context.Context, from, to []byte) iter.Seq2[etcd.KeyValue, error] {
+type keyValues = iter.Seq2[etcd.KeyValue, error]
+
+func (r readAhead) Range(ctx context.Context, from, to []byte) keyValues {
+	return inBackground(ctx, func(ctx context.Context) keyValues { return r.KeySpace.Range(ctx, from, to) })
+}
+
+func (r readAhead) RangeAt(ctx context.Context, from, to []byte, revision int64) keyValues {
+	return inBackground(ctx, func(ctx context.Context) keyValues { return r.KeySpace.RangeAt(ctx, from, to, revision) })
+}
+
+func inBackground(ctx context.Context, read func(context.Context) keyValues) keyValues {
 	return func(yield func(etcd.KeyValue, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)
 		batches := make(chan []etcd.KeyValue, 1)
 		var readErr error
 		go func() {
 			defer close(batches)
-			readErr = sendBatches(r.KeySpace.Range(ctx, from, to), batches)
+			readErr = sendBatches(read(ctx), batches)
 		}()
 		defer func() {
 			cancel()
@@ -43,7 +53,7 @@ func (r readAhead) Range(ctx context.Context, from, to []byte) iter.Seq2[etcd.Ke
 }
 
 // sendBatches sends all keys, or those that precede an error.
-func sendBatches(keys iter.Seq2[etcd.KeyValue, error], batches chan<- []etcd.KeyValue) error {
+func sendBatches(keys keyValues, batches chan<- []etcd.KeyValue) error {
 	var batch []etcd.KeyValue
 	defer func() { batches <- batch }()
 

@@ -52,7 +52,7 @@ func (r *Runner) ReadPrefix(
 		}
 		keys := prefixSpan([]byte(req.Prefix))
 		state.Revision = revision
-		state.Keys = unleasedKeys(space.RangeAt(ctx, keys.from, keys.to, revision), limit)
+		state.Keys = unleasedKeys(readAhead{KeySpace: space}.RangeAt(ctx, keys.from, keys.to, revision), limit)
 		return write(state)
 	})
 }

@@ -3,6 +3,7 @@ package keysync
 import (
 	"fmt"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -18,15 +19,15 @@ import (
 func TestAPrefixIsReadAtOneRevisionWhileClientsWrite(t *testing.T) {
 	server := snapshots.Start(t, snapshots.V36, filepath.Join(t.TempDir(), "data"))
 	w := newObservedWrite(t, []*etcdserver.Server{server})
-	const keys = 100 // several pages
-	putAll := func(value string) int64 {
-		var puts []clientv3.Op
+	const keys = 100 // several pages, and more than is read ahead
+	padding := strings.Repeat(" ", readAheadBytes/16)
+	putAll := func(value string) (revision int64) {
 		for i := range keys {
-			puts = append(puts, clientv3.OpPut(fmt.Sprintf("%sk/%03d", prefix, i), value))
+			response, err := server.Put(t.Context(), fmt.Sprintf("%sk/%03d", prefix, i), value+padding)
+			require.NoError(t, err)
+			revision = response.Header.Revision
 		}
-		response, err := server.Txn(t.Context()).Then(puts...).Commit()
-		require.NoError(t, err)
-		return response.Header.Revision
+		return revision
 	}
 	lease, err := server.Grant(t.Context(), 600)
 	require.NoError(t, err)
@@ -44,7 +45,7 @@ func TestAPrefixIsReadAtOneRevisionWhileClientsWrite(t *testing.T) {
 				if err != nil {
 					return err
 				}
-				values[fmt.Sprint(string(key.Value), key.Version)]++
+				values[fmt.Sprint(strings.TrimSpace(string(key.Value)), key.Version)]++
 				disturb()
 				disturb = func() {}
 			}
