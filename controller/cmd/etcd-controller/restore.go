@@ -30,7 +30,12 @@ func (w *wiring) restoreTools() restorejob.Tools {
 	dialWatch := func(ctx context.Context, target etcd.Target) (*watch.Member, error) {
 		return watch.Dial(ctx, w.dialer.Resolve, target)
 	}
-	keySync := &keysync.Runner{Opener: w.verifier, DialKeySpace: w.dialer.DialKeySpace, DialWatch: dialWatch}
+	keySync := &keysync.Runner{
+		Opener:       w.verifier,
+		DialKeySpace: w.dialer.DialKeySpace,
+		DialWatch:    dialWatch,
+		Workspace:    w.verifier.Workers.Workspace,
+	}
 	return restorejob.Tools{
 		Common:             strict,
 		Checkpoints:        &checkpoint.Store{Client: w.Client, Reader: w.Uncached, Namespace: w.namespace},

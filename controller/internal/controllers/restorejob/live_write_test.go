@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"path/filepath"
 	"strings"
@@ -20,6 +21,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
@@ -58,7 +60,9 @@ func (f *fixture) newIncident() *incident {
 	in.fakeKamaji = f.setupLive()
 	in.beforeTx = func(string) error { return nil }
 	in.controlPlaneNS, _ = in.createKube("a", 2)
-	f.keySync = &keysync.Runner{Opener: in, DialKeySpace: in.DialKeySpace, DialWatch: in.DialWatch}
+	folder, err := scratch.New(t.TempDir(), 0, math.MaxInt)
+	require.NoError(t, err)
+	f.keySync = &keysync.Runner{Opener: in, DialKeySpace: in.DialKeySpace, DialWatch: in.DialWatch, Workspace: folder.Open}
 	return in
 }
 

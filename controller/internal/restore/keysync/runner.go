@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
@@ -40,6 +41,8 @@ type Runner struct {
 	DialKeySpace func(etcd.Target) (etcd.KeySpace, error)
 	// DialWatch may be nil. Each comparison then reads etcd.
 	DialWatch func(context.Context, etcd.Target) (*watch.Member, error)
+	// Workspace opens scratch space for the values that differ. It is needed only with DialWatch.
+	Workspace func(ctx context.Context, need int64) (*scratch.Workspace, error)
 	// UnavailableTimeout is how long etcd may be unavailable before a restore that has written nothing fails.
 	// It also limits each wait for a member that lags. The default is 30 seconds.
 	UnavailableTimeout time.Duration

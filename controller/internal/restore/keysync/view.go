@@ -22,12 +22,12 @@ const (
 	// maxViewBytes limits the memory of one view, and maxAllViewsBytes that of all views of a Runner.
 	maxViewBytes     = 32 << 20
 	maxAllViewsBytes = 64 << 20
-	// differenceBytes estimates the memory of a difference, without its key and value.
+	// differenceBytes estimates the memory of a difference, without its key.
 	differenceBytes = 200
 )
 
 var (
-	errTooManyDifferences = errors.New("too many keys differ to keep them in memory")
+	errTooManyDifferences = errors.New("too many keys differ to keep track of them")
 	errViewClosed         = errors.New("the restore has ended")
 )
 
@@ -57,6 +57,8 @@ type liveView struct {
 	closedBy    error
 	differences map[string]difference
 	bytes       int64
+	// values stays readable until Close, because a comparison may be in progress when the view fails.
+	values *valueFile
 	// revision is the last revision that the watch has delivered completely.
 	revision int64
 	// changed is closed and replaced whenever revision or closedBy changes.
@@ -67,10 +69,12 @@ type liveView struct {
 type difference struct {
 	etcd.KeyValue
 	missing bool
+	// stored replaces Value once the difference is recorded.
+	stored storedValue
 }
 
 func (d difference) size() int64 {
-	return int64(differenceBytes + 2*len(d.Key) + len(d.Value))
+	return int64(differenceBytes + 2*len(d.Key))
 }
 
 // entries returns all live keys of a span, as current as a read of etcd would be. It returns nil if the view is nil or
@@ -88,7 +92,7 @@ func (v *liveView) entries(ctx context.Context, keys span) iter.Seq2[keyspace.En
 	}
 
 	return func(yield func(keyspace.Entry, error) bool) {
-		for pair, err := range keyspace.Join(v.snapshot.Range(keys.from, keys.to), entriesOf(differences)) {
+		for pair, err := range keyspace.Join(v.snapshot.Range(keys.from, keys.to), v.entriesOf(differences)) {
 			entry := pair.Now
 			if onlyInSnapshot := pair.Verdict == keyspace.Appears; onlyInSnapshot {
 				entry = pair.Then
@@ -104,13 +108,13 @@ func (v *liveView) entries(ctx context.Context, keys span) iter.Seq2[keyspace.En
 }
 
 // entriesOf sorts differences, and yields their entries. The entry of a missing key has no Value.
-func entriesOf(differences []difference) iter.Seq2[keyspace.Entry, error] {
+func (v *liveView) entriesOf(differences []difference) iter.Seq2[keyspace.Entry, error] {
 	slices.SortFunc(differences, func(a, b difference) int { return bytes.Compare(a.Key, b.Key) })
 	return func(yield func(keyspace.Entry, error) bool) {
 		for _, d := range differences {
-			entry := entryOf(d.KeyValue)
-			if d.missing {
-				entry.Value = nil
+			entry := keyspace.Entry{Key: d.Key, Leased: d.Leased, Revision: d.Revision}
+			if !d.missing {
+				entry.Value = func() ([]byte, error) { return v.values.read(d.stored) }
 			}
 			if !yield(entry, nil) {
 				return
@@ -153,9 +157,15 @@ func (v *liveView) recordLocked(d difference) error {
 	if v.closedBy != nil {
 		return v.closedBy
 	}
-	if d.Leased {
-		d.Value = nil // No comparison reads the value of a key with a lease.
+	// No comparison reads the value of a key with a lease.
+	if !d.Leased {
+		var err error
+		if d.stored, err = v.values.add(d.Value); err != nil {
+			v.closeLocked(err)
+			return err
+		}
 	}
+	d.Value = nil
 
 	growth := d.size()
 	if previous, known := v.differences[string(d.Key)]; known {
@@ -199,10 +209,12 @@ func (v *liveView) announceLocked() {
 	v.changed = make(chan struct{})
 }
 
-// Close ends the watch, and frees the view's memory.
+// Close ends the watch, and frees the view's memory and scratch space. No comparison may be in progress.
 func (v *liveView) Close() error {
-	v.closeFor(errViewClosed)
-	return nil
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.closeLocked(errViewClosed)
+	return v.values.remove()
 }
 
 func (v *liveView) closeFor(cause error) {

@@ -48,7 +48,7 @@ func (c *connection) attachView(ctx context.Context, opened *verifier.OpenSnapsh
 	opened.Attached = s.view
 
 	// The watch starts first, so that it delivers whatever is written during the read.
-	if err := s.view.follow(ctx, c.dialWatch); err != nil {
+	if err := c.startView(ctx, s.view); err != nil {
 		s.view.closeFor(err)
 		return nil
 	}
@@ -58,6 +58,18 @@ func (c *connection) attachView(ctx context.Context, opened *verifier.OpenSnapsh
 	}
 	_ = s.view.Close()
 	return err
+}
+
+func (c *connection) startView(ctx context.Context, view *liveView) error {
+	const reservedLater = 0
+	space, err := c.runner.Workspace(ctx, reservedLater)
+	if err != nil {
+		return err
+	}
+	if view.values, err = newValueFile(space); err != nil {
+		return err
+	}
+	return view.follow(ctx, c.dialWatch)
 }
 
 func (c *connection) dialWatch(ctx context.Context) (*watch.Member, error) {

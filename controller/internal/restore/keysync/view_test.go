@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"iter"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"net"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -27,6 +29,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/scratch"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
@@ -90,6 +93,20 @@ func runnerFor(server *etcdserver.Server, watchAddress string) *Runner {
 	}
 }
 
+// giveScratch returns the directory of the Runner's scratch space. The limit 0 means none.
+func giveScratch(t testing.TB, runner *Runner, limit int64) string {
+	dir := t.TempDir()
+	folder, err := scratch.New(dir, limit, math.MaxInt)
+	require.NoError(t, err)
+	runner.Workspace = folder.Open
+	return dir
+}
+
+// putLargeKey adds a key that takes 1 MiB of a view's memory.
+func putLargeKey(t *testing.T, server *etcdserver.Server, number int) {
+	putAll(t, server, "x", configMapKey(number)+strings.Repeat("x", 1<<19))
+}
+
 // testRestore takes the steps of a Runner one by one.
 type testRestore struct {
 	t          testing.TB
@@ -111,6 +128,9 @@ func newTestRestore(t testing.TB, runner *Runner, snapshot *keyspace.Snapshot, r
 	req.Members = &members.Connector{Reader: deps.Uncached{Reader: fake.NewClientBuilder().WithObjects(root).Build()}, TLS: noTLS}
 	if req.Cluster == nil {
 		req.Cluster = &unstructured.Unstructured{}
+	}
+	if runner.Workspace == nil {
+		giveScratch(t, runner, 0)
 	}
 	space, err := runner.Dial(t.Context(), req.Members, req.Cluster, "member")
 	require.NoError(t, err)
@@ -509,7 +529,7 @@ func TestViewsShareALimitedMemory(t *testing.T) {
 	server, snapshot := startWithOneDifference(t)
 	grow := func(from, to int) {
 		for i := from; i < to; i++ {
-			putAll(t, server, strings.Repeat("x", 1<<20), configMapKey(i))
+			putLargeKey(t, server, i)
 		}
 	}
 	runner := runnerFor(server, server.Address)
@@ -535,6 +555,36 @@ func TestViewsShareALimitedMemory(t *testing.T) {
 
 	require.NoError(t, first.beginStep())
 	require.False(t, first.syncer.view.isOpen(), "the next step does not try again")
+}
+
+func TestAViewKeepsItsValuesInTheScratchSpace(t *testing.T) {
+	const largeValues = maxViewBytes>>20 + 1
+	for name, c := range map[string]struct {
+		scratchLimit int64
+		staysOpen    bool
+	}{
+		"more than its memory":        {staysOpen: true},
+		"more than the scratch space": {scratchLimit: 16 << 20},
+	} {
+		t.Run(name, func(t *testing.T) {
+			server, snapshot := startWithOneDifference(t)
+			for i := range largeValues {
+				putAll(t, server, strings.Repeat("x", 1<<20), configMapKey(i))
+			}
+			runner := runnerFor(server, server.Address)
+			dir := giveScratch(t, runner, c.scratchLimit)
+			r := newTestRestore(t, runner, snapshot, Request{Prefix: prefix})
+			require.NoError(t, r.beginStep())
+			require.Equal(t, c.staysOpen, r.syncer.view.isOpen())
+
+			require.EqualValues(t, largeValues+1, r.write())
+			requireRestored(t, server)
+			r.close()
+			left, err := os.ReadDir(dir)
+			require.NoError(t, err)
+			require.Empty(t, left)
+		})
+	}
 }
 
 func TestAControlPlaneIsInspectedAgainOnlyIfItsObjectsHaveChanged(t *testing.T) {
@@ -575,7 +625,7 @@ func TestAViewThatADryRunLeavesIsLimitedAndForgetsAnotherSelection(t *testing.T)
 	require.Empty(t, view.inspected)
 
 	for i := range maxIdleViewBytes >> 20 {
-		putAll(t, server, strings.Repeat("x", 1<<20), configMapKey(i))
+		putLargeKey(t, server, i)
 	}
 	r.check()
 	view.leaveIdle()
