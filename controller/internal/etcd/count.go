@@ -4,7 +4,11 @@ import (
 	"context"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"golang.org/x/sync/errgroup"
 )
+
+// parallelCounts hides the latency of a port-forward.
+const parallelCounts = 32
 
 // CountPrefixes counts one member's keys under each prefix. The empty prefix counts all keys. The call reads no values,
 // and needs no quorum.
@@ -16,15 +20,20 @@ func (d NetDialer) CountPrefixes(ctx context.Context, target Target, prefixes []
 	defer func() { _ = c.Close() }()
 
 	counts := make([]int64, len(prefixes))
+	var group errgroup.Group
+	group.SetLimit(parallelCounts)
 	for i, prefix := range prefixes {
-		response, err := c.client.Get(ctx, prefix,
-			clientv3.WithPrefix(), clientv3.WithCountOnly(), clientv3.WithSerializable())
-		if err != nil {
-			return nil, c.wrapError("key count", err)
-		}
-		counts[i] = response.Count
+		group.Go(func() error {
+			response, err := c.client.Get(ctx, prefix,
+				clientv3.WithPrefix(), clientv3.WithCountOnly(), clientv3.WithSerializable())
+			if err != nil {
+				return c.wrapError("key count", err)
+			}
+			counts[i] = response.Count
+			return nil
+		})
 	}
-	return counts, nil
+	return counts, group.Wait()
 }
 
 // OldestKey returns the lowest create revision of the keys below a prefix, or 0 if there are none. etcd reads all those

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -12,12 +13,27 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 )
 
 type options struct {
 	allNamespaces bool
 	target        command.Target
-	output        command.Output
+	output        output
+	// before is the value of --before, if hasBefore is set.
+	before    string
+	hasBefore bool
+}
+
+// listing is one run of the command.
+type listing struct {
+	*command.Env
+	options
+	// hints has the namespace, which is empty for all.
+	hints   hint.Scope
+	now     time.Time
+	omitted command.Omissions
 }
 
 // Command returns the command "backups".
@@ -35,18 +51,32 @@ func Command(env *command.Env) *cobra.Command {
 			"\n" +
 			"The forecast uses the controller's own rules on today's Backups. " +
 			"Newer Backups can displace one earlier, by maxCount or a daily, weekly or\n" +
-			"monthly rule.",
+			"monthly rule.\n" +
+			"\n" +
+			"--before lists all older Backups of the same etcd, of any type and lineage, " +
+			"and prints the command that marks them for removal.\n" +
+			"The Backups of Kubernetes applications that refer to them are deleted with them. " +
+			"-o json has those under \"references\", and -o name omits them.",
 		Example: `  kubectl cozy-etcd backups -n tenant-a
 
   # The newest Backup that is not a safety snapshot
-  kubectl cozy-etcd backups -n tenant-a -o json | jq -r 'first(.items[] | select(.type != "Safety")).name'`,
+  kubectl cozy-etcd backups -n tenant-a -o json | jq -r 'first(.items[] | select(.type != "Safety")).name'
+
+  # The Backups that may still have an erased customer
+  kubectl cozy-etcd backups -n tenant-a --before after-erasure`,
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
-		RunE:              func(cmd *cobra.Command, _ []string) error { return run(cmd.Context(), env, o) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			o.hasBefore = cmd.Flags().Changed("before")
+			return run(cmd.Context(), env, o)
+		},
 	}
 	cmd.Flags().BoolVarP(&o.allNamespaces, "all-namespaces", "A", false, "List the Backups of all namespaces")
 	env.AddTargetFlags(cmd, &o.target)
-	command.AddOutputFlag(cmd, &o.output)
+	cmd.Flags().StringVar(&o.before, "before", "", "List only what is older than the Backup with this `name`")
+	cobra.CheckErr(cmd.RegisterFlagCompletionFunc("before", env.CompleteNames(kinds.Backup.NewList())))
+	cmd.MarkFlagsMutuallyExclusive("before", "all-namespaces")
+	o.output.addFlag(cmd)
 	return cmd
 }
 
@@ -58,15 +88,36 @@ func run(ctx context.Context, env *command.Env, o options) error {
 	if o.allNamespaces {
 		namespace = ""
 	}
-	now := env.Now()
+	l := &listing{Env: env, options: o, hints: hint.NewScope(env.Flags, namespace), now: env.Now()}
+	defer env.NoteOmissions(&l.omitted)
+
+	var boundary *backupsv1alpha1.Backup
+	if o.hasBefore {
+		if boundary, err = readBoundary(ctx, c, l.hints, o); err != nil {
+			return err
+		}
+		l.target = command.TargetOf(boundary.Spec.ApplicationRef)
+	}
+	items, err := l.readItems(ctx, c)
+	if err != nil {
+		return err
+	}
+	if boundary != nil {
+		return l.printOlder(ctx, c, boundary, olderThan(boundary, items))
+	}
+	return l.print(items)
+}
+
+func (l *listing) readItems(ctx context.Context, c client.Reader) ([]item, error) {
+	namespace := l.hints.Namespace
 
 	// The Backups of an etcd are collected first and become items later, because the retention of each depends on the
 	// others. The Backup of a Kubernetes application becomes an item at once.
 	items := []item{}
 	backupsByEtcd := map[client.ObjectKey][]backupsv1alpha1.Backup{}
-	err = command.Each(ctx, c, &backupsv1alpha1.BackupList{}, func(b *backupsv1alpha1.Backup) {
+	err := command.Each(ctx, c, &backupsv1alpha1.BackupList{}, func(b *backupsv1alpha1.Backup) {
 		application := b.Spec.ApplicationRef
-		if !o.target.Matches(application) {
+		if !l.target.Matches(application) {
 			return
 		}
 		switch {
@@ -81,27 +132,34 @@ func run(ctx context.Context, env *command.Env, o options) error {
 		}
 	}, client.InNamespace(namespace))
 	if err != nil {
-		return err
+		return nil, err
 	}
 
-	var omitted command.Omissions
-	inputs, err := readRetentionInputs(ctx, c, namespace, &omitted)
+	inputs, err := readRetentionInputs(ctx, c, namespace, &l.omitted)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for etcd, backups := range backupsByEtcd {
-		verdicts := inputs.forecast(env, etcd, backups, now)
+		verdicts := inputs.forecast(l.Env, etcd, backups, l.now)
 		for i := range backups {
 			items = append(items, newEtcdItem(&backups[i], inputs.clusters[etcd], verdicts))
 		}
 	}
 	slices.SortFunc(items, byApplicationNewestFirst)
+	return items, nil
+}
 
-	defer env.NoteOmissions(&omitted)
-	if o.output != "" {
-		return env.PrintAs(o.output, map[string]any{"items": items})
+func (l *listing) print(items []item) error {
+	switch {
+	case l.output.names:
+		for _, i := range items {
+			l.Printf("%s/%s\n", resource, i.Name)
+		}
+	case l.output.Output != "":
+		return l.PrintAs(l.output.Output, map[string]any{"items": items})
+	default:
+		printTable(l.Terminal, items, l.hints.Namespace, l.now)
 	}
-	printTable(env.Terminal, items, namespace, now)
 	return nil
 }
 

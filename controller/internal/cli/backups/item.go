@@ -51,6 +51,7 @@ type item struct {
 	// Retention is nil if the user may not read the objects that retention depends on.
 	Retention *retentionpolicy.Verdict `json:"retention,omitempty"`
 
+	uid string
 	// unreadable is the reason why the controller cannot read the object now, whatever its verification has shown.
 	unreadable string
 }
@@ -111,6 +112,7 @@ func newEtcdItem(
 		Lineage:      lineage.OfBackup(b, cluster),
 		Mirror:       b.Labels[mirrorv1alpha1.LabelMirror],
 		Base:         changeLogBaseOf(b),
+		uid:          string(b.UID),
 		unreadable:   whyUnreadable(b),
 	}
 	if listed, _ := backupstrategy.ControlPlanesOf(b); backupstrategy.IsOfOneControlPlane(b) && len(listed) > 0 {

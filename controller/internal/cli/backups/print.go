@@ -47,7 +47,7 @@ func printTable(t *terminal.Terminal, items []item, namespace string, now time.T
 
 	anyOfKubernetes := slices.ContainsFunc(items, func(i item) bool { return i.Kubernetes != "" })
 	anyOfEtcd := slices.ContainsFunc(items, func(i item) bool { return i.Kubernetes == "" })
-	table.KeepColumnIf("NAMESPACE", namespace == "")
+	table.KeepColumnIf("NAMESPACE", slices.ContainsFunc(items, func(i item) bool { return i.Namespace != namespace }))
 	table.KeepColumnIf("ETCD", slices.ContainsFunc(items, func(i item) bool { return i.Etcd != items[0].Etcd }))
 	table.KeepColumnIf("KUBERNETES", anyOfKubernetes)
 	table.KeepColumnIf("SIZE", anyOfEtcd)

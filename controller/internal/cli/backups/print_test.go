@@ -37,7 +37,7 @@ func TestBackupsOfKubernetesApplicationsHaveNoUnexplainedEmptyCells(t *testing.T
 		printTable(terminal.New(strings.NewReader(""), &out, &out), items, "a", fleettest.Now)
 		return out.String()
 	}
-	ofKubernetes := item{Name: "mine", Kubernetes: "prod"}
+	ofKubernetes := item{Namespace: "a", Name: "mine", Kubernetes: "prod"}
 	ofEtcd := newEtcdItem(fleettest.NewTenant("a").Backup, nil, nil)
 	const note = "has no size or lineage of its own"
 

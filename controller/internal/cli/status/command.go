@@ -25,6 +25,10 @@ Leader, sizes, alarms and key counts come from the members themselves, through a
 Healthy means that a new connection got a linearizable read: the plugin's own, or else that of the controller's last check.
 The control planes' shares are bytes of live keys and values, as counted in the newest verified Backup.
 
+LEFT BEHIND lists the keys of control planes that Kamaji has moved to another EtcdCluster, where they are ready or scaled to zero. A prefix
+that a control plane may still use here is never listed. One with a custom dataStoreSchema is listed only while a Backup names its owner.
+This needs permission to read DataStores, TenantControlPlanes, Deployments and EtcdClusters in all namespaces, and changes no exit code.
+
 For a Kubernetes application, it shows the health, protection, newest Backup, restorable windows and problems from its KubernetesProtection,
 and the conditions of its Plans. If the controller's Lease does not show that this is current, health and protection are Unknown. The exit
 code is 3 if there is a problem.

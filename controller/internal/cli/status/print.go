@@ -29,6 +29,7 @@ func (r *report) print(t *terminal.Terminal, now time.Time) {
 	printWindows(t, r.ChangeLog, now)
 	r.printMembers(t)
 	r.printControlPlanes(t)
+	r.printLeftovers(t)
 	r.printIsolation(t)
 	printOperations(t, "OPERATION", r.Operations, now)
 	printOperations(t, "PENDING APPROVAL", r.PendingApprovals, now)
@@ -145,6 +146,8 @@ func (r *report) formatRecoveryPoint(now time.Time) string {
 	switch point := r.RecoveryPoint; {
 	case r.StoreUnreadable():
 		return "unknown, because the controller cannot read the newest Backup"
+	case point == nil && r.NewestBackup == nil && r.ChangeLog != nil && len(r.ChangeLog.Windows) > 0:
+		return formatEarlierRecoveryPoint(r.ChangeLog.Windows, now)
 	case point == nil:
 		return "none"
 	case point.Time.IsZero():
@@ -154,6 +157,17 @@ func (r *report) formatRecoveryPoint(now time.Time) string {
 	default:
 		return formatTimeAndAge(point.Time.Time, now) + ", from Backup " + point.Backup
 	}
+}
+
+// formatEarlierRecoveryPoint describes the windows of an etcd that has no Backup since it lost its data or was
+// recreated.
+func formatEarlierRecoveryPoint(windows []protectionv1alpha1.Window, now time.Time) string {
+	const whose = "the change log of an earlier lineage; the current data has no Backup"
+	end := windows[len(windows)-1].End
+	if end.IsZero() {
+		return "the end of " + whose
+	}
+	return formatTimeAndAge(end.Time, now) + ", from " + whose
 }
 
 func formatTestRestore(test *protectionv1alpha1.TestRestore, now time.Time) string {

@@ -23,13 +23,13 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moves"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // report is the status of one etcd: its assessment, and details. Its JSON form is the output of "status -o json".
@@ -38,6 +38,8 @@ type report struct {
 	Members       []*member       `json:"members,omitempty"`
 	Alarms        []alarm         `json:"alarms,omitempty"`
 	ControlPlanes []*controlPlane `json:"controlPlanes,omitempty"`
+	// LeftBehind has the keys of control planes that have moved to another etcd.
+	LeftBehind []moves.Leftover `json:"leftBehind,omitempty"`
 	// Keys is the number of all keys, if the control planes' keys were counted.
 	Keys int64 `json:"keys,omitempty"`
 	// DataBytes is the size of all keys and values in the newest verified Backup, if that Backup records it.
@@ -129,6 +131,8 @@ type collector struct {
 	// cluster and connector are set once the members have been asked.
 	cluster   *unstructured.Unstructured
 	connector members.Connector
+	// controlPlanes is nil if they could not be listed.
+	controlPlanes *moves.Map
 }
 
 // noteFailure records that a part of the report could not be read. A missing RBAC permission goes into c.omitted, and
@@ -169,6 +173,7 @@ func (c *collector) readReport(
 
 	c.readControlPlanes(ctx, r)
 	c.readKeyCounts(ctx, r)
+	c.readLeftovers(ctx, r)
 	c.readSizes(ctx, r)
 
 	r.listProblems()
@@ -280,16 +285,16 @@ func (m *member) quotaPercent() int64 {
 // readControlPlanes adds the control planes that use the etcd. If they cannot be listed, it adds those that the newest
 // Backup records.
 func (c *collector) readControlPlanes(ctx context.Context, r *report) {
-	finder := kamaji.Finder{Reader: deps.Uncached{Reader: c}}
-	_, tcps, err := finder.ControlPlanes(ctx, r.Namespace, r.Name)
+	all, err := moves.Load(ctx, c, client.ObjectKey{Namespace: r.Namespace, Name: r.Name})
 	if err != nil {
 		c.noteFailure("current control planes", err)
 		c.readRecordedControlPlanes(ctx, r)
 		return
 	}
 
-	for i := range tcps {
-		tcp := &tcps[i]
+	c.controlPlanes = all
+	for i := range all.Users {
+		tcp := &all.Users[i]
 		plane := &controlPlane{
 			Name:    kamaji.QualifiedName(tcp),
 			Version: cmp.Or(tcp.Status.Kubernetes.Version.Version, tcp.Spec.Kubernetes.Version),

@@ -148,7 +148,12 @@ func TestTheRecoveryPointIsTheEndOfTheChangeLogIfThatIsKnown(t *testing.T) {
 		`2026-11-20T11:59:40Z \(20s ago\), from the change log`: func(a *fleettest.Tenant) { a.Log("ChangeLogCurrent", 20*time.Second) },
 		`the last flush of the change log`:                      func(a *fleettest.Tenant) { a.Log("ChangeLogCurrent", 0) },
 		`.* from Backup last-night`:                             func(a *fleettest.Tenant) { a.Log("ChangeLogMismatch", 0) },
-		`none`: func(a *fleettest.Tenant) {
+		`none\n`:                                                func(a *fleettest.Tenant) { a.Cluster.UID = "reinstalled" },
+		`the end of the change log of an earlier lineage`: func(a *fleettest.Tenant) {
+			a.Log("ChangeLogCurrent", 0)
+			a.Cluster.UID = "reinstalled"
+		},
+		`2026-11-20T11:59:40Z \(20s ago\), from the change log of an earlier lineage`: func(a *fleettest.Tenant) {
 			a.Log("ChangeLogCurrent", 20*time.Second)
 			a.Cluster.UID = "reinstalled"
 		},

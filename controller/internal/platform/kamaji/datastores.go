@@ -68,6 +68,17 @@ func ClusterOf(store *kamajiv1alpha1.DataStore) types.NamespacedName {
 	return cluster
 }
 
+// OnlyClusterOf is like ClusterOf, but is also empty unless all endpoints lead to that cluster.
+func OnlyClusterOf(store *kamajiv1alpha1.DataStore) types.NamespacedName {
+	cluster := ClusterOf(store)
+	for _, endpoint := range store.Spec.Endpoints {
+		if !pointsAt(endpoint, cluster.Namespace, cluster.Name) {
+			return types.NamespacedName{}
+		}
+	}
+	return cluster
+}
+
 // NamespacesOf returns the namespaces of the Services that a DataStore's endpoints name, as in etcd.NAMESPACE.svc:2379.
 func NamespacesOf(store *kamajiv1alpha1.DataStore) []string {
 	var namespaces []string
@@ -123,5 +134,10 @@ func SchemaOf(p *kamajiv1alpha1.TenantControlPlane) string {
 	case p.Spec.DataStoreSchema != "":
 		return p.Spec.DataStoreSchema
 	}
+	return DefaultSchema(p)
+}
+
+// DefaultSchema returns the schema that Kamaji before 26.7.4-edge derives from a control plane's name.
+func DefaultSchema(p *kamajiv1alpha1.TenantControlPlane) string {
 	return strings.ReplaceAll(p.Namespace+"_"+p.Name, "-", "_")
 }

@@ -156,6 +156,12 @@ func DataStoreNames(stores []kamajiv1alpha1.DataStore) (names []string) {
 func (f *Finder) DataStores(
 	ctx context.Context, namespace, application string, opts ...client.ListOption,
 ) ([]kamajiv1alpha1.DataStore, error) {
+	all, err := f.AllDataStores(ctx, opts...)
+	return DataStoresOf(all, namespace, application), err
+}
+
+// AllDataStores lists the DataStores of all databases. Without Kamaji there are none.
+func (f *Finder) AllDataStores(ctx context.Context, opts ...client.ListOption) ([]kamajiv1alpha1.DataStore, error) {
 	list := &kamajiv1alpha1.DataStoreList{}
 	err := f.list(ctx, list, opts...)
 	if isAbsent(err) {
@@ -164,7 +170,7 @@ func (f *Finder) DataStores(
 	if err != nil {
 		return nil, fmt.Errorf("list DataStores: %w", err)
 	}
-	return DataStoresOf(list.Items, namespace, application), nil
+	return list.Items, nil
 }
 
 // PodReady reports whether a Pod is ready.

@@ -1,0 +1,122 @@
+package moves
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
+)
+
+// Leftover is a prefix with the keys that a moved control plane has left behind.
+type Leftover struct {
+	Prefix string `json:"prefix"`
+	Keys   int64  `json:"keys"`
+	// ControlPlane and RunsOn, which is its etcd, have the form NAMESPACE/NAME.
+	ControlPlane string `json:"controlPlane"`
+	RunsOn       string `json:"runsOn"`
+}
+
+// settledStates show that a move has succeeded. In any other state, the previous keys may be needed to move back.
+var settledStates = []string{"Ready", "Sleeping", "WriteLimited"}
+
+// Leftovers returns the prefixes in this etcd that belong to control planes which run on another. count counts the
+// keys of prefixes in the running etcd. An administrator deletes what is listed, so in doubt a prefix is left out.
+func (m *Map) Leftovers(ctx context.Context, count func(prefixes []string) ([]int64, error)) ([]Leftover, error) {
+	planes, err := m.possiblyMovedAway(ctx)
+	if err != nil || len(planes) == 0 {
+		return nil, err
+	}
+	var prefixes []string
+	for _, plane := range planes {
+		prefixes = append(prefixes, prefixOf(plane))
+	}
+	counts, err := count(prefixes)
+	if err != nil {
+		return nil, err
+	}
+
+	var leftovers []Leftover
+	for i, plane := range planes {
+		if counts[i] > 0 && m.usesOnlyOtherEtcds(ctx, plane) && m.isUnused(ctx, prefixes[i]) {
+			leftovers = append(leftovers, Leftover{
+				Prefix: prefixes[i], Keys: counts[i], ControlPlane: kamaji.QualifiedName(plane), RunsOn: m.etcdOf(plane).String(),
+			})
+		}
+	}
+	return leftovers, nil
+}
+
+func prefixOf(plane *controlPlane) string { return "/" + kamaji.SchemaOf(plane) + "/" }
+
+// possiblyMovedAway returns the control planes on other etcds that own whatever this etcd has below their prefixes.
+//
+// An equal prefix proves nothing, because anyone can choose a schema such as "registry". The newest Backup that lists
+// the schema names its owner. Once those Backups have expired, only a schema that Kamaji derives from the control plane
+// still does.
+func (m *Map) possiblyMovedAway(ctx context.Context) ([]*controlPlane, error) {
+	elsewhere := map[string][]*controlPlane{}
+	for i := range m.all {
+		plane := &m.all[i]
+		etcd := m.etcdOf(plane)
+		if etcd.Name != "" && etcd != m.here && slices.Contains(settledStates, plane.Status.Kubernetes.Version.Status) {
+			elsewhere[kamaji.SchemaOf(plane)] = append(elsewhere[kamaji.SchemaOf(plane)], plane)
+		}
+	}
+	if len(elsewhere) == 0 {
+		return nil, nil
+	}
+
+	seen, err := m.sightings(ctx, m.here.Namespace, func(s sighting) bool {
+		return s.etcd() == m.here && elsewhere[s.DataStoreSchema] != nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	ownerUIDs := map[string]string{}
+	for _, s := range slices.Backward(seen) {
+		ownerUIDs[s.DataStoreSchema] = s.UID
+	}
+
+	var owners []*controlPlane
+	for schema, planes := range elsewhere {
+		for _, plane := range planes {
+			isDerived := schema == string(plane.UID) || schema == kamaji.DefaultSchema(plane)
+			if owner := ownerUIDs[schema]; owner == string(plane.UID) || owner == "" && isDerived {
+				owners = append(owners, plane)
+			}
+		}
+	}
+	slices.SortFunc(owners, func(a, b *controlPlane) int { return strings.Compare(prefixOf(a), prefixOf(b)) })
+	return owners, nil
+}
+
+// usesOnlyOtherEtcds reports whether no DataStore of a control plane can lead to this etcd, including its overrides.
+func (m *Map) usesOnlyOtherEtcds(ctx context.Context, plane *controlPlane) bool {
+	return !slices.ContainsFunc(kamaji.DataStoresUsedBy(plane), func(store string) bool {
+		return !m.isAnotherEtcd(ctx, m.etcdOfStore(store))
+	})
+}
+
+// isUnused reports whether no control plane can have its keys below a prefix of this etcd.
+func (m *Map) isUnused(ctx context.Context, prefix string) bool {
+	overlaps := func(other string) bool {
+		return other != "" && (strings.HasPrefix(prefix, other) || strings.HasPrefix(other, prefix))
+	}
+	for i := range m.all {
+		if plane := &m.all[i]; overlaps(prefixOf(plane)) && !m.usesOnlyOtherEtcds(ctx, plane) {
+			return false
+		}
+	}
+
+	// The arguments of an API server can override its schema.
+	finder := kamaji.Finder{Reader: deps.Uncached{Reader: m.reader}}
+	for i := range m.Users {
+		user := &m.Users[i]
+		if running, err := finder.RunningPrefix(ctx, user); err != nil || overlaps(running) || overlaps(prefixOf(user)) {
+			return false
+		}
+	}
+	return true
+}
