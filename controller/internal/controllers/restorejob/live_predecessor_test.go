@@ -17,11 +17,11 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
 
-// fakeLogOfDeletion is a change log in which the control plane below /old/ is deleted.
-type fakeLogOfDeletion struct{}
+// fakeLogOfDeletion is a change log in which a control plane is deleted.
+type fakeLogOfDeletion struct{ schema string }
 
 // Resolve implements ChangeLogs.
-func (fakeLogOfDeletion) Resolve(
+func (l fakeLogOfDeletion) Resolve(
 	_ context.Context, _ verifier.Restore, _ location.Source, _ string, _ changelog.Target, _ verifier.Heads,
 	each func(changelog.Revision) error,
 ) (location.LogPoint, error) {
@@ -29,7 +29,7 @@ func (fakeLogOfDeletion) Resolve(
 	if each == nil {
 		return point, nil
 	}
-	deletion := []changelog.Event{{Key: []byte("/old/namespaces/kube-system"), Deleted: true}}
+	deletion := []changelog.Event{{Key: []byte("/" + l.schema + "/namespaces/kube-system"), Deleted: true}}
 	return point, each(changelog.Revision{Number: 10, Received: now, Events: deletion})
 }
 
@@ -41,7 +41,7 @@ func TestTheRemainsOfADeletedControlPlaneAreRefusedWithAnEarlierState(t *testing
 		require.NoError(t, err)
 	}
 	in.keys.snapshot = snapshots.Of(t, in.keys.Server)
-	in.changeLogs = fakeLogOfDeletion{}
+	in.changeLogs = fakeLogOfDeletion{schema: "old"}
 	createEarlierBackup := func(name string, age time.Duration, annotations map[string]string) {
 		b := newBackup()
 		b.Name = name
@@ -68,4 +68,28 @@ func TestTheRemainsOfADeletedControlPlaneAreRefusedWithAnEarlierState(t *testing
 	createEarlierBackup("base", time.Hour, map[string]string{backupsv1alpha1.AnnotationChangeLog: base.Annotation()})
 	require.Contains(t, refusal(""), `deleted after 2027-01-15T07:59:59.999Z: restore Backup "base"`)
 	require.Equal(t, 300, in.keys.count(t, "bad"))
+}
+
+func TestRemainsAreRefusedForASuccessorWithTheSamePrefix(t *testing.T) {
+	t.Parallel()
+	r := newReviewFixture(t)
+	ns, _ := r.createKube("a", 0)
+	r.changeLogs = fakeLogOfDeletion{schema: "a_kube"}
+	r.put(`{"metadata":{"uid":"1"}}`, "/a_kube/configmaps/kube-system/extension-apiserver-authentication")
+	r.backUp(nil, ns)
+	refusal := func(options string) string {
+		job, _ := r.restore(`"controlPlane":"kube"` + options)
+		require.Equal(t, "False/"+backupsv1alpha1.ReasonPrefixNotFound, condition(job, "Ready"), job.Status.Message)
+		return job.Status.Message
+	}
+
+	require.Contains(t, refusal(`,"recoveryTime":"latest"`), "deleted after 2027-01-15T07:59:59.999Z")
+
+	earlier := r.backup("good")
+	earlier.ObjectMeta = metav1.ObjectMeta{Name: "earlier", Labels: earlier.Labels, Annotations: earlier.Annotations}
+	earlier.Spec.TakenAt = metav1.NewTime(earlier.Spec.TakenAt.Add(-time.Hour))
+	earlier.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes] = backupstrategy.EncodeControlPlanes(
+		[]backupstrategy.ManifestControlPlane{{Namespace: ns, Name: "kube", UID: "predecessor", DataStoreSchema: "a_kube"}})
+	r.create(earlier)
+	require.Contains(t, refusal(""), `Backup "earlier" of`, "the Backup that lists the successor has only the remains")
 }

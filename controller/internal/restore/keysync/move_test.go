@@ -94,3 +94,25 @@ func TestTheRemainsOfADeletionDoNotReplaceAControlPlaneWithTheSamePrefix(t *test
 	require.Nil(t, refusal(remains, Request{Resumed: true}), "keys may have been written")
 	require.Nil(t, refusal(open(t, server), Request{}), "the snapshot is whole")
 }
+
+func TestRemainsAreNotRestoredIntoAnEmptySuccessorWithTheSamePrefix(t *testing.T) {
+	server := snapshots.Start(t, snapshots.V36, filepath.Join(t.TempDir(), "data"))
+	refusalAfter := func(key string, request Request) *checkpoint.Refusal {
+		_, err := server.Put(t.Context(), prefix+key, "x")
+		require.NoError(t, err)
+		found, err := (&connection{request: request}).inspect(t.Context(), New(dial(t, server), open(t, server), prefix))
+		require.NoError(t, err)
+		return found.Refusal
+	}
+
+	named := Request{OfControlPlane: true}
+	for _, key := range []string{
+		"configmaps/kube-system/extension-apiserver-authentication", "leases/kube-system/kube-scheduler", "namespaces/default",
+		"services/specs/default/kubernetes", "services/endpoints/default/kubernetes", "ranges/serviceips",
+		"apiregistration.k8s.io/apiservices/v1.", "configmaps/default/kube-root-ca.crt",
+	} {
+		require.NotNil(t, refusalAfter(key, named), key)
+	}
+	require.Nil(t, refusalAfter("namespaces/default", Request{}), "the prefix is another program's")
+	require.Nil(t, refusalAfter("configmaps/shop/settings", named), "no server writes that by itself")
+}

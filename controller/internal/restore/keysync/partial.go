@@ -90,7 +90,7 @@ func (c *connection) inspect(ctx context.Context, s *Syncer) (selection.Findings
 
 	var all selection.Findings
 	if !c.request.Resumed {
-		refusal, err := s.checkRemains(ctx)
+		refusal, err := s.checkRemains(ctx, c.request.OfControlPlane)
 		if err != nil {
 			return all, err
 		}

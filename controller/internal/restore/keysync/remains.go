@@ -2,14 +2,104 @@ package keysync
 
 import (
 	"bytes"
+	"context"
+	"path"
 	"slices"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
+)
+
+// When a control plane is deleted, Kamaji deletes all its keys before its Pods have ended. Those Pods then write a few
+// keys again. These keys are the remains of the control plane, and must never be mistaken for its data.
+
+const (
+	// adminRole is the key of a ClusterRole that an API server creates only when it starts.
+	adminRole        = "clusterroles/cluster-admin"
+	systemConfigMaps = "configmaps/kube-system/"
+)
+
+// A running API server or controller manager writes these objects again as soon as they are deleted.
+var (
+	republishedConfigMaps = []string{
+		"extension-apiserver-authentication",
+		"kube-apiserver-legacy-service-account-token-tracking",
+		"kube-root-ca.crt",
+	}
+	republishedNamespaces = []string{"default", "kube-node-lease", "kube-public", "kube-system"}
+	republishedResources  = []string{
+		"apiservices.apiregistration.k8s.io", "clusterroles", "endpoints", "endpointslices", "events", "flowschemas",
+		"ipaddresses", "prioritylevelconfigurations", "ranges", "serviceaccounts", "servicecidrs", "services",
+	}
 )
 
 // ShowsWholeControlPlane reports whether a key, without its control plane's prefix, cannot be among the remains of a
-// deletion. It applies the test of hasWholeControlPlane to one key.
+// deletion. That is true of the adminRole, and of a ConfigMap in kube-system other than the republishedConfigMaps.
 func ShowsWholeControlPlane(relativeKey []byte) bool {
-	if name, found := bytes.CutPrefix(relativeKey, []byte("configmaps/kube-system/")); found {
+	if name, found := bytes.CutPrefix(relativeKey, []byte(systemConfigMaps)); found {
 		return !slices.Contains(republishedConfigMaps, string(name))
 	}
 	return string(relativeKey) == adminRole
+}
+
+// HasWholeControlPlane reports whether a snapshot has more than the remains of a control plane below a prefix. An error
+// counts as true, because the caller's own read of the keys fails with the same error.
+func HasWholeControlPlane(snapshot *keyspace.Snapshot, prefix string) bool {
+	for _, keys := range []span{singleKeySpan([]byte(prefix + adminRole)), prefixSpan([]byte(prefix + systemConfigMaps))} {
+		for entry, err := range snapshot.Range(keys.from, keys.to) {
+			if err != nil || ShowsWholeControlPlane(entry.Key[len(prefix):]) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// checkRemains refuses to replace the keys below the prefix with remains. If the live control plane is whole, it
+// refuses every snapshot that is not. Otherwise nothing is at stake but the truth of the result, so it refuses only the
+// restore of a TenantControlPlane, and only if its servers could have written all of the snapshot's keys themselves.
+func (s *Syncer) checkRemains(ctx context.Context, ofControlPlane bool) (*checkpoint.Refusal, error) {
+	replacesOnePrefix := !s.allPrefixes && s.filter == nil
+	if !replacesOnePrefix || HasWholeControlPlane(s.snapshot, string(s.prefix)) {
+		return nil, nil
+	}
+	if ofControlPlane && s.hasOnlyRepublishedKeys() {
+		return refuseRemains(string(s.prefix)), nil
+	}
+
+	_, liveIsWhole, err := readKey(ctx, s.space, s.fullKey(adminRole))
+	if err != nil || !liveIsWhole {
+		return nil, err
+	}
+	return refuseRemains(string(s.prefix)), nil
+}
+
+func (s *Syncer) hasOnlyRepublishedKeys() bool {
+	for entry, err := range s.snapshot.Range(nil, nil) {
+		if err != nil || !isRepublished(entry.Key[len(s.prefix):]) {
+			return false
+		}
+	}
+	return true
+}
+
+func isRepublished(relativeKey []byte) bool {
+	name := path.Base(string(relativeKey))
+	switch resource := keyspace.PlaceOf(clipKey(relativeKey)).Resource; resource {
+	case "configmaps":
+		return slices.Contains(republishedConfigMaps, name)
+	case "namespaces":
+		return slices.Contains(republishedNamespaces, name)
+	default:
+		return slices.Contains(republishedResources, resource) || keyspace.OfServers(relativeKey)
+	}
+}
+
+func refuseRemains(prefix string) *checkpoint.Refusal {
+	return refuse(backupsv1alpha1.ReasonPrefixNotFound,
+		"the keys below %s are only what the deletion of a control plane has left. "+
+			"Choose a Backup or a time before that",
+		text.Escape(prefix))
 }

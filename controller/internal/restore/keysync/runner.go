@@ -62,6 +62,8 @@ type Request struct {
 	Cluster *unstructured.Unstructured
 	Source  location.Source
 	Prefix  string
+	// OfControlPlane is true if Prefix is that of a TenantControlPlane.
+	OfControlPlane bool
 	// FromPrefix is where the snapshot has the keys. It is empty if the snapshot has them below Prefix.
 	FromPrefix string
 	// Selection limits the restore to a part of the keys below Prefix.

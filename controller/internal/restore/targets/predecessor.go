@@ -7,18 +7,22 @@ import (
 	"strings"
 	"time"
 
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// PredecessorAdvice names the last state that has the predecessor: the deleted control plane in the option fromPrefix.
-// It may return both advice and an error. If it cannot read a change log, the advice names just the Backup.
+// PredecessorAdvice names the last state that has the predecessor: the deleted control plane below the option
+// fromPrefix, or else below the restored prefix. It may return both advice and an error. If it cannot read a change log,
+// the advice names just the Backup.
 func (r Resolver) PredecessorAdvice(ctx context.Context) (string, error) {
 	cp := r.Checkpoint
 	last, err := r.lastBackupOfPredecessor(ctx)
@@ -107,7 +111,7 @@ func finalDeletion(deletions []changelogstate.Deletion, lastIntact *backupsv1alp
 }
 
 func (r Resolver) predecessorSchema() string {
-	return strings.Trim(r.Checkpoint.FromPrefix, "/")
+	return strings.Trim(r.snapshotPrefix(), "/")
 }
 
 // lastBackupOfPredecessor returns the newest usable Backup that has all keys of the predecessor, or nil.
@@ -120,6 +124,13 @@ func (r Resolver) lastBackupOfPredecessor(ctx context.Context) (*backupsv1alpha1
 		return nil, err
 	}
 
+	// A successor with the same prefix is listed as intact, although it has only the predecessor's remains.
+	successor := &kamajiv1alpha1.TenantControlPlane{}
+	namespace, name, _ := strings.Cut(r.Checkpoint.ControlPlane, "/")
+	if err := r.Reader.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, successor); err != nil {
+		return nil, fmt.Errorf("read TenantControlPlane %s: %w", r.Checkpoint.ControlPlane, err)
+	}
+
 	var states []goodstate.State
 	for i := range backups {
 		if deletionmark.IsUsable(&backups[i]) {
@@ -127,7 +138,7 @@ func (r Resolver) lastBackupOfPredecessor(ctx context.Context) (*backupsv1alpha1
 		}
 	}
 	last, _, found := goodstate.LastIntact(states, func(listed backupstrategy.ManifestControlPlane) bool {
-		return listed.DataStoreSchema == r.predecessorSchema()
+		return listed.DataStoreSchema == r.predecessorSchema() && listed.UID != string(successor.UID)
 	})
 	if !found {
 		return nil, nil

@@ -38,6 +38,7 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 	reviewer := rc.NewReviewer()
 	request := syncRequest(rc)
 	request.Exceptions = reviewer.Exceptions
+	request.OfControlPlane = rc.Checkpoint.ControlPlane != ""
 
 	verify := func(ctx context.Context) (func(*checkpoint.Checkpoint), error) {
 		preview, err := rc.KeySync.Preview(ctx, request)

@@ -8,11 +8,13 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
-// refuseDeletedPredecessor adds advice to one refusal: the snapshot has no control plane below the option fromPrefix.
-// The advice names an earlier Backup or time that still has that control plane, the predecessor.
+// refuseDeletedPredecessor adds advice to one refusal: the snapshot lacks the control plane that is to be restored, or
+// has only its remains. The advice names an earlier Backup or time that still has that control plane, the predecessor.
 func refuseDeletedPredecessor(ctx context.Context, reviewer steps.Reviewer, findings *checkpoint.Findings) {
 	scope := findings.Scope
-	if reviewer.Checkpoint.FromPrefix == "" || scope.Reason != backupsv1alpha1.ReasonPrefixNotFound {
+	// The option controlPlaneUID means that a tenant restores its own application, and must not learn of a predecessor.
+	mayHavePredecessor := reviewer.Checkpoint.ControlPlane != "" && reviewer.Checkpoint.ControlPlaneUID == ""
+	if !mayHavePredecessor || scope.Reason != backupsv1alpha1.ReasonPrefixNotFound {
 		return
 	}
 	if advice := reviewer.BeforePredecessorsDeletion(ctx); advice != "" {

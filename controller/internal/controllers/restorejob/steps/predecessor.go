@@ -9,9 +9,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/targets"
 )
 
-// BeforePredecessorsDeletion returns advice for a restore with the option fromPrefix. That option has the key prefix of
-// a deleted control plane, the predecessor. If the snapshot lacks these keys, the advice names an earlier Backup or
-// time that has them.
+// BeforePredecessorsDeletion returns advice for a restore whose snapshot lacks the keys of a deleted control plane, the
+// predecessor. The advice names an earlier Backup or time that has them.
 //
 // It returns "" if it finds neither. It only logs errors, because the restore is refused with or without the advice.
 func (r Reviewer) BeforePredecessorsDeletion(ctx context.Context) string {
