@@ -22,11 +22,7 @@ type ControlPlaneState struct {
 }
 
 // Key is a key without a lease.
-type Key struct {
-	Key, Value []byte
-	// Created and Modified are revisions. Version counts the writes.
-	Created, Modified, Version int64
-}
+type Key database.Key
 
 // WriteControlPlane writes a snapshot of one control plane to an empty file, and leaves the file open. It holds a few
 // MiB in memory. Before each key, it calls reserve with the size that the file is about to have.

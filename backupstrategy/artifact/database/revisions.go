@@ -86,13 +86,26 @@ func visitRevisions(each func(Revision) error) visitor {
 
 // ValueAt reads the value of a Revision.
 func ValueAt(f io.ReaderAt, at int64, size int) ([]byte, error) {
+	key, err := KeyAt(f, at, size)
+	return key.Value, err
+}
+
+// Key is a key as etcd serves it, without its lease.
+type Key struct {
+	Key, Value []byte
+	// Created and Modified are revisions. Version counts the writes.
+	Created, Modified, Version int64
+}
+
+// KeyAt reads the key that a Revision wrote.
+func KeyAt(f io.ReaderAt, at int64, size int) (Key, error) {
 	entry := make([]byte, size)
 	if err := readFull(f, entry, at); err != nil {
-		return nil, err
+		return Key{}, err
 	}
 
 	kv, err := parseKeyValue(entry)
-	return kv.value, err
+	return Key{Key: kv.key, Value: kv.value, Created: kv.created, Modified: kv.modified, Version: kv.version}, err
 }
 
 // sizeUnknown makes databaseSize derive the size from the file.
@@ -200,10 +213,10 @@ func AppendEntry(b, key, value []byte, created, modified, version int64) []byte 
 	return protowire.AppendBytes(protowire.AppendTag(b, kvFieldValue, protowire.BytesType), value)
 }
 
-// storedKey is the part of a mvccpb.KeyValue that is counted.
+// storedKey is a mvccpb.KeyValue.
 type storedKey struct {
-	key, value      []byte
-	lease, modified int64
+	key, value                        []byte
+	lease, created, modified, version int64
 }
 
 func parseKeyValue(b []byte) (kv storedKey, err error) {
@@ -213,8 +226,12 @@ func parseKeyValue(b []byte) (kv storedKey, err error) {
 			kv.key = text
 		case kvFieldValue:
 			kv.value = text
+		case kvFieldCreateRevision:
+			kv.created = int64(n)
 		case kvFieldModRevision:
 			kv.modified = int64(n)
+		case kvFieldVersion:
+			kv.version = int64(n)
 		case kvFieldLease:
 			kv.lease = int64(n)
 		}

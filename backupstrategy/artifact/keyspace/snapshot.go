@@ -187,6 +187,21 @@ func (s *Snapshot) Range(from, to []byte) iter.Seq2[Entry, error] {
 	}
 }
 
+// Unleased yields the keys that have no lease, in order, as the snapshot stores them.
+func (s *Snapshot) Unleased() iter.Seq2[database.Key, error] {
+	return func(yield func(database.Key, error) bool) {
+		for r, err := range readRows(s.rows, 0) {
+			if err != nil {
+				yield(database.Key{}, err)
+				return
+			}
+			if !r.leased && !yield(database.KeyAt(s.database, r.at, r.size)) {
+				return
+			}
+		}
+	}
+}
+
 // seek returns the offset and the number of the last indexed row whose key is not after the given key, or else of the
 // first row.
 func (s *Snapshot) seek(key []byte) (offset int64, number int) {

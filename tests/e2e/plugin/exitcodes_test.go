@@ -41,7 +41,7 @@ func TestEachCommandHasTheExitCodesOfTheReference(t *testing.T) {
 		"backup": {"", notFound}, "verify": {"b", notFound}, "restore": {"b", notFound}, "undelete": {"cm/c -N x", notFound},
 		"ops": {"restart", notFound}, "follow": {"backupjob/j", notFound}, "why": {"backupjob/j", notFound},
 		"ls": {"b", notFound}, "get": {"b cm", notFound}, "diff": {"a b", notFound}, "history": {"cm/c", notFound},
-		"inspect": {"b", notFound},
+		"inspect": {"b", notFound}, "export": {"b --control-plane c --file " + filepath.Join(t.TempDir(), "f"), notFound},
 	}
 	// These do not act on one namespace.
 	others := []string{"recover", "import", "completion", "version"}

@@ -21,7 +21,7 @@ var ExitCodes = []ExitMeaning{
 	{Code: ExitFailed, Commands: []string{"check"}, Meaning: "A check has failed"},
 	{
 		Code:     ExitFailed,
-		Commands: []string{"backup", "restore", "undelete", "ops", "follow"},
+		Commands: []string{"backup", "restore", "undelete", "ops", "follow", "export"},
 		Meaning:  "The operation was refused, or has failed",
 	},
 	{Code: ExitFailed, Commands: []string{"verify"}, Meaning: "The Backup does not restore"},
@@ -32,7 +32,7 @@ var ExitCodes = []ExitMeaning{
 	{Code: ExitNotFound, Commands: []string{"check"}, Meaning: "The namespace does not exist"},
 	{
 		Code:     ExitNotFound,
-		Commands: []string{"ls", "get", "diff", "history"},
+		Commands: []string{"ls", "get", "diff", "history", "export"},
 		Meaning:  "No change log covers the time",
 	},
 	{Code: ExitInterrupted, Meaning: "Interrupted. An operation that has started continues in the cluster"},

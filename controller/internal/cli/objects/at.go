@@ -204,7 +204,7 @@ func (s *session) commandWithBase(backup string) string {
 
 // repeatedFlags are the flags that a suggested command takes over unchanged.
 var repeatedFlags = []string{
-	"control-plane", "etcd", "names", "show-secrets", "output",
+	"control-plane", "etcd", "names", "show-secrets", "output", "file",
 	"endpoint", "ca-bundle", "download-dir", "controller-namespace",
 }
 

@@ -34,6 +34,7 @@ func Commands(env *command.Env) []*cobra.Command {
 		diffCommand(env),
 		historyCommand(env),
 		inspectCommand(env),
+		exportCommand(env),
 		importCommand(env),
 	}
 }
@@ -48,7 +49,7 @@ const namespaceHelp = `
 -n is the tenant's namespace on the management cluster, where the Backup is.
 -N is the namespace of the objects inside the control plane.`
 
-// session is one run of ls, get, diff or history. It has the flags that these commands share, and what they open.
+// session is one run of ls, get, diff, history or export. It has the flags that these commands share, and what they open.
 type session struct {
 	env           *command.Env
 	sourceOptions source.Options
@@ -78,6 +79,12 @@ type session struct {
 // query.
 func (s *session) addFlags(cmd *cobra.Command, sourceCount int) {
 	cmd.Long += sourceHelp + atHelp + namespaceHelp
+	s.addAtFlag(cmd)
+	s.addObjectFlags(cmd, sourceCount)
+}
+
+// addAtFlag adds --at, and saves what commandWithBase needs.
+func (s *session) addAtFlag(cmd *cobra.Command) {
 	s.commandName = cmd.Name()
 	s.flags = cmd.Flags()
 
@@ -85,7 +92,6 @@ func (s *session) addFlags(cmd *cobra.Command, sourceCount int) {
 		"Read the state at this `time` from the change log, instead of a source")
 	completeAt := cobra.FixedCompletions([]string{moment.Latest}, cobra.ShellCompDirectiveNoFileComp)
 	cobra.CheckErr(cmd.RegisterFlagCompletionFunc("at", completeAt))
-	s.addObjectFlags(cmd, sourceCount)
 }
 
 // addObjectFlags is like addFlags, but does not add --at.

@@ -53,6 +53,8 @@ type fakeEtcd struct {
 	versions  map[string]changelog.Event
 	isTenant  bool
 	jobs      []client.Object
+	// listed are the control planes that the next Backup lists.
+	listed []backupstrategy.ManifestControlPlane
 	// segmentsRead counts the downloads of segments, and printedAfter has that number for each write to stdout.
 	segmentsRead atomic.Int32
 	printedAfter []int32
@@ -66,6 +68,10 @@ func newFakeEtcd(t *testing.T, writes ...write) *fakeEtcd {
 	server := httptest.NewServer(f)
 	t.Cleanup(server.Close)
 	f.endpoint = server.URL
+	f.listed = []backupstrategy.ManifestControlPlane{
+		{Namespace: "tenant-a", Name: "prod", UID: "1", DataStore: "here", DataStoreSchema: "uid-1", KubernetesVersion: "v1.34.0"},
+		{Namespace: "tenant-a", Name: "test", UID: "2", DataStore: "here", DataStoreSchema: "uid-2"},
+	}
 	f.write(append([]write{defaultNamespace("/uid-1/"), defaultNamespace("/uid-2/")}, writes...)...)
 	f.backUp()
 	return f
@@ -153,9 +159,7 @@ func (f *fakeEtcd) backUp() {
 		Name: name, Namespace: "tenant-a", Strategy: "s3", Destination: d, Snapshot: name, TakenAt: metav1.NewTime(f.now()),
 		ApplicationRef: corev1.TypedLocalObjectReference{APIGroup: new(backupsv1alpha1.DefaultApplicationGroup), Kind: "Etcd", Name: "etcd"},
 		Artifact:       backupsv1alpha1.BackupArtifact{URI: d.URI(name), SizeBytes: int64(len(content)), Checksum: checksum},
-		Facts: backupstrategy.Facts{ControlPlanes: backupstrategy.EncodeControlPlanes([]backupstrategy.ManifestControlPlane{
-			{Namespace: "tenant-a", Name: "prod", DataStoreSchema: "uid-1"}, {Namespace: "tenant-a", Name: "test", DataStoreSchema: "uid-2"},
-		})},
+		Facts:          backupstrategy.Facts{ControlPlanes: backupstrategy.EncodeControlPlanes(f.listed)},
 	})
 	require.NoError(f.t, err)
 	base := f.log.Base(name+".db", checksum, f.revision(), f.now())

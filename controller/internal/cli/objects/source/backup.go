@@ -45,9 +45,17 @@ func (o Options) openBackup(ctx context.Context, env *command.Env, name string) 
 	if err != nil {
 		return nil, fmt.Errorf("%q is not a file, and cannot be read as a Backup: %w", name, err)
 	}
+	backup, err := ReadBackup(ctx, c, namespace, name)
+	if err != nil {
+		return nil, err
+	}
+	return o.fetch(ctx, env, c, backup)
+}
 
+// ReadBackup returns a Backup that has a snapshot of its own.
+func ReadBackup(ctx context.Context, c client.Reader, namespace, name string) (*backupsv1alpha1.Backup, error) {
 	backup := &backupsv1alpha1.Backup{}
-	err = c.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, backup)
+	err := c.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, backup)
 	if apierrors.IsNotFound(err) {
 		return nil, command.Errorf(command.ExitNotFound, "%q is neither a file nor a Backup in namespace %q. "+
 			"-n is the tenant's namespace on the management cluster, not a namespace inside a control plane",
@@ -63,7 +71,7 @@ func (o Options) openBackup(ctx context.Context, env *command.Env, name string) 
 				"Use undelete or restore, with --dry-run to see what would return. "+
 				"Only the etcd's administrator can read its snapshots", name)
 	}
-	return o.fetch(ctx, env, c, backup)
+	return backup, nil
 }
 
 // fetch downloads the snapshot of a Backup, or opens an earlier download in --download-dir.

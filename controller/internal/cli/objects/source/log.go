@@ -176,6 +176,13 @@ func (r *Reader) End(ctx context.Context) (changelog.Point, error) {
 
 // At builds the snapshot of a target, by applying the log to the base. The caller must close the result.
 func (r *Reader) At(ctx context.Context, target changelog.Target) (*Snapshot, changelog.Point, error) {
+	return r.Observing(ctx, target, func(changelog.Revision) {})
+}
+
+// Observing is like At, and also shows each revision after the base to observe.
+func (r *Reader) Observing(
+	ctx context.Context, target changelog.Target, observe func(changelog.Revision),
+) (*Snapshot, changelog.Point, error) {
 	base, err := r.log.Download(ctx, r.Backup)
 	if err != nil {
 		return nil, changelog.Point{}, err
@@ -191,7 +198,10 @@ func (r *Reader) At(ctx context.Context, target changelog.Target) (*Snapshot, ch
 		return nil, changelog.Point{}, err
 	}
 	readLog := func(visit func(changelog.Revision) error) (changelog.Point, error) {
-		return r.Read(ctx, target, visit)
+		return r.Read(ctx, target, func(revision changelog.Revision) error {
+			observe(revision)
+			return visit(revision)
+		})
 	}
 	result, err := overlay.Write(ctx, out, base.File, readLog, overlay.Options{SpillDir: os.TempDir()})
 	if err != nil {

@@ -1,0 +1,207 @@
+package objects
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/recovery"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects/source"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
+)
+
+// This file finds the control plane that export writes. A snapshot does not say whose keys it has, so that comes from
+// the lists of control planes in Backups.
+
+// goneError refuses a state that lacks the control plane. An earlier state may have it.
+type goneError struct{ error }
+
+// openBackup finds the owner in a Backup's list, and downloads the snapshot.
+func (e *exportRun) openBackup(ctx context.Context, in input) error {
+	c, namespace, err := e.env.Connect()
+	if err != nil {
+		return err
+	}
+	backup, err := source.ReadBackup(ctx, c, namespace, source.BackupName(in.arg))
+	if err != nil {
+		return err
+	}
+	e.at = backup.Spec.TakenAt.Time
+	e.backup = backup.Name
+	e.sourceOptions.Etcd = backup.Spec.ApplicationRef.Name
+	if err := e.readKamaji(ctx, c, backup); err != nil {
+		return err
+	}
+
+	listed, _ := backupstrategy.ControlPlanesOf(backup)
+	if err := e.selectOwner(listed); err != nil {
+		return err
+	}
+	if e.owner.HalfRestored {
+		return e.refuseHalfRestored()
+	}
+	if e.snapshot, err = e.sourceOptions.Open(ctx, e.env, in.arg); err == nil {
+		e.opened = append(e.opened, e.snapshot.File)
+	}
+	return err
+}
+
+// readKamaji reads the DataStores of a Backup's etcd, and the control planes of all etcds.
+func (e *exportRun) readKamaji(ctx context.Context, c client.Reader, backup *backupsv1alpha1.Backup) error {
+	finder := kamaji.Finder{Reader: deps.Uncached{Reader: c}}
+	stores, err := finder.DataStores(ctx, backup.Namespace, backup.Spec.ApplicationRef.Name)
+	if err != nil {
+		return err
+	}
+	e.dataStores = kamaji.DataStoreNames(stores)
+	e.current, err = finder.AllControlPlanes(ctx)
+	return err
+}
+
+// selectOwner finds --control-plane among the control planes that used the etcd.
+func (e *exportRun) selectOwner(users []backupstrategy.ManifestControlPlane) error {
+	var names []string
+	for _, user := range users {
+		if e.isSelected(user) && !slices.Contains(names, nameOf(user)) {
+			e.owner = user
+			names = append(names, nameOf(user))
+		}
+	}
+	if len(names) > 1 {
+		return command.Errorf(command.ExitUsage, "several control planes are named %q. Set --control-plane to one of: %s",
+			e.controlPlane, strings.Join(names, ", "))
+	}
+	if len(names) == 0 || e.usedOnlyAnOverride() {
+		return goneError{command.Errorf(command.ExitNotFound,
+			"no control plane %q is known to have used this etcd at %s. Keys that a move or a deletion has left behind "+
+				"are not exported", e.controlPlane, text.ExactTime(e.at))}
+	}
+
+	for _, user := range users {
+		if nameOf(user) != nameOf(e.owner) && strings.HasPrefix(prefixOf(user), prefixOf(e.owner)) {
+			return command.Errorf(command.ExitFailed, "%s also has keys below %s, so %s cannot be exported alone",
+				nameOf(user), prefixOf(e.owner), nameOf(e.owner))
+		}
+	}
+	return nil
+}
+
+func (e *exportRun) isSelected(p backupstrategy.ManifestControlPlane) bool {
+	return e.controlPlane == p.Name || e.controlPlane == nameOf(p)
+}
+
+// usedOnlyAnOverride reports whether the owner is listed only because of its dataStoreOverrides. Its other keys on this
+// etcd are then left over from a move.
+func (e *exportRun) usedOnlyAnOverride() bool {
+	now := e.ownerNow()
+	if now == nil || e.owner.HalfRestored || slices.Contains(e.dataStores, e.owner.DataStore) {
+		return false
+	}
+	return slices.ContainsFunc(now.Spec.DataStoreOverrides, func(override kamajiv1alpha1.DataStoreOverride) bool {
+		return slices.Contains(e.dataStores, override.DataStore)
+	})
+}
+
+// ownerNow returns the owner's TenantControlPlane, or nil if it was deleted.
+func (e *exportRun) ownerNow() *kamajiv1alpha1.TenantControlPlane {
+	for i := range e.current {
+		if p := &e.current[i]; kamaji.QualifiedName(p) == nameOf(e.owner) && string(p.UID) == e.owner.UID {
+			return p
+		}
+	}
+	return nil
+}
+
+// describeCurrent lists the present control planes that existed at the exported time: those of this etcd, and those of
+// others. The entries of the latter have no DataStore, because they have another now.
+func (e *exportRun) describeCurrent() (here, elsewhere []backupstrategy.ManifestControlPlane) {
+	for i := range e.current {
+		p := &e.current[i]
+		if p.CreationTimestamp.After(e.at) {
+			continue
+		}
+		entry := recovery.Describe(p)
+		entry.UID = string(p.UID)
+		entry.KubernetesVersion = cmp.Or(p.Status.Kubernetes.Version.Version, p.Spec.Kubernetes.Version)
+		if slices.Contains(e.dataStores, entry.DataStore) {
+			here = append(here, entry)
+		} else {
+			entry.DataStore = ""
+			elsewhere = append(elsewhere, entry)
+		}
+	}
+	return here, elsewhere
+}
+
+func (e *exportRun) refuseHalfRestored() error {
+	return command.Errorf(command.ExitFailed, "at %s, a restore or Kamaji's migration had not finished with the keys "+
+		"of %s. Choose a Backup or a time before or after that", text.ExactTime(e.at), nameOf(e.owner))
+}
+
+// earlierStateAdvice returns the command that exports the last state with the control plane, or "". The export is
+// refused in any case, so errors only shorten the advice.
+func (e *exportRun) earlierStateAdvice(ctx context.Context) string {
+	if e.log == nil {
+		if e.log, _ = e.sourceOptions.OpenLog(ctx, e.env); e.log == nil {
+			return ""
+		}
+	}
+	var states []goodstate.State
+	for _, b := range e.log.Backups {
+		if !b.Spec.TakenAt.After(e.at) {
+			states = append(states, goodstate.OfBackup(b))
+		}
+	}
+	last, listed, found := goodstate.LastIntact(states, func(p backupstrategy.ManifestControlPlane) bool {
+		// A successor with the same prefix is listed as intact, although it has only the remains.
+		isRefused := p.UID == e.owner.UID && p.DataStore == e.owner.DataStore && !e.owner.Deleting
+		return e.isSelected(p) && (e.owner.Name == "" || !isRefused)
+	})
+	if !found {
+		return ""
+	}
+
+	e.repeatedArgs = nil
+	deletion := e.deletionAfter(ctx, e.log.Backup(last.Name), listed.DataStoreSchema)
+	if deletion == nil {
+		return fmt.Sprintf("\nBackup %s of %s is the last that has it:\n  %s",
+			last.Name, text.ExactTime(last.Time), e.commandWithBase(last.Name))
+	}
+	e.repeatedArgs = []string{"--at=" + text.ExactTime(deletion.Before)}
+	return fmt.Sprintf("\nIt was deleted after %s. To export that state, run:\n  %s",
+		text.ExactTime(deletion.Before), e.commandWithBase(last.Name))
+}
+
+// deletionAfter returns the first deletion of a control plane in the change log of a Backup, or nil.
+func (e *exportRun) deletionAfter(
+	ctx context.Context, backup *backupsv1alpha1.Backup, schema string,
+) (found *changelogstate.Deletion) {
+	reader, err := e.log.From(ctx, backup)
+	if err != nil {
+		return nil
+	}
+	_, _ = reader.Read(ctx, changelog.Target{Latest: true}, func(revision changelog.Revision) error {
+		for _, deletion := range changelogstate.DeletionsIn(revision) {
+			if deletion.Schema == schema {
+				found = &deletion
+				return errors.New("the rest of the log is not needed")
+			}
+		}
+		return nil
+	})
+	return found
+}
