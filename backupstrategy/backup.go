@@ -136,6 +136,9 @@ func NewBackup(r BackupRequest) (*backupsv1alpha1.Backup, error) {
 			}},
 		},
 	}
+	if IsFromFile(backup) {
+		backup.Labels[backupsv1alpha1.LabelFromFile] = "true"
+	}
 	if r.Class != "" {
 		backup.Annotations = map[string]string{backupsv1alpha1.AnnotationBackupClass: r.Class}
 	}

@@ -78,6 +78,14 @@ func (b *BackupBuilder) OfControlPlane(namespace, name string) *BackupBuilder {
 		WithDriverMetadata(backupsv1alpha1.MetadataControlPlanes, backupstrategy.EncodeControlPlanes(listed))
 }
 
+// FromFile is OfControlPlane for a Backup that was imported from a file. It lacks the label of imports, which a user may
+// remove.
+func (b *BackupBuilder) FromFile(namespace, name string) *BackupBuilder {
+	b.OfControlPlane(namespace, name).WithDriverMetadata(backupsv1alpha1.MetadataLineage, backupstrategy.NoLineage)
+	delete(b.backup.Spec.DriverMetadata, backupsv1alpha1.MetadataSafetyFor)
+	return b
+}
+
 // WithArtifact sets the stored snapshot.
 func (b *BackupBuilder) WithArtifact(artifact backupsv1alpha1.BackupArtifact) *BackupBuilder {
 	b.backup.Status.Artifact = &artifact

@@ -44,6 +44,7 @@ annotations:
 - finished
 - for-version
 - former-destinations
+- from-file
 - generated-job
 - half-restored
 - hand-back

@@ -18,3 +18,13 @@ func TestABackupOfOneControlPlaneProtectsNoEtcdAndIsNoSourceOfANeighbor(t *testi
 
 	require.Equal(t, map[placement]bool{{etcd: "etcd", controlPlane: "a_kube"}: true}, placementsIn(backup))
 }
+
+func TestABackupFromAFileProtectsNothingAndIsNoSourceOfItsOwnControlPlane(t *testing.T) {
+	backup := builder.Backup("a", "f").FromFile("a", "kube").Ready().Build()
+
+	var summary backupSummary
+	summary.add(backup, nil)
+	require.Zero(t, summary)
+	require.Empty(t, placementsIn(backup))
+	require.False(t, isRegularBackup(backup), "no control plane is missing from it")
+}

@@ -33,7 +33,7 @@ func placementOf(etcd string, tcp *kamajiv1alpha1.TenantControlPlane) placement 
 // placementsIn returns the control planes whose data a Backup holds. The value for each says whether the control plane
 // can be restored from that Backup.
 func placementsIn(backup *backupsv1alpha1.Backup) map[placement]bool {
-	if !backupstrategy.HoldsSnapshot(backup) {
+	if !backupstrategy.HoldsSnapshot(backup) || backupstrategy.IsFromFile(backup) {
 		return nil
 	}
 
@@ -154,9 +154,10 @@ func IndexSources(eachBackup func(visit func(*backupsv1alpha1.Backup)) error) (*
 	return index, nil
 }
 
-// isRegularBackup reports whether a Backup holds a usable snapshot that is not a safety snapshot.
+// isRegularBackup reports whether a Backup holds a usable snapshot of the whole etcd that is not a safety snapshot.
 func isRegularBackup(backup *backupsv1alpha1.Backup) bool {
 	return backupstrategy.HoldsSnapshot(backup) &&
+		!backupstrategy.IsOfOneControlPlane(backup) &&
 		deletionmark.IsUsable(backup) &&
 		backupstrategy.SafetyFor(backup) == ""
 }

@@ -29,6 +29,9 @@ const (
 // Backup by removing the label, and retention then applies to it.
 const LabelImported = "cozy-etcd.io/imported"
 
+// LabelFromFile is set on a Backup that was imported from a file, for readers that see only its metadata.
+const LabelFromFile = "cozy-etcd.io/from-file"
+
 // AnnotationHalfRestored on a TenantControlPlane means that a restore wrote only some of its keys. Any value counts.
 const AnnotationHalfRestored = "cozy-etcd.io/half-restored"
 

@@ -32,3 +32,11 @@ func TestAnEditedBackupOfOneControlPlaneBecomesNoBase(t *testing.T) {
 	delete(backup.Spec.DriverMetadata, backupsv1alpha1.MetadataOnlyPrefix)
 	require.True(t, state.IsCandidate(backup), "a whole one does")
 }
+
+func TestABackupFromAFileIsNoBase(t *testing.T) {
+	backup := builder.Backup("a", "f").FromFile("a", "kube").Ready().Build()
+	backup.Labels = map[string]string{backupsv1alpha1.LabelImported: "true"}
+
+	_, mayBeBase := SnapshotOf(backup)
+	require.False(t, mayBeBase)
+}

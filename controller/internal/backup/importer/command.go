@@ -21,10 +21,11 @@ type Options struct {
 	Tenant string
 	// JSON asks for Report.JSON instead of Report.Table.
 	JSON bool
+	// DryRun creates nothing.
+	DryRun bool
 
 	lineage string
 	newest  int
-	dryRun  bool
 	// writeCredentials is the flag --write-keys.
 	writeCredentials bool
 }
@@ -36,7 +37,7 @@ func (o *Options) Register(fs *flag.FlagSet) {
 	fs.IntVar(&o.newest, "newest", 0,
 		"import only the newest `N` snapshots of each lineage, without safety snapshots; 0 imports all")
 	fs.StringVar(&o.lineage, "lineage", "", "import only the lineage with this `ID`, as shown in the LINEAGE column")
-	fs.BoolVar(&o.dryRun, "dry-run", false, "list what would be imported, and create nothing")
+	fs.BoolVar(&o.DryRun, "dry-run", false, "list what would be imported, and create nothing")
 	fs.BoolVar(&o.JSON, "json", false, "print the report as JSON")
 	fs.BoolVar(&o.writeCredentials, "write-keys", false,
 		"create the strategy's Secret with the S3 credentials from the environment in each namespace that lacks it; "+
@@ -76,7 +77,7 @@ func (o *Options) Run(ctx context.Context, connect func() (client.Client, error)
 	inventory.Newest = o.newest
 	inventory.Lineage = o.lineage
 
-	imp := Importer{Client: c, DryRun: o.dryRun}
+	imp := Importer{Client: c, DryRun: o.DryRun}
 	if o.writeCredentials {
 		if err := inventory.CheckShareable(creds); err != nil {
 			return nil, err
@@ -97,7 +98,7 @@ func (o *Options) findAndImport(ctx context.Context, inventory *Inventory, imp I
 	if err != nil {
 		return nil, o.Explain(err)
 	}
-	report := &Report{DryRun: o.dryRun, Items: items, Skipped: inventory.Skipped}
+	report := &Report{DryRun: o.DryRun, Items: items, Skipped: inventory.Skipped}
 	report.existingSchemas = existingSchemas(ctx, imp.Client)
 
 	if err := imp.assignNames(ctx, items); err != nil {

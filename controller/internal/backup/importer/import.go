@@ -77,8 +77,7 @@ func (imp Importer) createBackup(ctx context.Context, item *Item) error {
 			item.refuse("%s", conflict)
 			return nil
 		}
-		// A Backup without a phase is left from an import that was interrupted. The code below completes it.
-		if existing.Status.Phase != "" {
+		if !isUnfinished(existing) {
 			imp.markPresent(ctx, item, existing)
 			return nil
 		}
@@ -97,6 +96,11 @@ func (imp Importer) createBackup(ctx context.Context, item *Item) error {
 		return nil
 	}
 	return imp.writeBackup(ctx, item)
+}
+
+// isUnfinished reports whether a Backup is left from an import that was interrupted. The next import completes it.
+func isUnfinished(b *backupsv1alpha1.Backup) bool {
+	return b.Status.Phase == "" || b.Status.Phase == backupsv1alpha1.BackupPending
 }
 
 // markPresent marks an item whose Backup exists as Present. It refuses the item instead if a restore would refuse the

@@ -124,6 +124,11 @@ func (i *Item) ofOneControlPlane() bool {
 	return i.OnlyPrefix != "" || strings.HasSuffix(i.Key, backupstrategy.ControlPlaneSuffix)
 }
 
+// IsFromFile reports whether the snapshot was imported from a file. It then says nothing about its etcd.
+func (i *Item) IsFromFile() bool {
+	return i.OnlyPrefix != "" && i.Lineage == backupstrategy.NoLineage
+}
+
 func (i *Item) hasManifest() bool {
 	_, ok := i.companions[backupstrategy.ManifestSuffix]
 	return ok

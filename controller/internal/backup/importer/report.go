@@ -195,8 +195,13 @@ func (r Report) printControlPlanes(out io.Writer) error {
 	return table.Flush()
 }
 
+// itemsWithSettings returns the items that record the settings of their control planes, newest first.
+func (r Report) itemsWithSettings() []*Item {
+	return slices.DeleteFunc(sortedNewestFirst(r.Items), (*Item).IsFromFile)
+}
+
 func (r Report) allControlPlanesExist() bool {
-	for _, item := range r.Items {
+	for _, item := range r.itemsWithSettings() {
 		for _, cp := range item.ControlPlanes {
 			if schema, exists := r.existingSchemas[cp.Namespace+"/"+cp.Name]; !exists || schema != cp.DataStoreSchema {
 				return false
@@ -212,7 +217,7 @@ func (r Report) controlPlaneRows() []string {
 	var rows []string
 	seenInLineage := map[string]bool{}
 	listedSettings := map[string]bool{}
-	for _, item := range sortedNewestFirst(r.Items) {
+	for _, item := range r.itemsWithSettings() {
 		etcd := item.Namespace + "/" + item.Application
 		for _, cp := range item.ControlPlanes {
 			name := cp.Namespace + "/" + cp.Name

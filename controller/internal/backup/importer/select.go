@@ -71,6 +71,8 @@ func (inv *Inventory) applySelection(items []*Item) []*Item {
 			return noReasonToSkip
 		case limited && item.SafetyFor != "":
 			return "safety snapshot of a restore; omit --newest to import it"
+		case limited && item.IsFromFile():
+			return "imported from a file; omit --newest to import it"
 		case limited && flawed:
 			return "contains only half-restored control planes; omit --newest to import it"
 		}

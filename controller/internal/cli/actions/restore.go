@@ -184,6 +184,7 @@ func (r *restoration) run(ctx context.Context, backup kinds.Ref) error {
 	if err := check.RestoreDriver(ctx, r.client, r.backup, r.Now()); err != nil {
 		return err
 	}
+	r.implyControlPlaneOfFile()
 	if err := r.chooseControlPlane(ctx); err != nil {
 		return err
 	}

@@ -140,7 +140,7 @@ func typeOf(b *backupsv1alpha1.Backup) string {
 	switch {
 	case backupstrategy.SafetyFor(b) != "":
 		return "Safety"
-	case backupsv1alpha1.IsImported(b):
+	case backupsv1alpha1.IsImported(b), backupstrategy.IsFromFile(b):
 		return "Imported"
 	case retentionpolicy.IsRun(b) && retentionpolicy.IsBaseName(b.Name):
 		return "Base"

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
@@ -63,6 +64,9 @@ func printTable(t *terminal.Terminal, items []item, namespace string, now time.T
 }
 
 func (i item) typeCell() any {
+	if i.Lineage == backupstrategy.NoLineage {
+		return i.Type + " from a file, only " + i.ControlPlane
+	}
 	if i.ControlPlane != "" {
 		return terminal.Yellow(i.Type + " for " + i.SafetyFor + ", only " + i.ControlPlane)
 	}
@@ -107,7 +111,7 @@ func (i item) changeLogCell() any {
 }
 
 func (i item) lineageCell() any {
-	if i.Kubernetes != "" {
+	if i.Kubernetes != "" || i.Lineage == backupstrategy.NoLineage {
 		return "-"
 	}
 

@@ -64,6 +64,7 @@ func (s *Set) read(ctx context.Context, c client.Client) error {
 	err := command.Each(ctx, c, &backupsv1alpha1.BackupList{}, func(b *backupsv1alpha1.Backup) {
 		switch {
 		case !command.RefersTo(b.Spec.ApplicationRef, s.Etcd) || !deletionmark.IsUsable(b):
+		case backupstrategy.IsFromFile(b): // It is used only where it is named.
 		case backupstrategy.IsOfOneControlPlane(b):
 			s.ofControlPlanes = append(s.ofControlPlanes, b.DeepCopy())
 		default:

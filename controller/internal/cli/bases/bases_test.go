@@ -150,3 +150,13 @@ func TestABackupOfOneControlPlaneIsTheNewestOnlyForThatOne(t *testing.T) {
 		require.Equal(t, want, set.Newest(controlPlane).Name, controlPlane)
 	}
 }
+
+func TestABackupFromAFileIsNeverChosen(t *testing.T) {
+	file := builder.Backup("a", "file").TakenAt(at(2)).FromFile("a", "kube").Ready().Build()
+	set := &Set{Namespace: "a", Etcd: "etcd"}
+	objects := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(plain("whole", "l", 1), file).Build()
+	require.NoError(t, set.read(t.Context(), objects))
+
+	require.Len(t, set.Backups, 1)
+	require.Equal(t, "whole", set.Newest("a/kube").Name)
+}

@@ -16,17 +16,20 @@ import (
 func importCommand(env *command.Env) *cobra.Command {
 	var (
 		options importer.Options
+		file    fileImport
 		output  command.Output
 	)
 	cmd := &cobra.Command{
-		Use:   "import --class NAME",
-		Short: "Create Backups for the snapshots in a bucket or a mirror",
+		Use:   "import (--class NAME | --file FILE --control-plane NAME)",
+		Short: "Create Backups for the snapshots in a bucket or a mirror, or for an exported file",
 		Long: `Create Backups for the snapshots in the bucket of a BackupClass, or for the copies in a BackupMirror.
 To also install and restore the etcds, use recover.
 
 It reads the bucket with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and a mirror with the mirror's Secret.
 It imports the snapshots of all tenants, unless -n or --tenant selects one.
-The exit code is 3 if a snapshot or the keys of a control plane were refused; the rest is imported.`,
+The exit code is 3 if a snapshot or the keys of a control plane were refused; the rest is imported.
+
+` + importFileHelp,
 		Example: `  # See what is in the bucket
   kubectl cozy-etcd import --class etcd-s3 --dry-run
 
@@ -34,10 +37,19 @@ The exit code is 3 if a snapshot or the keys of a control plane were refused; th
   kubectl cozy-etcd import --class etcd-s3 -n tenant-a --newest 1 --identity key.txt
 
   # List a tenant's copies in a mirror
-  kubectl cozy-etcd import --class etcd-s3 --mirror offsite --identity key.txt -n tenant-a --dry-run`,
+  kubectl cozy-etcd import --class etcd-s3 --mirror offsite --identity key.txt -n tenant-a --dry-run
+
+  # Make a Backup of an exported control plane, on the etcd that it uses now
+  kubectl cozy-etcd import --file prod.control-plane --control-plane prod -n tenant-b`,
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if cmd.Flags().Changed("file") {
+				return file.run(cmd.Context(), env, &options, output)
+			}
+			if cmd.Flags().Changed("etcd") {
+				return command.Errorf(command.ExitUsage, "--etcd applies only with --file: leave it out")
+			}
 			return runImport(cmd.Context(), env, &options, output)
 		},
 	}
@@ -49,7 +61,8 @@ The exit code is 3 if a snapshot or the keys of a control plane were refused; th
 	command.AddOutputFlag(cmd, &output)
 	// The plugin has -o, and accepts --json only for scripts that were written for "etcd-controller import".
 	cobra.CheckErr(cmd.Flags().MarkHidden("json"))
-	cobra.CheckErr(cmd.MarkFlagRequired("class"))
+	file.addFlags(cmd, env)
+	cmd.MarkFlagsOneRequired("class", "file")
 	return cmd
 }
 

@@ -11,4 +11,5 @@ import (
 func TestABackupOfOneControlPlaneIsNotCopied(t *testing.T) {
 	require.True(t, isCopyable(builder.Backup("a", "whole").Ready().Build()))
 	require.False(t, isCopyable(builder.Backup("a", "r").OfControlPlane("a", "kube").Ready().Build()))
+	require.False(t, isCopyable(builder.Backup("a", "f").FromFile("a", "kube").Ready().Build()))
 }

@@ -163,7 +163,7 @@ func observeScopeOfSource(_ context.Context, rc *steps.Context) error {
 	}
 	options := rc.Request.Options
 	onlyPrefix := rc.Request.Source.OnlyPrefix
-	if backupstrategy.Covers(onlyPrefix, cmp.Or(options.FromPrefix, options.Prefix)) {
+	if onlyPrefix == "" {
 		return nil
 	}
 
@@ -171,9 +171,18 @@ func observeScopeOfSource(_ context.Context, rc *steps.Context) error {
 	if listed, _ := backupstrategy.ControlPlanesOf(rc.Request.Backup); len(listed) > 0 {
 		name = listed[0].Namespace + "/" + listed[0].Name
 	}
+	// Anyone may have written a file, so its prefix does not make it the data of a control plane of another name.
+	fitsName := options.ControlPlane == name || !backupstrategy.IsFromFile(rc.Request.Backup)
+	if fitsName && backupstrategy.Covers(onlyPrefix, cmp.Or(options.FromPrefix, options.Prefix)) {
+		return nil
+	}
+
 	advice := "set spec.options.controlPlane to " + name + ", with the method Live"
 	if options.ControlPlane == name {
 		advice = "its control plane has another prefix now, so set spec.options.fromPrefix to " + onlyPrefix
+		if options.Partial() {
+			advice += ", and restore all of it"
+		}
 	}
 	rc.State.Request.Source = &observed.Problem{
 		Reason: backupsv1alpha1.ReasonOptionsInvalid,

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/retentionpolicy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
@@ -14,13 +15,14 @@ import (
 // unmanagedCounts counts the Backups to which no retention rule applies, by the reason why they are exempt.
 type unmanagedCounts map[retentionpolicy.Exemption]int
 
-// add counts a Backup, unless the rules apply to it, or a user has already decided to keep or delete it.
+// add counts a Backup, unless the rules apply to it, or a user has already decided to keep or delete it. The
+// import of a file is such a decision.
 func (u unmanagedCounts) add(backup *backupsv1alpha1.Backup, exemption retentionpolicy.Exemption) {
 	if exemption.Reason == "" {
 		return
 	}
 	pinnedOrMarked := backup.Annotations[backupsv1alpha1.AnnotationRemove] != ""
-	if pinnedOrMarked || !backup.DeletionTimestamp.IsZero() {
+	if pinnedOrMarked || backupstrategy.IsFromFile(backup) || !backup.DeletionTimestamp.IsZero() {
 		return
 	}
 	u[exemption]++

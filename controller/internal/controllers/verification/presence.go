@@ -244,7 +244,7 @@ func (r *Reconciler) newestBackupUIDs(
 	newest := map[types.UID]bool{}
 	createdLast := map[client.ObjectKey]types.UID{} // by application
 	for _, backup := range oldestFirst {
-		if subjectToVerification := backup.level != ""; subjectToVerification {
+		if subjectToVerification := backup.level != ""; subjectToVerification && !backup.fromFile {
 			createdLast[backup.application] = backup.uid
 		}
 		if slices.Contains(namedByProtections, backup.key.Name) {

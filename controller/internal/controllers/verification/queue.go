@@ -24,6 +24,7 @@ type backupSummary struct {
 	level       string // how far the Backup is verified; the value of LabelVerification
 	imported    bool
 	safety      bool // taken by a RestoreJob
+	fromFile    bool // says nothing about its application
 	// scheduled means that a verification is due at dueAt.
 	scheduled bool
 	dueAt     time.Time
@@ -44,6 +45,7 @@ func summarize(backup *metav1.PartialObjectMetadata) (summary backupSummary, tra
 		level:       verification.Level,
 		imported:    backupsv1alpha1.IsImported(backup),
 		safety:      backup.Labels[backupsv1alpha1.LabelRestoreJobName] != "",
+		fromFile:    backup.Labels[backupsv1alpha1.LabelFromFile] != "",
 		scheduled:   verification.Scheduled(),
 		dueAt:       verification.DueAt(),
 		requested:   verification.Requested(),
@@ -137,7 +139,7 @@ func (b *backupSummary) comesBefore(other *backupSummary) bool {
 // is good. testRestoreDue is the time until which the test restore of a sibling counts as recent.
 func compareWithSiblings(all []backupSummary, uid types.UID) (newest bool, testRestoreDue time.Time) {
 	index := slices.IndexFunc(all, func(b backupSummary) bool { return b.uid == uid })
-	if index < 0 {
+	if index < 0 || all[index].fromFile {
 		return false, time.Time{}
 	}
 	self := &all[index]
@@ -145,7 +147,7 @@ func compareWithSiblings(all []backupSummary, uid types.UID) (newest bool, testR
 	newest = true
 	for i := range all {
 		sibling := &all[i]
-		if sibling.uid == uid || sibling.application != self.application {
+		if sibling.uid == uid || sibling.application != self.application || sibling.fromFile {
 			continue
 		}
 		// An import creates new Backups for old snapshots, so they do not count against a Backup that was taken here.

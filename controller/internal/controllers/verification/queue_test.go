@@ -75,3 +75,22 @@ func TestASafetySnapshotDoesNotTakeTheTestRestoreOfABackup(t *testing.T) {
 	require.True(t, newest)
 	require.Zero(t, testRestoreDue)
 }
+
+func TestABackupFromAFileIsNeverTheNewestOfItsEtcd(t *testing.T) {
+	file, _ := summarize(&metav1.PartialObjectMetadata{
+		Namespace: "a", Name: "file", UID: "file", CreationTimestamp: metav1.NewTime(now),
+		Labels: map[string]string{
+			backupsv1alpha1.LabelVerification: "Verified", backupsv1alpha1.LabelApplication: "etcd",
+			backupsv1alpha1.LabelFromFile: "true",
+		},
+	})
+	all := []backupSummary{backup("whole", "Verified", time.Hour, ""), file}
+
+	for uid, want := range map[types.UID]bool{"whole": true, "file": false} {
+		newest, _ := compareWithSiblings(all, uid)
+		require.Equal(t, want, newest, uid)
+	}
+	probedAsNewest, err := (&Reconciler{}).newestBackupUIDs(t.Context(), "a", all)
+	require.NoError(t, err)
+	require.Equal(t, map[types.UID]bool{"whole": true}, probedAsNewest)
+}

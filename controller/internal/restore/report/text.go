@@ -172,7 +172,7 @@ func (r Report) writeLive(line linePrinter) {
 	case distance != nil:
 		line("Distance:  %s", text.Count(*distance, "revision"))
 	case live.OtherCluster:
-		line("Distance:  unknown: the etcd cluster was restored or recreated after the backup, " +
+		line("Distance:  unknown: the backup was not taken of the running etcd cluster, " +
 			"so the revisions are not comparable")
 	}
 }

@@ -75,8 +75,11 @@ func continuesHistory(cluster *unstructured.Unstructured, backup *backupsv1alpha
 	return lineage.BeganOn(running, backup.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterUID])
 }
 
-// isOfOtherCluster reports whether a Backup was taken of another EtcdCluster than the running cluster.
+// isOfOtherCluster reports whether a Backup may be of another EtcdCluster than the running cluster.
 func isOfOtherCluster(backup *backupsv1alpha1.Backup, cluster *unstructured.Unstructured) bool {
+	if backupstrategy.IsFromFile(backup) {
+		return true // The file does not say which etcd its revisions are of.
+	}
 	if uid := backup.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterUID]; uid != "" {
 		return uid != string(cluster.GetUID())
 	}

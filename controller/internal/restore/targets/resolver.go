@@ -108,7 +108,8 @@ func (r Resolver) headOf(logID string) *changelog.Head {
 }
 
 // listBackups returns the application's Backups in the restored lineage. With the option controlPlaneUID, it returns
-// only the Backups that hold the data of that control plane. It never returns a Backup of only another control plane.
+// only the Backups that hold the data of that control plane. It never returns a Backup of only another control plane,
+// nor one from a file that the job does not name.
 func (r Resolver) listBackups(ctx context.Context) ([]backupsv1alpha1.Backup, error) {
 	list := &backupsv1alpha1.BackupList{}
 	if err := r.Reader.List(ctx, list, client.InNamespace(r.Checkpoint.Job.Namespace)); err != nil {
@@ -121,7 +122,8 @@ func (r Resolver) listBackups(ctx context.Context) ([]backupsv1alpha1.Backup, er
 	}
 	return slices.DeleteFunc(backups, func(backup backupsv1alpha1.Backup) bool {
 		hasKeys := backupstrategy.Covers(backupstrategy.OnlyPrefix(&backup), r.snapshotPrefix())
-		return !hasKeys || !r.inRestoredLineage(&backup)
+		isUnnamedFile := backupstrategy.IsFromFile(&backup) && backup.Name != r.BackupName
+		return !hasKeys || isUnnamedFile || !r.inRestoredLineage(&backup)
 	}), nil
 }
 

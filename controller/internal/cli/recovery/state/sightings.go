@@ -58,7 +58,7 @@ func NewSightings() *Sightings {
 // AddSnapshots adds the readable snapshots of a listing.
 func (all *Sightings) AddSnapshots(place string, snapshots []*importer.Item) {
 	for _, snapshot := range snapshots {
-		if snapshot.Outcome == importer.Refused {
+		if snapshot.Outcome == importer.Refused || snapshot.IsFromFile() {
 			continue
 		}
 		all.add(snapshot.Object().Key, snapshot.State(), &Sighting{
@@ -77,7 +77,7 @@ func (all *Sightings) AddSnapshots(place string, snapshots []*importer.Item) {
 // AddBackup adds the snapshot of a Backup of this cluster, if it has one. Only one goroutine may call it.
 func (all *Sightings) AddBackup(backup *backupsv1alpha1.Backup) {
 	object, err := backupstrategy.ClaimedObject(backup)
-	if err != nil || !backupstrategy.HoldsSnapshot(backup) {
+	if err != nil || !backupstrategy.HoldsSnapshot(backup) || backupstrategy.IsFromFile(backup) {
 		return
 	}
 	manifest := backupstrategy.NewManifest(backup, object.Key, nil)
