@@ -13,6 +13,10 @@ const (
 	ReasonWaking               = "Waking" // control planes are being scaled back up
 )
 
+// ConditionUnchanged means that a live restore has failed before it stopped a control plane or wrote a key, and has kept
+// no safety snapshot. Nothing needs the job then. It is absent in any other case, and if the job never started.
+const ConditionUnchanged = "Unchanged"
+
 // ConditionObjectsPresent is set on a RestoreJob that has written objects while the API servers kept running. It says
 // whether those objects were still intact a few seconds later. It is absent after any other restore.
 const ConditionObjectsPresent = "ObjectsPresent"

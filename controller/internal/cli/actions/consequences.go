@@ -95,6 +95,9 @@ func (r *restoration) describeScope(findings *report.Report) string {
 		return fmt.Sprintf("control plane %s on %s", controlPlane, r.clusterName())
 	case prefix != nil:
 		return fmt.Sprintf("the keys below %s in %s", prefix, r.clusterName())
+	case isLiveRestore(findings) && findings.ControlPlanes.Skipped.Count > 0:
+		return fmt.Sprintf("the control planes on %s, except %s,",
+			r.clusterName(), findings.ControlPlanes.Skipped.Join(maxSummaryNames))
 	case isLiveRestore(findings):
 		return "all control planes on " + r.clusterName()
 	}
@@ -122,7 +125,7 @@ func (r *restoration) describeDowntime(findings *report.Report) string {
 	if isLiveRestore(findings) {
 		pauseDeclined := r.jobOptions[restoreflags.PauseControlPlane] == false
 		prefixOfNoControlPlane := findings.Scope.ControlPlane == "" && findings.Scope.Prefix != checkpoint.RootPrefix
-		if pauseDeclined || prefixOfNoControlPlane {
+		if pauseDeclined || prefixOfNoControlPlane || findings.Scope.KeepsRunning {
 			return " No client is stopped."
 		}
 		return " The affected API servers are stopped meanwhile."
@@ -143,9 +146,12 @@ func (r *restoration) printUndeleteConsequences(findings *report.Report) {
 	}
 
 	r.Notef(".\nNo object is updated or deleted. ")
-	if r.jobOptions[restoreflags.PauseControlPlane] == true {
-		r.Notef("%s\n", terminal.Yellow("The API servers of the control plane are stopped meanwhile."))
-	} else {
+	switch {
+	case r.jobOptions[restoreflags.PauseControlPlane] != true:
 		r.Notef("The control plane keeps running.\n")
+	case isLiveRestore(findings) && findings.Scope.KeepsRunning:
+		r.Notef("No client is stopped.\n")
+	default:
+		r.Notef("%s\n", terminal.Yellow("The API servers of the control plane are stopped meanwhile."))
 	}
 }

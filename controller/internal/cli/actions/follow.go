@@ -136,6 +136,7 @@ func silentIfInterrupted(cause error) error {
 
 func (s *session) printSuccess(ctx context.Context, operation client.Object) {
 	result := follow.ReadResult(ctx, s.client, operation)
+	result, safety := result.CutSafety()
 	message, newWarnings := s.withoutRepetitions(result)
 	s.say("%s %s: %s\n", kinds.RefOf(operation), terminal.Green("succeeded"), message)
 	s.printWarnings(newWarnings)
@@ -144,17 +145,21 @@ func (s *session) printSuccess(ctx context.Context, operation client.Object) {
 	case *backupsv1alpha1.BackupJob:
 		s.printArtifact(ctx, job)
 	case *backupsv1alpha1.RestoreJob:
-		s.printRestoreRemarks(job, result.Undo)
+		s.printRestoreRemarks(job, safety, result.Undo)
 	}
 }
 
-// printRestoreRemarks prints what the user must still know or do after a successful restore.
-func (s *session) printRestoreRemarks(job *backupsv1alpha1.RestoreJob, undo *report.Undo) {
+// printRestoreRemarks prints what the user must still know or do after a successful restore. safety has the
+// result's sentences about the safety snapshot, if any.
+func (s *session) printRestoreRemarks(job *backupsv1alpha1.RestoreJob, safety []string, undo *report.Undo) {
 	s.printSteps(titleAfterwards, s.nextSteps)
 
 	safetyCopied := kinds.Condition(job.Status.Conditions, backupsv1alpha1.ConditionSafetyCopied)
-	if safetyCopied.Status == metav1.ConditionTrue {
-		s.say("%s.\n", safetyCopied.Message)
+	if len(safety) == 0 && safetyCopied.Status == metav1.ConditionTrue {
+		safety = []string{safetyCopied.Message}
+	}
+	for _, sentence := range safety {
+		s.say("%s.\n", follow.ShortenTimes(sentence))
 	}
 	if undo != nil {
 		s.printUndo(*undo)

@@ -292,6 +292,44 @@ func TestTheSummaryOfALiveRestoreNamesWhatIsDeleted(t *testing.T) {
 	require.Contains(t, output, "Deletes:   3 objects: pods in shop (3)\nLost:      everything written")
 }
 
+func TestThePromptAnnouncesNoStopOfAControlPlaneThatIsAtZero(t *testing.T) {
+	restore := plainUndelete()
+	for _, restore.redirected = range []bool{false, true} {
+		for _, args := range []string{"restore earlier --control-plane prod", undeleteShop + " --pause-control-plane"} {
+			output := restore.run(t, args)
+			require.Contains(t, output, "Downtime:  none", args)
+			require.NotContains(t, output, "stopped meanwhile", args)
+		}
+	}
+}
+
+func TestThePromptNamesTheControlPlanesThatALiveRestoreSkips(t *testing.T) {
+	const args = "restore earlier --method Live"
+	restore := plainUndelete()
+	require.Contains(t, restore.run(t, args), "This restores all control planes on ns/etcd from")
+
+	restore.findings.ControlPlanes.Skipped.Add("ns/new")
+	require.Contains(t, restore.run(t, args), "This restores the control planes on ns/etcd, except ns/new, from")
+}
+
+func TestTheSafetySnapshotOfALiveRestoreHasLinesOfItsOwn(t *testing.T) {
+	restore := plainUndelete()
+	restore.findings.Result = append(restore.findings.Result,
+		checkpoint.Note{Code: checkpoint.CodeSafetySnapshot, Text: "It lacks a write"},
+		checkpoint.Note{Code: checkpoint.CodeSafetyExpiry, Text: "It expires"})
+
+	require.Regexp(t, "succeeded: it is back\nIt lacks a write.\nIt expires.\n$", restore.run(t, undeleteShop))
+}
+
+func TestTheRepeatedCommandOfAnUndeleteHasAnAbsoluteTime(t *testing.T) {
+	restore := plainUndelete()
+	restore.findings.Compatibility = report.Compatibility{Reason: backupsv1alpha1.ReasonPauseNeeded, Message: "shop exists"}
+
+	output := restore.run(t, undeleteShop+" --backup earlier --yes --to=-1m")
+
+	require.Contains(t, output, "--to="+text.ExactTime(beforeDeletion)+" --yes --pause-control-plane")
+}
+
 func TestTheSummaryOfAReplaceNamesItsRisks(t *testing.T) {
 	restore := plainUndelete()
 	restore.findings.Scope = nil

@@ -48,7 +48,7 @@ func (r *restoration) startWithoutDryRun(ctx context.Context, job *backupsv1alph
 	printReport(last)
 
 	job = last.(*backupsv1alpha1.RestoreJob)
-	if !r.failedItsChecks(ctx, job) {
+	if !r.changedNothing(ctx, job) {
 		return r.printResult(ctx, job)
 	}
 	// A failed job would keep its Backup from expiring.
@@ -81,8 +81,12 @@ func (r *restoration) printOwnReport(ctx context.Context, job *backupsv1alpha1.R
 	return true
 }
 
-// failedItsChecks reports whether a job has failed its checks. Such a job has no report, which precedes every stop and write.
-func (r *restoration) failedItsChecks(ctx context.Context, job *backupsv1alpha1.RestoreJob) bool {
+// changedNothing reports whether a job has failed before any stop or write. Either the controller says so, or the job
+// has no report, which precedes both.
+func (r *restoration) changedNothing(ctx context.Context, job *backupsv1alpha1.RestoreJob) bool {
+	if kinds.Condition(job.Status.Conditions, backupsv1alpha1.ConditionUnchanged).Status == metav1.ConditionTrue {
+		return true
+	}
 	reported := kinds.Condition(job.Status.Conditions, backupsv1alpha1.ConditionReported)
 	if kinds.StateOf(job).Succeeded || reported.Type != "" {
 		return false

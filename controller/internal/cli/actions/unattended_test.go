@@ -39,6 +39,7 @@ func TestARestoreWithoutADryRunIsDeletedOnlyIfItWasRefused(t *testing.T) {
 	cases := map[string]struct {
 		reason                  string
 		hasCondition, hasReport bool
+		unchanged               bool
 		code                    int
 		deleted                 bool
 	}{
@@ -46,6 +47,10 @@ func TestARestoreWithoutADryRunIsDeletedOnlyIfItWasRefused(t *testing.T) {
 		"invalid":             {reason: backupsv1alpha1.ReasonOptionsInvalid, code: command.ExitUsage, deleted: true},
 		"its report is lost":  {reason: backupsv1alpha1.ReasonWriteUnfinished, hasCondition: true, code: command.ExitFailed},
 		"an older controller": {reason: backupsv1alpha1.ReasonWriteUnfinished, hasReport: true, code: command.ExitFailed},
+		"refused after its report": {
+			reason: backupsv1alpha1.ReasonQuotaTooSmall, hasCondition: true, hasReport: true, unchanged: true,
+			code: command.ExitFailed, deleted: true,
+		},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -56,6 +61,10 @@ func TestARestoreWithoutADryRunIsDeletedOnlyIfItWasRefused(t *testing.T) {
 				status.Conditions = []metav1.Condition{{Type: backupsv1alpha1.ConditionReady, Reason: c.reason}}
 				if c.hasCondition {
 					status.Conditions = append(status.Conditions, metav1.Condition{Type: backupsv1alpha1.ConditionReported})
+				}
+				if c.unchanged {
+					status.Conditions = append(status.Conditions,
+						metav1.Condition{Type: backupsv1alpha1.ConditionUnchanged, Status: metav1.ConditionTrue})
 				}
 				return k.Create(ctx, o)
 			}

@@ -50,7 +50,11 @@ func undeleteCommand(env *command.Env) *cobra.Command {
 				return err
 			}
 			r.jobOptions[restoreflags.Undelete] = object
-			r.undeleteArgs = slices.Concat([]string{cmd.Name()}, args, command.GivenFlags(cmd).Args())
+			given := command.GivenFlags(cmd)
+			if absolute, isSet := r.jobOptions[restoreflags.RecoveryTime].(string); isSet {
+				given["to"] = []string{absolute} // A relative time would mean another moment later.
+			}
+			r.undeleteArgs = slices.Concat([]string{cmd.Name()}, args, given.Args())
 
 			r.session, err = connect(env, opts)
 			if err != nil {

@@ -51,6 +51,21 @@ func (r Result) Without(codes ...string) Result {
 	return r
 }
 
+// CutSafety takes out the sentences about the safety snapshot of a live restore.
+func (r Result) CutSafety() (rest Result, safety []string) {
+	namesSnapshot := func(part checkpoint.Note) bool { return part.Code == checkpoint.CodeSafetySnapshot }
+	if !slices.ContainsFunc(r.Parts, namesSnapshot) {
+		return r, nil
+	}
+	codes := []string{checkpoint.CodeSafetySnapshot, checkpoint.CodeSafetyExpiry}
+	for _, part := range r.Parts {
+		if slices.Contains(codes, part.Code) {
+			safety = append(safety, part.Text)
+		}
+	}
+	return r.Without(codes...), safety
+}
+
 // Text returns the result without its warnings.
 func (r Result) Text() string { return report.Sentences(r.Parts) }
 

@@ -140,13 +140,13 @@ func updateRestoreStatus(
 	if d.Detail != fromDecision {
 		conditions.Set(backupsv1alpha1.ConditionDelegated, metav1.ConditionTrue, backupsv1alpha1.ReasonDelegated,
 			"to RestoreJob %s", client.ObjectKeyFromObject(rc.view.delegate))
-		copyObjectsPresent(job, rc.view.delegate)
+		copyConditions(job, rc.view.delegate)
 		copyReported(job, rc.view.delegate)
 	}
 	if rc.safetyReference != "" {
 		conditions.Set(backupsv1alpha1.ConditionSafetyCopied, metav1.ConditionTrue,
 			backupsv1alpha1.ReasonSafetySnapshotStored,
-			"Backup %q holds the state before the restore", rc.safetyReference)
+			"Backup %q holds the safety snapshot", rc.safetyReference)
 	}
 	startWithEnd(restoreStatusFields(job), d.Verb)
 

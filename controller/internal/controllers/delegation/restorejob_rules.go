@@ -32,7 +32,7 @@ type statusSource int
 const (
 	// fromDecision takes nothing from a delegate.
 	fromDecision statusSource = iota
-	// fromDelegate names the delegate in the Delegated condition, and copies its ObjectsPresent condition.
+	// fromDelegate names the delegate in the Delegated condition, and copies some of its conditions.
 	fromDelegate
 	// fromDelegateResult is like fromDelegate, and also takes the delegate's final message. A rule cannot build that
 	// message. The message may name the application's safety Backup, and only the decision's action creates that

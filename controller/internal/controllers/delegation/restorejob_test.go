@@ -205,6 +205,16 @@ func TestADescendantLearnsWhichObjectsDidNotStay(t *testing.T) {
 	require.Equal(t, lost, copied.Message)
 }
 
+func TestAnApplicationLearnsThatItsFailedRestoreChangedNothing(t *testing.T) {
+	f := newFixture(t)
+	job := f.restore("r", `{}`)
+	delegate := &f.delegates()[0]
+	conditionsOf(delegate).Set(backupsv1alpha1.ConditionUnchanged, metav1.ConditionTrue, backupsv1alpha1.ReasonQuotaTooSmall, "no key")
+	require.NoError(t, f.Status().Update(t.Context(), delegate))
+	f.reconcile(job)
+	require.True(t, meta.IsStatusConditionTrue(job.Status.Conditions, backupsv1alpha1.ConditionUnchanged))
+}
+
 func TestAnApplicationLearnsThatItsRestoreHasPassedTheChecks(t *testing.T) {
 	f := newFixture(t)
 	job := f.restore("r", `{}`)

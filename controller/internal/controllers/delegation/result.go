@@ -133,13 +133,14 @@ func safetyBackupOf(delegate *backupsv1alpha1.RestoreJob, sources []backupsv1alp
 	})
 }
 
-// copyObjectsPresent copies the delegate's ObjectsPresent condition. Its message names the objects that were deleted
-// again after the restore. Even a tenant on another tenant's etcd may see it, because all these objects are in the
-// job's own control plane.
-func copyObjectsPresent(job, delegate *backupsv1alpha1.RestoreJob) {
-	present := meta.FindStatusCondition(delegate.Status.Conditions, backupsv1alpha1.ConditionObjectsPresent)
-	if present != nil {
-		conditionsOf(job).Set(present.Type, present.Status, present.Reason, "%s", present.Message)
+// copyConditions copies the delegate's conditions ObjectsPresent and Unchanged. The first names the objects that were
+// deleted again after the restore. Even a tenant on another tenant's etcd may see it, because all these objects are in
+// the job's own control plane.
+func copyConditions(job, delegate *backupsv1alpha1.RestoreJob) {
+	for _, c := range delegate.Status.Conditions {
+		if c.Type == backupsv1alpha1.ConditionObjectsPresent || c.Type == backupsv1alpha1.ConditionUnchanged {
+			conditionsOf(job).Set(c.Type, c.Status, c.Reason, "%s", c.Message)
+		}
 	}
 }
 

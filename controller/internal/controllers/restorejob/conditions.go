@@ -41,6 +41,10 @@ func setConditions(rc *steps.Context, c status.Conditions) {
 	setAPIServersCondition(rc, c)
 	setFencedCondition(rc, c)
 	live.SetReadBackCondition(rc.Checkpoint, c)
+	if steps.LeftNothingBehind(s) {
+		c.Set(backupsv1alpha1.ConditionUnchanged, metav1.ConditionTrue, s.Checkpoint.Outcome.Reason,
+			"no control plane was stopped, and no key was written")
+	}
 
 	if !s.Checkpoint.HasIntent(checkpoint.StepDelete) {
 		// The condition may exist from an intent that was withdrawn.
@@ -117,6 +121,10 @@ func setSafetyCondition(s state.Observed, c status.Conditions) {
 	case safety.Skipped != "":
 		c.Set(condition, metav1.ConditionFalse, backupsv1alpha1.ReasonSafetySnapshotSkipped,
 			"there is no safety snapshot: %s", safety.Skipped)
+	case safety.Verified && s.Checkpoint.Live():
+		// Clients may have written since the snapshot. The result says so.
+		c.Set(condition, metav1.ConditionTrue, backupsv1alpha1.ReasonSafetySnapshotStored,
+			"Backup %q holds the safety snapshot", safety.Backup)
 	case safety.Verified:
 		c.Set(condition, metav1.ConditionTrue, backupsv1alpha1.ReasonSafetySnapshotStored,
 			"Backup %q holds the state before the restore", safety.Backup)

@@ -58,9 +58,9 @@ func resultLabel(job *backupsv1alpha1.RestoreJob, d steps.Decision) string {
 
 // deservesEvent reports whether the change of a condition gets an event. previous is nil if the condition is new.
 func deservesEvent(previous *metav1.Condition, current metav1.Condition) bool {
-	// These two conditions only repeat what Ready says.
-	if current.Type == backupsv1alpha1.ConditionReconciling || current.Type == backupsv1alpha1.ConditionStalled {
-		return false
+	switch current.Type {
+	case backupsv1alpha1.ConditionReconciling, backupsv1alpha1.ConditionStalled, backupsv1alpha1.ConditionUnchanged:
+		return false // These conditions only repeat what Ready says.
 	}
 	if previous == nil {
 		return current.Status != metav1.ConditionFalse || reportsInitialFalse(current)

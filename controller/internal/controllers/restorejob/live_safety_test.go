@@ -92,6 +92,10 @@ func TestALiveRestoreTakesOneSafetySnapshotWhileItVerifiesTheBackup(t *testing.T
 	require.Contains(t, job.Status.Message, `Backup "r", lacks the writes since `+takenAt)
 	require.NotContains(t, job.Status.Message, "change log")
 	require.Equal(t, "True/"+backupsv1alpha1.ReasonSafetySnapshotStored, condition(job, backupsv1alpha1.ConditionSafetyCopied))
+	require.Equal(t, `Backup "r" holds the safety snapshot`, messageOf(job, backupsv1alpha1.ConditionSafetyCopied))
+	require.Regexp(t, `^\S+ is as in the Backup, except for existing Nodes: what differed was written back in \d+ms`+
+		`(; the API servers were back after \d+s)?\. The safety snapshot, `, job.Status.Message)
+	require.Empty(t, condition(job, backupsv1alpha1.ConditionUnchanged))
 }
 
 func TestTheUndoNamesNoRevisionWhileTheChangeLogWaitsForItsBase(t *testing.T) {
@@ -228,6 +232,7 @@ func TestALiveRestoreThatFailsEarlyMarksOnlyItsOwnSafetyBackups(t *testing.T) {
 	require.Equal(t, []string{earlier.Name}, kept)
 	require.Len(t, marked, 2)
 	require.Empty(t, condition(job, backupsv1alpha1.ConditionSafetyCopied))
+	require.Equal(t, "True/"+backupsv1alpha1.ReasonQuotaTooSmall, condition(job, backupsv1alpha1.ConditionUnchanged))
 }
 
 func TestALiveRestoreEndsEvenIfItsSafetyBackupCannotBeMarked(t *testing.T) {
@@ -274,8 +279,10 @@ func TestALiveRestoreKeepsTheSafetySnapshotOfADeletedControlPlane(t *testing.T) 
 			require.NoError(t, in.admin.Delete(t.Context(), in.controlPlane(in.controlPlaneNS)))
 			in.lowerMemberQuota()
 
-			require.Equal(t, phaseFailed, in.finish("r").Status.Phase)
+			job := in.finish("r")
 
+			require.Equal(t, phaseFailed, job.Status.Phase)
+			require.Empty(t, condition(job, backupsv1alpha1.ConditionUnchanged))
 			kept, _ := in.safetyBackups()
 			require.Equal(t, []string{"r"}, kept)
 		})

@@ -216,6 +216,7 @@ func TestAFailedLiveRestoreReportsItsDowntime(t *testing.T) {
 	require.Equal(t, "False/"+backupsv1alpha1.ReasonSleepRefused, condition(job, "Ready"))
 	require.Contains(t, job.Status.Message, "still running or terminating")
 	require.Regexp(t, `downtime of up to [4-9]\d\ds`, job.Status.Message)
+	require.Empty(t, condition(job, backupsv1alpha1.ConditionUnchanged))
 }
 
 func TestAnotherMemberTakesOverTheWrite(t *testing.T) {

@@ -19,6 +19,7 @@ const (
 	CodeOutcome        = "Outcome"
 	CodeKeepSecret     = "KeepSecret"
 	CodeRecoveryTarget = "RecoveryTarget"
+	CodeSafetySnapshot = "SafetySnapshot"
 	CodeSafetyExpiry   = "SafetyExpiry"
 )
 

@@ -20,7 +20,7 @@ func writtenOutcome(cp *checkpoint.Checkpoint) state.Outcome {
 	}
 
 	note := ""
-	if cp.ScalesDown() {
+	if cp.Partial() && cp.ScalesDown() {
 		note = ", apart from leader Leases"
 	}
 	if changed := cp.Written.ChangedSince; changed > 0 {
@@ -34,9 +34,8 @@ func writtenOutcome(cp *checkpoint.Checkpoint) state.Outcome {
 	if cp.ControlPlane != "" || cp.AllControlPlanes() {
 		exception = ", except for existing Nodes"
 	}
-	return succeededOutcome(fmt.Sprintf(
-		"%s is as %s%s: what differed below %s was written back in %dms, and no other key was changed%s",
-		cp.Subject(), restoredState(cp), exception, cp.Prefix, cp.Written.Milliseconds, note))
+	return succeededOutcome(fmt.Sprintf("%s is as %s%s: what differed was written back in %dms%s",
+		cp.Subject(), restoredState(cp), exception, cp.Written.Milliseconds, note))
 }
 
 // partWrittenOutcome describes a finished partial restore. The note is appended to the message.

@@ -215,7 +215,7 @@ func decideControlPlaneNotReady(s state.Observed) Decision {
 	return Decide.Fail(backupsv1alpha1.ReasonControlPlaneNotReady,
 		"the data was restored, but the API server of %s did not become ready. "+
 			"Read the log of its Pods, to see whether the restored data is the cause%s",
-		JoinNames(unreadyControlPlanes(s)), aftermathNote(s)).
+		JoinNames(unreadyControlPlanes(s)), failureNote(s)).
 		WithAction(statemachine.Action[*Context]{Name: "ReportResult", Do: (*Context).reportUnreadyControlPlane})
 }
 

@@ -58,11 +58,7 @@ func recordedDowntimeNote(cp *checkpoint.Checkpoint) string {
 		return fmt.Sprintf("; %s was scaled to zero and back up, with a downtime of up to %ds",
 			cp.Subject(), cp.DowntimeSeconds)
 	}
-	if cp.StoppedFor() > 0 {
-		return fmt.Sprintf("; the API servers of %s were back after %ds, "+
-			"including %.1fs for the restore itself", cp.Subject(), cp.DowntimeSeconds, cp.StoppedFor().Seconds())
-	}
-	return fmt.Sprintf("; the API servers of %s were back after %ds", cp.Subject(), cp.DowntimeSeconds)
+	return fmt.Sprintf("; the API servers were back after %ds", cp.DowntimeSeconds)
 }
 
 // ConflictNote names the field manager that has undone the scale-down of a control plane. It returns "" if none has.

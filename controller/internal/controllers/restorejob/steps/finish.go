@@ -56,7 +56,7 @@ var ResultRules = []Rule{
 		Name: "Failed",
 		When: Always,
 		Then: func(s state.Observed) Decision {
-			return Decide.Fail(s.Checkpoint.Outcome.Reason, "%s%s", s.Checkpoint.Outcome.Message, aftermathNote(s))
+			return Decide.Fail(s.Checkpoint.Outcome.Reason, "%s%s", s.Checkpoint.Outcome.Message, failureNote(s))
 		},
 	},
 }
@@ -76,6 +76,10 @@ func resultOf(s state.Observed) []checkpoint.Note {
 	}
 	if target := DescribeTarget(s.Checkpoint.Source.Log); target != "" {
 		result = append(result, checkpoint.Note{Code: checkpoint.CodeRecoveryTarget, Text: "Recovery target: " + target})
+	}
+	if sentence := safetySentence(s); sentence != "" {
+		note := checkpoint.Note{Code: checkpoint.CodeSafetySnapshot, Text: sentence}
+		result = append(result, note.Naming(s.Safety.Backup))
 	}
 	if safety := s.Checkpoint.Safety; safety.Wanted() && !safety.ExpiresAt.IsZero() {
 		expiry := "The safety snapshot expires after " + text.Time(safety.ExpiresAt.Time)
@@ -181,11 +185,18 @@ func FenceUnneeded(s state.Observed) bool {
 	return s.Namespace.Terminating || s.ReleaseDeleted() || resumesOntoCluster(s)
 }
 
-// aftermathNote returns the end of the final message. It says what happened to the control planes, and what a live
-// restore's safety snapshot lacks. It also names what is left behind: a suspended HelmRelease, an unfinished
-// uninstall, the old volumes or the fence.
+// failureNote returns the end of a failed job's message.
+func failureNote(s state.Observed) string {
+	if sentence := safetySentence(s); sentence != "" {
+		return aftermathNote(s) + ". " + sentence
+	}
+	return aftermathNote(s)
+}
+
+// aftermathNote continues the message of the outcome. It says what happened to the control planes. It also names what
+// is left behind: a suspended HelmRelease, an unfinished uninstall, the old volumes or the fence.
 func aftermathNote(s state.Observed) string {
-	note := controlPlanesNote(s) + safetyNote(s)
+	note := controlPlanesNote(s)
 	if staysSuspendedDespiteOutcome(s) {
 		note += SuspendedNote(s) + ": create a new RestoreJob"
 	}
@@ -202,13 +213,13 @@ func aftermathNote(s state.Observed) string {
 	return note + fenceNote(s)
 }
 
-// safetyNote names the newest safety snapshot of a live restore that has written keys, and says which writes it lacks.
-func safetyNote(s state.Observed) string {
+// safetySentence names the newest safety snapshot of a live restore that has written keys, and the writes that it lacks.
+func safetySentence(s state.Observed) string {
 	safety := s.Checkpoint.Safety
 	if !s.Checkpoint.HasIntent(checkpoint.StepWrite) || !safety.Wanted() {
 		return ""
 	}
-	note := fmt.Sprintf(". The safety snapshot, Backup %q, ", s.Safety.Backup)
+	note := fmt.Sprintf("The safety snapshot, Backup %q, ", s.Safety.Backup)
 	if safety.Final {
 		return note + "has every write from before the API servers stopped"
 	}

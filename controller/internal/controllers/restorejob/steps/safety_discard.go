@@ -44,6 +44,12 @@ func failedEarly(s state.Observed) bool {
 	return !s.Checkpoint.HasIntent(checkpoint.StepScaleDown) && !s.Checkpoint.HasIntent(checkpoint.StepWrite)
 }
 
+// LeftNothingBehind reports whether a live restore has failed early, and keeps no safety snapshot.
+func LeftNothingBehind(s state.Observed) bool {
+	safety := s.Checkpoint.Safety
+	return failedEarly(s) && (!safety.Wanted() || safety.IsDiscarded())
+}
+
 // clusterKeepsItsData reports whether the cluster of the safety snapshot serves, and is to stay. If not, that snapshot
 // may be the last copy of the data.
 func clusterKeepsItsData(s state.Observed) bool {
