@@ -113,6 +113,14 @@ func (r *restoration) printObjectChanges(scope *report.Scope) {
 	}
 	if scope.Deleted > 0 {
 		r.printField("Deletes:", describeCounts(scope.Deleted, "object", deleted))
+		r.printDeletedNames(scope.DeletedNames, scope.Deleted)
+	}
+}
+
+// printDeletedNames continues the field "Deletes:" with the names that the report has.
+func (r *restoration) printDeletedNames(names []string, total int64) {
+	if len(names) > 0 {
+		r.printField("", text.SomeOf(names, int(total)))
 	}
 }
 
@@ -125,6 +133,7 @@ func (r *restoration) printKeyChanges(findings *report.Report) {
 	r.printField("Returns:", describeKeys(findings.Created))
 	r.printField("Reverts:", "every key that has changed")
 	r.printField("Deletes:", describeKeys(findings.Deleted))
+	r.printDeletedNames(findings.Deleted.Names, findings.Deleted.Keys)
 }
 
 // describeKeys names a parent that all prefixes share only once. That of a control plane can be as long as a UID.

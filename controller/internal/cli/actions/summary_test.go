@@ -290,6 +290,24 @@ func TestTheSummaryOfALiveRestoreNamesWhatIsDeleted(t *testing.T) {
 	output := restore.run(t, "restore earlier --control-plane prod")
 
 	require.Contains(t, output, "Deletes:   3 objects: pods in shop (3)\nLost:      everything written")
+
+	restore.findings.Scope.DeletedNames = []string{"pods/shop/a", "pods/shop/%s\x1b[2J"}
+	output = restore.run(t, "restore earlier --control-plane prod")
+	require.Contains(t, output, "(3)\n           pods/shop/a, pods/shop/%s\\x1b[2J and 1 more\nLost:")
+
+	restore.redirected = true
+	require.Contains(t, restore.run(t, "restore earlier --control-plane prod"), "\n  deletes pods/shop/a, ")
+}
+
+func TestTheSummaryOfAReplaceNamesWhatIsDeleted(t *testing.T) {
+	restore := plainUndelete()
+	restore.findings.Scope = nil
+	restore.findings.Created = &checkpoint.KeyCounts{}
+	restore.findings.Deleted = &checkpoint.KeyCounts{Keys: 1, Names: []string{"/prod/configmaps/shop/good"}}
+
+	for _, restore.redirected = range []bool{false, true} {
+		require.Regexp(t, `Deletes:   1 key\n.* /prod/configmaps/shop/good\n`, restore.run(t, "restore earlier"))
+	}
 }
 
 func TestThePromptAnnouncesNoStopOfAControlPlaneThatIsAtZero(t *testing.T) {
@@ -327,7 +345,7 @@ func TestTheRepeatedCommandOfAnUndeleteHasAnAbsoluteTime(t *testing.T) {
 
 	output := restore.run(t, undeleteShop+" --backup earlier --yes --to=-1m")
 
-	require.Contains(t, output, "--to="+text.ExactTime(beforeDeletion)+" --yes --pause-control-plane")
+	require.Contains(t, output, "--to=2026-11-19T14:02:00Z --yes --pause-control-plane")
 }
 
 func TestTheSummaryOfAReplaceNamesItsRisks(t *testing.T) {

@@ -44,6 +44,20 @@ func TestAnApplicationGetsAnUndoThatItsTenantMayRun(t *testing.T) {
 	require.Regexp(t, "ask the etcd's owner$", messageOf("other", 0))
 }
 
+func TestAnApplicationLearnsOnlyTheNamesOfItsOwnDeletedObjects(t *testing.T) {
+	job := &backupsv1alpha1.RestoreJob{}
+	full := report.Report{
+		Scope:   &report.Scope{Deleted: 1, DeletedNames: []string{"configmaps/shop/own"}},
+		Deleted: &checkpoint.KeyCounts{Keys: 1, Names: []string{"/neighbour/configmaps/shop/private"}},
+	}
+
+	data, err := newDelegateView(job, job).filterReport(full, application{}).Data()
+
+	require.NoError(t, err)
+	require.Contains(t, data[report.KeyText], "deletes configmaps/shop/own\n")
+	require.NotContains(t, data[report.KeyText]+data[report.KeyJSON], "neighbour")
+}
+
 func TestAReportWithoutAResultHasNoNotes(t *testing.T) {
 	job := &backupsv1alpha1.RestoreJob{}
 	full := report.Report{Scope: &report.Scope{}, Notes: []checkpoint.Note{{Text: "read from BackupMirror far"}}}

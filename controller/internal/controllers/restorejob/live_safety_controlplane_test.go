@@ -20,6 +20,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 )
 
 // fakeControlPlaneStore writes real snapshots of one control plane, but keeps them in local files.
@@ -158,6 +159,18 @@ func TestASnapshotOfOneControlPlaneNeverOverwritesThatOfAnEarlierAttempt(t *test
 
 	require.Equal(t, "False/"+backupsv1alpha1.ReasonSafetySnapshotFailed, condition(job, "Ready"), job.Status.Message)
 	require.Len(t, in.storedKeys(), 1)
+}
+
+func TestTheReportOfABackupOfOneControlPlaneDoesNotGuessItsAuthentication(t *testing.T) {
+	t.Parallel()
+	in := newIncident(t)
+	in.source.OnlyPrefix = "/a_kube/"
+	in.start(`"dryRun":true`)
+	in.finish("r")
+
+	_, stored := in.report("r")
+
+	require.Contains(t, stored.Data[report.KeyText], "authentication: unknown in the snapshot")
 }
 
 func TestABackupOfOneControlPlaneRestoresNothingElse(t *testing.T) {

@@ -245,8 +245,12 @@ func TestAReplaceLeavesNoKeysOfADeletedControlPlane(t *testing.T) {
 	s := newSharedFixture(t)
 	s.deleteGone()
 	s.maintenance = &killedAfterDeletion{Maintenance: s.maintenance}
+	const newer = "/kept_kube/configmaps/shop/new"
+	s.put("{}", newer)
 
 	name := s.replaceUntilDeleted()
+	_, err := s.keys.Delete(t.Context(), newer)
+	require.NoError(t, err)
 	job := s.finish(name)
 
 	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
@@ -255,6 +259,8 @@ func TestAReplaceLeavesNoKeysOfADeletedControlPlane(t *testing.T) {
 	announced := stored.Data[report.KeyText]
 	require.Contains(t, announced, "/gone_kube/ ("+s.gone+"/kube)")
 	require.Contains(t, announced, "--include-control-planes="+s.gone+"/kube")
+	require.Contains(t, announced, "Creates:   0 keys\n", "the deleted keys do not return")
+	require.Contains(t, announced, "  deletes /kept_kube/configmaps/shop/new and 1 more\n")
 	require.Contains(t, job.Status.Message, "were deleted again, so that no later one gets them: /gone_kube/")
 	require.Contains(t, job.Status.Message, "--prefix=/gone_kube/ --method=Live")
 	require.NotContains(t, job.Status.Message, "To keep those keys")

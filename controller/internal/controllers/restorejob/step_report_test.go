@@ -113,6 +113,7 @@ func TestDryRunReportsAndTouchesNothing(t *testing.T) {
 	}, r.ControlPlanes)
 	require.Equal(t, report.Compatibility{
 		Compatible: true, InUseBytes: 20480, QuotaBytes: 1 << 30, VolumeBytes: 1 << 30, SnapshotVersion: "3.6", ClusterVersion: "3.6.11",
+		SnapshotAuth: new(false),
 	}, r.Compatibility)
 	require.Zero(t, r.Downtime.Restores)
 	require.Contains(t, cm.Data[report.KeyText], "Downtime:  unknown")

@@ -48,6 +48,8 @@ type KeyCounts struct {
 	Keys     int64         `json:"keys"`
 	Prefixes []PrefixCount `json:"prefixes,omitempty"`
 	Unlisted int64         `json:"rest,omitempty"`
+	// Names names some of the deleted Kubernetes objects.
+	Names []string `json:"names,omitempty"`
 }
 
 // PrefixCount is a number of keys below a prefix.

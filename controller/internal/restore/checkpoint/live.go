@@ -54,6 +54,8 @@ type Scope struct {
 	// Groups are the largest groups. Unlisted counts the objects of all others.
 	Groups   []Group `json:"groups,omitempty"`
 	Unlisted int64   `json:"rest,omitempty"`
+	// DeletedNames names some of the deleted objects.
+	DeletedNames []string `json:"vanishNames,omitempty"`
 	// Bytes is the size of the keys and values to write.
 	Bytes int64 `json:"bytes"`
 	// Needs are what a partial restore needs from outside its selection, with the unmet needs first. UnlistedNeeds

@@ -27,6 +27,7 @@ type Diff struct {
 	Bytes int64
 	// Running are the restored prefixes that have the lease of a running API server.
 	Running []string
+	deleted deletedObjects
 	// wasEmpty is true if the running etcd has no key that the restore compares.
 	wasEmpty bool
 	// encryptionKeys are the keys of the values to write. They are collected only for a partial restore.
@@ -82,6 +83,9 @@ func (s *Syncer) addToDiff(diff *Diff, change keyspace.Change) error {
 	diff.Add(string(clipKey(controlPlane)), clipKey(relativeKey), change.Verdict)
 	diff.Bytes += int64(len(change.Key))
 	if change.Verdict == keyspace.Vanishes {
+		if s.isKubernetesKey(change.Key) {
+			diff.deleted.add(controlPlane, relativeKey)
+		}
 		return nil
 	}
 
@@ -97,6 +101,12 @@ func (s *Syncer) addToDiff(diff *Diff, change keyspace.Change) error {
 		return nil
 	}
 	return s.noteMissingUID(change, value)
+}
+
+// isKubernetesKey reports whether a key is below a root that holds a control plane.
+func (s *Syncer) isKubernetesKey(key []byte) bool {
+	afterRoot := bytes.IndexByte(key[1:], '/') + len("//")
+	return slices.Contains(s.controlPlanes, string(key[:afterRoot]))
 }
 
 func clipKey(key []byte) []byte {

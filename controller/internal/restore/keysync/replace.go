@@ -19,7 +19,11 @@ type ReplacePass struct {
 	Count func(key []byte)
 	// counted are the spans that Inspect has read.
 	counted []span
+	deleted deletedObjects
 }
+
+// DeletedNames names some of the objects that Inspect has found only in the running etcd.
+func (p *ReplacePass) DeletedNames() []string { return p.deleted.names() }
 
 // Inspect checks the control planes of a snapshot that replaces all keys. roots are the first path segments that hold
 // Kubernetes objects. space is nil if there is no running etcd. If it fails, it returns the findings of the control
@@ -36,7 +40,8 @@ func (p *ReplacePass) Inspect(
 		if withLiveKeys {
 			live = observing(readEtcd(ctx, s.space, keys), p.startSpan(keys.from))
 		}
-		found, err := selection.InspectReplace(prefix, snapshot(ctx, keys.from, keys.to), live)
+		deleted := func(key []byte) { p.deleted.add(s.splitKey(key)) }
+		found, err := selection.InspectReplace(prefix, snapshot(ctx, keys.from, keys.to), live, deleted)
 		if err == nil {
 			s.mergeFindings(&all, prefix, found, allowVolumeDeletion)
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -273,6 +274,7 @@ func (c *connection) preview(
 	scope := scopeOf(diff, limits{
 		prefix:            req.snapshotPrefix(),
 		snapshotKeys:      opened.Keys.Keys,
+		hasRegistry:       slices.Contains(opened.Facts.Kubernetes, "registry"),
 		snapshotAlarms:    opened.Facts.Alarms,
 		databaseBytes:     c.health.databaseBytes,
 		inUseBytes:        c.health.inUseBytes,

@@ -41,6 +41,8 @@ type limits struct {
 	// prefix is where the snapshot has the keys to restore, and snapshotKeys is their number.
 	prefix       string
 	snapshotKeys int
+	// hasRegistry is true if the snapshot has a Kubernetes cluster below kube-apiserver's default prefix.
+	hasRegistry bool
 	// snapshotAlarms are the alarms that etcd had when the snapshot was taken.
 	snapshotAlarms []database.Alarm
 
@@ -71,6 +73,8 @@ func scopeOf(diff *Diff, l limits) checkpoint.Scope {
 		Bytes:    diff.Bytes,
 		Unlisted: diff.Rest.Sum(),
 		WasEmpty: diff.wasEmpty,
+
+		DeletedNames: diff.deleted.names(),
 	}
 
 	groups := diff.Groups()
@@ -121,12 +125,13 @@ func (l limits) check(diff *Diff) *checkpoint.Refusal {
 // checkSnapshot refuses a snapshot that has nothing to restore, or that may be corrupt.
 func (l limits) checkSnapshot() *checkpoint.Refusal {
 	if l.snapshotKeys == 0 {
+		advice := "Choose a Backup from when the control plane used this etcd, or another control plane or prefix"
+		if l.hasRegistry {
+			advice += ". To restore the cluster that it has below /registry, " +
+				"set spec.options.fromPrefix and spec.options.includeControlPlanes"
+		}
 		return refuse(backupsv1alpha1.ReasonPrefixNotFound,
-			"the snapshot has no key below %s, so all current keys would be deleted. "+
-				"Choose a Backup from when the control plane existed, or another control plane or prefix. "+
-				"To restore keys from another prefix, such as /registry, "+
-				"set spec.options.fromPrefix and spec.options.includeControlPlanes",
-			l.prefix)
+			"the snapshot has no key below %s, so all current keys would be deleted. %s", l.prefix, advice)
 	}
 
 	for _, alarm := range l.snapshotAlarms {

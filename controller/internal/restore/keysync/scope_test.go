@@ -39,6 +39,11 @@ func TestThePauseIsOptionalOnlyIfTheRestoreWouldBeAcceptedWithoutIt(t *testing.T
 	}
 }
 
+func TestAnotherPrefixIsAdvisedOnlyIfTheSnapshotHasAClusterBelowRegistry(t *testing.T) {
+	require.NotContains(t, scopeOf(&Diff{}, limits{prefix: "/a/"}).Message, "fromPrefix")
+	require.Contains(t, scopeOf(&Diff{}, limits{prefix: "/a/", hasRegistry: true}).Message, "fromPrefix")
+}
+
 func TestLimitsRefuseALiveRestore(t *testing.T) {
 	generous := limits{prefix: "/a/", snapshotKeys: 9, databaseBytes: 100, quotaBytes: 1 << 20}
 	with := func(change func(*limits)) limits { l := generous; change(&l); return l }

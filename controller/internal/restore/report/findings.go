@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -48,6 +49,22 @@ func NewFindings(facts database.Facts, live Live) *checkpoint.Findings {
 		}
 	}
 	return findings
+}
+
+// LeaveOutPurged counts the created keys again, without those that a Replace deletes after it has restored them.
+func LeaveOutPurged(findings *checkpoint.Findings, facts database.Facts) {
+	if findings.Created == nil || len(findings.Purge) == 0 {
+		return
+	}
+	staying := database.Change{Prefixes: map[string]int64{}}
+	for prefix, keys := range facts.Difference.Appear.Prefixes {
+		covers := func(purged checkpoint.DeletedControlPlane) bool { return strings.HasPrefix(prefix, purged.Prefix) }
+		if !slices.ContainsFunc(findings.Purge, covers) {
+			staying.Keys += keys
+			staying.Prefixes[prefix] = keys
+		}
+	}
+	findings.Created = countByLargestPrefixes(staying)
 }
 
 // countByLargestPrefixes lists the prefixes with the most keys. The keys of the other prefixes, and the keys without a

@@ -1,6 +1,6 @@
 // Package report builds the report of a RestoreJob, which describes what the restore changes, as JSON and as text.
-// A report is limited in size, so that it fits into a ConfigMap. It holds key prefixes, the names of Nodes and the
-// needs of a partial restore, but no other keys and no values.
+// A report is limited in size, so that it fits into a ConfigMap. It holds key prefixes, the names of Nodes and of
+// some deleted objects, and the needs of a partial restore, but no other keys and no values.
 //
 // The package also decides which control planes a restore may touch: see Survey.
 //
@@ -202,7 +202,8 @@ type Compatibility struct {
 	VolumeBytes     int64  `json:"volumeBytes"`
 	SnapshotVersion string `json:"snapshotVersion,omitempty"`
 	ClusterVersion  string `json:"clusterVersion"`
-	SnapshotAuth    bool   `json:"snapshotAuth"`
+	// SnapshotAuth is absent for a snapshot of one control plane, which does not record it.
+	SnapshotAuth *bool `json:"snapshotAuth,omitempty"`
 	// ClusterAuth is the setting of the running etcd. It is absent if that is unknown, and for a live restore.
 	ClusterAuth *bool `json:"clusterAuth,omitempty"`
 }

@@ -150,7 +150,7 @@ func TestTextHasReadableSizes(t *testing.T) {
 	f.VolumeBytes = 4 << 30
 	require.Contains(t, r.Text(), "8.8 KiB of data, 80.0 KiB in S3")
 	require.Contains(t, r.Text(), "uses 1.5 MiB; the cluster has a quota of 2.0 GiB and a volume of 4.0 GiB\n")
-	require.Contains(t, r.Text(), "etcd authentication: off in the snapshot, unknown in the running etcd\n")
+	require.Contains(t, r.Text(), "etcd authentication: unknown in the snapshot, unknown in the running etcd\n")
 }
 
 func TestTextOfAnUndeleteExplainsItsTimesAndNextSteps(t *testing.T) {

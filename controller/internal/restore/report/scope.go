@@ -93,6 +93,7 @@ func (r Report) writeScope(line linePrinter) {
 	line("Scope:     %s: %s to delete, %d to create, %d to update",
 		subject, text.Count(scope.Deleted, "object"), scope.Created, scope.Updated)
 	scope.writeGroups(line)
+	writeDeletedNames(line, scope.DeletedNames, scope.Deleted)
 	scope.writeNeeds(line)
 
 	for _, suggestion := range scope.Suggestions {
@@ -100,6 +101,12 @@ func (r Report) writeScope(line linePrinter) {
 		line("  %s%s", describeSuggestedRestore(suggestion.Selection), r.describeSuggestedMoment(suggestion))
 	}
 	line("Downtime:  %s", scope.describeDowntime(r.Downtime))
+}
+
+func writeDeletedNames(line linePrinter, names []string, total int64) {
+	if len(names) > 0 {
+		line("  deletes %s", text.SomeOf(names, int(total)))
+	}
 }
 
 // describeSuggestedRestore says in words what a suggestion restores.

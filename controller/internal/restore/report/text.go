@@ -194,6 +194,7 @@ func writeKeyCounts(line linePrinter, title string, counts *checkpoint.KeyCounts
 	if unlisted > 0 {
 		line("  %10d under other prefixes", unlisted)
 	}
+	writeDeletedNames(line, counts.Names, counts.Keys)
 }
 
 func (r Report) writeControlPlanes(line linePrinter) {
@@ -268,18 +269,18 @@ func (r Report) writeCompatibility(line linePrinter) {
 		text.Size(checks.InUseBytes), quota, text.Size(checks.VolumeBytes))
 	line("  etcd version: %s in the snapshot, %s in the cluster",
 		cmp.Or(checks.SnapshotVersion, "unknown"), checks.ClusterVersion)
-	running := "unknown"
-	switch {
-	case !r.replacesCluster():
-		running = "unchanged"
-	case checks.ClusterAuth != nil:
-		running = onOrOff(*checks.ClusterAuth)
+	running := "unchanged"
+	if r.replacesCluster() {
+		running = onOrOff(checks.ClusterAuth)
 	}
 	line("  etcd authentication: %s in the snapshot, %s in the running etcd", onOrOff(checks.SnapshotAuth), running)
 }
 
-func onOrOff(enabled bool) string {
-	if enabled {
+func onOrOff(enabled *bool) string {
+	switch {
+	case enabled == nil:
+		return "unknown"
+	case *enabled:
 		return "on"
 	}
 	return "off"

@@ -98,7 +98,7 @@ func TestAVolumeWhoseKeyHasAnExtraSegmentIsChecked(t *testing.T) {
 	then := Encode(t, false, Objects{data.Terminating(), misplaced(Volume("pv", "data", "Delete", "Bound"))})
 	now := Encode(t, false, Objects{data, misplaced(Volume("pv", "data", "Retain", "Bound"))})
 
-	found, err := InspectReplace(Prefix, then.Range(nil, nil), now.Range(nil, nil))
+	found, err := InspectReplace(Prefix, then.Range(nil, nil), now.Range(nil, nil), func([]byte) {})
 	require.NoError(t, err)
 	require.Regexp(t, "^VolumeAtRisk: the disk of PersistentVolume pv ", refusalOf(found))
 }

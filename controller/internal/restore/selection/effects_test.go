@@ -26,7 +26,7 @@ func TestAnEncryptedHelmReleaseReturnsWithTheCommandThatRepairsIt(t *testing.T) 
 func TestAnEncryptedNamespaceReturnsWithAWarning(t *testing.T) {
 	warningsFor := func(then Stored, now ...Stored) string {
 		snapshot, live := Encode(t, false, Objects{then}), Encode(t, false, now)
-		found, err := InspectReplace(Prefix, snapshot.Range(nil, nil), live.Range(nil, nil))
+		found, err := InspectReplace(Prefix, snapshot.Range(nil, nil), live.Range(nil, nil), func([]byte) {})
 		assert.NoError(t, err)
 		return strings.Join(found.Warnings, "\n")
 	}

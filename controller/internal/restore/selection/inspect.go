@@ -122,10 +122,18 @@ func newInspection(f *Filter) *inspection {
 	}
 }
 
-// InspectReplace checks a control plane whose keys are all replaced. Its findings withhold no key.
-func InspectReplace(prefix string, snapshot, live iter.Seq2[keyspace.Entry, error]) (Findings, error) {
+// InspectReplace checks a control plane whose keys are all replaced. Its findings withhold no key. It calls deleted for
+// each key that only the running etcd has.
+func InspectReplace(
+	prefix string, snapshot, live iter.Seq2[keyspace.Entry, error], deleted func(key []byte),
+) (Findings, error) {
 	f := &Filter{prefix: prefix, whole: true, methodReplace: true}
-	writesAll := func(keyspace.Change) bool { return true }
+	writesAll := func(change keyspace.Change) bool {
+		if change.Verdict == keyspace.Vanishes {
+			deleted(change.Key)
+		}
+		return true
+	}
 	return f.Inspect(snapshot, live, writesAll)
 }
 

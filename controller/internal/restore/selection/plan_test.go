@@ -116,7 +116,7 @@ func TestAllMethodsCheckDisksAndVersions(t *testing.T) {
 		if c.selected == "-" {
 			then := Encode(t, false, c.then)
 			now := Encode(t, false, c.now)
-			found, err := InspectReplace(Prefix, then.Range(nil, nil), now.Range(nil, nil))
+			found, err := InspectReplace(Prefix, then.Range(nil, nil), now.Range(nil, nil), func([]byte) {})
 			require.NoError(t, err)
 			require.Regexp(t, c.want, refusalOf(found), c.name)
 		}

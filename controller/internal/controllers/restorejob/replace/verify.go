@@ -54,6 +54,7 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 		defer listing.close()
 
 		var objectReview checkpoint.Review
+		var deletedNames []string
 		vacant := newVacantRoots(reviewer.Checkpoint.Origin)
 		review := func(facts database.Facts, snapshot verifier.Keys, addLiveKey func([]byte)) {
 			pass := &keysync.ReplacePass{Count: func(key []byte) {
@@ -62,6 +63,7 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 				vacant.observe(key)
 			}}
 			objectReview = reviewObjects(ctx, reviewer, pass, snapshot, facts.Kubernetes, listing.Live.Member)
+			deletedNames = pass.DeletedNames()
 			listing.countRest(ctx, pass)
 		}
 		verified, facts, err := rc.Artifacts.Examine(ctx, restore, source, login, review)
@@ -77,6 +79,9 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 		}
 
 		findings := report.NewFindings(facts, listing.Live)
+		if findings.Deleted != nil {
+			findings.Deleted.Names = deletedNames
+		}
 		if listing.Live.Error == "" {
 			findings.VacantRoots = slices.Sorted(maps.Keys(vacant))
 		}
@@ -89,6 +94,7 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 		findings.Refusal = cmp.Or(findings.Refusal, objectReview.Refusal)
 		findings.Warnings = append(findings.Warnings, objectReview.Warnings...)
 		announcePurge(job, findings)
+		report.LeaveOutPurged(findings, facts)
 		findings.Warn(authWarning(&reviewer.Checkpoint, verified.AuthEnabled, findings.LiveAuth))
 
 		return func(cp *checkpoint.Checkpoint) {

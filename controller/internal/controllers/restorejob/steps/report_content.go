@@ -116,8 +116,10 @@ func (rc *Context) reportCompatibility(snapshotVersion string) (report.Compatibi
 		VolumeBytes:     target.VolumeBytes,
 		SnapshotVersion: snapshotVersion,
 		ClusterVersion:  target.Version,
-		SnapshotAuth:    verified.AuthEnabled,
 		ClusterAuth:     rc.Checkpoint.Findings.LiveAuth,
+	}
+	if rc.Checkpoint.Source.OnlyPrefix == "" {
+		compatibility.SnapshotAuth = new(verified.AuthEnabled)
 	}
 	if len(obstacles) > 0 {
 		compatibility.Reason = obstacles[0].Reason
