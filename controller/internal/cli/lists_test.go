@@ -21,16 +21,24 @@ import (
 // listOf runs a command in a tenant's namespace, and returns its output with single spaces.
 func listOf(t *testing.T, tenant *fleettest.Tenant, args string) string {
 	t.Helper()
+	output, code := runOn(t, fleettest.Builder(tenant).Build(), args+" -n a")
+	require.Zero(t, code, output)
+	return output
+}
+
+// runOn runs a command, and returns its output with single spaces.
+func runOn(t *testing.T, cluster client.WithWatch, args string) (output string, code int) {
+	t.Helper()
 	var out strings.Builder
 	env := offline(&out)
-	env.Client = func() (client.WithWatch, error) { return fleettest.Builder(tenant).Build(), nil }
-	require.Zero(t, Run(t.Context(), env, strings.Fields(args+" -n a --kubeconfig "+os.DevNull)), &out)
+	env.Client = func() (client.WithWatch, error) { return cluster, nil }
+	code = Run(t.Context(), env, strings.Fields(args+" --kubeconfig "+os.DevNull))
 
 	var lines []string
 	for line := range strings.Lines(out.String()) {
 		lines = append(lines, strings.Join(strings.Fields(line), " "))
 	}
-	return strings.Join(lines, "\n")
+	return strings.Join(lines, "\n"), code
 }
 
 func TestBackupsSaysWhatEachBackupIs(t *testing.T) {

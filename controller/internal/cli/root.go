@@ -58,6 +58,9 @@ func Run(ctx context.Context, env *command.Env, args []string) int {
 	}
 
 	printError(env, err)
+	if code == command.ExitNotFound {
+		env.AdviseEtcdElsewhere(ctx, cmd)
+	}
 	if code == command.ExitUsage {
 		env.Notef("See '%s --help'.\n", cmd.CommandPath())
 	}

@@ -37,7 +37,7 @@ func TestEachCommandHasTheExitCodesOfTheReference(t *testing.T) {
 		args    string
 		missing int
 	}{
-		"status": {"", notFound}, "backups": {"", found}, "restores": {"", found}, "check": {"", notFound},
+		"status": {"", notFound}, "backups": {"", found}, "restores": {"", notFound}, "check": {"", notFound},
 		"backup": {"", notFound}, "verify": {"b", notFound}, "restore": {"b", notFound}, "undelete": {"cm/c -N x", notFound},
 		"ops": {"restart", notFound}, "follow": {"backupjob/j", notFound}, "why": {"backupjob/j", notFound},
 		"ls": {"b", notFound}, "get": {"b cm", notFound}, "diff": {"a b", notFound}, "history": {"cm/c", notFound},

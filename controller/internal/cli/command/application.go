@@ -141,3 +141,24 @@ func kubernetesNames(ctx context.Context, r client.Reader, namespace string) ([]
 	}
 	return sets.List(names), nil
 }
+
+// CheckExists returns an error with ExitNotFound if the namespace lacks the target, or has no application at all. It
+// returns nil if that is unknown, as for a user who may not list them.
+func (t Target) CheckExists(ctx context.Context, r client.Reader, namespace string) error {
+	if t == (Target{}) {
+		if _, err := t.Find(ctx, r, namespace); ExitCode(err) == ExitNotFound {
+			return err
+		}
+		return nil
+	}
+
+	find, kind := etcdNames, "etcd"
+	if t.Kubernetes != "" {
+		find, kind = kubernetesNames, "Kubernetes application"
+	}
+	name := t.Ref().Name
+	if names, err := find(ctx, r, namespace); err == nil && !slices.Contains(names, name) {
+		return Errorf(ExitNotFound, "namespace %s has no %s %q", namespace, kind, name)
+	}
+	return nil
+}
