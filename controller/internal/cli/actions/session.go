@@ -115,10 +115,11 @@ func (s *session) get(ctx context.Context, ref kinds.Ref) (client.Object, error)
 }
 
 // newName returns a name for an operation that sorts by time. The plugin does not use generateName, because it must
-// know the name even if the API server's response is lost.
+// know the name even if the API server's response is lost. The seconds tell consecutive commands apart, and the random
+// suffix tells simultaneous ones apart.
 func (s *session) newName(prefix string) string {
 	const randomLength = 4
-	timestamp := s.Now().UTC().Format("20060102-1504")
+	timestamp := s.Now().UTC().Format("20060102-150405")
 	return strings.Join([]string{prefix, timestamp, rand.String(randomLength)}, "-")
 }
 
