@@ -283,7 +283,8 @@ func (r *Reconciler) reselectLog(
 func isCopyable(b *backupsv1alpha1.Backup) bool {
 	usable := backupstrategy.HoldsSnapshot(b) && b.Status.Phase == backupsv1alpha1.BackupReady
 	deleting := backupsv1alpha1.ToRemove(b) || !b.DeletionTimestamp.IsZero()
-	return usable && !deleting && !backupsv1alpha1.IsImported(b) && !backupstrategy.IsOfOneControlPlane(b)
+	neverCopied := backupsv1alpha1.IsImported(b) || backupstrategy.IsOfOneControlPlane(b)
+	return usable && !deleting && !neverCopied
 }
 
 // selects reports whether a mirror is to copy a Backup.

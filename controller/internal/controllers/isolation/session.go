@@ -79,7 +79,8 @@ func (s *session) isolate(ctx context.Context) (protectionv1alpha1.Authenticatio
 		return state, failure(err)
 	}
 	found := s.check(ctx, enabled)
-	if mustEnable := !enabled && s.shared(); !mustEnable || found.message != "" {
+	mustEnable := !enabled && s.shared()
+	if !mustEnable || found.message != "" {
 		return state, found
 	}
 	if err := s.auth.EnableAuth(ctx, administrators); err != nil {

@@ -31,8 +31,10 @@ func (r *Reconciler) permissionsChanged(
 	hourlyRound := (round+stableHash(b.Namespace))%roundsPerHour == 0
 	_, isBase := changelogstate.BaseOf(b)
 
-	tryAll := (newest && hourlyRound) || isDenied(b, backupsv1alpha1.ConditionWriteDenied)
-	tryLog := (newest && isBase) || isDenied(b, backupsv1alpha1.ConditionListDenied)
+	allAreDue := newest && hourlyRound
+	logIsDue := newest && isBase
+	tryAll := allAreDue || isDenied(b, backupsv1alpha1.ConditionWriteDenied)
+	tryLog := logIsDue || isDenied(b, backupsv1alpha1.ConditionListDenied)
 	if !tryAll && !tryLog {
 		return false
 	}

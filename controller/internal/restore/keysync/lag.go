@@ -68,7 +68,8 @@ func (l *lagCheck) await(ctx context.Context, asked memberSet) error {
 	for polls := 0; ; polls++ {
 		hosts = slices.DeleteFunc(hosts, func(host string) bool {
 			index, responds := applied[host]
-			return l.down[host] || responds && index >= target
+			caughtUp := responds && index >= target
+			return l.down[host] || caughtUp
 		})
 		if len(hosts) == 0 {
 			return nil

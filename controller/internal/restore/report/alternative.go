@@ -12,7 +12,8 @@ import (
 func (s Survey) LiveCanStandIn() bool {
 	found := s.findings
 	wasCompared := found.Deleted != nil
-	if s.cp.Live() || !wasCompared || found.MoreRoots || found.RootlessKeys {
+	mayHaveUnlistedKeys := found.MoreRoots || found.RootlessKeys
+	if s.cp.Live() || !wasCompared || mayHaveUnlistedKeys {
 		return false
 	}
 

@@ -47,7 +47,8 @@ func (s Survey) isPurgeable(plane controlPlane) bool {
 		return false
 	}
 	wasVacant := slices.Contains(s.findings.VacantRoots, plane.root)
-	return wasVacant && s.isListedRoot(plane.root) && s.ownersAreGone(plane.root) && !s.mayBeClaimed(plane)
+	hasNoOwner := s.ownersAreGone(plane.root) && !s.mayBeClaimed(plane)
+	return wasVacant && s.isListedRoot(plane.root) && hasNoOwner
 }
 
 // absenceShowsDeletion reports whether keys that the running etcd lacks were deleted on purpose. That is unknown if

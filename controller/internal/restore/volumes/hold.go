@@ -64,8 +64,12 @@ func (s *Sweeper) updateHold(ctx context.Context, pv *corev1.PersistentVolume) (
 	}
 	job := &backupsv1alpha1.RestoreJob{}
 	err = s.Reader.Get(ctx, client.ObjectKey{Namespace: value.Namespace, Name: clusterspec.CreatedBy(running)}, job)
-	if mayStillFail := err == nil && !job.Status.Phase.Terminal(); mayStillFail || client.IgnoreNotFound(err) != nil {
+	if client.IgnoreNotFound(err) != nil {
 		return true, err
+	}
+	mayStillFail := err == nil && !job.Status.Phase.Terminal()
+	if mayStillFail {
+		return true, nil
 	}
 
 	before := pv.DeepCopy()

@@ -20,7 +20,8 @@ func (p Planner) IsolationWarning(e Request, lostVersion string) string {
 		spec, _ = e.Cluster.Object["spec"].(map[string]any)
 	}
 	version, _, _ := unstructured.NestedString(spec, "version")
-	installsStoredValues := p.Chart != "" || p.Full && e.HasTenants
+	recreatesTenants := p.Full && e.HasTenants
+	installsStoredValues := p.Chart != "" || recreatesTenants
 
 	var problem string
 	switch {

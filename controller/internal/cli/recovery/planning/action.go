@@ -19,13 +19,14 @@ const (
 // chooseAction sets the action once the source has been read. A refused etcd gets one too, because its plan still
 // affects the other etcds and the report.
 func (t *EtcdPlan) chooseAction() {
+	choosesOtherState := !t.Refused() && !t.OfEarlierRun()
 	switch {
 	case t.onlyDeleted:
 		// An earlier recovery of the whole etcd has nothing to do with this one.
 		t.Action = KeepRunning
 	case t.earlier.running():
 		t.Action = FollowEarlierRestore
-	case t.earlier.ended && (t.OfEarlierRun() || t.Refused()):
+	case t.earlier.ended && !choosesOtherState:
 		t.Action = AlreadyRestored
 	default:
 		t.Action = Restore

@@ -100,5 +100,6 @@ func (t *EtcdPlan) planInstall(installs install.Planner) error {
 
 // MayStartEmpty reports whether the etcd is missing, and no API server would connect to an empty one.
 func (t *EtcdPlan) MayStartEmpty() bool {
-	return t.Action == Restore && t.Cluster == nil && t.usersErr == nil && len(t.stopCommands) == 0
+	noAPIServerConnects := t.usersErr == nil && len(t.stopCommands) == 0
+	return t.Action == Restore && t.Cluster == nil && noAPIServerConnects
 }

@@ -120,7 +120,8 @@ func (s *State) Check(c Comparison) *Sighting {
 	s.offer(WithoutNewer, accept)
 	// The etcd's state must not change for the sake of one control plane.
 	isOwnState := c.WholeEtcd || s.controlPlane != nil
-	if isOwnState && newer.Place == InSource && newer.Etcd == s.request.Etcd && !newer.partial {
+	canBeChosen := newer.Place == InSource && newer.Etcd == s.request.Etcd && !newer.partial
+	if isOwnState && canBeChosen {
 		s.offer(useNewer, Choice{Backup: newer.Backup})
 	}
 	return newer

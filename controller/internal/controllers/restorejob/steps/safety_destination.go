@@ -58,7 +58,8 @@ func (rc *Context) chooseSafetyDestination(ctx context.Context) (safetyDestinati
 // mayExposeSafety reports whether the restored Backup is under the platform's key, and this restore has to care.
 func (rc *Context) mayExposeSafety() bool {
 	cp := rc.Checkpoint
-	return underSharedKey(cp.Source.Folder()) && (cp.Live() || cp.Guards.SharedKey)
+	avoidsSharedKey := cp.Live() || cp.Guards.SharedKey
+	return underSharedKey(cp.Source.Folder()) && avoidsSharedKey
 }
 
 // underSharedKey reports whether a folder is read with the platform's key, which Cozystack gives to all tenants.
@@ -70,7 +71,8 @@ func underSharedKey(folder backupstrategy.Destination) bool {
 // a Replace ends before it stages anything. A live restore plans that snapshot first anyway.
 func (rc *Context) CheckSafetyDestination(ctx context.Context) error {
 	cp := rc.Checkpoint
-	plansLater := !cp.SkipSafetySnapshot && !cp.Safety.Wanted() && (cp.DryRun || !cp.Live())
+	plansFirst := cp.Live() && !cp.DryRun
+	plansLater := !cp.SkipSafetySnapshot && !cp.Safety.Wanted() && !plansFirst
 	if !plansLater || !rc.mayExposeSafety() || rc.Cluster == nil {
 		return nil
 	}
