@@ -1,5 +1,6 @@
-// Command demo installs a tenant's etcd in the local environment, fills it, backs it up to S3, damages it and restores it in place,
-// using the kubectl plugin. It exits with 0 only if every check passed.
+// Command demo runs the kubectl plugin in the local environment. It restores one of two control planes to a moment between
+// two Backups, and undeletes a namespace. It then backs up another etcd, damages it and restores all of it.
+// It exits with 0 only if every check passed.
 package main
 
 import (

@@ -11,16 +11,22 @@ import (
 	"time"
 
 	"github.com/creack/pty"
+
+	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
 
-// promptEnd ends the plugin's prompts.
-const promptEnd = "to continue: "
+const (
+	// promptEnd ends the plugin's prompts.
+	promptEnd      = "to continue: "
+	commandTimeout = 3 * time.Minute
+)
 
-// kubectl runs the plugin in the tenant's namespace, and shows its output as it appears. answer is typed at its prompt.
-func (d *demo) kubectl(ctx context.Context, answer string, args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
+// kubectl runs the plugin in a tenant's namespace, and shows its output as it appears. It confirms a prompt.
+func (d *demo) kubectl(ctx context.Context, tenant *harness.Tenant, args ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
-	args = append(args, "-n", tenantNamespace)
+	args = append(args, "-n", tenant.Namespace)
+	answer := tenant.Namespace + "/" + harness.ReleaseName
 	line := "kubectl cozy-etcd " + strings.Join(args, " ")
 	fmt.Fprintf(d.report.out, "\n$ %s\n", line)
 

@@ -19,7 +19,7 @@ func (d *demo) restore(ctx context.Context) error {
 		return err
 	}
 	before := last.Header.Revision
-	if _, err := d.kubectl(ctx, tenantNamespace+"/"+harness.ReleaseName, "restore", backupName); err != nil {
+	if _, err := d.kubectl(ctx, d.tenant, "restore", backupName); err != nil {
 		return err
 	}
 	cluster, err := d.tenant.AwaitWhole(ctx, 3, time.Minute)

@@ -37,7 +37,8 @@ type demo struct {
 	plugin   string // the path of the binary
 	env      *env.Env
 	platform *harness.Platform
-	tenant   *harness.Tenant
+	shared   sharedEtcd
+	tenant   *harness.Tenant // has the etcd that is restored as a whole
 	client   *clientv3.Client
 	backedUp harness.Keys
 	oldUID   types.UID
@@ -54,15 +55,19 @@ func (d *demo) stages() []stage {
 	return []stage{
 		{"local environment: API server, cert-manager, S3, fakes", d.startEnvironment},
 		{"controller: the binary with its chart's RBAC permissions", d.startController},
-		{"install: HelmRelease etcd of charts/etcd, 3 members", d.install},
+		{"share: two control planes on one etcd", d.shareEtcd},
+		{"change log: a Plan enables it, with a first Backup", d.startChangeLog},
+		{"accident: good and bad changes, then a second Backup", d.causeAccident},
+		{"point in time: one control plane, between the Backups", d.restoreMoment},
+		{"undelete: a namespace of a running API server", d.undelete},
+		{"install: another etcd of charts/etcd, 3 members", d.install},
 		{"connect: a client built only from the live DataStore", d.connect},
 		{"back up: keys written, kubectl cozy-etcd backup", d.backUp},
 		{"inspect: kubectl cozy-etcd status", d.status},
 		{"damage: keys deleted, changed and added", d.damage},
-		{"restore: kubectl cozy-etcd restore, in place", d.restore},
+		{"restore: the whole etcd, in place", d.restore},
 		{"stability: three Flux intervals change nothing", d.checkStable},
 		{"upgrade: scaling from 3 to 1 members still works", d.scaleDown},
-		{"undelete: a namespace of a running API server", d.undelete},
 	}
 }
 
@@ -92,6 +97,11 @@ func (d *demo) startController(ctx context.Context) error {
 		return err
 	}
 	d.stops = append(d.stops, func() { controller.Stop(10 * time.Second) })
+	writer, err := d.platform.StartWriter(ctx)
+	if err != nil {
+		return err
+	}
+	d.stops = append(d.stops, func() { writer.Stop(10 * time.Second) })
 	if err := d.platform.InstallBackupClass(ctx); err != nil {
 		return err
 	}
@@ -120,16 +130,22 @@ func (d *demo) install(ctx context.Context) error {
 		return err
 	}
 	d.oldUID = cluster.UID
-	plan, err := harness.Example(d.platform.Root, "backup", "plan.yaml")
-	if err != nil {
-		return err
-	}
-	plan[0].SetNamespace(tenantNamespace)
-	if err := d.platform.Apply(ctx, plan[0]); err != nil {
+	if _, err := applyPlan(ctx, d.tenant, "plan.yaml"); err != nil {
 		return err
 	}
 	d.report.passed("3 of 3 members ready, etcd %s, cluster ID %s", cluster.Spec.Version, cluster.Status.ClusterID)
 	return nil
+}
+
+// applyPlan gives a tenant a Plan from examples/backup, and returns its name.
+func applyPlan(ctx context.Context, tenant *harness.Tenant, file string) (string, error) {
+	objects, err := harness.Example(tenant.Root, "backup", file)
+	if err != nil {
+		return "", err
+	}
+	plan := objects[0]
+	plan.SetNamespace(tenant.Namespace)
+	return plan.GetName(), tenant.Apply(ctx, plan)
 }
 
 func (d *demo) connect(ctx context.Context) error {
@@ -201,7 +217,7 @@ func (d *demo) backUp(ctx context.Context) error {
 		return err
 	}
 	d.report.note("%d keys written", len(d.backedUp))
-	if _, err := d.kubectl(ctx, "", "backup", "--name", backupName, "--wait"); err != nil {
+	if _, err := d.kubectl(ctx, d.tenant, "backup", "--name", backupName, "--wait"); err != nil {
 		return err
 	}
 	backup := &backupsv1alpha1.Backup{}
@@ -234,7 +250,7 @@ func (d *demo) status(ctx context.Context) error {
 	if err := d.awaitAssessment(ctx); err != nil {
 		return err
 	}
-	output, err := d.kubectl(ctx, "", "status")
+	output, err := d.kubectl(ctx, d.tenant, "status")
 	if err != nil {
 		return err
 	}
@@ -291,12 +307,8 @@ func (d *demo) checkStable(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	timer := time.NewTimer(3*fluxInterval + fluxInterval/2)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-timer.C:
+	if err := sleep(ctx, 3*fluxInterval+fluxInterval/2); err != nil {
+		return err
 	}
 	after, err := d.tenant.Cluster(ctx)
 	if err != nil {
