@@ -32,8 +32,8 @@ helm() {
 }
 `
 
-// recoverObjects continues the page. It deletes objects of three kinds and recreates them from a Backup:
-// their content must be the same.
+// recoverObjects follows the sections that need Kamaji. It deletes objects of three kinds and recreates them from a
+// Backup: their content must be the same.
 const recoverObjects = `
 tenant apply -f "tests/cluster/testdata/crd.yaml"
 tenant wait crd/widgets.example.com --for=condition=Established
@@ -51,7 +51,7 @@ content > "$TMPDIR"/after
 
 // TestQuickStart runs the commands of docs/quick-start.md with the real kubectl, helm and plugin, and compares their
 // output with the page. The page gets a namespace, a strategy and a BackupClass of its own, which share one name.
-// Without Kamaji, the test ends where the page tells the reader to.
+// Without Kamaji, the test skips the sections that the page tells the reader to skip.
 func TestQuickStart(t *testing.T) {
 	c := connect(t)
 	needPrograms(t, "bash", "kubectl", "helm", "make", "go")
@@ -60,11 +60,18 @@ func TestQuickStart(t *testing.T) {
 	}
 	tn := c.newTenant(t)
 	tn.removeAtEndWithClass(tn.namespace)
-	page, lastPart, found := strings.Cut(readPage(t, "docs/quick-start.md"), "\n## Add a control plane\n")
+	// The Plan is deleted first, or its change log would replace each deleted Backup with a new base.
+	plan := &backupsv1alpha1.Plan{ObjectMeta: tn.meta("nightly")}
+	t.Cleanup(func() { require.NoError(t, client.IgnoreNotFound(tn.Delete(context.Background(), plan))) })
+
+	page, rest, found := strings.Cut(readPage(t, "docs/quick-start.md"), "\n## Add a control plane\n")
+	require.True(t, found)
+	withKamaji, lastPart, found := strings.Cut(rest, "\n## Restore the whole etcd\n")
 	require.True(t, found)
 	if tn.hasKamaji() {
-		page += lastPart + "```sh" + recoverObjects + "```\n"
+		page += withKamaji + "```sh" + recoverObjects + "```\n"
 	}
+	page += lastPart
 
 	tmp := t.TempDir()
 	output := tn.pasteQuickStart(strings.ReplaceAll(page, "quick-start", tn.namespace), tmp)
