@@ -25,7 +25,10 @@ func (r *restoration) replacesDryRun(job *backupsv1alpha1.RestoreJob) bool {
 	}
 	// The default method of the BackupClass may be unreadable, so only the job's options count.
 	options, problem := joboptions.Parse(job.Spec.Options, "")
-	return problem == nil && (options.Live() || r.delegated())
+	if problem != nil {
+		return false
+	}
+	return options.Live() || r.delegated()
 }
 
 // startWithoutDryRun creates a job and follows it. It prints the job's report as soon as there is one.
