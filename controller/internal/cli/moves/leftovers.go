@@ -83,7 +83,9 @@ func (m *Map) possiblyMovedAway(ctx context.Context) ([]*controlPlane, error) {
 	for schema, planes := range elsewhere {
 		for _, plane := range planes {
 			isDerived := schema == string(plane.UID) || schema == kamaji.DefaultSchema(plane)
-			if owner := ownerUIDs[schema]; owner == string(plane.UID) || owner == "" && isDerived {
+			owner := ownerUIDs[schema]
+			isPresumedOwner := owner == "" && isDerived
+			if owner == string(plane.UID) || isPresumedOwner {
 				owners = append(owners, plane)
 			}
 		}
@@ -102,7 +104,8 @@ func (m *Map) usesOnlyOtherEtcds(ctx context.Context, plane *controlPlane) bool 
 // isUnused reports whether no control plane can have its keys below a prefix of this etcd.
 func (m *Map) isUnused(ctx context.Context, prefix string) bool {
 	overlaps := func(other string) bool {
-		return other != "" && (strings.HasPrefix(prefix, other) || strings.HasPrefix(other, prefix))
+		areNested := strings.HasPrefix(prefix, other) || strings.HasPrefix(other, prefix)
+		return other != "" && areNested
 	}
 	for i := range m.all {
 		if plane := &m.all[i]; overlaps(prefixOf(plane)) && !m.usesOnlyOtherEtcds(ctx, plane) {

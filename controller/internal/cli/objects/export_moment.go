@@ -182,7 +182,8 @@ func (e *exportRun) mayBeCopying() bool {
 	}
 	now := e.ownerNow()
 	isNotHere := now != nil && !slices.Contains(e.dataStores, now.Status.Storage.DataStoreName)
-	return e.owner.HalfRestored || isNotHere || e.storageSetUpAt().After(e.at) || e.at.Sub(e.trace.last) < copyPause
+	isTooEarly := e.storageSetUpAt().After(e.at) || e.at.Sub(e.trace.last) < copyPause
+	return e.owner.HalfRestored || isNotHere || isTooEarly
 }
 
 // storageSetUpAt returns when Kamaji last set up the owner's storage, which it does at the end of each migration. The
@@ -211,7 +212,9 @@ func (e *exportRun) hadLeft(last time.Time, target changelog.Target) bool {
 	// A setup from before the owner is known to have been here is not that of the move.
 	isOfMove := setUpAt.After(last) && setUpAt.After(e.trace.first)
 	wasDone := e.at.Sub(setUpAt) >= time.Second // The status has whole seconds.
-	return e.runsElsewhere() && (target.Latest || isOfMove && wasDone)
+	hadMoved := isOfMove && wasDone
+	isAfterMove := target.Latest || hadMoved
+	return e.runsElsewhere() && isAfterMove
 }
 
 // checkMoves refuses a time of the change log during a move to this etcd, and during or after a move away from it.

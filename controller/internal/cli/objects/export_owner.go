@@ -169,7 +169,8 @@ func (e *exportRun) earlierStateAdvice(ctx context.Context) string {
 	last, listed, found := goodstate.LastIntact(states, func(p backupstrategy.ManifestControlPlane) bool {
 		// A successor with the same prefix is listed as intact, although it has only the remains.
 		isRefused := p.UID == e.owner.UID && p.DataStore == e.owner.DataStore && !e.owner.Deleting
-		return e.isSelected(p) && (e.owner.Name == "" || !isRefused)
+		isRefusedOwner := e.owner.Name != "" && isRefused
+		return e.isSelected(p) && !isRefusedOwner
 	})
 	if !found {
 		return ""

@@ -129,7 +129,8 @@ func list(ctx context.Context, c client.Reader, namespace string, o flags, backu
 	err := command.Each(ctx, c, kinds.RestoreJob.NewList(), func(job *backupsv1alpha1.RestoreJob) {
 		backup, known := backups[client.ObjectKey{Namespace: job.Namespace, Name: job.Spec.BackupRef.Name}]
 		restored := command.TargetOf(backup.application)
-		if known && (restored == command.Target{} || !o.target.Matches(backup.application)) {
+		isOfOtherApplication := restored == command.Target{} || !o.target.Matches(backup.application)
+		if known && isOfOtherApplication {
 			return
 		}
 		if joboptions.FieldsOf(job)[joboptions.DryRun] == true {
@@ -137,7 +138,8 @@ func list(ctx context.Context, c client.Reader, namespace string, o flags, backu
 		}
 
 		options, valid := optionsOf(job)
-		if o.controlPlane != "" && (!valid || !backup.restores(o.controlPlane, job.Namespace, options)) {
+		restoresControlPlane := valid && backup.restores(o.controlPlane, job.Namespace, options)
+		if o.controlPlane != "" && !restoresControlPlane {
 			return
 		}
 		what := "unknown"

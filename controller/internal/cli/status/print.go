@@ -143,10 +143,11 @@ func (r *report) hasOnlyOlderVerifiedBackup() bool {
 }
 
 func (r *report) formatRecoveryPoint(now time.Time) string {
+	hasWindows := r.ChangeLog != nil && len(r.ChangeLog.Windows) > 0
 	switch point := r.RecoveryPoint; {
 	case r.StoreUnreadable():
 		return "unknown, because the controller cannot read the newest Backup"
-	case point == nil && r.NewestBackup == nil && r.ChangeLog != nil && len(r.ChangeLog.Windows) > 0:
+	case point == nil && r.NewestBackup == nil && hasWindows:
 		return formatEarlierRecoveryPoint(r.ChangeLog.Windows, now)
 	case point == nil:
 		return "none"

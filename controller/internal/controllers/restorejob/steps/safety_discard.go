@@ -47,7 +47,8 @@ func failedEarly(s state.Observed) bool {
 // LeftNothingBehind reports whether a live restore has failed early, and keeps no safety snapshot.
 func LeftNothingBehind(s state.Observed) bool {
 	safety := s.Checkpoint.Safety
-	return failedEarly(s) && (!safety.Wanted() || safety.IsDiscarded())
+	keepsSnapshot := safety.Wanted() && !safety.IsDiscarded()
+	return failedEarly(s) && !keepsSnapshot
 }
 
 // clusterKeepsItsData reports whether the cluster of the safety snapshot serves, and is to stay. If not, that snapshot
