@@ -43,3 +43,9 @@ func TestNotesWarnOfAKeepValueThatHasNoEffect(t *testing.T) {
 	assert.Contains(t, notesFor(t, "{keepOnUninstall: true, gitops: {enabled: true, deletionPolicy: Delete}}"), warning)
 	assert.NotContains(t, notesFor(t, "{keepOnUninstall: true, gitops: {enabled: true}}"), warning)
 }
+
+func TestNotesSayHowToDrainTheNodeOfTheOnlyMember(t *testing.T) {
+	const step = "delete pod -l etcd-operator.cozystack.io/cluster=etcd,app.kubernetes.io/name=etcd"
+	assert.Contains(t, notesFor(t, "{replicas: 1, allowDowntime: true}"), step)
+	assert.NotContains(t, notesFor(t, "{replicas: 3}"), step)
+}

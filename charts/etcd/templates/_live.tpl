@@ -8,8 +8,10 @@ Checks of an upgrade against existing objects. Without cluster access (helm temp
   {{- include "etcd.live.terminating" (dict "kind" "EtcdCluster" "object" $cluster "hint" "wait until it is gone") -}}
   {{- include "etcd.live.abandoned" $cluster -}}
   {{- include "etcd.live.overridden" (dict "context" . "cluster" $cluster) -}}
-  {{- include "etcd.live.storage" (dict "context" . "cluster" $cluster "storage" ($cluster.spec.storage | default dict)) -}}
   {{- include "etcd.live.security" (dict "context" . "spec" $cluster.spec) -}}
+  {{- /* It names all values that differ. The later checks would refuse them one by one, and advise a new etcd. */ -}}
+  {{- include "etcd.live.adoption" (dict "context" . "cluster" $cluster) -}}
+  {{- include "etcd.live.storage" (dict "context" . "cluster" $cluster "storage" ($cluster.spec.storage | default dict)) -}}
   {{- include "etcd.live.version" (dict "context" . "cluster" $cluster) -}}
 {{- end -}}
 {{- include "etcd.live.size" (dict "context" . "cluster" $cluster) -}}
@@ -29,7 +31,9 @@ Checks of an upgrade against existing objects. Without cluster access (helm temp
 {{- include "etcd.live.gitopsDisabled" . -}}
 {{- include "etcd.live.etcdDeleted" . -}}
 {{- include "etcd.live.keepConflict" . -}}
-{{- include "etcd.live.adoption" (dict "context" . "cluster" $cluster) -}}
+{{- if not $cluster -}}
+  {{- include "etcd.live.adoption" (dict "context" . "cluster" $cluster) -}}
+{{- end -}}
 {{- end }}
 
 {{/*

@@ -64,6 +64,7 @@ func TestChartOnARealAPIServer(t *testing.T) {
 		"uninstall leaves":      uninstallLeavesOnlySecrets,
 		"uninstall keeps":       uninstallKeepsTheEtcd,
 		"adoption by Helm 3":    helm3AdoptsOnlyWithTheLiveValues,
+		"lost values":           helm3NamesAllLostValuesAtOnce,
 		"adoption by Flux":      fluxAppliesNewValuesToAKeptEtcd,
 		"adopted on Cozystack":  keepsAnAdoptedEtcdOnCozystack,
 		"keep and delete":       refusesToKeepAndDeleteOnlyWhenNewlySet,

@@ -2,11 +2,15 @@ package live
 
 import (
 	"maps"
+	"os/exec"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	cmapi "github.com/cert-manager/cert-manager/pkg/apis/certmanager/v1"
 	"github.com/stretchr/testify/require"
+	"helm.sh/helm/v3/pkg/strvals"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -85,12 +89,16 @@ func helm3AdoptsOnlyWithTheLiveValues(t *testing.T, f *fixture) {
 
 	moreMemory := installed(values{"resources": values{"memory": "1Gi"}})
 	for want, v := range map[string]values{
-		`EtcdCluster etcd has spec.resources.limits.memory "512Mi", these values give "1Gi"`: moreMemory,
-		`spec.additionalMetadata.labels.team "a", these values give unset`:                   installed(values{"podLabels": values{}}),
-		`cozy-etcd.io/allow-downtime "true", these values give unset`:                        installed(values{"allowDowntime": false}),
-		`Certificate etcd-server has spec.dnsNames`:                                          installed(values{"clusterDomain": "cozy.local"}),
+		`--set resources.memory=512Mi`:        moreMemory,
+		`--set-json 'podLabels={"team":"a"}'`: installed(values{"podLabels": values{}}),
+		`--set allowDowntime=true`:            installed(values{"allowDowntime": false}),
+		`--set clusterDomain=cluster.local`:   installed(values{"clusterDomain": "cozy.local"}),
 		// Unlike an upgrade, an install is not refused for too little memory.
-		`"4Gi", these values give "8Gi"`: installed(values{"size": "8Gi"}),
+		`--set size=4Gi`: installed(values{"size": "8Gi"}),
+		// No value of the chart sets this field.
+		`EtcdCluster etcd has spec.resources.requests.cpu "100m", these values give "200m"`: installed(values{
+			"_cluster": values{"cpu-allocation-ratio": "5"},
+		}),
 	} {
 		err := f.tryInstall(t, ns, v)
 		require.ErrorContains(t, err, want)
@@ -100,6 +108,33 @@ func helm3AdoptsOnlyWithTheLiveValues(t *testing.T, f *fixture) {
 	f.install(t, ns, installed(nil))
 	require.NoError(t, f.upgrade(t, ns, moreMemory))
 	require.Equal(t, "1Gi", f.cluster(t, ns).Spec.Resources.Limits.Memory().String())
+}
+
+func helm3NamesAllLostValuesAtOnce(t *testing.T, f *fixture) {
+	const ns = "values-lost"
+	f.install(t, ns, ecdsa(values{
+		"version": "3.5.33", "replicas": 1, "size": "8Gi", "quotaBackendBytes": "4Gi", "storageClass": "-",
+		"resources": values{"cpu": "2", "memory": "1Gi"}, "changes": "Off", "clusterDomain": "cozy.local",
+		"podAnnotations": values{"note": "it's $HOME, a=b"}, "imagePullSecrets": []any{values{"name": "registry"}},
+		"affinity": values{"podAntiAffinity": values{}}, "defragment": values{"schedule": "0 * * * *", "full": 70},
+		"dataStore": values{"name": "values-lost.store", "isolate": false},
+	}))
+	require.NoError(t, f.helm.Uninstall(ns, "etcd"))
+
+	err := f.tryInstall(t, ns, nil)
+
+	require.Error(t, err)
+	advice, flags, _ := strings.Cut(err.Error(), "Add:\n")
+	require.NotContains(t, advice, "these values give", "each difference has a flag")
+	require.NotContains(t, advice, "recreate")
+	words, err := exec.Command("sh", "-c", `printf '%s\n' `+flags).Output()
+	require.NoError(t, err, flags)
+	repeated := values{}
+	for flag := range slices.Chunk(strings.Split(strings.TrimSpace(string(words)), "\n"), 2) {
+		parse := map[string]func(string, map[string]any) error{"--set": strvals.ParseInto, "--set-json": strvals.ParseJSON}
+		require.NoError(t, parse[flag[0]](flag[1], repeated))
+	}
+	f.install(t, ns, repeated)
 }
 
 // helm install --atomic uninstalls a failed install, and so keeps an EtcdCluster that never started.
@@ -138,7 +173,7 @@ func leavesNoRenamedDataStoreBehind(t *testing.T, f *fixture) {
 	require.ErrorContains(t, f.upgrade(t, ns, renamed), command)
 	require.ErrorContains(t, f.upgrade(t, ns, ecdsa(values{"dataStore": values{"enabled": false}})), command)
 	require.NoError(t, f.helm.Uninstall(ns, "etcd"))
-	require.ErrorContains(t, f.tryInstall(t, ns, renamed), command)
+	require.ErrorContains(t, f.tryInstall(t, ns, renamed), "--set dataStore.name=renamed")
 
 	f.install(t, ns, ecdsa(nil))
 	require.NoError(t, f.Client.Delete(t.Context(), &kamajiv1alpha1.DataStore{Name: ns}))
