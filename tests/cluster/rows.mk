@@ -27,6 +27,7 @@ CLUSTER_TEST_cozystack-recovery := TestCozystackRecovery
 CLUSTER_TEST_one-restart := TestOneRestartPerMember
 CLUSTER_TEST_point-in-time := TestPointInTimeNamespace
 CLUSTER_TEST_point-in-time-latest := TestPointInTimeLatest
+CLUSTER_TEST_customer := TestCustomer
 CLUSTER_TEST_undo := TestUndo$$
 CLUSTER_TEST_cancelled-backup := TestCancelledBackup/$(OPERATION)
 CLUSTER_TEST_power-cut := TestPowerCut
