@@ -95,14 +95,14 @@ func TestAnImportedFileRestoresItsControlPlaneOnlyWhereItIsNamed(t *testing.T) {
 
 	t.Log("it was recreated with another prefix")
 	returned, restore := importFile("predecessor", "/old/", 2, "returned")
-	require.Contains(t, plugin(3, "", "restore --yes "+returned), "/old/")
+	require.Contains(t, plugin(2, "", "restore --yes "+returned), "/old/")
 	plugin(0, "", restore)
 	require.Equal(t, "returned", valueOf("file_kube/changed"))
 
 	t.Log("a file with a neighbor's prefix reaches no neighbor")
 	foreign, restore := importFile("predecessor", "/file_next/", 2, "foreign")
 	require.Contains(t, plugin(3, "", restore), "file/neighbor still has the prefix")
-	require.Contains(t, plugin(3, "", "restore --yes --control-plane neighbor "+foreign), "has only the keys below")
+	require.Contains(t, plugin(2, "", "restore --yes --control-plane neighbor "+foreign), "has only the keys below")
 	require.Equal(t, []string{"now", "now"}, []string{valueOf("file_next/changed"), valueOf("file_next/added")})
 
 	t.Log("its objects are deleted with it")
