@@ -14,9 +14,9 @@ NOT_INLINED += $(addprefix github.com/,aws cert-manager google/cel-go hashicorp/
 # minutes. Such a pattern must be relative, so it first climbs to the root.
 MODULES := ../../../../../../../../../../../../../../../..$(shell $(GO) env GOMODCACHE)
 export GOFLAGS := $(shell $(GO) env GOFLAGS) -gcflags=all=-dwarf=false $(foreach m,$(NOT_INLINED),'-gcflags=$(MODULES)/$m...=-l -dwarf=false')
-# Dozens of servers share the cores, so each gets one thread, collects garbage rarely and uses the cheaper TLS key exchange. The race
-# detector needs several threads.
-SHARED_CORES := GOMAXPROCS=1 GOGC=400 GODEBUG=gcshrinkstackoff=1,tlsmlkem=0
+# Dozens of servers share the cores, so each gets one thread, collects garbage rarely and uses X25519, the cheapest TLS key exchange.
+# With tlsmlkem=0 alone, Go would choose P-384, which costs more than its default. The race detector needs several threads.
+SHARED_CORES := GOMAXPROCS=1 GOGC=400 GODEBUG=gcshrinkstackoff=1,tlsmlkem=0,tlsdemote256ecc=0
 endif
 
 # Three or four packages keep two cores busy. With more, each test polls for longer, and all of them take more CPU time.

@@ -10,10 +10,11 @@ import (
 // The control plane uses most of a test's CPU time. The settings in this file reduce it, and change neither objects nor
 // watch events.
 
-// serverEnv makes a server collect garbage a quarter as often as by default, keep its stacks, and use the cheaper TLS
-// key exchange. COZY_ETCD_SERVER_THREADS limits its threads without limiting those of the test.
+// serverEnv makes a server collect garbage a quarter as often as by default, keep its stacks, and use X25519, the
+// cheapest TLS key exchange. With tlsmlkem=0 alone, it would use P-384. COZY_ETCD_SERVER_THREADS limits its threads
+// without limiting those of the test.
 func serverEnv() []string {
-	env := []string{"GOGC=400", "GODEBUG=gcshrinkstackoff=1,madvdontneed=0,tlsmlkem=0"}
+	env := []string{"GOGC=400", "GODEBUG=gcshrinkstackoff=1,madvdontneed=0,tlsmlkem=0,tlsdemote256ecc=0"}
 	if threads := os.Getenv("COZY_ETCD_SERVER_THREADS"); threads != "" {
 		env = append(env, "GOMAXPROCS="+threads)
 	}
