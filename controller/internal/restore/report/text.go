@@ -213,7 +213,7 @@ func (r Report) writeControlPlanes(line linePrinter) {
 
 	writeNames(line, "  affected", planes.Affected)
 	writeNames(line, "  left unchanged", planes.Skipped)
-	writeNames(line, "  lost, because the snapshot has none of their keys", planes.Lost)
+	writeNames(line, "  empty afterwards, because the snapshot has none of their keys", planes.Lost)
 	writeNames(line, "  recreated since the backup", planes.Replaced)
 	writeNames(line, "  unknown", planes.Unknown)
 	writeNames(line, "  in the snapshot, but without a TenantControlPlane", planes.Deleted)

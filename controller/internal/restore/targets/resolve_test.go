@@ -12,8 +12,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
@@ -173,7 +175,7 @@ func TestAResolvedTargetSaysWhatMayBeMissing(t *testing.T) {
 			b.Spec.TakenAt = metav1.NewTime(now)
 			c.Reader = deps.Uncached{Reader: fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(b).Build()}
 		}},
-		`tenant/a was deleted or moved after Backup "with"`: {func(c *resolverCase) {
+		`tenant/a was deleted after Backup "with"`: {func(c *resolverCase) {
 			backup := func(name, controlPlanes string, age time.Duration) *backupsv1alpha1.Backup {
 				b := newBackup()
 				b.Name = name
@@ -224,7 +226,17 @@ func TestARecoveredControlPlaneIsNotReportedAsDeleted(t *testing.T) {
 
 	backups, err := r.listBackups(t.Context())
 	require.NoError(t, err)
-	require.Empty(t, r.lostControlPlaneWarnings(backups, r.point))
+	require.Empty(t, r.lostControlPlaneWarnings(t.Context(), backups, r.point))
+}
+
+func TestTheUIDTellsAMovedControlPlaneFromADeletedOne(t *testing.T) {
+	r := newResolverCase()
+	current := &kamajiv1alpha1.TenantControlPlane{Namespace: "tenant", Name: "a", UID: "current"}
+	r.Reader = deps.Uncached{Reader: fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(current).Build()}
+	for uid, want := range map[string]string{"current": "moved to another etcd", "earlier": "deleted", "": "deleted or moved"} {
+		last := goodstate.State{ControlPlanes: map[string]string{"tenant/a": uid}}
+		require.Equal(t, want, r.fateOf(t.Context(), goodstate.Loss{ControlPlane: "tenant/a", Last: last}))
+	}
 }
 
 func TestOnlyAReplaceAcrossAChangeOfUsersWarns(t *testing.T) {

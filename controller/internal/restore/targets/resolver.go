@@ -60,9 +60,10 @@ func (r Resolver) Resolve(ctx context.Context) (Update, error) {
 	if err != nil {
 		return nil, err
 	}
+	lost := r.lostControlPlaneWarnings(ctx, backups, point)
 
 	return func(cp *checkpoint.Checkpoint) {
-		warnings := append(r.warnings(point, newerNote, halfRestored), r.lostControlPlaneWarnings(backups, point)...)
+		warnings := append(r.warnings(point, newerNote, halfRestored), lost...)
 		cp.Source.Log = &point
 		cp.Revision = point.Revision
 		cp.TargetWarnings = warnings

@@ -6,8 +6,13 @@ import (
 	"strings"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
@@ -131,7 +136,7 @@ func (r Resolver) newerLogNote(point location.LogPoint) checkpoint.Note {
 // lostControlPlaneWarnings warns if a control plane to restore was deleted or moved before the point. It finds that out
 // from the Backups, and returns at most one warning.
 func (r Resolver) lostControlPlaneWarnings(
-	backups []backupsv1alpha1.Backup, point location.LogPoint,
+	ctx context.Context, backups []backupsv1alpha1.Backup, point location.LogPoint,
 ) []checkpoint.Note {
 	backups = slices.DeleteFunc(slices.Clone(backups), func(backup backupsv1alpha1.Backup) bool {
 		return backup.Spec.TakenAt.After(point.Time)
@@ -142,12 +147,28 @@ func (r Resolver) lostControlPlaneWarnings(
 		if !concernsRestore || lost.Recovered {
 			continue
 		}
-		warning := checkpoint.Warningf("control plane %s was deleted or moved after Backup %q of %s. "+
-			"For the data that it had then, restore that Backup, or a time before the deletion",
-			lost.ControlPlane, lost.Last.Name, text.ExactTime(lost.Last.Time))
+		warning := checkpoint.Warningf("control plane %s was %s after Backup %q of %s. "+
+			"For the data that it had then, use that Backup, or a time before it left this etcd",
+			lost.ControlPlane, r.fateOf(ctx, lost), lost.Last.Name, text.ExactTime(lost.Last.Time))
 		return []checkpoint.Note{warning.Naming(lost.Last.Name)}
 	}
 	return nil
+}
+
+// fateOf says why later Backups lack a control plane. A move keeps its UID.
+func (r Resolver) fateOf(ctx context.Context, lost goodstate.Loss) string {
+	namespace, name, _ := strings.Cut(lost.ControlPlane, "/")
+	current := &kamajiv1alpha1.TenantControlPlane{}
+	err := r.Reader.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, current)
+	switch uid := lost.Last.ControlPlanes[lost.ControlPlane]; {
+	case apierrors.IsNotFound(err):
+		return "deleted"
+	case err != nil || uid == "":
+		return "deleted or moved"
+	case uid == string(current.UID):
+		return "moved to another etcd"
+	}
+	return "deleted"
 }
 
 // halfRestoredAtTarget names the control planes that are half restored in the state that the target stands for. A
