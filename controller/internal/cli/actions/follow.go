@@ -212,6 +212,7 @@ func (s *session) explain(ctx context.Context, operation client.Object) why.Expl
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 
+	s.failureReason = kinds.StateOf(operation).Reason
 	explanation := s.explainer().ExplainObject(ctx, operation)
 	explanation.Remedy = slices.DeleteFunc(explanation.Remedy, func(step hint.Step) bool {
 		return step == follow.HowToFollow(operation, s.hints)

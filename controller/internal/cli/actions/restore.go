@@ -175,7 +175,8 @@ func completeControlPlanes(env *command.Env) cobra.CompletionFunc {
 }
 
 // run restores from a Backup. If the Backup's name is empty, run chooses the Backup.
-func (r *restoration) run(ctx context.Context, backup kinds.Ref) error {
+func (r *restoration) run(ctx context.Context, backup kinds.Ref) (err error) {
+	defer func() { err = r.explainMove(ctx, backup.Name, err) }()
 	r.brief = r.OnScreen && !r.wantsFullReport()
 	if err := r.selectBackup(ctx, backup); err != nil {
 		return err

@@ -78,6 +78,8 @@ type session struct {
 	brief bool
 	// shown is the report that was printed in full or as a summary. The result of the restore does not repeat it.
 	shown report.Report
+	// failureReason is the reason of the last operation whose failure was explained.
+	failureReason string
 }
 
 // connect checks the shared flags, and starts a session in the cluster and namespace that the user has selected.

@@ -29,6 +29,7 @@ func historyCommand(env *command.Env) *cobra.Command {
 
 Each time can be given to --to and --at, and then includes that change. "~" marks a change that may have happened earlier.
 For a deleted object, it suggests an undelete, and the restore to the moment before the deletion began. No value is printed.
+If the control plane has moved to another etcd, it first prints the export and the import that these need.
 Changes of the status alone are only counted, unless you use -o.
 
 The log is read with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or else with the strategy's Secret if you may read it.
@@ -46,7 +47,7 @@ A Backup is downloaded only if the log does not tell whether the object exists.`
 					return command.Errorf(command.ExitUsage, "--since %w", err)
 				}
 			}
-			return h.run(cmd.Context(), args)
+			return h.explainMove(cmd.Context(), args, h.run(cmd.Context(), args))
 		},
 	}
 	const sourceCount = 0
@@ -65,6 +66,10 @@ type objectHistory struct {
 	Through time.Time        `json:"through"`
 	Exists  bool             `json:"exists"`
 	Items   []timeline.Entry `json:"items"`
+	// MovedTo is the control plane's etcd as NAMESPACE/NAME, if that is another one now. The steps in Transfer then
+	// precede Undelete or Restore.
+	MovedTo  string      `json:"movedTo,omitempty"`
+	Transfer []hint.Step `json:"transfer,omitempty"`
 	// Undelete and Restore are two ways to undo the object's deletion. An undelete disturbs less.
 	Undelete *hint.Step  `json:"undelete,omitempty"`
 	Restore  *suggestion `json:"restore,omitempty"`
@@ -75,6 +80,8 @@ type objectHistory struct {
 
 	// adviceUnsafe means that Undelete and Restore are not printed, because their state may be too late.
 	adviceUnsafe bool
+	// undeleteArgs are the arguments of Undelete, without those that select the control plane.
+	undeleteArgs []string
 }
 
 // suggestion is the restore to the moment before a deletion. It gives that moment as a time if possible. Otherwise it
@@ -84,6 +91,10 @@ type suggestion struct {
 	Time     time.Time `json:"time,omitzero"`
 	Revision int64     `json:"revision,omitempty"`
 	Backup   string    `json:"backup,omitempty"`
+
+	// selection has the flags that narrow the restore. At the time intactAt, the deletion had not begun.
+	selection []string
+	intactAt  time.Time
 }
 
 func (h *historyRun) run(ctx context.Context, args []string) error {
@@ -109,6 +120,7 @@ func (h *historyRun) run(ctx context.Context, args []string) error {
 	}
 
 	result := h.buildResult(object)
+	h.adviseAfterMove(ctx, &result)
 	var printErr error
 	if h.output != "" {
 		printErr = h.env.PrintAs(h.output, result)
@@ -210,7 +222,7 @@ func (h *historyRun) addRestoreAdvice(result *objectHistory, object catalog.Obje
 	if !showsDeletion || history.Deletion.Undone {
 		return
 	}
-	result.Undelete = h.suggestUndelete(object, history)
+	result.Undelete, result.undeleteArgs = h.suggestUndelete(object, history)
 	if history.NamespaceOpaque {
 		result.adviceUnsafe = true
 		result.warn("Its Namespace may have been Terminating before the object was removed. " +
@@ -226,11 +238,11 @@ func (h *historyRun) addRestoreAdvice(result *objectHistory, object catalog.Obje
 
 // suggestUndelete returns the undelete that brings an object back, or nil if none can. An undelete needs the name of
 // the control plane, and replaces no object. It does fill a namespace that was created again.
-func (h *historyRun) suggestUndelete(object catalog.Object, history timeline.History) *hint.Step {
+func (h *historyRun) suggestUndelete(object catalog.Object, history timeline.History) (*hint.Step, []string) {
 	controlPlane := h.controlPlaneAt(object.Prefix)
 	nameIsTaken := history.Exists && object.Resource != "namespaces"
 	if controlPlane.Name == "" || nameIsTaken || !selection.CanUndelete(object.Resource) {
-		return nil
+		return nil, nil
 	}
 
 	text := "To bring it back, usually without downtime:"
@@ -243,8 +255,8 @@ func (h *historyRun) suggestUndelete(object catalog.Object, history timeline.His
 		args = append(args, "-N", object.Namespace)
 	}
 
-	args = append(args, "--control-plane", controlPlane.Name)
-	return &hint.Step{Text: text, Command: h.commandOnEtcd(args)}
+	undelete := h.commandOnEtcd(slices.Concat(args, []string{"--control-plane", controlPlane.Name}))
+	return &hint.Step{Text: text, Command: undelete}, args
 }
 
 // commandOnEtcd returns a command of the plugin for the etcd whose history is shown.
@@ -258,9 +270,10 @@ func (h *historyRun) commandOnEtcd(args []string) string {
 // suggestRestore returns the restore to the last state before an object's deletion. That state must be known.
 func (h *historyRun) suggestRestore(object catalog.Object, history timeline.History) *suggestion {
 	before := history.Deletion.Before
-	restore := &suggestion{Time: before.Time}
+	restore := &suggestion{Time: before.Time, intactAt: before.Time}
 	args := []string{"restore"}
 	if before.Time.IsZero() {
+		restore.intactAt = history.Deletion.Began.NotBefore
 		restore.Revision = before.Revision
 		restore.Backup = newestBaseUpTo(h.windows[before.Window], before.Revision)
 		args = append(args, restore.Backup, "--to-revision", fmt.Sprint(restore.Revision))
@@ -275,9 +288,8 @@ func (h *historyRun) suggestRestore(object catalog.Object, history timeline.Hist
 		args = append(args, "--prefix", controlPlane.Prefix)
 	}
 
-	text, selectionFlags := whatToRestore(object, history)
-	restore.Text = text
-	restore.Command = h.commandOnEtcd(append(args, selectionFlags...))
+	restore.Text, restore.selection = whatToRestore(object, history)
+	restore.Command = h.commandOnEtcd(append(args, restore.selection...))
 	return restore
 }
 

@@ -208,6 +208,12 @@ func (h *historyRun) printRest(result objectHistory) {
 	if result.adviceUnsafe {
 		return
 	}
+	if result.Transfer != nil {
+		h.env.Printf("\nThe control plane has moved to etcd %s, which needs this state first.\n", result.MovedTo)
+	}
+	for _, step := range result.Transfer {
+		step.Print(h.env.Printf, "")
+	}
 	if result.Undelete != nil {
 		h.env.Printf("\n")
 		result.Undelete.Print(h.env.Printf, "")

@@ -7,6 +7,7 @@ const Base = "https://github.com/cozy-etcd/cozy-etcd/blob/main/"
 
 // Pages and their sections.
 const (
+	BringBack            = Base + "docs/guides/customers.md#bring-back-a-deleted-control-plane"
 	CAKeyChanged         = Base + "charts/etcd/README.md#recover-from-a-new-ca-key"
 	ChangeLog            = Base + "docs/guides/change-log.md"
 	ChangeLogAudit       = Base + "docs/guides/change-log.md#audit"
