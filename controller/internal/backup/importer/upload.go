@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/util/retry"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -108,11 +109,10 @@ func (u *Upload) Run(ctx context.Context, bucket store.Store) error {
 	}
 
 	// The Backup comes first, so that marking it deletes whatever an interrupted upload has left.
-	manager := snapshots.Manager{Client: u.client, Reader: deps.Uncached{Reader: u.client}}
 	pending := u.Backup.DeepCopy()
 	pending.Status.Phase = backupsv1alpha1.BackupPending
 	pending.Status.Conditions = nil
-	if err := manager.Create(ctx, pending, u.Backup.Name); err != nil {
+	if err := u.saveBackup(ctx, pending); err != nil {
 		return err
 	}
 
@@ -122,12 +122,21 @@ func (u *Upload) Run(ctx context.Context, bucket store.Store) error {
 		err = u.putSnapshot(ctx, bucket)
 	}
 	if err == nil {
-		err = manager.Create(ctx, u.Backup.DeepCopy(), u.Backup.Name)
+		err = u.saveBackup(ctx, u.Backup)
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrUnfinished, err)
 	}
 	return nil
+}
+
+// saveBackup creates the Backup, or updates its status. Conflicts are usual, because Cozystack adds a finalizer to each
+// new Backup at once.
+func (u *Upload) saveBackup(ctx context.Context, backup *backupsv1alpha1.Backup) error {
+	manager := snapshots.Manager{Client: u.client, Reader: deps.Uncached{Reader: u.client}}
+	return retry.RetryOnConflict(retry.DefaultRetry, func() error {
+		return manager.Create(ctx, backup.DeepCopy(), backup.Name)
+	})
 }
 
 func (u *Upload) putManifest(ctx context.Context, bucket store.Store) error {

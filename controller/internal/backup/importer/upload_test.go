@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
@@ -152,6 +153,24 @@ func TestAnUploadThatIsKilledAtAnyWriteLeavesNoObjectWithoutABackup(t *testing.T
 		require.ElementsMatch(t, undisturbed.bucket.Keys(), f.bucket.Keys())
 	}
 	require.Greater(t, writes, 4)
+}
+
+func TestAnUploadOutlastsOtherWritersOfItsBackup(t *testing.T) {
+	f := newFakeUploads(t)
+	interrupted := map[backupsv1alpha1.BackupPhase]bool{}
+
+	// Cozystack adds a finalizer to each new Backup at once.
+	err := f.run(faults.InterceptWrites(f.client, func(w faults.Write, send func() error) error {
+		if phase := w.Object.(*backupsv1alpha1.Backup).Status.Phase; w.Verb == "patch" && !interrupted[phase] {
+			interrupted[phase] = true
+			patch := client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"finalizers":["example.com/`+phase+`"]}}`))
+			require.NoError(t, f.client.Patch(t.Context(), f.backup(), patch))
+		}
+		return send()
+	}))
+
+	require.NoError(t, err)
+	require.Equal(t, backupsv1alpha1.BackupReady, f.backup().Status.Phase)
 }
 
 func TestASecondUploadWritesOnlyWhatDiffers(t *testing.T) {
