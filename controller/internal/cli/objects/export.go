@@ -124,6 +124,9 @@ func (e *exportRun) write(ctx context.Context, out *newFile) error {
 			"at %s, control plane %s had no data, or only what a deletion leaves behind",
 			text.ExactTime(e.at), nameOf(e.owner))}
 	}
+	if err := e.checkNested(keys); err != nil {
+		return err
+	}
 	if err := e.checkMoves(keys); err != nil {
 		return err
 	}

@@ -169,7 +169,10 @@ func (e *exportRun) usersAt(
 			isTaken := slices.ContainsFunc(users, func(user backupstrategy.ManifestControlPlane) bool {
 				return user.DataStoreSchema == p.DataStoreSchema
 			})
-			return isTaken || !traces.of(p.DataStoreSchema).last.After(last)
+			now := e.findCurrent(p)
+			createdLater := now != nil && now.CreationTimestamp.After(e.at)
+			newlyWritten := traces.of(p.DataStoreSchema).last.After(last)
+			return isTaken || createdLater || !newlyWritten
 		})...)
 	}
 	return last, users
@@ -218,10 +221,8 @@ func (e *exportRun) hadLeft(last time.Time, target changelog.Target) bool {
 }
 
 // checkMoves refuses a time of the change log during a move to this etcd, and during or after a move away from it.
+// A Backup lists only a control plane that had yet to leave, so its keys are current even if they are frozen.
 func (e *exportRun) checkMoves(keys *keyspace.Snapshot) error {
-	if e.trace == nil {
-		return nil
-	}
 	if e.arrived && e.mayBeCopying() {
 		return e.refuseHalfRestored()
 	}
@@ -234,6 +235,11 @@ func (e *exportRun) checkMoves(keys *keyspace.Snapshot) error {
 		frozen = true
 	}
 	if !frozen && !e.left {
+		return nil
+	}
+	if isBackup := e.trace == nil; isBackup {
+		e.warn("Backup "+e.backup, "is from during a move, when the ValidatingWebhookConfiguration kamaji-freeze "+
+			"blocked all writes. Delete that object if you serve the file without Kamaji")
 		return nil
 	}
 

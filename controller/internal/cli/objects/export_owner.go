@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -20,6 +21,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects/source"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -93,11 +95,28 @@ func (e *exportRun) selectOwner(users []backupstrategy.ManifestControlPlane) err
 
 	for _, user := range users {
 		if nameOf(user) != nameOf(e.owner) && strings.HasPrefix(prefixOf(user), prefixOf(e.owner)) {
-			return command.Errorf(command.ExitFailed, "%s also has keys below %s, so %s cannot be exported alone",
-				nameOf(user), prefixOf(e.owner), nameOf(e.owner))
+			return e.refuseShared(nameOf(user))
 		}
 	}
 	return nil
+}
+
+// checkNested refuses keys that include another control plane whose prefix is below the owner's. selectOwner does not
+// know one that has moved away, or that no Backup lists yet.
+func (e *exportRun) checkNested(keys *keyspace.Snapshot) error {
+	for i := range e.current {
+		other := recovery.Describe(&e.current[i])
+		isNested := strings.HasPrefix(other.DataStoreSchema, e.owner.DataStoreSchema+"/")
+		if isNested && keysync.HasWholeControlPlane(keys, prefixOf(other)) {
+			return e.refuseShared(nameOf(other))
+		}
+	}
+	return nil
+}
+
+func (e *exportRun) refuseShared(other string) error {
+	return command.Errorf(command.ExitFailed, "%s also has keys below %s, so %s cannot be exported alone",
+		other, prefixOf(e.owner), nameOf(e.owner))
 }
 
 func (e *exportRun) isSelected(p backupstrategy.ManifestControlPlane) bool {
@@ -116,24 +135,23 @@ func (e *exportRun) usedOnlyAnOverride() bool {
 	})
 }
 
-// ownerNow returns the owner's TenantControlPlane, or nil if it was deleted.
-func (e *exportRun) ownerNow() *kamajiv1alpha1.TenantControlPlane {
+func (e *exportRun) ownerNow() *kamajiv1alpha1.TenantControlPlane { return e.findCurrent(e.owner) }
+
+// findCurrent returns the TenantControlPlane of a listed control plane, or nil if it was deleted.
+func (e *exportRun) findCurrent(listed backupstrategy.ManifestControlPlane) *kamajiv1alpha1.TenantControlPlane {
 	for i := range e.current {
-		if p := &e.current[i]; kamaji.QualifiedName(p) == nameOf(e.owner) && string(p.UID) == e.owner.UID {
+		if p := &e.current[i]; kamaji.QualifiedName(p) == nameOf(listed) && string(p.UID) == listed.UID {
 			return p
 		}
 	}
 	return nil
 }
 
-// describeCurrent lists the present control planes that existed at the exported time: those of this etcd, and those of
-// others. The entries of the latter have no DataStore, because they have another now.
+// describeCurrent lists the present control planes: those of this etcd, and those of others. The entries of the latter
+// have no DataStore, because they have another now.
 func (e *exportRun) describeCurrent() (here, elsewhere []backupstrategy.ManifestControlPlane) {
 	for i := range e.current {
 		p := &e.current[i]
-		if p.CreationTimestamp.After(e.at) {
-			continue
-		}
 		entry := recovery.Describe(p)
 		entry.UID = string(p.UID)
 		entry.KubernetesVersion = cmp.Or(p.Status.Kubernetes.Version.Version, p.Spec.Kubernetes.Version)

@@ -297,6 +297,39 @@ func TestAControlPlaneOfAnotherEtcdDoesNotGetTheKeysBelowItsPrefix(t *testing.T)
 	f.export("--at latest --control-plane prod")
 }
 
+func TestAControlPlaneDoesNotGetTheKeysThatItsPrefixHadBeforeItsCreation(t *testing.T) {
+	f := sharedEtcd(t)
+	f.write(configMap("/reused/configmaps/shop/settings", "predecessors"), adminRole("/reused/"), defaultNamespace("/uid-2/"))
+	f.write(configMap("/reused/configmaps/shop/settings", "own"))
+	f.runs("new", "3", "reused", "here").CreationTimestamp = metav1.NewTime(minute(12))
+	f.listed = append(f.listed, backupstrategy.ManifestControlPlane{Namespace: "tenant-a", Name: "new", UID: "3", DataStoreSchema: "reused"})
+	f.backUp()
+
+	f.refused(command.ExitNotFound, "--at 2020-12-24T14:11:30Z --control-plane new")
+}
+
+func TestAnExportHasNoControlPlaneFromBelowItsPrefix(t *testing.T) {
+	f := sharedEtcd(t)
+	f.runs("stranger", "8", "uid-1/configmaps", "elsewhere")
+	nested := f.runs("nested", "9", "uid-1/nested", "here")
+	f.write(adminRole("/uid-1/nested/"))
+	const refusal = "tenant-a/nested also has keys below /uid-1/"
+
+	assert.Contains(t, f.refused(command.ExitFailed, "--at latest --control-plane prod"), refusal, "no Backup lists it yet")
+	nested.Status.Storage.DataStoreName = "elsewhere"
+	f.backUp()
+	assert.Contains(t, f.refused(command.ExitFailed, "at-9 --control-plane prod"), refusal, "it has moved away")
+	f.export("at-8 --control-plane prod")
+}
+
+func TestExportWarnsOfABackupFromDuringAMove(t *testing.T) {
+	f := sharedEtcd(t)
+	f.write(write{"/uid-1/validatingwebhookconfigurations/kamaji-freeze", "x"})
+	f.backUp()
+
+	assert.Contains(t, f.run(0, "export at-9 --control-plane prod --file out.db").stderr, "kamaji-freeze")
+}
+
 func TestTheRemainsOfADeletionAreNotExported(t *testing.T) {
 	f := sharedEtcd(t)
 	f.write(configMap(settingsKey, "two"))
