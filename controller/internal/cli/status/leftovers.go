@@ -34,5 +34,5 @@ func (r *report) printLeftovers(t *terminal.Terminal) {
 	}
 	table.Print()
 	printOmittedRows(t, len(r.LeftBehind))
-	t.Printf("Each new Backup has these keys, including Secrets. To delete them, see %s\n", manual.EraseCustomer)
+	t.Printf("Each new Backup has these keys, including Secrets. To delete them, see %s\n", manual.DeleteKeys)
 }

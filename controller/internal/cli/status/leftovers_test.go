@@ -14,5 +14,5 @@ func TestKeysLeftBehindArePrintedWithTheWayToDeleteThem(t *testing.T) {
 	require.NotContains(t, printed(r), "LEFT BEHIND")
 
 	r.LeftBehind = []moves.Leftover{{Prefix: "/prod/", Keys: 258, ControlPlane: "acme/prod", RunsOn: "b/etcd"}}
-	require.Regexp(t, `LEFT BEHIND.*\n/prod/ +258 +acme/prod +b/etcd\n.*customers.md#erase-a-customer`, printed(r))
+	require.Regexp(t, `LEFT BEHIND.*\n/prod/ +258 +acme/prod +b/etcd\n.*customers.md#delete-the-keys`, printed(r))
 }
