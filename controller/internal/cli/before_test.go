@@ -8,7 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -37,7 +39,10 @@ func tenantAfterErasure() *fleettest.Tenant {
 	add("one-plane", 3).Spec.DriverMetadata[backupsv1alpha1.MetadataOnlyPrefix] = "/prod/"
 	add("earlier-lineage", 4).Spec.DriverMetadata[backupsv1alpha1.MetadataLineage] = "lost"
 	add("failed", 5).Status.Phase = backupsv1alpha1.BackupFailed
-	add("of-other", 6).Spec.ApplicationRef.Name = "other"
+	add("misplaced", 6).Status.Conditions = []metav1.Condition{
+		{Type: backupsv1alpha1.ConditionStored, Status: metav1.ConditionUnknown, Reason: backupsv1alpha1.ReasonStrategyNotFound},
+	}
+	add("of-other", 7).Spec.ApplicationRef.Name = "other"
 	for _, source := range []string{"pinned", "newer"} {
 		reference := builder.Backup("dev", "to-"+source).Of(backupsv1alpha1.KubernetesApplicationKind, "prod").Ready().Build()
 		reference.Labels = map[string]string{
@@ -49,7 +54,7 @@ func tenantAfterErasure() *fleettest.Tenant {
 }
 
 func TestBackupsBeforeListsAllOlderOnesOfThatEtcd(t *testing.T) {
-	const older = "same-second pinned safety one-plane earlier-lineage failed"
+	const older = "same-second pinned safety one-plane earlier-lineage failed misplaced"
 	table := listOf(t, tenantAfterErasure(), "backups --before last-night")
 	require.Regexp(t, `\na etcd - pinned Manual .* keep: `, table)
 	require.Regexp(t, `\ndev - prod to-pinned .* keep: as long as the etcd's Backup`, table)
@@ -62,7 +67,7 @@ func TestBackupsBeforeListsAllOlderOnesOfThatEtcd(t *testing.T) {
 
 	var list struct{ Items, References []struct{ Name string } }
 	require.NoError(t, json.Unmarshal([]byte(listOf(t, tenantAfterErasure(), "backups --before last-night -o json")), &list))
-	require.Len(t, list.Items, 6)
+	require.Len(t, list.Items, 7)
 	require.Equal(t, "[{to-pinned}]", fmt.Sprint(list.References))
 
 	require.Contains(t, listOf(t, tenantAfterErasure(), "backups --before newer"), "newer is not verified yet")
@@ -74,6 +79,8 @@ func TestBackupsBeforeNeedsABackupThatReplacesTheOlderOnes(t *testing.T) {
 		"--before=":                        command.ExitUsage,
 		"--before missing":                 command.ExitNotFound,
 		"--before one-plane":               command.ExitUsage,
+		"--before safety":                  command.ExitFailed,
+		"--before misplaced":               command.ExitFailed,
 		"--before failed":                  command.ExitFailed,
 		"--before last-night --etcd other": command.ExitUsage,
 		"--before last-night -A":           command.ExitUsage,
@@ -82,7 +89,7 @@ func TestBackupsBeforeNeedsABackupThatReplacesTheOlderOnes(t *testing.T) {
 		env := offline(&out)
 		env.Client = func() (client.WithWatch, error) { return fleettest.Builder(tenantAfterErasure()).Build(), nil }
 		all := strings.Fields("backups -o name -n a --kubeconfig " + os.DevNull + " " + args)
-		require.Equal(t, code, Run(t.Context(), env, all), "%s: %s", args, &out)
-		require.NotContains(t, out.String(), "backups.cozystack.io/", args)
+		assert.Equal(t, code, Run(t.Context(), env, all), "%s: %s", args, &out)
+		assert.NotContains(t, out.String(), "backups.cozystack.io/", args)
 	}
 }

@@ -43,10 +43,14 @@ func readBoundary(
 	case !o.target.Matches(b.Spec.ApplicationRef):
 		return nil, command.Errorf(command.ExitUsage, "%s is of etcd %q: remove %s",
 			ref, b.Spec.ApplicationRef.Name, o.target.Flag())
-	case !deletionmark.IsUsable(b):
+	case !deletionmark.IsUsable(b) || deletionmark.IsMisplaced(b):
 		return nil, command.Errorf(command.ExitFailed,
 			"%s cannot be restored, so it replaces no older Backup. Take another, or find the cause with: %s",
 			ref, hints.Plugin("why", ref.Arg()))
+	case !deletionmark.CanReplaceOlder(b):
+		return nil, command.Errorf(command.ExitFailed,
+			"%s is a safety snapshot, half restored or imported, so it replaces no older Backup. Take another with: %s",
+			ref, hints.Plugin("backup", "--etcd", b.Spec.ApplicationRef.Name, "--wait"))
 	}
 	return b, nil
 }
