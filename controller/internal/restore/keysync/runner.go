@@ -42,7 +42,8 @@ type Runner struct {
 	DialKeySpace func(etcd.Target) (etcd.KeySpace, error)
 	// DialWatch may be nil. Each comparison then reads etcd.
 	DialWatch func(context.Context, etcd.Target) (*watch.Member, error)
-	// Workspace opens scratch space for the values that differ. It is needed only with DialWatch.
+	// Workspace opens scratch space for the values that differ. With a cancelled context, it succeeds if the space is
+	// free now. It is needed only with DialWatch.
 	Workspace func(ctx context.Context, need int64) (*scratch.Workspace, error)
 	// UnavailableTimeout is how long etcd may be unavailable before a restore that has written nothing fails.
 	// It also limits each wait for a member that lags. The default is 30 seconds.

@@ -61,8 +61,11 @@ func (c *connection) attachView(ctx context.Context, opened *verifier.OpenSnapsh
 }
 
 func (c *connection) startView(ctx context.Context, view *liveView) error {
+	// A view only saves time, and the control plane may be stopped. So it neither waits for space nor preempts other tasks.
+	withoutWaiting, cancel := context.WithCancel(ctx)
+	cancel()
 	const reservedLater = 0
-	space, err := c.runner.Workspace(ctx, reservedLater)
+	space, err := c.runner.Workspace(withoutWaiting, reservedLater)
 	if err != nil {
 		return err
 	}

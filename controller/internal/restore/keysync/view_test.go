@@ -587,6 +587,27 @@ func TestAViewKeepsItsValuesInTheScratchSpace(t *testing.T) {
 	}
 }
 
+func TestARestoreDoesNotWaitForScratchSpaceForItsView(t *testing.T) {
+	server, snapshot := startWithOneDifference(t)
+	folder, err := scratch.New(t.TempDir(), 0, 1)
+	require.NoError(t, err)
+	other, err := folder.Open(t.Context(), 0)
+	require.NoError(t, err)
+	defer func() { _ = other.Close() }()
+
+	runner := runnerFor(server, server.Address)
+	runner.Workspace = func(ctx context.Context, need int64) (*scratch.Workspace, error) {
+		require.Error(t, ctx.Err(), "the call would wait for the other workspace")
+		return folder.Open(ctx, need)
+	}
+	r := newTestRestore(t, runner, snapshot, Request{Prefix: prefix})
+	require.NoError(t, r.beginStep())
+	require.False(t, r.syncer.view.isOpen())
+
+	require.EqualValues(t, 1, r.write())
+	requireRestored(t, server)
+}
+
 func TestAControlPlaneIsInspectedAgainOnlyIfItsObjectsHaveChanged(t *testing.T) {
 	server, snapshot := startWithOneDifference(t)
 	r := newTestRestore(t, runnerFor(server, server.Address), snapshot, Request{Prefix: prefix})
