@@ -8,7 +8,7 @@ on:
         description: The row of tests/cluster/README.md
         type: choice
         default: main
-        options: [main, labeling-policy, claim-policy, admission]
+        options: [main, quick-start, runbooks, labeling-policy, claim-policy, admission]
 
 permissions:
   contents: read
@@ -28,3 +28,4 @@ jobs:
       - run: make test-kind
         env:
           ROW: ${{ inputs.row }}
+          KIND_ROUTE: "true"

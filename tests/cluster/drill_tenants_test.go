@@ -85,7 +85,7 @@ func (d *drill) createMirror(readOnly bool) {
 	pair, err := age.ParseX25519Identity(strings.TrimSpace(string(key)))
 	require.NoError(d.t, err)
 	bucket, ca, credentials := d.shop.mirrorStore()
-	credentials.ObjectMeta = metav1.ObjectMeta{Namespace: "cozy-etcd-system", Name: drillMirror}
+	credentials.ObjectMeta = metav1.ObjectMeta{Namespace: "cozy-etcd-system", Name: drillMirror + "-credentials"}
 	d.create(credentials)
 
 	mirror := &mirrorv1alpha1.BackupMirror{Name: drillMirror}

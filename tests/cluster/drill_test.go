@@ -24,10 +24,12 @@ func TestDrill(t *testing.T) {
 	c := connect(t)
 	c.needKamaji(t)
 	needMirror(t)
+	needPrograms(t, "jq")
 	switch setting("OPERATION", "") {
 	case "write":
 		d := newDrill(t, c)
 		d.createTenants()
+		d.newShell(d.shop).paste(commands(t, recoveryPage, "Before a disaster")...)
 		d.writeUntilDisaster()
 	case "recover":
 		d := newDrill(t, c)
@@ -142,8 +144,7 @@ func (d *drill) command(flags ...string) *exec.Cmd {
 
 func (d *drill) recoverAll() {
 	t := d.t
-	const readOnly = true
-	d.createMirror(readOnly)
+	d.prepareCluster()
 	d.checkChildNeedsFull()
 
 	start := time.Now()
@@ -172,6 +173,33 @@ func (d *drill) recoverAll() {
 	require.Len(t, jobs.Items, 2, "each etcd is restored once")
 }
 
+// newShell returns a shell in the directory that outlives the cluster, in which tenant-a is the given tenant.
+func (d *drill) newShell(tn *tenant) *shell {
+	sh := tn.newShell()
+	sh.dir = d.dir
+	return sh
+}
+
+// prepareCluster pastes what the guide has before "recover".
+func (d *drill) prepareCluster() {
+	installController, applyMirror := preparationCommands(d.t)
+	sh := d.newShell(d.shop)
+	if d.cozystack {
+		sh.paste(applyMirror)
+		return
+	}
+	// The controller is already installed, and only its values name the image under test.
+	sh.replacements = append(sh.replacements, "--install", "--install --reset-then-reuse-values")
+	sh.paste(installController, applyMirror)
+
+	storeKey, _ := recoveryCommands(d.t)
+	for _, owner := range []*tenant{d.shop, d.blog.tenant} {
+		sh := d.newShell(owner)
+		sh.saveKey(owner.credentials())
+		sh.paste(storeKey)
+	}
+}
+
 // checkChildNeedsFull checks the plan without --full, unless an earlier attempt has created the child already.
 func (d *drill) checkChildNeedsFull() {
 	if d.dev.Get(d.t.Context(), d.dev.key("default"), &corev1.ServiceAccount{}) == nil {
@@ -183,8 +211,15 @@ func (d *drill) checkChildNeedsFull() {
 	require.NotContains(d.t, string(output), "mounts Secret", "the chart provides all mounted Secrets")
 }
 
+// runFull pastes the guide's "recover". The command replaces the shell, so that it gets the interrupt.
 func (d *drill) runFull(interruptAt string) (string, error) {
-	return d.stream(d.command("-A", "--full", "--yes"), interruptAt)
+	_, runRecover := recoveryCommands(d.t)
+	if d.cozystack {
+		runRecover = commands(d.t, recoveryPage, "On Cozystack")[0]
+	}
+	sh := d.newShell(d.shop)
+	sh.input = "recover\n"
+	return d.stream(sh.command(d.t.Context(), "exec "+runRecover), interruptAt)
 }
 
 const neverInterrupt = ""

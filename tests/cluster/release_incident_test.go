@@ -15,7 +15,6 @@ import (
 	"sigs.k8s.io/yaml"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 )
 
@@ -33,12 +32,6 @@ func TestReleaseIncident(t *testing.T) {
 			run(&managedRelease{tenant: c.newTenant(t), mode: withHelm})
 		})
 	}
-}
-
-func (r *managedRelease) etcdCluster() *etcdv1alpha2.EtcdCluster {
-	etcd := &etcdv1alpha2.EtcdCluster{}
-	require.NoError(r.t, r.Get(r.t.Context(), r.key(release), etcd))
-	return etcd
 }
 
 func deleteTheClusterAfterAnUpgrade(r *managedRelease) {

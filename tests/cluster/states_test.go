@@ -149,24 +149,30 @@ func awaitMemberDown(c *cell) {
 	})
 }
 
-func stopNode(t *testing.T, c *cluster, broken bool) {
-	name := setting("NODE", "")
+func stopNode(t *testing.T, c *cluster, broken bool) { switchNodes(t, c, broken, setting("NODE", "")) }
+
+// switchNodes powers nodes off or on, and waits until Kubernetes has noticed that.
+func switchNodes(t *testing.T, c *cluster, off bool, names ...string) {
 	command := setting("START_NODE", "")
-	if broken {
+	if off {
 		command = setting("STOP_NODE", "")
 	}
-	out, err := exec.Command("sh", "-c", command+` "$0"`, name).CombinedOutput()
-	require.NoError(t, err, "%s %s: %s", command, name, out)
-	eventually(t, "the node's condition Ready to change", func(ctx context.Context) error {
-		node := &corev1.Node{}
-		if err := c.Get(ctx, types.NamespacedName{Name: name}, node); err != nil {
-			return err
-		}
-		up := slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
-			return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
+	for _, name := range names {
+		out, err := exec.Command("sh", "-c", command+` "$0"`, name).CombinedOutput()
+		require.NoError(t, err, "%s %s: %s", command, name, out)
+	}
+	for _, name := range names {
+		eventually(t, "the condition Ready of node "+name+" to change", func(ctx context.Context) error {
+			node := &corev1.Node{}
+			if err := c.Get(ctx, types.NamespacedName{Name: name}, node); err != nil {
+				return err
+			}
+			up := slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
+				return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
+			})
+			return unless(up != off, "Ready is %t", up)
 		})
-		return unless(up != broken, "Ready is %t", up)
-	})
+	}
 }
 
 func cordonNode(t *testing.T, c *cluster, broken bool) {

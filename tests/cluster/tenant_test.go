@@ -122,6 +122,12 @@ func (tn *tenant) patch(object client.Object, patch string) {
 	require.NoError(tn.t, tn.Patch(tn.t.Context(), object, client.RawPatch(types.MergePatchType, []byte(patch))))
 }
 
+func (tn *tenant) etcdCluster() *etcdv1alpha2.EtcdCluster {
+	etcd := &etcdv1alpha2.EtcdCluster{}
+	require.NoError(tn.t, tn.Get(tn.t.Context(), tn.key(release), etcd))
+	return etcd
+}
+
 func (tn *tenant) pods(ctx context.Context, labels client.MatchingLabels) ([]corev1.Pod, error) {
 	pods := &corev1.PodList{}
 	err := tn.List(ctx, pods, client.InNamespace(tn.namespace), labels)
@@ -147,22 +153,24 @@ func ready(pod corev1.Pod) bool {
 	})
 }
 
-// awaitHealthy waits until the cluster has as many ready voters as its spec asks for.
 func (tn *tenant) awaitHealthy() {
 	tn.t.Helper()
-	eventually(tn.t, "all members to be ready", func(ctx context.Context) error {
-		etcd := &etcdv1alpha2.EtcdCluster{}
-		if err := tn.Get(ctx, tn.key(release), etcd); err != nil {
-			return err
-		}
-		pods, err := tn.memberPods(ctx)
-		if err != nil {
-			return err
-		}
-		voters := slices.DeleteFunc(pods, func(p corev1.Pod) bool { return !ready(p) || p.Labels[etcdv1alpha2.LabelRole] == "" })
-		want := *etcd.Spec.Replicas
-		return unless(len(voters) == int(want) && etcd.Status.ReadyMembers == want, "%d of %d voters are ready", len(voters), want)
-	})
+	eventually(tn.t, "all members to be ready", tn.healthy)
+}
+
+// healthy returns an error unless the cluster has as many ready voters as its spec asks for.
+func (tn *tenant) healthy(ctx context.Context) error {
+	etcd := &etcdv1alpha2.EtcdCluster{}
+	if err := tn.Get(ctx, tn.key(release), etcd); err != nil {
+		return err
+	}
+	pods, err := tn.memberPods(ctx)
+	if err != nil {
+		return err
+	}
+	voters := slices.DeleteFunc(pods, func(p corev1.Pod) bool { return !ready(p) || p.Labels[etcdv1alpha2.LabelRole] == "" })
+	want := *etcd.Spec.Replicas
+	return unless(len(voters) == int(want) && etcd.Status.ReadyMembers == want, "%d of %d voters are ready", len(voters), want)
 }
 
 // remove deletes the tenant's jobs, control planes, Backups with their objects, release and namespace.
