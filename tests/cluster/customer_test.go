@@ -235,7 +235,6 @@ func (j *customerJourney) returnFromFile() {
 	sh := j.shellFor(j.current)
 	j.prod.set("shop", "settings", "before the export")
 	shop := j.prod.contents("shop")
-	time.Sleep(2 * shortestFlush) // The plugin reads only what the change log has stored.
 	sh.paste(j.guide("Export a control plane")...)
 	exported, err := os.ReadFile(filepath.Join(j.dir, "prod.db"))
 	require.NoError(j.t, err)
