@@ -188,6 +188,7 @@ func (j *customerJourney) move() {
 
 	status, _ := j.shellFor(j.previous).try("kubectl cozy-etcd status -n tenant-a")
 	require.Contains(j.t, status, "/"+j.prod.schema()+"/")
+	j.previous.completedBackup() // It has the keys that Kamaji has left.
 }
 
 // undelete starts on the current etcd, whose advice leads to the previous one.
