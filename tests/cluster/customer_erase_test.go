@@ -76,7 +76,12 @@ func (j *customerJourney) eraseOn(etcd *tenant, schema, user string) {
 
 	sh := j.shellFor(etcd)
 	sh.paste(j.guide("Take a clean Backup")...)
-	sh.paste(j.guide("Remove the older Backups")...)
+	older := sh.paste(j.guide("Remove the older Backups")...)
+	sh.paste(j.findCommand(older, "annotate"))
+	eventually(j.t, "the older Backups to be deleted", func(context.Context) error {
+		older = sh.paste("kubectl cozy-etcd backups -n tenant-a --before after-erasure")
+		return unless(!strings.Contains(older, "RETENTION"), "%s", older)
+	})
 }
 
 // searchFolder returns the objects in the etcd's folder of the bucket that contain the text. It decompresses segments.
