@@ -24,11 +24,11 @@ import (
 func tenantAfterErasure() *fleettest.Tenant {
 	type backup = backupsv1alpha1.Backup
 	a := fleettest.NewTenant("a")
-	add := func(name string, hoursOlder time.Duration) *backup {
+	add := func(name string, hoursOlder int) *backup {
 		b := a.Backup.DeepCopy()
 		b.Name = name
 		b.UID = types.UID("uid-" + name)
-		b.Spec.TakenAt.Time = b.Spec.TakenAt.Add(-hoursOlder * time.Hour)
+		b.Spec.TakenAt.Time = b.Spec.TakenAt.Add(-time.Duration(hoursOlder) * time.Hour)
 		a.Others = append(a.Others, b)
 		return b
 	}
