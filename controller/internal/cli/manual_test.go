@@ -44,6 +44,7 @@ var sampleValues = map[string]string{
 	"DURATION": "1h",
 	"FILE":     "snapshot.db",
 	"KIND":     "backupjob",
+	"MOMENT":   "2026-12-24T14:02:00Z",
 	"REVISION": "1",
 	"SIZE":     "8Gi",
 	"STATE":    "snapshot",
