@@ -52,7 +52,8 @@ func (r *restoration) explainMove(ctx context.Context, named string, err error) 
 		}
 		// export takes no revision, so the base stands in for one.
 		var source *backupsv1alpha1.Backup
-		if named != "" && r.target.IsZero() || r.target.Revision > 0 {
+		restoresNamedBackup := named != "" && r.target.IsZero()
+		if restoresNamedBackup || r.target.Revision > 0 {
 			source = r.backup
 		}
 		later := hint.Step{

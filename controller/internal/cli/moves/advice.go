@@ -89,6 +89,10 @@ func (m *Move) Transfer(hints hint.Scope, backup *backupsv1alpha1.Backup, at tim
 func (m *Move) logReaches(at time.Time) bool {
 	return slices.ContainsFunc(m.backups, func(b *backupsv1alpha1.Backup) bool {
 		base, isBase := changelogstate.UsableBase(b)
-		return isBase && !at.IsZero() && !at.Before(base.Start) && (base.End.IsZero() || !at.After(base.End))
+		if !isBase || at.IsZero() {
+			return false
+		}
+		endsEarlier := !base.End.IsZero() && at.After(base.End)
+		return !at.Before(base.Start) && !endsEarlier
 	})
 }

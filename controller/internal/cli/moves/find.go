@@ -91,7 +91,8 @@ func newMove(seen []sighting, to client.ObjectKey) *Move {
 	move := &Move{ControlPlane: last.Namespace + "/" + last.Name, From: last.etcd(), To: to}
 	for _, s := range seen {
 		isComplete := !s.HalfRestored && !s.Deleting
-		if s.etcd() == move.From && s.UID == last.UID && isComplete && deletionmark.IsUsable(s.backup) {
+		isBeforeMove := s.etcd() == move.From && s.UID == last.UID
+		if isBeforeMove && isComplete && deletionmark.IsUsable(s.backup) {
 			move.backups = append(move.backups, s.backup)
 		}
 	}
