@@ -58,7 +58,7 @@ func (j *customerJourney) deleteKeys(etcd *tenant, schema, user string) (string,
 }
 
 func (j *customerJourney) requireKeysGuarded(etcd *tenant, schema, refusal string) {
-	output, err := j.deleteKeys(etcd, schema, "nobody")
+	output, err := j.deleteKeys(etcd, schema, "unknown-user")
 	require.Error(j.t, err)
 	require.Contains(j.t, output, refusal)
 }

@@ -114,5 +114,5 @@ func TestRemainsAreNotRestoredIntoAnEmptySuccessorWithTheSamePrefix(t *testing.T
 		require.NotNil(t, refusalAfter(key, named), key)
 	}
 	require.Nil(t, refusalAfter("namespaces/default", Request{}), "the prefix is another program's")
-	require.Nil(t, refusalAfter("configmaps/shop/settings", named), "no server writes that by itself")
+	require.Nil(t, refusalAfter("configmaps/shop/settings", named), "only a user writes that key")
 }
