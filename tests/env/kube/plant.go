@@ -124,6 +124,7 @@ func CRDDirs(root string) []string {
 	return []string{
 		filepath.Join(root, "charts", "etcd-controller", "files", "crds"),
 		filepath.Join(root, "tests", "env", "crds"),
+		filepath.Join(root, "tests", "env", "etcdoperator", "crds"),
 		filepath.Join(root, "tests", "env", "argocd"),
 	}
 }

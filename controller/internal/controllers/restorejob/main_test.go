@@ -84,7 +84,7 @@ func startTestEnv(ctx context.Context) error {
 		return err
 	}
 	err = testEnv.cluster.PlantCRDs(ctx, filepath.Join(root, "charts", "etcd-controller", "files", "crds"),
-		filepath.Join(root, "tests", "env", "crds"))
+		filepath.Join(root, "tests", "env", "crds"), filepath.Join(root, "tests", "env", "etcdoperator", "crds"))
 	if err != nil {
 		return err
 	}
