@@ -12,7 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-const clusterAPIVersion = "cluster.x-k8s.io/v1beta1"
+const clusterAPIVersion = "cluster.x-k8s.io/v1beta2"
 
 // remediationPeriod is long enough for a silent Node to become Unknown, which takes 50 seconds, and for the chart's
 // MachineHealthCheck to act on that 30 seconds later.

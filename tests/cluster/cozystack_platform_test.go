@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -14,8 +15,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/version"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/yaml"
 
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 )
 
@@ -24,18 +25,8 @@ const (
 	rootNamespace  = "tenant-root"
 )
 
-// The pool has explicit resources, so that it needs no instance type of KubeVirt.
-const kubernetesValues = `
-version: v1.%d
-controlPlane: {replicas: 1}
-nodeGroups:
-  md0:
-    minReplicas: %d
-    maxReplicas: 3
-    diskSize: 20Gi
-    instanceType: ""
-    resources: {cpu: 2, memory: 4Gi}
-`
+// kamajiControlPlaneVersion is the API of Cluster API's provider for Kamaji.
+const kamajiControlPlaneVersion = "controlplane.cluster.x-k8s.io/v1alpha1"
 
 // cozyRoot returns the root Tenant. It skips the test on a cluster without Cozystack.
 func (c *cluster) cozyRoot(t *testing.T) *tenant {
@@ -94,16 +85,67 @@ func (tn *tenant) createCozyTenant(name string, values map[string]any) *tenant {
 	return tn.cozyChild(name)
 }
 
-// createCozyKubernetes creates a Kubernetes application with one API server and the pool md0. It does not wait.
-func (tn *tenant) createCozyKubernetes(name string, workers int) controlPlane {
-	tn.t.Helper()
+// kubernetesMinor returns the version of the tenant control planes, as Cozystack's applications take it.
+func (tn *tenant) kubernetesMinor() string {
 	kubernetes, err := version.ParseGeneric(setting("KUBERNETES_VERSION", "v1.34.3"))
 	require.NoError(tn.t, err)
+	return fmt.Sprintf("v1.%d", kubernetes.Minor())
+}
 
-	var values map[string]any
-	require.NoError(tn.t, yaml.Unmarshal(fmt.Appendf(nil, kubernetesValues, kubernetes.Minor(), workers), &values))
-	tn.createCozyApp("Kubernetes", name, values)
-	return tn.cozyKubernetes(name)
+// createCozyApplication creates a Kubernetes application with one API server and its own etcd, and waits for both. The
+// methods of the returned control plane's tenant act on that etcd.
+func (tn *tenant) createCozyApplication(name string, members int) controlPlane {
+	tn.t.Helper()
+	tn.createCozyApp("Kubernetes", name, map[string]any{
+		"version":      tn.kubernetesMinor(),
+		"controlPlane": map[string]any{"replicas": int64(1)},
+		"etcd":         map[string]any{"replicas": int64(members)},
+	})
+	own := *tn
+	own.application = name
+	plane := own.cozyKubernetes(name)
+	plane.awaitCozyRelease(plane.name)
+	plane.awaitHealthy()
+	return plane
+}
+
+// createCozyKubernetes creates a Kubernetes application on the etcd that its Tenant has or inherits, as Cozystack did
+// before v1.8. It has one API server and the pool md0. It does not wait.
+func (tn *tenant) createCozyKubernetes(name string, workers int) controlPlane {
+	tn.t.Helper()
+	plane := tn.cozyKubernetes(name)
+	plane.keepSharedEtcd()
+	tn.createCozyApp("Kubernetes", name, map[string]any{
+		"version":      tn.kubernetesMinor(),
+		"controlPlane": map[string]any{"replicas": int64(1)},
+	})
+	// The pool has explicit resources, so that it needs no instance type of KubeVirt.
+	tn.createCozyApp("KubernetesNodes", name+"-md0", map[string]any{
+		"cluster":      name,
+		"version":      tn.kubernetesMinor(),
+		"minReplicas":  int64(workers),
+		"maxReplicas":  int64(3),
+		"instanceType": "",
+		"resources":    map[string]any{"cpu": int64(2), "memory": "4Gi"},
+	})
+	return plane
+}
+
+// keepSharedEtcd creates the application's KamajiControlPlane ahead of its release, which adopts it. The chart renders
+// no etcd if that object names another DataStore.
+func (p controlPlane) keepSharedEtcd() {
+	p.t.Helper()
+	namespace := &corev1.Namespace{}
+	require.NoError(p.t, p.Get(p.t.Context(), client.ObjectKey{Name: p.namespace}, namespace))
+	dataStore := namespace.Labels["namespace.cozystack.io/etcd"]
+	require.NotEmpty(p.t, dataStore, "namespace %s has no shared etcd", p.namespace)
+
+	object := p.objectOf(kamajiControlPlaneVersion, "KamajiControlPlane", p.name)
+	object.Object["spec"] = map[string]any{
+		"dataStoreName": dataStore,
+		"version":       setting("KUBERNETES_VERSION", "v1.34.3"),
+	}
+	require.NoError(p.t, client.IgnoreAlreadyExists(p.Create(p.t.Context(), object)))
 }
 
 // awaitCozyRelease waits until a HelmRelease is ready, which includes its hooks.
@@ -130,6 +172,35 @@ func (tn *tenant) awaitCozyRelease(name string) {
 		conditions := state.Status.Conditions
 		return unless(meta.IsStatusConditionTrue(conditions, "Ready"), "%v", conditions)
 	})
+}
+
+// removeCozyTenant deletes a child Tenant with its applications, jobs and Backups. KEEP keeps those of a failed test.
+func (tn *tenant) removeCozyTenant(name string, applications ...string) {
+	child := tn.cozyChild(name)
+	if tn.t.Failed() && setting("KEEP", "") != "" {
+		tn.t.Logf("keeping namespace %s", child.namespace)
+		return
+	}
+	child.removeAll(&backupsv1alpha1.Plan{}, &backupsv1alpha1.PlanList{})
+	child.removeAll(&backupsv1alpha1.RestoreJob{}, &backupsv1alpha1.RestoreJobList{})
+	child.removeAll(&backupsv1alpha1.BackupJob{}, &backupsv1alpha1.BackupJobList{})
+	child.removeCozystacksBackups()
+	child.removeBackups()
+	for _, application := range applications {
+		child.deleteCozyApp("Kubernetes", application)
+	}
+	tn.deleteCozyTenant(name)
+}
+
+// removeCozystacksBackups deletes the Backups of Cozystack's Kubernetes strategy, which the controller never removes.
+func (tn *tenant) removeCozystacksBackups() {
+	backups := &backupsv1alpha1.BackupList{}
+	require.NoError(tn.t, tn.List(context.Background(), backups, client.InNamespace(tn.namespace)))
+	for _, backup := range backups.Items {
+		if backup.Spec.StrategyRef.Kind == "Kubernetes" {
+			require.NoError(tn.t, client.IgnoreNotFound(tn.Delete(context.Background(), &backup)))
+		}
+	}
 }
 
 // deleteCozyApp deletes an application, and waits until its release is uninstalled.

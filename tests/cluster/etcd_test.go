@@ -32,7 +32,7 @@ func (tn *tenant) onMemberThrough(
 	call func(*clientv3.Client) error,
 ) error {
 	secret := &corev1.Secret{}
-	if err := tn.Get(ctx, tn.key("etcd-client-tls"), secret); err != nil {
+	if err := tn.Get(ctx, tn.key(tn.etcdName()+"-client-tls"), secret); err != nil {
 		return err
 	}
 	pair, err := tls.X509KeyPair(secret.Data["tls.crt"], secret.Data["tls.key"])
@@ -53,7 +53,7 @@ func (tn *tenant) memberClient(
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(ca)
 	return clientv3.New(clientv3.Config{
-		Endpoints:   []string{fmt.Sprintf("https://%s.%s.%s.svc:2379", member, release, tn.namespace)},
+		Endpoints:   []string{fmt.Sprintf("https://%s.%s.%s.svc:2379", member, tn.etcdName(), tn.namespace)},
 		TLS:         &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12},
 		Logger:      zap.NewNop(),
 		DialOptions: []grpc.DialOption{grpc.WithContextDialer(dial)},

@@ -54,7 +54,8 @@ func (tn *tenant) backUpWithClass(class string, plan *corev1.LocalObjectReferenc
 	tn.t.Helper()
 	j := &backupsv1alpha1.BackupJob{ObjectMeta: tn.generated("backup"), Spec: backupsv1alpha1.BackupJobSpec{
 		ApplicationRef: corev1.TypedLocalObjectReference{
-			APIGroup: ptr.To(backupsv1alpha1.DefaultApplicationGroup), Kind: backupsv1alpha1.EtcdApplicationKind, Name: release,
+			APIGroup: ptr.To(backupsv1alpha1.DefaultApplicationGroup), Kind: backupsv1alpha1.EtcdApplicationKind,
+			Name: tn.etcdName(),
 		},
 		BackupClassName: class, PlanRef: plan,
 	}}
@@ -88,7 +89,7 @@ func (tn *tenant) restore(backup string, options map[string]any) job {
 
 func (tn *tenant) request(spec opsv1alpha1.EtcdOpsRequestSpec) job {
 	tn.t.Helper()
-	spec.ClusterRef.Name = release
+	spec.ClusterRef.Name = tn.etcdName()
 	r := &opsv1alpha1.EtcdOpsRequest{ObjectMeta: tn.generated("request"), Spec: spec}
 	require.NoError(tn.t, tn.Create(tn.t.Context(), r))
 	return job{r.Name, func(ctx context.Context) (progress, error) {

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -258,7 +259,7 @@ func (p pluginUser) run(args ...string) (string, error) {
 	defer cancel()
 	cmd := p.newCommand(ctx, args...)
 	var stderr strings.Builder
-	cmd.Stdin = strings.NewReader(p.namespace + "/" + release + "\n")
+	cmd.Stdin = strings.NewReader(p.confirmation())
 	cmd.Stderr = &stderr
 	stdout, err := cmd.Output()
 	if err != nil {
@@ -268,6 +269,11 @@ func (p pluginUser) run(args ...string) (string, error) {
 		p.t.Logf("stderr of %s:\n%s", args[0], &stderr)
 	}
 	return string(stdout), nil
+}
+
+// confirmation returns the answer to a prompt: the name of the application if the tenant has one, or else of the etcd.
+func (p pluginUser) confirmation() string {
+	return p.key(cmp.Or(p.application, release)).String() + "\n"
 }
 
 func (p pluginUser) mustRun(args ...string) string {

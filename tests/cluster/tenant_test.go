@@ -30,7 +30,7 @@ const (
 	suiteLabel = "cozy-etcd.io/test-cluster"
 )
 
-// tenant is a dedicated namespace with one release of charts/etcd.
+// tenant is a dedicated namespace with one release of charts/etcd, or with a Kubernetes application's own etcd.
 type tenant struct {
 	*cluster
 	t         *testing.T
@@ -38,6 +38,16 @@ type tenant struct {
 	values    map[string]any
 	dataStore string // of its control planes, if that is not named after the namespace
 	reusable  bool   // KEEP keeps it after a success too
+	// application is the Kubernetes application whose own etcd the methods act on. If it is empty, they act on the release.
+	application string
+}
+
+// etcdName returns the name of the EtcdCluster.
+func (tn *tenant) etcdName() string {
+	if tn.application == "" {
+		return release
+	}
+	return tn.cozyKubernetes(tn.application).name + "-etcd"
 }
 
 // newTenant creates an empty namespace.
@@ -124,7 +134,7 @@ func (tn *tenant) patch(object client.Object, patch string) {
 
 func (tn *tenant) etcdCluster() *etcdv1alpha2.EtcdCluster {
 	etcd := &etcdv1alpha2.EtcdCluster{}
-	require.NoError(tn.t, tn.Get(tn.t.Context(), tn.key(release), etcd))
+	require.NoError(tn.t, tn.Get(tn.t.Context(), tn.key(tn.etcdName()), etcd))
 	return etcd
 }
 
@@ -136,7 +146,7 @@ func (tn *tenant) pods(ctx context.Context, labels client.MatchingLabels) ([]cor
 
 // memberPods leaves out the Pods of snapshots, which carry the same labels.
 func (tn *tenant) memberPods(ctx context.Context) ([]corev1.Pod, error) {
-	pods, err := tn.pods(ctx, client.MatchingLabels{etcdv1alpha2.LabelCluster: release})
+	pods, err := tn.pods(ctx, client.MatchingLabels{etcdv1alpha2.LabelCluster: tn.etcdName()})
 	return slices.DeleteFunc(pods, func(p corev1.Pod) bool { return p.Spec.Containers[0].Name != "etcd" }), err
 }
 
@@ -161,7 +171,7 @@ func (tn *tenant) awaitHealthy() {
 // healthy returns an error unless the cluster has as many ready voters as its spec asks for.
 func (tn *tenant) healthy(ctx context.Context) error {
 	etcd := &etcdv1alpha2.EtcdCluster{}
-	if err := tn.Get(ctx, tn.key(release), etcd); err != nil {
+	if err := tn.Get(ctx, tn.key(tn.etcdName()), etcd); err != nil {
 		return err
 	}
 	pods, err := tn.memberPods(ctx)

@@ -67,7 +67,7 @@ func (p pluginUser) pasteUndo(output string) string {
 
 	shell := exec.CommandContext(p.t.Context(), "sh", "-c", p.binary+" "+undo[2])
 	shell.Env = append(os.Environ(), "KUBECONFIG="+p.kubeconfig)
-	shell.Stdin = strings.NewReader(p.namespace + "/" + release + "\n")
+	shell.Stdin = strings.NewReader(p.confirmation())
 	result, err := shell.CombinedOutput()
 	p.t.Logf("%s\n%s", undo[1], result)
 	require.NoError(p.t, err)
