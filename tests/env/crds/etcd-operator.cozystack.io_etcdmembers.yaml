@@ -589,6 +589,19 @@ spec:
                           bucket:
                             minLength: 1
                             type: string
+                          caSecretRef:
+                            properties:
+                              key:
+                                type: string
+                              name:
+                                default: ""
+                                type: string
+                              optional:
+                                type: boolean
+                            required:
+                            - key
+                            type: object
+                            x-kubernetes-map-type: atomic
                           credentialsSecretRef:
                             properties:
                               name:
@@ -601,6 +614,8 @@ spec:
                             type: string
                           forcePathStyle:
                             type: boolean
+                          insecureSkipTLSVerify:
+                            type: boolean
                           key:
                             type: string
                           region:
@@ -610,6 +625,19 @@ spec:
                         - credentialsSecretRef
                         - endpoint
                         type: object
+                        x-kubernetes-validations:
+                        - message: caSecretRef.name and caSecretRef.key must not be
+                            empty
+                          rule: '!has(self.caSecretRef) || (has(self.caSecretRef.name)
+                            && size(self.caSecretRef.name) != 0 && size(self.caSecretRef.key)
+                            != 0)'
+                        - message: caSecretRef.optional must not be true
+                          rule: '!(has(self.caSecretRef) && has(self.caSecretRef.optional)
+                            && self.caSecretRef.optional)'
+                        - message: set either caSecretRef or insecureSkipTLSVerify,
+                            and not both
+                          rule: '!has(self.caSecretRef) || !has(self.insecureSkipTLSVerify)
+                            || !self.insecureSkipTLSVerify'
                     type: object
                     x-kubernetes-validations:
                     - message: either s3 or pvc must be set, and not both
@@ -670,6 +698,22 @@ spec:
                     type: object
                     x-kubernetes-map-type: atomic
                 type: object
+              tolerations:
+                items:
+                  properties:
+                    effect:
+                      type: string
+                    key:
+                      type: string
+                    operator:
+                      type: string
+                    tolerationSeconds:
+                      format: int64
+                      type: integer
+                    value:
+                      type: string
+                  type: object
+                type: array
               topologySpreadConstraints:
                 items:
                   properties:

@@ -60,6 +60,19 @@ spec:
                       bucket:
                         minLength: 1
                         type: string
+                      caSecretRef:
+                        properties:
+                          key:
+                            type: string
+                          name:
+                            default: ""
+                            type: string
+                          optional:
+                            type: boolean
+                        required:
+                        - key
+                        type: object
+                        x-kubernetes-map-type: atomic
                       credentialsSecretRef:
                         properties:
                           name:
@@ -72,6 +85,8 @@ spec:
                         type: string
                       forcePathStyle:
                         type: boolean
+                      insecureSkipTLSVerify:
+                        type: boolean
                       key:
                         type: string
                       region:
@@ -81,6 +96,18 @@ spec:
                     - credentialsSecretRef
                     - endpoint
                     type: object
+                    x-kubernetes-validations:
+                    - message: caSecretRef.name and caSecretRef.key must not be empty
+                      rule: '!has(self.caSecretRef) || (has(self.caSecretRef.name)
+                        && size(self.caSecretRef.name) != 0 && size(self.caSecretRef.key)
+                        != 0)'
+                    - message: caSecretRef.optional must not be true
+                      rule: '!(has(self.caSecretRef) && has(self.caSecretRef.optional)
+                        && self.caSecretRef.optional)'
+                    - message: set either caSecretRef or insecureSkipTLSVerify, and
+                        not both
+                      rule: '!has(self.caSecretRef) || !has(self.insecureSkipTLSVerify)
+                        || !self.insecureSkipTLSVerify'
                 type: object
                 x-kubernetes-validations:
                 - message: either s3 or pvc must be set, and not both
@@ -89,6 +116,9 @@ spec:
             - clusterRef
             - destination
             type: object
+            x-kubernetes-validations:
+            - message: 'spec cannot be changed: create another EtcdSnapshot'
+              rule: self == oldSelf
           status:
             properties:
               artifact:

@@ -90,6 +90,15 @@ spec:
                 description: BackupClassName is the name of the BackupClass that each
                   BackupJob uses.
                 type: string
+              concurrencyPolicy:
+                description: |-
+                  ConcurrencyPolicy defines what happens to a run that is due while an earlier run of this Plan is unfinished. Allow
+                  creates its BackupJob anyway. Forbid delays it by up to five minutes and then skips it, unless the earlier run is
+                  24 hours old. If the field is not set, the run is skipped at once.
+                enum:
+                - Allow
+                - Forbid
+                type: string
               schedule:
                 description: Schedule defines when BackupJobs are created.
                 properties:
@@ -169,6 +178,11 @@ spec:
                   - type
                   type: object
                 type: array
+              lastScheduleTime:
+                description: LastScheduleTime is the time up to which each scheduled
+                  run was started, skipped or missed.
+                format: date-time
+                type: string
             type: object
         type: object
     selectableFields:

@@ -1113,6 +1113,32 @@ spec:
                                 description: Bucket is the name of the bucket.
                                 minLength: 1
                                 type: string
+                              caSecretRef:
+                                description: |-
+                                  CASecretRef selects PEM certificates in a Secret of the cluster's namespace, which are trusted in addition to the
+                                  system roots. It requires etcd-operator v0.6.0.
+                                properties:
+                                  key:
+                                    description: The key of the secret to select from.  Must
+                                      be a valid secret key.
+                                    type: string
+                                  name:
+                                    default: ""
+                                    description: |-
+                                      Name of the referent.
+                                      This field is effectively required, but due to backwards compatibility is
+                                      allowed to be empty. Instances of this type with an empty value here are
+                                      almost certainly wrong.
+                                      More info: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/#names
+                                    type: string
+                                  optional:
+                                    description: Specify whether the Secret or its
+                                      key must be defined
+                                    type: boolean
+                                required:
+                                - key
+                                type: object
+                                x-kubernetes-map-type: atomic
                               credentialsSecretRef:
                                 description: CredentialsSecretRef names the Secret
                                   with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
@@ -1137,6 +1163,10 @@ spec:
                                   the URL path instead of the host name. Defaults
                                   to false.
                                 type: boolean
+                              insecureSkipTLSVerify:
+                                description: InsecureSkipTLSVerify accepts any certificate
+                                  of the object store. It requires etcd-operator v0.6.0.
+                                type: boolean
                               key:
                                 description: Key is the key of the object to restore,
                                   or the key prefix of a new snapshot.
@@ -1149,6 +1179,19 @@ spec:
                             - credentialsSecretRef
                             - endpoint
                             type: object
+                            x-kubernetes-validations:
+                            - message: caSecretRef.name and caSecretRef.key must not
+                                be empty
+                              rule: '!has(self.caSecretRef) || (has(self.caSecretRef.name)
+                                && size(self.caSecretRef.name) != 0 && size(self.caSecretRef.key)
+                                != 0)'
+                            - message: caSecretRef.optional must not be true
+                              rule: '!(has(self.caSecretRef) && has(self.caSecretRef.optional)
+                                && self.caSecretRef.optional)'
+                            - message: set either caSecretRef or insecureSkipTLSVerify,
+                                and not both
+                              rule: '!has(self.caSecretRef) || !has(self.insecureSkipTLSVerify)
+                                || !self.insecureSkipTLSVerify'
                         type: object
                         x-kubernetes-validations:
                         - message: either s3 or pvc must be set, and not both
@@ -1458,6 +1501,47 @@ spec:
                     - message: tls.peer takes either secretRef or certManager
                       rule: has(self.secretRef) != has(self.certManager)
                 type: object
+              tolerations:
+                description: Tolerations let the member Pods run on tainted nodes.
+                  They require etcd-operator v0.6.0.
+                items:
+                  description: |-
+                    The pod this Toleration is attached to tolerates any taint that matches
+                    the triple <key,value,effect> using the matching operator <operator>.
+                  properties:
+                    effect:
+                      description: |-
+                        Effect indicates the taint effect to match. Empty means match all taint effects.
+                        When specified, allowed values are NoSchedule, PreferNoSchedule and NoExecute.
+                      type: string
+                    key:
+                      description: |-
+                        Key is the taint key that the toleration applies to. Empty means match all taint keys.
+                        If the key is empty, operator must be Exists; this combination means to match all values and all keys.
+                      type: string
+                    operator:
+                      description: |-
+                        Operator represents a key's relationship to the value.
+                        Valid operators are Exists, Equal, Lt, and Gt. Defaults to Equal.
+                        Exists is equivalent to wildcard for value, so that a pod can
+                        tolerate all taints of a particular category.
+                        Lt and Gt perform numeric comparisons (requires feature gate TaintTolerationComparisonOperators).
+                      type: string
+                    tolerationSeconds:
+                      description: |-
+                        TolerationSeconds represents the period of time the toleration (which must be
+                        of effect NoExecute, otherwise this field is ignored) tolerates the taint. By default,
+                        it is not set, which means tolerate the taint forever (do not evict). Zero and
+                        negative values will be treated as 0 (evict immediately) by the system.
+                      format: int64
+                      type: integer
+                    value:
+                      description: |-
+                        Value is the taint value the toleration matches to.
+                        If the operator is Exists, the value should be empty, otherwise just a regular string.
+                      type: string
+                  type: object
+                type: array
               topologySpreadConstraints:
                 description: TopologySpreadConstraints define how the member Pods
                   are spread across nodes or zones.
@@ -1869,7 +1953,8 @@ spec:
                         type: object
                     type: object
                   affinity:
-                    description: Affinity is the scheduling affinity of new members.
+                    description: Affinity is the scheduling affinity of the member
+                      Pods.
                     properties:
                       nodeAffinity:
                         description: Describes node affinity scheduling rules for
@@ -2788,8 +2873,8 @@ spec:
                         type: object
                     type: object
                   imagePullSecrets:
-                    description: ImagePullSecrets are the image pull Secrets of new
-                      members.
+                    description: ImagePullSecrets refer to the Secrets for pulling
+                      the images of the member Pods.
                     items:
                       description: |-
                         LocalObjectReference contains enough information to let you locate the
@@ -2924,9 +3009,50 @@ spec:
                           recreating the cluster.
                         type: string
                     type: object
+                  tolerations:
+                    description: Tolerations let the member Pods run on tainted nodes.
+                      They require etcd-operator v0.6.0.
+                    items:
+                      description: |-
+                        The pod this Toleration is attached to tolerates any taint that matches
+                        the triple <key,value,effect> using the matching operator <operator>.
+                      properties:
+                        effect:
+                          description: |-
+                            Effect indicates the taint effect to match. Empty means match all taint effects.
+                            When specified, allowed values are NoSchedule, PreferNoSchedule and NoExecute.
+                          type: string
+                        key:
+                          description: |-
+                            Key is the taint key that the toleration applies to. Empty means match all taint keys.
+                            If the key is empty, operator must be Exists; this combination means to match all values and all keys.
+                          type: string
+                        operator:
+                          description: |-
+                            Operator represents a key's relationship to the value.
+                            Valid operators are Exists, Equal, Lt, and Gt. Defaults to Equal.
+                            Exists is equivalent to wildcard for value, so that a pod can
+                            tolerate all taints of a particular category.
+                            Lt and Gt perform numeric comparisons (requires feature gate TaintTolerationComparisonOperators).
+                          type: string
+                        tolerationSeconds:
+                          description: |-
+                            TolerationSeconds represents the period of time the toleration (which must be
+                            of effect NoExecute, otherwise this field is ignored) tolerates the taint. By default,
+                            it is not set, which means tolerate the taint forever (do not evict). Zero and
+                            negative values will be treated as 0 (evict immediately) by the system.
+                          format: int64
+                          type: integer
+                        value:
+                          description: |-
+                            Value is the taint value the toleration matches to.
+                            If the operator is Exists, the value should be empty, otherwise just a regular string.
+                          type: string
+                      type: object
+                    type: array
                   topologySpreadConstraints:
-                    description: TopologySpreadConstraints are the spread constraints
-                      of new members.
+                    description: TopologySpreadConstraints define how the member Pods
+                      are spread across nodes or zones.
                     items:
                       description: TopologySpreadConstraint specifies how to spread
                         matching pods among the given topology.

@@ -339,7 +339,7 @@ spec:
 
                   These types roll out the current spec of the EtcdCluster: VerticalScaling (spec.resources), Reconfigure
                   (spec.options), UpdateVersion (spec.version), VolumeExpansion (spec.storage.size) and Restart (spec.affinity,
-                  spec.topologySpreadConstraints and spec.imagePullSecrets).
+                  spec.topologySpreadConstraints, spec.tolerations and spec.imagePullSecrets).
 
                   HorizontalScaling changes the number of members. ReplaceMember recreates one member with an empty volume.
                   MoveLeader transfers leadership. Compact discards old revisions. Defragment releases free pages of the database

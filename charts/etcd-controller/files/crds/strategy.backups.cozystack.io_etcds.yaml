@@ -77,6 +77,32 @@ spec:
                             description: Bucket is the name of the bucket.
                             minLength: 1
                             type: string
+                          caSecretRef:
+                            description: |-
+                              CASecretRef selects PEM certificates in a Secret of the application's namespace, which are trusted in addition to
+                              the system roots. Its name can be a template. It requires etcd-operator v0.6.0.
+                            properties:
+                              key:
+                                description: The key of the secret to select from.  Must
+                                  be a valid secret key.
+                                type: string
+                              name:
+                                default: ""
+                                description: |-
+                                  Name of the referent.
+                                  This field is effectively required, but due to backwards compatibility is
+                                  allowed to be empty. Instances of this type with an empty value here are
+                                  almost certainly wrong.
+                                  More info: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/#names
+                                type: string
+                              optional:
+                                description: Specify whether the Secret or its key
+                                  must be defined
+                                type: boolean
+                            required:
+                            - key
+                            type: object
+                            x-kubernetes-map-type: atomic
                           credentialsSecretRef:
                             description: |-
                               CredentialsSecretRef refers to a Secret in the application's namespace with the keys AWS_ACCESS_KEY_ID and
@@ -99,6 +125,11 @@ spec:
                             description: ForcePathStyle puts the bucket name in the
                               URL path instead of the host name. Defaults to false.
                             type: boolean
+                          insecureSkipTLSVerify:
+                            description: |-
+                              InsecureSkipTLSVerify accepts any certificate of the object store. Together with caSecretRef, it applies only in
+                              namespaces that lack those certificates. It requires etcd-operator v0.6.0. Defaults to false.
+                            type: boolean
                           key:
                             description: |-
                               Key is the prefix of the object keys, such as "{{ .Application.metadata.namespace }}/{{
@@ -114,6 +145,15 @@ spec:
                         - credentialsSecretRef
                         - endpoint
                         type: object
+                        x-kubernetes-validations:
+                        - message: caSecretRef.name and caSecretRef.key must not be
+                            empty
+                          rule: '!has(self.caSecretRef) || (has(self.caSecretRef.name)
+                            && size(self.caSecretRef.name) != 0 && size(self.caSecretRef.key)
+                            != 0)'
+                        - message: caSecretRef.optional must not be true
+                          rule: '!(has(self.caSecretRef) && has(self.caSecretRef.optional)
+                            && self.caSecretRef.optional)'
                     required:
                     - s3
                     type: object

@@ -119,4 +119,7 @@ type UnderlyingS3 struct {
 	Region               string                      `json:"region,omitempty"`
 	ForcePathStyle       bool                        `json:"forcePathStyle,omitempty"`
 	CredentialsSecretRef corev1.LocalObjectReference `json:"credentialsSecretRef"`
+	// Only Cozystack's built-in driver reads these two. The controller takes them from the strategy.
+	CASecretRef           *corev1.SecretKeySelector `json:"caSecretRef,omitempty"`
+	InsecureSkipTLSVerify bool                      `json:"insecureSkipTLSVerify,omitempty"`
 }

@@ -147,6 +147,11 @@ const (
 	MetadataForcePathStyle = "etcd.aenix.io/force-path-style"
 	// MetadataCredentialsSecretName names the Secret in the Backup's namespace.
 	MetadataCredentialsSecretName = "etcd.aenix.io/credentials-secret-name" //nolint:gosec // the name of a key
+	// MetadataCASecretName and MetadataCASecretKey select the store's CAs in a Secret of the Backup's namespace.
+	MetadataCASecretName = "etcd.aenix.io/ca-secret-name" //nolint:gosec // the name of a key
+	MetadataCASecretKey  = "etcd.aenix.io/ca-secret-key"  //nolint:gosec // the name of a key
+	// MetadataInsecureSkipTLSVerify is "true" or absent.
+	MetadataInsecureSkipTLSVerify = "etcd.aenix.io/insecure-skip-tls-verify"
 	// MetadataBackupName is the EtcdSnapshot's name, the object's file name without its extension.
 	MetadataBackupName = "etcd.aenix.io/backup-name"
 )

@@ -47,7 +47,22 @@ type PlanSpec struct {
 	BackupClassName string `json:"backupClassName"`
 	// Schedule defines when BackupJobs are created.
 	Schedule PlanSchedule `json:"schedule"`
+	// ConcurrencyPolicy defines what happens to a run that is due while an earlier run of this Plan is unfinished. Allow
+	// creates its BackupJob anyway. Forbid delays it by up to five minutes and then skips it, unless the earlier run is
+	// 24 hours old. If the field is not set, the run is skipped at once.
+	// +optional
+	ConcurrencyPolicy ConcurrencyPolicy `json:"concurrencyPolicy,omitempty"`
 }
+
+// ConcurrencyPolicy defines whether the runs of a Plan may overlap.
+// +kubebuilder:validation:Enum=Allow;Forbid
+type ConcurrencyPolicy string
+
+// Values of ConcurrencyPolicy.
+const (
+	ConcurrencyAllow  ConcurrencyPolicy = "Allow"
+	ConcurrencyForbid ConcurrencyPolicy = "Forbid"
+)
 
 // PlanSchedule is a recurring schedule.
 type PlanSchedule struct {
@@ -65,4 +80,7 @@ type PlanStatus struct {
 	// Conditions report the state of the Plan, such as Ready and Retention.
 	// +optional
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
+	// LastScheduleTime is the time up to which each scheduled run was started, skipped or missed.
+	// +optional
+	LastScheduleTime *metav1.Time `json:"lastScheduleTime,omitempty"`
 }

@@ -71,18 +71,11 @@ type EtcdClusterSpec struct {
 	// Bootstrap defines the initial data of the cluster. It is immutable.
 	// +optional
 	Bootstrap *BootstrapSpec `json:"bootstrap,omitempty"`
-	// Affinity is the scheduling affinity of the member Pods.
-	// +optional
-	Affinity *corev1.Affinity `json:"affinity,omitempty"`
-	// TopologySpreadConstraints define how the member Pods are spread across nodes or zones.
-	// +optional
-	TopologySpreadConstraints []corev1.TopologySpreadConstraint `json:"topologySpreadConstraints,omitempty"`
+	// Placement determines where the member Pods may run.
+	Placement `json:",inline"`
 	// AdditionalMetadata holds labels and annotations for the objects that the operator creates.
 	// +optional
 	AdditionalMetadata *AdditionalMetadata `json:"additionalMetadata,omitempty"`
-	// ImagePullSecrets refer to the Secrets for pulling the images of the member Pods.
-	// +optional
-	ImagePullSecrets []corev1.LocalObjectReference `json:"imagePullSecrets,omitempty"`
 	// ProgressDeadlineSeconds is how long a change, including the first start, may take. If the first member is not discovered in time, the
 	// operator gives up permanently. Defaults to 600.
 	// +optional
@@ -217,16 +210,9 @@ type ObservedSpec struct {
 	// Options are the etcd options of new members.
 	// +optional
 	Options *EtcdOptions `json:"options,omitempty"`
-	// Affinity is the scheduling affinity of new members.
-	// +optional
-	Affinity *corev1.Affinity `json:"affinity,omitempty"`
-	// TopologySpreadConstraints are the spread constraints of new members.
-	// +optional
-	TopologySpreadConstraints []corev1.TopologySpreadConstraint `json:"topologySpreadConstraints,omitempty"`
+	// Placement determines where new members may run.
+	Placement `json:",inline"`
 	// AdditionalMetadata holds the extra labels and annotations of new members.
 	// +optional
 	AdditionalMetadata *AdditionalMetadata `json:"additionalMetadata,omitempty"`
-	// ImagePullSecrets are the image pull Secrets of new members.
-	// +optional
-	ImagePullSecrets []corev1.LocalObjectReference `json:"imagePullSecrets,omitempty"`
 }

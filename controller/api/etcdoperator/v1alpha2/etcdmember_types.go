@@ -65,21 +65,15 @@ type EtcdMemberSpec struct {
 	// TLS as the member's Pod mounts it.
 	// +optional
 	TLS *MemberTLS `json:"tls,omitempty"`
-	// Restore is the snapshot from which the seed starts. The operator never clears it, so every new Pod reads the credentials again.
+	// Restore is the snapshot from which the seed starts. The operator never clears it. Before v0.6.0, every new Pod reads the
+	// credentials again.
 	// +optional
 	Restore *RestoreSpec `json:"restore,omitempty"`
-	// Affinity of the Pod.
-	// +optional
-	Affinity *corev1.Affinity `json:"affinity,omitempty"`
-	// TopologySpreadConstraints of the Pod.
-	// +optional
-	TopologySpreadConstraints []corev1.TopologySpreadConstraint `json:"topologySpreadConstraints,omitempty"`
+	// Placement of the Pod.
+	Placement `json:",inline"`
 	// AdditionalMetadata of the Pod.
 	// +optional
 	AdditionalMetadata *AdditionalMetadata `json:"additionalMetadata,omitempty"`
-	// ImagePullSecrets of the Pod.
-	// +optional
-	ImagePullSecrets []corev1.LocalObjectReference `json:"imagePullSecrets,omitempty"`
 }
 
 // MemberTLS is the cluster's TLS, resolved to Secrets.

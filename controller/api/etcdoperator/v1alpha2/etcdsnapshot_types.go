@@ -28,6 +28,7 @@ type EtcdSnapshotList struct {
 }
 
 // EtcdSnapshotSpec defines the cluster and the destination of a snapshot.
+// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="spec cannot be changed: create another EtcdSnapshot"
 type EtcdSnapshotSpec struct {
 	// ClusterRef names the EtcdCluster in the snapshot's namespace.
 	ClusterRef corev1.LocalObjectReference `json:"clusterRef"`

@@ -82,6 +82,9 @@ type SnapshotLocation struct {
 }
 
 // S3Location is a location in an S3 bucket.
+// +kubebuilder:validation:XValidation:rule="!has(self.caSecretRef) || (has(self.caSecretRef.name) && size(self.caSecretRef.name) != 0 && size(self.caSecretRef.key) != 0)",message="caSecretRef.name and caSecretRef.key must not be empty"
+// +kubebuilder:validation:XValidation:rule="!(has(self.caSecretRef) && has(self.caSecretRef.optional) && self.caSecretRef.optional)",message="caSecretRef.optional must not be true"
+// +kubebuilder:validation:XValidation:rule="!has(self.caSecretRef) || !has(self.insecureSkipTLSVerify) || !self.insecureSkipTLSVerify",message="set either caSecretRef or insecureSkipTLSVerify, and not both"
 type S3Location struct {
 	// Endpoint is the URL of the object store.
 	// +kubebuilder:validation:MinLength=1
@@ -100,6 +103,13 @@ type S3Location struct {
 	ForcePathStyle bool `json:"forcePathStyle,omitempty"`
 	// CredentialsSecretRef names the Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
 	CredentialsSecretRef corev1.LocalObjectReference `json:"credentialsSecretRef"`
+	// CASecretRef selects PEM certificates in a Secret of the cluster's namespace, which are trusted in addition to the
+	// system roots. It requires etcd-operator v0.6.0.
+	// +optional
+	CASecretRef *corev1.SecretKeySelector `json:"caSecretRef,omitempty"`
+	// InsecureSkipTLSVerify accepts any certificate of the object store. It requires etcd-operator v0.6.0.
+	// +optional
+	InsecureSkipTLSVerify bool `json:"insecureSkipTLSVerify,omitempty"`
 }
 
 // PVCLocation is a location on a PersistentVolumeClaim.

@@ -1,6 +1,7 @@
 package v1alpha1
 
 import (
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
@@ -56,6 +57,8 @@ type EtcdDestination struct {
 }
 
 // EtcdS3 is a location in an S3 bucket.
+// +kubebuilder:validation:XValidation:rule="!has(self.caSecretRef) || (has(self.caSecretRef.name) && size(self.caSecretRef.name) != 0 && size(self.caSecretRef.key) != 0)",message="caSecretRef.name and caSecretRef.key must not be empty"
+// +kubebuilder:validation:XValidation:rule="!(has(self.caSecretRef) && has(self.caSecretRef.optional) && self.caSecretRef.optional)",message="caSecretRef.optional must not be true"
 type EtcdS3 struct {
 	// Endpoint is the http or https URL of the object store, such as https://s3.example.com.
 	// +kubebuilder:validation:MinLength=1
@@ -77,6 +80,14 @@ type EtcdS3 struct {
 	// CredentialsSecretRef refers to a Secret in the application's namespace with the keys AWS_ACCESS_KEY_ID and
 	// AWS_SECRET_ACCESS_KEY.
 	CredentialsSecretRef SecretRef `json:"credentialsSecretRef"`
+	// CASecretRef selects PEM certificates in a Secret of the application's namespace, which are trusted in addition to
+	// the system roots. Its name can be a template. It requires etcd-operator v0.6.0.
+	// +optional
+	CASecretRef *corev1.SecretKeySelector `json:"caSecretRef,omitempty"`
+	// InsecureSkipTLSVerify accepts any certificate of the object store. Together with caSecretRef, it applies only in
+	// namespaces that lack those certificates. It requires etcd-operator v0.6.0. Defaults to false.
+	// +optional
+	InsecureSkipTLSVerify bool `json:"insecureSkipTLSVerify,omitempty"`
 }
 
 // SecretRef refers to a Secret.
