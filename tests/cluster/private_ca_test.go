@@ -41,7 +41,7 @@ func TestPrivateCA(t *testing.T) {
 	tn.checkData(tn, true)
 	restored := tn.members()[0]
 	isBundle := func(e corev1.EnvVar) bool { return e.Name == "AWS_CA_BUNDLE" }
-	require.True(t, slices.ContainsFunc(restored.Spec.InitContainers[0].Env, isBundle))
+	require.True(t, slices.ContainsFunc(restored.Spec.InitContainers[1].Env, isBundle), "the container restore")
 	require.False(t, slices.ContainsFunc(restored.Spec.Containers[0].Env, isBundle))
 
 	// The member's next Pod starts without the policy, as after an uninstall.

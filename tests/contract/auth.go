@@ -25,8 +25,8 @@ func authFacts(t *Target) []Fact {
 	facts := []Fact{
 		{
 			"auth-waits-for-secret",
-			"While the Secret in spec.auth is missing, the status stays as it was before the last member became ready: " +
-				"readyMembers is too low, the cluster is not Reconciled, and no condition explains why.",
+			"While the Secret in spec.auth is missing, the cluster is Available and counts its ready members. " +
+				"It is not Reconciled, and no condition explains why.",
 			authWaitsForSecret,
 		},
 		{
@@ -97,7 +97,7 @@ func (l *fixture) authState(ctx context.Context) (there, latched bool) {
 }
 
 // ensureAuthPending provides a cluster whose authentication cannot be enabled, because the password Secret is missing. Its member is ready,
-// but the cluster's status never reports that.
+// but the cluster is never Reconciled.
 func (l *fixture) ensureAuthPending(ctx context.Context) error {
 	if there, latched := l.authState(ctx); there && !latched {
 		return nil
@@ -123,16 +123,18 @@ func authWaitsForSecret(ctx context.Context, l *fixture) error {
 	if err := l.ensureAuthPending(ctx); err != nil {
 		return err
 	}
-	return l.consistently(ctx, "the stale status", func() error {
+	unsettled := func() error {
 		c := l.cluster(1)
-		if err := l.Client.Get(ctx, client.ObjectKeyFromObject(c), c); err != nil {
+		if err := l.condition(ctx, c, etcdv1alpha2.ConditionAvailable, etcdv1alpha2.ReasonQuorumHealthy); err != nil {
 			return err
 		}
-		if c.Status.AuthEnabled || c.Status.ReadyMembers != 0 || checkReconciled(c) == nil {
+		if c.Status.AuthEnabled || c.Status.ReadyMembers != 1 || checkReconciled(c) == nil {
 			return fmt.Errorf("authentication %v, %d ready, %s", c.Status.AuthEnabled, c.Status.ReadyMembers, describe(c.Status.Conditions))
 		}
 		return nil
-	})
+	}
+	const what = "a healthy cluster that is not Reconciled"
+	return errors.Join(l.until(ctx, what, unsettled), l.consistently(ctx, what, unsettled))
 }
 
 // snapshotBeforeAuth creates a snapshot of a cluster whose authentication is not enabled yet.

@@ -85,8 +85,7 @@ func targetOf(t *testing.T) *Target {
 	e := platform
 	return &Target{
 		Client: e.Client, Dial: e.Front.DialContext, ClusterDomain: "cluster.local", Version: "3.6.11", OtherMinor: "3.5.37",
-		RestoresItsMinorOnly: true,
-		Bin:                  e.Bin, AuthLatch: authLatch,
+		Bin: e.Bin, AuthLatch: authLatch,
 		Store: Store{
 			Inside: e.S3.Endpoint, Outside: e.S3.Endpoint, Denying: denying(t, e.S3.Endpoint), Bucket: e.S3.Bucket, Region: e.S3.Region,
 			AccessKey: e.S3.AccessKey, SecretKey: e.S3.SecretKey,
@@ -160,15 +159,6 @@ func TestFakeOperator(t *testing.T) {
 	checkAll(t, targetOf(t))
 }
 
-// TestLaterOperatorRestoresOlderMinor checks the only fact in which later operator versions differ.
-func TestLaterOperatorRestoresOlderMinor(t *testing.T) {
-	start(t, etcdoperator.Options{Mode: etcdoperator.Later})
-	target := targetOf(t)
-	target.RestoresItsMinorOnly = false
-	target.Version = "3.5.37"
-	require.NoError(t, checkFact(t, target, "restore-recovers-keys"))
-}
-
 // start runs an operator for one test.
 func start(t *testing.T, o etcdoperator.Options) *etcdoperator.Operator {
 	t.Helper()
@@ -215,7 +205,7 @@ func TestMutantsAreDetected(t *testing.T) {
 
 func TestFactNamesAreUnique(t *testing.T) {
 	var names []string
-	for _, s := range Scenes(&Target{RestoresItsMinorOnly: true, OtherMinor: "x", Store: Store{Denying: "x"}, AuthLatch: 1}) {
+	for _, s := range Scenes(&Target{OtherMinor: "x", Store: Store{Denying: "x"}, AuthLatch: 1}) {
 		for _, f := range s.Facts {
 			require.NotContains(t, names, f.Name)
 			require.NotEmpty(t, f.Statement)

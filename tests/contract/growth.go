@@ -8,6 +8,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -27,7 +28,8 @@ func growthFacts() []Fact {
 		},
 		{
 			"ready-count-is-stale",
-			"readyMembers is not refreshed while a member is being added.",
+			"readyMembers is not refreshed until the last member has been added. While that is an unready learner, " +
+				"the count is refreshed, and the conditions are not.",
 			readyCountIsStale,
 		},
 		{
@@ -149,6 +151,12 @@ func readyCountIsStale(ctx context.Context, l *fixture) error {
 			return errors.New("readyMembers is 1 while the second member joins")
 		}
 	}
+	countsWithoutDegraded := func(c *etcdv1alpha2.EtcdCluster) bool {
+		return c.Status.ReadyMembers == 2 && meta.FindStatusCondition(c.Status.Conditions, etcdv1alpha2.ConditionDegraded) == nil
+	}
+	if !slices.ContainsFunc(b.clusters, countsWithoutDegraded) {
+		return errors.New("readyMembers was never 2 before the last learner's promotion")
+	}
 	return nil
 }
 
@@ -186,7 +194,9 @@ func memberDeletionReplaces(ctx context.Context, l *fixture) error {
 	if err != nil {
 		return err
 	}
-	if err := l.Client.Delete(ctx, &ms[2]); err != nil {
+	// The operator's own chart has a policy that requires this annotation. Cozystack's package does not.
+	allow := client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"annotations":{"etcd-operator.cozystack.io/allow-deletion":"true"}}}`))
+	if err := errors.Join(l.Client.Patch(ctx, &ms[2], allow), l.Client.Delete(ctx, &ms[2])); err != nil {
 		return err
 	}
 	return l.waitReplaced(ctx, c, ms[2].Name, ms[2].Status.MemberID)

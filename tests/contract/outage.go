@@ -13,21 +13,36 @@ import (
 )
 
 func outageFacts(t *Target) []Fact {
-	if t.Guarded {
-		return nil
-	}
-	return []Fact{
+	facts := []Fact{
 		{
-			"lowered-count-keeps-member",
-			"A crashing member is kept if another client lowers readyMembers. The operator raises it once etcd answers.",
-			loweredCountKeepsMember,
+			"outage-is-reported",
+			"While etcd does not answer, the operator writes readyMembers and QuorumLost.",
+			outageIsReported,
 		},
 		{
-			"stale-count-deletes-member",
-			"readyMembers is not refreshed while etcd does not answer, so even the only member is deleted with its PVC.",
-			staleCountDeletesMember,
+			"ended-pod-is-replaced",
+			"A member's Pod in phase Failed is deleted and recreated, also without a quorum. The member and its PVC stay.",
+			endedPodIsReplaced,
+		},
+		{
+			"defrag-waits-for-members",
+			"While a member is down, an EtcdDefrag reports ClusterNotHealthy: a new one is Pending, and a started one stays Running. " +
+				"It completes once the member is back.",
+			defragWaitsForMembers,
 		},
 	}
+	if !t.Guarded {
+		facts = append(facts, Fact{
+			"outage-keeps-member",
+			"A crashing member is kept after five restarts, if readyMembers shows no quorum without it.",
+			outageKeepsMember,
+		})
+	}
+	return append(facts, Fact{
+		"ended-pod-releases-claim",
+		"An ended Pod is deleted even if its PVC is terminating, so that the PVC is deleted too.",
+		endedPodReleasesClaim,
+	})
 }
 
 // The schema accepts a duration that overflows in etcd, which then exits immediately.
@@ -69,33 +84,104 @@ func (l *fixture) waitRestarts(ctx context.Context, m *etcdv1alpha2.EtcdMember, 
 	})
 }
 
-func loweredCountKeepsMember(ctx context.Context, l *fixture) error {
+// repair ends the crashes of crashOnlyMember.
+func (l *fixture) repair(ctx context.Context, c *etcdv1alpha2.EtcdCluster, m *etcdv1alpha2.EtcdMember) error {
+	if err := l.restartWithRetention(ctx, m, "1h"); err != nil {
+		return err
+	}
+	return l.waitHealthy(ctx, c)
+}
+
+func (l *fixture) waitQuorumLost(ctx context.Context, c *etcdv1alpha2.EtcdCluster) error {
+	return l.until(ctx, "QuorumLost", func() error {
+		err := l.condition(ctx, c, etcdv1alpha2.ConditionAvailable, etcdv1alpha2.ReasonQuorumLost)
+		if err == nil && c.Status.ReadyMembers != 0 {
+			err = fmt.Errorf("readyMembers is %d", c.Status.ReadyMembers)
+		}
+		return err
+	})
+}
+
+func outageIsReported(ctx context.Context, l *fixture) error {
 	c, m, err := l.crashOnlyMember(ctx)
 	if err != nil {
 		return err
 	}
-	if err := l.waitRestarts(ctx, m, 1); err != nil {
+	if err := l.waitQuorumLost(ctx, c); err != nil {
 		return err
 	}
-	lower := client.RawPatch(types.MergePatchType, []byte(`{"status":{"readyMembers":0}}`))
-	if err := l.Client.Status().Patch(ctx, c, lower); err != nil {
+	return l.repair(ctx, c, m)
+}
+
+func outageKeepsMember(ctx context.Context, l *fixture) error {
+	c, m, err := l.crashOnlyMember(ctx)
+	if err != nil {
 		return err
 	}
 	if err := l.waitRestarts(ctx, m, 6); err != nil {
 		return err
 	}
-	if err := l.restartWithRetention(ctx, m, "1h"); err != nil {
-		return err
-	}
-	_, err = l.ensureCluster(ctx, 1)
-	return err
+	return l.repair(ctx, c, m)
 }
 
-func staleCountDeletesMember(ctx context.Context, l *fixture) error {
-	if _, _, err := l.crashOnlyMember(ctx); err != nil {
+// endPod makes the kubelet end a Pod in phase Failed, and waits for the next Pod of that name.
+func (l *fixture) endPod(ctx context.Context, pod *corev1.Pod) error {
+	deadline := client.RawPatch(types.MergePatchType, []byte(`{"spec":{"activeDeadlineSeconds":1}}`))
+	if err := l.Client.Patch(ctx, pod.DeepCopy(), deadline); err != nil {
 		return err
 	}
-	return l.within(ctx, 3*l.Patience, "the deletion of the only claim", func() error {
-		return l.checkEmpty(ctx, &corev1.PersistentVolumeClaimList{})
+	return l.until(ctx, "another Pod", func() error {
+		next := &corev1.Pod{}
+		err := l.Client.Get(ctx, client.ObjectKeyFromObject(pod), next)
+		if err == nil && next.UID == pod.UID {
+			err = fmt.Errorf("the Pod is still there, in phase %s", next.Status.Phase)
+		}
+		return err
+	})
+}
+
+func endedPodIsReplaced(ctx context.Context, l *fixture) error {
+	c, err := l.ensureCluster(ctx, 1)
+	if err != nil {
+		return err
+	}
+	pod, claim, err := l.onlyPod(ctx)
+	if err != nil {
+		return err
+	}
+	if err := l.endPod(ctx, pod); err != nil {
+		return err
+	}
+	if err := l.until(ctx, "a ready Pod", func() error { return l.podsReady(ctx, 1) }); err != nil {
+		return err
+	}
+	_, now, err := l.onlyPod(ctx)
+	if err != nil {
+		return err
+	}
+	if now.UID != claim.UID {
+		return errors.New("the member has another PVC")
+	}
+	return l.waitHealthy(ctx, c)
+}
+
+func endedPodReleasesClaim(ctx context.Context, l *fixture) error {
+	if _, err := l.ensureCluster(ctx, 1); err != nil {
+		return err
+	}
+	pod, claim, err := l.onlyPod(ctx)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(l.Client.Delete(ctx, claim), l.endPod(ctx, pod)); err != nil {
+		return err
+	}
+	return l.until(ctx, "the deletion of the PVC", func() error {
+		now := &corev1.PersistentVolumeClaim{}
+		err := l.Client.Get(ctx, client.ObjectKeyFromObject(claim), now)
+		if err == nil && now.UID == claim.UID {
+			return errors.New("it is still there")
+		}
+		return client.IgnoreNotFound(err)
 	})
 }

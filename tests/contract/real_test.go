@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	admissionv1 "k8s.io/api/admissionregistration/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/version"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -25,8 +26,12 @@ import (
 // creates and deletes namespaces named contract-*. Required variables: CONTRACT_S3_INSIDE and CONTRACT_S3_OUTSIDE (the endpoints for Pods
 // and for this process), CONTRACT_S3_BUCKET, CONTRACT_S3_ACCESS_KEY, CONTRACT_S3_SECRET_KEY. Optional: CONTRACT_S3_REGION,
 // CONTRACT_S3_DENYING, CONTRACT_CLUSTER_DOMAIN, CONTRACT_ETCD_VERSION, CONTRACT_OTHER_MINOR, CONTRACT_AUTH_LATCH,
-// CONTRACT_LATER_OPERATOR=true.
-func TestRealOperator(t *testing.T) {
+// CONTRACT_OPERATOR_VERSION.
+func TestRealOperator(t *testing.T) { checkAll(t, realTarget(t)) }
+
+// realTarget returns the operator of the cluster in CONTRACT_KUBECONFIG, or skips the test.
+func realTarget(t *testing.T) *Target {
+	t.Helper()
 	kubeconfig := os.Getenv("CONTRACT_KUBECONFIG")
 	if kubeconfig == "" {
 		t.Skip("CONTRACT_KUBECONFIG is not set; use make contract KUBECONFIG=…")
@@ -44,11 +49,14 @@ func TestRealOperator(t *testing.T) {
 	err = c.Get(t.Context(), policy, &admissionv1.ValidatingAdmissionPolicy{})
 	require.NoError(t, client.IgnoreNotFound(err))
 	guarded := err == nil
-	checkAll(t, &Target{
+	operator, err := version.ParseSemantic(setting("OPERATOR_VERSION", "v0.5.6"))
+	require.NoError(t, err, "CONTRACT_OPERATOR_VERSION")
+	isV060 := operator.AtLeast(version.MajorMinor(0, 6))
+	return &Target{
 		Client: c, Dial: forwarder{config, c}.dial, ClusterDomain: setting("CLUSTER_DOMAIN", "cluster.local"),
 		Version: setting("ETCD_VERSION", "3.6.11"), OtherMinor: setting("OTHER_MINOR", ""),
-		RestoresItsMinorOnly: setting("LATER_OPERATOR", "") != "true",
-		AuthLatch:            latch, Bin: bin, Guarded: guarded,
+		RestoresOnce: isV060,
+		AuthLatch:    latch, Bin: bin, Guarded: guarded,
 		Store: Store{
 			Inside: required(t, "S3_INSIDE"), Outside: required(t, "S3_OUTSIDE"), Bucket: required(t, "S3_BUCKET"),
 			Region:    setting("S3_REGION", "us-east-1"),
@@ -56,7 +64,7 @@ func TestRealOperator(t *testing.T) {
 		},
 		// Three members take about 80 s to start, the kubelet syncs a changed Secret within 90 s, and five crashes take several minutes.
 		Patience: 4 * time.Minute, Quiet: 20 * time.Second,
-	})
+	}
 }
 
 func setting(name, fallback string) string {

@@ -39,15 +39,16 @@ func restoreFacts(t *Target) []Fact {
 			restoreTakesBareDatabase,
 		},
 		{
+			"restore-has-two-init-containers",
+			"The seed's Pod runs install-tools in the operator's image, and then restore in etcd's image. Neither has limits.",
+			restoreHasTwoInitContainers,
+		},
+		{
 			"restored-seed-needs-no-object",
 			"The init container of a recreated seed Pod keeps existing data, so the S3 object is not read again while the volume exists.",
 			restoredSeedNeedsNoObject,
 		},
-		{
-			"restored-seed-needs-credentials",
-			"EtcdMember.spec.restore is never cleared: a recreated seed Pod does not start without the credentials Secret, and quorum is lost.",
-			restoredSeedNeedsCredentials,
-		},
+		credentialsFact(t),
 		{
 			"restored-seed-drops-source",
 			"After spec.restore is removed from the EtcdMember, " +
@@ -66,14 +67,29 @@ func restoreFacts(t *Target) []Fact {
 			restoreRefusesMemory,
 		},
 	}
-	if t.RestoresItsMinorOnly && t.OtherMinor != "" {
+	if t.OtherMinor != "" {
 		facts = append(facts, Fact{
-			"restore-refuses-other-minor",
-			"The init container rejects another minor version.",
-			restoreRefusesOtherMinor,
+			"restore-takes-other-minor",
+			"A snapshot of another minor version is restored too, because the init container uses the etcdutl of etcd's image.",
+			restoreTakesOtherMinor,
 		})
 	}
 	return facts
+}
+
+func credentialsFact(t *Target) Fact {
+	if t.RestoresOnce {
+		return Fact{
+			"restored-seed-needs-no-credentials",
+			"A recreated seed Pod has no init containers, so it starts without the credentials Secret.",
+			restoredSeedNeedsNoCredentials,
+		}
+	}
+	return Fact{
+		"restored-seed-needs-credentials",
+		"EtcdMember.spec.restore is never cleared: a recreated seed Pod does not start without the credentials Secret, and quorum is lost.",
+		restoredSeedNeedsCredentials,
+	}
 }
 
 // savedSnapshot is a snapshot of a cluster with one key, which was changed afterwards.
@@ -244,13 +260,13 @@ func restoreTakesBareDatabase(ctx context.Context, l *fixture) error {
 	return l.waitHealthy(ctx, c)
 }
 
-// initState returns the state of the seed's init container.
+// initState returns the state of the seed's init container restore.
 func (l *fixture) initState(ctx context.Context) (corev1.ContainerStatus, error) {
 	pods, err := l.memberPods(ctx)
-	if err != nil || len(pods) != 1 || len(pods[0].Status.InitContainerStatuses) != 1 {
+	if err != nil || len(pods) != 1 || len(pods[0].Status.InitContainerStatuses) != 2 {
 		return corev1.ContainerStatus{}, fmt.Errorf("%d member Pods or no init container yet: %w", len(pods), err)
 	}
-	return pods[0].Status.InitContainerStatuses[0], nil
+	return pods[0].Status.InitContainerStatuses[1], nil
 }
 
 func (l *fixture) initFails(ctx context.Context, c *etcdv1alpha2.EtcdCluster) error {
@@ -282,17 +298,15 @@ func restoreFromMissingObject(ctx context.Context, l *fixture) error {
 	return l.initFails(ctx, c)
 }
 
-func restoreRefusesOtherMinor(ctx context.Context, l *fixture) error {
-	s, err := l.saved(ctx)
-	if err != nil {
-		return err
-	}
-	c := l.fromObject(s.key, 1)
-	c.Spec.Version = l.OtherMinor
-	if c, err = l.recreate(ctx, c); err != nil {
-		return err
-	}
-	return l.initFails(ctx, c)
+func restoreTakesOtherMinor(ctx context.Context, l *fixture) error {
+	other := *l.Target
+	other.Version = l.OtherMinor
+	return withFixture(ctx, &other, func(ctx context.Context, l *fixture) error {
+		if _, _, err := l.restoredSeed(ctx); err != nil {
+			return err
+		}
+		return l.checkData(ctx, l.save.revision)
+	})
 }
 
 // restoredSeed provides a restored single-member cluster and returns it with its Pod.

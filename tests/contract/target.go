@@ -45,10 +45,10 @@ type Target struct {
 	ClusterDomain string
 	// Version is an etcd version that the target can run. OtherMinor is one of another minor version; if empty, its fact is skipped.
 	Version, OtherMinor string
-	// RestoresItsMinorOnly is true for v0.5.4.
-	RestoresItsMinorOnly bool
-	// Guarded means that our controller or its policy keeps the operator from deleting members. That skips the facts
-	// about an outage.
+	// RestoresOnce is true from v0.6.0 on, where only the Pods of a seed that has never run have init containers.
+	RestoresOnce bool
+	// Guarded means that our controller or its policy keeps the operator from deleting members. That skips the fact
+	// that the operator keeps them in an outage.
 	Guarded bool
 	// AuthLatch is how long a snapshot waits for authentication to be enabled: 15 minutes on a real operator. Zero skips its fact.
 	AuthLatch time.Duration

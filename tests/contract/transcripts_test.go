@@ -20,6 +20,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdoperator"
 )
 
 // replay repeats on the fake what was done to the real operator in the transcripts. Each scenario starts from the result of the previous
@@ -27,6 +28,7 @@ import (
 type replay struct {
 	*fixture
 	cluster *etcdv1alpha2.EtcdCluster
+	faults  *etcdoperator.Faults // nil with a real operator
 }
 
 type scenario struct {
@@ -51,11 +53,11 @@ var scenarios = []scenario{
 func TestTranscripts(t *testing.T) {
 	dir := cmp.Or(os.Getenv("TRANSCRIPTS"), "testdata/transcripts")
 	t.Parallel()
-	_, err := sharedOperator()
+	operator, err := sharedOperator()
 	require.NoError(t, err)
 	target := targetOf(t)
 	require.NoError(t, withFixture(t.Context(), target, func(ctx context.Context, l *fixture) error {
-		s := &replay{fixture: l}
+		s := &replay{fixture: l, faults: &operator.Faults}
 		for _, c := range scenarios {
 			if s.cluster == nil && c.transcript != scenarios[0].transcript {
 				return errors.New("the first scenario failed, so the others have no cluster")
@@ -67,8 +69,12 @@ func TestTranscripts(t *testing.T) {
 }
 
 func (s *replay) run(ctx context.Context, t *testing.T, c scenario, file string) {
-	recorded, err := readHistory(file)
+	history, err := readHistory(file)
 	require.NoError(t, err)
+	// In the recordings, existing objects are listed within the first seconds.
+	recorded := timelines(history, listingTime.Seconds())
+	addStateOfV056(c.transcript, recorded)
+	defer s.faults.Inject(s.ns, etcdoperator.Plan{ReadyBeforePromotion: isReadyBeforePromotion(recorded)})()
 	if c.before != nil {
 		require.NoError(t, c.before(s, ctx))
 	}
@@ -82,12 +88,26 @@ func (s *replay) run(ctx context.Context, t *testing.T, c scenario, file string)
 	// On a busy machine, the last events may be delayed.
 	require.NoError(t, s.within(ctx, 20*time.Second, "the recorded history", func() error {
 		r.settle(ctx)
-		// In the recordings, existing objects are listed within the first two seconds.
-		if found := differences(timelines(recorded, 2), timelines(r.since(now.ResourceVersion), 0)); len(found) > 0 {
+		if found := differences(recorded, timelines(r.since(now.ResourceVersion), 0)); len(found) > 0 {
 			return errors.New(strings.Join(found, "\n"))
 		}
 		return nil
 	}))
+}
+
+// listingTime is the start of a recording, in which the watches list the existing objects.
+const listingTime = 2 * time.Second
+
+// isReadyBeforePromotion reports whether the last member that joined was ready as a learner. The operator's polls and
+// the kubelet's probes have the same period, so a recording can have either order.
+func isReadyBeforePromotion(recorded map[string]*timeline) bool {
+	var last *timeline
+	for _, key := range sortedKeys(recorded) {
+		if strings.HasPrefix(key, "EtcdMember/") {
+			last = recorded[key]
+		}
+	}
+	return last != nil && slices.Contains(last.states, "Ready=True/PodReady")
 }
 
 func readHistory(file string) ([]event, error) {

@@ -140,8 +140,9 @@ func credentialsAreDeleted(t *testing.T) {
 		require.NoError(t, platform.Client.List(t.Context(), pods, client.InNamespace(tenant.Namespace),
 			client.HasLabels{etcdv1alpha2.LabelCluster}))
 		return slices.ContainsFunc(pods.Items, func(p corev1.Pod) bool {
-			s := p.Status.InitContainerStatuses
-			return len(s) > 0 && s[0].State.Terminated != nil && s[0].State.Terminated.ExitCode == 0
+			return slices.ContainsFunc(p.Status.InitContainerStatuses, func(s corev1.ContainerStatus) bool {
+				return s.Name == "restore" && s.State.Terminated != nil && s.State.Terminated.ExitCode == 0
+			})
 		})
 	}, waitTimeout, harness.Poll, "the first member did not read its snapshot")
 	secret := &corev1.Secret{Namespace: tenant.Namespace, Name: "etcd-backup-credentials"}

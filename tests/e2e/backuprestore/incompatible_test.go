@@ -15,7 +15,6 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
-	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdserver"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
@@ -40,8 +39,6 @@ func TestIncompatibleSnapshotsDoNotAffectTheCluster(t *testing.T) {
 	})
 	stage.Controller(t, platform, "--operator-restore-minors=3.5,3.6")
 	t.Run("an operator that can restore 3.5", func(t *testing.T) {
-		platform.Operator.SetMode(etcdoperator.Later)
-		defer platform.Operator.SetMode(etcdoperator.V054)
 		a.t = t
 		a.requireRestores(t)
 	})

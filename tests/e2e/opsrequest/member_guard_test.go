@@ -54,19 +54,18 @@ func TestMembersThatAllCrashKeepTheirData(t *testing.T) {
 		require.NoError(t, err)
 	}
 
-	t.Log("the controller starts only after the operator has tried to delete the members")
+	t.Log("the operator reports the outage before the fifth restart")
 	crash()
-	for _, m := range members {
-		pod := &corev1.Pod{}
-		require.NoError(t, tenant.Await(ctx, m.Name, pod, 2*time.Minute, func() bool {
-			return pod.DeletionTimestamp != nil || pod.Status.ContainerStatuses[0].RestartCount > 5
-		}))
-		require.Nil(t, pod.DeletionTimestamp, "the operator has deleted member %s", m.Name)
-	}
+	awaitRestarts(t, tenant, members, 6)
+	repair()
+
+	t.Log("the Pods already have five restarts, so the operator tries to delete the members before it counts them again")
+	crash()
+	awaitRestarts(t, tenant, members, 2)
 	stage.Controller(t, platform)
 	repair()
 
-	t.Log("the Pods already have five restarts")
+	t.Log("the same while the controller runs")
 	crash()
 	repair()
 
@@ -83,6 +82,22 @@ func TestMembersThatAllCrashKeepTheirData(t *testing.T) {
 	got, err := harness.ReadKeys(ctx, stage.Login(t, tenant))
 	require.NoError(t, err)
 	require.Empty(t, want.Diff(got))
+}
+
+// awaitRestarts waits until each member has restarted that many more times.
+func awaitRestarts(t *testing.T, tenant *harness.Tenant, members []etcdv1alpha2.EtcdMember, more int32) {
+	t.Helper()
+	want := map[string]int32{}
+	for _, pod := range memberPods(t, tenant) {
+		want[pod.Name] = pod.Status.ContainerStatuses[0].RestartCount + more
+	}
+	for _, m := range members {
+		pod := &corev1.Pod{}
+		require.NoError(t, tenant.Await(t.Context(), m.Name, pod, 2*time.Minute, func() bool {
+			return pod.DeletionTimestamp != nil || pod.Status.ContainerStatuses[0].RestartCount >= want[m.Name]
+		}))
+		require.Nil(t, pod.DeletionTimestamp, "the operator has deleted member %s", m.Name)
+	}
 }
 
 // awaitOutageWithoutDeletions waits until the cluster and its members report the outage, which restores rely on.

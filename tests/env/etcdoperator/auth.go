@@ -51,9 +51,8 @@ func asksForPassword(err error) bool {
 }
 
 // enableAuth enables authentication once all members are ready. If it is already enabled, as after a restore, users and
-// passwords are not changed. Failures are retried without setting a condition, and the status is not refreshed until it
-// succeeds.
-func (c clusters) enableAuth(ctx context.Context, p *clusterState) error {
+// passwords are not changed. Failures are retried without setting a condition.
+func (c clusters) enableAuth(ctx context.Context, p *clusterState) {
 	err := c.withEtcd(ctx, p.cluster, p.running, func(call context.Context, etcd *clientv3.Client) error {
 		status, err := etcd.AuthStatus(call)
 		reportsEnabled := err == nil && status.Enabled
@@ -77,9 +76,5 @@ func (c clusters) enableAuth(ctx context.Context, p *clusterState) error {
 		_, err = etcd.AuthEnable(call)
 		return err
 	})
-	if err != nil {
-		return nil //nolint:nilerr // retried in the next reconcile, as in the real operator
-	}
-	p.cluster.Status.AuthEnabled = true
-	return c.save(ctx, p)
+	p.cluster.Status.AuthEnabled = err == nil
 }

@@ -26,6 +26,8 @@ type clusterState struct {
 	running  []etcdv1alpha2.EtcdMember // neither deleted nor dormant, oldest first
 	dormant  *etcdv1alpha2.EtcdMember
 	deleting bool // a member is being deleted
+	// unsettled is set if a promotion or the enabling of authentication needs another reconcile.
+	unsettled bool
 }
 
 func (p *clusterState) desired() int { return int(p.cluster.Status.Observed.Replicas) }
@@ -118,12 +120,11 @@ func (c clusters) step(ctx context.Context, p *clusterState) (ctrl.Result, error
 		return c.requeue(), nil
 	case p.ready() == 0 && reportedPaused(p.cluster):
 		// A resumed member answers seconds before its Pod is ready. Here, that is too brief for a call to etcd.
-		return c.report(ctx, p)
 	case p.desired() > 0 && c.promote(ctx, p):
-		return c.requeue(), nil // the status is not refreshed while a member is being added, or etcd does not answer
-	}
-	if p.desired() > 0 && p.complete() && awaitsAuth(p.cluster) {
-		return c.requeue(), c.enableAuth(ctx, p)
+		p.unsettled = true
+	case p.desired() > 0 && p.complete() && awaitsAuth(p.cluster):
+		c.enableAuth(ctx, p)
+		p.unsettled = true
 	}
 	return c.report(ctx, p)
 }

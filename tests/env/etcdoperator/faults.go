@@ -43,6 +43,13 @@ type Plan struct {
 	Adopts func(*etcdv1alpha2.EtcdCluster) (service string)
 	// NoMembersBeyond stops a cluster from growing beyond a number of members; negative means no limit.
 	NoMembersBeyond func(namespace, cluster string) int
+	// ReadyBeforePromotion makes the last member that joins ready while it is a learner. Otherwise it is promoted first.
+	// With a real operator, the order depends on when the kubelet probes the Pod.
+	ReadyBeforePromotion bool
+	// HoldPromotion keeps the last member that joins a learner, as if it had not caught up.
+	HoldPromotion bool
+	// HoldDefrag keeps an EtcdDefrag in phase Running after its first member, as if the next one took long.
+	HoldDefrag bool
 	// HoldSnapshot keeps a snapshot in its current phase.
 	HoldSnapshot func(*etcdv1alpha2.EtcdSnapshot) bool
 	// FailSnapshot fails a snapshot with the returned reason, unless that is empty.

@@ -17,7 +17,7 @@ import (
 )
 
 // EndPod ends a member's Pod in phase Succeeded or Failed, as a graceful node shutdown does, and waits for the status
-// update. The Pod remains until a client deletes it: the operator only creates Pods that are missing.
+// update. The operator then deletes the Pod, and creates another.
 func (o *Operator) EndPod(namespace, member string, phase corev1.PodPhase) error {
 	return o.node.End(namespace, member, phase)
 }
@@ -38,7 +38,7 @@ func (o *Operator) FillVolume(ctx context.Context, namespace, member string, fre
 	return o.node.Fill(ctx, client.ObjectKey{Namespace: namespace, Name: "data-" + member}, free)
 }
 
-// ProtectMembers installs the admission policy of the operator's newer chart for one namespace, and returns when it is
+// ProtectMembers installs the admission policy of the operator's own chart for one namespace, and returns when it is
 // enforced. An EtcdMember can then be deleted only with the allow-deletion annotation, or by the operator and
 // Kubernetes' own controllers. The fake operator runs as the environment's administrator, so that user is exempt too.
 // The namespace must already have a member.

@@ -58,6 +58,9 @@ func (r members) run(ctx context.Context, m *etcdv1alpha2.EtcdMember) (ctrl.Resu
 	if err != nil {
 		return ctrl.Result{}, err
 	}
+	if pod != nil && hasEnded(pod) && pod.DeletionTimestamp.IsZero() {
+		return r.requeue(), r.deleteEndedPod(ctx, m, pod)
+	}
 	if m.Spec.Storage.Medium == etcdv1alpha2.StorageMediumMemory {
 		hadPod := m.Status.PodUID != ""
 		hasSamePod := pod != nil && string(pod.UID) == m.Status.PodUID
@@ -73,7 +76,7 @@ func (r members) run(ctx context.Context, m *etcdv1alpha2.EtcdMember) (ctrl.Resu
 		if !r.secretsExist(ctx, m) {
 			return r.requeue(), nil
 		}
-		pod = memberPod(m, r.generation(), r.formed(ctx, m))
+		pod = memberPod(m, r.formed(ctx, m))
 		if err := controllerutil.SetControllerReference(m, pod, r.scheme); err != nil {
 			return ctrl.Result{}, err
 		}
@@ -100,6 +103,25 @@ func (r members) run(ctx context.Context, m *etcdv1alpha2.EtcdMember) (ctrl.Resu
 		return r.requeue(), nil
 	}
 	return ctrl.Result{}, nil
+}
+
+// reasonPodReplacing is the reason of a member's Ready condition while its ended Pod is replaced.
+const reasonPodReplacing = "PodReplacing"
+
+func hasEnded(pod *corev1.Pod) bool {
+	return pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
+}
+
+// deleteEndedPod deletes a Pod that no kubelet would restart. It checks neither the quorum nor whether the Pod is all
+// that keeps a deleted claim.
+func (r members) deleteEndedPod(ctx context.Context, m *etcdv1alpha2.EtcdMember, pod *corev1.Pod) error {
+	before := m.DeepCopy()
+	meta.SetStatusCondition(&m.Status.Conditions, condition(m.Generation, etcdv1alpha2.ConditionReady, false,
+		reasonPodReplacing, "the Pod has ended in phase "+string(pod.Status.Phase)))
+	if err := r.client.Status().Patch(ctx, m, client.MergeFrom(before)); err != nil {
+		return err
+	}
+	return client.IgnoreNotFound(r.client.Delete(ctx, pod, client.Preconditions{UID: &pod.UID}))
 }
 
 // pod returns the member's Pod. It returns an error while a Pod with that name has another owner.
@@ -235,11 +257,11 @@ func (o *Operator) tooEarly(namespace, pod string) bool {
 	if down {
 		return false
 	}
-	wait, err := early(ctx, cache, namespace, pod)
+	wait, err := early(ctx, cache, namespace, pod, o.Faults.in(namespace).ReadyBeforePromotion)
 	return wait || client.IgnoreNotFound(err) != nil
 }
 
-func early(ctx context.Context, reader client.Reader, namespace, pod string) (bool, error) {
+func early(ctx context.Context, reader client.Reader, namespace, pod string, readyBeforePromotion bool) (bool, error) {
 	m := &etcdv1alpha2.EtcdMember{}
 	c := &etcdv1alpha2.EtcdCluster{}
 	if err := reader.Get(ctx, client.ObjectKey{Namespace: namespace, Name: pod}, m); err != nil {
@@ -251,7 +273,7 @@ func early(ctx context.Context, reader client.Reader, namespace, pod string) (bo
 	if m.Spec.Bootstrap {
 		return c.Status.ClusterID == "" && !givenUp(c), nil
 	}
-	if m.Status.MemberID != "" || c.Status.Observed == nil {
+	if m.Status.MemberID != "" || c.Status.Observed == nil || readyBeforePromotion {
 		return false, nil
 	}
 	if m.Status.IsVoter {

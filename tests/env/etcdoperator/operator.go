@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/go-logr/logr"
@@ -44,7 +43,6 @@ type Operator struct {
 	node   *node.Node
 	log    logr.Logger
 	file   *os.File
-	mode   atomic.Value // Mode
 
 	serviceAccount client.Client // for Plan.AsServiceAccount
 
@@ -70,7 +68,6 @@ func Start(ctx context.Context, o Options) (*Operator, error) {
 		return nil, err
 	}
 	op := &Operator{opts: o, scheme: api.NewScheme(), log: zap.New(zap.WriteTo(file)), file: file}
-	op.SetMode(o.Mode)
 	if op.direct, err = client.New(o.Config, client.Options{Scheme: op.scheme}); err != nil {
 		return nil, fmt.Errorf("client of the fake operator: %w", err)
 	}
@@ -86,7 +83,6 @@ func Start(ctx context.Context, o Options) (*Operator, error) {
 	fakeAgent := agent.Agent{
 		Dial:         o.Router.DialContext,
 		Bin:          o.Bin,
-		Etcdutl:      op.etcdutl,
 		TrustAnyName: o.Mutant == TLSNamesUnverified,
 		CheckHash:    o.Mutant == RestoreWithHashCheck,
 	}
@@ -112,19 +108,6 @@ func Start(ctx context.Context, o Options) (*Operator, error) {
 		return nil, err
 	}
 	return op, nil
-}
-
-// SetMode simulates rolling out another operator generation. It applies to Pods and restores that start afterwards.
-func (o *Operator) SetMode(m Mode) { o.mode.Store(m) }
-
-func (o *Operator) generation() Mode { return o.mode.Load().(Mode) }
-
-// etcdutl returns the etcdutl version in the operator's image, or "" if it has none.
-func (o *Operator) etcdutl() string {
-	if o.generation() == Later {
-		return ""
-	}
-	return compiledEtcdutl
 }
 
 // hooks passes the node-level faults to the node.
@@ -242,6 +225,14 @@ func (o *Operator) setup(m ctrl.Manager) error {
 		Owns(&corev1.Pod{}).
 		Owns(&corev1.PersistentVolumeClaim{}).
 		Complete(members{o})
+	if err != nil {
+		return err
+	}
+	err = ctrl.NewControllerManagedBy(m).
+		Named("fake-defrags").
+		WithOptions(options).
+		For(newDefrag()).
+		Complete(defrags{o})
 	if err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-// Package etcdoperator is a fake of the cozystack etcd-operator (v1alpha2) that runs real etcd processes. It reproduces
+// Package etcdoperator is a fake of the cozystack etcd-operator v0.5.6 that runs real etcd processes. It reproduces
 // the operator's objects, conditions, order of events and quirks. tests/contract checks each of these, and also runs
 // against the real operator.
 package etcdoperator
@@ -11,20 +11,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/etcdoperator/node"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/front"
 )
-
-// Mode selects the operator generation to simulate.
-type Mode string
-
-const (
-	// V054 restores with its built-in etcdutl. It rejects other minor versions in the init container, after the old
-	// cluster is deleted.
-	V054 Mode = "v0.5.4"
-	// Later restores with the target image's own etcdutl.
-	Later Mode = "later"
-)
-
-// compiledEtcdutl is the version inside v0.5.4.
-const compiledEtcdutl = "3.6.11"
 
 // Mutant is a deliberate deviation from the real operator, used to test the contract suite.
 type Mutant string
@@ -48,7 +34,6 @@ type Options struct {
 	Router *front.Router
 	Bin    string // directory with etcd-<version> and etcdutl-<version>
 	Dir    string // working directory
-	Mode   Mode   // default V054
 	Mutant Mutant // default none
 	// ClusterDomain is the domain in reverse DNS names; default cluster.local.
 	ClusterDomain string
@@ -67,7 +52,6 @@ type Timing struct {
 }
 
 func (o Options) withDefaults() Options {
-	orDefault(&o.Mode, V054)
 	orDefault(&o.ClusterDomain, "cluster.local")
 	orDefault(&o.Timing.Poll, 250*time.Millisecond)
 	orDefault(&o.Timing.AuthLatch, 15*time.Minute)

@@ -14,9 +14,10 @@ import (
 
 const (
 	imageRepository = "quay.io/coreos/etcd"
-	operatorImage   = "ghcr.io/cozystack/cozystack/etcd-operator"
+	operatorImage   = "ghcr.io/cozystack/cozystack/etcd-operator:v0.5.6"
 	dataPath        = "/var/lib/etcd"
 	clientTLSPath   = "/etc/etcd/tls/client"
+	toolsPath       = "/tools"
 	peerTLSPath     = "/etc/etcd/tls/peer"
 )
 
@@ -58,7 +59,7 @@ func peerURL(m *etcdv1alpha2.EtcdMember) string {
 }
 
 // memberPod builds a member's Pod. Only the seed of a cluster that has not formed yet may start a new cluster.
-func memberPod(m *etcdv1alpha2.EtcdMember, mode Mode, formed bool) *corev1.Pod {
+func memberPod(m *etcdv1alpha2.EtcdMember, formed bool) *corev1.Pod {
 	labels := memberLabels(m.Spec.ClusterName, m.Name, m.Spec.AdditionalMetadata)
 	if m.Status.IsVoter {
 		labels[etcdv1alpha2.LabelRole] = etcdv1alpha2.RoleVoter
@@ -89,11 +90,13 @@ func memberPod(m *etcdv1alpha2.EtcdMember, mode Mode, formed bool) *corev1.Pod {
 		mounts = append(mounts, corev1.VolumeMount{Name: "tls-peer", MountPath: peerTLSPath, ReadOnly: true})
 	}
 	if m.Spec.Restore != nil && m.Spec.Restore.Source.S3 != nil {
-		pod.Spec.InitContainers = []corev1.Container{restoreContainer(m, mode, mounts[0])}
+		tools := corev1.Volume{Name: toolsVolume, EmptyDir: &corev1.EmptyDirVolumeSource{}}
+		pod.Spec.Volumes = append(pod.Spec.Volumes, tools)
+		pod.Spec.InitContainers = []corev1.Container{installToolsContainer(), restoreContainer(m, mounts[0])}
 	}
 	pod.Spec.Containers = []corev1.Container{{
 		Name:            etcdContainer,
-		Image:           imageRepository + ":v" + m.Spec.Version,
+		Image:           etcdImage(m),
 		ImagePullPolicy: corev1.PullIfNotPresent,
 		Command:         etcdCommand(m, formed),
 		VolumeMounts:    mounts,
@@ -116,6 +119,8 @@ func memberPod(m *etcdv1alpha2.EtcdMember, mode Mode, formed bool) *corev1.Pod {
 	}}
 	return pod
 }
+
+func etcdImage(m *etcdv1alpha2.EtcdMember) string { return imageRepository + ":v" + m.Spec.Version }
 
 // resources returns the member's resources, or small requests if it sets none.
 func resources(m *etcdv1alpha2.EtcdMember) corev1.ResourceRequirements {
@@ -201,23 +206,38 @@ func optionFlags(o *etcdv1alpha2.EtcdOptions) []string {
 	return flags
 }
 
-// restoreContainer is part of every Pod of a restored seed, so recreating that Pod needs the credentials Secret.
-func restoreContainer(m *etcdv1alpha2.EtcdMember, mode Mode, data corev1.VolumeMount) corev1.Container {
+// toolsVolume passes the operator's binary from one init container to the next.
+const toolsVolume = "restore-tools"
+
+func installToolsContainer() corev1.Container {
+	return corev1.Container{
+		Name:            "install-tools",
+		Image:           operatorImage,
+		ImagePullPolicy: corev1.PullIfNotPresent,
+		Command:         []string{"/manager", "install-tools"},
+		Env:             []corev1.EnvVar{{Name: "TOOLS_DEST_DIR", Value: toolsPath}},
+		VolumeMounts:    []corev1.VolumeMount{{Name: toolsVolume, MountPath: toolsPath}},
+		Resources:       corev1.ResourceRequirements{Requests: restoreRequests},
+	}
+}
+
+// restoreContainer runs in etcd's image, to use its etcdutl. It is part of every Pod of a restored seed, so recreating
+// that Pod needs the credentials Secret.
+func restoreContainer(m *etcdv1alpha2.EtcdMember, data corev1.VolumeMount) corev1.Container {
 	env := []corev1.EnvVar{
 		{Name: "ETCD_DATA_DIR", Value: dataPath},
 		{Name: "ETCD_MEMBER_NAME", Value: m.Name},
 		{Name: "ETCD_INITIAL_CLUSTER", Value: m.Spec.InitialCluster},
 		{Name: "ETCD_INITIAL_CLUSTER_TOKEN", Value: m.Spec.ClusterToken},
 		{Name: "ETCD_PEER_URLS", Value: peerURL(m)},
-		{Name: "ETCD_VERSION", Value: m.Spec.Version},
 	}
 	return corev1.Container{
 		Name:            "restore",
-		Image:           operatorImage + ":" + string(mode),
+		Image:           etcdImage(m),
 		ImagePullPolicy: corev1.PullIfNotPresent,
-		Command:         []string{"/manager", "restore-agent"},
+		Command:         []string{toolsPath + "/manager", "restore-agent"},
 		Env:             append(env, s3Env(m.Spec.Restore.Source.S3)...),
-		VolumeMounts:    []corev1.VolumeMount{data},
+		VolumeMounts:    []corev1.VolumeMount{data, {Name: toolsVolume, MountPath: toolsPath, ReadOnly: true}},
 		Resources:       corev1.ResourceRequirements{Requests: restoreRequests},
 	}
 }

@@ -248,12 +248,18 @@ func (c clusters) promote(ctx context.Context, p *clusterState) bool {
 			return err
 		}
 		l := learnerIn(list.Members)
-		if learner = l != nil; learner {
+		if learner = l != nil; learner && c.mayPromote(p) {
 			_, err = etcd.MemberPromote(call, l.ID)
 		}
 		return err
 	})
 	return learner || unanswered
+}
+
+func (c clusters) mayPromote(p *clusterState) bool {
+	plan := c.Faults.in(p.cluster.Namespace)
+	awaitsReadiness := plan.ReadyBeforePromotion && p.ready() < len(p.running)
+	return !plan.HoldPromotion && !awaitsReadiness
 }
 
 // setVoters copies each member's voting state from etcd to its status.

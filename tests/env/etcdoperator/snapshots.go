@@ -80,7 +80,7 @@ func (r snapshots) follow(ctx context.Context, s *etcdv1alpha2.EtcdSnapshot, clu
 			"snapshot Job completed or was removed before its snapshot could be recorded; "+
 				"not re-running to avoid a duplicate snapshot")
 	case apierrors.IsNotFound(err):
-		if err := r.createOwned(ctx, s, snapshotJob(s, cluster, r.generation())); err != nil {
+		if err := r.createOwned(ctx, s, snapshotJob(s, cluster)); err != nil {
 			return err
 		}
 		return r.phase(ctx, s, etcdv1alpha2.SnapshotStarted, etcdv1alpha2.ReasonJobCreated, "snapshot job created")
@@ -139,7 +139,7 @@ func (r snapshots) phase(
 }
 
 // snapshotJob builds a Job that connects to the client Service. The Job and its Pods have the cluster label.
-func snapshotJob(s *etcdv1alpha2.EtcdSnapshot, c *etcdv1alpha2.EtcdCluster, mode Mode) *batchv1.Job {
+func snapshotJob(s *etcdv1alpha2.EtcdSnapshot, c *etcdv1alpha2.EtcdCluster) *batchv1.Job {
 	labels := map[string]string{etcdv1alpha2.LabelCluster: c.Name}
 	urlScheme := "http"
 	env := []corev1.EnvVar{{Name: "SNAPSHOT_NAME", Value: s.Name}, {Name: "SNAPSHOT_UID", Value: string(s.UID)}}
@@ -192,7 +192,7 @@ func snapshotJob(s *etcdv1alpha2.EtcdSnapshot, c *etcdv1alpha2.EtcdCluster, mode
 					Volumes:                      volumes,
 					Containers: []corev1.Container{{
 						Name:         "snapshot-agent",
-						Image:        operatorImage + ":" + string(mode),
+						Image:        operatorImage,
 						Command:      []string{"/manager", "snapshot-agent"},
 						Env:          env,
 						VolumeMounts: mounts,

@@ -3,16 +3,18 @@ package etcdoperator
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 )
 
-// report updates the status once the cluster has the desired number of members.
+// report updates the status once the cluster has the desired number of members, whether or not etcd answers.
 func (c clusters) report(ctx context.Context, p *clusterState) (ctrl.Result, error) {
 	if err := c.reconcileBudget(ctx, p); err != nil {
 		return ctrl.Result{}, err
@@ -22,9 +24,11 @@ func (c clusters) report(ctx context.Context, p *clusterState) (ctrl.Result, err
 	switch {
 	case p.desired() == 0:
 		c.reportPaused(p)
+	case onlyLearnersAreUnready(p):
+		// Available and Degraded keep their values.
 	default:
 		c.reportHealth(p)
-		if p.complete() {
+		if p.complete() && !p.unsettled {
 			status.ProgressDeadline = nil
 			setCondition(p.cluster, etcdv1alpha2.ConditionProgressing, false, etcdv1alpha2.ReasonReconciled,
 				"actual state matches status.observed")
@@ -33,10 +37,19 @@ func (c clusters) report(ctx context.Context, p *clusterState) (ctrl.Result, err
 	if err := c.save(ctx, p); err != nil {
 		return ctrl.Result{}, err
 	}
-	if !p.complete() || !latched(p.cluster) {
+	if p.unsettled || !p.complete() || !latched(p.cluster) {
 		return c.requeue(), nil
 	}
 	return ctrl.Result{RequeueAfter: 40 * c.opts.Timing.Poll}, nil
+}
+
+// onlyLearnersAreUnready reports whether the cluster is growing towards its target, and has lost no voter.
+func onlyLearnersAreUnready(p *clusterState) bool {
+	isVoter := func(m etcdv1alpha2.EtcdMember) bool { return m.Status.IsVoter }
+	isUnreadyVoter := func(m etcdv1alpha2.EtcdMember) bool { return m.Status.IsVoter && !ready(&m) }
+	votersAreReady := slices.ContainsFunc(p.running, isVoter) && !slices.ContainsFunc(p.running, isUnreadyVoter)
+	progressing := meta.IsStatusConditionTrue(p.cluster.Status.Conditions, etcdv1alpha2.ConditionProgressing)
+	return progressing && votersAreReady && !p.complete()
 }
 
 func (c clusters) reportPaused(p *clusterState) {

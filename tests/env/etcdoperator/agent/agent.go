@@ -1,4 +1,4 @@
-// Package agent simulates the two programs that the operator runs in Pods from its own image. One uploads a snapshot to
+// Package agent simulates the two programs that the operator runs in Pods from its own binary. One uploads a snapshot to
 // S3, and the other restores a member's data directory from S3.
 package agent
 
@@ -22,9 +22,6 @@ type Agent struct {
 	// Dial connects to a Service or member name, without port.
 	Dial func(ctx context.Context, host string) (net.Conn, error)
 	Bin  string // directory with etcdutl-<version>
-	// Etcdutl returns the etcdutl version in the operator's image, which can only restore its own minor version. If it
-	// is empty, the target image's etcdutl is used.
-	Etcdutl func() string
 	// TrustAnyName and CheckHash make the agents deviate from the real ones.
 	TrustAnyName bool
 	CheckHash    bool
@@ -37,6 +34,8 @@ func (a Agent) Run(
 	switch command {
 	case "snapshot-agent":
 		return a.snapshot(ctx, env, path)
+	case "install-tools":
+		return "", nil // the restore runs in this process, and needs no copy of a binary
 	case "restore-agent":
 		return a.restore(ctx, env, path)
 	default:

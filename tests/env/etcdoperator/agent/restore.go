@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -20,12 +19,6 @@ func (a Agent) restore(ctx context.Context, env map[string]string, path func(str
 	data := path(env["ETCD_DATA_DIR"])
 	if _, err := os.Stat(filepath.Join(data, "member")); err == nil {
 		return "data folder is initialized, nothing to restore\n", nil
-	}
-	version := env["ETCD_VERSION"]
-	own := a.Etcdutl()
-	if own != "" && minor(version) != minor(own) {
-		return "", fmt.Errorf("cannot restore etcd %s: this operator has etcdutl %s and restores %s only",
-			version, own, minor(own))
 	}
 
 	volume := filepath.Dir(data)
@@ -45,10 +38,6 @@ func (a Agent) restore(ctx context.Context, env map[string]string, path func(str
 	if err := checkFreeSpace(file, env[VolumeBytes]); err != nil {
 		return "", err
 	}
-	// The demo builds only the chart's default version, whose etcdutl is of the same minor version.
-	if _, err := os.Stat(filepath.Join(a.Bin, "etcdutl-"+own)); err == nil {
-		version = own
-	}
 
 	args := []string{
 		"snapshot",
@@ -64,7 +53,7 @@ func (a Agent) restore(ctx context.Context, env map[string]string, path func(str
 		args = append(args, "--skip-hash-check=true")
 	}
 
-	etcdutl := process.Spec{Name: "etcdutl", Path: filepath.Join(a.Bin, "etcdutl-"+version), Dir: volume, Args: args}
+	etcdutl := process.Spec{Name: "etcdutl", Path: filepath.Join(a.Bin, "etcdutl-"+env[ImageVersion]), Dir: volume, Args: args}
 	if err := run(ctx, etcdutl); err != nil {
 		return "", err
 	}
@@ -73,6 +62,10 @@ func (a Agent) restore(ctx context.Context, env map[string]string, path func(str
 	}
 	return "restored\n", os.Rename(fresh, data)
 }
+
+// ImageVersion is the environment variable in which the node passes the etcd version of the container's image. The real
+// agent runs the etcdutl that it finds in the image.
+const ImageVersion = "IMAGE_VERSION"
 
 // VolumeBytes is the environment variable in which the node passes the size of the simulated volume. The real agent
 // asks the file system.
@@ -101,11 +94,6 @@ func checkFreeSpace(file, volume string) error {
 			free, want)
 	}
 	return nil
-}
-
-func minor(version string) string {
-	parts := strings.SplitN(version, ".", 3)
-	return strings.Join(parts[:min(2, len(parts))], ".")
 }
 
 func download(ctx context.Context, client *s3.Client, bucket, key, to string) error {

@@ -120,7 +120,7 @@ func (r *runner) checkImage(c corev1.Container) error {
 	binary := r.etcdBinary(c.Image)
 	if len(c.Command) == 0 {
 		binary = r.entrypoint(c.Image)
-	} else if c.Command[0] != "etcd" {
+	} else if !isEtcdImage(c.Image) && c.Command[0] != "etcd" {
 		return nil
 	}
 	if _, err := os.Stat(binary); err != nil {
@@ -130,8 +130,14 @@ func (r *runner) checkImage(c corev1.Container) error {
 }
 
 func (r *runner) etcdBinary(image string) string {
+	return filepath.Join(r.opts.Bin, "etcd-"+imageVersion(image))
+}
+
+func isEtcdImage(image string) bool { return strings.HasPrefix(filepath.Base(image), "etcd:") }
+
+func imageVersion(image string) string {
 	_, tag, _ := strings.Cut(filepath.Base(image), ":")
-	return filepath.Join(r.opts.Bin, "etcd-"+strings.TrimPrefix(tag, "v"))
+	return strings.TrimPrefix(tag, "v")
 }
 
 func (r *runner) environment(ctx context.Context, c corev1.Container) (map[string]string, error) {
@@ -162,12 +168,13 @@ func (r *runner) environment(ctx context.Context, c corev1.Container) (map[strin
 	return env, nil
 }
 
-// runAgent simulates a container of the operator's image, in this process.
+// runAgent simulates a container that runs the operator's binary, in this process.
 func (r *runner) runAgent(c corev1.Container, env map[string]string) error {
 	for _, name := range []string{"ETCD_INITIAL_CLUSTER", "ETCD_PEER_URLS"} {
 		env[name] = ToLoopback(env[name])
 	}
 	env[agent.VolumeBytes] = r.dataBytes()
+	env[agent.ImageVersion] = imageVersion(c.Image)
 	out, err := r.opts.Agent.Run(r.ctx, c.Command[1], env, func(path string) string { return r.hostPath(c, path) })
 	if err != nil {
 		out += err.Error() + "\n"

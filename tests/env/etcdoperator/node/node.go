@@ -189,8 +189,7 @@ func (n *Node) End(namespace, pod string, phase corev1.PodPhase) error {
 	if found == nil {
 		return fmt.Errorf("end %s/%s: that Pod is not running", namespace, pod)
 	}
-	found.change(func() { found.shutdownPhase = phase })
-	found.stop(errShutdown)
+	found.shutDown(phase)
 	<-found.exited
 	return nil
 }

@@ -65,6 +65,8 @@ func (p pods) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, err
 	case !pod.DeletionTimestamp.IsZero():
 		return ctrl.Result{}, client.IgnoreNotFound(p.deleteNow(ctx, pod.ObjectMeta))
 	case pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed:
+	case r != nil && isPastDeadline(pod):
+		r.shutDown(corev1.PodFailed)
 	case r != nil:
 		r.relabel(pod.Labels)
 		if hold := p.opts.Hooks.HoldSecrets; hold != nil && hold(req.Namespace, req.Name) {
@@ -75,6 +77,16 @@ func (p pods) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, err
 		return ctrl.Result{}, p.beginIfCurrent(ctx, pod)
 	}
 	return ctrl.Result{}, nil
+}
+
+// isPastDeadline reports whether a member's Pod has run for longer than spec.activeDeadlineSeconds. The node checks that
+// only when the Pod changes.
+func isPastDeadline(pod *corev1.Pod) bool {
+	seconds := pod.Spec.ActiveDeadlineSeconds
+	if seconds == nil || metav1.GetControllerOf(pod).Kind != "EtcdMember" {
+		return false
+	}
+	return time.Since(pod.CreationTimestamp.Time) >= time.Duration(*seconds)*time.Second
 }
 
 // beginIfCurrent runs a Pod, unless the cache is behind: it may not show yet that the Pod has ended. The next event

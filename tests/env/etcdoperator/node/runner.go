@@ -77,6 +77,12 @@ func newRunner(n *Node, pod *corev1.Pod) *runner {
 func (r *runner) terminate() { r.stop(errTerminate) }
 func (r *runner) abandon()   { r.stop(errAbandon) }
 
+// shutDown stops the containers permanently, and leaves the Pod in that phase.
+func (r *runner) shutDown(phase corev1.PodPhase) {
+	r.change(func() { r.shutdownPhase = phase })
+	r.stop(errShutdown)
+}
+
 func (r *runner) kill() bool {
 	r.mu.Lock()
 	p := r.process

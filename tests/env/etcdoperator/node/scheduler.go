@@ -65,9 +65,15 @@ func (r *runner) schedule(ctx context.Context) error {
 		return r.unschedulable(ctx, "3 Insufficient ephemeral-storage.")
 	}
 
-	claim, err := r.pinnedClaim(ctx)
-	if err != nil {
+	claim, err := r.dataClaim(ctx, r.client)
+	switch {
+	case err != nil:
 		return err
+	case claim == nil:
+	case !claim.DeletionTimestamp.IsZero():
+		return r.unschedulable(ctx, fmt.Sprintf("persistentvolumeclaim %q is being deleted.", claim.Name))
+	case deref(claim.Spec.StorageClassName) != PinnedClass:
+		claim = nil // its volume fits each Node
 	}
 	pinnedTo := ""
 	if claim != nil {
@@ -105,15 +111,6 @@ func (r *runner) schedule(ctx context.Context) error {
 	r.change(func() { r.nodeName = chosen })
 	binding := &corev1.Binding{Target: corev1.ObjectReference{Kind: "Node", Name: chosen}}
 	return r.client.SubResource("binding").Create(ctx, r.pod.DeepCopy(), binding)
-}
-
-// pinnedClaim returns the Pod's data claim if its class is PinnedClass.
-func (r *runner) pinnedClaim(ctx context.Context) (*corev1.PersistentVolumeClaim, error) {
-	claim, err := r.dataClaim(ctx, r.client)
-	if claim == nil || deref(claim.Spec.StorageClassName) != PinnedClass {
-		return nil, err
-	}
-	return claim, nil
 }
 
 func (r *runner) leastUsed(candidates []string) string {
