@@ -7,10 +7,10 @@ cd "$(dirname "$0")/../.."
 : "${CERT_MANAGER_VERSION:=v1.21.2}"
 : "${CERT_MANAGER_CHART:=oci://quay.io/jetstack/charts/cert-manager}"
 : "${CERT_MANAGER_REGISTRY:=quay.io/jetstack}"
-: "${OPERATOR_VERSION:=v0.5.4}"
+: "${OPERATOR_VERSION:=v0.5.6}"
 : "${OPERATOR_CHART:=oci://ghcr.io/cozystack/charts/etcd-operator}"
 : "${OPERATOR_IMAGE:=ghcr.io/cozystack/etcd-operator:$OPERATOR_VERSION}"
-: "${KAMAJI_VERSION:=26.3.6-edge}"
+: "${KAMAJI_VERSION:=26.9.4-edge}"
 : "${KAMAJI_REPOSITORY:=https://github.com/clastix/kamaji}"
 : "${KAMAJI_IMAGE:=docker.io/clastix/kamaji:$KAMAJI_VERSION}"
 : "${STORE_IMAGE:=ghcr.io/versity/versitygw:v1.8.0}"
@@ -58,9 +58,10 @@ install_cert_manager() {
   release cert-manager cert-manager "$CERT_MANAGER_CHART" --version "$CERT_MANAGER_VERSION" --set crds.enabled=true "${flags[@]}"
 }
 
+# Cozystack's package of the operator lacks the policy against deleting members, so it is left out here too.
 install_operator() {
   release etcd-operator-system etcd-operator "$OPERATOR_CHART" --version "${OPERATOR_VERSION#v}" \
-    --set-string "$(image_values "$OPERATOR_IMAGE")" --set kubeRbacProxy.enabled=false
+    --set-string "$(image_values "$OPERATOR_IMAGE")" --set kubeRbacProxy.enabled=false,memberDeletionProtection.enabled=false
 }
 
 # Kamaji publishes the charts of all edge releases as version 0.0.0+latest, so only the Git tag pins one.
