@@ -3,6 +3,7 @@ package conformance
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -137,7 +138,9 @@ func TestBothStoreTheSame(t *testing.T) {
 }
 
 // partial reports whether our type for the kind has only the fields that we read. Upstream adds its own defaults to those kinds.
-func partial(kind string) bool { return kind == "HelmRelease" || kind == "TenantControlPlane" }
+func partial(kind string) bool {
+	return slices.Contains([]string{"HelmRelease", "TenantControlPlane", "EtcdDefrag"}, kind)
+}
 
 // content returns an object without its server-generated metadata.
 func content(obj *unstructured.Unstructured) map[string]any {

@@ -159,6 +159,7 @@ var badEdits = []edit{
 	{"datastore: no client key", create, "datastore", `{spec: {tlsConfig: {clientCertificate: {privateKey: {secretReference: null}}}}}`},
 	{"datastore: no TLS", create, "datastore", `{spec: {tlsConfig: null}}`},
 	{"datastore: no endpoints", create, "datastore", `{spec: {endpoints: []}}`},
+	{"datastore: IPv6 without brackets", create, "datastore", `{spec: {endpoints: ["fd00::1:2379"]}}`},
 	{
 		"datastore: a reference without a key", create, "datastore",
 		`{spec: {tlsConfig: {certificateAuthority: {certificate: {secretReference: {keyPath: ""}}}}}}`,
@@ -243,6 +244,7 @@ var goodEdits = []edit{
 		`{spec: {upgrade: {strategy: null, remediation: {retries: 3, strategy: uninstall, remediateLastFailure: true}}}}`,
 	},
 	{"datastore: another endpoint", update, "datastore", `{spec: {endpoints: ["etcd:2379", "etcd-client:2379"]}}`},
+	{"datastore: IPv6 in brackets", update, "datastore", `{spec: {endpoints: ["[fd00::1]:2379"]}}`},
 	{"datastore: its status", status, "datastore", `{status: {ready: true, usedBy: [a/b], observedGeneration: 1}}`},
 	{"tcp: another datastore", update, "tcp", `{spec: {dataStore: other}}`},
 	{

@@ -4,21 +4,25 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	sigsyaml "sigs.k8s.io/yaml"
 )
 
-// crds returns the CRDs in dirs by name.
+// crds returns the CRDs in dirs by name, without those in subdirectories.
 func crds(t *testing.T, dirs ...string) map[string]*apiextensionsv1.CustomResourceDefinition {
 	t.Helper()
 	all := map[string]*apiextensionsv1.CustomResourceDefinition{}
 	for _, dir := range dirs {
-		for _, file := range yamlFiles(t, dir) {
+		files, err := filepath.Glob(filepath.Join(dir, "*.yaml"))
+		require.NoError(t, err)
+		for _, file := range files {
 			content, err := os.ReadFile(file)
 			require.NoError(t, err)
 			crd := &apiextensionsv1.CustomResourceDefinition{}
@@ -57,8 +61,11 @@ func flatten(path string, s *apiextensionsv1.JSONSchemaProps, into map[string]ap
 // fewerRules lists the paths at which upstream has a redundant rule.
 var fewerRules = map[string]string{"datastores.kamaji.clastix.io": ".spec"}
 
+// TestSchemasAgree compares our CRDs with those that Cozystack ships. Ours may also have the fields and rules of the
+// newer versions in the subdirectory next.
 func TestSchemasAgree(t *testing.T) {
 	theirs := crds(t, upstreamCRDs(t))
+	newer := crds(t, upstreamCRDs(t), filepath.Join(upstreamCRDs(t), "next"))
 	ours := crds(t, ourCRDs()...)
 	for _, name := range slices.Sorted(maps.Keys(ours)) {
 		if strings.HasSuffix(name, ".cozy-etcd.io") { // exists only in this project
@@ -78,7 +85,7 @@ func TestSchemasAgree(t *testing.T) {
 			require.Equal(t, w.SelectableFields, g.SelectableFields)
 			sameSubresources(t, w.Subresources, g.Subresources, partial(got.Spec.Names.Kind))
 			hasColumns(t, w.AdditionalPrinterColumns, g.AdditionalPrinterColumns, partial(got.Spec.Names.Kind))
-			sameSchema(t, name, &w, &g, partial(got.Spec.Names.Kind))
+			sameSchema(t, fields(want), fields(newer[name]), fields(got), partial(got.Spec.Names.Kind))
 		})
 	}
 }
@@ -108,25 +115,39 @@ func hasColumns(t *testing.T, want, got []apiextensionsv1.CustomResourceColumnDe
 	}
 }
 
-func sameSchema(t *testing.T, name string, want, got *apiextensionsv1.CustomResourceDefinitionVersion, partial bool) {
+// schemaFields is a flattened schema.
+type schemaFields map[string]apiextensionsv1.JSONSchemaProps
+
+func fields(crd *apiextensionsv1.CustomResourceDefinition) schemaFields {
+	all := schemaFields{}
+	flatten("", crd.Spec.Versions[0].Schema.OpenAPIV3Schema, all)
+	if path, ok := fewerRules[crd.Name]; ok {
+		field := all[path]
+		field.XValidations = nil
+		all[path] = field
+	}
+	return all
+}
+
+func sameSchema(t *testing.T, shipped, newer, ours schemaFields, partial bool) {
 	t.Helper()
-	w := map[string]apiextensionsv1.JSONSchemaProps{}
-	g := map[string]apiextensionsv1.JSONSchemaProps{}
-	flatten("", want.Schema.OpenAPIV3Schema, w)
-	flatten("", got.Schema.OpenAPIV3Schema, g)
-	for path := range g {
-		require.Contains(t, w, path, "a field that the platform does not have")
-	}
-	if partial {
-		return
-	}
-	for path, field := range w {
-		require.Contains(t, g, path, "a field of the platform is missing")
-		mine := g[path]
-		if fewerRules[name] == path {
-			field.XValidations = nil
-			mine.XValidations = nil
+	for path, mine := range ours {
+		want, isShipped := shipped[path]
+		next, isInNewer := newer[path]
+		if !isShipped && !isInNewer {
+			t.Errorf("%s: the platform has no such field", path)
+			continue
 		}
-		require.Equal(t, field, mine, path)
+		if !isShipped || reflect.DeepEqual(next, mine) {
+			want = next
+		}
+		if !partial {
+			assert.Equal(t, want, mine, path)
+		}
+	}
+	for path := range shipped {
+		if _, ok := ours[path]; !ok && !partial {
+			t.Errorf("%s: a field of the platform is missing", path)
+		}
 	}
 }

@@ -36,7 +36,11 @@ func root() string {
 }
 
 func ourCRDs() []string {
-	return []string{filepath.Join(root(), "charts/etcd-controller/files/crds"), filepath.Join(root(), "tests/env/crds")}
+	return []string{
+		filepath.Join(root(), "charts/etcd-controller/files/crds"),
+		filepath.Join(root(), "tests/env/crds"),
+		filepath.Join(root(), "tests/env/etcdoperator/crds"),
+	}
 }
 
 // upstreamCRDs returns the directory of upstream CRDs, or skips the test if none is set.

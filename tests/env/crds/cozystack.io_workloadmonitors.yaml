@@ -64,6 +64,7 @@ spec:
               selector:
                 additionalProperties:
                   type: string
+                minProperties: 1
                 type: object
               type:
                 type: string
@@ -77,11 +78,15 @@ spec:
               availableReplicas:
                 format: int32
                 type: integer
+              message:
+                type: string
               observedReplicas:
                 format: int32
                 type: integer
               operational:
                 type: boolean
+              reason:
+                type: string
             type: object
         type: object
     served: true

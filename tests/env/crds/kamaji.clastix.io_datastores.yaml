@@ -92,9 +92,15 @@ spec:
                   rule: self == oldSelf
               endpoints:
                 items:
+                  maxLength: 256
                   type: string
+                maxItems: 64
                 minItems: 1
                 type: array
+                x-kubernetes-validations:
+                - message: put an IPv6 address in brackets
+                  rule: '!self.exists(host, !host.startsWith(''['') && host.indexOf('':'')
+                    != host.lastIndexOf('':''))'
               tlsConfig:
                 properties:
                   certificateAuthority:

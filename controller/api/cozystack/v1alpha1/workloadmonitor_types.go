@@ -34,6 +34,7 @@ type WorkloadMonitorList struct {
 // WorkloadMonitorSpec selects the Pods to count.
 type WorkloadMonitorSpec struct {
 	// Selector of the Pods by label.
+	// +kubebuilder:validation:MinProperties=1
 	Selector map[string]string `json:"selector"`
 	// Kind shown for the workload.
 	// +optional
@@ -65,4 +66,10 @@ type WorkloadMonitorStatus struct {
 	// Operational reports whether enough Pods are ready.
 	// +optional
 	Operational *bool `json:"operational,omitempty"`
+	// Reason is why the workload is not operational, as an identifier.
+	// +optional
+	Reason string `json:"reason,omitempty"`
+	// Message explains the reason.
+	// +optional
+	Message string `json:"message,omitempty"`
 }

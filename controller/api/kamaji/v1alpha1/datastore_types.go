@@ -48,6 +48,9 @@ type DataStoreSpec struct {
 	Driver Driver `json:"driver"`
 	// Endpoints are hosts with ports, without a scheme.
 	// +kubebuilder:validation:MinItems=1
+	// +kubebuilder:validation:MaxItems=64
+	// +kubebuilder:validation:items:MaxLength=256
+	// +kubebuilder:validation:XValidation:rule="!self.exists(host, !host.startsWith('[') && host.indexOf(':') != host.lastIndexOf(':'))",message="put an IPv6 address in brackets"
 	Endpoints []string `json:"endpoints"`
 	// BasicAuth is a user name and a password.
 	// +optional
