@@ -27,8 +27,6 @@ type Candidate struct {
 	// ExtraBase means that the Backup was taken outside the schedule, because a change log needed a base, or after a
 	// recovery. It expires under the same rules as the scheduled runs, but displaces none of them.
 	ExtraBase bool
-	// AfterRecovery means that a disaster recovery took the Backup for the Plan.
-	AfterRecovery bool
 	// Pinned means that a user keeps the Backup from the rules.
 	Pinned bool
 	// LogID is the change log of which the Backup is a base, or "".
@@ -113,9 +111,8 @@ func (s Scope) CandidateOf(
 
 	if backup.Spec.PlanRef != nil {
 		candidate.Plan = backup.Spec.PlanRef.Name
-		candidate.AfterRecovery = recoveryName.MatchString(backup.Name)
 		candidate.Manual = !IsRun(backup)
-		candidate.ExtraBase = candidate.AfterRecovery || IsBaseName(backup.Name)
+		candidate.ExtraBase = recoveryName.MatchString(backup.Name) || IsBaseName(backup.Name)
 	}
 	// SafetyFor names the RestoreJob that took the Backup as its safety snapshot. A delegate is the RestoreJob that the
 	// controller creates on behalf of a Kubernetes application.

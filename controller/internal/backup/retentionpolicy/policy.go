@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -55,6 +56,16 @@ func EffectiveFrom(policy string, plan *backupsv1alpha1.Plan, now time.Time) tim
 		return announcedTime
 	}
 	return afterNotice
+}
+
+// readAnnouncement returns the reason and the time of a Plan's condition RetentionPolicy, or zero values if no policy is
+// announced. An announcement counts only beside the condition Retention, which says whether the policy was paused.
+func readAnnouncement(conditions []metav1.Condition) (reason string, from time.Time) {
+	policy := meta.FindStatusCondition(conditions, backupsv1alpha1.ConditionRetentionPolicy)
+	if policy == nil || meta.FindStatusCondition(conditions, backupsv1alpha1.ConditionRetention) == nil {
+		return "", time.Time{}
+	}
+	return policy.Reason, policy.LastTransitionTime.Time
 }
 
 // PolicyReason returns a policy as the reason of the RetentionPolicy condition. A reason cannot contain "=".

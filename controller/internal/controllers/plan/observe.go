@@ -52,9 +52,6 @@ func (r *Reconciler) observe(ctx context.Context, plan *backupsv1alpha1.Plan) (O
 		return s, err
 	}
 
-	// The conditions are converted on a copy of the Plan.
-	plan = plan.DeepCopy()
-	plan.Status.Conditions = withRunTimes(plan.Status.Conditions)
 	if ready := status.Find(plan.Status.Conditions, status.Ready); ready.Reason == backupsv1alpha1.ReasonRetrying {
 		s.LastError = ready.Message
 	}

@@ -15,19 +15,21 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
 
-// storeReleased writes the status that release 730a147 has after it ran a tick. Do not update the messages. The transition times are those
-// of the first run, because the status of the conditions has not changed since.
-func (s *fixture) storeReleased(tick time.Time, more ...metav1.Condition) {
+// storeReleased writes the status that release 4b81cf3f has after it ran a tick. Do not update the conditions.
+func (s *fixture) storeReleased(tick time.Time) {
 	s.Helper()
-	condition := func(kind, message string) metav1.Condition {
+	condition := func(kind string, at time.Time, message string) metav1.Condition {
 		return metav1.Condition{
-			Type: kind, Status: "True", Reason: "Scheduled", Message: message, ObservedGeneration: 1, LastTransitionTime: s.plan.CreationTimestamp,
+			Type: kind, Status: "True", Reason: "Scheduled", Message: message, ObservedGeneration: 1, LastTransitionTime: metav1.NewTime(at),
 		}
 	}
-	s.plan.Status.Conditions = append(more,
-		condition("Ready", "next run at "+tick.Add(15*time.Minute).Format(time.RFC3339)),
-		condition("LastRun", fmt.Sprintf("%s BackupJob %q", tick.Format(time.RFC3339), jobName(s.plan.Name, tick))),
-	)
+	next := tick.Add(15 * time.Minute)
+	announcement := "next run at " + next.Format(time.RFC3339)
+	s.plan.Status.Conditions = []metav1.Condition{
+		condition("Ready", s.plan.CreationTimestamp.Time, announcement),
+		condition("NextRun", next, announcement),
+		condition("LastRun", tick, fmt.Sprintf("%s BackupJob %q", tick.Format(time.RFC3339), jobName(s.plan.Name, tick))),
+	}
 	require.NoError(s, s.Status().Update(s.Context(), s.plan))
 }
 
@@ -56,28 +58,20 @@ func (s *fixture) reconcileUntilKilled() {
 }
 
 func TestAnUpgradeRepeatsAndSkipsNoRun(t *testing.T) {
-	for _, downgraded := range []bool{false, true} {
-		s := newFixture(t)
-		var outdated []metav1.Condition
-		if downgraded {
-			s.reconcile()
-			outdated = append(outdated, s.condition(backupsv1alpha1.ConditionNextRun))
-		}
-		s.tick()
-		last := s.tick()
-		s.storeReleased(last, outdated...) // its job has been deleted, so only the status prevents a second one
-		s.reconcileUntilKilled()
-		s.reconcile()
-		require.Empty(t, s.jobs())
-		require.Equal(t, last, s.timeOf(backupsv1alpha1.ConditionLastRun))
-		require.Equal(t, last.Add(15*time.Minute), s.timeOf(backupsv1alpha1.ConditionNextRun))
+	s := newFixture(t)
+	s.tick()
+	last := s.tick()
+	s.storeReleased(last) // its job has been deleted, so only the status prevents a second one
+	s.reconcile()
+	require.Empty(t, s.jobs())
+	require.Equal(t, last, s.timeOf(backupsv1alpha1.ConditionLastRun))
+	require.Equal(t, last.Add(15*time.Minute), s.timeOf(backupsv1alpha1.ConditionNextRun))
 
-		next := s.tick()
-		s.reconcile()
-		require.Len(t, s.jobs(), 1)
-		require.Equal(t, next, s.timeOf(backupsv1alpha1.ConditionLastRun))
-		require.Zero(t, s.skipped(backupsv1alpha1.ReasonRunMissed))
-	}
+	next := s.tick()
+	s.reconcile()
+	require.Len(t, s.jobs(), 1)
+	require.Equal(t, next, s.timeOf(backupsv1alpha1.ConditionLastRun))
+	require.Zero(t, s.skipped(backupsv1alpha1.ReasonRunMissed))
 }
 
 func TestARunThatIsDueDuringAnUpgradeStartsOnce(t *testing.T) {

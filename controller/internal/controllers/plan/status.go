@@ -38,7 +38,6 @@ func onActionError(s Observed, _ *reconcileContext, d Decision, err error) (Deci
 // updateStatus records the handled tick in the LastRun condition, and the next tick in NextRun. It also records when
 // the schedule has restarted.
 func updateStatus(_ *backupsv1alpha1.Plan, s Observed, _ *reconcileContext, d Decision, conditions status.Conditions) {
-	*conditions.List = withRunTimes(*conditions.List)
 	recordScheduleRestart(s, d, conditions)
 	setNextRun(d, conditions)
 	setLastRun(d, conditions)

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"k8s.io/apimachinery/pkg/api/meta"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -46,20 +45,6 @@ func TestTheBackupOfARecoveryExpiresLikeOtherBases(t *testing.T) {
 
 	s.now = s.now.Add(14 * day)
 	require.Equal(t, []string{afterRecovery}, s.converge(), "a user has named the other one")
-}
-
-func TestTheBackupOfARecoveryThatAnEarlierReleaseKeptIsAnnounced(t *testing.T) {
-	s := newFixture(t, twoWeeks)
-	s.aliases[afterRecovery] = "b1"
-	s.run("before-the-window", s.now.Add(-15*day))
-	s.backups(1)
-	require.Empty(t, s.enforce())
-
-	// The policy has long been in effect, and the Plan's status says nothing about the Backup.
-	s.makeBase(s.backup(afterRecovery, s.plan.Name, s.now.Add(-30*day)))
-	s.condition()
-	require.Nil(t, meta.FindStatusCondition(s.plan.Status.Conditions, backupsv1alpha1.ConditionRetentionExceptions))
-	s.requireAnHourOfNotice()
 }
 
 func TestABaseThatHoldsTheLogPastTheRetentionIsReported(t *testing.T) {

@@ -29,9 +29,6 @@ const (
 	// A fingerprint starts with the kind of its exception.
 	settingPrefix = "s"
 	backupPrefix  = "b"
-	// recoveryPrefix is for a Backup that a recovery took. A stored Plan may have kept such a Backup as a manual one,
-	// without a fingerprint. So the exception has ended when the fingerprint first appears.
-	recoveryPrefix = "r"
 )
 
 // observeExceptions starts the notice period again if an exception has ended. An exception is a setting that keeps
@@ -72,9 +69,6 @@ func (rc *reconcileContext) observeExceptions(
 				s.Exceptions = append(s.Exceptions, keptByAnotherPlan)
 			}
 		}
-		if backup.AfterRecovery && backup.Plan == rc.plan.Name {
-			s.Exceptions = append(s.Exceptions, fingerprint(recoveryPrefix, backup.Name))
-		}
 	}
 	slices.Sort(s.Exceptions)
 
@@ -83,7 +77,7 @@ func (rc *reconcileContext) observeExceptions(
 		rc.fingerprints = announced.annotationWith(s.Exceptions)
 	}
 	s.FingerprintsUnsaved = rc.fingerprints != rc.plan.Annotations[backupsv1alpha1.AnnotationRetentionExceptions]
-	if protectionEnded(announced, s.Exceptions, unprotected) || hasUnannouncedRecovery(announced, s.Exceptions) {
+	if protectionEnded(announced, s.Exceptions, unprotected) {
 		s.EffectiveFrom = s.Now.Add(retentionpolicy.NoticePeriod)
 	}
 	return nil
@@ -116,16 +110,6 @@ func protectionEnded(announced announcedExceptions, current []string, unprotecte
 		}
 	}
 	return false
-}
-
-// hasUnannouncedRecovery reports whether a Backup that a recovery took is missing from the stored fingerprints.
-func hasUnannouncedRecovery(announced announcedExceptions, current []string) bool {
-	if announced.digest == retentionpolicy.Digest(current) {
-		return false
-	}
-	return slices.ContainsFunc(current, func(exception string) bool {
-		return strings.HasPrefix(exception, recoveryPrefix) && !slices.Contains(announced.fingerprints, exception)
-	})
 }
 
 // changeLogExceptions describes changeLog.retention of each Plan of the application.

@@ -35,9 +35,7 @@ func announcedExceptionsOf(plan *backupsv1alpha1.Plan) announcedExceptions {
 			return announcedExceptions{digest: condition.Reason, fingerprints: fingerprints}
 		}
 	}
-	// Stored Plans without the annotation have the fingerprints at the end of the message.
-	_, listed, _ := strings.Cut(condition.Message, "; fingerprints: ")
-	return announcedExceptions{digest: condition.Reason, fingerprints: strings.Fields(listed)}
+	return announcedExceptions{digest: condition.Reason}
 }
 
 // annotationWith returns the annotation for the current exceptions. The annotation is written before the status, so it

@@ -16,15 +16,19 @@ func TestStoredExceptionsRestartTheNoticePeriodOnlyWhenOneEnds(t *testing.T) {
 	stored := &backupsv1alpha1.Plan{}
 	require.NoError(t, yaml.UnmarshalStrict(raw, stored))
 
+	const annotation = "b092e81c8 s10a83084" // what 4b81cf3f adds to this Plan
+
 	for _, c := range []struct {
 		name         string
+		fingerprints string
 		logRetention string
 		backups      int
 		marked       []string
 	}{
-		{name: "the pinned Backup is gone", logRetention: "7d", backups: 4, marked: []string{"b3"}},
-		{name: "it is no longer pinned", logRetention: "7d", backups: 5},
-		{name: "the log's retention is shorter", logRetention: "1d", backups: 4},
+		{name: "the pinned Backup is gone", fingerprints: annotation, logRetention: "7d", backups: 4, marked: []string{"b3"}},
+		{name: "it is no longer pinned", fingerprints: annotation, logRetention: "7d", backups: 5},
+		{name: "the log's retention is shorter", fingerprints: annotation, logRetention: "1d", backups: 4},
+		{name: "without the annotation, any change counts", logRetention: "7d", backups: 4},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := newFixture(t, map[string]string{
@@ -33,24 +37,12 @@ func TestStoredExceptionsRestartTheNoticePeriodOnlyWhenOneEnds(t *testing.T) {
 				"changeLog.retention": c.logRetention,
 			})
 			s.backups(c.backups)
+			s.annotate(backupsv1alpha1.AnnotationRetentionExceptions, c.fingerprints)
 			s.store(stored.DeepCopy().Status.Conditions...)
 
 			require.ElementsMatch(t, c.marked, s.converge())
 		})
 	}
-}
-
-func TestTheStoredBackupOfARecoveryIsNotAnnouncedAgain(t *testing.T) {
-	raw, err := os.ReadFile("../../../api/testdata/format-10/plan.yaml")
-	require.NoError(t, err)
-	plan := &backupsv1alpha1.Plan{}
-	require.NoError(t, yaml.UnmarshalStrict(raw, plan))
-	stored := announcedExceptionsOf(plan)
-
-	announced := fingerprint(recoveryPrefix, "recovered-x7k2p")
-	another := fingerprint(recoveryPrefix, "recovered-b9q4m")
-	require.False(t, hasUnannouncedRecovery(stored, []string{announced}))
-	require.True(t, hasUnannouncedRecovery(stored, []string{announced, another}))
 }
 
 func TestTheStoredAnnotationHasTheFingerprintsOfTheStatus(t *testing.T) {
@@ -60,7 +52,7 @@ func TestTheStoredAnnotationHasTheFingerprintsOfTheStatus(t *testing.T) {
 	require.NoError(t, yaml.UnmarshalStrict(raw, plan))
 
 	pin := fingerprint(backupPrefix, "nightly-29913299")
-	current := []string{pin, fingerprint(recoveryPrefix, "recovered-x7k2p")}
+	current := []string{pin, "rb18c5d96"}
 	announced := announcedExceptionsOf(plan)
 	require.Equal(t, []string{pin}, announced.fingerprints)
 	require.Equal(t, plan.Annotations[backupsv1alpha1.AnnotationRetentionExceptions], announced.annotationWith(current))
