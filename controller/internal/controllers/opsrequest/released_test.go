@@ -39,13 +39,9 @@ func takeOver(t *testing.T, name string) *fakeCluster {
 func TestRequestsThatAReleaseBeganAreFinished(t *testing.T) {
 	for name, phase := range map[string]opsv1alpha1.Phase{
 		// The first member has just been stopped. In the rollback, it was stopped again, to get its old memory back.
-		"06dc1f48/update-version": opsv1alpha1.Successful,
-		"06dc1f48/replace-member": opsv1alpha1.Successful,
-		"06dc1f48/rollback":       opsv1alpha1.Failed,
-		// The same moments in format 12.
-		"7053cf8a/update-version": opsv1alpha1.Successful,
-		"7053cf8a/replace-member": opsv1alpha1.Successful,
-		"7053cf8a/rollback":       opsv1alpha1.Failed,
+		"4b81cf3f/update-version": opsv1alpha1.Successful,
+		"4b81cf3f/replace-member": opsv1alpha1.Successful,
+		"4b81cf3f/rollback":       opsv1alpha1.Failed,
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := takeOver(t, name)

@@ -23,7 +23,7 @@ import (
 )
 
 // lastRelease is the commit whose controller has written the samples.
-const lastRelease = "06dc1f48"
+const lastRelease = "4b81cf3f"
 
 // A failed restore keeps its checkpoint, which can be the only copy of the cluster's spec. Saving a checkpoint encodes
 // the cluster again and keeps its digest, so today's JSON encoder must produce the bytes that the release has hashed.
@@ -43,7 +43,7 @@ func TestStoredCheckpointsOpenAndCanBeSavedAgain(t *testing.T) {
 			}
 		}
 	}
-	require.Equal(t, map[string]int{"d325007": 1, "7053cf8a": 6, "06dc1f48": 6}, opened)
+	require.Equal(t, map[string]int{"d325007": 1, "kept": 2, lastRelease: 6}, opened)
 }
 
 func requireCheckpointSurvivesSave(t *testing.T, configMap []byte) {
@@ -112,7 +112,7 @@ func TestAReplaceWithoutQuorumThatTheLastReleaseBeganFinishes(t *testing.T) {
 	f.finishTakenOver("True/Succeeded")
 
 	require.Empty(t, f.snapshots())
-	f.requireKeptFor(72*time.Hour, "restore-no-quorum-data-etcd-6ca90")
+	f.requireKeptFor(72*time.Hour, "restore-no-quorum-data-etcd-1adb0")
 	f.deleteNamespace()
 }
 

@@ -2,11 +2,11 @@ backups.cozystack.io/backups/restore-no-quorum/good:
   apiVersion: backups.cozystack.io/v1alpha1
   kind: Backup
   metadata:
-    creationTimestamp: "2027-01-08T10:16:37Z"
+    creationTimestamp: "2027-01-09T17:40:13Z"
     generation: 1
     name: good
     namespace: restore-no-quorum
-    uid: e209dc8d-3bff-4758-9a15-46505aae7b16
+    uid: 0f8bbf0a-78ec-4b64-9db2-e9676076cf75
   spec:
     applicationRef:
       apiGroup: apps.cozystack.io
@@ -18,7 +18,7 @@ backups.cozystack.io/backups/restore-no-quorum/good:
       apiGroup: strategy.backups.cozystack.io
       kind: Etcd
       name: s3
-    takenAt: "2027-01-08T10:16:37Z"
+    takenAt: "2027-01-09T17:40:13Z"
   status:
     artifact:
       sizeBytes: 1
@@ -29,8 +29,8 @@ backups.cozystack.io/restorejobs/restore-no-quorum/again:
   kind: RestoreJob
   metadata:
     annotations:
-      cozy-etcd.io/run-as-uid: 2d6b3a25-6d72-4906-a2bc-daa15ee3a569
-    creationTimestamp: "2027-01-08T10:16:37Z"
+      cozy-etcd.io/run-as-uid: 284d50e8-0e5e-4525-bdac-bef944fb2503
+    creationTimestamp: "2027-01-09T17:40:13Z"
     finalizers:
     - cozy-etcd.io/restore
     generation: 1
@@ -38,7 +38,7 @@ backups.cozystack.io/restorejobs/restore-no-quorum/again:
       cozy-etcd.io/driver: etcd-controller
     name: again
     namespace: restore-no-quorum
-    uid: 2d6b3a25-6d72-4906-a2bc-daa15ee3a569
+    uid: 284d50e8-0e5e-4525-bdac-bef944fb2503
   spec:
     backupRef:
       name: good
@@ -46,38 +46,41 @@ backups.cozystack.io/restorejobs/restore-no-quorum/again:
       restoreTimeoutSeconds: 900
   status:
     conditions:
-    - lastTransitionTime: "2027-01-08T10:16:38Z"
-      message: staging a copy of the snapshot
+    - lastTransitionTime: "2027-01-09T17:40:16Z"
+      message: 'no safety snapshot can be taken: 0 of 1 voters are ready, 1 are needed;
+        waiting until 2027-01-09T17:40:46Z'
       observedGeneration: 1
-      reason: Preparing
+      reason: WaitingForQuorum
       status: "False"
       type: Ready
-    - lastTransitionTime: "2027-01-08T10:16:38Z"
-      message: staging a copy of the snapshot
+    - lastTransitionTime: "2027-01-09T17:40:16Z"
+      message: 'no safety snapshot can be taken: 0 of 1 voters are ready, 1 are needed;
+        waiting until 2027-01-09T17:40:46Z'
       observedGeneration: 1
-      reason: Preparing
+      reason: WaitingForQuorum
       status: "True"
       type: Reconciling
-    - lastTransitionTime: "2027-01-08T10:16:39Z"
-      message: sha256 777284cac594d6a86f600face043f355a5801d8f0050dc4fb4c1d4d81133a3f9
-        of the spec from LiveCluster, in checkpoint restore-2d6b3a25-6d72-4906-a2bc-daa15ee3a569
+    - lastTransitionTime: "2027-01-09T17:40:17Z"
+      message: sha256 b4eb363e3b59d7593e9a4c1550491e171793c193015d9ea2fe0dc33f0b4066ad
+        of the spec from LiveCluster, in checkpoint restore-284d50e8-0e5e-4525-bdac-bef944fb2503
       observedGeneration: 1
       reason: Captured
       status: "True"
       type: Captured
-    - lastTransitionTime: "2027-01-08T10:16:40Z"
+    - lastTransitionTime: "2027-01-09T17:40:21Z"
       message: 0 keys to delete and 0 to create; see ConfigMap again-report
       observedGeneration: 1
       reason: Reported
       status: "True"
       type: Reported
-    message: staging a copy of the snapshot
+    message: 'no safety snapshot can be taken: 0 of 1 voters are ready, 1 are needed;
+      waiting until 2027-01-09T17:40:46Z'
     phase: Running
-    startedAt: "2027-01-08T10:16:38Z"
-configmaps/cozy-etcd/restore-2d6b3a25-6d72-4906-a2bc-daa15ee3a569:
+    startedAt: "2027-01-09T17:40:16Z"
+configmaps/cozy-etcd/restore-284d50e8-0e5e-4525-bdac-bef944fb2503:
   apiVersion: v1
   binaryData:
-    cluster.json.gz: H4sIAAAAAAAA/7STzW7bMBCE32XPlCI6gR3w1iT9O+TUNIcUPazFdUyYIhmSCuoYeveCkmzJrqsABXqUNOLsfJzdATr1SD4oa0AAxVJm1pHHaH1e2rdtiFhucmUvXjlqt8YZMNgoI0HAx1jKW12HSB4YVBRRYkQQO0BjbMSorAnpMX3K16SrPKwvPGnCQJnBinrH/u+zkuCwTDpPIVpPmbHZS219XUHDQOOSdGuBzuWbekneUKSQ5q3Q4DPJbLkFAV9IV8CgNYjW6o2K+UrXv0qZpMejTIgmh+kNPynSMoD48U9oV+3fD1uXbLqjHvnh/SNPWVdizHolTmh3n//Ce9ewKUEfcNe0sgHvSkwD7o6dxPuuZPBulcFR2VtLqVI61PdHucfjHfEM5F/V+CzrRnReahvxBssNGXmzjRT2swWDLqxtvLW1iQcInpxWJQ6qaD0+U3dWUG8Drtf9XXe2HR8Pom1UVloTvdW6XZauB10xPjint8AgqraFs2K2yAqeFdcPvBB8Li7nT9Cw/9imEDHWLZx8H7Ls1vrr3eGFNd0lHDh4Qrm9p2pJPvwZ+Wi+k8DfncRIwCDUS0/B1r5dqn6MCRCLJ2h+Mjhe13f3cl+k8zUaSnS+Qp1NCjcq0ZkK8WJxubji17MrBidF4kVRFA0D5+2zpxDuCKVWhr5RohpAzIuCwdAzzmBUsoqkqisQkIC1dQP+WaVgh77BZT7POYem+R0AAP//+/PUts8FAAA=
+    cluster.json.gz: H4sIAAAAAAAA/7RUzW7bPBB8lz1TiugE8ffx1iT9O+TUNIcUPazJdUyYIhmSCuoYeveCkm3JqaMABXokNdrZmZ3lFtDrewpROwsCKElVOE8BkwuldC+bmFCuS+3Onjkav8IZMFhrq0DAxyTVtWliogAMakqoMCGILaC1LmHSzsZ8zJ/KFZm6jKuzQIYwUmGxph0jsLch0aPMuEAxuUCFdcVT40JTQ8vA4IJMR4Hel+tmQcFSopj7rdHiI6lisQEBX8jUwKAjSM6ZtU7l0jS/pMrQ41YmQJPN7Ag/aTIqgvjxV9Yuu7/vNj7T9KXu+eH+nmetSzH2eileub0Ub5oJYtuyKcBO4LbtYIO9SzFtcF920t53IQN3h4ye5I5aKZ3Vobk90j1u78jPSOFZj2s5P3LnqXEJr1CuyaqrTaK47y1a9HHl0rVrbDqYEMgbLXFAJRfwMRfPB/0y2PW8n3VP2/sTQHSxK6SzKThjumXpc9Dv3AfvzQYYJN2lcFbN5kXFi+r/Oz4XF5Xgswdo2T9MU0yYmqwPyr1I2a/115vDhbP9EA4+BEK1uaV6QSH+Kfmov1eCv3uFiYBBbBaBomtCnhXs2pgw4vwB2p8Mjtf13b3cB+l0jIYQnY5QT5PnOQrRiQjxan4+v+D/zS4YvAoSr6qqahn44B4DxXhDqIy29I2ks/mpuKwqBkPOOINRyGpSuqlBQDasixvwzzq/foe8wXl5WXIObft7AEYiUgTPBQAA
   data:
     record.json: |-
       {
@@ -85,15 +88,20 @@ configmaps/cozy-etcd/restore-2d6b3a25-6d72-4906-a2bc-daa15ee3a569:
         "job": {
           "namespace": "restore-no-quorum",
           "name": "again",
-          "uid": "2d6b3a25-6d72-4906-a2bc-daa15ee3a569"
+          "uid": "284d50e8-0e5e-4525-bdac-bef944fb2503"
         },
         "application": "etcd",
-        "createdAt": "2027-01-08T10:17:38Z",
-        "beganAt": "2027-01-08T10:17:38.675999Z",
+        "createdAt": "2027-01-09T17:40:16Z",
+        "beganAt": "2027-01-09T17:40:16.807687Z",
         "timeoutSeconds": 900,
-        "backupUID": "e209dc8d-3bff-4758-9a15-46505aae7b16",
-        "lineage": "6ca9a45b-2163-4996-9a23-adc2ad19b1d3",
-        "previousLineage": "6ca9a45b-2163-4996-9a23-adc2ad19b1d3",
+        "guards": {
+          "neighbors": true,
+          "isolation": true,
+          "sharedKey": true
+        },
+        "backupUID": "0f8bbf0a-78ec-4b64-9db2-e9676076cf75",
+        "lineage": "1adbdd2e-056f-4ffc-ae56-54852bf44a92",
+        "previousLineage": "1adbdd2e-056f-4ffc-ae56-54852bf44a92",
         "source": {
           "endpoint": "http://s3:9000",
           "bucket": "b",
@@ -103,7 +111,7 @@ configmaps/cozy-etcd/restore-2d6b3a25-6d72-4906-a2bc-daa15ee3a569:
           "credentialsSecretName": "creds"
         },
         "revision": 900,
-        "takenAt": "2027-01-08T10:16:37Z",
+        "takenAt": "2027-01-09T17:40:13Z",
         "origin": {
           "sameLineage": true
         },
@@ -118,14 +126,14 @@ configmaps/cozy-etcd/restore-2d6b3a25-6d72-4906-a2bc-daa15ee3a569:
           "keys": 7
         },
         "prepared": {
-          "key": "p/x.prepared-2d6b3a25-6d72-4906-a2bc-daa15ee3a569.db",
+          "key": "p/x.prepared-284d50e8-0e5e-4525-bdac-bef944fb2503.db",
           "bump": 1000100,
           "live": 1000,
           "revision": 1001000
         },
         "findings": {
           "databaseBytes": 0,
-          "liveMember": "etcd-6ca90",
+          "liveMember": "etcd-1adb0",
           "liveRevision": 1000,
           "vanish": {
             "keys": 0
@@ -136,7 +144,7 @@ configmaps/cozy-etcd/restore-2d6b3a25-6d72-4906-a2bc-daa15ee3a569:
         },
         "strategy": "s3",
         "safety": {
-          "clusterUID": "6ca9a45b-2163-4996-9a23-adc2ad19b1d3",
+          "clusterUID": "1adbdd2e-056f-4ffc-ae56-54852bf44a92",
           "skipped": "the live cluster has no quorum: 0 of 1 voters are ready, 1 are needed",
           "source": {
             "endpoint": "",
@@ -146,22 +154,22 @@ configmaps/cozy-etcd/restore-2d6b3a25-6d72-4906-a2bc-daa15ee3a569:
           }
         },
         "specFrom": "LiveCluster",
-        "sha256": "777284cac594d6a86f600face043f355a5801d8f0050dc4fb4c1d4d81133a3f9",
-        "oldUID": "6ca9a45b-2163-4996-9a23-adc2ad19b1d3",
-        "oldClusterID": "6ca9a45b2163"
+        "sha256": "b4eb363e3b59d7593e9a4c1550491e171793c193015d9ea2fe0dc33f0b4066ad",
+        "oldUID": "1adbdd2e-056f-4ffc-ae56-54852bf44a92",
+        "oldClusterID": "1adbdd2e056f"
       }
   kind: ConfigMap
   metadata:
     annotations:
       cozy-etcd.io/application: restore-no-quorum/etcd
       cozy-etcd.io/restorejob: restore-no-quorum/again
-    creationTimestamp: "2027-01-08T10:16:38Z"
+    creationTimestamp: "2027-01-09T17:40:17Z"
     labels:
       cozy-etcd.io/namespace: restore-no-quorum
       cozy-etcd.io/record: restore
-    name: restore-2d6b3a25-6d72-4906-a2bc-daa15ee3a569
+    name: restore-284d50e8-0e5e-4525-bdac-bef944fb2503
     namespace: cozy-etcd
-    uid: d7699e33-4af7-4502-8b65-318474ab81bb
+    uid: 29d400d2-30db-40a7-bb81-499088b172f1
 configmaps/restore-no-quorum/again-report:
   apiVersion: v1
   data:
@@ -173,9 +181,9 @@ configmaps/restore-no-quorum/again-report:
         "application": "etcd",
         "backup": "good",
         "dryRun": false,
-        "writtenAt": "2027-01-08T10:17:39Z",
+        "writtenAt": "2027-01-09T17:40:18Z",
         "snapshot": {
-          "takenAt": "2027-01-08T10:16:37Z",
+          "takenAt": "2027-01-09T17:40:13Z",
           "etcdVersion": "3.6",
           "revision": 900,
           "keys": 7,
@@ -183,7 +191,7 @@ configmaps/restore-no-quorum/again-report:
           "objectBytes": 20512
         },
         "live": {
-          "member": "etcd-6ca90",
+          "member": "etcd-1adb0",
           "revision": 1000
         },
         "revisionDistance": 100,
@@ -217,8 +225,7 @@ configmaps/restore-no-quorum/again-report:
           "volumeBytes": 1073741824,
           "snapshotVersion": "3.6",
           "clusterVersion": "3.6.11",
-          "snapshotAuth": false,
-          "clusterAuth": false
+          "snapshotAuth": false
         },
         "downtime": {
           "restores": 0
@@ -231,10 +238,10 @@ configmaps/restore-no-quorum/again-report:
         }
       }
     report.txt: |
-      Restore of restore-no-quorum/etcd from Backup good (RestoreJob again), written 2027-01-08 10:17:39 UTC
+      Restore of restore-no-quorum/etcd from Backup good (RestoreJob again), written 2027-01-09 17:40:18 UTC
       Warning:   No safety snapshot is taken: the live cluster has no quorum: 0 of 1 voters are ready, 1 are needed. There is no rollback, but the restore keeps 1 old volume for 72h.
-      Snapshot:  taken 2027-01-08 10:16:37 UTC, etcd 3.6, revision 900, 7 keys, 0 B of data, 20.0 KiB in S3
-      Live:      member etcd-6ca90 is at revision 1000 with 0 keys
+      Snapshot:  taken 2027-01-09 17:40:13 UTC, etcd 3.6, revision 900, 7 keys, 0 B of data, 20.0 KiB in S3
+      Live:      member etcd-1adb0 is at revision 1000 with 0 keys
       Distance:  100 revisions
       Deletes:   0 keys
       Creates:   0 keys
@@ -243,11 +250,11 @@ configmaps/restore-no-quorum/again-report:
       Checks:    passed
         size: the snapshot's database uses 20.0 KiB; the cluster has a quota of 1.0 GiB and a volume of 1.0 GiB
         etcd version: 3.6 in the snapshot, 3.6.11 in the cluster
-        etcd authentication: off in the snapshot, off in the cluster's spec.auth
+        etcd authentication: off in the snapshot, unknown in the running etcd
       Downtime:  unknown, because no restore of this application has been measured
   kind: ConfigMap
   metadata:
-    creationTimestamp: "2027-01-08T10:16:40Z"
+    creationTimestamp: "2027-01-09T17:40:21Z"
     name: again-report
     namespace: restore-no-quorum
     ownerReferences:
@@ -256,8 +263,8 @@ configmaps/restore-no-quorum/again-report:
       controller: true
       kind: RestoreJob
       name: again
-      uid: 2d6b3a25-6d72-4906-a2bc-daa15ee3a569
-    uid: bdf33e5c-137c-43b4-8287-72a1739df67d
+      uid: 284d50e8-0e5e-4525-bdac-bef944fb2503
+    uid: 2fd14b42-eabe-4840-85a4-5109896f8992
 etcd-operator.cozystack.io/etcdclusters/restore-no-quorum/etcd:
   apiVersion: etcd-operator.cozystack.io/v1alpha2
   kind: EtcdCluster
@@ -265,7 +272,7 @@ etcd-operator.cozystack.io/etcdclusters/restore-no-quorum/etcd:
     annotations:
       meta.helm.sh/release-name: etcd
       meta.helm.sh/release-namespace: restore-no-quorum
-    creationTimestamp: "2027-01-08T10:16:36Z"
+    creationTimestamp: "2027-01-09T17:40:12Z"
     generation: 1
     labels:
       app.kubernetes.io/managed-by: Helm
@@ -296,7 +303,7 @@ etcd-operator.cozystack.io/etcdclusters/restore-no-quorum/etcd:
           f:version: {}
       manager: helm-controller
       operation: Apply
-      time: "2027-01-08T10:16:36Z"
+      time: "2027-01-09T17:40:12Z"
     - apiVersion: etcd-operator.cozystack.io/v1alpha2
       fieldsType: FieldsV1
       fieldsV1:
@@ -308,10 +315,10 @@ etcd-operator.cozystack.io/etcdclusters/restore-no-quorum/etcd:
       manager: etcd-operator
       operation: Update
       subresource: status
-      time: "2027-01-08T10:16:37Z"
+      time: "2027-01-09T17:40:13Z"
     name: etcd
     namespace: restore-no-quorum
-    uid: 6ca9a45b-2163-4996-9a23-adc2ad19b1d3
+    uid: 1adbdd2e-056f-4ffc-ae56-54852bf44a92
   spec:
     additionalMetadata:
       labels:
@@ -326,25 +333,25 @@ etcd-operator.cozystack.io/etcdclusters/restore-no-quorum/etcd:
       size: 1Gi
     version: 3.6.11
   status:
-    clusterID: 6ca9a45b2163
+    clusterID: 1adbdd2e056f
     conditions:
-    - lastTransitionTime: "2027-01-08T10:16:37Z"
+    - lastTransitionTime: "2027-01-09T17:40:13Z"
       message: operator message
       observedGeneration: 1
       reason: Reconciled
       status: "False"
       type: Progressing
     readyMembers: 1
-etcd-operator.cozystack.io/etcdmembers/restore-no-quorum/etcd-6ca90:
+etcd-operator.cozystack.io/etcdmembers/restore-no-quorum/etcd-1adb0:
   apiVersion: etcd-operator.cozystack.io/v1alpha2
   kind: EtcdMember
   metadata:
-    creationTimestamp: "2027-01-08T10:16:37Z"
+    creationTimestamp: "2027-01-09T17:40:12Z"
     generation: 1
     labels:
       app.kubernetes.io/managed-by: etcd-operator
       etcd-operator.cozystack.io/cluster: etcd
-    name: etcd-6ca90
+    name: etcd-1adb0
     namespace: restore-no-quorum
     ownerReferences:
     - apiVersion: etcd-operator.cozystack.io/v1alpha2
@@ -352,8 +359,8 @@ etcd-operator.cozystack.io/etcdmembers/restore-no-quorum/etcd-6ca90:
       controller: true
       kind: EtcdCluster
       name: etcd
-      uid: 6ca9a45b-2163-4996-9a23-adc2ad19b1d3
-    uid: 13af833e-d5ba-47c4-84c1-8e62d003e1cf
+      uid: 1adbdd2e-056f-4ffc-ae56-54852bf44a92
+    uid: 781d5b41-3ce8-4529-ac23-9f035a072656
   spec:
     bootstrap: true
     clusterName: etcd
@@ -369,7 +376,7 @@ etcd-operator.cozystack.io/etcdmembers/restore-no-quorum/etcd-6ca90:
     version: 3.6.11
   status:
     conditions:
-    - lastTransitionTime: "2027-01-08T10:16:37Z"
+    - lastTransitionTime: "2027-01-09T17:40:13Z"
       message: ""
       reason: PodReady
       status: "False"
@@ -380,7 +387,7 @@ helm.toolkit.fluxcd.io/helmreleases/restore-no-quorum/etcd:
   apiVersion: helm.toolkit.fluxcd.io/v2
   kind: HelmRelease
   metadata:
-    creationTimestamp: "2027-01-08T10:16:36Z"
+    creationTimestamp: "2027-01-09T17:40:12Z"
     finalizers:
     - tests/helm
     generation: 1
@@ -401,10 +408,10 @@ helm.toolkit.fluxcd.io/helmreleases/restore-no-quorum/etcd:
           f:interval: {}
       manager: restorejob.test
       operation: Update
-      time: "2027-01-08T10:16:36Z"
+      time: "2027-01-09T17:40:12Z"
     name: etcd
     namespace: restore-no-quorum
-    uid: 4daf93c5-a755-4bba-867c-a598357611aa
+    uid: 5530c6d9-67a8-4c0d-8588-74e9cfe9f070
   spec:
     chartRef:
       kind: OCIRepository
@@ -418,37 +425,37 @@ leases/restore-no-quorum/etcd-lock.cozy-etcd.io:
   metadata:
     annotations:
       cozy-etcd.io/application: etcd
-    creationTimestamp: "2027-01-08T10:16:38Z"
+    creationTimestamp: "2027-01-09T17:40:16Z"
     labels:
       app.kubernetes.io/managed-by: etcd-controller
       cozy-etcd.io/lock: application
     name: etcd-lock.cozy-etcd.io
     namespace: restore-no-quorum
-    uid: 8f2976bd-83ff-4f10-ae0e-74c417f7549a
+    uid: 4d2e04f6-2b6a-49f6-bd97-1dcfef74f948
   spec:
-    acquireTime: "2027-01-08T10:16:38.290535Z"
-    holderIdentity: RestoreJob/again/2d6b3a25-6d72-4906-a2bc-daa15ee3a569
+    acquireTime: "2027-01-09T17:40:16.188260Z"
+    holderIdentity: RestoreJob/again/284d50e8-0e5e-4525-bdac-bef944fb2503
     leaseTransitions: 1
-persistentvolumeclaims/restore-no-quorum/data-etcd-6ca90:
+persistentvolumeclaims/restore-no-quorum/data-etcd-1adb0:
   apiVersion: v1
   kind: PersistentVolumeClaim
   metadata:
-    creationTimestamp: "2027-01-08T10:16:37Z"
+    creationTimestamp: "2027-01-09T17:40:13Z"
     finalizers:
     - kubernetes.io/pvc-protection
     labels:
       app.kubernetes.io/managed-by: etcd-operator
       etcd-operator.cozystack.io/cluster: etcd
-    name: data-etcd-6ca90
+    name: data-etcd-1adb0
     namespace: restore-no-quorum
     ownerReferences:
     - apiVersion: etcd-operator.cozystack.io/v1alpha2
       blockOwnerDeletion: true
       controller: true
       kind: EtcdMember
-      name: etcd-6ca90
-      uid: 13af833e-d5ba-47c4-84c1-8e62d003e1cf
-    uid: 5b01f991-3f85-4561-8bda-82245e5bc343
+      name: etcd-1adb0
+      uid: 781d5b41-3ce8-4529-ac23-9f035a072656
+    uid: 1a592571-f905-42cd-9f24-dfe6bff225e3
   spec:
     accessModes:
     - ReadWriteOnce
@@ -456,18 +463,18 @@ persistentvolumeclaims/restore-no-quorum/data-etcd-6ca90:
       requests:
         storage: 1Gi
     volumeMode: Filesystem
-    volumeName: restore-no-quorum-data-etcd-6ca90
+    volumeName: restore-no-quorum-data-etcd-1adb0
   status:
     phase: Pending
-persistentvolumes/restore-no-quorum-data-etcd-6ca90:
+persistentvolumes/restore-no-quorum-data-etcd-1adb0:
   apiVersion: v1
   kind: PersistentVolume
   metadata:
-    creationTimestamp: "2027-01-08T10:16:37Z"
+    creationTimestamp: "2027-01-09T17:40:13Z"
     finalizers:
     - kubernetes.io/pv-protection
-    name: restore-no-quorum-data-etcd-6ca90
-    uid: eaf56391-f63e-4d75-83e6-13ae6e84d91c
+    name: restore-no-quorum-data-etcd-1adb0
+    uid: ed99788d-e5fc-4571-874c-876df50057ba
   spec:
     accessModes:
     - ReadWriteOnce
@@ -475,36 +482,36 @@ persistentvolumes/restore-no-quorum-data-etcd-6ca90:
       storage: 1Gi
     claimRef:
       kind: PersistentVolumeClaim
-      name: data-etcd-6ca90
+      name: data-etcd-1adb0
       namespace: restore-no-quorum
-      uid: 5b01f991-3f85-4561-8bda-82245e5bc343
+      uid: 1a592571-f905-42cd-9f24-dfe6bff225e3
     hostPath:
       path: /nowhere
       type: ""
     persistentVolumeReclaimPolicy: Delete
     volumeMode: Filesystem
   status:
-    lastPhaseTransitionTime: "2027-01-08T10:16:37Z"
+    lastPhaseTransitionTime: "2027-01-09T17:40:13Z"
     phase: Pending
-pods/restore-no-quorum/etcd-6ca90:
+pods/restore-no-quorum/etcd-1adb0:
   apiVersion: v1
   kind: Pod
   metadata:
-    creationTimestamp: "2027-01-08T10:16:37Z"
+    creationTimestamp: "2027-01-09T17:40:13Z"
     generation: 1
     labels:
       app.kubernetes.io/managed-by: etcd-operator
       etcd-operator.cozystack.io/cluster: etcd
-    name: etcd-6ca90
+    name: etcd-1adb0
     namespace: restore-no-quorum
     ownerReferences:
     - apiVersion: etcd-operator.cozystack.io/v1alpha2
       blockOwnerDeletion: true
       controller: true
       kind: EtcdMember
-      name: etcd-6ca90
-      uid: 13af833e-d5ba-47c4-84c1-8e62d003e1cf
-    uid: 837ab4ec-619f-4b50-b722-e594ba5e6e0f
+      name: etcd-1adb0
+      uid: 781d5b41-3ce8-4529-ac23-9f035a072656
+    uid: 0b5f1841-c392-4cd4-a2f8-59c59cb33708
   spec:
     containers:
     - image: etcd
@@ -512,7 +519,7 @@ pods/restore-no-quorum/etcd-6ca90:
   status:
     phase: Pending
     qosClass: BestEffort
-secrets/cozy-etcd/restore-2d6b3a25-6d72-4906-a2bc-daa15ee3a569:
+secrets/cozy-etcd/restore-284d50e8-0e5e-4525-bdac-bef944fb2503:
   apiVersion: v1
   data:
     AWS_ACCESS_KEY_ID: YQ==
@@ -521,17 +528,17 @@ secrets/cozy-etcd/restore-2d6b3a25-6d72-4906-a2bc-daa15ee3a569:
   metadata:
     annotations:
       cozy-etcd.io/restorejob: restore-no-quorum/again
-    creationTimestamp: "2027-01-08T10:16:41Z"
+    creationTimestamp: "2027-01-09T17:40:23Z"
     labels:
       cozy-etcd.io/namespace: restore-no-quorum
-    name: restore-2d6b3a25-6d72-4906-a2bc-daa15ee3a569
+    name: restore-284d50e8-0e5e-4525-bdac-bef944fb2503
     namespace: cozy-etcd
     ownerReferences:
     - apiVersion: v1
       kind: ConfigMap
-      name: restore-2d6b3a25-6d72-4906-a2bc-daa15ee3a569
-      uid: d7699e33-4af7-4502-8b65-318474ab81bb
-    uid: 22d760e9-c38b-4004-9960-259da2462f09
+      name: restore-284d50e8-0e5e-4525-bdac-bef944fb2503
+      uid: 29d400d2-30db-40a7-bb81-499088b172f1
+    uid: 95005061-dc8c-4a29-91ce-afeb53540db7
   type: Opaque
 secrets/restore-no-quorum/creds:
   apiVersion: v1
@@ -540,8 +547,8 @@ secrets/restore-no-quorum/creds:
     AWS_SECRET_ACCESS_KEY: cA==
   kind: Secret
   metadata:
-    creationTimestamp: "2027-01-08T10:16:36Z"
+    creationTimestamp: "2027-01-09T17:40:12Z"
     name: creds
     namespace: restore-no-quorum
-    uid: c04d2391-9609-4144-a8a2-bd27c1d7c38a
+    uid: 9a1b5e36-0ee0-40cc-bb70-02376ef915c8
   type: Opaque

@@ -17,13 +17,13 @@ objects:
     type: VerticalScaling
   status:
     conditions:
-    - lastTransitionTime: "2027-01-04T22:11:52Z"
+    - lastTransitionTime: "2027-01-09T17:38:15Z"
       message: 'member etcd-01 did not come back (it is not ready, and does not respond):
         rolling it back'
       reason: MemberNotBack
       status: "False"
       type: Ready
-    - lastTransitionTime: "2027-01-04T22:11:52Z"
+    - lastTransitionTime: "2027-01-09T17:38:15Z"
       message: 'member etcd-01 did not come back (it is not ready, and does not respond):
         rolling it back'
       reason: MemberNotBack
@@ -58,7 +58,7 @@ objects:
     namespace: tenant
     resourceVersion: "1"
   spec:
-    acquireTime: "2026-03-01T12:00:05.000000Z"
+    acquireTime: "2026-03-01T12:00:04.500000Z"
     holderIdentity: EtcdOpsRequest/r/r
     leaseTransitions: 1
 - apiVersion: etcd-operator.cozystack.io/v1alpha2

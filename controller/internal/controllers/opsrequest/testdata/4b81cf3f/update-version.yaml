@@ -1,4 +1,4 @@
-now: "2026-03-01T12:01:06.5Z"
+now: "2026-03-01T12:00:06.5Z"
 objects:
 - apiVersion: ops.cozy-etcd.io/v1alpha1
   kind: EtcdOpsRequest
@@ -8,41 +8,37 @@ objects:
     - cozy-etcd.io/ops-request
     name: r
     namespace: tenant
-    resourceVersion: "6"
+    resourceVersion: "4"
     uid: r
   spec:
     clusterRef:
       name: etcd
     timeout: 1m0s
-    type: VerticalScaling
+    type: UpdateVersion
   status:
     conditions:
-    - lastTransitionTime: "2027-01-08T10:15:48Z"
-      message: 'member etcd-01 did not come back (it is not ready, and does not respond):
-        rolling it back'
-      reason: MemberNotBack
+    - lastTransitionTime: "2027-01-09T17:38:15Z"
+      message: restarting member etcd-01; 0 of 3 members run with spec.version 3.6.16
+      reason: ChangingMember
       status: "False"
       type: Ready
-    - lastTransitionTime: "2027-01-08T10:15:48Z"
-      message: 'member etcd-01 did not come back (it is not ready, and does not respond):
-        rolling it back'
-      reason: MemberNotBack
+    - lastTransitionTime: "2027-01-09T17:38:15Z"
+      message: restarting member etcd-01; 0 of 3 members run with spec.version 3.6.16
+      reason: ChangingMember
       status: "True"
       type: Reconciling
-    done: 1/3
+    done: 0/3
     members:
-    - current: true
-      message: it is not ready, and does not respond
+    - current: false
       name: etcd-01
-      since: "2026-03-01T12:00:07Z"
+      since: "2026-03-01T12:00:05Z"
     - current: false
       name: etcd-02
       since: "2026-03-01T12:00:05Z"
     - current: false
       name: etcd-03
       since: "2026-03-01T12:00:05Z"
-    message: 'member etcd-01 did not come back (it is not ready, and does not respond):
-      rolling it back'
+    message: restarting member etcd-01; 0 of 3 members run with spec.version 3.6.16
     phase: Progressing
     restarting: etcd-01
     startedAt: "2026-03-01T12:00:05Z"
@@ -72,18 +68,17 @@ objects:
     replicas: 3
     resources:
       limits:
-        memory: 1Gi
+        memory: 512Mi
     storage:
       size: 4Gi
-    version: 3.6.11
+    version: 3.6.16
   status:
     clusterID: "1"
 - apiVersion: etcd-operator.cozystack.io/v1alpha2
   kind: EtcdMember
   metadata:
     annotations:
-      cozy-etcd.io/under-way: '{"request":"r","at":"2026-03-01T12:01:06Z","pod":"pod-7","back":true,"former":{"resources":{"limits":{"memory":"512Mi"}}},"wanted":{"resources":{"limits":{"memory":"1Gi"}}},"cause":"it
-        is not ready, and does not respond"}'
+      cozy-etcd.io/under-way: '{"request":"r","at":"2026-03-01T12:00:06Z","pod":"pod-4","former":{"version":"3.6.11"},"wanted":{"version":"3.6.16"}}'
     creationTimestamp: "2026-03-01T12:00:00Z"
     finalizers:
     - operator
@@ -98,7 +93,7 @@ objects:
       kind: EtcdCluster
       name: etcd
       uid: cluster
-    resourceVersion: "6"
+    resourceVersion: "4"
     uid: etcd-01
   spec:
     clusterName: etcd
@@ -109,13 +104,13 @@ objects:
         memory: 512Mi
     storage:
       size: 4Gi
-    version: 3.6.11
+    version: 3.6.16
   status:
     conditions:
-    - lastTransitionTime: "2026-03-01T12:00:07Z"
+    - lastTransitionTime: "2026-03-01T12:00:02Z"
       message: ""
-      reason: PodNotReady
-      status: "False"
+      reason: PodReady
+      status: "True"
       type: Ready
     isVoter: true
     memberID: "0000000000000001"

@@ -2,7 +2,7 @@ backups.cozystack.io/backups/restore-live/again:
   apiVersion: backups.cozystack.io/v1alpha1
   kind: Backup
   metadata:
-    creationTimestamp: "2027-01-04T22:12:00Z"
+    creationTimestamp: "2027-01-09T17:40:23Z"
     generation: 1
     labels:
       cozy-etcd.io/application: etcd
@@ -11,41 +11,35 @@ backups.cozystack.io/backups/restore-live/again:
       cozy-etcd.io/restorejob: again
     name: again
     namespace: restore-live
-    uid: 09eb5ec1-1703-40f0-9c13-f0766310aa20
+    uid: a20f13b9-deb1-441e-8b54-48af72265e07
   spec:
     applicationRef:
       apiGroup: apps.cozystack.io
       kind: Etcd
       name: etcd
     driverMetadata:
-      cozy-etcd.io/cluster-id: d3884cf1170e
-      cozy-etcd.io/cluster-spec: '{"additionalMetadata":{"labels":{"cozystack.io/service":"etcd"}},"options":{"quotaBackendBytes":1073741824,"snapshotCount":10000},"progressDeadlineSeconds":600,"replicas":1,"storage":{"medium":"","size":"1Gi"},"version":"3.6.11"}'
-      cozy-etcd.io/cluster-uid: d3884cf1-170e-4169-8034-7dcd89fcd421
-      cozy-etcd.io/control-planes: '[{"namespace":"restore-live","name":"kube","dataStore":"restore-live","dataStoreSchema":"a_kube","uid":"f47a5aca-4dd7-4265-a94f-7eb2543fe2d8","kubernetesVersion":"v1.34.0"}]'
+      cozy-etcd.io/cluster-id: 4e4ee2c88dbc
+      cozy-etcd.io/cluster-uid: 4e4ee2c8-8dbc-46c3-91da-0bd987ba8d10
+      cozy-etcd.io/control-planes: '[{"namespace":"restore-live","name":"kube","dataStore":"restore-live","dataStoreSchema":"a_kube","uid":"1f6d7a3c-7f3d-4e28-9bac-e464f1b1fee6","kubernetesVersion":"v1.34.0"}]'
       cozy-etcd.io/etcd-version: 3.6.11
-      cozy-etcd.io/lineage: d3884cf1-170e-4169-8034-7dcd89fcd421
-      cozy-etcd.io/revision: "1000"
+      cozy-etcd.io/lineage: 4e4ee2c8-8dbc-46c3-91da-0bd987ba8d10
+      cozy-etcd.io/only-prefix: /a_kube/
+      cozy-etcd.io/revision: "8"
       cozy-etcd.io/safety-for: again
-      etcd.aenix.io/backup-name: again-fef49e69
-      etcd.aenix.io/bucket: b
-      etcd.aenix.io/credentials-secret-name: creds
-      etcd.aenix.io/endpoint: http://s3:9000
-      etcd.aenix.io/force-path-style: "true"
-      etcd.aenix.io/key: p/
-      etcd.aenix.io/region: r
+      etcd.aenix.io/backup-name: again-ddef1998
     strategyRef:
       apiGroup: strategy.backups.cozystack.io
       kind: Etcd
       name: s3
-    takenAt: "2027-01-04T22:12:00Z"
+    takenAt: "2027-01-09T17:40:21Z"
   status:
     artifact:
-      checksum: sha256:5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a
-      sizeBytes: 20512
-      uri: s3://b/p/again-fef49e69.db
+      checksum: sha256:50443480df506ed7f9a0ef827f999b3e697f6e72bd1e6a8acb04931906f667e9
+      sizeBytes: 45088
+      uri: s3://b/p/again-ddef1998.control-plane
     conditions:
-    - lastTransitionTime: "2027-01-04T22:12:00Z"
-      message: s3://b/p/again-fef49e69.db, 20512 bytes, sha256:5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a
+    - lastTransitionTime: "2027-01-09T17:40:21Z"
+      message: s3://b/p/again-ddef1998.control-plane, 45088 bytes, sha256:50443480df506ed7f9a0ef827f999b3e697f6e72bd1e6a8acb04931906f667e9
       reason: SnapshotStored
       status: "True"
       type: Ready
@@ -61,80 +55,16 @@ backups.cozystack.io/backups/restore-live/again:
           forcePathStyle: true
           key: p/
           region: r
-      kind: EtcdBackupSnapshot
-backups.cozystack.io/backups/restore-live/again-37cffad8:
-  apiVersion: backups.cozystack.io/v1alpha1
-  kind: Backup
-  metadata:
-    creationTimestamp: "2027-01-04T22:11:59Z"
-    generation: 1
-    labels:
-      cozy-etcd.io/application: etcd
-      cozy-etcd.io/driver: etcd-controller
-      cozy-etcd.io/proof: Pending
-      cozy-etcd.io/restorejob: again
-    name: again-37cffad8
-    namespace: restore-live
-    uid: 5ea4e5de-fdc3-43f0-86bb-c670bee07f84
-  spec:
-    applicationRef:
-      apiGroup: apps.cozystack.io
-      kind: Etcd
-      name: etcd
-    driverMetadata:
-      cozy-etcd.io/cluster-id: d3884cf1170e
-      cozy-etcd.io/cluster-spec: '{"additionalMetadata":{"labels":{"cozystack.io/service":"etcd"}},"options":{"quotaBackendBytes":1073741824,"snapshotCount":10000},"progressDeadlineSeconds":600,"replicas":1,"storage":{"medium":"","size":"1Gi"},"version":"3.6.11"}'
-      cozy-etcd.io/cluster-uid: d3884cf1-170e-4169-8034-7dcd89fcd421
-      cozy-etcd.io/control-planes: '[{"namespace":"restore-live","name":"kube","dataStore":"restore-live","dataStoreSchema":"a_kube","uid":"f47a5aca-4dd7-4265-a94f-7eb2543fe2d8","kubernetesVersion":"v1.34.0"}]'
-      cozy-etcd.io/etcd-version: 3.6.11
-      cozy-etcd.io/lineage: d3884cf1-170e-4169-8034-7dcd89fcd421
-      cozy-etcd.io/revision: "1000"
-      cozy-etcd.io/safety-for: again
-      etcd.aenix.io/backup-name: again-37cffad8
-      etcd.aenix.io/bucket: b
-      etcd.aenix.io/credentials-secret-name: creds
-      etcd.aenix.io/endpoint: http://s3:9000
-      etcd.aenix.io/force-path-style: "true"
-      etcd.aenix.io/key: p/
-      etcd.aenix.io/region: r
-    strategyRef:
-      apiGroup: strategy.backups.cozystack.io
-      kind: Etcd
-      name: s3
-    takenAt: "2027-01-04T22:11:59Z"
-  status:
-    artifact:
-      checksum: sha256:5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a
-      sizeBytes: 20512
-      uri: s3://b/p/again-37cffad8.db
-    conditions:
-    - lastTransitionTime: "2027-01-04T22:11:59Z"
-      message: s3://b/p/again-37cffad8.db, 20512 bytes, sha256:5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a
-      reason: SnapshotStored
-      status: "True"
-      type: Ready
-    phase: Ready
-    underlyingResources:
-      apiVersion: backups.cozystack.io/v1alpha1
-      destination:
-        s3:
-          bucket: b
-          credentialsSecretRef:
-            name: creds
-          endpoint: http://s3:9000
-          forcePathStyle: true
-          key: p/
-          region: r
-      kind: EtcdBackupSnapshot
+      kind: EtcdControlPlaneSnapshot
 backups.cozystack.io/backups/restore-live/good:
   apiVersion: backups.cozystack.io/v1alpha1
   kind: Backup
   metadata:
-    creationTimestamp: "2027-01-04T22:11:58Z"
+    creationTimestamp: "2027-01-09T17:40:18Z"
     generation: 1
     name: good
     namespace: restore-live
-    uid: c52ddb17-6da6-4afb-9c00-dbad03c5f5b1
+    uid: a3bca687-40d3-4ae5-8055-b4faf49adc64
   spec:
     applicationRef:
       apiGroup: apps.cozystack.io
@@ -146,7 +76,7 @@ backups.cozystack.io/backups/restore-live/good:
       apiGroup: strategy.backups.cozystack.io
       kind: Etcd
       name: s3
-    takenAt: "2027-01-04T22:11:58Z"
+    takenAt: "2027-01-09T17:40:18Z"
   status:
     artifact:
       sizeBytes: 1
@@ -157,8 +87,8 @@ backups.cozystack.io/restorejobs/restore-live/again:
   kind: RestoreJob
   metadata:
     annotations:
-      cozy-etcd.io/run-as-uid: 37cffad8-aafb-4a90-aeb0-fff78b5ddfdc
-    creationTimestamp: "2027-01-04T22:11:58Z"
+      cozy-etcd.io/run-as-uid: ddef1998-7f2a-4a91-9156-4d24adc4b943
+    creationTimestamp: "2027-01-09T17:40:18Z"
     finalizers:
     - cozy-etcd.io/restore
     generation: 2
@@ -166,7 +96,7 @@ backups.cozystack.io/restorejobs/restore-live/again:
       cozy-etcd.io/driver: etcd-controller
     name: again
     namespace: restore-live
-    uid: 37cffad8-aafb-4a90-aeb0-fff78b5ddfdc
+    uid: ddef1998-7f2a-4a91-9156-4d24adc4b943
   spec:
     backupRef:
       name: good
@@ -175,67 +105,67 @@ backups.cozystack.io/restorejobs/restore-live/again:
       restoreTimeoutSeconds: 900
   status:
     conditions:
-    - lastTransitionTime: "2027-01-04T22:11:59Z"
+    - lastTransitionTime: "2027-01-09T17:40:19Z"
       message: checking the snapshot against the current objects once more
       observedGeneration: 2
       reason: Preparing
       status: "False"
       type: Ready
-    - lastTransitionTime: "2027-01-04T22:11:59Z"
+    - lastTransitionTime: "2027-01-09T17:40:19Z"
       message: checking the snapshot against the current objects once more
       observedGeneration: 2
       reason: Preparing
       status: "True"
       type: Reconciling
-    - lastTransitionTime: "2027-01-04T22:11:59Z"
-      message: sha256 a44bfe50c34047d403b7d13d25f3ef3632ba39f4c120f25cdc68f98302f1808b
-        of the spec from LiveCluster, in checkpoint restore-37cffad8-aafb-4a90-aeb0-fff78b5ddfdc
+    - lastTransitionTime: "2027-01-09T17:40:20Z"
+      message: sha256 f8a0c4d6b2c9b9e81152321178a64816ec95f12fa38cef8f019f4ebaacfe5a8a
+        of the spec from LiveCluster, in checkpoint restore-ddef1998-7f2a-4a91-9156-4d24adc4b943
       observedGeneration: 2
       reason: Captured
       status: "True"
       type: Captured
-    - lastTransitionTime: "2027-01-04T22:11:59Z"
+    - lastTransitionTime: "2027-01-09T17:40:23Z"
+      message: Backup "again" holds the safety snapshot
+      observedGeneration: 2
+      reason: SafetySnapshotStored
+      status: "True"
+      type: SafetyCopied
+    - lastTransitionTime: "2027-01-09T17:40:23Z"
       message: below /a_kube/, 0 objects to delete, 0 to create and 300 to update;
         see ConfigMap again-report
       observedGeneration: 2
       reason: Reported
       status: "True"
       type: Reported
-    - lastTransitionTime: "2027-01-04T22:12:00Z"
-      message: Backup "again" holds the state before the restore
-      observedGeneration: 2
-      reason: SafetySnapshotStored
-      status: "True"
-      type: SafetyCopied
     message: checking the snapshot against the current objects once more
     phase: Running
-    startedAt: "2027-01-04T22:11:59Z"
-configmaps/cozy-etcd/restore-37cffad8-aafb-4a90-aeb0-fff78b5ddfdc:
+    startedAt: "2027-01-09T17:40:19Z"
+configmaps/cozy-etcd/restore-ddef1998-7f2a-4a91-9156-4d24adc4b943:
   apiVersion: v1
   binaryData:
-    cluster.json.gz: H4sIAAAAAAAA/7STzW7bOhCF32XWlCIquckFd03Sv0VWTbNo0cVYHMeEKZIlKaOKoXcvKMmW7DoOUKBLiYczcz6e2QI69UQ+KGtAAMVKZtaRx2h9XtmXNkSs1rmyFxuO2q2wBAZrZSQIeB8reaebEMkDg5oiSowIYgtojI0YlTUhfaajfEW6zsPqwpMmDJQZrGnsON4+KQkOq6TzFKL1lGm1IegYaFyQ7qujc/m6WZA3FCmkUWs0+EwyW7Qg4BPpGhj0taO1eq1ivtTNr0om6eEUZ0SvzTH2+qBIywDi+18BXfa3H1uXOgylnvj+/xNPNpdiTngpjhgPx69Q3nbsnGD0tu162UR2Kc6zHcqeJfumZOrdK4OjamwtpUruUD8c+J6Pd8AzkN+oeS3rZnR+NjbiLVZrMvK2jRR2swWDLqxsvLONiXsInpxWFU6qaD0+01ArqJcJ12b31kPbgY8H0Ycpq6yJ3mrdr8iQgyEY75zTLTCIqg9gWZQ3WcGz4uqxLAXn4r/rb9Cxf5imEDE2PZx8Z7Ialvnz/f6HNcMj7Dl4Qtk+UL0gH/60fDDfkeGvTmIkYBCahadgG9/v0zjGGyB+MDjc1HMrucvQ6QRN+TmdnqFD8jXLz4n08OLm8uaK/19eMTjKEC+KougYOG+fPYVwTyi1MvSFEtAA4rooGEwR4wxm+apJqqYGAYlVnzTgH1Uyto8aXObXOefQdb8DAAD//yUk6pDABQAA
+    cluster.json.gz: H4sIAAAAAAAA/7SUzW7bOhCF32XWlCI6Rnwvd03Sv0VWTbNI0cWYHMeEKZIlKaOOoXcvKNmWnCYqUKBLycczc858oz2g1w8UonYWBFCSqnCeAiYXSumedzGh3JTaXWw5Gr/GGTDYaKtAwPsk1Y1pYqIADGpKqDAhiD2gtS5h0s7G/Jh/Ktdk6jKuLwIZwkiFxZoOHYG9LYkeZdYFiskFKozeErQMDC7JdNXR+3LTLClYShTzqDVafCJVLHcg4BOZGhh0tZNzZqNTuTLNT6my9HyKCdFbcxx6fdBkVATx7a8CXXX/vt/53KEv9cBP7x94trkS44RX4kXGK/FmhCD2LZsSHLzt2042JLsS09n2ZSeT/aNk6N0poyd5aK2Uzu7Q3J35Ho93lmeksNXjWs6P0vnRuITXKDdk1fUuUTzOFi36uHbpxjU2nUII5I2WOKiSC/iUi+cH/TzEtT3uum/b5xNAdMQV0tkUnDHdifQc9Jf2znuzAwZJdwDOqtmiqHhR/X/PF2JeCX75CC37hzTFhKnJ/qA8mpT9MX++Pb1wtl/CKYdAqHZ3VC8pxN8tn833wvBXrzARMIjNMlB0Tci7gsMYE0HMH6H9zuD8UqdO8sjQ6wQN/LxOT98hr3LEzyv08GpxuZjz/2ZzBi8Y4lVVVS0DH9xToBhvCZXRlr6QdDZ/Ja6qisGAGGcw4qsmpZsaBOSsOtKAf9TZ2Ak1uCyvSs6hbX8NAAk6QB3ABQAA
   data:
     record.json: |-
       {
-        "formatVersion": 1,
+        "formatVersion": 3,
         "job": {
           "namespace": "restore-live",
           "name": "again",
-          "uid": "37cffad8-aafb-4a90-aeb0-fff78b5ddfdc"
+          "uid": "ddef1998-7f2a-4a91-9156-4d24adc4b943"
         },
         "application": "etcd",
-        "createdAt": "2027-01-04T22:11:59Z",
-        "beganAt": "2027-01-04T22:11:59.023596Z",
+        "createdAt": "2027-01-09T17:40:19Z",
+        "beganAt": "2027-01-09T17:40:19.477772Z",
         "timeoutSeconds": 900,
         "prefix": "/a_kube/",
         "controlPlane": "restore-live/kube",
         "attempt": {
           "step": "WriteBack",
-          "process": 1799100718891739391
+          "process": 1799516418402792097
         },
-        "backupUID": "c52ddb17-6da6-4afb-9c00-dbad03c5f5b1",
-        "lineage": "d3884cf1-170e-4169-8034-7dcd89fcd421",
-        "previousLineage": "d3884cf1-170e-4169-8034-7dcd89fcd421",
+        "backupUID": "a3bca687-40d3-4ae5-8055-b4faf49adc64",
+        "lineage": "4e4ee2c8-8dbc-46c3-91da-0bd987ba8d10",
+        "previousLineage": "4e4ee2c8-8dbc-46c3-91da-0bd987ba8d10",
         "source": {
           "endpoint": "http://s3:9000",
           "bucket": "b",
@@ -245,7 +175,7 @@ configmaps/cozy-etcd/restore-37cffad8-aafb-4a90-aeb0-fff78b5ddfdc:
           "credentialsSecretName": "creds"
         },
         "revision": 900,
-        "takenAt": "2027-01-04T22:11:58Z",
+        "takenAt": "2027-01-09T17:40:18Z",
         "origin": {
           "sameLineage": true
         },
@@ -259,8 +189,8 @@ configmaps/cozy-etcd/restore-37cffad8-aafb-4a90-aeb0-fff78b5ddfdc:
           "keys": 0
         },
         "findings": {
-          "databaseBytes": 8745,
-          "liveMember": "etcd-d3880.etcd.restore-live.svc",
+          "databaseBytes": 8781,
+          "liveMember": "etcd-4e4e0.etcd.restore-live.svc",
           "liveRevision": 1000,
           "scope": {
             "vanish": 0,
@@ -273,40 +203,77 @@ configmaps/cozy-etcd/restore-37cffad8-aafb-4a90-aeb0-fff78b5ddfdc:
                 "change": 300
               }
             ],
-            "bytes": 8700
+            "bytes": 8700,
+            "pauseOptional": true
           },
           "tenants": [
             "a_kube"
           ],
-          "controlPlaneUID": "f47a5aca-4dd7-4265-a94f-7eb2543fe2d8"
+          "controlPlaneUID": "1f6d7a3c-7f3d-4e28-9bac-e464f1b1fee6"
         },
         "strategy": "s3",
         "safety": {
-          "clusterUID": "d3884cf1-170e-4169-8034-7dcd89fcd421",
-          "snapshot": "again-fef49e69",
+          "clusterUID": "4e4ee2c8-8dbc-46c3-91da-0bd987ba8d10",
+          "snapshot": "again-ddef1998",
           "backup": "again",
           "source": {
             "endpoint": "http://s3:9000",
             "bucket": "b",
-            "key": "p/again-fef49e69.db",
+            "key": "p/again-ddef1998.control-plane",
             "region": "r",
             "forcePathStyle": true,
-            "credentialsSecretName": "creds"
+            "credentialsSecretName": "creds",
+            "sizeBytes": 45088,
+            "checksum": "sha256:50443480df506ed7f9a0ef827f999b3e697f6e72bd1e6a8acb04931906f667e9",
+            "onlyPrefix": "/a_kube/"
           },
-          "renewed": 1,
-          "final": true
+          "strategy": "s3",
+          "starts": 1,
+          "taken": {
+            "verified": {
+              "sizeBytes": 45088,
+              "checksum": "sha256:50443480df506ed7f9a0ef827f999b3e697f6e72bd1e6a8acb04931906f667e9",
+              "databaseBytes": 0,
+              "inUseBytes": 0,
+              "revision": 8,
+              "revisions": 0,
+              "keys": 0
+            },
+            "metadata": {
+              "cozy-etcd.io/cluster-id": "4e4ee2c88dbc",
+              "cozy-etcd.io/cluster-uid": "4e4ee2c8-8dbc-46c3-91da-0bd987ba8d10",
+              "cozy-etcd.io/control-planes": "[{\"namespace\":\"restore-live\",\"name\":\"kube\",\"dataStore\":\"restore-live\",\"dataStoreSchema\":\"a_kube\",\"uid\":\"1f6d7a3c-7f3d-4e28-9bac-e464f1b1fee6\",\"kubernetesVersion\":\"v1.34.0\"}]",
+              "cozy-etcd.io/etcd-version": "3.6.11",
+              "cozy-etcd.io/lineage": "4e4ee2c8-8dbc-46c3-91da-0bd987ba8d10",
+              "cozy-etcd.io/only-prefix": "/a_kube/",
+              "cozy-etcd.io/revision": "8",
+              "cozy-etcd.io/safety-for": "again"
+            }
+          },
+          "proof": {
+            "sizeBytes": 45088,
+            "checksum": "sha256:50443480df506ed7f9a0ef827f999b3e697f6e72bd1e6a8acb04931906f667e9",
+            "databaseBytes": 0,
+            "inUseBytes": 0,
+            "revision": 8,
+            "revisions": 0,
+            "keys": 0
+          },
+          "readyAt": "2027-01-09T17:40:23Z",
+          "takenAt": "2027-01-09T17:40:21Z",
+          "completedAt": "2027-01-09T17:40:21Z"
         },
         "ran": {
           "version": "3.6.11"
         },
-        "asleepAt": "2027-01-04T22:12:00.270267Z",
+        "asleepAt": "2027-01-09T17:40:26.542750Z",
         "specFrom": "LiveCluster",
-        "sha256": "a44bfe50c34047d403b7d13d25f3ef3632ba39f4c120f25cdc68f98302f1808b",
-        "oldUID": "d3884cf1-170e-4169-8034-7dcd89fcd421",
-        "oldClusterID": "d3884cf1170e",
+        "sha256": "f8a0c4d6b2c9b9e81152321178a64816ec95f12fa38cef8f019f4ebaacfe5a8a",
+        "oldUID": "4e4ee2c8-8dbc-46c3-91da-0bd987ba8d10",
+        "oldClusterID": "4e4ee2c88dbc",
         "steps": {
-          "Sleep": "2027-01-04T22:12:00Z",
-          "Write": "2027-01-04T22:12:00Z"
+          "Sleep": "2027-01-09T17:40:24Z",
+          "Write": "2027-01-09T17:40:26Z"
         }
       }
   kind: ConfigMap
@@ -314,13 +281,13 @@ configmaps/cozy-etcd/restore-37cffad8-aafb-4a90-aeb0-fff78b5ddfdc:
     annotations:
       cozy-etcd.io/application: restore-live/etcd
       cozy-etcd.io/restorejob: restore-live/again
-    creationTimestamp: "2027-01-04T22:11:59Z"
+    creationTimestamp: "2027-01-09T17:40:19Z"
     labels:
       cozy-etcd.io/namespace: restore-live
       cozy-etcd.io/record: restore
-    name: restore-37cffad8-aafb-4a90-aeb0-fff78b5ddfdc
+    name: restore-ddef1998-7f2a-4a91-9156-4d24adc4b943
     namespace: cozy-etcd
-    uid: 1556f179-846f-4bbc-bb1b-6ea0c0e92a9b
+    uid: ab9140f6-26a3-4e0d-aba6-0ad9bc38ce37
 configmaps/restore-live/again-report:
   apiVersion: v1
   data:
@@ -332,16 +299,16 @@ configmaps/restore-live/again-report:
         "application": "etcd",
         "backup": "good",
         "dryRun": false,
-        "writtenAt": "2027-01-04T22:11:59Z",
+        "writtenAt": "2027-01-09T17:40:22Z",
         "snapshot": {
-          "takenAt": "2027-01-04T22:11:58Z",
+          "takenAt": "2027-01-09T17:40:18Z",
           "revision": 0,
           "keys": 0,
-          "bytes": 8745,
+          "bytes": 8781,
           "objectBytes": 0
         },
         "live": {
-          "member": "etcd-d3880.etcd.restore-live.svc",
+          "member": "etcd-4e4e0.etcd.restore-live.svc",
           "revision": 1000
         },
         "revisionDistance": 1000,
@@ -359,6 +326,7 @@ configmaps/restore-live/again-report:
             }
           ],
           "bytes": 8700,
+          "pauseOptional": true,
           "writeSeconds": 1
         },
         "controlPlanes": {
@@ -396,17 +364,16 @@ configmaps/restore-live/again-report:
           "quotaBytes": 1073741824,
           "volumeBytes": 1073741824,
           "clusterVersion": "3.6.11",
-          "snapshotAuth": false,
-          "clusterAuth": false
+          "snapshotAuth": false
         },
         "downtime": {
           "restores": 0
         }
       }
     report.txt: |
-      Restore of restore-live/etcd from Backup good (RestoreJob again), written 2027-01-04 22:11:59 UTC
-      Snapshot:  taken 2027-01-04 22:11:58 UTC, etcd of unknown version, revision 0, 0 keys, 8.5 KiB of data, 0 B in S3
-      Live:      member etcd-d3880.etcd.restore-live.svc is at revision 1000
+      Restore of restore-live/etcd from Backup good (RestoreJob again), written 2027-01-09 17:40:22 UTC
+      Snapshot:  taken 2027-01-09 17:40:18 UTC, etcd of unknown version, revision 0, 0 keys, 8.6 KiB of data, 0 B in S3
+      Live:      member etcd-4e4e0.etcd.restore-live.svc is at revision 1000
       Distance:  1000 revisions
       Scope:     restore-live/kube, below /a_kube/: 0 objects to delete, 0 to create, 300 to update
              0 delete      0 create    300 update  configmaps in ns
@@ -417,10 +384,10 @@ configmaps/restore-live/again-report:
       Checks:    passed
         size: the snapshot's database uses 0 B; the cluster has a quota of 1.0 GiB and a volume of 1.0 GiB
         etcd version: unknown in the snapshot, 3.6.11 in the cluster
-        etcd authentication: off in the snapshot, off in the cluster
+        etcd authentication: off in the snapshot, unchanged in the running etcd
   kind: ConfigMap
   metadata:
-    creationTimestamp: "2027-01-04T22:11:59Z"
+    creationTimestamp: "2027-01-09T17:40:23Z"
     name: again-report
     namespace: restore-live
     ownerReferences:
@@ -429,13 +396,13 @@ configmaps/restore-live/again-report:
       controller: true
       kind: RestoreJob
       name: again
-      uid: 37cffad8-aafb-4a90-aeb0-fff78b5ddfdc
-    uid: d55ff4c3-7158-4dfa-861b-cbde1903cd02
+      uid: ddef1998-7f2a-4a91-9156-4d24adc4b943
+    uid: 144f1705-9422-4416-854a-3b6dac30cdf2
 deployments/restore-live/kube:
   apiVersion: apps/v1
   kind: Deployment
   metadata:
-    creationTimestamp: "2027-01-04T22:11:56Z"
+    creationTimestamp: "2027-01-09T17:40:14Z"
     generation: 2
     name: kube
     namespace: restore-live
@@ -445,8 +412,8 @@ deployments/restore-live/kube:
       controller: true
       kind: TenantControlPlane
       name: kube
-      uid: f47a5aca-4dd7-4265-a94f-7eb2543fe2d8
-    uid: 3a130400-1d55-4d5d-b497-abf09fb782aa
+      uid: 1f6d7a3c-7f3d-4e28-9bac-e464f1b1fee6
+    uid: 2581a554-f34a-47a9-8a7b-5dc876d1cfb7
   spec:
     progressDeadlineSeconds: 600
     replicas: 0
@@ -484,7 +451,7 @@ etcd-operator.cozystack.io/etcdclusters/restore-live/etcd:
     annotations:
       meta.helm.sh/release-name: etcd
       meta.helm.sh/release-namespace: restore-live
-    creationTimestamp: "2027-01-04T22:11:56Z"
+    creationTimestamp: "2027-01-09T17:40:13Z"
     generation: 1
     labels:
       app.kubernetes.io/managed-by: Helm
@@ -515,7 +482,7 @@ etcd-operator.cozystack.io/etcdclusters/restore-live/etcd:
           f:version: {}
       manager: helm-controller
       operation: Apply
-      time: "2027-01-04T22:11:56Z"
+      time: "2027-01-09T17:40:13Z"
     - apiVersion: etcd-operator.cozystack.io/v1alpha2
       fieldsType: FieldsV1
       fieldsV1:
@@ -527,10 +494,10 @@ etcd-operator.cozystack.io/etcdclusters/restore-live/etcd:
       manager: etcd-operator
       operation: Update
       subresource: status
-      time: "2027-01-04T22:11:56Z"
+      time: "2027-01-09T17:40:14Z"
     name: etcd
     namespace: restore-live
-    uid: d3884cf1-170e-4169-8034-7dcd89fcd421
+    uid: 4e4ee2c8-8dbc-46c3-91da-0bd987ba8d10
   spec:
     additionalMetadata:
       labels:
@@ -545,25 +512,25 @@ etcd-operator.cozystack.io/etcdclusters/restore-live/etcd:
       size: 1Gi
     version: 3.6.11
   status:
-    clusterID: d3884cf1170e
+    clusterID: 4e4ee2c88dbc
     conditions:
-    - lastTransitionTime: "2027-01-04T22:11:56Z"
+    - lastTransitionTime: "2027-01-09T17:40:14Z"
       message: operator message
       observedGeneration: 1
       reason: Reconciled
       status: "False"
       type: Progressing
     readyMembers: 1
-etcd-operator.cozystack.io/etcdmembers/restore-live/etcd-d3880:
+etcd-operator.cozystack.io/etcdmembers/restore-live/etcd-4e4e0:
   apiVersion: etcd-operator.cozystack.io/v1alpha2
   kind: EtcdMember
   metadata:
-    creationTimestamp: "2027-01-04T22:11:56Z"
+    creationTimestamp: "2027-01-09T17:40:13Z"
     generation: 1
     labels:
       app.kubernetes.io/managed-by: etcd-operator
       etcd-operator.cozystack.io/cluster: etcd
-    name: etcd-d3880
+    name: etcd-4e4e0
     namespace: restore-live
     ownerReferences:
     - apiVersion: etcd-operator.cozystack.io/v1alpha2
@@ -571,13 +538,16 @@ etcd-operator.cozystack.io/etcdmembers/restore-live/etcd-d3880:
       controller: true
       kind: EtcdCluster
       name: etcd
-      uid: d3884cf1-170e-4169-8034-7dcd89fcd421
-    uid: ad25a624-d787-4767-93de-fe3841a4da9d
+      uid: 4e4ee2c8-8dbc-46c3-91da-0bd987ba8d10
+    uid: a82ed9a1-a44d-4b9b-9594-38b599a623a1
   spec:
     bootstrap: true
     clusterName: etcd
     clusterToken: t
     initialCluster: x
+    options:
+      quotaBackendBytes: 1073741824
+      snapshotCount: 10000
     replicas: 1
     storage:
       medium: ""
@@ -585,126 +555,18 @@ etcd-operator.cozystack.io/etcdmembers/restore-live/etcd-d3880:
     version: 3.6.11
   status:
     conditions:
-    - lastTransitionTime: "2027-01-04T22:11:56Z"
+    - lastTransitionTime: "2027-01-09T17:40:14Z"
       message: ""
       reason: PodReady
       status: "True"
       type: Ready
     isVoter: true
     memberID: "1"
-etcd-operator.cozystack.io/etcdsnapshots/restore-live/again-37cffad8:
-  apiVersion: etcd-operator.cozystack.io/v1alpha2
-  kind: EtcdSnapshot
-  metadata:
-    annotations:
-      cozy-etcd.io/cluster-id: d3884cf1170e
-      cozy-etcd.io/cluster-spec: '{"additionalMetadata":{"labels":{"cozystack.io/service":"etcd"}},"options":{"quotaBackendBytes":1073741824,"snapshotCount":10000},"progressDeadlineSeconds":600,"replicas":1,"storage":{"medium":"","size":"1Gi"},"version":"3.6.11"}'
-      cozy-etcd.io/cluster-uid: d3884cf1-170e-4169-8034-7dcd89fcd421
-      cozy-etcd.io/control-planes: '[{"namespace":"restore-live","name":"kube","dataStore":"restore-live","dataStoreSchema":"a_kube","uid":"f47a5aca-4dd7-4265-a94f-7eb2543fe2d8","kubernetesVersion":"v1.34.0"}]'
-      cozy-etcd.io/etcd-version: 3.6.11
-      cozy-etcd.io/lineage: d3884cf1-170e-4169-8034-7dcd89fcd421
-      cozy-etcd.io/parameters: "null"
-      cozy-etcd.io/revision: "1000"
-      cozy-etcd.io/safety-for: again
-      cozy-etcd.io/strategy: s3
-    creationTimestamp: "2027-01-04T22:11:59Z"
-    generation: 1
-    labels:
-      cozy-etcd.io/driver: etcd-controller
-      cozy-etcd.io/restorejob: again
-    name: again-37cffad8
-    namespace: restore-live
-    ownerReferences:
-    - apiVersion: backups.cozystack.io/v1alpha1
-      blockOwnerDeletion: true
-      controller: true
-      kind: RestoreJob
-      name: again
-      uid: 37cffad8-aafb-4a90-aeb0-fff78b5ddfdc
-    uid: 29e37db4-dce6-40e7-bbd8-2711017fd5db
-  spec:
-    clusterRef:
-      name: etcd
-    destination:
-      s3:
-        bucket: b
-        credentialsSecretRef:
-          name: creds
-        endpoint: http://s3:9000
-        forcePathStyle: true
-        key: p/
-        region: r
-  status:
-    artifact:
-      checksum: sha256:5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a
-      sizeBytes: 20512
-      uri: s3://b/p/again-37cffad8.db
-    conditions:
-    - lastTransitionTime: "2027-01-04T22:11:59Z"
-      message: operator message
-      reason: SnapshotStored
-      status: "True"
-      type: Ready
-    phase: Complete
-etcd-operator.cozystack.io/etcdsnapshots/restore-live/again-fef49e69:
-  apiVersion: etcd-operator.cozystack.io/v1alpha2
-  kind: EtcdSnapshot
-  metadata:
-    annotations:
-      cozy-etcd.io/cluster-id: d3884cf1170e
-      cozy-etcd.io/cluster-spec: '{"additionalMetadata":{"labels":{"cozystack.io/service":"etcd"}},"options":{"quotaBackendBytes":1073741824,"snapshotCount":10000},"progressDeadlineSeconds":600,"replicas":1,"storage":{"medium":"","size":"1Gi"},"version":"3.6.11"}'
-      cozy-etcd.io/cluster-uid: d3884cf1-170e-4169-8034-7dcd89fcd421
-      cozy-etcd.io/control-planes: '[{"namespace":"restore-live","name":"kube","dataStore":"restore-live","dataStoreSchema":"a_kube","uid":"f47a5aca-4dd7-4265-a94f-7eb2543fe2d8","kubernetesVersion":"v1.34.0"}]'
-      cozy-etcd.io/etcd-version: 3.6.11
-      cozy-etcd.io/lineage: d3884cf1-170e-4169-8034-7dcd89fcd421
-      cozy-etcd.io/parameters: "null"
-      cozy-etcd.io/revision: "1000"
-      cozy-etcd.io/safety-for: again
-      cozy-etcd.io/strategy: s3
-    creationTimestamp: "2027-01-04T22:12:00Z"
-    generation: 1
-    labels:
-      cozy-etcd.io/driver: etcd-controller
-      cozy-etcd.io/restorejob: again
-    name: again-fef49e69
-    namespace: restore-live
-    ownerReferences:
-    - apiVersion: backups.cozystack.io/v1alpha1
-      blockOwnerDeletion: true
-      controller: true
-      kind: RestoreJob
-      name: again
-      uid: 37cffad8-aafb-4a90-aeb0-fff78b5ddfdc
-    uid: f0707ef7-c4c9-48d1-8e2e-5c09a59f8d95
-  spec:
-    clusterRef:
-      name: etcd
-    destination:
-      s3:
-        bucket: b
-        credentialsSecretRef:
-          name: creds
-        endpoint: http://s3:9000
-        forcePathStyle: true
-        key: p/
-        region: r
-  status:
-    artifact:
-      checksum: sha256:5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a
-      sizeBytes: 20512
-      uri: s3://b/p/again-fef49e69.db
-    conditions:
-    - lastTransitionTime: "2027-01-04T22:12:00Z"
-      message: operator message
-      reason: SnapshotStored
-      status: "True"
-      type: Ready
-    phase: Complete
 helm.toolkit.fluxcd.io/helmreleases/restore-live/etcd:
   apiVersion: helm.toolkit.fluxcd.io/v2
   kind: HelmRelease
   metadata:
-    creationTimestamp: "2027-01-04T22:11:56Z"
+    creationTimestamp: "2027-01-09T17:40:12Z"
     finalizers:
     - tests/helm
     generation: 1
@@ -725,10 +587,10 @@ helm.toolkit.fluxcd.io/helmreleases/restore-live/etcd:
           f:interval: {}
       manager: restorejob.test
       operation: Update
-      time: "2027-01-04T22:11:56Z"
+      time: "2027-01-09T17:40:12Z"
     name: etcd
     namespace: restore-live
-    uid: cdcff4d2-5687-4c61-9d17-ebddcfd6ce85
+    uid: 366dc922-6218-4263-9d7b-db4483347e4a
   spec:
     chartRef:
       kind: OCIRepository
@@ -741,14 +603,14 @@ kamaji.clastix.io/tenantcontrolplanes/restore-live/kube:
   kind: TenantControlPlane
   metadata:
     annotations:
-      cozy-etcd.io/asleep-for: 37cffad8-aafb-4a90-aeb0-fff78b5ddfdc
+      cozy-etcd.io/asleep-for: ddef1998-7f2a-4a91-9156-4d24adc4b943
       cozy-etcd.io/replicas-before: "2"
       kamaji.clastix.io/paused: cozy-etcd.io
-    creationTimestamp: "2027-01-04T22:11:56Z"
+    creationTimestamp: "2027-01-09T17:40:14Z"
     generation: 2
     name: kube
     namespace: restore-live
-    uid: f47a5aca-4dd7-4265-a94f-7eb2543fe2d8
+    uid: 1f6d7a3c-7f3d-4e28-9bac-e464f1b1fee6
   spec:
     controlPlane:
       deployment:
@@ -772,37 +634,37 @@ leases/restore-live/etcd-lock.cozy-etcd.io:
   metadata:
     annotations:
       cozy-etcd.io/application: etcd
-    creationTimestamp: "2027-01-04T22:11:59Z"
+    creationTimestamp: "2027-01-09T17:40:19Z"
     labels:
       app.kubernetes.io/managed-by: etcd-controller
       cozy-etcd.io/lock: application
     name: etcd-lock.cozy-etcd.io
     namespace: restore-live
-    uid: c1422d3f-e84f-49ab-aaff-3b56d6716429
+    uid: eadd0bb9-c7dd-4951-a5ae-b9f853f16420
   spec:
-    acquireTime: "2027-01-04T22:11:59.000877Z"
-    holderIdentity: RestoreJob/again/37cffad8-aafb-4a90-aeb0-fff78b5ddfdc
+    acquireTime: "2027-01-09T17:40:19.232084Z"
+    holderIdentity: RestoreJob/again/ddef1998-7f2a-4a91-9156-4d24adc4b943
     leaseTransitions: 1
-persistentvolumeclaims/restore-live/data-etcd-d3880:
+persistentvolumeclaims/restore-live/data-etcd-4e4e0:
   apiVersion: v1
   kind: PersistentVolumeClaim
   metadata:
-    creationTimestamp: "2027-01-04T22:11:56Z"
+    creationTimestamp: "2027-01-09T17:40:13Z"
     finalizers:
     - kubernetes.io/pvc-protection
     labels:
       app.kubernetes.io/managed-by: etcd-operator
       etcd-operator.cozystack.io/cluster: etcd
-    name: data-etcd-d3880
+    name: data-etcd-4e4e0
     namespace: restore-live
     ownerReferences:
     - apiVersion: etcd-operator.cozystack.io/v1alpha2
       blockOwnerDeletion: true
       controller: true
       kind: EtcdMember
-      name: etcd-d3880
-      uid: ad25a624-d787-4767-93de-fe3841a4da9d
-    uid: a1e8a397-9138-4af6-8aad-d4222b523a15
+      name: etcd-4e4e0
+      uid: a82ed9a1-a44d-4b9b-9594-38b599a623a1
+    uid: 43ca5cb3-16a8-4af8-b9e6-58c8e771d05f
   spec:
     accessModes:
     - ReadWriteOnce
@@ -812,25 +674,25 @@ persistentvolumeclaims/restore-live/data-etcd-d3880:
     volumeMode: Filesystem
   status:
     phase: Pending
-pods/restore-live/etcd-d3880:
+pods/restore-live/etcd-4e4e0:
   apiVersion: v1
   kind: Pod
   metadata:
-    creationTimestamp: "2027-01-04T22:11:56Z"
+    creationTimestamp: "2027-01-09T17:40:13Z"
     generation: 1
     labels:
       app.kubernetes.io/managed-by: etcd-operator
       etcd-operator.cozystack.io/cluster: etcd
-    name: etcd-d3880
+    name: etcd-4e4e0
     namespace: restore-live
     ownerReferences:
     - apiVersion: etcd-operator.cozystack.io/v1alpha2
       blockOwnerDeletion: true
       controller: true
       kind: EtcdMember
-      name: etcd-d3880
-      uid: ad25a624-d787-4767-93de-fe3841a4da9d
-    uid: 0d8c4ad6-95ab-46f8-93b8-c30f29bf6a54
+      name: etcd-4e4e0
+      uid: a82ed9a1-a44d-4b9b-9594-38b599a623a1
+    uid: af6cf3d5-4797-4cab-8d8c-ada4373a9d44
   spec:
     containers:
     - image: etcd
@@ -842,7 +704,7 @@ replicasets/restore-live/kube-1:
   apiVersion: apps/v1
   kind: ReplicaSet
   metadata:
-    creationTimestamp: "2027-01-04T22:11:56Z"
+    creationTimestamp: "2027-01-09T17:40:14Z"
     generation: 1
     name: kube-1
     namespace: restore-live
@@ -852,8 +714,8 @@ replicasets/restore-live/kube-1:
       controller: true
       kind: Deployment
       name: kube
-      uid: 3a130400-1d55-4d5d-b497-abf09fb782aa
-    uid: 7babfbdb-26b7-4f18-8336-7b2e7df01a45
+      uid: 2581a554-f34a-47a9-8a7b-5dc876d1cfb7
+    uid: 69dec90f-3fe6-4528-8933-e9c484313790
   spec:
     replicas: 1
     selector:
@@ -885,8 +747,8 @@ secrets/restore-live/creds:
     AWS_SECRET_ACCESS_KEY: cA==
   kind: Secret
   metadata:
-    creationTimestamp: "2027-01-04T22:11:56Z"
+    creationTimestamp: "2027-01-09T17:40:12Z"
     name: creds
     namespace: restore-live
-    uid: 645ee46b-a5de-4348-92f6-976f35b4f373
+    uid: 81a07f01-0ca0-4ce5-968a-ac3123a69065
   type: Opaque

@@ -13,34 +13,34 @@ objects:
   spec:
     clusterRef:
       name: etcd
+    member: etcd-01
     timeout: 1m0s
-    type: UpdateVersion
+    type: ReplaceMember
   status:
     conditions:
-    - lastTransitionTime: "2027-01-04T22:11:51Z"
-      message: restarting member etcd-01; 0 of 3 members run with spec.version 3.6.16
+    - lastTransitionTime: "2027-01-09T17:38:15Z"
+      message: working on member etcd-01; 2 of 3 members are in place
       reason: ChangingMember
       status: "False"
       type: Ready
-    - lastTransitionTime: "2027-01-04T22:11:51Z"
-      message: restarting member etcd-01; 0 of 3 members run with spec.version 3.6.16
+    - lastTransitionTime: "2027-01-09T17:38:15Z"
+      message: working on member etcd-01; 2 of 3 members are in place
       reason: ChangingMember
       status: "True"
       type: Reconciling
-    done: 0/3
+    done: 2/3
     members:
     - current: false
       name: etcd-01
       since: "2026-03-01T12:00:05Z"
-    - current: false
+    - current: true
       name: etcd-02
       since: "2026-03-01T12:00:05Z"
-    - current: false
+    - current: true
       name: etcd-03
       since: "2026-03-01T12:00:05Z"
-    message: restarting member etcd-01; 0 of 3 members run with spec.version 3.6.16
+    message: working on member etcd-01; 2 of 3 members are in place
     phase: Progressing
-    restarting: etcd-01
     startedAt: "2026-03-01T12:00:05Z"
 - apiVersion: coordination.k8s.io/v1
   kind: Lease
@@ -54,7 +54,7 @@ objects:
     namespace: tenant
     resourceVersion: "1"
   spec:
-    acquireTime: "2026-03-01T12:00:05.000000Z"
+    acquireTime: "2026-03-01T12:00:04.500000Z"
     holderIdentity: EtcdOpsRequest/r/r
     leaseTransitions: 1
 - apiVersion: etcd-operator.cozystack.io/v1alpha2
@@ -62,7 +62,7 @@ objects:
   metadata:
     name: etcd
     namespace: tenant
-    resourceVersion: "2"
+    resourceVersion: "1"
     uid: cluster
   spec:
     replicas: 3
@@ -71,15 +71,16 @@ objects:
         memory: 512Mi
     storage:
       size: 4Gi
-    version: 3.6.16
+    version: 3.6.11
   status:
     clusterID: "1"
 - apiVersion: etcd-operator.cozystack.io/v1alpha2
   kind: EtcdMember
   metadata:
     annotations:
-      cozy-etcd.io/under-way: '{"request":"r","at":"2026-03-01T12:00:06Z","pod":"pod-4","former":{"version":"3.6.11"},"wanted":{"version":"3.6.16"}}'
+      etcd-operator.cozystack.io/allow-deletion: "true"
     creationTimestamp: "2026-03-01T12:00:00Z"
+    deletionTimestamp: "2027-01-09T17:38:15Z"
     finalizers:
     - operator
     labels:
@@ -93,7 +94,7 @@ objects:
       kind: EtcdCluster
       name: etcd
       uid: cluster
-    resourceVersion: "4"
+    resourceVersion: "5"
     uid: etcd-01
   spec:
     clusterName: etcd
@@ -104,7 +105,7 @@ objects:
         memory: 512Mi
     storage:
       size: 4Gi
-    version: 3.6.16
+    version: 3.6.11
   status:
     conditions:
     - lastTransitionTime: "2026-03-01T12:00:02Z"
@@ -190,6 +191,35 @@ objects:
       type: Ready
     isVoter: true
     memberID: "0000000000000003"
+- apiVersion: v1
+  kind: Pod
+  metadata:
+    annotations:
+      version: 3.6.11
+    creationTimestamp: "2026-03-01T12:00:00Z"
+    labels:
+      etcd-operator.cozystack.io/cluster: etcd
+    name: etcd-01
+    namespace: tenant
+    ownerReferences:
+    - apiVersion: etcd-operator.cozystack.io/v1alpha2
+      blockOwnerDeletion: true
+      controller: true
+      kind: EtcdMember
+      name: etcd-01
+      uid: etcd-01
+    resourceVersion: "1"
+    uid: pod-4
+  spec:
+    containers:
+    - command:
+      - etcd
+      name: etcd
+      resources:
+        limits:
+          memory: 512Mi
+    nodeName: node1
+  status: {}
 - apiVersion: v1
   kind: Pod
   metadata:

@@ -1,8 +1,8 @@
-backups.cozystack.io/backups/restore-before-deletion/again:
+backups.cozystack.io/backups/restore-rollback/again:
   apiVersion: backups.cozystack.io/v1alpha1
   kind: Backup
   metadata:
-    creationTimestamp: "2027-01-04T22:11:57Z"
+    creationTimestamp: "2027-01-09T17:40:35Z"
     generation: 1
     labels:
       cozy-etcd.io/application: etcd
@@ -10,23 +10,23 @@ backups.cozystack.io/backups/restore-before-deletion/again:
       cozy-etcd.io/proof: Pending
       cozy-etcd.io/restorejob: again
     name: again
-    namespace: restore-before-deletion
-    uid: 1a797603-ce0e-4e58-a0f5-da0bb35320ec
+    namespace: restore-rollback
+    uid: 0818c574-e415-4c5a-b4d9-ac21e6c63ab6
   spec:
     applicationRef:
       apiGroup: apps.cozystack.io
       kind: Etcd
       name: etcd
     driverMetadata:
-      cozy-etcd.io/cluster-id: 1432e1438111
+      cozy-etcd.io/cluster-id: b795911c59ca
       cozy-etcd.io/cluster-spec: '{"additionalMetadata":{"labels":{"cozystack.io/service":"etcd"}},"options":{"quotaBackendBytes":1073741824,"snapshotCount":10000},"progressDeadlineSeconds":600,"replicas":1,"storage":{"medium":"","size":"1Gi"},"version":"3.6.11"}'
-      cozy-etcd.io/cluster-uid: 1432e143-8111-4f31-bfa3-f8aa76563524
+      cozy-etcd.io/cluster-uid: b795911c-59ca-416b-834f-15801af0cdf1
       cozy-etcd.io/control-planes: '[]'
       cozy-etcd.io/etcd-version: 3.6.11
-      cozy-etcd.io/lineage: 1432e143-8111-4f31-bfa3-f8aa76563524
+      cozy-etcd.io/lineage: b795911c-59ca-416b-834f-15801af0cdf1
       cozy-etcd.io/revision: "1000"
       cozy-etcd.io/safety-for: again
-      etcd.aenix.io/backup-name: again-1574c93f
+      etcd.aenix.io/backup-name: again-e1c75f4d
       etcd.aenix.io/bucket: b
       etcd.aenix.io/credentials-secret-name: creds
       etcd.aenix.io/endpoint: http://s3:9000
@@ -37,15 +37,15 @@ backups.cozystack.io/backups/restore-before-deletion/again:
       apiGroup: strategy.backups.cozystack.io
       kind: Etcd
       name: s3
-    takenAt: "2027-01-04T22:11:57Z"
+    takenAt: "2027-01-09T17:40:34Z"
   status:
     artifact:
       checksum: sha256:5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a
       sizeBytes: 20512
-      uri: s3://b/p/again-1574c93f.db
+      uri: s3://b/p/again-e1c75f4d.db
     conditions:
-    - lastTransitionTime: "2027-01-04T22:11:57Z"
-      message: s3://b/p/again-1574c93f.db, 20512 bytes, sha256:5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a
+    - lastTransitionTime: "2027-01-09T17:40:34Z"
+      message: s3://b/p/again-e1c75f4d.db, 20512 bytes, sha256:5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a
       reason: SnapshotStored
       status: "True"
       type: Ready
@@ -62,15 +62,15 @@ backups.cozystack.io/backups/restore-before-deletion/again:
           key: p/
           region: r
       kind: EtcdBackupSnapshot
-backups.cozystack.io/backups/restore-before-deletion/good:
+backups.cozystack.io/backups/restore-rollback/good:
   apiVersion: backups.cozystack.io/v1alpha1
   kind: Backup
   metadata:
-    creationTimestamp: "2027-01-04T22:11:56Z"
+    creationTimestamp: "2027-01-09T17:40:28Z"
     generation: 1
     name: good
-    namespace: restore-before-deletion
-    uid: 9a727a60-4c95-4a48-979a-6e899909fbc5
+    namespace: restore-rollback
+    uid: 5243a59a-deb2-4573-99f0-c23a56d8f891
   spec:
     applicationRef:
       apiGroup: apps.cozystack.io
@@ -82,27 +82,27 @@ backups.cozystack.io/backups/restore-before-deletion/good:
       apiGroup: strategy.backups.cozystack.io
       kind: Etcd
       name: s3
-    takenAt: "2027-01-04T22:11:56Z"
+    takenAt: "2027-01-09T17:40:28Z"
   status:
     artifact:
       sizeBytes: 1
       uri: s3://b/p/x.db
     phase: Ready
-backups.cozystack.io/restorejobs/restore-before-deletion/again:
+backups.cozystack.io/restorejobs/restore-rollback/again:
   apiVersion: backups.cozystack.io/v1alpha1
   kind: RestoreJob
   metadata:
     annotations:
-      cozy-etcd.io/run-as-uid: 1574c93f-4639-4c08-8808-e05cc7209da7
-    creationTimestamp: "2027-01-04T22:11:56Z"
+      cozy-etcd.io/run-as-uid: e1c75f4d-1143-4579-97b5-dd62efa5c902
+    creationTimestamp: "2027-01-09T17:40:28Z"
     finalizers:
     - cozy-etcd.io/restore
     generation: 1
     labels:
       cozy-etcd.io/driver: etcd-controller
     name: again
-    namespace: restore-before-deletion
-    uid: 1574c93f-4639-4c08-8808-e05cc7209da7
+    namespace: restore-rollback
+    uid: e1c75f4d-1143-4579-97b5-dd62efa5c902
   spec:
     backupRef:
       name: good
@@ -110,72 +110,89 @@ backups.cozystack.io/restorejobs/restore-before-deletion/again:
       restoreTimeoutSeconds: 900
   status:
     conditions:
-    - lastTransitionTime: "2027-01-04T22:11:56Z"
-      message: waiting until the API server refuses an empty EtcdCluster
+    - lastTransitionTime: "2027-01-09T17:40:29Z"
+      message: 'the restored cluster has failed: staging Backup "again" for the rollback'
       observedGeneration: 1
-      reason: Fencing
+      reason: RollingBack
       status: "False"
       type: Ready
-    - lastTransitionTime: "2027-01-04T22:11:56Z"
-      message: waiting until the API server refuses an empty EtcdCluster
+    - lastTransitionTime: "2027-01-09T17:40:29Z"
+      message: 'the restored cluster has failed: staging Backup "again" for the rollback'
       observedGeneration: 1
-      reason: Fencing
+      reason: RollingBack
       status: "True"
       type: Reconciling
-    - lastTransitionTime: "2027-01-04T22:11:56Z"
-      message: sha256 9d36155ca1d9d3c3018ee79552d026465a37a50ba76bd3771aba0f635ffb22f6
-        of the spec from LiveCluster, in checkpoint restore-1574c93f-4639-4c08-8808-e05cc7209da7
+    - lastTransitionTime: "2027-01-09T17:40:29Z"
+      message: sha256 25b974f6d03ef91522280c74bb954f32c9058046e1bba5118a70e649df0ccada
+        of the spec from LiveCluster, in checkpoint restore-e1c75f4d-1143-4579-97b5-dd62efa5c902
       observedGeneration: 1
       reason: Captured
       status: "True"
       type: Captured
-    - lastTransitionTime: "2027-01-04T22:11:57Z"
+    - lastTransitionTime: "2027-01-09T17:40:31Z"
       message: 0 keys to delete and 0 to create; see ConfigMap again-report
       observedGeneration: 1
       reason: Reported
       status: "True"
       type: Reported
-    - lastTransitionTime: "2027-01-04T22:11:58Z"
+    - lastTransitionTime: "2027-01-09T17:40:35Z"
       message: Backup "again" holds the state before the restore
       observedGeneration: 1
       reason: SafetySnapshotStored
       status: "True"
       type: SafetyCopied
-    - lastTransitionTime: "2027-01-04T22:11:58Z"
+    - lastTransitionTime: "2027-01-09T17:40:35Z"
       message: HelmRelease "etcd" is suspended by this restore
       observedGeneration: 1
       reason: Suspended
       status: "True"
       type: Suspended
-    - lastTransitionTime: "2027-01-04T22:11:58Z"
-      message: the API server does not refuse an empty EtcdCluster yet
+    - lastTransitionTime: "2027-01-09T17:40:37Z"
+      message: only this restore can create the EtcdCluster, by Lease etcd-lock.cozy-etcd.io
       observedGeneration: 1
-      reason: Fencing
-      status: "False"
+      reason: Fenced
+      status: "True"
       type: Fenced
-    message: waiting until the API server refuses an empty EtcdCluster
+    - lastTransitionTime: "2027-01-09T17:40:38Z"
+      message: nothing is left of the previous cluster b795911c-59ca-416b-834f-15801af0cdf1
+      observedGeneration: 1
+      reason: FormerClusterGone
+      status: "True"
+      type: Deleted
+    - lastTransitionTime: "2027-01-09T17:40:38Z"
+      message: 0 of 1 members are ready, 0 of them voters, and no cluster ID is known
+      observedGeneration: 1
+      reason: WaitingForMembers
+      status: "False"
+      type: Whole
+    message: 'the restored cluster has failed: staging Backup "again" for the rollback'
     phase: Running
-    startedAt: "2027-01-04T22:11:56Z"
-configmaps/cozy-etcd/restore-1574c93f-4639-4c08-8808-e05cc7209da7:
+    startedAt: "2027-01-09T17:40:29Z"
+configmaps/cozy-etcd/restore-e1c75f4d-1143-4579-97b5-dd62efa5c902:
   apiVersion: v1
   binaryData:
-    cluster.json.gz: H4sIAAAAAAAA/7STzW7bMBCE32XPlCI6aVLw1iT9O+TUNIcWPazFVUyYIlmSCqoYeveCkmzJrusEBXoyLI04Ox9nN4BOPZAPyhoQQLGUmXXkMVqfl/a5DRHLda7s2RNH7Va4AAZrZSQIeB9LeaObEMkDg5oiSowIYgNojI0YlTUh/U2v8hXpOg+rM0+aMFBmsKbRcfz6qCQ4LJPOU4jWU7akKv1I0pTOh46BxiXp3gidy9fNkryhSCFNXaPBR5LZsgUBn0jXwKC3idbqtYp5pZtfpUzS/YFOiF4x0mj7QZGWAcT3f8Jc9V/fty6ZDUc98N3zB54SV2LOvRIH5IfXf2G/6dgpwRhz0/WyCXIlTmMejj0J+UXJ5N0rg6NytJZSpXSo7/Zyz8fb4xnIP6n5WdbN6PxsbMRrLNdk5HUbKWxnCwZdWNl4YxsTdxA8Oa1KnFTRenyk4aygnidcT9u7HmwHPh5E36ustCZ6q3W/OEMPhmK8c063wCCqvouLYnGVFTwrLu4XC8G5eHP5DTr2H9sUIsamh5NvQ5bDin++3T2wZriEHQdPKNs7qpfkw5+R9+Y7CPzVSYwEDEKz9BRs4/vVGsd4AcQPBvtL+8rt3NbpeJmmKh0v0mCWIs6qdKRIvLg6v7rgbxcXDA7qxIuiKDoGzttHTyHcEkqtDH2hxDaAuCwKBlPbOINZ1WqSqqlBQMLWlw74R5WC7VoH5/llzjl03e8AAAD//4NNSVHhBQAA
+    cluster.json.gz: H4sIAAAAAAAA/7SUzW7bOhCF32XWlCI6QZzL3U3Sv0VWTbNI0cWYHMeEKZIlqaCOoXcvKNmWnDoKUKBLycczc858oy2g1w8UonYWBFCSqnCeAiYXSuleNjGhXJfanT1zNH6FM2Cw1laBgA9JqhvTxEQBGNSUUGFCEFtAa13CpJ2N+TH/VK7I1GVcnQUyhJEKizXtOgJ7WxI9yqwLFJMLVARnzALlGloGBhdkug7ofbluFhQsJYp53BotPpEqFhsQ8JlMDQy6+sk5s9apXJrml1RZejzJhGhqll2/j5qMiiC+/1Wwy+7f9xufu/SlHvjh/QPPVpdinPRSvMp6Kd6MEsS2ZVOCnb9t28mGdJdiOt++7GS670qG3p0yepK71krp7A7N3ZHv8XhHeUYKz3pcy/lROj8bl/Aa5Zqsut4kivvZokUfVy7duMamQwiBvNESB1VyAZ9y8fygX4a4nve77tv2+QQQHXWFdDZlXLpT6TnoL+5/780GGCTdQTirZvOi4kX13z2fi4tKzOaP0LJ/SFNMmJrsD8q9Sdkf9Zfbwwtn+yUccgiEanNH9YJC/NPy0XyvDH/zChMBg9gsAkXXhLwr2I0xEcTVI7Q/GBxf63tnuefoNEUDQ6cJ6rvkdY4YOkEQr+bn8wt+Nbtg8IojXlVV1TLwwT0FivGWUBlt6StJZ/OX4rKqGAyYcQYjxmpSuqlBQM6row34J52NHXCD8/Ky5Bza9vcA2iXH5swFAAA=
   data:
     record.json: |-
       {
-        "formatVersion": 1,
+        "formatVersion": 3,
         "job": {
-          "namespace": "restore-before-deletion",
+          "namespace": "restore-rollback",
           "name": "again",
-          "uid": "1574c93f-4639-4c08-8808-e05cc7209da7"
+          "uid": "e1c75f4d-1143-4579-97b5-dd62efa5c902"
         },
         "application": "etcd",
-        "createdAt": "2027-01-04T22:11:56Z",
-        "beganAt": "2027-01-04T22:11:56.741772Z",
+        "createdAt": "2027-01-09T17:40:29Z",
+        "beganAt": "2027-01-09T17:40:29.267592Z",
         "timeoutSeconds": 900,
-        "backupUID": "9a727a60-4c95-4a48-979a-6e899909fbc5",
-        "lineage": "1432e143-8111-4f31-bfa3-f8aa76563524",
-        "previousLineage": "1432e143-8111-4f31-bfa3-f8aa76563524",
+        "guards": {
+          "neighbors": true,
+          "isolation": true,
+          "sharedKey": true
+        },
+        "backupUID": "5243a59a-deb2-4573-99f0-c23a56d8f891",
+        "lineage": "b795911c-59ca-416b-834f-15801af0cdf1",
+        "previousLineage": "b795911c-59ca-416b-834f-15801af0cdf1",
         "source": {
           "endpoint": "http://s3:9000",
           "bucket": "b",
@@ -185,7 +202,7 @@ configmaps/cozy-etcd/restore-1574c93f-4639-4c08-8808-e05cc7209da7:
           "credentialsSecretName": "creds"
         },
         "revision": 900,
-        "takenAt": "2027-01-04T22:11:56Z",
+        "takenAt": "2027-01-09T17:40:28Z",
         "origin": {
           "sameLineage": true
         },
@@ -200,14 +217,14 @@ configmaps/cozy-etcd/restore-1574c93f-4639-4c08-8808-e05cc7209da7:
           "keys": 7
         },
         "prepared": {
-          "key": "p/x.prepared-1574c93f-4639-4c08-8808-e05cc7209da7.db",
+          "key": "p/x.prepared-e1c75f4d-1143-4579-97b5-dd62efa5c902.db",
           "bump": 1000100,
           "live": 1000,
           "revision": 1001000
         },
         "findings": {
           "databaseBytes": 0,
-          "liveMember": "etcd-14320",
+          "liveMember": "etcd-b7950",
           "liveRevision": 1000,
           "vanish": {
             "keys": 0
@@ -218,19 +235,20 @@ configmaps/cozy-etcd/restore-1574c93f-4639-4c08-8808-e05cc7209da7:
         },
         "strategy": "s3",
         "safety": {
-          "clusterUID": "1432e143-8111-4f31-bfa3-f8aa76563524",
-          "snapshot": "again-1574c93f",
+          "clusterUID": "b795911c-59ca-416b-834f-15801af0cdf1",
+          "snapshot": "again-e1c75f4d",
           "backup": "again",
           "source": {
             "endpoint": "http://s3:9000",
             "bucket": "b",
-            "key": "p/again-1574c93f.db",
+            "key": "p/again-e1c75f4d.db",
             "region": "r",
             "forcePathStyle": true,
             "credentialsSecretName": "creds",
             "sizeBytes": 20512,
             "checksum": "sha256:5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a"
           },
+          "strategy": "s3",
           "proof": {
             "sizeBytes": 20512,
             "checksum": "sha256:5a",
@@ -241,50 +259,63 @@ configmaps/cozy-etcd/restore-1574c93f-4639-4c08-8808-e05cc7209da7:
             "revisions": 800,
             "keys": 7
           },
-          "readyAt": "2027-01-04T22:11:58Z"
+          "prepared": {
+            "key": "p/again-e1c75f4d.prepared-e1c75f4d-1143-4579-97b5-dd62efa5c902.db",
+            "bump": 1001000100,
+            "revision": 1001001000
+          },
+          "readyAt": "2027-01-09T17:40:35Z",
+          "takenAt": "2027-01-09T17:40:34Z",
+          "completedAt": "2027-01-09T17:40:34Z"
         },
         "ran": {
           "version": "3.6.11"
         },
+        "rollback": {
+          "at": "2027-01-09T17:40:38Z",
+          "failedUID": "5dcf9453-27ea-4e0c-984b-a4fe3926ed48",
+          "cause": "the operator permanently gave up on the first member: operator message"
+        },
         "specFrom": "LiveCluster",
-        "sha256": "9d36155ca1d9d3c3018ee79552d026465a37a50ba76bd3771aba0f635ffb22f6",
-        "oldUID": "1432e143-8111-4f31-bfa3-f8aa76563524",
-        "oldClusterID": "1432e1438111",
+        "sha256": "25b974f6d03ef91522280c74bb954f32c9058046e1bba5118a70e649df0ccada",
+        "oldUID": "b795911c-59ca-416b-834f-15801af0cdf1",
+        "oldClusterID": "b795911c59ca",
         "release": {
           "name": "etcd",
-          "uid": "7d543096-7f89-477c-9bd2-80c0fa33d637"
+          "uid": "b254f650-2cda-416b-9a2c-7ad8a006da39"
         },
         "steps": {
-          "Delete": "2027-01-04T22:11:59Z",
-          "Suspend": "2027-01-04T22:11:58Z"
+          "Delete": "2027-01-09T17:40:37Z",
+          "Rollback": "2027-01-09T17:40:38Z",
+          "Suspend": "2027-01-09T17:40:35Z"
         }
       }
   kind: ConfigMap
   metadata:
     annotations:
-      cozy-etcd.io/application: restore-before-deletion/etcd
-      cozy-etcd.io/restorejob: restore-before-deletion/again
-    creationTimestamp: "2027-01-04T22:11:56Z"
+      cozy-etcd.io/application: restore-rollback/etcd
+      cozy-etcd.io/restorejob: restore-rollback/again
+    creationTimestamp: "2027-01-09T17:40:29Z"
     labels:
-      cozy-etcd.io/namespace: restore-before-deletion
+      cozy-etcd.io/namespace: restore-rollback
       cozy-etcd.io/record: restore
-    name: restore-1574c93f-4639-4c08-8808-e05cc7209da7
+    name: restore-e1c75f4d-1143-4579-97b5-dd62efa5c902
     namespace: cozy-etcd
-    uid: 540f87af-67f0-40df-96ce-1ba2446d700e
-configmaps/restore-before-deletion/again-report:
+    uid: 3cba5777-4af9-410a-95e4-579ef2c9e952
+configmaps/restore-rollback/again-report:
   apiVersion: v1
   data:
     report.json: |
       {
         "formatVersion": 1,
-        "namespace": "restore-before-deletion",
+        "namespace": "restore-rollback",
         "restoreJob": "again",
         "application": "etcd",
         "backup": "good",
         "dryRun": false,
-        "writtenAt": "2027-01-04T22:11:57Z",
+        "writtenAt": "2027-01-09T17:40:30Z",
         "snapshot": {
-          "takenAt": "2027-01-04T22:11:56Z",
+          "takenAt": "2027-01-09T17:40:28Z",
           "etcdVersion": "3.6",
           "revision": 900,
           "keys": 7,
@@ -292,7 +323,7 @@ configmaps/restore-before-deletion/again-report:
           "objectBytes": 20512
         },
         "live": {
-          "member": "etcd-14320",
+          "member": "etcd-b7950",
           "revision": 1000
         },
         "revisionDistance": 100,
@@ -326,8 +357,7 @@ configmaps/restore-before-deletion/again-report:
           "volumeBytes": 1073741824,
           "snapshotVersion": "3.6",
           "clusterVersion": "3.6.11",
-          "snapshotAuth": false,
-          "clusterAuth": false
+          "snapshotAuth": false
         },
         "downtime": {
           "restores": 0
@@ -335,9 +365,9 @@ configmaps/restore-before-deletion/again-report:
         "canKeepVolumes": true
       }
     report.txt: |
-      Restore of restore-before-deletion/etcd from Backup good (RestoreJob again), written 2027-01-04 22:11:57 UTC
-      Snapshot:  taken 2027-01-04 22:11:56 UTC, etcd 3.6, revision 900, 7 keys, 0 B of data, 20.0 KiB in S3
-      Live:      member etcd-14320 is at revision 1000 with 0 keys
+      Restore of restore-rollback/etcd from Backup good (RestoreJob again), written 2027-01-09 17:40:30 UTC
+      Snapshot:  taken 2027-01-09 17:40:28 UTC, etcd 3.6, revision 900, 7 keys, 0 B of data, 20.0 KiB in S3
+      Live:      member etcd-b7950 is at revision 1000 with 0 keys
       Distance:  100 revisions
       Deletes:   0 keys
       Creates:   0 keys
@@ -346,34 +376,36 @@ configmaps/restore-before-deletion/again-report:
       Checks:    passed
         size: the snapshot's database uses 20.0 KiB; the cluster has a quota of 1.0 GiB and a volume of 1.0 GiB
         etcd version: 3.6 in the snapshot, 3.6.11 in the cluster
-        etcd authentication: off in the snapshot, off in the cluster
+        etcd authentication: off in the snapshot, unknown in the running etcd
       Downtime:  unknown, because no restore of this application has been measured
   kind: ConfigMap
   metadata:
-    creationTimestamp: "2027-01-04T22:11:57Z"
+    creationTimestamp: "2027-01-09T17:40:31Z"
     name: again-report
-    namespace: restore-before-deletion
+    namespace: restore-rollback
     ownerReferences:
     - apiVersion: backups.cozystack.io/v1alpha1
       blockOwnerDeletion: true
       controller: true
       kind: RestoreJob
       name: again
-      uid: 1574c93f-4639-4c08-8808-e05cc7209da7
-    uid: 00ed38a0-5dd3-4387-af54-46b775a606e6
-etcd-operator.cozystack.io/etcdclusters/restore-before-deletion/etcd:
+      uid: e1c75f4d-1143-4579-97b5-dd62efa5c902
+    uid: 673cead1-f846-4439-b36f-e582317a257f
+etcd-operator.cozystack.io/etcdclusters/restore-rollback/etcd:
   apiVersion: etcd-operator.cozystack.io/v1alpha2
   kind: EtcdCluster
   metadata:
     annotations:
+      cozy-etcd.io/restored-by: e1c75f4d-1143-4579-97b5-dd62efa5c902
+      cozy-etcd.io/restored-lineage: '{"lineage":"b795911c-59ca-416b-834f-15801af0cdf1","snapshot":"p/x.prepared-e1c75f4d-1143-4579-97b5-dd62efa5c902.db","revision":1001000}'
       meta.helm.sh/release-name: etcd
-      meta.helm.sh/release-namespace: restore-before-deletion
-    creationTimestamp: "2027-01-04T22:11:56Z"
+      meta.helm.sh/release-namespace: restore-rollback
+    creationTimestamp: "2027-01-09T17:40:37Z"
     generation: 1
     labels:
       app.kubernetes.io/managed-by: Helm
       helm.toolkit.fluxcd.io/name: etcd
-      helm.toolkit.fluxcd.io/namespace: restore-before-deletion
+      helm.toolkit.fluxcd.io/namespace: restore-rollback
     managedFields:
     - apiVersion: etcd-operator.cozystack.io/v1alpha2
       fieldsType: FieldsV1
@@ -399,113 +431,140 @@ etcd-operator.cozystack.io/etcdclusters/restore-before-deletion/etcd:
           f:version: {}
       manager: helm-controller
       operation: Apply
-      time: "2027-01-04T22:11:56Z"
+      time: "2027-01-09T17:40:27Z"
+    - apiVersion: etcd-operator.cozystack.io/v1alpha2
+      fieldsType: FieldsV1
+      fieldsV1:
+        f:metadata:
+          f:annotations:
+            f:cozy-etcd.io/restored-by: {}
+            f:cozy-etcd.io/restored-lineage: {}
+        f:spec:
+          f:bootstrap:
+            .: {}
+            f:restore:
+              .: {}
+              f:source:
+                .: {}
+                f:s3:
+                  .: {}
+                  f:bucket: {}
+                  f:credentialsSecretRef: {}
+                  f:endpoint: {}
+                  f:forcePathStyle: {}
+                  f:key: {}
+                  f:region: {}
+          f:progressDeadlineSeconds: {}
+      manager: cozy-etcd-restore
+      operation: Update
+      time: "2027-01-09T17:40:37Z"
     - apiVersion: etcd-operator.cozystack.io/v1alpha2
       fieldsType: FieldsV1
       fieldsV1:
         f:status:
           .: {}
-          f:clusterID: {}
           f:conditions: {}
-          f:readyMembers: {}
       manager: etcd-operator
       operation: Update
       subresource: status
-      time: "2027-01-04T22:11:56Z"
+      time: "2027-01-09T17:40:38Z"
     name: etcd
-    namespace: restore-before-deletion
-    uid: 1432e143-8111-4f31-bfa3-f8aa76563524
+    namespace: restore-rollback
+    uid: 5dcf9453-27ea-4e0c-984b-a4fe3926ed48
   spec:
     additionalMetadata:
       labels:
         cozystack.io/service: etcd
+    bootstrap:
+      restore:
+        source:
+          s3:
+            bucket: b
+            credentialsSecretRef:
+              name: creds
+            endpoint: http://s3:9000
+            forcePathStyle: true
+            key: p/x.prepared-e1c75f4d-1143-4579-97b5-dd62efa5c902.db
+            region: r
     options:
       quotaBackendBytes: 1073741824
       snapshotCount: 10000
-    progressDeadlineSeconds: 600
+    progressDeadlineSeconds: 900
     replicas: 1
     storage:
       medium: ""
       size: 1Gi
     version: 3.6.11
   status:
-    clusterID: 1432e1438111
     conditions:
-    - lastTransitionTime: "2027-01-04T22:11:56Z"
+    - lastTransitionTime: "2027-01-09T17:40:38Z"
       message: operator message
       observedGeneration: 1
-      reason: Reconciled
+      reason: BootstrapFailed
       status: "False"
-      type: Progressing
-    readyMembers: 1
-etcd-operator.cozystack.io/etcdmembers/restore-before-deletion/etcd-14320:
+      type: Available
+etcd-operator.cozystack.io/etcdmembers/restore-rollback/etcd-5dcf0:
   apiVersion: etcd-operator.cozystack.io/v1alpha2
   kind: EtcdMember
   metadata:
-    creationTimestamp: "2027-01-04T22:11:56Z"
+    creationTimestamp: "2027-01-09T17:40:38Z"
     generation: 1
     labels:
       app.kubernetes.io/managed-by: etcd-operator
       etcd-operator.cozystack.io/cluster: etcd
-    name: etcd-14320
-    namespace: restore-before-deletion
+    name: etcd-5dcf0
+    namespace: restore-rollback
     ownerReferences:
     - apiVersion: etcd-operator.cozystack.io/v1alpha2
       blockOwnerDeletion: true
       controller: true
       kind: EtcdCluster
       name: etcd
-      uid: 1432e143-8111-4f31-bfa3-f8aa76563524
-    uid: 1e1a5773-a694-40a8-9442-4c9649e7617a
+      uid: 5dcf9453-27ea-4e0c-984b-a4fe3926ed48
+    uid: c96262f2-af24-4751-ac9d-d93329e4ad83
   spec:
     bootstrap: true
     clusterName: etcd
     clusterToken: t
     initialCluster: x
+    options:
+      quotaBackendBytes: 1073741824
+      snapshotCount: 10000
     replicas: 1
     storage:
       medium: ""
       size: 1Gi
     version: 3.6.11
-  status:
-    conditions:
-    - lastTransitionTime: "2027-01-04T22:11:56Z"
-      message: ""
-      reason: PodReady
-      status: "True"
-      type: Ready
-    isVoter: true
-    memberID: "1"
-etcd-operator.cozystack.io/etcdsnapshots/restore-before-deletion/again-1574c93f:
+etcd-operator.cozystack.io/etcdsnapshots/restore-rollback/again-e1c75f4d:
   apiVersion: etcd-operator.cozystack.io/v1alpha2
   kind: EtcdSnapshot
   metadata:
     annotations:
-      cozy-etcd.io/cluster-id: 1432e1438111
+      cozy-etcd.io/cluster-id: b795911c59ca
       cozy-etcd.io/cluster-spec: '{"additionalMetadata":{"labels":{"cozystack.io/service":"etcd"}},"options":{"quotaBackendBytes":1073741824,"snapshotCount":10000},"progressDeadlineSeconds":600,"replicas":1,"storage":{"medium":"","size":"1Gi"},"version":"3.6.11"}'
-      cozy-etcd.io/cluster-uid: 1432e143-8111-4f31-bfa3-f8aa76563524
+      cozy-etcd.io/cluster-uid: b795911c-59ca-416b-834f-15801af0cdf1
       cozy-etcd.io/control-planes: '[]'
       cozy-etcd.io/etcd-version: 3.6.11
-      cozy-etcd.io/lineage: 1432e143-8111-4f31-bfa3-f8aa76563524
+      cozy-etcd.io/lineage: b795911c-59ca-416b-834f-15801af0cdf1
       cozy-etcd.io/parameters: "null"
       cozy-etcd.io/revision: "1000"
       cozy-etcd.io/safety-for: again
       cozy-etcd.io/strategy: s3
-    creationTimestamp: "2027-01-04T22:11:57Z"
+    creationTimestamp: "2027-01-09T17:40:34Z"
     generation: 1
     labels:
       cozy-etcd.io/driver: etcd-controller
       cozy-etcd.io/restorejob: again
-    name: again-1574c93f
-    namespace: restore-before-deletion
+    name: again-e1c75f4d
+    namespace: restore-rollback
     ownerReferences:
     - apiVersion: backups.cozystack.io/v1alpha1
       blockOwnerDeletion: true
       controller: true
       kind: RestoreJob
       name: again
-      uid: 1574c93f-4639-4c08-8808-e05cc7209da7
-    uid: d861fff0-a22b-4666-bae7-5efb178eb287
+      uid: e1c75f4d-1143-4579-97b5-dd62efa5c902
+    uid: 5669dcc5-6f31-4538-9b19-518de4e39c1e
   spec:
     clusterRef:
       name: etcd
@@ -522,21 +581,21 @@ etcd-operator.cozystack.io/etcdsnapshots/restore-before-deletion/again-1574c93f:
     artifact:
       checksum: sha256:5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a
       sizeBytes: 20512
-      uri: s3://b/p/again-1574c93f.db
+      uri: s3://b/p/again-e1c75f4d.db
     conditions:
-    - lastTransitionTime: "2027-01-04T22:11:57Z"
+    - lastTransitionTime: "2027-01-09T17:40:34Z"
       message: operator message
       reason: SnapshotStored
       status: "True"
       type: Ready
     phase: Complete
-helm.toolkit.fluxcd.io/helmreleases/restore-before-deletion/etcd:
+helm.toolkit.fluxcd.io/helmreleases/restore-rollback/etcd:
   apiVersion: helm.toolkit.fluxcd.io/v2
   kind: HelmRelease
   metadata:
     annotations:
-      cozy-etcd.io/suspended-by: 1574c93f-4639-4c08-8808-e05cc7209da7
-    creationTimestamp: "2027-01-04T22:11:56Z"
+      cozy-etcd.io/suspended-by: e1c75f4d-1143-4579-97b5-dd62efa5c902
+    creationTimestamp: "2027-01-09T17:40:27Z"
     finalizers:
     - tests/helm
     - cozy-etcd.io/restore
@@ -558,7 +617,7 @@ helm.toolkit.fluxcd.io/helmreleases/restore-before-deletion/etcd:
           f:interval: {}
       manager: restorejob.test
       operation: Update
-      time: "2027-01-04T22:11:56Z"
+      time: "2027-01-09T17:40:27Z"
     - apiVersion: helm.toolkit.fluxcd.io/v2
       fieldsType: FieldsV1
       fieldsV1:
@@ -572,7 +631,7 @@ helm.toolkit.fluxcd.io/helmreleases/restore-before-deletion/etcd:
           f:suspend: {}
       manager: cozy-etcd-restore
       operation: Update
-      time: "2027-01-04T22:11:58Z"
+      time: "2027-01-09T17:40:35Z"
     - apiVersion: helm.toolkit.fluxcd.io/v2
       fieldsType: FieldsV1
       fieldsV1:
@@ -581,10 +640,10 @@ helm.toolkit.fluxcd.io/helmreleases/restore-before-deletion/etcd:
       manager: restorejob.test
       operation: Update
       subresource: status
-      time: "2027-01-04T22:11:58Z"
+      time: "2027-01-09T17:40:35Z"
     name: etcd
-    namespace: restore-before-deletion
-    uid: 7d543096-7f89-477c-9bd2-80c0fa33d637
+    namespace: restore-rollback
+    uid: b254f650-2cda-416b-9a2c-7ad8a006da39
   spec:
     chartRef:
       kind: OCIRepository
@@ -593,48 +652,48 @@ helm.toolkit.fluxcd.io/helmreleases/restore-before-deletion/etcd:
     suspend: true
   status:
     observedGeneration: 2
-leases/restore-before-deletion/etcd-lock.cozy-etcd.io:
+leases/restore-rollback/etcd-lock.cozy-etcd.io:
   apiVersion: coordination.k8s.io/v1
   kind: Lease
   metadata:
     annotations:
       cozy-etcd.io/application: etcd
-      cozy-etcd.io/fence-helmrelease: etcd/7d543096-7f89-477c-9bd2-80c0fa33d637
+      cozy-etcd.io/fence-helmrelease: etcd/b254f650-2cda-416b-9a2c-7ad8a006da39
       cozy-etcd.io/fence-restorejob: again
-      cozy-etcd.io/fence-source: http://s3:9000/b/p/x.prepared-1574c93f-4639-4c08-8808-e05cc7209da7.db
-    creationTimestamp: "2027-01-04T22:11:56Z"
+      cozy-etcd.io/fence-source: http://s3:9000/b/p/x.prepared-e1c75f4d-1143-4579-97b5-dd62efa5c902.db
+    creationTimestamp: "2027-01-09T17:40:29Z"
     labels:
       app.kubernetes.io/managed-by: etcd-controller
       cozy-etcd.io/fence: "on"
       cozy-etcd.io/lock: application
     name: etcd-lock.cozy-etcd.io
-    namespace: restore-before-deletion
-    uid: 338fd4c1-371d-4172-8431-72fc3b48709f
+    namespace: restore-rollback
+    uid: 2190880c-af34-489e-9481-6eff849beabe
   spec:
-    acquireTime: "2027-01-04T22:11:56.724330Z"
-    holderIdentity: RestoreJob/again/1574c93f-4639-4c08-8808-e05cc7209da7
+    acquireTime: "2027-01-09T17:40:29.045189Z"
+    holderIdentity: RestoreJob/again/e1c75f4d-1143-4579-97b5-dd62efa5c902
     leaseTransitions: 1
-    renewTime: "2027-01-04T22:11:58.410911Z"
-persistentvolumeclaims/restore-before-deletion/data-etcd-14320:
+    renewTime: "2027-01-09T17:40:36.187181Z"
+persistentvolumeclaims/restore-rollback/data-etcd-5dcf0:
   apiVersion: v1
   kind: PersistentVolumeClaim
   metadata:
-    creationTimestamp: "2027-01-04T22:11:56Z"
+    creationTimestamp: "2027-01-09T17:40:38Z"
     finalizers:
     - kubernetes.io/pvc-protection
     labels:
       app.kubernetes.io/managed-by: etcd-operator
       etcd-operator.cozystack.io/cluster: etcd
-    name: data-etcd-14320
-    namespace: restore-before-deletion
+    name: data-etcd-5dcf0
+    namespace: restore-rollback
     ownerReferences:
     - apiVersion: etcd-operator.cozystack.io/v1alpha2
       blockOwnerDeletion: true
       controller: true
       kind: EtcdMember
-      name: etcd-14320
-      uid: 1e1a5773-a694-40a8-9442-4c9649e7617a
-    uid: 70990989-3831-42f5-b0ab-dad03f00c981
+      name: etcd-5dcf0
+      uid: c96262f2-af24-4751-ac9d-d93329e4ad83
+    uid: 9556be48-067e-485f-889c-a026ade9d759
   spec:
     accessModes:
     - ReadWriteOnce
@@ -644,33 +703,33 @@ persistentvolumeclaims/restore-before-deletion/data-etcd-14320:
     volumeMode: Filesystem
   status:
     phase: Pending
-pods/restore-before-deletion/etcd-14320:
+pods/restore-rollback/etcd-5dcf0:
   apiVersion: v1
   kind: Pod
   metadata:
-    creationTimestamp: "2027-01-04T22:11:56Z"
+    creationTimestamp: "2027-01-09T17:40:38Z"
     generation: 1
     labels:
       app.kubernetes.io/managed-by: etcd-operator
       etcd-operator.cozystack.io/cluster: etcd
-    name: etcd-14320
-    namespace: restore-before-deletion
+    name: etcd-5dcf0
+    namespace: restore-rollback
     ownerReferences:
     - apiVersion: etcd-operator.cozystack.io/v1alpha2
       blockOwnerDeletion: true
       controller: true
       kind: EtcdMember
-      name: etcd-14320
-      uid: 1e1a5773-a694-40a8-9442-4c9649e7617a
-    uid: 28a3423d-9dbd-4df3-83d5-123700dc98e0
+      name: etcd-5dcf0
+      uid: c96262f2-af24-4751-ac9d-d93329e4ad83
+    uid: 199dd731-aeb3-4f24-aa49-169c1ad55a0a
   spec:
     containers:
     - image: etcd
       name: etcd
   status:
     phase: Pending
-    qosClass: BestEffort
-secrets/cozy-etcd/restore-1574c93f-4639-4c08-8808-e05cc7209da7:
+    qosClass: Burstable
+secrets/cozy-etcd/restore-e1c75f4d-1143-4579-97b5-dd62efa5c902:
   apiVersion: v1
   data:
     AWS_ACCESS_KEY_ID: YQ==
@@ -678,28 +737,28 @@ secrets/cozy-etcd/restore-1574c93f-4639-4c08-8808-e05cc7209da7:
   kind: Secret
   metadata:
     annotations:
-      cozy-etcd.io/restorejob: restore-before-deletion/again
-    creationTimestamp: "2027-01-04T22:11:57Z"
+      cozy-etcd.io/restorejob: restore-rollback/again
+    creationTimestamp: "2027-01-09T17:40:33Z"
     labels:
-      cozy-etcd.io/namespace: restore-before-deletion
-    name: restore-1574c93f-4639-4c08-8808-e05cc7209da7
+      cozy-etcd.io/namespace: restore-rollback
+    name: restore-e1c75f4d-1143-4579-97b5-dd62efa5c902
     namespace: cozy-etcd
     ownerReferences:
     - apiVersion: v1
       kind: ConfigMap
-      name: restore-1574c93f-4639-4c08-8808-e05cc7209da7
-      uid: 540f87af-67f0-40df-96ce-1ba2446d700e
-    uid: 719ac73b-834d-4833-83e3-9a20106b5912
+      name: restore-e1c75f4d-1143-4579-97b5-dd62efa5c902
+      uid: 3cba5777-4af9-410a-95e4-579ef2c9e952
+    uid: af6b5063-1c81-4916-a140-a6c266d645ff
   type: Opaque
-secrets/restore-before-deletion/creds:
+secrets/restore-rollback/creds:
   apiVersion: v1
   data:
     AWS_ACCESS_KEY_ID: YQ==
     AWS_SECRET_ACCESS_KEY: cA==
   kind: Secret
   metadata:
-    creationTimestamp: "2027-01-04T22:11:56Z"
+    creationTimestamp: "2027-01-09T17:40:27Z"
     name: creds
-    namespace: restore-before-deletion
-    uid: 587642fe-7ada-4e6b-ae63-823666f9e9d8
+    namespace: restore-rollback
+    uid: cbe709d4-b57a-4341-b23a-6033bfb10e76
   type: Opaque

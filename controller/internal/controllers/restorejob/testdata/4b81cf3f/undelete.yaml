@@ -2,11 +2,11 @@ backups.cozystack.io/backups/restore-undelete/good:
   apiVersion: backups.cozystack.io/v1alpha1
   kind: Backup
   metadata:
-    creationTimestamp: "2027-01-04T22:11:58Z"
+    creationTimestamp: "2027-01-09T17:40:17Z"
     generation: 1
     name: good
     namespace: restore-undelete
-    uid: 58436473-1c12-426a-8092-6f58064dd22a
+    uid: ded8afd8-3b55-4d07-b514-0aa19936f2a1
   spec:
     applicationRef:
       apiGroup: apps.cozystack.io
@@ -18,7 +18,7 @@ backups.cozystack.io/backups/restore-undelete/good:
       apiGroup: strategy.backups.cozystack.io
       kind: Etcd
       name: s3
-    takenAt: "2027-01-04T22:11:58Z"
+    takenAt: "2027-01-09T17:40:17Z"
   status:
     artifact:
       sizeBytes: 1
@@ -29,8 +29,8 @@ backups.cozystack.io/restorejobs/restore-undelete/again:
   kind: RestoreJob
   metadata:
     annotations:
-      cozy-etcd.io/run-as-uid: 4af8c866-1f3f-4cb8-b423-6701303af182
-    creationTimestamp: "2027-01-04T22:11:58Z"
+      cozy-etcd.io/run-as-uid: 6f15f0fc-17cc-489e-aac4-d8575e971564
+    creationTimestamp: "2027-01-09T17:40:18Z"
     finalizers:
     - cozy-etcd.io/restore
     generation: 2
@@ -38,7 +38,7 @@ backups.cozystack.io/restorejobs/restore-undelete/again:
       cozy-etcd.io/driver: etcd-controller
     name: again
     namespace: restore-undelete
-    uid: 4af8c866-1f3f-4cb8-b423-6701303af182
+    uid: 6f15f0fc-17cc-489e-aac4-d8575e971564
   spec:
     backupRef:
       name: good
@@ -48,46 +48,46 @@ backups.cozystack.io/restorejobs/restore-undelete/again:
       undelete: ns/ns
   status:
     conditions:
-    - lastTransitionTime: "2027-01-04T22:11:59Z"
-      message: comparing the snapshot with the running etcd
+    - lastTransitionTime: "2027-01-09T17:40:19Z"
+      message: checking the snapshot against the current objects once more
       observedGeneration: 2
       reason: Preparing
       status: "False"
       type: Ready
-    - lastTransitionTime: "2027-01-04T22:11:59Z"
-      message: comparing the snapshot with the running etcd
+    - lastTransitionTime: "2027-01-09T17:40:19Z"
+      message: checking the snapshot against the current objects once more
       observedGeneration: 2
       reason: Preparing
       status: "True"
       type: Reconciling
-    - lastTransitionTime: "2027-01-04T22:11:59Z"
-      message: sha256 2e6ab9e50f1104b8263ca36d0ca70d58c1410d132ded113fa35ef98b0abc5c0f
-        of the spec from LiveCluster, in checkpoint restore-4af8c866-1f3f-4cb8-b423-6701303af182
+    - lastTransitionTime: "2027-01-09T17:40:19Z"
+      message: sha256 ffa8c1bf9b0a36698f8d5fcb665fab50bd625c9d0421c18cfe4867402969c093
+        of the spec from LiveCluster, in checkpoint restore-6f15f0fc-17cc-489e-aac4-d8575e971564
       observedGeneration: 2
       reason: Captured
       status: "True"
       type: Captured
-    - lastTransitionTime: "2027-01-04T22:11:59Z"
+    - lastTransitionTime: "2027-01-09T17:40:19Z"
       message: spec.options.safetySnapshot is false
       observedGeneration: 2
       reason: SafetySnapshotOff
       status: "False"
       type: SafetyCopied
-    - lastTransitionTime: "2027-01-04T22:11:59Z"
+    - lastTransitionTime: "2027-01-09T17:40:23Z"
       message: 'below /a_kube/, 0 objects to delete, 1 to create and 0 to update;
         see ConfigMap again-report. Warning: no change log has the deletion, so changes
-        between 2027-01-04T22:11:58Z and the deletion are not restored'
+        between 2027-01-09T17:40:17Z and the deletion are not restored'
       observedGeneration: 2
       reason: ReportHasWarnings
       status: "True"
       type: Reported
-    message: comparing the snapshot with the running etcd
+    message: checking the snapshot against the current objects once more
     phase: Running
-    startedAt: "2027-01-04T22:11:59Z"
-configmaps/cozy-etcd/restore-4af8c866-1f3f-4cb8-b423-6701303af182:
+    startedAt: "2027-01-09T17:40:19Z"
+configmaps/cozy-etcd/restore-6f15f0fc-17cc-489e-aac4-d8575e971564:
   apiVersion: v1
   binaryData:
-    cluster.json.gz: H4sIAAAAAAAA/7STT2/bMAzFvwvPsmulXTvotrb7d+hpXQ8bdmAsphEiS5pEF0sDf/dBdhI7XZYCA3a09UTy/fS4AQzmgWIy3oEC4loXPlBE9rGs/fM6Mdar0vizJ4k2LHEGAlbGaVDwnmt9Y9vEFEFAQ4waGUFtAJ3zjGy8S/kzH5VLsk2ZlmeRLGGiwmFD247b20clKWCddZES+0hF6zRZYoJOgMU52b4DhlCu2jlFR0wpj9ugw0fSxXwNCj6RbUBAX5+9tyvD5cK2v2qdpYeTnBCdmmXb74MhqxOo7/8EdtHfvl+H3GUo9SD3/x9ktrpQU9IL9YL1cPwX2ptOnBJs/W26XjbSXajTfIeyJ+m+Khl798oUqN621tpkd2jvDnxPxzvgmSg+mWktHyZ0frae8RrrFTl9vWZKu9mSw5CWnm9863gPIVKwpsZRxT7iIw21knkecT3t3npoO/CJoPpAFbV3HL21/aoMORiC8S4EuwYBbPoQzqrZVVHJorq4n82UlOrN5TfoxH9MU2LktodT7kzWw1J/vt3/8G54hD2HSKjXd9TMKaY/LR/M98Lw16CRCQSkdh4p+Tb2O7Ud4xUQPwQcbutra7nL0fEUjRk6nqChS/Y2ydCRBMnq6vzqQr6dXQh4kSNZVVXVCQjRP0ZK6ZZQW+PoC2WoCdRlVQkYYyYFTDLWkDZtAwoyrz5tID+abGwfNzgvL0spoet+BwAA//+IxvOlzAUAAA==
+    cluster.json.gz: H4sIAAAAAAAA/7SUT2/bMAzFvwvPsmulQbPptrb7d+hpXQ8ddmAsphEiS5pEF0sDf/dBdv52rQsM2NHOC8n3+KM3gMHcUUzGO1BAXOvCB4rIPpa1f1onxnpVGn/2KNGGJU5AwMo4DQo+cq2vbJuYIghoiFEjI6gNoHOekY13KT/mn8ol2aZMy7NIljBR4bChbUcQr0tSwDrrIiX2kYrWabLEBJ0Ai3OyfQcMoVy1c4qOmFIet0GHD6SL+RoUfCHbgIC+PntvV4bLhW1/1zpLTycZEY3Nsu33yZDVCdSPfwp20f/7dh1yl6HUndy/v5PZ6kIdJ71Qz7JeqFejBLXpxJhg62/T9bJDugs1nu9QdjTdNyWH3r0yBaq3rbU22R3amxPfx+Od5JkoPprjWj4cpfOr9YyXWK/I6cs1U9rNlhyGtPR85VvH+xAiBWtqPKjYR3zIxfODeTrE9bjb9dB2yCeC6qkrau84emv7Uxk4GC7uQwh2DQLY9BBOqsmsqGRRvb+VMzWtlDy/h078R5oSI7fZH5Q7k/Vw1F+v9y+8G5awzyES6vUNNXOK6W/LJ/M9M/w9aGQCAamdR0q+jXlXsB1jJIjpPXQ/BZxe61tnuePoZYoODL1M0NAlr/OIoRcIktXsfDaV7yZTAc84klVVVZ2AEP1DpJSuCbU1jr5R7V3+UlxUlYADZlLAEWMNadM2oCDn1dMG8rPJxva4wXl5UUoJXfdnAIrzTp7MBQAA
   data:
     record.json: |-
       {
@@ -95,11 +95,11 @@ configmaps/cozy-etcd/restore-4af8c866-1f3f-4cb8-b423-6701303af182:
         "job": {
           "namespace": "restore-undelete",
           "name": "again",
-          "uid": "4af8c866-1f3f-4cb8-b423-6701303af182"
+          "uid": "6f15f0fc-17cc-489e-aac4-d8575e971564"
         },
         "application": "etcd",
-        "createdAt": "2027-01-04T22:11:59Z",
-        "beganAt": "2027-01-04T22:11:59.091987Z",
+        "createdAt": "2027-01-09T17:40:19Z",
+        "beganAt": "2027-01-09T17:40:19.475746Z",
         "timeoutSeconds": 900,
         "noSafety": true,
         "prefix": "/a_kube/",
@@ -112,7 +112,7 @@ configmaps/cozy-etcd/restore-4af8c866-1f3f-4cb8-b423-6701303af182:
         },
         "attempt": {
           "step": "WriteBack",
-          "process": 1799100719007339267
+          "process": 1799516418356689059
         },
         "plannedWrites": {
           "objects": [
@@ -122,10 +122,10 @@ configmaps/cozy-etcd/restore-4af8c866-1f3f-4cb8-b423-6701303af182:
             }
           ]
         },
-        "backupUID": "58436473-1c12-426a-8092-6f58064dd22a",
+        "backupUID": "ded8afd8-3b55-4d07-b514-0aa19936f2a1",
         "foundBackup": "good",
-        "lineage": "1b32034a-a5a4-46ae-8569-e755f6e85391",
-        "previousLineage": "1b32034a-a5a4-46ae-8569-e755f6e85391",
+        "lineage": "f9491414-9156-433c-8545-29d2ed6dfc93",
+        "previousLineage": "f9491414-9156-433c-8545-29d2ed6dfc93",
         "source": {
           "endpoint": "http://s3:9000",
           "bucket": "b",
@@ -135,10 +135,13 @@ configmaps/cozy-etcd/restore-4af8c866-1f3f-4cb8-b423-6701303af182:
           "credentialsSecretName": "creds"
         },
         "revision": 900,
-        "recoveryWarnings": [
-          "no change log has the deletion, so changes between 2027-01-04T22:11:58Z and the deletion are not restored"
+        "targetWarnings": [
+          {
+            "code": "Warning",
+            "text": "no change log has the deletion, so changes between 2027-01-09T17:40:17Z and the deletion are not restored"
+          }
         ],
-        "takenAt": "2027-01-04T22:11:58Z",
+        "takenAt": "2027-01-09T17:40:17Z",
         "origin": {
           "sameLineage": true
         },
@@ -152,8 +155,8 @@ configmaps/cozy-etcd/restore-4af8c866-1f3f-4cb8-b423-6701303af182:
           "keys": 0
         },
         "findings": {
-          "databaseBytes": 8745,
-          "liveMember": "etcd-1b320.etcd.restore-undelete.svc",
+          "databaseBytes": 8781,
+          "liveMember": "etcd-f9490.etcd.restore-undelete.svc",
           "liveRevision": 1000,
           "scope": {
             "vanish": 0,
@@ -170,19 +173,19 @@ configmaps/cozy-etcd/restore-4af8c866-1f3f-4cb8-b423-6701303af182:
           "tenants": [
             "a_kube"
           ],
-          "controlPlaneUID": "0ade6e64-99de-42eb-8c41-3632041d203e"
+          "controlPlaneUID": "5d358e17-71d3-4cb4-9fbf-916ffe8b27e5"
         },
         "strategy": "s3",
         "ran": {
           "version": "3.6.11"
         },
-        "asleepAt": "2027-01-04T22:11:59.576879Z",
+        "asleepAt": "2027-01-09T17:40:25.093850Z",
         "specFrom": "LiveCluster",
-        "sha256": "2e6ab9e50f1104b8263ca36d0ca70d58c1410d132ded113fa35ef98b0abc5c0f",
-        "oldUID": "1b32034a-a5a4-46ae-8569-e755f6e85391",
-        "oldClusterID": "1b32034aa5a4",
+        "sha256": "ffa8c1bf9b0a36698f8d5fcb665fab50bd625c9d0421c18cfe4867402969c093",
+        "oldUID": "f9491414-9156-433c-8545-29d2ed6dfc93",
+        "oldClusterID": "f94914149156",
         "steps": {
-          "Write": "2027-01-04T22:11:59Z"
+          "Write": "2027-01-09T17:40:25Z"
         }
       }
   kind: ConfigMap
@@ -190,13 +193,13 @@ configmaps/cozy-etcd/restore-4af8c866-1f3f-4cb8-b423-6701303af182:
     annotations:
       cozy-etcd.io/application: restore-undelete/etcd
       cozy-etcd.io/restorejob: restore-undelete/again
-    creationTimestamp: "2027-01-04T22:11:59Z"
+    creationTimestamp: "2027-01-09T17:40:19Z"
     labels:
       cozy-etcd.io/namespace: restore-undelete
       cozy-etcd.io/record: restore
-    name: restore-4af8c866-1f3f-4cb8-b423-6701303af182
+    name: restore-6f15f0fc-17cc-489e-aac4-d8575e971564
     namespace: cozy-etcd
-    uid: 85130c43-c025-4240-87e0-58e48e78f40d
+    uid: 00215056-6704-44be-a628-a012361fc4a5
 configmaps/restore-undelete/again-report:
   apiVersion: v1
   data:
@@ -208,16 +211,16 @@ configmaps/restore-undelete/again-report:
         "application": "etcd",
         "backup": "good",
         "dryRun": false,
-        "writtenAt": "2027-01-04T22:11:59Z",
+        "writtenAt": "2027-01-09T17:40:22Z",
         "snapshot": {
-          "takenAt": "2027-01-04T22:11:58Z",
+          "takenAt": "2027-01-09T17:40:17Z",
           "revision": 0,
           "keys": 0,
-          "bytes": 8745,
+          "bytes": 8781,
           "objectBytes": 0
         },
         "live": {
-          "member": "etcd-1b320.etcd.restore-undelete.svc",
+          "member": "etcd-f9490.etcd.restore-undelete.svc",
           "revision": 1000
         },
         "revisionDistance": 1000,
@@ -274,7 +277,7 @@ configmaps/restore-undelete/again-report:
           }
         },
         "warnings": [
-          "no change log has the deletion, so changes between 2027-01-04T22:11:58Z and the deletion are not restored"
+          "no change log has the deletion, so changes between 2027-01-09T17:40:17Z and the deletion are not restored"
         ],
         "fit": {
           "fits": true,
@@ -282,18 +285,23 @@ configmaps/restore-undelete/again-report:
           "quotaBytes": 1073741824,
           "volumeBytes": 1073741824,
           "clusterVersion": "3.6.11",
-          "snapshotAuth": false,
-          "clusterAuth": false
+          "snapshotAuth": false
         },
         "downtime": {
           "restores": 0
-        }
+        },
+        "notes": [
+          {
+            "code": "Warning",
+            "text": "no change log has the deletion, so changes between 2027-01-09T17:40:17Z and the deletion are not restored"
+          }
+        ]
       }
     report.txt: |
-      Restore of restore-undelete/etcd from Backup good (RestoreJob again), written 2027-01-04 22:11:59 UTC
-      Warning:   no change log has the deletion, so changes between 2027-01-04T22:11:58Z and the deletion are not restored.
-      Snapshot:  taken 2027-01-04 22:11:58 UTC, etcd of unknown version, revision 0, 0 keys, 8.5 KiB of data, 0 B in S3
-      Live:      member etcd-1b320.etcd.restore-undelete.svc is at revision 1000
+      Restore of restore-undelete/etcd from Backup good (RestoreJob again), written 2027-01-09 17:40:22 UTC
+      Warning:   no change log has the deletion, so changes between 2027-01-09T17:40:17Z and the deletion are not restored.
+      Snapshot:  taken 2027-01-09 17:40:17 UTC, etcd of unknown version, revision 0, 0 keys, 8.6 KiB of data, 0 B in S3
+      Live:      member etcd-f9490.etcd.restore-undelete.svc is at revision 1000
       Distance:  1000 revisions
       Selection: namespaces/ns, only where they are missing
       Scope:     restore-undelete/kube, below /a_kube/: 0 objects to delete, 1 to create, 0 to update
@@ -305,10 +313,10 @@ configmaps/restore-undelete/again-report:
       Checks:    passed
         size: the snapshot's database uses 0 B; the cluster has a quota of 1.0 GiB and a volume of 1.0 GiB
         etcd version: unknown in the snapshot, 3.6.11 in the cluster
-        etcd authentication: off in the snapshot, off in the cluster
+        etcd authentication: off in the snapshot, unchanged in the running etcd
   kind: ConfigMap
   metadata:
-    creationTimestamp: "2027-01-04T22:11:59Z"
+    creationTimestamp: "2027-01-09T17:40:23Z"
     name: again-report
     namespace: restore-undelete
     ownerReferences:
@@ -317,13 +325,13 @@ configmaps/restore-undelete/again-report:
       controller: true
       kind: RestoreJob
       name: again
-      uid: 4af8c866-1f3f-4cb8-b423-6701303af182
-    uid: 9d6b5ab4-5e6a-4114-808c-364c47311b4e
+      uid: 6f15f0fc-17cc-489e-aac4-d8575e971564
+    uid: 08dddebd-0bf1-48b8-a29f-90e3de23f803
 deployments/restore-undelete/kube:
   apiVersion: apps/v1
   kind: Deployment
   metadata:
-    creationTimestamp: "2027-01-04T22:11:56Z"
+    creationTimestamp: "2027-01-09T17:40:14Z"
     generation: 1
     name: kube
     namespace: restore-undelete
@@ -333,8 +341,8 @@ deployments/restore-undelete/kube:
       controller: true
       kind: TenantControlPlane
       name: kube
-      uid: 0ade6e64-99de-42eb-8c41-3632041d203e
-    uid: 1965fded-6b8a-4290-b996-e9936d9f439e
+      uid: 5d358e17-71d3-4cb4-9fbf-916ffe8b27e5
+    uid: 11d5476a-4b79-4d3f-a6db-8f4a2e87ca18
   spec:
     progressDeadlineSeconds: 600
     replicas: 1
@@ -372,7 +380,7 @@ etcd-operator.cozystack.io/etcdclusters/restore-undelete/etcd:
     annotations:
       meta.helm.sh/release-name: etcd
       meta.helm.sh/release-namespace: restore-undelete
-    creationTimestamp: "2027-01-04T22:11:56Z"
+    creationTimestamp: "2027-01-09T17:40:13Z"
     generation: 1
     labels:
       app.kubernetes.io/managed-by: Helm
@@ -403,7 +411,7 @@ etcd-operator.cozystack.io/etcdclusters/restore-undelete/etcd:
           f:version: {}
       manager: helm-controller
       operation: Apply
-      time: "2027-01-04T22:11:56Z"
+      time: "2027-01-09T17:40:13Z"
     - apiVersion: etcd-operator.cozystack.io/v1alpha2
       fieldsType: FieldsV1
       fieldsV1:
@@ -415,10 +423,10 @@ etcd-operator.cozystack.io/etcdclusters/restore-undelete/etcd:
       manager: etcd-operator
       operation: Update
       subresource: status
-      time: "2027-01-04T22:11:56Z"
+      time: "2027-01-09T17:40:14Z"
     name: etcd
     namespace: restore-undelete
-    uid: 1b32034a-a5a4-46ae-8569-e755f6e85391
+    uid: f9491414-9156-433c-8545-29d2ed6dfc93
   spec:
     additionalMetadata:
       labels:
@@ -433,25 +441,25 @@ etcd-operator.cozystack.io/etcdclusters/restore-undelete/etcd:
       size: 1Gi
     version: 3.6.11
   status:
-    clusterID: 1b32034aa5a4
+    clusterID: f94914149156
     conditions:
-    - lastTransitionTime: "2027-01-04T22:11:56Z"
+    - lastTransitionTime: "2027-01-09T17:40:14Z"
       message: operator message
       observedGeneration: 1
       reason: Reconciled
       status: "False"
       type: Progressing
     readyMembers: 1
-etcd-operator.cozystack.io/etcdmembers/restore-undelete/etcd-1b320:
+etcd-operator.cozystack.io/etcdmembers/restore-undelete/etcd-f9490:
   apiVersion: etcd-operator.cozystack.io/v1alpha2
   kind: EtcdMember
   metadata:
-    creationTimestamp: "2027-01-04T22:11:56Z"
+    creationTimestamp: "2027-01-09T17:40:13Z"
     generation: 1
     labels:
       app.kubernetes.io/managed-by: etcd-operator
       etcd-operator.cozystack.io/cluster: etcd
-    name: etcd-1b320
+    name: etcd-f9490
     namespace: restore-undelete
     ownerReferences:
     - apiVersion: etcd-operator.cozystack.io/v1alpha2
@@ -459,13 +467,16 @@ etcd-operator.cozystack.io/etcdmembers/restore-undelete/etcd-1b320:
       controller: true
       kind: EtcdCluster
       name: etcd
-      uid: 1b32034a-a5a4-46ae-8569-e755f6e85391
-    uid: e57e2dbf-2676-4e9b-be44-72f7329414bc
+      uid: f9491414-9156-433c-8545-29d2ed6dfc93
+    uid: cbec644d-05de-4f5f-ae61-eaed453aee85
   spec:
     bootstrap: true
     clusterName: etcd
     clusterToken: t
     initialCluster: x
+    options:
+      quotaBackendBytes: 1073741824
+      snapshotCount: 10000
     replicas: 1
     storage:
       medium: ""
@@ -473,7 +484,7 @@ etcd-operator.cozystack.io/etcdmembers/restore-undelete/etcd-1b320:
     version: 3.6.11
   status:
     conditions:
-    - lastTransitionTime: "2027-01-04T22:11:56Z"
+    - lastTransitionTime: "2027-01-09T17:40:13Z"
       message: ""
       reason: PodReady
       status: "True"
@@ -484,7 +495,7 @@ helm.toolkit.fluxcd.io/helmreleases/restore-undelete/etcd:
   apiVersion: helm.toolkit.fluxcd.io/v2
   kind: HelmRelease
   metadata:
-    creationTimestamp: "2027-01-04T22:11:56Z"
+    creationTimestamp: "2027-01-09T17:40:12Z"
     finalizers:
     - tests/helm
     generation: 1
@@ -505,10 +516,10 @@ helm.toolkit.fluxcd.io/helmreleases/restore-undelete/etcd:
           f:interval: {}
       manager: restorejob.test
       operation: Update
-      time: "2027-01-04T22:11:56Z"
+      time: "2027-01-09T17:40:12Z"
     name: etcd
     namespace: restore-undelete
-    uid: 03880587-69b6-4800-a72d-cd015e4daf36
+    uid: a347d541-9bd6-46e2-b769-07d3346717e0
   spec:
     chartRef:
       kind: OCIRepository
@@ -520,11 +531,11 @@ kamaji.clastix.io/tenantcontrolplanes/restore-undelete/kube:
   apiVersion: kamaji.clastix.io/v1alpha1
   kind: TenantControlPlane
   metadata:
-    creationTimestamp: "2027-01-04T22:11:56Z"
+    creationTimestamp: "2027-01-09T17:40:14Z"
     generation: 1
     name: kube
     namespace: restore-undelete
-    uid: 0ade6e64-99de-42eb-8c41-3632041d203e
+    uid: 5d358e17-71d3-4cb4-9fbf-916ffe8b27e5
   spec:
     controlPlane:
       deployment:
@@ -548,37 +559,37 @@ leases/restore-undelete/etcd-lock.cozy-etcd.io:
   metadata:
     annotations:
       cozy-etcd.io/application: etcd
-    creationTimestamp: "2027-01-04T22:11:59Z"
+    creationTimestamp: "2027-01-09T17:40:19Z"
     labels:
       app.kubernetes.io/managed-by: etcd-controller
       cozy-etcd.io/lock: application
     name: etcd-lock.cozy-etcd.io
     namespace: restore-undelete
-    uid: 0477f883-6edc-4132-8000-22ff3d249070
+    uid: eced5fb8-d9b7-480a-98eb-8e54b0870895
   spec:
-    acquireTime: "2027-01-04T22:11:59.081758Z"
-    holderIdentity: RestoreJob/again/4af8c866-1f3f-4cb8-b423-6701303af182
+    acquireTime: "2027-01-09T17:40:19.245180Z"
+    holderIdentity: RestoreJob/again/6f15f0fc-17cc-489e-aac4-d8575e971564
     leaseTransitions: 1
-persistentvolumeclaims/restore-undelete/data-etcd-1b320:
+persistentvolumeclaims/restore-undelete/data-etcd-f9490:
   apiVersion: v1
   kind: PersistentVolumeClaim
   metadata:
-    creationTimestamp: "2027-01-04T22:11:56Z"
+    creationTimestamp: "2027-01-09T17:40:13Z"
     finalizers:
     - kubernetes.io/pvc-protection
     labels:
       app.kubernetes.io/managed-by: etcd-operator
       etcd-operator.cozystack.io/cluster: etcd
-    name: data-etcd-1b320
+    name: data-etcd-f9490
     namespace: restore-undelete
     ownerReferences:
     - apiVersion: etcd-operator.cozystack.io/v1alpha2
       blockOwnerDeletion: true
       controller: true
       kind: EtcdMember
-      name: etcd-1b320
-      uid: e57e2dbf-2676-4e9b-be44-72f7329414bc
-    uid: 560a0f19-d02f-4105-9a51-8a4d514547c0
+      name: etcd-f9490
+      uid: cbec644d-05de-4f5f-ae61-eaed453aee85
+    uid: 9614387d-8790-40b6-aed2-cce409ec1fd3
   spec:
     accessModes:
     - ReadWriteOnce
@@ -588,25 +599,25 @@ persistentvolumeclaims/restore-undelete/data-etcd-1b320:
     volumeMode: Filesystem
   status:
     phase: Pending
-pods/restore-undelete/etcd-1b320:
+pods/restore-undelete/etcd-f9490:
   apiVersion: v1
   kind: Pod
   metadata:
-    creationTimestamp: "2027-01-04T22:11:56Z"
+    creationTimestamp: "2027-01-09T17:40:13Z"
     generation: 1
     labels:
       app.kubernetes.io/managed-by: etcd-operator
       etcd-operator.cozystack.io/cluster: etcd
-    name: etcd-1b320
+    name: etcd-f9490
     namespace: restore-undelete
     ownerReferences:
     - apiVersion: etcd-operator.cozystack.io/v1alpha2
       blockOwnerDeletion: true
       controller: true
       kind: EtcdMember
-      name: etcd-1b320
-      uid: e57e2dbf-2676-4e9b-be44-72f7329414bc
-    uid: 828c1869-2e5c-4311-b207-465f29fa70a1
+      name: etcd-f9490
+      uid: cbec644d-05de-4f5f-ae61-eaed453aee85
+    uid: 0a73f866-e5d3-44b2-802b-0945fff5bdf7
   spec:
     containers:
     - image: etcd
@@ -618,7 +629,7 @@ replicasets/restore-undelete/kube-1:
   apiVersion: apps/v1
   kind: ReplicaSet
   metadata:
-    creationTimestamp: "2027-01-04T22:11:56Z"
+    creationTimestamp: "2027-01-09T17:40:14Z"
     generation: 1
     name: kube-1
     namespace: restore-undelete
@@ -628,8 +639,8 @@ replicasets/restore-undelete/kube-1:
       controller: true
       kind: Deployment
       name: kube
-      uid: 1965fded-6b8a-4290-b996-e9936d9f439e
-    uid: dea97a54-4ede-4c77-afa6-be729ed2169d
+      uid: 11d5476a-4b79-4d3f-a6db-8f4a2e87ca18
+    uid: aad85149-9f18-4158-a501-5a81817c34c4
   spec:
     replicas: 1
     selector:
@@ -661,8 +672,8 @@ secrets/restore-undelete/creds:
     AWS_SECRET_ACCESS_KEY: cA==
   kind: Secret
   metadata:
-    creationTimestamp: "2027-01-04T22:11:56Z"
+    creationTimestamp: "2027-01-09T17:40:12Z"
     name: creds
     namespace: restore-undelete
-    uid: 3acb88e8-4cc9-4809-861e-77f25caf2c86
+    uid: b7f0017a-fbc1-4fa3-b9b7-00dedea48ded
   type: Opaque

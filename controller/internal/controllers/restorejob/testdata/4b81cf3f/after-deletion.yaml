@@ -2,7 +2,7 @@ backups.cozystack.io/backups/restore-after-deletion/again:
   apiVersion: backups.cozystack.io/v1alpha1
   kind: Backup
   metadata:
-    creationTimestamp: "2027-01-04T22:11:57Z"
+    creationTimestamp: "2027-01-09T17:40:35Z"
     generation: 1
     labels:
       cozy-etcd.io/application: etcd
@@ -11,22 +11,23 @@ backups.cozystack.io/backups/restore-after-deletion/again:
       cozy-etcd.io/restorejob: again
     name: again
     namespace: restore-after-deletion
-    uid: ed93f75d-a3de-4c49-9282-97ef1590086d
+    uid: 0dc0f32e-90a1-4473-9f01-cc2fede543ae
   spec:
     applicationRef:
       apiGroup: apps.cozystack.io
       kind: Etcd
       name: etcd
     driverMetadata:
-      cozy-etcd.io/cluster-id: db4016e2ce1e
-      cozy-etcd.io/cluster-spec: '{"additionalMetadata":{"labels":{"cozystack.io/service":"etcd"}},"options":{"quotaBackendBytes":1073741824,"snapshotCount":10000},"progressDeadlineSeconds":600,"replicas":1,"storage":{"medium":"","size":"1Gi"},"version":"3.6.11"}'
-      cozy-etcd.io/cluster-uid: db4016e2-ce1e-4f8a-9137-aa10e0b99259
+      cozy-etcd.io/cluster-id: 950e300c65b7
+      cozy-etcd.io/cluster-spec: "{\"additionalMetadata\":{\"labels\":{\"cozystack.io/service\":\"etcd\"}},\"futureField\":{\"numbers\":[0.1,1e-7,1.5e+21,123456789.125,9007199254740993],\"text\":\"\\u003ca\\u003e
+        \\u0026 \\\"b\\\" \\\\ / é \\u2028 \\u2029 \\b \\f \\u0001 � \U0001F600\",\"é\":{},\"～\":[],\"\U0001F600\":true},\"options\":{\"quotaBackendBytes\":1073741824,\"snapshotCount\":10000},\"progressDeadlineSeconds\":600,\"replicas\":1,\"storage\":{\"medium\":\"\",\"size\":\"1Gi\"},\"version\":\"3.6.11\"}"
+      cozy-etcd.io/cluster-uid: 950e300c-65b7-40ae-aa54-e6202fe9407e
       cozy-etcd.io/control-planes: '[]'
       cozy-etcd.io/etcd-version: 3.6.11
-      cozy-etcd.io/lineage: db4016e2-ce1e-4f8a-9137-aa10e0b99259
+      cozy-etcd.io/lineage: 950e300c-65b7-40ae-aa54-e6202fe9407e
       cozy-etcd.io/revision: "1000"
       cozy-etcd.io/safety-for: again
-      etcd.aenix.io/backup-name: again-c8e97cda
+      etcd.aenix.io/backup-name: again-46a857b5
       etcd.aenix.io/bucket: b
       etcd.aenix.io/credentials-secret-name: creds
       etcd.aenix.io/endpoint: http://s3:9000
@@ -37,15 +38,15 @@ backups.cozystack.io/backups/restore-after-deletion/again:
       apiGroup: strategy.backups.cozystack.io
       kind: Etcd
       name: s3
-    takenAt: "2027-01-04T22:11:57Z"
+    takenAt: "2027-01-09T17:40:35Z"
   status:
     artifact:
       checksum: sha256:5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a
       sizeBytes: 20512
-      uri: s3://b/p/again-c8e97cda.db
+      uri: s3://b/p/again-46a857b5.db
     conditions:
-    - lastTransitionTime: "2027-01-04T22:11:57Z"
-      message: s3://b/p/again-c8e97cda.db, 20512 bytes, sha256:5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a
+    - lastTransitionTime: "2027-01-09T17:40:35Z"
+      message: s3://b/p/again-46a857b5.db, 20512 bytes, sha256:5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a
       reason: SnapshotStored
       status: "True"
       type: Ready
@@ -66,11 +67,11 @@ backups.cozystack.io/backups/restore-after-deletion/good:
   apiVersion: backups.cozystack.io/v1alpha1
   kind: Backup
   metadata:
-    creationTimestamp: "2027-01-04T22:11:56Z"
+    creationTimestamp: "2027-01-09T17:40:29Z"
     generation: 1
     name: good
     namespace: restore-after-deletion
-    uid: b5a204a1-d2fa-4d82-bcc9-1d19699d6eed
+    uid: d0fee47b-8671-42fa-af34-ae543cd043c2
   spec:
     applicationRef:
       apiGroup: apps.cozystack.io
@@ -82,7 +83,7 @@ backups.cozystack.io/backups/restore-after-deletion/good:
       apiGroup: strategy.backups.cozystack.io
       kind: Etcd
       name: s3
-    takenAt: "2027-01-04T22:11:56Z"
+    takenAt: "2027-01-09T17:40:29Z"
   status:
     artifact:
       sizeBytes: 1
@@ -93,8 +94,8 @@ backups.cozystack.io/restorejobs/restore-after-deletion/again:
   kind: RestoreJob
   metadata:
     annotations:
-      cozy-etcd.io/run-as-uid: c8e97cda-1266-48b8-a1fc-13ac2cfffc4f
-    creationTimestamp: "2027-01-04T22:11:56Z"
+      cozy-etcd.io/run-as-uid: 46a857b5-ba9f-4525-9ccb-38dabf8d9d8c
+    creationTimestamp: "2027-01-09T17:40:29Z"
     finalizers:
     - cozy-etcd.io/restore
     generation: 1
@@ -102,7 +103,7 @@ backups.cozystack.io/restorejobs/restore-after-deletion/again:
       cozy-etcd.io/driver: etcd-controller
     name: again
     namespace: restore-after-deletion
-    uid: c8e97cda-1266-48b8-a1fc-13ac2cfffc4f
+    uid: 46a857b5-ba9f-4525-9ccb-38dabf8d9d8c
   spec:
     backupRef:
       name: good
@@ -110,90 +111,89 @@ backups.cozystack.io/restorejobs/restore-after-deletion/again:
       restoreTimeoutSeconds: 900
   status:
     conditions:
-    - lastTransitionTime: "2027-01-04T22:11:56Z"
-      message: 0 of 1 members are ready, 0 of them voters, and no cluster ID is known
-        (the etcd operator has yet to create and update Service etcd and Service etcd-client,
-        and then to create an EtcdMember)
+    - lastTransitionTime: "2027-01-09T17:40:30Z"
+      message: 'waiting until the previous cluster is gone: EtcdMember etcd-950e0;
+        PersistentVolumeClaim data-etcd-950e0; Service etcd; Service etcd-client;
+        PodDisruptionBudget etcd'
       observedGeneration: 1
-      reason: WaitingForMembers
+      reason: WaitingForDeletion
       status: "False"
       type: Ready
-    - lastTransitionTime: "2027-01-04T22:11:56Z"
-      message: 0 of 1 members are ready, 0 of them voters, and no cluster ID is known
-        (the etcd operator has yet to create and update Service etcd and Service etcd-client,
-        and then to create an EtcdMember)
+    - lastTransitionTime: "2027-01-09T17:40:30Z"
+      message: 'waiting until the previous cluster is gone: EtcdMember etcd-950e0;
+        PersistentVolumeClaim data-etcd-950e0; Service etcd; Service etcd-client;
+        PodDisruptionBudget etcd'
       observedGeneration: 1
-      reason: WaitingForMembers
+      reason: WaitingForDeletion
       status: "True"
       type: Reconciling
-    - lastTransitionTime: "2027-01-04T22:11:56Z"
-      message: sha256 d3dcf0754f4caacd5909ac1ae7b66b27213a766be07758756acb48dc9abea291
-        of the spec from LiveCluster, in checkpoint restore-c8e97cda-1266-48b8-a1fc-13ac2cfffc4f
+    - lastTransitionTime: "2027-01-09T17:40:30Z"
+      message: sha256 f0805bea27c4e78a87398fe7314b64dcb8ac860ef697375e67207e9a9469f48c
+        of the spec from LiveCluster, in checkpoint restore-46a857b5-ba9f-4525-9ccb-38dabf8d9d8c
       observedGeneration: 1
       reason: Captured
       status: "True"
       type: Captured
-    - lastTransitionTime: "2027-01-04T22:11:57Z"
+    - lastTransitionTime: "2027-01-09T17:40:33Z"
       message: 0 keys to delete and 0 to create; see ConfigMap again-report
       observedGeneration: 1
       reason: Reported
       status: "True"
       type: Reported
-    - lastTransitionTime: "2027-01-04T22:11:57Z"
+    - lastTransitionTime: "2027-01-09T17:40:36Z"
       message: Backup "again" holds the state before the restore
       observedGeneration: 1
       reason: SafetySnapshotStored
       status: "True"
       type: SafetyCopied
-    - lastTransitionTime: "2027-01-04T22:11:57Z"
+    - lastTransitionTime: "2027-01-09T17:40:36Z"
       message: HelmRelease "etcd" is suspended by this restore
       observedGeneration: 1
       reason: Suspended
       status: "True"
       type: Suspended
-    - lastTransitionTime: "2027-01-04T22:11:58Z"
+    - lastTransitionTime: "2027-01-09T17:40:38Z"
       message: only this restore can create the EtcdCluster, by Lease etcd-lock.cozy-etcd.io
       observedGeneration: 1
       reason: Fenced
       status: "True"
       type: Fenced
-    - lastTransitionTime: "2027-01-04T22:11:58Z"
-      message: nothing is left of the previous cluster db4016e2-ce1e-4f8a-9137-aa10e0b99259
+    - lastTransitionTime: "2027-01-09T17:40:38Z"
+      message: EtcdMember etcd-950e0; PersistentVolumeClaim data-etcd-950e0; Service
+        etcd; Service etcd-client; PodDisruptionBudget etcd
       observedGeneration: 1
-      reason: FormerClusterGone
-      status: "True"
-      type: Deleted
-    - lastTransitionTime: "2027-01-04T22:11:58Z"
-      message: 0 of 1 members are ready, 0 of them voters, and no cluster ID is known
-      observedGeneration: 1
-      reason: WaitingForMembers
+      reason: WaitingForDeletion
       status: "False"
-      type: Whole
-    message: 0 of 1 members are ready, 0 of them voters, and no cluster ID is known
-      (the etcd operator has yet to create and update Service etcd and Service etcd-client,
-      and then to create an EtcdMember)
+      type: Deleted
+    message: 'waiting until the previous cluster is gone: EtcdMember etcd-950e0; PersistentVolumeClaim
+      data-etcd-950e0; Service etcd; Service etcd-client; PodDisruptionBudget etcd'
     phase: Running
-    startedAt: "2027-01-04T22:11:56Z"
-configmaps/cozy-etcd/restore-c8e97cda-1266-48b8-a1fc-13ac2cfffc4f:
+    startedAt: "2027-01-09T17:40:30Z"
+configmaps/cozy-etcd/restore-46a857b5-ba9f-4525-9ccb-38dabf8d9d8c:
   apiVersion: v1
   binaryData:
-    cluster.json.gz: H4sIAAAAAAAA/7STz27bPBDE32XPlCI6+ZIPvDVJ/x1yappDix7W4jomTJEsuQrqGHr3gpJtyanrFAV6tDXa2flpdgMYzAPFZLwDBcS1LnygiOxjWfvndWKsV6XxZ08SbVjiDASsjNOg4C3X+sa2iSmCgIYYNTKC2gA65xnZeJfyz/yoXJJtyrQ8i2QJExUOG9o6bt8+KkkB66yLlNhHKnDBFAtNlvJ46ARYnJPtfTCEctXOKTpiSnnpBh0+ki7ma1DwgWwDAnoX9t6uDJcL2/6odZYe7nNC9PpGW9d3hqxOoL7+FeRF//b9OmSvYdSD3P//IHPghZpSX6gX3IfHvyG/6cQpwTblputlI+OFOk15GHuS8auS0btXpkD11lprk9OhvTvIPV3vgGei+GSms3yY0PneesZrrFfk9PWaKe12Sw5DWnq+8a3jPYRIwZoaRxX7iI80zErmecT1tPvWg+3AJ4Lqa1XU3nH01vZnM/RgKMabEOwaBLDpqzirZldFJYvq4n42U1Kq/y6/QCf+YZsSI7c9nHIXsh4O/OPt/g/vho+w5xAJ9fqOmjnF9Gvkg/1eBP4cNDKBgNTOIyXfxv6ytmu8AuKbgMOb/bPj3LXpeJfGJh3v0eCVE06adKRHsro6v7qQ/88uBLxok6yqquoEhOgfI6V0S6itcfSJMtoE6rKqBIxlkwImTWtIm7YBBZla3zmQ700Oti8dnJeXpZTQdT8DAAD//wSicU/eBQAA
+    cluster.json.gz: H4sIAAAAAAAA/7RUy47bNhT9FeFuS2lI+SGLuybpa5FV01lkNAtauhoLpkiVpAZxDAH9jK7adT4i6CIflH5CQcmSH5jxFAW6Ik0f8d5z7jncg2iqWzS20go4oMuLUDdohNMmyvXHnXUi30aVvnlkQjYbEQOBbaUK4PCdy4vXsrUODRCo0YlCOAF8D0Ip7YSrtLL+p/8r2qCsI7u5MShRWAyVqPFQEcjzENuI3OMMWqcNhqJ0aMICJfrroSMgxRplX0c0TbRt12gUOrS+6Voo8YBFuN4Bhx9R1kCgr+K0ltvKRaVsP+SFh573cwX0ckeHqt9XKAsL/O4/iVz2X7/bNb7WcNUtm85vmSdc8lPVS36he8mflRX4viPXAAeW+66HHTUu+XWVh2uvavwi5Fi7R9oG80Ppoqg8OyHfnvE+be9MT4vmsTq9q2xda7CXc4Crtl6jsWNXDj+4cf/l07j7+vmPcfv3n7//NsmimxOtf221E69EvkVVvNo5nO60SjR2o91r3So3fWuwkVUujiinjXjwrfof1cej+I+jcwYSg9oGeO/kMNfKGS1lH8LBVT4YHL5tGrkDAq7qjR3TOAkpC2n6jiV8Tnm8eg8d+R+9aZ1wrecH0UgyH56Ln95MB1oNI510MCiK3VucpnJO+ay/C8K/NIVwCARsuzZodWv85OHQxhUh0vfQ3RM4fwH+XdRHbz7tzKMvn3blUMszvPDl5Mo7GjHCMEwIixb4TcwIi2fzxTJZpRGLFySlNGFpGi/myZym6eyewGBhyFpKZ7noFwz8Ei+DDNYZBFkW3ARfPgVZG9N4NSxpkK2DrOyBlAVf//oc9FYnMMagD8HdPYH+nDvTYkfgJAJPBIDRZJbM2SqeE7iIAaOU0o5AY/SDQWvfoChkpfBnzLXyz+aSUgLHlDACJxGpsajaGjj4cfdhAfZD5ScypQVm0TJiDLrunwEAcun+CeUGAAA=
   data:
     record.json: |-
       {
-        "formatVersion": 1,
+        "formatVersion": 3,
         "job": {
           "namespace": "restore-after-deletion",
           "name": "again",
-          "uid": "c8e97cda-1266-48b8-a1fc-13ac2cfffc4f"
+          "uid": "46a857b5-ba9f-4525-9ccb-38dabf8d9d8c"
         },
         "application": "etcd",
-        "createdAt": "2027-01-04T22:11:56Z",
-        "beganAt": "2027-01-04T22:11:56.723926Z",
+        "createdAt": "2027-01-09T17:40:30Z",
+        "beganAt": "2027-01-09T17:40:30.440612Z",
         "timeoutSeconds": 900,
-        "backupUID": "b5a204a1-d2fa-4d82-bcc9-1d19699d6eed",
-        "lineage": "db4016e2-ce1e-4f8a-9137-aa10e0b99259",
-        "previousLineage": "db4016e2-ce1e-4f8a-9137-aa10e0b99259",
+        "guards": {
+          "neighbors": true,
+          "isolation": true,
+          "sharedKey": true
+        },
+        "backupUID": "d0fee47b-8671-42fa-af34-ae543cd043c2",
+        "lineage": "950e300c-65b7-40ae-aa54-e6202fe9407e",
+        "previousLineage": "950e300c-65b7-40ae-aa54-e6202fe9407e",
         "source": {
           "endpoint": "http://s3:9000",
           "bucket": "b",
@@ -203,7 +203,7 @@ configmaps/cozy-etcd/restore-c8e97cda-1266-48b8-a1fc-13ac2cfffc4f:
           "credentialsSecretName": "creds"
         },
         "revision": 900,
-        "takenAt": "2027-01-04T22:11:56Z",
+        "takenAt": "2027-01-09T17:40:29Z",
         "origin": {
           "sameLineage": true
         },
@@ -218,14 +218,14 @@ configmaps/cozy-etcd/restore-c8e97cda-1266-48b8-a1fc-13ac2cfffc4f:
           "keys": 7
         },
         "prepared": {
-          "key": "p/x.prepared-c8e97cda-1266-48b8-a1fc-13ac2cfffc4f.db",
+          "key": "p/x.prepared-46a857b5-ba9f-4525-9ccb-38dabf8d9d8c.db",
           "bump": 1000100,
           "live": 1000,
           "revision": 1001000
         },
         "findings": {
           "databaseBytes": 0,
-          "liveMember": "etcd-db400",
+          "liveMember": "etcd-950e0",
           "liveRevision": 1000,
           "vanish": {
             "keys": 0
@@ -236,19 +236,20 @@ configmaps/cozy-etcd/restore-c8e97cda-1266-48b8-a1fc-13ac2cfffc4f:
         },
         "strategy": "s3",
         "safety": {
-          "clusterUID": "db4016e2-ce1e-4f8a-9137-aa10e0b99259",
-          "snapshot": "again-c8e97cda",
+          "clusterUID": "950e300c-65b7-40ae-aa54-e6202fe9407e",
+          "snapshot": "again-46a857b5",
           "backup": "again",
           "source": {
             "endpoint": "http://s3:9000",
             "bucket": "b",
-            "key": "p/again-c8e97cda.db",
+            "key": "p/again-46a857b5.db",
             "region": "r",
             "forcePathStyle": true,
             "credentialsSecretName": "creds",
             "sizeBytes": 20512,
             "checksum": "sha256:5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a"
           },
+          "strategy": "s3",
           "proof": {
             "sizeBytes": 20512,
             "checksum": "sha256:5a",
@@ -259,22 +260,24 @@ configmaps/cozy-etcd/restore-c8e97cda-1266-48b8-a1fc-13ac2cfffc4f:
             "revisions": 800,
             "keys": 7
           },
-          "readyAt": "2027-01-04T22:11:57Z"
+          "readyAt": "2027-01-09T17:40:36Z",
+          "takenAt": "2027-01-09T17:40:35Z",
+          "completedAt": "2027-01-09T17:40:35Z"
         },
         "ran": {
           "version": "3.6.11"
         },
         "specFrom": "LiveCluster",
-        "sha256": "d3dcf0754f4caacd5909ac1ae7b66b27213a766be07758756acb48dc9abea291",
-        "oldUID": "db4016e2-ce1e-4f8a-9137-aa10e0b99259",
-        "oldClusterID": "db4016e2ce1e",
+        "sha256": "f0805bea27c4e78a87398fe7314b64dcb8ac860ef697375e67207e9a9469f48c",
+        "oldUID": "950e300c-65b7-40ae-aa54-e6202fe9407e",
+        "oldClusterID": "950e300c65b7",
         "release": {
           "name": "etcd",
-          "uid": "2785a02e-2fed-40ba-ba81-846b3b4a2811"
+          "uid": "166be37c-81e1-4555-9d03-2b4dc4685705"
         },
         "steps": {
-          "Delete": "2027-01-04T22:11:58Z",
-          "Suspend": "2027-01-04T22:11:57Z"
+          "Delete": "2027-01-09T17:40:38Z",
+          "Suspend": "2027-01-09T17:40:36Z"
         }
       }
   kind: ConfigMap
@@ -282,13 +285,13 @@ configmaps/cozy-etcd/restore-c8e97cda-1266-48b8-a1fc-13ac2cfffc4f:
     annotations:
       cozy-etcd.io/application: restore-after-deletion/etcd
       cozy-etcd.io/restorejob: restore-after-deletion/again
-    creationTimestamp: "2027-01-04T22:11:56Z"
+    creationTimestamp: "2027-01-09T17:40:30Z"
     labels:
       cozy-etcd.io/namespace: restore-after-deletion
       cozy-etcd.io/record: restore
-    name: restore-c8e97cda-1266-48b8-a1fc-13ac2cfffc4f
+    name: restore-46a857b5-ba9f-4525-9ccb-38dabf8d9d8c
     namespace: cozy-etcd
-    uid: 978811be-d455-4a78-bf2b-a7d7340a8009
+    uid: 6096c6c2-0793-4940-bd86-473e82e17435
 configmaps/restore-after-deletion/again-report:
   apiVersion: v1
   data:
@@ -300,9 +303,9 @@ configmaps/restore-after-deletion/again-report:
         "application": "etcd",
         "backup": "good",
         "dryRun": false,
-        "writtenAt": "2027-01-04T22:11:57Z",
+        "writtenAt": "2027-01-09T17:40:31Z",
         "snapshot": {
-          "takenAt": "2027-01-04T22:11:56Z",
+          "takenAt": "2027-01-09T17:40:29Z",
           "etcdVersion": "3.6",
           "revision": 900,
           "keys": 7,
@@ -310,7 +313,7 @@ configmaps/restore-after-deletion/again-report:
           "objectBytes": 20512
         },
         "live": {
-          "member": "etcd-db400",
+          "member": "etcd-950e0",
           "revision": 1000
         },
         "revisionDistance": 100,
@@ -344,8 +347,7 @@ configmaps/restore-after-deletion/again-report:
           "volumeBytes": 1073741824,
           "snapshotVersion": "3.6",
           "clusterVersion": "3.6.11",
-          "snapshotAuth": false,
-          "clusterAuth": false
+          "snapshotAuth": false
         },
         "downtime": {
           "restores": 0
@@ -353,9 +355,9 @@ configmaps/restore-after-deletion/again-report:
         "canKeepVolumes": true
       }
     report.txt: |
-      Restore of restore-after-deletion/etcd from Backup good (RestoreJob again), written 2027-01-04 22:11:57 UTC
-      Snapshot:  taken 2027-01-04 22:11:56 UTC, etcd 3.6, revision 900, 7 keys, 0 B of data, 20.0 KiB in S3
-      Live:      member etcd-db400 is at revision 1000 with 0 keys
+      Restore of restore-after-deletion/etcd from Backup good (RestoreJob again), written 2027-01-09 17:40:31 UTC
+      Snapshot:  taken 2027-01-09 17:40:29 UTC, etcd 3.6, revision 900, 7 keys, 0 B of data, 20.0 KiB in S3
+      Live:      member etcd-950e0 is at revision 1000 with 0 keys
       Distance:  100 revisions
       Deletes:   0 keys
       Creates:   0 keys
@@ -364,11 +366,11 @@ configmaps/restore-after-deletion/again-report:
       Checks:    passed
         size: the snapshot's database uses 20.0 KiB; the cluster has a quota of 1.0 GiB and a volume of 1.0 GiB
         etcd version: 3.6 in the snapshot, 3.6.11 in the cluster
-        etcd authentication: off in the snapshot, off in the cluster
+        etcd authentication: off in the snapshot, unknown in the running etcd
       Downtime:  unknown, because no restore of this application has been measured
   kind: ConfigMap
   metadata:
-    creationTimestamp: "2027-01-04T22:11:57Z"
+    creationTimestamp: "2027-01-09T17:40:33Z"
     name: again-report
     namespace: restore-after-deletion
     ownerReferences:
@@ -377,123 +379,30 @@ configmaps/restore-after-deletion/again-report:
       controller: true
       kind: RestoreJob
       name: again
-      uid: c8e97cda-1266-48b8-a1fc-13ac2cfffc4f
-    uid: 068215b7-00ac-43ad-9775-f8fcf6c80c68
-etcd-operator.cozystack.io/etcdclusters/restore-after-deletion/etcd:
-  apiVersion: etcd-operator.cozystack.io/v1alpha2
-  kind: EtcdCluster
-  metadata:
-    annotations:
-      cozy-etcd.io/restored-by: c8e97cda-1266-48b8-a1fc-13ac2cfffc4f
-      cozy-etcd.io/restored-lineage: '{"lineage":"db4016e2-ce1e-4f8a-9137-aa10e0b99259","snapshot":"p/x.prepared-c8e97cda-1266-48b8-a1fc-13ac2cfffc4f.db"}'
-      meta.helm.sh/release-name: etcd
-      meta.helm.sh/release-namespace: restore-after-deletion
-    creationTimestamp: "2027-01-04T22:11:58Z"
-    generation: 1
-    labels:
-      app.kubernetes.io/managed-by: Helm
-      helm.toolkit.fluxcd.io/name: etcd
-      helm.toolkit.fluxcd.io/namespace: restore-after-deletion
-    managedFields:
-    - apiVersion: etcd-operator.cozystack.io/v1alpha2
-      fieldsType: FieldsV1
-      fieldsV1:
-        f:metadata:
-          f:annotations:
-            f:meta.helm.sh/release-name: {}
-            f:meta.helm.sh/release-namespace: {}
-          f:labels:
-            f:app.kubernetes.io/managed-by: {}
-            f:helm.toolkit.fluxcd.io/name: {}
-            f:helm.toolkit.fluxcd.io/namespace: {}
-        f:spec:
-          f:additionalMetadata:
-            f:labels:
-              f:cozystack.io/service: {}
-          f:options:
-            f:quotaBackendBytes: {}
-            f:snapshotCount: {}
-          f:replicas: {}
-          f:storage:
-            f:size: {}
-          f:version: {}
-      manager: helm-controller
-      operation: Apply
-      time: "2027-01-04T22:11:56Z"
-    - apiVersion: etcd-operator.cozystack.io/v1alpha2
-      fieldsType: FieldsV1
-      fieldsV1:
-        f:metadata:
-          f:annotations:
-            f:cozy-etcd.io/restored-by: {}
-            f:cozy-etcd.io/restored-lineage: {}
-        f:spec:
-          f:bootstrap:
-            .: {}
-            f:restore:
-              .: {}
-              f:source:
-                .: {}
-                f:s3:
-                  .: {}
-                  f:bucket: {}
-                  f:credentialsSecretRef: {}
-                  f:endpoint: {}
-                  f:forcePathStyle: {}
-                  f:key: {}
-                  f:region: {}
-          f:progressDeadlineSeconds: {}
-      manager: cozy-etcd-restore
-      operation: Update
-      time: "2027-01-04T22:11:58Z"
-    name: etcd
-    namespace: restore-after-deletion
-    uid: ee2b2366-c1bf-440e-b31c-a0697c795aa7
-  spec:
-    additionalMetadata:
-      labels:
-        cozystack.io/service: etcd
-    bootstrap:
-      restore:
-        source:
-          s3:
-            bucket: b
-            credentialsSecretRef:
-              name: creds
-            endpoint: http://s3:9000
-            forcePathStyle: true
-            key: p/x.prepared-c8e97cda-1266-48b8-a1fc-13ac2cfffc4f.db
-            region: r
-    options:
-      quotaBackendBytes: 1073741824
-      snapshotCount: 10000
-    progressDeadlineSeconds: 900
-    replicas: 1
-    storage:
-      medium: ""
-      size: 1Gi
-    version: 3.6.11
-etcd-operator.cozystack.io/etcdsnapshots/restore-after-deletion/again-c8e97cda:
+      uid: 46a857b5-ba9f-4525-9ccb-38dabf8d9d8c
+    uid: 750ca4bb-6452-4b5d-9fb6-6618e6b46ad8
+etcd-operator.cozystack.io/etcdsnapshots/restore-after-deletion/again-46a857b5:
   apiVersion: etcd-operator.cozystack.io/v1alpha2
   kind: EtcdSnapshot
   metadata:
     annotations:
-      cozy-etcd.io/cluster-id: db4016e2ce1e
-      cozy-etcd.io/cluster-spec: '{"additionalMetadata":{"labels":{"cozystack.io/service":"etcd"}},"options":{"quotaBackendBytes":1073741824,"snapshotCount":10000},"progressDeadlineSeconds":600,"replicas":1,"storage":{"medium":"","size":"1Gi"},"version":"3.6.11"}'
-      cozy-etcd.io/cluster-uid: db4016e2-ce1e-4f8a-9137-aa10e0b99259
+      cozy-etcd.io/cluster-id: 950e300c65b7
+      cozy-etcd.io/cluster-spec: "{\"additionalMetadata\":{\"labels\":{\"cozystack.io/service\":\"etcd\"}},\"futureField\":{\"numbers\":[0.1,1e-7,1.5e+21,123456789.125,9007199254740993],\"text\":\"\\u003ca\\u003e
+        \\u0026 \\\"b\\\" \\\\ / é \\u2028 \\u2029 \\b \\f \\u0001 � \U0001F600\",\"é\":{},\"～\":[],\"\U0001F600\":true},\"options\":{\"quotaBackendBytes\":1073741824,\"snapshotCount\":10000},\"progressDeadlineSeconds\":600,\"replicas\":1,\"storage\":{\"medium\":\"\",\"size\":\"1Gi\"},\"version\":\"3.6.11\"}"
+      cozy-etcd.io/cluster-uid: 950e300c-65b7-40ae-aa54-e6202fe9407e
       cozy-etcd.io/control-planes: '[]'
       cozy-etcd.io/etcd-version: 3.6.11
-      cozy-etcd.io/lineage: db4016e2-ce1e-4f8a-9137-aa10e0b99259
+      cozy-etcd.io/lineage: 950e300c-65b7-40ae-aa54-e6202fe9407e
       cozy-etcd.io/parameters: "null"
       cozy-etcd.io/revision: "1000"
       cozy-etcd.io/safety-for: again
       cozy-etcd.io/strategy: s3
-    creationTimestamp: "2027-01-04T22:11:57Z"
+    creationTimestamp: "2027-01-09T17:40:35Z"
     generation: 1
     labels:
       cozy-etcd.io/driver: etcd-controller
       cozy-etcd.io/restorejob: again
-    name: again-c8e97cda
+    name: again-46a857b5
     namespace: restore-after-deletion
     ownerReferences:
     - apiVersion: backups.cozystack.io/v1alpha1
@@ -501,8 +410,8 @@ etcd-operator.cozystack.io/etcdsnapshots/restore-after-deletion/again-c8e97cda:
       controller: true
       kind: RestoreJob
       name: again
-      uid: c8e97cda-1266-48b8-a1fc-13ac2cfffc4f
-    uid: 8115903f-f69e-4484-b8cd-0ffec21be490
+      uid: 46a857b5-ba9f-4525-9ccb-38dabf8d9d8c
+    uid: abf89c94-b0f4-4950-88c0-9de359186f83
   spec:
     clusterRef:
       name: etcd
@@ -519,9 +428,9 @@ etcd-operator.cozystack.io/etcdsnapshots/restore-after-deletion/again-c8e97cda:
     artifact:
       checksum: sha256:5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a
       sizeBytes: 20512
-      uri: s3://b/p/again-c8e97cda.db
+      uri: s3://b/p/again-46a857b5.db
     conditions:
-    - lastTransitionTime: "2027-01-04T22:11:57Z"
+    - lastTransitionTime: "2027-01-09T17:40:35Z"
       message: operator message
       reason: SnapshotStored
       status: "True"
@@ -532,8 +441,8 @@ helm.toolkit.fluxcd.io/helmreleases/restore-after-deletion/etcd:
   kind: HelmRelease
   metadata:
     annotations:
-      cozy-etcd.io/suspended-by: c8e97cda-1266-48b8-a1fc-13ac2cfffc4f
-    creationTimestamp: "2027-01-04T22:11:56Z"
+      cozy-etcd.io/suspended-by: 46a857b5-ba9f-4525-9ccb-38dabf8d9d8c
+    creationTimestamp: "2027-01-09T17:40:28Z"
     finalizers:
     - tests/helm
     - cozy-etcd.io/restore
@@ -555,7 +464,7 @@ helm.toolkit.fluxcd.io/helmreleases/restore-after-deletion/etcd:
           f:interval: {}
       manager: restorejob.test
       operation: Update
-      time: "2027-01-04T22:11:56Z"
+      time: "2027-01-09T17:40:28Z"
     - apiVersion: helm.toolkit.fluxcd.io/v2
       fieldsType: FieldsV1
       fieldsV1:
@@ -569,7 +478,7 @@ helm.toolkit.fluxcd.io/helmreleases/restore-after-deletion/etcd:
           f:suspend: {}
       manager: cozy-etcd-restore
       operation: Update
-      time: "2027-01-04T22:11:57Z"
+      time: "2027-01-09T17:40:36Z"
     - apiVersion: helm.toolkit.fluxcd.io/v2
       fieldsType: FieldsV1
       fieldsV1:
@@ -578,10 +487,10 @@ helm.toolkit.fluxcd.io/helmreleases/restore-after-deletion/etcd:
       manager: restorejob.test
       operation: Update
       subresource: status
-      time: "2027-01-04T22:11:57Z"
+      time: "2027-01-09T17:40:36Z"
     name: etcd
     namespace: restore-after-deletion
-    uid: 2785a02e-2fed-40ba-ba81-846b3b4a2811
+    uid: 166be37c-81e1-4555-9d03-2b4dc4685705
   spec:
     chartRef:
       kind: OCIRepository
@@ -596,23 +505,23 @@ leases/restore-after-deletion/etcd-lock.cozy-etcd.io:
   metadata:
     annotations:
       cozy-etcd.io/application: etcd
-      cozy-etcd.io/fence-helmrelease: etcd/2785a02e-2fed-40ba-ba81-846b3b4a2811
+      cozy-etcd.io/fence-helmrelease: etcd/166be37c-81e1-4555-9d03-2b4dc4685705
       cozy-etcd.io/fence-restorejob: again
-      cozy-etcd.io/fence-source: http://s3:9000/b/p/x.prepared-c8e97cda-1266-48b8-a1fc-13ac2cfffc4f.db
-    creationTimestamp: "2027-01-04T22:11:56Z"
+      cozy-etcd.io/fence-source: http://s3:9000/b/p/x.prepared-46a857b5-ba9f-4525-9ccb-38dabf8d9d8c.db
+    creationTimestamp: "2027-01-09T17:40:30Z"
     labels:
       app.kubernetes.io/managed-by: etcd-controller
       cozy-etcd.io/fence: "on"
       cozy-etcd.io/lock: application
     name: etcd-lock.cozy-etcd.io
     namespace: restore-after-deletion
-    uid: e9c56ece-22ee-4f32-a96a-76edfe7a422e
+    uid: 669e1c7c-31e7-432e-b58f-0cf618f952eb
   spec:
-    acquireTime: "2027-01-04T22:11:56.687345Z"
-    holderIdentity: RestoreJob/again/c8e97cda-1266-48b8-a1fc-13ac2cfffc4f
+    acquireTime: "2027-01-09T17:40:30.293808Z"
+    holderIdentity: RestoreJob/again/46a857b5-ba9f-4525-9ccb-38dabf8d9d8c
     leaseTransitions: 1
-    renewTime: "2027-01-04T22:11:58.017900Z"
-secrets/cozy-etcd/restore-c8e97cda-1266-48b8-a1fc-13ac2cfffc4f:
+    renewTime: "2027-01-09T17:40:36.959442Z"
+secrets/cozy-etcd/restore-46a857b5-ba9f-4525-9ccb-38dabf8d9d8c:
   apiVersion: v1
   data:
     AWS_ACCESS_KEY_ID: YQ==
@@ -621,17 +530,17 @@ secrets/cozy-etcd/restore-c8e97cda-1266-48b8-a1fc-13ac2cfffc4f:
   metadata:
     annotations:
       cozy-etcd.io/restorejob: restore-after-deletion/again
-    creationTimestamp: "2027-01-04T22:11:57Z"
+    creationTimestamp: "2027-01-09T17:40:34Z"
     labels:
       cozy-etcd.io/namespace: restore-after-deletion
-    name: restore-c8e97cda-1266-48b8-a1fc-13ac2cfffc4f
+    name: restore-46a857b5-ba9f-4525-9ccb-38dabf8d9d8c
     namespace: cozy-etcd
     ownerReferences:
     - apiVersion: v1
       kind: ConfigMap
-      name: restore-c8e97cda-1266-48b8-a1fc-13ac2cfffc4f
-      uid: 978811be-d455-4a78-bf2b-a7d7340a8009
-    uid: a1dd9baa-78f7-4e25-ba31-672e3ecce7e5
+      name: restore-46a857b5-ba9f-4525-9ccb-38dabf8d9d8c
+      uid: 6096c6c2-0793-4940-bd86-473e82e17435
+    uid: 93eac5dc-1c20-4914-9193-4e8da79192f8
   type: Opaque
 secrets/restore-after-deletion/creds:
   apiVersion: v1
@@ -640,8 +549,8 @@ secrets/restore-after-deletion/creds:
     AWS_SECRET_ACCESS_KEY: cA==
   kind: Secret
   metadata:
-    creationTimestamp: "2027-01-04T22:11:56Z"
+    creationTimestamp: "2027-01-09T17:40:28Z"
     name: creds
     namespace: restore-after-deletion
-    uid: 5d0ac10e-f9f1-40c7-a6b0-2bf950984e04
+    uid: bee28e93-b03b-41f7-a366-e2c7899d0f45
   type: Opaque
