@@ -125,7 +125,6 @@ func checkPlanned(ctx context.Context, rc *steps.Context, source location.Source
 		Job:         checkpoint.Job{Namespace: rc.Job.Namespace, Name: rc.Job.Name, UID: rc.Job.UID},
 		Application: rc.Application(),
 		Options:     rc.Request.Options,
-		Guards:      checkpoint.Guards{Isolation: true},
 		Source:      source,
 		Verified:    &expected,
 		PreviousUID: rc.LiveUID(),

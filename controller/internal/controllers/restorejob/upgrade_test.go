@@ -20,6 +20,7 @@ import (
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint/checkpointtest"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
@@ -88,7 +89,7 @@ func (f *fixture) requireRoundTrip(key string, object []byte) {
 	case strings.HasPrefix(key, "configmaps/"):
 		require.NoError(f.t, json.Unmarshal(object, cm))
 		if document, ok := cm.Data["record.json"]; ok {
-			same([]byte(document), &checkpoint.Checkpoint{})
+			same(checkpointtest.WithoutRetiredFields(f.t, []byte(document)), &checkpoint.Checkpoint{})
 		} else {
 			same([]byte(cm.Data[report.KeyJSON]), &report.Report{})
 		}

@@ -69,7 +69,7 @@ type Checkpoint struct {
 
 	Options
 	LiveState
-	// Guards is empty in a live restore. A stored checkpoint may lack it.
+	// Guards is empty in a live restore.
 	Guards Guards `json:"guards,omitzero"`
 
 	// BackupUID identifies the restored Backup. A stored checkpoint may lack it.
@@ -90,9 +90,6 @@ type Checkpoint struct {
 	Revision int64 `json:"revision,omitempty"`
 	// TargetWarnings are the warnings about the recovery target. They are saved together with Source.Log.
 	TargetWarnings []Note `json:"targetWarnings,omitempty"`
-	// OldWarnings and OldNotes are only read: see convertOldWarnings.
-	OldWarnings []string `json:"recoveryWarnings,omitempty"`
-	OldNotes    []Note   `json:"notes,omitempty"`
 	// Remainder is the part of the deletion that an undelete does not bring back, according to the change log.
 	Remainder Remainder `json:"remainder,omitzero"`
 	// SearchRefusal is set if the search in the change log has refused an undelete during a dry run. The dry run then

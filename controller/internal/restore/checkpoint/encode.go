@@ -101,7 +101,6 @@ func decode(cm *corev1.ConfigMap) (*Checkpoint, error) {
 		return nil, fmt.Errorf("checkpoint %s: captured cluster: %w", cm.Name, err)
 	}
 
-	cp.convertOldWarnings()
 	cp.resourceVersion = cm.ResourceVersion
 	cp.configMapUID = cm.UID
 	return cp, nil

@@ -102,9 +102,6 @@ type Review struct {
 	Refusal *Refusal `json:"refusal,omitempty"`
 	// Warnings are complete sentences for the report and the RestoreJob's message.
 	Warnings []Note `json:"reviewWarnings,omitempty"`
-	// OldWarnings and OldNotes are only read: see convertOldWarnings.
-	OldWarnings []string `json:"warnings,omitempty"`
-	OldNotes    []Note   `json:"notes,omitempty"`
 
 	// Skipped are the prefixes, with both slashes, that a live restore of all control planes leaves unchanged.
 	Skipped []string `json:"skipped,omitempty"`
@@ -127,13 +124,10 @@ type DeletedControlPlane struct {
 	Prefix string `json:"prefix"` // with both slashes
 }
 
-// Guards are the protections of control planes that apply to a Replace. They are chosen when the restore begins, so a
-// stored checkpoint without them ends as it was announced.
+// Guards are the protections of control planes that apply to a Replace. They are chosen when the restore begins.
 type Guards struct {
 	// Neighbors refuses to empty a control plane, and deletes the keys of deleted ones.
 	Neighbors bool `json:"neighbors,omitempty"`
-	// Isolation refuses a version of etcd that cannot keep the control planes apart.
-	Isolation bool `json:"isolation,omitempty"`
 	// SharedKey refuses a safety snapshot under the platform's key, if the etcd's Plans do not use that key.
 	SharedKey bool `json:"sharedKey,omitempty"`
 }

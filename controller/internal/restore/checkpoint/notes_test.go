@@ -2,7 +2,6 @@ package checkpoint
 
 import (
 	"encoding/json"
-	"os"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -23,25 +22,9 @@ func savedAndRead(t *testing.T, document string) *Checkpoint {
 	return cp
 }
 
-func TestEachWarningOfAStoredCheckpointHasACode(t *testing.T) {
-	stored, err := os.ReadFile("testdata/format-13/notes.json")
-	require.NoError(t, err)
-	cp := savedAndRead(t, string(stored))
-
-	var codes, backups []string
-	for _, note := range cp.FinalWarnings() {
-		codes = append(codes, note.Code)
-		backups = append(backups, note.Backups...)
-	}
-	want := []string{CodeLeasedKeysDropped, CodeWarning, CodePredecessorRestored, CodeWarning, CodePrimaryMissing}
-	require.Equal(t, want, codes)
-	require.Equal(t, []string{"nightly-29985270"}, backups)
-}
-
 func TestASnapshotAndALogFromAMirrorKeepTheirCodes(t *testing.T) {
 	cp := savedAndRead(t, `{
-		"source": {"fromMirror": "snapshot", "changeLog": {"fromMirror": "log"}},
-		"notes": [{"code": "PrimaryMissing", "text": "snapshot"}, {"code": "PrimaryMissing", "text": "log"}]}`)
+		"source": {"fromMirror": "snapshot", "primaryMissing": true, "changeLog": {"fromMirror": "log", "primaryMissing": true}}}`)
 	want := []Note{{Code: CodePrimaryMissing, Text: "snapshot"}, {Code: CodePrimaryMissing, Text: "log"}}
 	require.Equal(t, want, cp.FinalWarnings())
 

@@ -7,10 +7,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint/checkpointtest"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
-// The sample is a record.json of format 2. Saving it changes only its format version, and the form of its warning.
+// The sample is a record.json of format 2. Saving it changes only its format version, and drops its retired fields.
 func TestAPinnedTargetIsReadAndWrittenUnchanged(t *testing.T) {
 	stored, err := os.ReadFile("testdata/recovery.json")
 	require.NoError(t, err)
@@ -22,10 +23,9 @@ func TestAPinnedTargetIsReadAndWrittenUnchanged(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, FormatVersion, read.FormatVersion)
 	read.FormatVersion = 2
-	read.OldWarnings, read.TargetWarnings = Texts(read.TargetWarnings), nil
 	written, err := json.Marshal(read)
 	require.NoError(t, err)
-	require.JSONEq(t, string(stored), string(written))
+	require.JSONEq(t, string(checkpointtest.WithoutRetiredFields(t, stored)), string(written))
 	require.Equal(t, "2026-12-24T14:02:00.25Z", text.ExactTime(read.DataAt()))
 }
 

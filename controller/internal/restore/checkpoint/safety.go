@@ -27,7 +27,7 @@ type SafetySnapshot struct {
 	// Source is the snapshot's object in S3, with the name of its Secret. It is next to the snapshot that is restored,
 	// but a live restore may store it where the etcd's Plans save.
 	Source location.Source `json:"source"`
-	// Strategy and Parameters lead to Source. A stored checkpoint may lack them, so read them with SafetyStrategy.
+	// Strategy and Parameters lead to Source.
 	Strategy   string            `json:"strategy,omitempty"`
 	Parameters map[string]string `json:"parameters,omitempty"`
 	// Starts counts how often the controller has begun a snapshot of one control plane, and Taken is its result.
@@ -40,8 +40,8 @@ type SafetySnapshot struct {
 	// Staged is the staged snapshot for a rollback. It is planned once the restored cluster has failed. A stored
 	// checkpoint may have it without a rollback, and the cleanup must still find it.
 	Staged *snapshotinfo.StagedSnapshot `json:"prepared,omitempty"`
-	// ReadyAt is when the snapshot was verified. It is nil until then, and a stored checkpoint may lack it.
-	ReadyAt *metav1.Time `json:"readyAt,omitempty"`
+	// ReadyAt is when the snapshot was verified. It is zero until then.
+	ReadyAt metav1.Time `json:"readyAt,omitzero"`
 	// TakenAt and CompletedAt are when the operator began and completed the snapshot. They are set together with
 	// Verified, but a stored checkpoint may lack them.
 	TakenAt     metav1.Time `json:"takenAt,omitzero"`
@@ -80,14 +80,6 @@ func (s *SafetySnapshot) Ready() bool { return s.Wanted() && s.Verified != nil }
 
 // IsDiscarded reports whether there was a safety snapshot, which the restore has given up.
 func (s *SafetySnapshot) IsDiscarded() bool { return s != nil && s.Discarded }
-
-// SafetyStrategy returns the strategy and the parameters for the Backup of the planned safety snapshot.
-func (cp *Checkpoint) SafetyStrategy() (strategy string, parameters map[string]string) {
-	if cp.Safety.Strategy == "" {
-		return cp.Strategy, cp.Parameters
-	}
-	return cp.Safety.Strategy, cp.Safety.Parameters
-}
 
 // BucketOf returns the bucket of an object that StagedSnapshots lists.
 func (cp *Checkpoint) BucketOf(key string) string {

@@ -12,12 +12,11 @@ import (
 func NewSafetyEtcdSnapshot(
 	job *backupsv1alpha1.RestoreJob, cp *Checkpoint, facts backupstrategy.Facts,
 ) (*etcdv1alpha2.EtcdSnapshot, error) {
-	strategy, parameters := cp.SafetyStrategy()
 	snapshot, err := backupstrategy.NewSnapshot(backupstrategy.SnapshotRequest{
 		Job:         job,
 		Cluster:     cp.Application,
-		Strategy:    strategy,
-		Parameters:  parameters,
+		Strategy:    cp.Safety.Strategy,
+		Parameters:  cp.Safety.Parameters,
 		Destination: cp.Safety.Source.Folder(),
 		Facts:       facts,
 	})
@@ -41,7 +40,8 @@ func NewSafetyBackupRequest(
 func NewControlPlaneBackupRequest(job *backupsv1alpha1.RestoreJob, cp *Checkpoint) backupstrategy.BackupRequest {
 	safety := cp.Safety
 	request := safetyBackupRequest(job, cp)
-	request.Strategy, request.Parameters = cp.SafetyStrategy()
+	request.Strategy = safety.Strategy
+	request.Parameters = safety.Parameters
 	request.Destination = safety.Source.Folder()
 	request.Snapshot = safety.Snapshot
 	request.Artifact = backupsv1alpha1.BackupArtifact{

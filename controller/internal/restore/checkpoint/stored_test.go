@@ -8,11 +8,13 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint/checkpointtest"
 )
 
 // Released controllers wrote these samples: format 7 on a real cluster, and format 8 (5bdaa0c1) in the local
-// environment. At most the namespaces and the store's address were replaced. The code that added format 16 wrote its
-// samples, with a fake operator and a fake store.
+// environment. At most the namespaces and the store's address were replaced. The code that added format 16, and release
+// 4b81cf3f, wrote its samples, with a fake operator and a fake store. They also have fields of formats 14 and 15.
 func TestStoredCheckpointsKeepAllFields(t *testing.T) {
 	files, err := filepath.Glob("testdata/format-*/*.json")
 	require.NoError(t, err)
@@ -26,7 +28,7 @@ func TestStoredCheckpointsKeepAllFields(t *testing.T) {
 
 		written, err := json.Marshal(cp)
 		require.NoError(t, err)
-		require.JSONEq(t, string(stored), string(written), file)
+		require.JSONEq(t, string(checkpointtest.WithoutRetiredFields(t, stored)), string(written), file)
 	}
 }
 

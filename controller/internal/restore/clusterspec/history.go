@@ -64,9 +64,9 @@ func CreatedBy(cluster *unstructured.Unstructured) string {
 	return ""
 }
 
-// historyEntryOf returns the entry for a restore, or nil if its outcome or its Backup's UID is unknown.
+// historyEntryOf returns the entry for a restore, or nil if it has no outcome yet.
 func historyEntryOf(cp *checkpoint.Checkpoint) *HistoryEntry {
-	if cp.BackupUID == "" || cp.Outcome == nil {
+	if cp.Outcome == nil {
 		return nil
 	}
 	return &HistoryEntry{
@@ -93,8 +93,8 @@ func InHistory(cluster *unstructured.Unstructured, cp *checkpoint.Checkpoint) bo
 }
 
 // AddToHistory adds a successful restore to the cluster's history, in place of earlier entries of the same job and
-// Backup. The checkpoint must have an outcome and the UID of its Backup. failed means that the restore has written its
-// data, but that an API server does not start on them.
+// Backup. The checkpoint must have an outcome. failed means that the restore has written its data, but that
+// an API server does not start on them.
 func AddToHistory(cluster *unstructured.Unstructured, cp *checkpoint.Checkpoint, failed bool) error {
 	entry := historyEntryOf(cp)
 	if !cp.Live() && !failed {

@@ -74,7 +74,7 @@ func authWarning(cp *checkpoint.Checkpoint, inSnapshot bool, running *bool) stri
 func checkIsolation(ctx context.Context, rc *steps.Context) (*observed.Problem, error) {
 	cp := rc.Checkpoint
 	target, err := steps.FitTarget(cp, nil)
-	if err != nil || !cp.Guards.Isolation {
+	if err != nil {
 		return nil, err
 	}
 	needed := rolloutdiff.SecurityFixFor(target.Version)

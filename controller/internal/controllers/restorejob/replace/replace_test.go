@@ -91,13 +91,11 @@ func TestPodPredatesRestore(t *testing.T) {
 func TestSafetySnapshotIsOutdatedOnlyAfterAWait(t *testing.T) {
 	at := metav1.NewTime(now)
 	s := &checkpoint.SafetySnapshot{
-		Verified: &snapshotinfo.Verified{Revision: 900}, Staged: &snapshotinfo.StagedSnapshot{Revision: 5000}, ReadyAt: &at,
+		Verified: &snapshotinfo.Verified{Revision: 900}, Staged: &snapshotinfo.StagedSnapshot{Revision: 5000}, ReadyAt: at,
 	}
 	require.False(t, safetyOutdated(s, 901, now.Add(steps.MaxSafetyAge)))
 	require.True(t, safetyOutdated(s, 901, now.Add(steps.MaxSafetyAge+time.Second)))
 	require.False(t, safetyOutdated(s, 900, now.Add(time.Hour)), "nothing was written")
-	s.ReadyAt = nil
-	require.True(t, safetyOutdated(s, 901, now), "the age is unknown")
 	require.False(t, safetyOutdated(nil, 901, now))
 	require.False(t, safetyOutdated(&checkpoint.SafetySnapshot{Skipped: "no quorum"}, 901, now))
 }

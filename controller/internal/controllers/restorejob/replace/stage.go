@@ -191,8 +191,7 @@ func safetyOutdated(safety *checkpoint.SafetySnapshot, liveRevision int64, now t
 		return false
 	}
 	lacksWrites := liveRevision > safety.Verified.Revision
-	// A stored checkpoint may lack the time. The age is then unknown.
-	tooOld := safety.ReadyAt == nil || now.After(safety.ReadyAt.Add(steps.MaxSafetyAge))
+	tooOld := now.After(safety.ReadyAt.Add(steps.MaxSafetyAge))
 	return lacksWrites && tooOld
 }
 

@@ -231,7 +231,7 @@ func storeControlPlaneSafety(ctx context.Context, rc *Context) error {
 	}
 	safety := rc.Checkpoint.Safety
 	safety.Verified = &safety.Taken.Verified
-	safety.ReadyAt = new(metav1.NewTime(rc.Now()))
+	safety.ReadyAt = metav1.NewTime(rc.Now())
 	return rc.SaveCheckpoint(ctx)
 }
 

@@ -34,8 +34,7 @@ func (rc *Context) chooseSafetyDestination(ctx context.Context) (safetyDestinati
 	cp := rc.Checkpoint
 	// A later snapshot follows the first, because the control planes may be stopped by then.
 	if cp.Safety.Wanted() {
-		strategy, parameters := cp.SafetyStrategy()
-		return safetyDestination{cp.Safety.Source.Folder(), strategy, parameters}, nil
+		return safetyDestination{cp.Safety.Source.Folder(), cp.Safety.Strategy, cp.Safety.Parameters}, nil
 	}
 
 	beside := safetyDestination{cp.Source.Folder(), cp.Strategy, cp.Parameters}

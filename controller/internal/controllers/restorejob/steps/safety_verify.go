@@ -65,7 +65,7 @@ func verifySafety(ctx context.Context, rc *Context) error {
 			cp.Safety.Verified = &verified
 			cp.Safety.TakenAt = backup.Spec.TakenAt
 			cp.Safety.CompletedAt = completionOf(backup)
-			cp.Safety.ReadyAt = new(metav1.NewTime(rc.Now()))
+			cp.Safety.ReadyAt = metav1.NewTime(rc.Now())
 		}, nil
 	})
 }

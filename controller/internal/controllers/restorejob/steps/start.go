@@ -241,7 +241,7 @@ func guardsFor(job *backupsv1alpha1.RestoreJob, options checkpoint.Options) chec
 	ofRequest := job.Annotations[backupsv1alpha1.AnnotationGeneratedJob] == job.Name
 	ofRecover := metav1.HasAnnotation(job.ObjectMeta, backupsv1alpha1.AnnotationRecovery)
 	restoresOlderData := !ofRequest && !options.RequireUnmodified
-	return checkpoint.Guards{Neighbors: restoresOlderData && !ofRecover, Isolation: true, SharedKey: restoresOlderData}
+	return checkpoint.Guards{Neighbors: restoresOlderData && !ofRecover, SharedKey: restoresOlderData}
 }
 
 // recordPreviousCluster notes in the checkpoint which cluster exists before the restore, or that none does.
