@@ -117,9 +117,15 @@ controller running. image.packagedDigest distinguishes that from a digest that t
 {{- if and $policy (ne $owner (printf "%s/%s" .Release.Namespace .Release.Name)) -}}
   {{- fail (printf "the controller is already installed (its admission policy belongs to %s), and one release serves all tenants; uninstall that release first, or do not install this one" $owner) -}}
 {{- end -}}
-{{- /* Such a fence reads Leases. Replacing it would lift every fence until the new controller runs. */ -}}
-{{- if dig "spec" "paramKind" "" ($policy | default dict) -}}
-  {{- fail "the installed controller is of commit 5bdaa0c1 or earlier, and a direct upgrade could let an empty etcd be created during a restore; upgrade to commit 7053cf8a first, as CHANGELOG.md describes" -}}
+{{- /*
+The policies show whether the installed release is older than 4b81cf3f. The oldest have a fence with parameters. The others
+do not know the label from-file, which stays among the known names because stored Backups have it.
+*/ -}}
+{{- $fenceHasParameters := dig "spec" "paramKind" "" ($policy | default dict) -}}
+{{- $spelling := lookup "admissionregistration.k8s.io/v1" "ValidatingAdmissionPolicy" "" "etcd-spelling.cozy-etcd.io" -}}
+{{- $lacksKnownName := and $spelling (not (contains "from-file" (toJson $spelling.spec))) -}}
+{{- if or $fenceHasParameters $lacksKnownName -}}
+  {{- fail "the installed controller is older than commit 4b81cf3f, whose controller converts the state of its Plans and finishes its restores; upgrade to commit 4b81cf3f first, as CHANGELOG.md describes" -}}
 {{- end -}}
 {{- $guard := "etcd-in-use.cozy-etcd.io" -}}
 {{- if not (include "etcd-controller.free" (list "ValidatingAdmissionPolicy" $guard .)) -}}

@@ -61,6 +61,30 @@ tests:
         - {apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicy, metadata: {name: etcd-restore-fence.cozy-etcd.io, annotations: {meta.helm.sh/release-name: etcd-controller, meta.helm.sh/release-namespace: cozy-etcd-system}}}
     asserts:
       - notFailedTemplate: {}
+  - it: rejects an upgrade from a release whose fence has parameters
+    template: templates/deployment.yaml
+    kubernetesProvider:
+      scheme: *scheme
+      objects:
+        - {apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicy, metadata: {name: etcd-restore-fence.cozy-etcd.io, annotations: {meta.helm.sh/release-name: etcd-controller, meta.helm.sh/release-namespace: cozy-etcd-system}}, spec: {paramKind: {kind: Lease}}}
+    asserts:
+      - failedTemplate: {errorPattern: "upgrade to commit 4b81cf3f first"}
+  - it: rejects an upgrade from a release that knows fewer names than the last
+    template: templates/deployment.yaml
+    kubernetesProvider:
+      scheme: *scheme
+      objects:
+        - {apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicy, metadata: {name: etcd-spelling.cozy-etcd.io}, spec: {variables: [{expression: 'name in ["finished"]'}]}}
+    asserts:
+      - failedTemplate: {errorPattern: "upgrade to commit 4b81cf3f first"}
+  - it: accepts an upgrade from the last release
+    template: templates/deployment.yaml
+    kubernetesProvider:
+      scheme: *scheme
+      objects:
+        - {apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicy, metadata: {name: etcd-spelling.cozy-etcd.io}, spec: {variables: [{expression: 'name in ["finished","from-file"]'}]}}
+    asserts:
+      - notFailedTemplate: {}
   - it: rejects the admission policy that a quick-start release left
     template: templates/deployment.yaml
     kubernetesProvider:

@@ -53,16 +53,22 @@ func TestAnotherAPIServerStaysReady(t *testing.T) {
 }
 
 // The fence of 5bdaa0c1 reads Leases.
-func TestTheChartRefusesADirectUpgradeFromAFenceThatReadsLeases(t *testing.T) {
+func TestAnUpgradeFromAnOlderCommitMustPassThroughTheLastRelease(t *testing.T) {
 	c := install(t, chartOf(t, "5bdaa0c1"), withoutCRDs)
 	awaitReadyz(t, startOtherServer(t, c.Env), unready)
 	c.leaveFence()
 
-	require.ErrorContains(t, c.upgrade(currentChart), "upgrade to commit 7053cf8a first")
+	const refusal = "upgrade to commit 4b81cf3f first"
+	require.ErrorContains(t, c.upgrade(currentChart), refusal)
 	require.Eventually(t, func() bool { return c.checkFenced() == nil }, 2*time.Minute, harness.Poll)
 
-	t.Log("The upgrade through that commit is admitted")
+	t.Log("The step that the changelog of that commit asks for is not enough")
 	require.NoError(t, c.upgrade(chartOf(t, "7053cf8a")))
+	require.ErrorContains(t, c.upgrade(currentChart), refusal)
+
+	t.Log("The upgrade from that commit is admitted, and so is the next")
+	require.NoError(t, c.upgrade(chartOf(t, "4b81cf3f")))
+	require.NoError(t, c.upgrade(currentChart))
 	require.NoError(t, c.upgrade(currentChart))
 }
 
