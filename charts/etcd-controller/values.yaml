@@ -288,8 +288,6 @@ controller:
   # How many etcds the controller changes automatically at the same time, at most one per namespace. Includes scaling and password rotation in GitOps mode. The most recent edit has priority. With 0, every request waits for manual approval.
   # @schema {"type": ["integer", "string", "null"], "minimum": 0, "maximum": 1000, "pattern": "^(0|[1-9][0-9]{0,2}|1000)$"}
   maxChangingClusters: 5
-  # Delete member Pods that have ended (phase Succeeded or Failed, as after a graceful node shutdown), so that the operator recreates them on their volumes.
-  deleteEndedPods: true
   # Namespace of Cozystack's backupstrategy-controller. Without `takeover.enabled`, this controller starts no job while that one holds
   # its Lease.
   # @required

@@ -119,7 +119,7 @@ controller:
 	require.EqualValues(t, 8<<30, pod.Volumes[0].EmptyDir.SizeLimit.Value())
 	require.Equal(t, []string{
 		"--plans=true", "--backup-deadline=45m", "--operator-restore-minors=3.5,3.10", "--operator-deployment=cozy-etcd-operator/etcd-operator",
-		"--mend-certificates=true", "--max-changing-clusters=5", "--delete-ended-pods=true",
+		"--mend-certificates=true", "--max-changing-clusters=5",
 		"--stock-driver-namespace=cozy-backup-controller", "--scratch-dir=/scratch", "--scratch-limit=8589934592", "--worker-max-jobs=8",
 		"--worker-max-memory=4Gi", "--worker-small-snapshot-size=32Mi", "--queue-limit=2h", "--zap-log-level=debug",
 	}, pod.Containers[0].Args)

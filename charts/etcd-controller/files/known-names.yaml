@@ -55,6 +55,7 @@ annotations:
 - keep-reason
 - kept-by
 - kept-claim-uid
+- kept-for-cluster
 - kept-for-restore
 - kept-until
 - lineage

@@ -17,5 +17,4 @@
 - takeover.enabled
 - controller.plans
 - controller.mendCertificates
-- controller.deleteEndedPods
 {{- end }}

@@ -50,9 +50,6 @@ spec:
             {{- if not (kindIs "invalid" .Values.controller.maxChangingClusters) }}
             - --max-changing-clusters={{ .Values.controller.maxChangingClusters }}
             {{- end }}
-            {{- if not (kindIs "invalid" .Values.controller.deleteEndedPods) }}
-            - --delete-ended-pods={{ .Values.controller.deleteEndedPods }}
-            {{- end }}
             - --stock-driver-namespace={{ .Values.controller.stockDriverNamespace }}
             - --scratch-dir=/scratch
             - --scratch-limit={{ include "etcd-controller.scratchLimit" . }}

@@ -40,5 +40,5 @@ var otherNames = []string{
 	"verification-attempts", "volume-reader", "pod-missing", "wrapper", "overridden", "requester", "requester-uid",
 	"source-namespace", "source-proof", "source-uid", "automatic", "worker", "restore-result", "restorable-minors",
 	"created-by", "probe", "generated-job", "test-restore-pending", "restore-secret", "removable", "only-prefix",
-	"retention-exceptions", "member-policy", "from-file",
+	"kept-for-cluster", "retention-exceptions", "member-policy", "from-file",
 }

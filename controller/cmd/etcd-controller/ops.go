@@ -20,13 +20,11 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
-// setupOps adds the member guard and the deletion of ended member Pods. If the API server serves EtcdOpsRequests, it
+// setupOps adds the member guard and the retention of the members' volumes. If the API server serves EtcdOpsRequests, it
 // also adds the controllers that run or create such requests, and the retries of missing member Pods.
 func (w *wiring) setupOps() {
 	w.add("the member guard", deps.Unguarded, &memberhealth.MemberGuard{Common: w.Common})
-	if w.deleteEnded {
-		w.add("the deletion of ended Pods", deps.Unguarded, &memberhealth.EndedPods{Common: w.Common})
-	}
+	w.add("the retention of terminating claims' volumes", deps.Unguarded, &memberhealth.TerminatingClaims{Common: w.Common})
 	if !w.serves(opsKind) {
 		return
 	}

@@ -47,7 +47,6 @@ type options struct {
 	concurrency        int
 	maxSnapshots       int
 	maxChanging        int
-	deleteEnded        bool
 	scratchDir         string
 	scratchLimit       int64
 	etcdutlDir         string
@@ -113,9 +112,6 @@ func (o *options) register(fs *flag.FlagSet) {
 	fs.IntVar(&o.maxChanging, "max-changing-clusters", rollout.DefaultMaxChanging,
 		"maximum `number` of clusters that are changed automatically at the same time, at most one per "+
 			"namespace, newest edit first; 0 requires manual approval")
-	fs.BoolVar(&o.deleteEnded, "delete-ended-pods", true,
-		"delete member Pods in phase Succeeded or Failed, as after a graceful node shutdown, so that the "+
-			"operator recreates them")
 	fs.IntVar(&o.concurrency, "concurrency", 4,
 		"maximum `number` of concurrent reconciles per kind; RestoreJobs get four times as many")
 	o.registerWorkers(fs)

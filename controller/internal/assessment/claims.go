@@ -18,7 +18,7 @@ func (e *Etcd) claimProblems() []problem {
 
 	p := newProblem(protectionv1alpha1.ProblemClaimTerminating,
 		"These members' PersistentVolumeClaims are being deleted: "+strings.Join(check.TerminatingClaims, ", ")+". "+
-			"A volume is lost when its Pod ends, so do not delete that Pod, drain its node or set replicas to 0. "+
+			"A member loses its volume when its Pod ends, so do not delete that Pod, drain its node or set replicas to 0. "+
 			"See "+manual.ClaimTerminating+" for all steps. ")
 	switch {
 	case slices.Contains(check.Alarms, observed.AlarmNoSpace):

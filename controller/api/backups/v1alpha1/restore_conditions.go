@@ -57,14 +57,16 @@ const (
 	ReasonVolumesNotKept        = "VolumesNotKept"
 )
 
-// Label and annotations of a PersistentVolume that is retained after its cluster was deleted.
+// Label and annotations of a PersistentVolume that is retained after its cluster or its claim was deleted.
 const (
-	// LabelKeptBy is the UID of the RestoreJob that retains the volume.
+	// LabelKeptBy is the UID of the RestoreJob that retains the volume, or of the EtcdCluster whose claim was deleted.
 	LabelKeptBy = "cozy-etcd.io/kept-by"
 	// AnnotationKeptUntil is the time, in RFC 3339, at which the previous reclaim policy is restored.
 	AnnotationKeptUntil = "cozy-etcd.io/kept-until"
 	// AnnotationKeptForRestore suspends that expiry until a restore has succeeded, or a user has changed the time.
 	AnnotationKeptForRestore = "cozy-etcd.io/kept-for-restore"
+	// AnnotationKeptForCluster retains the volume of a deleted claim until its cluster is repaired, or an expiry is set.
+	AnnotationKeptForCluster = "cozy-etcd.io/kept-for-cluster"
 	// AnnotationPriorPolicy is the previous reclaim policy.
 	AnnotationPriorPolicy = "cozy-etcd.io/prior-reclaim-policy"
 	// AnnotationKeptClaim is the UID of the claim to which the volume was bound.

@@ -163,7 +163,7 @@ func (f ClusterFacts) describeOutage() string {
 	}
 	if f.EndedPods > 0 {
 		message += fmt.Sprintf(". %s ended, as after a node shutdown; the volumes are intact. "+
-			"The backup continues when the Pods are recreated: delete them if the controller does not",
+			"The backup continues when the Pods are recreated: check that the etcd-operator runs",
 			text.Count(f.EndedPods, "member Pod"))
 	}
 	return message

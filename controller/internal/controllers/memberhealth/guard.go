@@ -9,6 +9,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
@@ -33,7 +34,7 @@ const recheckUnreadyPod = 10 * time.Second
 // not call etcd.
 //
 // The operator deletes a crashing member, and so its volume, if the EtcdCluster's status.readyMembers shows a quorum.
-// But it does not update that field while etcd does not answer, so this controller lowers it.
+// But that field goes stale during scaling and deletions, and counts members without a Pod, so this controller lowers it.
 //
 // That comes too late if the Pods have restarted before, or if the controller is down. So the chart's policy
 // etcd-member-deletion also refuses the deletion until this controller has annotated the member as removable.
@@ -58,8 +59,14 @@ func targetChanged(before, after *unstructured.Unstructured) bool {
 	return from != to
 }
 
+// belongsToMember reports whether an EtcdMember controls a Pod or a claim.
+func belongsToMember(object client.Object) bool {
+	owner := metav1.GetControllerOf(object)
+	return owner != nil && owner.Kind == "EtcdMember"
+}
+
 func clusterOfMemberPod(pod client.Object) string {
-	if !isMemberPod(pod) {
+	if !belongsToMember(pod) {
 		return ""
 	}
 	return pod.GetLabels()[etcdv1alpha2.LabelCluster]

@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/volumes"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
@@ -49,6 +50,19 @@ func (f *fixture) volume(name string) *corev1.PersistentVolume {
 	pv := &corev1.PersistentVolume{}
 	require.NoError(f.t, f.admin.Get(f.t.Context(), client.ObjectKey{Name: name}, pv))
 	return pv
+}
+
+// volumeOfDeletedClaim adds a copy of a volume, which is retained for the cluster and whose claim is gone.
+func (f *fixture) volumeOfDeletedClaim(model string) string {
+	f.t.Helper()
+	pv := &corev1.PersistentVolume{Name: f.ns + "-released", Spec: f.volume(model).Spec}
+	pv.Spec.ClaimRef.UID = "deleted"
+	require.NoError(f.t, f.admin.Create(f.t.Context(), pv))
+	cluster, err := lineage.RunningCluster(f.t.Context(), f.admin, f.ns, f.cluster().GetName())
+	require.NoError(f.t, err)
+	_, err = volumes.RetainForCluster(f.t.Context(), f.admin, pv, cluster)
+	require.NoError(f.t, err)
+	return pv.Name
 }
 
 // volumeReader limits a sweep to the volumes of one test, since tests run in parallel.
@@ -134,6 +148,7 @@ func TestTheVolumesOfAFailedRestoreStayUntilARestoreSucceeds(t *testing.T) {
 	f := newFixture(t)
 	f.setupTenant("again")
 	volumes := f.bind()
+	volumes = append(volumes, f.volumeOfDeletedClaim(volumes[0]))
 	f.crashMembers(2)
 	f.failSeed(true)
 	f.skipQuorumGrace("again")

@@ -1,8 +1,12 @@
-// Package volumes retains the PersistentVolumes of a replaced cluster for a limited time.
+// Package volumes retains the PersistentVolumes of a replaced cluster, and those whose claims were deleted, for a
+// limited time.
 //
 // A restore retains a volume by setting its reclaim policy to Retain. The label LabelKeptBy then has the RestoreJob's
 // UID, and annotations have the prior policy, the UID of the claim, and the time at which the retention expires. A hold
 // suspends that expiry until a restore has succeeded.
+//
+// The volume of a deleted claim is retained in the same way. Its label has the UID of the EtcdCluster, and it has a
+// claimHold instead of an expiry.
 package volumes
 
 import (
@@ -58,28 +62,41 @@ func Bound(
 
 // SetRetained changes a bound volume in memory, so that a job retains it until the given time.
 func SetRetained(pv *corev1.PersistentVolume, job types.UID, until time.Time) {
-	priorPolicy := OriginalReclaimPolicy(pv)
-	metav1.SetMetaDataLabel(&pv.ObjectMeta, backupsv1alpha1.LabelKeptBy, string(job))
+	retain(pv, job)
 	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, backupsv1alpha1.AnnotationKeptUntil, text.Time(until))
+}
+
+func retain(pv *corev1.PersistentVolume, keeper types.UID) {
+	priorPolicy := OriginalReclaimPolicy(pv)
+	metav1.SetMetaDataLabel(&pv.ObjectMeta, backupsv1alpha1.LabelKeptBy, string(keeper))
 	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, backupsv1alpha1.AnnotationPriorPolicy, priorPolicy)
 	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, backupsv1alpha1.AnnotationKeptClaim, string(pv.Spec.ClaimRef.UID))
 	pv.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimRetain
 }
 
-// Release ends the retention of a volume. It removes the label and the annotations, and sets the reclaim policy back.
+// hasSameClaim reports whether a retained volume still names the claim that it had when it was retained.
+func hasSameClaim(pv *corev1.PersistentVolume) bool {
+	claim := pv.Spec.ClaimRef
+	return claim != nil && string(claim.UID) == pv.Annotations[backupsv1alpha1.AnnotationKeptClaim]
+}
+
+func removeExpiry(pv *corev1.PersistentVolume) {
+	delete(pv.Annotations, backupsv1alpha1.AnnotationKeptUntil)
+	delete(pv.Annotations, backupsv1alpha1.AnnotationKeptForRestore)
+}
+
+// release ends the retention of a volume. It removes the label and the annotations, and sets the reclaim policy back.
 // If the volume no longer belongs to its original claim, it keeps its current policy.
-func Release(ctx context.Context, c client.Client, pv *corev1.PersistentVolume) error {
+func release(ctx context.Context, c client.Client, pv *corev1.PersistentVolume) error {
 	before := pv.DeepCopy()
 
-	claim := pv.Spec.ClaimRef
-	hasSameClaim := claim != nil && string(claim.UID) == pv.Annotations[backupsv1alpha1.AnnotationKeptClaim]
 	priorPolicy := pv.Annotations[backupsv1alpha1.AnnotationPriorPolicy]
-	if hasSameClaim && priorPolicy != "" {
+	if hasSameClaim(pv) && priorPolicy != "" {
 		pv.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimPolicy(priorPolicy)
 	}
 	delete(pv.Labels, backupsv1alpha1.LabelKeptBy)
-	delete(pv.Annotations, backupsv1alpha1.AnnotationKeptUntil)
-	delete(pv.Annotations, backupsv1alpha1.AnnotationKeptForRestore)
+	removeExpiry(pv)
+	delete(pv.Annotations, backupsv1alpha1.AnnotationKeptForCluster)
 	delete(pv.Annotations, backupsv1alpha1.AnnotationPriorPolicy)
 	delete(pv.Annotations, backupsv1alpha1.AnnotationKeptClaim)
 	if err := Patch(ctx, c, pv, before); err != nil {
@@ -137,6 +154,9 @@ func (s *Sweeper) Sweep(ctx context.Context) error {
 
 // sweepVolume releases a volume if it has no hold, and has expired.
 func (s *Sweeper) sweepVolume(ctx context.Context, pv *corev1.PersistentVolume) error {
+	if hasClaimHold(pv) {
+		return s.sweepClaimHold(ctx, pv)
+	}
 	if held, err := s.updateHold(ctx, pv); held || err != nil {
 		return err
 	}
@@ -153,7 +173,7 @@ func (s *Sweeper) sweepVolume(ctx context.Context, pv *corev1.PersistentVolume) 
 		return nil
 	}
 
-	cause := fmt.Sprintf("the RestoreJob with UID %s retained it until %s",
+	cause := fmt.Sprintf("it was retained for the RestoreJob or EtcdCluster with UID %s until %s",
 		pv.Labels[backupsv1alpha1.LabelKeptBy], text.Time(expiry))
-	return Release(actionlog.WithCause(ctx, cause), s.Client, pv)
+	return release(actionlog.WithCause(ctx, cause), s.Client, pv)
 }

@@ -40,7 +40,7 @@ func TestReleaseOfAnExpiredVolumeIsLogged(t *testing.T) {
 	s := &Sweeper{Client: c, Reader: deps.Uncached{Reader: c}, Now: func() time.Time { return time.Date(2020, 1, 2, 0, 0, 0, 0, time.UTC) }}
 	require.NoError(t, s.Sweep(ctx))
 	require.Equal(t, []string{"ReleaseVolume PersistentVolume deleted"}, logged.Actions)
-	require.Equal(t, []string{"the RestoreJob with UID job retained it until 2020-01-01T00:00:00Z"}, logged.Causes)
+	require.Equal(t, []string{"it was retained for the RestoreJob or EtcdCluster with UID job until 2020-01-01T00:00:00Z"}, logged.Causes)
 }
 
 type brokenReader struct{ client.Reader }

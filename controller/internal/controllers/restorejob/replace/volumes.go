@@ -118,29 +118,38 @@ func listVolumes(ctx context.Context, rc *steps.Context) error {
 	return rc.SaveCheckpoint(ctx)
 }
 
-// memberVolumes returns the volumes that are bound to the members' claims.
+// memberVolumes returns the volumes that are bound to the members' claims, and those that have outlasted their claims.
 func memberVolumes(ctx context.Context, rc *steps.Context) ([]checkpoint.Volume, error) {
 	claims := &corev1.PersistentVolumeClaimList{}
 	if err := rc.ListOfCluster(ctx, claims); err != nil {
 		return nil, fmt.Errorf("list PersistentVolumeClaims: %w", err)
 	}
 
-	var bound []checkpoint.Volume
+	all, err := volumes.RetainedForCluster(ctx, rc.Uncached, rc.Checkpoint.PreviousUID)
+	if err != nil {
+		return nil, err
+	}
 	for i := range claims.Items {
 		claim := &claims.Items[i]
-		if !controlledByMember(claim) || claim.Spec.VolumeName == "" {
+		listed := slices.ContainsFunc(all, func(pv corev1.PersistentVolume) bool { return pv.Name == claim.Spec.VolumeName })
+		if !controlledByMember(claim) || claim.Spec.VolumeName == "" || listed {
 			continue
 		}
 		pv, err := volumes.Bound(ctx, rc.Uncached, claim.Spec.VolumeName, claim.UID)
 		if err != nil {
 			return nil, err
 		}
-		if pv == nil {
-			continue
+		if pv != nil {
+			all = append(all, *pv)
 		}
+	}
+
+	var bound []checkpoint.Volume
+	for i := range all {
+		pv := &all[i]
 		bound = append(bound, checkpoint.Volume{
 			Name:     pv.Name,
-			ClaimUID: claim.UID,
+			ClaimUID: pv.Spec.ClaimRef.UID,
 			Policy:   volumes.OriginalReclaimPolicy(pv),
 		})
 	}
@@ -167,7 +176,7 @@ func retainNextVolume(ctx context.Context, rc *steps.Context) error {
 func releaseNextVolume(ctx context.Context, rc *steps.Context) error {
 	for i := range rc.Volumes {
 		if pv := &rc.Volumes[i]; keptByJob(pv, rc.Job.UID) {
-			return volumes.Release(ctx, rc.Client, pv)
+			return volumes.EndRestoreRetention(ctx, rc.Client, pv)
 		}
 	}
 	return nil
