@@ -2,6 +2,7 @@ package opsrequest
 
 import (
 	"fmt"
+	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -227,8 +228,7 @@ func (rc *reconcileContext) checkObservedReplacement(m *handler.Member) error {
 func (rc *reconcileContext) operatorDefragBlocker() (*Refusal, error) {
 	list := apis.UnstructuredList(etcdv1alpha2.GroupVersion.WithKind("EtcdDefrag"))
 	err := rc.Uncached.List(rc.ctx, list, client.InNamespace(rc.Cluster.Namespace))
-	// Only newer operators have the kind EtcdDefrag. If the list cannot be read for that reason or for lack of
-	// permission, the check is skipped.
+	// The check is skipped without the kind or the permission, which must not keep a member from being repaired.
 	kindMissing := meta.IsNoMatchError(err) || apierrors.IsNotFound(err)
 	if kindMissing || apierrors.IsForbidden(err) {
 		return nil, nil
@@ -240,11 +240,28 @@ func (rc *reconcileContext) operatorDefragBlocker() (*Refusal, error) {
 	for _, defrag := range list.Items {
 		cluster, _, _ := unstructured.NestedString(defrag.Object, "spec", "clusterRef", "name")
 		phase, _, _ := unstructured.NestedString(defrag.Object, "status", "phase")
-		if cluster == rc.Cluster.Name && phase == "Running" {
+		if cluster == rc.Cluster.Name && phase == "Running" && !rc.defragIsStalled(&defrag) {
 			return handler.Refuse(opsv1alpha1.ReasonDefragRunning,
 				"the etcd-operator is running EtcdDefrag %q. Wait until it has finished, or delete it",
 				defrag.GetName()), nil
 		}
 	}
 	return nil, nil
+}
+
+// defragIsStalled reports whether a running EtcdDefrag cannot continue until a member is repaired. The operator then
+// leaves it in the phase Running until its deadline.
+//
+// A member that is being defragmented does not respond either, so that alone is no proof. Nor is the operator's
+// condition alone: it is stale after a repair, and is not set if the operator cannot log in to etcd.
+func (rc *reconcileContext) defragIsStalled(defrag *unstructured.Unstructured) bool {
+	conditions, _, _ := unstructured.NestedSlice(defrag.Object, "status", "conditions")
+	deferred := slices.ContainsFunc(conditions, func(item any) bool {
+		condition, _ := item.(map[string]any)
+		return condition["reason"] == "ClusterNotHealthy"
+	})
+	return slices.ContainsFunc(rc.Members, func(m *handler.Member) bool {
+		isDown := !m.HasLivePod() || m.Crashed() || m.StuckReason != ""
+		return isDown || deferred && !rc.Healthy(m)
+	})
 }

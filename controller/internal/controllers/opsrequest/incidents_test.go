@@ -303,13 +303,37 @@ func TestDefragmentIsVerified(t *testing.T) {
 	}
 }
 
-func TestRequestsWaitForTheOperatorsDefragmentation(t *testing.T) {
-	f := newFakeCluster(t, 3)
+// operatorDefrag creates a running EtcdDefrag whose condition has a reason.
+func (f *fakeCluster) operatorDefrag(reason string) *unstructured.Unstructured {
 	defrag := &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": etcdv1alpha2.GroupVersion.String(), "kind": "EtcdDefrag", "metadata": map[string]any{"namespace": tenant, "name": "weekly"},
-		"spec": map[string]any{"clusterRef": map[string]any{"name": "etcd"}}, "status": map[string]any{"phase": "Running"},
+		"spec":   map[string]any{"clusterRef": map[string]any{"name": "etcd"}},
+		"status": map[string]any{"phase": "Running", "conditions": []any{map[string]any{"reason": reason}}},
 	}}
 	f.must(f.store.Create(f.Context(), defrag))
+	return defrag
+}
+
+func TestARepairDoesNotWaitForADefragmentationThatWaitsForIt(t *testing.T) {
+	t.Run("the operator has deferred the run", func(t *testing.T) {
+		f := newFakeCluster(t, 3)
+		f.operatorDefrag("ClusterNotHealthy")
+		f.neverStarts = func(pod *corev1.Pod) bool { return pod.Name == affected }
+		f.step()
+		f.expect(succeeded, opsv1alpha1.ReplaceMember, member(affected))
+	})
+	t.Run("the operator cannot log in to find that out", func(t *testing.T) {
+		f := newFakeCluster(t, 3)
+		f.operatorDefrag("Running")
+		f.setStatus(affected, corev1.PodStatus{Phase: corev1.PodFailed})
+		f.expect(succeeded, opsv1alpha1.ReplaceMember, member(affected))
+	})
+}
+
+func TestRequestsWaitForTheOperatorsDefragmentation(t *testing.T) {
+	f := newFakeCluster(t, 3)
+	// All members are healthy again, so the run continues at any moment.
+	defrag := f.operatorDefrag("ClusterNotHealthy")
 	require.Contains(t, f.expect("DefragRunning", opsv1alpha1.Restart), "weekly")
 	require.Zero(t, f.disrupted)
 	defrag.Object["status"] = map[string]any{"phase": "Complete"}
