@@ -18,6 +18,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 )
@@ -50,14 +51,14 @@ func (m Manager) fixCertificate(
 	issuedByCertManager := access.Certificate != ""
 	canRepair := m.RepairCertificates && issuedByCertManager && lacksHostName
 	if !canRepair {
-		return certificateInvalid(rejection)
+		return certificateInvalid(cluster, rejection)
 	}
 
 	key := client.ObjectKey{Namespace: cluster.Namespace, Name: access.Certificate}
 	host := snapshotHost(cluster)
 	issuing, err := m.addDNSName(ctx, key, access.Secret, host)
 	if isPermanent(err) {
-		return certificateInvalid(
+		return certificateInvalid(cluster,
 			fmt.Errorf("%w; the name cannot be added to Certificate %q: %w", rejection, access.Certificate, err))
 	}
 	if err != nil {
@@ -70,11 +71,14 @@ func (m Manager) fixCertificate(
 }
 
 // certificateInvalid returns the error that fails a job because of the server certificate.
-func certificateInvalid(cause error) error {
+func certificateInvalid(cluster *etcdv1alpha2.EtcdCluster, cause error) error {
+	remedy := "Fix the certificate, for example by upgrading the tenant's chart"
+	if cozystack.SpecOwnerOf(cluster).OwnEtcd() && errors.As(cause, new(x509.HostnameError)) {
+		remedy = "Cozystack v1.8.0 omits that name from the certificate of a Kubernetes application's own etcd. " +
+			"Upgrade Cozystack to v1.8.1 or later"
+	}
 	return fault.Terminalf(backupsv1alpha1.ReasonServerCertificateInvalid,
-		"the operator's snapshot Job would hang for half an hour: %w. "+
-			"Fix the certificate, for example by upgrading the tenant's chart, and try again",
-		cause)
+		"the operator's snapshot Job would hang for half an hour: %w. %s, and try again", cause, remedy)
 }
 
 // awaitCertificate returns the error that makes a job wait, and try again after certificateRecheck.

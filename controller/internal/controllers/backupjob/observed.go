@@ -279,8 +279,15 @@ func (s Observed) outageIsLasting() bool {
 	}
 }
 
-// quorumGraceEnd returns when an outage that the operator reports counts as lasting.
-func (s Observed) quorumGraceEnd() time.Time { return s.Cluster.LostSince.Add(s.Limits.QuorumGrace) }
+// quorumGraceEnd returns when an outage that the operator reports counts as lasting. It counts from the job's start at
+// the earliest, because LostSince may be the time at which the cluster was scaled to zero, although it is starting now.
+func (s Observed) quorumGraceEnd() time.Time {
+	since := s.Cluster.LostSince
+	if start := s.startTime(); start.After(since) {
+		since = start
+	}
+	return since.Add(s.Limits.QuorumGrace)
+}
 
 // slotsFull reports whether the global limit or the limit of the job's store leaves no slot for its snapshot.
 func (s Observed) slotsFull() bool { return s.globalSlotsFull() || s.storeSlotsFull() }

@@ -290,6 +290,26 @@ func TestQuorumLost(t *testing.T) {
 	s.requireFailed(j, backupsv1alpha1.ReasonQuorumLost, "1 of 3 voters are ready, 2 are needed")
 }
 
+// The operator's condition Available keeps the time of the scale-down when its reason changes to QuorumLost.
+func TestABackupWaitsForAnEtcdThatWasJustScaledUp(t *testing.T) {
+	s := newFixture(t)
+	s.r.Etcd = unreachableEtcd{}
+	s.noMemberReady()
+	c := s.getCluster()
+	meta.SetStatusCondition(&c.Status.Conditions, metav1.Condition{
+		Type: etcdv1alpha2.ConditionAvailable, Status: metav1.ConditionFalse, Reason: etcdv1alpha2.ReasonQuorumLost,
+		LastTransitionTime: metav1.NewTime(s.now.Add(-2 * defaultQuorumGrace)),
+	})
+	require.NoError(t, s.Status().Update(t.Context(), c))
+	j := s.job("nightly")
+	s.converge(j)
+	s.requireWaiting(j, backupsv1alpha1.ReasonWaitingForQuorum, "0 of 3")
+
+	s.now = s.now.Add(defaultQuorumGrace)
+	s.converge(j)
+	s.requireFailed(j, backupsv1alpha1.ReasonQuorumLost, "0 of 3")
+}
+
 func TestMissingParameter(t *testing.T) {
 	s := newFixture(t)
 	s.editClass(func(c *backupsv1alpha1.BackupClass) {
@@ -373,7 +393,17 @@ func TestAServerCertificateThatTheSnapshotJobRefuses(t *testing.T) {
 	s.converge(j)
 	s.requireFailed(j, backupsv1alpha1.ReasonServerCertificateInvalid, "nameless-client."+s.namespace+".svc")
 	require.Contains(t, j.Status.Message, `Secret "server"`)
+	require.NotContains(t, j.Status.Message, "Cozystack")
 	require.Empty(t, s.snapshots())
+
+	own := s.cluster("kubernetes-prod-etcd", 1, func(spec *etcdv1alpha2.EtcdClusterSpec) {
+		spec.TLS = &etcdv1alpha2.TLSSpec{Client: &etcdv1alpha2.ClientTLS{ServerSecretRef: &corev1.LocalObjectReference{Name: "server"}}}
+	})
+	require.NoError(t, s.Patch(t.Context(), own, client.RawPatch(types.MergePatchType,
+		[]byte(`{"metadata":{"labels":{"helm.toolkit.fluxcd.io/name":"kubernetes-prod"}}}`))))
+	j = s.jobOf(own.Name, "own")
+	s.converge(j)
+	s.requireFailed(j, backupsv1alpha1.ReasonServerCertificateInvalid, "Upgrade Cozystack to v1.8.1")
 }
 
 func TestEachOwnerGetsItsOwnKeyAndAJobFailsWithoutIt(t *testing.T) {

@@ -625,6 +625,7 @@ var examples = []example{
 		observed: with(ready, noQuorum, func(s *Observed) {
 			s.Cluster.Lost = etcdv1alpha2.ReasonQuorumLost
 			s.Cluster.LostSince = noon.Add(-2 * time.Minute)
+			s.Job.StartedAt = noon.Add(-2 * time.Minute)
 		}),
 		rule:    "QuorumLost",
 		verb:    statemachine.Fail,
