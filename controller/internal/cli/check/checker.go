@@ -80,6 +80,7 @@ func (c *checker) run(ctx context.Context) []result {
 		{name: "Operator", run: c.checkOperator},
 		{name: "Policies", run: c.checkPolicies},
 		{name: "RBAC", run: c.checkRBAC},
+		{name: "Network", run: c.checkNetwork},
 		{name: "Store", run: c.checkStore},
 		{name: "StoreCA", run: c.checkStoreCA},
 		{name: "ControlPlaneKeys", run: c.checkControlPlaneKeys},
