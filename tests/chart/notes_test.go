@@ -15,9 +15,9 @@ func notesFor(t *testing.T, values string) string {
 }
 
 func TestNotesWarnOfAVulnerableVersion(t *testing.T) {
-	for affected, fixed := range map[string]string{"3.5.32": "3.5.33", "v3.6.2": "3.6.14", "3.7.0": "3.7.1"} {
+	for affected, fixed := range map[string]string{"3.5.32": "3.5.37", "v3.6.2": "3.6.18", "3.6.17": "3.6.18", "3.7.0": "3.7.5"} {
 		assert.Contains(t, notesFor(t, "version: "+affected), "Set version to "+fixed)
-		assert.NotContains(t, notesFor(t, "version: "+fixed), "CVE")
+		assert.NotContains(t, notesFor(t, "version: "+fixed), "Set version")
 	}
 }
 

@@ -129,7 +129,7 @@ func testReplaceOnAVersionThatCannotIsolate(t *testing.T) {
 	refusal := owner.awaitEnd(owner.restore(backup, map[string]any{}))
 	t.Log(refusal)
 	require.Equal(t, backupsv1alpha1.ReasonVersionCannotIsolate, refusal.reason, "%s", refusal)
-	require.Contains(t, refusal.message, "Set version to 3.6.14 or later")
+	require.Contains(t, refusal.message, "Set version to 3.6.18 or later")
 
 	owner.upgrade("version", "3.6.18")
 	owner.mustRun("restore", backup, "--yes")

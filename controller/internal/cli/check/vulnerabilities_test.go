@@ -9,12 +9,12 @@ import (
 
 func TestAVulnerableVersionIsAWarning(t *testing.T) {
 	for _, c := range []struct{ version, fix string }{
-		{version: "3.5.32", fix: "3.5.33"},
+		{version: "3.5.32", fix: "3.5.37"},
 		{version: "3.5.33"},
-		{version: "3.6.2", fix: "3.6.14"},
-		{version: "3.6.13", fix: "3.6.14"},
+		{version: "3.6.2", fix: "3.6.18"},
+		{version: "3.6.13", fix: "3.6.18"},
 		{version: "3.6.14"},
-		{version: "3.7.0", fix: "3.7.1"},
+		{version: "3.7.0", fix: "3.7.5"},
 		{version: "3.7.1"},
 		{version: "3.8.0"},
 	} {

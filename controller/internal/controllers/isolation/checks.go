@@ -66,7 +66,7 @@ func firstObstacle(ctx context.Context, checks ...func(context.Context) (obstacl
 func (s *session) check(ctx context.Context, enabled bool) obstacle {
 	switch {
 	case enabled:
-		return firstObstacle(ctx, s.checkUsers, s.checkSpecVersion)
+		return firstObstacle(ctx, s.checkUsers, s.checkSpecVersion, s.checkBypass)
 	case s.shared():
 		return firstObstacle(ctx, s.checkOperator, s.checkSpecVersion, s.checkUsers, s.checkDataStores,
 			s.checkMemberVersions, s.checkLock)
@@ -97,6 +97,22 @@ func (s *session) checkSpecVersion(context.Context) (obstacle, error) {
 	if needed := rolloutdiff.SecurityFixFor(version); needed != "" {
 		return lasting("spec.version is %s, which cannot keep control planes apart. "+
 			"Set version to %s or later", version, needed), nil
+	}
+	return obstacle{}, nil
+}
+
+// checkBypass reports a version whose authorization can be bypassed. That is no reason to leave authentication off.
+func (s *session) checkBypass(context.Context) (obstacle, error) {
+	const flaw = "with which a control plane can bypass it and read the keys of others"
+	version, _, _ := unstructured.NestedString(s.cluster.Object, "spec", "version")
+	if needed := rolloutdiff.BypassFixFor(version); needed != "" {
+		return lasting("spec.version is %s, %s. Set version to %s or later", version, flaw, needed), nil
+	}
+	for i := range s.owned {
+		if member := &s.owned[i]; rolloutdiff.BypassFixFor(member.Status.Version) != "" {
+			return lasting("member %s still runs %s, %s. Approve the rolling update, or wait for it",
+				member.Name, member.Status.Version, flaw), nil
+		}
 	}
 	return obstacle{}, nil
 }

@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -117,7 +118,7 @@ func TestNothingChangesIfAClientWouldBeLockedOutOrGainAccess(t *testing.T) {
 		}, "spec.auth"},
 		"a pending downgrade": {func(f *fixture) {
 			f.editCluster(func(c *etcdv1alpha2.EtcdCluster) { c.Spec.Version = "3.6.11" })
-		}, "Set version to 3.6.14 or later"},
+		}, "Set version to 3.6.18 or later"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newSharedFixture(t)
@@ -152,6 +153,29 @@ func TestAnOutdatedMemberDelaysTheIsolation(t *testing.T) {
 	f.addControlPlane(plane("a"))
 	f.addControlPlane(plane("b"))
 	f.requireRefuses("member etcd-0 still runs 3.6.11")
+}
+
+func TestAVersionWithTheAuthorizationBypassIsReportedUntilAllMembersAreUpdated(t *testing.T) {
+	f := newSharedFixture(t)
+	setVersions := func(inSpec, running string) {
+		f.editCluster(func(c *etcdv1alpha2.EtcdCluster) { c.Spec.Version = inSpec })
+		member := &etcdv1alpha2.EtcdMember{Namespace: key.Namespace, Name: "etcd-0"}
+		require.NoError(t, f.api.Get(t.Context(), client.ObjectKeyFromObject(member), member))
+		member.Status.Version = running
+		require.NoError(t, f.api.Update(t.Context(), member))
+	}
+
+	setVersions("3.6.17", "3.6.17")
+	reported, _ := f.reconcile()
+	require.True(t, f.authStatus().Enabled, "authentication still keeps out a client that does not use the bypass")
+	require.Contains(t, reported.Message, "Set version to 3.6.18 or later")
+
+	setVersions("3.6.18", "3.6.17")
+	reported, _ = f.reconcile()
+	require.Contains(t, reported.Message, "member etcd-0 still runs 3.6.17")
+
+	setVersions("3.6.18", "3.6.18")
+	f.requireIsolates()
 }
 
 // holdLock starts a BackupJob that holds the etcd's lock.

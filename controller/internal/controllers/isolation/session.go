@@ -86,7 +86,7 @@ func (s *session) isolate(ctx context.Context) (protectionv1alpha1.Authenticatio
 	if err := s.auth.EnableAuth(ctx, administrators); err != nil {
 		return protectionv1alpha1.AuthenticationUnknown, failure(err)
 	}
-	return protectionv1alpha1.AuthenticationOn, obstacle{}
+	return protectionv1alpha1.AuthenticationOn, firstObstacle(ctx, s.checkBypass)
 }
 
 // connect opens s.auth to the first voter that answers, and reports whether authentication is enabled.

@@ -32,9 +32,10 @@ func TestAnIsolatedEtcdKeepsAVersionThatCanIsolate(t *testing.T) {
 		version  string
 		phase    opsv1alpha1.Phase
 	}{
-		"the last affected version": {true, "3.6.13", opsv1alpha1.Denied},
-		"the first fixed version":   {true, "3.6.14", opsv1alpha1.Successful},
-		"without authentication":    {false, "3.6.11", opsv1alpha1.Successful},
+		"a version that cannot isolate": {true, "3.6.13", opsv1alpha1.Denied},
+		"a version with the bypass":     {true, "3.6.17", opsv1alpha1.Denied},
+		"a later version":               {true, "3.6.19", opsv1alpha1.Successful},
+		"without authentication":        {false, "3.6.11", opsv1alpha1.Successful},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFakeCluster(t, 3)

@@ -389,14 +389,14 @@ func TestAReplaceStartsNoAuthenticationOnAVersionThatCannotIsolate(t *testing.T)
 		{"a reverted version", "3.6.11", "3.6.18", true, refused},
 		{"a new etcd with an old default", "3.6.11", "3.6.11", false, refused},
 		{"the members already run so", "3.6.11", "3.6.11", true, passed},
-		{"the advised version", "3.6.14", "3.6.11", false, passed},
+		{"a version that is only reported", "3.6.17", "3.6.11", false, passed},
 	} {
 		s.runVersion(c.spec, c.running)
 		s.authEnabled = c.auth
 		job, _ := s.restore(dryReplace)
 		require.Equal(t, c.ready, condition(job, "Ready"), "%s: %s", c.name, job.Status.Message)
 		if c.ready == refused {
-			require.Contains(t, job.Status.Message, "Set version to 3.6.14 or later")
+			require.Contains(t, job.Status.Message, "Set version to 3.6.18 or later")
 		}
 	}
 }

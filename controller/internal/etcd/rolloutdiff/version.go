@@ -40,15 +40,32 @@ func CheckVersionChange(from, to string) string {
 
 // firstSecure has the first release of each minor version without CVE-2026-73500, a denial of service, and without
 // CVE-2026-73499, with which a user can watch the keys of others. With authentication on, these releases also let every
-// user call Status, from which kube-apiserver learns etcd's features; 3.5.32 and 3.6.12 restored that. The notes of
-// charts/etcd have the same list.
+// user call Status, from which kube-apiserver learns etcd's features; 3.5.32 and 3.6.12 restored that.
 var firstSecure = []string{"3.5.33", "3.6.14", "3.7.1"}
 
-// SecurityFixFor returns the patch release to which a version must be raised before it can isolate control planes, or
-// face untrusted clients. It returns "" if the version is recent enough, or unknown.
+// firstWithoutBypass has the first release of each minor version in which a user who may read one key cannot read
+// beyond it. The notes of charts/etcd have both lists.
+var firstWithoutBypass = []string{"3.5.37", "3.6.18", "3.7.5"}
+
+// SecurityFixFor returns the patch release to which a version should be raised if it cannot isolate control planes at
+// all, or face untrusted clients. It returns "" if the version is recent enough for that, or unknown.
 func SecurityFixFor(v string) string {
+	if laterPatch(v, firstSecure) == "" {
+		return ""
+	}
+	return BypassFixFor(v)
+}
+
+// BypassFixFor returns the patch release that ends the known bypasses of a version's authorization, or "". Unless
+// SecurityFixFor objects too, such a version is only reported: isolated etcds run it, and must stay restorable.
+func BypassFixFor(v string) string {
+	return laterPatch(v, firstWithoutBypass)
+}
+
+// laterPatch returns the release that has the minor version of v and is later than v, or "".
+func laterPatch(v string, releases []string) string {
 	parsed := parseVersion(v)
-	for _, release := range firstSecure {
+	for _, release := range releases {
 		if fix := parseVersion(release); parsed.Minor() == fix.Minor() && parsed.LessThan(fix) {
 			return release
 		}

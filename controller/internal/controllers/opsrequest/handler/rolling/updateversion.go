@@ -35,11 +35,10 @@ func admitVersion(ctx context.Context, h *handler.Context) (*handler.Refusal, er
 
 // checkIsolation refuses a version that cannot keep control planes apart, if authentication is on.
 func checkIsolation(ctx context.Context, h *handler.Context) (*handler.Refusal, error) {
-	needed := rolloutdiff.SecurityFixFor(h.Cluster.Spec.Version)
-	runsAffectedVersion := func(m *handler.Member) bool { return rolloutdiff.SecurityFixFor(m.Answer.Version) != "" }
+	needed := fixForNewFlaw(h)
 	voter := slices.IndexFunc(h.Members, func(m *handler.Member) bool { return m.Answer.HasLeader && !m.Answer.Learner })
-	// An unfinished upgrade may be reverted, and so may that of an etcd without a leader, which cannot be asked.
-	if needed == "" || voter < 0 || slices.ContainsFunc(h.Members, runsAffectedVersion) {
+	// The upgrade of an etcd without a leader, which cannot be asked, may be reverted.
+	if needed == "" || voter < 0 {
 		return nil, nil
 	}
 	if hasPassword := members.RootSecret(h.RawCluster.Object) != ""; hasPassword {
@@ -57,6 +56,18 @@ func checkIsolation(ctx context.Context, h *handler.Context) (*handler.Refusal, 
 	return handler.Refuse(opsv1alpha1.ReasonVersionPath,
 		"spec.version is %s, which cannot keep apart the control planes that authentication now isolates. "+
 			"Set version to %s or later", h.Cluster.Spec.Version, needed), nil
+}
+
+// fixForNewFlaw returns the release to use instead of spec.version, if that has a flaw of its authorization that no
+// member has. So an unfinished upgrade may be reverted.
+func fixForNewFlaw(h *handler.Context) string {
+	for _, fixFor := range []func(string) string{rolloutdiff.SecurityFixFor, rolloutdiff.BypassFixFor} {
+		hasFlaw := func(m *handler.Member) bool { return fixFor(m.Answer.Version) != "" }
+		if fix := fixFor(h.Cluster.Spec.Version); fix != "" && !slices.ContainsFunc(h.Members, hasFlaw) {
+			return fix
+		}
+	}
+	return ""
 }
 
 func runsDesiredVersion(h *handler.Context, m *handler.Member) bool {
