@@ -90,7 +90,7 @@ func (l *fixture) edit(ctx context.Context, c *etcdv1alpha2.EtcdCluster, n int64
 }
 
 // setPodFields sets the remaining fields that affect a member's Pod, to values that are harmless on any node.
-func setPodFields(s *etcdv1alpha2.EtcdClusterSpec) {
+func (l *fixture) setPodFields(s *etcdv1alpha2.EtcdClusterSpec) {
 	anywhere := corev1.NodeSelectorTerm{
 		MatchExpressions: []corev1.NodeSelectorRequirement{{Key: corev1.LabelHostname, Operator: corev1.NodeSelectorOpExists}},
 	}
@@ -101,12 +101,17 @@ func setPodFields(s *etcdv1alpha2.EtcdClusterSpec) {
 		MaxSkew: 5, TopologyKey: corev1.LabelHostname, WhenUnsatisfiable: corev1.ScheduleAnyway,
 		LabelSelector: &metav1.LabelSelector{MatchLabels: map[string]string{etcdv1alpha2.LabelCluster: clusterName}},
 	}}
+	if l.HasTolerations {
+		s.Tolerations = []corev1.Toleration{{Key: "contract", Operator: corev1.TolerationOpExists}}
+	}
 	s.ImagePullSecrets = []corev1.LocalObjectReference{{Name: "unused"}}
 	s.AdditionalMetadata.Labels["edited"] = "yes"
 }
 
 func checkPodFields(p *corev1.Pod, s *etcdv1alpha2.EtcdClusterSpec) error {
-	if !equality.Semantic.DeepEqual(p.Spec.Affinity, s.Affinity) ||
+	// The API server adds tolerations of its own.
+	isMissing := func(t corev1.Toleration) bool { return !slices.Contains(p.Spec.Tolerations, t) }
+	if slices.ContainsFunc(s.Tolerations, isMissing) || !equality.Semantic.DeepEqual(p.Spec.Affinity, s.Affinity) ||
 		!equality.Semantic.DeepEqual(p.Spec.TopologySpreadConstraints, s.TopologySpreadConstraints) ||
 		!slices.Equal(p.Spec.ImagePullSecrets, s.ImagePullSecrets) || p.Labels["edited"] != "yes" {
 		return fmt.Errorf("the Pod %s has labels %v and the spec %s", p.Name, p.Labels, describe(p.Spec))
@@ -124,7 +129,7 @@ func editSkipsRunningMembers(ctx context.Context, l *fixture) error {
 		return err
 	}
 	old := c.DeepCopy()
-	setPodFields(&c.Spec)
+	l.setPodFields(&c.Spec)
 	c.Spec.Version = "3.6.999"
 	if err := errors.Join(l.Client.Patch(ctx, c, client.MergeFrom(old)), l.edit(ctx, c, 12345)); err != nil {
 		return err

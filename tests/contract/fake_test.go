@@ -85,7 +85,7 @@ func targetOf(t *testing.T) *Target {
 	e := platform
 	return &Target{
 		Client: e.Client, Dial: e.Front.DialContext, ClusterDomain: "cluster.local", Version: "3.6.11", OtherMinor: "3.5.37",
-		Bin: e.Bin, AuthLatch: authLatch,
+		Bin: e.Bin, AuthLatch: authLatch, HasTolerations: true,
 		Store: Store{
 			Inside: e.S3.Endpoint, Outside: e.S3.Endpoint, Denying: denying(t, e.S3.Endpoint), Bucket: e.S3.Bucket, Region: e.S3.Region,
 			AccessKey: e.S3.AccessKey, SecretKey: e.S3.SecretKey,

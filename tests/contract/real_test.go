@@ -55,8 +55,8 @@ func realTarget(t *testing.T) *Target {
 	return &Target{
 		Client: c, Dial: forwarder{config, c}.dial, ClusterDomain: setting("CLUSTER_DOMAIN", "cluster.local"),
 		Version: setting("ETCD_VERSION", "3.6.11"), OtherMinor: setting("OTHER_MINOR", ""),
-		RestoresOnce: isV060,
-		AuthLatch:    latch, Bin: bin, Guarded: guarded,
+		RestoresOnce: isV060, HasTolerations: isV060,
+		AuthLatch: latch, Bin: bin, Guarded: guarded,
 		Store: Store{
 			Inside: required(t, "S3_INSIDE"), Outside: required(t, "S3_OUTSIDE"), Bucket: required(t, "S3_BUCKET"),
 			Region:    setting("S3_REGION", "us-east-1"),

@@ -47,6 +47,8 @@ type Target struct {
 	Version, OtherMinor string
 	// RestoresOnce is true from v0.6.0 on, where only the Pods of a seed that has never run have init containers.
 	RestoresOnce bool
+	// HasTolerations is true from v0.6.0 on, and for the fake.
+	HasTolerations bool
 	// Guarded means that our controller or its policy keeps the operator from deleting members. That skips the fact
 	// that the operator keeps them in an outage.
 	Guarded bool

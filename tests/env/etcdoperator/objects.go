@@ -97,18 +97,16 @@ func newMember(c *etcdv1alpha2.EtcdCluster, seed bool) *etcdv1alpha2.EtcdMember 
 		Labels:       clusterLabels(c.Name, o.AdditionalMetadata),
 		Annotations:  annotations(o.AdditionalMetadata),
 		Spec: etcdv1alpha2.EtcdMemberSpec{
-			ClusterName:               c.Name,
-			ClusterToken:              c.Status.ClusterToken,
-			Bootstrap:                 seed,
-			Version:                   o.Version,
-			Storage:                   o.Storage,
-			Resources:                 o.Resources,
-			Options:                   o.Options,
-			TLS:                       memberTLS(c.Spec.TLS),
-			Affinity:                  o.Affinity,
-			TopologySpreadConstraints: o.TopologySpreadConstraints,
-			AdditionalMetadata:        o.AdditionalMetadata,
-			ImagePullSecrets:          o.ImagePullSecrets,
+			ClusterName:        c.Name,
+			ClusterToken:       c.Status.ClusterToken,
+			Bootstrap:          seed,
+			Version:            o.Version,
+			Storage:            o.Storage,
+			Resources:          o.Resources,
+			Options:            o.Options,
+			TLS:                memberTLS(c.Spec.TLS),
+			Placement:          o.Placement,
+			AdditionalMetadata: o.AdditionalMetadata,
 		},
 	}
 	if seed && c.Spec.Bootstrap != nil {
@@ -144,15 +142,13 @@ func memberTLS(t *etcdv1alpha2.TLSSpec) *etcdv1alpha2.MemberTLS {
 
 func observe(s etcdv1alpha2.EtcdClusterSpec) *etcdv1alpha2.ObservedSpec {
 	return &etcdv1alpha2.ObservedSpec{
-		Version:                   s.Version,
-		Replicas:                  ptr.Deref(s.Replicas, defaultReplicas),
-		Storage:                   s.Storage,
-		Resources:                 s.Resources,
-		Options:                   s.Options,
-		Affinity:                  s.Affinity,
-		TopologySpreadConstraints: s.TopologySpreadConstraints,
-		AdditionalMetadata:        s.AdditionalMetadata,
-		ImagePullSecrets:          s.ImagePullSecrets,
+		Version:            s.Version,
+		Replicas:           ptr.Deref(s.Replicas, defaultReplicas),
+		Storage:            s.Storage,
+		Resources:          s.Resources,
+		Options:            s.Options,
+		Placement:          s.Placement,
+		AdditionalMetadata: s.AdditionalMetadata,
 	}
 }
 

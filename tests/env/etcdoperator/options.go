@@ -1,6 +1,6 @@
 // Package etcdoperator is a fake of the cozystack etcd-operator v0.5.6 that runs real etcd processes. It reproduces
 // the operator's objects, conditions, order of events and quirks. tests/contract checks each of these, and also runs
-// against the real operator.
+// against the real operator. Of v0.6.0, it has the fields tolerations, caSecretRef and insecureSkipTLSVerify.
 package etcdoperator
 
 import (

@@ -72,13 +72,11 @@ func memberPod(m *etcdv1alpha2.EtcdMember, formed bool) *corev1.Pod {
 		Spec: corev1.PodSpec{
 			Hostname:                     m.Name,
 			Subdomain:                    serviceOf(m),
-			Affinity:                     m.Spec.Affinity,
-			TopologySpreadConstraints:    m.Spec.TopologySpreadConstraints,
-			ImagePullSecrets:             m.Spec.ImagePullSecrets,
 			AutomountServiceAccountToken: new(false),
 			Volumes:                      []corev1.Volume{dataVolume(m)},
 		},
 	}
+	etcdv1alpha2.SetPlacement(&pod.Spec, m.Spec.Placement)
 
 	mounts := []corev1.VolumeMount{{Name: "data", MountPath: dataPath}}
 	if ref := tlsOf(m).ClientServerSecretRef; ref != nil {
@@ -93,6 +91,7 @@ func memberPod(m *etcdv1alpha2.EtcdMember, formed bool) *corev1.Pod {
 		tools := corev1.Volume{Name: toolsVolume, EmptyDir: &corev1.EmptyDirVolumeSource{}}
 		pod.Spec.Volumes = append(pod.Spec.Volumes, tools)
 		pod.Spec.InitContainers = []corev1.Container{installToolsContainer(), restoreContainer(m, mounts[0])}
+		addStoreTrust(&pod.Spec, &pod.Spec.InitContainers[1], m.Spec.Restore.Source.S3)
 	}
 	pod.Spec.Containers = []corev1.Container{{
 		Name:            etcdContainer,
@@ -246,6 +245,19 @@ func restoreContainer(m *etcdv1alpha2.EtcdMember, data corev1.VolumeMount) corev
 var restoreRequests = corev1.ResourceList{
 	corev1.ResourceCPU:    resource.MustParse("50m"),
 	corev1.ResourceMemory: resource.MustParse("64Mi"),
+}
+
+// addStoreTrust passes a location's caSecretRef and insecureSkipTLSVerify on to an agent, as v0.6.0 does.
+func addStoreTrust(pod *corev1.PodSpec, agent *corev1.Container, s *etcdv1alpha2.S3Location) {
+	const volume, path = "s3-ca", "/etc/etcd-operator/s3-ca"
+	if s.InsecureSkipTLSVerify {
+		agent.Env = append(agent.Env, corev1.EnvVar{Name: "S3_INSECURE_SKIP_TLS_VERIFY", Value: "true"})
+	}
+	if ref := s.CASecretRef; ref != nil {
+		pod.Volumes = append(pod.Volumes, secretVolume(volume, ref.Name))
+		agent.VolumeMounts = append(agent.VolumeMounts, corev1.VolumeMount{Name: volume, MountPath: path, ReadOnly: true})
+		agent.Env = append(agent.Env, corev1.EnvVar{Name: "S3_CA_FILE", Value: path + "/" + ref.Key})
+	}
 }
 
 func s3Env(s *etcdv1alpha2.S3Location) []corev1.EnvVar {

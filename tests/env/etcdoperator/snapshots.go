@@ -178,7 +178,7 @@ func snapshotJob(s *etcdv1alpha2.EtcdSnapshot, c *etcdv1alpha2.EtcdCluster) *bat
 	if s.Spec.Destination.S3 != nil {
 		env = append(env, s3Env(s.Spec.Destination.S3)...)
 	}
-	return &batchv1.Job{
+	job := &batchv1.Job{
 		Namespace: s.Namespace, Name: s.Name + "-snapshot", Labels: labels,
 		Spec: batchv1.JobSpec{
 			BackoffLimit:            ptr.To[int32](3),
@@ -201,4 +201,9 @@ func snapshotJob(s *etcdv1alpha2.EtcdSnapshot, c *etcdv1alpha2.EtcdCluster) *bat
 			},
 		},
 	}
+	if to := s.Spec.Destination.S3; to != nil {
+		pod := &job.Spec.Template.Spec
+		addStoreTrust(pod, &pod.Containers[0], to)
+	}
+	return job
 }

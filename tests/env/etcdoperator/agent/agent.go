@@ -5,7 +5,6 @@ package agent
 import (
 	"context"
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -43,21 +42,38 @@ func (a Agent) Run(
 	}
 }
 
-// store returns the agent's S3 client. As with the SDK's default configuration, the file in AWS_CA_BUNDLE replaces the
-// system roots, and must be valid even for plain HTTP.
-func store(env map[string]string, path func(string) string) (*s3.Client, error) {
-	transport := awshttp.NewBuildableClient()
-	if file := env["AWS_CA_BUNDLE"]; file != "" {
-		text, err := os.ReadFile(path(file))
+// trustedRoots returns the CAs in the files that AWS_CA_BUNDLE and S3_CA_FILE name, or nil for the system's. As with the
+// SDK's default configuration, a file must be valid even for plain HTTP.
+func trustedRoots(env map[string]string, path func(string) string) (*x509.CertPool, error) {
+	var roots *x509.CertPool
+	for _, variable := range []string{"AWS_CA_BUNDLE", "S3_CA_FILE"} {
+		if env[variable] == "" {
+			continue
+		}
+		text, err := os.ReadFile(path(env[variable]))
 		if err != nil {
-			return nil, fmt.Errorf("read AWS_CA_BUNDLE: %w", err)
+			return nil, fmt.Errorf("read %s: %w", variable, err)
 		}
-		roots := x509.NewCertPool()
+		if roots == nil {
+			roots = x509.NewCertPool()
+		}
 		if !roots.AppendCertsFromPEM(text) {
-			return nil, errors.New("AWS_CA_BUNDLE has no certificate")
+			return nil, fmt.Errorf("%s has no certificate", variable)
 		}
-		transport = transport.WithTransportOptions(func(t *http.Transport) { t.TLSClientConfig.RootCAs = roots })
 	}
+	return roots, nil
+}
+
+// store returns the agent's S3 client.
+func store(env map[string]string, path func(string) string) (*s3.Client, error) {
+	roots, err := trustedRoots(env, path)
+	if err != nil {
+		return nil, err
+	}
+	transport := awshttp.NewBuildableClient().WithTransportOptions(func(t *http.Transport) {
+		t.TLSClientConfig.RootCAs = roots
+		t.TLSClientConfig.InsecureSkipVerify = env["S3_INSECURE_SKIP_TLS_VERIFY"] == "true"
+	})
 
 	region := env["S3_REGION"]
 	if region == "" {
