@@ -64,6 +64,7 @@ func (t *Tenant) Backup(ctx context.Context, name string) (*backupsv1alpha1.Back
 	}
 	job.Namespace = t.Namespace
 	job.Name = name
+	job.Spec.ApplicationRef.Name = t.EtcdName()
 	return job, t.Client.Create(ctx, job)
 }
 
@@ -78,6 +79,7 @@ func (t *Tenant) Restore(
 	job.Namespace = t.Namespace
 	job.Name = name
 	job.Spec.BackupRef.Name = backup
+	job.Spec.TargetApplicationRef.Name = t.EtcdName()
 	if options != nil {
 		raw, err := json.Marshal(options)
 		if err != nil {

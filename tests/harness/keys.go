@@ -89,7 +89,7 @@ func (p *Platform) Resolve(string) string { return p.Front.Addr() }
 
 // Revisions returns the revision of each member of the tenant's etcd.
 func (t *Tenant) Revisions(ctx context.Context) (map[string]int64, error) {
-	config, _, err := kamaji.TLSFromDataStore(ctx, t.Client, t.Namespace, kamaji.RootUser)
+	config, _, err := kamaji.TLSFromDataStore(ctx, t.Client, t.DataStore(), kamaji.RootUser)
 	if err != nil {
 		return nil, err
 	}
@@ -100,7 +100,7 @@ func (t *Tenant) Revisions(ctx context.Context) (map[string]int64, error) {
 	revisions := map[string]int64{}
 	for i := range members.Items {
 		name := members.Items[i].Name
-		host := fmt.Sprintf("%s.%s.%s.svc", name, ReleaseName, t.Namespace)
+		host := fmt.Sprintf("%s.%s.%s.svc", name, t.EtcdName(), t.Namespace)
 		if revisions[name], err = t.revision(ctx, host, config); err != nil {
 			return nil, fmt.Errorf("revision of member %s: %w", name, err)
 		}
@@ -137,5 +137,5 @@ func (t *Tenant) revision(ctx context.Context, host string, config *tls.Config) 
 
 // DataStoreClient returns a client built only from the tenant's live DataStore.
 func (t *Tenant) DataStoreClient(ctx context.Context) (*clientv3.Client, error) {
-	return kamaji.ClientFromDataStore(ctx, t.Client, t.Namespace, t.Resolve)
+	return kamaji.ClientFromDataStore(ctx, t.Client, t.DataStore(), t.Resolve)
 }

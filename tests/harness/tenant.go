@@ -29,6 +29,8 @@ const ReleaseName = "etcd"
 type Tenant struct {
 	*Platform
 	Namespace string
+	// Application is the Kubernetes application whose own etcd that is. If it is empty, the etcd is of charts/etcd.
+	Application string
 }
 
 // InstallTenant creates a namespace with S3 credentials and a HelmRelease of charts/etcd. It does not wait.
@@ -63,7 +65,7 @@ func (p *Platform) InstallTenant(
 // Uninstall deletes the release and the objects that it keeps, without waiting. An unused etcd would slow down the next
 // test.
 func (t *Tenant) Uninstall(ctx context.Context) error {
-	last, notInstalled := t.Helm.Get(t.Namespace, ReleaseName)
+	last, notInstalled := t.Helm.Get(t.Namespace, t.Release())
 	if err := t.DeleteRelease(ctx); err != nil {
 		return err
 	}
@@ -96,7 +98,7 @@ func (t *Tenant) deleteClusterOnceUnused(ctx context.Context) error {
 
 // DeleteRelease deletes the HelmRelease without waiting.
 func (t *Tenant) DeleteRelease(ctx context.Context) error {
-	release := &fluxv2.HelmRelease{Namespace: t.Namespace, Name: ReleaseName}
+	release := &fluxv2.HelmRelease{Namespace: t.Namespace, Name: t.Release()}
 	return client.IgnoreNotFound(t.Client.Delete(ctx, release))
 }
 
@@ -113,7 +115,7 @@ func Quick(replicas int) map[string]any {
 // SetValues edits the release's values, as a tenant's commit does.
 func (t *Tenant) SetValues(ctx context.Context, values map[string]any) error {
 	release := &fluxv2.HelmRelease{}
-	if err := t.Client.Get(ctx, key(t.Namespace, ReleaseName), release); err != nil {
+	if err := t.Client.Get(ctx, key(t.Namespace, t.Release()), release); err != nil {
 		return err
 	}
 	before := release.DeepCopy()
@@ -136,7 +138,7 @@ func rawValues(values map[string]any) (*apiextensionsv1.JSON, error) {
 func (t *Tenant) CreateControlPlane(
 	ctx context.Context, name, schema string,
 ) (*kamajiv1alpha1.TenantControlPlane, error) {
-	return t.CreateControlPlaneOn(ctx, t.Namespace, name, schema)
+	return t.CreateControlPlaneOn(ctx, t.DataStore(), name, schema)
 }
 
 // CreateControlPlaneOn is CreateControlPlane with the DataStore of another tenant.
@@ -159,7 +161,7 @@ func (t *Tenant) CreateControlPlaneOn(
 // Cluster reads the tenant's EtcdCluster.
 func (t *Tenant) Cluster(ctx context.Context) (*etcdv1alpha2.EtcdCluster, error) {
 	c := &etcdv1alpha2.EtcdCluster{}
-	return c, t.Client.Get(ctx, key(t.Namespace, ReleaseName), c)
+	return c, t.Client.Get(ctx, key(t.Namespace, t.EtcdName()), c)
 }
 
 // AwaitWhole waits until the operator reports every member of the current generation ready.
@@ -167,7 +169,7 @@ func (t *Tenant) AwaitWhole(
 	ctx context.Context, replicas int32, timeout time.Duration,
 ) (*etcdv1alpha2.EtcdCluster, error) {
 	c := &etcdv1alpha2.EtcdCluster{}
-	err := t.Await(ctx, ReleaseName, c, timeout, func() bool {
+	err := t.Await(ctx, t.EtcdName(), c, timeout, func() bool {
 		p := meta.FindStatusCondition(c.Status.Conditions, etcdv1alpha2.ConditionProgressing)
 		if p == nil || p.ObservedGeneration != c.Generation {
 			return false

@@ -15,11 +15,11 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-// After a restore, a single-member cluster has exactly the data that was backed up.
+// After a restore, an application's own etcd has exactly the data that was backed up.
 func TestBackUpDamageRestore(t *testing.T) {
 	controller := stage.Parallel(t, platform)
 	ctx := t.Context()
-	tenant := stage.Tenant(t, platform, "main-job", 5*time.Minute, harness.Quick(1))
+	tenant := stage.Application(t, platform, "main-job")
 	old, err := tenant.Cluster(ctx)
 	require.NoError(t, err)
 	c := stage.Login(t, tenant)
@@ -53,7 +53,8 @@ func TestBackUpDamageRestore(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, want.Diff(got))
 	stage.RequireActions(t, controller, restore, `restore of Backup "b1"`,
-		"Suspend HelmRelease main-job/etcd", "Delete EtcdCluster main-job/etcd", "Resume HelmRelease main-job/etcd")
+		"Suspend HelmRelease main-job/kubernetes-prod", "Delete EtcdCluster main-job/kubernetes-prod-etcd",
+		"Resume HelmRelease main-job/kubernetes-prod")
 	stage.RequireActions(t, controller, restore, "no longer needs it", "Delete s3://")
 	requireCredentialsProtected(t, tenant)
 }
@@ -75,7 +76,7 @@ func requireCredentialsProtected(t *testing.T, tenant *harness.Tenant) {
 		"admission sees a new Pod after a short delay")
 	require.True(t, apierrors.IsForbidden(err), "%v", err)
 	require.ErrorContains(t, err, "this Secret")
-	require.NoError(t, platform.Client.Delete(ctx, secret("etcd-server-tls"), client.DryRunAll))
+	require.NoError(t, platform.Client.Delete(ctx, secret(tenant.EtcdName()+"-server-tls"), client.DryRunAll))
 	require.NoError(t, platform.Client.Patch(ctx, used,
 		client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"annotations":{"cozy-etcd.io/allow-deletion":"true"}}}`))))
 	require.NoError(t, platform.Client.Delete(ctx, secret("etcd-backup-credentials"), client.DryRunAll))

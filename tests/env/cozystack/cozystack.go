@@ -1,6 +1,6 @@
 // Package cozystack sets up an environment like a running Cozystack: a tenant with an etcd installed by Cozystack's own
-// chart, the BackupClass with its credentials, and the fake backup driver. The manifests were recorded from v1.6.2 on a
-// real node.
+// chart, the BackupClass with its credentials, and the fake backup driver. The manifests have the facts of v1.8.1. The
+// folder application has a fake of its chart for Kubernetes applications.
 package cozystack
 
 import (

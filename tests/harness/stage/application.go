@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	corev1 "k8s.io/api/core/v1"
@@ -15,7 +16,20 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 )
+
+// Application installs the Kubernetes application prod with its own etcd of one member, waits for that member, and
+// uninstalls the application when the test ends. The caller creates the control plane.
+func Application(t *testing.T, p *harness.Platform, namespace string) *harness.Tenant {
+	t.Helper()
+	tenant, err := p.InstallApplication(t.Context(), namespace, "prod", 1)
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, tenant.Uninstall(context.Background())) })
+	_, err = tenant.AwaitWhole(t.Context(), 1, 2*time.Minute)
+	require.NoError(t, err)
+	return tenant
+}
 
 // KubernetesClass creates a BackupClass that routes only the kind Kubernetes, to the strategy of another class, until
 // the test ends.

@@ -1,4 +1,4 @@
-# The class and the strategy of Cozystack v1.6.2, which its package renders with the bucket and the endpoint of the platform.
+# A part of the class, and the etcd strategy of Cozystack v1.8.1, which its package renders with the bucket and the endpoint of the platform.
 apiVersion: backups.cozystack.io/v1alpha1
 kind: BackupClass
 metadata: {name: cozy-default}
@@ -10,6 +10,8 @@ spec:
     strategyRef: {apiGroup: strategy.backups.cozystack.io, kind: MariaDB, name: cozy-default-mariadb}
   - application: {apiGroup: apps.cozystack.io, kind: Etcd}
     strategyRef: {apiGroup: strategy.backups.cozystack.io, kind: Etcd, name: cozy-default-etcd}
+  - application: {apiGroup: apps.cozystack.io, kind: Kubernetes}
+    strategyRef: {apiGroup: strategy.backups.cozystack.io, kind: Kubernetes, name: cozy-default-kubernetes}
   - application: {apiGroup: apps.cozystack.io, kind: ClickHouse}
     strategyRef: {apiGroup: strategy.backups.cozystack.io, kind: Altinity, name: cozy-default-altinity}
   - application: {apiGroup: apps.cozystack.io, kind: VMInstance}

@@ -1,10 +1,18 @@
-# What Helm installed of Cozystack v1.6.2's etcd package in a tenant, recorded on a real cluster. VMPodScrape, PrometheusRule and CronJob are stubs.
+# What Cozystack v1.8.1's etcd package renders for a tenant, without its hooks. VMPodScrape, PrometheusRule and CronJob are stubs.
 apiVersion: etcd-operator.cozystack.io/v1alpha2
 kind: EtcdCluster
 metadata: {name: etcd, namespace: tenant-r}
 spec:
   additionalMetadata:
     labels: {cozystack.io/service: etcd}
+  affinity:
+    podAntiAffinity:
+      preferredDuringSchedulingIgnoredDuringExecution:
+      - weight: 100
+        podAffinityTerm:
+          labelSelector:
+            matchLabels: {app.kubernetes.io/instance: etcd}
+          topologyKey: kubernetes.io/hostname
   options: {autoCompactionMode: periodic, autoCompactionRetention: 5m, quotaBackendBytes: 4080218931, snapshotCount: 10000}
   replicas: 3
   resources:
@@ -21,8 +29,9 @@ spec:
   - labelSelector:
       matchLabels: {app.kubernetes.io/instance: etcd}
     maxSkew: 1
+    nodeTaintsPolicy: Ignore
     topologyKey: kubernetes.io/hostname
-    whenUnsatisfiable: ScheduleAnyway
+    whenUnsatisfiable: DoNotSchedule
   version: 3.6.11
 ---
 apiVersion: cert-manager.io/v1
@@ -58,7 +67,7 @@ kind: Certificate
 metadata: {name: etcd-peer, namespace: tenant-r}
 spec:
   commonName: etcd-peer
-  dnsNames: [etcd, etcd.tenant-r.svc, '*.etcd.tenant-r.svc', '*.etcd-headless.tenant-r.svc', localhost]
+  dnsNames: [etcd, etcd.tenant-r.svc, '*.etcd.tenant-r.svc', etcd-client, etcd-client.tenant-r.svc, '*.etcd-headless.tenant-r.svc', localhost]
   ipAddresses: [127.0.0.1]
   isCA: false
   issuerRef: {kind: Issuer, name: etcd-peer-issuer}
@@ -89,7 +98,7 @@ kind: Certificate
 metadata: {name: etcd-server, namespace: tenant-r}
 spec:
   commonName: etcd-server
-  dnsNames: [etcd, etcd.tenant-r.svc, '*.etcd.tenant-r.svc', '*.etcd-headless.tenant-r.svc', localhost]
+  dnsNames: [etcd, etcd.tenant-r.svc, '*.etcd.tenant-r.svc', etcd-client, etcd-client.tenant-r.svc, '*.etcd-headless.tenant-r.svc', localhost]
   ipAddresses: [127.0.0.1]
   isCA: false
   issuerRef: {kind: Issuer, name: etcd-issuer}
@@ -154,29 +163,6 @@ spec:
       minAllowed: {cpu: '0.025', memory: '268435456'}
   targetRef: {apiVersion: etcd-operator.cozystack.io/v1alpha2, kind: EtcdCluster, name: etcd}
   updatePolicy: {updateMode: Initial}
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: Role
-metadata: {name: etcd-dashboard-resources, namespace: tenant-r}
-rules:
-- apiGroups: ['']
-  resourceNames: [etcd]
-  resources: [services]
-  verbs: [get, list, watch]
-- apiGroups: [cozystack.io]
-  resourceNames: [etcd]
-  resources: [workloadmonitors]
-  verbs: [get, list, watch]
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: RoleBinding
-metadata: {name: etcd-dashboard-resources, namespace: tenant-r}
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: etcd-dashboard-resources}
-subjects:
-- {kind: ServiceAccount, name: tenant-r, namespace: tenant-r}
-- {apiGroup: rbac.authorization.k8s.io, kind: Group, name: tenant-r-super-admin}
-- {kind: ServiceAccount, name: tenant-root, namespace: tenant-root}
-- {apiGroup: rbac.authorization.k8s.io, kind: Group, name: tenant-root-super-admin}
 ---
 apiVersion: kamaji.clastix.io/v1alpha1
 kind: DataStore

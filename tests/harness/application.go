@@ -1,0 +1,72 @@
+package harness
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
+)
+
+// applicationChart is the name under which Cozystack publishes the chart of its Kubernetes application.
+const applicationChart = "cozystack-kubernetes-application-kubevirt-kubernetes"
+
+// InstallApplication creates a namespace with S3 credentials, and the HelmRelease of a Kubernetes application with its
+// own etcd. The chart is a fake without a control plane. It does not wait.
+func (p *Platform) InstallApplication(ctx context.Context, namespace, name string, members int) (*Tenant, error) {
+	if err := p.Env.Namespace(ctx, namespace); err != nil {
+		return nil, err
+	}
+	if err := p.CredentialsSecret(ctx, namespace, exampleCredentials); err != nil {
+		return nil, err
+	}
+	p.Flux.SetChart(applicationChart, filepath.Join(p.Root, "tests", "env", "cozystack", "application"))
+
+	t := &Tenant{Platform: p, Namespace: namespace, Application: name}
+	release, err := exampleObject[fluxv2.HelmRelease](p.Root, "flux", "helmrelease.yaml")
+	if err != nil {
+		return nil, err
+	}
+	release.ObjectMeta = metav1.ObjectMeta{Namespace: namespace, Name: t.Release(), Labels: map[string]string{
+		"apps.cozystack.io/application.group": "apps.cozystack.io",
+		"apps.cozystack.io/application.kind":  "Kubernetes",
+		"apps.cozystack.io/application.name":  name,
+	}}
+	release.Spec.ReleaseName = ""
+	release.Spec.Chart.Spec.Chart = applicationChart
+	release.Spec.Interval = metav1.Duration{Duration: 5 * time.Minute}
+	if release.Spec.Values, err = rawValues(map[string]any{"etcd": map[string]any{"replicas": members}}); err != nil {
+		return nil, err
+	}
+	if err := p.Client.Create(ctx, release); err != nil {
+		return nil, fmt.Errorf("install the application %s/%s: %w", namespace, name, err)
+	}
+	return t, nil
+}
+
+// Release returns the name of the tenant's HelmRelease.
+func (t *Tenant) Release() string {
+	if t.Application == "" {
+		return ReleaseName
+	}
+	return "kubernetes-" + t.Application
+}
+
+// EtcdName returns the name of the tenant's EtcdCluster.
+func (t *Tenant) EtcdName() string {
+	if t.Application == "" {
+		return ReleaseName
+	}
+	return t.Release() + "-etcd"
+}
+
+// DataStore returns the name of the DataStore of the tenant's etcd.
+func (t *Tenant) DataStore() string {
+	if t.Application == "" {
+		return t.Namespace
+	}
+	return t.Namespace + "." + t.Release()
+}
