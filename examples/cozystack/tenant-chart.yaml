@@ -42,6 +42,16 @@ spec:
         expression: |
           !has(object.spec.values.checkStorageLimits) ? [JSONPatch{op: "add", path: "/spec/values/checkStorageLimits", value: true}] :
           [JSONPatch{op: "test", path: "/metadata/name", value: "etcd"}]
+    # Each edit of an Etcd application stores Cozystack's default version, 3.6.11, which would downgrade the members. So a switched
+    # release without a version does not get one from 3.6.11 to 3.6.17, and keeps the default of charts/etcd, 3.6.18.
+    - patchType: JSONPatch
+      jsonPatch:
+        expression: |
+          oldObject != null && oldObject.spec.?chartRef.?name.orValue("") == "cozy-etcd-tenant" &&
+          !oldObject.spec.?values.?version.hasValue() &&
+          string(object.spec.values.?version.orValue("")).matches("^3[.]6[.]1[1-7]$") ?
+            [JSONPatch{op: "remove", path: "/spec/values/version"}] :
+            [JSONPatch{op: "test", path: "/metadata/name", value: "etcd"}]
     # Before v1.7.0, Cozystack has Flux uninstall after a failed install, and roll back after a failed upgrade. Neither is safe for
     # charts/etcd. With the strategy RetryOnFailure, Flux ignores that remediation. An existing retryInterval is kept.
     - patchType: JSONPatch

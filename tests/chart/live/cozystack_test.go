@@ -96,6 +96,7 @@ func keepsOurChartThroughPlatformUpgrades(t *testing.T, f *fixture) {
 
 	require.Contains(t, string(f.helmRelease(t, "tenant-ours").Spec.Values.Raw), `"checkStorageLimits":true`)
 	requireRetriesFailures(t, f, "tenant-ours")
+	requireEditsKeepTheVersion(t, f, "tenant-ours")
 	require.Nil(t, f.helmRelease(t, "tenant-theirs").Spec.Upgrade.Strategy)
 	requireSuspensionSwitchesNoChart(t, f, "tenant-theirs")
 }
