@@ -88,6 +88,7 @@ func (tn *tenant) newShell() *shell {
 	sh := tn.newShellWithoutPlugin()
 	sh.variables["PATH"] = pluginDir(t) + string(os.PathListSeparator) + os.Getenv("PATH")
 	sh.variables["VERSION"] = regexp.MustCompile(`(?m)^version: (.*)`).FindStringSubmatch(readPage(t, "charts/etcd/Chart.yaml"))[1]
+	sh.variables["ETCD"] = tn.etcdName()
 	sh.replacements = append(sh.replacements, "tenant-a", tn.namespace)
 	sh.input = tn.key(tn.etcdName()).String() + "\n"
 	return sh

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -132,31 +133,49 @@ func keepsRunningOutOfMemory(pod corev1.Pod) bool {
 // Two of three nodes stay off, with their volumes, until the etcd has recovered.
 func testRunbookForALostQuorum(t *testing.T) {
 	c := connect(t)
+	dead := nodesToStop(t)
+	tn := c.installSmall(t, map[string]any{"replicas": 3, "storageClass": needSetting(t, "LOCAL_CLASS")})
+
+	sh, _ := tn.loseQuorum(dead)
+	sh.follow(tn.quorumRunbook())
+}
+
+func nodesToStop(t *testing.T) []string {
 	needSetting(t, "STOP_NODE")
 	needSetting(t, "START_NODE")
-	dead := []string{needSetting(t, "NODE"), needSetting(t, "SECOND_NODE")}
-	tn := c.installSmall(t, map[string]any{"replicas": 3, "storageClass": needSetting(t, "LOCAL_CLASS")})
+	return []string{needSetting(t, "NODE"), needSetting(t, "SECOND_NODE")}
+}
+
+// loseQuorum writes the kept entry, and stops the nodes of two members. It returns a shell for the recovery. The nodes
+// return with startNodes, or when the test ends.
+func (tn *tenant) loseQuorum(dead []string) (sh *shell, startNodes func()) {
+	t := tn.t
 	survivors := slices.DeleteFunc(tn.members(), func(p corev1.Pod) bool { return slices.Contains(dead, p.Spec.NodeName) })
 	require.Len(t, survivors, 1, "each of the nodes %s must have one member", dead)
 	tn.put(keptName, keptValue)
 	eventually(t, "the survivor to have the write", tn.intact)
 
-	t.Cleanup(func() { switchNodes(t, c, false, dead...) })
-	switchNodes(t, c, true, dead...)
+	startNodes = sync.OnceFunc(func() { switchNodes(t, tn.cluster, false, dead...) })
+	t.Cleanup(startNodes)
+	switchNodes(t, tn.cluster, true, dead...)
 
-	sh := tn.newShell()
+	sh = tn.newShell()
 	sh.variables["DEAD_NODES"] = strings.Join(dead, " ")
 	sh.replacements = append(sh.replacements, "etcd-s3", setting("BACKUP_CLASS", "etcd-s3"))
 	sh.input = survivors[0].Name + "\n"
-	sh.follow(runbook{
+	return sh, startNodes
+}
+
+func (tn *tenant) quorumRunbook() runbook {
+	return runbook{
 		blocks: slices.Concat(
-			commands(t, incidentsPage, "Remove the Pods of dead nodes"),
-			commands(t, incidentsPage, "Recover from the surviving member"),
+			commands(tn.t, incidentsPage, "Remove the Pods of dead nodes"),
+			commands(tn.t, incidentsPage, "Recover from the surviving member"),
 		),
 		step:     `(?s)for node in .*?done\n`,
 		symptom:  "MemberPodStuck",
 		repaired: tn.intact,
-	})
+	}
 }
 
 func testRunbookForAnUninstall(t *testing.T) {

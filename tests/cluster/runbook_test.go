@@ -56,6 +56,19 @@ const selfHealingTime = 20 * time.Second
 func (sh *shell) follow(r runbook) string {
 	t := sh.t
 	t.Helper()
+	sh.followWithoutStep(r)
+
+	start := time.Now()
+	output := sh.paste(r.blocks...)
+	eventually(t, "the repair", r.repaired)
+	t.Logf("RESULT: the repair took %s", time.Since(start).Round(time.Second))
+	return output
+}
+
+// followWithoutStep requires that the incident outlasts the rest of the runbook.
+func (sh *shell) followWithoutStep(r runbook) {
+	t := sh.t
+	t.Helper()
 	script := strings.Join(r.blocks, "\n")
 	step := regexp.MustCompile(r.step)
 	require.Regexp(t, step, script, "the page has lost the step")
@@ -69,12 +82,6 @@ func (sh *shell) follow(r runbook) string {
 	require.Error(t, lasting, "the incident has ended without the step %s", step)
 	require.Regexp(t, r.symptom, output+lasting.Error())
 	t.Logf("without the step, the incident lasts: %v", lasting)
-
-	start := time.Now()
-	output = sh.paste(script)
-	eventually(t, "the repair", r.repaired)
-	t.Logf("RESULT: the repair took %s", time.Since(start).Round(time.Second))
-	return output
 }
 
 // installSmall installs one member with a small volume.
