@@ -69,7 +69,7 @@ func (r *restoration) suggestions(findings *report.Report, when suggestionTime) 
 	for _, suggestion := range findings.Scope.Suggestions {
 		args := r.suggestedArgs(suggestion, findings.Backup, when)
 		if args == nil {
-			advice := ", ask the etcd's owner for a restore with the options " + suggestion.Options() + "."
+			advice := ", the etcd itself needs a RestoreJob with the options " + suggestion.Options() + "."
 			steps = append(steps, hint.Step{Text: suggestion.Purpose + advice})
 			continue
 		}

@@ -40,8 +40,8 @@ func HowToAbort(o client.Object, hints hint.Scope) hint.Step {
 		step.Text = "To withdraw the change of " + name + ", delete it, and revert the edit if it is for one. " +
 			"The rolling restart that carries it continues:"
 	case rollsOutEdit:
-		return hint.Step{Text: "To abort " + name + ", revert the change that it rolls out, in the chart's values " +
-			"or in Git. If you delete the request instead, the controller creates another."}
+		return hint.Step{Text: "To abort " + name + ", revert the change that it rolls out, in the chart's values, " +
+			"in Git or wherever you made it. If you delete the request instead, the controller creates another."}
 	default:
 		step.Text = "To abort " + name + ", delete it. It stops after the current member, and undoes nothing:"
 	}

@@ -1,12 +1,17 @@
 package why
 
 import (
+	"context"
 	"slices"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 )
 
 // applyAdvice adds a remedy to a finding. etcd is the name of the etcd, or "" if that is not known. repeatArgs are the
@@ -30,6 +35,15 @@ func (w *walker) applyAdvice(f *Finding, remedy remedies.Remedy, etcd string, re
 		args[i] = strings.ReplaceAll(args[i], remedies.EtcdPlaceholder, etcd)
 	}
 	f.advise(remedy.Text+":", w.Hints.Kubectl(args...))
+}
+
+// specOwnerOf returns who owns the spec of an etcd. If the EtcdCluster cannot be read, the advice is that for a chart.
+func (w *walker) specOwnerOf(ctx context.Context, etcd string) observed.SpecOwner {
+	cluster := &etcdv1alpha2.EtcdCluster{}
+	if etcd == "" || w.Reader.Get(ctx, client.ObjectKey{Namespace: w.Hints.Namespace, Name: etcd}, cluster) != nil {
+		return observed.SpecOwner{}
+	}
+	return cozystack.SpecOwnerOf(cluster)
 }
 
 // adviseOnCondition adds a condition and its advice to a finding, if the tables have advice for the condition's reason.

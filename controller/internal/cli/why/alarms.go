@@ -55,6 +55,7 @@ func (w *walker) adviseOnAlarms(
 		facts.Alarms = append(slices.Clip(facts.Alarms), remedies.Alarm{Type: alarmNoSpace})
 	}
 	if alarmTypes(facts).Has(alarmNoSpace) {
+		facts.SpecOwner = w.specOwnerOf(ctx, etcd)
 		facts.ClaimTerminating = w.hasTerminatingClaim(ctx, etcd)
 		if autoscaler := w.autoscalerOf(ctx, etcd); assessment.AutoscalerOf(autoscaler).OwnsQuota() {
 			facts.QuotaOwner = autoscaler.Name

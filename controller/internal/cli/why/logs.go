@@ -72,7 +72,7 @@ func (w *walker) describeLog(
 	fullAt := slices.IndexFunc(lines, func(line string) bool { return strings.Contains(line, volumeFull) })
 	etcdCrashed := container.Name == members.EtcdContainer && !isLogOfRunningProcess
 	if etcdCrashed && fullAt >= 0 {
-		w.adviseRaisingValue(ctx, f, pod, "A member's volume is full. "+remedies.RaiseSize)
+		w.adviseRaisingValue(ctx, f, pod, "A member's volume is full", remedies.RaiseSizeFor)
 		shown = []string{lines[fullAt]}
 	}
 

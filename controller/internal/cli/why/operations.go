@@ -54,6 +54,9 @@ func (w *walker) describeOperation(ctx context.Context, f *Finding, op operation
 	if remedy.DropFlag != "" {
 		repeatArgs = withoutArg(repeatArgs, remedy.DropFlag)
 	}
+	if remedy.OwnEtcdText != "" {
+		remedy = remedy.For(w.specOwnerOf(ctx, op.etcd))
+	}
 	if known {
 		w.applyAdvice(f, remedy, op.etcd, repeatArgs)
 	}

@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
@@ -176,7 +177,7 @@ func (w *walker) adviseOnFailingContainer(
 	oomKilled := lastExit != nil && lastExit.Reason == "OOMKilled"
 	if oomKilled && container.Name == members.EtcdContainer {
 		f.needsMemory = true
-		w.adviseRaisingValue(ctx, f, pod, "etcd ran out of memory. "+remedies.RaiseMemberMemory)
+		w.adviseRaisingValue(ctx, f, pod, "etcd ran out of memory", remedies.RaiseMemoryFor)
 		return
 	}
 	if oomKilled {
@@ -191,9 +192,13 @@ func (w *walker) adviseOnFailingContainer(
 	f.setFallback("Fix the error in the log of Pod "+pod.Name+":", w.Hints.In(pod.Namespace).Kubectl(args...))
 }
 
-// adviseRaisingValue adds a remedy for a member's Pod that raises a chart value, which an autoscaler may own.
-func (w *walker) adviseRaisingValue(ctx context.Context, f *Finding, pod *corev1.Pod, remedy string) {
-	if w.autoscalerOf(ctx, pod.Labels[etcdv1alpha2.LabelCluster]) != nil {
+// adviseRaisingValue adds a remedy for a member's Pod that raises a value, which an autoscaler may own.
+func (w *walker) adviseRaisingValue(
+	ctx context.Context, f *Finding, pod *corev1.Pod, problem string, remedyFor func(observed.SpecOwner) string,
+) {
+	etcd := pod.Labels[etcdv1alpha2.LabelCluster]
+	remedy := problem + ". " + remedyFor(w.specOwnerOf(ctx, etcd))
+	if w.autoscalerOf(ctx, etcd) != nil {
 		remedy += ". " + remedies.OverruleAutoscaler
 	}
 	f.advise(remedy+".", "")

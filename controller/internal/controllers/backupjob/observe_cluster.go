@@ -21,6 +21,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 )
 
 // observeApplication reads the application and the EtcdCluster of the same name, and renders the destination.
@@ -100,9 +101,10 @@ var outageReasons = map[string]bool{
 
 func clusterFacts(cluster *etcdv1alpha2.EtcdCluster) ClusterFacts {
 	facts := ClusterFacts{
-		Found:    true,
-		Deleting: !cluster.DeletionTimestamp.IsZero(),
-		Replicas: ptr.Deref(cluster.Spec.Replicas, etcdv1alpha2.DefaultReplicas),
+		Found:     true,
+		Deleting:  !cluster.DeletionTimestamp.IsZero(),
+		Replicas:  ptr.Deref(cluster.Spec.Replicas, etcdv1alpha2.DefaultReplicas),
+		SpecOwner: cozystack.SpecOwnerOf(cluster),
 	}
 	available := meta.FindStatusCondition(cluster.Status.Conditions, etcdv1alpha2.ConditionAvailable)
 	unavailable := available != nil && available.Status == metav1.ConditionFalse

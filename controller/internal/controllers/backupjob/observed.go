@@ -104,6 +104,8 @@ type ClusterFacts struct {
 	Deleting bool
 	Replicas int32
 	Quorum   quorum.Verdict
+	// SpecOwner decides how a remedy changes the spec.
+	SpecOwner observed.SpecOwner
 	// Lost is the operator's reason why the cluster has been unavailable since LostSince, or empty.
 	Lost      string
 	LostSince time.Time

@@ -41,12 +41,13 @@ var createRules = []rule{
 	statemachine.On("CreateSnapshot", credentialsAre(CredentialsUsable), requestSnapshot),
 }
 
-const (
-	// noSlotMessage omits the current count, because each change of the count would be written to all waiting jobs.
-	noSlotMessage  = "waiting for other snapshots: at most %d run at once"
-	noSpaceMessage = "The database is full (alarm NOSPACE), so no member is ready to provide a snapshot. " +
-		remedies.RaiseQuota
-)
+// noSlotMessage omits the current count, because each change of the count would be written to all waiting jobs.
+const noSlotMessage = "waiting for other snapshots: at most %d run at once"
+
+func (f ClusterFacts) noSpaceMessage() string {
+	return "The database is full (alarm NOSPACE), so no member is ready to provide a snapshot. " +
+		remedies.RaiseQuotaFor(f.SpecOwner)
+}
 
 func (s Observed) scaledToZero() bool {
 	return s.Cluster.Replicas == 0
@@ -159,7 +160,7 @@ func (f ClusterFacts) describeOutage() string {
 		f.Quorum.ReadyVoters, text.Count(f.Quorum.Voters, "voter"), text.Form(f.Quorum.Voters, "is", "are"),
 		f.Quorum.Needed, text.Form(f.Quorum.Needed, "is", "are"))
 	if f.Full {
-		message += ". " + noSpaceMessage
+		message += ". " + f.noSpaceMessage()
 	}
 	if f.EndedPods > 0 {
 		message += fmt.Sprintf(". %s ended, as after a node shutdown; the volumes are intact. "+
@@ -198,7 +199,7 @@ func (rc *reconcileContext) createSnapshot(ctx context.Context) error {
 		return fault.Terminalf(backupsv1alpha1.ReasonCorruptAlarm, "%s", corruptMessage(alarms.CorruptMember))
 	}
 	if alarms.NoSpace {
-		return fault.Waitingf(backupsv1alpha1.ReasonWaitingForQuorum, "%s", noSpaceMessage)
+		return fault.Waitingf(backupsv1alpha1.ReasonWaitingForQuorum, "%s", o.state.Cluster.noSpaceMessage())
 	}
 
 	if err := rc.updateLineage(ctx, memberStatus.Revision); err != nil {

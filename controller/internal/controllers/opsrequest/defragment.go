@@ -80,7 +80,7 @@ func (rc *reconcileContext) restartsRuledOut() string {
 	case rc.NoSpace():
 		return "the database is full (alarm NOSPACE)"
 	case changes != opsv1alpha1.ChangesAutomatic:
-		return `the chart value "changes" is not Automatic`
+		return `the annotation cozy-etcd.io/changes is not Automatic`
 	}
 	return ""
 }

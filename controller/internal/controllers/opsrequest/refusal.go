@@ -6,10 +6,10 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/validation"
 
-	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/api/readable"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
@@ -195,16 +195,11 @@ func (rc *reconcileContext) downtimeRefusal() *Refusal {
 		return nil
 	}
 
-	kindToAnnotate := "EtcdCluster"
-	if _, followsGit := rc.Cluster.Annotations[gitopsv1alpha1.AnnotationWrapper]; followsGit {
-		kindToAnnotate = "Etcd"
-	}
 	if rc.state.Obstructed != "" {
-		return rc.obstructionRefusal(kindToAnnotate)
+		return rc.obstructionRefusal()
 	}
 	return handler.Refuse(opsv1alpha1.ReasonDowntimeNotAllowed,
 		"an etcd of %s is unavailable while a member restarts or defragments. "+
-			"To accept that, set the chart value allowDowntime: true, the annotation %s: \"true\" on the %s, "+
-			"or spec.allowDowntime in a manual request. Or scale to 3 members first",
-		text.Count(rc.state.totalMembers(), "member"), opsv1alpha1.AnnotationAllowDowntime, kindToAnnotate)
+			"To accept that, set %s, or spec.allowDowntime in a manual request. Or scale to 3 members first",
+		text.Count(rc.state.totalMembers(), "member"), remedies.DowntimeSetting(rc.SpecOwner()))
 }

@@ -8,6 +8,7 @@ import (
 
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
@@ -139,9 +140,8 @@ func (rc *reconcileContext) raceBlocker(restarted *Member) (*Refusal, error) {
 func largestOdd(limit int) int { return limit - 1 + limit%2 }
 
 // obstructionRefusal is the denial for downtime, if members that run are in the way of one that has never started.
-func (rc *reconcileContext) obstructionRefusal(kindToAnnotate string) *Refusal {
-	remedy := fmt.Sprintf("set the chart value allowDowntime: true, or the annotation %s: \"true\" on the %s",
-		opsv1alpha1.AnnotationAllowDowntime, kindToAnnotate)
+func (rc *reconcileContext) obstructionRefusal() *Refusal {
+	remedy := "set " + remedies.DowntimeSetting(rc.SpecOwner())
 	if rc.Request.Spec.Type == opsv1alpha1.Restart {
 		remedy = fmt.Sprintf("run: kubectl cozy-etcd ops restart --allow-downtime --etcd=%s -n %s",
 			rc.Cluster.Name, rc.Cluster.Namespace)

@@ -23,6 +23,7 @@ const (
 	FenceMissing         = Base + "docs/guides/troubleshooting.md#fencemissing"
 	FreshCozystack       = Base + "docs/guides/cozystack.md#what-a-fresh-cozystack-lacks"
 	MirrorReasons        = Base + "docs/reference/reasons.md#backupmirror"
+	OwnEtcdSettings      = Base + "docs/guides/incidents.md#an-applications-own-etcd"
 	PlatformBucket       = Base + "docs/guides/cozystack.md#use-the-platforms-bucket-instead"
 	QuorumLost           = Base + "docs/guides/incidents.md#quorum-lost"
 	PrepareBucket        = Base + "docs/guides/disaster-recovery.md#without-a-mirror"

@@ -40,6 +40,8 @@ type AlarmFacts struct {
 	ClaimTerminating bool
 	// QuotaOwner is the name of the EtcdAutoscaler that owns the quota, or "".
 	QuotaOwner string
+	// SpecOwner decides where the quota is raised otherwise.
+	SpecOwner observed.SpecOwner
 }
 
 // expendable returns how many of its members an etcd can do without, and still have a quorum.
@@ -157,7 +159,7 @@ func forFullDatabase(facts AlarmFacts) AlarmAdvice {
 			" owns the quota, and clears the alarm unless it is at a limit"
 	default:
 		advice.Case = FullDatabase
-		advice.Remedy = RaiseQuotaOrDeleteKeys + ", then run"
+		advice.Remedy = raiseQuotaOrDeleteKeys(facts.SpecOwner) + ", then run"
 		advice.Commands = ShrinkCommands(facts.Members)
 		advice.Manual = manual.DatabaseFull
 	}

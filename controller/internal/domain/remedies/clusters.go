@@ -35,7 +35,8 @@ var Request = Table{
 	opsv1alpha1.ReasonClusterNotFound: noSuchEtcd,
 	opsv1alpha1.ReasonClusterParked:   scaleUpCluster,
 	opsv1alpha1.ReasonOnlyMember: {
-		Text: "Set the chart value replicas to 3 first",
+		Text:        "Set the chart value replicas to 3 first",
+		OwnEtcdText: "Set " + ReplicasValue(anyOwnEtcd) + " to 3 first",
 	},
 	opsv1alpha1.ReasonStorageInMemory: {
 		Text:    "Replace each member with 'ops replace-member'",
@@ -49,7 +50,8 @@ var Request = Table{
 	},
 	opsv1alpha1.ReasonMembersNotAdmitted: notAdmitted,
 	opsv1alpha1.ReasonNotEnoughSpace: {
-		Text: "Raise the chart value size above what the message names",
+		Text:        "Raise the chart value size above what the message names",
+		OwnEtcdText: "Raise spec.storage.size above what the message names" + byAdministrator,
 	},
 	opsv1alpha1.ReasonFollowsGit: {
 		Text:    "Commit the change instead. If you have",

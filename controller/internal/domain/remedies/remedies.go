@@ -6,10 +6,14 @@
 // the controller's message then gives the remedy.
 package remedies
 
+import "github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
+
 // Remedy is what a user has to do about a reason.
 type Remedy struct {
 	// Text has no punctuation at its end. The caller adds a colon if a command follows, and otherwise a period.
 	Text string
+	// OwnEtcdText replaces a Text that names a chart value, for a Kubernetes application's own etcd.
+	OwnEtcdText string
 	// Command has the arguments of kubectl. EtcdPlaceholder stands for the name of the etcd.
 	Command string
 	// AddFlag is a flag of the plugin. The operation succeeds if it is repeated with this flag.
@@ -18,6 +22,14 @@ type Remedy struct {
 	DropFlag string
 	// NoRetry means that repeating the same operation does not help, or does harm.
 	NoRetry bool
+}
+
+// For returns the remedy as it applies to an etcd whose spec has this owner.
+func (r Remedy) For(owner observed.SpecOwner) Remedy {
+	if owner.OwnEtcd() && r.OwnEtcdText != "" {
+		r.Text = r.OwnEtcdText
+	}
+	return r
 }
 
 // EtcdPlaceholder stands for the name of the etcd in the command of a remedy.

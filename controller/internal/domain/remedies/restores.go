@@ -3,6 +3,7 @@ package remedies
 import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 )
 
 // Restore has the remedies for the reasons of RestoreJobs. It takes precedence over Job.
@@ -70,7 +71,8 @@ var Restore = Table{
 		NoRetry: true,
 	},
 	backupsv1alpha1.ReasonVersionCannotIsolate: {
-		Text: "Set the chart value version as the message says",
+		Text:        "Set the chart value version as the message says",
+		OwnEtcdText: "Set spec.version as the message says" + byAdministrator,
 	},
 	backupsv1alpha1.ReasonSafetySnapshotFailed: {
 		Text: "Fix the cause in the message. If the current data does not matter, " +
@@ -86,10 +88,12 @@ var Restore = Table{
 		DropFlag: "--pause-control-plane=false",
 	},
 	backupsv1alpha1.ReasonVolumeTooSmall: {
-		Text: "Raise the chart value size, or restore with --storage-size",
+		Text:        "Raise the chart value size, or restore with --storage-size",
+		OwnEtcdText: "Raise spec.storage.size" + byAdministrator,
 	},
 	backupsv1alpha1.ReasonQuotaTooSmall: {
-		Text: RaiseQuota,
+		Text:        RaiseQuotaFor(observed.SpecOwner{}),
+		OwnEtcdText: RaiseQuotaFor(anyOwnEtcd),
 	},
 	backupsv1alpha1.ReasonMembersNotAdmitted: notAdmitted,
 	backupsv1alpha1.ReasonMembersUnschedulable: {

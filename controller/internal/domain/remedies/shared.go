@@ -1,6 +1,9 @@
 package remedies
 
-import "github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
+import (
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
+)
 
 // These sentences are part of the tables, and of the messages of the controllers and of the command "status". They have
 // no punctuation at their end, so that a message can continue them.
@@ -56,8 +59,8 @@ var (
 		NoRetry: true,
 	}
 	DatabaseFull = Remedy{
-		Text: "The database is full (alarm NOSPACE). " + RaiseQuotaOrDeleteKeys +
-			", then run 'ops compact' and 'ops defrag'. See \"Database full\" at " + manual.DatabaseFull,
+		Text:        databaseFullText(observed.SpecOwner{}),
+		OwnEtcdText: databaseFullText(anyOwnEtcd),
 	}
 	ReplaceCorruptMember = Remedy{
 		Text: "A member has different data (alarm CORRUPT). Replace it with 'ops replace-member', " +
@@ -65,7 +68,8 @@ var (
 		Command: showStatus,
 	}
 	scaleUpCluster = Remedy{
-		Text: "The cluster is scaled to zero. Set the chart value replicas to 1 or more",
+		Text:        "The cluster is scaled to zero. Set the chart value replicas to 1 or more",
+		OwnEtcdText: "The cluster is scaled to zero. " + ScaleUpOwnEtcd,
 	}
 	raiseMemory = Remedy{
 		Text: "Raise resources.limits.memory in the controller's chart",

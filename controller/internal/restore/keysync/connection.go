@@ -14,6 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/backoff"
 )
 
@@ -118,6 +119,7 @@ func (c *connection) dial(ctx context.Context) error {
 	}
 	statuses := connector.Statuses(ctx, cluster, hosts)
 	c.health = healthOf(hosts, statuses, members.ClusterID(cluster))
+	c.health.specOwner = cozystack.SpecOwnerOf(cluster)
 
 	host, found := c.chooseHost(hosts, statuses)
 	if !found {

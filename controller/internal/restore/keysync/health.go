@@ -31,6 +31,8 @@ type clusterHealth struct {
 	full bool
 	// corruption is the advice for the alarm CORRUPT.
 	corruption remedies.AlarmAdvice
+	// specOwner decides where the quota is raised.
+	specOwner observed.SpecOwner
 }
 
 // healthOf summarizes the answers of the members. Each status belongs to the host at the same index.
@@ -81,7 +83,7 @@ func (h clusterHealth) alarm() (reason, message string) {
 	case h.full:
 		return backupsv1alpha1.ReasonQuotaTooSmall,
 			"the running etcd is full (alarm NOSPACE) and refuses all writes. " +
-				remedies.RaiseQuotaToClearAlarm + ". " +
+				remedies.ClearAlarmFor(h.specOwner) + ". " +
 				"If much of the database is unused, an EtcdOpsRequest of type Defragment does too. " +
 				"Then create a new RestoreJob"
 	}

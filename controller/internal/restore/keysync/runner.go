@@ -280,6 +280,7 @@ func (c *connection) preview(
 		databaseBytes:     c.health.databaseBytes,
 		inUseBytes:        c.health.inUseBytes,
 		quotaBytes:        quota,
+		specOwner:         c.health.specOwner,
 		keepRunning:       req.KeepRunning,
 		needsPause:        s.allPrefixes || s.moved,
 		undelete:          req.Selection.Undeletes(),

@@ -7,6 +7,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -50,6 +52,8 @@ type limits struct {
 	databaseBytes int64
 	inUseBytes    int64
 	quotaBytes    int64
+	// specOwner decides where the quota is raised.
+	specOwner observed.SpecOwner
 
 	// keepRunning is true if API servers run during the restore.
 	keepRunning bool
@@ -164,12 +168,14 @@ func (l limits) checkQuota(diff *Diff) *checkpoint.Refusal {
 	if dataFit {
 		alternative = ", or defragment the members"
 	}
+	raise := remedies.ForOwner(l.specOwner,
+		"Raise the EtcdCluster's spec.options.quotaBackendBytes (chart value quotaBackendBytes)",
+		"Raise spec.options.quotaBackendBytes")
 	return refuse(backupsv1alpha1.ReasonQuotaTooSmall,
 		"the database would grow to %d bytes, with %d in use. It must stay below the quota that the members run with "+
 			"(%d), with at most %d%% of that in use. Beyond the quota etcd refuses the writes of all control planes. "+
-			"Raise the EtcdCluster's spec.options.quotaBackendBytes (chart value quotaBackendBytes) to at least %d "+
-			"and wait for the rollout%s",
-		grownFile, grownInUse, l.quotaBytes, maxQuotaPercent, neededQuota, alternative)
+			"%s to at least %d and wait for the rollout%s",
+		grownFile, grownInUse, l.quotaBytes, maxQuotaPercent, raise, neededQuota, alternative)
 }
 
 // checkSafeWhileRunning refuses writes that are too risky, or too many, for running controllers.

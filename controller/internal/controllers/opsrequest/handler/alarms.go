@@ -134,7 +134,7 @@ func (h *Context) DatabaseFull() *Refusal {
 		if !Fits(size, m.RunningQuota()) {
 			return Refuse(opsv1alpha1.ReasonDatabaseFull, "etcd has raised the NOSPACE alarm and rejects writes: "+
 				"the database of member %s has %d bytes, with a quota of %d. %s",
-				m.Name, size, m.RunningQuota(), remedies.FreeSpaceWithRequests)
+				m.Name, size, m.RunningQuota(), remedies.FreeSpaceFor(h.SpecOwner()))
 		}
 	}
 	return nil

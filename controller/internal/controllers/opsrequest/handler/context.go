@@ -22,6 +22,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
@@ -51,6 +52,9 @@ type Context struct {
 	// Timeout is how long the change of one member may take.
 	Timeout time.Duration
 }
+
+// SpecOwner returns who owns the spec of the EtcdCluster, which decides how a remedy changes it.
+func (h *Context) SpecOwner() observed.SpecOwner { return cozystack.SpecOwnerOf(h.Cluster) }
 
 // Dependencies are the clients and services that handlers use.
 type Dependencies struct {

@@ -17,6 +17,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
@@ -96,8 +97,9 @@ func refuseFullDatabase(ctx context.Context, rc *steps.Context) error {
 	}
 	return fault.Terminalf(backupsv1alpha1.ReasonSafetySnapshotFailed, "no safety snapshot can be taken, "+
 		"because the database is full (alarm NOSPACE) and no member is ready. The members have all data. "+
-		remedies.RaiseQuotaToClearAlarm+"; or, to discard what the Backup does not have, "+
-		"set spec.options.safetySnapshot to false. Then create a new RestoreJob")
+		"%s; or, to discard what the Backup does not have, "+
+		"set spec.options.safetySnapshot to false. Then create a new RestoreJob",
+		remedies.ClearAlarmFor(cozystack.SpecOwnerOf(rc.Cluster)))
 }
 
 // databaseFull reports whether a quorum of members answers, and each has the alarm NOSPACE and no other. Such members

@@ -45,10 +45,12 @@ const (
 	// most 1/toleratedFreeShare of its size.
 	toleratedFreeBytes = 1 << 20
 	toleratedFreeShare = 20
-
-	growVolumeRemedy = "Raise spec.storage.size (chart value size), wait for the VolumeExpansion, " +
-		"and create another request"
 )
+
+func growVolumeRemedy(h *handler.Context) string {
+	raise := remedies.ForOwner(h.SpecOwner(), "Raise spec.storage.size (chart value size)", "Raise spec.storage.size")
+	return raise + ", wait for the VolumeExpansion, and create another request"
+}
 
 // needsRestartFirst reports whether the member's clients are still to be moved away. A member that does not respond may
 // be defragmenting for another client, so the request waits for it instead. Under NOSPACE, no client can write anyway,
@@ -101,7 +103,7 @@ func defragmentMember(ctx context.Context, h *handler.Context, m *handler.Member
 			"the database of member %s has not shrunk: it has %d bytes, of which %d are free. "+
 				"The remaining members were not changed. The member's log has the cause. "+
 				"If it is \"no space left on device\": %s",
-			m.Name, after.DBSize, after.DBSize-after.DBInUse, growVolumeRemedy)
+			m.Name, after.DBSize, after.DBSize-after.DBInUse, growVolumeRemedy(h))
 	}
 
 	m.Done = true
@@ -127,11 +129,12 @@ func outOfMemory(h *handler.Context) *handler.Refusal {
 	if memory := killed.Spec.Resources.Limits.Memory(); !memory.IsZero() {
 		limit = "a memory limit of " + memory.String()
 	}
+	raise := remedies.ForOwner(h.SpecOwner(),
+		"Raise the memory in spec.resources (chart value resources.memory)", "Raise the memory in spec.resources")
 	return handler.Refuse(opsv1alpha1.ReasonOutOfMemory,
 		"member %s was OOM-killed during the defragmentation, with %s and a database of %d bytes, "+
-			"and is not tried again. Raise the memory in spec.resources (chart value resources.memory), "+
-			"wait for the VerticalScaling, and create another request",
-		killed.Name, limit, h.LargestDatabase())
+			"and is not tried again. %s, wait for the VerticalScaling, and create another request",
+		killed.Name, limit, h.LargestDatabase(), raise)
 }
 
 // memberStatus queries the member again, to get the current size of its database.
@@ -174,7 +177,7 @@ func startDefragment(ctx context.Context, h *handler.Context, m *handler.Member)
 		return fault.Terminalf(opsv1alpha1.ReasonNotEnoughSpace,
 			"the volume of member %s has no space for a copy of %s (%w). "+
 				"Its database and the remaining members were not changed. %s",
-			m.Name, text.Size(m.Answer.DBInUse), err, growVolumeRemedy)
+			m.Name, text.Size(m.Answer.DBInUse), err, growVolumeRemedy(h))
 	}
 	return fmt.Errorf("defragment member %s: %w", m.Name, err)
 }
@@ -269,7 +272,7 @@ func checkDefragmentSpace(h *handler.Context) *handler.Refusal {
 		if staysFull := h.NoSpace() && !handler.Fits(answer.DBInUse, m.RunningQuota()); staysFull {
 			return handler.Refuse(opsv1alpha1.ReasonDatabaseFull,
 				"a defragmentation would not clear the NOSPACE alarm: member %s uses %d bytes, with a quota of %d. %s",
-				m.Name, answer.DBInUse, m.RunningQuota(), remedies.FreeSpaceWithRequests)
+				m.Name, answer.DBInUse, m.RunningQuota(), remedies.FreeSpaceFor(h.SpecOwner()))
 		}
 
 		capacity := volumeCapacity(m)
@@ -285,7 +288,7 @@ func checkDefragmentSpace(h *handler.Context) *handler.Refusal {
 					"%s for the database, %s for its copy, about %s for the write-ahead log, "+
 					"and the rest for the file system. %s",
 				m.Name, text.Size(withFileSystem), text.Size(capacity),
-				text.Size(answer.DBSize), text.Size(answer.DBInUse), text.Size(answer.WALSize()), growVolumeRemedy)
+				text.Size(answer.DBSize), text.Size(answer.DBInUse), text.Size(answer.WALSize()), growVolumeRemedy(h))
 		}
 	}
 	return nil

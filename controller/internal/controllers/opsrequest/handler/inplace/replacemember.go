@@ -10,6 +10,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
@@ -62,8 +63,8 @@ func admitReplacement(_ context.Context, h *handler.Context) (*handler.Refusal, 
 	}
 	if len(h.Members) == 1 {
 		return handler.Refuse(opsv1alpha1.ReasonOnlyMember,
-			"spec.member: %s is the only member that has the data. Scale to 3 members first (chart value replicas)",
-			m.Name), nil
+			"spec.member: %s is the only member that has the data. Scale to 3 members first, with %s",
+			m.Name, remedies.ReplicasValue(h.SpecOwner())), nil
 	}
 
 	// A CORRUPT alarm refuses the request, unless the replacement is a repair. It is a repair if the member is

@@ -78,7 +78,7 @@ func recoveryUnneeded(h *handler.Context) *handler.Refusal {
 		if m.Answer.HasLeader && h.NoSpace() {
 			return handler.Refuse(opsv1alpha1.ReasonQuorumThere,
 				"etcd has a quorum (member %s sees a leader), but the NOSPACE alarm makes its Pods unready. "+
-					"Nothing was changed. %s", m.Name, remedies.FreeSpaceWithRequests)
+					"Nothing was changed. %s", m.Name, remedies.FreeSpaceFor(h.SpecOwner()))
 		}
 		// No member is ready without a quorum. A ready member that does not respond to the controller may still serve
 		// other clients.
