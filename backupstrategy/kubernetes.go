@@ -32,6 +32,17 @@ func IsReference(b *backupsv1alpha1.Backup) bool {
 	return IsEtcdStrategy(b.Spec.StrategyRef) && IsKubernetesApplication(b.Spec.ApplicationRef)
 }
 
+// kubernetesStrategyKind is the kind of Cozystack's own strategy for Kubernetes applications.
+const kubernetesStrategyKind = "Kubernetes"
+
+// IsOfKubernetesStrategy reports whether Cozystack's own strategy for Kubernetes applications has taken a Backup. This
+// project only shows such a Backup, and never verifies, expires or restores it.
+func IsOfKubernetesStrategy(b *backupsv1alpha1.Backup) bool {
+	strategy := b.Spec.StrategyRef
+	return InStrategyGroup(strategy) && strategy.Kind == kubernetesStrategyKind &&
+		IsKubernetesApplication(b.Spec.ApplicationRef)
+}
+
 // HoldsSnapshot reports whether a Backup has an etcd snapshot of its own.
 func HoldsSnapshot(b *backupsv1alpha1.Backup) bool {
 	return IsEtcdStrategy(b.Spec.StrategyRef) && !IsReference(b)

@@ -42,6 +42,13 @@ func (b *BackupBuilder) WithStrategy(name string) *BackupBuilder {
 	return b
 }
 
+// ByCozystack makes it a Backup that Cozystack's own strategy has taken of a Kubernetes application.
+func (b *BackupBuilder) ByCozystack(application string) *BackupBuilder {
+	b.Of(backupsv1alpha1.KubernetesApplicationKind, application).WithStrategy("cozy-default-kubernetes")
+	b.backup.Spec.StrategyRef.Kind = "Kubernetes"
+	return b.WithArtifact(backupsv1alpha1.BackupArtifact{URI: "velero://cozy-velero/" + b.backup.Name}).Ready()
+}
+
 // TakenAt sets the time of the snapshot.
 func (b *BackupBuilder) TakenAt(t time.Time) *BackupBuilder {
 	b.backup.Spec.TakenAt = metav1.NewTime(t)

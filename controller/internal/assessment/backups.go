@@ -35,6 +35,8 @@ type BackupCache struct {
 	// etcdOfRestoredBackup has the name of the etcd for each Backup that a RestoreJob refers to. The name is "" if the
 	// Backup is of another kind of application.
 	etcdOfRestoredBackup map[client.ObjectKey]string
+	// ofCozystack has each Kubernetes application's newest Backup of Cozystack's own strategy.
+	ofCozystack map[client.ObjectKey]*protectionv1alpha1.Backup
 }
 
 // backupSummary summarizes the Backups of one etcd.
@@ -102,6 +104,7 @@ func (l *loader) newBackupCollector() inventory.Collector[*BackupCache] {
 		inputs:               l.backupCacheInputs(),
 		etcds:                map[client.ObjectKey]*backupSummary{},
 		etcdOfRestoredBackup: map[client.ObjectKey]string{},
+		ofCozystack:          map[client.ObjectKey]*protectionv1alpha1.Backup{},
 	}
 	return inventory.Collector[*BackupCache]{
 		Add: func(backup *backupsv1alpha1.Backup) { l.addBackup(cache, backup) },
@@ -141,6 +144,8 @@ func (l *loader) addBackup(cache *BackupCache, backup *backupsv1alpha1.Backup) {
 		cache.etcds[etcdKey].add(backup, l.clusters[etcdKey])
 	}
 
+	cache.addCozystackBackup(backup)
+
 	backupKey := client.ObjectKeyFromObject(backup)
 	if l.restoresByBackup[backupKey] != nil {
 		cache.etcdOfRestoredBackup[backupKey] = etcdName
@@ -167,6 +172,10 @@ func (l *loader) applyBackups(cache *BackupCache) {
 		if len(summary.windows) > 0 {
 			e.ensureChangeLog().Windows = slices.Clone(summary.windows)
 		}
+	}
+
+	for _, e := range l.etcds {
+		e.cozystackBackup = cache.ofCozystack[client.ObjectKey{Namespace: e.Namespace, Name: e.application}]
 	}
 
 	for backup, etcdName := range cache.etcdOfRestoredBackup {

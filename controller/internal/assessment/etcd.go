@@ -23,6 +23,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/requests"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 )
 
 // Etcd is the assessment of one etcd. Its JSON form is the output of "status -o json".
@@ -85,6 +86,10 @@ type Etcd struct {
 	disrupted bool
 
 	backups backupSummary
+	// application is the Kubernetes application whose own etcd this is, or "".
+	application string
+	// cozystackBackup is that application's newest Backup of Cozystack's own strategy, or nil.
+	cozystackBackup *protectionv1alpha1.Backup
 	// restoreTarget is the cluster that a Backup has to fit. It is nil without an EtcdCluster.
 	restoreTarget *artifact.Target
 	// credentialsProblem says why the last backup had no usable credentials. It is empty after a later Backup.
@@ -129,9 +134,10 @@ func (e *Etcd) WhyNotInspected() string { return e.evidence.WhyNotStored }
 // NeedsAttention reports whether the etcd has a problem.
 func (e *Etcd) NeedsAttention() bool { return len(e.Attention) > 0 }
 
-// Select returns the arguments of a plugin command for this etcd. It adds --etcd if the namespace has other etcds.
+// Select returns the arguments of a plugin command for this etcd. It adds --etcd if the namespace has other etcds, or
+// if the command might otherwise mean the Kubernetes application that owns the etcd.
 func (e *Etcd) Select(args ...string) []string {
-	if e.HasNeighbors {
+	if e.HasNeighbors || cozystack.ApplicationOfEtcdName(e.Name) != "" {
 		return append(slices.Clone(args), "--etcd="+e.Name)
 	}
 	return args

@@ -125,7 +125,7 @@ func (e *Etcd) lineageProblem(reason, cause, beforeRelease string, earlier []str
 
 	plan := "one of its Plans"
 	if len(e.Plans) > 0 {
-		plan = "Plan " + e.Plans[0].Name
+		plan = "Plan " + e.Plans[0].NameToEdit
 	}
 	message := fmt.Sprintf(
 		"%s If that data is no longer needed, %s. "+

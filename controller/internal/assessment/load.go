@@ -29,6 +29,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/requests"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -255,6 +256,7 @@ func (l *loader) addCluster(cluster *etcdv1alpha2.EtcdCluster) {
 	l.clusters[client.ObjectKeyFromObject(cluster)] = fields
 
 	e.lineage = lineage.OfCluster(fields)
+	e.application = cozystack.SpecOwnerOf(cluster).Application
 	e.Health = HealthOf(cluster)
 	e.Replicas = rolloutdiff.Replicas(cluster.Spec)
 	e.ReadyMembers = int(cluster.Status.ReadyMembers)

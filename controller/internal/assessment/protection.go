@@ -17,8 +17,10 @@ import (
 
 // Plan is the summary of a Plan that backs up an etcd.
 type Plan struct {
-	Name  string
-	Class string
+	Name string
+	// NameToEdit is the Plan that advice names, because the user may not edit one that the controller derives.
+	NameToEdit string
+	Class      string
 
 	// problem says why the Plan starts no runs. It is empty if the Plan works.
 	problem  string
@@ -43,6 +45,7 @@ func (l *loader) addPlan(plan *backupsv1alpha1.Plan) {
 func summarizePlan(plan *backupsv1alpha1.Plan) Plan {
 	summary := Plan{
 		Name:             plan.Name,
+		NameToEdit:       plan.NameToEdit(),
 		Class:            plan.Spec.BackupClassName,
 		runs:             dueRunsOf(plan),
 		releasedLineages: plan.Annotations[backupsv1alpha1.AnnotationReleaseLineages],
@@ -137,6 +140,9 @@ func (e *Etcd) backupProblems() []problem {
 func (e *Etcd) protectionProblems() []problem {
 	switch e.Protection {
 	case protectionv1alpha1.NoBackup:
+		if e.isLeftToCozystack() && e.needsScheduledBackups() {
+			return nil // planProblems explains it.
+		}
 		p := newProblem(e.Protection, "No usable Backup has its data.", e.Select("backup", "--wait")...)
 		if e.Health == protectionv1alpha1.Missing || len(e.earlierLineages()) > 0 {
 			// The etcd needs a restore first, which another problem advises.
@@ -174,15 +180,21 @@ func (e *Etcd) planProblems() []problem {
 	if !e.needsScheduledBackups() {
 		return nil
 	}
+	if e.isLeftToCozystack() {
+		return []problem{e.leftToCozystackProblem()}
+	}
 	if len(e.Plans) == 0 {
-		const message = "No Plan backs it up. Create one, as in " + manual.ExamplePlan + "."
-		return []problem{newProblem(protectionv1alpha1.NoPlan, message)}
+		example := manual.ExamplePlan
+		if e.application != "" {
+			example = manual.ExampleKubernetesPlan
+		}
+		return []problem{newProblem(protectionv1alpha1.NoPlan, "No Plan backs it up. Create one, as in "+example+".")}
 	}
 
 	var found []problem
 	for _, plan := range e.Plans {
 		if plan.problem != "" {
-			message := "Plan " + plan.Name + " starts no runs: " + plan.problem
+			message := "Plan " + plan.NameToEdit + " starts no runs: " + plan.problem
 			found = append(found, newProblem(protectionv1alpha1.PlanNotReady, message))
 		}
 	}

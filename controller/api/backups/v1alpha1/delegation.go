@@ -6,6 +6,7 @@ import (
 	"regexp"
 
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 // KubernetesApplicationKind is the kind of a tenant's cluster. Its Plans and jobs are delegated to Plans and jobs of
@@ -60,6 +61,19 @@ func (j *RestoreJob) IsDelegated() bool {
 func (p *Plan) IsDelegated() bool {
 	return meta.FindStatusCondition(p.Status.Conditions, ConditionDelegated) != nil
 }
+
+// NameToEdit returns the Plan on which a user changes this Plan's spec and annotations. If the controller derives this
+// Plan from that of a Kubernetes application, it reverts any edit, so the result is the application's Plan.
+func (p *Plan) NameToEdit() string {
+	owner := metav1.GetControllerOf(p)
+	if owner != nil && owner.Kind == "Plan" && owner.APIVersion == GroupVersion.String() {
+		return owner.Name
+	}
+	return p.Name
+}
+
+// IsDerived reports whether the controller derives a Plan from that of a Kubernetes application.
+func (p *Plan) IsDerived() bool { return p.NameToEdit() != p.Name }
 
 var delegateName = regexp.MustCompile(`^kubernetes-[0-9a-f]{16}$`)
 

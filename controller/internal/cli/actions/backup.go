@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -16,6 +17,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
@@ -29,6 +31,9 @@ func backupCommand(env *command.Env) *cobra.Command {
 		Use:   "backup",
 		Short: "Take a backup",
 		Long: `Create a BackupJob, and print the name of its Backup. Everything else goes to stderr.
+
+If the namespace's only etcd belongs to a Kubernetes application, the command backs up that application. It backs up the etcd
+with --etcd, or if the BackupClass has no Etcd strategy for Kubernetes applications.
 
 Without --class, the BackupClass is that of the etcd's Plan, or else that of its last backup, or else the only one.
 With --wait, the name is printed once the Backup exists, and the exit code is 3 if the backup fails.`,
@@ -58,21 +63,35 @@ With --wait, the name is printed once the Backup exists, and the exit code is 3 
 
 // backup creates a BackupJob and prints its name, which is also the name of its Backup. If class is empty, backup
 // chooses one.
-func (s *session) backup(ctx context.Context, target command.Target, class string) error {
-	target, err := target.Find(ctx, s.client, s.namespace)
+func (s *session) backup(ctx context.Context, selected command.Target, class string) error {
+	target, err := selected.Find(ctx, s.client, s.namespace)
 	if err != nil {
 		return err
+	}
+	if repair := s.repairOfOwnEtcd(ctx, target); repair != "" {
+		s.Notef("%s %s\n\n", terminal.Yellow("Warning:"), terminal.Lines(repair))
+	}
+
+	// Without a flag, an application's own etcd stands in for it, if the class backs up only etcds.
+	var ownEtcd command.Target
+	if selected.Kubernetes == "" {
+		if ownEtcd.Etcd, err = command.OwnEtcdOf(ctx, s.client, s.namespace, target.Kubernetes); err != nil {
+			return err
+		}
 	}
 
 	classOrigin := ""
 	if class == "" {
-		class, classOrigin, err = s.chooseClass(ctx, target)
+		class, classOrigin, err = s.chooseClass(ctx, target, ownEtcd)
 		if err != nil {
 			return err
 		}
 	}
 	if err := s.checkClass(ctx, class); err != nil {
 		return err
+	}
+	if ownEtcd.Etcd != "" && s.servesOnlyEtcds(ctx, class) {
+		target = ownEtcd
 	}
 
 	job := &backupsv1alpha1.BackupJob{
@@ -114,21 +133,27 @@ func (s *session) checkClass(ctx context.Context, name string) error {
 type classSource struct {
 	// origin is the remark that tells the user where the class comes from.
 	origin string
+	of     command.Target
 	find   func(context.Context, command.Target) (sets.Set[string], error)
 }
 
 // chooseClass returns the class for an application, and a remark on where that class comes from. The first source that
-// names any class decides. A source that the user may not list is skipped.
-func (s *session) chooseClass(ctx context.Context, target command.Target) (class, origin string, err error) {
+// names any class decides. A source that the user may not list is skipped. ownEtcd is empty, or the etcd that may stand in
+// for the target.
+func (s *session) chooseClass(ctx context.Context, target, ownEtcd command.Target) (class, origin string, err error) {
 	sources := []classSource{
-		{origin: " (as in its Plan)", find: s.classesOfPlans},
-		{origin: " (as in its last backup)", find: s.classOfLastJob},
-		{find: s.matchingClasses},
+		{origin: " (as in its Plan)", of: target, find: s.classesOfPlans},
+		{origin: " (as in the etcd's Plan)", of: ownEtcd, find: s.classesOfPlans},
+		{origin: " (as in its last backup)", of: target, find: s.classOfLastJob},
+		{origin: " (as in the etcd's last backup)", of: ownEtcd, find: s.classOfLastJob},
+		{of: target, find: s.matchingClasses},
+		{of: ownEtcd, find: s.matchingClasses},
 	}
+	sources = slices.DeleteFunc(sources, func(source classSource) bool { return source.of == command.Target{} })
 
 	lastSourceForbidden := false
 	for _, source := range sources {
-		names, err := source.find(ctx, target)
+		names, err := source.find(ctx, source.of)
 		if err != nil && !apierrors.IsForbidden(err) {
 			return "", "", fmt.Errorf("choose a BackupClass: %w", err)
 		}

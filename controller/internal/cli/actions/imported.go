@@ -16,7 +16,7 @@ import (
 // ClassOf returns the BackupClass that the command backup chooses for an etcd.
 func ClassOf(ctx context.Context, c client.WithWatch, etcd client.ObjectKey) (string, error) {
 	s := &session{client: c, namespace: etcd.Namespace}
-	class, _, err := s.chooseClass(ctx, command.Target{Etcd: etcd.Name})
+	class, _, err := s.chooseClass(ctx, command.Target{Etcd: etcd.Name}, command.Target{})
 	return class, err
 }
 

@@ -89,7 +89,7 @@ func (r *restoration) restoredEtcd(ctx context.Context, named string) string {
 	if named != "" {
 		return ""
 	}
-	application, _ := r.application.Find(ctx, r.client, r.namespace)
+	application, _ := r.findApplication(ctx)
 	return application.Etcd
 }
 

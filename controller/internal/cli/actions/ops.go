@@ -86,7 +86,7 @@ func replaceMemberCommand(env *command.Env) *cobra.Command {
 		Example: "  kubectl cozy-etcd ops replace-member etcd-x7k2p -n tenant-a",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return fmt.Errorf("give exactly one argument: the member to replace. '%s status' lists the choices",
+				return fmt.Errorf("give exactly one argument: the member to replace. '%s status --etcd=NAME' lists the choices",
 					command.Name)
 			}
 			return nil

@@ -48,6 +48,10 @@ type restoration struct {
 
 const restoreHelp = `Restore an etcd, one of its control planes, or a part of one, from a Backup. Everything written there later is lost.
 
+If the namespace's only etcd belongs to a Kubernetes application, the command restores that application. To restore the etcd,
+set --etcd, name one of its Backups, or set an option that only an etcd accepts, such as --method or --control-plane. Among
+several etcds, --control-plane selects the one that has it.
+
 With --to or --to-revision, the change log is applied to the Backup, and the command picks that Backup unless you name one.
 Write a time like ` + moment.Examples + `.
 It needs a zone, which may be "local". "latest" is the end of the log.
@@ -185,6 +189,9 @@ func (r *restoration) run(ctx context.Context, backup kinds.Ref) (err error) {
 	if err := check.RestoreDriver(ctx, r.client, r.backup, r.Now()); err != nil {
 		return err
 	}
+	if err := r.requireOwnEtcdServes(ctx, command.TargetOf(r.backup.Spec.ApplicationRef)); err != nil {
+		return err
+	}
 	r.implyControlPlaneOfFile()
 	if err := r.chooseControlPlane(ctx); err != nil {
 		return err
@@ -286,6 +293,9 @@ func (r *restoration) selectBackup(ctx context.Context, ref kinds.Ref) error {
 	}
 	r.backup = object.(*backupsv1alpha1.Backup)
 
+	if err := command.RefuseCozystackBackup(r.backup, r.hints); err != nil {
+		return err
+	}
 	app := r.backup.Spec.ApplicationRef
 	// The controller would ignore a job for any other kind of application.
 	supported := backupstrategy.IsEtcdApplication(app) || r.delegated()

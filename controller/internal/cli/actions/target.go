@@ -16,6 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/restoreflags"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/joboptions"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -62,10 +63,22 @@ func parseRevisionTarget(text string) (changelog.Target, error) {
 	return changelog.Target{Revision: revision}, nil
 }
 
+// findApplication returns the etcd or the Kubernetes application to restore if the user has named no Backup.
+func (r *restoration) findApplication(ctx context.Context) (command.Target, error) {
+	forApplications := joboptions.NamesForApplications()
+	for name := range r.jobOptions {
+		if !slices.Contains(forApplications, name) {
+			controlPlane, _ := r.jobOptions[restoreflags.ControlPlane].(string)
+			return r.application.FindPreferringEtcd(ctx, r.client, r.namespace, controlPlane)
+		}
+	}
+	return r.application.Find(ctx, r.client, r.namespace)
+}
+
 // chooseBackup sets r.backup if the user has named no Backup. For a Kubernetes application, and for an undelete without
 // a target, it takes the newest Backup. Otherwise it takes the base from which the change log reaches the target.
 func (r *restoration) chooseBackup(ctx context.Context) error {
-	application, err := r.application.Find(ctx, r.client, r.namespace)
+	application, err := r.findApplication(ctx)
 	if err != nil {
 		return err
 	}
@@ -109,14 +122,29 @@ func (r *restoration) chooseReference(ctx context.Context, application command.T
 	if err != nil {
 		return err
 	}
-	if len(references) == 0 {
-		return command.Errorf(command.ExitNotFound,
-			"Kubernetes application %s/%s has no Backup. "+
-				"With one, it can also reach the earlier states that its etcd has recorded: %s",
-			r.namespace, application.Kubernetes, r.hints.Plugin("backup", "--wait", application.Flag()))
+	if len(references) > 0 {
+		r.backup = references[0]
+		return nil
 	}
-	r.backup = references[0]
-	return nil
+
+	// A broken etcd can take no Backup.
+	if err := r.requireOwnEtcdServes(ctx, application); err != nil {
+		return err
+	}
+	name := r.namespace + "/" + application.Kubernetes
+	backUp := r.hints.Plugin("backup", "--wait", application.Flag())
+	ofCozystack, err := application.NewestCozystackBackup(ctx, r.client, r.namespace)
+	if err != nil {
+		return err
+	}
+	if ofCozystack != nil {
+		return command.Errorf(command.ExitNotFound,
+			"Kubernetes application %s has only Cozystack's Backups. To have one for this command next time: %s\n%s",
+			name, backUp, command.RefuseCozystackBackup(ofCozystack, r.hints).Error())
+	}
+	return command.Errorf(command.ExitNotFound,
+		"Kubernetes application %s has no Backup. "+
+			"With one, it can also reach the earlier states that its etcd has recorded: %s", name, backUp)
 }
 
 // printTarget prints the target in the change log and its base, if the restore has a target.

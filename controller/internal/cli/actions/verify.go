@@ -56,6 +56,9 @@ func (s *session) verify(ctx context.Context, ref kinds.Ref) error {
 	if err != nil {
 		return err
 	}
+	if err := command.RefuseCozystackBackup(backup.(*backupsv1alpha1.Backup), s.hints); err != nil {
+		return err
+	}
 	if why := whyNoTestRestore(backup.(*backupsv1alpha1.Backup)); why != "" {
 		return fmt.Errorf("no test restore of %s would run: %s", ref, why)
 	}

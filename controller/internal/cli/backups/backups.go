@@ -47,6 +47,8 @@ func Command(env *command.Env) *cobra.Command {
 			"TYPE is Scheduled, Manual, Base (an extra run that starts a change log), Imported or Safety. " +
 			"A safety snapshot has\nthe state from before the RestoreJob that it names, " +
 			"including the damage that the restore undid.\n" +
+			"The type Cozystack marks the Backups of Cozystack's own Kubernetes strategy. " +
+			"They come last, and are never verified, expired or restored.\n" +
 			"The column CHANGE LOG marks the bases, from which a restore to a time starts.\n" +
 			"\n" +
 			"The forecast uses the controller's own rules on today's Backups. " +
@@ -123,6 +125,8 @@ func (l *listing) readItems(ctx context.Context, c client.Reader) ([]item, error
 		switch {
 		case backupstrategy.IsReference(b):
 			items = append(items, newKubernetesItem(b))
+		case backupstrategy.IsOfKubernetesStrategy(b):
+			items = append(items, newCozystackItem(b))
 		case backupstrategy.IsEtcdApplication(application):
 			// These two fields are most of a Backup's size, and are not needed.
 			b.ManagedFields = nil
@@ -163,9 +167,17 @@ func (l *listing) print(items []item) error {
 	return nil
 }
 
+// byApplicationNewestFirst puts Cozystack's Backups last in their namespace, because scripts restore the first item.
 func byApplicationNewestFirst(a, b item) int {
+	rank := func(i item) int {
+		if i.Type == typeCozystack {
+			return 1
+		}
+		return 0
+	}
 	return cmp.Or(
 		cmp.Compare(a.Namespace, b.Namespace),
+		cmp.Compare(rank(a), rank(b)),
 		cmp.Compare(a.Kubernetes, b.Kubernetes),
 		cmp.Compare(a.Etcd, b.Etcd),
 		b.TakenAt.Compare(a.TakenAt),

@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"cmp"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -22,6 +23,9 @@ import (
 // incomplete is the verification of a Backup without a status, which cannot be restored whatever its labels say.
 const incomplete = "Incomplete"
 
+// typeCozystack is the type of a Backup of Cozystack's own strategy for Kubernetes applications.
+const typeCozystack = "Cozystack"
+
 // item is one Backup. Its JSON form is the output of "backups -o json".
 type item struct {
 	Namespace    string    `json:"namespace"`
@@ -31,7 +35,7 @@ type item struct {
 	SizeBytes    int64     `json:"sizeBytes"`
 	Verification string    `json:"verification"`
 	HalfRestored bool      `json:"halfRestored,omitempty"`
-	// Type says how the Backup came about: Scheduled, Manual, Base, Imported or Safety.
+	// Type says how the Backup came about: Scheduled, Manual, Base, Imported, Safety or Cozystack.
 	Type string `json:"type"`
 	// SafetyFor names the RestoreJob that took a safety snapshot.
 	SafetyFor string `json:"safetyFor,omitempty"`
@@ -48,7 +52,7 @@ type item struct {
 	Base *changeLogBase `json:"base,omitempty"`
 	// CurrentLineage says whether the running cluster has the Backup's lineage. It is nil if there is no cluster.
 	CurrentLineage *bool `json:"currentLineage,omitempty"`
-	// Retention is nil if the user may not read the objects that retention depends on.
+	// Retention is nil if the user may not read the objects that retention depends on, and for Cozystack's Backups.
 	Retention *retentionpolicy.Verdict `json:"retention,omitempty"`
 
 	uid string
@@ -83,6 +87,22 @@ func newKubernetesItem(b *backupsv1alpha1.Backup) item {
 		TakenAt:      b.Spec.TakenAt.UTC(),
 		Verification: b.Labels[backupsv1alpha1.LabelSourceVerification],
 		Retention:    &retentionpolicy.Verdict{Reason: kept},
+	}
+}
+
+// newCozystackItem describes a Backup of Cozystack's own strategy for Kubernetes applications.
+func newCozystackItem(b *backupsv1alpha1.Backup) item {
+	verification := "None"
+	if b.Status.Phase != backupsv1alpha1.BackupReady {
+		verification = cmp.Or(string(b.Status.Phase), incomplete)
+	}
+	return item{
+		Namespace:    b.Namespace,
+		Name:         b.Name,
+		Type:         typeCozystack,
+		Kubernetes:   b.Spec.ApplicationRef.Name,
+		TakenAt:      b.Spec.TakenAt.UTC(),
+		Verification: verification,
 	}
 }
 

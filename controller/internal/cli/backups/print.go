@@ -57,9 +57,13 @@ func printTable(t *terminal.Terminal, items []item, namespace string, now time.T
 	table.KeepColumnIf("MIRROR", slices.ContainsFunc(items, func(i item) bool { return i.Mirror != "" }))
 	table.Print()
 
-	if anyOfKubernetes {
+	if slices.ContainsFunc(items, func(i item) bool { return i.Kubernetes != "" && i.Type != typeCozystack }) {
 		t.Notef("\nA Backup of a Kubernetes application refers to a Backup of the whole etcd. " +
 			"It shows that Backup's verification, and has no size or lineage of its own.\n")
+	}
+	if slices.ContainsFunc(items, func(i item) bool { return i.Type == typeCozystack }) {
+		t.Notef("\nA Backup of the type Cozystack was taken by Cozystack's Kubernetes strategy, " +
+			"and only Cozystack restores it. cozy-etcd neither verifies nor deletes it.\n")
 	}
 }
 

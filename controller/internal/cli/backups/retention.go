@@ -95,7 +95,8 @@ func (r *retentionInputs) forecast(
 		}
 		policy, err := r.policyOf(plan)
 		if err != nil {
-			env.Notef("Warning: the retention policy of Plan %s/%s is invalid: %s\n", plan.Namespace, plan.Name, err)
+			env.Notef("Warning: the retention policy of Plan %s/%s is invalid: %s\n",
+				plan.Namespace, plan.NameToEdit(), err)
 		}
 		forecast.Policies[plan.Name] = policy
 	}

@@ -213,7 +213,7 @@ func checkDestinations(r *result, e *fleet.Etcd, entries map[string]classEntry) 
 		entry, found := entries[plan.Class]
 		if !found {
 			r.failf("Plan %s/%s: BackupClass %q does not exist or has no entry for kind Etcd. "+
-				"Create it, or correct backupClassName.", e.Namespace, plan.Name, plan.Class)
+				"Create it, or correct backupClassName.", e.Namespace, plan.NameToEdit, plan.Class)
 			continue
 		}
 		// checkClasses has reported the missing or invalid strategy.
@@ -226,7 +226,7 @@ func checkDestinations(r *result, e *fleet.Etcd, entries map[string]classEntry) 
 		application := backupstrategy.Application(command.Application(e.Name), e.Namespace, noChartValues)
 		destination, err := backupstrategy.Render(entry.strategy.Spec.Template, application, entry.parameters)
 		if err != nil {
-			r.failf("Plan %s/%s: %s. Correct strategy %s.", e.Namespace, plan.Name, err, entry.strategy.Name)
+			r.failf("Plan %s/%s: %s. Correct strategy %s.", e.Namespace, plan.NameToEdit, err, entry.strategy.Name)
 			continue
 		}
 		secrets = append(secrets, client.ObjectKey{Namespace: e.Namespace, Name: destination.CredentialsSecretName})

@@ -26,7 +26,7 @@ func (e *Env) AddTargetFlags(cmd *cobra.Command, t *Target) {
 	e.AddEtcdFlag(cmd, &t.Etcd)
 	cmd.Flags().StringVar(&t.Kubernetes, "kubernetes", "",
 		"The `name` of a Kubernetes application, in place of an etcd "+
-			"(default: the only one of a namespace without an etcd)")
+			"(default: the one that owns the namespace's only etcd, or the only one of a namespace without an etcd)")
 	cobra.CheckErr(cmd.RegisterFlagCompletionFunc("kubernetes", e.Complete(kubernetesNames)))
 	cmd.MarkFlagsMutuallyExclusive("etcd", "kubernetes")
 }
@@ -66,19 +66,38 @@ func (t Target) Ref() corev1.TypedLocalObjectReference {
 	return ref
 }
 
-// Find fills in an empty target with the namespace's only etcd. If the namespace has no etcd, it takes the only
-// Kubernetes application.
+// Find fills in an empty target with the namespace's only etcd. If that is the own etcd of a Kubernetes application,
+// it takes that application. If the namespace has no etcd, it takes the only Kubernetes application.
 func (t Target) Find(ctx context.Context, r client.Reader, namespace string) (Target, error) {
+	const anyControlPlane = ""
+	found, err := t.FindPreferringEtcd(ctx, r, namespace, anyControlPlane)
+	if err != nil || t.Etcd != "" || found.Etcd == "" {
+		return found, err
+	}
+	application, err := applicationOwning(ctx, r, namespace, found.Etcd)
+	if application != "" {
+		return Target{Kubernetes: application}, nil
+	}
+	return found, err
+}
+
+// FindPreferringEtcd is like Find, for a command with options that only an etcd accepts. It takes an application's own
+// etcd, and not the application. controlPlane is the value of --control-plane, which decides among several etcds.
+func (t Target) FindPreferringEtcd(
+	ctx context.Context, r client.Reader, namespace, controlPlane string,
+) (Target, error) {
 	if t.Kubernetes != "" {
 		return t, nil
 	}
-	etcd, etcdErr := FindEtcd(ctx, r, namespace, t.Etcd)
+	etcd, etcdErr := FindEtcdOf(ctx, r, namespace, t.Etcd, controlPlane)
 	if etcdErr == nil {
 		return Target{Etcd: etcd}, nil
 	}
-	// The name is invalid, or the namespace has several etcds. Either way, the user has to name one.
-	if ExitCode(etcdErr) == ExitUsage {
+	if t.Etcd != "" {
 		return Target{}, etcdErr
+	}
+	if hasSeveralEtcds := ExitCode(etcdErr) == ExitUsage; hasSeveralEtcds {
+		return Target{}, offerApplications(ctx, r, namespace, etcdErr)
 	}
 
 	// If the applications cannot be listed either, the error about etcds is enough.
@@ -95,6 +114,24 @@ func (t Target) Find(ctx context.Context, r client.Reader, namespace string) (Ta
 		return Target{}, fmt.Errorf("%w. For a cluster on an ancestor's etcd, set --kubernetes", etcdErr)
 	}
 	return Target{}, etcdErr
+}
+
+// offerApplications adds --kubernetes to the error about several etcds, if the namespace has Kubernetes applications.
+func offerApplications(ctx context.Context, r client.Reader, namespace string, severalEtcds error) error {
+	// What cannot be read only shortens the advice.
+	known, _ := kubernetesNames(ctx, r, namespace)
+	applications := sets.New(known...)
+	etcds, _ := etcdNames(ctx, r, namespace)
+	for _, etcd := range etcds {
+		if application, _ := applicationOwning(ctx, r, namespace, etcd); application != "" {
+			applications.Insert(application)
+		}
+	}
+	if len(applications) == 0 {
+		return severalEtcds
+	}
+	return fmt.Errorf("%w, or a Kubernetes application with --kubernetes: %s",
+		severalEtcds, strings.Join(sets.List(applications), ", "))
 }
 
 // References returns the usable Backups of a Kubernetes application, newest first. Such a Backup is a reference to a

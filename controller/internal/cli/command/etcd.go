@@ -3,6 +3,8 @@ package command
 import (
 	"cmp"
 	"context"
+	"path"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -15,6 +17,8 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // AddEtcdFlag adds --etcd to a command. Pass its value to FindEtcd.
@@ -26,6 +30,13 @@ func (e *Env) AddEtcdFlag(cmd *cobra.Command, name *string) {
 // FindEtcd returns name if that is set, and otherwise the name of the namespace's only etcd. The etcd's EtcdCluster
 // need not exist.
 func FindEtcd(ctx context.Context, r client.Reader, namespace, name string) (string, error) {
+	const anyControlPlane = ""
+	return FindEtcdOf(ctx, r, namespace, name, anyControlPlane)
+}
+
+// FindEtcdOf is like FindEtcd. Of several etcds, it returns the one with a control plane, which is NAME,
+// NAMESPACE/NAME or empty.
+func FindEtcdOf(ctx context.Context, r client.Reader, namespace, name, controlPlane string) (string, error) {
 	if name != "" {
 		if !backupsv1alpha1.PossibleName(name) {
 			return "", Errorf(ExitUsage, "--etcd %q is not the name of an object", name)
@@ -40,11 +51,69 @@ func FindEtcd(ctx context.Context, r client.Reader, namespace, name string) (str
 	if len(names) == 0 {
 		return "", noEtcdError(ctx, r, namespace)
 	}
+	if len(names) > 1 && controlPlane != "" {
+		using, err := etcdsUsedBy(ctx, r, namespace, names, controlPlane)
+		if err != nil {
+			return "", err
+		}
+		if len(using) == 1 {
+			return using[0], nil
+		}
+		return "", Errorf(ExitUsage,
+			"namespace %s has several etcds: %s. --control-plane %q is not on exactly one of them. Select one with --etcd",
+			namespace, strings.Join(names, ", "), controlPlane)
+	}
 	if len(names) > 1 {
 		return "", Errorf(ExitUsage, "namespace %s has several etcds: %s. Select one with --etcd",
 			namespace, strings.Join(names, ", "))
 	}
 	return names[0], nil
+}
+
+// etcdsUsedBy returns those of some etcds that have a control plane of this name. A tenant may not read Kamaji's objects,
+// and a deleted control plane has none. The newest Backup that lists the control plane then decides.
+func etcdsUsedBy(
+	ctx context.Context, r client.Reader, namespace string, etcds []string, controlPlane string,
+) ([]string, error) {
+	selector := strings.Trim(controlPlane, "/ ")
+	isSelected := func(qualified string) bool { return qualified == selector || path.Base(qualified) == selector }
+
+	var using []string
+	finder := &kamaji.Finder{Reader: deps.Uncached{Reader: r}}
+	for _, etcd := range etcds {
+		_, current, err := finder.ControlPlanes(ctx, namespace, etcd)
+		if apierrors.IsForbidden(err) {
+			break
+		}
+		if err != nil {
+			return nil, err
+		}
+		for i := range current {
+			if isSelected(kamaji.QualifiedName(&current[i])) {
+				using = append(using, etcd)
+			}
+		}
+	}
+	if len(using) > 0 {
+		return sortedUnique(using), nil
+	}
+
+	newestByControlPlane := map[string]backupsv1alpha1.BackupSpec{}
+	err := Each(ctx, r, &backupsv1alpha1.BackupList{}, func(b *backupsv1alpha1.Backup) {
+		if !slices.Contains(etcds, TargetOf(b.Spec.ApplicationRef).Etcd) {
+			return
+		}
+		listed, _ := backupstrategy.ControlPlanesOf(b)
+		for _, name := range validNamesOf(listed) {
+			if isSelected(name) && b.Spec.TakenAt.After(newestByControlPlane[name].TakenAt.Time) {
+				newestByControlPlane[name] = b.Spec
+			}
+		}
+	}, client.InNamespace(namespace))
+	for _, newest := range newestByControlPlane {
+		using = append(using, newest.ApplicationRef.Name)
+	}
+	return sortedUnique(using), err
 }
 
 // noEtcdError returns the error for a namespace without an etcd. If the namespace has Kubernetes applications, the

@@ -84,11 +84,23 @@ func (s *session) parseInputs(
 		s.repeatedArgs = append(s.repeatedArgs, "--at="+in.String())
 	}
 
-	s.log, err = s.sourceOptions.OpenLog(ctx, s.env)
+	if err := s.refuseCozystackBase(ctx, args); err != nil {
+		return nil, nil, err
+	}
+	s.log, err = s.sourceOptions.OpenLog(ctx, s.env, s.controlPlane)
 	if err != nil {
 		return nil, nil, err
 	}
 	return s.completeMoments(moments, args, count)
+}
+
+// refuseCozystackBase returns an error if the first argument names a Backup of Cozystack's Kubernetes strategy.
+func (s *session) refuseCozystackBase(ctx context.Context, args []string) error {
+	// OpenLog reports a failure to connect.
+	if c, namespace, err := s.env.Connect(); err == nil && len(args) > 0 {
+		return command.RefuseCozystackBackupNamed(ctx, c, source.BackupName(args[0]), hint.NewScope(s.env.Flags, namespace))
+	}
+	return nil
 }
 
 // completeMoments turns the moments of --at into count inputs. It also uses the first argument, if that is a source.

@@ -19,6 +19,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/recovery"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects/source"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
@@ -38,7 +39,7 @@ func (e *exportRun) openBackup(ctx context.Context, in input) error {
 	if err != nil {
 		return err
 	}
-	backup, err := source.ReadBackup(ctx, c, namespace, source.BackupName(in.arg))
+	backup, err := source.ReadBackup(ctx, c, hint.NewScope(e.env.Flags, namespace), source.BackupName(in.arg))
 	if err != nil {
 		return err
 	}
@@ -174,7 +175,7 @@ func (e *exportRun) refuseHalfRestored() error {
 // refused in any case, so errors only shorten the advice.
 func (e *exportRun) earlierStateAdvice(ctx context.Context) string {
 	if e.log == nil {
-		if e.log, _ = e.sourceOptions.OpenLog(ctx, e.env); e.log == nil {
+		if e.log, _ = e.sourceOptions.OpenLog(ctx, e.env, e.controlPlane); e.log == nil {
 			return ""
 		}
 	}

@@ -102,7 +102,7 @@ func (h *historyRun) run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	h.log, err = h.sourceOptions.OpenLog(ctx, h.env)
+	h.log, err = h.sourceOptions.OpenLog(ctx, h.env, h.controlPlane)
 	if err != nil {
 		return err
 	}

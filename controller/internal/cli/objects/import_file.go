@@ -71,7 +71,7 @@ func (f *fileImport) run(ctx context.Context, env *command.Env, options *importe
 		return err
 	}
 	etcd := client.ObjectKey{Namespace: namespace}
-	if etcd.Name, err = command.FindEtcd(ctx, c, namespace, f.etcd); err != nil {
+	if etcd.Name, err = command.FindEtcdOf(ctx, c, namespace, f.etcd, f.controlPlane); err != nil {
 		return err
 	}
 

@@ -32,7 +32,7 @@ func (s *session) awaitReplaceable(ctx context.Context, t *execution.Etcd) (rest
 	remaining, err := s.Await(ctx, obstacle)
 	if remaining != "" {
 		return now, fmt.Errorf("it has not started after %s: %s. See: %s",
-			s.Timeout, remaining, s.Hints(t.EtcdPlan).Plugin("status"))
+			s.Timeout, remaining, s.Hints(t.EtcdPlan).Plugin("status", "--etcd="+t.Name.Name))
 	}
 	return now, err
 }

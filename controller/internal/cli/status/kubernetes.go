@@ -31,7 +31,11 @@ type application struct {
 	ChangeLog    *protectionv1alpha1.ChangeLog `json:"changeLog,omitempty"`
 	Plans        map[string][]metav1.Condition `json:"plans"`
 	Attention    []protectionv1alpha1.Problem  `json:"attention,omitempty"`
-	// Problems has the entries of Attention as text, and the problems of the application's own Plans.
+	// Etcd is nil unless the application has an etcd of its own.
+	Etcd *ownEtcd `json:"etcd,omitempty"`
+	// CozystackBackup is the newest Backup of Cozystack's own strategy, or nil. It does not count for the protection.
+	CozystackBackup *protectionv1alpha1.ApplicationBackup `json:"cozystackBackup,omitempty"`
+	// Problems has the entries of Attention as text, and the problems of the application's own Plans and own etcd.
 	Problems []string `json:"problems,omitempty"`
 
 	// newest describes the Backup that NewestBackup names, or is nil.
@@ -48,11 +52,21 @@ func runKubernetes(ctx context.Context, env *command.Env, namespace string, opts
 	if err != nil {
 		return err
 	}
+	c := &collector{Reader: source.Reader, restConfig: env.RESTConfig, now: source.Now}
+	if err := c.addOwnEtcd(ctx, env, source, app); err != nil {
+		return err
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
 
 	if opts.output == "" {
 		app.print(env.Terminal, source.Now)
 	} else if err := env.PrintAs(opts.output, app); err != nil {
 		return err
+	}
+	for _, message := range c.errors {
+		env.Notef("Not shown: %s\n", message)
 	}
 
 	if len(app.Problems) > 0 {
@@ -92,8 +106,19 @@ func readApplication(ctx context.Context, source fleet.Source, key client.Object
 		app.NewestBackup = app.newest.Name
 	}
 
+	ofCozystack, err := command.Target{Kubernetes: key.Name}.NewestCozystackBackup(ctx, source.Reader, key.Namespace)
+	if err != nil {
+		return nil, err
+	}
+	if ofCozystack != nil {
+		app.CozystackBackup = &protectionv1alpha1.ApplicationBackup{Name: ofCozystack.Name, TakenAt: ofCozystack.Spec.TakenAt}
+	}
+
 	for _, problem := range app.Attention {
 		message := problem.Message
+		if problem.Reason == string(protectionv1alpha1.NoBackup) && app.newest == nil && ofCozystack != nil {
+			message = "It has only Cozystack's Backups, which cozy-etcd neither verifies nor restores."
+		}
 		if len(problem.Command) > 0 {
 			message += " Run: " + source.Hints.In(key.Namespace).Plugin(problem.Command...)
 		}
@@ -170,12 +195,18 @@ func (a *application) printSummary(t *terminal.Terminal, now time.Time) {
 	table.Row("Health:", coloredHealth(a.Health))
 	table.Row("Protection:", coloredProtection(a.Protection))
 	table.Row("Newest Backup:", newest)
+	if backup := a.CozystackBackup; backup != nil {
+		table.Row("Cozystack's Backup:", fmt.Sprintf("%s, %s ago", backup.Name, terminal.Age(now, backup.TakenAt.Time)))
+	}
 	if a.ChangeLog != nil {
 		table.Row("Change log:", formatChangeLog(a.ChangeLog, now))
 	}
 	if !a.NextRun.IsZero() {
 		remaining := terminal.Duration(a.NextRun.Sub(now))
 		table.Row("Next run:", fmt.Sprintf("in %s (%s)", remaining, text.Time(a.NextRun.Time)))
+	}
+	if a.Etcd != nil {
+		table.Row("Own etcd:", fmt.Sprintf("%s, %s. See: %s", a.Etcd.Name, a.Etcd.Health, a.Etcd.statusCommand))
 	}
 	table.Print()
 }

@@ -146,8 +146,9 @@ func (c *collector) noteFailure(what string, err error) {
 	}
 }
 
-// readReport reads the whole report. It asks the members first, because the assessment depends on their answers.
-func (c *collector) readReport(
+// readAssessment reads the part of a report from which its problems follow. It asks the members first, because the
+// assessment depends on their answers.
+func (c *collector) readAssessment(
 	ctx context.Context, env *command.Env, source fleet.Source, key client.ObjectKey,
 ) (*report, error) {
 	r := newReport(key)
@@ -169,6 +170,17 @@ func (c *collector) readReport(
 	// already names the same cause.
 	if why := r.WhyNotInspected(); why != "" && r.Health != protectionv1alpha1.HealthUnknown {
 		c.errors = append(c.errors, "problems with certificates: "+why)
+	}
+	return r, nil
+}
+
+// readReport reads the whole report.
+func (c *collector) readReport(
+	ctx context.Context, env *command.Env, source fleet.Source, key client.ObjectKey,
+) (*report, error) {
+	r, err := c.readAssessment(ctx, env, source, key)
+	if err != nil {
+		return nil, err
 	}
 
 	c.readControlPlanes(ctx, r)

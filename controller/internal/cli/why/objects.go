@@ -93,6 +93,9 @@ func (w *walker) describePlan(ctx context.Context, f *Finding, plan *backupsv1al
 		w.adviseOnCondition(f, condition, etcd, remedies.Plan)
 	}
 	w.describeChangeLog(f, plan)
+	if plan.IsDerived() {
+		f.addDetail("It is a copy of Plan " + plan.NameToEdit() + ". Make any change there: an edit of the copy is reverted.")
+	}
 
 	// A restore or a request can cause a skipped run. So can the Plan's last job, which is explained below.
 	lastRun := kinds.Condition(plan.Status.Conditions, backupsv1alpha1.ConditionLastRun)

@@ -189,7 +189,7 @@ func agreeOnOneLog(plans []planSettings, state changelogstate.State) {
 		if p.Enabled && !p.destination.EqualButForSecret(plans[0].destination) {
 			p.Enabled = false
 			p.problem = fmt.Sprintf("an etcd has one change log, and Plan %q stores it in another destination: "+
-				"use the same BackupClass, or enable the log on only one of the two Plans", plans[0].plan.Name)
+				"use the same BackupClass, or enable the log on only one of the two Plans", plans[0].plan.NameToEdit())
 		}
 	}
 }

@@ -254,13 +254,13 @@ func (e *observedEtcd) whyTrimmingPaused() string {
 	for _, p := range e.plans {
 		switch {
 		case p.invalid():
-			return fmt.Sprintf("the settings of Plan %q are invalid", p.plan.Name)
+			return fmt.Sprintf("the settings of Plan %q are invalid", p.plan.NameToEdit())
 		case p.Enabled && p.Retention == 0:
-			return fmt.Sprintf("Plan %q enables the log without it", p.plan.Name)
+			return fmt.Sprintf("Plan %q enables the log without it", p.plan.NameToEdit())
 		case p.Enabled && p.rulesInvalid:
-			return fmt.Sprintf("the retention rules of Plan %q are invalid", p.plan.Name)
+			return fmt.Sprintf("the retention rules of Plan %q are invalid", p.plan.NameToEdit())
 		case p.Enabled && p.dryRun:
-			return fmt.Sprintf("the retention rules of Plan %q are a dry run", p.plan.Name)
+			return fmt.Sprintf("the retention rules of Plan %q are a dry run", p.plan.NameToEdit())
 		}
 	}
 	if e.cluster == nil {

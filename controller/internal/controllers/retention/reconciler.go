@@ -78,8 +78,8 @@ func updateStatus(
 	plan *backupsv1alpha1.Plan, s Observed, rc *reconcileContext, decision Decision, _ status.Conditions,
 ) {
 	conditions := status.Conditions{List: &plan.Status.Conditions, Generation: plan.Generation}
-	setUnmanagedCondition(conditions, rc.unmanaged)
-	setLogHeldCondition(conditions, rc.logHolder)
+	setUnmanagedCondition(conditions, rc.unmanaged, planToEdit(plan))
+	setLogHeldCondition(conditions, rc.logHolder, planToEdit(plan))
 	if decision.Err != nil {
 		return
 	}
@@ -91,8 +91,8 @@ func updateStatus(
 	setExceptionsCondition(conditions, s)
 }
 
-func setUnmanagedCondition(conditions status.Conditions, counts unmanagedCounts) {
-	reason, message := counts.describe()
+func setUnmanagedCondition(conditions status.Conditions, counts unmanagedCounts, plan string) {
+	reason, message := counts.describe(plan)
 	if reason == "" {
 		meta.RemoveStatusCondition(conditions.List, backupsv1alpha1.ConditionUnmanagedBackups)
 		return
@@ -100,13 +100,13 @@ func setUnmanagedCondition(conditions status.Conditions, counts unmanagedCounts)
 	conditions.Set(backupsv1alpha1.ConditionUnmanagedBackups, metav1.ConditionTrue, reason, "%s", message)
 }
 
-func setLogHeldCondition(conditions status.Conditions, holder *retentionpolicy.Candidate) {
+func setLogHeldCondition(conditions status.Conditions, holder *retentionpolicy.Candidate, plan string) {
 	if holder == nil {
 		meta.RemoveStatusCondition(conditions.List, backupsv1alpha1.ConditionChangeLogHeld)
 		return
 	}
 	conditions.Set(backupsv1alpha1.ConditionChangeLogHeld, metav1.ConditionTrue, backupsv1alpha1.ReasonBaseKept,
-		"%s", describeLogHolder(*holder))
+		"%s", describeLogHolder(*holder, plan))
 }
 
 func setRetentionCondition(conditions status.Conditions, decision Decision) {

@@ -28,8 +28,11 @@ func (u unmanagedCounts) add(backup *backupsv1alpha1.Backup, exemption retention
 	u[exemption]++
 }
 
+// planToEdit names the Plan that a user has to edit, in the messages of a Plan's conditions.
+func planToEdit(plan *backupsv1alpha1.Plan) string { return "Plan " + plan.NameToEdit() }
+
 // describe returns the reason and message of the condition UnmanagedBackups. Both are empty if no Backup was counted.
-func (u unmanagedCounts) describe() (reason, message string) {
+func (u unmanagedCounts) describe(plan string) (reason, message string) {
 	exemptions := slices.SortedFunc(maps.Keys(u), func(a, b retentionpolicy.Exemption) int {
 		return strings.Compare(a.Reason+a.Subject, b.Reason+b.Subject)
 	})
@@ -41,7 +44,7 @@ func (u unmanagedCounts) describe() (reason, message string) {
 	details := make([]string, 0, len(exemptions))
 	for _, exemption := range exemptions {
 		total += u[exemption]
-		details = append(details, fmt.Sprintf("%d %s", u[exemption], explainExemption(exemption)))
+		details = append(details, fmt.Sprintf("%d %s", u[exemption], explainExemption(exemption, plan)))
 	}
 	message = fmt.Sprintf("No retention rule applies to %s: %s",
 		text.Count(total, "Backup"), strings.Join(details, "; "))
@@ -49,7 +52,7 @@ func (u unmanagedCounts) describe() (reason, message string) {
 }
 
 // explainExemption says why some Backups are unmanaged, and what a user can do about it. The text follows their number.
-func explainExemption(exemption retentionpolicy.Exemption) string {
+func explainExemption(exemption retentionpolicy.Exemption, plan string) string {
 	switch exemption.Reason {
 	case backupsv1alpha1.ReasonNotAdopted:
 		return fmt.Sprintf("imported (to adopt a Backup, remove its label %s)", backupsv1alpha1.LabelImported)
@@ -57,8 +60,8 @@ func explainExemption(exemption retentionpolicy.Exemption) string {
 		return fmt.Sprintf("kept for the failed RestoreJob %q (delete that job once the failure is resolved)",
 			exemption.Subject)
 	case backupsv1alpha1.ReasonEarlierLineage:
-		return fmt.Sprintf("of an earlier lineage (if its data is no longer needed, annotate this Plan with %s=%s)",
-			backupsv1alpha1.AnnotationReleaseLineages, exemption.Subject)
+		return fmt.Sprintf("of an earlier lineage (if its data is no longer needed, annotate %s with %s=%s)",
+			plan, backupsv1alpha1.AnnotationReleaseLineages, exemption.Subject)
 	default:
 		return fmt.Sprintf("of Plan %q, which this application no longer has "+
 			"(recreate it, or annotate each Backup with %s=true or false)",
@@ -67,7 +70,7 @@ func explainExemption(exemption retentionpolicy.Exemption) string {
 }
 
 // describeLogHolder returns the message of the condition ChangeLogHeld.
-func describeLogHolder(holder retentionpolicy.Candidate) string {
+func describeLogHolder(holder retentionpolicy.Candidate, plan string) string {
 	var effect string
 	switch {
 	case holder.MayBeImportedBase:
@@ -78,6 +81,6 @@ func describeLogHolder(holder retentionpolicy.Candidate) string {
 		effect = "is manual, and keeps"
 	}
 	return fmt.Sprintf("Backup %s %s the change log from %s on, past the Plan's retention. "+
-		"To free the space, set changeLog.retention, or annotate the Backup with %s=true",
-		holder.Name, effect, text.Date(holder.TakenAt), backupsv1alpha1.AnnotationRemove)
+		"To free the space, set changeLog.retention on %s, or annotate the Backup with %s=true",
+		holder.Name, effect, text.Date(holder.TakenAt), plan, backupsv1alpha1.AnnotationRemove)
 }

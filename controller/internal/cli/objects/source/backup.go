@@ -18,6 +18,7 @@ import (
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
@@ -45,15 +46,16 @@ func (o Options) openBackup(ctx context.Context, env *command.Env, name string) 
 	if err != nil {
 		return nil, fmt.Errorf("%q is not a file, and cannot be read as a Backup: %w", name, err)
 	}
-	backup, err := ReadBackup(ctx, c, namespace, name)
+	backup, err := ReadBackup(ctx, c, hint.NewScope(env.Flags, namespace), name)
 	if err != nil {
 		return nil, err
 	}
 	return o.fetch(ctx, env, c, backup)
 }
 
-// ReadBackup returns a Backup that has a snapshot of its own.
-func ReadBackup(ctx context.Context, c client.Reader, namespace, name string) (*backupsv1alpha1.Backup, error) {
+// ReadBackup returns a Backup that has a snapshot of its own, from the namespace of hints.
+func ReadBackup(ctx context.Context, c client.Reader, hints hint.Scope, name string) (*backupsv1alpha1.Backup, error) {
+	namespace := hints.Namespace
 	backup := &backupsv1alpha1.Backup{}
 	err := c.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, backup)
 	if apierrors.IsNotFound(err) {
@@ -65,6 +67,9 @@ func ReadBackup(ctx context.Context, c client.Reader, namespace, name string) (*
 		return nil, fmt.Errorf("read Backup %q: %w", name, err)
 	}
 
+	if err := command.RefuseCozystackBackup(backup, hints); err != nil {
+		return nil, err
+	}
 	if backupstrategy.IsReference(backup) {
 		return nil, command.Errorf(command.ExitUsage,
 			"Backup %q is of a Kubernetes application, and has no snapshot of its own. "+

@@ -46,12 +46,21 @@ type Log struct {
 	downloads map[string]*Snapshot
 }
 
-// OpenLog reads the etcd's Backups. It makes no request to the store.
-func (o Options) OpenLog(ctx context.Context, env *command.Env) (*Log, error) {
+// OpenLog reads the etcd's Backups. It makes no request to the store. controlPlane is the value of
+// --control-plane, which decides among several etcds.
+func (o Options) OpenLog(ctx context.Context, env *command.Env, controlPlane string) (*Log, error) {
 	if err := o.checkEndpoint(); err != nil {
 		return nil, err
 	}
-	set, err := bases.Load(ctx, env, o.Etcd)
+	c, namespace, err := env.Connect()
+	if err != nil {
+		return nil, err
+	}
+	etcd, err := command.FindEtcdOf(ctx, c, namespace, o.Etcd, controlPlane)
+	if err != nil {
+		return nil, err
+	}
+	set, err := bases.Load(ctx, env, etcd)
 	if err != nil {
 		return nil, err
 	}

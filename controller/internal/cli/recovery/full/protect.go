@@ -101,7 +101,8 @@ func (s *Steps) awaitProtection(ctx context.Context, t *execution.Etcd) error {
 		return s.protectionObstacle(ctx, t, t.BackupJob)
 	})
 	if remaining != "" {
-		return fmt.Errorf("after %s, %s. See: %s", s.Timeout, remaining, s.Hints(t.EtcdPlan).Plugin("status"))
+		return fmt.Errorf("after %s, %s. See: %s",
+			s.Timeout, remaining, s.Hints(t.EtcdPlan).Plugin("status", "--etcd="+t.Name.Name))
 	}
 	t.Protected = err == nil
 	return err
