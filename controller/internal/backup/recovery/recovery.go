@@ -313,6 +313,8 @@ var bookkeepingPrefixes = []string{
 	corev1.LastAppliedConfigAnnotation,
 	fluxv2.AnnotationReconcile,
 	fluxv2.AnnotationForce,
+	kamaji.AnnotationCozystackReplicasBefore,
+	kamaji.AnnotationCozystackSuspended,
 	"cozy-etcd.io/",
 }
 

@@ -16,6 +16,7 @@ import (
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/flux"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/helm"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
@@ -116,7 +117,9 @@ func (b *builder) readHelmRelease(
 
 	// A restore suspends the HelmRelease only until the restore ends, so the document leaves that suspension out. It
 	// keeps any other suspension, which may hold back a spec that must not run.
-	suspendedByRestore := whole.GetAnnotations()[backupsv1alpha1.AnnotationSuspendedBy] != ""
+	annotations := whole.GetAnnotations()
+	suspendedByRestore := annotations[backupsv1alpha1.AnnotationSuspendedBy] != "" ||
+		annotations[kamaji.AnnotationCozystackSuspended] != ""
 	if suspendedByRestore {
 		unstructured.RemoveNestedField(whole.Object, "spec", "suspend")
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -23,6 +24,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/recovery"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
@@ -90,7 +92,7 @@ func (m Manager) describeControlPlanes(
 		entry := recovery.Describe(plane)
 		entry.UID = string(plane.UID)
 		entry.HalfRestored = halfRestored || isMigratingTo(plane, dataStores)
-		// markDeleting checks for a deletion again after the snapshot. In case that check fails, a deletion that has
+		// recheckControlPlanes checks for a deletion again after the snapshot. In case that check fails, a deletion that has
 		// already begun is recorded now.
 		entry.Deleting = !plane.DeletionTimestamp.IsZero()
 		entry.KubernetesVersion = cmp.Or(plane.Status.Kubernetes.Version.Version, plane.Spec.Kubernetes.Version)
@@ -106,12 +108,13 @@ func isMigratingTo(plane *kamajiv1alpha1.TenantControlPlane, dataStores []string
 	return source != "" && !slices.Contains(dataStores, source) && slices.Contains(dataStores, plane.Spec.DataStore)
 }
 
-// markDeleting updates a value of Facts.ControlPlanes after the snapshot was stored. It marks each control plane that
-// is gone or is being deleted by now.
+// recheckControlPlanes updates a value of Facts.ControlPlanes after the snapshot was stored. It marks each control plane
+// that is gone or is being deleted by now, or that Cozystack may have been restoring since the snapshot began.
 //
 // The list was made before the snapshot, and Kamaji may have deleted a control plane's keys in between. The snapshot
 // alone does not reveal that, because the control plane's API server writes a few keys again after the deletion.
-func (m Manager) markDeleting(ctx context.Context, recorded string) string {
+// Cozystack's restore takes no lock, so it too can begin at any time.
+func (m Manager) recheckControlPlanes(ctx context.Context, recorded string, began time.Time) string {
 	var entries []backupstrategy.ManifestControlPlane
 	if err := json.Unmarshal([]byte(recorded), &entries); err != nil {
 		return recorded
@@ -134,22 +137,55 @@ func (m Manager) markDeleting(ctx context.Context, recorded string) string {
 	}
 
 	for i := range entries {
-		entries[i].Deleting = isGoneOrDeleting(entries[i].UID, current)
+		entry := &entries[i]
+		index := slices.IndexFunc(current, func(plane kamajiv1alpha1.TenantControlPlane) bool {
+			return string(plane.UID) == entry.UID && plane.DeletionTimestamp.IsZero()
+		})
+		entry.Deleting = index < 0
+		if !entry.Deleting && !entry.HalfRestored {
+			entry.HalfRestored = m.wasRestoredByCozystack(ctx, &current[index], began)
+		}
 	}
 	return backupstrategy.EncodeControlPlanes(entries)
 }
 
-func isGoneOrDeleting(uid string, all []kamajiv1alpha1.TenantControlPlane) bool {
-	for i := range all {
-		if string(all[i].UID) == uid && all[i].DeletionTimestamp.IsZero() {
-			return false
-		}
+// wasRestoredByCozystack reports whether Cozystack may have written a control plane's keys since a time.
+func (m Manager) wasRestoredByCozystack(
+	ctx context.Context, plane *kamajiv1alpha1.TenantControlPlane, since time.Time,
+) bool {
+	if m.restoreState(ctx, plane).ByCozystack {
+		return true
 	}
-	return true
+	if everRestored := kamaji.StoppedByCozystack(plane); !everRestored {
+		return false
+	}
+
+	// A whole restore may fit into the time that a large snapshot takes. Only its job then shows it.
+	jobs := &backupsv1alpha1.RestoreJobList{}
+	listErr := m.Reader.List(ctx, jobs, client.InNamespace(plane.Namespace))
+	notEndedSince := func(job backupsv1alpha1.RestoreJob) bool {
+		return job.Status.CompletedAt == nil || job.Status.CompletedAt.Time.Before(since.Truncate(time.Second))
+	}
+	restores, err := cozystack.KubernetesRestores(ctx, m.Reader, slices.DeleteFunc(jobs.Items, notEndedSince))
+	if err := errors.Join(listErr, err); err != nil {
+		log.FromContext(ctx).Error(err, "cannot check whether Cozystack has restored a control plane during the snapshot")
+	}
+	return slices.ContainsFunc(restores, func(restore cozystack.KubernetesRestore) bool {
+		return restore.WritesKeys && restore.ControlPlane == kamaji.QualifiedName(plane)
+	})
 }
 
-// isHalfRestored reports whether a restore has written only some of a control plane's keys. A restore annotates such a
-// control plane. One without the annotation counts too, if it is still scaled to zero after its restore has ended.
+// restoreState tolerates an error, because a Backup without its list of control planes would count as good.
+func (m Manager) restoreState(ctx context.Context, plane *kamajiv1alpha1.TenantControlPlane) kamaji.RestoreState {
+	state, err := kamaji.RestoreStateOf(ctx, m.Reader, plane)
+	if err != nil {
+		log.FromContext(ctx).Error(err, "only the TenantControlPlane says whether it is half restored")
+	}
+	return state
+}
+
+// isHalfRestored reports whether a restore has written only some of a control plane's keys. A control plane that no
+// restore has annotated as such counts too, if it is still scaled to zero after its restore has ended.
 func (m Manager) isHalfRestored(
 	ctx context.Context, namespace string, plane *kamajiv1alpha1.TenantControlPlane,
 ) (bool, error) {
@@ -157,12 +193,12 @@ func (m Manager) isHalfRestored(
 		// The control plane is recorded as being deleted instead, and no restore will complete it.
 		return false, nil
 	}
-	if _, annotated := plane.Annotations[backupsv1alpha1.AnnotationHalfRestored]; annotated {
+	state := m.restoreState(ctx, plane)
+	if state.HalfRestored() {
 		return true, nil
 	}
 
-	// This annotation has the UID of the operation that scaled the control plane to zero.
-	stoppedBy := plane.Annotations[backupsv1alpha1.AnnotationAsleepFor]
+	stoppedBy := string(state.StoppedBy)
 	running := ptr.Deref(plane.Spec.ControlPlane.Deployment.Replicas, 1) > 0
 	if stoppedBy == "" || running {
 		return false, nil

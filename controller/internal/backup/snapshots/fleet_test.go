@@ -148,7 +148,7 @@ func (f *fleet) requireRecorded(index *kamaji.Index, namespace string, names ...
 	m := f.manager(index)
 	record := m.ControlPlanes(f.Context(), namespace, "etcd")
 	require.Equal(f, f.manager(nil).ControlPlanes(f.Context(), namespace, "etcd"), record)
-	require.Equal(f, record, m.markDeleting(f.Context(), record))
+	require.Equal(f, record, m.recheckControlPlanes(f.Context(), record, time.Time{}))
 
 	var entries []backupstrategy.ManifestControlPlane
 	require.NoError(f, json.Unmarshal([]byte(record), &entries))
@@ -164,7 +164,7 @@ func (f *fleet) readsOfBackup(index *kamaji.Index, namespace string) int {
 	f.Helper()
 	f.read = 0
 	m := f.manager(index)
-	record := m.markDeleting(f.Context(), m.ControlPlanes(f.Context(), namespace, "etcd"))
+	record := m.recheckControlPlanes(f.Context(), m.ControlPlanes(f.Context(), namespace, "etcd"), time.Time{})
 	backup := builder.Backup(namespace, "b").WithDriverMetadata(backupsv1alpha1.MetadataControlPlanes, record).Build()
 
 	inManifest, err := recovery.ControlPlanesOf(f.Context(), m.Reader, backup)
@@ -281,7 +281,7 @@ func TestFindingControlPlanesInAFleet(t *testing.T) {
 			},
 		})}
 		require.Equal(f, record, m.ControlPlanes(f.Context(), "i", "etcd"))
-		require.Equal(f, record, m.markDeleting(f.Context(), record))
+		require.Equal(f, record, m.recheckControlPlanes(f.Context(), record, time.Time{}))
 	})
 
 	run("many control planes share the etcd", func(f *fleet) {

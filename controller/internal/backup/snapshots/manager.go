@@ -86,7 +86,7 @@ func IsBackupOf(b *backupsv1alpha1.Backup, snapshot string) bool {
 // CreateBackup creates the Backup of a snapshot. If that Backup already exists, CreateBackup completes its status. On
 // success, the Backup is Ready.
 func (m Manager) CreateBackup(ctx context.Context, request backupstrategy.BackupRequest) error {
-	request.Facts.ControlPlanes = m.markDeleting(ctx, request.Facts.ControlPlanes)
+	request.Facts.ControlPlanes = m.recheckControlPlanes(ctx, request.Facts.ControlPlanes, request.TakenAt.Time)
 	backup, err := backupstrategy.NewBackup(request)
 	if err != nil {
 		return err

@@ -48,8 +48,8 @@ type RestoreState struct {
 func (s RestoreState) HalfRestored() bool { return s.ByController || s.ByCozystack }
 
 // RestoreStateOf says whether a control plane is being restored or is half restored, by this controller or by
-// Cozystack. It makes a request only for a control plane that is at zero replicas, or that Cozystack has ever restored.
-// After an error, the state has what the TenantControlPlane alone shows.
+// Cozystack. It makes a request only if Cozystack has ever restored the control plane, or this controller has stopped
+// it. After an error, the state has what the TenantControlPlane alone shows.
 //
 // Cozystack annotates the KamajiControlPlane. Cluster API's provider copies annotations to the TenantControlPlane, and
 // never removes them there. So the copy decides only for a user who may not read the owner.
@@ -65,8 +65,8 @@ func RestoreStateOf(
 	ref := metav1.GetControllerOf(tcp)
 	hasOwner := ref != nil && ref.Kind == ownerKind && strings.HasPrefix(ref.APIVersion, ownerGroup+"/")
 	hasCopy := StoppedByCozystack(tcp)
-	atZero := ptr.Deref(tcp.Spec.ControlPlane.Deployment.Replicas, 1) == 0
-	mayBeStopped := hasCopy || atZero
+	// The provider copies nothing while this controller has paused the owner.
+	mayBeStopped := hasCopy || state.StoppedBy != ""
 	if !hasOwner || !mayBeStopped {
 		return state, nil
 	}
@@ -77,6 +77,7 @@ func RestoreStateOf(
 		state.ByCozystack = StoppedByCozystack(owner)
 		return state, nil
 	}
+	atZero := ptr.Deref(tcp.Spec.ControlPlane.Deployment.Replicas, 1) == 0
 	state.ByCozystack = hasCopy && atZero && state.StoppedBy == ""
 	if isAbsent(err) || apierrors.IsForbidden(err) {
 		return state, nil

@@ -38,6 +38,8 @@ type controlPlane struct {
 	current *kamajiv1alpha1.TenantControlPlane
 	// atBackup is the Backup's entry for the restored keys. It is empty if the Backup has no such entry.
 	atBackup checkpoint.OriginControlPlane
+	// stoppedByCozystack means that a restore of Cozystack's has not finished. It is set only for a partial restore.
+	stoppedByCozystack bool
 }
 
 func prefixOf(root string) string {

@@ -2,12 +2,31 @@ package report
 
 import (
 	"cmp"
+	"context"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
+
+// readUnfinishedRestores finds the control planes that Cozystack has left half restored, if the restore is partial.
+func (s Survey) readUnfinishedRestores(ctx context.Context, reader client.Reader) error {
+	for i := range s.controlPlanes {
+		plane := &s.controlPlanes[i]
+		if !s.cp.Partial() || !plane.usesThisEtcd() {
+			continue
+		}
+		restore, err := kamaji.RestoreStateOf(ctx, reader, plane.current)
+		if err != nil {
+			return err
+		}
+		plane.stoppedByCozystack = restore.ByCozystack
+	}
+	return nil
+}
 
 // checkUnfinishedOperations refuses a partial restore if another job has left the control plane half restored or
 // stopped. The partial restore could not start the control plane, and its checks would see an inconsistent state. A
@@ -20,6 +39,13 @@ func (s Survey) checkUnfinishedOperations() *checkpoint.Refusal {
 	for _, plane := range s.controlPlanes {
 		if !plane.usesThisEtcd() {
 			continue
+		}
+
+		if plane.stoppedByCozystack {
+			return refuse(backupsv1alpha1.ReasonControlPlaneHalfRestored,
+				"a restore of Cozystack's has stopped %s and has not finished, "+
+					"and this partial restore would not complete it. Restore the whole control plane first, and start it",
+				plane.name())
 		}
 
 		annotation, isHalfRestored := plane.current.Annotations[backupsv1alpha1.AnnotationHalfRestored]

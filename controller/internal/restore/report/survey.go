@@ -51,7 +51,8 @@ func ReadSurvey(
 			return Survey{}, err
 		}
 	}
-	return NewSurvey(cp, findings, kamaji.DataStoreNames(stores), all), nil
+	s := NewSurvey(cp, findings, kamaji.DataStoreNames(stores), all)
+	return s, s.readUnfinishedRestores(ctx, finder.Reader)
 }
 
 // NewSurvey returns the Survey of a restore. stores are the names of the DataStores on the etcd, and all are the

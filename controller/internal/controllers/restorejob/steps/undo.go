@@ -58,6 +58,11 @@ func (rc *Context) findUndo(ctx context.Context) *report.Undo {
 		return &report.Undo{Advice: adviceNoControlPlane}
 	}
 
+	// The lock does not record Cozystack's restores, so only the safety snapshot shows that one had not finished.
+	if cp.Live() && cp.Safety.Wanted() && rc.safetyIsHalfRestored(ctx) {
+		return &report.Undo{Advice: adviceHalfRestored}
+	}
+
 	base, err := rc.baseOfUndoRevision(ctx)
 	if err != nil {
 		// The job must end all the same, and the safety Backup undoes it too.
@@ -68,8 +73,6 @@ func (rc *Context) findUndo(ctx context.Context) *report.Undo {
 		undo.Backup, undo.Revision = base, cp.UndoRevision
 	case !cp.Safety.Wanted():
 		return &report.Undo{Advice: adviceNoSafety}
-	case cp.Live() && rc.safetyIsHalfRestored(ctx):
-		return &report.Undo{Advice: adviceHalfRestored}
 	default:
 		undo.Backup = rc.State.Safety.Backup
 	}
