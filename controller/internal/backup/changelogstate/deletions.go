@@ -8,7 +8,7 @@ import (
 )
 
 // SystemNamespaceKey follows a control plane's schema in the key of its namespace kube-system. No API server deletes
-// that namespace, so the key disappears only when Kamaji deletes all data of the control plane.
+// that namespace, so the key disappears only together with all data of the control plane.
 const SystemNamespaceKey = "/namespaces/kube-system"
 
 // Deletion is the deletion of a control plane's data, as a change log shows it.
@@ -32,7 +32,8 @@ func (d Deletion) Follows(takenAt time.Time, revision int64) bool {
 	return !takenAt.After(d.At) && revision < d.Revision
 }
 
-// DeletionsIn returns the control planes whose data a revision deletes.
+// DeletionsIn returns the control planes whose data a revision deletes. A restore may write them again, which only
+// Wipes can tell.
 func DeletionsIn(revision changelog.Revision) []Deletion {
 	var deletions []Deletion
 	for _, event := range revision.Events {
@@ -43,18 +44,22 @@ func DeletionsIn(revision changelog.Revision) []Deletion {
 		if string(rest) != SystemNamespaceKey {
 			continue
 		}
-		earliest := revision.Received
-		if !revision.NotBefore.IsZero() {
-			earliest = revision.NotBefore
-		}
 		deletions = append(deletions, Deletion{
 			Schema:   string(schema),
 			Revision: revision.Number,
 			At:       revision.Received,
-			Before:   earliest.Add(-time.Millisecond),
+			Before:   earliestTimeOf(revision).Add(-time.Millisecond),
 		})
 	}
 	return deletions
+}
+
+// earliestTimeOf returns the earliest time at which a revision can have happened.
+func earliestTimeOf(revision changelog.Revision) time.Time {
+	if revision.NotBefore.IsZero() {
+		return revision.Received
+	}
+	return revision.NotBefore
 }
 
 // SplitKey splits an etcd key of the form /SCHEMA/PATH into SCHEMA and /PATH. Both are empty for any other key.

@@ -79,6 +79,21 @@ func (traces prefixTraces) observe(revision changelog.Revision) {
 	}
 }
 
+// dropRestoresWipes forgets each last deletion that was a restore's, after which the keys have the same owner.
+func (traces prefixTraces) dropRestoresWipes(wipes *changelogstate.Wipes) {
+	for schema, t := range traces {
+		rewrite := wipes.Rewrite(schema)
+		if rewrite == nil || !rewrite.Certain {
+			continue
+		}
+		t.deletion = nil
+		t.unordered = true
+		if deletions := wipes.Deletions(schema); len(deletions) > 0 && !rewrite.Includes(deletions[0]) {
+			t.deletion = &deletions[0]
+		}
+	}
+}
+
 // openMoment builds the state at a time, and finds the owner.
 func (e *exportRun) openMoment(ctx context.Context, in input) error {
 	base, err := e.baseFor(in)
@@ -99,10 +114,16 @@ func (e *exportRun) openMoment(ctx context.Context, in input) error {
 	}
 
 	traces := e.emptyTraces()
+	wipes := &changelogstate.Wipes{}
+	observe := func(revision changelog.Revision) {
+		traces.observe(revision)
+		wipes.Observe(revision)
+	}
 	var point changelog.Point
-	if e.snapshot, point, err = reader.Observing(ctx, in.target, traces.observe); err != nil {
+	if e.snapshot, point, err = reader.Observing(ctx, in.target, observe); err != nil {
 		return err
 	}
+	traces.dropRestoresWipes(wipes)
 	e.opened = append(e.opened, e.snapshot.File)
 	e.printReachedPoint(in.target, base, point)
 	e.at = point.Time
@@ -119,6 +140,10 @@ func (e *exportRun) openMoment(ctx context.Context, in input) error {
 		return nameOf(p) == nameOf(e.owner) && p.UID == e.owner.UID
 	})
 	isHalfInBase := inBase >= 0 && listedInBase[inBase].HalfRestored
+	if rewrite := wipes.Rewrite(e.owner.DataStoreSchema); rewrite != nil && rewrite.Certain {
+		period := rewrite.Period(nameOf(e.owner), rewrite.FinishedBy(e.at))
+		restores = restores.WithWrites([]lock.LiveWrite{period}, base.Spec.TakenAt.Time, e.at)
+	}
 	isBeingRestored := restores.HalfWritten(nameOf(e.owner), base.Spec.TakenAt.Time, e.at, point.Revision)
 	if isHalfInBase || isBeingRestored {
 		return e.refuseHalfRestored()

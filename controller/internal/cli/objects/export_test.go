@@ -20,6 +20,8 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog/changelogtest"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
@@ -202,6 +204,21 @@ func TestAHalfRestoredStateIsNotExported(t *testing.T) {
 	f.backUp()
 	assert.Contains(t, f.refused(command.ExitFailed, "at-12 --control-plane prod"), "had not finished")
 	assert.Contains(t, f.refused(command.ExitFailed, "at-12 --at latest --control-plane prod"), "had not finished")
+}
+
+func TestAStateInsideCozystacksRestoreIsNotExported(t *testing.T) {
+	f := sharedEtcd(t)
+	f.runs("prod", "1", "uid-1", "here").Status.Storage.Setup.LastUpdate = new(metav1.NewTime(minute(1)))
+	for i, events := range changelogtest.FakeCozystackRestore("uid-1") {
+		f.writes = append(f.writes, write{})
+		at := minute(9).Add(time.Duration(i) * time.Second)
+		f.log.Add(changelog.Revision{Number: f.revision(), Received: at, Events: events})
+	}
+	f.log.Flush(f.revision(), f.now())
+	f.head = f.log.Head
+
+	assert.Contains(t, f.refused(command.ExitFailed, "--at 2020-12-24T14:09:31Z --control-plane prod"), "had not finished")
+	f.run(0, "export --file out.db --at 2020-12-24T14:11:00Z --control-plane prod")
 }
 
 func TestTheSafetySnapshotOfAHalfRestoredControlPlaneIsNotExported(t *testing.T) {

@@ -39,6 +39,26 @@ func (l *Lock) RecordWrite(w LiveWrite) {
 	l.Writes = l.Writes[max(0, len(l.Writes)-maxLiveWrites):]
 }
 
+// WithWrites returns a lock that is only good for HalfWritten. It also has the periods of another tool's restores,
+// which a change log shows between the times since and at. The lock's clock and the log's may differ.
+func (l *Lock) WithWrites(others []LiveWrite, since, at time.Time) *Lock {
+	writes := slices.Clone(l.Writes)
+	for _, w := range others {
+		if w.From.After(at) {
+			w.From = metav1.NewTime(at)
+		}
+		if w.From.Time.Before(since) {
+			w.From = metav1.NewTime(since)
+		}
+		position := slices.IndexFunc(writes, func(later LiveWrite) bool { return later.From.After(w.From.Time) })
+		if position < 0 {
+			position = len(writes)
+		}
+		writes = slices.Insert(writes, position, w)
+	}
+	return &Lock{Writes: writes}
+}
+
 // HalfWritten reports whether a control plane was half restored at the time at, when etcd had the given revision. Only
 // the live restores that began between since and then count. It relies on l.Writes being oldest first, because a later
 // restore can complete an earlier one.

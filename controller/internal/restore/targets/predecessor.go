@@ -75,20 +75,11 @@ func (r Resolver) PredecessorAdvice(ctx context.Context) (string, error) {
 func (r Resolver) timeBeforePredecessorDeletion(
 	ctx context.Context, source location.Source, end changelog.Target, lastIntact *backupsv1alpha1.Backup,
 ) (time.Time, error) {
-	var deletions []changelogstate.Deletion
-	noteDeletion := func(revision changelog.Revision) error {
-		for _, deletion := range changelogstate.DeletionsIn(revision) {
-			if deletion.Schema == r.predecessorSchema() {
-				deletions = append(deletions, deletion)
-			}
-		}
-		return nil
-	}
-	_, err := r.readLog(ctx, source, end, noteDeletion)
-	if err != nil {
+	wipes := &changelogstate.Wipes{}
+	if _, err := r.readLog(ctx, source, end, observedBy(wipes)); err != nil {
 		return time.Time{}, err
 	}
-	return finalDeletion(deletions, lastIntact).Before, nil
+	return finalDeletion(wipes.Deletions(r.predecessorSchema()), lastIntact).Before, nil
 }
 
 // finalDeletion returns the first deletion after the last intact Backup, or else the last one. Any later deletion is of

@@ -144,7 +144,7 @@ func TestTheLastRevisionAfterAFinishedLiveRestoreIsNotHalfRestored(t *testing.T)
 		r.Target = changelog.Target{Revision: revision}
 		r.point.Point = changelog.Point{LogID: "b", Revision: revision, Time: written.Time}
 		r.Lock.RecordWrite(lock.LiveWrite{ControlPlane: "tenant/a", From: written, Until: written})
-		names, err := r.halfRestoredAt(t.Context(), r.point)
+		names, err := r.halfRestoredAt(t.Context(), r.point, &changelogstate.Wipes{})
 		require.NoError(t, err)
 		require.Len(t, names, half, revision)
 	}

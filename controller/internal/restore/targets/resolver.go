@@ -44,7 +44,8 @@ type Resolver struct {
 // Resolve finds the target's point in the change log. The update that it returns pins the point in the checkpoint,
 // together with the warnings about that state.
 func (r Resolver) Resolve(ctx context.Context) (Update, error) {
-	point, err := r.findPoint(ctx)
+	wipes := &changelogstate.Wipes{}
+	point, err := r.findPoint(ctx, wipes)
 	if err != nil {
 		return nil, r.withAlternative(ctx, err)
 	}
@@ -56,7 +57,7 @@ func (r Resolver) Resolve(ctx context.Context) (Update, error) {
 	if err != nil {
 		return nil, err
 	}
-	halfRestored, err := r.halfRestoredAtTarget(ctx, point)
+	halfRestored, err := r.halfRestoredAtTarget(ctx, point, wipes)
 	if err != nil {
 		return nil, err
 	}
@@ -78,8 +79,8 @@ func (r Resolver) Resolve(ctx context.Context) (Update, error) {
 
 // findPoint verifies the change log up to the target. An audit may have found that a part of the log does not match
 // etcd's keys. findPoint refuses a target that needs such a part.
-func (r Resolver) findPoint(ctx context.Context) (location.LogPoint, error) {
-	point, err := r.pointOf(ctx, r.Target)
+func (r Resolver) findPoint(ctx context.Context, wipes *changelogstate.Wipes) (location.LogPoint, error) {
+	point, err := r.pointOf(ctx, r.Target, wipes)
 	if err != nil {
 		return location.LogPoint{}, err
 	}
@@ -90,9 +91,18 @@ func (r Resolver) findPoint(ctx context.Context) (location.LogPoint, error) {
 }
 
 // pointOf verifies the change log of the restored Backup up to a target, and returns the target's point in that log.
-func (r Resolver) pointOf(ctx context.Context, target changelog.Target) (location.LogPoint, error) {
-	var noRevisionCallback func(changelog.Revision) error
-	return r.readLog(ctx, r.Checkpoint.Source, target, noRevisionCallback)
+func (r Resolver) pointOf(
+	ctx context.Context, target changelog.Target, wipes *changelogstate.Wipes,
+) (location.LogPoint, error) {
+	return r.readLog(ctx, r.Checkpoint.Source, target, observedBy(wipes))
+}
+
+// observedBy returns the function for readLog that passes each revision to wipes.
+func observedBy(wipes *changelogstate.Wipes) func(changelog.Revision) error {
+	return func(revision changelog.Revision) error {
+		wipes.Observe(revision)
+		return nil
+	}
 }
 
 // readLog verifies a change log up to a target, and calls each with the changes of the keys that are restored.

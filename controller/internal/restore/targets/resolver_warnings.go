@@ -50,7 +50,7 @@ func (r Resolver) warnings(point location.LogPoint, newerNote checkpoint.Note, h
 		const maxListed = 20
 		listed := halfRestored[:min(len(halfRestored), maxListed)]
 		warnings = append(warnings, checkpoint.Warningf(
-			"at %s, a live restore had not finished writing %s. Choose a time before or after that restore",
+			"at %s, a restore had not finished writing %s. Choose a time before or after that restore",
 			at, strings.Join(listed, ", ")))
 	}
 
@@ -176,9 +176,11 @@ func (r Resolver) fateOf(ctx context.Context, lost goodstate.Loss) string {
 }
 
 // halfRestoredAtTarget names the control planes that are half restored in the state that the target stands for. A
-// control plane is half restored while a live restore has written only some of its keys.
-func (r Resolver) halfRestoredAtTarget(ctx context.Context, point location.LogPoint) ([]string, error) {
-	halfRestored, err := r.halfRestoredAt(ctx, point)
+// control plane is half restored while a live restore, or one of Cozystack's, has written only some of its keys.
+func (r Resolver) halfRestoredAtTarget(
+	ctx context.Context, point location.LogPoint, wipes *changelogstate.Wipes,
+) ([]string, error) {
+	halfRestored, err := r.halfRestoredAt(ctx, point, wipes)
 	if err != nil {
 		return nil, err
 	}
@@ -189,27 +191,42 @@ func (r Resolver) halfRestoredAtTarget(ctx context.Context, point location.LogPo
 
 	// The target revision may be the last write of a live restore. The state is then complete, although its time falls
 	// within that restore. The time of the next revision tells the two cases apart, so the check is repeated with it.
-	next, reachable := r.pointAfterTarget(ctx)
+	wipes = &changelogstate.Wipes{}
+	next, reachable := r.pointAfterTarget(ctx, wipes)
 	if !reachable {
 		return halfRestored, nil
 	}
-	return r.halfRestoredAt(ctx, next)
+	halfRestoredNext, err := r.halfRestoredAt(ctx, next, wipes)
+	// The next revision may be the first of a restore of another control plane.
+	isComplete := func(name string) bool { return !slices.Contains(halfRestoredNext, name) }
+	return slices.DeleteFunc(halfRestored, isComplete), err
 }
 
 // pointAfterTarget returns the point of the revision that follows the target, if the change log reaches it.
-func (r Resolver) pointAfterTarget(ctx context.Context) (point location.LogPoint, reachable bool) {
+func (r Resolver) pointAfterTarget(
+	ctx context.Context, wipes *changelogstate.Wipes,
+) (point location.LogPoint, reachable bool) {
 	next := changelog.Target{Revision: r.Target.Revision + 1}
-	point, err := r.pointOf(ctx, next)
+	point, err := r.pointOf(ctx, next, wipes)
 	return point, err == nil
 }
 
-// halfRestoredAt names the control planes that a live restore was writing at the point, or had left unfinished.
-func (r Resolver) halfRestoredAt(ctx context.Context, point location.LogPoint) ([]string, error) {
+// halfRestoredAt names the control planes that a restore was writing at the point, or had left unfinished. wipes has
+// observed the change log up to the point.
+func (r Resolver) halfRestoredAt(
+	ctx context.Context, point location.LogPoint, wipes *changelogstate.Wipes,
+) ([]string, error) {
 	since := r.Checkpoint.TakenAt.Time
 	at := r.lastTimeOfState(point)
 
+	rewrites, err := r.rewritePeriods(ctx, wipes, at)
+	if err != nil {
+		return nil, err
+	}
+	restores := r.Lock.WithWrites(rewrites, since, at)
+
 	var names []string
-	for _, write := range r.Lock.Writes {
+	for _, write := range restores.Writes {
 		if write.ControlPlane != "" {
 			names = append(names, write.ControlPlane)
 		}
@@ -217,7 +234,7 @@ func (r Resolver) halfRestoredAt(ctx context.Context, point location.LogPoint) (
 
 	// A restore of all control planes is recorded without a name, so the names come from Kamaji.
 	const allControlPlanes = ""
-	if r.Lock.HalfWritten(allControlPlanes, since, at, point.Revision) {
+	if restores.HalfWritten(allControlPlanes, since, at, point.Revision) {
 		finder := &kamaji.Finder{Reader: r.Reader}
 		_, controlPlanes, err := finder.ControlPlanes(ctx, r.Checkpoint.Job.Namespace, r.Checkpoint.Application)
 		if err != nil {
@@ -237,7 +254,7 @@ func (r Resolver) halfRestoredAt(ctx context.Context, point location.LogPoint) (
 	slices.Sort(names)
 	var halfRestored []string
 	for _, name := range slices.Compact(names) {
-		if r.Lock.HalfWritten(name, since, at, point.Revision) {
+		if restores.HalfWritten(name, since, at, point.Revision) {
 			halfRestored = append(halfRestored, name)
 		}
 	}

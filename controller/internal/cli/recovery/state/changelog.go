@@ -32,6 +32,7 @@ type Position struct {
 	changelog.Point
 	// changes is what the log shows of the control planes, between the base and this position.
 	changes changesBySchema
+	wipes   *changelogstate.Wipes
 	// lastReceived is the time of the revision Recorded, or zero.
 	lastReceived time.Time
 	// stopped means that the reading has ended before the target, at the first revision that lacks a control plane.
@@ -312,17 +313,19 @@ var errStopReading = errors.New("stopped")
 // incomplete and must be discarded.
 func readPosition(ctx context.Context, base logBase, target changelog.Target, stop stopFunc) (Position, error) {
 	record := base.log.Base
-	p := Position{Log: base.log, changes: changesBySchema{}}
+	p := Position{Log: base.log, changes: changesBySchema{}, wipes: &changelogstate.Wipes{}}
 	last := record.Revision
 	point, err := base.log.Read(ctx, target, func(revision changelog.Revision) error {
 		if stop != nil && stop(base.snapshot, revision) {
 			return errStopReading
 		}
-		p.changes.addRevision(revision)
+		p.wipes.Observe(revision)
+		p.changes.addRevision(revision, p.wipes)
 		p.lastReceived = Later(p.lastReceived, revision.Received)
 		last = revision.Number
 		return nil
 	})
+	p.changes.dropUndoneDeletions(p.wipes)
 	p.Point = point
 	p.stopped = errors.Is(err, errStopReading)
 	if !p.stopped {

@@ -3,6 +3,7 @@ package state
 import (
 	"bytes"
 	"regexp"
+	"slices"
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
@@ -38,6 +39,10 @@ type controlPlaneChange struct {
 type loggedDeletion struct {
 	changelogstate.Deletion
 	lastWrite time.Time
+	// created is the control plane's field of that name, before the deletion reset it.
+	created time.Time
+	// byRestore means that a restore has deleted the keys, and has not finished writing them again.
+	byRestore bool
 }
 
 // follows reports whether a deletion happened after a snapshot. base is the snapshot that the log is read from.
@@ -113,21 +118,58 @@ func (changes changesBySchema) of(schema []byte) *controlPlaneChange {
 	return change
 }
 
-// addRevision takes note of the next revision in the log.
-func (changes changesBySchema) addRevision(revision changelog.Revision) {
+// addRevision takes note of the next revision in the log, which wipes has already observed.
+func (changes changesBySchema) addRevision(revision changelog.Revision, wipes *changelogstate.Wipes) {
 	for _, deletion := range changelogstate.DeletionsIn(revision) {
 		change := changes.of([]byte(deletion.Schema))
-		logged := loggedDeletion{Deletion: deletion, lastWrite: change.written}
+		logged := loggedDeletion{Deletion: deletion, lastWrite: change.written, created: change.created}
 		*change = controlPlaneChange{deletions: append(change.deletions, logged)}
 	}
 	for _, event := range revision.Events {
 		schema, path := changelogstate.SplitKey(event.Key)
 		change := changes.of(schema)
 		change.written = revision.Received
-		if !event.Deleted {
+		// A restore that writes kube-system again does not create a control plane.
+		isRestoredNamespace := string(path) == changelogstate.SystemNamespaceKey && isRestoring(wipes, string(schema))
+		if !event.Deleted && !isRestoredNamespace {
 			change.addPut(path, event, revision.Received)
 		}
 	}
+}
+
+// isRestoring reports whether the last client to write below a schema is a restore that has wiped it.
+func isRestoring(wipes *changelogstate.Wipes, schema string) bool {
+	rewrite := wipes.Rewrite(schema)
+	return rewrite != nil && rewrite.Certain && !rewrite.Ended()
+}
+
+// dropUndoneDeletions removes the deletions after which a restore has written the keys again. Call it after the last
+// revision.
+func (changes changesBySchema) dropUndoneDeletions(wipes *changelogstate.Wipes) {
+	for schema, change := range changes {
+		var kept []loggedDeletion
+		var created time.Time
+		for _, deletion := range change.deletions {
+			if hasDeletion(wipes, deletion.Deletion) {
+				kept = append(kept, deletion)
+				created = time.Time{}
+			} else {
+				created = Later(created, deletion.created)
+			}
+		}
+		if len(kept) > 0 {
+			kept[len(kept)-1].byRestore = isRestoring(wipes, schema)
+		}
+		change.deletions = kept
+		change.created = Later(change.created, created)
+	}
+}
+
+// hasDeletion reports whether wipes has seen a deletion, and no restore that undoes it.
+func hasDeletion(wipes *changelogstate.Wipes, deletion changelogstate.Deletion) bool {
+	return slices.ContainsFunc(wipes.Deletions(deletion.Schema), func(other changelogstate.Deletion) bool {
+		return other.Revision == deletion.Revision
+	})
 }
 
 // changeOf returns what the change log shows of a schema, between the log's base and the recovered state.

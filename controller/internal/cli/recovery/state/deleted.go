@@ -75,22 +75,39 @@ func (r Reader) advanceToDeletion(ctx context.Context, s *State, cp backupstrate
 	if next != nil {
 		goneBy = next.TakenAt
 	}
+	isPastEnd := func(revision changelog.Revision) bool { return next != nil && !revision.Received.Before(goneBy) }
+
 	var found *changelogstate.Deletion
-	stop := func(base *importer.Item, revision changelog.Revision) bool {
-		for _, deletion := range changelogstate.DeletionsIn(revision) {
-			if deletion.Schema == cp.DataStoreSchema && follows(deletion, snapshot, base) {
-				found = &deletion
-				return true
+	// Only later revisions tell a deletion from a restore's wipe. So the first reading goes on until they do, and if
+	// there is a deletion, a second one stops before it.
+	readToDeletion := func(attempt *State) logReading {
+		wipes := &changelogstate.Wipes{}
+		stopWhenDecided := func(base *importer.Item, revision changelog.Revision) bool {
+			wipes.Observe(revision)
+			deletions := wipes.Deletions(cp.DataStoreSchema)
+			found = nil
+			if i := slices.IndexFunc(deletions, func(d changelogstate.Deletion) bool {
+				return follows(d, snapshot, base)
+			}); i >= 0 {
+				found = new(deletions[i])
 			}
+			isFinal := found != nil && wipes.Rewrite(cp.DataStoreSchema) == nil
+			return isFinal || isPastEnd(revision)
 		}
-		return next != nil && !revision.Received.Before(goneBy)
+		reading := r.readToTarget(ctx, attempt, stopWhenDecided)
+		if found == nil {
+			return reading
+		}
+		return r.readToTarget(ctx, attempt, func(_ *importer.Item, revision changelog.Revision) bool {
+			return revision.Number >= found.Revision
+		})
 	}
 
 	err := r.awaitMirror(ctx, s, func(attempt *State) error {
 		if err := r.readHeads(ctx, attempt); err != nil {
 			return err
 		}
-		if err := attempt.advance(r.readToTarget(ctx, attempt, stop)); err != nil {
+		if err := attempt.advance(readToDeletion(attempt)); err != nil {
 			return err
 		}
 		// No log can lead beyond an old snapshot whose segments have expired.
@@ -182,7 +199,9 @@ func (r Reader) adopt(ctx context.Context, s *State, c *Record, own *State) erro
 	c.LoggedVersion = inState.LoggedVersion
 	if own.deletion != nil {
 		lastWrite := own.changeOf(c.Listed.DataStoreSchema).written
-		c.Deleted.logged = &loggedDeletion{Deletion: *own.deletion, lastWrite: lastWrite}
+		earlier := c.Deleted.logged
+		byRestore := earlier != nil && earlier.byRestore && earlier.Revision == own.deletion.Revision
+		c.Deleted.logged = &loggedDeletion{Deletion: *own.deletion, lastWrite: lastWrite, byRestore: byRestore}
 	}
 	for _, warning := range own.Warnings {
 		s.Warnf("%s", warning)

@@ -68,6 +68,9 @@ func (c *Record) Name() client.ObjectKey {
 // DescribeDeletion says when a deleted control plane was lost.
 func (c *Record) DescribeDeletion() string {
 	if logged := c.Deleted.logged; logged != nil {
+		if logged.byRestore {
+			return "a restore deleted its keys at " + FormatSecond(logged.At) + ", and did not finish writing them again"
+		}
 		if afterOutage := logged.At.Sub(logged.Before) > time.Second; afterOutage {
 			return "it was deleted between " + FormatSecond(logged.Before) + " and " + FormatSecond(logged.At)
 		}
@@ -145,8 +148,17 @@ func (s *State) addListed(last *importer.Item) {
 		} else if cp.HalfRestored && last != s.Snapshot {
 			s.Warnf("control plane %s was half restored when Backup %s was taken. "+
 				"Start it only if a restore has completed since", NameOf(cp), last.Backup)
+		} else if s.mayBeWithinRewrite(cp.DataStoreSchema) {
+			s.Warnf("a restore of control plane %s may not have finished in this state, so objects may be missing. "+
+				"For the state before that restore, use --to with an earlier time", NameOf(cp))
 		}
 	}
+}
+
+// mayBeWithinRewrite reports whether the change log ends among the last keys of a restore that has wiped a schema.
+func (s *State) mayBeWithinRewrite(schema string) bool {
+	p := s.Position
+	return p != nil && isRestoring(p.wipes, schema) && !p.wipes.Rewrite(schema).FinishedBy(p.Time)
 }
 
 // addCreated adds the control planes that the log creates after the last snapshot. The log shows only their schemas, so
