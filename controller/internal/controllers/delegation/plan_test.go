@@ -51,6 +51,7 @@ func TestEditsReachTheDelegateAfterTheApplicationIsDeleted(t *testing.T) {
 
 	require.NoError(t, f.DeleteAllOf(ctx, &kamajiv1alpha1.TenantControlPlane{}, client.InNamespace("parent")))
 	plan.Spec.BackupClassName = "unshared"
+	plan.Spec.ConcurrencyPolicy = backupsv1alpha1.ConcurrencyForbid
 	plan.Annotations[sharing] = "false"
 	require.NoError(t, f.delegatePlan(ctx, plan))
 
@@ -58,6 +59,7 @@ func TestEditsReachTheDelegateAfterTheApplicationIsDeleted(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "b092e81c8", delegate.Annotations[ofRetention])
 	require.Equal(t, "unshared", delegate.Spec.BackupClassName)
+	require.Equal(t, backupsv1alpha1.ConcurrencyForbid, delegate.Spec.ConcurrencyPolicy)
 	require.Equal(t, "false", delegate.Annotations[sharing])
 	require.Equal(t, applicationRef("Etcd", "etcd"), delegate.Spec.ApplicationRef)
 	delegated := meta.FindStatusCondition(plan.Status.Conditions, backupsv1alpha1.ConditionDelegated)

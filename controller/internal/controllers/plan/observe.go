@@ -126,8 +126,16 @@ func refersToPlan(job *backupsv1alpha1.BackupJob, plan *backupsv1alpha1.Plan) bo
 	return job.Spec.PlanRef != nil && job.Spec.PlanRef.Name == plan.Name
 }
 
-// blocksNextRun reports whether a job is an unfinished run of the Plan, which makes the Plan skip its next run.
-func blocksNextRun(job *backupsv1alpha1.BackupJob, plan *backupsv1alpha1.Plan) bool {
+// blocksNextRun reports whether a job is an unfinished run of the Plan, which delays or skips its next run.
+func blocksNextRun(job *backupsv1alpha1.BackupJob, plan *backupsv1alpha1.Plan, now time.Time) bool {
+	switch plan.Spec.ConcurrencyPolicy {
+	case backupsv1alpha1.ConcurrencyAllow:
+		return false
+	case backupsv1alpha1.ConcurrencyForbid:
+		if now.Sub(job.CreationTimestamp.Time) >= maxHoldingAge {
+			return false
+		}
+	}
 	// The job that takes a base does not replace a scheduled run. So the scheduled run is still created, and waits for
 	// the etcd's lock.
 	if retentionpolicy.IsBaseName(job.Name) {
@@ -160,8 +168,9 @@ func (r *Reconciler) observeRuns(ctx context.Context, plan *backupsv1alpha1.Plan
 			s.JobExists = true
 		case hasDueName:
 			s.NameTaken = true
-		case blocksNextRun(job, plan):
+		case blocksNextRun(job, plan, s.Now):
 			s.Active = fmt.Sprintf("BackupJob %q", job.Name)
+			s.HoldsRun = plan.Spec.ConcurrencyPolicy == backupsv1alpha1.ConcurrencyForbid
 		}
 	}
 	return latestRun, nil
@@ -206,6 +215,7 @@ func (r *Reconciler) observeRestores(ctx context.Context, plan *backupsv1alpha1.
 		// tenant that uses the etcd could make this Plan skip its runs.
 		if restore.Started && !backupsv1alpha1.IsDelegateName(restore.Name) {
 			s.Active = restore.String()
+			s.HoldsRun = false
 		}
 	}
 	return nil

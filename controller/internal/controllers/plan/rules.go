@@ -36,6 +36,8 @@ type Observed struct {
 	ScaledToZero bool
 	// Active is the kind and name of a backup or restore that is in progress, if there is one.
 	Active string
+	// HoldsRun is true if Active is an earlier run for which the due tick waits, because of concurrencyPolicy Forbid.
+	HoldsRun bool
 
 	// Next is the first tick after Now.
 	Next time.Time
@@ -90,6 +92,7 @@ var Table = statemachine.Table[Observed, *reconcileContext, Run]{
 		statemachine.On("JobExists", func(s Observed) bool { return s.JobExists }, recordScheduled),
 		statemachine.On("NameTaken", func(s Observed) bool { return s.NameTaken }, skipNameTaken),
 		statemachine.On("Jitter", func(s Observed) bool { return s.Now.Before(s.startTime()) }, awaitJitter),
+		statemachine.On("Held", Observed.isHeld, awaitEarlierRun),
 		statemachine.On("Skipped", func(s Observed) bool { return s.Active != "" }, skipWhileActive),
 		statemachine.On("Run", func(s Observed) bool { return s.Job != "" }, startRun),
 	}},
@@ -110,6 +113,10 @@ func (s Observed) scaledToZeroWithoutJob() bool {
 
 func (s Observed) hasUnhandledTick() bool {
 	return !s.Due.IsZero() || !s.Missed.IsZero()
+}
+
+func (s Observed) isHeld() bool {
+	return s.HoldsRun && s.Now.Before(s.Due.Add(maxHold))
 }
 
 // startTime returns when the job of the due tick is to be created.
@@ -150,6 +157,14 @@ func skipNameTaken(s Observed) Decision {
 
 func awaitJitter(s Observed) Decision {
 	return announce(s.Due, s.startTime().Sub(s.Now))
+}
+
+func awaitEarlierRun(s Observed) Decision {
+	deadline := s.Due.Add(maxHold)
+	return decide.Succeed(backupsv1alpha1.ReasonScheduled,
+		"the run of %s waits for %s, and is skipped at %s", text.Time(s.Due), s.Active, text.Time(deadline)).
+		Requeue(min(holdPollInterval, deadline.Sub(s.Now))).
+		With(Run{Next: s.Due})
 }
 
 func skipWhileActive(s Observed) Decision {

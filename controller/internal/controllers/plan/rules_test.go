@@ -45,6 +45,17 @@ type example struct {
 
 var examples = []example{
 	{
+		name: "an earlier run holds the due one",
+		observed: due(func(s *Observed) {
+			s.Active = `BackupJob "nightly-0"`
+			s.HoldsRun = true
+		}),
+		rule:         "Held",
+		verb:         statemachine.Succeed,
+		reason:       backupsv1alpha1.ReasonScheduled,
+		requeueAfter: holdPollInterval,
+	},
+	{
 		name:     "a plan that is being deleted",
 		observed: due(func(s *Observed) { s.Deleting = true }),
 		rule:     "Deleting",

@@ -16,6 +16,16 @@ import (
 // missedAfter is how late a run may start without schedule.catchUp. Cozystack's controller has the same limit.
 const missedAfter = 5 * time.Minute
 
+// These limits apply with concurrencyPolicy Forbid.
+const (
+	// maxHold is how long after its tick a run waits for an earlier one. It ends just before the run counts as missed,
+	// so that the status names the cause.
+	maxHold          = missedAfter - holdPollInterval
+	holdPollInterval = 5 * time.Second
+	// maxHoldingAge is the age at which an unfinished run stops holding up later ones.
+	maxHoldingAge = 24 * time.Hour
+)
+
 // maxJitter bounds the delay that spreads Plans with the same schedule.
 const maxJitter = time.Minute
 

@@ -23,7 +23,7 @@ import (
 )
 
 // SetupWithManager watches Plans, and the creation and deletion of applications. Timers cover the ticks. Jobs need no
-// watch, because their state matters only at a tick.
+// watch, because their state matters only at a tick, or during the few minutes for which a run is held.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, guard deps.Guard) error {
 	r.flux = !apis.Missing(mgr.GetRESTMapper(), fluxv2.GroupVersion.WithKind("HelmRelease"))
 

@@ -37,10 +37,21 @@ func onActionError(s Observed, _ *reconcileContext, d Decision, err error) (Deci
 
 // updateStatus records the handled tick in the LastRun condition, and the next tick in NextRun. It also records when
 // the schedule has restarted.
-func updateStatus(_ *backupsv1alpha1.Plan, s Observed, _ *reconcileContext, d Decision, conditions status.Conditions) {
+func updateStatus(
+	plan *backupsv1alpha1.Plan, s Observed, _ *reconcileContext, d Decision, conditions status.Conditions,
+) {
 	recordScheduleRestart(s, d, conditions)
 	setNextRun(d, conditions)
 	setLastRun(d, conditions)
+	setLastScheduleTime(plan, d)
+}
+
+// setLastScheduleTime records a handled tick for Cozystack's controller, which continues from there if it runs the Plan.
+// An older CRD prunes the field, so it is written only together with LastRun, and never read.
+func setLastScheduleTime(plan *backupsv1alpha1.Plan, d Decision) {
+	if tick := d.Detail.Tick; d.Err == nil && !tick.IsZero() {
+		plan.Status.LastScheduleTime = new(metav1.NewTime(tick))
+	}
 }
 
 func setNextRun(d Decision, conditions status.Conditions) {
