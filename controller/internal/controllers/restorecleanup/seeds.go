@@ -20,6 +20,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/ratelimit"
@@ -38,8 +39,8 @@ const recheckClusterID = 30 * time.Second
 // cluster. The operator leaves the field set, so every later Pod of that member would need the S3 credentials and the
 // restore image. Without them, the Pod could not start, for example after a node drain.
 //
-// The Pod that read the snapshot still needs the credentials. While it exists, an annotation of the member protects
-// them.
+// Before operator v0.6.0, the Pod that read the snapshot still needs the credentials. While it exists, an annotation of
+// the member protects them.
 type Seeds struct {
 	deps.Common
 }
@@ -147,7 +148,7 @@ func (r *Seeds) detach(ctx context.Context, m *etcdv1alpha2.EtcdMember) error {
 
 // restoreSecretOf returns the name of the S3 credentials that a Pod needs to start again, or "".
 func restoreSecretOf(pod *corev1.Pod) string {
-	if !pod.DeletionTimestamp.IsZero() {
+	if !pod.DeletionTimestamp.IsZero() || etcdoperator.RestartsWithoutCredentials(pod) {
 		return ""
 	}
 	for _, container := range pod.Spec.InitContainers {

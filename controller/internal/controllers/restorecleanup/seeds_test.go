@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/yaml"
@@ -29,4 +30,17 @@ func TestAStoredMemberReleasesItsSecretOnceItsPodIsGone(t *testing.T) {
 	detached := &etcdv1alpha2.EtcdMember{}
 	require.NoError(t, cluster.Get(t.Context(), client.ObjectKeyFromObject(member), detached))
 	require.Empty(t, detached.Annotations)
+}
+
+func TestASecretThatThePodCanDoWithoutIsNotProtected(t *testing.T) {
+	reference := &corev1.SecretKeySelector{Name: "credentials", Key: etcdv1alpha2.AccessKeyIDKey}
+	pod := &corev1.Pod{}
+	pod.Spec.InitContainers = []corev1.Container{{
+		Name: "restore",
+		Env:  []corev1.EnvVar{{Name: reference.Key, ValueFrom: &corev1.EnvVarSource{SecretKeyRef: reference}}},
+	}}
+	require.Equal(t, "credentials", restoreSecretOf(pod))
+
+	reference.Optional = new(true)
+	require.Empty(t, restoreSecretOf(pod))
 }

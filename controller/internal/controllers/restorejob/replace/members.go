@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
@@ -21,6 +22,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -38,7 +40,7 @@ func ObserveMembers(ctx context.Context, rc *steps.Context) error {
 	}
 
 	for i := range owned {
-		rc.State.Members = append(rc.State.Members, observeMember(rc, &owned[i]))
+		rc.State.Members = append(rc.State.Members, observeMember(ctx, rc, &owned[i]))
 	}
 	sort.Slice(rc.State.Members, func(i, j int) bool { return rc.State.Members[i].Name < rc.State.Members[j].Name })
 
@@ -52,22 +54,27 @@ func ObserveMembers(ctx context.Context, rc *steps.Context) error {
 }
 
 // observeMember returns what an EtcdMember and the checkpoint say about a member.
-func observeMember(rc *steps.Context, member *etcdv1alpha2.EtcdMember) observed.Member {
+func observeMember(ctx context.Context, rc *steps.Context, member *etcdv1alpha2.EtcdMember) observed.Member {
 	ready := members.Reported(member).ReportedReady()
 	return observed.Member{
 		Name:         member.Name,
 		Host:         member.Host(),
 		Ready:        ready && member.DeletionTimestamp.IsZero(),
 		Voter:        member.Status.IsVoter,
-		Credentials:  credentialsOf(rc, member),
+		Credentials:  credentialsOf(ctx, rc, member),
 		Defragmented: slices.Contains(rc.Checkpoint.Defragmented, member.Name),
 	}
 }
 
 // credentialsOf returns the name of the Secret with which the first member read the snapshot. It returns "" for any
-// other member.
-func credentialsOf(rc *steps.Context, member *etcdv1alpha2.EtcdMember) string {
+// other member, and if the member's Pod is known to start again without that Secret.
+func credentialsOf(ctx context.Context, rc *steps.Context, member *etcdv1alpha2.EtcdMember) string {
 	if !member.Spec.Bootstrap {
+		return ""
+	}
+	pod := &corev1.Pod{}
+	err := rc.Uncached.Get(ctx, client.ObjectKeyFromObject(member), pod)
+	if err == nil && etcdoperator.RestartsWithoutCredentials(pod) {
 		return ""
 	}
 	name, _, _ := unstructured.NestedString(rc.Cluster.Object,
