@@ -80,6 +80,11 @@ protectMembers: null
 # @type affinity
 affinity: {}
 
+# Tolerations of the member Pods. They require etcd-operator v0.6.0, and apply to running members as `affinity` does.
+# @schema {"items": {"type": "object", "properties": {"key": {"type": "string"}, "operator": {"enum": ["Equal", "Exists"]}, "value": {"type": "string"}, "effect": {"enum": ["", "NoSchedule", "PreferNoSchedule", "NoExecute"]}, "tolerationSeconds": {"type": "integer"}}, "additionalProperties": false, "if": {"required": ["operator"], "properties": {"operator": {"const": "Exists"}}}, "then": {"properties": {"value": {"const": ""}}}, "else": {"required": ["key"], "properties": {"key": {"minLength": 1}}}, "dependencies": {"tolerationSeconds": {"required": ["effect"], "properties": {"effect": {"const": "NoExecute"}}}}}}
+# @example [{key: dedicated, value: etcd, effect: NoSchedule}]
+tolerations: []
+
 # Seconds that the operator waits for the first member, and for each later change (60 to 86400). It abandons a cluster whose first
 # member misses the deadline, so allow time to provision a node and a volume. null means the operator's default of 600.
 # @range 60 86400

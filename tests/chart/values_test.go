@@ -88,7 +88,6 @@ func TestErrorsSuggestWhatToWrite(t *testing.T) {
 		`certificates: {ca: {lifetime: 87600h}}`: "It has certificates.ca.duration, certificates.ca.renewBefore.",
 		`resources.cpu: 1`:                       "resources.cpu: this chart has no such value",
 		`nodeSelector: {pool: etcd}`:             `{nodeSelectorTerms: [{matchExpressions: [{key: pool, operator: In, values: ["etcd"]}]}]}`,
-		`tolerations: [{operator: Exists}]`:      "tolerations: the etcd-operator has no such field; choose untainted nodes",
 		`priorityClassName: high`: "priorityClassName: the etcd-operator has no such field; " +
 			"set it with a mutating admission policy",
 		`replicaCount: 5`: "write replicas: 5",
@@ -131,7 +130,7 @@ func TestOnlyAnEarlierVersionThanTheDefaultHasTheKnownVulnerability(t *testing.T
 }
 
 func TestAllUnknownValuesAreRefusedAtOnce(t *testing.T) {
-	_, err := Render(Request{Values: "{replicaCount: 5, resources: {cpus: 1}, tolerations: []}"})
+	_, err := Render(Request{Values: "{replicaCount: 5, resources: {cpus: 1}, schedulerName: a}"})
 	require.Error(t, err)
-	require.Regexp(t, `replicaCount: .*\nresources.cpus: .*\ntolerations: `, err.Error())
+	require.Regexp(t, `replicaCount: .*\nresources.cpus: .*\nschedulerName: `, err.Error())
 }

@@ -24,6 +24,10 @@ affinity:
 topologySpreadConstraints:
   {{- . | nindent 2 }}
 {{- end }}
+{{- with .Values.tolerations }}
+tolerations:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
 options:
   quotaBackendBytes: {{ include "etcd.quotaBackendBytes" . }}
   autoCompactionMode: periodic

@@ -50,6 +50,7 @@ only the EtcdCluster and the Certificates have fields that values set.
     "resources.cpu" $limits.cpu "resources.memory" $limits.memory
     "quotaBackendBytes" (dig "options" "quotaBackendBytes" "" $spec) "autoCompactionRetention" (dig "options" "autoCompactionRetention" "" $spec)
     "affinity" ($spec.affinity | default dict) "imagePullSecrets" ($spec.imagePullSecrets | default list)
+    "tolerations" ($spec.tolerations | default list)
     "podLabels" (omit (dig "additionalMetadata" "labels" dict $spec) "cozystack.io/service")
     "podAnnotations" (dig "additionalMetadata" "annotations" dict $spec)
     "changes" (get $annotations "cozy-etcd.io/changes") "defragment.schedule" (get $annotations "cozy-etcd.io/defragment")
@@ -77,7 +78,7 @@ only the EtcdCluster and the Certificates have fields that values set.
 
 {{/* etcd.adoption.setByFlags: matches the sentences of etcd.adoption.differences about the fields that etcd.adoption.values covers. */}}
 {{- define "etcd.adoption.setByFlags" -}}
-^\S+ \S+ has (spec\.(version|replicas|progressDeadline|storage|resources|options\.(quota|autoCompactionRetention)|affinity|imagePullSecrets|additionalMetadata|duration|renewBefore|privateKey\.(algorithm|size)|dnsNames)|annotations\.cozy-etcd\.io/)
+^\S+ \S+ has (spec\.(version|replicas|progressDeadline|storage|resources|options\.(quota|autoCompactionRetention)|affinity|tolerations|imagePullSecrets|additionalMetadata|duration|renewBefore|privateKey\.(algorithm|size)|dnsNames)|annotations\.cozy-etcd\.io/)
 {{- end }}
 
 {{/*
@@ -103,7 +104,7 @@ etcd.adoption.differences: {live, wanted}. One line for each field that differs.
 can set it; the others are defaults, or come from a restore. An uninstall reads the keep policy from the release, so that may differ.
 */}}
 {{- define "etcd.adoption.differences" -}}
-{{- $optional := `^spec\.(affinity|resources|additionalMetadata|imagePullSecrets|topologySpreadConstraints|renewBefore|storage\.storageClassName)|^annotations\.cozy-etcd\.io/(changes|allow-downtime|defragment|isolate)` -}}
+{{- $optional := `^spec\.(affinity|tolerations|resources|additionalMetadata|imagePullSecrets|topologySpreadConstraints|renewBefore|storage\.storageClassName)|^annotations\.cozy-etcd\.io/(changes|allow-downtime|defragment|isolate)` -}}
 {{- $fields := dict "live" dict "wanted" dict -}}
 {{- range $side, $into := $fields -}}
   {{- $object := get $ $side -}}

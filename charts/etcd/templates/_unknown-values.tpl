@@ -36,8 +36,6 @@
   {{- end -}}
   the etcd-operator has no such field; write affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution:
   {{- printf " {nodeSelectorTerms: [{matchExpressions: [%s]}]}}}" (join ", " $terms) }}, which replaces the default anti-affinity
-{{- else if eq .path "tolerations" -}}
-  the etcd-operator has no such field; choose untainted nodes with affinity.nodeAffinity, or {{ $mutate }}
 {{- else if has .path (list "priorityClassName" "runtimeClassName" "schedulerName" "securityContext" "podSecurityContext") -}}
   the etcd-operator has no such field; {{ $mutate }}
 {{- else if eq .path "image" -}}

@@ -14,6 +14,7 @@ allowDowntime: {"type":"boolean","kinds":["boolean","string","null"],"default":f
 keepOnUninstall: {"type":"boolean","kinds":["boolean","string","null"],"example":"true or false"}
 protectMembers: {"type":"boolean","kinds":["boolean","string","null"],"example":"true or false"}
 affinity: {"type":"affinity","kinds":["object","null"],"default":{},"example":"{}"}
+tolerations: {"type":"list","kinds":["array","null"],"default":[],"example":"[{key: dedicated, value: etcd, effect: NoSchedule}]"}
 progressDeadlineSeconds: {"type":"integer","kinds":["integer","string","null"],"default":1800,"example":"1800","range":[60,86400]}
 imagePullSecrets: {"type":"list","kinds":["array","null"],"default":[],"example":"[{name: registry}]"}
 podLabels: {"type":"map","kinds":["object","null"],"default":{},"example":"{team: platform}"}

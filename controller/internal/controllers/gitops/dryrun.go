@@ -3,6 +3,7 @@ package gitops
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -46,10 +47,12 @@ func (rc *reconcileContext) dryRunSpec(ctx context.Context) error {
 		return err
 	}
 
+	var stored *unstructured.Unstructured
 	if rc.live == nil {
-		err = rc.dryRunCreate(ctx, spec)
+		stored, err = rc.dryRunCreate(ctx, spec)
 	} else {
 		err = rc.dryRunUpdate(ctx, spec)
+		stored = rc.desired
 	}
 	// A rejection of the spec is reported in the status. Any other error is retried.
 	if speccheck.Rejected(err) {
@@ -57,7 +60,37 @@ func (rc *reconcileContext) dryRunSpec(ctx context.Context) error {
 		rc.desired = nil
 		return nil
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	if dropped := droppedField(spec, stored, rc.live == nil); dropped != "" {
+		rc.state.Refused = dropped + " is set, but the API server drops it from the EtcdCluster, " +
+			"because the installed etcd-operator lacks that field. Upgrade the operator, or remove the field"
+		rc.desired = nil
+	}
+	return nil
+}
+
+// droppedField returns the path of a field that an Etcd has, and that the API server has pruned from its EtcdCluster,
+// or "". The Etcd's schema is that of the newest operator. Only a new cluster gets spec.bootstrap.
+func droppedField(spec map[string]any, stored *unstructured.Unstructured, isNew bool) string {
+	paths := [][]string{{"tolerations"}}
+	if isNew {
+		for _, name := range []string{"caSecretRef", "insecureSkipTLSVerify"} {
+			paths = append(paths, []string{bootstrapField, "restore", "source", "s3", name})
+		}
+	}
+	for _, path := range paths {
+		wanted, _, _ := unstructured.NestedFieldNoCopy(spec, path...)
+		list, isList := wanted.([]any)
+		hasEffect := wanted != nil && wanted != false && (!isList || len(list) > 0)
+
+		path = append([]string{"spec"}, path...)
+		if _, kept, _ := unstructured.NestedFieldNoCopy(stored.Object, path...); hasEffect && !kept {
+			return strings.Join(path, ".")
+		}
+	}
+	return ""
 }
 
 // readRawSpec reads the Etcd's spec again in unstructured form, so that it has exactly the fields that are stored.
@@ -73,10 +106,11 @@ func (rc *reconcileContext) readRawSpec(ctx context.Context) (map[string]any, er
 	return spec, nil
 }
 
-// dryRunCreate sets rc.desired to a new cluster. It sends a copy, so that rc.desired stays without defaults.
-func (rc *reconcileContext) dryRunCreate(ctx context.Context, spec map[string]any) error {
+// dryRunCreate sets rc.desired to a new cluster without defaults, and returns it as the API server would store it.
+func (rc *reconcileContext) dryRunCreate(ctx context.Context, spec map[string]any) (*unstructured.Unstructured, error) {
 	rc.desired = rc.newCluster(spec)
-	return rc.Client.Create(ctx, rc.desired.DeepCopy(), client.DryRunAll, fieldOwner)
+	stored := rc.desired.DeepCopy()
+	return stored, rc.Client.Create(ctx, stored, client.DryRunAll, fieldOwner)
 }
 
 // dryRunUpdate sets rc.desired to the live cluster with the new spec, as the API server would store it.

@@ -296,8 +296,7 @@ func (f *fakeCluster) addMember(c *etcdv1alpha2.EtcdCluster) {
 	m.CreationTimestamp = metav1.NewTime(f.now)
 	m.Finalizers = []string{"operator"}
 	m.Spec.Storage = c.Spec.Storage
-	m.Spec.Affinity = c.Spec.Affinity
-	m.Spec.TopologySpreadConstraints = c.Spec.TopologySpreadConstraints
+	m.Spec.Placement = c.Spec.Placement
 	m.Spec.AdditionalMetadata = c.Spec.AdditionalMetadata
 	f.must(f.store.Create(f.Context(), m))
 	claim := &corev1.PersistentVolumeClaim{
@@ -339,6 +338,7 @@ func (f *fakeCluster) syncMember(m *etcdv1alpha2.EtcdMember) {
 				Affinity: m.Spec.Affinity, Containers: []corev1.Container{{Name: "etcd", Resources: m.Spec.Resources, Command: command}},
 
 				TopologySpreadConstraints: m.Spec.TopologySpreadConstraints,
+				Tolerations:               m.Spec.Tolerations,
 			},
 		}
 		f.schedule(pod, claim)

@@ -184,3 +184,18 @@ func TestAnEditWaitsForTheNodeOfADrainedMember(t *testing.T) {
 	require.Zero(t, s.disrupted)
 	require.Contains(t, s.messages(), "VerticalScaling Pending")
 }
+
+func TestARestartRollsOutTolerations(t *testing.T) {
+	s := newFakeSite(t, opsv1alpha1.ChangesAutomatic)
+	s.scaleTo(3)
+	tolerations := []corev1.Toleration{{Key: "pool", Value: "etcd"}}
+	s.edit(func(spec *etcdv1alpha2.EtcdClusterSpec) { spec.Tolerations = tolerations })
+
+	s.request("restart", opsv1alpha1.Restart)
+	s.settle()
+
+	require.True(t, s.healthy(), s.messages())
+	for _, pod := range s.pods() {
+		require.Equal(t, tolerations, pod.Spec.Tolerations, pod.Name)
+	}
+}

@@ -71,7 +71,7 @@ func (s Observed) restartTimedOut() bool {
 
 // desiredValues names the values that the restarting member was given, for messages.
 func (s Observed) desiredValues() string {
-	return cmp.Or(s.Desired, "the EtcdCluster's affinity, topologySpreadConstraints and imagePullSecrets")
+	return cmp.Or(s.Desired, "the EtcdCluster's affinity, topologySpreadConstraints, tolerations and imagePullSecrets")
 }
 
 // rollbackEnded reports whether the member was restarted with its previous values, or that restart has timed out too.

@@ -76,9 +76,7 @@ func StaleTarget(cluster *etcdv1alpha2.EtcdCluster) string {
 		"It adopts the spec when all members are ready, or at status.progressDeadline", strings.Join(stale, ", "))
 }
 
-// SamePlacement reports whether the operator's target has the affinity and the topology spread of a spec.
+// SamePlacement reports whether the operator's target has the placement of a spec.
 func SamePlacement(target *etcdv1alpha2.ObservedSpec, spec etcdv1alpha2.EtcdClusterSpec) bool {
-	sameAffinity := equality.Semantic.DeepEqual(target.Affinity, spec.Affinity)
-	sameSpread := equality.Semantic.DeepEqual(target.TopologySpreadConstraints, spec.TopologySpreadConstraints)
-	return sameAffinity && sameSpread
+	return equality.Semantic.DeepEqual(target.Placement, spec.Placement)
 }

@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	metavalidation "k8s.io/apimachinery/pkg/apis/meta/v1/validation"
+	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 
@@ -30,6 +31,9 @@ const (
 func placementProblems(spec etcdv1alpha2.EtcdClusterSpec) []string {
 	var found []string
 	errs := validateSpreadConstraints(spec.TopologySpreadConstraints)
+	for i, toleration := range spec.Tolerations {
+		errs = append(errs, validateToleration(toleration, field.NewPath("spec", "tolerations").Index(i))...)
+	}
 
 	if affinity := spec.Affinity; affinity != nil {
 		path := field.NewPath("spec", "affinity")
@@ -64,6 +68,42 @@ func validateSpreadConstraints(constraints []corev1.TopologySpreadConstraint) fi
 		if action := constraint.WhenUnsatisfiable; !slices.Contains(actions, action) {
 			errs = append(errs, field.NotSupported(path.Child("whenUnsatisfiable"), action, actions))
 		}
+	}
+	return errs
+}
+
+func validateToleration(toleration corev1.Toleration, path *field.Path) field.ErrorList {
+	var errs field.ErrorList
+	invalid := func(name string, value any, remedy string) {
+		errs = append(errs, field.Invalid(path.Child(name), value, remedy))
+	}
+
+	if toleration.Key != "" {
+		errs = metavalidation.ValidateLabelName(toleration.Key, path.Child("key"))
+	} else if toleration.Operator != corev1.TolerationOpExists {
+		invalid("operator", toleration.Operator, "must be Exists if the key is empty")
+	}
+	switch toleration.Operator {
+	case corev1.TolerationOpExists:
+		if toleration.Value != "" {
+			invalid("value", toleration.Value, "must be empty with the operator Exists")
+		}
+	case "", corev1.TolerationOpEqual:
+		for _, problem := range validation.IsValidLabelValue(toleration.Value) {
+			invalid("value", toleration.Value, problem)
+		}
+	case corev1.TolerationOpLt, corev1.TolerationOpGt: // A feature gate decides whether these are accepted.
+	default:
+		invalid("operator", toleration.Operator, "must be Equal or Exists")
+	}
+
+	effects := []corev1.TaintEffect{
+		corev1.TaintEffectNoSchedule, corev1.TaintEffectPreferNoSchedule, corev1.TaintEffectNoExecute,
+	}
+	if toleration.Effect != "" && !slices.Contains(effects, toleration.Effect) {
+		errs = append(errs, field.NotSupported(path.Child("effect"), toleration.Effect, effects))
+	} else if toleration.TolerationSeconds != nil && toleration.Effect != corev1.TaintEffectNoExecute {
+		invalid("effect", toleration.Effect, "must be NoExecute if tolerationSeconds is set")
 	}
 	return errs
 }

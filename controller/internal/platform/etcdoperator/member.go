@@ -90,15 +90,13 @@ func NewMember(cluster *etcdv1alpha2.EtcdCluster) *etcdv1alpha2.EtcdMember {
 	return &etcdv1alpha2.EtcdMember{
 		Namespace: cluster.Namespace, Name: cluster.Name + "-xxxxx",
 		Spec: etcdv1alpha2.EtcdMemberSpec{
-			ClusterName:               cluster.Name,
-			Version:                   spec.Version,
-			Storage:                   spec.Storage,
-			Resources:                 spec.Resources,
-			Options:                   spec.Options,
-			Affinity:                  spec.Affinity,
-			TopologySpreadConstraints: spec.TopologySpreadConstraints,
-			AdditionalMetadata:        spec.AdditionalMetadata,
-			ImagePullSecrets:          spec.ImagePullSecrets,
+			ClusterName:        cluster.Name,
+			Version:            spec.Version,
+			Storage:            spec.Storage,
+			Resources:          spec.Resources,
+			Options:            spec.Options,
+			Placement:          spec.Placement,
+			AdditionalMetadata: spec.AdditionalMetadata,
 			TLS: &etcdv1alpha2.MemberTLS{
 				ClientServerSecretRef: optionalReference(cluster.ServerSecret()),
 				PeerSecretRef:         optionalReference(cluster.PeerSecret()),
@@ -126,9 +124,6 @@ func MemberPod(member *etcdv1alpha2.EtcdMember, images Images) *corev1.Pod {
 		ObjectMeta: memberMetadata(member),
 		Spec: corev1.PodSpec{
 			Subdomain:                    spec.ClusterName,
-			Affinity:                     spec.Affinity,
-			TopologySpreadConstraints:    spec.TopologySpreadConstraints,
-			ImagePullSecrets:             spec.ImagePullSecrets,
 			AutomountServiceAccountToken: new(false),
 			Volumes:                      []corev1.Volume{dataVolume(member)},
 			SecurityContext: &corev1.PodSecurityContext{
@@ -140,6 +135,7 @@ func MemberPod(member *etcdv1alpha2.EtcdMember, images Images) *corev1.Pod {
 			},
 		},
 	}
+	etcdv1alpha2.SetPlacement(&pod.Spec, spec.Placement)
 	if member.Status.IsVoter {
 		pod.Labels[etcdv1alpha2.LabelRole] = etcdv1alpha2.RoleVoter
 	}
@@ -194,9 +190,7 @@ func SamePod(a, b *etcdv1alpha2.EtcdMember) bool {
 // how it gets its image. An edit of these creates no request.
 func WithPlacement(member *etcdv1alpha2.EtcdMember, cluster *etcdv1alpha2.EtcdCluster) *etcdv1alpha2.EtcdMember {
 	member = member.DeepCopy()
-	member.Spec.Affinity = cluster.Spec.Affinity
-	member.Spec.TopologySpreadConstraints = cluster.Spec.TopologySpreadConstraints
-	member.Spec.ImagePullSecrets = cluster.Spec.ImagePullSecrets
+	member.Spec.Placement = cluster.Spec.Placement
 	member.Spec.AdditionalMetadata = cluster.Spec.AdditionalMetadata
 	return member
 }

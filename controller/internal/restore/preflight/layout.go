@@ -15,8 +15,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 )
 
 // +kubebuilder:rbac:groups="",resources=nodes,verbs=get;list
@@ -90,9 +92,12 @@ func (l *memberLayout) place(m rolloutdiff.Member, node string) {
 
 func (l *memberLayout) nextPod(m rolloutdiff.Member) *corev1.Pod {
 	pod := cmp.Or(m.Pod, l.model, &corev1.Pod{}).DeepCopy()
+	var present etcdv1alpha2.Placement
+	if owner, found := l.members[pod.Name]; found { // A Pod has the name of its member.
+		present = owner.Spec.Placement
+	}
 	pod.Name = m.Name
-	pod.Spec.Affinity = m.Spec.Affinity
-	pod.Spec.TopologySpreadConstraints = m.Spec.TopologySpreadConstraints
+	etcdoperator.ChangePlacement(pod, present, m.Spec.Placement)
 	pod.Spec.Containers = []corev1.Container{{Resources: corev1.ResourceRequirements{Requests: requestsOf(m)}}}
 	return pod
 }

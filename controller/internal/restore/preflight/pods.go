@@ -16,6 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 )
 
 // +kubebuilder:rbac:groups="",resources=nodes,verbs=list
@@ -67,7 +68,7 @@ func checkPlacement(pod *corev1.Pod, replicas int, nodes []corev1.Node) error {
 			return fault.Terminalf(backupsv1alpha1.ReasonMembersUnschedulable,
 				"only %d of %d new members could be scheduled: %s. "+
 					"Make a node available (if it is cordoned, uncordon it), "+
-					"or relax the affinity or topology spread constraints",
+					"or relax the affinity or topology spread constraints, or tolerate its taints",
 				placed, replicas, candidate.Unschedulable(nodes))
 		}
 		peer := pod.DeepCopy()
@@ -90,8 +91,11 @@ func (c *Checks) modelPod(ctx context.Context, cluster *etcdv1alpha2.EtcdCluster
 	}
 
 	pod := &running[scheduled]
-	pod.Spec.Affinity = cluster.Spec.Affinity
-	pod.Spec.TopologySpreadConstraints = cluster.Spec.TopologySpreadConstraints
+	member := &etcdv1alpha2.EtcdMember{}
+	if err := c.Reader.Get(ctx, client.ObjectKeyFromObject(pod), member); client.IgnoreNotFound(err) != nil {
+		return nil, fmt.Errorf("read EtcdMember %q: %w", pod.Name, err)
+	}
+	etcdoperator.ChangePlacement(pod, member.Spec.Placement, cluster.Spec.Placement)
 	pod.Spec.Containers = []corev1.Container{{Resources: cluster.Spec.Resources}}
 	return pod, nil
 }

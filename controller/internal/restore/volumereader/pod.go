@@ -84,6 +84,8 @@ func (r *Readers) newPod(request *opsv1alpha1.EtcdOpsRequest, member rolloutdiff
 	if member.Pod != nil {
 		spec.NodeName = member.Pod.Spec.NodeName
 		spec.Tolerations = append(spec.Tolerations, member.Pod.Spec.Tolerations...)
+	} else {
+		spec.Tolerations = append(spec.Tolerations, member.Spec.Tolerations...)
 	}
 	return pod
 }

@@ -11,14 +11,7 @@ type Values struct {
 	Version   string                      `json:"version,omitempty"`
 	Resources corev1.ResourceRequirements `json:"resources,omitzero"`
 	Options   *etcdv1alpha2.EtcdOptions   `json:"options,omitempty"`
-	Placement Placement                   `json:"placement,omitzero"`
-}
-
-// Placement determines where a member's Pod may run and how it pulls its image.
-type Placement struct {
-	Affinity    *corev1.Affinity                  `json:"affinity,omitempty"`
-	Spread      []corev1.TopologySpreadConstraint `json:"topologySpreadConstraints,omitempty"`
-	PullSecrets []corev1.LocalObjectReference     `json:"imagePullSecrets,omitempty"`
+	Placement etcdv1alpha2.Placement      `json:"placement,omitzero"`
 }
 
 // Values returns the EtcdCluster's current values.
@@ -28,11 +21,7 @@ func (h *Context) Values() Values {
 		Version:   spec.Version,
 		Resources: spec.Resources,
 		Options:   spec.Options,
-		Placement: Placement{
-			Affinity:    spec.Affinity,
-			Spread:      spec.TopologySpreadConstraints,
-			PullSecrets: spec.ImagePullSecrets,
-		},
+		Placement: spec.Placement,
 	}
 }
 
@@ -42,11 +31,7 @@ func (m *Member) Values() Values {
 		Version:   m.Spec.Version,
 		Resources: m.Spec.Resources,
 		Options:   m.Spec.Options,
-		Placement: Placement{
-			Affinity:    m.Spec.Affinity,
-			Spread:      m.Spec.TopologySpreadConstraints,
-			PullSecrets: m.Spec.ImagePullSecrets,
-		},
+		Placement: m.Spec.Placement,
 	}
 }
 
@@ -55,7 +40,5 @@ func (m *Member) SetValues(values Values) {
 	m.Spec.Version = values.Version
 	m.Spec.Resources = values.Resources
 	m.Spec.Options = values.Options
-	m.Spec.Affinity = values.Placement.Affinity
-	m.Spec.TopologySpreadConstraints = values.Placement.Spread
-	m.Spec.ImagePullSecrets = values.Placement.PullSecrets
+	m.Spec.Placement = values.Placement
 }
