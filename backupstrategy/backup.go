@@ -177,7 +177,7 @@ func backupLabels(r BackupRequest) map[string]string {
 
 // cozystackMetadata returns the entries of spec.driverMetadata that locate the folder, under Cozystack's keys.
 func cozystackMetadata(d Destination) map[string]string {
-	return map[string]string{
+	metadata := map[string]string{
 		backupsv1alpha1.MetadataBucket:                d.Bucket,
 		backupsv1alpha1.MetadataEndpoint:              d.Endpoint,
 		backupsv1alpha1.MetadataKey:                   d.Prefix,
@@ -185,6 +185,14 @@ func cozystackMetadata(d Destination) map[string]string {
 		backupsv1alpha1.MetadataForcePathStyle:        strconv.FormatBool(d.ForcePathStyle),
 		backupsv1alpha1.MetadataCredentialsSecretName: d.CredentialsSecretName,
 	}
+	if d.TLS.CASecretName != "" {
+		metadata[backupsv1alpha1.MetadataCASecretName] = d.TLS.CASecretName
+		metadata[backupsv1alpha1.MetadataCASecretKey] = d.TLS.CASecretKey
+	}
+	if d.TLS.SkipVerify {
+		metadata[backupsv1alpha1.MetadataInsecureSkipTLSVerify] = "true"
+	}
+	return metadata
 }
 
 // underlyingResources encodes the destination and the parameters for a Backup's status.underlyingResources.
@@ -194,12 +202,14 @@ func underlyingResources(r BackupRequest) ([]byte, error) {
 		Kind:       underlyingKind(r.Facts.OnlyPrefix),
 		APIVersion: backupsv1alpha1.UnderlyingSnapshotAPIVersion,
 		Destination: backupsv1alpha1.UnderlyingDestination{S3: &backupsv1alpha1.UnderlyingS3{
-			Bucket:               d.Bucket,
-			Endpoint:             d.Endpoint,
-			Key:                  d.Prefix,
-			Region:               d.Region,
-			ForcePathStyle:       d.ForcePathStyle,
-			CredentialsSecretRef: corev1.LocalObjectReference{Name: d.CredentialsSecretName},
+			Bucket:                d.Bucket,
+			Endpoint:              d.Endpoint,
+			Key:                   d.Prefix,
+			Region:                d.Region,
+			ForcePathStyle:        d.ForcePathStyle,
+			CredentialsSecretRef:  corev1.LocalObjectReference{Name: d.CredentialsSecretName},
+			CASecretRef:           d.TLS.CASecretRef(),
+			InsecureSkipTLSVerify: d.TLS.SkipVerify,
 		}},
 		Parameters: r.Parameters,
 	})

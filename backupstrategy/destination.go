@@ -17,15 +17,23 @@ type Destination struct {
 	Endpoint string `json:"endpoint"` // scheme://host[:port], without a trailing slash
 	Bucket   string `json:"bucket"`
 	// Prefix is the key prefix. In canonical form it is empty or ends in exactly one slash.
-	Prefix                string `json:"prefix,omitempty"`
-	Region                string `json:"region,omitempty"`
-	ForcePathStyle        bool   `json:"forcePathStyle,omitempty"`
-	CredentialsSecretName string `json:"credentialsSecretName"` // a Secret in the application's namespace
+	Prefix                string   `json:"prefix,omitempty"`
+	Region                string   `json:"region,omitempty"`
+	ForcePathStyle        bool     `json:"forcePathStyle,omitempty"`
+	CredentialsSecretName string   `json:"credentialsSecretName"` // a Secret in the application's namespace
+	TLS                   StoreTLS `json:"tls,omitzero"`
 }
 
-// EqualButForSecret reports whether two destinations differ at most in the name of their Secret.
+// EqualButForSecret reports whether two destinations differ at most in the name of their Secret, and in how the
+// store's certificate is verified.
 func (d Destination) EqualButForSecret(other Destination) bool {
 	d.CredentialsSecretName = other.CredentialsSecretName
+	return d.EqualButForTLS(other)
+}
+
+// EqualButForTLS reports whether two destinations differ at most in how the store's certificate is verified.
+func (d Destination) EqualButForTLS(other Destination) bool {
+	d.TLS = other.TLS
 	return d == other
 }
 
@@ -38,6 +46,7 @@ func (d Destination) Object(key string) S3Object {
 		Region:                d.Region,
 		ForcePathStyle:        d.ForcePathStyle,
 		CredentialsSecretName: d.CredentialsSecretName,
+		TLS:                   d.TLS,
 	}
 }
 
@@ -76,19 +85,21 @@ func DestinationOf(spec etcdv1alpha2.EtcdSnapshotSpec) (Destination, bool) {
 		Region:                s3.Region,
 		ForcePathStyle:        s3.ForcePathStyle,
 		CredentialsSecretName: s3.CredentialsSecretRef.Name,
+		TLS:                   storeTLSOf(s3.CASecretRef, s3.InsecureSkipTLSVerify),
 	}, true
 }
 
 // S3Object identifies a single object. The checkpoints of restores store it as JSON.
 type S3Object struct {
-	Endpoint              string `json:"endpoint"`
-	Bucket                string `json:"bucket"`
-	Key                   string `json:"key"` // the full key, not a prefix
-	Region                string `json:"region,omitempty"`
-	ForcePathStyle        bool   `json:"forcePathStyle,omitempty"`
-	CredentialsSecretName string `json:"credentialsSecretName"` // a Secret in the Backup's namespace
-	SizeBytes             int64  `json:"sizeBytes,omitempty"`   // 0 if unknown
-	Checksum              string `json:"checksum,omitempty"`    // sha256:<hex>, or empty if unknown
+	Endpoint              string   `json:"endpoint"`
+	Bucket                string   `json:"bucket"`
+	Key                   string   `json:"key"` // the full key, not a prefix
+	Region                string   `json:"region,omitempty"`
+	ForcePathStyle        bool     `json:"forcePathStyle,omitempty"`
+	CredentialsSecretName string   `json:"credentialsSecretName"` // a Secret in the Backup's namespace
+	TLS                   StoreTLS `json:"tls,omitzero"`
+	SizeBytes             int64    `json:"sizeBytes,omitempty"` // 0 if unknown
+	Checksum              string   `json:"checksum,omitempty"`  // sha256:<hex>, or empty if unknown
 	// OnlyPrefix is the prefix of the keys in a snapshot of one control plane. It is empty for any other object.
 	OnlyPrefix string `json:"onlyPrefix,omitempty"`
 }
@@ -102,6 +113,7 @@ func (o S3Object) Folder() Destination {
 		Region:                o.Region,
 		ForcePathStyle:        o.ForcePathStyle,
 		CredentialsSecretName: o.CredentialsSecretName,
+		TLS:                   o.TLS,
 	}
 }
 
@@ -117,6 +129,9 @@ func (o S3Object) Location() etcdv1alpha2.S3Location {
 		Region:               o.Region,
 		ForcePathStyle:       o.ForcePathStyle,
 		CredentialsSecretRef: corev1.LocalObjectReference{Name: o.CredentialsSecretName},
+		CASecretRef:          o.TLS.CASecretRef(),
+		// The operator refuses the two together.
+		InsecureSkipTLSVerify: o.TLS.AlwaysSkipsVerify(),
 	}
 }
 

@@ -54,7 +54,7 @@ func (m endpointMoves) follow(endpoint string) string {
 
 // MovedFolder returns the new location of an application's folder, such as that of a change log. It returns false
 // unless the folder is a destination of the strategy, and the strategy declares that its endpoint has moved, or
-// names another Secret.
+// names another Secret or other TLS settings.
 func MovedFolder(folder Destination, application corev1.TypedLocalObjectReference, t Trust) (Destination, bool) {
 	// The destinations are rendered for Backups, so an imaginary Backup in the folder stands in for it.
 	b := &backupsv1alpha1.Backup{}
@@ -62,7 +62,8 @@ func MovedFolder(folder Destination, application corev1.TypedLocalObjectReferenc
 	b.Spec.StrategyRef = StrategyRef(t.Strategy.Name)
 
 	object, _, err := t.match(b, folder.Object(folder.ObjectKey("snapshot")))
-	unchanged := object.Endpoint == folder.Endpoint && object.CredentialsSecretName == folder.CredentialsSecretName
+	unchanged := object.Endpoint == folder.Endpoint && object.CredentialsSecretName == folder.CredentialsSecretName &&
+		object.TLS == folder.TLS
 	if err != nil || unchanged {
 		return Destination{}, false
 	}

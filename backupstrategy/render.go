@@ -47,7 +47,7 @@ func render(
 	}
 
 	data := map[string]any{"Application": application, "Parameters": asAny(parameters)}
-	d := Destination{ForcePathStyle: s3.ForcePathStyle}
+	d := Destination{ForcePathStyle: s3.ForcePathStyle, TLS: storeTLSOf(s3.CASecretRef, s3.InsecureSkipTLSVerify)}
 	for _, f := range fieldsOf(s3, &d) {
 		out, err := renderField(f.name, f.template, data)
 		if err != nil {
@@ -67,13 +67,17 @@ type templateField struct {
 
 // fieldsOf lists the templates of s3, each with a pointer to its field in d.
 func fieldsOf(s3 *strategyv1alpha1.EtcdS3, d *Destination) []templateField {
-	return []templateField{
+	fields := []templateField{
 		{name: "endpoint", template: s3.Endpoint, out: &d.Endpoint},
 		{name: "bucket", template: s3.Bucket, out: &d.Bucket},
 		{name: "key", template: s3.Key, out: &d.Prefix},
 		{name: "region", template: s3.Region, out: &d.Region},
 		{name: "credentialsSecretRef.name", template: s3.CredentialsSecretRef.Name, out: &d.CredentialsSecretName},
 	}
+	if ca := s3.CASecretRef; ca != nil {
+		fields = append(fields, templateField{name: "caSecretRef.name", template: ca.Name, out: &d.TLS.CASecretName})
+	}
+	return fields
 }
 
 func renderField(name, text string, data map[string]any) (string, error) {

@@ -141,6 +141,8 @@ func NewSnapshot(r SnapshotRequest) (*etcdv1alpha2.EtcdSnapshot, error) {
 	}
 
 	location := r.Destination.Location()
+	// The operator refuses this together with CAs. Whoever submits the snapshot chooses between the two.
+	location.InsecureSkipTLSVerify = r.Destination.TLS.SkipVerify
 	return &etcdv1alpha2.EtcdSnapshot{
 		Name:        SnapshotName(r.Job),
 		Namespace:   r.Job.GetNamespace(),

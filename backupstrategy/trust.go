@@ -27,7 +27,7 @@ type Trust struct {
 
 // TrustedSource returns the object that a Backup refers to, if the administrator's templates render the same
 // destination. It renders the strategy's current and previous destinations with the parameters from EntryParameters.
-// Endpoint, bucket and prefix must match. Region, addressing style and credentials Secret come from the template, so a
+// Endpoint, bucket and prefix must match. Region, addressing style, credentials and TLS come from the template, so a
 // Backup never chooses a Secret. If no destination matches, the reason is DestinationMismatch, and the error names the
 // field that differs from the closest one. An endpoint that AnnotationMovedEndpoints lists is replaced by its new
 // address.
@@ -107,6 +107,7 @@ func (t Trust) match(b *backupsv1alpha1.Backup, claimed S3Object) (S3Object, *tr
 		claimed.Region = trusted.Region
 		claimed.ForcePathStyle = trusted.ForcePathStyle
 		claimed.CredentialsSecretName = trusted.CredentialsSecretName
+		claimed.TLS = trusted.TLS
 		return claimed, trusted, nil
 	}
 

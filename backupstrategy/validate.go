@@ -88,6 +88,9 @@ func validateCommon(d Destination) (Destination, error) {
 		return Destination{}, invalidField("credentialsSecretRef.name",
 			fmt.Errorf("%q is not a valid Secret name: %s", d.CredentialsSecretName, problems[0]))
 	}
+	if err := d.TLS.validate(); err != nil {
+		return Destination{}, err
+	}
 	return d, nil
 }
 

@@ -3,7 +3,6 @@ package s3
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"net"
 	"net/http"
 	"net/url"
@@ -33,14 +32,14 @@ var defaultPortByScheme = map[string]string{"http": "80", "https": "443"}
 // It uses HTTP/1.1 even if the store offers HTTP/2. Each request then has a connection of its own, which is closed if
 // the request times out. With HTTP/2, a timeout ends only a stream, and the retries and the requests of all other
 // tenants stay on the dead connection. Pings would not cover an upload that waits for a stalled store's flow control.
-func newHTTPClient(roots *x509.CertPool, stall, idleTimeout time.Duration) *http.Client {
+func newHTTPClient(tlsConfig *tls.Config, stall, idleTimeout time.Duration) *http.Client {
 	configureDialer := func(dialer *net.Dialer) { dialer.Timeout = dialTimeout }
 	configureTransport := func(transport *http.Transport) {
 		transport.Protocols = new(http.Protocols)
 		transport.Protocols.SetHTTP1(true)
 		transport.ResponseHeaderTimeout = stall
 		transport.IdleConnTimeout = idleTimeout
-		transport.TLSClientConfig = &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots}
+		transport.TLSClientConfig = tlsConfig
 		transport.DialContext = withWriteTimeout(transport.DialContext, stall)
 	}
 

@@ -1,6 +1,7 @@
 package s3_test
 
 import (
+	"encoding/pem"
 	"net/http"
 	"net/http/httptest"
 	"testing"
@@ -27,4 +28,22 @@ func TestStoresOfAPoolShareAConnectionButNotTheirCredentials(t *testing.T) {
 		clients[r.RemoteAddr] = true
 	}
 	require.Len(t, clients, 1)
+}
+
+func TestWhatOneStoreOfAPoolTrustsIsNotTrustedByAnother(t *testing.T) {
+	fake := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusNoContent)
+	}))
+	defer fake.Close()
+	pool := s3.NewPool(nil, 0)
+	send := func(c s3.Config) error {
+		c.Endpoint, c.Bucket, c.ForcePathStyle, c.MaxAttempts = fake.URL, "b", true, 1
+		c.AccessKeyID, c.SecretAccessKey = "id", "secret"
+		return pool.New(c).Delete(t.Context(), "key")
+	}
+
+	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: fake.Certificate().Raw})
+	require.NoError(t, send(s3.Config{ExtraCAs: string(ca)}))
+	require.NoError(t, send(s3.Config{SkipVerify: true}))
+	require.ErrorContains(t, send(s3.Config{}), "certificate")
 }

@@ -2,6 +2,7 @@ package s3
 
 import (
 	"bytes"
+	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
@@ -9,6 +10,24 @@ import (
 )
 
 const defaultTrustAdvice = "use a publicly trusted certificate, or add the CA to the CA bundle"
+
+// tlsConfig returns the settings with which the store's certificate is verified.
+func (c Config) tlsConfig() *tls.Config {
+	roots := c.Roots
+	if c.ExtraCAs != "" {
+		if roots != nil {
+			roots = roots.Clone()
+		} else if roots, _ = x509.SystemCertPool(); roots == nil {
+			roots = x509.NewCertPool()
+		}
+		roots.AppendCertsFromPEM([]byte(c.ExtraCAs))
+	}
+	return &tls.Config{
+		MinVersion:         tls.VersionTLS12,
+		RootCAs:            roots,
+		InsecureSkipVerify: c.SkipVerify, //nolint:gosec // only if the administrator's strategy asks for it
+	}
+}
 
 // RootsWith returns the system roots plus the certificates of a PEM bundle, for Config.Roots. For an empty bundle it
 // returns nil, which means the system roots.

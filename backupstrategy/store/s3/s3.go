@@ -55,6 +55,10 @@ type Config struct {
 
 	// Roots are the trusted CAs. Nil means the system roots.
 	Roots *x509.CertPool
+	// ExtraCAs are PEM certificates that only this Store trusts, in addition to Roots. Anything else in it is ignored.
+	ExtraCAs string
+	// SkipVerify accepts any certificate.
+	SkipVerify bool
 	// TrustAdvice is the remedy for a certificate from an unknown CA, such as the setting that adds a CA. It is
 	// optional.
 	TrustAdvice string
@@ -97,16 +101,21 @@ func NewPool(roots *x509.CertPool, stall time.Duration) *Pool {
 
 func newPool(roots *x509.CertPool, stall, idleTimeout time.Duration) *Pool {
 	stall = cmp.Or(stall, defaultStall)
-	return &Pool{client: newHTTPClient(roots, stall, idleTimeout), roots: roots, stall: stall}
+	return &Pool{client: newHTTPClient(Config{Roots: roots}.tlsConfig(), stall, idleTimeout), roots: roots, stall: stall}
 }
 
-// New returns a Store that uses the Pool's connections. It sends no request.
+// New returns a Store that uses the Pool's connections. It sends no request. A Store that trusts more than the Pool
+// gets connections of its own, so that no other Store sends its requests to a server that it would reject.
 func (p *Pool) New(c Config) *Store {
 	c.Region = cmp.Or(c.Region, DefaultRegion)
 	c.PartSize = cmp.Or(c.PartSize, defaultPartSize)
 	c.MaxAttempts = cmp.Or(c.MaxAttempts, defaultMaxAttempts)
 	c.Roots = p.roots
 	c.Stall = p.stall
+	httpClient := p.client
+	if c.ExtraCAs != "" || c.SkipVerify {
+		httpClient = newHTTPClient(c.tlsConfig(), p.stall, storeIdleTimeout)
+	}
 
 	staticCredentials := credentials.NewStaticCredentialsProvider(c.AccessKeyID, c.SecretAccessKey, c.SessionToken)
 	client := awss3.New(awss3.Options{
@@ -116,7 +125,7 @@ func (p *Pool) New(c Config) *Store {
 		Credentials:                staticCredentials,
 		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenRequired,
 		ResponseChecksumValidation: aws.ResponseChecksumValidationWhenRequired,
-		HTTPClient:                 wholeResponses{client: p.client, stall: p.stall},
+		HTTPClient:                 wholeResponses{client: httpClient, stall: p.stall},
 		Logger:                     logging.Nop{},
 		Retryer:                    newRetryer(c.MaxAttempts),
 		APIOptions:                 []func(*middleware.Stack) error{leaveEncodingUnsigned},

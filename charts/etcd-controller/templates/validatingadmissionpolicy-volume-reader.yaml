@@ -112,15 +112,18 @@ spec:
         !variables.createsCheck || variables.containers.all(c, !has(c.envFrom)
         && c.?env.orValue([]).all(e, e.name.matches('^(' + variables.proxyName + ')$') || (has(e.valueFrom)
         ? e.name in ['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY'] && e.valueFrom.?secretKeyRef.?key.orValue('') == e.name
-        : e.name in ['S3_ENDPOINT', 'S3_BUCKET', 'S3_KEY', 'S3_REGION', 'S3_FORCE_PATH_STYLE', 'AWS_CA_BUNDLE']
+        : e.name in ['S3_ENDPOINT', 'S3_BUCKET', 'S3_KEY', 'S3_REGION', 'S3_FORCE_PATH_STYLE', 'AWS_CA_BUNDLE',
+        'S3_CA_FILE', 'S3_INSECURE_SKIP_TLS_VERIFY']
         && !e.?value.orValue('').matches('[$][(](' + variables.proxyName + ')[)]'))))
       reason: Forbidden
       message: >-
         the Pod of a download check may have only the variables for S3 and a proxy.
         Inject no others, and no envFrom, into Pods with the label cozy-etcd.io/download-check
     - expression: >-
-        !variables.createsCheck || variables.spec.?volumes.orValue([]).all(v, has(v.configMap))
-        && variables.containers.all(c, c.?volumeMounts.orValue([]).all(m, m.mountPath in ['/etc/cozy-etcd/store-ca', '/proxy-ca']
+        !variables.createsCheck || variables.spec.?volumes.orValue([]).all(v, has(v.configMap)
+        || v.name == 'strategy-ca' && v.?secret.?items.orValue([]).map(i, i.path) == ['ca.crt'])
+        && variables.containers.all(c, c.?volumeMounts.orValue([]).all(m, m.name == 'strategy-ca'
+        ? m.mountPath == '/etc/cozy-etcd/strategy-ca' : m.mountPath in ['/etc/cozy-etcd/store-ca', '/proxy-ca']
         || m.mountPath.startsWith('/member/') && !m.mountPath.contains('..')))
       reason: Forbidden
       message: >-

@@ -53,6 +53,10 @@ var forbiddenDownloadPods = map[string][]func(*corev1.Pod){
 			secret := corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "other"}}
 			p.Spec.Volumes = []corev1.Volume{{Name: "other", VolumeSource: secret}}
 		},
+		func(p *corev1.Pod) {
+			secret := corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "other"}}
+			p.Spec.Volumes = []corev1.Volume{{Name: "strategy-ca", VolumeSource: secret}}
+		},
 	},
 	"must be unprivileged": {
 		func(p *corev1.Pod) { p.Spec.HostNetwork = true },

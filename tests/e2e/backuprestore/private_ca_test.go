@@ -19,6 +19,7 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/tests/chart"
 	"github.com/cozy-etcd/cozy-etcd/tests/env/s3"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness"
@@ -235,4 +236,56 @@ func TestBackupAndRestoreWithAPrivateCA(t *testing.T) {
 	require.Eventually(t, func() bool {
 		return apierrors.IsNotFound(platform.Client.Get(ctx, client.ObjectKeyFromObject(copied), copied))
 	}, time.Minute, harness.Poll)
+}
+
+// The strategy has both settings, as Cozystack renders them. The controller has no CA bundle.
+func TestTheStrategysCAServesSnapshotsChangeLogsAndRestores(t *testing.T) {
+	ctx := t.Context()
+	const class = "with-ca"
+	store := startTLSStore(t)
+	require.NoError(t, platform.InstallNamedBackupClass(ctx, class, store.Endpoint))
+	strategy := &strategyv1alpha1.Etcd{Name: class}
+	t.Cleanup(func() {
+		require.NoError(t, platform.Client.Delete(context.Background(), &backupsv1alpha1.BackupClass{Name: class}))
+		require.NoError(t, platform.Client.Delete(context.Background(), strategy))
+	})
+	require.NoError(t, platform.Client.Get(ctx, client.ObjectKeyFromObject(strategy), strategy))
+	strategy.Spec.Template.Destination.S3.CASecretRef = &corev1.SecretKeySelector{Name: "store-ca", Key: "ca.crt"}
+	strategy.Spec.Template.Destination.S3.InsecureSkipTLSVerify = true
+	require.NoError(t, platform.Client.Update(ctx, strategy))
+
+	stage.Controller(t, platform)
+	writer, err := platform.StartWriter(ctx)
+	require.NoError(t, err)
+	defer writer.Stop(10 * time.Second)
+	tenant := stage.Tenant(t, platform, "tenant-strategy-ca", time.Hour, harness.Quick(1))
+
+	t.Log("without the Secret, a base and its log are stored unverified")
+	etcd := client.ObjectKey{Namespace: tenant.Namespace, Name: harness.ReleaseName}
+	stage.Plan(t, tenant.Client, etcd, "Etcd", class, "changeLog.enabled=true")
+	var base backupsv1alpha1.Backup
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		backups := &backupsv1alpha1.BackupList{}
+		require.NoError(c, tenant.Client.List(ctx, backups, client.InNamespace(tenant.Namespace)))
+		require.NotEmpty(c, backups.Items)
+		base = backups.Items[0]
+		require.Contains(c, base.Annotations[backupsv1alpha1.AnnotationChangeLog], `"logID"`)
+	}, 2*time.Minute, harness.Poll)
+	require.Equal(t, "true", base.Spec.DriverMetadata[backupsv1alpha1.MetadataInsecureSkipTLSVerify])
+
+	t.Log("with the Secret, the log, the download check, the safety snapshot and the new member use its CA")
+	ca := &corev1.Secret{Namespace: tenant.Namespace, Name: "store-ca", Data: map[string][]byte{"ca.crt": store.CA}}
+	require.NoError(t, platform.Client.Create(ctx, ca))
+	written, err := stage.Login(t, tenant).Put(ctx, "/data/logged", "yes")
+	require.NoError(t, err)
+	_, err = tenant.Restore(ctx, "with-ca", base.Name, map[string]any{"recoveryRevision": written.Header.Revision})
+	require.NoError(t, err)
+	_, err = tenant.AwaitRestore(ctx, "with-ca", 3*time.Minute)
+	require.NoError(t, err)
+
+	source := requireHealthy(t, tenant).Spec.Bootstrap.Restore.Source.S3
+	require.Equal(t, strategy.Spec.Template.Destination.S3.CASecretRef, source.CASecretRef)
+	restored, err := stage.Login(t, tenant).Get(ctx, "/data/logged")
+	require.NoError(t, err)
+	require.Len(t, restored.Kvs, 1)
 }

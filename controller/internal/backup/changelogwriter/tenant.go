@@ -18,6 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogwriter/capture"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/storeca"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/watch"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
@@ -169,11 +170,16 @@ func (t *tenant) Store(ctx context.Context, assignment changelogstate.Assignment
 	destination := assignment.Destination
 
 	secret := &corev1.Secret{}
+	var config s3.Config
 	var signer *changelog.Signer
 	err := t.withReadSlot(ctx, func(ctx context.Context) (err error) {
 		secretName := client.ObjectKey{Namespace: t.name.Namespace, Name: destination.CredentialsSecretName}
 		if err := t.Client.Get(ctx, secretName, secret); err != nil {
 			return fmt.Errorf("read Secret %q with the S3 credentials: %w", secretName.Name, err)
+		}
+		config = location.StoreConfig(destination, secret.Data, credentials.Describe(secret))
+		if err := storeca.AddNamespaceTrust(ctx, t.Client, secretName.Namespace, destination.TLS, &config); err != nil {
+			return err
 		}
 		signer, err = changelogstate.Signer(ctx, t.Client, t.Namespace)
 		return err
@@ -185,7 +191,6 @@ func (t *tenant) Store(ctx context.Context, assignment changelogstate.Assignment
 		return capture.Store{}, fmt.Errorf("Secret %q with the S3 credentials: key %s %s", secret.Name, key, problem)
 	}
 
-	config := location.StoreConfig(destination, secret.Data, credentials.Describe(secret))
 	config.MaxAttempts = storeAttempts
 	return capture.Store{
 		Directory: changelog.In(t.bucketFor(config), destination.Prefix),

@@ -122,9 +122,10 @@ func (r Resolver) Folder(
 			return backupstrategy.Destination{}, err
 		case err != nil:
 			skipped = err
-		case writesTo(trust, ref, folder):
-			return folder, nil
 		default:
+			if current, writes := writesTo(trust, ref, folder); writes {
+				return current, nil
+			}
 			if current, has := folderIn(trust, ref, folder); has {
 				found = append(found, current)
 			}
@@ -173,18 +174,21 @@ func preferredFolder(
 	return slices.MaxFunc(found, func(a, b backupstrategy.Destination) int { return rank(a) - rank(b) })
 }
 
-// writesTo reports whether a BackupClass has a strategy store the new Backups of an application in a folder.
-func writesTo(trust backupstrategy.Trust, ref corev1.TypedLocalObjectReference, folder backupstrategy.Destination) bool {
+// writesTo reports whether a BackupClass has a strategy store the new Backups of an application in a folder. It also
+// returns that folder with the strategy's present TLS settings.
+func writesTo(
+	trust backupstrategy.Trust, ref corev1.TypedLocalObjectReference, folder backupstrategy.Destination,
+) (backupstrategy.Destination, bool) {
 	next := &backupsv1alpha1.Backup{}
 	next.Spec.ApplicationRef = ref
 	next.Spec.StrategyRef = backupstrategy.StrategyRef(trust.Strategy.Name)
 	for _, parameters := range backupstrategy.EntryParameters(trust.Classes, next) {
 		destination, err := backupstrategy.Render(trust.Strategy.Spec.Template, trust.Application, parameters)
-		if err == nil && destination == folder {
-			return true
+		if err == nil && destination.EqualButForTLS(folder) {
+			return destination, true
 		}
 	}
-	return false
+	return folder, false
 }
 
 // readTrust reads what the destinations of a strategy are rendered from.

@@ -12,7 +12,8 @@ func Snapshot(destination backupstrategy.Destination, name string) Source {
 }
 
 // StoreConfig returns the configuration of an S3 client for a destination's bucket. credentials is the data of a
-// Secret, and from is how error messages refer to that Secret.
+// Secret, and from is how error messages refer to that Secret. The strategy's CAs are not included: see
+// storeca.AddNamespaceTrust.
 func StoreConfig(destination backupstrategy.Destination, credentials map[string][]byte, from string) s3.Config {
 	return s3.Config{
 		Endpoint:        destination.Endpoint,
@@ -22,6 +23,7 @@ func StoreConfig(destination backupstrategy.Destination, credentials map[string]
 		AccessKeyID:     string(credentials[etcdv1alpha2.AccessKeyIDKey]),
 		SecretAccessKey: string(credentials[etcdv1alpha2.SecretAccessKeyKey]),
 		CredentialsFrom: from,
+		SkipVerify:      destination.TLS.AlwaysSkipsVerify(),
 		TrustAdvice:     "add that CA to store.caBundle of the chart etcd-controller",
 	}
 }

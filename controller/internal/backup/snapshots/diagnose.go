@@ -69,7 +69,7 @@ func (m Manager) Diagnose(
 	// A user may have edited the snapshot's destination. The store is tested only if that destination is still the
 	// administrator's.
 	storeProblem := ""
-	if inSnapshot, ok := backupstrategy.DestinationOf(snapshot.Spec); ok && inSnapshot == destination {
+	if inSnapshot, ok := backupstrategy.DestinationOf(snapshot.Spec); ok && inSnapshot.EqualButForTLS(destination) {
 		storeProblem = m.diagnoseStore(ctx, snapshot, destination)
 	}
 	return storeProblem + m.diagnosePod(ctx, snapshot, now, storeProblem != "")

@@ -1,11 +1,13 @@
 // Package storeca makes the controller and the etcd-operator's Pods trust a primary store that has a private CA.
 //
-// The operator has no setting for a CA, but its AWS SDK reads AWS_CA_BUNDLE. An admission policy of the controller's
+// A strategy can name the CA in a Secret of each namespace, which needs operator v0.6.0. The administrator's bundle
+// works with any operator, whose AWS SDK reads AWS_CA_BUNDLE. An admission policy of the controller's
 // chart sets that variable, and mounts a ConfigMap of the Pod's namespace. The containers that need the CA are called
 // agents: one uploads a snapshot, and the other downloads a snapshot for a restore.
 //
 //   - bundle.go reads the administrator's CAs, and finds out whether a store needs them.
 //   - policy.go finds the admission policy, and tests it with a dry run.
+//   - strategy.go applies a strategy's caSecretRef and insecureSkipTLSVerify.
 //   - trust.go writes the ConfigMap, and refuses snapshots and restores whose Pod would not trust the store.
 package storeca
 

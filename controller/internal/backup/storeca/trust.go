@@ -31,13 +31,14 @@ const fieldManager = "cozy-etcd-store-ca"
 type Trust struct {
 	Client client.Client
 	Reader deps.Uncached
+	// Bundle is nil if the administrator has configured none.
 	Bundle *Bundle
 	// Namespace is the controller's own namespace.
 	Namespace string
 }
 
-// PrepareSnapshot provides the bundle for a snapshot's Pod. It returns a terminal error if that Pod would not trust the
-// store.
+// PrepareSnapshot provides the bundle for a snapshot's Pod, and gives the snapshot the settings of OperatorTLS. It
+// returns a terminal error if that Pod would not trust the store.
 //
 // If the check itself fails, the snapshot is taken anyway. Its Pod may reach a store that the controller cannot reach,
 // and a failed snapshot loses no data.
@@ -47,7 +48,13 @@ func (t *Trust) PrepareSnapshot(ctx context.Context, snapshot *etcdv1alpha2.Etcd
 		return nil
 	}
 
-	err := t.prepare(ctx, snapshot.Namespace, etcdoperator.SnapshotAgent, destination)
+	var err error
+	if destination.TLS, err = t.OperatorTLS(ctx, snapshot.Namespace, destination.TLS); err != nil {
+		return err
+	}
+	snapshot.Spec.Destination.S3 = new(destination.Location())
+
+	err = t.prepare(ctx, snapshot.Namespace, etcdoperator.SnapshotAgent, destination)
 	if fault.ClassOf(err) == fault.Terminal {
 		return err
 	}
@@ -68,7 +75,13 @@ func (t *Trust) PrepareRestore(ctx context.Context, namespace string, from locat
 	if dryRun {
 		options = append(options, client.DryRunAll)
 	}
-	return t.prepare(ctx, namespace, etcdoperator.RestoreAgent, from.Folder(), options...)
+
+	folder := from.Folder()
+	var err error
+	if folder.TLS, err = t.OperatorTLS(ctx, namespace, folder.TLS); err != nil {
+		return err
+	}
+	return t.prepare(ctx, namespace, etcdoperator.RestoreAgent, folder, options...)
 }
 
 // prepare writes the bundle's ConfigMap, and checks that an agent's Pod will trust the store. A bundle that cannot be
@@ -77,6 +90,10 @@ func (t *Trust) prepare(
 	ctx context.Context, namespace string, agent etcdoperator.Agent, store backupstrategy.Destination,
 	options ...client.ApplyOption,
 ) error {
+	if t.Bundle == nil {
+		return nil
+	}
+
 	// mountErr says why the Pod would not get the bundle. If CannotMount knows the error, it matters only for a store
 	// that needs the bundle.
 	var mountErr error
@@ -89,6 +106,9 @@ func (t *Trust) prepare(
 	}
 	if mountErr != nil && !CannotMount(mountErr) {
 		return mountErr
+	}
+	if store.TLS != (backupstrategy.StoreTLS{}) {
+		return nil // The Pod does not depend on the bundle.
 	}
 
 	needed, err := t.Bundle.neededBy(ctx, store)

@@ -37,6 +37,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/storeca"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/worker"
 )
 
@@ -108,6 +109,9 @@ func (o *Objects) primaryObject(ctx context.Context, namespace string, source lo
 	}
 
 	config := location.StoreConfig(source.Folder(), secret.Data, credentials.Describe(secret))
+	if err := storeca.AddNamespaceTrust(ctx, o.Reader, namespace, source.TLS, &config); err != nil {
+		return worker.Object{}, err
+	}
 	return worker.Object{
 		Bucket:     worker.Bucket{Config: config, CABundle: o.CABundle},
 		Key:        source.Key,

@@ -226,6 +226,9 @@ func (p *Planner) advanceDownloadCheck(
 		return nil, fmt.Errorf("store the test object of the download check: %w", err)
 	}
 
+	if target.Object.TLS, err = p.Tools.StoreCA.OperatorTLS(ctx, namespace, target.Object.TLS); err != nil {
+		return nil, err
+	}
 	result, err := p.Tools.Downloads.Start(ctx, target)
 	if err != nil {
 		return nil, fmt.Errorf("%w. To continue without the check, annotate the EtcdCluster with %s=true",

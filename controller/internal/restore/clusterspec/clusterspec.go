@@ -103,6 +103,11 @@ func setSpecField(cluster map[string]any, value any, path ...string) {
 // and, if needed, a longer progress deadline. In a rollback, it also reverts the version and the resources to those
 // that the previous members ran with.
 func Recreated(cp *checkpoint.Checkpoint) *unstructured.Unstructured {
+	return RecreatedFrom(cp, cp.BootstrapSource())
+}
+
+// RecreatedFrom is Recreated for a caller that has chosen the TLS settings of the bootstrap source.
+func RecreatedFrom(cp *checkpoint.Checkpoint, source location.Source) *unstructured.Unstructured {
 	cluster := &unstructured.Unstructured{Object: WithChanges(cp)}
 	cluster.SetGroupVersionKind(Kind)
 	cluster.SetNamespace(cp.Job.Namespace)
@@ -126,7 +131,7 @@ func Recreated(cp *checkpoint.Checkpoint) *unstructured.Unstructured {
 	}
 	spec["bootstrap"] = map[string]any{
 		"restore": map[string]any{
-			"source": map[string]any{"s3": s3Location(cp.BootstrapSource())},
+			"source": map[string]any{"s3": s3Location(source)},
 		},
 	}
 	// A rollback continues the lineage of the previous cluster, and a restore continues that of the Backup.
@@ -147,18 +152,8 @@ func Recreated(cp *checkpoint.Checkpoint) *unstructured.Unstructured {
 
 // s3Location returns a source in the form of the EtcdCluster's spec.bootstrap.restore.source.s3.
 func s3Location(source location.Source) map[string]any {
-	fields := map[string]any{
-		"endpoint":             source.Endpoint,
-		"bucket":               source.Bucket,
-		"key":                  source.Key,
-		"credentialsSecretRef": map[string]any{"name": source.CredentialsSecretName},
-	}
-	if source.Region != "" {
-		fields["region"] = source.Region
-	}
-	if source.ForcePathStyle {
-		fields["forcePathStyle"] = true
-	}
+	// The conversion cannot fail for an API type.
+	fields, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(new(source.Location()))
 	return fields
 }
 

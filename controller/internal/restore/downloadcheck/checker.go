@@ -1,7 +1,9 @@
 // Package downloadcheck finds out whether the first member of a restored cluster can download its snapshot. That member
 // is another program and runs in the tenant's namespace, so it can fail where the controller's own download works.
 //
+//   - member.go predicts the first member's Pod.
 //   - pod.go builds a Pod with the member's network labels, credentials and CA bundle.
+//   - placement.go gives it the member's nodes and networks.
 //   - namespace.go adapts that Pod to the Secrets and the members in its namespace.
 //   - proxy.go gives it the proxy that the member will get.
 //   - program.go is the program in that Pod.
@@ -75,20 +77,16 @@ func (c *Checker) Skipped(cluster *etcdv1alpha2.EtcdCluster) *downloadresult.Res
 // Start creates the Pod of a check, unless it exists. It returns a result if the API server refuses the Pod, and an
 // error if another attempt may succeed.
 func (c *Checker) Start(ctx context.Context, target Target) (*downloadresult.Result, error) {
-	pod := c.newPod(target)
-	if err := c.bypassAntiAffinity(ctx, pod); err != nil {
-		return nil, err
-	}
-	err := c.addMemberProxy(ctx, pod, target)
-	if errors.Is(err, errProxyNotCopied) {
-		return &downloadresult.Result{Outcome: downloadresult.Incomplete, Cause: err.Error()}, nil
-	}
+	member, err := c.memberPod(ctx, target)
 	if err != nil {
 		return nil, err
 	}
+	err = c.createPod(ctx, target, member)
+	if helperpod.IsRejection(err) && len(member.Annotations) > 0 {
+		err = c.createPod(ctx, target, withNetworkAnnotationsOnly(member))
+	}
 
-	err = helperpod.Create(ctx, c.Reader, c.Client, pod, c.PullSecrets)
-	if errors.Is(err, helperpod.ErrUnconfined) {
+	if errors.Is(err, errProxyNotCopied) || errors.Is(err, helperpod.ErrUnconfined) {
 		return &downloadresult.Result{Outcome: downloadresult.Incomplete, Cause: err.Error()}, nil
 	}
 	if helperpod.IsRejection(err) {
@@ -101,6 +99,18 @@ func (c *Checker) Start(ctx context.Context, target Target) (*downloadresult.Res
 		return nil, fmt.Errorf("create the Pod of the download check: %w", err)
 	}
 	return nil, nil
+}
+
+// createPod creates a Pod that reaches the store as the given Pod of a member would.
+func (c *Checker) createPod(ctx context.Context, target Target, member *corev1.Pod) error {
+	pod := c.newPod(target, member)
+	if err := c.bypassAntiAffinity(ctx, pod); err != nil {
+		return err
+	}
+	if err := addMemberProxy(pod, member); err != nil {
+		return err
+	}
+	return helperpod.Create(ctx, c.Reader, c.Client, pod, c.PullSecrets)
 }
 
 // checkNameConflict is called when the name of the check's Pod is taken. It returns nil if the check's own Pod has the

@@ -39,7 +39,7 @@ func TestThePodHasTheNetworkLabelsOfAMemberButNotItsIdentity(t *testing.T) {
 	nodes := &corev1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: &corev1.NodeSelector{}}
 	target.Cluster.Spec.Affinity = &corev1.Affinity{NodeAffinity: nodes, PodAntiAffinity: &corev1.PodAntiAffinity{}}
 
-	pod := (&Checker{Image: "controller"}).newPod(target)
+	pod := (&Checker{Image: "controller"}).newPod(target, specifiedMemberPod(target))
 	require.Equal(t, map[string]string{
 		"cozystack.io/service":             "etcd",
 		etcdv1alpha2.LabelCluster:          "etcd",
@@ -158,7 +158,7 @@ func TestAPodThatHasOnlyTheNameIsNeitherTrustedNorDeleted(t *testing.T) {
 		"no owner":         func(pod *corev1.Pod) { pod.OwnerReferences = nil },
 	} {
 		t.Run(name, func(t *testing.T) {
-			foreign := newChecker().newPod(newTarget())
+			foreign := newChecker().newPod(newTarget(), &corev1.Pod{})
 			change(foreign)
 			checker := newChecker(foreign)
 

@@ -42,8 +42,10 @@ func (c *Checker) bypassAntiAffinity(ctx context.Context, pod *corev1.Pod) error
 	}
 
 	pod.Spec.NodeName = host.Spec.NodeName
-	// The kubelet would reject the Pod if the cluster's node affinity has changed since the member was scheduled.
+	// The kubelet would reject the Pod if the cluster's placement has changed since the member was scheduled.
 	pod.Spec.Affinity = nil
+	pod.Spec.NodeSelector = nil
+	pod.Spec.Tolerations = append(pod.Spec.Tolerations, host.Spec.Tolerations...)
 	return nil
 }
 

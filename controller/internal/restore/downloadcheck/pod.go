@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
@@ -61,8 +62,9 @@ func Downloads(pod *corev1.Pod, key string) bool {
 	return slices.Contains(pod.Spec.Containers[0].Env, corev1.EnvVar{Name: envKey, Value: key})
 }
 
-// newPod builds the Pod of a check. The chart's policy etcd-store-ca adds the CA bundle, as it does for a member.
-func (c *Checker) newPod(target Target) *corev1.Pod {
+// newPod builds the Pod of a check, which runs where the given Pod of a member would. The chart's policy etcd-store-ca
+// adds the CA bundle, as it does for a member.
+func (c *Checker) newPod(target Target, member *corev1.Pod) *corev1.Pod {
 	// With BlockOwnerDeletion, the controller would need the permission to update the owner's finalizers.
 	owner := target.Owner
 	owner.BlockOwnerDeletion = nil
@@ -75,23 +77,22 @@ func (c *Checker) newPod(target Target) *corev1.Pod {
 	pod := helperpod.New(metav1.ObjectMeta{
 		Namespace:       target.Cluster.Namespace,
 		Name:            PodName(owner.UID),
-		Labels:          podLabels(target),
+		Labels:          podLabels(target, member),
+		Annotations:     podAnnotations(member),
 		OwnerReferences: []metav1.OwnerReference{owner},
 	}, podLifetime)
 	pod.Spec.Containers = []corev1.Container{c.newContainer(target.Object)}
 	pod.Spec.ReadinessGates = []corev1.PodReadinessGate{neverReady}
-	pod.Spec.Affinity = nodeAffinityOf(target.Cluster)
-	pod.Spec.ImagePullSecrets = slices.Clone(target.Cluster.Spec.ImagePullSecrets)
+	addStoreTLS(pod, target.Object.TLS)
+	placeLike(pod, member, target.Cluster)
 	return pod
 }
 
-// podLabels returns the labels by which network policies select a member: the cluster label, and the additional labels
-// of the EtcdCluster.
-func podLabels(target Target) map[string]string {
+// podLabels returns the labels by which network policies select a member: the cluster label, the additional labels of
+// the EtcdCluster, and those that admission adds.
+func podLabels(target Target, member *corev1.Pod) map[string]string {
 	labels := map[string]string{}
-	if additional := target.Cluster.Spec.AdditionalMetadata; additional != nil {
-		maps.Copy(labels, additional.Labels)
-	}
+	maps.Copy(labels, member.Labels)
 	maps.DeleteFunc(labels, func(name, _ string) bool {
 		identifiesMember := strings.HasPrefix(name, operatorPrefix) || slices.Contains(memberLabels, name)
 		return identifiesMember || name == opsv1alpha1.LabelVolumeReader
@@ -121,17 +122,26 @@ func (c *Checker) newContainer(object location.Source) corev1.Container {
 	return check
 }
 
+// addStoreTLS makes the Pod verify the store's certificate as a member with these settings does.
+func addStoreTLS(pod *corev1.Pod, settings backupstrategy.StoreTLS) {
+	check := &pod.Spec.Containers[0]
+	if settings.AlwaysSkipsVerify() {
+		check.Env = append(check.Env, corev1.EnvVar{Name: envSkipVerify, Value: "true"})
+	}
+	if settings.CASecretName == "" {
+		return
+	}
+
+	const volume, directory, file = "strategy-ca", "/etc/cozy-etcd/strategy-ca", "ca.crt"
+	pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: volume, Secret: &corev1.SecretVolumeSource{
+		SecretName: settings.CASecretName,
+		Items:      []corev1.KeyToPath{{Key: settings.CASecretKey, Path: file}},
+	}})
+	check.VolumeMounts = append(check.VolumeMounts, corev1.VolumeMount{Name: volume, MountPath: directory, ReadOnly: true})
+	check.Env = append(check.Env, corev1.EnvVar{Name: envCAFile, Value: directory + "/" + file})
+}
+
 func variableFromSecret(secret, key string) corev1.EnvVar {
 	selector := &corev1.SecretKeySelector{Name: secret, Key: key}
 	return corev1.EnvVar{Name: key, ValueFrom: &corev1.EnvVarSource{SecretKeyRef: selector}}
-}
-
-// nodeAffinityOf keeps the Pod on the nodes that can run a member, because other nodes may have other routes to the
-// store. The members' Pod affinities are left out: the running members would keep the Pod from every such node.
-func nodeAffinityOf(cluster *etcdv1alpha2.EtcdCluster) *corev1.Affinity {
-	affinity := cluster.Spec.Affinity
-	if affinity == nil || affinity.NodeAffinity == nil {
-		return nil
-	}
-	return &corev1.Affinity{NodeAffinity: affinity.NodeAffinity.DeepCopy()}
 }

@@ -22,12 +22,14 @@ const Command = "check-download"
 
 // The program reads the same variables as the operator's restore container.
 const (
-	envEndpoint  = "S3_ENDPOINT"
-	envBucket    = "S3_BUCKET"
-	envKey       = "S3_KEY"
-	envRegion    = "S3_REGION"
-	envPathStyle = "S3_FORCE_PATH_STYLE"
-	envCABundle  = "AWS_CA_BUNDLE"
+	envEndpoint   = "S3_ENDPOINT"
+	envBucket     = "S3_BUCKET"
+	envKey        = "S3_KEY"
+	envRegion     = "S3_REGION"
+	envPathStyle  = "S3_FORCE_PATH_STYLE"
+	envCABundle   = "AWS_CA_BUNDLE"
+	envCAFile     = "S3_CA_FILE"
+	envSkipVerify = "S3_INSECURE_SKIP_TLS_VERIFY"
 )
 
 const (
@@ -77,6 +79,15 @@ func tryDownload(ctx context.Context, getenv func(string) string, tolerance time
 	if err != nil {
 		return downloadresult.Result{Outcome: downloadresult.Failed, Cause: err.Error()}
 	}
+	var strategyCAs []byte
+	advice := "add the store's CA to store.caBundle of the chart etcd-controller"
+	if file := getenv(envCAFile); file != "" {
+		if strategyCAs, err = os.ReadFile(file); err != nil {
+			return downloadresult.Result{Outcome: downloadresult.Failed, Cause: "read the store's CAs: " + err.Error()}
+		}
+		advice = "add the store's CA to the Secret that the strategy's caSecretRef names"
+	}
+
 	bucket := s3.New(s3.Config{
 		Endpoint:        getenv(envEndpoint),
 		Bucket:          getenv(envBucket),
@@ -85,7 +96,9 @@ func tryDownload(ctx context.Context, getenv func(string) string, tolerance time
 		AccessKeyID:     getenv(etcdv1alpha2.AccessKeyIDKey),
 		SecretAccessKey: getenv(etcdv1alpha2.SecretAccessKeyKey),
 		Roots:           roots,
-		TrustAdvice:     "add the store's CA to store.caBundle of the chart etcd-controller",
+		ExtraCAs:        string(strategyCAs),
+		SkipVerify:      getenv(envSkipVerify) == "true",
+		TrustAdvice:     advice,
 		Stall:           responseTimeout,
 		MaxAttempts:     requestAttempts,
 	})

@@ -1,7 +1,6 @@
 package downloadcheck
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -11,13 +10,9 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/storeca"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/helperpod"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/preflight"
 )
 
 // The check's Pod gets the member's proxy settings under other names and paths. Admission may inject a proxy into that
@@ -42,18 +37,8 @@ var referencePattern = regexp.MustCompile(`\$\$|\$\([^)]+\)`)
 var errProxyNotCopied = errors.New("the check's Pod may get only the proxy variables of a member")
 
 // addMemberProxy gives the Pod the proxy settings that admission injects into the first member's restore container.
-// Values from Secrets stay references. If the member's Pod cannot be tried, the check connects directly.
-func (c *Checker) addMemberProxy(ctx context.Context, pod *corev1.Pod, target Target) error {
-	if preflight.SkipsDryRuns(target.Cluster.Annotations) {
-		return nil
-	}
-	member, err := c.admittedMemberPod(ctx, target)
-	if err != nil {
-		return err
-	}
-	if member == nil {
-		return nil // Package preflight decides whether that refuses the restore.
-	}
+// Values from Secrets stay references.
+func addMemberProxy(pod, member *corev1.Pod) error {
 	restore := etcdoperator.RestoreAgent.ContainerOf(member)
 	if restore == nil {
 		return nil
@@ -70,46 +55,6 @@ func (c *Checker) addMemberProxy(ctx context.Context, pod *corev1.Pod, target Ta
 		mountProxyCAs(pod, member.Spec.Volumes, restore.VolumeMounts)
 	}
 	return nil
-}
-
-// admittedMemberPod returns the first member's Pod after a dry run, or nil if admission rejects it.
-func (c *Checker) admittedMemberPod(ctx context.Context, target Target) (*corev1.Pod, error) {
-	for _, resources := range []corev1.ResourceRequirements{
-		// A quota still counts the old members. With these resources, the Pod fits wherever the check's Pod does.
-		c.newContainer(target.Object).Resources,
-		// A policy may require the member's own resources, such as its limits.
-		target.Cluster.Spec.Resources,
-	} {
-		pod, err := c.firstMemberPod(ctx, target, resources)
-		if err != nil {
-			return nil, err
-		}
-		err = c.Client.Create(ctx, pod, client.DryRunAll)
-		if err == nil {
-			return pod, nil
-		}
-		if !helperpod.IsRejection(err) {
-			return nil, fmt.Errorf("create a member's Pod in a dry run, to find its proxy: %w", err)
-		}
-	}
-	return nil, nil
-}
-
-// firstMemberPod returns the Pod that would download the target, for a dry run.
-func (c *Checker) firstMemberPod(
-	ctx context.Context, target Target, resources corev1.ResourceRequirements,
-) (*corev1.Pod, error) {
-	member := etcdoperator.NewMember(target.Cluster)
-	member.Spec.Resources = resources
-	member.Spec.Restore = &etcdv1alpha2.RestoreSpec{}
-	member.Spec.Restore.Source.S3 = &etcdv1alpha2.S3Location{
-		Endpoint:             target.Object.Endpoint,
-		Bucket:               target.Object.Bucket,
-		ForcePathStyle:       target.Object.ForcePathStyle,
-		CredentialsSecretRef: corev1.LocalObjectReference{Name: target.Object.CredentialsSecretName},
-	}
-	checks := preflight.Checks{Reader: c.Reader, Images: c.OperatorImages}
-	return checks.PodForDryRun(ctx, member)
 }
 
 // proxyVariablesOf returns a reference to each key of the sources that would become a proxy variable.

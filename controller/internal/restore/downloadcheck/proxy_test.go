@@ -120,8 +120,7 @@ func TestTheProxyIsFoundIfAPolicyRequiresTheMembersLimits(t *testing.T) {
 	target := newTarget()
 	target.Cluster.Spec.Resources.Limits = corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("1Gi")}
 
-	pod := checker.newPod(target)
-	require.NoError(t, checker.addMemberProxy(t.Context(), pod, target))
+	pod := podFor(t, checker, target)
 	require.Contains(t, pod.Spec.Containers[0].Env, corev1.EnvVar{Name: "MEMBER_HTTPS_PROXY", Value: "http://proxy"})
 }
 

@@ -62,6 +62,12 @@ func (o Options) openBucket(
 	if err := setCredentials(ctx, c, secretRef, &config); err != nil {
 		return nil, err
 	}
+	// The namespace's CAs apply only to its own credentials, and --ca-bundle replaces them.
+	if config.CredentialsFrom != fromEnvironment && config.Roots == nil {
+		if err := storeca.AddNamespaceTrust(ctx, c, secretRef.Namespace, object.TLS, &config); err != nil {
+			return nil, fmt.Errorf("%w. Pass them with --ca-bundle instead", err)
+		}
+	}
 
 	return &backupBucket{
 		Bucket:          s3.New(config),

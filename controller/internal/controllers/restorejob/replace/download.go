@@ -183,6 +183,9 @@ func startDownloadCheck(ctx context.Context, rc *steps.Context) error {
 	} else if !cp.DryRun {
 		target.Object.Key = cp.Staged.Key
 	}
+	if target.Object.TLS, err = rc.StoreCA.OperatorTLS(ctx, rc.Job.Namespace, target.Object.TLS); err != nil {
+		return retryDownloadPod(ctx, rc, err)
+	}
 	refused, err := rc.Downloads.Start(ctx, target)
 	if err != nil {
 		return retryDownloadPod(ctx, rc, err)

@@ -9,6 +9,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
@@ -63,7 +64,16 @@ func decideResetFieldOwners(state.Observed) steps.Decision {
 }
 
 func recreateCluster(ctx context.Context, rc *steps.Context) error {
-	err := rc.Client.Create(ctx, clusterspec.Recreated(rc.Checkpoint),
+	source := rc.Checkpoint.BootstrapSource()
+	chosen, err := rc.StoreCA.OperatorTLS(ctx, rc.Job.Namespace, source.TLS)
+	if err == nil {
+		source.TLS = chosen
+	} else if fault.ClassOf(err) != fault.Terminal {
+		return err
+	}
+	// If the CAs' Secret was deleted since the checks, the cluster still names it, and the operator waits for it.
+
+	err = rc.Client.Create(ctx, clusterspec.RecreatedFrom(rc.Checkpoint, source),
 		client.FieldOwner(backupsv1alpha1.RestoreFieldManager))
 	return classifyCreateError(err, "recreate the EtcdCluster")
 }
