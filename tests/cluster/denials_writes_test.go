@@ -70,6 +70,8 @@ var restoreWrites = []restoreWrite{
 	{method: "Replace", pair: "CREATE pods/binding", waitsFor: `(EtcdMember|Pod) etcd-`, late: true},
 	{method: "Replace", pair: "CREATE pods/eviction", waitsFor: `Pod \S+ is not evicted yet`, late: true},
 
+	// This is the mark, which only the control plane of a Kubernetes application gets.
+	{method: "Live", pair: "UPDATE namespaces"},
 	{method: "Live", pair: "UPDATE etcdclusters"},
 	{method: "Live", pair: "UPDATE tenantcontrolplanes"},
 	{method: "Live", pair: "UPDATE deployments", waitsFor: `Kamaji has not scaled Deployment`, late: true},

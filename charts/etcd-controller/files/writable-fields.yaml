@@ -16,6 +16,7 @@ kamajicontrolplanes:
   - metadata.annotations.cozy-etcd.io/*
 namespaces:
   - metadata.annotations.fence.cozy-etcd.io/*
+  - metadata.annotations.restoring.cozy-etcd.io/*
 certificates:
   - spec.dnsNames
 persistentvolumes:

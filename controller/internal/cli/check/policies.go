@@ -39,6 +39,7 @@ var policies = map[string]admissionv1.ValidationAction{
 	"etcd-takeover-restores":     admissionv1.Deny,
 	"etcd-takeover-snapshots":    admissionv1.Deny,
 	"etcd-takeover-classes":      admissionv1.Deny,
+	"etcd-restore-marks":         admissionv1.Deny,
 	"etcd-restore-options":       admissionv1.Deny,
 }
 

@@ -27,6 +27,8 @@ func phaseOf(o client.Object, state kinds.State) string {
 		return phaseStarting
 	case backupsv1alpha1.ReasonWaitingForLock:
 		return phaseWaitingForLock
+	case backupsv1alpha1.ReasonWaitingForCozystackRestore:
+		return "Waiting for Cozystack's restore"
 	}
 
 	switch o := o.(type) {

@@ -163,6 +163,11 @@ func newDelegate(
 	}
 
 	requester := client.ObjectKeyFromObject(job).String()
+	target := reference.Spec.ApplicationRef
+	if app.etcd.Namespace != job.Namespace {
+		// Cozystack would otherwise refuse the restores of the ancestor's own application of that name meanwhile.
+		target.Name = backupsv1alpha1.DelegateName(requester)
+	}
 	return &backupsv1alpha1.RestoreJob{
 		Namespace: app.etcd.Namespace,
 		Name:      backupsv1alpha1.DelegateName(requester),
@@ -175,7 +180,7 @@ func newDelegate(
 			Options:   &runtime.RawExtension{Raw: encodedOptions},
 			// The target makes Cozystack's built-in driver refuse the job. If this controller were uninstalled, that
 			// driver would otherwise ignore the options and replace the whole etcd.
-			TargetApplicationRef: &reference.Spec.ApplicationRef,
+			TargetApplicationRef: &target,
 		},
 	}, nil
 }

@@ -49,6 +49,8 @@ type restoreState struct {
 	queued bool
 	// etcdBusy reports that the job uses another tenant's etcd, and has to wait for other work on the etcd.
 	etcdBusy bool
+	// otherRestore describes a restore of Cozystack's that such a job has to wait for.
+	otherRestore string
 }
 
 // restoreDelegateState is the observed state of a requester's delegate.
@@ -164,6 +166,14 @@ func (rc *restoreContext) prepareDelegate(ctx context.Context, s *restoreState) 
 		}
 		if s.etcdBusy {
 			return nil
+		}
+		// The delegate would wait too, but outside the queue. Any number of delegates could then pass the limits.
+		if !options.isDryRun() {
+			controlPlane := client.ObjectKeyFromObject(app.controlPlane).String()
+			s.otherRestore, err = cozystack.RunningRestore(ctx, rc.Uncached, []string{controlPlane})
+			if err != nil || s.otherRestore != "" {
+				return err
+			}
 		}
 	}
 

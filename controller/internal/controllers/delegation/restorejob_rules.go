@@ -72,6 +72,7 @@ var restoreTable = statemachine.Table[restoreState, *restoreContext, statusSourc
 		statemachine.On("Queued", func(s restoreState) bool { return s.queued }, awaitEarlierRestores),
 		statemachine.On("RestoreRefused", func(s restoreState) bool { return s.refusal != nil }, refuseRestore),
 		statemachine.On("EtcdBusy", func(s restoreState) bool { return s.etcdBusy }, awaitEtcd),
+		statemachine.On("CozystackRestores", func(s restoreState) bool { return s.otherRestore != "" }, awaitCozystack),
 		statemachine.On("RequestRestore", func(restoreState) bool { return true }, requestRestore),
 	}},
 }
@@ -180,6 +181,12 @@ func awaitEarlierRestores(s restoreState) restoreDecision {
 func awaitEtcd(s restoreState) restoreDecision {
 	wait := decideRestore.Wait(pollInterval, backupsv1alpha1.ReasonWaitingForLock,
 		"waiting for another operation on the etcd")
+	return s.untilQueueLimit(wait)
+}
+
+func awaitCozystack(s restoreState) restoreDecision {
+	wait := decideRestore.Wait(pollInterval, backupsv1alpha1.ReasonWaitingForCozystackRestore,
+		"%s: waiting until that has ended", s.otherRestore)
 	return s.untilQueueLimit(wait)
 }
 

@@ -32,6 +32,7 @@ func TestADelegateIsLimitedToOneControlPlane(t *testing.T) {
 	require.JSONEq(t, `{"undelete":"namespaces/shop","controlPlane":"child/kubernetes-prod","controlPlaneUID":"prod",
 		"restoreTimeoutSeconds":600}`, string(spec.Options.Raw))
 	require.Equal(t, "Kubernetes", spec.TargetApplicationRef.Kind, "Cozystack's driver would replace the whole etcd")
+	require.NotEqual(t, "prod", spec.TargetApplicationRef.Name, "Cozystack would lock the parent's application of that name")
 }
 
 func TestOptionsThatWidenARestoreAreRefused(t *testing.T) {

@@ -242,6 +242,12 @@ func TestDecideRestoreWithoutDelegate(t *testing.T) {
 			queues: true,
 		},
 		{
+			rule:   "CozystackRestores",
+			change: func(s *restoreState) { s.otherRestore = "Cozystack's RestoreJob is restoring the control plane" },
+			want:   waits(backupsv1alpha1.ReasonWaitingForCozystackRestore),
+			queues: true,
+		},
+		{
 			rule:   "RequestRestore",
 			change: func(*restoreState) {},
 			want:   does("CreateDelegate", backupsv1alpha1.ReasonProgressing),

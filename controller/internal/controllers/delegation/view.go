@@ -38,6 +38,7 @@ var reasonsWithSafeMessages = sets.New(
 	backupsv1alpha1.ReasonBackupHalfRestored,
 	backupsv1alpha1.ReasonControlPlaneNotReady,
 	backupsv1alpha1.ReasonControlPlaneNotInBackup,
+	backupsv1alpha1.ReasonConcurrentRestore,
 )
 
 const membersDownSummary = "the etcd is unavailable: ask its owner to bring the members back. "

@@ -181,6 +181,15 @@ func (rc *reconcileContext) observeAdmission() error {
 		s.Blocked = blocker
 	}
 
+	// A request that already holds the lock must not wait with it. Its first step looks again, and then fails.
+	if pending && active && rc.handler.ScalesDown && s.Blocked == nil && !s.Lock.Held {
+		blocker, err := rc.CozystackRestoreBlocker(rc.ctx)
+		if err != nil {
+			return err
+		}
+		s.Blocked = blocker
+	}
+
 	if err := rc.observeDefragmentation(); err != nil {
 		return err
 	}

@@ -84,7 +84,8 @@ func startTestEnv(ctx context.Context) error {
 		return err
 	}
 	err = testEnv.cluster.PlantCRDs(ctx, filepath.Join(root, "charts", "etcd-controller", "files", "crds"),
-		filepath.Join(root, "tests", "env", "crds"), filepath.Join(root, "tests", "env", "etcdoperator", "crds"))
+		filepath.Join(root, "tests", "env", "crds"), filepath.Join(root, "tests", "env", "etcdoperator", "crds"),
+		filepath.Join(root, "tests", "chart", "live", "testdata", "crds"))
 	if err != nil {
 		return err
 	}
@@ -106,7 +107,7 @@ func startTestEnv(ctx context.Context) error {
 	return testEnv.client.Create(ctx, &corev1.Namespace{Name: controllerNamespace})
 }
 
-// startFences runs the controller that copies each fence to its Namespace.
+// startFences runs the controllers that copy each fence to its Namespace, and that remove outdated marks.
 func startFences(ctx context.Context) error {
 	options := ctrl.Options{Scheme: api.NewScheme(), Metrics: metricsserver.Options{BindAddress: "0"}}
 	mgr, err := ctrl.NewManager(testEnv.cluster.Config, options)
@@ -115,6 +116,10 @@ func startFences(ctx context.Context) error {
 	}
 	copier := &restorecleanup.Fences{Common: depstest.New(testEnv.client, nil, nil), Leases: mgr.GetCache()}
 	if err := copier.SetupWithManager(mgr, deps.Unguarded); err != nil {
+		return err
+	}
+	remover := &restorecleanup.Marks{Common: copier.Common}
+	if err := remover.SetupWithManager(mgr, deps.Unguarded); err != nil {
 		return err
 	}
 	go func() { utilruntime.Must(mgr.Start(ctx)) }()
@@ -134,7 +139,7 @@ func addFutureField(ctx context.Context, c client.Client) error {
 	return c.Update(ctx, crd)
 }
 
-// installPolicies applies the chart's admission policies for the fence, S3 credentials and TLS changes. The policy that protects an etcd in
+// installPolicies applies the chart's admission policies for the fence, marks, S3 credentials and TLS changes. The policy that protects an etcd in
 // use is left out, since it would treat the tests' admin client as a user.
 func installPolicies(ctx context.Context, c client.Client, chart string) error {
 	loaded, err := loader.Load(chart)
@@ -152,7 +157,7 @@ func installPolicies(ctx context.Context, c client.Client, chart string) error {
 	}
 	for name, content := range files {
 		kind, of, _ := strings.Cut(strings.TrimSuffix(path.Base(name), ".yaml"), "-")
-		needed := of == "" || of == "credentials" || of == "authority"
+		needed := of == "" || of == "credentials" || of == "authority" || of == "restore-marks"
 		if !strings.HasPrefix(kind, "validatingadmissionpolicy") || !needed {
 			continue
 		}

@@ -64,6 +64,7 @@ func (r *Reconciler) observe(ctx context.Context, job *backupsv1alpha1.RestoreJo
 		observeSuperseded,
 		live.Observe,
 		observeScopeOfSource,
+		steps.ObserveMarks,
 		replace.ObserveFence,
 		observeSnapshots,
 		steps.ObserveControlPlanes,
@@ -212,7 +213,7 @@ func observeLock(ctx context.Context, rc *steps.Context) error {
 	}
 
 	listQueue := func() ([]lock.Claim, error) {
-		restores, err := lock.RestoreClaims(ctx, rc.Uncached, rc.Job.Namespace, application)
+		restores, err := lock.RestoreClaimsWith(ctx, rc.Uncached, rc.Job.Namespace, application, sameScopeAs(rc.Job))
 		if err != nil {
 			return nil, err
 		}
@@ -227,6 +228,18 @@ func observeLock(ctx context.Context, rc *steps.Context) error {
 	facts.Ahead = verdict.BlockedBy
 	rc.State.Lock = facts
 	return nil
+}
+
+// sameScopeAs selects the jobs that write the same keys as a job. They wait for the same restores of Cozystack's, and
+// must keep their order afterwards.
+func sameScopeAs(job *backupsv1alpha1.RestoreJob) func(*backupsv1alpha1.RestoreJob) bool {
+	return func(other *backupsv1alpha1.RestoreJob) bool {
+		a, _ := joboptions.Of(job, noDefaultMethod)
+		b, _ := joboptions.Of(other, noDefaultMethod)
+		ofRequest := job.Annotations[backupsv1alpha1.AnnotationGeneratedJob] == job.Name
+		neverWaits := a.DryRun || ofRequest
+		return !neverWaits && a.ControlPlane == b.ControlPlane && a.Prefix == b.Prefix
+	}
 }
 
 func holdsLock(rc *steps.Context) bool {

@@ -37,8 +37,15 @@ func BackupClaim(j *backupsv1alpha1.BackupJob) Claim {
 }
 
 // RestoreClaims returns the claims of an application's unfinished RestoreJobs. A delegated job, which restores a
-// Kubernetes application, has no claim of its own.
+// Kubernetes application, has no claim of its own. Neither has a job that waits for a restore of Cozystack's.
 func RestoreClaims(ctx context.Context, r client.Reader, namespace, application string) ([]Claim, error) {
+	return RestoreClaimsWith(ctx, r, namespace, application, func(*backupsv1alpha1.RestoreJob) bool { return false })
+}
+
+// RestoreClaimsWith is like RestoreClaims, and includes the selected jobs although they wait for a restore of Cozystack's.
+func RestoreClaimsWith(
+	ctx context.Context, r client.Reader, namespace, application string, selected func(*backupsv1alpha1.RestoreJob) bool,
+) ([]Claim, error) {
 	jobs := &backupsv1alpha1.RestoreJobList{}
 	if err := r.List(ctx, jobs, client.InNamespace(namespace)); err != nil {
 		return nil, fmt.Errorf("list RestoreJobs: %w", err)
@@ -50,6 +57,9 @@ func RestoreClaims(ctx context.Context, r client.Reader, namespace, application 
 		if restoreEnded(j) || j.IsDelegated() || deletedBeforeStart {
 			continue
 		}
+		if awaitsCozystack(j) && !selected(j) {
+			continue
+		}
 		sameApplication, err := targetsApplication(ctx, r, j, application)
 		if err != nil {
 			return nil, err
@@ -59,6 +69,11 @@ func RestoreClaims(ctx context.Context, r client.Reader, namespace, application 
 		}
 	}
 	return claims, nil
+}
+
+func awaitsCozystack(j *backupsv1alpha1.RestoreJob) bool {
+	ready := meta.FindStatusCondition(j.Status.Conditions, backupsv1alpha1.ConditionReady)
+	return ready != nil && ready.Reason == backupsv1alpha1.ReasonWaitingForCozystackRestore
 }
 
 // restoreEnded reports whether a RestoreJob has ended. A final phase set by another client does not end a job that is

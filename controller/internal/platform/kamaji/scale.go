@@ -281,10 +281,11 @@ func (s Scaler) MarkHalfRestored(ctx context.Context, p *ControlPlane) error {
 }
 
 // ScaleUp restores the previous replicas and lifts our pause. If the replicas were changed in the meantime, they are
-// kept.
+// kept. A control plane that a restore of Cozystack's has stopped too stays at zero, until its owner sets the replicas.
 func (s Scaler) ScaleUp(ctx context.Context, p *ControlPlane) error {
 	var spec map[string]any
-	if !p.Observed.WantsServers && p.ScaledDownFor() != "" {
+	keptStopped := p.owner != nil && StoppedByCozystack(p.owner)
+	if !p.Observed.WantsServers && p.ScaledDownFor() != "" && !keptStopped {
 		before, err := strconv.ParseInt(p.object.GetAnnotations()[backupsv1alpha1.AnnotationReplicasBefore], 10, 64)
 		if err != nil {
 			spec = replicasPatch(nil) // The saved value is replicasUnset, or invalid: remove the field.

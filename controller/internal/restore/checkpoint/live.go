@@ -19,6 +19,9 @@ type LiveState struct {
 	// HalfRestored names the control planes that were half restored when the Backup was taken or at the recovery
 	// target, as namespace/name.
 	HalfRestored []string `json:"halfRestored,omitempty"`
+	// Contested names the control planes that the restore writes and that Cozystack could restore too, as
+	// namespace/name. It has marked them. A stored checkpoint may lack it, and then has no marks.
+	Contested []string `json:"contested,omitempty"`
 	// ScaledBy is a field manager that scaled a control plane up again while the restore kept it at zero.
 	ScaledBy string `json:"scaledBy,omitempty"`
 	// Attempt is the long step that was started and has not succeeded yet.

@@ -65,6 +65,7 @@
     metadata: {name: fenced, labels: {pod-security.kubernetes.io/enforce: restricted}}
   writes:
     - patch: {metadata: {annotations: {fence.cozy-etcd.io/etcd: job source}}}
+    - patch: {metadata: {annotations: {restoring.cozy-etcd.io/1f0c: RestoreJob a/b kubernetes-prod}}}
     - {patch: {metadata: {labels: {pod-security.kubernetes.io/enforce: privileged}}}, refused: pod-security.kubernetes.io/enforce}
     - {patch: {metadata: {annotations: {cozy-etcd.io/release-lineages: all}}}, refused: cozy-etcd.io/release-lineages}
     - patch: {metadata: {annotations: null}}

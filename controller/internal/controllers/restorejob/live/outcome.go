@@ -91,6 +91,9 @@ func whyUnfinished(s state.Observed) string {
 	if !s.Bootstrapped() {
 		return "the EtcdCluster was deleted while it was written to"
 	}
+	if conflict := s.Marks.Conflict(); conflict != "" {
+		return conflict
+	}
 	why := fmt.Sprintf("not all keys were written within %s", s.Timeout())
 	if lastState := cmp.Or(s.Live.LastError, s.Job.LastMessage); lastState != "" {
 		why += fmt.Sprintf(" (last state: %s)", lastState)

@@ -121,22 +121,6 @@ func controlPlanesToScale(ctx context.Context, rc *steps.Context) ([]string, err
 		return nil, nil
 	}
 	return rc.ControlPlaneNames(ctx, rc.Finder(), func(controlPlane *kamajiv1alpha1.TenantControlPlane) bool {
-		return !notInRestore(cp, controlPlane)
+		return !steps.NotInRestore(cp, controlPlane) // Its keys do not change, so it is not scaled.
 	})
-}
-
-// notInRestore reports whether a control plane is skipped, or was created after the snapshot. Its keys do not change,
-// so it is not scaled.
-func notInRestore(cp *checkpoint.Checkpoint, controlPlane *kamajiv1alpha1.TenantControlPlane) bool {
-	if cp.Findings.Skips(prefixOf(controlPlane)) {
-		return true
-	}
-	// Roots is the sorted list of the first path segments of the snapshot's keys. Kamaji calls that segment the schema
-	// of a control plane. If the list is truncated, any control plane may be in the snapshot.
-	allRootsKnown := cp.Findings != nil && !cp.Findings.MoreRoots
-	if !allRootsKnown {
-		return false
-	}
-	_, inSnapshot := slices.BinarySearch(cp.Findings.Roots, kamaji.SchemaOf(controlPlane))
-	return !inSnapshot
 }

@@ -113,12 +113,13 @@ var WriteRules = []steps.Rule{
 	},
 }
 
-// writeCannotFinish reports whether the write has begun, but the deadline has passed or the cluster is gone.
+// writeCannotFinish reports whether the write has begun, but the deadline has passed, the cluster is gone, or
+// Cozystack may have written the same keys.
 func writeCannotFinish(s state.Observed) bool {
 	if !state.Writing(s) {
 		return false
 	}
-	return s.Expired() || !s.Bootstrapped()
+	return s.Expired() || !s.Bootstrapped() || s.Marks.Conflict() != ""
 }
 
 func needsRecheck(s state.Observed) bool {

@@ -22,6 +22,7 @@ type Observed struct {
 	Job       Job
 	Namespace Namespace
 	Lock      Lock
+	Marks     Marks
 	// Request is set until the checkpoint exists.
 	Request *Request
 	// Checkpoint is a copy of the checkpoint as it was read, which actions do not change. It is nil until the cluster

@@ -78,6 +78,7 @@ var AbortRules = []Rule{
 		When: func(s state.Observed) bool { return usesReplace(s) && releaseIsUnsafe(s) },
 		Then: asAbort(refuseUnsafeRelease),
 	},
+	abortConcurrentRule,
 	{Name: "AbortZeroReplicas", When: CapturedZeroReplicas, Then: asAbort(refuseZeroReplicas)},
 	{
 		Name: "Unfenced",

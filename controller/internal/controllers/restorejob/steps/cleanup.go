@@ -14,6 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/marks"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/staging"
 )
 
@@ -163,7 +164,14 @@ func cancelSafety(ctx context.Context, rc *Context) error {
 	return client.IgnoreNotFound(err)
 }
 
+// deleteOwnCheckpoint first removes the marks that the checkpoint lists. Package restorecleanup removes any others.
 func deleteOwnCheckpoint(ctx context.Context, rc *Context) error {
+	if !rc.MissingFence {
+		err := marks.Remove(ctx, rc.Client, rc.markHolder(), marks.NamespacesOf(rc.Checkpoint.Contested)...)
+		if err != nil && !marks.Denied(err) {
+			return err
+		}
+	}
 	return rc.deleteCheckpoint(ctx, rc.Checkpoint)
 }
 

@@ -55,6 +55,8 @@ type Context struct {
 	DownloadResult *downloadresult.Result
 	// ControlPlanes are the control planes that the restore scales down or up.
 	ControlPlanes []*kamaji.ControlPlane
+	// Contested are the control planes that need the job's mark, as namespace/name.
+	Contested []string
 	// Undo is set by the action that ends a restore which has written all its data.
 	Undo *report.Undo
 

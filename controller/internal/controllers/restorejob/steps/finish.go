@@ -98,6 +98,9 @@ func RecordOutcome(outcome state.Outcome) Decision {
 // SaveOutcome stops the job's background work, and saves the outcome in the checkpoint.
 func (rc *Context) SaveOutcome(ctx context.Context, outcome state.Outcome) error {
 	rc.Background.Stop(rc.Job.UID)
+	if outcome.Succeeded {
+		rc.warnAboutStoppedClusters(ctx)
+	}
 	outcome.At = metav1.NewTime(rc.Now())
 	rc.Checkpoint.Outcome = &outcome
 	return rc.SaveCheckpoint(ctx)

@@ -1,6 +1,7 @@
 package steps
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -29,7 +30,8 @@ var StartRules = []Rule{
 		When: queuedTooLong,
 		Then: func(s state.Observed) Decision {
 			return Decide.Fail(backupsv1alpha1.ReasonQueueLimitExceeded,
-				"the restore could not start within %s: %s; nothing was changed", s.Lock.Limit, s.Lock.Ahead)
+				"the restore could not start within %s: %s; nothing was changed",
+				s.Lock.Limit, cmp.Or(s.Marks.OtherRestore, s.Lock.Ahead))
 		},
 	},
 	{
@@ -40,6 +42,9 @@ var StartRules = []Rule{
 				"the restore could not begin within %s%s; nothing was changed", s.Timeout(), LastStateNote(s))
 		},
 	},
+	unmarkRule,
+	yieldLockRule,
+	awaitCozystackRule,
 	{Name: "Queue", When: state.Observed.Queued, Then: decideQueue},
 	{
 		Name: "AddFinalizer",
@@ -52,6 +57,7 @@ var StartRules = []Rule{
 		When: func(s state.Observed) bool { return s.Job.StartedAt.IsZero() },
 		Then: decideStart,
 	},
+	markRule,
 	{
 		Name: "Capture",
 		When: Always,
@@ -106,9 +112,9 @@ func decideAddFinalizer(state.Observed) Decision {
 	return Do("AddFinalizer", addFinalizer, backupsv1alpha1.ReasonCapturing, "adding the finalizer to the RestoreJob")
 }
 
-// queuedTooLong reports whether a job that has not started has waited for the lock beyond the queue limit.
+// queuedTooLong reports whether a job that has not started has waited beyond the queue limit.
 func queuedTooLong(s state.Observed) bool {
-	waitsToStart := s.Queued() && s.Job.StartedAt.IsZero()
+	waitsToStart := (s.Queued() || s.AwaitsCozystack()) && s.Job.StartedAt.IsZero()
 	return waitsToStart && !s.Now.Before(s.QueueEnd())
 }
 
@@ -223,6 +229,7 @@ func (rc *Context) newCheckpoint() *checkpoint.Checkpoint {
 		SpecWarning: rc.Request.SpecWarning,
 		HighWater:   rc.Lock.HighWater,
 	}
+	cp.Contested = rc.Contested
 	targets.SetBackup(cp, rc.Request.Backup, rc.Request.Source, rc.Cluster)
 
 	if older := rc.Request.Older; older != nil {

@@ -60,6 +60,9 @@ func (c specChange) dueStep(h *handler.Context) string {
 
 // takeStep scales the control planes to zero, takes the backup and creates the RestoreJob, over several reconciles.
 func (c specChange) takeStep(ctx context.Context, h *handler.Context) error {
+	if err := h.MarkControlPlanes(ctx); err != nil {
+		return terminalAfterTimeout(h, err)
+	}
 	if err := checkBeforeScaleDown(ctx, h); err != nil {
 		return terminalAfterTimeout(h, err)
 	}
