@@ -209,19 +209,21 @@ func (e *exportRun) earlierStateAdvice(ctx context.Context) string {
 // deletionAfter returns the first deletion of a control plane in the change log of a Backup, or nil.
 func (e *exportRun) deletionAfter(
 	ctx context.Context, backup *backupsv1alpha1.Backup, schema string,
-) (found *changelogstate.Deletion) {
+) *changelogstate.Deletion {
 	reader, err := e.log.From(ctx, backup)
 	if err != nil {
 		return nil
 	}
+	wipes := &changelogstate.Wipes{}
 	_, _ = reader.Read(ctx, changelog.Target{Latest: true}, func(revision changelog.Revision) error {
-		for _, deletion := range changelogstate.DeletionsIn(revision) {
-			if deletion.Schema == schema {
-				found = &deletion
-				return errors.New("the rest of the log is not needed")
-			}
+		wipes.Observe(revision)
+		if isFinal := len(wipes.Deletions(schema)) > 0 && wipes.Rewrite(schema) == nil; isFinal {
+			return errors.New("the rest of the log is not needed")
 		}
 		return nil
 	})
-	return found
+	if deletions := wipes.Deletions(schema); len(deletions) > 0 {
+		return &deletions[0]
+	}
+	return nil
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/rest"
 	"k8s.io/utils/ptr"
@@ -313,7 +312,11 @@ func (c *collector) readControlPlanes(ctx context.Context, r *report) {
 			State:   cmp.Or(tcp.Status.Kubernetes.Version.Status, "Unknown"),
 			prefix:  "/" + kamaji.SchemaOf(tcp) + "/",
 		}
-		if metav1.HasAnnotation(tcp.ObjectMeta, backupsv1alpha1.AnnotationHalfRestored) {
+		restore, err := kamaji.RestoreStateOf(ctx, c, tcp)
+		if err != nil {
+			c.noteFailure("the restores of control plane "+plane.Name, err)
+		}
+		if restore.HalfRestored() {
 			plane.State = stateHalfRestored
 		} else if ptr.Deref(tcp.Spec.ControlPlane.Deployment.Replicas, 1) == 0 {
 			plane.State = stateScaledToZero
