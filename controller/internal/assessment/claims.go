@@ -7,6 +7,7 @@ import (
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 )
 
 // claimProblems reports the members whose claim is being deleted, with the next step towards new volumes.
@@ -25,7 +26,7 @@ func (e *Etcd) claimProblems() []problem {
 		p.Message += "First delete keys, compact and defragment. " +
 			"While the database is full, no member can be replaced, and a new quota would need a restart."
 	case e.Replicas < 3:
-		p.Message += "First set the chart value replicas to 3, so that the member can be replaced."
+		p.Message += "First set " + remedies.ReplicasValue(e.SpecOwner) + " to 3, so that the member can be replaced."
 	case e.ReadyMembers < max(e.members.voters.total, e.Replicas):
 		p.Message += "All members must be ready before one of these is replaced."
 		p.Command = []string{"why", "etcdcluster/" + e.Name}

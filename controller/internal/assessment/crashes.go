@@ -65,7 +65,7 @@ func (e *Etcd) crashProblems() []problem {
 
 	var found []problem
 	if len(killed) > 0 {
-		message := "etcd was OOM-killed in " + strings.Join(killed, ", ") + ". " + remedies.RaiseMemberMemory + "."
+		message := "etcd was OOM-killed in " + strings.Join(killed, ", ") + ". " + remedies.RaiseMemoryFor(e.SpecOwner) + "."
 		if e.Autoscaler != nil {
 			message += " " + remedies.OverruleAutoscaler + "."
 		}

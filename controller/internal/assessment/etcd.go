@@ -22,6 +22,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/requests"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 )
@@ -38,6 +39,8 @@ type Etcd struct {
 	ControllerNamespace string `json:"-"`
 	// HasNeighbors reports whether the namespace has other etcds.
 	HasNeighbors bool `json:"-"`
+	// SpecOwner decides how a remedy changes the spec. It is zero without an EtcdCluster.
+	SpecOwner observed.SpecOwner `json:"-"`
 	// Incomplete reports whether the user may not list some objects that the health or the protection depends on.
 	Incomplete bool `json:"-"`
 	// RollingUpdate is set if a rolling update that makes progress explains why one member is down.

@@ -261,6 +261,7 @@ func (l *loader) addCluster(cluster *etcdv1alpha2.EtcdCluster) {
 	e.Replicas = rolloutdiff.Replicas(cluster.Spec)
 	e.ReadyMembers = int(cluster.Status.ReadyMembers)
 	e.Version = cluster.Spec.Version
+	e.SpecOwner = cozystack.SpecOwnerOf(cluster)
 	e.affinity = cluster.Spec.Affinity
 	e.restoreTarget = restoreTargetOf(cluster)
 	e.clusterCreatedAt = cluster.CreationTimestamp.Time

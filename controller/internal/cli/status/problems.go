@@ -31,7 +31,7 @@ func (r *report) listProblems() {
 			r.problemf("Member %s: %s", m.Name, m.Problem)
 		case r.needsQuotaWarning(m):
 			r.problemf("Member %s is near its quota. %s; or delete keys, then run: %s",
-				m.Name, remedies.RaiseQuota, r.joinCommands(remedies.ShrinkCommands(len(r.Members))))
+				m.Name, remedies.RaiseQuotaFor(r.SpecOwner), r.joinCommands(remedies.ShrinkCommands(len(r.Members))))
 		}
 	}
 
@@ -77,7 +77,7 @@ func (r *report) explainAlarms() {
 
 // alarmFacts returns what the members' answers show.
 func (r *report) alarmFacts() remedies.AlarmFacts {
-	facts := remedies.AlarmFacts{Members: len(r.Members)}
+	facts := remedies.AlarmFacts{Members: len(r.Members), SpecOwner: r.SpecOwner}
 	for _, a := range r.Alarms {
 		facts.Alarms = append(facts.Alarms, remedies.Alarm(a))
 	}

@@ -8,26 +8,11 @@ import (
 // These sentences are part of the tables, and of the messages of the controllers and of the command "status". They have
 // no punctuation at their end, so that a message can continue them.
 const (
-	// RaiseQuota names two chart values, because the quota must not exceed the size of a volume.
-	RaiseQuota = "Raise spec.options.quotaBackendBytes (chart values size and quotaBackendBytes)"
-	// RaiseQuotaToClearAlarm is the remedy for the alarm NOSPACE that keeps all data.
-	RaiseQuotaToClearAlarm = RaiseQuota + ", which also clears the alarm"
-	// RaiseQuotaOrDeleteKeys has both remedies for the alarm NOSPACE. The caller adds how to compact and defragment:
-	// with commands of the plugin, or with EtcdOpsRequests.
-	RaiseQuotaOrDeleteKeys = RaiseQuotaToClearAlarm + "; or delete keys"
-	// FreeSpaceWithRequests has both remedies for the alarm NOSPACE, for a user of the API.
-	FreeSpaceWithRequests = RaiseQuotaOrDeleteKeys + ", then create a Compact and a Defragment request"
-
 	// SnapshotPodNeedsLimitRange is the remedy for the most common refusal of a snapshot's Pod.
 	SnapshotPodNeedsLimitRange = "The Pod has no CPU limit, so a ResourceQuota on limits.cpu needs a LimitRange " +
 		"for containers with default.cpu"
 
-	// RaiseMemberMemory is the remedy for members that are OOM-killed.
-	RaiseMemberMemory = "Raise the chart value resources.memory. With one member, also set allowDowntime: true " +
-		"(the annotation cozy-etcd.io/allow-downtime on the EtcdCluster)"
-	// RaiseSize is the remedy for a member whose volume is full.
-	RaiseSize = "Raise the chart value size, which keeps the data. The StorageClass must allow volume expansion"
-	// OverruleAutoscaler follows either of these for an etcd that has an autoscaler.
+	// OverruleAutoscaler follows the remedy that raises the memory or the size of an etcd that has an autoscaler.
 	OverruleAutoscaler = "If the autoscaler owns that value and does not raise it, also set autoscaling.enabled: false"
 
 	// RegainQuorum is the remedy for a lost quorum.
