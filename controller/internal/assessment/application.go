@@ -24,6 +24,8 @@ type Application struct {
 	ControlPlane *kamajiv1alpha1.TenantControlPlane
 	// Restoring means that an operation has started to stop or to write this control plane, and has not ended.
 	Restoring bool
+	// Restore is the result of ReadRestoreState.
+	Restore RestoreState
 	// Etcd is the stored assessment of the application's etcd, or nil. It may describe other control planes on that
 	// etcd, so none of its names or messages may be copied into the result.
 	Etcd *protectionv1alpha1.Assessment
@@ -162,15 +164,15 @@ func (a Application) etcdHealth() (protectionv1alpha1.Health, []problem) {
 }
 
 func (a Application) controlPlaneHealth(clock *Etcd) (protectionv1alpha1.Health, []problem) {
-	plane := controlPlaneOf(a.ControlPlane)
+	plane := controlPlaneOf(a.ControlPlane, a.Restore)
+	a.Restore.scheduleRecheck(clock)
 	switch {
-	case a.Restoring:
+	case a.Restoring, a.Restore.CozystackRunning:
 		return temporaryVerdict(protectionv1alpha1.Restoring,
 			"Its control plane is being restored, and may be unavailable until that ends.")
-	case plane.halfRestored:
-		return badVerdict(protectionv1alpha1.ControlPlaneDown,
-			"Its control plane is half restored. Restore it again to finish.")
-	case plane.stoppedBy != "":
+	case a.Restore.HalfRestored():
+		return badVerdict(protectionv1alpha1.ControlPlaneDown, "Its control plane"+a.Restore.symptom())
+	case a.Restore.StoppedBy != "":
 		return badVerdict(protectionv1alpha1.ControlPlaneDown,
 			"An operation left its control plane scaled to zero."+askOwner)
 	case plane.hasNoAPIServer(clock.passed):
@@ -236,6 +238,9 @@ func (a Application) protection(
 	newest *protectionv1alpha1.ApplicationBackup,
 ) (protectionv1alpha1.Protection, []problem) {
 	backupCommand := []string{"backup", "--wait", "--kubernetes=" + a.Name}
+	if a.Restore.HalfRestored() {
+		backupCommand = nil // That Backup would be half restored too.
+	}
 	if newest == nil {
 		return badVerdict(protectionv1alpha1.NoBackup, "It has no usable Backup.", backupCommand...)
 	}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -38,25 +37,21 @@ type controlPlane struct {
 	name string
 	uid  types.UID
 	// state is the state that Kamaji reports.
-	state string
-	// stoppedBy is the UID of the RestoreJob or EtcdOpsRequest that has scaled the control plane to zero.
-	stoppedBy types.UID
-	// halfRestored means that a restore has written only some of the control plane's keys.
-	halfRestored bool
-	deleted      bool
+	state   string
+	restore RestoreState
+	deleted bool
 	// scaledToZero means that the spec asks for no API server.
 	scaledToZero bool
 	// startDeadline is when the first API server must be ready. It is zero once the control plane has been ready.
 	startDeadline time.Time
 }
 
-func controlPlaneOf(tcp *kamajiv1alpha1.TenantControlPlane) controlPlane {
+func controlPlaneOf(tcp *kamajiv1alpha1.TenantControlPlane, restore RestoreState) controlPlane {
 	plane := controlPlane{
 		name:         kamaji.QualifiedName(tcp),
 		uid:          tcp.UID,
 		state:        tcp.Status.Kubernetes.Version.Status,
-		stoppedBy:    types.UID(tcp.Annotations[backupsv1alpha1.AnnotationAsleepFor]),
-		halfRestored: metav1.HasAnnotation(tcp.ObjectMeta, backupsv1alpha1.AnnotationHalfRestored),
+		restore:      restore,
 		deleted:      !tcp.DeletionTimestamp.IsZero(),
 		scaledToZero: ptr.Deref(tcp.Spec.ControlPlane.Deployment.Replicas, 1) == 0,
 	}
@@ -93,6 +88,7 @@ func (e *Etcd) controlPlaneProblems() []problem {
 
 	var found []problem
 	for _, plane := range e.controlPlanes {
+		plane.restore.scheduleRecheck(e)
 		if plane.deleted || e.isRestoring(plane) {
 			continue
 		}
@@ -114,10 +110,10 @@ func (e *Etcd) controlPlaneProblems() []problem {
 // controlPlaneSymptom returns the end of a sentence that says in which way a control plane is down. It returns "" if
 // there is nothing to report.
 func (e *Etcd) controlPlaneSymptom(plane controlPlane) string {
-	if plane.halfRestored {
-		return " is half restored. Restore it again to finish."
+	if plane.restore.HalfRestored() {
+		return plane.restore.symptom()
 	}
-	if plane.stoppedBy != "" {
+	if plane.restore.StoppedBy != "" {
 		return " was left scaled to zero. See " + manual.ControlPlaneFailures + "."
 	}
 	if plane.scaledToZero || !e.passed(plane.startDeadline) {
@@ -178,11 +174,14 @@ func (e *Etcd) allControlPlanesReady() bool {
 
 // isRestoring reports whether a running restore has scaled the control plane to zero.
 func (e *Etcd) isRestoring(plane controlPlane) bool {
-	if plane.stoppedBy == "" {
+	if plane.restore.CozystackRunning {
+		return true
+	}
+	if plane.restore.StoppedBy == "" {
 		return false
 	}
 	return slices.ContainsFunc(e.restores, func(restore restoreSummary) bool {
-		return restore.uid == plane.stoppedBy && !restore.finished
+		return restore.uid == plane.restore.StoppedBy && !restore.finished
 	})
 }
 
@@ -201,9 +200,9 @@ type controlPlaneIndex struct {
 	byStore map[string][]controlPlane
 }
 
-func (index *controlPlaneIndex) add(tcp *kamajiv1alpha1.TenantControlPlane) {
+func (index *controlPlaneIndex) add(tcp *kamajiv1alpha1.TenantControlPlane, restore RestoreState) {
 	store := DataStoreOf(tcp)
-	index.byStore[store] = append(index.byStore[store], controlPlaneOf(tcp))
+	index.byStore[store] = append(index.byStore[store], controlPlaneOf(tcp, restore))
 }
 
 // DataStores indexes DataStores by the namespaces of their endpoints. An etcd is then compared only with the
@@ -237,13 +236,19 @@ func (l *loader) readControlPlanes(ctx context.Context) error {
 	index.stores = DataStores{}
 	index.byStore = map[string][]controlPlane{}
 
+	var restoreErr error
+	add := func(tcp *kamajiv1alpha1.TenantControlPlane) {
+		restore, err := ReadRestoreState(ctx, l.Reader, tcp)
+		restoreErr = cmp.Or(restoreErr, err)
+		index.add(tcp, restore)
+	}
 	err := addAll(ctx, l, &kamajiv1alpha1.DataStoreList{}, index.stores.Add)
 	if err == nil {
-		err = addAll(ctx, l, &kamajiv1alpha1.TenantControlPlaneList{}, index.add)
+		err = addAll(ctx, l, &kamajiv1alpha1.TenantControlPlaneList{}, add)
 	}
 	kamajiNotInstalled := meta.IsNoMatchError(err)
 	index.known = err == nil || kamajiNotInstalled
-	return err
+	return cmp.Or(err, restoreErr)
 }
 
 // controlPlanesOf returns the control planes that use an etcd. With l.Redact, the control planes in other namespaces

@@ -5,8 +5,12 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
+	"github.com/cozy-etcd/cozy-etcd/controller/api"
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
 func TestAControlPlaneIsDownAlsoWhenItsEtcdHasNoMembers(t *testing.T) {
@@ -38,5 +42,26 @@ func TestAControlPlaneIsDownAlsoWhenItsEtcdHasNoMembers(t *testing.T) {
 				assert.False(t, found[0].Warning)
 			}
 		})
+	}
+}
+
+func TestAControlPlaneIsDownOnceCozystacksRestoreHasLeftItStopped(t *testing.T) {
+	for _, running := range []bool{true, false} {
+		tcp := &kamajiv1alpha1.TenantControlPlane{Namespace: "a", Name: "kubernetes-prod"}
+		cluster := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(builder.RestoredByCozystack(tcp, false))
+		if running {
+			cluster.WithObjects(builder.CozystackRestoreJob("a", "prod", "{}"))
+		}
+		restore, err := ReadRestoreState(t.Context(), cluster.Build(), tcp)
+		assert.NoError(t, err)
+
+		e := &Etcd{now: time.Unix(1000, 0), controlPlanes: []controlPlane{controlPlaneOf(tcp, restore)}}
+		found := e.controlPlaneProblems()
+		assert.False(t, e.Expires.IsZero(), "no watch shows the end of that state")
+		if running {
+			assert.Empty(t, found)
+		} else if assert.Len(t, found, 1) {
+			assert.Contains(t, found[0].Message, "a/kubernetes-prod was left stopped by a restore of Cozystack's")
+		}
 	}
 }

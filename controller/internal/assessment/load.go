@@ -40,6 +40,8 @@ type Source struct {
 	Each func(ctx context.Context, empty client.ObjectList, visit func(runtime.Object), opts ...client.ListOption) error
 	// EachBackup visits the Backups of a namespace, or of all namespaces if namespace is empty.
 	EachBackup func(ctx context.Context, namespace string, visit func(*backupsv1alpha1.Backup)) error
+	// Reader serves ReadRestoreState, and must not be a cache.
+	Reader client.Reader
 	// Tolerate gets the error of each list, and the part of the assessment that depends on that list. It returns nil
 	// if the assessment may continue without that part, and otherwise the error.
 	Tolerate func(what string, err error) error

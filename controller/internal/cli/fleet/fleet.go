@@ -116,6 +116,7 @@ func (s Source) Load(ctx context.Context, namespace string, omitted *command.Omi
 	stored, storedErr := s.readProtections(ctx, namespace)
 	source := assessment.Source{
 		Each:       s.each,
+		Reader:     s.Reader,
 		EachBackup: s.EachBackup,
 		Tolerate:   omitted.Tolerate,
 		Evidence:   s.evidenceFrom(stored, storedErr),

@@ -145,7 +145,7 @@ func (s Source) Stored(ctx context.Context, namespace string) ([]*Etcd, error) {
 	allNamespaces := namespace == ""
 	if allNamespaces {
 		// If the control planes cannot be listed, they stay unnamed.
-		source := assessment.Source{Each: s.each, Now: s.Now}
+		source := assessment.Source{Each: s.each, Reader: s.Reader, Now: s.Now}
 		_ = source.NameControlPlanes(ctx, assessed)
 	}
 	etcds, err := s.completeAndSort(ctx, assessed, stored)

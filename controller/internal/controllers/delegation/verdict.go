@@ -37,7 +37,8 @@ const (
 
 // reconcileApplication maintains an application's references and its verdict. A reference is an application's Backup
 // that points at a Backup of the etcd. The verdict is the assessment in the application's KubernetesProtection. It
-// makes no request to the API server unless a reference, the verdict or a Backup of the etcd has changed.
+// makes no request to the API server unless a reference, the verdict or a Backup of the etcd has changed, or
+// kamaji.RestoreStateOf needs one.
 func (c *Controllers) reconcileApplication(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, applicationTimeout)
 	defer cancel()
@@ -149,6 +150,11 @@ func (c *Controllers) storeVerdict(
 	}
 
 	facts.ControlPlane = app.controlPlane
+	restore, err := assessment.ReadRestoreState(ctx, c.Uncached, app.controlPlane)
+	if err != nil {
+		return time.Time{}, err
+	}
+	facts.Restore = restore
 	if app.etcd.Name != "" {
 		etcd := &protectionv1alpha1.EtcdProtection{}
 		if err := c.Get(ctx, app.etcd, etcd); client.IgnoreNotFound(err) != nil {
@@ -157,7 +163,7 @@ func (c *Controllers) storeVerdict(
 		if etcdIsAssessed := etcd.Status.Health != ""; etcdIsAssessed {
 			facts.Etcd = &etcd.Status.Assessment
 		}
-		restoring, err := c.isRestoring(ctx, app)
+		restoring, err := c.isRestoring(ctx, app, restore.StoppedBy)
 		if err != nil {
 			return time.Time{}, err
 		}
@@ -170,10 +176,8 @@ func (c *Controllers) storeVerdict(
 
 // isRestoring reports whether an unfinished operation has stopped the application's control plane, or is writing its
 // keys. Only such an operation explains an outage. A waiting job, a dry run and the restore of another application do
-// not.
-func (c *Controllers) isRestoring(ctx context.Context, app application) (bool, error) {
-	// The annotation has the UID of the RestoreJob or EtcdOpsRequest that has scaled the control plane to zero.
-	stoppedBy := types.UID(app.controlPlane.Annotations[backupsv1alpha1.AnnotationAsleepFor])
+// not. stoppedBy is the UID of the operation that has scaled the control plane to zero.
+func (c *Controllers) isRestoring(ctx context.Context, app application, stoppedBy types.UID) (bool, error) {
 	besideEtcd := client.InNamespace(app.etcd.Namespace)
 
 	restores := &backupsv1alpha1.RestoreJobList{}

@@ -462,3 +462,35 @@ func TestAMisplacedBaseGivesAnApplicationNoWindow(t *testing.T) {
 	})
 	require.Empty(t, f.verdict().Status.ChangeLog.Windows)
 }
+
+func TestVerdictOfAnApplicationThatCozystackRestores(t *testing.T) {
+	f := newVerdictFixture(t)
+	require.Equal(t, "Healthy Protected []", f.summary())
+
+	plane := &kamajiv1alpha1.TenantControlPlane{}
+	require.NoError(t, f.direct.Get(t.Context(), client.ObjectKey{Namespace: "child", Name: "kubernetes-prod"}, plane))
+	owner := builder.RestoredByCozystack(plane, false)
+	backup, job := builder.CozystackRestoreJob("child", "prod", "{}")
+	running := job.Status
+	require.NoError(t, f.direct.Update(t.Context(), plane))
+	for _, o := range []client.Object{owner, backup, job} {
+		require.NoError(t, f.direct.Create(t.Context(), o))
+	}
+	job.Status = running
+	require.NoError(t, f.direct.Status().Update(t.Context(), job))
+	f.setState("Sleeping")
+	require.Equal(t, "Restoring Protected [Restoring]", f.summary())
+
+	require.NoError(t, f.direct.Delete(t.Context(), job))
+	f.snapshot("half", func(_ *backupsv1alpha1.Backup, p *backupstrategy.ManifestControlPlane) { p.HalfRestored = true })
+	require.Equal(t, "ControlPlaneDown Overdue [ControlPlaneDown Overdue]", f.summary())
+	attention := f.verdict().Status.Attention
+	require.Contains(t, attention[0].Message, "Repeat that restore")
+	require.Empty(t, attention[1].Command, "another Backup would be half restored too")
+
+	owner.SetAnnotations(nil)
+	require.NoError(t, f.direct.Update(t.Context(), owner))
+	f.setState("Ready")
+	f.snapshot("complete")
+	require.Equal(t, "Healthy Protected []", f.summary())
+}

@@ -128,6 +128,7 @@ func (r *Reconciler) assessAndStore(ctx context.Context, namespace string, now t
 	source := assessment.Source{
 		Each:       r.eachIn(namespace),
 		EachBackup: r.Inventory.Each,
+		Reader:     r.Uncached,
 		Tolerate:   tolerateNothing,
 		Evidence:   evidenceOf,
 		Backups:    backups,

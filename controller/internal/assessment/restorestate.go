@@ -1,0 +1,65 @@
+package assessment
+
+import (
+	"context"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
+)
+
+// cozystackRestoreInterval is how often a control plane is assessed while Cozystack has stopped it. Neither its
+// KamajiControlPlane nor the Pod of that restore is watched.
+const cozystackRestoreInterval = 30 * time.Second
+
+// RestoreState is the state of a control plane's restores.
+type RestoreState struct {
+	kamaji.RestoreState
+	// CozystackRunning means that the restore of ByCozystack has not ended.
+	CozystackRunning bool
+}
+
+// ReadRestoreState returns the state of a control plane's restores. For a user who may not read Cozystack's jobs, they
+// count as ended. The reader must not be a cache.
+func ReadRestoreState(
+	ctx context.Context, reader client.Reader, tcp *kamajiv1alpha1.TenantControlPlane,
+) (RestoreState, error) {
+	recorded, err := kamaji.RestoreStateOf(ctx, reader, tcp)
+	state := RestoreState{RestoreState: recorded}
+	if err != nil || !recorded.ByCozystack {
+		return state, err
+	}
+	running, err := cozystack.RunningRestore(ctx, deps.Uncached{Reader: reader}, []string{kamaji.QualifiedName(tcp)})
+	if apierrors.IsForbidden(err) {
+		return state, nil
+	}
+	state.CozystackRunning = running != ""
+	return state, err
+}
+
+// symptom returns the end of a sentence about a control plane that a restore has left half restored, or "".
+func (s RestoreState) symptom() string {
+	switch {
+	case s.ByCozystack:
+		// The annotation stays after a whole restore by this controller, until the user starts the cluster.
+		return " was left stopped by a restore of Cozystack's, and counts as half restored. " +
+			"Repeat that restore. Or restore the whole control plane with kubectl cozy-etcd restore, " +
+			"and run the commands that it prints. See " + manual.ControlPlaneFailures + "."
+	case s.ByController:
+		return " is half restored. Restore it again to finish."
+	}
+	return ""
+}
+
+// scheduleRecheck has the control plane assessed again soon, if its state can change without an event.
+func (s RestoreState) scheduleRecheck(clock *Etcd) {
+	if s.ByCozystack {
+		clock.passed(clock.now.Add(cozystackRestoreInterval))
+	}
+}
