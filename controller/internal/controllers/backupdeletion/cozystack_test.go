@@ -17,8 +17,9 @@ func TestCozystacksBackupsAreNeverDeleted(t *testing.T) {
 	require.NoError(t, s.Get(t.Context(), client.ObjectKeyFromObject(theirs), theirs))
 	before := theirs.ResourceVersion
 
-	_, err := s.reconcile(theirs)
+	result, err := s.reconcile(theirs)
 	require.NoError(t, err)
+	require.Zero(t, result, "no deletion is pending")
 	require.False(t, s.gone(theirs))
 	require.Equal(t, before, theirs.ResourceVersion)
 }
