@@ -205,8 +205,8 @@ func (v delegateView) filterReport(full report.Report, app application) report.R
 	return filtered
 }
 
-// filterUndo returns the undo that the application's tenant may run. It names neither the control plane nor a Backup of
-// the etcd.
+// filterUndo returns the undo that the application's tenant may run. It names the control plane and a Backup of the etcd
+// only if the application has no such Backup, and the tenant owns the etcd.
 func (v delegateView) filterUndo(undo *report.Undo, app application) *report.Undo {
 	if undo == nil || undo.Advice != "" {
 		return undo
@@ -217,6 +217,9 @@ func (v delegateView) filterUndo(undo *report.Undo, app application) *report.Und
 	}
 	if reference := v.referenceNames[undo.Backup]; reference != "" {
 		return &report.Undo{Backup: reference, Scopes: scopes, Selection: undo.Selection}
+	}
+	if tenantOwnsEtcd := app.etcd.Name != "" && app.etcd.Namespace == app.Namespace; tenantOwnsEtcd {
+		return undo
 	}
 	return &report.Undo{Advice: "The application has no Backup of the previous state. To undo the restore, ask the etcd's owner"}
 }

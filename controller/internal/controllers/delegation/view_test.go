@@ -42,6 +42,9 @@ func TestAnApplicationGetsAnUndoThatItsTenantMayRun(t *testing.T) {
 	require.Equal(t, start+"prod-1 --kubernetes=prod --only-namespace=shop -n child", messageOf("safety", 0))
 	require.Equal(t, start+"--to-revision=42 --kubernetes=prod --only-namespace=shop -n child", messageOf("other", 42))
 	require.Regexp(t, "ask the etcd's owner$", messageOf("other", 0))
+
+	app.Namespace, app.etcd.Namespace, app.etcd.Name = "child", "child", "kubernetes-prod-etcd"
+	require.Equal(t, start+"other --control-plane=child/kubernetes-prod --only-namespace=shop -n child", messageOf("other", 0))
 }
 
 func TestAnApplicationLearnsOnlyTheNamesOfItsOwnDeletedObjects(t *testing.T) {
