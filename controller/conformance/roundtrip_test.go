@@ -44,7 +44,11 @@ func keepsUnknownFields(t *testing.T, dirs ...string) {
 			for way, want := range map[string]bool{"patch": true, "update": false} {
 				obj := createWithFuture(t, s, base)
 				typed := readTyped(t, s, obj)
-				require.NoError(t, writeTyped(t.Context(), s.client, typed, way))
+				err := writeTyped(t.Context(), s.client, typed, way)
+				if way == "update" && obj.GetKind() == "EtcdSnapshot" && apierrors.IsInvalid(err) {
+					continue // its spec is immutable from v0.5.7 on, so the API server refuses to drop the field
+				}
+				require.NoError(t, err)
 				require.NoError(t, s.client.Get(t.Context(), client.ObjectKeyFromObject(obj), obj))
 				require.Equal(t, "changed", obj.GetAnnotations()["way"])
 				_, inSpec, _ := unstructured.NestedString(obj.Object, "spec", future)

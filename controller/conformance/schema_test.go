@@ -61,6 +61,9 @@ func flatten(path string, s *apiextensionsv1.JSONSchemaProps, into map[string]ap
 // fewerRules lists the paths at which upstream has a redundant rule.
 var fewerRules = map[string]string{"datastores.kamaji.clastix.io": ".spec"}
 
+// withoutDefault lists the paths at which only upstream has a default. It would change what existing Plans do.
+var withoutDefault = map[string][]string{"plans.backups.cozystack.io": {".spec.concurrencyPolicy"}}
+
 // TestSchemasAgree compares our CRDs with those that Cozystack ships. Ours may also have the fields and rules of the
 // newer versions in the subdirectory next.
 func TestSchemasAgree(t *testing.T) {
@@ -125,6 +128,12 @@ func fields(crd *apiextensionsv1.CustomResourceDefinition) schemaFields {
 		field := all[path]
 		field.XValidations = nil
 		all[path] = field
+	}
+	for _, path := range withoutDefault[crd.Name] {
+		if field, ok := all[path]; ok {
+			field.Default = nil
+			all[path] = field
+		}
 	}
 	return all
 }
