@@ -35,7 +35,7 @@ import (
 type Mode int
 
 const (
-	// Current is 26.6.1 and later. A DataStore may reference missing Secrets, and becomes ready once they exist. When
+	// Current is 26.9.4-edge. A DataStore may reference missing Secrets, and becomes ready once they exist. When
 	// its CA changes, tenants get new certificates and their API servers are restarted.
 	Current Mode = iota
 	// Older is up to 26.3.1. A webhook rejects a DataStore whose Secrets are missing, and running API servers keep

@@ -9,10 +9,12 @@ import (
 	"strings"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
@@ -83,6 +85,9 @@ func (c *Controller) recordError(tcp *kamajiv1alpha1.TenantControlPlane, err err
 func (c *Controller) setUpTenant(
 	ctx context.Context, tcp *kamajiv1alpha1.TenantControlPlane, ds *kamajiv1alpha1.DataStore,
 ) error {
+	if err := c.checkMove(ctx, tcp); err != nil {
+		return err
+	}
 	ca, err := readCA(ctx, c.client, ds)
 	if err != nil {
 		return fmt.Errorf("DataStore %s: %w", ds.Name, err)
@@ -128,6 +133,24 @@ func (c *Controller) setUpTenant(
 	}
 	// The patch has reloaded tcp, whose spec may by now be one that a pause must keep from being applied.
 	return c.apiServer(ctx, before, st.Certificate.Checksum)
+}
+
+// checkMove returns an error if the control plane is to move to another DataStore, and has no API server. Since 26.8.6,
+// Kamaji first freezes the tenant through that server, and applies no other change until it can. A move of the fake
+// copies no keys.
+func (c *Controller) checkMove(ctx context.Context, tcp *kamajiv1alpha1.TenantControlPlane) error {
+	from := tcp.Status.Storage.DataStoreName
+	if c.opts.Mode != Current || from == "" || from == tcp.Spec.DataStore {
+		return nil
+	}
+	d := &appsv1.Deployment{}
+	if err := c.client.Get(ctx, client.ObjectKeyFromObject(tcp), d); client.IgnoreNotFound(err) != nil {
+		return err
+	}
+	if ptr.Deref(d.Spec.Replicas, 0) == 0 {
+		return fmt.Errorf("the move from DataStore %s needs an API server", from)
+	}
+	return nil
 }
 
 // tearDownTenant removes a deleted control plane's data from etcd. As with Kamaji, an unreachable etcd blocks the
