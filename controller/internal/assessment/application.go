@@ -29,6 +29,8 @@ type Application struct {
 	// Etcd is the stored assessment of the application's etcd, or nil. It may describe other control planes on that
 	// etcd, so none of its names or messages may be copied into the result.
 	Etcd *protectionv1alpha1.Assessment
+	// OwnedEtcd is the name of the etcd if it is in the application's namespace, so that the tenant is its owner.
+	OwnedEtcd string
 	// Refusal says why the application can be neither backed up nor restored. It is nil if the application can.
 	Refusal *Refusal
 	// Sources are the Backups of the etcd that hold the application's data.
@@ -52,34 +54,37 @@ type Reference struct {
 	Verification string
 }
 
-const askOwner = " Ask the etcd's owner to check its status."
+// etcdProblem returns a problem whose details are in the status of the etcd, which only the etcd's owner may read.
+func (a Application) etcdProblem(reason, message string) problem {
+	if a.OwnedEtcd == "" {
+		return newProblem(reason, message+" Ask the etcd's owner to check its status.")
+	}
+	return newProblem(reason, message, "status", "--etcd="+a.OwnedEtcd)
+}
 
-// protectionMessages explain to an application why its etcd is not protected.
+// protectionMessages explain to an application why its etcd is not protected, if the cause is in the etcd's status.
 var protectionMessages = map[protectionv1alpha1.Protection]string{
-	protectionv1alpha1.NoBackup:      "No usable Backup has the data that its etcd runs on now.",
-	protectionv1alpha1.NotRestorable: "The newest Backup of its etcd cannot be restored." + askOwner,
-	protectionv1alpha1.NoPlan: "No Plan backs it up. " +
-		"Create one, as in " + manual.ExampleKubernetesPlan + ".",
-	protectionv1alpha1.PlanNotReady:      "No Plan of its etcd starts runs." + askOwner,
-	protectionv1alpha1.Overdue:           "A scheduled run of its etcd left no usable Backup." + askOwner,
-	protectionv1alpha1.MirrorBehind:      "The newest Backups of its etcd have no off-site copy." + askOwner,
-	protectionv1alpha1.ProtectionUnknown: "The protection of its etcd is unknown." + askOwner,
+	protectionv1alpha1.NotRestorable:     "The newest Backup of its etcd cannot be restored.",
+	protectionv1alpha1.PlanNotReady:      "No Plan of its etcd starts runs.",
+	protectionv1alpha1.Overdue:           "A scheduled run of its etcd left no usable Backup.",
+	protectionv1alpha1.MirrorBehind:      "The newest Backups of its etcd have no off-site copy.",
+	protectionv1alpha1.ProtectionUnknown: "The protection of its etcd is unknown.",
 }
 
 // sharedProblemMessages is the allowlist of the etcd's other problems that an application may see. These problems
 // concern every control plane on the etcd. Problems that a single control plane can cause are left out, such as
 // ControlPlaneDown, RestoreFailed and OldCATrusted.
 var sharedProblemMessages = map[string]string{
-	protectionv1alpha1.ProblemMemberMissing: "A member of its etcd does not run." + askOwner,
-	protectionv1alpha1.ProblemDataLost:      "Its etcd has lost data." + askOwner,
+	protectionv1alpha1.ProblemMemberMissing: "A member of its etcd does not run.",
+	protectionv1alpha1.ProblemDataLost:      "Its etcd has lost data.",
 	protectionv1alpha1.ProblemUnreachable: "The controller cannot connect to its etcd, " +
-		"which may still be up." + askOwner,
-	protectionv1alpha1.ProblemCertificateOverdue: "A certificate of its etcd is overdue for renewal." + askOwner,
-	protectionv1alpha1.ProblemStoreUnreadable:    "The controller cannot read a Backup of its etcd." + askOwner,
+		"which may still be up.",
+	protectionv1alpha1.ProblemCertificateOverdue: "A certificate of its etcd is overdue for renewal.",
+	protectionv1alpha1.ProblemStoreUnreadable:    "The controller cannot read a Backup of its etcd.",
 	protectionv1alpha1.ProblemEarlierLineage: "Its etcd started empty, " +
-		"and lacks the data of an earlier one." + askOwner,
+		"and lacks the data of an earlier one.",
 	protectionv1alpha1.ProblemVersionUnsupported: "The etcd-operator does not support " +
-		"the etcd version of the newest Backup." + askOwner,
+		"the etcd version of the newest Backup.",
 }
 
 // Assess returns the verdicts of the application. expires is the next time at which they may change although no object
@@ -156,7 +161,7 @@ func (a Application) etcdHealth() (protectionv1alpha1.Health, []problem) {
 			"Its etcd is being restored, and is unavailable until that ends.")
 	case protectionv1alpha1.Unavailable, protectionv1alpha1.NoQuorum, protectionv1alpha1.Alarm,
 		protectionv1alpha1.Missing, protectionv1alpha1.ScaledToZero, protectionv1alpha1.Starting:
-		return badVerdict(protectionv1alpha1.Unavailable, "Its etcd is unavailable."+askOwner)
+		return etcdVerdict(a, protectionv1alpha1.Unavailable, "Its etcd is unavailable.")
 	default:
 		return badVerdict(protectionv1alpha1.HealthUnknown,
 			"Its health is unknown, because its etcd has not passed a recent check.")
@@ -173,8 +178,7 @@ func (a Application) controlPlaneHealth(clock *Etcd) (protectionv1alpha1.Health,
 	case a.Restore.HalfRestored():
 		return badVerdict(protectionv1alpha1.ControlPlaneDown, "Its control plane"+a.Restore.symptom())
 	case a.Restore.StoppedBy != "":
-		return badVerdict(protectionv1alpha1.ControlPlaneDown,
-			"An operation left its control plane scaled to zero."+askOwner)
+		return etcdVerdict(a, protectionv1alpha1.ControlPlaneDown, "An operation left its control plane scaled to zero.")
 	case plane.hasNoAPIServer(clock.passed):
 		return badVerdict(protectionv1alpha1.ControlPlaneDown, "Its control plane has no ready API server.")
 	}
@@ -199,6 +203,11 @@ func (a Application) controlPlaneHealth(clock *Etcd) (protectionv1alpha1.Health,
 // badVerdict returns a value of health or protection, together with the problem that explains it.
 func badVerdict[V ~string](value V, message string, command ...string) (V, []problem) {
 	return value, []problem{newProblem(value, message, command...)}
+}
+
+// etcdVerdict is like badVerdict, for a cause that the status of the etcd explains.
+func etcdVerdict[V ~string](a Application, value V, message string) (V, []problem) {
+	return value, []problem{a.etcdProblem(string(value), message)}
 }
 
 // temporaryVerdict is like badVerdict, for a state that is expected to end soon. The problem is only a warning.
@@ -246,15 +255,21 @@ func (a Application) protection(
 	}
 
 	etcdProtection := a.etcdProtection()
+	if etcdProtection == protectionv1alpha1.NoBackup {
+		return badVerdict(etcdProtection, "No usable Backup has the data that its etcd runs on now.")
+	}
+	if etcdProtection == protectionv1alpha1.NoPlan {
+		return badVerdict(etcdProtection, "No Plan backs it up. Create one, as in "+manual.ExampleKubernetesPlan+".")
+	}
 	if message, known := protectionMessages[etcdProtection]; known {
-		return badVerdict(etcdProtection, message)
+		return etcdVerdict(a, etcdProtection, message)
 	}
 	etcdIsBackedUp := etcdProtection == protectionv1alpha1.Protected ||
 		etcdProtection == protectionv1alpha1.ChangeLogBehind
 	if !etcdIsBackedUp {
 		// The etcd's protection has a value that this code does not know.
 		const unknown = protectionv1alpha1.ProtectionUnknown
-		return badVerdict(unknown, protectionMessages[unknown])
+		return etcdVerdict(a, unknown, protectionMessages[unknown])
 	}
 
 	if a.Sources.missingFromNewest {
@@ -302,7 +317,9 @@ func (a Application) sharedProblems(areas ...protectionv1alpha1.Area) []problem 
 			continue
 		}
 		seenReasons[p.Reason] = true
-		shared = append(shared, problem{Area: p.Area, Reason: p.Reason, Message: message, Warning: p.Warning})
+		visible := a.etcdProblem(p.Reason, message)
+		visible.Area, visible.Warning = p.Area, p.Warning
+		shared = append(shared, visible)
 	}
 	return shared
 }
@@ -329,8 +346,8 @@ func (a Application) changeLog() (*protectionv1alpha1.ChangeLog, []problem) {
 	}
 	if a.Etcd.ChangeLog.Behind {
 		log.Behind = true
-		message := "The change log of its etcd reports " + log.Reason + "." + askOwner
-		return log, []problem{newProblem(protectionv1alpha1.ChangeLogBehind, message)}
+		message := "The change log of its etcd reports " + log.Reason + "."
+		return log, []problem{a.etcdProblem(string(protectionv1alpha1.ChangeLogBehind), message)}
 	}
 	etcdLogIsCurrent := log.Reason == backupsv1alpha1.ReasonChangeLogCurrent
 	waitsForOwnBase := etcdLogIsCurrent && !slices.ContainsFunc(windows, isOpenWindow)

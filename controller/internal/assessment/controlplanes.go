@@ -17,6 +17,7 @@ import (
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 )
 
@@ -124,6 +125,8 @@ func (e *Etcd) controlPlaneSymptom(plane controlPlane) string {
 	switch {
 	case e.Health == protectionv1alpha1.Missing:
 		return " has no ready API server, because its etcd is missing."
+	case e.Health == protectionv1alpha1.ScaledToZero && e.SpecOwner.OwnEtcd():
+		return " has no ready API server, because its etcd is scaled to zero. " + remedies.ScaleUpOwnEtcd + "."
 	case e.Health == protectionv1alpha1.ScaledToZero:
 		return " has no ready API server, because its etcd is scaled to zero. Raise replicas in the etcd's release."
 	case !plane.hasNoAPIServer(e.passed):

@@ -155,6 +155,9 @@ func (c *Controllers) storeVerdict(
 		return time.Time{}, err
 	}
 	facts.Restore = restore
+	if app.etcd.Namespace == app.Namespace {
+		facts.OwnedEtcd = app.etcd.Name
+	}
 	if app.etcd.Name != "" {
 		etcd := &protectionv1alpha1.EtcdProtection{}
 		if err := c.Get(ctx, app.etcd, etcd); client.IgnoreNotFound(err) != nil {
