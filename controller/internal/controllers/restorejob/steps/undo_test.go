@@ -1,14 +1,21 @@
 package steps
 
 import (
+	"fmt"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+	"k8s.io/client-go/tools/events"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps/depstest"
+	"github.com/cozy-etcd/cozy-etcd/tests/builder"
 )
 
 func TestTheUndoHasTheScopeOfItsRestore(t *testing.T) {
@@ -62,5 +69,50 @@ func TestTheUndoHasTheScopeOfItsRestore(t *testing.T) {
 			rc.State.Safety.Backup = "safety"
 		}
 		require.Equal(t, c.want, rc.findUndo(t.Context()).AppendTo("done", "a", 1000), name)
+	}
+}
+
+// The lock has no period of Cozystack's restore, so the change log seems to lead to a complete state.
+func TestNoUndoLeadsBackIntoCozystacksUnfinishedRestore(t *testing.T) {
+	const controlPlane = `[{"namespace":"a","name":"prod","uid":"1","halfRestored":%t}]`
+	for _, halfRestored := range []bool{false, true} {
+		base := builder.Backup("a", "base").Ready().
+			WithDriverMetadata(backupsv1alpha1.MetadataControlPlanes, fmt.Sprintf(controlPlane, false)).Build()
+		inLog := changelogstate.Base{LogID: "log", Revision: 10, Start: time.Unix(1000, 0)}
+		base.Annotations = map[string]string{backupsv1alpha1.AnnotationChangeLog: inLog.Annotation()}
+		safety := builder.Backup("a", "safety").
+			WithDriverMetadata(backupsv1alpha1.MetadataControlPlanes, fmt.Sprintf(controlPlane, halfRestored)).Build()
+		c := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(base, safety).Build()
+
+		rc := &Context{
+			Tools: &Tools{Common: depstest.New(c, &events.FakeRecorder{}, func() time.Time { return time.Unix(2000, 0) })},
+			Job:   &backupsv1alpha1.RestoreJob{Namespace: "a"},
+			Lock:  &lock.Lock{},
+			Checkpoint: &checkpoint.Checkpoint{
+				Options:     checkpoint.Options{ControlPlane: "a/prod", Prefix: "/a_prod/"},
+				Application: "etcd",
+				Findings:    &checkpoint.Findings{},
+				Safety:      &checkpoint.SafetySnapshot{},
+			},
+		}
+		rc.Checkpoint.Findings.ControlPlaneUID = "1"
+		rc.Checkpoint.UndoRevision = 20
+		rc.Checkpoints = &checkpoint.Store{Namespace: "system"}
+		rc.State.Safety.Backup = safety.Name
+
+		logs, _, err := changelogstate.Get(t.Context(), c, "system", "a", "etcd")
+		require.NoError(t, err)
+		logs, err = changelogstate.Save(t.Context(), c, logs)
+		require.NoError(t, err)
+		open := &changelogstate.Log{}
+		open.Head.LogID = inLog.LogID
+		_, err = changelogstate.SetLogs(t.Context(), c, rc.Uncached, logs, changelogstate.Logs{Open: open})
+		require.NoError(t, err)
+
+		if undo := rc.findUndo(t.Context()); halfRestored {
+			require.Equal(t, adviceHalfRestored, undo.Advice)
+		} else {
+			require.Equal(t, base.Name, undo.Backup)
+		}
 	}
 }
