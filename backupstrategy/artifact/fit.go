@@ -3,8 +3,6 @@ package artifact
 import (
 	"cmp"
 	"fmt"
-	"slices"
-	"strings"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -30,8 +28,6 @@ type Target struct {
 	QuotaBytes  int64  // spec.options quota-backend-bytes; 0 means etcd's own default
 	VolumeBytes int64  // spec.storage.size; 0 if unknown
 	AuthEnabled bool   // spec.auth.enabled
-	// OperatorMinors are the etcd minor versions that the running operator can restore.
-	OperatorMinors []string
 	// AllowMinor accepts a snapshot of an adjacent or unknown minor version.
 	AllowMinor bool
 }
@@ -58,10 +54,6 @@ func fitVersion(snapshot string, t Target) error {
 	if target == "" {
 		return versionUnsupported("spec.version %q is not of the form X.Y.Z", t.Version)
 	}
-	if !slices.Contains(t.OperatorMinors, target) {
-		return versionUnsupported("the running operator restores etcd %s only, and spec.version is %s",
-			strings.Join(t.OperatorMinors, ", "), t.Version)
-	}
 	if snapshot == target {
 		return nil
 	}
@@ -84,13 +76,6 @@ func fitVersion(snapshot string, t Target) error {
 			snapshot, t.Version, snapshot)
 	case t.AllowMinor:
 		return nil
-	case !slices.Contains(t.OperatorMinors, snapshot):
-		risk := ""
-		if isDowngrade {
-			risk = ", although an older etcd may not understand newer data"
-		}
-		return versionUnsupported("the snapshot is from etcd %s and spec.version is %s: "+
-			"choose a Backup of %s, or set spec.options.allowOtherMinor to true%s", snapshot, t.Version, target, risk)
 	case isDowngrade:
 		return versionUnsupported("the snapshot is from etcd %s and spec.version is %s: "+
 			"an older etcd may not understand newer data; "+

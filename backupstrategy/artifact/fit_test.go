@@ -36,18 +36,9 @@ func TestBumpExceedsEveryKnownRevision(t *testing.T) {
 	}
 }
 
-func TestFitAdvisesOnlyAVersionThatTheOperatorRestores(t *testing.T) {
-	snapshot := database.Facts{ClusterVersion: "3.5.0"}
-	target := Target{Version: "3.6.11", OperatorMinors: []string{"3.6"}}
-	require.ErrorContains(t, Fit(snapshot, 1, target), ": choose a Backup of 3.6, or set spec.options.allowOtherMinor")
-
-	target.OperatorMinors = []string{"3.5", "3.6"}
-	require.ErrorContains(t, Fit(snapshot, 1, target), "restore onto 3.5 and upgrade afterwards")
-}
-
 func TestFit(t *testing.T) {
 	snapshot := database.Facts{ClusterVersion: "3.6.0", StorageVersion: "3.6.0", InUseBytes: 500 << 20}
-	target := Target{Version: "3.6.11", QuotaBytes: 1 << 30, VolumeBytes: 4 << 30, OperatorMinors: []string{"3.6"}}
+	target := Target{Version: "3.6.11", QuotaBytes: 1 << 30, VolumeBytes: 4 << 30}
 	type change struct {
 		facts  func(*database.Facts)
 		target func(*Target)
@@ -89,7 +80,6 @@ func TestFit(t *testing.T) {
 			"3.6 onto 3.5", change{
 				target: func(t *Target) {
 					t.Version = "3.5.35"
-					t.OperatorMinors = []string{"3.5", "3.6"}
 				},
 			}, backupsv1alpha1.ReasonVersionUnsupported, "older etcd",
 		},
@@ -97,7 +87,6 @@ func TestFit(t *testing.T) {
 			"3.6 onto 3.5, allowed", change{
 				target: func(t *Target) {
 					t.Version = "3.5.35"
-					t.OperatorMinors = []string{"3.5"}
 					t.AllowMinor = true
 				},
 			}, "", "",
@@ -107,7 +96,6 @@ func TestFit(t *testing.T) {
 				facts: func(f *database.Facts) { f.StorageVersion = "3.7.0" },
 				target: func(t *Target) {
 					t.Version = "3.5.35"
-					t.OperatorMinors = []string{"3.5"}
 					t.AllowMinor = true
 				},
 			}, backupsv1alpha1.ReasonVersionUnsupported, "one minor version at a time",
@@ -128,15 +116,6 @@ func TestFit(t *testing.T) {
 				}, target: func(t *Target) { t.AllowMinor = true },
 			}, "", "",
 		},
-		{
-			"operator cannot", change{
-				facts: func(f *database.Facts) {
-					f.StorageVersion = ""
-					f.ClusterVersion = "3.5.0"
-				}, target: func(t *Target) { t.Version = "3.5.35" },
-			}, backupsv1alpha1.ReasonVersionUnsupported, "operator restores etcd 3.6 only",
-		},
-		{"operator unknown", change{target: func(t *Target) { t.OperatorMinors = nil }}, backupsv1alpha1.ReasonVersionUnsupported, "operator"},
 		{"v in front", change{target: func(t *Target) { t.Version = "v3.6.11" }}, "", ""},
 		{"nonsense", change{target: func(t *Target) { t.Version = "latest" }}, backupsv1alpha1.ReasonVersionUnsupported, "latest"},
 		{"larger than the quota", change{size: 1 << 30}, backupsv1alpha1.ReasonQuotaTooSmall, "1073741824"},
@@ -211,7 +190,7 @@ func TestPreparedBytes(t *testing.T) {
 	require.EqualValues(t, 2056*mib, PreparedBytes(2056*mib, 2050*mib))
 	require.EqualValues(t, 0, PreparedBytes(0, 0))
 	require.Error(t, Fit(database.Facts{StorageVersion: "3.6.0"}, PreparedBytes(2056*mib, 2050*mib), Target{
-		Version: "3.6.11", QuotaBytes: 2048 * mib, OperatorMinors: []string{"3.6"},
+		Version: "3.6.11", QuotaBytes: 2048 * mib,
 	}))
 }
 

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -45,6 +46,19 @@ type Tools struct{ Dir string }
 // Etcdutl returns the path of the newest etcdutl of a minor version such as "3.6".
 func (t Tools) Etcdutl(minor string) (string, error) {
 	return t.newestBinary(toolPrefix, minor, minBumpPatch[minor])
+}
+
+// Minors returns the minor versions of etcd that have an etcdutl, and so can be restored.
+func (t Tools) Minors() []string {
+	names, _ := filepath.Glob(filepath.Join(t.Dir, toolPrefix+"*")) // A malformed directory has no tools.
+	var minors []string
+	for _, name := range names {
+		minor := database.MinorOf(strings.TrimPrefix(filepath.Base(name), toolPrefix))
+		if _, err := t.Etcdutl(minor); err == nil && !slices.Contains(minors, minor) {
+			minors = append(minors, minor)
+		}
+	}
+	return minors
 }
 
 // newestBinary returns the binary with the highest patch version that is at least minPatch.

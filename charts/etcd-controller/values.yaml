@@ -266,13 +266,8 @@ controller:
   # @type duration
   # @required
   backupDeadline: 45m
-  # The etcd minor versions that the running etcd-operator can restore, as strings. Operators up to v0.5.4 restore 3.6 only.
-  # @required
-  # @schema {"minItems": 1, "items": {"type": ["string", "number"], "pattern": "^[0-9]+[.][0-9]+$", "minimum": 3.4, "maximum": 3.9}}
-  operatorRestoreMinors: ["3.6"]
   # NAMESPACE/NAME of the etcd-operator's Deployment; if empty, its Pods are found by their default labels. No restore deletes a cluster,
-  # and no member is restarted, while it has no available replica. If its image tag is a version, that version determines what can be
-  # restored; the list above then applies only to an operator later than v0.5.4 without the kind EtcdDefrag.
+  # and no member is restarted, while it has no available replica. Its image tag also shows whether the operator is too old.
   # @schema {"pattern": "^([a-z0-9][-a-z0-9]*/[a-z0-9][-a-z0-9.]*)?$"}
   operatorDeployment: ""
   # NAMESPACE/NAME of a Secret with the platform's S3 credentials, keys `accessKey` and `secretKey`. Jobs whose strategy reads them from `cozy-backups-creds`, as that of Cozystack's class `cozy-default` does, get a copy of that name in their namespace. **Anyone who can read Secrets or create Pods in such a namespace gets these credentials, and with them the backups of all tenants** ([details](../../docs/concepts/security.md#shared-s3-credentials)). Leave it empty where Cozystack's backupstrategy-controller runs, which makes the same copies.

@@ -48,7 +48,6 @@ func BenchmarkLoggedEtcds(b *testing.B) {
 	began := time.Now()
 	c := f.start(b)
 	f.awaitCurrent(b, c)
-	f.awaitProbed(b)
 	before := f.awaitQuiet(b, c)
 	b.Logf("the first controller recorded and copied %d bases in %s", n, time.Since(began).Round(time.Second))
 	report(b, peak(b, c), "backfill-MiB", "none")
@@ -95,24 +94,6 @@ const (
 func (f *loggedFleet) awaitChecked(b *testing.B, c *harness.Controller) {
 	b.Helper()
 	require.Eventually(b, func() bool { return sum(b, c.Metrics, servingChecks) >= f.applications }, 10*time.Minute, 5*time.Second)
-}
-
-// awaitProbed waits until each Backup has the annotation that a real verification writes. These Backups were created as verified, so they
-// get it from their first probe.
-func (f *loggedFleet) awaitProbed(b *testing.B) {
-	b.Helper()
-	notProbed := func(backup metav1.PartialObjectMetadata) bool {
-		return backup.Annotations[backupsv1alpha1.AnnotationRestorableMinors] == ""
-	}
-	for end := time.Now().Add(15 * time.Minute); ; time.Sleep(20 * time.Second) {
-		backups := &metav1.PartialObjectMetadataList{}
-		backups.SetGroupVersionKind(backupsv1alpha1.GroupVersion.WithKind("BackupList"))
-		require.NoError(b, f.Client.List(b.Context(), backups))
-		if !slices.ContainsFunc(backups.Items, notProbed) {
-			return
-		}
-		require.True(b, time.Now().Before(end), "not all Backups were probed")
-	}
 }
 
 // measureChecks reports the cost of one minute in which no head moves, so that the controller does little but check. The CPU time is that

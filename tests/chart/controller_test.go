@@ -108,7 +108,6 @@ scratch: {sizeLimit: 8589934592}
 priorityClassName: system-cluster-critical
 resources: null
 controller:
-  operatorRestoreMinors: ["3.5", "3.10"]
   operatorDeployment: cozy-etcd-operator/etcd-operator
   extraArgs: [--queue-limit=2h, --zap-log-level=debug]
 `)
@@ -118,7 +117,7 @@ controller:
 	require.Equal(t, map[string]string{"dedicated": "true", "rack": "5"}, pod.NodeSelector)
 	require.EqualValues(t, 8<<30, pod.Volumes[0].EmptyDir.SizeLimit.Value())
 	require.Equal(t, []string{
-		"--plans=true", "--backup-deadline=45m", "--operator-restore-minors=3.5,3.10", "--operator-deployment=cozy-etcd-operator/etcd-operator",
+		"--plans=true", "--backup-deadline=45m", "--operator-deployment=cozy-etcd-operator/etcd-operator",
 		"--mend-certificates=true", "--max-changing-clusters=5",
 		"--stock-driver-namespace=cozy-backup-controller", "--scratch-dir=/scratch", "--scratch-limit=8589934592", "--worker-max-jobs=8",
 		"--worker-max-memory=4Gi", "--worker-small-snapshot-size=32Mi", "--queue-limit=2h", "--zap-log-level=debug",
@@ -260,9 +259,6 @@ func TestControllerRejectsInvalidValues(t *testing.T) {
 		"controller: {plans: null}":                       "plans",
 		"controller: {backupDeadline: 45}":                "/controller/backupDeadline",
 		"controller: {backupDeadline: 30s}":               `controller.backupDeadline: "30s" is not a duration of at least one minute`,
-		"controller: {operatorRestoreMinors: [3.10]}":     "/controller/operatorRestoreMinors/0",
-		"controller: {operatorRestoreMinors: [3.6.11]}":   "'3.6.11'",
-		"controller: {operatorRestoreMinors: []}":         "operatorRestoreMinors",
 		"controller: {operatorDeployment: etcd-operator}": "'etcd-operator'",
 		"controller: {maxChangingClusters: -1}":           "/controller/maxChangingClusters",
 		"controller: {extraArgs: --leader-elect=false}":   "/controller/extraArgs",
@@ -348,21 +344,4 @@ func TestControllerGetsItsMemoryLimit(t *testing.T) {
 	for _, none := range []string{"resources: null", "resources: {limits: null}", "resources: {limits: {memory: null}}"} {
 		require.False(t, hasLimit(none), "without a limit, Kubernetes would pass the node's memory: "+none)
 	}
-}
-
-func TestAnOperatorThatRestoresMoreVersionsGetsNoWarningForThem(t *testing.T) {
-	versionsWith := func(kinds ...string) string {
-		objects, err := controller(Request{Values: "controller: {operatorDeployment: a/b}", Kinds: kinds})
-		require.NoError(t, err)
-		for _, object := range objects {
-			variables, found, _ := unstructured.NestedSlice(object.Object, "spec", "variables")
-			if found && object.GetName() == "etcd-restorable-versions.cozy-etcd.io" {
-				return variables[0].(map[string]any)["expression"].(string)
-			}
-		}
-		return ""
-	}
-
-	require.Equal(t, `["3.6"]`, versionsWith())
-	require.Equal(t, `["3.5","3.6","3.7"]`, versionsWith("etcd-operator.cozystack.io/v1alpha2/EtcdDefrag"))
 }

@@ -45,7 +45,6 @@ controller:
   mendCertificates: false
   maxChangingClusters: 0
   backupDeadline: 2h30m
-  operatorRestoreMinors: ["3.5", "3.6"]
   extraArgs: [--queue-limit=60h, --zap-devel]
 `), render(`
 replicas: "3"
@@ -62,7 +61,6 @@ controller:
   mendCertificates: "false"
   maxChangingClusters: "0"
   backupDeadline: 2 hours 30 min
-  operatorRestoreMinors: [3.5, 3.6]
   extraArgs: [--queue-limit=2d12h, --zap-devel]
 `))
 }

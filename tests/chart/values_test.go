@@ -111,15 +111,6 @@ func TestAllowDowntimeSetsTheAnnotation(t *testing.T) {
 	}
 }
 
-func TestNotesWarnOfAVersionThatCannotBeRestored(t *testing.T) {
-	release, err := Render(Request{Values: "version: 3.7.0"})
-	require.NoError(t, err)
-	require.Contains(t, release.Info.Notes, "Backups of etcd 3.7.0 cannot be restored")
-	release, err = Render(Request{Values: "version: 3.6.18"})
-	require.NoError(t, err)
-	require.NotContains(t, release.Info.Notes, "WARNING")
-}
-
 func TestOnlyAnEarlierVersionThanTheDefaultHasTheKnownVulnerability(t *testing.T) {
 	release, err := Render(Request{})
 	require.NoError(t, err)

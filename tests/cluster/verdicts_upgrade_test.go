@@ -13,15 +13,14 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
-// testMinorUpgrade starts with a version that the operator cannot restore. The status must agree with a dry run, both
-// after the advised upgrade and after the advised backup.
+// testMinorUpgrade upgrades an etcd from 3.5. The status must agree with a dry run, both after the upgrade and after the
+// advised backup.
 func testMinorUpgrade(t *testing.T, c *cluster) {
 	owner := c.installLight(t, map[string]any{"replicas": 1, "allowDowntime": true, "version": "3.5.37"}).newPlugin()
 	stage.Plan(t, owner, owner.key(release), backupsv1alpha1.EtcdApplicationKind, setting("BACKUP_CLASS", "etcd-s3"))
 	before := owner.backUp()
 	owner.mustSucceed(before)
-	owner.awaitVerdict(hasProblem(protectionv1alpha1.AreaBackups, protectionv1alpha1.ProblemVersionUnsupported))
-	owner.awaitExit(exitFailed, "upgrade it and take a Backup", "status")
+	owner.awaitAllWell()
 
 	const upgraded = "3.6.11"
 	owner.upgrade("version", upgraded)

@@ -84,13 +84,6 @@
   labels: {severity: warning}
   annotations:
     summary: "etcd {{ $labels.namespace }}/{{ $labels.application }} has been unprotected for an hour: {{ $labels.protection }}"
-- alert: EtcdVersionUnsupported
-  by: [namespace, application]
-  expr: cozy_etcd_problem{reason="VersionUnsupported"}
-  for: 15m
-  labels: {severity: warning}
-  annotations:
-    summary: "The etcd-operator cannot restore the version of etcd {{ $labels.namespace }}/{{ $labels.application }}"
 - alert: EtcdProtectionUnknown
   by: [namespace, application]
   expr: cozy_etcd_protection_status{protection="Unknown"}

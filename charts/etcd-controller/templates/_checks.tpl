@@ -14,10 +14,10 @@
 {{- /* Flags that the chart sets must not be repeated: the matching ports and RBAC permissions would not change with them. */}}
 {{- define "etcd-controller.check.flags" -}}
 {{- $own := dict
-  "plans" "set controller.plans" "backup-deadline" "set controller.backupDeadline" "operator-restore-minors" "set controller.operatorRestoreMinors"
+  "plans" "set controller.plans" "backup-deadline" "set controller.backupDeadline"
   "mend-certificates" "set controller.mendCertificates" "operator-deployment" "set controller.operatorDeployment" "credentials-source" "set controller.credentialsSource" "max-changing-clusters" "set controller.maxChangingClusters" "stock-driver-namespace" "set controller.stockDriverNamespace" "scratch-limit" "set scratch.sizeLimit" "scratch-dir" "set scratch.volume for another place"
   "namespace" "install the release into another namespace" "health-probe-bind-address" "the probes use port 8081" "metrics-bind-address" "the Service has port 8080"
-  "delete-ended-pods" "set controller.deleteEndedPods" "store-ca-bundle" "set store.caBundle" "hand-back" "the hook's Job sets it"
+  "store-ca-bundle" "set store.caBundle" "hand-back" "the hook's Job sets it"
   "dedicated-credentials-source" "set controller.dedicatedCredentialsSource"
   "worker-max-jobs" "set workers.maxJobs" "worker-small-snapshot-size" "set workers.smallSnapshotSize"
   "worker-max-memory" "set workers.maxMemory" "worker-max-scratch-size" "set workers.maxScratchSize"

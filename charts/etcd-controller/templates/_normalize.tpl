@@ -21,7 +21,6 @@ order of templates, so each template that reads one of these values includes it 
 {{- range pick ($values.resources | default dict) "limits" "requests" -}}
   {{- include "etcd-controller.normalize.size" (list (. | default dict) "memory") -}}
 {{- end -}}
-{{- $_ := set $values.controller "operatorRestoreMinors" (toStrings $values.controller.operatorRestoreMinors) -}}
 {{- $_ := set $values.controller "backupDeadline" (include "etcd-controller.goDuration" $values.controller.backupDeadline) -}}
 {{- $args := list -}}
 {{- range $flag := $values.controller.extraArgs -}}

@@ -36,7 +36,6 @@ spec:
           args:
             - --plans={{ .Values.controller.plans }}
             - --backup-deadline={{ .Values.controller.backupDeadline }}
-            - --operator-restore-minors={{ join "," .Values.controller.operatorRestoreMinors }}
             {{- with .Values.controller.operatorDeployment }}
             - --operator-deployment={{ . }}
             {{- end }}

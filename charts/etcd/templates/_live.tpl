@@ -42,7 +42,7 @@ the check is skipped.
 */}}
 {{- define "etcd.live.served" -}}
 {{- if .Capabilities.APIVersions.Has "v1/Secret" -}}
-  {{- $kinds := dict "etcd-operator.cozystack.io/v1alpha2/EtcdCluster" "install the cozystack etcd-operator, v0.5.4 or later" "cert-manager.io/v1/Certificate" "install cert-manager, 1.18 or later" -}}
+  {{- $kinds := dict "etcd-operator.cozystack.io/v1alpha2/EtcdCluster" "install the cozystack etcd-operator, v0.5.6 or later" "cert-manager.io/v1/Certificate" "install cert-manager, 1.18 or later" -}}
   {{- if .Values.dataStore.enabled -}}
     {{- $_ := set $kinds "kamaji.clastix.io/v1alpha1/DataStore" "install Kamaji, or set dataStore.enabled to false" -}}
   {{- end -}}

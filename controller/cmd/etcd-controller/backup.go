@@ -115,7 +115,6 @@ func (w *wiring) setupVerification() {
 		Verifier:           &cached,
 		Concurrency:        w.concurrency,
 		MayBeBase:          logs.MayBeBase,
-		RestorableMinors:   w.operator.RestorableMinors,
 		RefreshCredentials: w.copier.Refresh,
 		UncachedObjects:    w.verifier,
 	}

@@ -1,9 +1,7 @@
 package main
 
 import (
-	"context"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -54,7 +52,7 @@ func (w *wiring) setupOps() {
 	w.add("the rollout controller", deps.Unguarded, &rollout.Reconciler{
 		Common:           w.Common,
 		MaxChanging:      w.maxChanging,
-		RestorableMinors: w.restorableMinors,
+		RestorableMinors: w.verifier.Workers.Local.Tools.Minors(),
 		Images:           w.operator.Images,
 	})
 	w.add("scheduled defragmentation", deps.Unguarded, &defrag.Reconciler{
@@ -88,17 +86,6 @@ func (w *wiring) setupGitOps() {
 
 func (w *wiring) connector() *members.Connector {
 	return &members.Connector{Reader: w.Uncached, Dialer: w.dialer, TLS: members.FromSecrets(w.Uncached)}
-}
-
-// restorableMinors returns the etcd minor versions that the operator can restore and for which this image has an
-// etcdutl.
-func (w *wiring) restorableMinors(ctx context.Context) ([]string, error) {
-	minors, err := w.operator.RestorableMinors(ctx)
-	lacksEtcdutl := func(minor string) bool {
-		_, err := w.verifier.Workers.Local.Tools.Etcdutl(minor)
-		return err != nil
-	}
-	return slices.DeleteFunc(slices.Clone(minors), lacksEtcdutl), err
 }
 
 // volumeReaders returns the launcher of the Pods that read the members' volumes. It returns nil unless the chart has

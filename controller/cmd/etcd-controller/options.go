@@ -36,7 +36,6 @@ type options struct {
 	queueLimit         time.Duration
 	missingFence       bool
 	fixCertificates    bool
-	restoreMinors      string
 	operatorDeployment types.NamespacedName
 	credentials        types.NamespacedName
 	dedicatedSource    types.NamespacedName
@@ -70,12 +69,9 @@ func (o *options) register(fs *flag.FlagSet) {
 	fs.Func("backup-deadline",
 		"`duration` after its start at which a BackupJob fails, including all waiting; at least 1m "+
 			"(default "+o.backupDeadline.String()+")", parseDuration(&o.backupDeadline))
-	fs.StringVar(&o.restoreMinors, "operator-restore-minors", "3.6",
-		"comma-separated etcd minor `versions` that the etcd-operator can restore, unless --operator-deployment "+
-			"determines them; other versions are refused before anything is changed")
 	fs.Func("operator-deployment",
-		"`NAMESPACE/NAME` of the etcd-operator's Deployment; its image tag and the installed CRDs "+
-			"determine which etcd minor versions it can restore (default: no detection)",
+		"`NAMESPACE/NAME` of the etcd-operator's Deployment; no cluster is deleted while it is unavailable or "+
+			"too old (default: its Pods are found by their labels)",
 		parseNamespacedName(&o.operatorDeployment))
 	fs.Func("credentials-source",
 		"`NAMESPACE/NAME` of the Secret with the platform's S3 credentials; it is copied to "+credentials.SecretName+

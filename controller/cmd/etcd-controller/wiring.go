@@ -11,7 +11,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	ctrlmetrics "sigs.k8s.io/controller-runtime/pkg/metrics"
 
-	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/inventory"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
@@ -74,10 +73,9 @@ func newWiring(mgr ctrl.Manager, o options) *wiring {
 			Namespace:       o.namespace,
 		},
 		operator: etcdoperator.Capabilities{
-			Reader:        uncached,
-			Deployment:    o.operatorDeployment,
-			Mapper:        mgr.GetRESTMapper(),
-			DefaultMinors: spelling.List(o.restoreMinors),
+			Reader:     uncached,
+			Deployment: o.operatorDeployment,
+			Mapper:     mgr.GetRESTMapper(),
 		},
 		guard: &cozystack.Guard{
 			Client:              c,

@@ -83,8 +83,6 @@ var sharedProblemMessages = map[string]string{
 	protectionv1alpha1.ProblemStoreUnreadable:    "The controller cannot read a Backup of its etcd.",
 	protectionv1alpha1.ProblemEarlierLineage: "Its etcd started empty, " +
 		"and lacks the data of an earlier one.",
-	protectionv1alpha1.ProblemVersionUnsupported: "The etcd-operator does not support " +
-		"the etcd version of the newest Backup.",
 }
 
 // Assess returns the verdicts of the application. expires is the next time at which they may change although no object
@@ -291,8 +289,7 @@ func (a Application) etcdProtection() protectionv1alpha1.Protection {
 		return slices.ContainsFunc(a.Etcd.Attention, func(p problem) bool { return p.Reason == reason })
 	}
 	onlyDoesNotFit := a.Etcd.Protection == protectionv1alpha1.NotRestorable &&
-		has(string(protectionv1alpha1.NotRestorable)) &&
-		!has(protectionv1alpha1.ProblemVersionUnsupported)
+		has(string(protectionv1alpha1.NotRestorable))
 	if onlyDoesNotFit {
 		return protectionv1alpha1.Protected
 	}

@@ -17,16 +17,13 @@ import (
 
 // restoreTargetOf describes the cluster that a restore would create. It returns nil if the version is not known.
 func restoreTargetOf(cluster *etcdv1alpha2.EtcdCluster) *artifact.Target {
-	minor := database.MinorOf(cluster.Spec.Version)
-	if minor == "" {
+	if database.MinorOf(cluster.Spec.Version) == "" {
 		return nil
 	}
 	return &artifact.Target{
 		Version:     cluster.Spec.Version,
 		QuotaBytes:  rolloutdiff.Quota(cluster.Spec.Options),
 		VolumeBytes: cluster.Spec.Storage.Size.Value(),
-		// versionProblems reports a version that the operator cannot restore.
-		OperatorMinors: []string{minor},
 	}
 }
 

@@ -86,8 +86,6 @@ func (e *Etcd) concludeProtection(listed bool) {
 		e.Protection = protectionv1alpha1.ProtectionUnknown
 	case e.NewestBackup == nil:
 		e.Protection = protectionv1alpha1.NoBackup
-	case len(e.versionProblems()) > 0:
-		e.Protection = protectionv1alpha1.NotRestorable
 	case e.needsScheduledBackups() && len(e.Plans) == 0:
 		e.Protection = protectionv1alpha1.NoPlan
 	case e.needsScheduledBackups() && e.NextRun == nil:
@@ -126,7 +124,6 @@ func (e *Etcd) backupProblems() []problem {
 	}
 	return slices.Concat(
 		e.earlierLineageProblems(),
-		e.versionProblems(),
 		e.credentialsProblems(),
 		e.protectionProblems(),
 		e.planProblems(),

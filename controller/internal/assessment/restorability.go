@@ -1,21 +1,15 @@
 package assessment
 
 import (
-	"cmp"
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/api/spelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 )
 
 // storeGracePeriod is how long a Backup may be unreadable before that is a problem. The controller tries again within
@@ -31,9 +25,6 @@ type backupEvidence struct {
 	misplaced bool
 	// etcdVersion is the version of the cluster from which the Backup was taken.
 	etcdVersion string
-	// restorableMinors lists the etcd versions that the operator can restore. It is empty until the controller has
-	// recorded them.
-	restorableMinors string
 	// denials are the requests that the store of the strategy refuses.
 	denials  denials
 	strategy string
@@ -57,13 +48,12 @@ type restorability struct {
 // add includes a usable Backup. usable is its description.
 func (r *restorability) add(backup *backupsv1alpha1.Backup, usable *protectionv1alpha1.Backup) {
 	evidence := backupEvidence{
-		backup:           usable,
-		unreadableSince:  storeFailure(backup).LastTransitionTime.Time,
-		misplaced:        deletionmark.IsMisplaced(backup),
-		etcdVersion:      backup.Spec.DriverMetadata[backupsv1alpha1.MetadataEtcdVersion],
-		restorableMinors: backup.Annotations[backupsv1alpha1.AnnotationRestorableMinors],
-		denials:          denialsOf(backup),
-		strategy:         backup.Spec.StrategyRef.Name,
+		backup:          usable,
+		unreadableSince: storeFailure(backup).LastTransitionTime.Time,
+		misplaced:       deletionmark.IsMisplaced(backup),
+		etcdVersion:     backup.Spec.DriverMetadata[backupsv1alpha1.MetadataEtcdVersion],
+		denials:         denialsOf(backup),
+		strategy:        backup.Spec.StrategyRef.Name,
 	}
 	if isNewerBackup(usable, r.newest.backup) {
 		r.newest = evidence
@@ -157,24 +147,4 @@ func (e *Etcd) misplacedProblems() []problem {
 	p := problemCausedBy("backup/"+backup.Name, protectionv1alpha1.ProblemStoreUnreadable, what, backup.StoreError)
 	p.Warning = true
 	return []problem{p}
-}
-
-// versionProblems reports that a restore would be refused, because the operator cannot start a cluster of this version
-// from a snapshot.
-func (e *Etcd) versionProblems() []problem {
-	known := e.backups.restorability
-	minors := spelling.List(cmp.Or(known.newest.restorableMinors, known.newestChecked.restorableMinors))
-	// Without a running cluster, a restore recreates the cluster that the Backup describes.
-	version := cmp.Or(e.Version, known.newest.etcdVersion)
-	if len(minors) == 0 || version == "" {
-		return nil
-	}
-	if etcdoperator.CanRestore(minors, version) {
-		return nil
-	}
-
-	message := fmt.Sprintf(
-		"Backup %s cannot replace this etcd: its version is %s, and the running etcd-operator restores only %s. %s.",
-		known.newest.backup.Name, version, strings.Join(minors, ", "), remedies.MakeVersionRestorable)
-	return []problem{newProblem(protectionv1alpha1.ProblemVersionUnsupported, message)}
 }

@@ -26,15 +26,3 @@ func TestAStoredEditOfTheScheduleIsRead(t *testing.T) {
 	require.Equal(t, "2026-11-18T09:30:00Z", runs.scheduleSince.UTC().Format(time.RFC3339))
 	require.Equal(t, "2026-11-18T02:00:00Z", runs.earlierRun.UTC().Format(time.RFC3339))
 }
-
-func TestStoredRestorableMinorsAreRead(t *testing.T) {
-	backup := &backupsv1alpha1.Backup{}
-	readSample(t, "backup.yaml", backup)
-	e := &Etcd{}
-	e.backups.add(backup, nil)
-
-	e.Version = "3.6.11"
-	require.Empty(t, e.versionProblems())
-	e.Version = "3.7.1"
-	require.NotEmpty(t, e.versionProblems())
-}

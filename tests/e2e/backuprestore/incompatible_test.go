@@ -26,19 +26,18 @@ func application() corev1.TypedLocalObjectReference {
 	return corev1.TypedLocalObjectReference{APIGroup: &group, Kind: backupsv1alpha1.EtcdApplicationKind, Name: harness.ReleaseName}
 }
 
-// An intact snapshot is refused if the controller, the operator or the cluster cannot take it.
+// An intact snapshot is refused if the controller or the cluster cannot take it.
 func TestIncompatibleSnapshotsDoNotAffectTheCluster(t *testing.T) {
 	controller := stage.Controller(t, platform)
 	a := etcd35Artifacts(t)
-	a.runCases(t, unsupportedVersionCases())
 	controller.Stop(10 * time.Second)
 	t.Run("not enough scratch space", func(t *testing.T) {
 		a.t = t
-		stage.Controller(t, platform, "--operator-restore-minors=3.5,3.6", "--scratch-limit=1Mi")
+		stage.Controller(t, platform, "--scratch-limit=1Mi")
 		a.requireRefused(backupsv1alpha1.ReasonScratchTooSmall, "the limit is 1048576")
 	})
-	stage.Controller(t, platform, "--operator-restore-minors=3.5,3.6")
-	t.Run("an operator that can restore 3.5", func(t *testing.T) {
+	stage.Controller(t, platform)
+	t.Run("a snapshot of 3.5 is restored", func(t *testing.T) {
 		a.t = t
 		a.requireRestores(t)
 	})
@@ -162,12 +161,6 @@ func (a *artifacts) runCases(t *testing.T, cases []refusalCase) {
 			c.tearDown()
 		})
 	}
-}
-
-// unsupportedVersionCases returns the case in which the operator cannot restore the cluster's minor version.
-func unsupportedVersionCases() []refusalCase {
-	messages := []string{"spec.version is 3.5.37", "can restore only 3.6"}
-	return []refusalCase{{"operator that cannot restore the minor", backupsv1alpha1.ReasonVersionUnsupported, messages, func() {}, func() {}}}
 }
 
 // otherTenantCase points the Backup at another tenant's object, which is intact and readable with the same credentials.

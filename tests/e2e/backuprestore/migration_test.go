@@ -22,21 +22,6 @@ import (
 
 // A migration ends with a restore. These tests check that it does not stop a control plane for a restore that cannot run.
 
-func TestMigrationOfAnUnrestorableVersionIsNotProposed(t *testing.T) {
-	stage.Parallel(t, platform)
-	values := harness.Quick(1)
-	values["version"] = "3.5.37"
-	tenant := stage.Tenant(t, platform, "migrate-old-version", time.Hour, values)
-	r := requestMigration(t, tenant, "")
-	require.Eventually(t, func() bool {
-		err := tenant.Client.Get(t.Context(), client.ObjectKeyFromObject(r), r)
-		decided := r.Status.Phase == opsv1alpha1.Proposed || r.Status.Phase.Terminal()
-		return err == nil && decided
-	}, 2*time.Minute, harness.Poll)
-	require.Equal(t, opsv1alpha1.Denied, r.Status.Phase, r.Status.Message)
-	require.Contains(t, r.Status.Message, "3.5")
-}
-
 func TestMigrationWaitsWhileTheBuiltInDriverCouldTakeItsRestore(t *testing.T) {
 	ctx := t.Context()
 	controller := stage.Controller(t, platform)

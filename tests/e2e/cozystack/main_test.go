@@ -102,7 +102,7 @@ func createOperator(t *testing.T, e *cozystack.Platform) {
 	d := &appsv1.Deployment{Namespace: "cozy-etcd-operator", Name: "etcd-operator-controller-manager"}
 	d.Spec.Selector = &metav1.LabelSelector{MatchLabels: labels}
 	d.Spec.Template.Labels = labels
-	d.Spec.Template.Spec.Containers = []corev1.Container{{Name: "manager", Image: "ghcr.io/cozystack/etcd-operator:v0.5.4"}}
+	d.Spec.Template.Spec.Containers = []corev1.Container{{Name: "manager", Image: "ghcr.io/cozystack/etcd-operator:v0.5.6"}}
 	require.NoError(t, e.Namespace(t.Context(), d.Namespace))
 	require.NoError(t, e.Client.Create(t.Context(), d))
 	require.NoError(t, e.Client.Status().Patch(t.Context(), d, merge(`{"status":{"replicas":1,"readyReplicas":1,"availableReplicas":1}}`)))

@@ -137,8 +137,6 @@ func backUpWithRetention(t *testing.T, tenant *harness.Tenant) {
 			meta.IsStatusConditionTrue(protection.Status.Conditions, backupsv1alpha1.ConditionReady)
 	}, time.Minute, harness.Poll)
 	require.Equal(t, []string{"second", plan.Name}, []string{protection.Status.NewestBackup.Name, protection.Status.NextRun.Plan})
-	require.NoError(t, platform.Client.Get(t.Context(), client.ObjectKeyFromObject(second), second))
-	require.Contains(t, second.Annotations[backupsv1alpha1.AnnotationRestorableMinors], "3.6")
 	// A tenant may not list TenantControlPlanes, so only the EtcdProtection can tell it of this.
 	halfRestored := func(value string) {
 		patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%s}}}`, backupsv1alpha1.AnnotationHalfRestored, value)

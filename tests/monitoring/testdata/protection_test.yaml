@@ -147,23 +147,6 @@ tests:
               runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdoldcatrusted
       - {alertname: EtcdOldCATrusted, eval_time: 66m}
 
-  - name: a version that the operator cannot restore warns
-    interval: 1m
-    input_series:
-      - *leader
-      - series: 'cozy_etcd_problem{namespace="a", application="etcd", area="Backups", reason="VersionUnsupported", warning="false"}'
-        values: '1x19 stale'
-    alert_rule_test:
-      - {alertname: EtcdVersionUnsupported, eval_time: 14m}
-      - alertname: EtcdVersionUnsupported
-        eval_time: 16m
-        exp_alerts:
-          - exp_labels: {severity: warning, namespace: a, application: etcd, service: cozy-etcd, exported_instance: a/etcd}
-            exp_annotations:
-              summary: "The etcd-operator cannot restore the version of etcd a/etcd"
-              runbook_url: https://github.com/cozy-etcd/cozy-etcd/blob/main/docs/reference/alerts.md#etcdversionunsupported
-      - {alertname: EtcdVersionUnsupported, eval_time: 21m}
-
   - name: protection without evidence warns after an hour
     interval: 1m
     input_series:

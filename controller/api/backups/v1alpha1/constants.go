@@ -92,10 +92,6 @@ const (
 // requests a verification at once.
 const AnnotationNextVerification = "cozy-etcd.io/next-proof"
 
-// AnnotationRestorableMinors on a Backup lists the etcd minor versions that the running operator can restore, separated
-// by commas. It is kept current only on an etcd's newest Backup.
-const AnnotationRestorableMinors = "cozy-etcd.io/restorable-minors"
-
 // AnnotationGeneratedJob marks a RestoreJob that an EtcdOpsRequest has created. Its value is the job's name. So the
 // annotation has no effect on a copy of the job that has another name.
 const AnnotationGeneratedJob = "cozy-etcd.io/generated-job"

@@ -102,9 +102,6 @@ const (
 	ProblemMirrorReadOnly = "MirrorReadOnly"
 	// ProblemSnapshotBlocked means that a backup is late, and the members' anti-affinity selects the snapshot's Pod.
 	ProblemSnapshotBlocked = "SnapshotBlocked"
-	// ProblemVersionUnsupported means that the running etcd-operator cannot restore the etcd version of the newest
-	// Backup.
-	ProblemVersionUnsupported = "VersionUnsupported"
 	// ProblemEarlierLineage means that Backups of an earlier cluster have data that the running etcd lacks.
 	ProblemEarlierLineage = "EarlierLineage"
 	// ProblemDataLost means that the revision of the running EtcdCluster has gone back, as on an emptied volume.

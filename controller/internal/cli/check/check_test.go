@@ -2,6 +2,7 @@ package check
 
 import (
 	"context"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -58,7 +59,7 @@ func newInstallation(t *testing.T) *installation {
 	i := &installation{
 		Tenant:     fleettest.NewTenant("a"),
 		controller: deployment(controllerName, "etcd-controller:v1", "--stock-driver-namespace=cozy"),
-		operator:   deployment(operatorName, "etcd-operator:v0.5.4"),
+		operator:   deployment(operatorName, "etcd-operator:v0.5.6"),
 		policies:   map[string]*admissionv1.ValidatingAdmissionPolicy{},
 		bindings:   map[string]*admissionv1.ValidatingAdmissionPolicyBinding{},
 	}
@@ -106,7 +107,8 @@ func (i *installation) check(t *testing.T) []result {
 	}
 	i.Others = slices.DeleteFunc(i.Others, func(o client.Object) bool { return o.GetName() == "" })
 	mapper := meta.NewDefaultRESTMapper(nil)
-	for kind := range api.NewScheme().AllKnownTypes() {
+	defrag := etcdv1alpha2.GroupVersion.WithKind("EtcdDefrag")
+	for _, kind := range append(slices.Collect(maps.Keys(api.NewScheme().AllKnownTypes())), defrag) {
 		if kind.Kind != i.missingKind {
 			mapper.Add(kind, meta.RESTScopeNamespace)
 		}
@@ -152,9 +154,9 @@ func TestEachFaultIsFound(t *testing.T) {
 		{"Controller", failed, "kubectl -n system describe", func(i in) { i.controller.Status.AvailableReplicas = 0 }},
 		{"Operator", failed, "was not found", func(i in) { i.operator.Name = "" }},
 		{"Operator", failed, "no available replica", func(i in) { i.operator.Status.AvailableReplicas = 0 }},
-		{"Operator", failed, "v0.5.4 or later", func(i in) { i.operator = deployment(operatorName, "etcd-operator:v0.4.9") }},
+		{"Operator", failed, "v0.5.6 or later", func(i in) { i.operator = deployment(operatorName, "etcd-operator:v0.5.4") }},
+		{"Operator", failed, "lacks its kind EtcdDefrag", func(i in) { i.missingKind = "EtcdDefrag" }},
 		{"Operator", warning, "not a version", func(i in) { i.operator = deployment(operatorName, "etcd-operator:latest") }},
-		{"Operator", failed, "a/etcd runs etcd 3.5.1, but only 3.6", func(i in) { i.Cluster.Spec.Version = "3.5.1" }},
 		{"Policies", failed, "etcd-in-use.cozy-etcd.io is missing", func(i in) { i.policies["etcd-in-use"].Name = "" }},
 		{"Policies", passed, "are installed", func(i in) {
 			i.policies["etcd-in-use"].Name = ""

@@ -1,13 +1,10 @@
 package check
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
-	appsv1 "k8s.io/api/apps/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/version"
@@ -18,7 +15,7 @@ import (
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
@@ -127,7 +124,7 @@ func (c *checker) checkController(ctx context.Context, r *result) error {
 	return nil
 }
 
-// checkOperator checks that a supported etcd-operator is available, and that it can restore the version of each etcd.
+// checkOperator checks that a supported etcd-operator is available.
 func (c *checker) checkOperator(ctx context.Context, r *result) error {
 	controller, err := c.controller()
 	if err != nil {
@@ -144,57 +141,20 @@ func (c *checker) checkOperator(ctx context.Context, r *result) error {
 	}
 	checkAvailable(r, operator)
 	tag := etcdoperator.ImageTag(operator)
-	checkOperatorVersion(r, tag)
+	r.Summary = fmt.Sprintf("%s/%s, version %s, is available", operator.Namespace, operator.Name, tag)
 
-	minors, err := c.restorableMinors(ctx, controller, operator)
-	if err != nil {
-		return err
-	}
-	etcds, err := c.etcds()
-	if err != nil {
-		return err
-	}
-	minorList := strings.Join(minors, ", ")
-	for _, e := range etcds {
-		if e.Version != "" && !belongsToMinor(e.Version, minors) {
-			r.failf("%s/%s runs etcd %s, but only %s can be restored. %s.",
-				e.Namespace, e.Name, e.Version, minorList, remedies.MakeVersionRestorable)
-		}
-	}
-	r.Summary = fmt.Sprintf("%s/%s, version %s, restores etcd %s", operator.Namespace, operator.Name, tag, minorList)
-	return nil
-}
-
-func checkOperatorVersion(r *result, imageTag string) {
-	oldest := etcdoperator.OldestSupported
-	parsed, err := version.ParseSemantic(imageTag)
-	if err != nil {
-		r.warnf("The image tag %q is not a version. Make sure that it is v%s or later.", imageTag, oldest)
-		return
-	}
-	if parsed.LessThan(oldest) {
-		r.failf("Version %s is not supported. Upgrade the etcd-operator to v%s or later.", imageTag, oldest)
-	}
-}
-
-// belongsToMinor reports whether a version such as 3.6.11 belongs to one of the minor versions, such as 3.6.
-func belongsToMinor(etcdVersion string, minors []string) bool {
-	return slices.ContainsFunc(minors, func(minor string) bool { return strings.HasPrefix(etcdVersion, minor+".") })
-}
-
-// restorableMinors returns the minor versions of etcd that the operator can restore. It gets the same answer as the
-// controller, because it uses the controller's flags.
-func (c *checker) restorableMinors(ctx context.Context, controller, operator *appsv1.Deployment) ([]string, error) {
-	const flagDefault = "3.6"
-	configured := cmp.Or(flagOf(controller, "operator-restore-minors"), flagDefault)
 	capabilities := etcdoperator.Capabilities{
-		Reader:        deps.Uncached{Reader: c},
-		Mapper:        c.RESTMapper(),
-		DefaultMinors: strings.Fields(strings.ReplaceAll(configured, ",", " ")),
+		Reader:     deps.Uncached{Reader: c},
+		Deployment: client.ObjectKeyFromObject(operator),
+		Mapper:     c.RESTMapper(),
 	}
-	// Only with this flag does the controller look at the operator's version. Otherwise it uses the configured minors.
-	if flagOf(controller, "operator-deployment") != "" {
-		capabilities.Deployment = client.ObjectKeyFromObject(operator)
+	err = capabilities.CheckSupported(ctx)
+	if fault.ReasonOf(err, "") == backupsv1alpha1.ReasonOperatorUnsupported {
+		r.failf("Replace restores are refused, because %s.", err)
+		return nil
 	}
-	return capabilities.RestorableMinors(ctx)
+	if _, invalid := version.ParseSemantic(tag); invalid != nil {
+		r.warnf("The image tag %q is not a version. Make sure that it is %s or later.", tag, etcdoperator.OldestSupported)
+	}
+	return err
 }

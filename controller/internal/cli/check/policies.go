@@ -30,7 +30,6 @@ var policies = map[string]admissionv1.ValidationAction{
 	"etcd-versions":              admissionv1.Deny,
 	"etcd-restore-fence":         admissionv1.Deny,
 	"etcd-restore-credentials":   admissionv1.Deny,
-	"etcd-restorable-versions":   admissionv1.Warn,
 	"etcd-spelling":              admissionv1.Warn,
 	"etcd-volume-reader":         admissionv1.Deny,
 	"etcd-volume-reader-members": admissionv1.Deny,

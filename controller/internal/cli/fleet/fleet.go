@@ -64,7 +64,7 @@ func (e *Etcd) IsolationWarning() string {
 	case protectionv1alpha1.AuthenticationOff:
 		return "The control planes are not isolated from each other, because " + e.Isolation.Message
 	case protectionv1alpha1.AuthenticationOn:
-		return "Authentication isolates the control planes, but " + e.Isolation.Message
+		return "Authentication is on, but " + e.Isolation.Message
 	default:
 		return "The control planes may not be isolated from each other, because " + e.Isolation.Message
 	}

@@ -47,36 +47,6 @@ func addUncheckedBackup(a tenant) {
 	b.Status.Conditions = nil
 }
 
-func TestAVersionThatTheOperatorCannotRestoreIsNotProtected(t *testing.T) {
-	a := fleettest.NewTenant("a")
-	a.Cluster.Spec.Version = "3.5.35"
-	a.Backup.Spec.DriverMetadata[backupsv1alpha1.MetadataEtcdVersion] = "3.5.35"
-	a.Backup.Annotations = map[string]string{backupsv1alpha1.AnnotationRestorableMinors: "3.5,3.6,3.7"}
-	require.Equal(t, "Protected", protectionOf(t, a))
-
-	a.Backup.Annotations[backupsv1alpha1.AnnotationRestorableMinors] = "3.6"
-	require.Equal(t, "NotRestorable VersionUnsupported", protectionOf(t, a))
-	addUncheckedBackup(a)
-	require.Equal(t, "NotRestorable VersionUnsupported", protectionOf(t, a), "a new Backup changes nothing")
-	a.Others = nil
-	a.Cluster.Spec.Version = "3.6.11"
-	require.NotContains(t, protectionOf(t, a), "VersionUnsupported", "the cluster's version counts, as in a restore")
-	a.Cluster = nil
-	require.Equal(t, "NotRestorable VersionUnsupported", protectionOf(t, a), "without a cluster, that of the Backup does")
-}
-
-func TestAnEtcdThatIsTooNewIsNotToldToDowngrade(t *testing.T) {
-	a := fleettest.NewTenant("a")
-	a.Cluster.Spec.Version = "3.7.1"
-	a.Backup.Spec.DriverMetadata[backupsv1alpha1.MetadataEtcdVersion] = "3.7.1"
-	a.Backup.Annotations = map[string]string{backupsv1alpha1.AnnotationRestorableMinors: "3.6"}
-
-	problems := load(t, a)[0].Attention
-	require.Len(t, problems, 1)
-	require.Contains(t, problems[0].Message, "cannot be downgraded")
-	require.Contains(t, problems[0].Message, "controller.operatorDeployment")
-}
-
 func TestAnUnreadableStoreMakesTheProtectionUnknown(t *testing.T) {
 	for _, reason := range []string{backupsv1alpha1.ReasonStoreUnavailable, backupsv1alpha1.ReasonCredentialsRejected} {
 		a := fleettest.NewTenant("a")

@@ -246,10 +246,6 @@ func TestVerdictOfAnApplicationWithoutAPlan(t *testing.T) {
 		"only a Replace of the etcd would be refused": {func(f *verdictFixture) {
 			f.setEtcd(`{"protection":"NotRestorable","attention":[{"area":"Backups","reason":"NotRestorable"}]}`)
 		}, good},
-		"the etcd was upgraded to an unsupported version": {func(f *verdictFixture) {
-			f.setEtcd(`{"protection":"NotRestorable","attention":[{"area":"Backups","reason":"VersionUnsupported"},
-				{"area":"Backups","reason":"NotRestorable"}]}`)
-		}, "Healthy NotRestorable [NotRestorable VersionUnsupported]"},
 		"the etcd has new verdicts": {
 			func(f *verdictFixture) { f.setEtcd(`{"health":"New","protection":"New"}`) }, "Unknown Unknown [Unknown Unknown]",
 		},

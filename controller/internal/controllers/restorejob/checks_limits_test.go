@@ -72,11 +72,11 @@ func TestClusterIsKeptIfTheNamespaceWouldRejectNewMembers(t *testing.T) {
 		message []string
 	}{
 		{"a quota on limits", func(f *fixture) { f.quota(amounts("limits.memory", "8Gi"), amounts("limits.memory", "1536Mi")) },
-			[]string{`ResourceQuota "tenant"`, `init container "restore"`, "default.memory"}},
+			[]string{`ResourceQuota "tenant"`, `init container "install-tools"`, "default.memory"}},
 		{"a quota that is used up, and a large default", func(f *fixture) {
 			f.quota(amounts("limits.memory", "1536Mi"), amounts("limits.memory", "1536Mi"))
 			f.limitRange(container(nil, nil, amounts("cpu", "250m", "memory", "1Gi")))
-		}, []string{`ResourceQuota "tenant" allows 1536Mi of limits.memory; the new members need 2Gi`, `init container "restore"`}},
+		}, []string{`ResourceQuota "tenant" allows 1536Mi of limits.memory; the new members need 2Gi`, `init container "install-tools"`}},
 		{"a ratio", func(f *fixture) {
 			f.limitRange(container(nil, amounts("cpu", "4"), nil))
 		}, []string{`LimitRange "tenant"`, "at most 4 times the request"}},

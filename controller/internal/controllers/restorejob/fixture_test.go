@@ -33,7 +33,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/staging"
@@ -76,16 +75,15 @@ type fixture struct {
 	fakeBackend
 	controlPlaneStore steps.ControlPlaneStore // nil leaves each safety snapshot to the operator
 	liveWriter
-	background   *statemachine.Background[*checkpoint.Checkpoint]
-	stored       sync.Map // keys of staged snapshots
-	uploaded     sync.Map // keys of the snapshots that the operator has completed
-	password     string   // of the store; empty disables the check
-	fakeHistory  fakeHistory
-	missingFence bool // the controller's flag
-	operatorRuns error
-	downloads    *fakeDownloads // nil turns the download check off
-
-	operatorImages func(context.Context) (etcdoperator.Images, error) // may be nil
+	background        *statemachine.Background[*checkpoint.Checkpoint]
+	stored            sync.Map // keys of staged snapshots
+	uploaded          sync.Map // keys of the snapshots that the operator has completed
+	password          string   // of the store; empty disables the check
+	fakeHistory       fakeHistory
+	missingFence      bool // the controller's flag
+	operatorSupported error
+	operatorRuns      error
+	downloads         *fakeDownloads // nil turns the download check off
 
 	clockOffset  time.Duration // added to the clock
 	killAt       points.Point  // the write after which the controller is killed; by default none
@@ -185,26 +183,27 @@ func (f *fixture) reconciler() *Reconciler {
 	c := f.interceptedClient()
 	r := countingReader{f}
 	return &Reconciler{
-		Client:        c,
-		Uncached:      deps.Uncached{Reader: r},
-		Events:        f.events,
-		Now:           func() time.Time { return time.Now().Add(f.clockOffset) },
-		Checkpoints:   &checkpoint.Store{Client: c, Reader: deps.Uncached{Reader: r}, Namespace: controllerNamespace},
-		Sources:       f,
-		Dialer:        f,
-		Artifacts:     cmp.Or[staging.Artifacts](f.artifacts, f),
-		ChangeLogs:    f.changeLogs,
-		Background:    f.background,
-		KeySync:       f.keySync,
-		MissingFence:  f.missingFence,
-		Downloads:     f.downloadChecker(c),
-		Locks:         lock.NewUncachedStore(c, deps.Uncached{Reader: r}, time.Now),
-		TLS:           func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return nil, nil },
-		RestoreMinors: func(context.Context) ([]string, error) { return []string{"3.6"}, nil },
-		OperatorRuns:  func(context.Context) error { return f.operatorRuns },
+		Client:            c,
+		Uncached:          deps.Uncached{Reader: r},
+		Events:            f.events,
+		Now:               func() time.Time { return time.Now().Add(f.clockOffset) },
+		Checkpoints:       &checkpoint.Store{Client: c, Reader: deps.Uncached{Reader: r}, Namespace: controllerNamespace},
+		Sources:           f,
+		Dialer:            f,
+		Artifacts:         cmp.Or[staging.Artifacts](f.artifacts, f),
+		ChangeLogs:        f.changeLogs,
+		Background:        f.background,
+		KeySync:           f.keySync,
+		MissingFence:      f.missingFence,
+		Downloads:         f.downloadChecker(c),
+		Locks:             lock.NewUncachedStore(c, deps.Uncached{Reader: r}, time.Now),
+		TLS:               func(context.Context, *unstructured.Unstructured) (*tls.Config, error) { return nil, nil },
+		RestorableMinors:  []string{"3.6"},
+		OperatorSupported: func(context.Context) error { return f.operatorSupported },
+		OperatorRuns:      func(context.Context) error { return f.operatorRuns },
 
 		ControlPlaneStore: f.controlPlaneStore,
-		OperatorImages:    f.operatorImages}
+	}
 }
 
 // interceptedClient records the controller's writes, and can fail them or kill the controller after one.

@@ -36,12 +36,7 @@ func observeRequest(ctx context.Context, rc *steps.Context) error {
 	}
 	rc.State.Request = request
 	rc.Request = &steps.Request{Options: options}
-
-	minors, err := rc.RestoreMinors(ctx)
-	if err != nil {
-		return err
-	}
-	request.Restorable = minors
+	request.Restorable = rc.RestorableMinors
 
 	if err := observeBackup(ctx, rc); err != nil {
 		return err

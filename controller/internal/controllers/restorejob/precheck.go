@@ -103,11 +103,7 @@ func (p *Planner) observePlanned(
 		State:   state.Observed{Now: p.Tools.Now(), Request: request},
 	}
 
-	minors, err := p.Tools.RestoreMinors(ctx)
-	if err != nil {
-		return nil, err
-	}
-	request.Restorable = minors
+	request.Restorable = p.Tools.RestorableMinors
 
 	if err := runObservers(ctx, rc, observeNamespace, steps.ObserveCluster, observeRelease, observeSpec); err != nil {
 		return nil, err

@@ -34,6 +34,9 @@ func TestPrecheckRefusesWhatTheRestoreWouldRefuse(t *testing.T) {
 		prepare               func(*fixture)
 	}{
 		{name: "nothing"},
+		{name: "old operator", reason: "OperatorUnsupported", prepare: func(f *fixture) {
+			f.operatorSupported = fault.Terminalf("OperatorUnsupported", "the etcd-operator is too old")
+		}},
 		{name: "version", reason: "VersionUnsupported", prepare: func(f *fixture) { f.patchCluster(`{"spec":{"version":"3.5.21"}}`) }},
 		{name: "release", reason: "ReleaseUnsafe", prepare: func(f *fixture) {
 			f.patchRelease(`{"spec":{"upgrade":{"remediation":{"retries":3,"strategy":"uninstall"}}}}`)

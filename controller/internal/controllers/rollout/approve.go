@@ -154,11 +154,9 @@ func (r *Reconciler) reportQueued(
 func (r *Reconciler) approveOrDelay(
 	ctx context.Context, cluster *unstructured.Unstructured, request *opsv1alpha1.EtcdOpsRequest, want desiredState,
 ) (time.Duration, error) {
-	wait, err := r.versionDelay(ctx, request, want)
-	if err != nil {
-		return 0, err
-	}
+	wait := r.versionDelay(request, want)
 	if wait == nil {
+		var err error
 		wait, err = r.slotDelay(ctx, cluster, request)
 		if err != nil {
 			return 0, err
@@ -237,11 +235,9 @@ func (r *Reconciler) clearStaleAutoApproved(
 
 // versionDelay holds back a request that would start members with a new minor version, if backups of that version
 // cannot be restored. It returns nil if the request may proceed.
-func (r *Reconciler) versionDelay(
-	ctx context.Context, request *opsv1alpha1.EtcdOpsRequest, want desiredState,
-) (*delay, error) {
+func (r *Reconciler) versionDelay(request *opsv1alpha1.EtcdOpsRequest, want desiredState) *delay {
 	if r.RestorableMinors == nil {
-		return nil, nil
+		return nil
 	}
 
 	scaling := request.Spec.HorizontalScaling
@@ -249,23 +245,15 @@ func (r *Reconciler) versionDelay(
 	startsSpecVersion := request.Spec.Type == opsv1alpha1.UpdateVersion || addsMembers
 	minor := database.MinorOf(want.version)
 	startsNewMinor := startsSpecVersion && anyRunsOtherMinor(want.members, minor)
-	if !startsNewMinor {
-		return nil, nil
-	}
-
-	restorable, err := r.RestorableMinors(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if slices.Contains(restorable, minor) {
-		return nil, nil
+	if !startsNewMinor || slices.Contains(r.RestorableMinors, minor) {
+		return nil
 	}
 
 	message := fmt.Sprintf("spec.version %s needs manual approval: "+
-		"the etcd-operator and this controller cannot restore backups of etcd %s (restorable: [%s]), "+
+		"this controller cannot restore backups of etcd %s (restorable: [%s]), "+
 		"and the upgrade cannot be undone. Revert spec.version, or approve the request to upgrade anyway",
-		want.version, minor, strings.Join(restorable, ", "))
-	return &delay{recheck: deniedRetry, reason: opsv1alpha1.ReasonVersionNotRestorable, message: message}, nil
+		want.version, minor, strings.Join(r.RestorableMinors, ", "))
+	return &delay{recheck: deniedRetry, reason: opsv1alpha1.ReasonVersionNotRestorable, message: message}
 }
 
 // anyRunsOtherMinor reports whether a member runs a minor version of etcd other than the given one.

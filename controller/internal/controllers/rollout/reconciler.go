@@ -39,9 +39,9 @@ type Reconciler struct {
 	// MaxChanging limits how many clusters are changed automatically at a time. When the controller is first
 	// installed, many clusters may have old edits that were never rolled out.
 	MaxChanging int
-	// RestorableMinors returns the etcd minor versions whose backups can be restored. If the function is nil, all
+	// RestorableMinors are the etcd minor versions for which the controller's image has an etcdutl. If it is nil, all
 	// versions count as restorable.
-	RestorableMinors func(context.Context) ([]string, error)
+	RestorableMinors []string
 	// Images returns the images of the operator's Pods, for dry runs. It may be nil.
 	Images func(context.Context) (etcdoperator.Images, error)
 

@@ -1,7 +1,6 @@
 package rollout
 
 import (
-	"context"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -11,14 +10,13 @@ import (
 
 func TestAMinorThatCannotBeRestoredWaitsForApproval(t *testing.T) {
 	p := newPlatform(t)
-	var restorable []string
-	p.RestorableMinors = func(context.Context) ([]string, error) { return restorable, nil }
+	p.RestorableMinors = []string{}
 	p.patched(opsv1alpha1.ChangesAutomatic, "patch")
 	require.False(t, p.requestOf("patch").AwaitsApproval(), "a patch upgrade makes nothing worse")
 
-	restorable = []string{"3.6"}
+	p.RestorableMinors = []string{"3.6"}
 	p.cluster("minor", opsv1alpha1.ChangesAutomatic, toVersion("3.7.0"))
 	p.requireWithheld("minor", opsv1alpha1.ReasonVersionNotRestorable, "cannot restore backups of etcd 3.7 (restorable: [3.6])")
-	restorable = []string{"3.6", "3.7"}
+	p.RestorableMinors = []string{"3.6", "3.7"}
 	require.False(t, p.requestOf("minor").AwaitsApproval())
 }

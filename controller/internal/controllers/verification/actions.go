@@ -97,7 +97,6 @@ func (rc *reconcileContext) checkStored(ctx context.Context) error {
 		return err
 	}
 	rc.level = backupsv1alpha1.VerificationStored
-	rc.recordMinors(ctx)
 	rc.recordPermissions(ctx, rc.Objects)
 
 	candidate := rc.isBaseCandidate(ctx)

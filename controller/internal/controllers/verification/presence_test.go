@@ -33,7 +33,6 @@ type fakeBucket struct {
 	order   map[string]int
 	errs    map[string]error
 	heads   map[string]int
-	minors  []string
 }
 
 func (f *fakeBucket) Source(_ context.Context, b *backupsv1alpha1.Backup) (location.Source, error) {
@@ -65,13 +64,12 @@ func newFakeBucket(t *testing.T, names ...string) *fakeBucket {
 	t.Helper()
 	w := newFixture(t)
 	f := &fakeBucket{
-		fixture: w, Reader: w.r.Cached, minors: []string{"3.6"},
+		fixture: w, Reader: w.r.Cached,
 		backups: map[string]*backupsv1alpha1.Backup{}, order: map[string]int{}, errs: map[string]error{}, heads: map[string]int{},
 	}
 	w.r.Sources = f
 	w.r.Objects = f
 	w.r.Cached = deps.Cached{Reader: f}
-	w.r.RestorableMinors = func(context.Context) ([]string, error) { return f.minors, nil }
 	for i, name := range names {
 		f.order[name] = i
 		f.backups[name] = w.stored(name)
@@ -260,15 +258,6 @@ func TestAnOutageOfTheStoreIsWrittenOnceAndClearedOnce(t *testing.T) {
 	f.runFor(2 * roundInterval)
 	f.requireState(f.backups["new"], "Stored", "Ready", map[string]string{"Ready": good, "Stored": good})
 	require.EqualValues(t, 2, f.writes.Load())
-}
-
-func TestTheNewestBackupFollowsTheOperatorsVersions(t *testing.T) {
-	f := newFakeBucket(t, "old", "new")
-	require.Equal(t, "3.6", f.backups["new"].Annotations[backupsv1alpha1.AnnotationRestorableMinors])
-	f.minors = []string{"3.5", "3.6"}
-	f.runFor(3 * roundInterval)
-	require.Equal(t, "3.5,3.6", f.backups["new"].Annotations[backupsv1alpha1.AnnotationRestorableMinors])
-	require.EqualValues(t, 1, f.writes.Load())
 }
 
 func TestRoundsAreSpreadOverTheirInterval(t *testing.T) {

@@ -76,7 +76,7 @@ func (r *Reconciler) probeBackup(ctx context.Context, key client.ObjectKey, newe
 	} else if fault.ClassOf(problem) != fault.Terminal {
 		return probeResult{}, problem
 	}
-	result := r.compareWithStatus(ctx, b, problem, newest)
+	result := compareWithStatus(b, problem)
 	if result.finding == present && !result.changed {
 		result.changed = r.permissionsChanged(ctx, b, source, newest)
 	}
@@ -84,9 +84,7 @@ func (r *Reconciler) probeBackup(ctx context.Context, key client.ObjectKey, newe
 }
 
 // compareWithStatus returns the result of a probe. problem is what the probe has run into, or nil.
-func (r *Reconciler) compareWithStatus(
-	ctx context.Context, b *backupsv1alpha1.Backup, problem error, newest bool,
-) probeResult {
+func compareWithStatus(b *backupsv1alpha1.Backup, problem error) probeResult {
 	stored := status.Find(b.Status.Conditions, backupsv1alpha1.ConditionStored)
 	showsAProblem := stored.Status == metav1.ConditionUnknown
 	// Only the reason is compared, because the message may differ with each attempt.
@@ -100,9 +98,7 @@ func (r *Reconciler) compareWithStatus(
 	}
 	switch result.finding {
 	case present:
-		// The newest Backup also carries the list of etcd minor versions that the operator can restore.
-		minorsOutdated := newest && r.minorsChanged(ctx, b)
-		result.changed = showsAProblem || minorsOutdated
+		result.changed = showsAProblem
 	case missing:
 		// If a mirror has a copy, the status only has to show the problem. Without a copy, the Backup has to be marked
 		// as failed.
@@ -195,7 +191,6 @@ func (rc *reconcileContext) recordProbe(ctx context.Context) error {
 		rc.setCondition(backupsv1alpha1.ConditionStored, metav1.ConditionTrue,
 			backupsv1alpha1.ReasonSnapshotStored, storedMessage)
 	}
-	rc.recordMinors(ctx)
 	rc.recordPermissions(ctx, objects)
 	return nil
 }

@@ -81,8 +81,6 @@ type Reconciler struct {
 	UncachedObjects Objects
 	// NewestBackups, if set, names the Backups that the EtcdProtections of a namespace show as the newest.
 	NewestBackups func(ctx context.Context, namespace string) ([]string, error)
-	// RestorableMinors, if set, returns the etcd minor versions that the running operator can restore.
-	RestorableMinors func(context.Context) ([]string, error)
 	// Concurrency is how many new Backups get their first check at once.
 	Concurrency int
 
@@ -90,7 +88,6 @@ type Reconciler struct {
 	probeStates sync.Map // *probeState by namespace
 	relocated   sync.Map // has the namespaces whose Backups may be read from another location since their last round
 	backfill    backfill
-	minors      minorsCache
 
 	// Each of the three controllers has an operation. They apply the same rules, but observe different facts.
 	initOnce       sync.Once

@@ -21,11 +21,6 @@ const (
 	// RestoreOnlyMember replaces RegainQuorum for an etcd of one member, which has no other to recover from.
 	RestoreOnlyMember = "Bring the only member back. If its volume is lost, restore the etcd, " +
 		"which replaces the volume and loses the writes that are not backed up"
-
-	// MakeVersionRestorable is the remedy for an etcd version that the operator cannot restore. The caller first names
-	// the versions that it can restore.
-	MakeVersionRestorable = "If the etcd is older than that, upgrade it and take a Backup. It cannot be downgraded. " +
-		"Otherwise upgrade the etcd-operator, and set controller.operatorDeployment in the chart etcd-controller"
 )
 
 // These commands are part of the remedies for several reasons.

@@ -29,7 +29,7 @@ func (a Agent) Pod(namespace, endpoint string) *corev1.Pod {
 		corev1.ResourceMemory: resource.MustParse("64Mi"),
 	}
 	// plain is the template of the agent. If the agent is an init container, plain is also the main container.
-	plain := restrictedContainer(EtcdContainer, "ghcr.io/cozystack/etcd-operator:v"+OldestSupported.String())
+	plain := restrictedContainer(EtcdContainer, "ghcr.io/cozystack/etcd-operator:"+OldestSupported)
 	plain.Resources = corev1.ResourceRequirements{Requests: resources, Limits: resources}
 	// The real Pods mount Secrets too, so a policy may append to their volumes and mounts.
 	data := corev1.Volume{Name: "data",

@@ -1,11 +1,9 @@
-// Package etcdoperator detects the capabilities of the running etcd-operator, and builds Pods like the operator's for
-// dry runs.
+// Package etcdoperator checks that a supported etcd-operator runs, and builds Pods like the operator's for dry runs.
 package etcdoperator
 
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -15,90 +13,61 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/version"
 
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
 // +kubebuilder:rbac:groups=apps,resources=deployments,verbs=get
 
-// OldestSupported is the first release of the operator that this project works with.
-var OldestSupported = version.MustParseSemantic("0.5.4")
+// OldestSupported is the first release of the operator that this project works with. Earlier ones restore only etcd
+// 3.6, and refuse other versions when the previous cluster is already deleted.
+const OldestSupported = "v0.5.6"
 
-// lastCompiledIn is the last release with etcdutl 3.6 compiled in. That release refuses to restore any other minor
-// version. The refusal comes late: the previous cluster is already deleted by then.
-var lastCompiledIn = version.MustParseSemantic("0.5.4")
-
-// markerKind identifies the operators that restore with the etcdutl of the target image. The kind was added to the
-// operator's chart right after that feature, and no other object shows the feature.
+// markerKind identifies a supported operator whose version is unknown. Its chart has no other object that would.
 var markerKind = etcdv1alpha2.GroupVersion.WithKind("EtcdDefrag")
-
-// The etcd minor versions that the older and the newer operators can restore.
-var (
-	minorsCompiledIn = []string{"3.6"}
-	minorsOfImages   = []string{"3.5", "3.6", "3.7"}
-)
 
 // Capabilities inspects the running operator.
 type Capabilities struct {
 	Reader deps.Uncached
-	// Deployment is the operator's Deployment. An empty name disables detection.
+	// Deployment is the operator's Deployment. Its name is empty if none is configured.
 	Deployment types.NamespacedName
 	// Mapper looks up the kinds that the API server serves.
 	Mapper meta.RESTMapper
-	// DefaultMinors is used if neither the image tag nor the served kinds are conclusive.
-	DefaultMinors []string
 }
 
-// RestorableMinors returns the etcd minor versions that the operator can restore, such as 3.6.
-func (c Capabilities) RestorableMinors(ctx context.Context) ([]string, error) {
+// CheckSupported returns a terminal error if the operator is older than OldestSupported.
+func (c Capabilities) CheckSupported(ctx context.Context) error {
 	d, err := c.deployment(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	if d == nil {
-		return c.DefaultMinors, nil
-	}
-
-	operatorVersion, err := version.ParseSemantic(ImageTag(d))
-	switch {
-	case err != nil:
-		return c.DefaultMinors, nil //nolint:nilerr // the image has no version tag
-	case !operatorVersion.GreaterThan(lastCompiledIn): // even if a later release left its CRDs behind
-		return minorsCompiledIn, nil
+	// The version counts too, because a downgrade leaves the CRDs behind.
+	if d != nil && isTooOld(ImageTag(d)) {
+		return unsupported("its version is " + ImageTag(d))
 	}
 
-	served, err := c.servesMarker()
+	_, err = c.Mapper.RESTMapping(markerKind.GroupKind(), markerKind.Version)
+	if meta.IsNoMatchError(err) {
+		return unsupported("the API server lacks its kind " + markerKind.Kind)
+	}
 	if err != nil {
-		return nil, err
+		return fmt.Errorf("look for the kind %s: %w", markerKind.Kind, err)
 	}
-	if !served {
-		return c.DefaultMinors, nil
-	}
-	return minorsOfImages, nil
+	return nil
 }
 
-// installsTools reports whether the operator is newer than lastCompiledIn. If its image is unknown or has no version
-// tag, the served kinds decide.
-func (c Capabilities) installsTools(image string) (bool, error) {
-	_, tag := splitImage(image)
-	if operatorVersion, err := version.ParseSemantic(tag); err == nil {
-		return operatorVersion.GreaterThan(lastCompiledIn), nil
-	}
-	return c.servesMarker()
+// isTooOld reports whether an image tag is a version before OldestSupported. A suffix such as -12-gabcdef is ignored.
+func isTooOld(tag string) bool {
+	parsed, err := version.ParseGeneric(tag)
+	return err == nil && parsed.LessThan(version.MustParseGeneric(OldestSupported))
 }
 
-func (c Capabilities) servesMarker() (bool, error) {
-	_, err := c.Mapper.RESTMapping(markerKind.GroupKind(), markerKind.Version)
-	if err != nil && !meta.IsNoMatchError(err) {
-		return false, fmt.Errorf("look for the kind %s: %w", markerKind.Kind, err)
-	}
-	return err == nil, nil
-}
-
-// CanRestore reports whether the operator can restore a cluster of an etcd version. minors is the result of
-// RestorableMinors.
-func CanRestore(minors []string, etcdVersion string) bool {
-	return slices.ContainsFunc(minors, func(minor string) bool { return strings.HasPrefix(etcdVersion, minor+".") })
+func unsupported(cause string) error {
+	return fault.Terminalf(backupsv1alpha1.ReasonOperatorUnsupported,
+		"the etcd-operator is too old to recreate a cluster: %s. Upgrade it and its CRDs to %s or later",
+		cause, OldestSupported)
 }
 
 // deployment returns nil if no Deployment is configured or found.

@@ -37,39 +37,39 @@ func (s fakeReader) Get(_ context.Context, _ client.ObjectKey, o client.Object, 
 	return s.err
 }
 
-func TestRestorableMinorsFollowImageTagAndServedKinds(t *testing.T) {
-	defaults := []string{"9.9"}
-	mapper := meta.NewDefaultRESTMapper(nil)
-	mapper.Add(markerKind, meta.RESTScopeNamespace)
-	for image, want := range map[string][]string{
-		"ghcr.io/cozystack/etcd-operator:v0.5.4":            minorsCompiledIn,
-		"ghcr.io/cozystack/etcd-operator:0.5.3":             minorsCompiledIn,
-		"ghcr.io/cozystack/etcd-operator:v0.5.4-12-gabcdef": minorsCompiledIn,
-		"ghcr.io/cozystack/etcd-operator:v0.5.5":            minorsOfImages,
-		"ghcr.io/cozystack/etcd-operator:v1.0.0@sha256:abc": minorsOfImages,
-		"localhost:5000/etcd-operator":                      defaults,
-		"localhost:5000/etcd-operator:latest":               defaults,
-		"docker.io/local/etcd-operator:1":                   defaults,
-		"ghcr.io/cozystack/etcd-operator@sha256:abc":        defaults,
-		"": defaults,
+func TestAnOperatorIsSupportedUnlessItsTagOrItsKindsShowAnOldOne(t *testing.T) {
+	for _, c := range []struct {
+		image       string // empty if no Deployment is configured
+		lacksMarker bool
+		refusal     string
+	}{
+		{image: ""},
+		{image: "r/etcd-operator:v0.5.6"},
+		{image: "r/etcd-operator:v0.5.6-12-gabcdef"},
+		{image: "r/etcd-operator:v1.0.0@sha256:abc"},
+		{image: "localhost:5000/etcd-operator"},
+		{image: "r/etcd-operator:v0.5.4", refusal: "its version is v0.5.4"},
+		{image: "", lacksMarker: true, refusal: "lacks its kind EtcdDefrag"},
+		{image: "r/etcd-operator:v0.6.0", lacksMarker: true, refusal: "lacks its kind EtcdDefrag"},
 	} {
-		a := Capabilities{
-			Reader:        deps.Uncached{Reader: fakeReader{containers: []corev1.Container{{Image: image}}}},
-			Deployment:    types.NamespacedName{Namespace: "n", Name: "o"},
-			DefaultMinors: defaults, Mapper: mapper,
+		mapper := meta.NewDefaultRESTMapper(nil)
+		if !c.lacksMarker {
+			mapper.Add(markerKind, meta.RESTScopeNamespace)
 		}
-		got, err := a.RestorableMinors(t.Context())
-		require.NoError(t, err)
-		require.Equal(t, want, got, image)
+		operator := Capabilities{Reader: deps.Uncached{Reader: fakeReader{containers: []corev1.Container{{Image: c.image}}}}, Mapper: mapper}
+		if c.image != "" {
+			operator.Deployment = types.NamespacedName{Namespace: "n", Name: "o"}
+		}
+
+		err := operator.CheckSupported(t.Context())
+
+		if c.refusal == "" {
+			require.NoError(t, err, c.image)
+			continue
+		}
+		require.ErrorContains(t, err, c.refusal)
+		require.Equal(t, fault.Terminal, fault.ClassOf(err))
 	}
-	a := Capabilities{
-		Reader:     deps.Uncached{Reader: fakeReader{containers: []corev1.Container{{Image: "r/etcd-operator:v0.6.0"}}}},
-		Deployment: types.NamespacedName{Namespace: "n", Name: "o"}, DefaultMinors: defaults,
-	}
-	a.Mapper = meta.NewDefaultRESTMapper(nil)
-	got, err := a.RestorableMinors(t.Context())
-	require.NoError(t, err)
-	require.Equal(t, defaults, got, "a high version alone is not conclusive")
 }
 
 func TestSidecarImagesAreIgnored(t *testing.T) {
@@ -79,21 +79,14 @@ func TestSidecarImagesAreIgnored(t *testing.T) {
 	require.Equal(t, "v0.5.4", ImageTag(d))
 }
 
-func TestDefaultMinorsApplyWithoutADeployment(t *testing.T) {
-	a := Capabilities{DefaultMinors: []string{"3.6"}}
-	got, err := a.RestorableMinors(t.Context())
-	require.NoError(t, err)
-	require.Equal(t, []string{"3.6"}, got)
-
-	a.Deployment = types.NamespacedName{Namespace: "n", Name: "o"}
+func TestOnlyAMissingDeploymentIsIgnored(t *testing.T) {
+	a := Capabilities{Deployment: types.NamespacedName{Namespace: "n", Name: "o"}}
 	a.Reader.Reader = fakeReader{err: apierrors.NewNotFound(schema.GroupResource{Resource: "deployments"}, "o")}
-	got, err = a.RestorableMinors(t.Context())
+	_, err := a.Images(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, []string{"3.6"}, got)
 
 	a.Reader.Reader = fakeReader{err: errors.New("no answer")}
-	_, err = a.RestorableMinors(t.Context())
-	require.ErrorContains(t, err, "n/o: no answer", "a read error does not fall back to the default")
+	require.ErrorContains(t, a.CheckSupported(t.Context()), "n/o: no answer")
 }
 
 func TestOperatorWithoutReplicasIsUnavailable(t *testing.T) {
@@ -145,38 +138,13 @@ func TestWithoutItsDeploymentTheOperatorIsFoundByItsPods(t *testing.T) {
 	}
 }
 
-func TestTheFirstMemberHasInstallToolsIfTheOperatorDoes(t *testing.T) {
+func TestTheFirstMemberRestoresInTheImageOfEtcd(t *testing.T) {
 	member := NewMember(&etcdv1alpha2.EtcdCluster{})
 	member.Spec.Restore = &etcdv1alpha2.RestoreSpec{}
-	for _, c := range []struct {
-		tag          string // empty if no Deployment is configured
-		servesMarker bool
-		want         bool
-	}{
-		{"v0.5.4", true, false},
-		{"v0.5.5", false, true},
-		{"latest", true, true},
-		{"latest", false, false},
-		{"", true, true},
-		{"", false, false},
-	} {
-		mapper := meta.NewDefaultRESTMapper(nil)
-		if c.servesMarker {
-			mapper.Add(markerKind, meta.RESTScopeNamespace)
-		}
-		image := "r/etcd-operator:" + c.tag
-		operator := Capabilities{Reader: deps.Uncached{Reader: fakeReader{containers: []corev1.Container{{Image: image}}}}, Mapper: mapper}
-		if c.tag != "" {
-			operator.Deployment = types.NamespacedName{Namespace: "n", Name: "o"}
-		}
 
-		images, err := operator.Images(t.Context())
-		require.NoError(t, err)
-		pod := MemberPod(member, images)
+	pod := MemberPod(member, Images{Operator: "r/etcd-operator:v0.5.6"})
 
-		require.Equal(t, c.want, pod.Spec.InitContainers[0].Name == "install-tools", "%+v", c)
-		if c.want {
-			require.Equal(t, pod.Spec.Containers[0].Image, RestoreAgent.ContainerOf(pod).Image)
-		}
-	}
+	require.Equal(t, "install-tools", pod.Spec.InitContainers[0].Name)
+	require.Equal(t, "r/etcd-operator:v0.5.6", pod.Spec.InitContainers[0].Image)
+	require.Equal(t, pod.Spec.Containers[0].Image, RestoreAgent.ContainerOf(pod).Image)
 }

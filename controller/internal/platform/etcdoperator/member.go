@@ -17,7 +17,7 @@ import (
 const User = 65532
 
 // The containers of a member's Pod. Only the first member of a restored cluster has the init containers
-// RestoreContainer and, since v0.5.5, toolsContainer.
+// toolsContainer and RestoreContainer.
 const (
 	EtcdContainer    = "etcd"
 	RestoreContainer = "restore"
@@ -44,10 +44,8 @@ const (
 type Images struct {
 	// EtcdRepository is the image of etcd without a tag.
 	EtcdRepository string
-	// Operator is the image of the restore init container.
+	// Operator is the image of toolsContainer.
 	Operator string
-	// InstallsTools means that the restore runs in etcd's image instead, to which toolsContainer copies the program.
-	InstallsTools bool
 }
 
 // Images reads the images from the operator's Deployment, if one is configured.
@@ -62,9 +60,6 @@ func (c Capabilities) Images(ctx context.Context) (Images, error) {
 	}
 
 	images := Images{Operator: container.Image}
-	if images.InstallsTools, err = c.installsTools(container.Image); err != nil {
-		return Images{}, err
-	}
 	for _, variable := range container.Env {
 		if variable.Name == "ETCD_IMAGE_REPOSITORY" {
 			images.EtcdRepository = variable.Value
@@ -150,9 +145,7 @@ func MemberPod(member *etcdv1alpha2.EtcdMember, images Images) *corev1.Pod {
 		// although the real image would pass.
 		image := cmp.Or(images.Operator, etcd.Image)
 		pod.Spec.InitContainers = []corev1.Container{restoreContainer(image, spec.Restore.Source.S3)}
-		if images.InstallsTools {
-			addInstallTools(pod)
-		}
+		addInstallTools(pod)
 	}
 	return pod
 }

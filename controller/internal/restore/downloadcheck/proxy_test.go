@@ -37,7 +37,7 @@ func TestThePodGetsTheProxyVariablesOfTheRestoreContainer(t *testing.T) {
 	fromSecret := variableFromSecret("proxy", "HTTP_PROXY")
 	checker := checkerWithMemberAdmission(func(member *corev1.Pod) error {
 		member.Spec.Containers[0].Env = []corev1.EnvVar{{Name: "HTTP_PROXY", Value: "http://only-for-etcd"}}
-		member.Spec.InitContainers[0].Env = []corev1.EnvVar{
+		member.Spec.InitContainers[1].Env = []corev1.EnvVar{
 			{Name: "UNRELATED", Value: "x"},
 			fromSecret,
 			{Name: "HTTPS_PROXY", Value: "$(HTTP_PROXY)/$$(escaped)"},
@@ -61,7 +61,7 @@ func TestThePodGetsTheVariableSourcesAndTheProxyCAOfTheRestoreContainer(t *testi
 	ca := corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: proxy}}
 	checker := checkerWithMemberAdmission(func(member *corev1.Pod) error {
 		member.Spec.Volumes = append(member.Spec.Volumes, corev1.Volume{Name: "ca", VolumeSource: ca})
-		restore := &member.Spec.InitContainers[0]
+		restore := &member.Spec.InitContainers[1]
 		restore.EnvFrom = []corev1.EnvFromSource{{SecretRef: secret}}
 		restore.VolumeMounts = append(restore.VolumeMounts, corev1.VolumeMount{Name: "ca", MountPath: "/proxy-ca"})
 		return nil
@@ -75,13 +75,13 @@ func TestThePodGetsTheVariableSourcesAndTheProxyCAOfTheRestoreContainer(t *testi
 		reference := &corev1.EnvVarSource{SecretKeyRef: key}
 		require.Contains(t, check.Env, corev1.EnvVar{Name: "MEMBER_" + name, ValueFrom: reference})
 	}
-	require.Equal(t, []corev1.Volume{{Name: "member-1", VolumeSource: ca}}, pod.Spec.Volumes)
-	require.Equal(t, []corev1.VolumeMount{{Name: "member-1", MountPath: "/member/proxy-ca"}}, check.VolumeMounts)
+	require.Equal(t, []corev1.Volume{{Name: "member-2", VolumeSource: ca}}, pod.Spec.Volumes)
+	require.Equal(t, []corev1.VolumeMount{{Name: "member-2", MountPath: "/member/proxy-ca"}}, check.VolumeMounts)
 }
 
 func TestAProxyThatNeedsAnotherVariableIsNotChecked(t *testing.T) {
 	checker := checkerWithMemberAdmission(func(member *corev1.Pod) error {
-		member.Spec.InitContainers[0].Env = []corev1.EnvVar{
+		member.Spec.InitContainers[1].Env = []corev1.EnvVar{
 			variableFromSecret("proxy", "PASSWORD"),
 			{Name: "HTTPS_PROXY", Value: "http://user:$(PASSWORD)@proxy"},
 		}
@@ -114,7 +114,7 @@ func TestTheProxyIsFoundIfAPolicyRequiresTheMembersLimits(t *testing.T) {
 		if member.Spec.Containers[0].Resources.Limits.Memory().IsZero() {
 			return apierrors.NewForbidden(corev1.Resource("pods"), "", errors.New("etcd needs a memory limit"))
 		}
-		member.Spec.InitContainers[0].Env = []corev1.EnvVar{{Name: "HTTPS_PROXY", Value: "http://proxy"}}
+		member.Spec.InitContainers[1].Env = []corev1.EnvVar{{Name: "HTTPS_PROXY", Value: "http://proxy"}}
 		return nil
 	})
 	target := newTarget()

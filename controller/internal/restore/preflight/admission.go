@@ -163,7 +163,7 @@ func (v podVerdict) explainRefusal(limits Limits) string {
 		remedy = "Exempt Pods labeled app.kubernetes.io/managed-by=etcd-operator from that policy, or make them meet it"
 	}
 	if hasContainer(v.pod.Spec.InitContainers, etcdoperator.RestoreContainer) {
-		remedy += `, and the init container "restore" gets limits only from a LimitRange with defaults for containers`
+		remedy += `, and the init containers get limits only from a LimitRange with defaults for containers`
 	}
 	return fmt.Sprintf("%s. %s. %s", v.message, remedy, skipRemedy)
 }

@@ -73,7 +73,7 @@ func authWarning(cp *checkpoint.Checkpoint, inSnapshot bool, running *bool) stri
 // can watch the keys of another, unless the members already run so.
 func checkIsolation(ctx context.Context, rc *steps.Context) (*observed.Problem, error) {
 	cp := rc.Checkpoint
-	target, err := steps.FitTarget(cp, nil)
+	target, err := steps.FitTarget(cp)
 	if err != nil {
 		return nil, err
 	}

@@ -48,11 +48,7 @@ func Check(ctx context.Context, rc *steps.Context) error {
 	if err := rc.Collect(CheckTLSChange(ctx, rc, cp.Cluster, cp.Options)); err != nil {
 		return err
 	}
-	minors, err := rc.RestoreMinors(ctx)
-	if err != nil {
-		return err
-	}
-	if err := rc.Collect(checkFit(cp, minors)); err != nil {
+	if err := rc.Collect(checkFit(cp)); err != nil {
 		return err
 	}
 	if err := checkDownload(ctx, rc); err != nil {
@@ -66,6 +62,9 @@ func Check(ctx context.Context, rc *steps.Context) error {
 	beforeStaging := cp.Staged == nil && !downloadCheckBegun
 	aboutToDelete := rc.State.Gates.Fenced
 	if beforeStaging || aboutToDelete {
+		if err := rc.Collect(nil, checkOperatorSupported(ctx, rc)); err != nil {
+			return err
+		}
 		if err := rc.Collect(nil, rc.CheckFailedEdits(ctx)); err != nil {
 			return err
 		}
@@ -170,10 +169,9 @@ func checkTLSChangePolicy(ctx context.Context, rc *steps.Context) (*observed.Pro
 	return &observed.Problem{Reason: backupsv1alpha1.ReasonAuthorityPolicyMissing, Message: message}, nil
 }
 
-// checkFit returns why the verified snapshot does not fit the captured cluster, or nil. minors are the minor versions
-// of etcd that the operator can restore.
-func checkFit(cp *checkpoint.Checkpoint, minors []string) (*observed.Problem, error) {
-	target, err := steps.FitTarget(cp, minors)
+// checkFit returns why the verified snapshot does not fit the captured cluster, or nil.
+func checkFit(cp *checkpoint.Checkpoint) (*observed.Problem, error) {
+	target, err := steps.FitTarget(cp)
 	if err != nil {
 		return nil, err
 	}
@@ -256,6 +254,14 @@ func checkRecreation(ctx context.Context, rc *steps.Context) error {
 		}
 	}
 	return nil
+}
+
+// checkOperatorSupported is not part of checkOperatorCanRecreate, because it must not stop a rollback.
+func checkOperatorSupported(ctx context.Context, rc *steps.Context) error {
+	if rc.OperatorSupported == nil {
+		return nil
+	}
+	return rc.OperatorSupported(ctx)
 }
 
 // checkOperatorCanRecreate checks that the operator runs, that the old Pods can end, and that a new member would trust

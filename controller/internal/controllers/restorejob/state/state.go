@@ -146,7 +146,7 @@ type Request struct {
 	// Replicas and Version are taken from that spec.
 	Replicas int64
 	Version  string
-	// Restorable lists the etcd minor versions that the running operator can restore.
+	// Restorable lists the etcd minor versions for which the controller's image has an etcdutl.
 	Restorable []string
 }
 

@@ -102,7 +102,7 @@ func (rc *Context) addControlPlanes(ctx context.Context, content *report.Report)
 // reportCompatibility lists the size, version and auth setting of the snapshot and of the cluster. If a check has
 // refused the restore, the result includes that refusal.
 func (rc *Context) reportCompatibility(snapshotVersion string) (report.Compatibility, error) {
-	target, err := fitTargetWithoutMinors(rc.Checkpoint)
+	target, err := FitTarget(rc.Checkpoint)
 	if err != nil {
 		return report.Compatibility{}, err
 	}
@@ -128,16 +128,10 @@ func (rc *Context) reportCompatibility(snapshotVersion string) (report.Compatibi
 	return compatibility, nil
 }
 
-// fitTargetWithoutMinors is FitTarget for callers that do not check which versions the operator can restore.
-func fitTargetWithoutMinors(cp *checkpoint.Checkpoint) (artifact.Target, error) {
-	return FitTarget(cp, nil)
-}
-
-// FitTarget returns the properties of the recreated cluster that a snapshot has to fit. minors are the etcd minor
-// versions that the operator can restore.
-func FitTarget(cp *checkpoint.Checkpoint, minors []string) (artifact.Target, error) {
+// FitTarget returns the properties of the recreated cluster that a snapshot has to fit.
+func FitTarget(cp *checkpoint.Checkpoint) (artifact.Target, error) {
 	cluster := clusterspec.WithChanges(cp)
-	target := artifact.Target{OperatorMinors: minors, AllowMinor: cp.AllowOtherMinor}
+	target := artifact.Target{AllowMinor: cp.AllowOtherMinor}
 	target.Version, _, _ = unstructured.NestedString(cluster, "spec", "version")
 	target.AuthEnabled, _, _ = unstructured.NestedBool(cluster, "spec", "auth", "enabled")
 	target.QuotaBytes, _ = clusterspec.NestedInt(cluster, "spec", "options", "quotaBackendBytes")

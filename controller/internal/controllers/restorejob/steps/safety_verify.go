@@ -39,7 +39,7 @@ func verifySafety(ctx context.Context, rc *Context) error {
 	source.SizeBytes = uploaded.SizeBytes
 	source.Checksum = uploaded.Checksum
 
-	target, err := fitTargetWithoutMinors(rc.Checkpoint)
+	target, err := FitTarget(rc.Checkpoint)
 	if err != nil {
 		return err
 	}

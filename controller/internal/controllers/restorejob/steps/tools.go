@@ -73,8 +73,10 @@ type Tools struct {
 	KeySync *keysync.Runner
 	TLS     members.TLSConfig
 
-	// RestoreMinors returns the etcd minor versions that the running operator can restore, such as 3.6.
-	RestoreMinors func(context.Context) ([]string, error)
+	// RestorableMinors are the etcd minor versions, such as 3.6, for which the controller's image has an etcdutl.
+	RestorableMinors []string
+	// OperatorSupported, if set, returns a terminal error if the operator is too old.
+	OperatorSupported func(context.Context) error
 	// OperatorRuns, if set, returns an error if no operator would recreate a deleted cluster.
 	OperatorRuns func(context.Context) error
 	// OperatorImages, if set, returns the images of the operator's Pods.

@@ -1,12 +1,13 @@
 package steps
 
 import (
+	"slices"
 	"strings"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/etcdoperator"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
@@ -176,8 +177,8 @@ var ValidateRules = []Rule{
 		When: func(s state.Observed) bool { return !s.Queued() && versionUnsupported(s) },
 		Then: func(s state.Observed) Decision {
 			return Decide.Fail(backupsv1alpha1.ReasonVersionUnsupported,
-				"spec.version is %s, but the operator can restore only %s (flag --operator-restore-minors): "+
-					"nothing was changed",
+				"spec.version is %s, but this version of cozy-etcd can restore only etcd %s: nothing was changed. "+
+					"Upgrade whichever of the two is too old",
 				s.Request.Version, strings.Join(s.Request.Restorable, ", "))
 		},
 	},
@@ -203,7 +204,7 @@ func lacksClusterForLive(s state.Observed) bool { return s.Request.Live && !s.Bo
 // versionUnsupported reports whether the operator cannot restore the cluster's minor version of etcd. It is false for a
 // live restore, in which the operator restores nothing.
 func versionUnsupported(s state.Observed) bool {
-	return !s.Request.Live && !etcdoperator.CanRestore(s.Request.Restorable, s.Request.Version)
+	return !s.Request.Live && !slices.Contains(s.Request.Restorable, database.MinorOf(s.Request.Version))
 }
 
 func refuseUnreadyBackup(s state.Observed) Decision {
