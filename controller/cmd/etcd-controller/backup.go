@@ -50,7 +50,7 @@ func (w *wiring) setupBackups() {
 		Sources: w.sources,
 		Store:   &w.verifier.Objects,
 	})
-	if w.trust != nil {
+	if w.trust.Bundle != nil {
 		w.add("the copies of the CA bundle", deps.Unguarded, &cabundle.Reconciler{Common: w.Common, Trust: w.trust})
 	}
 	w.add("the strategy controller", w.guard.Wrap, &strategy.Reconciler{Common: w.Common})

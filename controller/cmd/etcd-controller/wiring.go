@@ -42,7 +42,7 @@ type wiring struct {
 	sources location.Resolver
 	// copier copies the Secrets of --credentials-source and --dedicated-credentials-source, if those are set.
 	copier   *credentials.Copier
-	trust    *storeca.Trust // nil without --store-ca-bundle
+	trust    *storeca.Trust
 	operator etcdoperator.Capabilities
 	// guard coordinates with Cozystack's built-in driver.
 	guard *cozystack.Guard
@@ -85,9 +85,7 @@ func newWiring(mgr ctrl.Manager, o options) *wiring {
 			ControllerNamespace: o.namespace,
 		},
 	}
-	if o.storeCA != nil {
-		w.trust = &storeca.Trust{Client: c, Reader: uncached, Bundle: o.storeCA, Namespace: o.namespace}
-	}
+	w.trust = &storeca.Trust{Client: c, Reader: uncached, Bundle: o.storeCA, Namespace: o.namespace}
 	return w
 }
 
