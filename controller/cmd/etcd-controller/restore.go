@@ -95,6 +95,7 @@ func (w *wiring) setupRestores() {
 		Leases: w.leases,
 	})
 	w.add("the copies of fences", deps.Unguarded, &restorecleanup.Fences{Common: w.Common, Leases: w.leases})
+	w.add("the removal of marks", deps.Unguarded, &restorecleanup.Marks{Common: w.Common})
 	w.add("the uninstall of suspended HelmReleases", w.guard.Wrap, releases)
 	w.add("the detachment of restored members from their snapshots", w.guard.Wrap, &restorecleanup.Seeds{Common: w.Common})
 	w.collect(
