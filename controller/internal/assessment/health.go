@@ -13,7 +13,7 @@ import (
 )
 
 // setNoMemberReady corrects the health that follows from the cluster's status. The operator does not update that status
-// while no member answers.
+// while it scales the cluster or deletes a member.
 func (e *Etcd) setNoMemberReady() {
 	if e.Health == protectionv1alpha1.Healthy || e.Health == protectionv1alpha1.Degraded {
 		e.Health = protectionv1alpha1.Unavailable

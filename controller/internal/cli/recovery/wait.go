@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/utils/ptr"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -109,9 +110,8 @@ func (s *session) startupObstacle(ctx context.Context, t *restoreTarget) (string
 	if err != nil {
 		return "", err
 	}
-	replicas := ptr.Deref(cluster.Spec.Replicas, etcdv1alpha2.DefaultReplicas)
-	if cluster.Status.ReadyMembers < replicas {
-		return fmt.Sprintf("%d of %d members are ready", cluster.Status.ReadyMembers, replicas), nil
+	if missing := missingMembers(cluster); missing != "" {
+		return missing, nil
 	}
 
 	keys, err := s.CountKeys(ctx, t.Name)
@@ -124,4 +124,17 @@ func (s *session) startupObstacle(ctx context.Context, t *restoreTarget) (string
 	// The leader may have started to answer only now.
 	t.unused = s.isUnused(ctx, t.EtcdPlan)
 	return "", nil
+}
+
+// missingMembers returns why the cluster does not have all its members yet, or "". The operator counts the last member
+// as ready while it is still a learner, which serves no client. Only the condition Progressing shows that.
+func missingMembers(cluster *etcdv1alpha2.EtcdCluster) string {
+	replicas := ptr.Deref(cluster.Spec.Replicas, etcdv1alpha2.DefaultReplicas)
+	switch {
+	case cluster.Status.ReadyMembers < replicas:
+		return fmt.Sprintf("%d of %d members are ready", cluster.Status.ReadyMembers, replicas)
+	case meta.IsStatusConditionTrue(cluster.Status.Conditions, etcdv1alpha2.ConditionProgressing):
+		return "its members are ready, but the etcd-operator has yet to promote the last one or to enable authentication"
+	}
+	return ""
 }
