@@ -175,7 +175,7 @@ func (l *loader) applyBackups(cache *BackupCache) {
 	}
 
 	for _, e := range l.etcds {
-		e.cozystackBackup = cache.ofCozystack[client.ObjectKey{Namespace: e.Namespace, Name: e.application}]
+		e.cozystackBackup = cache.ofCozystack[client.ObjectKey{Namespace: e.Namespace, Name: e.SpecOwner.Application}]
 	}
 
 	for backup, etcdName := range cache.etcdOfRestoredBackup {

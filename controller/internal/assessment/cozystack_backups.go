@@ -40,7 +40,7 @@ func (e *Etcd) leftToCozystackProblem() problem {
 	p := newProblem(reason, fmt.Sprintf(
 		"Cozystack has backed up its application %s, most recently as Backup %s of %s. "+
 			"cozy-etcd neither verifies nor restores such Backups. To protect the etcd too, create a Plan as in %s.",
-		e.application, e.cozystackBackup.Name, text.Time(e.cozystackBackup.TakenAt.Time), manual.ExampleKubernetesPlan))
+		e.SpecOwner.Application, e.cozystackBackup.Name, text.Time(e.cozystackBackup.TakenAt.Time), manual.ExampleKubernetesPlan))
 	p.Warning = true
 	return p
 }

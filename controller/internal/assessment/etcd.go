@@ -89,9 +89,7 @@ type Etcd struct {
 	disrupted bool
 
 	backups backupSummary
-	// application is the Kubernetes application whose own etcd this is, or "".
-	application string
-	// cozystackBackup is that application's newest Backup of Cozystack's own strategy, or nil.
+	// cozystackBackup is the newest Backup that Cozystack's own strategy has of SpecOwner.Application, or nil.
 	cozystackBackup *protectionv1alpha1.Backup
 	// restoreTarget is the cluster that a Backup has to fit. It is nil without an EtcdCluster.
 	restoreTarget *artifact.Target

@@ -258,7 +258,6 @@ func (l *loader) addCluster(cluster *etcdv1alpha2.EtcdCluster) {
 	l.clusters[client.ObjectKeyFromObject(cluster)] = fields
 
 	e.lineage = lineage.OfCluster(fields)
-	e.application = cozystack.SpecOwnerOf(cluster).Application
 	e.Health = HealthOf(cluster)
 	e.Replicas = rolloutdiff.Replicas(cluster.Spec)
 	e.ReadyMembers = int(cluster.Status.ReadyMembers)

@@ -182,7 +182,7 @@ func (e *Etcd) planProblems() []problem {
 	}
 	if len(e.Plans) == 0 {
 		example := manual.ExamplePlan
-		if e.application != "" {
+		if e.SpecOwner.Application != "" {
 			example = manual.ExampleKubernetesPlan
 		}
 		return []problem{newProblem(protectionv1alpha1.NoPlan, "No Plan backs it up. Create one, as in "+example+".")}

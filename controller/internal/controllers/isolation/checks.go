@@ -14,9 +14,11 @@ import (
 	gitopsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/gitops/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
@@ -96,9 +98,13 @@ func (s *session) checkSpecVersion(context.Context) (obstacle, error) {
 	version, _, _ := unstructured.NestedString(s.cluster.Object, "spec", "version")
 	if needed := rolloutdiff.SecurityFixFor(version); needed != "" {
 		return lasting("spec.version is %s, which cannot keep control planes apart. "+
-			"Set version to %s or later", version, needed), nil
+			"%s", version, s.setVersion(needed)), nil
 	}
 	return obstacle{}, nil
+}
+
+func (s *session) setVersion(needed string) string {
+	return remedies.SetVersionFor(cozystack.SpecOwnerOf(s.cluster), needed+" or later")
 }
 
 // checkBypass reports a version whose authorization can be bypassed. That is no reason to leave authentication off.
@@ -106,7 +112,7 @@ func (s *session) checkBypass(context.Context) (obstacle, error) {
 	const flaw = "with which a control plane can bypass it and read the keys of others"
 	version, _, _ := unstructured.NestedString(s.cluster.Object, "spec", "version")
 	if needed := rolloutdiff.BypassFixFor(version); needed != "" {
-		return lasting("spec.version is %s, %s. Set version to %s or later", version, flaw, needed), nil
+		return lasting("spec.version is %s, %s. %s", version, flaw, s.setVersion(needed)), nil
 	}
 	for i := range s.owned {
 		if member := &s.owned[i]; rolloutdiff.BypassFixFor(member.Status.Version) != "" {

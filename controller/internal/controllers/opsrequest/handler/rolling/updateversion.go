@@ -11,6 +11,7 @@ import (
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
 	opsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/ops/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/opsrequest/handler"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/rolloutdiff"
@@ -55,7 +56,7 @@ func checkIsolation(ctx context.Context, h *handler.Context) (*handler.Refusal, 
 	}
 	return handler.Refuse(opsv1alpha1.ReasonVersionPath,
 		"spec.version is %s, which cannot keep apart the control planes that authentication now isolates. "+
-			"Set version to %s or later", h.Cluster.Spec.Version, needed), nil
+			"%s", h.Cluster.Spec.Version, remedies.SetVersionFor(h.SpecOwner(), needed+" or later")), nil
 }
 
 // fixForNewFlaw returns the release to use instead of spec.version, if that has a flaw of its authorization that no
