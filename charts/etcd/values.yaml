@@ -3,7 +3,7 @@
 #
 # @checked
 # @accept _cluster Values that Cozystack passes to every application. The chart reads `cluster-domain`, `cpu-allocation-ratio` and `scheduling.globalAppTopologySpreadConstraints`, a YAML string that becomes the members' `topologySpreadConstraints`.
-# @accept _namespace Values that Cozystack passes for the tenant. If they are set, the chart refuses a new `dataStore.name` of another tenant, and new `podLabels` and `podAnnotations` with the platform's prefixes.
+# @accept _namespace Values that Cozystack passes for the tenant. If they are set, the chart refuses a new `dataStore.name` of another tenant, new `tolerations`, and new `podLabels` and `podAnnotations` with the platform's prefixes.
 # @accept global Helm's global values; ignored.
 # @accept x-* Keys that start with x- can hold YAML anchors; ignored.
 # @accept enabled The condition of a parent chart's dependency; ignored.

@@ -26,6 +26,7 @@ https://github.com/cozy-etcd/cozy-etcd/blob/main/charts/etcd/README.md#values-th
   {{- include "etcd.reserved.dataStore" . -}}
   {{- include "etcd.reserved.metadata" (dict "context" . "value" "podLabels" "field" "labels") -}}
   {{- include "etcd.reserved.metadata" (dict "context" . "value" "podAnnotations" "field" "annotations") -}}
+  {{- include "etcd.reserved.tolerations" . -}}
 {{- end -}}
 {{- end }}
 
@@ -61,6 +62,20 @@ dot in its name, so a name such as tenant-a.extra can only belong to tenant-a.
 {{- end -}}
 {{- end }}
 
+{{/* Taints keep tenants off the platform's nodes. Only an administrator can give the etcd a toleration, by editing its spec. */}}
+{{- define "etcd.reserved.tolerations" -}}
+{{- $granted := list -}}
+{{- if .Values.tolerations -}}
+  {{- range include "etcd.live.specs" . | fromYamlArray -}}
+    {{- range .tolerations }}{{ $granted = append $granted (toJson .) }}{{ end -}}
+  {{- end -}}
+{{- end -}}
+{{- range .Values.tolerations -}}
+  {{- $problem := printf "tolerations: %s is reserved on Cozystack, where taints keep tenants off the platform's nodes; remove it, or ask an administrator to add it to the etcd's spec first" (toJson .) }}
+- {{ dict "problem" $problem "inUse" (has (toJson .) $granted) | toJson }}
+{{- end -}}
+{{- end }}
+
 {{/* etcd.reserved.isPlatformKey: "true" if Cozystack, Cilium, Kube-OVN or Multus reads labels or annotations with this key's prefix. */}}
 {{- define "etcd.reserved.isPlatformKey" -}}
 {{- $inDomain := regexMatch `^([^/]+\.)?(cozystack\.io|cilium\.io|ovn\.kubernetes\.io|kubeovn\.io|cni\.cncf\.io|multus-cni\.io)/` . -}}
@@ -69,21 +84,25 @@ true
 {{- end -}}
 {{- end }}
 
-{{/*
-etcd.live.hasMetadata: {context, field, key, text}. Not empty if the etcd already has this label or annotation, with this text. In GitOps
-mode the Etcd has the values of the last upgrade, even while its EtcdCluster is missing or has not received them yet.
-*/}}
+{{/* etcd.live.hasMetadata: {context, field, key, text}. Not empty if the etcd already has this label or annotation, with this text. */}}
 {{- define "etcd.live.hasMetadata" -}}
-{{- $namespace := .context.Release.Namespace -}}
-{{- $name := include "etcd.name" .context -}}
-{{- $objects := list (lookup "etcd-operator.cozystack.io/v1alpha2" "EtcdCluster" $namespace $name) -}}
-{{- if .context.Capabilities.APIVersions.Has "gitops.cozy-etcd.io/v1alpha1/Etcd" -}}
-  {{- $objects = append $objects (lookup "gitops.cozy-etcd.io/v1alpha1" "Etcd" $namespace $name) -}}
-{{- end -}}
-{{- range $objects -}}
-  {{- $live := dig "spec" "additionalMetadata" $.field dict . -}}
+{{- range include "etcd.live.specs" .context | fromYamlArray -}}
+  {{- $live := dig "additionalMetadata" $.field dict . -}}
   {{- if and (hasKey $live $.key) (eq (get $live $.key) $.text) -}}
 true
   {{- end -}}
 {{- end -}}
+{{- end }}
+
+{{/*
+etcd.live.specs: a YAML list with the specs of the EtcdCluster and the Etcd, each empty if it is missing. In GitOps mode the Etcd has the
+values of the last upgrade, even while its EtcdCluster is missing or has not received them yet.
+*/}}
+{{- define "etcd.live.specs" -}}
+{{- $name := include "etcd.name" . -}}
+{{- $specs := list (dig "spec" dict (lookup "etcd-operator.cozystack.io/v1alpha2" "EtcdCluster" .Release.Namespace $name)) -}}
+{{- if .Capabilities.APIVersions.Has "gitops.cozy-etcd.io/v1alpha1/Etcd" -}}
+  {{- $specs = append $specs (dig "spec" dict (lookup "gitops.cozy-etcd.io/v1alpha1" "Etcd" .Release.Namespace $name)) -}}
+{{- end -}}
+{{- toYaml $specs -}}
 {{- end }}

@@ -183,3 +183,21 @@ tests:
     kubernetesProvider: *taken
     asserts:
       - failedTemplate: {errorPattern: 'set dataStore.name to a name of your own'}
+  - it: refuses a toleration, which would open the platform's nodes to the tenant
+    set: {tolerations: [{operator: Exists}]}
+    template: checks.yaml
+    kubernetesProvider: *new
+    asserts:
+      - failedTemplate: {errorPattern: 'tolerations: .*Exists.* is reserved on Cozystack'}
+  - it: accepts a toleration that an administrator has given the etcd
+    release: {upgrade: true}
+    capabilities: {apiVersions: [gitops.cozy-etcd.io/v1alpha1/Etcd]}
+    set: {gitops: {enabled: true}, tolerations: [{key: pool, value: etcd}]}
+    template: checks.yaml
+    kubernetesProvider:
+      scheme: *scheme
+      objects:
+        - *values
+        - {apiVersion: gitops.cozy-etcd.io/v1alpha1, kind: Etcd, metadata: {name: etcd, namespace: tenant-a}, spec: {tolerations: [{value: etcd, key: pool}]}}
+    asserts:
+      - notFailedTemplate: {}
