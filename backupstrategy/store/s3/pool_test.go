@@ -1,6 +1,7 @@
 package s3_test
 
 import (
+	"crypto/x509"
 	"encoding/pem"
 	"net/http"
 	"net/http/httptest"
@@ -45,5 +46,8 @@ func TestWhatOneStoreOfAPoolTrustsIsNotTrustedByAnother(t *testing.T) {
 	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: fake.Certificate().Raw})
 	require.NoError(t, send(s3.Config{ExtraCAs: string(ca)}))
 	require.NoError(t, send(s3.Config{SkipVerify: true}))
+	withUsersRoots := s3.Config{SkipVerify: true}
+	withUsersRoots.RequireRoots(x509.NewCertPool())
+	require.Error(t, send(withUsersRoots), "a user's CAs are not ignored")
 	require.ErrorContains(t, send(s3.Config{}), "certificate")
 }

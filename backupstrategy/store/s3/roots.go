@@ -29,6 +29,13 @@ func (c Config) tlsConfig() *tls.Config {
 	}
 }
 
+// RequireRoots verifies the server with the roots that a user has given, also if SkipVerify was set. Nil changes nothing.
+func (c *Config) RequireRoots(roots *x509.CertPool) {
+	if roots != nil {
+		c.Roots, c.SkipVerify = roots, false
+	}
+}
+
 // RootsWith returns the system roots plus the certificates of a PEM bundle, for Config.Roots. For an empty bundle it
 // returns nil, which means the system roots.
 func RootsWith(bundle []byte) (*x509.CertPool, error) {

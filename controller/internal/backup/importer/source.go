@@ -153,7 +153,7 @@ func (s *Source) Store(destination backupstrategy.Destination, endpoint string, 
 	config := location.StoreConfig(destination, creds.Data, creds.From)
 	config.Endpoint = cmp.Or(endpoint, destination.Endpoint)
 	config.SessionToken = creds.SessionToken
-	config.Roots = s.roots
+	config.RequireRoots(s.roots)
 	config.TrustAdvice = "pass its CA with --ca-bundle"
 	return s3.New(config)
 }

@@ -54,10 +54,11 @@ func (o Options) openBucket(
 	// The credentials and the name of their origin stay empty here, until setCredentials adds them.
 	config := location.StoreConfig(object.Folder(), nil, "")
 	config.TrustAdvice = "pass the store's CA with --ca-bundle"
-	config.Roots, err = storeca.ReadRoots(cmp.Or(o.caBundle, os.Getenv("AWS_CA_BUNDLE")))
+	roots, err := storeca.ReadRoots(cmp.Or(o.caBundle, os.Getenv("AWS_CA_BUNDLE")))
 	if err != nil {
 		return nil, command.Errorf(command.ExitUsage, "--ca-bundle or AWS_CA_BUNDLE: %w", err)
 	}
+	config.RequireRoots(roots)
 	secretRef := client.ObjectKey{Namespace: backup.Namespace, Name: object.CredentialsSecretName}
 	if err := setCredentials(ctx, c, secretRef, &config); err != nil {
 		return nil, err
