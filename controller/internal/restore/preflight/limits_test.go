@@ -66,7 +66,7 @@ func TestQuotasAndLimitRangesRefuseNewMembers(t *testing.T) {
 	}{
 		{"a quota on limits, and no default for them", quota(amounts("limits.memory", "8Gi"), amounts("limits.memory", "1536Mi")), nil, nil,
 			`ResourceQuota "q" covers limits.memory, so every container must specify it, but the etcd-operator's init container ` +
-				`"restore" does not: add a LimitRange for containers with default.memory`},
+				`"install-tools" does not: add a LimitRange for containers with default.memory`},
 		{"the same on CPUs", quota(amounts("limits.cpu", "8"), amounts("limits.cpu", "3")), nil, nil, `with default.cpu`},
 		{"with a default", quota(amounts("limits.memory", "8Gi"), amounts("limits.memory", "1536Mi")), limitRange(small), nil, ""},
 		{"requests are specified", quota(amounts("requests.memory", "1536Mi", "cpu", "300m"),
