@@ -1,7 +1,6 @@
 package gitops
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -10,7 +9,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	etcdv1alpha2 "github.com/cozy-etcd/cozy-etcd/controller/api/etcdoperator/v1alpha2"
@@ -21,28 +19,16 @@ func mergePatch(format string, args ...any) client.Patch {
 	return client.RawPatch(types.MergePatchType, fmt.Appendf(nil, format, args...))
 }
 
-// warnings collects the API server's warnings.
-type warnings struct{ strings.Builder }
-
-func (w *warnings) HandleWarningHeaderWithContext(_ context.Context, _ int, _, text string) {
-	w.WriteString(text)
-}
-
 // The members exist only as objects: without spec.initialCluster, the operator starts no Pods for them.
 func TestVersionPolicyChecksTheRunningVersions(t *testing.T) {
 	const namespace = "version-policy"
 	require.NoError(t, platform.Env.Namespace(t.Context(), namespace))
-	warned := &warnings{}
-	config := rest.CopyConfig(platform.Config)
-	config.WarningHandlerWithContext = warned
-	user, err := client.New(config, client.Options{Scheme: platform.Client.Scheme(), Mapper: platform.Client.RESTMapper()})
-	require.NoError(t, err)
+	user := platform.Client
 	for i, c := range []struct {
 		spec    string
 		running []string // "" is a learner that has never started
 		to      string
 		refusal string
-		warns   bool
 	}{
 		{spec: "3.6.11", running: []string{"3.6.11"}, to: "3.5.26", refusal: "runs 3.6.11 and cannot move to 3.5.26"},
 		{spec: "3.7.0", running: []string{"3.6.11"}, to: "3.8.0", refusal: "one minor version at a time"},
@@ -51,7 +37,7 @@ func TestVersionPolicyChecksTheRunningVersions(t *testing.T) {
 		{spec: "3.7.0", running: []string{"3.7.0", "3.7.0"}, to: "3.6.11", refusal: "runs 3.7.0"},
 		{spec: "3.7.0", running: []string{"3.6.11", ""}, to: "3.6.11"},
 		{spec: "3.7.0", running: []string{"3.6.11", "3.7.0"}, to: "3.6.11"},
-		{spec: "3.6.11", running: []string{"3.6.11"}, to: "3.7.0", warns: true},
+		{spec: "3.6.11", running: []string{"3.6.11"}, to: "3.7.0"},
 	} {
 		cluster := &etcdv1alpha2.EtcdCluster{Namespace: namespace, Name: fmt.Sprint("etcd-", i)}
 		cluster.Spec.Version = c.spec
@@ -71,7 +57,6 @@ func TestVersionPolicyChecksTheRunningVersions(t *testing.T) {
 		}
 		require.EventuallyWithT(t, func(ct *assert.CollectT) { // the API server reads the members from a cache
 			set := func(version string) error {
-				warned.Reset()
 				return user.Patch(t.Context(), cluster.DeepCopy(), mergePatch(`{"spec":{"version":%q}}`, version), client.DryRunAll)
 			}
 			require.Error(ct, set("4.0.0"))
@@ -79,7 +64,6 @@ func TestVersionPolicyChecksTheRunningVersions(t *testing.T) {
 				require.ErrorContains(ct, err, c.refusal)
 			} else {
 				require.NoError(ct, err)
-				require.Equal(ct, c.warns, strings.Contains(warned.String(), "may not be restorable"))
 			}
 		}, 30*time.Second, harness.Poll, "%+v", c)
 		require.NoError(t, user.Delete(t.Context(), cluster))

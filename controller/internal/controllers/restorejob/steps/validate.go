@@ -201,8 +201,8 @@ func releaseIsUnsafe(s state.Observed) bool { return s.Release != nil && s.Relea
 // lacksClusterForLive reports whether the job asks for a live restore, but there is no cluster to write into.
 func lacksClusterForLive(s state.Observed) bool { return s.Request.Live && !s.Bootstrapped() }
 
-// versionUnsupported reports whether the operator cannot restore the cluster's minor version of etcd. It is false for a
-// live restore, in which the operator restores nothing.
+// versionUnsupported reports whether the controller has no etcdutl for the cluster's minor version. It is false for a
+// live restore, which needs none.
 func versionUnsupported(s state.Observed) bool {
 	return !s.Request.Live && !slices.Contains(s.Request.Restorable, database.MinorOf(s.Request.Version))
 }
