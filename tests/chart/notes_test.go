@@ -25,6 +25,12 @@ func TestNotesSayHowToTakeTheFirstBackup(t *testing.T) {
 	assert.Contains(t, notesFor(t, ""), "kubectl cozy-etcd backup -n tenant-a --wait")
 }
 
+func TestNotesWaitForThePromotionOfTheLastMember(t *testing.T) {
+	const wait = "s\n  kubectl -n tenant-a wait etcdcluster/etcd --for=condition=Progressing=False --timeout=2m\n  kubectl"
+	assert.Contains(t, notesFor(t, "replicas: 3"), wait)
+	assert.NotContains(t, notesFor(t, "replicas: 1"), "Progressing")
+}
+
 // The EtcdCluster gets a commit only later, and does not exist right after the install.
 func TestNotesWaitForTheEtcdInGitOpsMode(t *testing.T) {
 	notes := notesFor(t, "gitops: {enabled: true}")
