@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
@@ -297,4 +298,42 @@ func TestAWholeRestoreSaysHowToStartAClusterThatCozystackLeftStopped(t *testing.
 	job := a.finish("r")
 	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
 	require.Regexp(t, `kubernetes-prod stays stopped.* patch kamajicontrolplane kubernetes-prod .*"replicas":2`, job.Status.Message)
+}
+
+// Cozystack's next restore lifts only its own hold, so one of ours would keep the cluster down after that has succeeded.
+func TestAQuorumRecoveryAddsNoHoldToAControlPlaneThatCozystackLeftStopped(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	backup := newBackup()
+	controlPlanes := []backupstrategy.ManifestControlPlane{
+		{Namespace: f.ns + "-a", Name: "kube", DataStoreSchema: "a_kube", HalfRestored: true},
+		{Namespace: f.ns + "-b", Name: "kube", DataStoreSchema: "b_kube", HalfRestored: true},
+	}
+	backup.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes] = backupstrategy.EncodeControlPlanes(controlPlanes)
+	f.create(newRelease(), backup)
+	f.apply(chartCluster(f.ns, true))
+	f.ops.up()
+	k := f.dataStore()
+	ofCozystack, _ := k.createKube("a", 0)
+	other, _ := k.createKube("b", 1)
+
+	tcp := k.controlPlane(ofCozystack)
+	const finished = false
+	owner := builder.RestoredByCozystack(tcp, finished)
+	require.NoError(t, f.admin.Create(t.Context(), owner))
+	tcp.OwnerReferences[0].UID = owner.GetUID()
+	require.NoError(t, f.admin.Update(t.Context(), tcp))
+
+	job := newJob("repair")
+	job.Annotations = map[string]string{backupsv1alpha1.AnnotationGeneratedJob: job.Name}
+	f.create(job)
+	job = f.finish("repair")
+	require.Equal(t, phaseSucceeded, job.Status.Phase, job.Status.Message)
+
+	onlyCozystacks := map[string]string{kamaji.AnnotationCozystackReplicasBefore: "2"}
+	require.NoError(t, f.admin.Get(t.Context(), client.ObjectKeyFromObject(owner), owner))
+	require.Equal(t, onlyCozystacks, owner.GetAnnotations())
+	require.Equal(t, onlyCozystacks, k.controlPlane(ofCozystack).Annotations)
+	require.Zero(t, *k.controlPlane(ofCozystack).Spec.ControlPlane.Deployment.Replicas)
+	require.Contains(t, k.controlPlane(other).Annotations, backupsv1alpha1.AnnotationHalfRestored)
 }

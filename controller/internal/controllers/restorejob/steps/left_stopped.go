@@ -3,9 +3,12 @@ package steps
 import (
 	"context"
 	"slices"
+	"strings"
 
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -35,6 +38,26 @@ func (rc *Context) warnAboutStoppedClusters(ctx context.Context) {
 		}
 		cp.Findings.Warn(advice)
 	}
+}
+
+// halfRestoredToHold returns those of a Backup's half-restored control planes that the job has to keep stopped.
+//
+// A migration and a quorum recovery restore the data that etcd has now, so they leave out a control plane that only
+// Cozystack has stopped. Cozystack's next restore lifts its own hold, and would not lift this controller's.
+func (rc *Context) halfRestoredToHold(ctx context.Context, inBackup []string) []string {
+	if ofRequest := rc.Job.Annotations[backupsv1alpha1.AnnotationGeneratedJob] == rc.Job.Name; !ofRequest {
+		return inBackup
+	}
+	// After an error, the control plane is held, and the repair continues.
+	return slices.DeleteFunc(inBackup, func(qualifiedName string) bool {
+		namespace, name, _ := strings.Cut(qualifiedName, "/")
+		controlPlane := &kamajiv1alpha1.TenantControlPlane{}
+		if err := rc.Uncached.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, controlPlane); err != nil {
+			return false
+		}
+		restore, err := kamaji.RestoreStateOf(ctx, rc.Uncached, controlPlane)
+		return err == nil && restore.ByCozystack && !restore.ByController
+	})
 }
 
 func restoresAllKeysOf(cp *checkpoint.Checkpoint, controlPlane *kamajiv1alpha1.TenantControlPlane) bool {

@@ -194,6 +194,7 @@ func capture(ctx context.Context, rc *Context) error {
 	cp := rc.Checkpoint
 	if cp == nil {
 		cp = rc.newCheckpoint()
+		cp.HalfRestored = rc.halfRestoredToHold(ctx, cp.HalfRestored)
 		if err := cp.SetCluster(rc.Request.Spec); err != nil {
 			return err
 		}
