@@ -2,6 +2,8 @@ package memberhealth
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -105,6 +107,18 @@ func (f *claimFixture) replaceClaim() {
 	require.NoError(f.t, f.Create(f.t.Context(), claim))
 }
 
+// replaceMember removes the first member with its terminating claim, and adds the member etcd-3.
+func (f *claimFixture) replaceMember() {
+	old := claimOf("etcd-0")
+	f.edit(old, func() { old.Finalizers = nil })
+	require.NoError(f.t, f.Delete(f.t.Context(), &etcdv1alpha2.EtcdMember{Namespace: "tenant", Name: "etcd-0"}))
+	for _, object := range objectsOf(slices.Repeat([]corev1.PodPhase{corev1.PodRunning}, 4), func(rolloutdiff.Member) {}) {
+		if strings.HasSuffix(object.GetName(), "etcd-3") {
+			require.NoError(f.t, f.Create(f.t.Context(), object))
+		}
+	}
+}
+
 func (f *claimFixture) volume() *corev1.PersistentVolume {
 	pv := &corev1.PersistentVolume{}
 	require.NoError(f.t, f.Get(f.t.Context(), client.ObjectKey{Name: "pv-etcd-0"}, pv))
@@ -133,10 +147,19 @@ func TestTheVolumeOfADeletedClaimIsRetainedUntilTheEtcdIsRepaired(t *testing.T) 
 	require.Len(t, f.events.Events, 1)
 	require.Contains(t, <-f.events.Events, "volume pv-etcd-0 is retained")
 
-	f.replaceClaim()
+	f.replaceMember()
 	require.Equal(t, remove, f.policyAfter(0))
 	require.Empty(t, f.volume().Labels)
 	require.Empty(t, f.volume().Annotations)
+}
+
+// Operator v0.5.6 fills the new claim of a restored cluster's first member from the snapshot that it once started from.
+func TestAMemberThatIsReadyOnANewClaimDoesNotReleaseItsOldVolume(t *testing.T) {
+	f := newClaimFixture(t)
+	f.startDeletion(claimOf("etcd-0"))
+	f.reconcile()
+	f.replaceClaim()
+	require.Equal(t, retain, f.policyAfter(month))
 }
 
 func TestAClaimThatIsDeletedWithItsOwnerLosesItsVolume(t *testing.T) {
@@ -161,15 +184,15 @@ func TestAClaimThatIsDeletedWithItsOwnerLosesItsVolume(t *testing.T) {
 
 func TestARetainedVolumeStaysWhileItMayBeNeeded(t *testing.T) {
 	for name, incident := range map[string]func(*claimFixture){
-		"the member crashes on its new claim": func(f *claimFixture) {
+		"the new member crashes": func(f *claimFixture) {
 			pod := &corev1.Pod{}
-			require.NoError(f.t, f.Get(f.t.Context(), client.ObjectKey{Namespace: "tenant", Name: "etcd-0"}, pod))
+			require.NoError(f.t, f.Get(f.t.Context(), client.ObjectKey{Namespace: "tenant", Name: "etcd-3"}, pod))
 			pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionFalse}}
 			require.NoError(f.t, f.Status().Update(f.t.Context(), pod))
 		},
 		"another claim is being deleted": func(f *claimFixture) { f.startDeletion(claimOf("etcd-1")) },
 		"a member is missing": func(f *claimFixture) {
-			require.NoError(f.t, f.Delete(f.t.Context(), &etcdv1alpha2.EtcdMember{Namespace: "tenant", Name: "etcd-0"}))
+			require.NoError(f.t, f.Delete(f.t.Context(), &etcdv1alpha2.EtcdMember{Namespace: "tenant", Name: "etcd-3"}))
 		},
 		"the etcd has lost data": func(f *claimFixture) {
 			cluster, err := lineage.RunningCluster(f.t.Context(), f, "tenant", "etcd")
@@ -189,7 +212,7 @@ func TestARetainedVolumeStaysWhileItMayBeNeeded(t *testing.T) {
 			f := newClaimFixture(t)
 			f.startDeletion(claimOf("etcd-0"))
 			f.reconcile()
-			f.replaceClaim()
+			f.replaceMember()
 			incident(f)
 			require.Equal(t, retain, f.policyAfter(month))
 		})
@@ -203,7 +226,7 @@ func TestAVolumeThatItsOwnerRetainsIsLeftAlone(t *testing.T) {
 	f.startDeletion(claimOf("etcd-0"))
 	f.reconcile()
 	require.Equal(t, pv.ResourceVersion, f.volume().ResourceVersion)
-	f.replaceClaim()
+	f.replaceMember()
 	require.Equal(t, retain, f.policyAfter(month))
 }
 
@@ -230,7 +253,7 @@ func TestARestoreThatDeletesNothingLeavesTheVolumeOfADeletedClaimRetained(t *tes
 
 		require.NoError(t, volumes.EndRestoreRetention(t.Context(), f, f.volume()))
 		require.Equal(t, retain, f.policyAfter(month))
-		f.replaceClaim()
+		f.replaceMember()
 		require.Equal(t, remove, f.policyAfter(0))
 	}
 }

@@ -126,7 +126,7 @@ func (s *Sweeper) sweepClaimHold(ctx context.Context, pv *corev1.PersistentVolum
 	if lostData := lineage.OfCluster(cluster) != held.Lineage; lostData {
 		return nil
 	}
-	if repaired, err := s.isRepaired(ctx, cluster); !repaired || err != nil {
+	if repaired, err := s.isRepaired(ctx, cluster, pv.Spec.ClaimRef.Name); !repaired || err != nil {
 		return err
 	}
 	cause := fmt.Sprintf("all members of EtcdCluster %s/%s are ready on other volumes", held.Namespace, held.Cluster)
@@ -134,7 +134,10 @@ func (s *Sweeper) sweepClaimHold(ctx context.Context, pv *corev1.PersistentVolum
 }
 
 // isRepaired reports whether a cluster has all its members, and each serves from a claim that is not being deleted.
-func (s *Sweeper) isRepaired(ctx context.Context, raw *unstructured.Unstructured) (bool, error) {
+//
+// The member of the deleted claim must have been replaced. If it serves from a new claim of that name, it has not copied
+// the data: operator v0.5.6 starts a restored cluster's first member from its old snapshot again.
+func (s *Sweeper) isRepaired(ctx context.Context, raw *unstructured.Unstructured, deletedClaim string) (bool, error) {
 	cluster, err := etcdv1alpha2.ClusterOf(raw)
 	if err != nil {
 		return false, err
@@ -144,7 +147,7 @@ func (s *Sweeper) isRepaired(ctx context.Context, raw *unstructured.Unstructured
 		return false, err
 	}
 	atRisk := func(m members.Member) bool {
-		return !m.Serving() || m.Claim == nil || !m.Claim.DeletionTimestamp.IsZero()
+		return !m.Serving() || m.Claim == nil || !m.Claim.DeletionTimestamp.IsZero() || m.Claim.Name == deletedClaim
 	}
 	complete := len(all) > 0 && len(all) >= rolloutdiff.Replicas(cluster.Spec)
 	return complete && !slices.ContainsFunc(all, atRisk), nil
