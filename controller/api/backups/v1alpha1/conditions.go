@@ -172,7 +172,7 @@ const (
 	ReasonOptionsInvalid         = "OptionsInvalid"
 	ReasonWrittenSince           = "WrittenSince" // etcd was modified after the backup
 	ReasonTargetUnsupported      = "TargetUnsupported"
-	ReasonOperatorUnsupported = "OperatorUnsupported"
+	ReasonOperatorUnsupported    = "OperatorUnsupported"
 	ReasonVersionUnsupported     = "VersionUnsupported"
 	ReasonSpecUnavailable        = "SpecUnavailable"
 	ReasonRecreateRefused        = "RecreateRefused"
