@@ -163,6 +163,31 @@ func TestARestoreMeansTheApplicationThatOwnsTheOnlyEtcd(t *testing.T) {
 	assert.Contains(t, output, "Dry run of Backup prod-1:")
 }
 
+func TestAnApplicationOnAnAncestorsEtcdLeavesNoDefault(t *testing.T) {
+	own := withLog(application("prod"))
+	own.Others = append(own.Others,
+		builder.Backup("a", "old-1").Of(backupsv1alpha1.KubernetesApplicationKind, "old").Ready().Build())
+	f := newFakeTenant(t, own)
+
+	output, code := f.run(restoreNow + "--to 1h")
+	assert.Equal(t, command.ExitUsage, code)
+	assert.Contains(t, output, "several Kubernetes applications: old, prod. Select one with --kubernetes")
+	require.Empty(t, f.restoredBackups())
+
+	output, _ = f.run(restoreNow + "--to 1h --kubernetes prod")
+	assert.Equal(t, []string{"prod-1"}, f.restoredBackups(), output)
+}
+
+func TestARestoreNamesTheFlagThatUsesTheBackupsOfTheOwnEtcd(t *testing.T) {
+	f := newFakeTenant(t, withLog(application("prod")))
+	require.NoError(t, f.admin.Delete(t.Context(), &backupsv1alpha1.Backup{Namespace: "a", Name: "prod-1"}))
+
+	output, _ := f.run(restoreNow + "--to 1h")
+	require.Contains(t, output, "set --control-plane=kubernetes-prod")
+	output, _ = f.run(restoreNow + "--to 1h --control-plane=kubernetes-prod")
+	assert.Equal(t, []string{"kubernetes-prod-etcd-1"}, f.restoredBackups(), output)
+}
+
 func TestAnEtcdThatOnlyHasSuchANameStaysTheDefault(t *testing.T) {
 	own := withLog(application("prod"))
 	own.Cluster.Labels = nil

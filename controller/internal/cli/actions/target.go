@@ -16,6 +16,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/restoreflags"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/joboptions"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
@@ -144,7 +145,20 @@ func (r *restoration) chooseReference(ctx context.Context, application command.T
 	}
 	return command.Errorf(command.ExitNotFound,
 		"Kubernetes application %s has no Backup. "+
-			"With one, it can also reach the earlier states that its etcd has recorded: %s", name, backUp)
+			"With one, it can also reach the earlier states that its etcd has recorded: %s%s",
+		name, backUp, r.offerBackupsOfOwnEtcd(ctx, application))
+}
+
+// offerBackupsOfOwnEtcd returns a line for the user who has not chosen the application, and whose BackupClass may back up
+// only its own etcd. It names --control-plane, because --etcd alone would make the restore a Replace.
+func (r *restoration) offerBackupsOfOwnEtcd(ctx context.Context, application command.Target) string {
+	// An error only shortens the advice.
+	etcd, _ := command.OwnEtcdOf(ctx, r.client, r.namespace, application.Kubernetes)
+	if etcd == "" || r.application.Kubernetes != "" {
+		return ""
+	}
+	return fmt.Sprintf("\nIf its etcd %s has Backups, set --control-plane=%s to use them",
+		etcd, cozystack.KubernetesReleasePrefix+application.Kubernetes)
 }
 
 // printTarget prints the target in the change log and its base, if the restore has a target.

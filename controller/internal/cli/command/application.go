@@ -67,7 +67,8 @@ func (t Target) Ref() corev1.TypedLocalObjectReference {
 }
 
 // Find fills in an empty target with the namespace's only etcd. If that is the own etcd of a Kubernetes application,
-// it takes that application. If the namespace has no etcd, it takes the only Kubernetes application.
+// it takes that application, unless there is another. If the namespace has no etcd, it takes the only Kubernetes
+// application.
 func (t Target) Find(ctx context.Context, r client.Reader, namespace string) (Target, error) {
 	const anyControlPlane = ""
 	found, err := t.FindPreferringEtcd(ctx, r, namespace, anyControlPlane)
@@ -75,10 +76,24 @@ func (t Target) Find(ctx context.Context, r client.Reader, namespace string) (Ta
 		return found, err
 	}
 	application, err := applicationOwning(ctx, r, namespace, found.Etcd)
-	if application != "" {
-		return Target{Kubernetes: application}, nil
+	if application == "" {
+		return found, err
 	}
-	return found, err
+
+	// An older application may run on an ancestor's etcd, and was the default until this one was created.
+	known, err := kubernetesNames(ctx, r, namespace)
+	if err != nil && !isUnreadable(err) {
+		return Target{}, err
+	}
+	if applications := sortedUnique(append(known, application)); len(applications) > 1 {
+		return Target{}, severalApplicationsError(namespace, applications)
+	}
+	return Target{Kubernetes: application}, nil
+}
+
+func severalApplicationsError(namespace string, applications []string) error {
+	return Errorf(ExitUsage, "namespace %s has several Kubernetes applications: %s. Select one with --kubernetes",
+		namespace, strings.Join(applications, ", "))
 }
 
 // FindPreferringEtcd is like Find, for a command with options that only an etcd accepts. It takes an application's own
@@ -106,9 +121,7 @@ func (t Target) FindPreferringEtcd(
 		return Target{Kubernetes: applications[0]}, nil
 	}
 	if len(applications) > 1 {
-		return Target{}, Errorf(ExitUsage,
-			"namespace %s has several Kubernetes applications: %s. Select one with --kubernetes",
-			namespace, strings.Join(applications, ", "))
+		return Target{}, severalApplicationsError(namespace, applications)
 	}
 	if ExitCode(etcdErr) == ExitNotFound {
 		return Target{}, fmt.Errorf("%w. For a cluster on an ancestor's etcd, set --kubernetes", etcdErr)
