@@ -174,7 +174,7 @@ func (a Application) controlPlaneHealth(clock *Etcd) (protectionv1alpha1.Health,
 		return temporaryVerdict(protectionv1alpha1.Restoring,
 			"Its control plane is being restored, and may be unavailable until that ends.")
 	case a.Restore.HalfRestored():
-		return badVerdict(protectionv1alpha1.ControlPlaneDown, "Its control plane"+a.Restore.symptom())
+		return badVerdict(protectionv1alpha1.ControlPlaneDown, "Its control plane"+plane.restoreSymptom())
 	case a.Restore.StoppedBy != "":
 		return etcdVerdict(a, protectionv1alpha1.ControlPlaneDown, "An operation left its control plane scaled to zero.")
 	case plane.hasNoAPIServer(clock.passed):

@@ -112,7 +112,7 @@ func (e *Etcd) controlPlaneProblems() []problem {
 // there is nothing to report.
 func (e *Etcd) controlPlaneSymptom(plane controlPlane) string {
 	if plane.restore.HalfRestored() {
-		return plane.restore.symptom()
+		return plane.restoreSymptom()
 	}
 	if plane.restore.StoppedBy != "" {
 		return " was left scaled to zero. See " + manual.ControlPlaneFailures + "."

@@ -65,3 +65,48 @@ func TestAControlPlaneIsDownOnceCozystacksRestoreHasLeftItStopped(t *testing.T) 
 		}
 	}
 }
+
+func TestAControlPlaneStartedByHandAfterCozystacksRestoreCanKeepItsData(t *testing.T) {
+	const command = "kubectl -n a annotate kamajicontrolplane kubernetes-prod " +
+		"kubernetes.strategy.backups.cozystack.io/replicas-before-restore-"
+	for name, test := range map[string]struct {
+		replicas         int32
+		running, offered bool
+	}{
+		"started by hand":        {replicas: 2, offered: true},
+		"still stopped":          {replicas: 0},
+		"not yet scaled to zero": {replicas: 2, running: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			tcp := &kamajiv1alpha1.TenantControlPlane{Namespace: "a", Name: "kubernetes-prod"}
+			cluster := fake.NewClientBuilder().WithScheme(api.NewScheme()).WithObjects(builder.RestoredByCozystack(tcp, false))
+			if test.running {
+				cluster.WithObjects(builder.CozystackRestoreJob("a", "prod", "{}"))
+			}
+			tcp.Spec.ControlPlane.Deployment.Replicas = &test.replicas
+			restore, err := ReadRestoreState(t.Context(), cluster.Build(), tcp)
+			assert.NoError(t, err)
+
+			e := &Etcd{now: time.Unix(1000, 0), controlPlanes: []controlPlane{controlPlaneOf(tcp, restore)}}
+			_, ofApplication := Application{ControlPlane: tcp, Restore: restore}.controlPlaneHealth(e)
+			found := append(e.controlPlaneProblems(), ofApplication...)
+			if !test.offered {
+				for _, p := range found {
+					assert.NotContains(t, p.Message, "annotate")
+				}
+				return
+			}
+			assert.Len(t, found, 2)
+			for _, p := range found {
+				assert.Contains(t, p.Message, command)
+				assert.NotContains(t, p.Message, "left stopped")
+			}
+
+			e.controlPlanes[0].name = ""
+			redacted := e.controlPlaneProblems()
+			if assert.Len(t, redacted, 1) {
+				assert.Contains(t, redacted[0].Message, "kubectl -n NAMESPACE annotate kamajicontrolplane NAME ")
+			}
+		})
+	}
+}

@@ -2,6 +2,8 @@ package assessment
 
 import (
 	"context"
+	"fmt"
+	"strings"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -43,9 +45,15 @@ func ReadRestoreState(
 	return state, err
 }
 
-// symptom returns the end of a sentence about a control plane that a restore has left half restored, or "".
-func (s RestoreState) symptom() string {
+// restoreSymptom returns the end of a sentence about a control plane that a restore has left half restored, or "".
+func (c controlPlane) restoreSymptom() string {
+	s := c.restore
+	startedByHand := s.ByCozystack && !s.ByController && !c.scaledToZero
 	switch {
+	case startedByHand:
+		return " was started by hand after an unfinished restore of Cozystack's, and counts as half restored in every " +
+			"new Backup. Another restore would discard what was written since. To accept its data, an administrator runs: " +
+			c.acceptDataCommand()
 	case s.ByCozystack:
 		// The annotation stays after a whole restore by this controller, until the user starts the cluster.
 		return " was left stopped by a restore of Cozystack's, and counts as half restored. " +
@@ -55,6 +63,16 @@ func (s RestoreState) symptom() string {
 		return " is half restored. Restore it again to finish."
 	}
 	return ""
+}
+
+// acceptDataCommand removes Cozystack's annotation. A control plane has the name of its KamajiControlPlane.
+func (c controlPlane) acceptDataCommand() string {
+	namespace, name, named := strings.Cut(c.name, "/")
+	if !named {
+		namespace, name = "NAMESPACE", "NAME"
+	}
+	return fmt.Sprintf("kubectl -n %s annotate kamajicontrolplane %s %s-",
+		namespace, name, kamaji.AnnotationCozystackReplicasBefore)
 }
 
 // scheduleRecheck has the control plane assessed again soon, if its state can change without an event.
