@@ -83,7 +83,7 @@ func writesKeys(job *backupsv1alpha1.RestoreJob) bool {
 }
 
 // RunningRestore describes a restore by Cozystack's Kubernetes strategy that works on one of the control planes, which
-// are given as namespace/name. It returns "" if there is none.
+// are given as namespace/name. The text names the way out if that restore is stuck. It is "" if there is none.
 //
 // A job that has not started does not count. It may be waiting for a restore of this controller to remove its mark, so
 // the two would wait for each other.
@@ -107,7 +107,7 @@ func RunningRestore(ctx context.Context, r deps.Uncached, controlPlanes []string
 	}
 	for _, restore := range restores {
 		if slices.Contains(controlPlanes, restore.ControlPlane) {
-			return fmt.Sprintf("Cozystack's RestoreJob %q is restoring control plane %s",
+			return fmt.Sprintf("Cozystack's RestoreJob %q is restoring control plane %s (if that job is stuck, delete it)",
 				restore.Job.Name, restore.ControlPlane), nil
 		}
 	}
@@ -132,7 +132,8 @@ func writingPod(ctx context.Context, r client.Reader, controlPlanes []string, sc
 			}
 			name, isCertificate := strings.CutSuffix(volume.Secret.SecretName, certificateSuffix)
 			if controlPlane := pod.Namespace + "/" + name; isCertificate && slices.Contains(controlPlanes, controlPlane) {
-				return fmt.Sprintf("Pod %q of Cozystack's restore is writing control plane %s", pod.Name, controlPlane), nil
+				return fmt.Sprintf("Pod %q of Cozystack's restore is writing control plane %s "+
+					"(if it is stuck, delete its Job and the Pod, by force only if its node is off)", pod.Name, controlPlane), nil
 			}
 		}
 	}
