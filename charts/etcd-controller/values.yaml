@@ -276,7 +276,7 @@ controller:
   # NAMESPACE/NAME of a Secret with the S3 credentials of a bucket for etcds only, keys `accessKey` and `secretKey`. If a strategy names the Secret `cozy-etcd-bucket-creds`, namespaces that have an etcd or restore one get a copy of that name. `{namespace}` stands for that namespace, so `cozy-etcd-system/etcd-bucket-{namespace}` gives each its own key. **Without it, all of them share one key** ([details](../../docs/concepts/security.md#shared-s3-credentials)).
   # @schema {"pattern": "^(([a-z0-9]|[{]namespace[}])([-a-z0-9]|[{]namespace[}])*/([a-z0-9]|[{]namespace[}])([-a-z0-9.]|[{]namespace[}])*)?$"}
   dedicatedCredentialsSource: ""
-  # Add the DNS name that backups need to the Certificate `etcd-server`, which Cozystack's etcd chart omits, and wait until the members
+  # Add the DNS name that backups need to the Certificate `etcd-server`, which Cozystack omits before v1.8.1, and wait until the members
   # serve it. If disabled, the BackupJob fails with that cause.
   # @required
   mendCertificates: true

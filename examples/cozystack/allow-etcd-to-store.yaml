@@ -1,5 +1,5 @@
-# Lets the Pods of all tenants' etcds reach a store that runs in the cluster. Cozystack's own policies keep a nested
-# tenant from tenant-root's ingress, and every tenant below the root from the Services of tenant-root.
+# Lets the Pods of all tenants' etcds reach a store that runs in the cluster. Cozystack's own policies keep every tenant
+# below the root from the Services of tenant-root. Before v1.8, they also keep a nested tenant from its ingress.
 #
 # The label selects members, snapshot Jobs and the Pods of download checks. A tenant that can create Pods can set it too.
 # Keep only the rule for the endpoint that your BackupClass names. For another store in the cluster, put the namespace,
