@@ -132,6 +132,11 @@ func timelines(events []event, begun float64) map[string]*timeline {
 			l.states = l.states[:n-1]
 			l.at = l.at[:n-1]
 		}
+		// The operator reports a starting first member as unreachable only if its first call times out.
+		if n := len(l.states); n > 0 && state == seedDiscovered && l.states[n-1] == seedUnreachable {
+			l.states = l.states[:n-1]
+			l.at = l.at[:n-1]
+		}
 		if n := len(l.states); n == 0 || l.states[n-1] != state {
 			l.states = append(l.states, state)
 			l.at = append(l.at, moment{e.T, revisionOf(o.GetResourceVersion())})
@@ -139,6 +144,12 @@ func timelines(events []event, begun float64) map[string]*timeline {
 	}
 	return out
 }
+
+// States of an EtcdCluster while its first member starts.
+const (
+	seedUnreachable = "Progressing=True/WaitingForSeed Available=False/ClusterUnreachable"
+	seedDiscovered  = "Progressing=True/WaitingForSeed Available=True/ClusterDiscovered"
+)
 
 // runningJobPod is the state of a Job's Pod while its container runs.
 const runningJobPod = "phase=Running ready"

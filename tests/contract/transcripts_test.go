@@ -73,7 +73,6 @@ func (s *replay) run(ctx context.Context, t *testing.T, c scenario, file string)
 	require.NoError(t, err)
 	// In the recordings, existing objects are listed within the first seconds.
 	recorded := timelines(history, listingTime.Seconds())
-	addStateOfV056(c.transcript, recorded)
 	defer s.faults.Inject(s.ns, etcdoperator.Plan{ReadyBeforePromotion: isReadyBeforePromotion(recorded)})()
 	if c.before != nil {
 		require.NoError(t, c.before(s, ctx))
