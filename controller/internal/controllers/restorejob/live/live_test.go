@@ -8,6 +8,7 @@ import (
 
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
@@ -23,7 +24,7 @@ func TestControlPlaneCreatedAfterTheSnapshotIsNotInTheRestore(t *testing.T) {
 		{nil, false}, {&checkpoint.Findings{Roots: []string{"a", "b"}}, false}, {&checkpoint.Findings{Roots: []string{"a", "c"}}, true},
 		{&checkpoint.Findings{MoreRoots: true}, false},
 	} {
-		require.Equal(t, c.late, notInRestore(&checkpoint.Checkpoint{Findings: c.found}, controlPlane))
+		require.Equal(t, c.late, steps.NotInRestore(&checkpoint.Checkpoint{Findings: c.found}, controlPlane))
 	}
 }
 
