@@ -101,7 +101,7 @@ func (a ownApplication) restoreBesideCozystack() {
 
 	a.mustSucceed(waiting)
 	require.Equal(a.t, []string{"ours", ""}, []string{a.plane.get("note"), a.plane.get("only-theirs")})
-	a.awaitExit(3, "half restored", a.asTenantAdmin("restore", "--to="+during, "--dry-run")...)
+	a.awaitExit(exitFailed, backupsv1alpha1.ReasonBackupHalfRestored, a.asTenantAdmin("restore", "--to="+during, "--dry-run")...)
 	a.awaitProtected()
 }
 
@@ -112,7 +112,7 @@ func (a ownApplication) restoreAfterCozystackFailed() {
 
 	half := a.backUp()
 	a.mustSucceed(half)
-	a.awaitExit(3, "half restored", a.asTenantAdmin("status")...)
+	a.awaitExit(exitFailed, "ControlPlaneDown", a.asTenantAdmin("status")...)
 	require.Regexp(a.t, `(?i)`+half.name+`.*half.restored`, a.runAsTenant("backups", "--etcd="+a.etcdName()))
 
 	output := a.runAsTenant("restore", ours, "--yes")
