@@ -37,7 +37,7 @@ type ownEtcdIncident struct {
 	neighbor       *tenant
 	neighborBefore etcdFootprint
 	// patches are the blocks of the section "Patch the EtcdCluster".
-	patches struct{ downtime, memory, size, version string }
+	patches struct{ downtime, memory, size, quota, version string }
 }
 
 func newOwnEtcdIncident(t *testing.T, members int) *ownEtcdIncident {
@@ -52,8 +52,9 @@ func newOwnEtcdIncident(t *testing.T, members int) *ownEtcdIncident {
 	i.neighborBefore = i.neighbor.footprint()
 
 	blocks := commands(t, incidentsPage, "Patch the EtcdCluster")
-	require.Len(t, blocks, 4)
-	i.patches.downtime, i.patches.memory, i.patches.size, i.patches.version = blocks[0], blocks[1], blocks[2], blocks[3]
+	require.Len(t, blocks, 5)
+	i.patches.downtime, i.patches.memory = blocks[0], blocks[1]
+	i.patches.size, i.patches.quota, i.patches.version = blocks[2], blocks[3], blocks[4]
 	return i
 }
 
@@ -159,8 +160,10 @@ func testOwnEtcdWithAFullDatabase(t *testing.T) {
 	i.fillWithRevisions()
 	i.newPlugin().awaitExit(exitFailed, "#an-applications-own-etcd", "status", "--etcd="+i.etcdName())
 
-	sh.paste(i.patches.memory, i.patches.size)
-	approval := i.approval(opsv1alpha1.VolumeExpansion, opsv1alpha1.VerticalScaling, opsv1alpha1.Reconfigure)
+	sh.paste(i.patches.size)
+	sh.paste(i.approval(opsv1alpha1.VolumeExpansion).blocks...)
+	sh.paste(i.patches.memory, i.patches.quota)
+	approval := i.approval(opsv1alpha1.VerticalScaling, opsv1alpha1.Reconfigure)
 	approval.symptom, approval.repaired = "0 of 1 voters are ready", i.intactWithMoreMemory
 	sh.follow(approval)
 
