@@ -104,6 +104,8 @@ func testRunbookForALostCluster(t *testing.T) {
 	})
 	sh.saveKey(tn.credentials())
 	sh.input = "recover\n"
+	// A cluster may have several classes, as Cozystack has.
+	sh.replacements = append(sh.replacements, "--identity", "--class "+setting("BACKUP_CLASS", "etcd-s3")+" --identity")
 	_, applyMirror := preparationCommands(t)
 	storeKey, runRecover := recoveryCommands(t)
 	output := sh.follow(runbook{
