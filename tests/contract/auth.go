@@ -274,9 +274,13 @@ func restoredAuthNeedsCertificate(ctx context.Context, l *fixture) error {
 	if err != nil {
 		return err
 	}
-	return l.consistently(ctx, "an undiscovered cluster", func() error {
+	unreachable := func() error {
 		return l.condition(ctx, c, etcdv1alpha2.ConditionAvailable, etcdv1alpha2.ReasonClusterUnreachable)
-	})
+	}
+	if err := l.until(ctx, "the operator's first attempt", unreachable); err != nil {
+		return err
+	}
+	return l.consistently(ctx, "an undiscovered cluster", unreachable)
 }
 
 func restoredAuthKeepsPassword(ctx context.Context, l *fixture) error {

@@ -91,7 +91,8 @@ func imageOfVersion(ctx context.Context, l *fixture) error {
 			return fmt.Errorf("%d Pods: %w", len(pods), err)
 		}
 		state := pods[0].Status.ContainerStatuses[0].State
-		if state.Waiting == nil || !slices.Contains([]string{"ErrImagePull", "ImagePullBackOff"}, state.Waiting.Reason) {
+		pullErrors := []string{"ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull"}
+		if state.Waiting == nil || !slices.Contains(pullErrors, state.Waiting.Reason) {
 			return fmt.Errorf("container state %s", describe(state))
 		}
 		return nil
