@@ -141,7 +141,7 @@ func NewSnapshot(r SnapshotRequest) (*etcdv1alpha2.EtcdSnapshot, error) {
 	}
 
 	location := r.Destination.Location()
-	// The operator refuses this together with CAs. Whoever submits the snapshot chooses between the two.
+	// The operator refuses this together with CAs. The caller chooses between the two.
 	location.InsecureSkipTLSVerify = r.Destination.TLS.SkipVerify
 	return &etcdv1alpha2.EtcdSnapshot{
 		Name:        SnapshotName(r.Job),

@@ -98,7 +98,8 @@ func (s *schemaWipes) observe(revision changelog.Revision, path []byte) {
 	r := &s.last
 	switch {
 	case r.continuesWith(revision, path):
-		r.Certain = r.Certain || string(path) == adminRoleKey && r.keys >= minKeysBeforeAdminRole
+		provesRewrite := string(path) == adminRoleKey && r.keys >= minKeysBeforeAdminRole
+		r.Certain = r.Certain || provesRewrite
 		r.keys++
 		r.lastKey = append(r.lastKey[:0], path...)
 		r.lastAt = revision.Received

@@ -39,7 +39,7 @@ func (c *collector) addOwnEtcd(ctx context.Context, env *command.Env, source fle
 		statusCommand: r.Command("status", "--etcd="+name),
 	}
 
-	// The application's advice to take a Backup or to create a Plan mends the etcd too.
+	// The application's advice to take a Backup or to create a Plan repairs the etcd too.
 	r.Attention = slices.DeleteFunc(r.Attention, func(p protectionv1alpha1.Problem) bool {
 		lacksBackups := app.Protection == protectionv1alpha1.NoBackup || app.Protection == protectionv1alpha1.NoPlan
 		return lacksBackups && p.Reason == string(app.Protection)

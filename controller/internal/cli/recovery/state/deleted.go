@@ -78,7 +78,7 @@ func (r Reader) advanceToDeletion(ctx context.Context, s *State, cp backupstrate
 	isPastEnd := func(revision changelog.Revision) bool { return next != nil && !revision.Received.Before(goneBy) }
 
 	var found *changelogstate.Deletion
-	// Only later revisions tell a deletion from a restore's wipe. So the first reading goes on until they do, and if
+	// Only later revisions tell a deletion from a restore's wipe. So the first reading continues until they do, and if
 	// there is a deletion, a second one stops before it.
 	readToDeletion := func(attempt *State) logReading {
 		wipes := &changelogstate.Wipes{}

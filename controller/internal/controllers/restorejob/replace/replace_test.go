@@ -54,8 +54,7 @@ func TestCheckFit(t *testing.T) {
 				spec["storage"] = map[string]any{"size": c.size}
 			}
 			c.verified.Minor = "3.6"
-			problem, err := checkFit(&checkpoint.Checkpoint{Cluster: map[string]any{"spec": spec}, Verified: &c.verified, PreviousUID: c.live},
-				[]string{"3.6"})
+			problem, err := checkFit(&checkpoint.Checkpoint{Cluster: map[string]any{"spec": spec}, Verified: &c.verified, PreviousUID: c.live})
 			require.NoError(t, err)
 			if c.reason == "" {
 				require.Nil(t, problem)

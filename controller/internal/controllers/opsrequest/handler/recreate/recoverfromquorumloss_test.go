@@ -26,6 +26,7 @@ func alone(applied uint64) observed.MemberStatus {
 
 func recoveryContext(named string, answers ...observed.MemberStatus) *handler.Context {
 	h := &handler.Context{Replicas: len(answers), Request: &opsv1alpha1.EtcdOpsRequest{Spec: opsv1alpha1.EtcdOpsRequestSpec{Member: named}}}
+	h.Cluster = &etcdv1alpha2.EtcdCluster{}
 	for i, answer := range answers {
 		m := &etcdv1alpha2.EtcdMember{
 			Name: fmt.Sprint("etcd-", i), Status: etcdv1alpha2.EtcdMemberStatus{IsVoter: true},
