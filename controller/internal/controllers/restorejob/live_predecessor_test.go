@@ -83,14 +83,20 @@ func TestTheRefusalOfRemainsForASuccessorBeginsWithTheEarlierState(t *testing.T)
 		return job.Status.Message
 	}
 
-	require.Regexp(t, `deleted after 2027-01-15T07:59:59.999Z: .*\. The keys below /a_kube/ are only`,
-		refusal(`,"recoveryTime":"latest"`), "the time comes first")
-
 	earlier := r.backup("good")
 	earlier.ObjectMeta = metav1.ObjectMeta{Name: "earlier", Labels: earlier.Labels, Annotations: earlier.Annotations}
 	earlier.Spec.TakenAt = metav1.NewTime(earlier.Spec.TakenAt.Add(-time.Hour))
-	earlier.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes] = backupstrategy.EncodeControlPlanes(
+	predecessor := backupstrategy.EncodeControlPlanes(
 		[]backupstrategy.ManifestControlPlane{{Namespace: ns, Name: "kube", UID: "predecessor", DataStoreSchema: "a_kube"}})
+	earlier.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes] = predecessor
 	r.create(earlier)
 	require.Contains(t, refusal(""), `Backup "earlier" of`, "the Backup that lists the successor has only the remains")
+
+	// A base is older than the deletion in its log, so it lists the predecessor.
+	require.NoError(t, r.admin.Delete(t.Context(), earlier))
+	base := r.backup("good")
+	base.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes] = predecessor
+	require.NoError(t, r.admin.Update(t.Context(), base))
+	require.Regexp(t, `deleted after 2027-01-15T07:59:59.999Z: .*\. The keys below /a_kube/ are only`,
+		refusal(`,"recoveryTime":"latest"`), "the time comes first")
 }
