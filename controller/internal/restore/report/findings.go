@@ -76,7 +76,7 @@ func countByLargestPrefixes(change database.Change) *checkpoint.KeyCounts {
 			counts.Unlisted += keys
 			continue
 		}
-		counts.Prefixes = append(counts.Prefixes, checkpoint.PrefixCount{Prefix: printable(prefix), Keys: keys})
+		counts.Prefixes = append(counts.Prefixes, checkpoint.PrefixCount{Prefix: Printable(prefix), Keys: keys})
 	}
 
 	largestFirst := func(a, b checkpoint.PrefixCount) int {
@@ -93,7 +93,7 @@ func countByLargestPrefixes(change database.Change) *checkpoint.KeyCounts {
 	return counts
 }
 
-// printable escapes and truncates a part of a key, which may hold any bytes.
-func printable(s string) string {
+// Printable escapes and truncates a part of a key, which may hold any bytes.
+func Printable(s string) string {
 	return text.Truncate(text.Escape(s), maxName+len("…"))
 }

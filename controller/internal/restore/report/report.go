@@ -1,11 +1,6 @@
 // Package report builds the report of a RestoreJob, which describes what the restore changes, as JSON and as text.
 // A report is limited in size, so that it fits into a ConfigMap. It holds key prefixes, the names of Nodes and of
 // some deleted objects, and the needs of a partial restore, but no other keys and no values.
-//
-// The package also decides which control planes a restore may touch: see Survey.
-//
-// A root is the first path segment of a key, so the keys of one control plane have the prefix /ROOT/. Kamaji calls it
-// the schema. A predecessor is a deleted control plane, and its successor is the one that was created in its place.
 package report
 
 import (
@@ -175,7 +170,7 @@ type Names struct {
 func (n *Names) Add(name string) {
 	n.Count++
 	if len(n.Names) < maxList {
-		n.Names = append(n.Names, printable(name))
+		n.Names = append(n.Names, Printable(name))
 	}
 }
 
@@ -221,7 +216,6 @@ type Downtime struct {
 
 // A ConfigMap in a tenant's namespace is never modified if its owner has another UID.
 // +kubebuilder:rbac:groups="",resources=configmaps,verbs=get;create;patch
-// +kubebuilder:rbac:groups=kamaji.clastix.io,resources=datastores;tenantcontrolplanes,verbs=list
 
 const reportSuffix = "-report"
 

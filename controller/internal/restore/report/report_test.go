@@ -8,67 +8,14 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
-	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
 var taken = time.Unix(1_800_000_000, 0)
-
-func tenantControlPlane(ns, name string, created time.Time,
-	change func(*kamajiv1alpha1.TenantControlPlane)) kamajiv1alpha1.TenantControlPlane {
-	p := kamajiv1alpha1.TenantControlPlane{
-		Namespace:         ns,
-		Name:              name,
-		CreationTimestamp: metav1.NewTime(created)}
-	change(&p)
-	return p
-}
-
-// Every kind of reference to a DataStore counts. The snapshot's keys and a control plane's age decide what happens to it.
-func TestControlPlanesAreClassified(t *testing.T) {
-	old := taken.Add(-time.Hour)
-	young := taken.Add(time.Hour)
-	bySpec := func(p *kamajiv1alpha1.TenantControlPlane) { p.Spec.DataStore = "ds" }
-	all := []kamajiv1alpha1.TenantControlPlane{
-		tenantControlPlane("a", "kept", old, bySpec),
-		tenantControlPlane("a", "by-status", old, func(p *kamajiv1alpha1.TenantControlPlane) { p.Status.Storage.DataStoreName = "ds" }),
-		tenantControlPlane("a", "by-override", old, func(p *kamajiv1alpha1.TenantControlPlane) {
-			p.Spec.DataStore = "other"
-			p.Spec.DataStoreOverrides = []kamajiv1alpha1.DataStoreOverride{{Resource: "/events", DataStore: "ds"}}
-		}),
-		tenantControlPlane("b", "own-schema", old, func(p *kamajiv1alpha1.TenantControlPlane) {
-			p.Spec.DataStore = "ds"
-			p.Spec.DataStoreSchema = "mine"
-		}),
-		tenantControlPlane("b", "reported", old, func(p *kamajiv1alpha1.TenantControlPlane) {
-			p.Spec.DataStore = "ds"
-			p.Spec.DataStoreSchema = "wrong"
-			p.Status.Storage.Setup.Schema = "right"
-		}),
-		tenantControlPlane("b", "young", young, bySpec),
-		tenantControlPlane("b", "again", young, bySpec),
-		tenantControlPlane("c", "elsewhere", young, func(p *kamajiv1alpha1.TenantControlPlane) { p.Spec.DataStore = "other" }),
-	}
-	f := &checkpoint.Findings{Roots: []string{"a_by_override", "a_by_status", "a_kept", "b_again", "gone_1", "mine", "right"}}
-	cp := &checkpoint.Checkpoint{TakenAt: metav1.NewTime(taken)}
-	c := NewSurvey(cp, f, []string{"ds"}, all).ControlPlanes()
-	require.Equal(t, 7, c.Affected.Count)
-	require.Equal(t, []string{"b/young"}, c.Lost.Names)
-	require.Equal(t, []string{"b/again"}, c.Replaced.Names)
-	require.Equal(t, []string{"gone_1"}, c.Deleted.Names)
-	require.Zero(t, c.Unknown.Count)
-
-	f.MoreRoots = true
-	c = NewSurvey(cp, f, []string{"ds"}, all).ControlPlanes()
-	require.Equal(t, []string{"b/young"}, c.Unknown.Names)
-	require.Zero(t, c.Lost.Count, "a control plane that may be unlisted is not reported as lost")
-	require.Zero(t, NewSurvey(cp, f, nil, nil).ControlPlanes().Deleted.Count, "without a DataStore the keys have no known owner")
-}
 
 func TestFindingsAreBounded(t *testing.T) {
 	facts := database.Facts{
@@ -104,7 +51,7 @@ func TestTheLargestReportFits(t *testing.T) {
 	long := strings.Repeat("n", 253)
 	r := Report{RestoreJob: long, Deleted: &checkpoint.KeyCounts{}, Created: &checkpoint.KeyCounts{}}
 	for i := range 100 {
-		p := checkpoint.PrefixCount{Prefix: printable(fmt.Sprintf("/%d/%s", i, strings.Repeat("\x00", 1000))), Keys: 1}
+		p := checkpoint.PrefixCount{Prefix: Printable(fmt.Sprintf("/%d/%s", i, strings.Repeat("\x00", 1000))), Keys: 1}
 		r.Deleted.Prefixes = append(r.Deleted.Prefixes, p)
 		r.Created.Prefixes = append(r.Created.Prefixes, p)
 	}
@@ -175,4 +122,13 @@ Next:      To do C:
 Next:      To do D:
   restore all objects in namespace shop, from the same Backup
 `)
+}
+
+func TestCountsOfOneAreSingular(t *testing.T) {
+	r := Report{Snapshot: Snapshot{Keys: 1}, Live: Live{Keys: 1}, RevisionDistance: new(int64(1)), Deleted: &checkpoint.KeyCounts{Keys: 1}}
+	text := r.Text()
+	r.Scope = &Scope{Deleted: 1, Created: 1, Updated: 1, Unlisted: 1}
+	text += r.Text()
+	require.NotRegexp(t, `\b1 (keys|revisions|objects|others)`, text)
+	require.Contains(t, text, "1 object to delete, 1 to create, 1 to update")
 }

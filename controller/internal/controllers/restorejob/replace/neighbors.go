@@ -14,9 +14,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/impact"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/joboptions"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
@@ -30,7 +30,7 @@ func checkNeighbors(ctx context.Context, rc *steps.Context) error {
 	if !cp.Guards.Neighbors || rc.Cluster == nil {
 		return nil
 	}
-	survey, surveyErr := report.ReadSurvey(ctx, rc.Finder(), cp, cp.Findings)
+	survey, surveyErr := impact.ReadSurvey(ctx, rc.Finder(), cp, cp.Findings)
 	var atRisk map[string]string
 	if surveyErr == nil {
 		rc.Refuse((*observed.Problem)(survey.Refusal()))

@@ -18,9 +18,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/impact"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/joboptions"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -136,7 +136,7 @@ func purge(ctx context.Context, rc *steps.Context) error {
 // itself checks that no API server has started there since the restore.
 func purgePrefix(ctx context.Context, rc *steps.Context, deleted checkpoint.DeletedControlPlane) error {
 	cp := rc.Checkpoint
-	survey, err := report.ReadSurvey(ctx, rc.Finder(), cp, cp.Findings)
+	survey, err := impact.ReadSurvey(ctx, rc.Finder(), cp, cp.Findings)
 	if err != nil {
 		return err
 	}

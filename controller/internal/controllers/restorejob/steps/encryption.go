@@ -10,7 +10,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/impact"
 )
 
 // checkEncryption finds the encryption keys that the snapshot needs, but that the API servers do not have.
@@ -19,14 +19,14 @@ import (
 // it is in the control plane's EncryptionConfiguration. If the configuration cannot be read, a key is known if a value
 // in the running etcd is encrypted with it. member names the etcd member to read these values from.
 func (r Reviewer) checkEncryption(
-	ctx context.Context, survey report.Survey, facts database.Facts, member string,
-) report.Encryption {
+	ctx context.Context, survey impact.Survey, facts database.Facts, member string,
+) impact.Encryption {
 	ctx, cancel := context.WithTimeout(ctx, ListTimeout)
 	defer cancel()
 	live := &liveValues{Reviewer: r, member: member}
 	defer live.close()
 
-	var result report.Encryption
+	var result impact.Encryption
 	controlPlaneByRoot := survey.Users()
 	for _, root := range slices.Sorted(maps.Keys(facts.Encryption)) {
 		if !survey.Writes(root) {

@@ -14,6 +14,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/clusterspec"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/impact"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
@@ -90,7 +91,7 @@ func (rc *Context) buildReport(ctx context.Context) (report.Report, error) {
 
 // addControlPlanes lists the control planes by what the restore does to them. A failed read is noted in the report.
 func (rc *Context) addControlPlanes(ctx context.Context, content *report.Report) {
-	survey, err := report.ReadSurvey(ctx, rc.Finder(), rc.Checkpoint, rc.Checkpoint.Findings)
+	survey, err := impact.ReadSurvey(ctx, rc.Finder(), rc.Checkpoint, rc.Checkpoint.Findings)
 	if err != nil {
 		content.ControlPlanes.Error = status.Brief(err.Error())
 		return

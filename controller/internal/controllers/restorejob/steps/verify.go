@@ -15,6 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/impact"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
@@ -66,7 +67,7 @@ const ListTimeout = 3 * time.Minute
 // Reviewer compares a verified snapshot with the current control planes. It runs in the background, on a copy of the
 // checkpoint.
 //
-// Each comparison starts with a report.Survey. The survey lists Kamaji's TenantControlPlanes through the Finder, and
+// Each comparison starts with an impact.Survey. The survey lists Kamaji's TenantControlPlanes through the Finder, and
 // matches each of them with its key prefix in the snapshot.
 type Reviewer struct {
 	*Tools
@@ -88,7 +89,7 @@ func (r Reviewer) Exceptions(ctx context.Context, facts database.Facts) (keysync
 	var noLiveKeys report.Live
 	snapshotFindings := report.NewFindings(facts, noLiveKeys)
 
-	survey, err := report.ReadSurvey(ctx, r.Finder(), &r.Checkpoint, snapshotFindings)
+	survey, err := impact.ReadSurvey(ctx, r.Finder(), &r.Checkpoint, snapshotFindings)
 	if err != nil {
 		return keysync.Exceptions{}, err
 	}
@@ -98,7 +99,7 @@ func (r Reviewer) Exceptions(ctx context.Context, facts database.Facts) (keysync
 // Review checks the control planes and their encryption keys against the snapshot, and adds its warnings and any
 // refusal to the findings.
 func (r Reviewer) Review(ctx context.Context, facts database.Facts, found *checkpoint.Findings) error {
-	survey, err := report.ReadSurvey(ctx, r.Finder(), &r.Checkpoint, found)
+	survey, err := impact.ReadSurvey(ctx, r.Finder(), &r.Checkpoint, found)
 	if err != nil {
 		// Only this review finds the deleted control planes. The authentication setting is known only with a quorum.
 		guardsNeighbors := r.Checkpoint.Guards.Neighbors && found.LiveAuth != nil
@@ -136,7 +137,7 @@ func (rc *Context) CheckReview(ctx context.Context) (*observed.Problem, error) {
 
 	// A live restore repeats the review until its first write, because a control plane may be recreated or start to
 	// migrate while the safety snapshot is taken.
-	survey, err := report.ReadSurvey(ctx, rc.Finder(), rc.Checkpoint, found)
+	survey, err := impact.ReadSurvey(ctx, rc.Finder(), rc.Checkpoint, found)
 	if err != nil {
 		return nil, err
 	}
@@ -169,7 +170,7 @@ func (rc *Context) effectiveRefusal(ctx context.Context, refusal *observed.Probl
 }
 
 // controlPlanesChanged reports whether the findings of the review no longer fit the current control planes.
-func controlPlanesChanged(found *checkpoint.Findings, current report.Survey) bool {
+func controlPlanesChanged(found *checkpoint.Findings, current impact.Survey) bool {
 	currentUID := current.NamedUID() // This is the control plane in spec.options.controlPlane, if any.
 	bothUIDsKnown := currentUID != "" && found.ControlPlaneUID != ""
 	if bothUIDsKnown && currentUID != found.ControlPlaneUID {

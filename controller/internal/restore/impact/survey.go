@@ -1,4 +1,9 @@
-package report
+// Package impact decides what a restore may do to each control plane: whose keys it writes, skips or deletes, and for
+// whose sake it is refused. Package report only describes the result.
+//
+// A root is the first path segment of a key, so the keys of one control plane have the prefix /ROOT/. Kamaji calls it
+// the schema. A predecessor is a deleted control plane, and its successor is the one that was created in its place.
+package impact
 
 import (
 	"cmp"
@@ -9,7 +14,10 @@ import (
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 )
+
+// +kubebuilder:rbac:groups=kamaji.clastix.io,resources=datastores;tenantcontrolplanes,verbs=list
 
 // defaultRoot is the default root of an API server that Kamaji does not run.
 const defaultRoot = "registry"
@@ -258,8 +266,8 @@ func (s Survey) NameOf(root string) string {
 }
 
 // ControlPlanes returns the report's lists of control planes.
-func (s Survey) ControlPlanes() ControlPlanes {
-	lists := ControlPlanes{DataStores: s.dataStores}
+func (s Survey) ControlPlanes() report.ControlPlanes {
+	lists := report.ControlPlanes{DataStores: s.dataStores}
 	for _, plane := range s.controlPlanes {
 		s.listByEffect(&lists, plane)
 		listByState(&lists, plane)
@@ -271,7 +279,7 @@ func (s Survey) ControlPlanes() ControlPlanes {
 }
 
 // listByEffect adds a control plane to the lists that say what the restore does to it.
-func (s Survey) listByEffect(lists *ControlPlanes, plane controlPlane) {
+func (s Survey) listByEffect(lists *report.ControlPlanes, plane controlPlane) {
 	replacesEtcd := !s.cp.Live()
 	restored := s.restores(plane)
 
@@ -288,7 +296,7 @@ func (s Survey) listByEffect(lists *ControlPlanes, plane controlPlane) {
 }
 
 // listByState adds a control plane to the lists that say how it relates to the snapshot.
-func listByState(lists *ControlPlanes, plane controlPlane) {
+func listByState(lists *report.ControlPlanes, plane controlPlane) {
 	switch plane.state {
 	case stateRecreated:
 		lists.Replaced.Add(plane.name())
@@ -307,7 +315,7 @@ func listByState(lists *ControlPlanes, plane controlPlane) {
 }
 
 // listByVersion lists a control plane unless it is known to run the same Kubernetes version as at the backup.
-func listByVersion(lists *ControlPlanes, plane controlPlane) {
+func listByVersion(lists *report.ControlPlanes, plane controlPlane) {
 	if plane.atBackup.Version == "" {
 		lists.VersionUnknown.Add(plane.name())
 		return

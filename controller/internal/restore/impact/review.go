@@ -1,4 +1,4 @@
-package report
+package impact
 
 import (
 	"cmp"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
@@ -88,7 +89,7 @@ func (s Survey) Review(facts database.Facts) checkpoint.Review {
 }
 
 // warnAbout adds a warning to a review, unless there are no names. The format takes the joined names.
-func warnAbout(review *checkpoint.Review, names Names, format string) {
+func warnAbout(review *checkpoint.Review, names report.Names, format string) {
 	if names.Count > 0 {
 		review.Warn(fmt.Sprintf(format, names.Join(maxMessageNames)))
 	}
@@ -121,8 +122,8 @@ func (s Survey) Recreated() []string {
 }
 
 // minorVersionChanges lists the restored control planes whose Kubernetes minor version has changed since the backup.
-func (s Survey) minorVersionChanges() Names {
-	var names Names
+func (s Survey) minorVersionChanges() report.Names {
+	var names report.Names
 	for _, plane := range s.controlPlanes {
 		if !s.isRestoredUser(plane) || plane.atBackup.Version == "" {
 			continue
@@ -195,8 +196,8 @@ func (s Survey) warnAboutUnknownNodes(review *checkpoint.Review) {
 
 // nodeNames turns a list of root/name into names for the report. It leaves out the Nodes of control planes that were
 // deleted or have moved away.
-func (s Survey) nodeNames(nodes []string) Names {
-	var names Names
+func (s Survey) nodeNames(nodes []string) report.Names {
+	var names report.Names
 	for _, rootAndName := range nodes {
 		root, name, _ := strings.Cut(rootAndName, "/")
 		if !s.isAbandonedRoot(root) {

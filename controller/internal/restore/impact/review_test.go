@@ -1,4 +1,4 @@
-package report
+package impact
 
 import (
 	"strings"
@@ -12,6 +12,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 )
 
 // fixture is a Backup of control plane a/kube and of the prefix /app, and the current state of a/kube.
@@ -42,7 +43,7 @@ func newFixture(prefix string, changes ...func(*fixture)) *fixture {
 }
 
 func (s *fixture) survey() Survey {
-	return NewSurvey(&s.cp, NewFindings(s.facts, Live{}), []string{"ds"}, s.now)
+	return NewSurvey(&s.cp, report.NewFindings(s.facts, report.Live{}), []string{"ds"}, s.now)
 }
 
 func TestWhichControlPlanesARestoreMayTouch(t *testing.T) {
@@ -135,7 +136,7 @@ func TestWhichControlPlanesARestoreMayTouch(t *testing.T) {
 func TestAnUpgradeSinceTheBackupIsReported(t *testing.T) {
 	for now, warns := range map[string]bool{"v1.34.0": true, "v1.32.9": true, "v1.33.5": false} {
 		s := newFixture("/a_kube/", func(s *fixture) { s.now[0].Spec.Kubernetes.Version = now })
-		text := Report{ControlPlanes: s.survey().ControlPlanes()}.Text()
+		text := report.Report{ControlPlanes: s.survey().ControlPlanes()}.Text()
 		require.Contains(t, text, "Kubernetes version changed: a/kube (v1.33.1 in the Backup, "+now+" now)")
 		require.Equal(t, warns, len(s.survey().Review(s.facts).Warnings) == 1, now)
 	}
@@ -150,13 +151,4 @@ func TestOtherPrefixesAreNotDeletedControlPlanes(t *testing.T) {
 		s.facts.Kubernetes = []string{"a_kube", "b_gone", "registry"}
 	})
 	require.Equal(t, []string{"b_gone"}, s.survey().ControlPlanes().Deleted.Names)
-}
-
-func TestCountsOfOneAreSingular(t *testing.T) {
-	r := Report{Snapshot: Snapshot{Keys: 1}, Live: Live{Keys: 1}, RevisionDistance: new(int64(1)), Deleted: &checkpoint.KeyCounts{Keys: 1}}
-	text := r.Text()
-	r.Scope = &Scope{Deleted: 1, Created: 1, Updated: 1, Unlisted: 1}
-	text += r.Text()
-	require.NotRegexp(t, `\b1 (keys|revisions|objects|others)`, text)
-	require.Contains(t, text, "1 object to delete, 1 to create, 1 to update")
 }

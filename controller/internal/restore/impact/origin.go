@@ -1,4 +1,4 @@
-package report
+package impact
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 )
 
 // This file checks whose data a single control plane gets. With the option fromPrefix, a restore copies the keys of a
@@ -128,7 +129,7 @@ func (s Survey) checkEncryptionAllowsMove(facts database.Facts) *checkpoint.Refu
 			return refuse(backupsv1alpha1.ReasonPrefixNotMovable,
 				"values that are encrypted with %s can be decrypted only below %s. Delete the control plane, "+
 					"restore its CA and service-account keys again, and create it with spec.dataStoreSchema: %s",
-				printable(key.Name), fromPrefix, rootOf(fromPrefix))
+				report.Printable(key.Name), fromPrefix, rootOf(fromPrefix))
 		}
 	}
 	return nil

@@ -1,4 +1,4 @@
-package report
+package impact
 
 import (
 	"fmt"
@@ -7,10 +7,8 @@ import (
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 )
-
-// A root is the first path segment of a key, so the keys of one control plane have the prefix /ROOT/. If a control
-// plane was deleted and then created again, the deleted one is the predecessor.
 
 // blocker is a reason not to restore a control plane. A live restore of a blocked control plane is refused. A live
 // restore of all control planes skips the blocked ones.
@@ -79,8 +77,8 @@ func (s Survey) isExplicitlyIncluded(plane controlPlane) bool {
 }
 
 // namesWhere lists the control planes that match a condition.
-func (s Survey) namesWhere(matches func(Survey, controlPlane) bool) Names {
-	var names Names
+func (s Survey) namesWhere(matches func(Survey, controlPlane) bool) report.Names {
+	var names report.Names
 	for _, plane := range s.controlPlanes {
 		if matches(s, plane) {
 			names.Add(plane.name())
@@ -90,7 +88,7 @@ func (s Survey) namesWhere(matches func(Survey, controlPlane) bool) Names {
 }
 
 // describe returns the problem and the remedy for some blocked control planes.
-func (b blocker) describe(names Names) string {
+func (b blocker) describe(names report.Names) string {
 	return fmt.Sprintf(b.problem, names.Join(maxMessageNames)) + ". " + b.remedy
 }
 
@@ -138,7 +136,7 @@ func (s Survey) findSkippedPrefixes() []string {
 func (s Survey) skipWarnings() []string {
 	var warnings []string
 	for _, b := range liveBlockers {
-		var skipped Names
+		var skipped report.Names
 		for _, plane := range s.controlPlanes {
 			if !s.Writes(plane.root) && b.applies(s, plane) {
 				skipped.Add(plane.name())

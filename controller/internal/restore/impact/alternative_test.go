@@ -1,4 +1,4 @@
-package report
+package impact
 
 import (
 	"testing"
@@ -7,13 +7,14 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 )
 
 func TestLiveStandsInForAReplaceOnlyIfAllKeysBelongToControlPlanes(t *testing.T) {
 	type input struct {
 		*afterBackup
 		facts database.Facts
-		live  Live
+		live  report.Live
 	}
 	cases := map[string]struct {
 		change func(*input)
@@ -36,7 +37,7 @@ func TestLiveStandsInForAReplaceOnlyIfAllKeysBelongToControlPlanes(t *testing.T)
 		i.facts = database.Facts{Roots: map[string]int64{"a": 1}, Kubernetes: []string{"a", "b"}}
 		i.facts.Difference = &database.Difference{Vanish: database.Change{Prefixes: map[string]int64{"/a/pods": 1}}}
 		c.change(&i)
-		i.findings = *NewFindings(i.facts, i.live)
+		i.findings = *report.NewFindings(i.facts, i.live)
 
 		require.Equal(t, c.want, i.survey().LiveCanStandIn(), name)
 	}

@@ -1,19 +1,20 @@
-package report
+package impact
 
 import (
 	"fmt"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
 // Encryption is the result of checking the snapshot's encryption keys.
 type Encryption struct {
 	// Unknown lists the keys that API servers lack.
-	Unknown Names
+	Unknown report.Names
 	// Unchecked lists the keys that API servers may or may not have, because the check was not possible.
-	Unchecked Names
+	Unchecked report.Names
 }
 
 // AddTo adds the refusal or the warnings to a review. Unknown keys are only a warning if the user has set
