@@ -136,7 +136,7 @@ func NewBackup(r BackupRequest) (*backupsv1alpha1.Backup, error) {
 			}},
 		},
 	}
-	if IsFromFile(backup) {
+	if KindOf(backup) == FromFile {
 		backup.Labels[backupsv1alpha1.LabelFromFile] = "true"
 	}
 	if r.Class != "" {
@@ -144,8 +144,7 @@ func NewBackup(r BackupRequest) (*backupsv1alpha1.Backup, error) {
 	}
 
 	// A control plane is half restored if a restore had written only some of its keys when the snapshot was taken.
-	controlPlanes, _ := ControlPlanesOf(backup)
-	if halfRestored := HalfRestored(controlPlanes); len(halfRestored) > 0 {
+	if halfRestored := ControlPlanesIn(backup).HalfRestored(); len(halfRestored) > 0 {
 		listed := halfRestored[:min(len(halfRestored), maxListedControlPlanes)]
 		backup.Status.Conditions = append(backup.Status.Conditions, metav1.Condition{
 			Type:   backupsv1alpha1.ConditionHalfRestored,

@@ -21,18 +21,9 @@ func OnlyPrefix(b *backupsv1alpha1.Backup) string {
 	return b.Spec.DriverMetadata[backupsv1alpha1.MetadataOnlyPrefix]
 }
 
-// IsOfOneControlPlane reports whether a Backup's snapshot has the keys of only one control plane.
-func IsOfOneControlPlane(b *backupsv1alpha1.Backup) bool { return OnlyPrefix(b) != "" }
-
 // NoLineage is the lineage that a Backup and its manifest record if the snapshot was imported from a file. No etcd has
 // that lineage, because the file may come from any etcd.
 const NoLineage = "none"
-
-// IsFromFile reports whether a Backup was imported from a file with one control plane. Such a Backup is used only where
-// a user names it, and never expires.
-func IsFromFile(b *backupsv1alpha1.Backup) bool {
-	return IsOfOneControlPlane(b) && RecordedLineage(b) == NoLineage
-}
 
 // Covers reports whether a snapshot with this OnlyPrefix has all keys below a prefix. The empty prefix stands for all
 // keys of an etcd.

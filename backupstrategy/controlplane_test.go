@@ -90,7 +90,7 @@ func TestAStoredBackupFromAFileIsRecognizedWithItsManifest(t *testing.T) {
 	require.NoError(t, err)
 	b := &backupsv1alpha1.Backup{}
 	require.NoError(t, yaml.UnmarshalStrict(stored, b))
-	require.True(t, IsFromFile(b))
+	require.Equal(t, FromFile, KindOf(b))
 	require.Contains(t, b.Labels, backupsv1alpha1.LabelFromFile)
 
 	const file = "import-kube-b276b402a1.control-plane"

@@ -2,7 +2,6 @@ package backupstrategy
 
 import (
 	"errors"
-	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -26,12 +25,6 @@ func RoutesKubernetes(class *backupsv1alpha1.BackupClass) (backupsv1alpha1.Backu
 	return entry, IsEtcdStrategy(entry.StrategyRef)
 }
 
-// IsReference reports whether a Backup is of a Kubernetes application. Such a Backup has no snapshot of its own, and
-// only refers to a Backup of the application's etcd.
-func IsReference(b *backupsv1alpha1.Backup) bool {
-	return IsEtcdStrategy(b.Spec.StrategyRef) && IsKubernetesApplication(b.Spec.ApplicationRef)
-}
-
 // kubernetesStrategyKind is the kind of Cozystack's own strategy for Kubernetes applications.
 const kubernetesStrategyKind = "Kubernetes"
 
@@ -41,18 +34,6 @@ func IsOfKubernetesStrategy(b *backupsv1alpha1.Backup) bool {
 	strategy := b.Spec.StrategyRef
 	return InStrategyGroup(strategy) && strategy.Kind == kubernetesStrategyKind &&
 		IsKubernetesApplication(b.Spec.ApplicationRef)
-}
-
-// HoldsSnapshot reports whether a Backup has an etcd snapshot of its own.
-func HoldsSnapshot(b *backupsv1alpha1.Backup) bool {
-	return IsEtcdStrategy(b.Spec.StrategyRef) && !IsReference(b)
-}
-
-// RecordsControlPlane reports whether a Backup lists the TenantControlPlane with this UID. A control plane that was
-// being deleted does not count, because the snapshot may lack its data.
-func RecordsControlPlane(b *backupsv1alpha1.Backup, uid string) bool {
-	listed, _ := ControlPlanesOf(b)
-	return slices.ContainsFunc(listed, func(p ManifestControlPlane) bool { return p.UID == uid && !p.Deleting })
 }
 
 const (

@@ -2,7 +2,6 @@ package backupstrategy
 
 import (
 	"cmp"
-	"encoding/json"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 )
@@ -19,39 +18,4 @@ func RecordedLineage(b *backupsv1alpha1.Backup) string {
 func SafetyFor(b *backupsv1alpha1.Backup) string {
 	return cmp.Or(b.Spec.DriverMetadata[backupsv1alpha1.MetadataSafetyFor],
 		b.Labels[backupsv1alpha1.LabelRestoreJobName])
-}
-
-// ControlPlanesOf returns the control planes that used the etcd when a Backup's snapshot was requested.
-// Recorded is false if the Backup does not list them, which is not the same as an empty list.
-func ControlPlanesOf(b *backupsv1alpha1.Backup) (controlPlanes []ManifestControlPlane, recorded bool) {
-	raw := b.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes]
-	if err := json.Unmarshal([]byte(raw), &controlPlanes); err != nil {
-		return nil, false
-	}
-	return controlPlanes, controlPlanes != nil
-}
-
-// EncodeControlPlanes returns the value of Facts.ControlPlanes. Nil means "not known" and gives the empty string.
-func EncodeControlPlanes(controlPlanes []ManifestControlPlane) string {
-	if controlPlanes == nil {
-		return ""
-	}
-
-	raw, err := json.Marshal(controlPlanes)
-	if err != nil {
-		return ""
-	}
-	return string(raw)
-}
-
-// HalfRestored returns the half-restored control planes, as namespace/name. A control plane is half restored if a
-// restore had written only some of its keys.
-func HalfRestored(controlPlanes []ManifestControlPlane) []string {
-	var names []string
-	for _, p := range controlPlanes {
-		if p.HalfRestored {
-			names = append(names, p.Namespace+"/"+p.Name)
-		}
-	}
-	return names
 }

@@ -47,7 +47,7 @@ type Manifest struct {
 	// ClusterSpec is the EtcdCluster's, without spec.bootstrap.
 	ClusterSpec json.RawMessage `json:"clusterSpec,omitempty"`
 	// ControlPlanes lists the control planes whose data was in etcd.
-	ControlPlanes []ManifestControlPlane `json:"controlPlanes,omitzero"`
+	ControlPlanes ControlPlanes `json:"controlPlanes,omitzero"`
 }
 
 // ManifestObject describes the snapshot. File is relative to the manifest's directory, so the bucket can be moved.
@@ -71,7 +71,7 @@ type ManifestControlPlane struct {
 	Namespace         string `json:"namespace"`
 	Name              string `json:"name"`
 	DataStore         string `json:"dataStore"`
-	DataStoreSchema   string `json:"dataStoreSchema"`
+	DataStoreSchema   Schema `json:"dataStoreSchema"`
 	DataStoreUsername string `json:"dataStoreUsername,omitempty"`
 	// UID and KubernetesVersion may be empty in a stored manifest.
 	UID               string `json:"uid,omitempty"`
@@ -86,9 +86,9 @@ type ManifestControlPlane struct {
 
 // NewManifest describes a Backup whose snapshot has this key. The manifest lists the control planes that the Backup
 // records. The argument controlPlanes is the fallback for a Backup that records none.
-func NewManifest(b *backupsv1alpha1.Backup, key string, controlPlanes []ManifestControlPlane) Manifest {
+func NewManifest(b *backupsv1alpha1.Backup, key string, controlPlanes ControlPlanes) Manifest {
 	facts := FactsOf(b.Spec.DriverMetadata)
-	if own, recorded := ControlPlanesOf(b); recorded {
+	if own := ControlPlanesIn(b); own.Recorded() {
 		controlPlanes = own
 	}
 
@@ -170,7 +170,7 @@ func (m Manifest) Facts() Facts {
 	// In a manifest without a lineage, the list of control planes dates from the verification and not from the
 	// snapshot, so it is not used.
 	if m.Lineage != "" {
-		facts.ControlPlanes = EncodeControlPlanes(m.ControlPlanes)
+		facts.ControlPlanes = m.ControlPlanes.Encode()
 	}
 	return facts
 }

@@ -54,7 +54,7 @@ type Facts struct {
 	ClusterSpec string // JSON, without bootstrap
 	// Lineage is the ID of the cluster's lineage.
 	Lineage string
-	// ControlPlanes is the result of EncodeControlPlanes.
+	// ControlPlanes is the result of ControlPlanes.Encode.
 	ControlPlanes string
 	// SafetyFor names the RestoreJob whose safety snapshot this is.
 	SafetyFor string

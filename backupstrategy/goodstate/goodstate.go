@@ -53,11 +53,11 @@ type State struct {
 	ClusterUID string
 
 	// listed has the manifest's entries for the control planes.
-	listed []backupstrategy.ManifestControlPlane
+	listed backupstrategy.ControlPlanes
 }
 
 // New describes a snapshot from the fields of its manifest.
-func New(name string, at time.Time, safetyFor string, controlPlanes []backupstrategy.ManifestControlPlane) State {
+func New(name string, at time.Time, safetyFor string, controlPlanes backupstrategy.ControlPlanes) State {
 	s := State{Name: name, Time: at, listed: controlPlanes}
 	if controlPlanes != nil {
 		s.ControlPlanes = make(map[string]string, len(controlPlanes))
@@ -67,7 +67,7 @@ func New(name string, at time.Time, safetyFor string, controlPlanes []backupstra
 		if p.Deleting {
 			continue
 		}
-		controlPlane := p.Namespace + "/" + p.Name
+		controlPlane := p.QualifiedName()
 		s.ControlPlanes[controlPlane] = p.UID
 		if p.HalfRestored {
 			s.HalfRestored = append(s.HalfRestored, controlPlane)
@@ -97,10 +97,9 @@ func (s State) hasComplete(controlPlane string) bool {
 
 // OfBackup describes a Backup, under its name.
 func OfBackup(b *backupsv1alpha1.Backup) State {
-	controlPlanes, _ := backupstrategy.ControlPlanesOf(b)
-	state := New(b.Name, b.Spec.TakenAt.Time, backupstrategy.SafetyFor(b), controlPlanes)
+	state := New(b.Name, b.Spec.TakenAt.Time, backupstrategy.SafetyFor(b), backupstrategy.ControlPlanesIn(b))
 	state.ClusterUID = b.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterUID]
-	if backupstrategy.IsOfOneControlPlane(b) {
+	if backupstrategy.KindOf(b).OfOneControlPlane() {
 		state.Flaw = Safety // even if a user has removed the name of its RestoreJob
 	}
 	return state

@@ -15,14 +15,14 @@ import (
 // on returns the state of a day, named after it. A control plane is NAME or NAME:UID, followed by ! if it is being deleted, or by ~ if it
 // is half restored.
 func on(day int, controlPlanes ...string) goodstate.State {
-	listed := []backupstrategy.ManifestControlPlane{}
+	listed := backupstrategy.ControlPlanes{}
 	for _, p := range controlPlanes {
 		name, uid, _ := strings.Cut(strings.TrimRight(p, "!~"), ":")
 		listed = append(listed, backupstrategy.ManifestControlPlane{
 			Namespace:       "t",
 			Name:            name,
 			UID:             uid,
-			DataStoreSchema: name,
+			DataStoreSchema: backupstrategy.Schema(name),
 			Deleting:        strings.Contains(p, "!"),
 			HalfRestored:    strings.Contains(p, "~"),
 		})

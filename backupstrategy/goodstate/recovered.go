@@ -1,6 +1,10 @@
 package goodstate
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+)
 
 // wasRecovered reports whether a control plane got its new UID in a disaster recovery, and not through a deletion.
 // last is the last good state with the old UID, and newer has all states after it, newest first.
@@ -44,11 +48,7 @@ func wasRecovered(controlPlane string, last State, newer []State) bool {
 }
 
 // schemaOf returns the prefix of a control plane's keys in this state, or "" if that is not known.
-func (s State) schemaOf(controlPlane string) string {
-	for _, p := range s.listed {
-		if p.Namespace+"/"+p.Name == controlPlane {
-			return p.DataStoreSchema
-		}
-	}
-	return ""
+func (s State) schemaOf(controlPlane string) backupstrategy.Schema {
+	listed, _ := s.listed.Named(controlPlane)
+	return listed.DataStoreSchema
 }

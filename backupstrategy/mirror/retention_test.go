@@ -82,7 +82,7 @@ func TestRetentionKeepsTheCopyThatARecoveryNeeds(t *testing.T) {
 	identity, err := sealingtest.ClassicKey()
 	require.NoError(t, err)
 	with := func(p ...backupstrategy.ManifestControlPlane) backupstrategy.Manifest {
-		return backupstrategy.Manifest{ControlPlanes: append([]backupstrategy.ManifestControlPlane{}, p...)}
+		return backupstrategy.Manifest{ControlPlanes: append(backupstrategy.ControlPlanes{}, p...)}
 	}
 	kube := backupstrategy.ManifestControlPlane{Name: "kube"}
 	other := backupstrategy.ManifestControlPlane{Name: "other"}

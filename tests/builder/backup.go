@@ -79,10 +79,12 @@ func (b *BackupBuilder) WithDriverMetadata(key, value string) *BackupBuilder {
 // OfControlPlane makes it a safety Backup of one control plane, whose schema and UID are both NAMESPACE_NAME.
 func (b *BackupBuilder) OfControlPlane(namespace, name string) *BackupBuilder {
 	schema := namespace + "_" + name
-	listed := []backupstrategy.ManifestControlPlane{{Namespace: namespace, Name: name, DataStoreSchema: schema, UID: schema}}
+	listed := backupstrategy.ControlPlanes{
+		{Namespace: namespace, Name: name, DataStoreSchema: backupstrategy.Schema(schema), UID: schema},
+	}
 	return b.WithDriverMetadata(backupsv1alpha1.MetadataOnlyPrefix, "/"+schema+"/").
 		WithDriverMetadata(backupsv1alpha1.MetadataSafetyFor, b.backup.Name).
-		WithDriverMetadata(backupsv1alpha1.MetadataControlPlanes, backupstrategy.EncodeControlPlanes(listed))
+		WithDriverMetadata(backupsv1alpha1.MetadataControlPlanes, listed.Encode())
 }
 
 // FromFile is OfControlPlane for a Backup that was imported from a file. It lacks the label of imports, which a user may

@@ -106,7 +106,7 @@ func (tn *tenant) searchFolder(text string) (found []string) {
 func (tn *tenant) folder() (*s3.Store, string) {
 	backups := &backupsv1alpha1.BackupList{}
 	require.NoError(tn.t, tn.List(tn.t.Context(), backups, client.InNamespace(tn.namespace)))
-	i := slices.IndexFunc(backups.Items, func(b backupsv1alpha1.Backup) bool { return !backupstrategy.IsOfOneControlPlane(&b) })
+	i := slices.IndexFunc(backups.Items, func(b backupsv1alpha1.Backup) bool { return !backupstrategy.KindOf(&b).OfOneControlPlane() })
 	require.GreaterOrEqual(tn.t, i, 0, "the etcd has no Backup")
 	object, err := backupstrategy.RestoreSource(&backups.Items[i])
 	require.NoError(tn.t, err)

@@ -415,7 +415,7 @@ func loseObject(r *run, t *tenant) {
 func (r *run) backups(t *tenant) []backupsv1alpha1.Backup {
 	list := &backupsv1alpha1.BackupList{}
 	r.must(t.Client.List(r.ctx, list, client.InNamespace(t.Namespace)))
-	return slices.DeleteFunc(list.Items, func(b backupsv1alpha1.Backup) bool { return backupstrategy.IsReference(&b) })
+	return slices.DeleteFunc(list.Items, func(b backupsv1alpha1.Backup) bool { return backupstrategy.KindOf(&b).IsReference() })
 }
 
 // storedKey returns the key in the URI s3://BUCKET/KEY of a Backup.

@@ -25,7 +25,7 @@ func (a *auditFacts) add(backup *backupsv1alpha1.Backup, usable *protectionv1alp
 	if test != nil && (a.lastTestRestore == nil || isLaterTest(test, a.lastTestRestore)) {
 		a.lastTestRestore = test
 	}
-	if backupstrategy.SafetyFor(backup) == "" {
+	if !backupstrategy.KindOf(backup).IsSafety() {
 		a.lastGood = newerBackup(a.lastGood, usable)
 	}
 
@@ -33,7 +33,7 @@ func (a *auditFacts) add(backup *backupsv1alpha1.Backup, usable *protectionv1alp
 	if sealed.Type == "" || !isNewerBackup(usable, a.lastWithKeysChecked) {
 		return
 	}
-	if controlPlanes, _ := backupstrategy.ControlPlanesOf(backup); len(controlPlanes) > 0 {
+	if len(backupstrategy.ControlPlanesIn(backup)) > 0 {
 		a.keysSealed = sealed
 		a.lastWithKeysChecked = usable
 	}

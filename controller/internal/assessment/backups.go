@@ -189,7 +189,7 @@ func (l *loader) applyBackups(cache *BackupCache) {
 
 // add includes a Backup in the summary. cluster is the etcd's running cluster, or nil.
 func (s *backupSummary) add(backup *backupsv1alpha1.Backup, cluster *unstructured.Unstructured) {
-	if backupstrategy.IsOfOneControlPlane(backup) {
+	if backupstrategy.KindOf(backup).OfOneControlPlane() {
 		return // It says nothing about the protection of the etcd.
 	}
 	if base, offered := offeredBase(backup); offered {

@@ -55,9 +55,8 @@ func (l *lineages) add(backup *backupsv1alpha1.Backup, cluster *unstructured.Uns
 
 	// A safety snapshot holds data that a user decided to replace. Likewise, a user who imported several lineages and
 	// restored one of them has decided against the others.
-	isSafetySnapshot := backupstrategy.SafetyFor(backup) != ""
 	importedButNotChosen := restored && backupsv1alpha1.IsImported(backup)
-	if isSafetySnapshot || importedButNotChosen {
+	if backupstrategy.KindOf(backup).IsSafety() || importedButNotChosen {
 		return
 	}
 	if !deletionmark.IsUsable(backup) {

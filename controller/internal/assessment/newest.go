@@ -52,7 +52,7 @@ func (all newestStates) add(backup *backupsv1alpha1.Backup, lineage string) {
 		n.bases = append(n.bases, base)
 	}
 
-	flawed := backupstrategy.SafetyFor(backup) != "" || isOnlyHalfRestored(backup)
+	flawed := backupstrategy.KindOf(backup).IsSafety() || isOnlyHalfRestored(backup)
 	described := &protectionv1alpha1.Backup{Name: backup.Name, TakenAt: backup.Spec.TakenAt}
 	if !flawed && isNewerBackup(described, n.snapshot) {
 		n.snapshot = described

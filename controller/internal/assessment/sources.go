@@ -33,11 +33,11 @@ func placementOf(etcd string, tcp *kamajiv1alpha1.TenantControlPlane) placement 
 // placementsIn returns the control planes whose data a Backup holds. The value for each says whether the control plane
 // can be restored from that Backup.
 func placementsIn(backup *backupsv1alpha1.Backup) map[placement]bool {
-	if !backupstrategy.HoldsSnapshot(backup) || backupstrategy.IsFromFile(backup) {
+	if kind := backupstrategy.KindOf(backup); !kind.HoldsSnapshot() || kind == backupstrategy.FromFile {
 		return nil
 	}
 
-	recorded, _ := backupstrategy.ControlPlanesOf(backup)
+	recorded := backupstrategy.ControlPlanesIn(backup)
 	restorable := make(map[placement]bool, len(recorded))
 	for _, plane := range recorded {
 		if plane.Deleting {
@@ -156,10 +156,7 @@ func IndexSources(eachBackup func(visit func(*backupsv1alpha1.Backup)) error) (*
 
 // isRegularBackup reports whether a Backup holds a usable snapshot of the whole etcd that is not a safety snapshot.
 func isRegularBackup(backup *backupsv1alpha1.Backup) bool {
-	return backupstrategy.HoldsSnapshot(backup) &&
-		!backupstrategy.IsOfOneControlPlane(backup) &&
-		deletionmark.IsUsable(backup) &&
-		backupstrategy.SafetyFor(backup) == ""
+	return backupstrategy.KindOf(backup) == backupstrategy.Regular && deletionmark.IsUsable(backup)
 }
 
 // add makes a Backup a source of each control plane whose data it holds.
@@ -190,8 +187,7 @@ func (s *Sources) add(backup *backupsv1alpha1.Backup, restorable bool) {
 	}
 
 	isNewest := s.NewestGood == nil || !backup.Spec.TakenAt.Time.Before(s.NewestGood.TakenAt)
-	isSafetySnapshot := backupstrategy.SafetyFor(backup) != ""
-	if isNewest && !isSafetySnapshot {
+	if isNewest && !backupstrategy.KindOf(backup).IsSafety() {
 		s.NewestGood = new(DescribeSource(backup))
 	}
 }

@@ -31,8 +31,9 @@ func hostOf(namespace, customer string) *fleettest.Tenant {
 	controlPlane := &kamajiv1alpha1.TenantControlPlane{Namespace: customer, Name: "prod"}
 	controlPlane.Spec.DataStore = store.Name
 	host.Others = append(host.Others, store, controlPlane)
-	host.Backup.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes] = backupstrategy.EncodeControlPlanes(
-		[]backupstrategy.ManifestControlPlane{{Namespace: customer, Name: "prod", DataStoreSchema: customer + "_prod"}})
+	host.Backup.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes] = backupstrategy.ControlPlanes{
+		{Namespace: customer, Name: "prod", DataStoreSchema: backupstrategy.Schema(customer + "_prod")},
+	}.Encode()
 	return host
 }
 

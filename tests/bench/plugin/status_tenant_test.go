@@ -75,9 +75,9 @@ func createModelTenant(b *testing.B, c client.Client) []client.Object {
 			Facts: backupstrategy.Facts{
 				Version: "3.6.11", ClusterID: "1f", ClusterUID: string(cluster.UID), Lineage: string(cluster.UID), Revision: "1234567",
 				ClusterSpec: string(spec),
-				ControlPlanes: backupstrategy.EncodeControlPlanes([]backupstrategy.ManifestControlPlane{
+				ControlPlanes: backupstrategy.ControlPlanes{
 					{Namespace: modelNamespace, Name: "kube", DataStore: modelNamespace, DataStoreSchema: "kube", KubernetesVersion: "v1.34.0"},
-				}),
+				}.Encode(),
 			},
 		})
 		require.NoError(b, err)

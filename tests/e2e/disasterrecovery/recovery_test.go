@@ -61,7 +61,7 @@ func TestTenantsAreRecoveredFromTheBucket(t *testing.T) {
 	var found struct {
 		Items []struct {
 			Namespace, Backup, Outcome string
-			ControlPlanes              []backupstrategy.ManifestControlPlane
+			ControlPlanes              backupstrategy.ControlPlanes
 		}
 	}
 	report := importBackups(t, now, "--write-keys", "--share-credentials", "--json", "--identity="+identity)
@@ -73,7 +73,7 @@ func TestTenantsAreRecoveredFromTheBucket(t *testing.T) {
 		one.backup = item.Backup
 		if i < 2 { // without a manifest, the schema is derived from the keys in etcd
 			require.Len(t, item.ControlPlanes, 1)
-			one.schema = item.ControlPlanes[0].DataStoreSchema
+			one.schema = string(item.ControlPlanes[0].DataStoreSchema)
 		}
 	}
 	forEach(t, tenants, func(ctx context.Context, one *tenant) error { return one.restore(ctx, now) })

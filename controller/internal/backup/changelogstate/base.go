@@ -153,7 +153,7 @@ func Undecided(backup metav1.Object, now time.Time) bool {
 // IsCandidate reports whether a new Backup may belong to one of the logs, so that its revision is worth reading.
 func (s State) IsCandidate(backup *backupsv1alpha1.Backup) bool {
 	planEnablesLog := backup.Spec.PlanRef != nil && slices.Contains(s.Ledger.Plans, backup.Spec.PlanRef.Name)
-	if !planEnablesLog || backupsv1alpha1.IsImported(backup) || backupstrategy.IsOfOneControlPlane(backup) {
+	if !planEnablesLog || backupsv1alpha1.IsImported(backup) || backupstrategy.KindOf(backup).OfOneControlPlane() {
 		return false
 	}
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"time"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 )
 
@@ -16,8 +17,7 @@ const SystemNamespaceKey = "/namespaces/kube-system"
 // A deletion is final, unless a later snapshot lists the control plane intact. The API server outlives its data by
 // some seconds, and writes kube-system again, so later writes prove nothing.
 type Deletion struct {
-	// Schema is the prefix of the control plane's keys, without slashes.
-	Schema   string
+	Schema   backupstrategy.Schema
 	Revision int64
 	// At is when the writer received the deletion.
 	At time.Time
@@ -45,7 +45,7 @@ func DeletionsIn(revision changelog.Revision) []Deletion {
 			continue
 		}
 		deletions = append(deletions, Deletion{
-			Schema:   string(schema),
+			Schema:   backupstrategy.Schema(schema),
 			Revision: revision.Number,
 			At:       revision.Received,
 			Before:   earliestTimeOf(revision).Add(-time.Millisecond),

@@ -7,6 +7,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
 )
@@ -30,7 +31,7 @@ const (
 // Wipes follows the wipes in a change log, and tells restores from deletions. The zero value is ready to use.
 type Wipes struct {
 	lastRevision int64
-	bySchema     map[string]*schemaWipes
+	bySchema     map[backupstrategy.Schema]*schemaWipes
 }
 
 type schemaWipes struct {
@@ -59,18 +60,18 @@ type Rewrite struct {
 // Observe records the next revision. If a log is read again from its base, Wipes starts again too.
 func (w *Wipes) Observe(revision changelog.Revision) {
 	if w.bySchema == nil || revision.Number <= w.lastRevision {
-		w.bySchema = map[string]*schemaWipes{}
+		w.bySchema = map[backupstrategy.Schema]*schemaWipes{}
 	}
 	w.lastRevision = revision.Number
 
 	deletions := DeletionsIn(revision)
 	for _, event := range revision.Events {
 		schema, path := SplitKey(event.Key)
-		wipes := w.bySchema[string(schema)]
+		wipes := w.bySchema[backupstrategy.Schema(schema)]
 		if wipes == nil || wipes.last.ended {
 			continue
 		}
-		isWiped := slices.ContainsFunc(deletions, func(d Deletion) bool { return d.Schema == string(schema) })
+		isWiped := slices.ContainsFunc(deletions, func(d Deletion) bool { return d.Schema == backupstrategy.Schema(schema) })
 		if !isWiped {
 			wipes.observe(revision, path)
 		}
@@ -159,7 +160,7 @@ func (r *Rewrite) Period(controlPlane string, finished bool) lock.LiveWrite {
 
 // Deletions returns the deletions of a control plane's data, oldest first. They include the wipe of a restore that has
 // not finished, because the last complete state is the one before that wipe.
-func (w *Wipes) Deletions(schema string) []Deletion {
+func (w *Wipes) Deletions(schema backupstrategy.Schema) []Deletion {
 	if wipes := w.bySchema[schema]; wipes != nil {
 		return wipes.deletions
 	}
@@ -167,7 +168,7 @@ func (w *Wipes) Deletions(schema string) []Deletion {
 }
 
 // Rewrite returns what has followed the last wipe of a control plane, or nil if no restore can have made that wipe.
-func (w *Wipes) Rewrite(schema string) *Rewrite {
+func (w *Wipes) Rewrite(schema backupstrategy.Schema) *Rewrite {
 	wipes := w.bySchema[schema]
 	if wipes == nil || wipes.last.ended && !wipes.last.Certain {
 		return nil

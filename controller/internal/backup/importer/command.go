@@ -7,6 +7,7 @@ import (
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
@@ -131,11 +132,11 @@ func (o *Options) findAndImport(ctx context.Context, inventory *Inventory, imp I
 }
 
 // existingSchemas returns the schema of each TenantControlPlane, by namespace/name.
-func existingSchemas(ctx context.Context, reader client.Reader) map[string]string {
+func existingSchemas(ctx context.Context, reader client.Reader) map[string]backupstrategy.Schema {
 	finder := &kamaji.Finder{Reader: deps.Uncached{Reader: reader}}
 	// A user who may not list them is told how to create them.
 	all, _ := finder.AllControlPlanes(ctx)
-	schemas := map[string]string{}
+	schemas := map[string]backupstrategy.Schema{}
 	for i := range all {
 		schemas[kamaji.QualifiedName(&all[i])] = kamaji.SchemaOf(&all[i])
 	}

@@ -130,7 +130,7 @@ func namesAreValid(m backupstrategy.Manifest) bool {
 		if !validObjectNames(cp.Namespace, cp.Name) {
 			return false
 		}
-		if hasUnsafeChars(cp.DataStore, cp.DataStoreSchema, cp.DataStoreUsername) {
+		if hasUnsafeChars(cp.DataStore, string(cp.DataStoreSchema), cp.DataStoreUsername) {
 			return false
 		}
 	}

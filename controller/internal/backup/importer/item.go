@@ -31,13 +31,13 @@ type Item struct {
 	Key       string `json:"key"`
 	SizeBytes int64  `json:"sizeBytes"`
 	// Manifest means that the following fields come from the manifest instead of the snapshot's content.
-	Manifest      bool                                  `json:"manifest"`
-	Namespace     string                                `json:"namespace,omitempty"`
-	Application   string                                `json:"application,omitempty"`
-	Backup        string                                `json:"backup,omitempty"`
-	TakenAt       time.Time                             `json:"takenAt"`
-	EtcdVersion   string                                `json:"etcdVersion,omitempty"`
-	ControlPlanes []backupstrategy.ManifestControlPlane `json:"controlPlanes,omitempty"`
+	Manifest      bool                         `json:"manifest"`
+	Namespace     string                       `json:"namespace,omitempty"`
+	Application   string                       `json:"application,omitempty"`
+	Backup        string                       `json:"backup,omitempty"`
+	TakenAt       time.Time                    `json:"takenAt"`
+	EtcdVersion   string                       `json:"etcdVersion,omitempty"`
+	ControlPlanes backupstrategy.ControlPlanes `json:"controlPlanes,omitempty"`
 	// Lineage is the ID of the snapshot's lineage (see package lineage). If the manifest has no lineage, it is the
 	// cluster's UID.
 	Lineage string `json:"lineage,omitempty"`

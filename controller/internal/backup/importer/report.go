@@ -29,7 +29,7 @@ type Report struct {
 	ControlPlaneSecrets []*ControlPlaneSecret `json:"controlPlaneSecrets,omitempty"`
 
 	// existingSchemas has the schema of each TenantControlPlane in the cluster, by namespace/name.
-	existingSchemas map[string]string
+	existingSchemas map[string]backupstrategy.Schema
 }
 
 func (r Report) hasRefusals() bool {
@@ -107,7 +107,7 @@ func (i *Item) kindColumn() string {
 	if i.OnlyPrefix != "" {
 		flags = append(flags, "control-plane")
 	}
-	if len(backupstrategy.HalfRestored(i.ControlPlanes)) > 0 {
+	if len(i.ControlPlanes.HalfRestored()) > 0 {
 		flags = append(flags, "half-restored")
 	}
 	return cmp.Or(strings.Join(flags, ","), "-")
@@ -203,7 +203,7 @@ func (r Report) itemsWithSettings() []*Item {
 func (r Report) allControlPlanesExist() bool {
 	for _, item := range r.itemsWithSettings() {
 		for _, cp := range item.ControlPlanes {
-			if schema, exists := r.existingSchemas[cp.Namespace+"/"+cp.Name]; !exists || schema != cp.DataStoreSchema {
+			if schema, exists := r.existingSchemas[cp.QualifiedName()]; !exists || schema != cp.DataStoreSchema {
 				return false
 			}
 		}
@@ -220,14 +220,14 @@ func (r Report) controlPlaneRows() []string {
 	for _, item := range r.itemsWithSettings() {
 		etcd := item.Namespace + "/" + item.Application
 		for _, cp := range item.ControlPlanes {
-			name := cp.Namespace + "/" + cp.Name
+			name := cp.QualifiedName()
 			id := strings.Join([]string{name, etcd, item.Lineage}, "\t")
 			if seenInLineage[id] {
 				continue
 			}
 			seenInLineage[id] = true
 
-			settings := strings.Join([]string{name, cp.DataStore, cp.DataStoreSchema, cp.DataStoreUsername, etcd}, "\t")
+			settings := strings.Join([]string{name, cp.DataStore, string(cp.DataStoreSchema), cp.DataStoreUsername, etcd}, "\t")
 			if listedSettings[settings] {
 				continue
 			}

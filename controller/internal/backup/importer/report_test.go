@@ -9,11 +9,11 @@ import (
 )
 
 func TestAControlPlaneIsBackOnlyWithItsSchema(t *testing.T) {
-	listed := []backupstrategy.ManifestControlPlane{{Namespace: "a", Name: "kube", DataStoreSchema: "old"}}
+	listed := backupstrategy.ControlPlanes{{Namespace: "a", Name: "kube", DataStoreSchema: "old"}}
 	report := Report{Items: []*Item{{ControlPlanes: listed}}}
 
-	report.existingSchemas = map[string]string{"a/kube": "old"}
+	report.existingSchemas = map[string]backupstrategy.Schema{"a/kube": "old"}
 	require.True(t, report.allControlPlanesExist())
-	report.existingSchemas = map[string]string{"a/kube": "new"}
+	report.existingSchemas = map[string]backupstrategy.Schema{"a/kube": "new"}
 	require.False(t, report.allControlPlanesExist())
 }

@@ -62,9 +62,11 @@ func (b *fakeBucket) snapshot(folder, namespace, name string, facts backupstrate
 // sealed stores a snapshot that lists control plane a/kube. Its schema and CA key are both the snapshot's name.
 func (b *fakeBucket) sealed(folder, namespace, name, lineage string) string {
 	b.Helper()
-	controlPlanes := []backupstrategy.ManifestControlPlane{{Namespace: "a", Name: "kube", DataStore: "a", DataStoreSchema: name}}
+	controlPlanes := backupstrategy.ControlPlanes{
+		{Namespace: "a", Name: "kube", DataStore: "a", DataStoreSchema: backupstrategy.Schema(name)},
+	}
 	key := b.snapshot(folder, namespace, name, backupstrategy.Facts{
-		Lineage: lineage, ControlPlanes: backupstrategy.EncodeControlPlanes(controlPlanes),
+		Lineage: lineage, ControlPlanes: controlPlanes.Encode(),
 	})
 	secret := sealing.Secret{Namespace: "a", Name: "kube-ca", ControlPlane: "kube", Data: map[string][]byte{"ca.key": []byte(name)}}
 	text, err := sealing.SealDocument(sealing.Secrets{Items: []sealing.Secret{secret}}, []age.Recipient{b.identity.Recipient()})

@@ -13,7 +13,7 @@ import (
 //
 // Uncopied returns nil if the Backup is imported, or cannot be restored by its recorded checksum.
 func (inv *Inventory) Uncopied(backup *backupsv1alpha1.Backup) *Item {
-	isOwn := !backupsv1alpha1.IsImported(backup) && backupstrategy.HoldsSnapshot(backup)
+	isOwn := !backupsv1alpha1.IsImported(backup) && backupstrategy.KindOf(backup).HoldsSnapshot()
 	if !isOwn || !deletionmark.IsUsable(backup) {
 		return nil
 	}

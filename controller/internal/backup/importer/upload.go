@@ -88,10 +88,10 @@ func (f *File) newBackup(etcd client.ObjectKey, class Destinations) (*backupsv1a
 	item.request.Facts = backupstrategy.Facts{
 		Lineage:    backupstrategy.NoLineage,
 		OnlyPrefix: f.Prefix,
-		ControlPlanes: backupstrategy.EncodeControlPlanes([]backupstrategy.ManifestControlPlane{{
+		ControlPlanes: backupstrategy.ControlPlanes{{
 			Namespace: f.Namespace, Name: f.Name, UID: f.UID, KubernetesVersion: f.KubernetesVersion,
-			DataStoreSchema: strings.Trim(f.Prefix, "/"),
-		}}),
+			DataStoreSchema: backupstrategy.SchemaOfPrefix(f.Prefix),
+		}}.Encode(),
 	}
 	if err := item.StoreIn(class); err != nil {
 		return nil, err

@@ -238,7 +238,7 @@ func TestAnImportOfTheBucketRecreatesTheBackupOfAFile(t *testing.T) {
 	f := newFakeUploads(t)
 	require.NoError(t, f.run(f.client))
 	original := f.backup()
-	require.True(t, backupstrategy.IsFromFile(original))
+	require.Equal(t, backupstrategy.FromFile, backupstrategy.KindOf(original))
 	require.Contains(t, original.Labels, backupsv1alpha1.LabelFromFile)
 	require.Equal(t, backupstrategy.Facts{
 		Lineage: "none", OnlyPrefix: "/c_kube/",

@@ -59,8 +59,7 @@ func (h *history) addSize(size backupSize) {
 
 // addBackup records a Backup of a whole etcd, if it is usable.
 func (h *history) addBackup(backup *backupsv1alpha1.Backup) {
-	ofWholeEtcd := backupstrategy.HoldsSnapshot(backup) && !backupstrategy.IsOfOneControlPlane(backup)
-	if !ofWholeEtcd || !deletionmark.IsUsable(backup) {
+	if !backupstrategy.KindOf(backup).OfWholeEtcd() || !deletionmark.IsUsable(backup) {
 		return
 	}
 

@@ -50,7 +50,7 @@ var errUnavailable = errors.New("is not available")
 type Result struct {
 	Document sealing.Secrets
 	// ControlPlanes are the control planes that were found to use the etcd, as entries for a manifest.
-	ControlPlanes []backupstrategy.ManifestControlPlane
+	ControlPlanes backupstrategy.ControlPlanes
 	// WithKeys is the number of control planes whose keys are in the document.
 	WithKeys int
 	// Missing lists the control planes whose keys or spec are not in the document, as "namespace/name (cause)".
@@ -91,9 +91,9 @@ func Build(ctx context.Context, reader deps.Uncached, backup *backupsv1alpha1.Ba
 // control planes that use the etcd now, and are old enough to be in the Backup's snapshot.
 func ControlPlanesOf(
 	ctx context.Context, reader deps.Uncached, backup *backupsv1alpha1.Backup,
-) ([]backupstrategy.ManifestControlPlane, error) {
-	listed, recorded := backupstrategy.ControlPlanesOf(backup)
-	if recorded {
+) (backupstrategy.ControlPlanes, error) {
+	listed := backupstrategy.ControlPlanesIn(backup)
+	if listed.Recorded() {
 		return listed, nil
 	}
 
@@ -121,7 +121,7 @@ func Describe(cp *kamajiv1alpha1.TenantControlPlane) backupstrategy.ManifestCont
 
 // addControlPlanes adds each listed control plane once, and notes in Missing those that are unavailable. Tenants can
 // edit the list, so it may have duplicates and invalid names.
-func (b *builder) addControlPlanes(ctx context.Context, listed []backupstrategy.ManifestControlPlane) error {
+func (b *builder) addControlPlanes(ctx context.Context, listed backupstrategy.ControlPlanes) error {
 	var namespaces []string
 	for _, entry := range listed {
 		namespaces = append(namespaces, entry.Namespace)
@@ -130,7 +130,7 @@ func (b *builder) addControlPlanes(ctx context.Context, listed []backupstrategy.
 
 	seen := map[string]bool{}
 	for _, entry := range listed {
-		name := entry.Namespace + "/" + entry.Name
+		name := entry.QualifiedName()
 		validName := backupsv1alpha1.PossibleName(entry.Namespace) && backupsv1alpha1.PossibleName(entry.Name)
 		if seen[name] || !validName {
 			continue

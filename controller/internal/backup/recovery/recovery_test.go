@@ -41,14 +41,14 @@ func build(t *testing.T, listed []string, manifests ...string) Result {
 		require.NoError(t, yaml.Unmarshal([]byte(strings.ReplaceAll(manifest, "\t", " ")), u))
 		objects = append(objects, u)
 	}
-	planes := []backupstrategy.ManifestControlPlane{}
+	planes := backupstrategy.ControlPlanes{}
 	for _, p := range listed {
 		namespace, name, _ := strings.Cut(p, "/")
 		planes = append(planes, backupstrategy.ManifestControlPlane{Namespace: namespace, Name: name})
 	}
 	b := &backupsv1alpha1.Backup{Namespace: "a"}
 	b.Spec.ApplicationRef.Name = "etcd"
-	b.Spec.DriverMetadata = map[string]string{backupsv1alpha1.MetadataControlPlanes: backupstrategy.EncodeControlPlanes(planes)}
+	b.Spec.DriverMetadata = map[string]string{backupsv1alpha1.MetadataControlPlanes: planes.Encode()}
 	c := fake.NewClientBuilder().WithScheme(scheme).WithObjects(objects...).
 		WithIndex(&kamajiv1alpha1.DataStore{}, "metadata.name", func(o client.Object) []string { return []string{o.GetName()} }).Build()
 	result, err := Build(t.Context(), deps.Uncached{Reader: c}, b)

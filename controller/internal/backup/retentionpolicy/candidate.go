@@ -121,7 +121,7 @@ func (s Scope) CandidateOf(
 	candidate.Delegated = isApplicationSafetySnapshot || isRunForDescendants
 
 	stamped := spelling.IsTrue(backup.Annotations[backupsv1alpha1.AnnotationRestoreSucceeded])
-	candidate.RestoreSucceeded = stamped && backupstrategy.SafetyFor(backup) != ""
+	candidate.RestoreSucceeded = stamped && backupstrategy.KindOf(backup).IsSafety()
 	candidate.SafetyMaxAge = s.SafetyMaxAge
 
 	return candidate, backup.DeletionTimestamp.IsZero()

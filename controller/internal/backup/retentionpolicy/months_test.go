@@ -195,7 +195,7 @@ func (s *simulation) copyToMirror(backup *backupsv1alpha1.Backup) {
 		Complete: s.IntN(10) > 0,
 		Written:  s.Now,
 	}
-	if backupstrategy.SafetyFor(backup) != "" {
+	if backupstrategy.KindOf(backup).IsSafety() {
 		entry.Summary = string(goodstate.Safety)
 	} else if entry.Complete {
 		s.copiesByLineage[lineage] = append(s.copiesByLineage[lineage], goodState{name: backup.Name, takenAt: s.Now})

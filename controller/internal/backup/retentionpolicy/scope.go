@@ -33,7 +33,7 @@ type Exemption struct {
 // A Backup is exempt if it is imported, or if its Plan is gone. A Backup of an earlier lineage is exempt until a user
 // releases that lineage.
 func (s Scope) ExemptionOf(backup *backupsv1alpha1.Backup) Exemption {
-	if backupsv1alpha1.IsImported(backup) || backupstrategy.IsFromFile(backup) {
+	if backupsv1alpha1.IsImported(backup) || backupstrategy.KindOf(backup) == backupstrategy.FromFile {
 		return Exemption{Reason: backupsv1alpha1.ReasonNotAdopted}
 	}
 

@@ -41,7 +41,7 @@ func (m Manager) ControlPlanes(ctx context.Context, namespace, cluster string) s
 		log.FromContext(ctx).Error(err, "the Backup will not list its control planes", "cluster", cluster)
 		return ""
 	}
-	return backupstrategy.EncodeControlPlanes(controlPlanes)
+	return controlPlanes.Encode()
 }
 
 // FactsOfControlPlane returns what the Backup and the file record for a snapshot of one control plane, as far as
@@ -54,7 +54,7 @@ func (m Manager) FactsOfControlPlane(
 		return backupstrategy.Facts{}, database.ControlPlane{}, err
 	}
 	listed := slices.DeleteFunc(all, func(entry backupstrategy.ManifestControlPlane) bool {
-		return entry.Namespace+"/"+entry.Name != name
+		return entry.QualifiedName() != name
 	})
 	if len(listed) == 0 {
 		return backupstrategy.Facts{}, database.ControlPlane{}, fmt.Errorf("%s no longer uses this etcd", name)
@@ -64,7 +64,7 @@ func (m Manager) FactsOfControlPlane(
 		ClusterUID:    string(cluster.GetUID()),
 		ClusterID:     members.ClusterID(cluster),
 		Lineage:       lineage.OfCluster(cluster),
-		ControlPlanes: backupstrategy.EncodeControlPlanes(listed),
+		ControlPlanes: listed.Encode(),
 	}
 	entry := listed[0]
 	return facts, database.ControlPlane{
@@ -75,14 +75,14 @@ func (m Manager) FactsOfControlPlane(
 // describeControlPlanes returns what a Backup records of each control plane that runs on an EtcdCluster.
 func (m Manager) describeControlPlanes(
 	ctx context.Context, namespace, cluster string,
-) ([]backupstrategy.ManifestControlPlane, error) {
+) (backupstrategy.ControlPlanes, error) {
 	finder := kamaji.Finder{Reader: m.Reader, AllowStale: true, Index: m.Kamaji}
 	dataStores, controlPlanes, err := finder.ControlPlanes(ctx, namespace, cluster)
 	if err != nil {
 		return nil, err
 	}
 
-	entries := make([]backupstrategy.ManifestControlPlane, 0, len(controlPlanes))
+	entries := make(backupstrategy.ControlPlanes, 0, len(controlPlanes))
 	for i := range controlPlanes {
 		plane := &controlPlanes[i]
 		halfRestored, err := m.isHalfRestored(ctx, namespace, plane)
@@ -115,7 +115,7 @@ func isMigratingTo(plane *kamajiv1alpha1.TenantControlPlane, dataStores []string
 // alone does not reveal that, because the control plane's API server writes a few keys again after the deletion.
 // Cozystack's restore takes no lock, so it too can begin at any time.
 func (m Manager) recheckControlPlanes(ctx context.Context, recorded string, began time.Time) string {
-	var entries []backupstrategy.ManifestControlPlane
+	var entries backupstrategy.ControlPlanes
 	if err := json.Unmarshal([]byte(recorded), &entries); err != nil {
 		return recorded
 	}
@@ -146,7 +146,7 @@ func (m Manager) recheckControlPlanes(ctx context.Context, recorded string, bega
 			entry.HalfRestored = m.wasRestoredByCozystack(ctx, &current[index], began)
 		}
 	}
-	return backupstrategy.EncodeControlPlanes(entries)
+	return entries.Encode()
 }
 
 // wasRestoredByCozystack reports whether Cozystack may have written a control plane's keys since a time.

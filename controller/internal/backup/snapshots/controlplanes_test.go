@@ -26,12 +26,12 @@ func TestABackupRecordsTheControlPlanesThatWereDeletedDuringItsSnapshot(t *testi
 	c := fake.NewClientBuilder().WithScheme(api.NewScheme()).
 		WithObjects(plane("running", "running"), plane("deleting", "deleting"), plane("recreated", "new")).Build()
 	require.NoError(t, c.Delete(t.Context(), plane("deleting", "deleting")))
-	var listed []backupstrategy.ManifestControlPlane
+	var listed backupstrategy.ControlPlanes
 	for _, name := range []string{"running", "deleting", "recreated", "gone"} {
 		listed = append(listed, backupstrategy.ManifestControlPlane{Namespace: "a", Name: name, UID: name})
 	}
 	require.NoError(t, Manager{Client: c, Reader: deps.Uncached{Reader: c}}.CreateBackup(t.Context(), backupstrategy.BackupRequest{
-		Namespace: "a", Name: "b", Facts: backupstrategy.Facts{ControlPlanes: backupstrategy.EncodeControlPlanes(listed)},
+		Namespace: "a", Name: "b", Facts: backupstrategy.Facts{ControlPlanes: listed.Encode()},
 	}))
 	b := &backupsv1alpha1.Backup{}
 	require.NoError(t, c.Get(t.Context(), client.ObjectKey{Namespace: "a", Name: "b"}, b))

@@ -150,7 +150,7 @@ func (f *fleet) requireRecorded(index *kamaji.Index, namespace string, names ...
 	require.Equal(f, f.manager(nil).ControlPlanes(f.Context(), namespace, "etcd"), record)
 	require.Equal(f, record, m.recheckControlPlanes(f.Context(), record, time.Time{}))
 
-	var entries []backupstrategy.ManifestControlPlane
+	var entries backupstrategy.ControlPlanes
 	require.NoError(f, json.Unmarshal([]byte(record), &entries))
 	var recorded []string
 	for _, entry := range entries {

@@ -276,8 +276,8 @@ func TestControlPlanesAreCompletedOnlyForTheirOwnEtcd(t *testing.T) {
 	old := &backupsv1alpha1.Backup{ObjectMeta: named("old")}
 	listing := &backupsv1alpha1.Backup{ObjectMeta: named("listing")}
 	old.Spec.ApplicationRef = etcd("etcd")
-	listing.Spec.DriverMetadata = map[string]string{backupsv1alpha1.MetadataControlPlanes: backupstrategy.EncodeControlPlanes(
-		[]backupstrategy.ManifestControlPlane{{Namespace: "ns", Name: "deleted"}, {Namespace: "ns", Name: "$(x)\ny"}})}
+	listed := backupstrategy.ControlPlanes{{Namespace: "ns", Name: "deleted"}, {Namespace: "ns", Name: "$(x)\ny"}}
+	listing.Spec.DriverMetadata = map[string]string{backupsv1alpha1.MetadataControlPlanes: listed.Encode()}
 	objects := []client.Object{old, listing}
 	for namespace, home := range map[string]string{"ns": "ns-child", "other": "other"} {
 		store := &kamajiv1alpha1.DataStore{Name: namespace}

@@ -23,12 +23,12 @@ func ClassOf(ctx context.Context, c client.WithWatch, etcd client.ObjectKey) (st
 // implyControlPlaneOfFile limits the restore of a Backup from a file to its control plane. It leaves flags that ask for
 // something else to the controller, which refuses them.
 func (r *restoration) implyControlPlaneOfFile() {
-	listed, _ := backupstrategy.ControlPlanesOf(r.backup)
-	if !backupstrategy.IsFromFile(r.backup) || len(listed) != 1 {
+	listed := backupstrategy.ControlPlanesIn(r.backup)
+	if backupstrategy.KindOf(r.backup) != backupstrategy.FromFile || len(listed) != 1 {
 		return
 	}
 	method, _ := r.jobOptions[restoreflags.Method].(string)
 	if !r.namesControlPlaneOrPrefix() && !strings.EqualFold(method, "Replace") {
-		r.jobOptions[restoreflags.ControlPlane] = listed[0].Namespace + "/" + listed[0].Name
+		r.jobOptions[restoreflags.ControlPlane] = listed[0].QualifiedName()
 	}
 }

@@ -314,7 +314,7 @@ func (r *restoration) dryRunOnly() bool { return r.jobOptions[restoreflags.DryRu
 
 // delegated reports whether a Kubernetes application is restored. The controller passes such a restore on to a job of
 // the application's etcd, and picks the control plane and the base of the change log itself.
-func (r *restoration) delegated() bool { return backupstrategy.IsReference(r.backup) }
+func (r *restoration) delegated() bool { return backupstrategy.KindOf(r.backup).IsReference() }
 
 // clusterName returns the restored application as NAMESPACE/NAME. It includes the namespace because the etcds of all
 // tenants usually have the same name.

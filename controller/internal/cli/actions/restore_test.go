@@ -14,10 +14,10 @@ import (
 
 func TestAPartialRestoreUsesTheOnlyControlPlane(t *testing.T) {
 	b := &backupsv1alpha1.Backup{ObjectMeta: named("b"), Spec: backupsv1alpha1.BackupSpec{ApplicationRef: etcd("etcd")}}
-	var listed []backupstrategy.ManifestControlPlane
+	var listed backupstrategy.ControlPlanes
 	for _, c := range [][2]string{{"prod", "namespace shop of control plane ns/prod"}, {"test", "one of: ns/prod, ns/test"}} {
 		listed = append(listed, backupstrategy.ManifestControlPlane{Namespace: "ns", Name: c[0]})
-		b.Spec.DriverMetadata = map[string]string{backupsv1alpha1.MetadataControlPlanes: backupstrategy.EncodeControlPlanes(listed)}
+		b.Spec.DriverMetadata = map[string]string{backupsv1alpha1.MetadataControlPlanes: listed.Encode()}
 		output, _ := execute(t, fakeCluster(b.DeepCopy()), strings.NewReader(""), "restore b --only-namespace shop --skip-dry-run")
 		require.Contains(t, output, c[1])
 	}

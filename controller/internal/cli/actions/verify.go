@@ -95,7 +95,7 @@ func whyNoTestRestore(backup *backupsv1alpha1.Backup) string {
 	failedVerification := backupsv1alpha1.VerificationOf(backup).Failed()
 
 	switch {
-	case !backupstrategy.HoldsSnapshot(backup):
+	case !backupstrategy.KindOf(backup).HoldsSnapshot():
 		return "it has no etcd snapshot of its own. Verify a Backup of the etcd"
 	case !backup.DeletionTimestamp.IsZero() || backupsv1alpha1.ToRemove(backup):
 		return "it is being deleted"

@@ -123,7 +123,7 @@ func (l *listing) readItems(ctx context.Context, c client.Reader) ([]item, error
 			return
 		}
 		switch {
-		case backupstrategy.IsReference(b):
+		case backupstrategy.KindOf(b).IsReference():
 			items = append(items, newKubernetesItem(b))
 		case backupstrategy.IsOfKubernetesStrategy(b):
 			items = append(items, newCozystackItem(b))

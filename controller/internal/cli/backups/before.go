@@ -38,7 +38,7 @@ func readBoundary(
 			hints.Namespace, ref, hints.Plugin("backups"))
 	case err != nil:
 		return nil, fmt.Errorf("read %s: %w", ref, err)
-	case !backupstrategy.IsEtcdApplication(b.Spec.ApplicationRef) || backupstrategy.IsOfOneControlPlane(b):
+	case !backupstrategy.IsEtcdApplication(b.Spec.ApplicationRef) || backupstrategy.KindOf(b).OfOneControlPlane():
 		return nil, command.Errorf(command.ExitUsage, "--before needs a Backup of a whole etcd, and %s is not one", ref)
 	case !o.target.Matches(b.Spec.ApplicationRef):
 		return nil, command.Errorf(command.ExitUsage, "%s is of etcd %q: remove %s",
@@ -71,7 +71,7 @@ func referencesTo(ctx context.Context, c client.Reader, namespace string, source
 	}
 	references := []item{}
 	err := command.Each(ctx, c, &backupsv1alpha1.BackupList{}, func(b *backupsv1alpha1.Backup) {
-		if backupstrategy.IsReference(b) && isSource[b.Labels[backupsv1alpha1.LabelSourceUID]] {
+		if backupstrategy.KindOf(b).IsReference() && isSource[b.Labels[backupsv1alpha1.LabelSourceUID]] {
 			references = append(references, newKubernetesItem(b))
 		}
 	}, client.MatchingLabels{backupsv1alpha1.LabelSourceNamespace: namespace})

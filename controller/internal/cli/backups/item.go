@@ -135,8 +135,8 @@ func newEtcdItem(
 		uid:          string(b.UID),
 		unreadable:   whyUnreadable(b),
 	}
-	if listed, _ := backupstrategy.ControlPlanesOf(b); backupstrategy.IsOfOneControlPlane(b) && len(listed) > 0 {
-		result.ControlPlane = listed[0].Namespace + "/" + listed[0].Name
+	if listed := backupstrategy.ControlPlanesIn(b); backupstrategy.KindOf(b).OfOneControlPlane() && len(listed) > 0 {
+		result.ControlPlane = listed[0].QualifiedName()
 	}
 	if b.Status.Artifact != nil {
 		result.SizeBytes = b.Status.Artifact.SizeBytes
@@ -157,10 +157,10 @@ func newEtcdItem(
 // typeOf says how a Backup came about. A safety snapshot has the damage that its restore undid, so it stays one after
 // an import.
 func typeOf(b *backupsv1alpha1.Backup) string {
-	switch {
-	case backupstrategy.SafetyFor(b) != "":
+	switch kind := backupstrategy.KindOf(b); {
+	case kind.IsSafety():
 		return "Safety"
-	case backupsv1alpha1.IsImported(b), backupstrategy.IsFromFile(b):
+	case backupsv1alpha1.IsImported(b), kind == backupstrategy.FromFile:
 		return "Imported"
 	case retentionpolicy.IsRun(b) && retentionpolicy.IsBaseName(b.Name):
 		return "Base"

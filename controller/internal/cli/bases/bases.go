@@ -62,10 +62,10 @@ func Load(ctx context.Context, env *command.Env, etcd string) (*Set, error) {
 // read fills in the Backups and the running cluster.
 func (s *Set) read(ctx context.Context, c client.Client) error {
 	err := command.Each(ctx, c, &backupsv1alpha1.BackupList{}, func(b *backupsv1alpha1.Backup) {
-		switch {
+		switch kind := backupstrategy.KindOf(b); {
 		case !command.RefersTo(b.Spec.ApplicationRef, s.Etcd) || !deletionmark.IsUsable(b):
-		case backupstrategy.IsFromFile(b): // It is used only where it is named.
-		case backupstrategy.IsOfOneControlPlane(b):
+		case kind == backupstrategy.FromFile: // It is used only where it is named.
+		case kind.OfOneControlPlane():
 			s.ofControlPlanes = append(s.ofControlPlanes, b.DeepCopy())
 		default:
 			s.Backups = append(s.Backups, b.DeepCopy())
@@ -263,9 +263,8 @@ func (s *Set) describeCandidate(b *backupsv1alpha1.Backup) string {
 	if b.Status.Artifact != nil {
 		sizeBytes = b.Status.Artifact.SizeBytes
 	}
-	controlPlanes, _ := backupstrategy.ControlPlanesOf(b)
 	return fmt.Sprintf("%s, Backup %s of %s, %s, %s", name, b.Name, text.ExactTime(b.Spec.TakenAt.Time),
-		text.Size(sizeBytes), text.Count(len(controlPlanes), "control plane"))
+		text.Size(sizeBytes), text.Count(len(backupstrategy.ControlPlanesIn(b)), "control plane"))
 }
 
 // checkNewest refuses the target "latest" if a Backup of the base's lineage has later data than the log. That happens

@@ -50,7 +50,7 @@ func RestoreDriver(ctx context.Context, r client.Reader, backup *backupsv1alpha1
 // installed. Only that controller sets LabelVerification, which has the result of a Backup's verification. And only that
 // controller creates references, which are the Backups of Kubernetes applications.
 func requireSignOfController(ctx context.Context, r client.Reader, backup *backupsv1alpha1.Backup) error {
-	if backupsv1alpha1.VerificationOf(backup).Level != "" || backupstrategy.IsReference(backup) {
+	if backupsv1alpha1.VerificationOf(backup).Level != "" || backupstrategy.KindOf(backup).IsReference() {
 		return nil
 	}
 

@@ -36,7 +36,7 @@ func (c *checker) checkEncryptionKeys(
 			if err != nil {
 				return skipIfDenied(err)
 			}
-			if missing := config.Missing(needed[kamaji.SchemaOf(&plane)]); len(missing) > 0 {
+			if missing := config.Missing(needed[string(kamaji.SchemaOf(&plane))]); len(missing) > 0 {
 				r.failf("%s/%s: A restore of Backup %s would be refused (%s): control plane %s lacks the key %s. "+
 					"Add it to the EncryptionConfiguration again, or take a new Backup: %s",
 					e.Namespace, e.Name, backup, backupsv1alpha1.ReasonEncryptionKeyUnknown,

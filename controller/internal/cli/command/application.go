@@ -152,7 +152,7 @@ func offerApplications(ctx context.Context, r client.Reader, namespace string, s
 func (t Target) References(ctx context.Context, r client.Reader, namespace string) ([]*backupsv1alpha1.Backup, error) {
 	var references []*backupsv1alpha1.Backup
 	err := Each(ctx, r, &backupsv1alpha1.BackupList{}, func(backup *backupsv1alpha1.Backup) {
-		ofTarget := backupstrategy.IsReference(backup) && t.Matches(backup.Spec.ApplicationRef)
+		ofTarget := backupstrategy.KindOf(backup).IsReference() && t.Matches(backup.Spec.ApplicationRef)
 		if ofTarget && deletionmark.IsUsable(backup) {
 			references = append(references, backup.DeepCopy())
 		}

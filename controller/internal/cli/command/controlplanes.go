@@ -27,8 +27,8 @@ func (e *Env) CompleteControlPlanes(backupName string) cobra.CompletionFunc {
 			return currentControlPlanes(ctx, r, namespace, etcds...)
 		}
 
-		listed, recorded := backupstrategy.ControlPlanesOf(backup)
-		if !recorded {
+		listed := backupstrategy.ControlPlanesIn(backup)
+		if !listed.Recorded() {
 			return currentControlPlanes(ctx, r, namespace, backup.Spec.ApplicationRef.Name)
 		}
 		return validNamesOf(listed), nil
@@ -50,18 +50,18 @@ func backupIfReadable(ctx context.Context, r client.Reader, namespace, name stri
 // ControlPlanesOf returns the control planes that a Backup lists, plus those that use its etcd now. It leaves out the
 // current ones that the user may not see. complete is false if the Backup has no list.
 func ControlPlanesOf(ctx context.Context, r client.Reader, b *backupsv1alpha1.Backup) (names []string, complete bool) {
-	listed, complete := backupstrategy.ControlPlanesOf(b)
+	listed := backupstrategy.ControlPlanesIn(b)
 	current, _ := currentControlPlanes(ctx, r, b.Namespace, b.Spec.ApplicationRef.Name)
-	return sortedUnique(append(current, validNamesOf(listed)...)), complete
+	return sortedUnique(append(current, validNamesOf(listed)...)), listed.Recorded()
 }
 
 // validNamesOf returns NAMESPACE/NAME of each listed control plane whose name is valid. The list may come from a bucket
 // that tenants write to, and a shell inserts a completion as it is.
-func validNamesOf(listed []backupstrategy.ManifestControlPlane) (names []string) {
+func validNamesOf(listed backupstrategy.ControlPlanes) (names []string) {
 	for _, controlPlane := range listed {
 		nameIsValid := len(validation.IsDNS1123Subdomain(controlPlane.Name)) == 0
 		if nameIsValid && isNamespaceName(controlPlane.Namespace) {
-			names = append(names, controlPlane.Namespace+"/"+controlPlane.Name)
+			names = append(names, controlPlane.QualifiedName())
 		}
 	}
 	return names

@@ -103,8 +103,7 @@ func etcdsUsedBy(
 		if !slices.Contains(etcds, TargetOf(b.Spec.ApplicationRef).Etcd) {
 			return
 		}
-		listed, _ := backupstrategy.ControlPlanesOf(b)
-		for _, name := range validNamesOf(listed) {
+		for _, name := range validNamesOf(backupstrategy.ControlPlanesIn(b)) {
 			if isSelected(name) && b.Spec.TakenAt.After(newestByControlPlane[name].TakenAt.Time) {
 				newestByControlPlane[name] = b.Spec
 			}

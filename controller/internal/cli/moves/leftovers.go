@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
@@ -30,7 +31,7 @@ func (m *Map) Leftovers(ctx context.Context, count func(prefixes []string) ([]in
 	}
 	var prefixes []string
 	for _, plane := range planes {
-		prefixes = append(prefixes, prefixOf(plane))
+		prefixes = append(prefixes, kamaji.SchemaOf(plane).Prefix())
 	}
 	counts, err := count(prefixes)
 	if err != nil {
@@ -48,15 +49,13 @@ func (m *Map) Leftovers(ctx context.Context, count func(prefixes []string) ([]in
 	return leftovers, nil
 }
 
-func prefixOf(plane *controlPlane) string { return "/" + kamaji.SchemaOf(plane) + "/" }
-
 // possiblyMovedAway returns the control planes on other etcds that own whatever this etcd has below their prefixes.
 //
 // An equal prefix proves nothing, because anyone can choose a schema such as "registry". The newest Backup that lists
 // the schema names its owner. Once those Backups have expired, only a schema that Kamaji derives from the control plane
 // still does.
 func (m *Map) possiblyMovedAway(ctx context.Context) ([]*controlPlane, error) {
-	elsewhere := map[string][]*controlPlane{}
+	elsewhere := map[backupstrategy.Schema][]*controlPlane{}
 	for i := range m.all {
 		plane := &m.all[i]
 		etcd := m.etcdOf(plane)
@@ -74,7 +73,7 @@ func (m *Map) possiblyMovedAway(ctx context.Context) ([]*controlPlane, error) {
 	if err != nil {
 		return nil, err
 	}
-	ownerUIDs := map[string]string{}
+	ownerUIDs := map[backupstrategy.Schema]string{}
 	for _, s := range slices.Backward(seen) {
 		ownerUIDs[s.DataStoreSchema] = s.UID
 	}
@@ -82,7 +81,7 @@ func (m *Map) possiblyMovedAway(ctx context.Context) ([]*controlPlane, error) {
 	var owners []*controlPlane
 	for schema, planes := range elsewhere {
 		for _, plane := range planes {
-			isDerived := schema == string(plane.UID) || schema == kamaji.DefaultSchema(plane)
+			isDerived := schema.IsDerivedFrom(plane.Namespace, plane.Name, string(plane.UID))
 			owner := ownerUIDs[schema]
 			isPresumedOwner := owner == "" && isDerived
 			if owner == string(plane.UID) || isPresumedOwner {
@@ -90,7 +89,9 @@ func (m *Map) possiblyMovedAway(ctx context.Context) ([]*controlPlane, error) {
 			}
 		}
 	}
-	slices.SortFunc(owners, func(a, b *controlPlane) int { return strings.Compare(prefixOf(a), prefixOf(b)) })
+	slices.SortFunc(owners, func(a, b *controlPlane) int {
+		return strings.Compare(kamaji.SchemaOf(a).Prefix(), kamaji.SchemaOf(b).Prefix())
+	})
 	return owners, nil
 }
 
@@ -108,7 +109,7 @@ func (m *Map) isUnused(ctx context.Context, prefix string) bool {
 		return other != "" && areNested
 	}
 	for i := range m.all {
-		if plane := &m.all[i]; overlaps(prefixOf(plane)) && !m.usesOnlyOtherEtcds(ctx, plane) {
+		if plane := &m.all[i]; overlaps(kamaji.SchemaOf(plane).Prefix()) && !m.usesOnlyOtherEtcds(ctx, plane) {
 			return false
 		}
 	}
@@ -117,7 +118,7 @@ func (m *Map) isUnused(ctx context.Context, prefix string) bool {
 	finder := kamaji.Finder{Reader: deps.Uncached{Reader: m.reader}}
 	for i := range m.Users {
 		user := &m.Users[i]
-		if running, err := finder.RunningPrefix(ctx, user); err != nil || overlaps(running) || overlaps(prefixOf(user)) {
+		if running, err := finder.RunningPrefix(ctx, user); err != nil || overlaps(running) || overlaps(kamaji.SchemaOf(user).Prefix()) {
 			return false
 		}
 	}

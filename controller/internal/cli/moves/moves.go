@@ -84,12 +84,11 @@ func (s sighting) etcd() client.ObjectKey {
 func (m *Map) sightings(ctx context.Context, namespace string, wanted func(sighting) bool) ([]sighting, error) {
 	var found []sighting
 	err := command.Each(ctx, m.reader, &backupsv1alpha1.BackupList{}, func(b *backupsv1alpha1.Backup) {
-		if !backupstrategy.IsEtcdApplication(b.Spec.ApplicationRef) || backupstrategy.IsOfOneControlPlane(b) {
+		if !backupstrategy.IsEtcdApplication(b.Spec.ApplicationRef) || backupstrategy.KindOf(b).OfOneControlPlane() {
 			return
 		}
-		listed, _ := backupstrategy.ControlPlanesOf(b)
 		var kept *backupsv1alpha1.Backup
-		for _, entry := range listed {
+		for _, entry := range backupstrategy.ControlPlanesIn(b) {
 			if wanted(sighting{entry, b}) {
 				if kept == nil {
 					kept = b.DeepCopy()

@@ -80,9 +80,9 @@ func newFakeTenant(t *testing.T) *fakeTenant {
 		Artifact: backupsv1alpha1.BackupArtifact{
 			URI: d.URI("nightly"), SizeBytes: int64(len(content)), Checksum: fmt.Sprintf("sha256:%x", sha256.Sum256(content)),
 		},
-		Facts: backupstrategy.Facts{ControlPlanes: backupstrategy.EncodeControlPlanes([]backupstrategy.ManifestControlPlane{
+		Facts: backupstrategy.Facts{ControlPlanes: backupstrategy.ControlPlanes{
 			{Namespace: "tenant-a", Name: "prod", DataStoreSchema: "uid-1"}, {Namespace: "tenant-a", Name: "test", DataStoreSchema: "uid-2"},
-		})},
+		}.Encode()},
 	})
 	require.NoError(t, err)
 	return f

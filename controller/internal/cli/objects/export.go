@@ -42,7 +42,7 @@ type exportRun struct {
 	// arrived means that the base lacks the owner, and left that the owner had moved to another etcd by then.
 	arrived, left bool
 	// nextUsers are the control planes of the first Backup after a time of the change log, or else the present ones.
-	nextUsers []backupstrategy.ManifestControlPlane
+	nextUsers backupstrategy.ControlPlanes
 }
 
 func exportCommand(env *command.Env) *cobra.Command {
@@ -124,7 +124,7 @@ func (e *exportRun) write(ctx context.Context, out *newFile) error {
 	if !keysync.HasWholeControlPlane(keys, state.Prefix) {
 		return goneError{command.Errorf(command.ExitFailed,
 			"at %s, control plane %s had no data, or only what a deletion leaves behind",
-			text.ExactTime(e.at), nameOf(e.owner))}
+			text.ExactTime(e.at), e.owner.QualifiedName())}
 	}
 	if err := e.checkNested(keys); err != nil {
 		return err
@@ -158,11 +158,11 @@ func (e *exportRun) write(ctx context.Context, out *newFile) error {
 	}
 
 	e.env.Printf("Exported %s as of %s to %s: %s, %s.\n",
-		nameOf(e.owner), text.ExactTime(e.at), e.file, text.Count(count, "key"), text.Size(sums.Size))
+		e.owner.QualifiedName(), text.ExactTime(e.at), e.file, text.Count(count, "key"), text.Size(sums.Size))
 	e.env.Printf("To serve it, run \"etcdutl snapshot restore\" on the file, and start %s with --etcd-prefix=%s\n",
-		strings.TrimSpace("kube-apiserver "+e.owner.KubernetesVersion), text.ShellQuote("/"+e.owner.DataStoreSchema))
+		strings.TrimSpace("kube-apiserver "+e.owner.KubernetesVersion), text.ShellQuote("/"+string(e.owner.DataStoreSchema)))
 	e.warnOfMissingParts(slices.Sorted(maps.Keys(encryptionKeys)))
-	if strings.Contains(e.owner.DataStoreSchema, "/") {
+	if strings.Contains(string(e.owner.DataStoreSchema), "/") {
 		e.warn(e.file, fmt.Sprintf("can be served, but not imported, because the schema %q has a slash", e.owner.DataStoreSchema))
 	}
 	return nil
@@ -171,7 +171,7 @@ func (e *exportRun) write(ctx context.Context, out *newFile) error {
 // readKeys verifies the snapshot, and returns the owner's keys and the description of the file.
 func (e *exportRun) readKeys(ctx context.Context) (*keyspace.Snapshot, artifact.ControlPlaneState, error) {
 	state := artifact.ControlPlaneState{
-		Prefix: prefixOf(e.owner), Namespace: e.owner.Namespace, Name: e.owner.Name, UID: e.owner.UID,
+		Prefix: e.owner.Prefix(), Namespace: e.owner.Namespace, Name: e.owner.Name, UID: e.owner.UID,
 		KubernetesVersion: e.owner.KubernetesVersion, Time: e.at.UTC(),
 	}
 	file := e.snapshot.File
@@ -214,10 +214,7 @@ func (e *exportRun) warnOfMissingParts(encryptionKeys []string) {
 	if now := e.ownerNow(); now != nil {
 		for _, override := range now.Spec.DataStoreOverrides {
 			e.warn(e.file, fmt.Sprintf("may lack %s, which spec.dataStoreOverrides of %s puts into DataStore %q",
-				override.Resource, nameOf(e.owner), override.DataStore))
+				override.Resource, e.owner.QualifiedName(), override.DataStore))
 		}
 	}
 }
-
-func nameOf(p backupstrategy.ManifestControlPlane) string   { return p.Namespace + "/" + p.Name }
-func prefixOf(p backupstrategy.ManifestControlPlane) string { return "/" + p.DataStoreSchema + "/" }

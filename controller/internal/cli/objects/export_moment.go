@@ -42,9 +42,9 @@ type prefixTrace struct {
 }
 
 // prefixTraces has the traces by schema.
-type prefixTraces map[string]*prefixTrace
+type prefixTraces map[backupstrategy.Schema]*prefixTrace
 
-func (traces prefixTraces) of(schema string) *prefixTrace {
+func (traces prefixTraces) of(schema backupstrategy.Schema) *prefixTrace {
 	if traces[schema] == nil {
 		traces[schema] = &prefixTrace{}
 	}
@@ -55,7 +55,7 @@ func (traces prefixTraces) of(schema string) *prefixTrace {
 func (traces prefixTraces) observe(revision changelog.Revision) {
 	for _, event := range revision.Events {
 		schema, rest := changelogstate.SplitKey(event.Key)
-		t := traces[string(schema)]
+		t := traces[backupstrategy.Schema(schema)]
 		if t == nil {
 			continue
 		}
@@ -135,20 +135,18 @@ func (e *exportRun) openMoment(ctx context.Context, in input) error {
 	}
 	e.trace = traces.of(e.owner.DataStoreSchema)
 
-	listedInBase, _ := backupstrategy.ControlPlanesOf(base)
-	inBase := slices.IndexFunc(listedInBase, func(p backupstrategy.ManifestControlPlane) bool {
-		return nameOf(p) == nameOf(e.owner) && p.UID == e.owner.UID
-	})
-	isHalfInBase := inBase >= 0 && listedInBase[inBase].HalfRestored
+	inBase, hasNamesake := backupstrategy.ControlPlanesIn(base).Named(e.owner.QualifiedName())
+	isInBase := hasNamesake && inBase.UID == e.owner.UID
+	isHalfInBase := isInBase && inBase.HalfRestored
 	if rewrite := wipes.Rewrite(e.owner.DataStoreSchema); rewrite != nil && rewrite.Certain {
-		period := rewrite.Period(nameOf(e.owner), rewrite.FinishedBy(e.at))
+		period := rewrite.Period(e.owner.QualifiedName(), rewrite.FinishedBy(e.at))
 		restores = restores.WithWrites([]lock.LiveWrite{period}, base.Spec.TakenAt.Time, e.at)
 	}
-	isBeingRestored := restores.HalfWritten(nameOf(e.owner), base.Spec.TakenAt.Time, e.at, point.Revision)
+	isBeingRestored := restores.HalfWritten(e.owner.QualifiedName(), base.Spec.TakenAt.Time, e.at, point.Revision)
 	if isHalfInBase || isBeingRestored {
 		return e.refuseHalfRestored()
 	}
-	e.arrived = inBase < 0
+	e.arrived = !isInBase
 	e.left = e.hadLeft(last, in.target)
 	return nil
 }
@@ -157,8 +155,7 @@ func (e *exportRun) openMoment(ctx context.Context, in input) error {
 func (e *exportRun) emptyTraces() prefixTraces {
 	traces := prefixTraces{}
 	for _, b := range e.log.Backups {
-		listed, _ := backupstrategy.ControlPlanesOf(b)
-		for _, p := range listed {
+		for _, p := range backupstrategy.ControlPlanesIn(b) {
 			traces.of(p.DataStoreSchema)
 		}
 	}
@@ -173,12 +170,12 @@ func (e *exportRun) emptyTraces() prefixTraces {
 // to claim it: a later Backup, a control plane of this etcd, or one that has moved away. It also sets nextUsers.
 func (e *exportRun) usersAt(
 	base *backupsv1alpha1.Backup, traces prefixTraces,
-) (last time.Time, users []backupstrategy.ManifestControlPlane) {
-	var later [][]backupstrategy.ManifestControlPlane
+) (last time.Time, users backupstrategy.ControlPlanes) {
+	var later []backupstrategy.ControlPlanes
 	baseLineage, _ := e.log.Lineage(base)
 	for _, b := range e.log.Backups {
-		listed, recorded := backupstrategy.ControlPlanesOf(b)
-		if lineage, _ := e.log.Lineage(b); !recorded || lineage != baseLineage {
+		listed := backupstrategy.ControlPlanesIn(b)
+		if lineage, _ := e.log.Lineage(b); !listed.Recorded() || lineage != baseLineage {
 			continue
 		}
 		if b.Spec.TakenAt.After(e.at) {
@@ -198,11 +195,8 @@ func (e *exportRun) usersAt(
 	e.nextUsers = slices.Clone(later[0])
 	for _, claims := range later {
 		users = append(users, slices.DeleteFunc(claims, func(p backupstrategy.ManifestControlPlane) bool {
-			isTaken := slices.ContainsFunc(users, func(user backupstrategy.ManifestControlPlane) bool {
-				return user.DataStoreSchema == p.DataStoreSchema
-			})
 			newlyWritten := traces.of(p.DataStoreSchema).last.After(last)
-			return isTaken || e.wasCreatedLater(p) || !newlyWritten
+			return users.HasSchema(p.DataStoreSchema) || e.wasCreatedLater(p) || !newlyWritten
 		})...)
 	}
 	return last, users
@@ -263,7 +257,7 @@ func (e *exportRun) checkMoves(keys *keyspace.Snapshot) error {
 		return e.refuseHalfRestored()
 	}
 	frozen := false
-	key := "/" + e.owner.DataStoreSchema + freezeKey
+	key := "/" + string(e.owner.DataStoreSchema) + freezeKey
 	for _, err := range keys.Range([]byte(key), []byte(key+"\x00")) {
 		if err != nil {
 			return err
@@ -289,5 +283,5 @@ func (e *exportRun) checkMoves(keys *keyspace.Snapshot) error {
 	}
 	return command.Errorf(command.ExitFailed,
 		"at %s, Kamaji was moving %s between etcds, or had moved it away and left stale keys here. %s",
-		text.ExactTime(e.at), nameOf(e.owner), advice)
+		text.ExactTime(e.at), e.owner.QualifiedName(), advice)
 }

@@ -50,7 +50,7 @@ func (e *exportRun) openBackup(ctx context.Context, in input) error {
 		return err
 	}
 
-	listed, _ := backupstrategy.ControlPlanesOf(backup)
+	listed := backupstrategy.ControlPlanesIn(backup)
 	if err := e.selectOwner(listed); err != nil {
 		return err
 	}
@@ -76,12 +76,12 @@ func (e *exportRun) readKamaji(ctx context.Context, c client.Reader, backup *bac
 }
 
 // selectOwner finds --control-plane among the control planes that used the etcd.
-func (e *exportRun) selectOwner(users []backupstrategy.ManifestControlPlane) error {
+func (e *exportRun) selectOwner(users backupstrategy.ControlPlanes) error {
 	var names []string
 	for _, user := range users {
-		if e.isSelected(user) && !slices.Contains(names, nameOf(user)) {
+		if e.isSelected(user) && !slices.Contains(names, user.QualifiedName()) {
 			e.owner = user
-			names = append(names, nameOf(user))
+			names = append(names, user.QualifiedName())
 		}
 	}
 	if len(names) > 1 {
@@ -95,8 +95,8 @@ func (e *exportRun) selectOwner(users []backupstrategy.ManifestControlPlane) err
 	}
 
 	for _, user := range users {
-		if nameOf(user) != nameOf(e.owner) && strings.HasPrefix(prefixOf(user), prefixOf(e.owner)) {
-			return e.refuseShared(nameOf(user))
+		if user.QualifiedName() != e.owner.QualifiedName() && strings.HasPrefix(user.Prefix(), e.owner.Prefix()) {
+			return e.refuseShared(user.QualifiedName())
 		}
 	}
 	return nil
@@ -107,9 +107,9 @@ func (e *exportRun) selectOwner(users []backupstrategy.ManifestControlPlane) err
 func (e *exportRun) checkNested(keys *keyspace.Snapshot) error {
 	for i := range e.current {
 		other := recovery.Describe(&e.current[i])
-		isNested := strings.HasPrefix(other.DataStoreSchema, e.owner.DataStoreSchema+"/")
-		if isNested && keysync.HasWholeControlPlane(keys, prefixOf(other)) {
-			return e.refuseShared(nameOf(other))
+		isNested := other.DataStoreSchema != e.owner.DataStoreSchema && strings.HasPrefix(other.Prefix(), e.owner.Prefix())
+		if isNested && keysync.HasWholeControlPlane(keys, other.Prefix()) {
+			return e.refuseShared(other.QualifiedName())
 		}
 	}
 	return nil
@@ -117,11 +117,11 @@ func (e *exportRun) checkNested(keys *keyspace.Snapshot) error {
 
 func (e *exportRun) refuseShared(other string) error {
 	return command.Errorf(command.ExitFailed, "%s also has keys below %s, so %s cannot be exported alone",
-		other, prefixOf(e.owner), nameOf(e.owner))
+		other, e.owner.Prefix(), e.owner.QualifiedName())
 }
 
 func (e *exportRun) isSelected(p backupstrategy.ManifestControlPlane) bool {
-	return e.controlPlane == p.Name || e.controlPlane == nameOf(p)
+	return e.controlPlane == p.Name || e.controlPlane == p.QualifiedName()
 }
 
 // usedOnlyAnOverride reports whether the owner is listed only because of its dataStoreOverrides. Its other keys on this
@@ -141,7 +141,7 @@ func (e *exportRun) ownerNow() *kamajiv1alpha1.TenantControlPlane { return e.fin
 // findCurrent returns the TenantControlPlane of a listed control plane, or nil if it was deleted.
 func (e *exportRun) findCurrent(listed backupstrategy.ManifestControlPlane) *kamajiv1alpha1.TenantControlPlane {
 	for i := range e.current {
-		if p := &e.current[i]; kamaji.QualifiedName(p) == nameOf(listed) && string(p.UID) == listed.UID {
+		if p := &e.current[i]; kamaji.QualifiedName(p) == listed.QualifiedName() && string(p.UID) == listed.UID {
 			return p
 		}
 	}
@@ -150,7 +150,7 @@ func (e *exportRun) findCurrent(listed backupstrategy.ManifestControlPlane) *kam
 
 // describeCurrent lists the present control planes: those of this etcd, and those of others. The entries of the latter
 // have no DataStore, because they have another now.
-func (e *exportRun) describeCurrent() (here, elsewhere []backupstrategy.ManifestControlPlane) {
+func (e *exportRun) describeCurrent() (here, elsewhere backupstrategy.ControlPlanes) {
 	for i := range e.current {
 		p := &e.current[i]
 		entry := recovery.Describe(p)
@@ -168,7 +168,7 @@ func (e *exportRun) describeCurrent() (here, elsewhere []backupstrategy.Manifest
 
 func (e *exportRun) refuseHalfRestored() error {
 	return command.Errorf(command.ExitFailed, "at %s, a restore or Kamaji's migration had not finished with the keys "+
-		"of %s. Choose a Backup or a time before or after that", text.ExactTime(e.at), nameOf(e.owner))
+		"of %s. Choose a Backup or a time before or after that", text.ExactTime(e.at), e.owner.QualifiedName())
 }
 
 // earlierStateAdvice returns the command that exports the last state with the control plane, or "". The export is
@@ -208,7 +208,7 @@ func (e *exportRun) earlierStateAdvice(ctx context.Context) string {
 
 // deletionAfter returns the first deletion of a control plane in the change log of a Backup, or nil.
 func (e *exportRun) deletionAfter(
-	ctx context.Context, backup *backupsv1alpha1.Backup, schema string,
+	ctx context.Context, backup *backupsv1alpha1.Backup, schema backupstrategy.Schema,
 ) *changelogstate.Deletion {
 	reader, err := e.log.From(ctx, backup)
 	if err != nil {

@@ -5,9 +5,7 @@ import (
 	"strings"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
-	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
@@ -19,24 +17,18 @@ func (e *exportRun) checkReuse() error {
 	if isBackup := e.trace == nil; isBackup {
 		return nil
 	}
-	isOwners := hasDefaultSchema(e.owner) || e.keptKeysOfBase() || e.hasStayedSince()
+	isOwners := e.owner.HasDerivedSchema() || e.keptKeysOfBase() || e.hasStayedSince()
 	if isOwners && !slices.ContainsFunc(e.nextUsers, e.mayHaveSharedPrefix) {
 		return nil
 	}
 	return command.Errorf(command.ExitFailed,
 		"at %s, the keys below %s may have been those of another control plane with the same schema as %s. %s",
-		text.ExactTime(e.at), prefixOf(e.owner), nameOf(e.owner), e.backupAdvice())
-}
-
-// hasDefaultSchema reports whether Kamaji has derived the schema from the control plane's UID or name.
-func hasDefaultSchema(p backupstrategy.ManifestControlPlane) bool {
-	named := &kamajiv1alpha1.TenantControlPlane{Namespace: p.Namespace, Name: p.Name}
-	return p.DataStoreSchema == p.UID || p.DataStoreSchema == kamaji.DefaultSchema(named)
+		text.ExactTime(e.at), e.owner.Prefix(), e.owner.QualifiedName(), e.backupAdvice())
 }
 
 // keptKeysOfBase reports whether the base has the owner's keys, and the log shows no change of their owner.
 func (e *exportRun) keptKeysOfBase() bool {
-	isTraced := !strings.Contains(e.owner.DataStoreSchema, "/")
+	isTraced := !strings.Contains(string(e.owner.DataStoreSchema), "/")
 	isInBase := !e.arrived && !e.owner.Deleting
 	return isTraced && isInBase && !e.trace.mayHaveNewOwner
 }
@@ -51,18 +43,18 @@ func (e *exportRun) hasStayedSince() bool {
 
 // mayHaveSharedPrefix reports whether another control plane has the owner's schema, and may have existed at the exported time.
 func (e *exportRun) mayHaveSharedPrefix(other backupstrategy.ManifestControlPlane) bool {
-	return other.DataStoreSchema == e.owner.DataStoreSchema && nameOf(other) != nameOf(e.owner) && !e.wasCreatedLater(other)
+	return other.DataStoreSchema == e.owner.DataStoreSchema && other.QualifiedName() != e.owner.QualifiedName() && !e.wasCreatedLater(other)
 }
 
 // backupAdvice names the last Backup with the owner up to the exported time, or else the first one after it.
 func (e *exportRun) backupAdvice() string {
 	hasOwner := func(p backupstrategy.ManifestControlPlane) bool {
-		isOwner := nameOf(p) == nameOf(e.owner) && p.UID == e.owner.UID
+		isOwner := p.QualifiedName() == e.owner.QualifiedName() && p.UID == e.owner.UID
 		return isOwner && !p.HalfRestored && !p.Deleting
 	}
 	name := ""
 	for _, b := range e.log.Backups {
-		listed, _ := backupstrategy.ControlPlanesOf(b)
+		listed := backupstrategy.ControlPlanesIn(b)
 		isBetter := name == "" || !b.Spec.TakenAt.After(e.at)
 		if isBetter && slices.ContainsFunc(listed, hasOwner) {
 			name = b.Name

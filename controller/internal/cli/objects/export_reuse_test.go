@@ -29,7 +29,7 @@ func (f *fakeEtcd) empty(prefix string) {
 // list adds a control plane to the next Backups. Its UID is its name.
 func (f *fakeEtcd) list(name, schema string) {
 	f.listed = append(f.listed, backupstrategy.ManifestControlPlane{
-		Namespace: "tenant-a", Name: name, UID: name, DataStore: "here", DataStoreSchema: schema,
+		Namespace: "tenant-a", Name: name, UID: name, DataStore: "here", DataStoreSchema: backupstrategy.Schema(schema),
 	})
 }
 

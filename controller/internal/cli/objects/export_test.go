@@ -224,7 +224,7 @@ func TestAStateInsideCozystacksRestoreIsNotExported(t *testing.T) {
 func TestTheSafetySnapshotOfAHalfRestoredControlPlaneIsNotExported(t *testing.T) {
 	f := sharedEtcd(t)
 	f.listed[0].HalfRestored = true
-	facts := backupstrategy.Facts{OnlyPrefix: "/uid-1/", SafetyFor: "job", ControlPlanes: backupstrategy.EncodeControlPlanes(f.listed[:1])}
+	facts := backupstrategy.Facts{OnlyPrefix: "/uid-1/", SafetyFor: "job", ControlPlanes: f.listed[:1].Encode()}
 	maps.Copy(f.backups[0].Spec.DriverMetadata, facts.Metadata())
 
 	assert.Contains(t, f.refused(command.ExitFailed, "at-8 --control-plane prod"), "had not finished")

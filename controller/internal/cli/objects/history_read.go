@@ -32,7 +32,7 @@ type historyRun struct {
 	windows  []changelogstate.Window
 	recorder *timeline.Recorder
 	// namedControlPlanes are the control planes that the bases list, those of the newest window first.
-	namedControlPlanes []backupstrategy.ManifestControlPlane
+	namedControlPlanes backupstrategy.ControlPlanes
 	// endUnverified means that the last window was read without the log's head, which is the controller's record of
 	// where the log ends.
 	endUnverified bool

@@ -54,7 +54,7 @@ type fakeEtcd struct {
 	isTenant  bool
 	jobs      []client.Object
 	// listed are the control planes that the next Backup lists.
-	listed []backupstrategy.ManifestControlPlane
+	listed backupstrategy.ControlPlanes
 	// segmentsRead counts the downloads of segments, and printedAfter has that number for each write to stdout.
 	segmentsRead atomic.Int32
 	printedAfter []int32
@@ -68,7 +68,7 @@ func newFakeEtcd(t *testing.T, writes ...write) *fakeEtcd {
 	server := httptest.NewServer(f)
 	t.Cleanup(server.Close)
 	f.endpoint = server.URL
-	f.listed = []backupstrategy.ManifestControlPlane{
+	f.listed = backupstrategy.ControlPlanes{
 		{Namespace: "tenant-a", Name: "prod", UID: "1", DataStore: "here", DataStoreSchema: "uid-1", KubernetesVersion: "v1.34.0"},
 		{Namespace: "tenant-a", Name: "test", UID: "2", DataStore: "here", DataStoreSchema: "uid-2"},
 	}
@@ -159,7 +159,7 @@ func (f *fakeEtcd) backUp() {
 		Name: name, Namespace: "tenant-a", Strategy: "s3", Destination: d, Snapshot: name, TakenAt: metav1.NewTime(f.now()),
 		ApplicationRef: corev1.TypedLocalObjectReference{APIGroup: new(backupsv1alpha1.DefaultApplicationGroup), Kind: "Etcd", Name: "etcd"},
 		Artifact:       backupsv1alpha1.BackupArtifact{URI: d.URI(name), SizeBytes: int64(len(content)), Checksum: checksum},
-		Facts:          backupstrategy.Facts{ControlPlanes: backupstrategy.EncodeControlPlanes(f.listed)},
+		Facts:          backupstrategy.Facts{ControlPlanes: f.listed.Encode()},
 	})
 	require.NoError(f.t, err)
 	base := f.log.Base(name+".db", checksum, f.revision(), f.now())

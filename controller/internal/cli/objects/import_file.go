@@ -115,7 +115,7 @@ func (f *fileImport) run(ctx context.Context, env *command.Env, options *importe
 	env.Printf("Backup %s has control plane %s as of %s.\nIt is Ready: the file was verified, and read back from %s.\n\n",
 		name, file.QualifiedName(), text.ExactTime(file.Time), upload.Object.URI())
 	restore := []string{"restore", name}
-	if "/"+kamaji.SchemaOf(controlPlane)+"/" != file.Prefix {
+	if kamaji.SchemaOf(controlPlane).Prefix() != file.Prefix {
 		restore = append(restore, "--from-prefix", file.Prefix)
 	}
 	hint.Step{Text: "To restore the control plane from it:", Command: hints.Plugin(restore...)}.Print(env.Printf, "")

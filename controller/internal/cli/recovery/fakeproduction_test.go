@@ -63,7 +63,7 @@ func (r record) listing(etcd string) listing {
 			Name:            name.Name,
 			UID:             cmp.Or(r.newUIDs[name], r.planes[name].uid),
 			DataStore:       etcd,
-			DataStoreSchema: schemaFor(name),
+			DataStoreSchema: backupstrategy.Schema(schemaFor(name)),
 			HalfRestored:    r.planes[name].halfRestored,
 		})
 	}

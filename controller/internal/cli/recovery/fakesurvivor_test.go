@@ -45,7 +45,7 @@ func backupOf(etcd string, r record) *backupsv1alpha1.Backup {
 		ClusterUID:    r.lineage,
 		Lineage:       r.lineage,
 		Revision:      fmt.Sprint(r.revision),
-		ControlPlanes: backupstrategy.EncodeControlPlanes(r.listing(etcd)),
+		ControlPlanes: r.listing(etcd).Encode(),
 	}
 	backup := builder.Backup(etcd, r.backup).WithStrategy("primary").TakenAt(r.at).Ready().Build()
 	backup.UID = types.UID(r.backup)

@@ -19,10 +19,10 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 )
 
-type listing = []backupstrategy.ManifestControlPlane
+type listing = backupstrategy.ControlPlanes
 
 func plane(name, uid string) backupstrategy.ManifestControlPlane {
-	return backupstrategy.ManifestControlPlane{Namespace: "a", Name: name, DataStoreSchema: name, UID: uid}
+	return backupstrategy.ManifestControlPlane{Namespace: "a", Name: name, DataStoreSchema: backupstrategy.Schema(name), UID: uid}
 }
 
 func certificate(ca string) string {
@@ -434,7 +434,7 @@ func TestAControlPlaneThatWasRecoveredDoesNotCountAsDeleted(t *testing.T) {
 		l.write()
 
 		successor := plane("kube", "second")
-		successor.DataStoreSchema = schema
+		successor.DataStoreSchema = backupstrategy.Schema(schema)
 		l.hosts("ca", successor)
 		l.snapshot("after", true, ofCluster(cluster))
 		return l.plan(code, options{})

@@ -108,7 +108,7 @@ func (s *session) createMoveJob(
 		restoreflags.IncludeControlPlanes: cp.Name.String(),
 	}
 	if planning.SchemaOf(live) != cp.Listed.DataStoreSchema {
-		jobOptions[restoreflags.FromPrefix] = cp.Listed.DataStoreSchema
+		jobOptions[restoreflags.FromPrefix] = string(cp.Listed.DataStoreSchema)
 	}
 
 	inherited := []string{"restoreTimeoutSeconds", "allowUnknownEncryptionKeys"}

@@ -21,7 +21,7 @@ import (
 type backup struct {
 	application corev1.TypedLocalObjectReference
 	// controlPlanes is nil unless the Backup lists them, and --control-plane is set.
-	controlPlanes []backupstrategy.ManifestControlPlane
+	controlPlanes backupstrategy.ControlPlanes
 }
 
 type backupIndex map[client.ObjectKey]backup
@@ -31,7 +31,7 @@ func readBackups(ctx context.Context, c client.Reader, namespace string, o flags
 	err := command.Each(ctx, c, kinds.Backup.NewList(), func(b *backupsv1alpha1.Backup) {
 		entry := backup{application: b.Spec.ApplicationRef}
 		if o.controlPlane != "" {
-			entry.controlPlanes, _ = backupstrategy.ControlPlanesOf(b)
+			entry.controlPlanes = backupstrategy.ControlPlanesIn(b)
 		}
 		index[client.ObjectKeyFromObject(b)] = entry
 	}, client.InNamespace(namespace))
@@ -65,8 +65,8 @@ func (b backup) restores(controlPlane, namespace string, options checkpoint.Opti
 		return anyPrefix
 	}
 	return slices.ContainsFunc(b.controlPlanes, func(listed backupstrategy.ManifestControlPlane) bool {
-		covered := anyPrefix || options.Prefix == "/"+listed.DataStoreSchema+"/"
-		return covered && sameControlPlane(controlPlane, listed.Namespace+"/"+listed.Name)
+		covered := anyPrefix || options.Prefix == listed.Prefix()
+		return covered && sameControlPlane(controlPlane, listed.QualifiedName())
 	})
 }
 

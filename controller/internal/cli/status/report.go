@@ -310,7 +310,7 @@ func (c *collector) readControlPlanes(ctx context.Context, r *report) {
 			Name:    kamaji.QualifiedName(tcp),
 			Version: cmp.Or(tcp.Status.Kubernetes.Version.Version, tcp.Spec.Kubernetes.Version),
 			State:   cmp.Or(tcp.Status.Kubernetes.Version.Status, "Unknown"),
-			prefix:  "/" + kamaji.SchemaOf(tcp) + "/",
+			prefix:  kamaji.SchemaOf(tcp).Prefix(),
 		}
 		restore, err := kamaji.RestoreStateOf(ctx, c, tcp)
 		if err != nil {
@@ -335,12 +335,11 @@ func (c *collector) readRecordedControlPlanes(ctx context.Context, r *report) {
 		return
 	}
 
-	recorded, _ := backupstrategy.ControlPlanesOf(backup)
-	for _, plane := range recorded {
+	for _, plane := range backupstrategy.ControlPlanesIn(backup) {
 		r.ControlPlanes = append(r.ControlPlanes, &controlPlane{
-			Name:    plane.Namespace + "/" + plane.Name,
+			Name:    plane.QualifiedName(),
 			Version: plane.KubernetesVersion,
-			prefix:  "/" + plane.DataStoreSchema + "/",
+			prefix:  plane.Prefix(),
 		})
 	}
 }

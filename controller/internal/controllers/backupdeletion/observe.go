@@ -45,7 +45,7 @@ type reconcileContext struct {
 // is the last check before a deletion.
 func (r *Reconciler) observe(ctx context.Context, backup *backupsv1alpha1.Backup) (Observed, *reconcileContext, error) {
 	rc := &reconcileContext{Reconciler: r, backup: backup}
-	s := Observed{Marked: awaitsDeletion(backup) && backupstrategy.HoldsSnapshot(backup)}
+	s := Observed{Marked: awaitsDeletion(backup) && backupstrategy.KindOf(backup).HoldsSnapshot()}
 	if !s.Marked {
 		return s, rc, nil
 	}

@@ -61,8 +61,8 @@ func TestBackupAndManifestRecordHalfRestoredControlPlanes(t *testing.T) {
 	s.converge(first)
 	s.complete(s.snapshot(first))
 	s.converge(first)
-	controlPlanes, recorded := backupstrategy.ControlPlanesOf(s.backup("first"))
-	require.True(t, recorded)
+	controlPlanes := backupstrategy.ControlPlanesIn(s.backup("first"))
+	require.True(t, controlPlanes.Recorded())
 	require.Empty(t, controlPlanes)
 
 	s.dataStore()
@@ -95,7 +95,7 @@ func TestBackupAndManifestRecordHalfRestoredControlPlanes(t *testing.T) {
 	}, manifest.ControlPlanes[0])
 	require.False(t, manifest.ControlPlanes[1].Deleting)
 	require.Equal(t, []string{s.namespace + "/annotated", s.namespace + "/left", s.namespace + "/left-by-deleted-job"},
-		backupstrategy.HalfRestored(manifest.ControlPlanes))
+		manifest.ControlPlanes.HalfRestored())
 }
 
 func TestBackupRecordsItsControlPlanesWhileAWatchFails(t *testing.T) {
@@ -110,7 +110,7 @@ func TestBackupRecordsItsControlPlanesWhileAWatchFails(t *testing.T) {
 	s.converge(j)
 
 	require.True(t, triedIndex)
-	controlPlanes, _ := backupstrategy.ControlPlanesOf(s.backup("nightly"))
+	controlPlanes := backupstrategy.ControlPlanesIn(s.backup("nightly"))
 	require.Len(t, controlPlanes, 1)
 }
 
@@ -131,7 +131,7 @@ func TestAControlPlaneThatKamajiIsCopyingIntoTheEtcdCountsAsHalfRestored(t *test
 	}
 	s.backUp("nightly")
 
-	controlPlanes, _ := backupstrategy.ControlPlanesOf(s.backup("nightly"))
+	controlPlanes := backupstrategy.ControlPlanesIn(s.backup("nightly"))
 	require.Len(t, controlPlanes, 4)
-	require.Equal(t, []string{s.namespace + "/arriving"}, backupstrategy.HalfRestored(controlPlanes))
+	require.Equal(t, []string{s.namespace + "/arriving"}, controlPlanes.HalfRestored())
 }

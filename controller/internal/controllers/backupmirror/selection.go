@@ -281,10 +281,9 @@ func (r *Reconciler) reselectLog(
 // isCopyable reports whether a Backup may be copied at all. A damaged or imported Backup may not, and neither may a
 // Backup that is about to be deleted. A Backup of one control plane would pass for a whole one in a mirror.
 func isCopyable(b *backupsv1alpha1.Backup) bool {
-	usable := backupstrategy.HoldsSnapshot(b) && b.Status.Phase == backupsv1alpha1.BackupReady
+	usable := backupstrategy.KindOf(b).OfWholeEtcd() && b.Status.Phase == backupsv1alpha1.BackupReady
 	deleting := backupsv1alpha1.ToRemove(b) || !b.DeletionTimestamp.IsZero()
-	neverCopied := backupsv1alpha1.IsImported(b) || backupstrategy.IsOfOneControlPlane(b)
-	return usable && !deleting && !neverCopied
+	return usable && !deleting && !backupsv1alpha1.IsImported(b)
 }
 
 // selects reports whether a mirror is to copy a Backup.

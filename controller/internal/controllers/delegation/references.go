@@ -178,7 +178,7 @@ func (c *Controllers) readReference(ctx context.Context, cached client.Object) (
 	}
 	recreated := backup.UID != cached.GetUID()
 	beingDeleted := !backup.DeletionTimestamp.IsZero()
-	if recreated || beingDeleted || !backupstrategy.IsReference(backup) {
+	if recreated || beingDeleted || !backupstrategy.KindOf(backup).IsReference() {
 		return nil, nil
 	}
 	return backup, nil

@@ -295,7 +295,7 @@ func (r *restoreJobs) referenceOf(
 	if err := r.Uncached.Get(ctx, key, backup); err != nil {
 		return nil, client.IgnoreNotFound(err)
 	}
-	if !backupstrategy.IsReference(backup) {
+	if !backupstrategy.KindOf(backup).IsReference() {
 		return nil, nil
 	}
 	return backup, nil

@@ -112,11 +112,11 @@ func (f *verdictFixture) snapshot(name string, edits ...func(*backupsv1alpha1.Ba
 	require.NoError(f.t, f.direct.Get(f.t.Context(), client.ObjectKey{Namespace: "parent", Name: "of-neighbor"}, b))
 	b.ObjectMeta = metav1.ObjectMeta{Namespace: "parent", Name: name, UID: types.UID(name)}
 	b.Spec.TakenAt = metav1.NewTime(f.now)
-	listed, _ := backupstrategy.ControlPlanesOf(b)
+	listed := backupstrategy.ControlPlanesIn(b)
 	for _, edit := range edits {
 		edit(b, &listed[0])
 	}
-	b.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes] = backupstrategy.EncodeControlPlanes(listed)
+	b.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes] = listed.Encode()
 	require.NoError(f.t, f.direct.Create(f.t.Context(), b))
 	f.applicationsOfBackup(b)
 }

@@ -146,7 +146,7 @@ func (s *session) readUsers(ctx context.Context) error {
 func (s *session) grantMissingRoles(ctx context.Context) error {
 	for i := range s.controlPlanes {
 		tcp := &s.controlPlanes[i]
-		name, role := kamaji.UserOf(tcp), kamaji.SchemaOf(tcp)
+		name, role := kamaji.UserOf(tcp), roleOf(tcp)
 		lacksRole := s.users[name] != nil && !s.users[name].HasRole(role)
 		if !lacksRole || !s.mayGrant(tcp) {
 			continue
@@ -163,12 +163,15 @@ func (s *session) grantMissingRoles(ctx context.Context) error {
 	return nil
 }
 
+// roleOf returns the name of the role that Kamaji creates for a control plane.
+func roleOf(tcp *kamajiv1alpha1.TenantControlPlane) string { return string(kamaji.SchemaOf(tcp)) }
+
 // mayGrant reports whether the controller may give a control plane's user the role that is named after its schema.
 // Both must belong to that control plane alone.
 func (s *session) mayGrant(tcp *kamajiv1alpha1.TenantControlPlane) bool {
 	// Without a schema, SchemaOf guesses the name that a deleted predecessor's role may have.
 	hasSchema := tcp.Spec.DataStoreSchema != "" || tcp.Status.Storage.Setup.Schema != ""
-	ownRole := hasSchema && kamaji.SchemaOf(tcp) != etcd.RootRole && s.isUnique(tcp, kamaji.SchemaOf)
+	ownRole := hasSchema && roleOf(tcp) != etcd.RootRole && s.isUnique(tcp, roleOf)
 	return s.requested && commonName(s.target) == rootUser && ownRole && s.hasOwnUser(tcp)
 }
 

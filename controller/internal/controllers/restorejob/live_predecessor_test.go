@@ -47,8 +47,9 @@ func TestTheRemainsOfADeletedControlPlaneAreRefusedWithAnEarlierState(t *testing
 		b.Name = name
 		b.Annotations = annotations
 		b.Spec.TakenAt = metav1.NewTime(now.Add(-age))
-		b.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes] = backupstrategy.EncodeControlPlanes(
-			[]backupstrategy.ManifestControlPlane{{Namespace: in.controlPlaneNS, Name: "kube", DataStoreSchema: "old"}})
+		b.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes] = backupstrategy.ControlPlanes{
+			{Namespace: in.controlPlaneNS, Name: "kube", DataStoreSchema: "old"},
+		}.Encode()
 		in.create(b)
 	}
 	refusal := func(options string) string {
@@ -86,8 +87,7 @@ func TestTheRefusalOfRemainsForASuccessorBeginsWithTheEarlierState(t *testing.T)
 	earlier := r.backup("good")
 	earlier.ObjectMeta = metav1.ObjectMeta{Name: "earlier", Labels: earlier.Labels, Annotations: earlier.Annotations}
 	earlier.Spec.TakenAt = metav1.NewTime(earlier.Spec.TakenAt.Add(-time.Hour))
-	predecessor := backupstrategy.EncodeControlPlanes(
-		[]backupstrategy.ManifestControlPlane{{Namespace: ns, Name: "kube", UID: "predecessor", DataStoreSchema: "a_kube"}})
+	predecessor := backupstrategy.ControlPlanes{{Namespace: ns, Name: "kube", UID: "predecessor", DataStoreSchema: "a_kube"}}.Encode()
 	earlier.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes] = predecessor
 	r.create(earlier)
 	require.Contains(t, refusal(""), `Backup "earlier" of`, "the Backup that lists the successor has only the remains")

@@ -109,7 +109,7 @@ func TestALiveRestoreOfOneControlPlaneSavesOnlyThatOne(t *testing.T) {
 	require.NotContains(t, string(content), "neighbor")
 
 	backup := in.backup("r")
-	listed, _ := backupstrategy.ControlPlanesOf(backup)
+	listed := backupstrategy.ControlPlanesIn(backup)
 	require.Len(t, listed, 1)
 	require.Equal(t, "/a_kube/", backupstrategy.OnlyPrefix(backup))
 	require.Equal(t, fmt.Sprint(before), backup.Spec.DriverMetadata[backupsv1alpha1.MetadataRevision])
@@ -125,7 +125,7 @@ func TestAFailedSnapshotOfOneControlPlaneIsReplacedWithAWholeOne(t *testing.T) {
 	in.succeed()
 
 	require.Equal(t, []int32{2}, *replicas)
-	require.False(t, backupstrategy.IsOfOneControlPlane(in.backup("r")))
+	require.False(t, backupstrategy.KindOf(in.backup("r")).OfOneControlPlane())
 	require.Empty(t, in.storedKeys(), "the failed upload is deleted")
 	require.Contains(t, in.drainEvents(), "is of the whole etcd, not only of "+in.controlPlaneNS+"/kube: it reads back")
 }
@@ -145,7 +145,7 @@ func TestASnapshotOfOneControlPlaneThatKeepsKillingTheControllerIsGivenUp(t *tes
 
 	in.succeed()
 
-	require.False(t, backupstrategy.IsOfOneControlPlane(in.backup("r")))
+	require.False(t, backupstrategy.KindOf(in.backup("r")).OfOneControlPlane())
 	require.Empty(t, in.storedKeys())
 }
 

@@ -57,7 +57,7 @@ func (f *fixture) safetyBackups() (kept, marked []string) {
 	require.NoError(f.t, f.admin.List(f.t.Context(), list, client.InNamespace(f.ns)))
 	for i := range list.Items {
 		switch backup := &list.Items[i]; {
-		case backupstrategy.SafetyFor(backup) == "":
+		case !backupstrategy.KindOf(backup).IsSafety():
 		case backupsv1alpha1.ToRemove(backup):
 			marked = append(marked, backup.Name)
 		default:

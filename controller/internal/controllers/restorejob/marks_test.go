@@ -305,11 +305,11 @@ func TestAQuorumRecoveryAddsNoHoldToAControlPlaneThatCozystackLeftStopped(t *tes
 	t.Parallel()
 	f := newFixture(t)
 	backup := newBackup()
-	controlPlanes := []backupstrategy.ManifestControlPlane{
+	controlPlanes := backupstrategy.ControlPlanes{
 		{Namespace: f.ns + "-a", Name: "kube", DataStoreSchema: "a_kube", HalfRestored: true},
 		{Namespace: f.ns + "-b", Name: "kube", DataStoreSchema: "b_kube", HalfRestored: true},
 	}
-	backup.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes] = backupstrategy.EncodeControlPlanes(controlPlanes)
+	backup.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes] = controlPlanes.Encode()
 	f.create(newRelease(), backup)
 	f.apply(chartCluster(f.ns, true))
 	f.ops.up()

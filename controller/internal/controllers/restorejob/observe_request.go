@@ -163,11 +163,11 @@ func observeScopeOfSource(_ context.Context, rc *steps.Context) error {
 	}
 
 	name := "that control plane"
-	if listed, _ := backupstrategy.ControlPlanesOf(rc.Request.Backup); len(listed) > 0 {
-		name = listed[0].Namespace + "/" + listed[0].Name
+	if listed := backupstrategy.ControlPlanesIn(rc.Request.Backup); len(listed) > 0 {
+		name = listed[0].QualifiedName()
 	}
 	// Anyone may have written a file, so its prefix does not make it the data of a control plane of another name.
-	fitsName := options.ControlPlane == name || !backupstrategy.IsFromFile(rc.Request.Backup)
+	fitsName := options.ControlPlane == name || backupstrategy.KindOf(rc.Request.Backup) != backupstrategy.FromFile
 	if fitsName && backupstrategy.Covers(onlyPrefix, cmp.Or(options.FromPrefix, options.Prefix)) {
 		return nil
 	}

@@ -83,8 +83,7 @@ func (f *foundSpec) keepIsolatingVersion(backup *backupsv1alpha1.Backup) {
 	ran := backup.Spec.DriverMetadata[backupsv1alpha1.MetadataEtcdVersion]
 	minor, _, _ := strings.CutLast(needed, ".")
 	ranIsolated := strings.HasPrefix(ran, minor+".") && rolloutdiff.SecurityFixFor(ran) == ""
-	controlPlanes, _ := backupstrategy.ControlPlanesOf(backup)
-	if needed == "" || !ranIsolated || len(controlPlanes) < 2 {
+	if needed == "" || !ranIsolated || len(backupstrategy.ControlPlanesIn(backup)) < 2 {
 		return
 	}
 

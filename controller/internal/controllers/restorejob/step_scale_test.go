@@ -131,11 +131,11 @@ func TestReplaceStartsNoControlPlaneThatIsHalfRestoredInTheBackup(t *testing.T) 
 	t.Parallel()
 	f := newFixture(t)
 	backup := newBackup()
-	controlPlanes := []backupstrategy.ManifestControlPlane{
+	controlPlanes := backupstrategy.ControlPlanes{
 		{Namespace: f.ns + "-a", Name: "kube", DataStoreSchema: "a_kube", HalfRestored: true},
 		{Namespace: f.ns + "-b", Name: "kube", DataStoreSchema: "b_kube"},
 	}
-	backup.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes] = backupstrategy.EncodeControlPlanes(controlPlanes)
+	backup.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes] = controlPlanes.Encode()
 	f.create(newRelease(), backup)
 	f.apply(chartCluster(f.ns, true))
 	f.ops.up()

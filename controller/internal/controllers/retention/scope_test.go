@@ -176,7 +176,7 @@ func TestAHalfRestoredBackupDisplacesNoOther(t *testing.T) {
 	s := newFixture(t, keepOne)
 	s.backups(1)
 	s.run("half", s.now, func(r *backupstrategy.BackupRequest) {
-		r.Facts.ControlPlanes = backupstrategy.EncodeControlPlanes([]backupstrategy.ManifestControlPlane{{Name: "kube", HalfRestored: true}})
+		r.Facts.ControlPlanes = backupstrategy.ControlPlanes{{Name: "kube", HalfRestored: true}}.Encode()
 	})
 	require.Empty(t, s.enforce())
 	s.run("repaired", s.now)
@@ -187,9 +187,9 @@ func TestAHalfRestoredControlPlaneKeepsOnlyItsLastCompleteBackup(t *testing.T) {
 	s := newFixture(t, keepOne)
 	run := func(name string, daysAgo int, halfRestored bool) {
 		s.run(name, s.now.AddDate(0, 0, -daysAgo), func(r *backupstrategy.BackupRequest) {
-			r.Facts.ControlPlanes = backupstrategy.EncodeControlPlanes([]backupstrategy.ManifestControlPlane{
+			r.Facts.ControlPlanes = backupstrategy.ControlPlanes{
 				{Name: "kube", HalfRestored: halfRestored}, {Name: "neighbor"},
-			})
+			}.Encode()
 		})
 	}
 	run("older", 40, false)

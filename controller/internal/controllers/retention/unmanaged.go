@@ -22,7 +22,7 @@ func (u unmanagedCounts) add(backup *backupsv1alpha1.Backup, exemption retention
 		return
 	}
 	pinnedOrMarked := backup.Annotations[backupsv1alpha1.AnnotationRemove] != ""
-	if pinnedOrMarked || backupstrategy.IsFromFile(backup) || !backup.DeletionTimestamp.IsZero() {
+	if pinnedOrMarked || backupstrategy.KindOf(backup) == backupstrategy.FromFile || !backup.DeletionTimestamp.IsZero() {
 		return
 	}
 	u[exemption]++

@@ -199,7 +199,7 @@ func (rc *reconcileContext) writeManifestAndKeys(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if backupstrategy.IsOfOneControlPlane(rc.backup) {
+	if backupstrategy.KindOf(rc.backup).OfOneControlPlane() {
 		return nil // Only a disaster recovery needs the keys, and it never uses such a snapshot.
 	}
 	return rc.sealKeys(ctx)

@@ -130,7 +130,7 @@ func (r *Reconciler) observe(
 	s := Observed{
 		Now:            r.Now(),
 		CreatedAt:      b.CreationTimestamp.Time,
-		EtcdStrategy:   backupstrategy.HoldsSnapshot(b),
+		EtcdStrategy:   backupstrategy.KindOf(b).HoldsSnapshot(),
 		Deleting:       deleting(b),
 		Ready:          b.Status.Phase == backupsv1alpha1.BackupReady,
 		Level:          levelOf(b),
@@ -209,7 +209,7 @@ func deleting(backup metav1.Object) bool {
 
 // isReadySnapshot reports whether a Backup comes from the Etcd strategy and is in phase Ready.
 func isReadySnapshot(b *backupsv1alpha1.Backup) bool {
-	return backupstrategy.HoldsSnapshot(b) && b.Status.Phase == backupsv1alpha1.BackupReady
+	return backupstrategy.KindOf(b).HoldsSnapshot() && b.Status.Phase == backupsv1alpha1.BackupReady
 }
 
 // fromBackupJob reports whether a Backup has the label that names the namespace of its BackupJob.

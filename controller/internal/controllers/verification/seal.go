@@ -77,8 +77,8 @@ func (rc *reconcileContext) findSealedKeys(ctx context.Context, reason, message 
 	}
 
 	// Without control planes, the document describes only the Helm release, and has no keys.
-	controlPlanes, recorded := backupstrategy.ControlPlanesOf(rc.backup)
-	hadNoControlPlanes := recorded && len(controlPlanes) == 0
+	controlPlanes := backupstrategy.ControlPlanesIn(rc.backup)
+	hadNoControlPlanes := controlPlanes.Recorded() && len(controlPlanes) == 0
 	if !documentExists || hadNoControlPlanes {
 		rc.setKeysSealed(metav1.ConditionFalse, reason, message)
 		return nil

@@ -168,7 +168,7 @@ func (h HandBack) isPendingEtcdRestore(ctx context.Context, job *backupsv1alpha1
 	if err != nil {
 		return false, fmt.Errorf("read Backup %s: %w", key, err)
 	}
-	return backupstrategy.HoldsSnapshot(backup), nil
+	return backupstrategy.KindOf(backup).HoldsSnapshot(), nil
 }
 
 // inProgress lists this controller's unfinished work. Restores that have deleted their cluster come first, because

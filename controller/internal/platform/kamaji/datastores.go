@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 )
 
@@ -127,17 +128,12 @@ func QualifiedName(p *kamajiv1alpha1.TenantControlPlane) string { return p.Names
 // SchemaOf returns the first path segment of a control plane's keys. Kamaji calls that segment the schema. If neither
 // the status nor the spec has one, SchemaOf assumes the default of Kamaji before 26.7.4-edge. Later releases default to
 // the UID, but they report the schema before any snapshot has keys under it.
-func SchemaOf(p *kamajiv1alpha1.TenantControlPlane) string {
+func SchemaOf(p *kamajiv1alpha1.TenantControlPlane) backupstrategy.Schema {
 	switch {
 	case p.Status.Storage.Setup.Schema != "":
-		return p.Status.Storage.Setup.Schema
+		return backupstrategy.Schema(p.Status.Storage.Setup.Schema)
 	case p.Spec.DataStoreSchema != "":
-		return p.Spec.DataStoreSchema
+		return backupstrategy.Schema(p.Spec.DataStoreSchema)
 	}
-	return DefaultSchema(p)
-}
-
-// DefaultSchema returns the schema that Kamaji before 26.7.4-edge derives from a control plane's name.
-func DefaultSchema(p *kamajiv1alpha1.TenantControlPlane) string {
-	return strings.ReplaceAll(p.Namespace+"_"+p.Name, "-", "_")
+	return backupstrategy.DefaultSchema(p.Namespace, p.Name)
 }

@@ -23,7 +23,7 @@ func MakeRecreatable(u *unstructured.Unstructured, typed *kamajiv1alpha1.TenantC
 	// The setters fail only if a parent is not a map, which the typed object rules out.
 	storage := map[string]string{
 		"dataStore":         cmp.Or(typed.Status.Storage.DataStoreName, typed.Spec.DataStore),
-		"dataStoreSchema":   SchemaOf(typed),
+		"dataStoreSchema":   string(SchemaOf(typed)),
 		"dataStoreUsername": cmp.Or(typed.Status.Storage.Setup.User, typed.Spec.DataStoreUsername),
 	}
 	for field, value := range storage {

@@ -1,6 +1,10 @@
 package checkpoint
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+)
 
 // Findings are the changes that a restore would make. They are collected during verification, while the snapshot is on
 // disk.
@@ -87,12 +91,12 @@ type Origin struct {
 
 // OriginControlPlane is a control plane at the time of the backup. Older Backups have neither UID nor version.
 type OriginControlPlane struct {
-	Name         string `json:"name"` // namespace/name
-	UID          string `json:"uid,omitempty"`
-	Schema       string `json:"schema"`
-	DataStore    string `json:"dataStore,omitempty"`
-	Version      string `json:"version,omitempty"`
-	HalfRestored bool   `json:"halfRestored,omitempty"`
+	Name         string                `json:"name"` // namespace/name
+	UID          string                `json:"uid,omitempty"`
+	Schema       backupstrategy.Schema `json:"schema"`
+	DataStore    string                `json:"dataStore,omitempty"`
+	Version      string                `json:"version,omitempty"`
+	HalfRestored bool                  `json:"halfRestored,omitempty"`
 }
 
 // Review is the result of comparing a snapshot with the control planes that exist now. A stored checkpoint may

@@ -25,7 +25,7 @@ func (s Survey) LiveCanStandIn() bool {
 		if !isPlain || plane.isMigrating() || plane.isHalfRestoredInBackup() {
 			return false
 		}
-		roots = append(roots, plane.root)
+		roots = append(roots, string(plane.root))
 		restoresAny = restoresAny || plane.state == stateSame
 	}
 

@@ -5,6 +5,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
@@ -68,7 +69,7 @@ func (s Survey) includes(plane controlPlane) bool {
 // isExplicitlyIncluded reports whether the option includeControlPlanes has a control plane: as namespace/name, by its
 // name alone, or by its root.
 func (s Survey) isExplicitlyIncluded(plane controlPlane) bool {
-	for _, spelling := range []string{plane.name(), path.Base(plane.name()), plane.root} {
+	for _, spelling := range []string{plane.name(), path.Base(plane.name()), string(plane.root)} {
 		if slices.Contains(s.cp.IncludeControlPlanes, spelling) {
 			return true
 		}
@@ -125,7 +126,7 @@ func (s Survey) findSkippedPrefixes() []string {
 	for _, plane := range s.controlPlanes {
 		// A prefix that the snapshot lacks need not be listed, because the restore leaves it unchanged anyway.
 		if plane.state != stateAbsent && s.isBlocked(plane) {
-			prefixes = append(prefixes, prefixOf(plane.root))
+			prefixes = append(prefixes, plane.root.Prefix())
 		}
 	}
 	slices.Sort(prefixes)
@@ -150,8 +151,8 @@ func (s Survey) skipWarnings() []string {
 }
 
 // Writes reports whether the restore writes the snapshot's keys below a root.
-func (s Survey) Writes(root string) bool {
-	return s.covers(root) && !slices.Contains(s.skippedPrefixes, prefixOf(root))
+func (s Survey) Writes(root backupstrategy.Schema) bool {
+	return s.covers(root) && !slices.Contains(s.skippedPrefixes, root.Prefix())
 }
 
 // restores reports whether a control plane's prefix gets data from the snapshot.

@@ -2,10 +2,10 @@ package impact
 
 import (
 	"cmp"
-	"strings"
 
 	"k8s.io/utils/ptr"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -32,7 +32,7 @@ const (
 // controlPlane is a control plane that uses the etcd now, or whose data are in the snapshot.
 type controlPlane struct {
 	// root is the first path segment of the control plane's keys. Kamaji calls it the schema.
-	root  string
+	root  backupstrategy.Schema
 	state controlPlaneState
 	// current is nil if the control plane was deleted.
 	current *kamajiv1alpha1.TenantControlPlane
@@ -42,20 +42,12 @@ type controlPlane struct {
 	stoppedByCozystack bool
 }
 
-func prefixOf(root string) string {
-	return "/" + root + "/"
-}
-
-func rootOf(prefix string) string {
-	return strings.Trim(prefix, "/")
-}
-
 // name returns namespace/name if that is known, and otherwise the prefix.
 func (p controlPlane) name() string {
 	if p.current != nil {
 		return kamaji.QualifiedName(p.current)
 	}
-	return cmp.Or(p.atBackup.Name, prefixOf(p.root))
+	return cmp.Or(p.atBackup.Name, p.root.Prefix())
 }
 
 // usesThisEtcd reports whether the control plane exists, and reads its data from this etcd now.

@@ -3,6 +3,7 @@ package impact
 import (
 	"slices"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -24,7 +25,7 @@ func (s Survey) AtRisk() map[string]string {
 		// A rollback returns a control plane to its earlier state, even if that was empty. A newer one had no such state.
 		isRolledBack := s.cp.Origin.SafetySnapshot && !s.isSuccessor(plane)
 		if !isRolledBack {
-			prefixes[plane.name()] = prefixOf(plane.root)
+			prefixes[plane.name()] = plane.root.Prefix()
 		}
 	}
 	return prefixes
@@ -36,7 +37,7 @@ func (s Survey) Purgeable() []checkpoint.DeletedControlPlane {
 	var deleted []checkpoint.DeletedControlPlane
 	for _, plane := range s.controlPlanes {
 		if s.isPurgeable(plane) {
-			deleted = append(deleted, checkpoint.DeletedControlPlane{Name: plane.name(), Prefix: prefixOf(plane.root)})
+			deleted = append(deleted, checkpoint.DeletedControlPlane{Name: plane.name(), Prefix: plane.root.Prefix()})
 		}
 	}
 	return deleted
@@ -46,7 +47,7 @@ func (s Survey) isPurgeable(plane controlPlane) bool {
 	if plane.state != stateDeleted || s.isExplicitlyIncluded(plane) || !s.absenceShowsDeletion() {
 		return false
 	}
-	wasVacant := slices.Contains(s.findings.VacantRoots, plane.root)
+	wasVacant := slices.Contains(s.findings.VacantRoots, string(plane.root))
 	hasNoOwner := s.ownersAreGone(plane.root) && !s.mayBeClaimed(plane)
 	return wasVacant && s.isListedRoot(plane.root) && hasNoOwner
 }
@@ -65,7 +66,7 @@ func (s Survey) absenceShowsDeletion() bool {
 }
 
 // ownersAreGone reports whether the Backup records the UID of each control plane with a root, and none of them exists.
-func (s Survey) ownersAreGone(root string) bool {
+func (s Survey) ownersAreGone(root backupstrategy.Schema) bool {
 	recorded := false
 	for _, entry := range s.cp.Origin.ControlPlanes {
 		if entry.Schema != root {

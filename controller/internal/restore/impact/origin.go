@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
@@ -18,7 +19,7 @@ import (
 // controlPlaneWithPrefix returns the name of the control plane that has a prefix on any DataStore, or "".
 func controlPlaneWithPrefix(all []kamajiv1alpha1.TenantControlPlane, prefix string) string {
 	for i := range all {
-		if prefixOf(kamaji.SchemaOf(&all[i])) == prefix {
+		if kamaji.SchemaOf(&all[i]).Prefix() == prefix {
 			return kamaji.QualifiedName(&all[i])
 		}
 	}
@@ -108,7 +109,7 @@ func (s Survey) checkForPredecessor(plane controlPlane) *checkpoint.Refusal {
 			return refuse(backupsv1alpha1.ReasonPrefixNotFound,
 				"the snapshot has no key below %s, but it has a predecessor of %s. "+
 					"To restore its data and Secrets, set spec.options.fromPrefix to %s",
-				s.cp.Prefix, plane.name(), prefixOf(atBackup.Schema))
+				s.cp.Prefix, plane.name(), atBackup.Schema.Prefix())
 		}
 	}
 	return nil
@@ -123,13 +124,13 @@ func (s Survey) checkEncryptionAllowsMove(facts database.Facts) *checkpoint.Refu
 	}
 
 	// Package keysync has already moved the predecessor's entries in the facts to the new prefix.
-	for _, key := range facts.Encryption[rootOf(s.cp.Prefix)] {
+	for _, key := range facts.Encryption[string(backupstrategy.SchemaOfPrefix(s.cp.Prefix))] {
 		provider, _, _ := strings.Cut(key.Name, ":")
 		if provider == "aesgcm" || provider == "kms" {
 			return refuse(backupsv1alpha1.ReasonPrefixNotMovable,
 				"values that are encrypted with %s can be decrypted only below %s. Delete the control plane, "+
 					"restore its CA and service-account keys again, and create it with spec.dataStoreSchema: %s",
-				report.Printable(key.Name), fromPrefix, rootOf(fromPrefix))
+				report.Printable(key.Name), fromPrefix, backupstrategy.SchemaOfPrefix(fromPrefix))
 		}
 	}
 	return nil

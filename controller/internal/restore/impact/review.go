@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
@@ -55,7 +56,8 @@ func (s Survey) replaceRewindsHistory() bool {
 
 // writesAnyRoot reports whether the restore writes the keys below at least one root. An unlisted root counts.
 func (s Survey) writesAnyRoot() bool {
-	return s.findings.MoreRoots || slices.ContainsFunc(s.findings.Roots, s.Writes)
+	isWritten := func(root string) bool { return s.Writes(backupstrategy.Schema(root)) }
+	return s.findings.MoreRoots || slices.ContainsFunc(s.findings.Roots, isWritten)
 }
 
 // Review decides what the restore may touch, and what to warn about.
@@ -115,7 +117,7 @@ func (s Survey) Recreated() []string {
 	var prefixes []string
 	for _, plane := range s.controlPlanes {
 		if getsDataOfPredecessor(s, plane) {
-			prefixes = append(prefixes, prefixOf(plane.root))
+			prefixes = append(prefixes, plane.root.Prefix())
 		}
 	}
 	return prefixes
@@ -200,15 +202,15 @@ func (s Survey) nodeNames(nodes []string) report.Names {
 	var names report.Names
 	for _, rootAndName := range nodes {
 		root, name, _ := strings.Cut(rootAndName, "/")
-		if !s.isAbandonedRoot(root) {
-			names.Add(name + " (" + s.NameOf(root) + ")")
+		if schema := backupstrategy.Schema(root); !s.isAbandonedRoot(schema) {
+			names.Add(name + " (" + s.NameOf(schema) + ")")
 		}
 	}
 	return names
 }
 
 // isAbandonedRoot reports whether a root belongs to a control plane that no longer uses this etcd.
-func (s Survey) isAbandonedRoot(root string) bool {
+func (s Survey) isAbandonedRoot(root backupstrategy.Schema) bool {
 	for _, plane := range s.controlPlanes {
 		if plane.root == root && !plane.usesThisEtcd() {
 			return true

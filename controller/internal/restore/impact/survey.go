@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
@@ -76,7 +77,7 @@ func NewSurvey(
 		fromPrefixUser: controlPlaneWithPrefix(all, cp.FromPrefix),
 	}
 
-	usedRoots := map[string]bool{}
+	usedRoots := map[backupstrategy.Schema]bool{}
 	users := kamaji.UsersOf(all, stores)
 	for i := range users {
 		plane := s.currentControlPlane(&users[i])
@@ -99,7 +100,7 @@ func NewSurvey(
 func (s Survey) currentControlPlane(current *kamajiv1alpha1.TenantControlPlane) controlPlane {
 	plane := controlPlane{root: kamaji.SchemaOf(current), current: current}
 
-	rootInSnapshot := cmp.Or(rootOf(s.cp.FromPrefix), plane.root)
+	rootInSnapshot := cmp.Or(backupstrategy.SchemaOfPrefix(s.cp.FromPrefix), plane.root)
 	plane.atBackup = s.backupEntry(rootInSnapshot, plane.name())
 	plane.atBackup = s.entryAtTarget(plane)
 	plane.state = s.stateOf(plane)
@@ -108,7 +109,7 @@ func (s Survey) currentControlPlane(current *kamajiv1alpha1.TenantControlPlane) 
 
 // previousControlPlane handles a root that the snapshot has, but that is unused on this etcd now. The root's control
 // plane was either deleted, or has moved to another etcd.
-func (s Survey) previousControlPlane(root string, all []kamajiv1alpha1.TenantControlPlane) controlPlane {
+func (s Survey) previousControlPlane(root backupstrategy.Schema, all []kamajiv1alpha1.TenantControlPlane) controlPlane {
 	plane := controlPlane{root: root, state: stateDeleted, atBackup: s.backupEntry(root, "")}
 	if elsewhere := plane.findElsewhere(all); elsewhere != nil {
 		plane.state = stateMoved
@@ -118,8 +119,8 @@ func (s Survey) previousControlPlane(root string, all []kamajiv1alpha1.TenantCon
 }
 
 // covers reports whether the restore's options include the keys below a root.
-func (s Survey) covers(root string) bool {
-	return !s.namesOneTarget() || strings.HasPrefix(s.cp.Prefix, prefixOf(root))
+func (s Survey) covers(root backupstrategy.Schema) bool {
+	return !s.namesOneTarget() || strings.HasPrefix(s.cp.Prefix, root.Prefix())
 }
 
 // namesOneTarget reports whether the options name a single control plane or prefix.
@@ -151,7 +152,7 @@ func (s Survey) NamedUID() string {
 
 // backupEntry returns the Backup's entry for a root, or an empty entry. If several control planes shared the root, it
 // prefers the entry with the given name.
-func (s Survey) backupEntry(root, name string) checkpoint.OriginControlPlane {
+func (s Survey) backupEntry(root backupstrategy.Schema, name string) checkpoint.OriginControlPlane {
 	var best checkpoint.OriginControlPlane
 	for _, entry := range s.cp.Origin.ControlPlanes {
 		if entry.Schema != root {
@@ -166,14 +167,14 @@ func (s Survey) backupEntry(root, name string) checkpoint.OriginControlPlane {
 }
 
 // isListedRoot reports whether the findings list a root of the snapshot. That list is incomplete if MoreRoots is set.
-func (s Survey) isListedRoot(root string) bool {
-	_, listed := slices.BinarySearch(s.findings.Roots, root)
+func (s Survey) isListedRoot(root backupstrategy.Schema) bool {
+	_, listed := slices.BinarySearch(s.findings.Roots, string(root))
 	return listed
 }
 
 // controlPlaneRoots returns the roots in the snapshot that belonged to a Kamaji control plane, in sorted order.
-func (s Survey) controlPlaneRoots() []string {
-	var roots []string
+func (s Survey) controlPlaneRoots() []backupstrategy.Schema {
+	var roots []backupstrategy.Schema
 	for _, entry := range s.cp.Origin.ControlPlanes {
 		mayBeInSnapshot := s.isListedRoot(entry.Schema) || s.findings.MoreRoots
 		if mayBeInSnapshot {
@@ -187,7 +188,7 @@ func (s Survey) controlPlaneRoots() []string {
 			// OtherRoots are the roots that hold the keys of other programs.
 			hasKubernetesObjects := !slices.Contains(s.findings.OtherRoots, root)
 			if hasKubernetesObjects && root != defaultRoot {
-				roots = append(roots, root)
+				roots = append(roots, backupstrategy.Schema(root))
 			}
 		}
 	}
@@ -245,8 +246,8 @@ func (s Survey) isSuccessor(plane controlPlane) bool {
 }
 
 // Users returns the control planes that use the etcd and get data from the snapshot, by the root of their keys.
-func (s Survey) Users() map[string]*kamajiv1alpha1.TenantControlPlane {
-	users := map[string]*kamajiv1alpha1.TenantControlPlane{}
+func (s Survey) Users() map[backupstrategy.Schema]*kamajiv1alpha1.TenantControlPlane {
+	users := map[backupstrategy.Schema]*kamajiv1alpha1.TenantControlPlane{}
 	for _, plane := range s.controlPlanes {
 		if s.isRestoredUser(plane) {
 			users[plane.root] = plane.current
@@ -256,13 +257,13 @@ func (s Survey) Users() map[string]*kamajiv1alpha1.TenantControlPlane {
 }
 
 // NameOf returns the name of the control plane that has a root. If there is none, it returns the prefix.
-func (s Survey) NameOf(root string) string {
+func (s Survey) NameOf(root backupstrategy.Schema) string {
 	for _, plane := range s.controlPlanes {
 		if plane.root == root {
 			return plane.name()
 		}
 	}
-	return prefixOf(root)
+	return root.Prefix()
 }
 
 // ControlPlanes returns the report's lists of control planes.
@@ -303,7 +304,7 @@ func listByState(lists *report.ControlPlanes, plane controlPlane) {
 	case stateUnlisted:
 		lists.Unknown.Add(plane.name())
 	case stateDeleted:
-		lists.Deleted.Add(plane.root)
+		lists.Deleted.Add(string(plane.root))
 	}
 
 	if plane.state == stateMoved || plane.isMigrating() {

@@ -27,8 +27,7 @@ func SetBackup(
 	cp.Lineage = lineage.OfBackup(backup, cluster)
 	cp.Origin = originOf(backup, cluster)
 
-	controlPlanes, _ := backupstrategy.ControlPlanesOf(backup)
-	cp.HalfRestored = backupstrategy.HalfRestored(controlPlanes)
+	cp.HalfRestored = backupstrategy.ControlPlanesIn(backup).HalfRestored()
 }
 
 // recordedRevision returns the revision in a Backup's metadata, or 0 if it is missing or invalid.
@@ -44,11 +43,11 @@ func recordedRevision(backup *backupsv1alpha1.Backup) int64 {
 func originOf(backup *backupsv1alpha1.Backup, cluster *unstructured.Unstructured) checkpoint.Origin {
 	origin := checkpoint.Origin{SafetySnapshot: backup.Spec.DriverMetadata[backupsv1alpha1.MetadataSafetyFor] != ""}
 
-	if controlPlanes, recorded := backupstrategy.ControlPlanesOf(backup); recorded {
+	if controlPlanes := backupstrategy.ControlPlanesIn(backup); controlPlanes.Recorded() {
 		origin.ControlPlanes = make([]checkpoint.OriginControlPlane, 0, len(controlPlanes))
 		for _, controlPlane := range controlPlanes {
 			origin.ControlPlanes = append(origin.ControlPlanes, checkpoint.OriginControlPlane{
-				Name:         controlPlane.Namespace + "/" + controlPlane.Name,
+				Name:         controlPlane.QualifiedName(),
 				UID:          controlPlane.UID,
 				Schema:       controlPlane.DataStoreSchema,
 				DataStore:    controlPlane.DataStore,
@@ -77,7 +76,7 @@ func continuesHistory(cluster *unstructured.Unstructured, backup *backupsv1alpha
 
 // isOfOtherCluster reports whether a Backup may be of another EtcdCluster than the running cluster.
 func isOfOtherCluster(backup *backupsv1alpha1.Backup, cluster *unstructured.Unstructured) bool {
-	if backupstrategy.IsFromFile(backup) {
+	if backupstrategy.KindOf(backup) == backupstrategy.FromFile {
 		return true // The file does not say which etcd its revisions are of.
 	}
 	if uid := backup.Spec.DriverMetadata[backupsv1alpha1.MetadataClusterUID]; uid != "" {

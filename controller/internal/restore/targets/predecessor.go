@@ -101,8 +101,8 @@ func finalDeletion(deletions []changelogstate.Deletion, lastIntact *backupsv1alp
 	return final
 }
 
-func (r Resolver) predecessorSchema() string {
-	return strings.Trim(r.snapshotPrefix(), "/")
+func (r Resolver) predecessorSchema() backupstrategy.Schema {
+	return backupstrategy.SchemaOfPrefix(r.snapshotPrefix())
 }
 
 // lastBackupOfPredecessor returns the newest usable Backup that has all keys of the predecessor, or nil.

@@ -133,7 +133,7 @@ func (r Resolver) listBackups(ctx context.Context) ([]backupsv1alpha1.Backup, er
 	}
 	return slices.DeleteFunc(backups, func(backup backupsv1alpha1.Backup) bool {
 		hasKeys := backupstrategy.Covers(backupstrategy.OnlyPrefix(&backup), r.snapshotPrefix())
-		isUnnamedFile := backupstrategy.IsFromFile(&backup) && backup.Name != r.BackupName
+		isUnnamedFile := backupstrategy.KindOf(&backup) == backupstrategy.FromFile && backup.Name != r.BackupName
 		return !hasKeys || isUnnamedFile || !r.inRestoredLineage(&backup)
 	}), nil
 }
@@ -165,19 +165,14 @@ func (r Resolver) holdingControlPlane(backups []backupsv1alpha1.Backup) []backup
 
 	return slices.DeleteFunc(backups, func(backup backupsv1alpha1.Backup) bool {
 		onOtherDataStore := dataStore != "" && recordedDataStore(&backup, uid) != dataStore
-		return onOtherDataStore || !backupstrategy.RecordsControlPlane(&backup, uid)
+		return onOtherDataStore || !backupstrategy.ControlPlanesIn(&backup).Holds(uid)
 	})
 }
 
 // recordedDataStore returns the DataStore that a Backup records for the control plane with this UID, or "".
 func recordedDataStore(backup *backupsv1alpha1.Backup, uid string) string {
-	controlPlanes, _ := backupstrategy.ControlPlanesOf(backup)
-	for _, controlPlane := range controlPlanes {
-		if controlPlane.UID == uid {
-			return controlPlane.DataStore
-		}
-	}
-	return ""
+	listed, _ := backupstrategy.ControlPlanesIn(backup).WithUID(uid)
+	return listed.DataStore
 }
 
 // snapshotsOf converts Backups for package changelogstate. It keeps the usable bases, and the imported Backups that may be

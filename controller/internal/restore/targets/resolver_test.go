@@ -21,9 +21,9 @@ func TestSearchOfAnApplicationSkipsSnapshotsFromDuringAMigration(t *testing.T) {
 	require.NoError(t, backupsv1alpha1.AddToScheme(scheme))
 	objects := fake.NewClientBuilder().WithScheme(scheme)
 	for name, dataStore := range map[string]string{"during": "previous", "after": "current", "newest": "current"} {
-		listed := []backupstrategy.ManifestControlPlane{{Namespace: "a", Name: "kubernetes-prod", UID: "prod", DataStore: dataStore}}
+		listed := backupstrategy.ControlPlanes{{Namespace: "a", Name: "kubernetes-prod", UID: "prod", DataStore: dataStore}}
 		backup := builder.Backup("a", name).
-			WithDriverMetadata(backupsv1alpha1.MetadataControlPlanes, backupstrategy.EncodeControlPlanes(listed)).
+			WithDriverMetadata(backupsv1alpha1.MetadataControlPlanes, listed.Encode()).
 			Build()
 		objects.WithObjects(backup)
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/lock"
@@ -59,7 +60,7 @@ func (r Resolver) rewritePeriods(
 }
 
 // backupRecords reports whether the restored Backup lists this very control plane, with its keys below the schema.
-func (r Resolver) backupRecords(controlPlane *kamajiv1alpha1.TenantControlPlane, schema string) bool {
+func (r Resolver) backupRecords(controlPlane *kamajiv1alpha1.TenantControlPlane, schema backupstrategy.Schema) bool {
 	return slices.ContainsFunc(r.Checkpoint.Origin.ControlPlanes, func(listed checkpoint.OriginControlPlane) bool {
 		return listed.UID == string(controlPlane.UID) && listed.Schema == schema
 	})

@@ -59,9 +59,8 @@ func ControlPlane(name, schema, store string) *kamajiv1alpha1.TenantControlPlane
 
 // List makes a Backup list one control plane, on the DataStore of the Backup's Tenant.
 func List(backup *backupsv1alpha1.Backup, plane *kamajiv1alpha1.TenantControlPlane) {
-	backup.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes] = backupstrategy.EncodeControlPlanes(
-		[]backupstrategy.ManifestControlPlane{{
-			Namespace: plane.Namespace, Name: plane.Name, UID: string(plane.UID),
-			DataStore: backup.Namespace, DataStoreSchema: plane.Status.Storage.Setup.Schema,
-		}})
+	backup.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes] = backupstrategy.ControlPlanes{{
+		Namespace: plane.Namespace, Name: plane.Name, UID: string(plane.UID),
+		DataStore: backup.Namespace, DataStoreSchema: backupstrategy.Schema(plane.Status.Storage.Setup.Schema),
+	}}.Encode()
 }

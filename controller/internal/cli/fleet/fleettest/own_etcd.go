@@ -20,8 +20,9 @@ func NewOwnEtcd(namespace, application string) *Tenant {
 
 	t.Backup.Name = etcd + "-1"
 	t.Backup.Spec.ApplicationRef.Name = etcd
-	t.Backup.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes] = backupstrategy.EncodeControlPlanes(
-		[]backupstrategy.ManifestControlPlane{{Namespace: namespace, Name: release, DataStoreSchema: release}})
+	t.Backup.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes] = backupstrategy.ControlPlanes{
+		{Namespace: namespace, Name: release, DataStoreSchema: backupstrategy.Schema(release)},
+	}.Encode()
 
 	owner := &backupsv1alpha1.Plan{Name: application}
 	t.Plan.Name = application + "-etcd"

@@ -40,7 +40,7 @@ type Catalog struct {
 
 // Open reads a snapshot file, which must stay open until Close. A snapshot does not contain the names of its control
 // planes, so Open takes them from known.
-func Open(ctx context.Context, file *os.File, q Query, known []backupstrategy.ManifestControlPlane) (*Catalog, error) {
+func Open(ctx context.Context, file *os.File, q Query, known backupstrategy.ControlPlanes) (*Catalog, error) {
 	keys, err := keyspace.Read(ctx, file, keyspace.Options{SpillDir: os.TempDir(), Keep: q.needsKey})
 	if err != nil {
 		return nil, err
@@ -106,7 +106,7 @@ func isObject(key []byte) bool {
 
 // findControlPlanes sets c.ControlPlanes. The etcd may also hold the keys of other applications, so a prefix counts
 // only if it has objects of a built-in type.
-func (c *Catalog) findControlPlanes(known []backupstrategy.ManifestControlPlane) error {
+func (c *Catalog) findControlPlanes(known backupstrategy.ControlPlanes) error {
 	resourcesByPrefix, err := c.resourcesByPrefix()
 	if err != nil {
 		return err
@@ -123,8 +123,8 @@ func (c *Catalog) findControlPlanes(known []backupstrategy.ManifestControlPlane)
 			definitions: map[string]*manifest.Definition{},
 		}
 		for _, listed := range known {
-			if prefixOf(listed) == prefix {
-				controlPlane.Name = qualifiedName(listed)
+			if listed.Prefix() == prefix {
+				controlPlane.Name = listed.QualifiedName()
 				controlPlane.HalfRestored = listed.HalfRestored
 			}
 		}
@@ -159,15 +159,6 @@ func hasBuiltInResource(set map[string]bool) bool {
 		}
 	}
 	return false
-}
-
-// prefixOf returns the prefix of the keys of a control plane that a Backup lists.
-func prefixOf(listed backupstrategy.ManifestControlPlane) string {
-	return "/" + listed.DataStoreSchema + "/"
-}
-
-func qualifiedName(listed backupstrategy.ManifestControlPlane) string {
-	return listed.Namespace + "/" + listed.Name
 }
 
 // keysUnder yields the live keys that start with a path, in order and without the control plane's prefix.

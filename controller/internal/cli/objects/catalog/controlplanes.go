@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects/manifest"
@@ -86,7 +87,7 @@ func matchesName(p ControlPlane, selector string) bool {
 
 // matchesPrefix reports whether a selector is the control plane's prefix, with or without the slashes.
 func matchesPrefix(p ControlPlane, selector string) bool {
-	return p.Prefix == "/"+strings.Trim(selector, "/")+"/"
+	return p.Prefix == backupstrategy.SchemaOfPrefix(selector).Prefix()
 }
 
 // matchesDerivedPrefix recognizes a control plane whose name is unknown. That is the case in a file, and for a control
@@ -96,12 +97,12 @@ func matchesDerivedPrefix(p ControlPlane, selector string) bool {
 	if p.Name != "" {
 		return false
 	}
-	derived := strings.NewReplacer("-", "_", "/", "_").Replace(selector)
-	if p.Prefix == "/"+derived+"/" {
-		return true
+	if namespace, name, hasNamespace := strings.Cut(selector, "/"); hasNamespace {
+		return p.Prefix == backupstrategy.DefaultSchema(namespace, name).Prefix()
 	}
-	hasNamespace := strings.Contains(selector, "/")
-	return !hasNamespace && strings.HasSuffix(p.Prefix, "_"+derived+"/")
+	// The selector is a name in any namespace, or NAMESPACE-NAME.
+	ending := strings.ReplaceAll(selector, "-", "_") + "/"
+	return p.Prefix == "/"+ending || strings.HasSuffix(p.Prefix, "_"+ending)
 }
 
 // listControlPlanes names control planes in a message.

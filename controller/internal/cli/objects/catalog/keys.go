@@ -29,10 +29,10 @@ func (q Query) Selects(key []byte) (Object, bool) {
 
 // WithoutSnapshot returns a catalog that has no keys, and can only select control planes. It has the known control
 // planes, and a nameless one for each further prefix. If two have the same prefix, the first is kept.
-func WithoutSnapshot(known []backupstrategy.ManifestControlPlane, prefixes []string) *Catalog {
+func WithoutSnapshot(known backupstrategy.ControlPlanes, prefixes []string) *Catalog {
 	c := &Catalog{}
 	for _, listed := range known {
-		c.addIfNew(ControlPlane{Prefix: prefixOf(listed), Name: qualifiedName(listed)})
+		c.addIfNew(ControlPlane{Prefix: listed.Prefix(), Name: listed.QualifiedName()})
 	}
 	for _, prefix := range prefixes {
 		c.addIfNew(ControlPlane{Prefix: prefix})

@@ -70,7 +70,7 @@ func ReadBackup(ctx context.Context, c client.Reader, hints hint.Scope, name str
 	if err := command.RefuseCozystackBackup(backup, hints); err != nil {
 		return nil, err
 	}
-	if backupstrategy.IsReference(backup) {
+	if backupstrategy.KindOf(backup).IsReference() {
 		return nil, command.Errorf(command.ExitUsage,
 			"Backup %q is of a Kubernetes application, and has no snapshot of its own. "+
 				"Use undelete or restore, with --dry-run to see what would return. "+
@@ -127,9 +127,9 @@ func withMirrorAdvice(err error, backup *backupsv1alpha1.Backup) error {
 // ignores errors, because a user can still select a nameless control plane by its prefix.
 func controlPlanesOf(
 	ctx context.Context, c client.Reader, backup *backupsv1alpha1.Backup,
-) []backupstrategy.ManifestControlPlane {
-	controlPlanes, recorded := backupstrategy.ControlPlanesOf(backup)
-	if recorded {
+) backupstrategy.ControlPlanes {
+	controlPlanes := backupstrategy.ControlPlanesIn(backup)
+	if controlPlanes.Recorded() {
 		return controlPlanes
 	}
 

@@ -88,7 +88,7 @@ func (l *Log) Download(ctx context.Context, backup *backupsv1alpha1.Backup) (*Sn
 }
 
 // ControlPlanes returns the names and prefixes of the control planes in a Backup, as far as they are known.
-func (l *Log) ControlPlanes(ctx context.Context, b *backupsv1alpha1.Backup) []backupstrategy.ManifestControlPlane {
+func (l *Log) ControlPlanes(ctx context.Context, b *backupsv1alpha1.Backup) backupstrategy.ControlPlanes {
 	return controlPlanesOf(ctx, l.Client, b)
 }
 

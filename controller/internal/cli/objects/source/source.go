@@ -47,7 +47,7 @@ type Snapshot struct {
 	// Record has the size and the checksum that the file must have.
 	Record artifact.Record
 	// ControlPlanes has the names of the control planes in a Backup. It is empty for a file.
-	ControlPlanes []backupstrategy.ManifestControlPlane
+	ControlPlanes backupstrategy.ControlPlanes
 
 	// verified means that the file's sha256 need not be checked, because this run has just written the file.
 	verified bool

@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/restoreflags"
@@ -33,15 +34,15 @@ func (o *Options) planData(t *EtcdPlan, cp *ControlPlane) {
 }
 
 // SchemaOf returns the schema that Kamaji has reported for a control plane, or else the requested one.
-func SchemaOf(live *unstructured.Unstructured) string {
+func SchemaOf(live *unstructured.Unstructured) backupstrategy.Schema {
 	requested, _, _ := unstructured.NestedString(live.Object, "spec", "dataStoreSchema")
-	return cmp.Or(ReportedSchemaOf(live), requested)
+	return cmp.Or(ReportedSchemaOf(live), backupstrategy.Schema(requested))
 }
 
 // ReportedSchemaOf returns the schema in a control plane's status, if Kamaji has set it.
-func ReportedSchemaOf(live *unstructured.Unstructured) string {
+func ReportedSchemaOf(live *unstructured.Unstructured) backupstrategy.Schema {
 	reported, _, _ := unstructured.NestedString(live.Object, "status", "storage", "setup", "schema")
-	return reported
+	return backupstrategy.Schema(reported)
 }
 
 // noteOtherEtcd handles an existing control plane that uses another etcd.

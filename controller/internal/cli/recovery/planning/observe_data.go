@@ -104,7 +104,7 @@ func (p *Planner) dataAreGone(ctx context.Context, t *EtcdPlan, cp *ControlPlane
 		return false, err
 	}
 
-	created, err := p.DataCreated(ctx, t.Name, cp.Listed.DataStoreSchema)
+	created, err := p.DataCreated(ctx, t.Name, string(cp.Listed.DataStoreSchema))
 	restoredRevision := cmp.Or(restore.Snapshot.Revision, t.Revision())
 	createdSince := restoredRevision > 0 && created > restoredRevision
 	return created == 0 || createdSince, err
@@ -122,7 +122,7 @@ func hadNoData(found report.ControlPlanes, cp *ControlPlane) bool {
 	}
 	name := cp.Name.String()
 	ofExisting := mayList(found.Affected, name) && !slices.Contains(found.Lost.Names, name)
-	return !ofExisting && !mayList(found.Moved, name) && !mayList(found.Deleted, cp.Listed.DataStoreSchema)
+	return !ofExisting && !mayList(found.Moved, name) && !mayList(found.Deleted, string(cp.Listed.DataStoreSchema))
 }
 
 // CheckRestoredData looks for a control plane's data in the restored etcd, if the snapshot does not show whether it has
@@ -131,7 +131,7 @@ func (p *Planner) CheckRestoredData(ctx context.Context, t *EtcdPlan, cp *Contro
 	if !cp.record.MayLackData || cp.NeedsRestore {
 		return "", nil
 	}
-	created, err := p.DataCreated(ctx, t.Name, cp.Listed.DataStoreSchema)
+	created, err := p.DataCreated(ctx, t.Name, string(cp.Listed.DataStoreSchema))
 	if err != nil || created > 0 {
 		return "", err
 	}

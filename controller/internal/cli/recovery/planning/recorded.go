@@ -6,6 +6,7 @@ import (
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
@@ -190,7 +191,7 @@ func holdBackPossiblyMoved(etcds []*EtcdPlan) {
 // holdBackMovedInLog keeps a control plane from starting with old data if another etcd's change log has gained its
 // schema. Kamaji leaves the keys behind when it moves a control plane.
 func holdBackMovedInLog(etcds []*EtcdPlan) {
-	gainedBy := map[string]client.ObjectKey{}
+	gainedBy := map[backupstrategy.Schema]client.ObjectKey{}
 	for _, t := range etcds {
 		for _, record := range t.Records {
 			isOpen := record.Unnamed && t.VerdictOf(record) == state.Undecided

@@ -49,7 +49,7 @@ func (t *EtcdPlan) dataWasMoved(cp *ControlPlane, successorCreated metav1.Time) 
 	if t.Action != AlreadyRestored {
 		return false
 	}
-	previousPrefix := "/" + cp.Listed.DataStoreSchema + "/"
+	previousPrefix := cp.Listed.Prefix()
 	for _, entry := range clusterspec.History(t.Cluster) {
 		if entry.FromPrefix != previousPrefix {
 			continue

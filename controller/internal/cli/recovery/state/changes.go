@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
@@ -51,7 +52,7 @@ func follows(deletion changelogstate.Deletion, snapshot, base *importer.Item) bo
 }
 
 // deletionAfter returns the first deletion of a schema after a snapshot and up to the recovered state, or nil.
-func (s *State) deletionAfter(snapshot *importer.Item, schema string) *loggedDeletion {
+func (s *State) deletionAfter(snapshot *importer.Item, schema backupstrategy.Schema) *loggedDeletion {
 	for _, deletion := range s.changeOf(schema).deletions {
 		if follows(deletion.Deletion, snapshot, s.Snapshot) {
 			return &deletion
@@ -107,13 +108,13 @@ func (c *controlPlaneChange) addPut(path []byte, event changelog.Event, at time.
 }
 
 // changesBySchema is what a change log shows of all control planes. Keys without a schema count for the empty one.
-type changesBySchema map[string]*controlPlaneChange
+type changesBySchema map[backupstrategy.Schema]*controlPlaneChange
 
 func (changes changesBySchema) of(schema []byte) *controlPlaneChange {
-	change := changes[string(schema)]
+	change := changes[backupstrategy.Schema(schema)]
 	if change == nil {
 		change = &controlPlaneChange{}
-		changes[string(schema)] = change
+		changes[backupstrategy.Schema(schema)] = change
 	}
 	return change
 }
@@ -130,7 +131,7 @@ func (changes changesBySchema) addRevision(revision changelog.Revision, wipes *c
 		change := changes.of(schema)
 		change.written = revision.Received
 		// A restore that writes kube-system again does not create a control plane.
-		isRestoredNamespace := string(path) == changelogstate.SystemNamespaceKey && isRestoring(wipes, string(schema))
+		isRestoredNamespace := string(path) == changelogstate.SystemNamespaceKey && isRestoring(wipes, backupstrategy.Schema(schema))
 		if !event.Deleted && !isRestoredNamespace {
 			change.addPut(path, event, revision.Received)
 		}
@@ -138,7 +139,7 @@ func (changes changesBySchema) addRevision(revision changelog.Revision, wipes *c
 }
 
 // isRestoring reports whether the last client to write below a schema is a restore that has wiped it.
-func isRestoring(wipes *changelogstate.Wipes, schema string) bool {
+func isRestoring(wipes *changelogstate.Wipes, schema backupstrategy.Schema) bool {
 	rewrite := wipes.Rewrite(schema)
 	return rewrite != nil && rewrite.Certain && !rewrite.Ended()
 }
@@ -173,7 +174,7 @@ func hasDeletion(wipes *changelogstate.Wipes, deletion changelogstate.Deletion) 
 }
 
 // changeOf returns what the change log shows of a schema, between the log's base and the recovered state.
-func (s *State) changeOf(schema string) controlPlaneChange {
+func (s *State) changeOf(schema backupstrategy.Schema) controlPlaneChange {
 	if s.Position == nil || s.Position.changes[schema] == nil {
 		return controlPlaneChange{}
 	}

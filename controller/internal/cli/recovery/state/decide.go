@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 )
 
 // Verdict is what becomes of a control plane.
@@ -135,7 +137,7 @@ func (s *State) rulesOfEtcd() rules {
 func (s *State) offerStateBeforeDeletions() {
 	var deleted []*Record
 	var lastWrite time.Time
-	known := map[string]bool{}
+	known := map[backupstrategy.Schema]bool{}
 	for _, c := range s.Records {
 		known[c.Listed.DataStoreSchema] = true
 		switch {

@@ -156,7 +156,7 @@ func (s *State) addListed(last *importer.Item) {
 }
 
 // mayBeWithinRewrite reports whether the change log ends among the last keys of a restore that has wiped a schema.
-func (s *State) mayBeWithinRewrite(schema string) bool {
+func (s *State) mayBeWithinRewrite(schema backupstrategy.Schema) bool {
 	p := s.Position
 	return p != nil && isRestoring(p.wipes, schema) && !p.wipes.Rewrite(schema).FinishedBy(p.Time)
 }
@@ -227,19 +227,18 @@ func (s *State) addUnnamed(until []*importer.Item, last *importer.Item) {
 	}
 }
 
-func (s *State) newUnnamed(schema string, last *importer.Item) *Record {
+func (s *State) newUnnamed(schema backupstrategy.Schema, last *importer.Item) *Record {
 	listed := backupstrategy.ManifestControlPlane{
 		Namespace:       s.request.Etcd.Namespace,
-		Name:            schema,
+		Name:            string(schema),
 		DataStoreSchema: schema,
 	}
 	return &Record{Listed: listed, ListedAt: last.TakenAt, Unnamed: true}
 }
 
 // listsSchema reports whether any of some snapshots lists a control plane with a schema.
-func listsSchema(schema string, snapshots ...*importer.Item) bool {
-	hasSchema := func(cp backupstrategy.ManifestControlPlane) bool { return cp.DataStoreSchema == schema }
+func listsSchema(schema backupstrategy.Schema, snapshots ...*importer.Item) bool {
 	return slices.ContainsFunc(snapshots, func(snapshot *importer.Item) bool {
-		return slices.ContainsFunc(snapshot.ControlPlanes, hasSchema)
+		return snapshot.ControlPlanes.HasSchema(schema)
 	})
 }

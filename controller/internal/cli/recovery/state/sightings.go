@@ -38,7 +38,7 @@ type Sighting struct {
 	flaw          goodstate.Flaw
 	clusterUID    string
 	revision      int64
-	controlPlanes []backupstrategy.ManifestControlPlane
+	controlPlanes backupstrategy.ControlPlanes
 }
 
 // Sightings has each snapshot once, with the first place that it was seen in. Several goroutines may add to it.
@@ -77,7 +77,8 @@ func (all *Sightings) AddSnapshots(place string, snapshots []*importer.Item) {
 // AddBackup adds the snapshot of a Backup of this cluster, if it has one. Only one goroutine may call it.
 func (all *Sightings) AddBackup(backup *backupsv1alpha1.Backup) {
 	object, err := backupstrategy.ClaimedObject(backup)
-	if err != nil || !backupstrategy.HoldsSnapshot(backup) || backupstrategy.IsFromFile(backup) {
+	kind := backupstrategy.KindOf(backup)
+	if err != nil || !kind.HoldsSnapshot() || kind == backupstrategy.FromFile {
 		return
 	}
 	manifest := backupstrategy.NewManifest(backup, object.Key, nil)

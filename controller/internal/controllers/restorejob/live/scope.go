@@ -40,7 +40,7 @@ func resolveScope(
 	for i := range controlPlanes {
 		controlPlane := &controlPlanes[i]
 		name := kamaji.QualifiedName(controlPlane)
-		prefix := prefixOf(controlPlane)
+		prefix := kamaji.SchemaOf(controlPlane).Prefix()
 		restorable := hasKeysIn(controlPlane, stores)
 		if restorable {
 			available = append(available, name)
@@ -82,11 +82,6 @@ func invalidOptions(format string, args ...any) *observed.Problem {
 	return &observed.Problem{Reason: backupsv1alpha1.ReasonOptionsInvalid, Message: fmt.Sprintf(format, args...)}
 }
 
-// prefixOf returns the prefix of a control plane's keys, with both slashes.
-func prefixOf(controlPlane *kamajiv1alpha1.TenantControlPlane) string {
-	return "/" + kamaji.SchemaOf(controlPlane) + "/"
-}
-
 func prefixesOverlap(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }
 
 // hasKeysIn reports whether Kamaji has set up a control plane's storage in one of the DataStores.
@@ -98,7 +93,7 @@ func hasKeysIn(controlPlane *kamajiv1alpha1.TenantControlPlane, stores []string)
 // askedFor reports whether the options name a control plane, with or without its namespace, or give its exact prefix.
 func askedFor(controlPlane *kamajiv1alpha1.TenantControlPlane, options *checkpoint.Options) bool {
 	byName := options.ControlPlane == kamaji.QualifiedName(controlPlane) || options.ControlPlane == controlPlane.Name
-	byPrefix := options.Prefix == prefixOf(controlPlane)
+	byPrefix := options.Prefix == kamaji.SchemaOf(controlPlane).Prefix()
 	return byName || byPrefix
 }
 

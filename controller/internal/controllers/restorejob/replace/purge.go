@@ -56,7 +56,7 @@ type vacantRoots map[string]bool
 func newVacantRoots(origin checkpoint.Origin) vacantRoots {
 	roots := vacantRoots{}
 	for _, controlPlane := range origin.ControlPlanes {
-		roots[controlPlane.Schema] = true
+		roots[string(controlPlane.Schema)] = true
 	}
 	return roots
 }

@@ -7,6 +7,7 @@ import (
 
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
@@ -29,19 +30,20 @@ func (r Reviewer) checkEncryption(
 	var result impact.Encryption
 	controlPlaneByRoot := survey.Users()
 	for _, root := range slices.Sorted(maps.Keys(facts.Encryption)) {
-		if !survey.Writes(root) {
+		schema := backupstrategy.Schema(root)
+		if !survey.Writes(schema) {
 			continue
 		}
 
 		neededKeys := facts.Encryption[root]
-		missing, checked := r.keysNotConfigured(ctx, controlPlaneByRoot[root], neededKeys)
+		missing, checked := r.keysNotConfigured(ctx, controlPlaneByRoot[schema], neededKeys)
 		if !checked {
 			missing, checked = live.keysNotInUse(ctx, root, neededKeys)
 		}
 
 		slices.Sort(missing)
 		for _, name := range slices.Compact(missing) {
-			entry := name + " (" + survey.NameOf(root) + ")"
+			entry := name + " (" + survey.NameOf(schema) + ")"
 			if checked {
 				result.Unknown.Add(entry)
 			} else {

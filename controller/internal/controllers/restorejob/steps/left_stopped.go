@@ -70,7 +70,7 @@ func restoresAllKeysOf(cp *checkpoint.Checkpoint, controlPlane *kamajiv1alpha1.T
 
 // NotInRestore reports whether a control plane is skipped, or was created after the snapshot.
 func NotInRestore(cp *checkpoint.Checkpoint, controlPlane *kamajiv1alpha1.TenantControlPlane) bool {
-	if cp.Findings.Skips("/" + kamaji.SchemaOf(controlPlane) + "/") {
+	if cp.Findings.Skips(kamaji.SchemaOf(controlPlane).Prefix()) {
 		return true
 	}
 	// Roots is the sorted list of the first path segments of the snapshot's keys. Kamaji calls that segment the schema
@@ -79,6 +79,6 @@ func NotInRestore(cp *checkpoint.Checkpoint, controlPlane *kamajiv1alpha1.Tenant
 	if !allRootsKnown {
 		return false
 	}
-	_, inSnapshot := slices.BinarySearch(cp.Findings.Roots, kamaji.SchemaOf(controlPlane))
+	_, inSnapshot := slices.BinarySearch(cp.Findings.Roots, string(kamaji.SchemaOf(controlPlane)))
 	return !inSnapshot
 }

@@ -167,11 +167,11 @@ func (rc *Context) baseOfUndoRevision(ctx context.Context) (string, error) {
 // leadsToCompleteState reports whether a base records each restored control plane, and not a predecessor of it, and
 // whether none of them is half restored between that base and the revision before the restore.
 func (rc *Context) leadsToCompleteState(base *backupsv1alpha1.Backup) bool {
-	recorded, _ := backupstrategy.ControlPlanesOf(base)
-	halfRestored := backupstrategy.HalfRestored(recorded)
+	recorded := backupstrategy.ControlPlanesIn(base)
+	halfRestored := recorded.HalfRestored()
 	for name, uid := range rc.restoredControlPlanes() {
 		halfWritten := rc.Lock.HalfWritten(name, base.Spec.TakenAt.Time, rc.Now(), rc.Checkpoint.UndoRevision)
-		if halfWritten || slices.Contains(halfRestored, name) || !backupstrategy.RecordsControlPlane(base, uid) {
+		if halfWritten || slices.Contains(halfRestored, name) || !recorded.Holds(uid) {
 			return false
 		}
 	}
@@ -197,9 +197,8 @@ func (rc *Context) safetyIsHalfRestored(ctx context.Context) bool {
 	if err := rc.Uncached.Get(ctx, rc.Key(rc.State.Safety.Backup), safety); err != nil {
 		return false
 	}
-	recorded, _ := backupstrategy.ControlPlanesOf(safety)
 	restored := rc.restoredControlPlanes()
-	return slices.ContainsFunc(backupstrategy.HalfRestored(recorded), func(name string) bool {
+	return slices.ContainsFunc(backupstrategy.ControlPlanesIn(safety).HalfRestored(), func(name string) bool {
 		_, isRestored := restored[name]
 		return isRestored
 	})
