@@ -26,6 +26,7 @@ var userAnnotations = []string{
 // otherNames are the remaining annotations, labels, finalizers and metadata keys in the domain. They are never
 // suggested.
 var otherNames = []string{
+	"awaits-data-of", "rebuilding", "restored-from",
 	"application", "asleep-for", "cluster-id", "cluster-spec", "cluster-uid", "consumers", "control-planes", "copies",
 	"data-bytes", "datastore", "keep-reason", "delete-cluster", "download-check",
 	"driver", "edited-cluster", "etcd-version", "fence",

@@ -33,9 +33,6 @@ import (
 // maxBytes limits the objects of all namespaces, so that a copy's manifest stays within its own limit.
 const maxBytes = 2 << 20
 
-// poolPrefix precedes the name of a pool in the name of its HelmRelease.
-const poolPrefix = "kubernetes-nodes-"
-
 type collector struct {
 	reader        client.Reader
 	etcd          client.ObjectKey
@@ -135,13 +132,13 @@ func (c *collector) addTenant(ctx context.Context, n *Namespace) error {
 	if err := c.reader.Get(ctx, client.ObjectKey{Namespace: parent, Name: tenantPrefix + name}, release); err != nil {
 		return n.tolerate(err)
 	}
-	if release.Labels[cozystack.LabelApplicationKind] != KindTenant {
+	if release.Labels[cozystack.LabelApplicationKind] != cozystack.KindTenant {
 		return nil
 	}
 
 	// Cozystack deletes a Tenant's applications before its namespace.
 	n.Deleting = n.Deleting || isDeleting(release)
-	if values := valuesOf(release); c.fits(n, values) {
+	if values := cozystack.ValuesOf(release); c.fits(n, values) {
 		n.Tenant = values
 	}
 	return nil
@@ -153,7 +150,7 @@ func (c *collector) addSecrets(ctx context.Context, n *Namespace) error {
 	var names []string
 	for _, cp := range c.controlPlanes {
 		if cp.Namespace == n.Name && cp.HelmRelease != nil {
-			names = append(names, TalosSecrets(cp.Name)...)
+			names = append(names, cozystack.TalosSecrets(cp.Name)...)
 		}
 	}
 
@@ -163,7 +160,7 @@ func (c *collector) addSecrets(ctx context.Context, n *Namespace) error {
 		if n.tolerate(err) != nil {
 			return err
 		}
-		secret := Secret{Name: name, Type: live.Type, Data: live.Data}
+		secret := cozystack.Secret{Name: name, Type: live.Type, Data: live.Data}
 		if err == nil && c.fits(n, secret) {
 			n.Secrets = append(n.Secrets, secret)
 		}
@@ -203,18 +200,16 @@ func (c *collector) addPools(ctx context.Context, n *Namespace) error {
 	if len(controlPlanes) == 0 {
 		return nil
 	}
-	list := &fluxv2.HelmReleaseList{}
-	isPool := client.MatchingLabels{cozystack.LabelApplicationKind: KindPool}
-	if err := c.reader.List(ctx, list, client.InNamespace(n.Name), isPool); err != nil {
+	releases, err := cozystack.PoolReleases(ctx, c.reader, n.Name)
+	if err != nil {
 		return n.tolerate(err)
 	}
 
-	for _, release := range list.Items {
-		name, hasPrefix := strings.CutPrefix(release.Name, poolPrefix)
-		if !hasPrefix || n.hasRemoved(&release) {
+	for _, release := range releases {
+		pool, isPool := cozystack.PoolOf(&release)
+		if !isPool || n.hasRemoved(&release) {
 			continue
 		}
-		pool := Pool{Name: name, Values: valuesOf(&release)}
 		if slices.Contains(controlPlanes, pool.ControlPlane()) && c.fits(n, pool) {
 			n.Pools = append(n.Pools, pool)
 		}
@@ -252,11 +247,4 @@ func (n *Namespace) tolerate(err error) error {
 		return nil
 	}
 	return client.IgnoreNotFound(err)
-}
-
-func valuesOf(release *fluxv2.HelmRelease) json.RawMessage {
-	if release.Spec.Values == nil || len(release.Spec.Values.Raw) == 0 {
-		return json.RawMessage("{}")
-	}
-	return release.Spec.Values.Raw
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
 	"github.com/cozy-etcd/cozy-etcd/controller/api"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
@@ -56,9 +57,9 @@ func TestTheDocumentHasItsStoredForm(t *testing.T) {
 			metadata: {name: tenant-a-dev, labels: {namespace.cozystack.io/etcd: tenant-a}}}`,
 		`{apiVersion: v1, kind: Secret, type: kubernetes.io/tls, data: {tls.key: a2V5},
 			metadata: {namespace: tenant-a-dev, name: kubernetes-prod-talos-ca}}`,
-		release("tenant-root", "tenant-a", KindTenant, "etcd: true"),
-		release("tenant-a", "tenant-dev", KindTenant, "host: dev.example"),
-		release("tenant-a-dev", "kubernetes-nodes-prod-gpu", KindPool, "cluster: prod"),
+		release("tenant-root", "tenant-a", cozystack.KindTenant, "etcd: true"),
+		release("tenant-a", "tenant-dev", cozystack.KindTenant, "host: dev.example"),
+		release("tenant-a-dev", "kubernetes-nodes-prod-gpu", cozystack.KindPool, "cluster: prod"),
 		plan("Etcd", "name: nightly, annotations: {cozy-etcd.io/retention.maxAge: 7d, note: dropped, "+
 			"cozy-etcd.io/retention-exceptions: b092e81c8}"),
 	}
@@ -66,9 +67,9 @@ func TestTheDocumentHasItsStoredForm(t *testing.T) {
 	notStored := []string{
 		`{apiVersion: v1, kind: Namespace, metadata: {name: tenant-b}}`,
 		`{apiVersion: v1, kind: Secret, metadata: {namespace: tenant-a-dev, name: encryption}}`,
-		release("tenant-a-dev", "tenant-dev", KindTenant, "host: forged.example"),
-		release("tenant-a-dev", "kubernetes-nodes-other-gpu", KindPool, "cluster: other"),
-		release("tenant-a-dev", "kubernetes-nodes-prod-big", KindPool, "cluster: prod, padding: "+beyondItsShare),
+		release("tenant-a-dev", "tenant-dev", cozystack.KindTenant, "host: forged.example"),
+		release("tenant-a-dev", "kubernetes-nodes-other-gpu", cozystack.KindPool, "cluster: other"),
+		release("tenant-a-dev", "kubernetes-nodes-prod-big", cozystack.KindPool, "cluster: prod, padding: "+beyondItsShare),
 		plan("Postgres", "name: database"),
 		plan("Etcd", "name: delegate, ownerReferences: [{kind: Plan, name: p, uid: u, controller: true}]"),
 	}
@@ -90,8 +91,8 @@ func TestTheDocumentHasItsStoredForm(t *testing.T) {
 func TestATenantThatIsBeingDeletedIsDescribedWithItsControlPlane(t *testing.T) {
 	const namespace = `{apiVersion: v1, kind: Namespace,
 		metadata: {name: tenant-a-dev, labels: {namespace.cozystack.io/etcd: tenant-a}}}`
-	tenant := release("tenant-a", "tenant-dev", KindTenant, "")
-	pool := release("tenant-a-dev", "kubernetes-nodes-prod-gpu", KindPool, "cluster: prod")
+	tenant := release("tenant-a", "tenant-dev", cozystack.KindTenant, "")
+	pool := release("tenant-a-dev", "kubernetes-nodes-prod-gpu", cozystack.KindPool, "cluster: prod")
 	prod := sealing.ControlPlane{Namespace: "tenant-a-dev", Name: "kubernetes-prod"}
 	withProd := sealing.Secrets{ControlPlanes: []sealing.ControlPlane{prod}}
 

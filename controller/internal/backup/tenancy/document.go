@@ -4,8 +4,6 @@ import (
 	"encoding/json"
 	"strings"
 
-	corev1 "k8s.io/api/core/v1"
-
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
@@ -25,30 +23,15 @@ type Namespace struct {
 	Name   string            `json:"name"`
 	Labels map[string]string `json:"labels,omitempty"`
 	// Tenant has the values of its Cozystack Tenant.
-	Tenant  json.RawMessage `json:"tenant,omitempty"`
-	Pools   []Pool          `json:"pools,omitempty"`
-	Plans   []Plan          `json:"plans,omitempty"`
-	Secrets []Secret        `json:"secrets,omitempty"`
+	Tenant  json.RawMessage    `json:"tenant,omitempty"`
+	Pools   []cozystack.Pool   `json:"pools,omitempty"`
+	Plans   []Plan             `json:"plans,omitempty"`
+	Secrets []cozystack.Secret `json:"secrets,omitempty"`
 	// Omitted counts the objects that were too large, and the reads that were forbidden.
 	Omitted int `json:"omitted,omitempty"`
 	// Deleting means that the deletion of the namespace or its Tenant had begun. Objects may have been gone already, so
 	// the description in an earlier document is better.
 	Deleting bool `json:"deleting,omitempty"`
-}
-
-// Pool is a KubernetesNodes application: a pool of workers.
-type Pool struct {
-	Name   string          `json:"name"`
-	Values json.RawMessage `json:"values"`
-}
-
-// ControlPlane returns the name of the control plane that the workers join.
-func (p Pool) ControlPlane() string {
-	var values map[string]any
-	// Values that cannot be decoded name no cluster.
-	_ = json.Unmarshal(p.Values, &values)
-	cluster, _ := values["cluster"].(string)
-	return KubernetesPrefix + cluster
 }
 
 // Plan is a Plan of the etcd, or of a Kubernetes application on it.
@@ -61,31 +44,8 @@ type Plan struct {
 // Covers reports whether the Plan is for the Kubernetes application of a control plane in the Plan's namespace.
 func (p Plan) Covers(controlPlane string) bool {
 	ref := p.Spec.ApplicationRef
-	sameName := ref.Name == controlPlane || KubernetesPrefix+ref.Name == controlPlane
-	return ref.Kind == KindKubernetes && sameName
-}
-
-// Secret is one of the TalosSecrets.
-type Secret struct {
-	Name string            `json:"name"`
-	Type corev1.SecretType `json:"type,omitempty"`
-	Data map[string][]byte `json:"data"`
-}
-
-// The kinds of Cozystack's applications that a recovery creates.
-const (
-	KindTenant     = "Tenant"
-	KindEtcd       = backupsv1alpha1.EtcdApplicationKind
-	KindKubernetes = backupsv1alpha1.KubernetesApplicationKind
-	KindPool       = "KubernetesNodes"
-)
-
-// KubernetesPrefix precedes the name of a Kubernetes application in the names of its HelmRelease and control plane.
-const KubernetesPrefix = "kubernetes-"
-
-// TalosSecrets names the Secrets with which the workers of a Kubernetes application join its control plane.
-func TalosSecrets(controlPlane string) []string {
-	return []string{controlPlane + "-talos-secrets", controlPlane + "-talos-ca"}
+	sameName := ref.Name == controlPlane || cozystack.ReleaseName(ref.Name) == controlPlane
+	return ref.Kind == cozystack.KindKubernetes && sameName
 }
 
 // ReturningLabels returns those labels of a namespace that are for the etcd, the tenant chart and Pod Security. Other

@@ -23,7 +23,6 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
@@ -132,7 +131,7 @@ func (c applicationChart) helmRelease(namespace, name, values string) string {
 }
 
 func (c applicationChart) renderExisting(f *fixture, name string) []string {
-	application := planning.NewApplication(c.Spec.Application.Kind, chartNamespace, name)
+	application := cozystack.NewApplication(c.Spec.Application.Kind, chartNamespace, name)
 	require.NoError(f.t, f.Get(f.t.Context(), client.ObjectKeyFromObject(application), application))
 	values, err := yaml.Marshal(application.Object["spec"])
 	require.NoError(f.t, err)

@@ -73,10 +73,10 @@ func (p *platform) Create(ctx context.Context, o client.Object, opts ...client.C
 	p.created = append(p.created, u.GetKind()+" "+client.ObjectKeyFromObject(u).String()+" "+string(spec))
 
 	switch u.GetKind() {
-	case tenancy.KindTenant:
+	case cozystack.KindTenant:
 		inherited := map[string]string{cozystack.LabelNamespaceEtcd: parent.Labels[cozystack.LabelNamespaceEtcd]}
 		return p.Create(ctx, &corev1.Namespace{Name: namespaceOf(u), Labels: inherited})
-	case tenancy.KindEtcd:
+	case cozystack.KindEtcd:
 		p.startEtcd(u.GetNamespace())
 	}
 	return nil
@@ -85,7 +85,7 @@ func (p *platform) Create(ctx context.Context, o client.Object, opts ...client.C
 // Patch assigns a Tenant's namespace to its own etcd, once the Tenant enables that.
 func (p *platform) Patch(ctx context.Context, o client.Object, patch client.Patch, opts ...client.PatchOption) error {
 	err := p.fixture.Patch(ctx, o, patch, opts...)
-	if err != nil || o.GetObjectKind().GroupVersionKind().Kind != tenancy.KindTenant {
+	if err != nil || o.GetObjectKind().GroupVersionKind().Kind != cozystack.KindTenant {
 		return err
 	}
 	namespace := &corev1.Namespace{}
@@ -144,8 +144,8 @@ func etcdApplication(values string) sealing.Secrets {
 func TestCozystackGetsOnlyValuesAndParentsFirst(t *testing.T) {
 	p := newPlatform(t)
 	child := storedTenant("tenant-a-dev", "tenant-a", `{"_namespace":{"etcd":"tenant-b"}}`)
-	child.Pools = []tenancy.Pool{{Name: "prod-gpu", Values: []byte(`{"cluster":"prod"}`)}}
-	child.Secrets = []tenancy.Secret{{Name: "kubernetes-prod-talos-ca", Type: corev1.SecretTypeTLS}, {Name: "planted"}}
+	child.Pools = []cozystack.Pool{{Name: "prod-gpu", Values: []byte(`{"cluster":"prod"}`)}}
+	child.Secrets = []cozystack.Secret{{Name: "kubernetes-prod-talos-ca", Type: corev1.SecretTypeTLS}, {Name: "planted"}}
 	notADescendant := storedTenant("tenant-b", "tenant-a", `{}`)
 	p.namespaces = []tenancy.Namespace{child, notADescendant, storedTenant("tenant-a", "tenant-a", `{"etcd":true}`)}
 	p.store("tenant-a", "last", "l1", 1, withApplication(etcdApplication(`{"storageClass":"fast"}`), child.Name,

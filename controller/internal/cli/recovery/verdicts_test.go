@@ -15,6 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/planning"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 )
 
 var trial = nameIn("a", "trial")
@@ -346,7 +347,7 @@ func TestACopyFromAfterAControlPlanesDeletionDoesNotHideItsPlan(t *testing.T) {
 		name := nameIn("a", "kubernetes-prod")
 		plan := dailyPlan("primary")
 		plan.Name = "of-application"
-		plan.Spec.ApplicationRef.Kind = tenancy.KindKubernetes
+		plan.Spec.ApplicationRef.Kind = cozystack.KindKubernetes
 		plan.Spec.ApplicationRef.Name = "prod"
 		c.install("a", withoutLog)
 		c.describe = func(all []tenancy.Namespace) []tenancy.Namespace {

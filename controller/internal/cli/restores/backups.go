@@ -11,9 +11,9 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 )
 
@@ -50,7 +50,7 @@ func (index backupIndex) hasAnyOf(target command.Target) bool {
 // restores reports whether a job of this Backup may cover a control plane. namespace is that of the job.
 func (b backup) restores(controlPlane, namespace string, options checkpoint.Options) bool {
 	if application := command.TargetOf(b.application).Kubernetes; application != "" {
-		return sameControlPlane(controlPlane, namespace+"/"+tenancy.KubernetesPrefix+application)
+		return sameControlPlane(controlPlane, namespace+"/"+cozystack.KubernetesReleasePrefix+application)
 	}
 	if options.ControlPlane != "" && !sameControlPlane(controlPlane, options.ControlPlane) {
 		return false

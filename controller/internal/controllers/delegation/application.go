@@ -25,9 +25,6 @@ import (
 // +kubebuilder:rbac:groups=kamaji.clastix.io,resources=datastores;tenantcontrolplanes,verbs=list;watch
 // +kubebuilder:rbac:groups="",resources=namespaces,verbs=list;watch
 
-// releasePrefix is what Cozystack puts before the name of a Kubernetes application to name its TenantControlPlane.
-const releasePrefix = "kubernetes-"
-
 var namespaceKind = corev1.SchemeGroupVersion.WithKind("Namespace")
 
 // application is a Kubernetes application, with its control plane and the etcd that holds its data.
@@ -82,7 +79,7 @@ func (c *Controllers) resolveApplication(ctx context.Context, namespace, name st
 		controlPlane: &kamajiv1alpha1.TenantControlPlane{},
 	}
 	store := &kamajiv1alpha1.DataStore{}
-	err := c.Get(ctx, client.ObjectKey{Namespace: namespace, Name: releasePrefix + name}, app.controlPlane)
+	err := c.Get(ctx, client.ObjectKey{Namespace: namespace, Name: cozystack.ReleaseName(name)}, app.controlPlane)
 	if err == nil {
 		err = c.Get(ctx, client.ObjectKey{Name: app.controlPlane.Status.Storage.DataStoreName}, store)
 	}
@@ -98,7 +95,7 @@ func (c *Controllers) resolveApplication(ctx context.Context, namespace, name st
 		return app, fault.Terminalf(backupsv1alpha1.ReasonApplicationNotFound,
 			"this namespace has no Kubernetes application %q whose control plane runs on an etcd. "+
 				"Write its name without %q, and wait until it is installed",
-			name, releasePrefix)
+			name, cozystack.KubernetesReleasePrefix)
 	}
 	if app.etcd.Namespace == namespace {
 		return app, nil

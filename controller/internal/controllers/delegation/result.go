@@ -19,6 +19,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
@@ -68,7 +69,7 @@ func (r *restoreJobs) restoredApplication(
 	}
 	// The options are unreadable only if the delegate was edited. It then names no application, and none is found.
 	_ = json.Unmarshal(ptr.Deref(delegate.Spec.Options, runtime.RawExtension{}).Raw, &target)
-	name := strings.TrimPrefix(path.Base(target.ControlPlane), releasePrefix)
+	name := strings.TrimPrefix(path.Base(target.ControlPlane), cozystack.KubernetesReleasePrefix)
 
 	app, err := r.resolveApplication(ctx, namespace, name)
 	refused := fault.ClassOf(err) == fault.Terminal

@@ -2,7 +2,6 @@ package delegation
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -17,6 +16,7 @@ import (
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 )
 
@@ -89,7 +89,7 @@ func applicationOfProtection(o client.Object) []client.ObjectKey {
 }
 
 func applicationOfControlPlane(o client.Object) []client.ObjectKey {
-	name, isApplication := strings.CutPrefix(o.GetName(), releasePrefix)
+	name, isApplication := cozystack.ApplicationOfRelease(o.GetName())
 	if !isApplication {
 		return nil
 	}

@@ -16,9 +16,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
 
-// KubernetesReleasePrefix precedes the name of a Kubernetes application in those of its release and its control plane.
-const KubernetesReleasePrefix = "kubernetes-"
-
 const (
 	kubernetesStrategyKind = "Kubernetes"
 	// The Pod that writes the keys has this label, and mounts the Secret of its control plane that has this suffix.
@@ -63,7 +60,7 @@ func KubernetesRestores(
 			continue
 		}
 		// The strategy refuses any target but the application of the Backup.
-		controlPlane := job.Namespace + "/" + KubernetesReleasePrefix + backup.Spec.ApplicationRef.Name
+		controlPlane := job.Namespace + "/" + ReleaseName(backup.Spec.ApplicationRef.Name)
 		restores = append(restores, KubernetesRestore{Job: job, ControlPlane: controlPlane, WritesKeys: writesKeys(job)})
 	}
 	return restores, nil

@@ -1,8 +1,6 @@
 package cozystack
 
 import (
-	"strings"
-
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
@@ -17,10 +15,9 @@ const (
 
 	// etcdRelease is the name of an Etcd application's release, and of its EtcdCluster.
 	etcdRelease = "etcd"
-	// A Kubernetes application's release has this prefix, and its own etcd has the release's name with this suffix.
-	kubernetesReleasePrefix = "kubernetes-"
-	ownEtcdSuffix           = "-etcd"
-	computePlaneRelease     = "computeplane-cluster"
+	// A Kubernetes application's own etcd has the name of the application's release, with this suffix.
+	ownEtcdSuffix       = "-etcd"
+	computePlaneRelease = "computeplane-cluster"
 )
 
 // SpecOwnerOf returns who owns the spec of an EtcdCluster. It reads only the metadata, so the cluster may be typed,
@@ -29,7 +26,7 @@ func SpecOwnerOf(cluster metav1.Object) observed.SpecOwner {
 	labels := cluster.GetLabels()
 	release := labels[fluxv2.LabelName]
 	_, wrapped := cluster.GetAnnotations()[gitopsv1alpha1.AnnotationWrapper]
-	application, ofKubernetes := strings.CutPrefix(release, kubernetesReleasePrefix)
+	application, ofKubernetes := ApplicationOfRelease(release)
 	namedAfterRelease := cluster.GetName() == release+ownEtcdSuffix
 
 	switch {

@@ -47,6 +47,9 @@ type Options struct {
 	StorageClassName string `json:"storageClassName,omitempty"`
 	StorageSize      string `json:"storageSize,omitempty"`
 	TLS              string `json:"tls,omitempty"`
+	// DataOnly and AllowMissingDisks are read by the job of a deleted Kubernetes application, which has no checkpoint.
+	DataOnly          bool `json:"-"`
+	AllowMissingDisks bool `json:"-"`
 	Overrides
 	Selection
 }

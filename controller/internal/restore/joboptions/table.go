@@ -28,6 +28,8 @@ const (
 	KeepOldVolumes             = "keepOldVolumes"
 	Timeout                    = "restoreTimeoutSeconds"
 	AllowUnknownEncryptionKeys = "allowUnknownEncryptionKeys"
+	DataOnly                   = "dataOnly"
+	AllowMissingDisks          = "allowMissingDisks"
 )
 
 // Type says what kind of value an option has.
@@ -174,6 +176,18 @@ var All = []Option{
 		ForApplications: true,
 		Usage:           "Only warn if Kubernetes would then delete a disk",
 		decode:          boolean(func(o *decodedOptions, v bool) { o.AllowVolumeDeletion = v }),
+	},
+	{
+		Name: DataOnly, Flag: "data-only", Type: OffByDefault, methods: bothMethods,
+		ForApplications: true,
+		Usage:           "Restore a deleted application's data into a namesake that has another CA",
+		decode:          boolean(func(o *decodedOptions, v bool) { o.DataOnly = v }),
+	},
+	{
+		Name: AllowMissingDisks, Flag: "allow-missing-disks", Type: OffByDefault, methods: bothMethods,
+		ForApplications: true,
+		Usage:           "Recreate a deleted application although a Backup of Cozystack's has its disks",
+		decode:          boolean(func(o *decodedOptions, v bool) { o.AllowMissingDisks = v }),
 	},
 	{
 		Name: "skipAdmissionChecks", Flag: "skip-admission-checks", Type: OffByDefault, methods: bothMethods,

@@ -4,14 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
-	utiljson "k8s.io/apimachinery/pkg/util/json"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
@@ -31,16 +29,9 @@ func (s *Steps) createApplication(
 	ctx context.Context, t *execution.Etcd, application *unstructured.Unstructured,
 	stored []byte, overrides map[string]any,
 ) error {
-	var values map[string]any
-	if err := utiljson.Unmarshal(stored, &values); err != nil || values == nil {
-		return fmt.Errorf("the copy has no usable values of %s %s: create it yourself",
-			application.GetKind(), client.ObjectKeyFromObject(application))
+	if err := cozystack.SetValues(application, stored, overrides); err != nil {
+		return fmt.Errorf("the copy has %w: create it yourself", err)
 	}
-	maps.Copy(values, overrides)
-	// These values are the platform's. One of them selects the etcd.
-	maps.DeleteFunc(values, func(name string, _ any) bool { return strings.HasPrefix(name, "_") })
-
-	application.Object["spec"] = values
 	return s.createIfMissing(ctx, t, application.GetKind(), application)
 }
 
@@ -80,7 +71,7 @@ func (s *Steps) restoreCozystackTenant(ctx context.Context, t *execution.Etcd, n
 
 func (s *Steps) enableEtcd(ctx context.Context, t *execution.Etcd) error {
 	if values := t.Installer.Application; values != nil {
-		application := planning.NewApplication(tenancy.KindEtcd, t.Name.Namespace, t.Name.Name)
+		application := cozystack.NewApplication(cozystack.KindEtcd, t.Name.Namespace, t.Name.Name)
 		if err := s.createApplication(ctx, t, application, values.Stored, values.Overrides); err != nil {
 			return err
 		}
@@ -141,7 +132,7 @@ func (s *Steps) createKubernetes(ctx context.Context, t *execution.Etcd, cp *pla
 	}
 
 	for _, stored := range n.Secrets {
-		if !slices.Contains(tenancy.TalosSecrets(cp.Name.Name), stored.Name) {
+		if !slices.Contains(cozystack.TalosSecrets(cp.Name.Name), stored.Name) {
 			continue
 		}
 		secret := &corev1.Secret{
@@ -159,8 +150,8 @@ func (s *Steps) createKubernetes(ctx context.Context, t *execution.Etcd, cp *pla
 		return nil
 	}
 
-	name := strings.TrimPrefix(cp.Name.Name, tenancy.KubernetesPrefix)
-	application := planning.NewApplication(tenancy.KindKubernetes, namespace, name)
+	name := strings.TrimPrefix(cp.Name.Name, cozystack.KubernetesReleasePrefix)
+	application := cozystack.NewApplication(cozystack.KindKubernetes, namespace, name)
 	if err := s.createApplication(ctx, t, application, state.ValuesOf(cp.Stored.HelmRelease), nil); err != nil {
 		return err
 	}
@@ -169,7 +160,7 @@ func (s *Steps) createKubernetes(ctx context.Context, t *execution.Etcd, cp *pla
 		if pool.ControlPlane() != cp.Name.Name {
 			continue
 		}
-		workers := planning.NewApplication(tenancy.KindPool, namespace, pool.Name)
+		workers := cozystack.NewApplication(cozystack.KindPool, namespace, pool.Name)
 		if err := s.createApplication(ctx, t, workers, pool.Values, nil); err != nil {
 			t.Problemf(n, "%s", command.Explain(err))
 		}

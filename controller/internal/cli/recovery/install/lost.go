@@ -4,7 +4,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/sealing"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 )
 
@@ -30,7 +29,7 @@ func (e LostEtcd) IsEtcdModule() bool {
 	if !e.OfCozystack() || e.Name.Name != EtcdModule {
 		return false
 	}
-	return e.Document.HelmRelease.Labels[cozystack.LabelApplicationKind] == tenancy.KindEtcd
+	return e.Document.HelmRelease.Labels[cozystack.LabelApplicationKind] == cozystack.KindEtcd
 }
 
 // HelmReleaseKey identifies the etcd's HelmRelease. With spec.releaseName, its name can differ from the etcd's.

@@ -10,10 +10,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 )
 
 // These purposes are decided here, and the others in package state.
@@ -144,7 +144,7 @@ func (all *Answers) Include(cp *ControlPlane) string {
 func (t *EtcdPlan) adviseDeletion(name client.ObjectKey, live metav1.Object) {
 	object := "tenantcontrolplane/" + name.Name
 	if metav1.GetControllerOf(live) != nil {
-		application, isApplication := strings.CutPrefix(name.Name, tenancy.KubernetesPrefix)
+		application, isApplication := strings.CutPrefix(name.Name, cozystack.KubernetesReleasePrefix)
 		if !isApplication || !t.Lost().OfCozystack() {
 			return
 		}

@@ -6,26 +6,15 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/recovery/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 )
 
-// NewApplication returns a Cozystack application without values.
-func NewApplication(kind, namespace, name string) *unstructured.Unstructured {
-	application := &unstructured.Unstructured{}
-	application.SetAPIVersion(backupsv1alpha1.DefaultApplicationGroup + "/" + backupsv1alpha1.DefaultApplicationVersion)
-	application.SetKind(kind)
-	application.SetNamespace(namespace)
-	application.SetName(name)
-	return application
-}
-
 // TenantApplication returns the Tenant that owns a namespace, without values.
 func TenantApplication(namespace string) *unstructured.Unstructured {
 	parent, name := tenancy.TenantOf(namespace)
-	return NewApplication(tenancy.KindTenant, parent, name)
+	return cozystack.NewApplication(cozystack.KindTenant, parent, name)
 }
 
 // IsApplication reports whether the control plane belonged to a Kubernetes application, or to a Tenant's module.
@@ -33,10 +22,10 @@ func (cp *ControlPlane) IsApplication() bool {
 	if cp.IsComputePlane() {
 		return true
 	}
-	if !cp.ofCozystack() || !strings.HasPrefix(cp.Name.Name, tenancy.KubernetesPrefix) {
+	if !cp.ofCozystack() || !strings.HasPrefix(cp.Name.Name, cozystack.KubernetesReleasePrefix) {
 		return false
 	}
-	return cp.Stored.HelmRelease.Labels[cozystack.LabelApplicationKind] == tenancy.KindKubernetes
+	return cp.Stored.HelmRelease.Labels[cozystack.LabelApplicationKind] == cozystack.KindKubernetes
 }
 
 // warnOfNodeGroups warns of workers that a later Cozystack would not create.

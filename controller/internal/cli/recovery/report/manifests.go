@@ -158,7 +158,7 @@ func (r *Report) printCozystackApplication(cp *planning.ControlPlane) error {
 		r.commentf("--show-secrets prints the application with its values.")
 		return nil
 	}
-	application := planning.NewApplication(kind, cp.Name.Namespace, name).Object
+	application := cozystack.NewApplication(kind, cp.Name.Namespace, name).Object
 	application["spec"] = state.ValuesOf(release)
 	if !cp.InOwnNamespace {
 		return r.printCommented(application)

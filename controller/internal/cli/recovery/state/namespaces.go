@@ -9,6 +9,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/tenancy"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 )
 
 // readNamespaces reads what --full needs of the namespaces. The state's own document comes first. It can lack a
@@ -115,7 +116,7 @@ func (s *State) mergeNamespace(earlier tenancy.Namespace, controlPlane string) {
 		return
 	}
 	for _, pool := range earlier.Pools {
-		known := slices.ContainsFunc(n.Pools, func(other tenancy.Pool) bool { return other.Name == pool.Name })
+		known := slices.ContainsFunc(n.Pools, func(other cozystack.Pool) bool { return other.Name == pool.Name })
 		if !known && pool.ControlPlane() == controlPlane {
 			n.Pools = append(n.Pools, pool)
 		}
@@ -127,8 +128,8 @@ func (s *State) mergeNamespace(earlier tenancy.Namespace, controlPlane string) {
 		}
 	}
 	for _, secret := range earlier.Secrets {
-		known := slices.ContainsFunc(n.Secrets, func(other tenancy.Secret) bool { return other.Name == secret.Name })
-		if !known && slices.Contains(tenancy.TalosSecrets(controlPlane), secret.Name) {
+		known := slices.ContainsFunc(n.Secrets, func(other cozystack.Secret) bool { return other.Name == secret.Name })
+		if !known && slices.Contains(cozystack.TalosSecrets(controlPlane), secret.Name) {
 			n.Secrets = append(n.Secrets, secret)
 		}
 	}
@@ -136,9 +137,9 @@ func (s *State) mergeNamespace(earlier tenancy.Namespace, controlPlane string) {
 
 // withLaterObjects updates a complete description with what one from during the deletion still has.
 func withLaterObjects(complete, later tenancy.Namespace) tenancy.Namespace {
-	complete.Pools = overlay(complete.Pools, later.Pools, func(pool tenancy.Pool) string { return pool.Name })
+	complete.Pools = overlay(complete.Pools, later.Pools, func(pool cozystack.Pool) string { return pool.Name })
 	complete.Plans = overlay(complete.Plans, later.Plans, func(plan tenancy.Plan) string { return plan.Name })
-	complete.Secrets = overlay(complete.Secrets, later.Secrets, func(s tenancy.Secret) string { return s.Name })
+	complete.Secrets = overlay(complete.Secrets, later.Secrets, func(s cozystack.Secret) string { return s.Name })
 	if later.Tenant != nil {
 		complete.Tenant = later.Tenant
 	}

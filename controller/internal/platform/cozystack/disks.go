@@ -1,0 +1,71 @@
+package cozystack
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
+)
+
+// The disk of a PersistentVolume in a Kubernetes application is a claim of the same name in the application's namespace.
+// Cozystack deletes these disks with the application, and only its own strategy of kind Kubernetes saves them.
+
+// +kubebuilder:rbac:groups="",resources=persistentvolumeclaims,verbs=list
+
+// These keys are in the driverMetadata of that strategy's Backups.
+const (
+	metadataDisks           = "kubernetes.strategy.backups.cozystack.io/datavolumes"
+	metadataControlPlaneUID = "kubernetes.strategy.backups.cozystack.io/tenantcontrolplane-uid"
+)
+
+// DiskBackup is a Backup of Cozystack's Kubernetes strategy that has disks.
+type DiskBackup struct {
+	Name            string
+	ControlPlaneUID types.UID
+	Disks           []string
+}
+
+// DiskBackups returns those of a namespace's Backups that have disks of an application, newest first.
+func DiskBackups(backups []backupsv1alpha1.Backup, application string) []DiskBackup {
+	newestFirst := func(a, b backupsv1alpha1.Backup) int { return b.Spec.TakenAt.Compare(a.Spec.TakenAt.Time) }
+	var found []DiskBackup
+	for _, backup := range slices.SortedStableFunc(slices.Values(backups), newestFirst) {
+		spec := backup.Spec
+		ofStrategy := backupstrategy.InStrategyGroup(spec.StrategyRef) && spec.StrategyRef.Kind == kubernetesStrategyKind
+		ready := backup.Status.Phase == backupsv1alpha1.BackupReady && backup.DeletionTimestamp.IsZero()
+		disks := spec.DriverMetadata[metadataDisks]
+		if ofStrategy && ready && spec.ApplicationRef.Name == application && disks != "" {
+			uid := types.UID(spec.DriverMetadata[metadataControlPlaneUID])
+			found = append(found, DiskBackup{Name: backup.Name, ControlPlaneUID: uid, Disks: strings.Split(disks, ",")})
+		}
+	}
+	return found
+}
+
+// MissingDisks returns those of the named disks that a namespace lacks.
+func MissingDisks(ctx context.Context, r deps.Uncached, namespace string, disks []string) ([]string, error) {
+	if len(disks) == 0 {
+		return nil, nil
+	}
+	claims := apis.MetadataList(corev1.SchemeGroupVersion.WithKind("PersistentVolumeClaim"))
+	if err := r.List(ctx, claims, client.InNamespace(namespace)); err != nil {
+		return nil, fmt.Errorf("list the disks in namespace %s: %w", namespace, err)
+	}
+	missing := sets.New(disks...)
+	for i := range claims.Items {
+		if claim := &claims.Items[i]; claim.DeletionTimestamp.IsZero() {
+			missing.Delete(claim.Name)
+		}
+	}
+	return sets.List(missing), nil
+}
