@@ -34,7 +34,7 @@ func TestManifest(t *testing.T) {
 		TakenAt: at, StoredAt: metav1.NewTime(at.Add(9 * time.Second)), Facts: facts,
 	})
 	require.NoError(t, err)
-	controlPlanes := []ManifestControlPlane{
+	controlPlanes := ControlPlanes{
 		{Namespace: "tenant-a", Name: "prod", DataStore: "tenant-a", DataStoreSchema: "tenant_a_prod", DataStoreUsername: "tenant_a_prod"},
 	}
 	got, err := NewManifest(backup, "example/tenant-a/etcd/nightly-29384129-6f1c2b3a.db", controlPlanes).Encode()

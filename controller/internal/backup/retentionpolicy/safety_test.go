@@ -26,6 +26,7 @@ func afterARestore(policies ...backupstrategy.Retention) (Forecast, *backupsv1al
 	safety := &threeNights()[2]
 	safety.Name = "safety"
 	safety.Spec.PlanRef = nil
+	safety.Spec.StrategyRef = backupstrategy.StrategyRef("s3")
 	safety.Spec.DriverMetadata[backupsv1alpha1.MetadataSafetyFor] = "restore"
 	safety.Annotations = map[string]string{backupsv1alpha1.AnnotationRestoreSucceeded: "true"}
 	return forecast, safety

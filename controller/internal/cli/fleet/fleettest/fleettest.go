@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog/changelogtest"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/mirror"
@@ -67,6 +68,7 @@ func NewTenant(namespace string) *Tenant {
 		ObjectMeta: named("last-night"),
 		Spec: backupsv1alpha1.BackupSpec{
 			ApplicationRef: application,
+			StrategyRef:    backupstrategy.StrategyRef("s3"),
 			TakenAt:        metav1.NewTime(Now.Add(-10 * time.Hour)),
 			DriverMetadata: map[string]string{backupsv1alpha1.MetadataLineage: "running"},
 		},
