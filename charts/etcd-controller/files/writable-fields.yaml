@@ -54,6 +54,9 @@ ownSecret:
   - data.AWS_ACCESS_KEY_ID
   - data.AWS_SECRET_ACCESS_KEY
   - data.key.pem
+identity:
+  - metadata.*
+  - data.identity.json
 sharedCredentials:
   - metadata.*
   - data.AWS_ACCESS_KEY_ID

@@ -54,10 +54,18 @@ spec:
         : variables.name == 'cozy-etcd-store-ca' ? 'storeCA'
         : variables.name.endsWith('-report') && 'RestoreJob' in variables.ownerKinds ? 'report'
         : 'foreign'
-    # In other namespaces, the chart grants only these two names. What an administrator grants there is not confined.
+    - name: isIdentity
+      expression: >-
+        variables.name.startsWith('cozy-etcd-identity-') && variables.subject.?type.orValue('') == 'cozy-etcd.io/identity'
+    # RBAC cannot limit create, update and delete to names that differ for each control plane. It does limit patch: to the two
+    # Secrets with credentials, and to what an administrator grants, which is not confined.
+    - name: isGrantedSecret
+      expression: "!variables.deletes && authorizer.requestResource.check('patch').allowed()"
     - name: secretTarget
       expression: >-
-        variables.name == 'cozy-backups-creds' ? 'sharedCredentials'
+        variables.isIdentity ? 'identity'
+        : !variables.inOwnNamespace && !variables.isGrantedSecret ? 'foreign'
+        : variables.name == 'cozy-backups-creds' ? 'sharedCredentials'
         : variables.name == 'cozy-etcd-bucket-creds' ? 'dedicatedCredentials'
         : !variables.inOwnNamespace ? 'anyField'
         : variables.name.startsWith('restore-') || variables.name == 'cozy-etcd-change-log-key' ? 'ownSecret'

@@ -42,4 +42,5 @@ var otherNames = []string{
 	"source-namespace", "source-proof", "source-uid", "automatic", "worker", "restore-result", "restorable-minors",
 	"created-by", "probe", "generated-job", "test-restore-pending", "restore-secret", "removable", "only-prefix",
 	"kept-for-cluster", "retention-exceptions", "member-policy", "from-file",
+	"control-plane-uid", "kubernetes", "identity", "deleted-at", "expires-at", "returned-as", "replaced", "log-expired", "recovery-time",
 }

@@ -11,12 +11,14 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	ctrlmetrics "sigs.k8s.io/controller-runtime/pkg/metrics"
 
+	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/credentials"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/inventory"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/storeca"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/verifier"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/delegation"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/identities"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/isolation"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/protection"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorecleanup"
@@ -145,6 +147,14 @@ func (w *wiring) setupApplications() *delegation.Controllers {
 		Namespace:  w.namespace,
 	}
 	w.add("the jobs of Kubernetes applications", w.guard.Wrap, applications)
+	if w.serves(fluxv2.GroupVersion.WithKind("HelmRelease")) {
+		onRetentionClock := w.Common
+		onRetentionClock.Now = retentionNow
+		w.add("the identities of Kubernetes applications", w.guard.Wrap, &identities.Reconciler{
+			Common:    onRetentionClock,
+			Namespace: w.namespace,
+		})
+	}
 	w.add("the deletion of paused control planes", deps.Unguarded, &restorecleanup.Unpauser{Common: w.Common})
 	w.add("the isolation of control planes", deps.Unguarded, &isolation.Reconciler{
 		Common:      w.Common,

@@ -3,7 +3,6 @@ package assessment
 import (
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -13,6 +12,7 @@ import (
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/reference"
 )
 
 // placement identifies the data of one control plane in one etcd.
@@ -64,20 +64,12 @@ func CanRestore(backup *backupsv1alpha1.Backup, etcd string, tcp *kamajiv1alpha1
 	return placementsIn(backup)[placementOf(etcd, tcp)]
 }
 
-// SourceBackup has the fields that a Reference needs from its source.
-type SourceBackup struct {
-	UID          types.UID
-	TakenAt      time.Time
-	Verification string
-	Strategy     corev1.TypedLocalObjectReference
-}
-
 // Sources summarizes the sources of one control plane. A source is a Backup of an etcd that holds the control plane's
 // data. The Backups of a Kubernetes application are references to such sources.
 type Sources struct {
 	// NewestGood is the newest source that can be restored and is not a safety snapshot, or nil. A safety snapshot is
 	// the Backup that a restore takes of the data that it replaces.
-	NewestGood *SourceBackup
+	NewestGood *reference.Source
 
 	all     []sourceState
 	windows []protectionv1alpha1.Window
@@ -188,7 +180,7 @@ func (s *Sources) add(backup *backupsv1alpha1.Backup, restorable bool) {
 
 	isNewest := s.NewestGood == nil || !backup.Spec.TakenAt.Time.Before(s.NewestGood.TakenAt)
 	if isNewest && !backupstrategy.KindOf(backup).IsSafety() {
-		s.NewestGood = new(DescribeSource(backup))
+		s.NewestGood = new(reference.SourceOf(backup))
 	}
 }
 
@@ -203,16 +195,6 @@ func (s *Sources) conclude(newestOfEtcd time.Time) {
 		s.windows[i].End = window.End.Rfc3339Copy()
 	}
 	s.bases = nil
-}
-
-// DescribeSource returns the fields that a Reference needs from its source.
-func DescribeSource(backup *backupsv1alpha1.Backup) SourceBackup {
-	return SourceBackup{
-		UID:          backup.UID,
-		TakenAt:      backup.Spec.TakenAt.Time,
-		Verification: backupsv1alpha1.VerificationOf(backup).Level,
-		Strategy:     backup.Spec.StrategyRef,
-	}
 }
 
 // Of returns the Sources of a control plane on an etcd.

@@ -41,7 +41,7 @@ func (s Scope) ExemptionOf(backup *backupsv1alpha1.Backup) Exemption {
 	lineageID := lineage.OfBackup(backup, s.Cluster)
 	// Without a cluster, there is no running lineage to compare with. Retention deletes nothing meanwhile.
 	ofEarlierLineage := s.Cluster != nil && !s.inRunningLineage(backup)
-	if ofEarlierLineage && !lineage.Released(s.Plans, application, lineageID) {
+	if ofEarlierLineage && !IsReleased(backup, lineageID, s.Plans) {
 		return Exemption{Reason: backupsv1alpha1.ReasonEarlierLineage, Subject: lineageID}
 	}
 
@@ -50,6 +50,16 @@ func (s Scope) ExemptionOf(backup *backupsv1alpha1.Backup) Exemption {
 		return Exemption{Reason: backupsv1alpha1.ReasonPlanNotFound, Subject: planRef.Name}
 	}
 	return Exemption{}
+}
+
+// IsReleased reports whether the rules apply to a Backup of an earlier lineage. A user releases the lineage, and so does
+// a successor whose Backups have the data of a deleted application. If the Backup has a date, only that applies.
+func IsReleased(backup *backupsv1alpha1.Backup, lineageID string, plans []backupsv1alpha1.Plan) bool {
+	deleted, _ := backupsv1alpha1.DeletedOf(backup)
+	if !deleted.ExpiresAt.IsZero() {
+		return false
+	}
+	return deleted.Replaced || lineage.Released(plans, backup.Spec.ApplicationRef.Name, lineageID)
 }
 
 // inRunningLineage reports whether a Backup belongs to the lineage of the running cluster.

@@ -164,6 +164,9 @@ func (rc *reconcileContext) whyMarkIsInvalid(ctx context.Context) (string, error
 	if !rc.markedByRetention() {
 		return "", nil
 	}
+	if rc.backup.Annotations[backupsv1alpha1.AnnotationRemoveBy] == backupsv1alpha1.RemovedByExpiry {
+		return whyNotExpired(rc.backup), nil
+	}
 
 	name := rc.backup.Annotations[backupsv1alpha1.AnnotationSuccessor]
 	if !backupsv1alpha1.PossibleName(name) {
@@ -176,6 +179,15 @@ func (rc *reconcileContext) whyMarkIsInvalid(ctx context.Context) (string, error
 		return fmt.Sprintf("the newer Backup %q is not a usable replacement", name), nil
 	}
 	return rc.whyExempt(ctx, rc.successor)
+}
+
+// whyNotExpired returns why a Backup does not expire with its deleted application, or "". No newer Backup replaces it.
+func whyNotExpired(backup *backupsv1alpha1.Backup) string {
+	deleted, _ := backupsv1alpha1.DeletedOf(backup)
+	if deleted.ExpiresAt.IsZero() || backupsv1alpha1.IsImported(backup) || retentionpolicy.IsPinned(backup) {
+		return "it does not expire with a deleted application"
+	}
+	return ""
 }
 
 // canReplace reports whether the successor is another Backup of the same application, and is good enough to replace
@@ -208,7 +220,7 @@ func (rc *reconcileContext) whyExempt(ctx context.Context, successor *backupsv1a
 	if err := rc.Uncached.List(ctx, &plans, client.InNamespace(rc.backup.Namespace)); err != nil {
 		return "", fmt.Errorf("list Plans: %w", err)
 	}
-	if lineage.Released(plans.Items, rc.backup.Spec.ApplicationRef.Name, ownLineage) {
+	if retentionpolicy.IsReleased(rc.backup, ownLineage, plans.Items) {
 		return "", nil
 	}
 	return fmt.Sprintf("the newer Backup %q belongs to another lineage, and lineage %s has not been released",

@@ -87,6 +87,9 @@ func actionCause(rc *reconcileContext, _ Decision) string {
 	if plan == "" {
 		return "a client set annotation " + backupsv1alpha1.AnnotationRemove
 	}
+	if plan == backupsv1alpha1.RemovedByExpiry {
+		return "the data of a deleted application have expired"
+	}
 	successor := rc.backup.Annotations[backupsv1alpha1.AnnotationSuccessor]
 	return fmt.Sprintf("retention of Plan %q; the newer Backup %q remains", plan, successor)
 }

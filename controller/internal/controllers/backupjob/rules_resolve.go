@@ -1,9 +1,15 @@
 package backupjob
 
 import (
+	"context"
+
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	strategyv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/strategy/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/cron"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
 // resolveRules check the job's name, class, strategy, application and destination.
@@ -91,7 +97,20 @@ func strategyNotFound(s Observed) Decision {
 func applicationNotFound(s Observed) Decision {
 	return decide.Fail(backupsv1alpha1.ReasonApplicationNotFound,
 		"spec.applicationRef.name: there is no etcd %q in this namespace", s.Application.Name).
-		With(StageResolving)
+		With(StageResolving).
+		WithAction(action{Name: "PruneFailures", Do: (*reconcileContext).pruneFailures})
+}
+
+// pruneFailures deletes the Plan's earlier runs that found no etcd either. Its own error must not keep the job from
+// failing, so it only logs that.
+func (rc *reconcileContext) pruneFailures(ctx context.Context) error {
+	foundNoEtcd := func(run *backupsv1alpha1.BackupJob) bool {
+		return status.ReadyReason(run.Status.Conditions) == backupsv1alpha1.ReasonApplicationNotFound
+	}
+	if err := cron.DeleteEarlierFailures(ctx, rc.Common, rc.job, foundNoEtcd); err != nil {
+		log.FromContext(ctx).Error(err, "cannot delete the earlier failed runs of the Plan")
+	}
+	return nil
 }
 
 func destinationInvalid(s Observed) Decision {

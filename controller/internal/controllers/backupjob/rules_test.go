@@ -514,6 +514,7 @@ var examples = []example{
 		name:     "the application is gone",
 		observed: with(ready, func(s *Observed) { s.Application.Gone = true }),
 		rule:     "ApplicationGone",
+		action:   "PruneFailures",
 		verb:     statemachine.Fail,
 		reason:   backupsv1alpha1.ReasonApplicationNotFound,
 		message:  "etcd",

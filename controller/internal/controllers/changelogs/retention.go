@@ -107,6 +107,11 @@ func (r *Reconciler) usesRetention(ctx context.Context, key client.ObjectKey) (b
 	if state.Ledger.Retention.Duration != 0 {
 		return true, nil
 	}
+	for i := range backups {
+		if _, isBase := changelogstate.BaseOf(&backups[i]); isBase && hasExpiredLog(&backups[i]) {
+			return true, nil
+		}
+	}
 	for _, base := range sortedBases(backups, changelogstate.BaseOf) {
 		if base.Retained || !base.Expires.IsZero() {
 			return true, nil
@@ -213,6 +218,9 @@ func (rs *retentionState) trimmingBegun(base baseBackup) bool {
 
 // expired reports whether the base at an index is needed only for moments before the cutoff.
 func (rs *retentionState) expired(index int) bool {
+	if rs.expiredWithApplication(rs.bases[index]) {
+		return true
+	}
 	if !rs.olderThanAnchor(index) || rs.whyTrimmingPaused() != "" {
 		return false
 	}
@@ -242,6 +250,18 @@ func (rs *retentionState) expired(index int) bool {
 	// The anchor cannot reach the moments of another log, so all of that log must lie before the cutoff.
 	logEnded := l.Cause != ""
 	return logEnded && !l.Head.Through.After(rs.cutoff)
+}
+
+// expiredWithApplication reports whether the ended log of a base has expired with the other data of a deleted Kubernetes
+// application. No anchor takes over from such a base.
+func (rs *retentionState) expiredWithApplication(base baseBackup) bool {
+	l, known := rs.state.Log(base.LogID)
+	return known && l.Cause != "" && hasExpiredLog(base.backup)
+}
+
+func hasExpiredLog(backup metav1.Object) bool {
+	deleted, _ := backupsv1alpha1.DeletedOf(backup)
+	return deleted.LogExpired
 }
 
 // expiryAwaitsMirror reports whether the base at an index is older than the anchor, but still waits for a mirror.

@@ -170,8 +170,11 @@ func (r *Reconciler) trimLog(
 
 	intentSaved := keptFrom <= rs.state.Ledger.Trimmed[l.ID()]
 	if !intentSaved {
-		if err := r.confirmAnchor(storeCtx, rs, keys); err != nil {
-			return err
+		needsAnchor := slices.ContainsFunc(basesToDrop, func(base baseBackup) bool { return !rs.expiredWithApplication(base) })
+		if needsAnchor {
+			if err := r.confirmAnchor(storeCtx, rs, keys); err != nil {
+				return err
+			}
 		}
 		if err := r.saveIntentToTrim(ctx, rs.key, l.ID(), keptFrom); err != nil {
 			return err
@@ -193,6 +196,9 @@ func (r *Reconciler) trimLog(
 // confirmAnchor checks in the store that the anchor can take over from the older bases. The anchor's snapshot must
 // still exist. Its annotation must match the signed base record, because a tenant can write the annotation.
 func (r *Reconciler) confirmAnchor(ctx context.Context, rs *retentionState, keys changelog.Keys) error {
+	if rs.anchor == noAnchor {
+		return errors.New("the change log is kept, because no base can take over")
+	}
 	anchor := rs.bases[rs.anchor]
 	source, err := r.Sources.Source(ctx, anchor.backup)
 	if err != nil {

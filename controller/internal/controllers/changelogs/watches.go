@@ -131,7 +131,7 @@ func affectsAuditOrSweep(e event.UpdateEvent) bool {
 func affectsRetention(e event.UpdateEvent) bool {
 	before, wasUsable := changelogstate.UsableBase(e.ObjectOld)
 	after, isUsable := changelogstate.UsableBase(e.ObjectNew)
-	if wasUsable != isUsable {
+	if wasUsable != isUsable || hasExpiredLog(e.ObjectOld) != hasExpiredLog(e.ObjectNew) {
 		return true
 	}
 	if before.LogID != after.LogID || before.Retained != after.Retained {

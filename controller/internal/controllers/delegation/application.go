@@ -9,7 +9,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -55,17 +54,6 @@ func (app application) etcdRef() corev1.TypedLocalObjectReference {
 // usesAncestorsEtcd reports whether the application runs on an etcd that an ancestor shares with it.
 func (app application) usesAncestorsEtcd() bool {
 	return app.sharingPlan != nil
-}
-
-// ownerReferences makes the control plane the owner of an object. The object is then deleted with the control plane,
-// so a later application of the same name does not find it.
-func (app application) ownerReferences() []metav1.OwnerReference {
-	return []metav1.OwnerReference{{
-		APIVersion: kamajiv1alpha1.GroupVersion.String(),
-		Kind:       "TenantControlPlane",
-		Name:       app.controlPlane.Name,
-		UID:        app.controlPlane.UID,
-	}}
 }
 
 // resolveApplication finds the etcd of an application. It relies only on objects that the application's tenant cannot

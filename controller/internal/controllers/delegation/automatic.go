@@ -9,7 +9,6 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
@@ -32,7 +31,7 @@ const keptAutomatic = 2
 // cachedReference is the metadata of a reference. It shares its maps with the cache, and must not be modified.
 type cachedReference = metav1.PartialObjectMetadata
 
-// referencesOf returns the references that the application's control plane owns. It omits references that are about to
+// referencesOf returns the references of the application's current control plane. It omits references that are about to
 // be deleted.
 func (c *Controllers) referencesOf(ctx context.Context, app application) ([]cachedReference, error) {
 	all, err := apis.CachedMetadata(ctx, c.Cached, backupKind,
@@ -45,17 +44,11 @@ func (c *Controllers) referencesOf(ctx context.Context, app application) ([]cach
 	for i := range all {
 		reference := &all[i]
 		aboutToBeDeleted := !reference.DeletionTimestamp.IsZero() || backupsv1alpha1.ToRemove(reference)
-		if isOwnedBy(reference, app.controlPlane.UID) && !aboutToBeDeleted {
+		if controlPlaneOf(reference) == app.controlPlane.UID && !aboutToBeDeleted {
 			references = append(references, *reference)
 		}
 	}
 	return references, nil
-}
-
-func isOwnedBy(reference *cachedReference, uid types.UID) bool {
-	return slices.ContainsFunc(reference.OwnerReferences, func(owner metav1.OwnerReference) bool {
-		return owner.UID == uid
-	})
 }
 
 // maintainReferences adds an automatic reference to the newest good source, and deletes the old automatic references.
@@ -65,6 +58,7 @@ func isOwnedBy(reference *cachedReference, uid types.UID) bool {
 func (c *Controllers) maintainReferences(
 	ctx context.Context, app application, sources assessment.Sources, references []cachedReference,
 ) ([]cachedReference, error) {
+	ownersErr := c.removeOwners(ctx, app, references)
 	added, addErr := c.addAutomaticReference(ctx, app, sources, references)
 	if added != nil {
 		references = append(references, cachedReference{ObjectMeta: added.ObjectMeta})
@@ -78,7 +72,7 @@ func (c *Controllers) maintainReferences(
 	}
 	deleteOldErr := c.deleteOldAutomaticReferences(ctx, app, sources, references)
 	deleteLeftBehindErr := c.deleteReferencesLeftBehind(ctx, app, withoutSource)
-	return references, errors.Join(addErr, deleteOldErr, deleteLeftBehindErr)
+	return references, errors.Join(ownersErr, addErr, deleteOldErr, deleteLeftBehindErr)
 }
 
 // addAutomaticReference creates a reference to the newest good source, and returns it. It returns nil if that source

@@ -2,7 +2,6 @@ package delegation
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/cron"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/enqueue"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/statemachine"
@@ -23,9 +23,6 @@ import (
 
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backupjobs,verbs=get;list;watch;create;delete
 // +kubebuilder:rbac:groups=backups.cozystack.io,resources=backupjobs/status,verbs=patch
-
-// keptFailures is how many earlier failed runs of a Plan remain when another run fails.
-const keptFailures = 3
 
 // backupJobs reconciles the BackupJobs of Kubernetes applications, with the rules in backupTable.
 type backupJobs struct {
@@ -168,38 +165,9 @@ func (rc *backupContext) createReference(ctx context.Context) error {
 // pruneFailures is the action of a job that fails. It only logs its own error, which must not keep the job from
 // failing. The next run that fails tries again.
 func (rc *backupContext) pruneFailures(ctx context.Context) error {
-	if err := rc.deleteEarlierFailures(ctx, rc.job); err != nil {
+	all := func(*backupsv1alpha1.BackupJob) bool { return true }
+	if err := cron.DeleteEarlierFailures(ctx, rc.Common, rc.job, all); err != nil {
 		log.FromContext(ctx).Error(err, "cannot delete the earlier failed runs of the Plan")
 	}
 	return nil
-}
-
-// deleteEarlierFailures deletes the failed runs of a job's Plan, except for the newest keptFailures. They would pile up
-// otherwise, because Cozystack schedules runs even while the Plan is not delegated.
-func (r *backupJobs) deleteEarlierFailures(ctx context.Context, job *backupsv1alpha1.BackupJob) error {
-	planOwner := metav1.GetControllerOf(job)
-	if planOwner == nil || job.Spec.PlanRef == nil {
-		return nil
-	}
-	list := &backupsv1alpha1.BackupJobList{}
-	if err := r.Uncached.List(ctx, list, client.InNamespace(job.Namespace)); err != nil {
-		return err
-	}
-
-	plan := &metav1.ObjectMeta{UID: planOwner.UID}
-	var failures []*backupsv1alpha1.BackupJob
-	for i := range list.Items {
-		run := &list.Items[i]
-		if run.Status.Phase == backupsv1alpha1.BackupJobFailed && metav1.IsControlledBy(run, plan) {
-			failures = append(failures, run)
-		}
-	}
-
-	// The API server lists by name, and the names of runs sort by time. So the oldest failures come first.
-	surplus := max(len(failures)-keptFailures, 0)
-	var errs []error
-	for _, failure := range failures[:surplus] {
-		errs = append(errs, r.deleteByUID(ctx, failure))
-	}
-	return errors.Join(errs...)
 }

@@ -69,7 +69,7 @@ func TestFailedRunsDoNotPileUp(t *testing.T) {
 	for range 10 {
 		require.Equal(t, backupsv1alpha1.BackupJobFailed, f.run("missing", "c").Status.Phase)
 	}
-	require.Len(t, f.backupJobsIn("child"), keptFailures+1)
+	require.Len(t, f.backupJobsIn("child"), cron.KeptFailures+1)
 }
 
 func TestJobsOfCozystacksOwnStrategyAreLeftAlone(t *testing.T) {

@@ -7,14 +7,14 @@ import (
 	"fmt"
 	"strings"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/reference"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/apis"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
@@ -39,11 +39,6 @@ func hasSourceNamespace(backup client.Object) bool {
 	return len(sourceNamespace(backup)) > 0
 }
 
-// sourceUID returns the UID of a reference's source.
-func sourceUID(reference client.Object) types.UID {
-	return types.UID(reference.GetLabels()[backupsv1alpha1.LabelSourceUID])
-}
-
 // etcdNamespaceOf maps a source or a reference to the request for reconcileReferences, which names only the namespace
 // of the etcd.
 func etcdNamespaceOf(_ context.Context, backup client.Object) []reconcile.Request {
@@ -53,49 +48,50 @@ func etcdNamespaceOf(_ context.Context, backup client.Object) []reconcile.Reques
 
 // newReference returns an application's Backup for a source.
 func newReference(app application, source *backupsv1alpha1.Backup) *backupsv1alpha1.Backup {
-	return referenceTo(app, assessment.DescribeSource(source))
+	return referenceTo(app, reference.SourceOf(source))
 }
 
-// referenceTo is like newReference, but takes a summary of the source. The name depends only on the application and the
-// source, so a retry creates no second reference.
-func referenceTo(app application, source assessment.SourceBackup) *backupsv1alpha1.Backup {
-	reference := &backupsv1alpha1.Backup{
-		Namespace: app.Namespace,
-		Name:      fmt.Sprintf("%s-%s-%.4s", app.Name, source.TakenAt.UTC().Format("20060102-150405"), source.UID),
-		Labels: map[string]string{
-			backupsv1alpha1.LabelDriver:          backupsv1alpha1.LabelDriverUs,
-			backupsv1alpha1.LabelSourceNamespace: app.etcd.Namespace,
-			backupsv1alpha1.LabelSourceUID:       string(source.UID),
-		},
-		OwnerReferences: app.ownerReferences(),
-		Spec: backupsv1alpha1.BackupSpec{
-			ApplicationRef: applicationRef(backupsv1alpha1.KubernetesApplicationKind, app.Name),
-			StrategyRef:    source.Strategy,
-			TakenAt:        metav1.NewTime(source.TakenAt),
-		},
+// referenceTo is like newReference, but takes a summary of the source.
+func referenceTo(app application, source reference.Source) *backupsv1alpha1.Backup {
+	return reference.New(app.ObjectKey, app.etcd, app.controlPlane.UID, source)
+}
+
+// These have shorter names here, where many variables are called reference.
+var (
+	sourceUID       = reference.SourceUID
+	controlPlaneOf  = reference.ControlPlaneOf
+	setVerification = reference.SetVerification
+)
+
+// removeOwners lets references from before they outlived their application do so too.
+func (c *Controllers) removeOwners(ctx context.Context, app application, references []cachedReference) error {
+	if !cozystack.IsOwnEtcd(app.ObjectKey, app.etcd) {
+		return nil
 	}
-	setVerification(reference, source.Verification)
-	return reference
+	for i := range references {
+		if len(references[i].OwnerReferences) == 0 || references[i].Labels[backupsv1alpha1.LabelKubernetes] != "" {
+			continue
+		}
+		backup, err := c.readReference(ctx, &references[i])
+		if err != nil {
+			return err
+		}
+		if backup == nil {
+			continue
+		}
+		before := backup.DeepCopy()
+		reference.Assign(backup, app.ObjectKey, app.etcd, app.controlPlane.UID)
+		if err := c.Patch(ctx, backup, client.MergeFrom(before)); client.IgnoreNotFound(err) != nil {
+			return fmt.Errorf("remove the owner of Backup %s: %w", client.ObjectKeyFromObject(backup), err)
+		}
+	}
+	return nil
 }
 
 // findSourceOf returns the source that a reference refers to, or nil if it is not among the given sources.
 func findSourceOf(reference client.Object, sources []backupsv1alpha1.Backup) *backupsv1alpha1.Backup {
 	uid := sourceUID(reference)
 	return findBackup(sources, func(source *backupsv1alpha1.Backup) bool { return source.UID == uid })
-}
-
-// setVerification labels a reference with the verification level of its source, and sets its phase to match. The
-// labels and their constants call a verification a proof.
-func setVerification(reference *backupsv1alpha1.Backup, level string) {
-	metav1.SetMetaDataLabel(&reference.ObjectMeta, backupsv1alpha1.LabelSourceVerification, level)
-	switch level {
-	case backupsv1alpha1.VerificationFailed:
-		reference.Status.Phase = backupsv1alpha1.BackupFailed
-	case backupsv1alpha1.VerificationDeletionBegun:
-		reference.Status.Phase = backupsv1alpha1.BackupPending
-	default:
-		reference.Status.Phase = backupsv1alpha1.BackupReady
-	}
 }
 
 // reconcileReferences updates the references whose sources are in the request's namespace. It copies each source's
@@ -123,9 +119,11 @@ func (c *Controllers) reconcileReferences(ctx context.Context, req reconcile.Req
 		reference := &references[i]
 		level, sourceExists := levels[sourceUID(reference)]
 		// A reference that is marked for deletion is deleted alone. The mark is never passed on to the source.
-		if !sourceExists || backupsv1alpha1.ToRemove(reference) {
+		// Package identities marks those of a deleted application, once it no longer needs them to find its identity.
+		_, ofDeleted := backupsv1alpha1.DeletedOf(reference)
+		if !sourceExists && !ofDeleted || backupsv1alpha1.ToRemove(reference) {
 			errs = append(errs, c.deleteReference(ctx, reference))
-		} else if level != reference.Labels[backupsv1alpha1.LabelSourceVerification] {
+		} else if sourceExists && level != reference.Labels[backupsv1alpha1.LabelSourceVerification] {
 			errs = append(errs, c.updateVerification(ctx, reference, level))
 		}
 	}

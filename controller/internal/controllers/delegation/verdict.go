@@ -22,6 +22,7 @@ import (
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/reference"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 )
 
@@ -244,7 +245,7 @@ func (c *Controllers) writeVerdict(
 	}
 
 	before := protection.DeepCopy()
-	protection.OwnerReferences = app.ownerReferences()
+	protection.OwnerReferences = reference.OwnedBy(app.Name, app.controlPlane.UID)
 	protection.Status.ApplicationAssessment = assessed
 	protection.Status.ControllerNamespace = c.Namespace
 	ready := assessment.ReadyCondition(assessed.Protection, assessed.Attention)

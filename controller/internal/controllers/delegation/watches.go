@@ -112,7 +112,7 @@ func (c *Controllers) applicationsOfBackup(o client.Object) []client.ObjectKey {
 		c.tracker.discardIndex(o.GetNamespace())
 		return c.applicationsWithEtcdInNamespace(o)
 	}
-	var keys []client.ObjectKey
+	keys := applicationNamed(o.GetNamespace(), o.GetLabels()[backupsv1alpha1.LabelKubernetes])
 	for _, owner := range o.GetOwnerReferences() {
 		controlPlane := &metav1.PartialObjectMetadata{
 			Namespace: o.GetNamespace(), Name: owner.Name,

@@ -25,6 +25,9 @@ func (u unmanagedCounts) add(backup *backupsv1alpha1.Backup, exemption retention
 	if pinnedOrMarked || backupstrategy.KindOf(backup) == backupstrategy.FromFile || !backup.DeletionTimestamp.IsZero() {
 		return
 	}
+	if deleted, _ := backupsv1alpha1.DeletedOf(backup); !deleted.ExpiresAt.IsZero() {
+		return // It expires with its deleted application.
+	}
 	u[exemption]++
 }
 

@@ -70,7 +70,9 @@ func (w coverageWatches) enqueueLater(ctx context.Context, object client.Object,
 func backupProtectionChanged(before, after client.Object) bool {
 	importChanged := backupsv1alpha1.IsImported(before) != backupsv1alpha1.IsImported(after)
 	pinChanged := backupsv1alpha1.ToKeep(before) != backupsv1alpha1.ToKeep(after)
-	if importChanged || pinChanged {
+	deletedBefore, _ := backupsv1alpha1.DeletedOf(before)
+	deletedAfter, _ := backupsv1alpha1.DeletedOf(after)
+	if importChanged || pinChanged || deletedBefore != deletedAfter {
 		return true
 	}
 	if retentionpolicy.RetainedByLog(before) != retentionpolicy.RetainedByLog(after) {

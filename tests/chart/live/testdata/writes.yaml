@@ -307,6 +307,32 @@
         data: {AWS_ACCESS_KEY_ID: YQ==, AWS_SECRET_ACCESS_KEY: YQ==}
     - patch: {metadata: {labels: *lineage}, data: {AWS_SECRET_ACCESS_KEY: Yg==}}
     - {patch: {data: {accessKey: YQ==}}, refused: data.accessKey}
+    - {delete: true, refused: *foreign}
+
+- name: the identity of a control plane
+  absent: true
+  object: {apiVersion: v1, kind: Secret, metadata: {namespace: tenant, name: cozy-etcd-identity-uid}, type: cozy-etcd.io/identity}
+  writes:
+    - {create: *token, refused: *foreign}
+    - {create: {type: Opaque}, refused: *foreign}
+    - {create: {metadata: {name: other}}, refused: *foreign}
+    - {create: {data: {release: YQ==}}, refused: data.release}
+    - create: {metadata: {labels: {cozy-etcd.io/kubernetes: prod}}, data: {identity.json: YQ==}}
+    - update: {metadata: {labels: *lineage}, data: {identity.json: Yg==}}
+    - delete: true
+
+- name: a tenant's Secret with the name of an identity
+  object: {apiVersion: v1, kind: Secret, metadata: {namespace: tenant, name: cozy-etcd-identity-mine}}
+  writes:
+    - {update: {data: {identity.json: YQ==}}, refused: *foreign}
+    - {delete: true, refused: *foreign}
+
+- name: a tenant's Secret
+  object: {apiVersion: v1, kind: Secret, metadata: {namespace: tenant, name: database}, data: {password: YQ==}}
+  writes:
+    - {update: {data: {password: Yg==}}, refused: *foreign}
+    - {delete: true, refused: *foreign}
+    - {create: {metadata: {name: other}}, refused: *foreign}
 
 - name: the controller's own Secrets
   absent: true
