@@ -28,3 +28,6 @@ func LastIntact(
 	}
 	return State{}, backupstrategy.ManifestControlPlane{}, false
 }
+
+// Listed returns the manifest's entries for the control planes.
+func (s State) Listed() backupstrategy.ControlPlanes { return s.listed }

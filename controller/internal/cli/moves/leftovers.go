@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/life"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 )
@@ -50,10 +51,7 @@ func (m *Map) Leftovers(ctx context.Context, count func(prefixes []string) ([]in
 }
 
 // possiblyMovedAway returns the control planes on other etcds that own whatever this etcd has below their prefixes.
-//
-// An equal prefix proves nothing, because anyone can choose a schema such as "registry". The newest Backup that lists
-// the schema names its owner. Once those Backups have expired, only a schema that Kamaji derives from the control plane
-// still does.
+// The newest Backup that lists a schema names its owner.
 func (m *Map) possiblyMovedAway(ctx context.Context) ([]*controlPlane, error) {
 	elsewhere := map[backupstrategy.Schema][]*controlPlane{}
 	for i := range m.all {
@@ -73,18 +71,15 @@ func (m *Map) possiblyMovedAway(ctx context.Context) ([]*controlPlane, error) {
 	if err != nil {
 		return nil, err
 	}
-	ownerUIDs := map[backupstrategy.Schema]string{}
-	for _, s := range slices.Backward(seen) {
-		ownerUIDs[s.DataStoreSchema] = s.UID
+	newestFirst := make([]life.Identity, len(seen))
+	for i, s := range seen {
+		newestFirst[i] = life.OfEntry(s.ManifestControlPlane)
 	}
 
 	var owners []*controlPlane
 	for schema, planes := range elsewhere {
 		for _, plane := range planes {
-			isDerived := schema.IsDerivedFrom(plane.Namespace, plane.Name, string(plane.UID))
-			owner := ownerUIDs[schema]
-			isPresumedOwner := owner == "" && isDerived
-			if owner == string(plane.UID) || isPresumedOwner {
+			if life.Of(plane).Owns(life.OwnerOf(schema, newestFirst, "")) {
 				owners = append(owners, plane)
 			}
 		}

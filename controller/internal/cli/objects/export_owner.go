@@ -13,10 +13,10 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/life"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/recovery"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
@@ -141,7 +141,7 @@ func (e *exportRun) ownerNow() *kamajiv1alpha1.TenantControlPlane { return e.fin
 // findCurrent returns the TenantControlPlane of a listed control plane, or nil if it was deleted.
 func (e *exportRun) findCurrent(listed backupstrategy.ManifestControlPlane) *kamajiv1alpha1.TenantControlPlane {
 	for i := range e.current {
-		if p := &e.current[i]; kamaji.QualifiedName(p) == listed.QualifiedName() && string(p.UID) == listed.UID {
+		if p := &e.current[i]; life.Of(p).Is(life.OfEntry(listed)) {
 			return p
 		}
 	}
@@ -179,13 +179,10 @@ func (e *exportRun) earlierStateAdvice(ctx context.Context) string {
 			return ""
 		}
 	}
-	var states []goodstate.State
-	for _, b := range e.log.Backups {
-		if !b.Spec.TakenAt.After(e.at) {
-			states = append(states, goodstate.OfBackup(b))
-		}
-	}
-	last, listed, found := goodstate.LastIntact(states, func(p backupstrategy.ManifestControlPlane) bool {
+	earlier := slices.DeleteFunc(slices.Clone(e.log.Backups), func(b *backupsv1alpha1.Backup) bool {
+		return b.Spec.TakenAt.After(e.at)
+	})
+	last, found := life.LastWholeBackup(earlier, func(p backupstrategy.ManifestControlPlane) bool {
 		// A successor with the same prefix is listed as intact, although it has only the remains.
 		isRefused := p.UID == e.owner.UID && p.DataStore == e.owner.DataStore && !e.owner.Deleting
 		isRefusedOwner := e.owner.Name != "" && isRefused
@@ -196,34 +193,28 @@ func (e *exportRun) earlierStateAdvice(ctx context.Context) string {
 	}
 
 	e.repeatedArgs = nil
-	deletion := e.deletionAfter(ctx, e.log.Backup(last.Name), listed.DataStoreSchema)
+	deletion := e.deletionAfter(ctx, last)
 	if deletion == nil {
 		return fmt.Sprintf("\nBackup %s of %s is the last that has it:\n  %s",
-			last.Name, text.ExactTime(last.Time), e.commandWithBase(last.Name))
+			last.Backup.Name, text.ExactTime(last.State.Time), e.commandWithBase(last.Backup.Name))
 	}
 	e.repeatedArgs = []string{"--at=" + text.ExactTime(deletion.Before)}
 	return fmt.Sprintf("\nIt was deleted after %s. To export that state, run:\n  %s",
-		text.ExactTime(deletion.Before), e.commandWithBase(last.Name))
+		text.ExactTime(deletion.Before), e.commandWithBase(last.Backup.Name))
 }
 
-// deletionAfter returns the first deletion of a control plane in the change log of a Backup, or nil.
-func (e *exportRun) deletionAfter(
-	ctx context.Context, backup *backupsv1alpha1.Backup, schema backupstrategy.Schema,
-) *changelogstate.Deletion {
-	reader, err := e.log.From(ctx, backup)
+// deletionAfter returns the deletion of a control plane in the change log of its last whole Backup, or nil.
+func (e *exportRun) deletionAfter(ctx context.Context, last life.Last) *changelogstate.Deletion {
+	reader, err := e.log.From(ctx, last.Backup)
 	if err != nil {
 		return nil
 	}
-	wipes := &changelogstate.Wipes{}
+	search := last.DeletionSearch()
 	_, _ = reader.Read(ctx, changelog.Target{Latest: true}, func(revision changelog.Revision) error {
-		wipes.Observe(revision)
-		if isFinal := len(wipes.Deletions(schema)) > 0 && wipes.Rewrite(schema) == nil; isFinal {
+		if search.Observe(revision); search.Decided() {
 			return errors.New("the rest of the log is not needed")
 		}
 		return nil
 	})
-	if deletions := wipes.Deletions(schema); len(deletions) > 0 {
-		return &deletions[0]
-	}
-	return nil
+	return search.Deletion()
 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/life"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -49,8 +51,7 @@ func (e *exportRun) mayHaveSharedPrefix(other backupstrategy.ManifestControlPlan
 // backupAdvice names the last Backup with the owner up to the exported time, or else the first one after it.
 func (e *exportRun) backupAdvice() string {
 	hasOwner := func(p backupstrategy.ManifestControlPlane) bool {
-		isOwner := p.QualifiedName() == e.owner.QualifiedName() && p.UID == e.owner.UID
-		return isOwner && !p.HalfRestored && !p.Deleting
+		return life.OfEntry(p).Is(life.OfEntry(e.owner)) && goodstate.Intact(p)
 	}
 	name := ""
 	for _, b := range e.log.Backups {

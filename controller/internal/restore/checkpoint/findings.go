@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/life"
 )
 
 // Findings are the changes that a restore would make. They are collected during verification, while the snapshot is on
@@ -97,6 +98,20 @@ type OriginControlPlane struct {
 	DataStore    string                `json:"dataStore,omitempty"`
 	Version      string                `json:"version,omitempty"`
 	HalfRestored bool                  `json:"halfRestored,omitempty"`
+}
+
+// Identity returns who the control plane was.
+func (p OriginControlPlane) Identity() life.Identity {
+	return life.Identity{Name: p.Name, UID: p.UID, Schema: p.Schema}
+}
+
+// Identities returns who the control planes were.
+func (o Origin) Identities() []life.Identity {
+	identities := make([]life.Identity, len(o.ControlPlanes))
+	for i, p := range o.ControlPlanes {
+		identities[i] = p.Identity()
+	}
+	return identities
 }
 
 // Review is the result of comparing a snapshot with the control planes that exist now. A stored checkpoint may

@@ -8,6 +8,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/life"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
@@ -103,16 +104,14 @@ func (s Survey) checkForPredecessor(plane controlPlane) *checkpoint.Refusal {
 		return nil
 	}
 
-	for _, atBackup := range s.cp.Origin.ControlPlanes {
-		isPredecessor := atBackup.Name == plane.name() && atBackup.Schema != plane.root
-		if isPredecessor {
-			return refuse(backupsv1alpha1.ReasonPrefixNotFound,
-				"the snapshot has no key below %s, but it has a predecessor of %s. "+
-					"To restore its data and Secrets, set spec.options.fromPrefix to %s",
-				s.cp.Prefix, plane.name(), atBackup.Schema.Prefix())
-		}
+	predecessor, found := life.Of(plane.current).PredecessorIn(s.cp.Origin.Identities())
+	if !found {
+		return nil
 	}
-	return nil
+	return refuse(backupsv1alpha1.ReasonPrefixNotFound,
+		"the snapshot has no key below %s, but it has a predecessor of %s. "+
+			"To restore its data and Secrets, set spec.options.fromPrefix to %s",
+		s.cp.Prefix, plane.name(), predecessor.Schema.Prefix())
 }
 
 // checkEncryptionAllowsMove refuses the option fromPrefix for values that cannot be decrypted below another prefix. The

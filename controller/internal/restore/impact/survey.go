@@ -13,6 +13,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/life"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/report"
@@ -153,17 +154,11 @@ func (s Survey) NamedUID() string {
 // backupEntry returns the Backup's entry for a root, or an empty entry. If several control planes shared the root, it
 // prefers the entry with the given name.
 func (s Survey) backupEntry(root backupstrategy.Schema, name string) checkpoint.OriginControlPlane {
-	var best checkpoint.OriginControlPlane
-	for _, entry := range s.cp.Origin.ControlPlanes {
-		if entry.Schema != root {
-			continue
-		}
-		isFirst := best.Name == ""
-		if isFirst || entry.Name == name {
-			best = entry
-		}
+	identities := s.cp.Origin.Identities()
+	if i := slices.Index(identities, life.OwnerOf(root, identities, name)); i >= 0 {
+		return s.cp.Origin.ControlPlanes[i]
 	}
-	return best
+	return checkpoint.OriginControlPlane{}
 }
 
 // isListedRoot reports whether the findings list a root of the snapshot. That list is incomplete if MoreRoots is set.
@@ -229,7 +224,7 @@ func (s Survey) keepsOnlyOverridesHere(plane controlPlane) bool {
 func (s Survey) isSuccessor(plane controlPlane) bool {
 	uid := string(plane.current.UID)
 	if plane.atBackup.UID != "" {
-		return plane.atBackup.UID != uid
+		return !life.Of(plane.current).Owns(plane.atBackup.Identity())
 	}
 
 	backupListsControlPlanes := s.cp.Origin.ControlPlanes != nil

@@ -1,9 +1,9 @@
 package targets
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -11,11 +11,10 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/life"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -25,7 +24,7 @@ import (
 // the advice names just the Backup.
 func (r Resolver) PredecessorAdvice(ctx context.Context) (string, error) {
 	cp := r.Checkpoint
-	last, err := r.lastBackupOfPredecessor(ctx)
+	last, err := r.lastOfPredecessor(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -33,7 +32,7 @@ func (r Resolver) PredecessorAdvice(ctx context.Context) (string, error) {
 	// If the deletion lies between the job's Backup and its recovery target, an earlier target is enough.
 	if point := cp.Source.Log; point != nil {
 		end := changelog.Target{Revision: point.Revision}
-		before, err := r.timeBeforePredecessorDeletion(ctx, cp.Source, end, last)
+		before, err := r.timeBeforeDeletion(ctx, cp.Source, end, r.searchAfter(last.Backup))
 		if err != nil {
 			return "", err
 		}
@@ -44,96 +43,82 @@ func (r Resolver) PredecessorAdvice(ctx context.Context) (string, error) {
 	}
 
 	// Otherwise the user needs the last Backup that has the predecessor.
-	if last == nil {
+	if last.Backup == nil {
 		return "", nil
 	}
 	backupAdvice := fmt.Sprintf("Backup %q of %s is the last good one that has the control plane",
-		last.Name, text.ExactTime(last.Spec.TakenAt.Time))
+		last.Backup.Name, text.ExactTime(last.State.Time))
 	// Only a base has a change log that can be applied to it.
-	if _, isBase := changelogstate.UsableBase(last); !isBase {
+	if _, isBase := changelogstate.UsableBase(last.Backup); !isBase {
 		return backupAdvice, nil
 	}
 
 	// The change log of that Backup may reach the moment before the deletion.
-	source, err := r.SourceOf(ctx, last)
+	source, err := r.SourceOf(ctx, last.Backup)
 	if err != nil {
 		return backupAdvice, err
 	}
-	before, err := r.timeBeforePredecessorDeletion(ctx, source, changelog.Target{Latest: true}, last)
-	if err != nil {
+	before, err := r.timeBeforeDeletion(ctx, source, changelog.Target{Latest: true}, r.searchAfter(last.Backup))
+	if err != nil || before.IsZero() {
 		return backupAdvice, err
-	}
-	if before.IsZero() {
-		return backupAdvice, nil
 	}
 	return fmt.Sprintf("the control plane was deleted after %s: restore Backup %q with that as spec.options.recoveryTime",
-		text.ExactTime(before), last.Name), nil
+		text.ExactTime(before), last.Backup.Name), nil
 }
 
-// timeBeforePredecessorDeletion reads the change log from a Backup's source up to end. It returns a time just before
-// the predecessor's keys were deleted, or the zero time if the log has no such deletion.
-func (r Resolver) timeBeforePredecessorDeletion(
-	ctx context.Context, source location.Source, end changelog.Target, lastIntact *backupsv1alpha1.Backup,
+// searchAfter returns the search for the predecessor's deletion after its last whole Backup, which may be nil.
+func (r Resolver) searchAfter(last *backupsv1alpha1.Backup) *life.DeletionSearch {
+	search := &life.DeletionSearch{Schema: r.predecessorSchema()}
+	if last != nil {
+		base, _ := changelogstate.BaseOf(last)
+		search.TakenAt, search.Revision = last.Spec.TakenAt.Time, base.Revision
+	}
+	return search
+}
+
+// timeBeforeDeletion reads the change log from a Backup's source up to end. It returns a time just before the
+// predecessor's keys were deleted, or the zero time if the log has no such deletion.
+func (r Resolver) timeBeforeDeletion(
+	ctx context.Context, source location.Source, end changelog.Target, search *life.DeletionSearch,
 ) (time.Time, error) {
-	wipes := &changelogstate.Wipes{}
-	if _, err := r.readLog(ctx, source, end, observedBy(wipes)); err != nil {
+	_, err := r.readLog(ctx, source, end, func(revision changelog.Revision) error {
+		search.Observe(revision)
+		return nil
+	})
+	deletion := cmp.Or(search.Deletion(), search.Newest())
+	if err != nil || deletion == nil {
 		return time.Time{}, err
 	}
-	return finalDeletion(wipes.Deletions(r.predecessorSchema()), lastIntact).Before, nil
-}
-
-// finalDeletion returns the first deletion after the last intact Backup, or else the last one. Any later deletion is of
-// a replacement that no Backup has, and which may be empty.
-func finalDeletion(deletions []changelogstate.Deletion, lastIntact *backupsv1alpha1.Backup) changelogstate.Deletion {
-	var takenAt time.Time
-	var base changelogstate.Base
-	if lastIntact != nil {
-		takenAt = lastIntact.Spec.TakenAt.Time
-		base, _ = changelogstate.BaseOf(lastIntact)
-	}
-
-	var final changelogstate.Deletion
-	for _, final = range deletions {
-		if final.Follows(takenAt, base.Revision) {
-			break
-		}
-	}
-	return final
+	return deletion.Before, nil
 }
 
 func (r Resolver) predecessorSchema() backupstrategy.Schema {
 	return backupstrategy.SchemaOfPrefix(r.snapshotPrefix())
 }
 
-// lastBackupOfPredecessor returns the newest usable Backup that has all keys of the predecessor, or nil.
+// lastOfPredecessor returns the newest usable Backup that has all keys of the predecessor. It is empty if there is none.
 //
 // This is not a task for changelogstate.ChooseBase, which needs a target. The time of the deletion is not known yet, and the
 // Backup need not be a base.
-func (r Resolver) lastBackupOfPredecessor(ctx context.Context) (*backupsv1alpha1.Backup, error) {
-	backups, err := r.listBackups(ctx)
+func (r Resolver) lastOfPredecessor(ctx context.Context) (life.Last, error) {
+	listed, err := r.listBackups(ctx)
 	if err != nil {
-		return nil, err
+		return life.Last{}, err
+	}
+	backups := make([]*backupsv1alpha1.Backup, len(listed))
+	for i := range listed {
+		backups[i] = &listed[i]
 	}
 
-	// A successor with the same prefix is listed as intact, although it has only the predecessor's remains.
+	// An older Backup lists a successor with the same prefix as intact, even if it has only the predecessor's remains.
 	successor := &kamajiv1alpha1.TenantControlPlane{}
 	namespace, name, _ := strings.Cut(r.Checkpoint.ControlPlane, "/")
 	if err := r.Reader.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, successor); err != nil {
-		return nil, fmt.Errorf("read TenantControlPlane %s: %w", r.Checkpoint.ControlPlane, err)
+		return life.Last{}, fmt.Errorf("read TenantControlPlane %s: %w", r.Checkpoint.ControlPlane, err)
 	}
 
-	var states []goodstate.State
-	for i := range backups {
-		if deletionmark.IsUsable(&backups[i]) {
-			states = append(states, goodstate.OfBackup(&backups[i]))
-		}
-	}
-	last, _, found := goodstate.LastIntact(states, func(listed backupstrategy.ManifestControlPlane) bool {
-		return listed.DataStoreSchema == r.predecessorSchema() && listed.UID != string(successor.UID)
+	last, _ := life.LastWholeBackup(backups, func(entry backupstrategy.ManifestControlPlane) bool {
+		return entry.DataStoreSchema == r.predecessorSchema() && !life.OfEntry(entry).Is(life.Of(successor))
 	})
-	if !found {
-		return nil, nil
-	}
-	index := slices.IndexFunc(backups, func(backup backupsv1alpha1.Backup) bool { return backup.Name == last.Name })
-	return &backups[index], nil
+	return last, nil
 }

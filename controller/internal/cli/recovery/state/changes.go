@@ -46,15 +46,19 @@ type loggedDeletion struct {
 	byRestore bool
 }
 
-// follows reports whether a deletion happened after a snapshot. base is the snapshot that the log is read from.
-func follows(deletion changelogstate.Deletion, snapshot, base *importer.Item) bool {
-	return snapshot == base || deletion.Follows(snapshot.TakenAt, snapshot.Revision())
+// positionInLog returns the time and the revision that a deletion must follow to be later than a snapshot. base is the
+// snapshot that the log is read from, and which all its deletions follow.
+func positionInLog(snapshot, base *importer.Item) (time.Time, int64) {
+	if snapshot == base {
+		return time.Time{}, 0
+	}
+	return snapshot.TakenAt, snapshot.Revision()
 }
 
 // deletionAfter returns the first deletion of a schema after a snapshot and up to the recovered state, or nil.
 func (s *State) deletionAfter(snapshot *importer.Item, schema backupstrategy.Schema) *loggedDeletion {
 	for _, deletion := range s.changeOf(schema).deletions {
-		if follows(deletion.Deletion, snapshot, s.Snapshot) {
+		if deletion.Follows(positionInLog(snapshot, s.Snapshot)) {
 			return &deletion
 		}
 	}

@@ -8,9 +8,9 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
-	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/importer"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/life"
 )
 
 // lastIntact returns the last snapshot with all data of a control plane and its entry there, or nil. If an unfinished
@@ -22,13 +22,13 @@ func lastIntact(
 		snapshots = snapshots[:len(snapshots)-1]
 	}
 	readable := filterSnapshots(snapshots, (*importer.Item).Usable)
-	last, listed, found := goodstate.LastIntact(statesOf(readable), func(other backupstrategy.ManifestControlPlane) bool {
+	last, found := life.LastWhole(statesOf(readable), func(other backupstrategy.ManifestControlPlane) bool {
 		return NameOf(other) == NameOf(cp)
 	})
 	if !found {
 		return nil, cp
 	}
-	return snapshotOfState(readable, last), listed
+	return snapshotOfState(readable, last.State), last.Entry
 }
 
 // ownState starts the state of one control plane at its last intact snapshot, which is nil if there is none.
@@ -64,7 +64,8 @@ func (r Reader) advanceOwn(ctx context.Context, own *State, cp backupstrategy.Ma
 func (r Reader) advanceToDeletion(ctx context.Context, s *State, cp backupstrategy.ManifestControlPlane) error {
 	snapshot := s.Snapshot
 	later := s.snapshots[slices.Index(s.snapshots, snapshot)+1:]
-	if slices.ContainsFunc(later, func(other *importer.Item) bool { return isHalfRestoredIn(other, cp) }) {
+	isHalfRestoredIn := func(other *importer.Item) bool { return life.IsHalfRestoredIn(other.ControlPlanes, life.OfEntry(cp)) }
+	if slices.ContainsFunc(later, isHalfRestoredIn) {
 		s.WhyNoLog = "the control plane was half restored afterwards"
 		return nil
 	}
@@ -81,18 +82,12 @@ func (r Reader) advanceToDeletion(ctx context.Context, s *State, cp backupstrate
 	// Only later revisions tell a deletion from a restore's wipe. So the first reading continues until they do, and if
 	// there is a deletion, a second one stops before it.
 	readToDeletion := func(attempt *State) logReading {
-		wipes := &changelogstate.Wipes{}
+		search := &life.DeletionSearch{Schema: cp.DataStoreSchema}
 		stopWhenDecided := func(base *importer.Item, revision changelog.Revision) bool {
-			wipes.Observe(revision)
-			deletions := wipes.Deletions(cp.DataStoreSchema)
-			found = nil
-			if i := slices.IndexFunc(deletions, func(d changelogstate.Deletion) bool {
-				return follows(d, snapshot, base)
-			}); i >= 0 {
-				found = new(deletions[i])
-			}
-			isFinal := found != nil && wipes.Rewrite(cp.DataStoreSchema) == nil
-			return isFinal || isPastEnd(revision)
+			search.TakenAt, search.Revision = positionInLog(snapshot, base)
+			search.Observe(revision)
+			found = search.Deletion()
+			return search.Decided() || isPastEnd(revision)
 		}
 		reading := r.readToTarget(ctx, attempt, stopWhenDecided)
 		if found == nil {
@@ -157,15 +152,6 @@ func (s *State) checkReaches(at time.Time) error {
 		return &behindError{through: at, mayCatchUp: true}
 	}
 	return s.checkReachesHeads(at)
-}
-
-// isHalfRestoredIn reports whether a control plane is half restored in a snapshot. The moment before its deletion is
-// then no state to go back to. A successor that waits for its data does not count.
-func isHalfRestoredIn(snapshot *importer.Item, cp backupstrategy.ManifestControlPlane) bool {
-	return slices.ContainsFunc(snapshot.ControlPlanes, func(other backupstrategy.ManifestControlPlane) bool {
-		isSuccessor := cp.UID != "" && other.UID != cp.UID
-		return NameOf(other) == NameOf(cp) && other.HalfRestored && !isSuccessor
-	})
 }
 
 // adopt gives a deleted control plane its own state, and the entry and the documents of that time.
