@@ -203,8 +203,12 @@ func (e *exportRun) earlierStateAdvice(ctx context.Context) string {
 		text.ExactTime(deletion.Before), e.commandWithBase(last.Backup.Name))
 }
 
-// deletionAfter returns the deletion of a control plane in the change log of its last whole Backup, or nil.
+// deletionAfter returns the deletion of a control plane in the change log of its last whole Backup, or nil. It also
+// returns nil if the moment before that deletion is no state to go back to.
 func (e *exportRun) deletionAfter(ctx context.Context, last life.Last) *changelogstate.Deletion {
+	if last.HalfRestoredLater {
+		return nil
+	}
 	reader, err := e.log.From(ctx, last.Backup)
 	if err != nil {
 		return nil

@@ -386,3 +386,15 @@ func TestTheRemainsOfADeletionAreNotExported(t *testing.T) {
 		assert.Equal(t, uid, described.UID, source)
 	}
 }
+
+func TestTheMomentBeforeADeletionIsNotAdvisedAfterAnUnfinishedRestore(t *testing.T) {
+	f := sharedEtcd(t)
+	f.write(configMap(settingsKey, "half"))
+	f.listed[0].HalfRestored = true
+	f.backUp()
+	f.deleteAll()
+
+	message := f.refused(command.ExitNotFound, "--at latest --control-plane prod")
+	require.Contains(t, message, "Backup at-8 of")
+	require.Equal(t, "one", f.follow(message))
+}

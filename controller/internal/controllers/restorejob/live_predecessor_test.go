@@ -68,6 +68,15 @@ func TestTheRemainsOfADeletedControlPlaneAreRefusedWithAnEarlierState(t *testing
 	base := changelogstate.Base{LogID: "a", Revision: 5, Start: now.Add(-time.Hour)}
 	createEarlierBackup("base", time.Hour, map[string]string{backupsv1alpha1.AnnotationChangeLog: base.Annotation()})
 	require.Contains(t, refusal(""), `deleted after 2027-01-15T07:59:59.999Z: restore Backup "base"`)
+
+	half := newBackup()
+	half.Name = "half"
+	half.Spec.TakenAt = metav1.NewTime(now.Add(-time.Minute))
+	half.Spec.DriverMetadata[backupsv1alpha1.MetadataControlPlanes] = backupstrategy.ControlPlanes{
+		{Namespace: in.controlPlaneNS, Name: "kube", DataStoreSchema: "old", HalfRestored: true},
+	}.Encode()
+	in.create(half)
+	require.Contains(t, refusal(""), `Backup "base" of 2027-01-15T07:00:00Z is the last`, "it was half restored when it was deleted")
 	require.Equal(t, 300, in.keys.count(t, "bad"))
 }
 

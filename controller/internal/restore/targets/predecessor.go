@@ -30,7 +30,7 @@ func (r Resolver) PredecessorAdvice(ctx context.Context) (string, error) {
 	}
 
 	// If the deletion lies between the job's Backup and its recovery target, an earlier target is enough.
-	if point := cp.Source.Log; point != nil {
+	if point := cp.Source.Log; point != nil && !last.HalfRestoredLater {
 		end := changelog.Target{Revision: point.Revision}
 		before, err := r.timeBeforeDeletion(ctx, cp.Source, end, r.searchAfter(last.Backup))
 		if err != nil {
@@ -49,7 +49,7 @@ func (r Resolver) PredecessorAdvice(ctx context.Context) (string, error) {
 	backupAdvice := fmt.Sprintf("Backup %q of %s is the last good one that has the control plane",
 		last.Backup.Name, text.ExactTime(last.State.Time))
 	// Only a base has a change log that can be applied to it.
-	if _, isBase := changelogstate.UsableBase(last.Backup); !isBase {
+	if _, isBase := changelogstate.UsableBase(last.Backup); !isBase || last.HalfRestoredLater {
 		return backupAdvice, nil
 	}
 
