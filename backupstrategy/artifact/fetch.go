@@ -57,14 +57,16 @@ func fetchOnce(ctx context.Context, from store.Reader, key string, r Record, w *
 	if err := w.Need(d.info.Size); err != nil {
 		return File{}, err
 	}
-	if d.out, err = os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600); err != nil {
+	out, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
+	if err != nil {
 		return File{}, scratch.Failed(err)
 	}
-	defer func() { _ = d.out.Close() }()
+	defer func() { _ = out.Close() }()
+	d.out = out
 	if err := d.run(ctx); err != nil {
 		return File{}, err
 	}
-	if err := d.out.Close(); err != nil {
+	if err := out.Close(); err != nil {
 		return File{}, scratch.Failed(err)
 	}
 	return File{Path: path, Sums: d.sums}, nil
@@ -72,7 +74,7 @@ func fetchOnce(ctx context.Context, from store.Reader, key string, r Record, w *
 
 // Download is like Fetch, but writes to out, which must be empty and stays open. It does not restart if the object is
 // replaced meanwhile, but fails.
-func Download(ctx context.Context, from store.Reader, key string, r Record, out *os.File) error {
+func Download(ctx context.Context, from store.Reader, key string, r Record, out io.Writer) error {
 	d, err := newDownload(ctx, from, key, r)
 	if err != nil {
 		return err
@@ -88,7 +90,7 @@ type download struct {
 	key    string
 	want   Record
 	info   store.Info
-	out    *os.File
+	out    io.Writer
 	hasher *hasher
 	sums   Sums // set when the download is complete
 	buffer []byte

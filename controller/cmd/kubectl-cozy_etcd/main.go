@@ -15,9 +15,18 @@ import (
 )
 
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := signal.NotifyContext(context.Background(), endingSignals()...)
 	context.AfterFunc(ctx, stop) // a second Ctrl-C ends the process
 	env := command.NewEnv(terminal.New(os.Stdin, os.Stdout, os.Stderr))
 	cli.DiscardLibraryLogs()
 	os.Exit(cli.Run(ctx, env, os.Args[1:]))
+}
+
+// endingSignals let a command clean up, as by removing an unfinished file with Secrets. A closed terminal sends SIGHUP.
+// Handling that signal under nohup would end a command that is meant to continue.
+func endingSignals() []os.Signal {
+	if signal.Ignored(syscall.SIGHUP) {
+		return []os.Signal{os.Interrupt, syscall.SIGTERM}
+	}
+	return []os.Signal{os.Interrupt, syscall.SIGTERM, syscall.SIGHUP}
 }

@@ -2,6 +2,7 @@ package importer
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"os"
@@ -23,6 +24,9 @@ type File struct {
 // VerifyFile reads all of a file, and refuses anything but an intact snapshot of one control plane. The file must stay
 // open while the result is used.
 func VerifyFile(ctx context.Context, content *os.File) (*File, error) {
+	if err := checkLength(content); err != nil {
+		return nil, err
+	}
 	found, err := artifact.Describe(ctx, content, artifact.Record{}, os.TempDir())
 	if err != nil {
 		return nil, err
@@ -55,6 +59,20 @@ func VerifyFile(ctx context.Context, content *os.File) (*File, error) {
 		content:      content,
 		record:       artifact.Record{SizeBytes: found.SizeBytes, Checksum: found.Checksum},
 	}, nil
+}
+
+// checkLength refuses a file that continues after its database and its checksum, before all of it is read. It leaves any
+// other problem to the verification, which names it better.
+func checkLength(content *os.File) error {
+	info, err := content.Stat()
+	if err != nil {
+		return err
+	}
+	used, err := database.UsedSize(content, info.Size())
+	if extra := info.Size() - used - sha256.Size; err == nil && extra > 0 {
+		return fmt.Errorf("it continues for %s after the end of its snapshot. Copy or export it again", text.Size(extra))
+	}
+	return nil
 }
 
 // QualifiedName returns the control plane's namespace/name.

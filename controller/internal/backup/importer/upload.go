@@ -17,6 +17,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshots"
@@ -164,18 +165,11 @@ var errDiffers = errors.New("the store returns other bytes than the file had whe
 
 // readBack returns nil if the store has exactly the verified file.
 func (u *Upload) readBack(ctx context.Context, bucket store.Reader) error {
-	stored, err := bucket.Get(ctx, u.Object.Key, store.Range{})
-	if err != nil {
-		return err
-	}
-	defer func() { _ = stored.Close() }()
-
-	sum := sha256.New()
-	if _, err := io.Copy(sum, stored); err != nil {
-		return err
-	}
-	if fmt.Sprintf("sha256:%x", sum.Sum(nil)) != u.Object.Checksum {
+	err := artifact.Download(ctx, bucket, u.Object.Key, u.file.record, io.Discard)
+	switch fault.ReasonOf(err, "") {
+	case backupsv1alpha1.ReasonArtifactTruncated, backupsv1alpha1.ReasonArtifactSizeMismatch,
+		backupsv1alpha1.ReasonArtifactChecksumMismatch:
 		return fmt.Errorf("%s: %w", u.Object.URI(), errDiffers)
 	}
-	return nil
+	return err
 }

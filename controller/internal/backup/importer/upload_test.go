@@ -63,6 +63,7 @@ func TestOnlyAnIntactFileOfOneControlPlaneIsAccepted(t *testing.T) {
 	for want, content := range map[string][]byte{
 		"is damaged":                        bytes.Replace(good, []byte("password"), []byte("passw0rd"), 1),
 		"truncated":                         good[:len(good)-100],
+		"continues for":                     slices.Concat(good, make([]byte, 1<<20)),
 		"of a whole etcd":                   edited(good, "controlPlane", "somethingNew"),
 		"1 key outside its prefix /c_kube/": edited(good, "/c_kube/secrets/a", "/d_kube/secrets/a"),
 		"1 key outside":                     edited(good, "/c_kube/secrets/a", "compact_rev_key_a"),
@@ -268,4 +269,11 @@ func TestAnImportOfTheBucketRecreatesTheBackupOfAFile(t *testing.T) {
 		require.NoError(t, err)
 		require.Empty(t, items, "neither recover nor --newest takes it")
 	}
+}
+
+func TestAnUploadResumesAReadThatIsCut(t *testing.T) {
+	f := newFakeUploads(t)
+	f.bucket.BreakAfter = f.file.record.SizeBytes / 3
+	require.NoError(t, f.run(f.client))
+	require.Equal(t, backupsv1alpha1.BackupReady, f.backup().Status.Phase)
 }

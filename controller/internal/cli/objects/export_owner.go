@@ -43,6 +43,10 @@ func (e *exportRun) openBackup(ctx context.Context, in input) error {
 	if err != nil {
 		return err
 	}
+	if named, etcd := e.sourceOptions.Etcd, backup.Spec.ApplicationRef.Name; named != "" && named != etcd {
+		return command.Errorf(command.ExitUsage,
+			"--etcd is %q, but Backup %q is of etcd %q. Leave the flag out, or name another Backup", named, backup.Name, etcd)
+	}
 	e.at = backup.Spec.TakenAt.Time
 	e.backup = backup.Name
 	e.sourceOptions.Etcd = backup.Spec.ApplicationRef.Name

@@ -163,6 +163,7 @@ func TestAnExportOverwritesNothingAndIsWholeOrAbsent(t *testing.T) {
 func TestExportRefusesBadArguments(t *testing.T) {
 	f := sharedEtcd(t)
 	assert.Contains(t, f.refused(command.ExitUsage, "at-8"), "needs --control-plane")
+	assert.Contains(t, f.refused(command.ExitUsage, "at-8 --control-plane prod --etcd other"), `is of etcd "etcd"`)
 	assert.Contains(t, f.refused(command.ExitUsage, "--control-plane prod"), "needs a Backup or --at")
 	assert.Contains(t, f.refused(command.ExitUsage, "whole.db --control-plane prod"), "is a file")
 	assert.Contains(t, f.refused(command.ExitUsage, "at-8 --control-plane prod --file -"), "needs --file")
