@@ -86,3 +86,7 @@ const (
 	AccessKeyIDKey     = "AWS_ACCESS_KEY_ID"
 	SecretAccessKeyKey = "AWS_SECRET_ACCESS_KEY" //nolint:gosec // the name of a key
 )
+
+// AnnotationTrafficDistribution on an EtcdCluster sets spec.trafficDistribution of its client Service, from operator
+// v0.6.0 on.
+const AnnotationTrafficDistribution = "etcd-operator.cozystack.io/client-service-traffic-distribution"

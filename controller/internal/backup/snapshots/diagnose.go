@@ -179,6 +179,10 @@ func (m Manager) diagnosePod(
 		}
 	}
 	if problem == "" {
+		mayBeDialing := latest.Status.Phase == corev1.PodRunning && sidecar == "" && !causeKnown
+		if mayBeDialing {
+			return m.diagnoseTrafficDistribution(ctx, snapshot)
+		}
 		return ""
 	}
 
@@ -191,6 +195,25 @@ func (m Manager) diagnosePod(
 		return "; " + problem + readLog
 	}
 	return fmt.Sprintf("; Pod %s: %s", latest.Name, problem)
+}
+
+// diagnoseTrafficDistribution names a fault of the operator. The snapshot's Pod matches the selector of the client
+// Service, which it dials. If that Service prefers close endpoints, and no member is as close, the Pod dials itself.
+func (m Manager) diagnoseTrafficDistribution(ctx context.Context, snapshot *etcdv1alpha2.EtcdSnapshot) string {
+	cluster := &etcdv1alpha2.EtcdCluster{}
+	key := client.ObjectKey{Namespace: snapshot.Namespace, Name: snapshot.Spec.ClusterRef.Name}
+	if err := m.Reader.Get(ctx, key, cluster); err != nil {
+		return ""
+	}
+	distribution := cluster.Annotations[etcdv1alpha2.AnnotationTrafficDistribution]
+	if distribution == "" {
+		return ""
+	}
+	return fmt.Sprintf("; the client Service has the traffic distribution %.30q, and also selects the snapshot's Pod. "+
+		"In a zone or on a node without a member, that Pod cannot reach etcd, and blocks the other clients there. "+
+		"If it is in such a place, remove the annotation from where you set it, or run: "+
+		"kubectl -n %s annotate etcdcluster %s %s-",
+		distribution, cluster.Namespace, cluster.Name, etcdv1alpha2.AnnotationTrafficDistribution)
 }
 
 // describeSidecar explains that a sidecar keeps a stored snapshot from completing.

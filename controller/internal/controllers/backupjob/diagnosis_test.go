@@ -9,6 +9,8 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -182,4 +184,24 @@ func TestStuckSnapshotReportsTheCause(t *testing.T) {
 	s.now = j.Status.StartedAt.Add(DefaultDeadline)
 	s.converge(j)
 	s.requireFailed(j, backupsv1alpha1.ReasonDeadlineExceeded, "ImagePullBackOff")
+}
+
+func TestASlowSnapshotNamesTheTrafficDistribution(t *testing.T) {
+	s := newFixture(t)
+	j := s.job("nightly")
+	s.converge(j)
+	snapshot := s.snapshot(j)
+	s.setPhase(snapshot, etcdv1alpha2.SnapshotStarted, etcdv1alpha2.ReasonJobCreated, "snapshot job created")
+	s.jobPod(snapshot, "agent", corev1.PodStatus{Phase: corev1.PodRunning, ContainerStatuses: []corev1.ContainerStatus{
+		{Name: "snapshot-agent", Ready: true, State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}},
+	}})
+	s.now = snapshot.CreationTimestamp.Add(time.Minute)
+	s.converge(j)
+	require.NotContains(t, j.Status.Message, "traffic")
+
+	const annotation = etcdv1alpha2.AnnotationTrafficDistribution
+	patch := client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"annotations":{"`+annotation+`":"PreferClose"}}}`))
+	require.NoError(t, s.Patch(t.Context(), &etcdv1alpha2.EtcdCluster{Namespace: s.namespace, Name: "etcd"}, patch))
+	s.converge(j)
+	s.requireWaiting(j, backupsv1alpha1.ReasonSnapshotRunning, "annotate etcdcluster etcd "+annotation+"-")
 }
