@@ -11,6 +11,7 @@ annotations:
 - auto-approve
 - automatic
 - autoscaling
+- awaits-data-of
 - backup-class
 - change-log
 - changeLog.enabled
@@ -21,6 +22,7 @@ annotations:
 - cluster-spec
 - cluster-uid
 - consumers
+- control-plane-uid
 - control-planes
 - copies
 - created-by
@@ -30,6 +32,7 @@ annotations:
 - defragment-free
 - defragment-full
 - delete-cluster
+- deleted-at
 - deletion-policy
 - descendants.enabled
 - descendants.interval
@@ -37,6 +40,7 @@ annotations:
 - driver
 - edited-cluster
 - etcd-version
+- expires-at
 - fence
 - fence-helmrelease
 - fence-restorejob
@@ -49,6 +53,7 @@ annotations:
 - half-restored
 - hand-back
 - high-water-revision
+- identity
 - image-digest
 - imported
 - isolate-control-planes
@@ -58,9 +63,11 @@ annotations:
 - kept-for-cluster
 - kept-for-restore
 - kept-until
+- kubernetes
 - lineage
 - live-writes
 - lock
+- log-expired
 - lost-control-planes
 - member-policy
 - mirror
@@ -75,12 +82,15 @@ annotations:
 - prior-reclaim-policy
 - probe
 - proof
+- rebuilding
 - record
 - recovery
+- recovery-time
 - release-lineages
 - removable
 - remove
 - remove-by
+- replaced
 - replicas-before
 - requester
 - requester-uid
@@ -91,6 +101,7 @@ annotations:
 - restore-succeeded
 - restored
 - restored-by
+- restored-from
 - restored-lineage
 - restorejob
 - retention-exceptions
@@ -101,6 +112,7 @@ annotations:
 - retention.monthly
 - retention.othersMaxAge
 - retention.weekly
+- returned-as
 - revalidate
 - revision
 - rotated-by
@@ -131,11 +143,13 @@ annotations:
 - wrapper
 options:
 - addOnly
+- allowMissingDisks
 - allowOtherMinor
 - allowUnknownEncryptionKeys
 - allowVolumeDeletion
 - controlPlane
 - controlPlaneUID
+- dataOnly
 - dryRun
 - emptyControlPlanes
 - fromPrefix

@@ -74,7 +74,10 @@ rules:
   resources:
   - secrets
   verbs:
+  - create
+  - delete
   - get
+  - update
 - apiGroups:
   - ""
   resourceNames:

@@ -114,6 +114,9 @@ func (r *Reconciler) reconcileControlPlane(ctx context.Context, cp *controlPlane
 	if err := errors.Join(r.maintainReferences(ctx, cp), r.annotateBackups(ctx, cp)); err != nil {
 		return 0, err
 	}
+	if err := r.removeOrphans(ctx, cp); err != nil {
+		return 0, err
+	}
 	return r.expire(ctx, cp)
 }
 

@@ -32,12 +32,10 @@ func isLastBackup(backup *backupsv1alpha1.Backup) bool {
 
 // maintainReferences gives a deleted control plane its last Backup, and a reference to its newest snapshot.
 func (r *Reconciler) maintainReferences(ctx context.Context, cp *controlPlane) error {
-	if cp.identity != nil {
-		if err := errors.Join(r.applyLastBackup(ctx, cp), r.referToNewest(ctx, cp)); err != nil {
-			return err
-		}
+	if cp.identity == nil {
+		return nil
 	}
-	return r.removeOrphans(ctx, cp)
+	return errors.Join(r.applyLastBackup(ctx, cp), r.referToNewest(ctx, cp))
 }
 
 // applyLastBackup creates the last Backup. It points it at another base, or at another moment, if its base was lost or
