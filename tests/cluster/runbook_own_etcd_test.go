@@ -28,6 +28,7 @@ func TestRunbooksOnAnOwnEtcd(t *testing.T) {
 	t.Run("database-full", testOwnEtcdWithAFullDatabase)
 	t.Run("out-of-memory", testOwnEtcdWithOOMKills)
 	t.Run("version", testOwnEtcdWithAnOldVersion)
+	t.Run("members", testOwnEtcdMembers)
 	t.Run("quorum-lost", testOwnEtcdWithALostQuorum)
 }
 

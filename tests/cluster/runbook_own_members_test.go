@@ -1,0 +1,123 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+)
+
+// testOwnEtcdMembers repairs one own etcd of three members after each of several incidents.
+func testOwnEtcdMembers(t *testing.T) {
+	shared := newOwnEtcdIncident(t, 3)
+	incidents := []struct {
+		name string
+		run  func(*ownEtcdIncident)
+	}{
+		{"defragment", (*ownEtcdIncident).defragment},
+		{"corrupt", (*ownEtcdIncident).replaceCorruptMember},
+		{"deleted-claim", (*ownEtcdIncident).replaceMemberOfDeletedClaim},
+		{"ended-pods", (*ownEtcdIncident).awaitEndedPods},
+		{"node-lost", (*ownEtcdIncident).replaceMemberOfLostNode},
+	}
+	for _, incident := range incidents {
+		passed := t.Run(incident.name, func(t *testing.T) {
+			i, own, neighbor := *shared, *shared.tenant, *shared.neighbor
+			own.t, neighbor.t = t, t
+			i.tenant, i.neighbor = &own, &neighbor
+
+			incident.run(&i)
+			eventually(t, "all members to serve", i.intact)
+			i.requireNeighborUntouched()
+		})
+		if !passed {
+			return
+		}
+	}
+}
+
+// defragment frees pages with the controller, and then without it.
+func (i *ownEtcdIncident) defragment() {
+	manually := slices.Concat(
+		commands(i.t, isolationPage, "Run etcdctl"),
+		commands(i.t, incidentsPage, "Defragment without the controller"),
+	)
+	for _, blocks := range [][]string{commands(i.t, incidentsPage, "Delete keys"), manually} {
+		i.fragment()
+		i.newShell().paste(blocks...)
+		checkDefragmented(&cell{tenant: i.tenant}, job{})
+	}
+}
+
+// replacement returns a shell in which MEMBER is the broken one, and the runbook of a section that replaces it.
+func (i *ownEtcdIncident) replacement(member, heading string) (*shell, runbook) {
+	sh := i.newShell()
+	sh.variables["MEMBER"] = member
+	return sh, runbook{
+		blocks:  commands(i.t, incidentsPage, heading),
+		step:    `kubectl cozy-etcd ops replace-member .*`,
+		symptom: "is still a member",
+		repaired: func(ctx context.Context) error {
+			return errors.Join(i.lacksMember(ctx, member), i.intact(ctx))
+		},
+	}
+}
+
+func (tn *tenant) lacksMember(ctx context.Context, member string) error {
+	pods, err := tn.memberPods(ctx)
+	exists := slices.ContainsFunc(pods, func(pod corev1.Pod) bool { return pod.Name == member })
+	return errors.Join(err, unless(!exists, "%s is still a member", member))
+}
+
+func (i *ownEtcdIncident) replaceCorruptMember() {
+	member := i.follower()
+	raiseCorrupt(&cell{tenant: i.tenant, member: member})
+	i.newPlugin().awaitExit(exitFailed, "CORRUPT", "status", "--etcd="+i.etcdName())
+
+	sh, replacement := i.replacement(member, "Corrupt member (CORRUPT)")
+	sh.follow(replacement)
+}
+
+func (i *ownEtcdIncident) replaceMemberOfDeletedClaim() {
+	member := i.follower()
+	claim := &corev1.PersistentVolumeClaim{}
+	require.NoError(i.t, i.Get(i.t.Context(), i.key("data-"+member), claim))
+	volume := &corev1.PersistentVolume{Name: claim.Spec.VolumeName}
+
+	require.NoError(i.t, i.Delete(i.t.Context(), claim))
+	eventually(i.t, "the volume to be retained", func(ctx context.Context) error {
+		err := i.Get(ctx, client.ObjectKeyFromObject(volume), volume)
+		policy := volume.Spec.PersistentVolumeReclaimPolicy
+		return errors.Join(err, unless(policy == corev1.PersistentVolumeReclaimRetain, "its policy is %s", policy))
+	})
+
+	sh, replacement := i.replacement(member, "A volume claim is being deleted")
+	sh.follow(replacement)
+	i.awaitGone(volume)
+}
+
+// awaitEndedPods pastes nothing, because the operator repairs that.
+func (i *ownEtcdIncident) awaitEndedPods() { endPods(&cell{tenant: i.tenant}) }
+
+// Cozystack's members must be on different nodes, so the new one joins only when the node is back.
+func (i *ownEtcdIncident) replaceMemberOfLostNode() {
+	needSetting(i.t, "STOP_NODE")
+	node := needSetting(i.t, "NODE")
+	pods := i.members()
+	lost := slices.IndexFunc(pods, func(pod corev1.Pod) bool { return pod.Spec.NodeName == node })
+	require.NotEqual(i.t, -1, lost, "node %s has no member", node)
+
+	switchNodes(i.t, i.cluster, true, node)
+	func() {
+		defer switchNodes(i.t, i.cluster, false, node)
+		awaitMemberDown(&cell{tenant: i.tenant, member: pods[lost].Name})
+		i.newPlugin().mustRun("ops", "replace-member", pods[lost].Name, "--etcd="+i.etcdName(), "--wait=false")
+		eventually(i.t, "the member to be removed", func(ctx context.Context) error { return i.lacksMember(ctx, pods[lost].Name) })
+		require.Equal(i.t, keptValue, i.get(keptName))
+	}()
+	i.neighbor.awaitHealthy()
+}
