@@ -21,3 +21,13 @@ func TestStoredMovesOfAnEndpointAreFollowed(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "https://new.example", source.Endpoint)
 }
+
+// The keys are a sample of format 17. Cozystack's driver reads them, so do not update them.
+func TestABackupStoresTheTLSSettingsUnderCozystacksKeys(t *testing.T) {
+	tls := StoreTLS{CASecretName: "store-ca", CASecretKey: "ca.crt", SkipVerify: true}
+	require.Subset(t, cozystackMetadata(Destination{TLS: tls}), map[string]string{
+		"etcd.aenix.io/ca-secret-name":           "store-ca",
+		"etcd.aenix.io/ca-secret-key":            "ca.crt",
+		"etcd.aenix.io/insecure-skip-tls-verify": "true",
+	})
+}

@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/yaml"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/overlay"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/store/storetest"
@@ -100,4 +101,15 @@ func TestAStoredBaseKeepsItsDigest(t *testing.T) {
 	require.True(t, isBase)
 	require.NotEmpty(t, base.Digest)
 	require.JSONEq(t, string(raw), base.Annotation())
+}
+
+func TestAStoredLogKeepsTheCAOfItsStore(t *testing.T) {
+	raw, err := os.ReadFile("testdata/format-17/logs.json")
+	require.NoError(t, err)
+	state, err := Decode(&corev1.ConfigMap{
+		Name: Name("tenant-a", "etcd"),
+		Data: map[string]string{"namespace": "tenant-a", "application": "etcd", "logs": string(raw)},
+	})
+	require.NoError(t, err)
+	require.Equal(t, backupstrategy.StoreTLS{CASecretName: "store-ca", CASecretKey: "ca.crt"}, state.Logs.Open.Destination.TLS)
 }

@@ -15,6 +15,7 @@ import (
 // Released controllers wrote these samples: format 7 on a real cluster, and format 8 (5bdaa0c1) in the local
 // environment. At most the namespaces and the store's address were replaced. The code that added format 16, and release
 // 4b81cf3f, wrote its samples, with a fake operator and a fake store. They also have fields of formats 14 and 15.
+// The sample of format 17 is one of those, to which its fields were added.
 func TestStoredCheckpointsKeepAllFields(t *testing.T) {
 	files, err := filepath.Glob("testdata/format-*/*.json")
 	require.NoError(t, err)
