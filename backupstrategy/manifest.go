@@ -82,6 +82,10 @@ type ManifestControlPlane struct {
 	// Deleting means that the control plane's deletion had begun by the time the snapshot was stored, so the snapshot
 	// may lack its data.
 	Deleting bool `json:"deleting,omitempty"`
+	// NotWhole means that the prefix had no whole control plane when the snapshot was requested. An older Backup does not
+	// record that. Starting adds that the control plane was not ready then, so it may become whole by starting.
+	NotWhole bool `json:"notWhole,omitempty"`
+	Starting bool `json:"starting,omitempty"`
 }
 
 // NewManifest describes a Backup whose snapshot has this key. The manifest lists the control planes that the Backup

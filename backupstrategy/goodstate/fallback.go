@@ -5,14 +5,16 @@ import (
 	"slices"
 )
 
-// Fallback is what a half-restored control plane can go back to. The etcd's newest state has only some of the control
+// Fallback is what an incomplete control plane can go back to. The etcd's newest state has only some of the control
 // plane's keys. Last is the newest good state that has all of them.
 type Fallback struct {
 	ControlPlane string
 	Last         State
+	// NotWhole means that the cause is no unfinished restore.
+	NotWhole bool
 }
 
-// fallbacks finds the newest good state of each control plane that is half restored in the newest state. The states
+// fallbacks finds the newest good state of each control plane that is incomplete in the newest state. The states
 // must be sorted newest first. A fallback has no time limit, because the control plane still exists and may need it.
 // The UID is ignored, since a recreated control plane is restored from the data of its predecessor.
 func fallbacks(states []State) []Fallback {
@@ -23,20 +25,21 @@ func fallbacks(states []State) []Fallback {
 	}
 
 	var found []Fallback
-	for _, controlPlane := range flawless[newest].HalfRestored {
+	for _, controlPlane := range flawless[newest].Incomplete() {
 		last := slices.IndexFunc(flawless, func(s State) bool { return s.hasComplete(controlPlane) })
 		if last < 0 {
 			// A state that does not record its control planes may still hold this one.
 			last = slices.IndexFunc(flawless, func(s State) bool { return s.ControlPlanes == nil })
 		}
 		if last >= 0 {
-			found = append(found, Fallback{ControlPlane: controlPlane, Last: flawless[last]})
+			notWhole := slices.Contains(flawless[newest].NotWhole, controlPlane)
+			found = append(found, Fallback{ControlPlane: controlPlane, Last: flawless[last], NotWhole: notWhole})
 		}
 	}
 	return found
 }
 
-// FallbackIn takes the name of a state. It returns a half-restored control plane that falls back on this state, or ""
+// FallbackIn takes the name of a state. It returns an incomplete control plane that falls back on this state, or ""
 // if there is none.
 func (c Choice) FallbackIn(name string) string {
 	for _, f := range c.HalfRestored {
@@ -47,15 +50,15 @@ func (c Choice) FallbackIn(name string) string {
 	return ""
 }
 
-// trackUnfinished collects the control planes that were deleted while half restored. Choose calls it for each state,
-// newest first. A control plane enters unfinished at a state that has it half restored. It leaves at the next older
+// trackUnfinished collects the control planes that were deleted while incomplete. Choose calls it for each state,
+// newest first. A control plane enters unfinished at a state that has it incomplete. It leaves at the next older
 // good state that holds all of its data.
 func (c *Choice) trackUnfinished(unfinished map[string]bool, s State, current map[string]string) {
 	if current == nil {
 		return
 	}
 
-	for _, name := range s.HalfRestored {
+	for _, name := range s.Incomplete() {
 		uid := s.ControlPlanes[name]
 		if !stillExists(name, uid, current) && !c.isLost(name, uid) {
 			unfinished[name] = true

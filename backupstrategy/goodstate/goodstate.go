@@ -49,6 +49,8 @@ type State struct {
 	ControlPlanes map[string]string
 	// HalfRestored lists, in sorted order, the keys of ControlPlanes that are half restored in this state.
 	HalfRestored []string
+	// NotWhole lists, in sorted order, the other keys of ControlPlanes that have no whole control plane in this state.
+	NotWhole []string
 	// ClusterUID is the UID of the EtcdCluster that the snapshot was taken of. It may be empty. New does not set it.
 	ClusterUID string
 
@@ -71,10 +73,13 @@ func New(name string, at time.Time, safetyFor string, controlPlanes backupstrate
 		s.ControlPlanes[controlPlane] = p.UID
 		if p.HalfRestored {
 			s.HalfRestored = append(s.HalfRestored, controlPlane)
+		} else if p.NotWhole {
+			s.NotWhole = append(s.NotWhole, controlPlane)
 		}
 	}
 
 	slices.Sort(s.HalfRestored)
+	slices.Sort(s.NotWhole)
 	switch {
 	case safetyFor != "":
 		s.Flaw = Safety
@@ -92,8 +97,11 @@ func (s State) OnlyHalfRestored() bool {
 // hasComplete reports whether the state holds all the data of a control plane.
 func (s State) hasComplete(controlPlane string) bool {
 	_, listed := s.ControlPlanes[controlPlane]
-	return listed && !slices.Contains(s.HalfRestored, controlPlane)
+	return listed && !slices.Contains(s.Incomplete(), controlPlane)
 }
+
+// Incomplete returns the keys of ControlPlanes that are half restored or not whole in this state.
+func (s State) Incomplete() []string { return slices.Concat(s.HalfRestored, s.NotWhole) }
 
 // OfBackup describes a Backup, under its name.
 func OfBackup(b *backupsv1alpha1.Backup) State {
@@ -127,11 +135,15 @@ type Choice struct {
 	PassedOver []State
 	// Lost are the control planes whose deletion may be an accident, the most recent first.
 	Lost []Loss
-	// HalfRestored are the control planes that are half restored in the newest state, and complete in an earlier one.
+	// HalfRestored are the control planes that are half restored or not whole in the newest state, and complete in an
+	// earlier one.
 	HalfRestored []Fallback
 	// Settled is the time of the newest state beyond the Grace, or zero if there is none. A control plane that was last
 	// seen at or before this time counts as deleted on purpose.
 	Settled time.Time
+
+	// unjudged is the Choice for which each control plane counts as whole. It is nil if they all are.
+	unjudged *Choice
 }
 
 // Choose finds the good states among the intact states of one lineage. The states may be in any order.
@@ -141,6 +153,18 @@ type Choice struct {
 // deleted control plane, complete or half restored. So the last control planes of an etcd stay lost, however many
 // snapshots of the emptied etcd follow.
 func Choose(states []State) Choice {
+	c := choose(states)
+	if slices.ContainsFunc(states, func(s State) bool { return len(s.NotWhole) > 0 }) {
+		unjudged := slices.Clone(states)
+		for i := range unjudged {
+			unjudged[i].NotWhole = nil
+		}
+		c.unjudged = new(choose(unjudged))
+	}
+	return c
+}
+
+func choose(states []State) Choice {
 	states = slices.SortedFunc(slices.Values(states), newestFirst)
 	c := Choice{HalfRestored: fallbacks(states)}
 
@@ -229,8 +253,11 @@ func stillExists(name, uid string, current map[string]string) bool {
 }
 
 // Needs reports whether retention must keep a state. It must keep the newest good state of the etcd, of each lost
-// control plane, and of each half-restored control plane.
+// control plane, and of each incomplete control plane. That a state is not whole never lets it go earlier.
 func (c Choice) Needs(name string) bool {
+	if c.unjudged != nil && c.unjudged.Needs(name) {
+		return true
+	}
 	isNewest := c.Newest != nil && c.Newest.Name == name
 	return isNewest || c.LostIn(name) != "" || c.FallbackIn(name) != ""
 }

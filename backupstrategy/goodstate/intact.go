@@ -8,7 +8,7 @@ import (
 
 // Intact reports whether a snapshot has all the data of a control plane that it lists.
 func Intact(controlPlane backupstrategy.ManifestControlPlane) bool {
-	return !controlPlane.Deleting && !controlPlane.HalfRestored
+	return !controlPlane.Deleting && !controlPlane.HalfRestored && !controlPlane.NotWhole
 }
 
 // LastIntact returns the newest state without a flaw in which a matching control plane is intact, and that control

@@ -117,17 +117,29 @@ func TestRetentionKeepsTheCopyThatARecoveryNeeds(t *testing.T) {
 	}
 }
 
-func TestRetentionKeepsOnlyTheLastCompleteCopyOfAHalfRestoredControlPlane(t *testing.T) {
+func TestRetentionKeepsOnlyTheLastCompleteCopyOfAnIncompleteControlPlane(t *testing.T) {
+	t.Run("half restored", func(t *testing.T) {
+		testLastCompleteCopy(t, func(p *backupstrategy.ManifestControlPlane) { p.HalfRestored = true })
+	})
+	t.Run("not whole", func(t *testing.T) {
+		testLastCompleteCopy(t, func(p *backupstrategy.ManifestControlPlane) { p.NotWhole = true })
+	})
+}
+
+func testLastCompleteCopy(t *testing.T, damage func(*backupstrategy.ManifestControlPlane)) {
 	identity, err := sealingtest.ClassicKey()
 	require.NoError(t, err)
 	bucket := mirror.Bucket{Store: storetest.NewMemory()}
 	retention := mirror.Retention{MaxAge: 7 * day}
-	// Each entry has the control planes that are half restored in one copy, oldest first. The copies are ten days apart.
-	for i, halfRestored := range []string{"", "", "a", "a", "ab", "ab", "ab"} {
+	// Each entry has the control planes that are incomplete in one copy, oldest first. The copies are ten days apart.
+	for i, incomplete := range []string{"", "", "a", "a", "ab", "ab", "ab"} {
 		var manifest backupstrategy.Manifest
 		for _, name := range []string{"a", "b", "c"} {
-			manifest.ControlPlanes = append(manifest.ControlPlanes,
-				backupstrategy.ManifestControlPlane{Name: name, HalfRestored: strings.Contains(halfRestored, name)})
+			listed := backupstrategy.ManifestControlPlane{Name: name}
+			if strings.Contains(incomplete, name) {
+				damage(&listed)
+			}
+			manifest.ControlPlanes = append(manifest.ControlPlanes, listed)
 		}
 		_, err := bucket.Write(t.Context(), mirror.Request{
 			Name: entry(fmt.Sprintf("%016d", i), 100-10*i).Name, Snapshot: strings.NewReader("x"), SizeBytes: 1,

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,8 +21,8 @@ import (
 //   - the copy's goodstate.Flaw, if it is a safety snapshot or all its control planes are half restored;
 //   - summaryUnknown, if the Backup does not record its control planes;
 //   - summaryEmpty, if the Backup has no control planes;
-//   - a hash of the control planes. If some of them are half restored, summarySeparator and a hash of their names
-//     follow.
+//   - a hash of the control planes. If some of them are half restored or not whole, summarySeparator and a hash of
+//     their names follow.
 const (
 	summaryUnknown   = "unknown"
 	summaryEmpty     = "empty"
@@ -46,8 +47,12 @@ func summaryOf(backup backupstrategy.Manifest) string {
 	// JSON sorts the keys of a map, so the same control planes always have the same hash.
 	controlPlanes, _ := json.Marshal(state.ControlPlanes) //nolint:errchkjson // strings always encode
 	summary := shortHash(string(controlPlanes))
-	if len(state.HalfRestored) > 0 {
-		summary += summarySeparator + shortHash(strings.Join(state.HalfRestored, " "))
+	incomplete := slices.Clone(state.HalfRestored)
+	for _, name := range state.NotWhole {
+		incomplete = append(incomplete, "!"+name)
+	}
+	if len(incomplete) > 0 {
+		summary += summarySeparator + shortHash(strings.Join(incomplete, " "))
 	}
 	return summary
 }

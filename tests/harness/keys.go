@@ -44,8 +44,8 @@ func Write(ctx context.Context, c *clientv3.Client, prefix, round string, n int)
 	return nil
 }
 
-// WriteAdminRole puts the key that an API server writes when it starts. Without it, a restore takes the keys of a fake
-// control plane for the remains of a deletion.
+// WriteAdminRole puts the key that an API server writes when it starts. Without it, a fake control plane is not whole,
+// so no Backup protects it and no restore accepts its keys.
 func WriteAdminRole(ctx context.Context, c *clientv3.Client, prefix string) error {
 	const role = `{"apiVersion":"rbac.authorization.k8s.io/v1","kind":"ClusterRole","metadata":{"name":"cluster-admin","uid":"admin"}}`
 	if _, err := c.Put(ctx, prefix+"/clusterroles/cluster-admin", role); err != nil {

@@ -37,6 +37,10 @@ var (
 	rootCAKey   = configMapKey("kube-system", "kube-root-ca.crt")
 )
 
+// adminRoleKey makes a control plane whole. The first write creates it, as an API server's start would. It never changes,
+// so the model leaves it out.
+const adminRoleKey = "clusterroles/cluster-admin"
+
 // controlPlane is a TenantControlPlane, and a client that writes to its prefix as an API server would.
 type controlPlane struct {
 	tenant *tenant
@@ -123,6 +127,8 @@ func (c *controlPlane) write(ctx context.Context) {
 	unchanged := clientv3.Compare(clientv3.CreateRevision(guard), "=", 0)
 	if previous, found := from[sequenceKey]; found {
 		unchanged = clientv3.Compare(clientv3.Value(guard), "=", encode(sequenceKey, previous))
+	} else {
+		ops = append(ops, clientv3.OpPut(c.prefix()+adminRoleKey, `{"metadata":{"name":"cluster-admin","uid":"admin"}}`))
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -187,7 +193,9 @@ func (r *run) read(c *controlPlane) state {
 		}
 		recordRevision(response.Header.Revision)
 		for _, kv := range response.Kvs {
-			objects = append(objects, kv.Value)
+			if string(kv.Key) != c.prefix()+adminRoleKey {
+				objects = append(objects, kv.Value)
+			}
 		}
 		return nil
 	})

@@ -15,6 +15,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/finalizers"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/misspelling"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/plan"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/readyrun"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/retention"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/strategy"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/verification"
@@ -42,6 +43,7 @@ func (w *wiring) setupBackups() {
 	}
 	if w.serves(kamajiKind) {
 		jobs.Kamaji = w.kamaji
+		w.add("the runs for control planes that have started", w.guard.Wrap, &readyrun.Reconciler{Common: w.Common})
 	}
 	w.add("BackupJobs", w.guard.Wrap, jobs)
 	w.add("the cleanup of cancelled snapshots", w.guard.Wrap, &backupjob.OrphanCleaner{

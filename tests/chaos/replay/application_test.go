@@ -66,8 +66,7 @@ func TestKubernetesApplicationDisturbedAtEachWrite(t *testing.T) {
 var newPrefix = scenario{
 	name: "new-prefix",
 	prepare: func(ctx context.Context, s *session) {
-		_, err := stage.Login(s.t, s.tenant).Put(ctx, "/registry/configmaps/kube-system/a", storedObject("1"))
-		require.NoError(s.t, err)
+		require.NoError(s.t, harness.WriteAdminRole(ctx, stage.Login(s.t, s.tenant), "/registry"))
 		stage.Backup(s.t, s.tenant, "old")
 		stage.ControlPlane(s.t, s.tenant, "kube", "successor")
 	},

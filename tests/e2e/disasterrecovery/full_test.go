@@ -125,6 +125,9 @@ func runAndLoseCluster(t *testing.T, next *harness.Platform, offsite *stage.Mirr
 
 	etcd := stage.Login(t, owner)
 	require.NoError(t, harness.Write(ctx, etcd, "/old-"+child, "good", 10))
+	for _, namespace := range []string{parent, child} {
+		require.NoError(t, harness.WriteAdminRole(ctx, etcd, "/old-"+namespace))
+	}
 	keys, err := harness.ReadKeys(ctx, etcd)
 	require.NoError(t, err)
 	_, err = owner.Backup(ctx, "last")

@@ -39,6 +39,7 @@ type family struct {
 const noteKey = "/configmaps/kube-system/note"
 
 func (f *family) put(schema, uid string) {
+	require.NoError(f.t, harness.WriteAdminRole(f.t.Context(), f.etcd, "/"+schema))
 	_, err := f.etcd.Txn(f.t.Context()).Then(clientv3.OpPut("/"+schema+noteKey, fmt.Sprintf(`{"metadata":{"uid":%q}}`, uid)),
 		clientv3.OpPut("/"+schema+"/namespaces/kube-system", `{"metadata":{"uid":"1"}}`)).Commit()
 	require.NoError(f.t, err)

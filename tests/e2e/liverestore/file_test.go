@@ -33,7 +33,10 @@ func TestAnImportedFileRestoresItsControlPlaneOnlyWhereItIsNamed(t *testing.T) {
 	plugin := pluginOf(t, tenant)
 
 	state := func(value string, configMaps ...string) map[string]string {
-		keys := map[string]string{"namespaces/kube-system": `{"metadata":{"name":"kube-system","uid":"1"}}`}
+		keys := map[string]string{
+			"namespaces/kube-system":     `{"metadata":{"name":"kube-system","uid":"1"}}`,
+			"clusterroles/cluster-admin": `{"metadata":{"name":"cluster-admin","uid":"2"}}`,
+		}
 		for _, name := range configMaps {
 			keys["configmaps/kube-system/"+name] = `{"apiVersion":"v1","kind":"ConfigMap","metadata":` +
 				`{"namespace":"kube-system","name":"` + name + `","uid":"` + name + `"},"data":{"v":"` + value + `"}}`

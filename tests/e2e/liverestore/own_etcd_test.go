@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/cozy-etcd/cozy-etcd/tests/harness"
 	"github.com/cozy-etcd/cozy-etcd/tests/harness/stage"
 )
 
@@ -21,7 +20,6 @@ func TestATenantRestoresAnApplicationWithItsOwnEtcd(t *testing.T) {
 	plugin := pluginOf(t, tenant)
 	stage.KubernetesClass(t, platform.Client, "etcd-s3", "own-clusters")
 	stage.ControlPlane(t, tenant, tenant.Release(), "prod")
-	require.NoError(t, harness.WriteAdminRole(ctx, etcd, "/prod"))
 	f := &family{t: t, etcd: etcd}
 	f.put("prod", "old")
 	before, err := tenant.AwaitWhole(ctx, 1, time.Minute)

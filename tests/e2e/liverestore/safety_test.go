@@ -46,6 +46,7 @@ func TestTheSafetyBackupOfOneControlPlaneUndoesItsRestoreAndNothingElse(t *testi
 	for _, prefix := range []string{"registry", "next"} {
 		_, err := etcd.Put(ctx, "/"+prefix+"/namespaces/kube-system", `{"metadata":{"name":"kube-system","uid":"1"}}`)
 		require.NoError(t, err)
+		require.NoError(t, harness.WriteAdminRole(ctx, etcd, "/"+prefix))
 		put(prefix, "changed", "old")
 		put(prefix, "deleted", "old")
 	}

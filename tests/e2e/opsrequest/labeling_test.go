@@ -225,6 +225,7 @@ func (l labeledTenant) request(opType opsv1alpha1.Type, edit func(*opsv1alpha1.E
 func (l labeledTenant) createControlPlane(application string) {
 	stage.ControlPlane(l.t, l.Tenant, "kubernetes-"+application, application)
 	l.put("/"+application+"/namespaces/kube-system", application)
+	require.NoError(l.t, harness.WriteAdminRole(l.t.Context(), l.etcd, "/"+application))
 }
 
 func (l labeledTenant) put(key, uid string) (revision int64) {

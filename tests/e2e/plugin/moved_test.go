@@ -21,7 +21,8 @@ func TestAMovedControlPlaneLeavesItsKeysAndItsPastBehind(t *testing.T) {
 	stage.Tenant(t, platform, "moved-to", time.Hour, harness.Quick(1))
 	plane := stage.ControlPlane(t, old, "shop", "shop")
 	etcd := stage.Login(t, old)
-	require.NoError(t, harness.Write(ctx, etcd, "/shop", "v", 7))
+	require.NoError(t, harness.Write(ctx, etcd, "/shop", "v", 6))
+	require.NoError(t, harness.WriteAdminRole(ctx, etcd, "/shop"))
 	stage.Backup(t, old, "before")
 	u := admin(t, old.Namespace)
 

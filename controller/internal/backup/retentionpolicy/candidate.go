@@ -60,9 +60,11 @@ type Candidate struct {
 	// or the newest base before the period.
 	NeededByLog bool
 	// ControlPlanes has the UID of each control plane in the snapshot, by namespace/name. HalfRestored lists the
-	// control planes whose restore was unfinished when the snapshot was taken. Both are set only for a good Backup.
+	// control planes whose restore was unfinished when the snapshot was taken, and NotWhole those that were not whole
+	// for another reason. All are set only for a good Backup.
 	ControlPlanes map[string]string
 	HalfRestored  []string
+	NotWhole      []string
 }
 
 func (c Candidate) isRunOf(plan string) bool { return c.Plan == plan && !c.Manual }
@@ -107,6 +109,7 @@ func (s Scope) CandidateOf(
 		state := goodstate.OfBackup(backup)
 		candidate.ControlPlanes = state.ControlPlanes
 		candidate.HalfRestored = state.HalfRestored
+		candidate.NotWhole = state.NotWhole
 	}
 
 	if backup.Spec.PlanRef != nil {

@@ -125,6 +125,7 @@ func chooseGoodStates(candidates []Candidate, now time.Time) goodstate.Choice {
 			Time:          candidate.TakenAt,
 			ControlPlanes: candidate.ControlPlanes,
 			HalfRestored:  candidate.HalfRestored,
+			NotWhole:      candidate.NotWhole,
 		})
 	}
 	return goodstate.Choose(states)
@@ -245,10 +246,6 @@ func (e *evaluator) applyExceptions(candidate Candidate, verdict Verdict) Verdic
 	hasSuccessor := e.successor != ""
 	isNewestVerified := candidate.Good && candidate.Verified && !e.foundVerified
 
-	// If a control plane is half restored in the newer Backups, or missing from them, only an older Backup can recover
-	// it. FallbackIn (half restored) and LostIn (missing) name a control plane that depends on this Backup.
-	halfRestoredControlPlane := e.goodStates.FallbackIn(candidate.Name)
-
 	switch {
 	case candidate.Protected != "":
 		return Verdict{Reason: candidate.Protected}
@@ -256,10 +253,8 @@ func (e *evaluator) applyExceptions(candidate Candidate, verdict Verdict) Verdic
 		return Verdict{Reason: "newest good Backup"}
 	case !hasSuccessor:
 		return Verdict{Reason: "no newer good Backup"}
-	case verdict.deletes() && halfRestoredControlPlane != "":
-		return Verdict{Reason: "newest good Backup of half-restored control plane " + halfRestoredControlPlane}
 	case verdict.deletes() && e.goodStates.Needs(candidate.Name):
-		return Verdict{Reason: e.describeLoss(candidate.Name)}
+		return Verdict{Reason: e.describeNeed(candidate.Name)}
 	case isNewestVerified:
 		return Verdict{Reason: "newest verified Backup"}
 	case verdict.deletes() && candidate.NeededByLog:
@@ -273,9 +268,21 @@ func (e *evaluator) applyExceptions(candidate Candidate, verdict Verdict) Verdic
 	}
 }
 
-// describeLoss says why a Backup is kept for a control plane that the newer Backups lack. A disaster recovery also
-// recreates a control plane, so a recreated control plane is not called deleted.
-func (e *evaluator) describeLoss(backup string) string {
+// describeNeed says why a Backup is kept for a control plane that is incomplete in the newer Backups, or missing from
+// them. A disaster recovery also recreates a control plane, so a recreated control plane is not called deleted.
+func (e *evaluator) describeNeed(backup string) string {
+	for _, fallback := range e.goodStates.HalfRestored {
+		switch {
+		case fallback.Last.Name != backup:
+		case fallback.NotWhole:
+			return "newest Backup in which control plane " + fallback.ControlPlane + " is whole"
+		default:
+			return "newest good Backup of half-restored control plane " + fallback.ControlPlane
+		}
+	}
+	if e.goodStates.LostIn(backup) == "" {
+		return "last Backup of a control plane that was not whole"
+	}
 	for _, loss := range e.goodStates.Lost {
 		if loss.Last.Name == backup && !loss.Recreated {
 			return "newest good Backup of deleted control plane " + loss.ControlPlane

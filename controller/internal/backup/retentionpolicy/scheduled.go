@@ -14,11 +14,13 @@ import (
 //	PLAN-MINUTE              a scheduled run
 //	PLAN-MINUTE-base         a run that takes a base for a change log
 //	PLAN-MINUTE-shared-base  a run that the tenants below the etcd's owner (its descendants) share
+//	PLAN-MINUTE-ready-base   a run for a control plane that has become ready since the last Backup
 //
 // If a Backup is damaged, the run that replaces it has the same name with the suffix "-again".
 const (
 	baseSuffix   = "-base"
 	sharedInfix  = "-shared"
+	readyInfix   = "-ready"
 	retakeSuffix = "-again"
 )
 
@@ -39,12 +41,25 @@ var recoveryName = regexp.MustCompile(`^recovered-[bcdfghjklmnpqrstvwxz2456789]{
 // NextBaseName returns the name for a run that takes a base for a change log. The name differs from that of the
 // previous such run, even within the same minute.
 func NextBaseName(plan, previous string, now time.Time) string {
+	return fmt.Sprint(plan, "-", minuteAfter(plan, previous, now), baseSuffix)
+}
+
+// ReadyRunName returns the name for the run that follows a Backup in which a control plane was still starting.
+func ReadyRunName(plan, backup string, takenAt time.Time) string {
+	return fmt.Sprint(plan, "-", minuteAfter(plan, backup, takenAt), readyInfix, baseSuffix)
+}
+
+// IsReadyRun reports whether a Backup has a name that ReadyRunName returns.
+func IsReadyRun(name string) bool { return strings.HasSuffix(name, readyInfix+baseSuffix) }
+
+// minuteAfter returns the MINUTE of a time, or a later one if the previous run has that already.
+func minuteAfter(plan, previous string, now time.Time) int64 {
 	minute := now.Unix() / secondsPerMinute
 	previousMinute, parsed := minuteOfRun(previous, plan)
 	if parsed && isPlanRun(previous, plan, now) {
-		minute = max(minute, previousMinute+1)
+		return max(minute, previousMinute+1)
 	}
-	return plan + "-" + strconv.FormatInt(minute, 10) + baseSuffix
+	return minute
 }
 
 // SharedRunName returns the name for a shared run, which serves all tenants below the tenant that owns the etcd.
@@ -70,6 +85,7 @@ func IsBaseName(name string) bool {
 func minuteOfRun(name, plan string) (int64, bool) {
 	name = strings.TrimSuffix(name, retakeSuffix)
 	name = strings.TrimSuffix(name, baseSuffix)
+	name = strings.TrimSuffix(name, readyInfix)
 	afterPlan, ofPlan := strings.CutPrefix(name, plan+"-")
 	if !ofPlan {
 		return 0, false

@@ -34,14 +34,24 @@ const controlPlanesTimeout = 10 * time.Second
 // ControlPlanes returns the value of Facts.ControlPlanes for an EtcdCluster. If Kamaji's objects cannot be read, the
 // value is empty, which means "not recorded". That is no error, because a fault in Kamaji must not stop backups.
 func (m Manager) ControlPlanes(ctx context.Context, namespace, cluster string) string {
+	return m.findControlPlanes(ctx, namespace, cluster).entries.Encode()
+}
+
+// foundControlPlanes are the control planes that run on an etcd. Each entry describes the plane with the same index.
+type foundControlPlanes struct {
+	entries    backupstrategy.ControlPlanes
+	planes     []kamajiv1alpha1.TenantControlPlane
+	dataStores []string
+}
+
+func (m Manager) findControlPlanes(ctx context.Context, namespace, cluster string) foundControlPlanes {
 	ctx, cancel := context.WithTimeout(ctx, controlPlanesTimeout)
 	defer cancel()
-	controlPlanes, err := m.describeControlPlanes(ctx, namespace, cluster)
+	found, err := m.describeControlPlanes(ctx, namespace, cluster)
 	if err != nil {
 		log.FromContext(ctx).Error(err, "the Backup will not list its control planes", "cluster", cluster)
-		return ""
 	}
-	return controlPlanes.Encode()
+	return found
 }
 
 // FactsOfControlPlane returns what the Backup and the file record for a snapshot of one control plane, as far as
@@ -53,7 +63,7 @@ func (m Manager) FactsOfControlPlane(
 	if err != nil {
 		return backupstrategy.Facts{}, database.ControlPlane{}, err
 	}
-	listed := slices.DeleteFunc(all, func(entry backupstrategy.ManifestControlPlane) bool {
+	listed := slices.DeleteFunc(all.entries, func(entry backupstrategy.ManifestControlPlane) bool {
 		return entry.QualifiedName() != name
 	})
 	if len(listed) == 0 {
@@ -75,11 +85,11 @@ func (m Manager) FactsOfControlPlane(
 // describeControlPlanes returns what a Backup records of each control plane that runs on an EtcdCluster.
 func (m Manager) describeControlPlanes(
 	ctx context.Context, namespace, cluster string,
-) (backupstrategy.ControlPlanes, error) {
+) (foundControlPlanes, error) {
 	finder := kamaji.Finder{Reader: m.Reader, AllowStale: true, Index: m.Kamaji}
 	dataStores, controlPlanes, err := finder.ControlPlanes(ctx, namespace, cluster)
 	if err != nil {
-		return nil, err
+		return foundControlPlanes{}, err
 	}
 
 	entries := make(backupstrategy.ControlPlanes, 0, len(controlPlanes))
@@ -87,7 +97,7 @@ func (m Manager) describeControlPlanes(
 		plane := &controlPlanes[i]
 		halfRestored, err := m.isHalfRestored(ctx, namespace, plane)
 		if err != nil {
-			return nil, err
+			return foundControlPlanes{}, err
 		}
 		entry := recovery.Describe(plane)
 		entry.UID = string(plane.UID)
@@ -98,7 +108,7 @@ func (m Manager) describeControlPlanes(
 		entry.KubernetesVersion = cmp.Or(plane.Status.Kubernetes.Version.Version, plane.Spec.Kubernetes.Version)
 		entries = append(entries, entry)
 	}
-	return entries, nil
+	return foundControlPlanes{entries: entries, planes: controlPlanes, dataStores: dataStores}, nil
 }
 
 // isMigratingTo reports whether Kamaji has yet to finish copying a control plane's keys to one of the DataStores.

@@ -52,12 +52,13 @@ func (m Manager) Inspect(
 	if err != nil {
 		return backupstrategy.Facts{}, etcd.Status{}, err
 	}
+	controlPlanes := m.findControlPlanes(ctx, cluster.Namespace, cluster.Name)
 	facts := backupstrategy.Facts{
 		ClusterSpec:   encodedSpec,
 		ClusterUID:    string(cluster.UID),
 		ClusterID:     cluster.Status.ClusterID,
 		Lineage:       lineage.OfCluster(object),
-		ControlPlanes: m.ControlPlanes(ctx, cluster.Namespace, cluster.Name),
+		ControlPlanes: controlPlanes.entries.Encode(),
 	}
 
 	// err is handled further down. LoadClientTLS may have failed only on the client certificate, and access can then
@@ -80,6 +81,7 @@ func (m Manager) Inspect(
 		return facts, etcd.Status{}, nil
 	}
 
+	facts.ControlPlanes = m.judge(ctx, object, cluster, controlPlanes).Encode()
 	facts.Version = status.Version
 	facts.Revision = strconv.FormatInt(status.Revision, 10)
 	// The operator may write the ID with leading zeros. Keep its format if the value is the same.

@@ -91,6 +91,7 @@ func (m Manager) CreateBackup(ctx context.Context, request backupstrategy.Backup
 	if err != nil {
 		return err
 	}
+	annotateStarting(backup)
 	return m.Create(ctx, backup, request.Snapshot)
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/cozy-etcd/cozy-etcd/backupstrategy/goodstate"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 )
@@ -90,7 +91,7 @@ func newMove(seen []sighting, to client.ObjectKey) *Move {
 	last := seen[0]
 	move := &Move{ControlPlane: last.Namespace + "/" + last.Name, From: last.etcd(), To: to}
 	for _, s := range seen {
-		isComplete := !s.HalfRestored && !s.Deleting
+		isComplete := goodstate.Intact(s.ManifestControlPlane)
 		isBeforeMove := s.etcd() == move.From && s.UID == last.UID
 		if isBeforeMove && isComplete && deletionmark.IsUsable(s.backup) {
 			move.backups = append(move.backups, s.backup)

@@ -17,9 +17,9 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/life"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects/source"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
@@ -121,7 +121,7 @@ func (e *exportRun) write(ctx context.Context, out *newFile) error {
 	if err != nil {
 		return err
 	}
-	if !keysync.HasWholeControlPlane(keys, state.Prefix) {
+	if !life.IsWholeIn(keys, state.Prefix) {
 		return goneError{command.Errorf(command.ExitFailed,
 			"at %s, control plane %s had no data, or only what a deletion leaves behind",
 			text.ExactTime(e.at), e.owner.QualifiedName())}

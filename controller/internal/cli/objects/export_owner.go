@@ -22,7 +22,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/objects/source"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/kamaji"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/deps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -112,7 +111,7 @@ func (e *exportRun) checkNested(keys *keyspace.Snapshot) error {
 	for i := range e.current {
 		other := recovery.Describe(&e.current[i])
 		isNested := other.DataStoreSchema != e.owner.DataStoreSchema && strings.HasPrefix(other.Prefix(), e.owner.Prefix())
-		if isNested && keysync.HasWholeControlPlane(keys, other.Prefix()) {
+		if isNested && life.IsWholeIn(keys, other.Prefix()) {
 			return e.refuseShared(other.QualifiedName())
 		}
 	}

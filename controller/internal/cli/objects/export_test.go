@@ -60,7 +60,7 @@ func (f *fakeEtcd) runs(name, uid, schema, dataStore string) *kamajiv1alpha1.Ten
 // deleteAll deletes the keys of prod, and leaves remains.
 func (f *fakeEtcd) deleteAll() {
 	f.write(write{"/uid-1/namespaces/kube-system", ""}, write{"/uid-1/clusterroles/cluster-admin", ""}, write{settingsKey, ""},
-		configMap("/uid-1/configmaps/kube-system/extension-apiserver-authentication", "again"))
+		configMap("/uid-1/configmaps/kube-system/kubeadm-config", "again"))
 }
 
 // export requires that an export succeeds, and returns the file's description and the value of its ConfigMap.

@@ -65,7 +65,7 @@ func (s cancelledSnapshot) isCoveredBy(backup *backupsv1alpha1.Backup) bool {
 	state := goodstate.OfBackup(backup)
 	for name, uid := range s.ControlPlanes {
 		uidInBackup, listed := state.ControlPlanes[name]
-		if !listed || uidInBackup != uid || slices.Contains(state.HalfRestored, name) {
+		if !listed || uidInBackup != uid || slices.Contains(state.Incomplete(), name) {
 			return false
 		}
 	}

@@ -1,6 +1,7 @@
 package backupjob
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 
@@ -134,4 +135,33 @@ func TestAControlPlaneThatKamajiIsCopyingIntoTheEtcdCountsAsHalfRestored(t *test
 	controlPlanes := backupstrategy.ControlPlanesIn(s.backup("nightly"))
 	require.Len(t, controlPlanes, 4)
 	require.Equal(t, []string{s.namespace + "/arriving"}, controlPlanes.HalfRestored())
+}
+
+func TestABackupRecordsTheControlPlanesThatAreNotWhole(t *testing.T) {
+	s := newFixture(t)
+	s.dataStore()
+	for name, state := range map[string]string{"whole": "NotReady", "starting": "NotReady", "wiped": "Ready"} {
+		status := fmt.Sprintf(`{"status":{"kubernetesResources":{"version":{"status":%q}}}}`, state)
+		patch := client.RawPatch(types.MergePatchType, []byte(status))
+		require.NoError(t, s.Status().Patch(t.Context(), s.tenantControlPlane(name, 2, nil), patch))
+	}
+	flags := func(backup string) (found []string) {
+		for _, p := range backupstrategy.ControlPlanesIn(s.backup(backup)) {
+			found = append(found, fmt.Sprint(p.Name, " ", p.NotWhole, p.Starting))
+		}
+		return found
+	}
+
+	keys := fakeKeys{all: []string{
+		"/whole/clusterroles/cluster-admin", "/starting/namespaces/kube-system", "/wiped/configmaps/kube-system/kubeadm-config",
+	}}
+	s.r.Etcd = healthyEtcd{keys: keys}
+	s.backUp("judged")
+	require.Equal(t, []string{"starting true true", "whole false false", "wiped true false"}, flags("judged"))
+	require.Equal(t, s.namespace+"/starting", s.backup("judged").Annotations[backupsv1alpha1.AnnotationAwaitsReady])
+
+	keys.err = errors.New("permission denied")
+	s.r.Etcd = healthyEtcd{keys: keys}
+	s.backUp("unread")
+	require.Equal(t, []string{"starting false false", "whole false false", "wiped false false"}, flags("unread"))
 }

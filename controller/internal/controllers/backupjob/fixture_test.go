@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"strings"
 	"testing"
 	"time"
@@ -98,10 +99,34 @@ func (s *fixture) reconciler(c client.Client) *Reconciler {
 type healthyEtcd struct {
 	etcd.Dialer
 	etcd.Reader
+	keys fakeKeys
 }
 
-func (a healthyEtcd) Dial(etcd.Target) (etcd.Reader, error) { return a, nil }
-func (healthyEtcd) Close() error                            { return nil }
+// fakeKeys lists keys, and then fails if it has an error.
+type fakeKeys struct {
+	etcd.Keys
+	all []string
+	err error
+}
+
+func (k fakeKeys) Close() error { return nil }
+
+func (k fakeKeys) List(_ context.Context, from, to []byte) iter.Seq2[[]byte, error] {
+	return func(yield func([]byte, error) bool) {
+		for _, key := range k.all {
+			if string(from) <= key && key < string(to) && !yield([]byte(key), nil) {
+				return
+			}
+		}
+		if k.err != nil {
+			yield(nil, k.err)
+		}
+	}
+}
+
+func (a healthyEtcd) DialKeys(etcd.Target) (etcd.Keys, error) { return a.keys, nil }
+func (a healthyEtcd) Dial(etcd.Target) (etcd.Reader, error)   { return a, nil }
+func (healthyEtcd) Close() error                              { return nil }
 func (healthyEtcd) Status(context.Context) (etcd.Status, error) {
 	return etcd.Status{ClusterID: 0x3fcee40164b50008, Version: "3.6.11", Revision: 42}, nil
 }

@@ -150,8 +150,8 @@ func notInSnapshot(s backupState) backupDecision {
 
 func notRestorable(s backupState) backupDecision {
 	return failBackup(backupsv1alpha1.ReasonBackupNotReady,
-		"the snapshot is damaged, or application %q is half restored. "+
-			"Complete any unfinished restore, and create another BackupJob",
+		"the snapshot is damaged, or application %q is half restored or has not started yet. "+
+			"Complete any unfinished restore, or wait until it is ready, and create another BackupJob",
 		s.application)
 }
 

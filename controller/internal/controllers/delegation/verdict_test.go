@@ -257,6 +257,15 @@ func TestVerdictOfAnApplicationWithoutAPlan(t *testing.T) {
 		"the newest snapshot has it half restored": {func(f *verdictFixture) {
 			f.snapshot("half", func(_ *backupsv1alpha1.Backup, p *backupstrategy.ManifestControlPlane) { p.HalfRestored = true })
 		}, "Healthy Overdue [Overdue]"},
+		"the newest snapshot has no whole state of it": {func(f *verdictFixture) {
+			f.snapshot("empty", func(_ *backupsv1alpha1.Backup, p *backupstrategy.ManifestControlPlane) { p.NotWhole = true })
+		}, "Healthy Overdue [Overdue]"},
+		"its only good snapshot is from before its first start": {func(f *verdictFixture) {
+			f.snapshot("empty", func(_ *backupsv1alpha1.Backup, p *backupstrategy.ManifestControlPlane) { p.NotWhole = true })
+			source := &backupsv1alpha1.Backup{}
+			f.patch(source, "parent", "of-neighbor", `{"status":{"phase":"Failed"}}`)
+			f.applicationsOfBackup(source)
+		}, "Healthy NoBackup [NoBackup]"},
 		"its only snapshot is damaged": {func(f *verdictFixture) {
 			source := &backupsv1alpha1.Backup{}
 			f.patch(source, "parent", "of-neighbor", `{"status":{"phase":"Failed"}}`)

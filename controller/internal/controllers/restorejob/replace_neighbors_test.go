@@ -65,12 +65,12 @@ func newSharedFixture(t *testing.T) *sharedFixture {
 	return s
 }
 
-// deleteGone deletes a control plane as Kamaji does, whose API server then writes a key again.
+// deleteGone deletes a control plane as Kamaji does, whose autoscaler then writes a key again.
 func (s *sharedFixture) deleteGone() {
 	require.NoError(s.t, s.admin.Delete(s.t.Context(), s.controlPlane(s.gone)))
 	_, err := s.keys.Delete(s.t.Context(), "/gone_kube/", clientv3.WithPrefix())
 	require.NoError(s.t, err)
-	s.put("{}", "/gone_kube/configmaps/kube-system/kube-root-ca.crt")
+	s.put("{}", "/gone_kube/configmaps/kube-system/cluster-autoscaler-status")
 }
 
 // startAnnotated creates a job with an annotation whose value is the job's name.

@@ -200,6 +200,23 @@ func TestAHalfRestoredControlPlaneKeepsOnlyItsLastCompleteBackup(t *testing.T) {
 	require.ElementsMatch(t, []string{"older", "half-1", "half-2"}, s.enforce())
 }
 
+func TestAStateThatIsNotWholeLetsNoBackupGo(t *testing.T) {
+	s := newFixture(t, keepOne)
+	run := func(name string, daysAgo int, listed ...backupstrategy.ManifestControlPlane) {
+		s.run(name, s.now.AddDate(0, 0, -daysAgo), func(r *backupstrategy.BackupRequest) {
+			r.Facts.ControlPlanes = backupstrategy.ControlPlanes(listed).Encode()
+		})
+	}
+	whole := backupstrategy.ManifestControlPlane{Name: "kube"}
+	wiped := backupstrategy.ManifestControlPlane{Name: "kube", NotWhole: true}
+	run("older", 40, whole)
+	run("last-whole", 30, whole)
+	run("wiped", 20, wiped)
+	run("last-of-a-deleted-one", 2, wiped, backupstrategy.ManifestControlPlane{Name: "deleted", NotWhole: true})
+	run("newest", 1, wiped)
+	require.ElementsMatch(t, []string{"older", "wiped"}, s.enforce())
+}
+
 func TestTheBackupsOfARenamedPlanAreCounted(t *testing.T) {
 	s := newFixture(t, keepOne)
 	s.backups(3)

@@ -39,6 +39,9 @@ type Findings struct {
 	MoreRoots bool     `json:"moreTenants,omitempty"`
 	// OtherRoots are the Roots that do not hold a Kubernetes cluster.
 	OtherRoots []string `json:"otherRoots,omitempty"`
+	// NotWholeRoots are the Roots that have a whole control plane in the running etcd, but not in the snapshot. Only the
+	// method Replace sets them.
+	NotWholeRoots []string `json:"notWholeRoots,omitempty"`
 	// RootlessKeys is true if the snapshot may have keys below no root.
 	RootlessKeys bool `json:"rootlessKeys,omitempty"`
 

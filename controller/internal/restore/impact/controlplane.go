@@ -17,7 +17,7 @@ type controlPlaneState int
 const (
 	// stateSame means that the snapshot has the control plane's own data.
 	stateSame controlPlaneState = iota
-	// stateAbsent means that the snapshot has nothing below the control plane's prefix.
+	// stateAbsent means that the snapshot has nothing below the control plane's prefix, or no whole control plane.
 	stateAbsent
 	// stateUnlisted means that the relation is unknown, because the snapshot has more roots than the findings list.
 	stateUnlisted

@@ -195,7 +195,8 @@ func (s Survey) controlPlaneRoots() []backupstrategy.Schema {
 // stateOf classifies a control plane that refers to a DataStore on this etcd.
 func (s Survey) stateOf(plane controlPlane) controlPlaneState {
 	rootIsListed := s.isListedRoot(plane.root)
-	if !rootIsListed && !s.findings.MoreRoots {
+	isMissing := !rootIsListed && !s.findings.MoreRoots
+	if isMissing || slices.Contains(s.findings.NotWholeRoots, string(plane.root)) {
 		return stateAbsent
 	}
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/keyspace"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/life"
 )
 
 // This file restores the keys of a deleted control plane, the predecessor, into a new control plane, its successor.
@@ -24,7 +25,7 @@ func (s *Syncer) move(facts *database.Facts, fromPrefix string) {
 	facts.Kubernetes = []string{newRoot}
 	facts.Encryption = map[string][]database.EncryptionKey{newRoot: facts.Encryption[oldRoot]}
 
-	if !HasWholeControlPlane(s.snapshot, string(s.prefix)) {
+	if !life.IsWholeIn(s.snapshot, string(s.prefix)) {
 		s.snapshotRefusal = refuseRemains(fromPrefix)
 	}
 }

@@ -14,22 +14,31 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/tests/env/snapshots"
 )
 
-func TestWhatADyingAPIServerWritesIsNoControlPlane(t *testing.T) {
+// adminRole proves a whole control plane.
+const adminRole = "clusterroles/cluster-admin"
+
+func TestWhatIsWrittenAfterAWipeIsNoControlPlane(t *testing.T) {
 	s := snapshots.Start(t, snapshots.V36, filepath.Join(t.TempDir(), "data"))
 	put := func(key string) {
 		_, err := s.Put(t.Context(), key, "x")
 		require.NoError(t, err)
 	}
-	for _, prefix := range []string{"/deleted/", "/bare/", "/kubeadm/"} {
-		put(prefix + "namespaces/kube-system")
-		put(prefix + "configmaps/kube-system/extension-apiserver-authentication")
-		put(prefix + "configmaps/kube-system/kube-apiserver-legacy-service-account-token-tracking")
-		put(prefix + "configmaps/kube-system/kube-root-ca.crt")
-		put(prefix + "clusterroles/view")
+	for _, prefix := range []string{"/deleted/", "/role/", "/class/"} {
+		for _, key := range []string{
+			// The API server's controllers, and the controller manager
+			"namespaces/kube-system", "services/specs/default/kubernetes", "flowschemas/catch-all", "clusterroles/view",
+			"configmaps/kube-system/extension-apiserver-authentication", "configmaps/kube-system/kube-root-ca.crt",
+			// Kamaji
+			"configmaps/kube-system/kubeadm-config", "clusterroles/kubeadm:get-nodes", "clusterrolebindings/kubeadm:cluster-admins",
+			// Cozystack's autoscaler, and an add-on
+			"configmaps/kube-system/cluster-autoscaler-status", "clusterroles/cluster-admin-addon",
+		} {
+			put(prefix + key)
+		}
 	}
-	put("/bare/clusterroles/cluster-admin")
-	put("/kubeadm/configmaps/kube-system/kubeadm-config")
-	for prefix, whole := range map[string]bool{"/deleted/": false, "/bare/": true, "/kubeadm/": true} {
+	put("/role/" + adminRole)
+	put("/class/priorityclasses/system-node-critical")
+	for prefix, whole := range map[string]bool{"/deleted/": false, "/role/": true, "/class/": true} {
 		syncer := New(nil, openBelow(t, s, prefix), "/successor/")
 		syncer.move(&database.Facts{}, prefix)
 		require.Equal(t, whole, syncer.snapshotRefusal == nil, prefix)
@@ -39,8 +48,8 @@ func TestWhatADyingAPIServerWritesIsNoControlPlane(t *testing.T) {
 func TestKeysAreWrittenBelowANewPrefix(t *testing.T) {
 	s := snapshots.Start(t, snapshots.V36, filepath.Join(t.TempDir(), "data"))
 	for _, key := range []string{
-		"/old/configmaps/kube-system/a", "/old/volumeattachments/disk", "/old/masterleases/10.0.0.1", "/older/configmaps/x/neighbor",
-		"/successor/configmaps/kube-system/a", "/successor/configmaps/x/new", "/successor/secrets/kube-system/bootstrap-token-abc",
+		"/old/clusterroles/cluster-admin", "/old/volumeattachments/disk", "/old/masterleases/10.0.0.1", "/older/configmaps/x/neighbor",
+		"/successor/clusterroles/cluster-admin", "/successor/configmaps/x/new", "/successor/secrets/kube-system/bootstrap-token-abc",
 	} {
 		_, err := s.Put(t.Context(), key, key)
 		require.NoError(t, err)
@@ -55,7 +64,7 @@ func TestKeysAreWrittenBelowANewPrefix(t *testing.T) {
 	want, _ := dump(t, s)
 	delete(want, "/successor/configmaps/x/new")
 	maps.Copy(want, map[string]string{
-		"/successor/configmaps/kube-system/a": "/old/configmaps/kube-system/a", "/successor/volumeattachments/disk": "/old/volumeattachments/disk",
+		"/successor/clusterroles/cluster-admin": "/old/clusterroles/cluster-admin", "/successor/volumeattachments/disk": "/old/volumeattachments/disk",
 	})
 	syncer := from("/old/")
 	_, err := syncer.Compare(t.Context())

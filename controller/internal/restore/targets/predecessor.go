@@ -13,6 +13,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/fault"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/life"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
@@ -37,8 +38,7 @@ func (r Resolver) PredecessorAdvice(ctx context.Context) (string, error) {
 			return "", err
 		}
 		if !before.IsZero() {
-			return "the control plane was deleted after " + text.ExactTime(before) +
-				": set spec.options.recoveryTime to that", nil
+			return earlierTimeAdvice(before), nil
 		}
 	}
 
@@ -64,6 +64,28 @@ func (r Resolver) PredecessorAdvice(ctx context.Context) (string, error) {
 	}
 	return fmt.Sprintf("the control plane was deleted after %s: restore Backup %q with that as spec.options.recoveryTime",
 		text.ExactTime(before), last.Backup.Name), nil
+}
+
+func earlierTimeAdvice(before time.Time) string {
+	return "the control plane was deleted after " + text.ExactTime(before) + ": set spec.options.recoveryTime to that"
+}
+
+// checkPredecessorExisted refuses a target after the predecessor's deletion, whatever keys it has. An API server that
+// starts among the dying Pods makes the prefix whole again, but empty. wipes has observed the log up to the target.
+//
+// Any other schema than the predecessor's UID may have had a successor since, so only its keys can tell.
+func (r Resolver) checkPredecessorExisted(wipes *changelogstate.Wipes) error {
+	if r.Checkpoint.FromPrefix == "" {
+		return nil
+	}
+	schema := r.predecessorSchema()
+	isUID := life.OwnerOf(schema, r.Checkpoint.Origin.Identities(), "").UID == string(schema)
+	rewrite := wipes.Rewrite(schema)
+	isBeingRestored := rewrite != nil && rewrite.Certain
+	if deletions := wipes.Deletions(schema); isUID && !isBeingRestored && len(deletions) > 0 {
+		return fault.Terminalf(backupsv1alpha1.ReasonPrefixNotFound, "%s", earlierTimeAdvice(deletions[0].Before))
+	}
+	return nil
 }
 
 // searchAfter returns the search for the predecessor's deletion after its last whole Backup, which may be nil.

@@ -49,6 +49,9 @@ func (r Resolver) Resolve(ctx context.Context) (Update, error) {
 	if err != nil {
 		return nil, r.withAlternative(ctx, err)
 	}
+	if err := r.checkPredecessorExisted(wipes); err != nil {
+		return nil, err
+	}
 	backups, err := r.listBackups(ctx)
 	if err != nil {
 		return nil, err

@@ -112,9 +112,13 @@ func (s *State) collectRecords() {
 	}
 	for _, fallback := range good.HalfRestored {
 		complete := snapshotOfState(until, fallback.Last)
-		s.Warnf("control plane %s is half restored in this state. Its last complete state is Backup %s of %s: "+
+		flaw := "half restored"
+		if fallback.NotWhole {
+			flaw = "not whole"
+		}
+		s.Warnf("control plane %s is %s in this state. Its last complete state is Backup %s of %s: "+
 			"import that afterwards, and restore only this control plane",
-			fallback.ControlPlane, complete.Backup, text.ExactTime(complete.TakenAt))
+			fallback.ControlPlane, flaw, complete.Backup, text.ExactTime(complete.TakenAt))
 	}
 }
 

@@ -10,13 +10,13 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/life"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/observed"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/members"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/impact"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/joboptions"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
 
@@ -80,7 +80,7 @@ func checkNoneEmptied(ctx context.Context, rc *steps.Context, prefixes map[strin
 // review. If etcd cannot be read now, the review stands.
 func checkStillVacant(ctx context.Context, rc *steps.Context) *observed.Problem {
 	for _, deleted := range rc.Checkpoint.Findings.Purge {
-		found, err := hasLiveKey(ctx, rc, deleted.Prefix, keysync.ShowsWholeControlPlane)
+		found, err := hasLiveKey(ctx, rc, deleted.Prefix, life.ProvesWhole)
 		if err != nil {
 			break
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/artifact/database"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/life"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/location"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/state"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/controllers/restorejob/steps"
@@ -20,7 +21,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/checkpoint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/impact"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/joboptions"
-	"github.com/cozy-etcd/cozy-etcd/controller/internal/restore/keysync"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/status"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
 )
@@ -64,7 +64,7 @@ func newVacantRoots(origin checkpoint.Origin) vacantRoots {
 func (v vacantRoots) observe(key []byte) {
 	root := database.Root(key)
 	isVacantSoFar := root != "" && v[root]
-	if isVacantSoFar && keysync.ShowsWholeControlPlane(key[len(root)+len("//"):]) {
+	if isVacantSoFar && life.ProvesWhole(key[len(root)+len("//"):]) {
 		delete(v, root)
 	}
 }

@@ -54,17 +54,20 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 		defer listing.close()
 
 		var objectReview checkpoint.Review
-		var deletedNames []string
+		var deletedNames, notWhole []string
+		whole := wholeRoots{}
 		vacant := newVacantRoots(reviewer.Checkpoint.Origin)
 		review := func(facts database.Facts, snapshot verifier.Keys, addLiveKey func([]byte)) {
 			pass := &keysync.ReplacePass{Count: func(key []byte) {
 				listing.Live.Keys++
 				addLiveKey(key)
+				whole.observe(key)
 				vacant.observe(key)
 			}}
 			objectReview = reviewObjects(ctx, reviewer, pass, snapshot, facts.Kubernetes, listing.Live.Member)
 			deletedNames = pass.DeletedNames()
 			listing.countRest(ctx, pass)
+			notWhole = whole.notWholeIn(ctx, snapshot, facts)
 		}
 		verified, facts, err := rc.Artifacts.Examine(ctx, restore, source, login, review)
 		if err != nil {
@@ -79,6 +82,7 @@ func verifySnapshot(ctx context.Context, rc *steps.Context) error {
 		}
 
 		findings := report.NewFindings(facts, listing.Live)
+		findings.NotWholeRoots = notWhole
 		if findings.Deleted != nil {
 			findings.Deleted.Names = deletedNames
 		}
