@@ -12,6 +12,7 @@ annotations:
 - automatic
 - autoscaling
 - awaits-data-of
+- awaits-ready
 - backup-class
 - change-log
 - changeLog.enabled
