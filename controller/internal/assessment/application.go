@@ -12,6 +12,7 @@ import (
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 )
 
 // maxApplicationWindows limits the size of a KubernetesProtection. The newest windows are kept.
@@ -92,6 +93,7 @@ func (a Application) Assess() (result protectionv1alpha1.ApplicationAssessment, 
 	// deadline in clock.Expires.
 	clock := &Etcd{now: a.Now}
 
+	result.DeletedApplications = a.deletedNamesakes()
 	health, healthProblems := a.health(clock)
 	result.Health = health
 	result.Attention = slices.Concat(
@@ -126,6 +128,14 @@ func (a Application) Assess() (result protectionv1alpha1.ApplicationAssessment, 
 		withArea(protectionv1alpha1.AreaChangeLog, logProblems),
 	)
 	return result, clock.Expires
+}
+
+// deletedNamesakes returns the earlier applications of this name, if this one has its own etcd.
+func (a Application) deletedNamesakes() []protectionv1alpha1.DeletedApplication {
+	if a.Etcd == nil || a.OwnedEtcd != cozystack.OwnEtcdName(a.Name) {
+		return nil
+	}
+	return a.Etcd.DeletedApplications
 }
 
 // health combines the health of the etcd with the health of the control plane. An outage of the etcd takes precedence,
@@ -173,6 +183,10 @@ func (a Application) controlPlaneHealth(clock *Etcd) (protectionv1alpha1.Health,
 	case a.Restoring, a.Restore.CozystackRunning:
 		return temporaryVerdict(protectionv1alpha1.Restoring,
 			"Its control plane is being restored, and may be unavailable until that ends.")
+	case a.Restore.AwaitsData:
+		command := a.Restore.continueCommand(a.deletedNamesakes())
+		held := newProblem(protectionv1alpha1.ProblemRebuildUnfinished, "Its control plane"+heldSymptom, command...)
+		return protectionv1alpha1.ControlPlaneDown, []problem{held}
 	case a.Restore.HalfRestored():
 		return badVerdict(protectionv1alpha1.ControlPlaneDown, "Its control plane"+plane.restoreSymptom())
 	case a.Restore.StoppedBy != "":
@@ -245,7 +259,7 @@ func (a Application) protection(
 	newest *protectionv1alpha1.ApplicationBackup,
 ) (protectionv1alpha1.Protection, []problem) {
 	backupCommand := []string{"backup", "--wait", "--kubernetes=" + a.Name}
-	if a.Restore.HalfRestored() {
+	if a.Restore.HalfRestored() || a.Restore.AwaitsData {
 		backupCommand = nil // That Backup would be half restored too.
 	}
 	if newest == nil {

@@ -23,6 +23,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/inventory"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/mirroring"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 )
 
 // BackupCache keeps what an assessment has learned from the Backups, so that the next assessment need not list them.
@@ -37,6 +38,9 @@ type BackupCache struct {
 	etcdOfRestoredBackup map[client.ObjectKey]string
 	// ofCozystack has each Kubernetes application's newest Backup of Cozystack's own strategy.
 	ofCozystack map[client.ObjectKey]*protectionv1alpha1.Backup
+	instances   Instances
+	// ownEtcdOfRestoredReference has the name of the own etcd for each application's Backup that a RestoreJob refers to.
+	ownEtcdOfRestoredReference map[client.ObjectKey]string
 }
 
 // backupSummary summarizes the Backups of one etcd.
@@ -101,10 +105,12 @@ func (s Source) CollectBackups(ctx context.Context, namespace string) (inventory
 // newBackupCollector returns a collector for the clusters and the RestoreJobs that the loader has read.
 func (l *loader) newBackupCollector() inventory.Collector[*BackupCache] {
 	cache := &BackupCache{
-		inputs:               l.backupCacheInputs(),
-		etcds:                map[client.ObjectKey]*backupSummary{},
-		etcdOfRestoredBackup: map[client.ObjectKey]string{},
-		ofCozystack:          map[client.ObjectKey]*protectionv1alpha1.Backup{},
+		inputs:                     l.backupCacheInputs(),
+		etcds:                      map[client.ObjectKey]*backupSummary{},
+		etcdOfRestoredBackup:       map[client.ObjectKey]string{},
+		ofCozystack:                map[client.ObjectKey]*protectionv1alpha1.Backup{},
+		instances:                  Instances{},
+		ownEtcdOfRestoredReference: map[client.ObjectKey]string{},
 	}
 	return inventory.Collector[*BackupCache]{
 		Add: func(backup *backupsv1alpha1.Backup) { l.addBackup(cache, backup) },
@@ -145,10 +151,14 @@ func (l *loader) addBackup(cache *BackupCache, backup *backupsv1alpha1.Backup) {
 	}
 
 	cache.addCozystackBackup(backup)
+	cache.instances.Add(backup)
 
 	backupKey := client.ObjectKeyFromObject(backup)
 	if l.restoresByBackup[backupKey] != nil {
 		cache.etcdOfRestoredBackup[backupKey] = etcdName
+		if application := backup.Labels[backupsv1alpha1.LabelKubernetes]; application != "" {
+			cache.ownEtcdOfRestoredReference[backupKey] = cozystack.OwnEtcdName(application)
+		}
 	}
 }
 
@@ -176,7 +186,9 @@ func (l *loader) applyBackups(cache *BackupCache) {
 
 	for _, e := range l.etcds {
 		e.cozystackBackup = cache.ofCozystack[client.ObjectKey{Namespace: e.Namespace, Name: e.SpecOwner.Application}]
+		e.instances = cache.instances.Of(client.ObjectKey{Namespace: e.Namespace, Name: cozystack.ApplicationOfEtcdName(e.Name)})
 	}
+	l.assignRebuilds(cache)
 
 	for backup, etcdName := range cache.etcdOfRestoredBackup {
 		if etcdName != "" {
@@ -184,6 +196,19 @@ func (l *loader) applyBackups(cache *BackupCache) {
 			e.restores = append(e.restores, l.restoresByBackup[backup]...)
 		}
 		delete(l.restoresByBackup, backup)
+	}
+}
+
+// assignRebuilds gives each own etcd the RestoreJobs that recreate its application. Any other job of an application is
+// represented by its delegate.
+func (l *loader) assignRebuilds(cache *BackupCache) {
+	for reference, etcdName := range cache.ownEtcdOfRestoredReference {
+		for _, restore := range l.restoresByBackup[reference] {
+			if restore.rebuilding {
+				e := l.ensureEtcd(reference.Namespace, etcdName)
+				e.restores = append(e.restores, restore)
+			}
+		}
 	}
 }
 

@@ -85,7 +85,7 @@ func (e *Etcd) logShouldAdvance() bool {
 		return false
 	}
 	switch e.Health {
-	case protectionv1alpha1.ScaledToZero, protectionv1alpha1.Missing, protectionv1alpha1.Restoring:
+	case protectionv1alpha1.ScaledToZero, protectionv1alpha1.Missing, protectionv1alpha1.Deleted, protectionv1alpha1.Restoring:
 		return false
 	}
 	switch e.ChangeLog.Reason {

@@ -111,6 +111,9 @@ func (e *Etcd) controlPlaneProblems() []problem {
 // controlPlaneSymptom returns the end of a sentence that says in which way a control plane is down. It returns "" if
 // there is nothing to report.
 func (e *Etcd) controlPlaneSymptom(plane controlPlane) string {
+	if plane.restore.AwaitsData {
+		return heldSymptom
+	}
 	if plane.restore.HalfRestored() {
 		return plane.restoreSymptom()
 	}
@@ -144,7 +147,11 @@ func (e *Etcd) controlPlaneDownProblem(plane controlPlane, symptom string) probl
 		message := "A control plane in another namespace" + symptom
 		return newProblem(protectionv1alpha1.ControlPlaneDown, message, "why", "etcdcluster/"+e.Name)
 	}
-	return newProblem(protectionv1alpha1.ControlPlaneDown, "Control plane "+plane.name+symptom)
+	p := newProblem(protectionv1alpha1.ControlPlaneDown, "Control plane "+plane.name+symptom)
+	if plane.restore.AwaitsData {
+		p.Command = plane.restore.continueCommand(e.DeletedApplications)
+	}
+	return p
 }
 
 func isControlPlaneDown(p problem) bool {
@@ -177,7 +184,7 @@ func (e *Etcd) allControlPlanesReady() bool {
 
 // isRestoring reports whether a running restore has scaled the control plane to zero.
 func (e *Etcd) isRestoring(plane controlPlane) bool {
-	if plane.restore.CozystackRunning {
+	if plane.restore.CozystackRunning || e.isBeingRebuilt() {
 		return true
 	}
 	if plane.restore.StoppedBy == "" {

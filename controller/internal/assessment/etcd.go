@@ -104,6 +104,12 @@ type Etcd struct {
 	// logConditionSince is when the Plan's ChangeLog condition got its current status.
 	logConditionSince time.Time
 
+	// instances are the Kubernetes applications that have had an own etcd of this name, newest first. goneInstances
+	// are those that no longer exist.
+	instances, goneInstances []*Instance
+	// applicationGone means that the last of them is gone, and no other has taken its place.
+	applicationGone bool
+
 	controlPlanes []controlPlane
 	// controlPlanesKnown means that the control planes could be listed, or that Kamaji is not installed.
 	controlPlanesKnown bool
@@ -118,6 +124,8 @@ type restoreSummary struct {
 	// EtcdCluster (condition Fenced), or begun to delete the cluster.
 	replacing bool
 	finished  bool
+	// rebuilding means that the job is an application's, is running, and recreates that application.
+	rebuilding bool
 	// reason is the reason of the job's Ready condition.
 	reason string
 }

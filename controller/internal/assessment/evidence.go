@@ -27,6 +27,8 @@ type Evidence struct {
 	CertificateProblems []protectionv1alpha1.Problem
 	// MirrorReadOnly means that the controller reports the problem of that name.
 	MirrorReadOnly bool
+	// DeletedApplications are those that the controller reports.
+	DeletedApplications []protectionv1alpha1.DeletedApplication
 }
 
 // forCluster returns the evidence that applies to a cluster. It drops the stored check if that check was made of an

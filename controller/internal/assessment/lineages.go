@@ -77,7 +77,7 @@ func (e *Etcd) earlierLineages() []string {
 	all := e.backups.lineages
 	for id, backup := range all.newestOfOthers {
 		endedEarlier := all.dataLost || !backup.TakenAt.After(all.runningSince)
-		if endedEarlier && !e.isLineageReleased(id) {
+		if endedEarlier && !e.isLineageReleased(id) && !e.isOfDeletedApplication(id) {
 			earlier = append(earlier, id)
 		}
 	}

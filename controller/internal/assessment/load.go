@@ -214,6 +214,10 @@ func (l *loader) conclude(healthKnown, protectionKnown bool) []*Etcd {
 		}
 
 		e.concludeOperations()
+		e.concludeDeletedApplications()
+		if e.Health == protectionv1alpha1.Deleted {
+			continue
+		}
 		e.concludeHealth()
 		e.concludeFailedBackup(l.lastFailures[key])
 		e.concludeProtection(protectionKnown)
@@ -227,6 +231,9 @@ func (l *loader) conclude(healthKnown, protectionKnown bool) []*Etcd {
 func (l *loader) applyMembersAndEvidence(key client.ObjectKey, e *Etcd) {
 	cluster := l.clusters[key]
 	if cluster == nil {
+		if l.Evidence != nil && !e.controlPlanesKnown {
+			e.evidence.DeletedApplications = l.Evidence(key).DeletedApplications
+		}
 		return
 	}
 	if members, hasMembers := l.members[cluster.GetUID()]; hasMembers {
@@ -328,6 +335,8 @@ func (l *loader) addRestore(job *backupsv1alpha1.RestoreJob) {
 		finished:  job.Status.Phase.Terminal(),
 		reason:    status.Find(conditions, backupsv1alpha1.ConditionReady).Reason,
 	}
+
+	restore.rebuilding = IsRebuilding(job)
 
 	if restore.finished {
 		dataRestored := restore.reason == backupsv1alpha1.ReasonSucceeded ||

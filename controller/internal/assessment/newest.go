@@ -12,6 +12,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/changelogstate"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/deletionmark"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/etcd/quorum"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 )
 
 // newestStates has the newest good state of each lineage of an etcd. All advice to restore a lost or empty etcd takes
@@ -120,9 +121,23 @@ func (e *Etcd) lacksControlPlane(uid string) bool {
 
 // adviseOnMissingCluster describes an etcd without an EtcdCluster.
 func (e *Etcd) adviseOnMissingCluster(p *problem) {
+	if e.applicationGone {
+		e.adviseOnGoneApplication(p)
+		return
+	}
+
+	var states []*newestState
+	for lineage, state := range e.backups.newestStates {
+		if !e.isOfDeletedApplication(lineage) {
+			states = append(states, state)
+		}
+	}
 	p.Message = "There is no EtcdCluster."
-	switch states := slices.Collect(maps.Values(e.backups.newestStates)); len(states) {
+	switch len(states) {
 	case 0:
+		if cozystack.ApplicationOfEtcdName(e.Name) != "" && len(e.Plans) > 0 {
+			p.Message += " If its Kubernetes application was deleted on purpose, delete Plan " + e.Plans[0].NameToEdit + "."
+		}
 		p.Message += " Find a Backup to restore. If the Backups were deleted, 'import' finds their snapshots."
 		p.Command = e.Select("backups")
 	case 1:

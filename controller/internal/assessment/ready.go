@@ -12,6 +12,13 @@ import (
 // newest good Backup is not affected, and health checks of Flux wait for this condition.
 func ReadyCondition(protection protectionv1alpha1.Protection, attention []protectionv1alpha1.Problem) metav1.Condition {
 	const ready = backupsv1alpha1.ConditionReady
+	if protection == protectionv1alpha1.Retained {
+		// Nothing needs attention, but a client that waits for the next application of this name must keep waiting.
+		return metav1.Condition{
+			Type: ready, Status: metav1.ConditionFalse, Reason: string(protectionv1alpha1.Deleted),
+			Message: "The Kubernetes application was deleted. status.deletedApplications says how it can return.",
+		}
+	}
 	for _, p := range attention {
 		olderIsMisplaced := p.Warning && p.Reason == protectionv1alpha1.ProblemStoreUnreadable
 		olderHoldsLog := p.Reason == protectionv1alpha1.ProblemChangeLogHeld

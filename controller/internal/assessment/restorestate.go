@@ -7,8 +7,12 @@ import (
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	fluxv2 "github.com/cozy-etcd/cozy-etcd/controller/api/flux/v2"
 	kamajiv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/kamaji/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/manual"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
@@ -25,6 +29,11 @@ type RestoreState struct {
 	kamaji.RestoreState
 	// CozystackRunning means that the restore of ByCozystack has not ended.
 	CozystackRunning bool
+	// AwaitsData means that a RestoreJob has recreated the application at zero replicas, and its data are not back yet.
+	AwaitsData bool
+
+	// predecessor is the UID of the control plane whose data it awaits, or "" if that is not recorded yet.
+	predecessor string
 }
 
 // ReadRestoreState returns the state of a control plane's restores. For a user who may not read Cozystack's jobs, they
@@ -34,6 +43,9 @@ func ReadRestoreState(
 ) (RestoreState, error) {
 	recorded, err := kamaji.RestoreStateOf(ctx, reader, tcp)
 	state := RestoreState{RestoreState: recorded}
+	if err == nil {
+		err = state.readRebuild(ctx, reader, tcp)
+	}
 	if err != nil || !recorded.ByCozystack {
 		return state, err
 	}
@@ -43,6 +55,34 @@ func ReadRestoreState(
 	}
 	state.CozystackRunning = running != ""
 	return state, err
+}
+
+// readRebuild sets AwaitsData. A RestoreJob marks the application's HelmRelease until it can mark the control plane.
+func (s *RestoreState) readRebuild(ctx context.Context, reader client.Reader, tcp *kamajiv1alpha1.TenantControlPlane) error {
+	if s.ByController {
+		s.predecessor = tcp.Annotations[backupsv1alpha1.AnnotationAwaitsDataOf]
+		s.AwaitsData = s.predecessor != ""
+		return nil
+	}
+
+	_, isOfApplication := cozystack.ApplicationOfRelease(tcp.Name)
+	atZero := ptr.Deref(tcp.Spec.ControlPlane.Deployment.Replicas, 1) == 0
+	if !isOfApplication || !atZero || tcp.Status.Kubernetes.Version.Version != "" {
+		return nil
+	}
+	release := fluxv2.WholeRelease()
+	err := reader.Get(ctx, client.ObjectKeyFromObject(tcp), release)
+	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) || meta.IsNoMatchError(err) {
+		return nil
+	}
+	s.AwaitsData = cozystack.IsRebuilding(release)
+	return err
+}
+
+// IsRebuilding reports whether a RestoreJob is recreating a deleted Kubernetes application.
+func IsRebuilding(job *backupsv1alpha1.RestoreJob) bool {
+	recreates := meta.FindStatusCondition(job.Status.Conditions, backupsv1alpha1.ConditionApplicationRecreated) != nil
+	return recreates && !job.Status.Phase.Terminal()
 }
 
 // restoreSymptom returns the end of a sentence about a control plane that a restore has left half restored, or "".

@@ -37,6 +37,8 @@ type fakeTenant struct {
 	admin client.WithWatch
 	// server lists the Backups for status, which does not use the client for that.
 	server string
+	// isAdministrator lifts the tenant's limits.
+	isAdministrator bool
 }
 
 // application returns a protected Kubernetes application with its own etcd, and with the Backup APPLICATION-1.
@@ -88,7 +90,7 @@ func classFor(name string, kinds ...string) *backupsv1alpha1.BackupClass {
 // authorize denies the reads that a tenant's roles do not allow.
 func (f *fakeTenant) authorize(object runtime.Object, namespace, name string) error {
 	kind, err := f.admin.GroupVersionKindFor(object)
-	if err != nil {
+	if err != nil || f.isAdministrator {
 		return err
 	}
 	readable := regexp.MustCompile(`^(backups|etcd-operator)\.cozystack\.io$|\.cozy-etcd\.io$`).MatchString(kind.Group)

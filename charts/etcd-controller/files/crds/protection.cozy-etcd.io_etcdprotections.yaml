@@ -389,6 +389,38 @@ spec:
                   ControllerNamespace is the namespace of the Lease cozy-etcd-protection. The status is current only while the
                   controller renews that Lease.
                 type: string
+              deletedApplications:
+                description: |-
+                  DeletedApplications is set for the own etcd of a Kubernetes application. It lists the applications of that name
+                  that are gone and have not returned, newest first.
+                items:
+                  description: DeletedApplication describes a Kubernetes application
+                    that had its own etcd, and of which only Backups are left.
+                  properties:
+                    backup:
+                      description: Backup is the name of the Backup whose RestoreJob
+                        brings it back. It is not set if there is none.
+                      type: string
+                    deletedAt:
+                      description: DeletedAt is when its deletion began. It is not
+                        set if the controller has not seen the deletion.
+                      format: date-time
+                      type: string
+                    expiresAt:
+                      description: ExpiresAt is the time until which that Backup stays.
+                        It is not set if the Backup does not expire.
+                      format: date-time
+                      type: string
+                    takenAt:
+                      description: TakenAt is the moment for which that Backup stands.
+                      format: date-time
+                      type: string
+                    uid:
+                      description: UID is that of its TenantControlPlane. It tells
+                        applications of the same name apart.
+                      type: string
+                  type: object
+                type: array
               failedBackupJob:
                 description: |-
                   FailedBackupJob is the name of the last BackupJob that has failed since the newest Backup. It does not affect the
@@ -396,8 +428,8 @@ spec:
                 type: string
               health:
                 description: |-
-                  Health is Healthy, ScaledToZero, Starting, Restoring, Degraded, Unavailable, ControlPlaneDown, Missing or
-                  Unknown.
+                  Health is Healthy, ScaledToZero, Starting, Restoring, Degraded, Unavailable, ControlPlaneDown, Missing,
+                  Deleted or Unknown.
                 type: string
               isolation:
                 description: Isolation is set if several control planes share the
@@ -617,8 +649,8 @@ spec:
                 type: array
               protection:
                 description: |-
-                  Protection is Protected, NoBackup, NotRestorable, NoPlan, PlanNotReady, Overdue, MirrorBehind, ChangeLogBehind or
-                  Unknown.
+                  Protection is Protected, NoBackup, NotRestorable, NoPlan, PlanNotReady, Overdue, MirrorBehind, ChangeLogBehind,
+                  Retained or Unknown.
                 type: string
               readyMembers:
                 description: ReadyMembers is the number of members that are ready,

@@ -45,7 +45,7 @@ spec:
         description: |-
           KubernetesProtection reports the health and the backups of the Kubernetes application with the same name. It is in
           the application's namespace, and reveals nothing about other control planes on the same etcd. The controller
-          maintains it while the TenantControlPlane exists.
+          maintains it while the TenantControlPlane exists, and afterwards while the application's own etcd has Backups.
         properties:
           apiVersion:
             description: |-
@@ -219,10 +219,42 @@ spec:
                   ControllerNamespace is the namespace of the Lease cozy-etcd-protection, which shows whether the status is
                   current.
                 type: string
+              deletedApplications:
+                description: |-
+                  DeletedApplications lists the applications of this name that had their own etcd, are gone and have not returned,
+                  newest first.
+                items:
+                  description: DeletedApplication describes a Kubernetes application
+                    that had its own etcd, and of which only Backups are left.
+                  properties:
+                    backup:
+                      description: Backup is the name of the Backup whose RestoreJob
+                        brings it back. It is not set if there is none.
+                      type: string
+                    deletedAt:
+                      description: DeletedAt is when its deletion began. It is not
+                        set if the controller has not seen the deletion.
+                      format: date-time
+                      type: string
+                    expiresAt:
+                      description: ExpiresAt is the time until which that Backup stays.
+                        It is not set if the Backup does not expire.
+                      format: date-time
+                      type: string
+                    takenAt:
+                      description: TakenAt is the moment for which that Backup stands.
+                      format: date-time
+                      type: string
+                    uid:
+                      description: UID is that of its TenantControlPlane. It tells
+                        applications of the same name apart.
+                      type: string
+                  type: object
+                type: array
               health:
                 description: |-
                   Health is Healthy, ScaledToZero, Starting, Restoring, ControlPlaneDown or Unknown. It is Degraded or Unavailable
-                  if the application's etcd is in that state.
+                  if the application's etcd is in that state, and Deleted or Missing if the application is gone.
                 type: string
               newestBackup:
                 description: NewestBackup is the application's newest Backup that
@@ -247,8 +279,8 @@ spec:
                 type: string
               protection:
                 description: |-
-                  Protection is Protected, NoBackup, NotRestorable, NoPlan, PlanNotReady, Overdue, MirrorBehind, ChangeLogBehind or
-                  Unknown.
+                  Protection is Protected, NoBackup, NotRestorable, NoPlan, PlanNotReady, Overdue, MirrorBehind, ChangeLogBehind,
+                  Retained or Unknown.
                 type: string
             type: object
         type: object

@@ -38,7 +38,7 @@ const (
 )
 
 // Bad reports whether the state needs attention.
-func (h Health) Bad() bool { return h != Healthy && h != ScaledToZero }
+func (h Health) Bad() bool { return h != Healthy && h != ScaledToZero && h != Deleted }
 
 // Protection is the state of an etcd's backups.
 type Protection string
@@ -61,7 +61,7 @@ const (
 )
 
 // Bad reports whether the state needs attention.
-func (p Protection) Bad() bool { return p != Protected }
+func (p Protection) Bad() bool { return p != Protected && p != Retained }
 
 // Area groups problems.
 type Area string

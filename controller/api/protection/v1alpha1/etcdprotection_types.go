@@ -59,8 +59,8 @@ type EtcdProtectionStatus struct {
 // Assessment is the state of one etcd. It holds timestamps instead of ages, so that it does not change just because
 // time passes.
 type Assessment struct {
-	// Health is Healthy, ScaledToZero, Starting, Restoring, Degraded, Unavailable, ControlPlaneDown, Missing or
-	// Unknown.
+	// Health is Healthy, ScaledToZero, Starting, Restoring, Degraded, Unavailable, ControlPlaneDown, Missing,
+	// Deleted or Unknown.
 	Health Health `json:"health"`
 	// Replicas is the desired number of members.
 	Replicas int `json:"replicas"`
@@ -70,8 +70,8 @@ type Assessment struct {
 	ReadySince metav1.Time `json:"readySince,omitzero"`
 	// Version is the etcd version in the EtcdCluster's spec.
 	Version string `json:"version,omitempty"`
-	// Protection is Protected, NoBackup, NotRestorable, NoPlan, PlanNotReady, Overdue, MirrorBehind, ChangeLogBehind or
-	// Unknown.
+	// Protection is Protected, NoBackup, NotRestorable, NoPlan, PlanNotReady, Overdue, MirrorBehind, ChangeLogBehind,
+	// Retained or Unknown.
 	Protection Protection `json:"protection"`
 	// NewestBackup is the newest usable Backup of the running cluster's lineage.
 	NewestBackup *Backup `json:"newestBackup,omitempty"`
@@ -96,6 +96,9 @@ type Assessment struct {
 	Autoscaler *Autoscaler `json:"autoscaler,omitempty"`
 	// ChangeLog is set if a Plan enables the change log, or if a Backup remains to which an earlier log can be applied.
 	ChangeLog *ChangeLog `json:"changeLog,omitempty"`
+	// DeletedApplications is set for the own etcd of a Kubernetes application. It lists the applications of that name
+	// that are gone and have not returned, newest first.
+	DeletedApplications []DeletedApplication `json:"deletedApplications,omitempty"`
 	// Attention lists the problems that need attention. Problems of the members come first.
 	Attention []Problem `json:"attention,omitempty"`
 }

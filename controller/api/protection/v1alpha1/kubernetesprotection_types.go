@@ -11,7 +11,7 @@ const ProblemMigrating = "Migrating"
 
 // KubernetesProtection reports the health and the backups of the Kubernetes application with the same name. It is in
 // the application's namespace, and reveals nothing about other control planes on the same etcd. The controller
-// maintains it while the TenantControlPlane exists.
+// maintains it while the TenantControlPlane exists, and afterwards while the application's own etcd has Backups.
 // +kubebuilder:object:root=true
 // +kubebuilder:resource:shortName=k8sprot
 // +kubebuilder:printcolumn:name="Health",type=string,JSONPath=`.status.health`
@@ -53,10 +53,10 @@ type KubernetesProtectionStatus struct {
 // ApplicationAssessment is the state of one Kubernetes application. It does not change just because time passes.
 type ApplicationAssessment struct {
 	// Health is Healthy, ScaledToZero, Starting, Restoring, ControlPlaneDown or Unknown. It is Degraded or Unavailable
-	// if the application's etcd is in that state.
+	// if the application's etcd is in that state, and Deleted or Missing if the application is gone.
 	Health Health `json:"health"`
-	// Protection is Protected, NoBackup, NotRestorable, NoPlan, PlanNotReady, Overdue, MirrorBehind, ChangeLogBehind or
-	// Unknown.
+	// Protection is Protected, NoBackup, NotRestorable, NoPlan, PlanNotReady, Overdue, MirrorBehind, ChangeLogBehind,
+	// Retained or Unknown.
 	Protection Protection `json:"protection"`
 	// NewestBackup is the application's newest Backup that can be restored.
 	NewestBackup *ApplicationBackup `json:"newestBackup,omitempty"`
@@ -65,6 +65,9 @@ type ApplicationAssessment struct {
 	// ChangeLog has the state of the etcd's change log, and the windows in which this application can be restored. Its
 	// fields plan and message are always empty. It is not set if the application may not use the etcd's Backups.
 	ChangeLog *ChangeLog `json:"changeLog,omitempty"`
+	// DeletedApplications lists the applications of this name that had their own etcd, are gone and have not returned,
+	// newest first.
+	DeletedApplications []DeletedApplication `json:"deletedApplications,omitempty"`
 	// Attention lists the problems that need attention. Problems with the application's health come first.
 	Attention []Problem `json:"attention,omitempty"`
 }

@@ -62,6 +62,10 @@ func (h *history) addBackup(backup *backupsv1alpha1.Backup) {
 	if !backupstrategy.KindOf(backup).OfWholeEtcd() || !deletionmark.IsUsable(backup) {
 		return
 	}
+	// A later application of the same name is another cluster, whose first Backup may well be smaller.
+	if deleted, _ := backupsv1alpha1.DeletedOf(backup); !deleted.At.IsZero() {
+		return
+	}
 
 	completed := backup.Spec.TakenAt.Time
 	if ready := meta.FindStatusCondition(backup.Status.Conditions, backupsv1alpha1.ConditionReady); ready != nil {

@@ -107,6 +107,16 @@ func TestSizesAreThoseOfTheTwoNewestUsableBackups(t *testing.T) {
 	require.False(t, metrics.PreviousBackupSize.DeleteLabelValues(t.Name(), "etcd"), "after an uninstall")
 }
 
+func TestTheFirstBackupOfALaterApplicationIsNotComparedWithThoseOfADeletedOne(t *testing.T) {
+	s := newSizes(t)
+	deleted := s.store("deleted", 10, 100, backupsv1alpha1.BackupReady)
+	deleted.Annotations = map[string]string{backupsv1alpha1.AnnotationDeletedAt: "2026-01-01T00:00:00Z"}
+	require.NoError(t, s.tracker.Update(t.Context(), deleted))
+	s.store("first", 20, 1, backupsv1alpha1.BackupReady)
+	s.load()
+	s.expect(0, 1, "after a restart")
+}
+
 func TestAFailingNamespaceDoesNotAffectTheOthers(t *testing.T) {
 	s := newSizes(t)
 	s.store("only", 10, 100, backupsv1alpha1.BackupReady)

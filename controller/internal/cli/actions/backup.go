@@ -68,6 +68,9 @@ func (s *session) backup(ctx context.Context, selected command.Target, class str
 	if err != nil {
 		return err
 	}
+	if err := s.requireApplicationExists(ctx, target, "a backup"); err != nil {
+		return err
+	}
 	if repair := s.repairOfOwnEtcd(ctx, target); repair != "" {
 		s.Notef("%s %s\n\n", terminal.Yellow("Warning:"), terminal.Lines(repair))
 	}

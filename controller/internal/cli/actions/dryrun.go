@@ -67,6 +67,12 @@ func (r *restoration) dryRunResult(ctx context.Context, job *backupsv1alpha1.Res
 		return nil, command.Errorf(command.ExitUsage, "%s", state.Message)
 	}
 
+	if plansRecreation(job) {
+		r.recreates, r.plannedRecreation = true, job
+		r.say("\n%s\n", terminal.Lines(state.Message))
+		return nil, nil
+	}
+
 	findings, reportText, readErr := report.Read(ctx, r.client, job)
 	if r.offersPause(state.Reason) {
 		r.Notef("\n%s %s\nChecking that now.\n\n",

@@ -13,6 +13,7 @@ import (
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 )
 
 // This file has what backups and restores of a Kubernetes application need to know about its own etcd.
@@ -28,7 +29,7 @@ var outages = []protectionv1alpha1.Health{
 // writes into the running etcd.
 func (s *session) requireOwnEtcdServes(ctx context.Context, target command.Target) error {
 	if repair := s.repairOfOwnEtcd(ctx, target); repair != "" {
-		return command.Errorf(command.ExitFailed, "nothing was changed. %s", repair)
+		return command.Errorf(command.ExitFailed, "nothing was changed. %s", terminal.Lines(repair))
 	}
 	return nil
 }
@@ -40,7 +41,8 @@ func (s *session) repairOfOwnEtcd(ctx context.Context, target command.Target) st
 	if name == "" {
 		return ""
 	}
-	etcds, _ := fleet.Source{Reader: s.client, Now: s.Now(), Hints: s.hints}.Stored(ctx, s.namespace)
+	source := fleet.Source{Reader: s.client, Now: s.Now(), Hints: s.hints}
+	etcds, _ := source.Stored(ctx, s.namespace)
 	i := slices.IndexFunc(etcds, func(e *fleet.Etcd) bool { return e.Name == name })
 	if i < 0 {
 		return ""
@@ -52,6 +54,10 @@ func (s *session) repairOfOwnEtcd(ctx context.Context, target command.Target) st
 
 	lines := []string{"The etcd of Kubernetes application " + s.namespace + "/" + target.Kubernetes +
 		" is down. Repair " + name + " first:"}
+	application, _ := source.Application(ctx, client.ObjectKey{Namespace: s.namespace, Name: target.Kubernetes})
+	if application.Health == protectionv1alpha1.Missing {
+		lines = nil // The application is gone too, as the etcd's problem says.
+	}
 	for _, problem := range etcd.Attention {
 		if problem.Area == protectionv1alpha1.AreaService {
 			lines = append(lines, "- "+etcd.Describe(problem))

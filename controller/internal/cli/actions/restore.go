@@ -44,6 +44,10 @@ type restoration struct {
 	details bool
 	// undeleteArgs repeat the command undelete. They are nil for the command restore.
 	undeleteArgs []string
+	// recreates means that the Backup is of a deleted Kubernetes application, and no other has taken its place.
+	recreates bool
+	// plannedRecreation is the dry run of such a restore, which has no report. It is nil until that has passed.
+	plannedRecreation *backupsv1alpha1.RestoreJob
 }
 
 const restoreHelp = `Restore an etcd, one of its control planes, or a part of one, from a Backup. Everything written there later is lost.
@@ -56,12 +60,15 @@ With --to or --to-revision, the change log is applied to the Backup, and the com
 Write a time like ` + moment.Examples + `.
 It needs a zone, which may be "local". "latest" is the end of the log.
 
+A Backup of a deleted Kubernetes application with its own etcd recreates that application. For it, "latest" is the moment at which
+its deletion began. If a later application of that name has not received those data, --to latest needs a Backup of one of them.
+
 The command checks the restore, prints what it changes, and asks you to type the cluster's name. Then it creates the
 RestoreJob and follows it. Ctrl-C only detaches. The exit code is 3 if the target is unreachable, or the checks or the
 restore fail.
 
 With --yes, a live restore starts without a dry run, and prints its own report. If its checks refuse it, the command deletes
-the RestoreJob. An undelete, --to latest and --wait=false keep the dry run.
+the RestoreJob. An undelete, --to latest, --wait=false and the Backup of a deleted application keep the dry run.
 
 ` + detailsHelp + `
 
@@ -81,7 +88,8 @@ func restoreCommand(env *command.Env) *cobra.Command {
   kubectl cozy-etcd restore before-upgrade -n tenant-a --control-plane tenant-a/kubernetes-prod
   kubectl cozy-etcd restore before-upgrade -n tenant-a --yes --keep-old-volumes 72h
   kubectl cozy-etcd restore -n tenant-a --control-plane prod --only-namespace shop --to 2026-12-24T14:02:00Z
-  kubectl cozy-etcd restore -n tenant-a --to latest`,
+  kubectl cozy-etcd restore -n tenant-a --to latest
+  kubectl cozy-etcd restore -n tenant-a --kubernetes prod --to latest`,
 		ValidArgsFunction: command.FirstArg(env.CompleteNames(kinds.Backup.NewList())),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := r.parseOptions(cmd, env.Now()); err != nil {
@@ -189,7 +197,7 @@ func (r *restoration) run(ctx context.Context, backup kinds.Ref) (err error) {
 	if err := check.RestoreDriver(ctx, r.client, r.backup, r.Now()); err != nil {
 		return err
 	}
-	if err := r.requireOwnEtcdServes(ctx, command.TargetOf(r.backup.Spec.ApplicationRef)); err != nil {
+	if err := r.checkApplication(ctx); err != nil {
 		return err
 	}
 	r.implyControlPlaneOfFile()
@@ -218,6 +226,9 @@ func (r *restoration) printDryRun(ctx context.Context) error {
 	}
 	if dryRunErr != nil {
 		return dryRunErr
+	}
+	if r.plannedRecreation != nil {
+		return r.printObject(r.plannedRecreation)
 	}
 	r.printSuggestionsBeforeUndelete(findings)
 	return nil
@@ -255,9 +266,12 @@ func (r *restoration) confirmAndStart(ctx context.Context) error {
 		return err
 	}
 
-	if r.brief {
+	switch {
+	case r.recreates:
+		r.printRecreation()
+	case r.brief:
 		r.printSummary(findings)
-	} else {
+	default:
 		r.printConsequences(findings)
 	}
 	// The suggestions come now if the user can still decline, or if the command will not be there when the job ends.

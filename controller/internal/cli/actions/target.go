@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy/changelog"
+	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/lineage"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/bases"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
@@ -116,16 +117,15 @@ func (r *restoration) chooseBackup(ctx context.Context) error {
 	return nil
 }
 
-// chooseReference selects the newest Backup of a Kubernetes application. Any of its Backups would identify the control
-// plane, and the controller finds the base for the target.
+// chooseReference selects the newest Backup of a Kubernetes application, or of the deleted one that the target means.
+// Any of its Backups would identify the control plane, and the controller finds the base for the target.
 func (r *restoration) chooseReference(ctx context.Context, application command.Target) error {
-	references, err := application.References(ctx, r.client, r.namespace)
+	clusters, err := r.readNamesakes(ctx, application)
 	if err != nil {
 		return err
 	}
-	if len(references) > 0 {
-		r.backup = references[0]
-		return nil
+	if r.backup, err = r.chooseAmong(clusters); r.backup != nil || err != nil {
+		return err
 	}
 
 	// A broken etcd can take no Backup.
@@ -175,6 +175,8 @@ func (r *restoration) printTarget() {
 // describeTarget describes the target, which must not be zero.
 func (r *restoration) describeTarget() string {
 	switch {
+	case r.target.Latest && r.delegated() && isOfDeletedApplication(r.backup):
+		return "the last moment before its deletion"
 	case r.target.Latest:
 		return "the end of the change log"
 	case r.target.Revision > 0:
@@ -222,7 +224,8 @@ func (r *restoration) pinTarget(ctx context.Context, findings *report.Report) er
 func (r *restoration) describeRestoredMoment(findings *report.Report) string {
 	if r.target.IsZero() {
 		taken := r.backup.Spec.TakenAt.Time
-		if findings != nil && r.delegated() {
+		// The last Backup of a deleted application stands for a later moment than the snapshot that it starts from.
+		if findings != nil && r.delegated() && backupsv1alpha1.RecoveryTimeOf(r.backup) == "" {
 			taken = findings.Snapshot.TakenAt.Time
 		}
 		return r.describeTime(taken)

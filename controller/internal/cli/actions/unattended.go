@@ -20,7 +20,8 @@ import (
 // a target that no dry run has to pin, and a command that is there to print the report or the refusal.
 func (r *restoration) replacesDryRun(job *backupsv1alpha1.RestoreJob) bool {
 	unattended := r.yes && r.wait && !r.skipDryRun
-	if !unattended || r.targetCanMove() {
+	// A job that has recreated an application may fail without a report, although it has changed something.
+	if !unattended || r.targetCanMove() || isOfDeletedApplication(r.backup) && r.delegated() {
 		return false
 	}
 	// The default method of the BackupClass may be unreadable, so only the job's options count.

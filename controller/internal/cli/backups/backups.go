@@ -12,6 +12,7 @@ import (
 
 	"github.com/cozy-etcd/cozy-etcd/backupstrategy"
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/assessment"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
@@ -34,6 +35,8 @@ type listing struct {
 	hints   hint.Scope
 	now     time.Time
 	omitted command.Omissions
+	// instances are the Kubernetes applications of the listed Backups.
+	instances assessment.Instances
 }
 
 // Command returns the command "backups".
@@ -47,6 +50,7 @@ func Command(env *command.Env) *cobra.Command {
 			"TYPE is Scheduled, Manual, Base (an extra run that starts a change log), Imported or Safety. " +
 			"A safety snapshot has\nthe state from before the RestoreJob that it names, " +
 			"including the damage that the restore undid.\n" +
+			"The type Last marks the Backup that stands for the moment at which a Kubernetes application's deletion began.\n" +
 			"The type Cozystack marks the Backups of Cozystack's own Kubernetes strategy. " +
 			"They come last, and are never verified, expired or restored.\n" +
 			"The column CHANGE LOG marks the bases, from which a restore to a time starts.\n" +
@@ -116,12 +120,14 @@ func (l *listing) readItems(ctx context.Context, c client.Reader) ([]item, error
 	// The Backups of an etcd are collected first and become items later, because the retention of each depends on the
 	// others. The Backup of a Kubernetes application becomes an item at once.
 	items := []item{}
+	l.instances = assessment.Instances{}
 	backupsByEtcd := map[client.ObjectKey][]backupsv1alpha1.Backup{}
 	err := command.Each(ctx, c, &backupsv1alpha1.BackupList{}, func(b *backupsv1alpha1.Backup) {
 		application := b.Spec.ApplicationRef
 		if !l.target.Matches(application) {
 			return
 		}
+		l.instances.Add(b)
 		switch {
 		case backupstrategy.KindOf(b).IsReference():
 			items = append(items, newKubernetesItem(b))
@@ -157,12 +163,13 @@ func (l *listing) print(items []item) error {
 	switch {
 	case l.output.names:
 		for _, i := range items {
-			l.Printf("%s/%s\n", resource, i.Name)
+			l.Printf("%s/%s\n", command.BackupResource, i.Name)
 		}
 	case l.output.Output != "":
 		return l.PrintAs(l.output.Output, map[string]any{"items": items})
 	default:
 		printTable(l.Terminal, items, l.hints.Namespace, l.now)
+		l.printDeleted()
 	}
 	return nil
 }

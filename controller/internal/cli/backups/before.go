@@ -102,17 +102,15 @@ func (l *listing) printOlder(ctx context.Context, c client.Reader, boundary *bac
 	}
 
 	printTable(l.Terminal, slices.Concat(older, references), boundary.Namespace, l.now)
-	args := []string{"annotate", resource}
+	var names []string
 	for _, i := range older {
-		args = append(args, i.Name)
+		names = append(names, i.Name)
 	}
-	// Retention takes its own mark back if the successor is deleted, so the command makes each mark the user's.
-	args = append(args, "--overwrite", backupsv1alpha1.AnnotationRemove+"=true", backupsv1alpha1.AnnotationRemoveBy+"-")
 	l.Printf("\n")
 	hint.Step{
 		Text: "To delete them all with their snapshots, whatever keeps them. " +
 			"No control plane of this etcd can then return to those times:",
-		Command: l.hints.Kubectl(args...),
+		Command: command.RemoveBackups(names, l.hints),
 	}.Print(l.Printf, "")
 	return nil
 }

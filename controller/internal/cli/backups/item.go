@@ -35,7 +35,7 @@ type item struct {
 	SizeBytes    int64     `json:"sizeBytes"`
 	Verification string    `json:"verification"`
 	HalfRestored bool      `json:"halfRestored,omitempty"`
-	// Type says how the Backup came about: Scheduled, Manual, Base, Imported, Safety or Cozystack.
+	// Type says how the Backup came about: Scheduled, Manual, Base, Imported, Safety, Last or Cozystack.
 	Type string `json:"type"`
 	// SafetyFor names the RestoreJob that took a safety snapshot.
 	SafetyFor string `json:"safetyFor,omitempty"`
@@ -46,6 +46,8 @@ type item struct {
 	// Kubernetes is set in place of Etcd for the Backup of a Kubernetes application. Such a Backup has neither a size
 	// nor a lineage.
 	Kubernetes string `json:"kubernetes,omitempty"`
+	// ApplicationDeleted means that the Backup has the data of a Kubernetes application that no longer exists.
+	ApplicationDeleted bool `json:"applicationDeleted,omitempty"`
 	// Mirror is the state of the Backup's off-site copy. It is empty unless a BackupMirror selects the Backup.
 	Mirror string `json:"mirror,omitempty"`
 	// Base is nil unless the Backup is a base (see package changelog).
@@ -78,7 +80,7 @@ func newKubernetesItem(b *backupsv1alpha1.Backup) item {
 	if b.Labels[backupsv1alpha1.LabelAutomatic] == "true" {
 		kept = "until newer automatic Backups replace it"
 	}
-	return item{
+	result := item{
 		Namespace:    b.Namespace,
 		Name:         b.Name,
 		Type:         typeOf(b),
@@ -88,6 +90,8 @@ func newKubernetesItem(b *backupsv1alpha1.Backup) item {
 		Verification: b.Labels[backupsv1alpha1.LabelSourceVerification],
 		Retention:    &retentionpolicy.Verdict{Reason: kept},
 	}
+	result.addDeletion(b)
+	return result
 }
 
 // newCozystackItem describes a Backup of Cozystack's own strategy for Kubernetes applications.
@@ -151,6 +155,7 @@ func newEtcdItem(
 		}
 		result.Retention = &verdict
 	}
+	result.addDeletion(b)
 	return result
 }
 

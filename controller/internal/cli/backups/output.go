@@ -9,9 +9,6 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 )
 
-// resource names Backups for kubectl. It has the group, because Velero and others also have a kind Backup.
-const resource = "backups.backups.cozystack.io"
-
 // output is the value of -o, which here also accepts "name".
 type output struct {
 	command.Output

@@ -10,6 +10,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
 )
@@ -24,8 +25,8 @@ var errUnused = errors.New("the feature is not used")
 type checker struct {
 	client.Client
 	now time.Time
-	// etcds returns the assessed etcds. It reads them only once.
-	etcds func() ([]*fleet.Etcd, error)
+	// allEtcds returns the assessed etcds. It reads them only once.
+	allEtcds func() ([]*fleet.Etcd, error)
 	// omitted lists what the assessments leave out because the user lacks RBAC permissions.
 	omitted *command.Omissions
 	// controller returns the controller's Deployment, or nil. It reads the Deployment only once.
@@ -54,10 +55,16 @@ func newChecker(ctx context.Context, c client.Client, source fleet.Source, names
 	return &checker{
 		Client:     c,
 		now:        source.Now,
-		etcds:      sync.OnceValues(loadEtcds),
+		allEtcds:   sync.OnceValues(loadEtcds),
 		omitted:    omitted,
 		controller: sync.OnceValues(findController),
 	}
+}
+
+// etcds returns the etcds to check. Those that were deleted with their Kubernetes application need nothing.
+func (c *checker) etcds() ([]*fleet.Etcd, error) {
+	all, err := c.allEtcds()
+	return slices.DeleteFunc(slices.Clone(all), func(e *fleet.Etcd) bool { return e.Health == protectionv1alpha1.Deleted }), err
 }
 
 // requireController returns the controller's Deployment. If there is none, it returns an error that skips the check.
@@ -94,6 +101,7 @@ func (c *checker) run(ctx context.Context) []result {
 		{name: "Autoscalers", run: c.checkAutoscalers},
 		{name: "Mirrors", run: c.checkMirrors},
 		{name: "ChangeLogs", run: c.checkChangeLogs},
+		{name: "Deleted", run: c.checkDeletedApplications},
 	}
 
 	var results []result

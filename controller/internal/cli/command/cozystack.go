@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -30,10 +31,11 @@ func RefuseCozystackBackup(b *backupsv1alpha1.Backup, hints hint.Scope) error {
 		b.Name, b.Spec.ApplicationRef.Name, text.ShellQuote(job), hints.In(b.Namespace).Kubectl("create", "-f", "-"))
 }
 
-// RefuseCozystackBackupNamed is like RefuseCozystackBackup, for an argument that may be the name of a Backup.
-func RefuseCozystackBackupNamed(ctx context.Context, r client.Reader, name string, hints hint.Scope) error {
+// RefuseApplicationsBackupNamed is like RefuseCozystackBackup and RefuseReference, for an argument that may be the name
+// of a Backup.
+func RefuseApplicationsBackupNamed(ctx context.Context, r client.Reader, name string, hints hint.Scope) error {
 	if backup := backupIfReadable(ctx, r, hints.Namespace, name); backup != nil {
-		return RefuseCozystackBackup(backup, hints)
+		return cmp.Or(RefuseCozystackBackup(backup, hints), RefuseReference(backup, hints))
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/util/validation"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	backupsv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/backups/v1alpha1"
@@ -40,6 +41,23 @@ func OwnEtcdOf(ctx context.Context, r client.Reader, namespace, application stri
 	switch {
 	case err == nil:
 		return etcd, nil
+	case isUnreadable(err):
+		return ownEtcdOfBackups(ctx, r, namespace, application)
+	}
+	return "", err
+}
+
+// ownEtcdOfBackups is like OwnEtcdOf, from the application's Backups. They outlive it, and need no running controller.
+func ownEtcdOfBackups(ctx context.Context, r client.Reader, namespace, application string) (string, error) {
+	if len(validation.IsValidLabelValue(application)) > 0 {
+		return "", nil
+	}
+	references := &backupsv1alpha1.BackupList{}
+	ofApplication := client.MatchingLabels{backupsv1alpha1.LabelKubernetes: application}
+	err := r.List(ctx, references, client.InNamespace(namespace), ofApplication, client.Limit(1))
+	switch {
+	case len(references.Items) > 0:
+		return cozystack.OwnEtcdName(application), nil
 	case isUnreadable(err):
 		return "", nil
 	}

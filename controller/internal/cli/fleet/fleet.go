@@ -18,6 +18,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/inventory"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/platform/cozystack"
 )
 
 // Etcd is the assessment of an etcd, together with what is needed to suggest commands for it.
@@ -37,10 +38,18 @@ func New(namespace, name string) *Etcd {
 }
 
 // Command returns a command of the plugin for this etcd's Kubernetes cluster and namespace.
-func (e *Etcd) Command(args ...string) string { return e.hints.In(e.Namespace).Plugin(args...) }
+func (e *Etcd) Command(args ...string) string { return e.Hints().Plugin(args...) }
 
 // CommandOn is like Command, for the commands that select an etcd. It names this etcd if the namespace has others.
 func (e *Etcd) CommandOn(args ...string) string { return e.Command(e.Select(args...)...) }
+
+// Hints returns the scope of the commands that are suggested for this etcd.
+func (e *Etcd) Hints() hint.Scope { return e.hints.In(e.Namespace) }
+
+// BringBack describes one of the etcd's DeletedApplications, with the command that brings it back.
+func (e *Etcd) BringBack(deleted protectionv1alpha1.DeletedApplication) hint.Step {
+	return command.BringBack(cozystack.ApplicationOfEtcdName(e.Name), deleted, e.Hints())
+}
 
 // Describe returns the message of a problem, followed by the command that explains or fixes the problem.
 func (e *Etcd) Describe(problem protectionv1alpha1.Problem) string {

@@ -123,6 +123,7 @@ func (s Source) evidenceFrom(stored storedProtections, err error) func(client.Ob
 		if protection := byEtcd[etcd]; protection != nil {
 			evidence.Stored = protection.Status.Check
 			evidence.CertificateProblems = protection.Status.Certificates.Problems
+			evidence.DeletedApplications = protection.Status.DeletedApplications
 			evidence.MirrorReadOnly = assessment.HasReadOnlyMirror(protection.Status.Assessment)
 		}
 		return evidence

@@ -84,7 +84,7 @@ func (s *session) parseInputs(
 		s.repeatedArgs = append(s.repeatedArgs, "--at="+in.String())
 	}
 
-	if err := s.refuseCozystackBase(ctx, args); err != nil {
+	if err := s.refuseApplicationsBase(ctx, args); err != nil {
 		return nil, nil, err
 	}
 	s.log, err = s.sourceOptions.OpenLog(ctx, s.env, s.controlPlane)
@@ -94,11 +94,11 @@ func (s *session) parseInputs(
 	return s.completeMoments(moments, args, count)
 }
 
-// refuseCozystackBase returns an error if the first argument names a Backup of Cozystack's Kubernetes strategy.
-func (s *session) refuseCozystackBase(ctx context.Context, args []string) error {
+// refuseApplicationsBase returns an error if the first argument names a Backup of a Kubernetes application.
+func (s *session) refuseApplicationsBase(ctx context.Context, args []string) error {
 	// OpenLog reports a failure to connect.
 	if c, namespace, err := s.env.Connect(); err == nil && len(args) > 0 {
-		return command.RefuseCozystackBackupNamed(ctx, c, source.BackupName(args[0]), hint.NewScope(s.env.Flags, namespace))
+		return command.RefuseApplicationsBackupNamed(ctx, c, source.BackupName(args[0]), hint.NewScope(s.env.Flags, namespace))
 	}
 	return nil
 }

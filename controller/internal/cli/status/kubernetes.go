@@ -15,6 +15,7 @@ import (
 	protectionv1alpha1 "github.com/cozy-etcd/cozy-etcd/controller/api/protection/v1alpha1"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/kinds"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/terminal"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/runtime/text"
@@ -31,6 +32,9 @@ type application struct {
 	ChangeLog    *protectionv1alpha1.ChangeLog `json:"changeLog,omitempty"`
 	Plans        map[string][]metav1.Condition `json:"plans"`
 	Attention    []protectionv1alpha1.Problem  `json:"attention,omitempty"`
+	// DeletedApplications are the applications of this name that are gone, and Deleted describes them, with commands.
+	DeletedApplications []protectionv1alpha1.DeletedApplication `json:"deletedApplications,omitempty"`
+	Deleted             []hint.Step                             `json:"deleted,omitempty"`
 	// Etcd is nil unless the application has an etcd of its own.
 	Etcd *ownEtcd `json:"etcd,omitempty"`
 	// CozystackBackup is the newest Backup of Cozystack's own strategy, or nil. It does not count for the protection.
@@ -40,6 +44,8 @@ type application struct {
 
 	// newest describes the Backup that NewestBackup names, or is nil.
 	newest *protectionv1alpha1.ApplicationBackup
+	// gone means that only Backups are left of the application.
+	gone bool
 }
 
 // runKubernetes prints the status of a Kubernetes application.
@@ -141,6 +147,10 @@ func newestReference(
 	if err != nil {
 		return nil, err
 	}
+	references = slices.DeleteFunc(references, func(reference *backupsv1alpha1.Backup) bool {
+		_, isDeleted := backupsv1alpha1.DeletedOf(reference)
+		return isDeleted
+	})
 	if len(references) == 0 {
 		return nil, nil
 	}
@@ -180,6 +190,7 @@ func (a *application) print(t *terminal.Terminal, now time.Time) {
 	a.printSummary(t, now)
 	printWindows(t, a.ChangeLog, now)
 	a.printPlans(t)
+	printDeleted(t, a.Deleted)
 	terminal.PrintProblems(t.Printf, a.Problems)
 }
 
@@ -194,18 +205,20 @@ func (a *application) printSummary(t *terminal.Terminal, now time.Time) {
 	table.Row("Kubernetes:", terminal.Bold(a.Namespace+"/"+a.Kubernetes))
 	table.Row("Health:", coloredHealth(a.Health))
 	table.Row("Protection:", coloredProtection(a.Protection))
-	table.Row("Newest Backup:", newest)
+	if !a.gone {
+		table.Row("Newest Backup:", newest)
+	}
 	if backup := a.CozystackBackup; backup != nil {
 		table.Row("Cozystack's Backup:", fmt.Sprintf("%s, %s ago", backup.Name, terminal.Age(now, backup.TakenAt.Time)))
 	}
-	if a.ChangeLog != nil {
+	if a.ChangeLog != nil && !a.gone {
 		table.Row("Change log:", formatChangeLog(a.ChangeLog, now))
 	}
 	if !a.NextRun.IsZero() {
 		remaining := terminal.Duration(a.NextRun.Sub(now))
 		table.Row("Next run:", fmt.Sprintf("in %s (%s)", remaining, text.Time(a.NextRun.Time)))
 	}
-	if a.Etcd != nil {
+	if a.Etcd != nil && !a.gone {
 		table.Row("Own etcd:", fmt.Sprintf("%s, %s. See: %s", a.Etcd.Name, a.Etcd.Health, a.Etcd.statusCommand))
 	}
 	table.Print()

@@ -53,6 +53,10 @@ func printAll(t *terminal.Terminal, etcds []*fleet.Etcd, now time.Time) {
 	table.KeepColumnIf("MIRROR LAG", anyMirror)
 	table.Print()
 
+	deleted := deletedOfAll(etcds)
+	printDeleted(t, firstRows(deleted))
+	printOmittedRows(t, len(deleted))
+
 	terminal.PrintProblems(t.Printf, firstRows(problems))
 	if len(problems) > maxRows {
 		t.Printf("… %s\n", text.More(len(problems)-maxRows))

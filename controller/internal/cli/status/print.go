@@ -34,6 +34,7 @@ func (r *report) print(t *terminal.Terminal, now time.Time) {
 	printOperations(t, "OPERATION", r.Operations, now)
 	printOperations(t, "PENDING APPROVAL", r.PendingApprovals, now)
 	r.printApprovalCommand(t)
+	printDeleted(t, r.Deleted)
 	if onlyRollingUpdate := r.RollingUpdate != nil && len(r.Problems) == 1; onlyRollingUpdate {
 		t.Printf("\n%s\n", r.Problems[0])
 		return
@@ -54,7 +55,7 @@ func (r *report) printSummary(t *terminal.Terminal, now time.Time) {
 	}
 
 	table.Row("Protection:", coloredProtection(r.Protection))
-	if !r.ProtectionHidden() {
+	if !r.ProtectionHidden() && r.Health != protectionv1alpha1.Deleted {
 		table.Row("Recovery point:", r.formatRecoveryPoint(now))
 		if !ptr.Equal(r.NewestBackup, r.LastGoodBackup) {
 			table.Row("Newest Backup:", formatBackup(r.NewestBackup, now))
@@ -80,7 +81,7 @@ func coloredHealth(health protectionv1alpha1.Health) any {
 	switch health {
 	case protectionv1alpha1.Healthy:
 		return terminal.Green(string(health))
-	case protectionv1alpha1.Degraded, protectionv1alpha1.Starting, protectionv1alpha1.Restoring:
+	case protectionv1alpha1.Degraded, protectionv1alpha1.Starting, protectionv1alpha1.Restoring, protectionv1alpha1.Deleted:
 		return terminal.Yellow(string(health))
 	}
 	if health.Bad() {
@@ -90,6 +91,9 @@ func coloredHealth(health protectionv1alpha1.Health) any {
 }
 
 func coloredProtection(protection protectionv1alpha1.Protection) terminal.Colored {
+	if protection == protectionv1alpha1.Retained {
+		return terminal.Yellow(string(protection))
+	}
 	if protection.Bad() {
 		return terminal.Red(string(protection))
 	}

@@ -12,6 +12,11 @@ import (
 // nearQuotaPercent is the percentage of the quota at which a database needs attention.
 const nearQuotaPercent = 80
 
+// withoutMembers are the values of the health with which members are expected to be down.
+var withoutMembers = []protectionv1alpha1.Health{
+	protectionv1alpha1.Restoring, protectionv1alpha1.ScaledToZero, protectionv1alpha1.Deleted,
+}
+
 // listProblems fills r.Problems with the assessment's problems, and with those that only the report's details show.
 func (r *report) listProblems() {
 	r.explainAlarms()
@@ -22,7 +27,7 @@ func (r *report) listProblems() {
 		}
 	}
 
-	membersShouldRun := r.Health != protectionv1alpha1.Restoring && r.Health != protectionv1alpha1.ScaledToZero
+	membersShouldRun := !slices.Contains(withoutMembers, r.Health)
 	for _, m := range r.Members {
 		switch {
 		case r.RollingUpdate != nil && m.Name == r.RollingUpdate.Status.Restarting:

@@ -22,6 +22,7 @@ import (
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/backup/snapshotinfo"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/command"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/fleet"
+	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/hint"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/cli/moves"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/pods"
 	"github.com/cozy-etcd/cozy-etcd/controller/internal/domain/remedies"
@@ -45,6 +46,8 @@ type report struct {
 	DataBytes *int64 `json:"dataBytes,omitempty"`
 	// Problems says what needs attention, and what to do.
 	Problems []string `json:"problems,omitempty"`
+	// Deleted describes the deleted Kubernetes applications of an own etcd, with commands.
+	Deleted []hint.Step `json:"deleted,omitempty"`
 	// Errors says what could not be read because of an error.
 	Errors []string `json:"errors,omitempty"`
 	// Omitted says what could not be read for lack of RBAC permissions.
@@ -186,6 +189,7 @@ func (c *collector) readReport(
 	c.readKeyCounts(ctx, r)
 	c.readLeftovers(ctx, r)
 	c.readSizes(ctx, r)
+	r.Deleted = c.readDeleted(ctx, r.Etcd)
 
 	r.listProblems()
 	r.Errors = c.errors

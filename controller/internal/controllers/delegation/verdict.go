@@ -59,11 +59,10 @@ func (c *Controllers) reconcileApplication(ctx context.Context, req reconcile.Re
 	served := facts.Refusal == nil
 
 	// Even after a refusal, app has whatever was found. A missing control plane is an empty object, not nil.
-	controlPlaneGone := app.controlPlane.UID == "" || !app.controlPlane.DeletionTimestamp.IsZero()
-	if controlPlaneGone {
+	if app.isGone() {
 		var none dependencies
 		c.tracker.setDependencies(key, none)
-		err := c.deleteVerdict(ctx, key)
+		err := c.storeVerdictOfGone(ctx, app)
 		verdictStored = err == nil
 		return reconcile.Result{}, err
 	}
@@ -173,6 +172,11 @@ func (c *Controllers) storeVerdict(
 		}
 		facts.Restoring = restoring
 	}
+	if !facts.Restoring && restore.AwaitsData {
+		if facts.Restoring, err = c.isRebuilding(ctx, app); err != nil {
+			return time.Time{}, err
+		}
+	}
 
 	assessed, expires := facts.Assess()
 	return expires, c.writeVerdict(ctx, app, assessed)
@@ -245,7 +249,10 @@ func (c *Controllers) writeVerdict(
 	}
 
 	before := protection.DeepCopy()
-	protection.OwnerReferences = reference.OwnedBy(app.Name, app.controlPlane.UID)
+	protection.OwnerReferences = nil
+	if !app.isGone() {
+		protection.OwnerReferences = reference.OwnedBy(app.Name, app.controlPlane.UID)
+	}
 	protection.Status.ApplicationAssessment = assessed
 	protection.Status.ControllerNamespace = c.Namespace
 	ready := assessment.ReadyCondition(assessed.Protection, assessed.Attention)

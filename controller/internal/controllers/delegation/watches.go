@@ -43,6 +43,7 @@ func (c *Controllers) watchApplications(b *builder.Builder) *builder.Builder {
 	b.WatchesMetadata(apis.Metadata(namespaceKind), c.onChange(c.applicationsInNamespace))
 	if c.Verdicts {
 		b.Watches(&protectionv1alpha1.EtcdProtection{}, c.onChange(c.applicationsWithEtcdInNamespace))
+		b.Watches(&protectionv1alpha1.EtcdProtection{}, c.onEachEvent(applicationOfOwnEtcd))
 		b.Watches(&protectionv1alpha1.KubernetesProtection{}, c.onEachEvent(applicationOfProtection))
 	}
 	return b

@@ -136,6 +136,7 @@ func limitAssessment(a protectionv1alpha1.Assessment) protectionv1alpha1.Assessm
 	a.Operations = limitItems(a.Operations)
 	a.PendingApprovals = limitItems(a.PendingApprovals)
 	a.Attention = limitItems(a.Attention)
+	a.DeletedApplications = limitItems(a.DeletedApplications)
 	limited := *a.DeepCopy()
 
 	truncateMessages(limited.Operations)

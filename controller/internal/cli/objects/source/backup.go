@@ -70,11 +70,8 @@ func ReadBackup(ctx context.Context, c client.Reader, hints hint.Scope, name str
 	if err := command.RefuseCozystackBackup(backup, hints); err != nil {
 		return nil, err
 	}
-	if backupstrategy.KindOf(backup).IsReference() {
-		return nil, command.Errorf(command.ExitUsage,
-			"Backup %q is of a Kubernetes application, and has no snapshot of its own. "+
-				"Use undelete or restore, with --dry-run to see what would return. "+
-				"Only the etcd's administrator can read its snapshots", name)
+	if err := command.RefuseReference(backup, hints); err != nil {
+		return nil, err
 	}
 	return backup, nil
 }

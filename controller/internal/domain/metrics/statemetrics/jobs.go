@@ -93,9 +93,10 @@ func (o *objects) collectLostRuns(emit emitFunc) {
 	for i := range o.plans.Items {
 		plan := &o.plans.Items[i]
 		lastRun := status.Find(plan.Status.Conditions, backupsv1alpha1.ConditionLastRun)
-		// No run is expected while the cluster is scaled to zero.
+		// No run is expected while the cluster is scaled to zero. Without an application, no later run could end the alert.
 		intended := lastRun.Reason == backupsv1alpha1.ReasonClusterParked
-		if lastRun.Status == metav1.ConditionFalse && !intended {
+		applicationGone := status.ReadyReason(plan.Status.Conditions) == backupsv1alpha1.ReasonApplicationNotFound
+		if lastRun.Status == metav1.ConditionFalse && !intended && !applicationGone {
 			emit(planLastRunLost, 1, plan.Namespace, plan.Name, lastRun.Reason)
 		}
 	}

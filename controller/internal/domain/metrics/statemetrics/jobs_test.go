@@ -90,7 +90,10 @@ func TestALostRunIsReportedFromThePlansStatus(t *testing.T) {
 		p.Status.Conditions = []metav1.Condition{{Type: backupsv1alpha1.ConditionLastRun, Status: status, Reason: reason}}
 		return p
 	}
-	assert.Equal(t, []string{"a,missed,RunMissed 1"}, scrape(t, "plan_last_run_lost",
+	withoutApplication := plan("deleted", metav1.ConditionFalse, backupsv1alpha1.ReasonRunMissed).(*backupsv1alpha1.Plan)
+	withoutApplication.Status.Conditions = append(withoutApplication.Status.Conditions,
+		metav1.Condition{Type: backupsv1alpha1.ConditionReady, Status: metav1.ConditionFalse, Reason: backupsv1alpha1.ReasonApplicationNotFound})
+	assert.Equal(t, []string{"a,missed,RunMissed 1"}, scrape(t, "plan_last_run_lost", withoutApplication,
 		plan("missed", metav1.ConditionFalse, backupsv1alpha1.ReasonRunMissed),
 		plan("started", metav1.ConditionTrue, backupsv1alpha1.ReasonScheduled),
 		plan("scaled-to-zero", metav1.ConditionFalse, backupsv1alpha1.ReasonClusterParked),
